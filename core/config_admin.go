@@ -19,15 +19,6 @@ const (
 
 var anonymousAccesses = []string{"auto", "none", "view", "all"}
 
-func hostListProblem(text string) string {
-	for host := range strings.SplitSeq(text, ",") {
-		if problem := hostDomain.Check(strings.TrimSpace(host)); problem != "" {
-			return problem
-		}
-	}
-	return ""
-}
-
 func traceURLProblem(text string) string {
 	if !strings.HasPrefix(text, "http://") && !strings.HasPrefix(text, "https://") ||
 		!strings.Contains(text, "{trace}") {

@@ -1,9 +1,12 @@
 package core
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"math"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -89,60 +92,39 @@ func (d Domain) parse(text string) (value, error) {
 	}
 	var v value
 	var err error
+	valid := true
 	switch d.Kind {
 	case KindBool:
-		switch text {
-		case "true":
-			v.number = 1
-		case "false":
-		default:
-			err = fmt.Errorf("must be %s", d.Allowed())
-		}
+		v.number = int64(slices.Index([]string{"false", "true"}, text))
+		valid = v.number >= 0
 	case KindCount:
 		if v.number, err = strconv.ParseInt(text, 10, 64); err != nil {
-			err = fmt.Errorf("not a whole number; must be %s", d.Allowed())
-		} else if d.off(v) { // only "off" is accepted, not its internal value -1
-			err = fmt.Errorf("must be %s", d.Allowed())
+			err = errors.New("not a whole number")
 		}
+		valid = !d.off(v) // only "off" is accepted, not its internal value -1
 	case KindRate:
 		rate, ok := parseRate(text)
-		if v.number = int64(rate); !ok {
-			err = fmt.Errorf("must be %s", d.Allowed())
-		}
+		v.number, valid = int64(rate), ok
 	case KindSize:
-		var size Size
-		if size, err = ParseSize(text); err != nil {
-			err = fmt.Errorf("%w; must be %s", err, d.Allowed())
-		}
-		v.number = int64(size)
+		size, sizeErr := ParseSize(text)
+		v.number, err = int64(size), sizeErr
 	case KindDuration:
-		var duration time.Duration
-		if duration, err = d.duration(text); err != nil {
-			err = fmt.Errorf("%w; must be %s", err, d.Allowed())
-		}
-		v.number = int64(duration)
+		duration, durationErr := d.duration(text)
+		v.number, err = int64(duration), durationErr
 	case KindBackoff:
-		if v.backoff, err = parseBackoff(text, d.duration); err != nil {
-			err = fmt.Errorf("%w; must be %s", err, d.Allowed())
-		}
+		v.backoff, err = parseBackoff(text, d.duration)
 	case KindChoice:
-		v.number = -1
-		for i, choice := range d.Choices {
-			if text == choice {
-				v.number = int64(i)
-			}
-		}
-		if v.number < 0 {
-			err = fmt.Errorf("must be %s", d.Allowed())
-		}
+		v.number = int64(slices.Index(d.Choices, text))
 	case KindText:
 		v.text = text
 	}
-	if err != nil {
-		return value{}, err
-	}
-	if problem := d.problem(v); problem != "" {
-		return value{}, fmt.Errorf("%s", problem)
+	switch problem := d.problem(v); {
+	case err != nil:
+		return value{}, fmt.Errorf("%w; must be %s", err, d.Allowed())
+	case !valid:
+		return value{}, fmt.Errorf("must be %s", d.Allowed())
+	case problem != "":
+		return value{}, errors.New(problem)
 	}
 	return v, nil
 }
@@ -261,45 +243,18 @@ func store(target any, v value) {
 	switch p := target.(type) {
 	case *bool:
 		*p = v.number != 0
-	case *int:
-		*p = int(v.number)
-	case *NodeID:
-		*p = NodeID(v.number)
-	case *Rate:
-		*p = Rate(v.number)
-	case *Size:
-		*p = Size(v.number)
-	case *time.Duration:
-		*p = time.Duration(v.number)
 	case *string:
 		*p = v.text
-	case *Durability:
-		*p = Durability(v.number)
-	case *OptimizeFor:
-		*p = OptimizeFor(v.number)
-	case *DiskChoice:
-		*p = DiskChoice(v.number)
-	case *AnonymousAccess:
-		*p = AnonymousAccess(v.number)
-	case *LogFormat:
-		*p = LogFormat(v.number)
-	case *CleanupPolicy:
-		*p = CleanupPolicy(v.number)
-	case *TimestampType:
-		*p = TimestampType(v.number)
-	case *Overload:
-		*p = Overload(v.number)
-	case *ExpiredPolicy:
-		*p = ExpiredPolicy(v.number)
-	case *QueueAttempts:
-		*p = QueueAttempts(v.number)
 	case *Backoff:
 		*p = v.backoff
 	case *slog.Level:
 		*p = slog.Level(v.number*logLevelStep) + slog.LevelDebug
-	default:
-		panic(fmt.Sprintf("a setting is bound to a field of type %T, which the store function does not support",
-			target))
+	default: // an integer type; any other type panics
+		if field := reflect.ValueOf(p).Elem(); field.CanUint() {
+			field.SetUint(uint64(v.number))
+		} else {
+			field.SetInt(v.number)
+		}
 	}
 }
 
@@ -311,45 +266,31 @@ func load(target any) value {
 			return value{number: 1}
 		}
 		return value{}
-	case *int:
-		return value{number: int64(*p)}
-	case *NodeID:
-		return value{number: int64(*p)}
-	case *Rate:
-		return value{number: int64(*p)}
-	case *Size:
-		return value{number: int64(*p)}
-	case *time.Duration:
-		return value{number: int64(*p)}
 	case *string:
 		return value{text: *p}
-	case *Durability:
-		return value{number: int64(*p)}
-	case *OptimizeFor:
-		return value{number: int64(*p)}
-	case *DiskChoice:
-		return value{number: int64(*p)}
-	case *AnonymousAccess:
-		return value{number: int64(*p)}
-	case *LogFormat:
-		return value{number: int64(*p)}
-	case *CleanupPolicy:
-		return value{number: int64(*p)}
-	case *TimestampType:
-		return value{number: int64(*p)}
-	case *Overload:
-		return value{number: int64(*p)}
-	case *ExpiredPolicy:
-		return value{number: int64(*p)}
-	case *QueueAttempts:
-		return value{number: int64(*p)}
 	case *Backoff:
 		return value{backoff: *p}
 	case *slog.Level:
 		return value{number: int64(*p-slog.LevelDebug) / logLevelStep}
 	}
-	panic(fmt.Sprintf("a setting is bound to a field of type %T, which the load function does not support", target))
+	field := reflect.ValueOf(target).Elem()
+	if field.CanUint() {
+		return value{number: int64(field.Uint())}
+	}
+	return value{number: field.Int()}
 }
 
 // logLevelStep is the distance between the levels of log/slog.
 const logLevelStep = int64(slog.LevelInfo - slog.LevelDebug)
+
+// listOf returns a Domain.Check that applies check to each item of a comma-separated list.
+func listOf(check func(string) string) func(string) string {
+	return func(list string) string {
+		for item := range strings.SplitSeq(list, ",") {
+			if problem := check(strings.TrimSpace(item)); problem != "" {
+				return problem
+			}
+		}
+		return ""
+	}
+}

@@ -32,8 +32,8 @@ func ParseDuration(text string) (time.Duration, error) {
 	var sum time.Duration
 	for rest := text; ; {
 		digits := len(rest) - len(strings.TrimLeft(rest, "0123456789"))
-		deadLetters := len(rest[digits:]) - len(strings.TrimLeft(rest[digits:], "dhmsun"))
-		unit := durationUnit(rest[digits : digits+deadLetters])
+		letters := len(rest[digits:]) - len(strings.TrimLeft(rest[digits:], "dhmsun"))
+		unit := durationUnit(rest[digits : digits+letters])
 		if digits == 0 || unit == 0 {
 			return 0, fmt.Errorf("not a duration: use whole numbers with a unit (ns, us, ms, s, m, h, d), such as 5ms, 1h30m or 7d")
 		}
@@ -42,7 +42,7 @@ func ParseDuration(text string) (time.Duration, error) {
 			return 0, fmt.Errorf("not a duration: the maximum is 292 years")
 		}
 		sum += time.Duration(number) * unit
-		if rest = rest[digits+deadLetters:]; rest == "" {
+		if rest = rest[digits+letters:]; rest == "" {
 			return sum, nil
 		}
 	}

@@ -26,12 +26,17 @@ func GroupNameProblem(name string) string {
 		return fmt.Sprintf("group name %s is too long; %s", Quote(name), allowed)
 	case !utf8.ValidString(name):
 		return fmt.Sprintf("group name %s is not UTF-8; %s", Quote(name), allowed)
-	}
-	for _, c := range name {
-		if !unicode.IsPrint(c) {
-			return fmt.Sprintf("group name %s contains an invalid character; %s", Quote(name),
-				allowed)
-		}
+	case !printable(name):
+		return fmt.Sprintf("group name %s contains an invalid character; %s", Quote(name), allowed)
 	}
 	return ""
+}
+
+func printable(text string) bool {
+	for _, c := range text {
+		if !unicode.IsPrint(c) {
+			return false
+		}
+	}
+	return true
 }

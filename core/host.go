@@ -41,16 +41,6 @@ func addressProblem(address string) string {
 	return hostProblem(host)
 }
 
-// addressesProblem is like addressProblem for a comma-separated list.
-func addressesProblem(list string) string {
-	for _, address := range strings.Split(list, ",") {
-		if problem := addressProblem(strings.TrimSpace(address)); problem != "" {
-			return problem
-		}
-	}
-	return ""
-}
-
 // hostIsWildcard reports whether a listener on host serves all addresses.
 func hostIsWildcard(host string) bool {
 	addr, err := netip.ParseAddr(host)

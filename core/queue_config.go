@@ -74,12 +74,10 @@ func groupListProblem(text string) string {
 	if len(text) > groupListBytesMax {
 		return fmt.Sprintf("must be at most %d bytes", groupListBytesMax)
 	}
-	for name := range strings.SplitSeq(text, ",") {
-		if problem := GroupNameProblem(strings.TrimSpace(name)); problem != "" && text != "" {
-			return problem
-		}
+	if text == "" {
+		return ""
 	}
-	return ""
+	return listOf(GroupNameProblem)(text)
 }
 
 // QueueAttempts selects when a delivery attempt is recorded on disk.

@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -274,12 +275,7 @@ func TopicKeys() []TopicKey { return slices.Clone(topicKeys) }
 // are any, the returned config must not be used.
 func ParseTopicConfig(given map[string]string, defaults TopicConfig) (TopicConfig, ConfigErrors) {
 	config, errs := defaults, ConfigErrors(nil)
-	names := make([]string, 0, len(given))
-	for name := range given {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if IsKafkaSetting(name) {
 			errs = append(errs, kafkaSettingErrors(name, given[name])...)
 			continue

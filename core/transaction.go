@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"time"
-	"unicode"
 	"unicode/utf8"
 )
 
@@ -129,13 +128,9 @@ func TransactionalIDProblem(id string, bytesMax int) string {
 		problem = "is too long"
 	case !utf8.ValidString(id):
 		problem = "is not UTF-8"
-	}
-	for _, c := range id {
-		if problem == "" && !unicode.IsPrint(c) {
-			problem = "contains an invalid character"
-		}
-	}
-	if problem == "" {
+	case !printable(id):
+		problem = "contains an invalid character"
+	default:
 		return ""
 	}
 	return fmt.Sprintf("transactional ID %s %s; use 1 to %d bytes of UTF-8 without control characters",
