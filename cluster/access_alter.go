@@ -26,16 +26,15 @@ func (c *AccessAlter) changes() string {
 }
 
 func (c *AccessAlter) decode(r *reader) {
-	c.By, c.AtMs = r.text(), r.u64()
-	copy(c.Key[:], r.take(len(c.Key)))
+	c.By, c.AtMs = r.text(), r.U64()
+	copy(c.Key[:], r.Take(len(c.Key)))
 	var request proto.AlterAccessRequest
 	payload := r.text()
 	err := request.Decode([]byte(payload))
 	// The wire decoder skips unknown tags, which here would mean applying only part of a change.
 	// Encoding the changes again and comparing the bytes detects that.
-	if c.Changes = request.Changes; err != nil || c.changes() != payload {
-		r.short = true
-	}
+	c.Changes = request.Changes
+	r.Require(err == nil && c.changes() == payload)
 }
 
 // accessAlterBytesMax keeps the command small enough for one message between nodes.

@@ -207,14 +207,14 @@ func ParseCommand(b []byte) (Command, error) {
 	default:
 		return nil, fmt.Errorf("%w: kind %d", ErrCommandUnknown, b[1])
 	}
-	r := reader{rest: b[2:]}
+	r := reader{core.Decoder{Rest: b[2:]}}
 	c.decode(&r)
-	if r.short {
+	if r.Failed {
 		return nil, fmt.Errorf("%w: a command of kind %d is truncated", ErrCommandMalformed, b[1])
 	}
-	if len(r.rest) != 0 {
+	if len(r.Rest) != 0 {
 		return nil, fmt.Errorf("%w: a command of kind %d has %d trailing bytes", ErrCommandMalformed, b[1],
-			len(r.rest))
+			len(r.Rest))
 	}
 	if c.kind() != b[1] {
 		return nil, fmt.Errorf("%w: a command of kind %d has the fields of kind %d", ErrCommandMalformed, b[1],
@@ -267,8 +267,8 @@ func (c *TopicCreate) append(b []byte) []byte {
 }
 
 func (c *TopicCreate) decode(r *reader) {
-	c.Topic, c.Name, c.Partitions, c.Replicas = r.id(), r.text(), r.u32(), r.u16()
-	c.Leader, c.Overrides = core.NodeID(r.u32()), r.settings()
+	c.Topic, c.Name, c.Partitions, c.Replicas = r.id(), r.text(), r.U32(), r.U16()
+	c.Leader, c.Overrides = core.NodeID(r.U32()), r.settings()
 	if c.Placement != nil {
 		c.Placement = r.placement()
 	}
@@ -296,7 +296,7 @@ func (c *TopicAlter) decode(r *reader) {
 	for range r.count(4) {
 		c.Unset = append(c.Unset, r.text())
 	}
-	c.Partitions, c.Leader = r.u32(), core.NodeID(r.u32())
+	c.Partitions, c.Leader = r.U32(), core.NodeID(r.U32())
 	if c.Placement != nil {
 		c.Placement = r.placement()
 	}
@@ -307,18 +307,18 @@ func (c *ProducerReserve) append(b []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, c.Count)
 }
 
-func (c *ProducerReserve) decode(r *reader) { c.Node, c.Count = core.NodeID(r.u32()), r.u32() }
+func (c *ProducerReserve) decode(r *reader) { c.Node, c.Count = core.NodeID(r.U32()), r.U32() }
 
 func (c *NodeRegister) append(b []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(b, uint32(c.Node)), c.DirectoryID[:]...)
 }
 
-func (c *NodeRegister) decode(r *reader) { c.Node, c.DirectoryID = core.NodeID(r.u32()), r.id() }
+func (c *NodeRegister) decode(r *reader) { c.Node, c.DirectoryID = core.NodeID(r.U32()), r.id() }
 
 func (c *FeatureFinalize) append(b []byte) []byte {
 	return binary.BigEndian.AppendUint16(b, uint16(c.Level))
 }
-func (c *FeatureFinalize) decode(r *reader) { c.Level = core.Level(r.u16()) }
+func (c *FeatureFinalize) decode(r *reader) { c.Level = core.Level(r.U16()) }
 
 func appendText(b []byte, text string) []byte {
 	core.Assert(len(text) <= math.MaxUint32, "the length of a metadata string must fit in 32 bits")
@@ -333,77 +333,26 @@ func appendSettings(b []byte, settings []Setting) []byte {
 	return b
 }
 
-// reader consumes fields from the front of rest. After a short read, every field is zero and short
-// stays set, so callers check only once at the end.
-type reader struct {
-	rest  []byte
-	short bool
-}
+// reader adds the field types of commands and snapshots to core.Decoder.
+type reader struct{ core.Decoder }
 
-func (r *reader) take(n int) []byte {
-	if r.short || n > len(r.rest) {
-		r.short, r.rest = true, nil
-		return nil
-	}
-	taken := r.rest[:n]
-	r.rest = r.rest[n:]
-	return taken
-}
+func (r *reader) id() [16]byte { return [16]byte(r.Take(16)) }
 
-func (r *reader) u16() uint16 {
-	if b := r.take(2); b != nil {
-		return binary.BigEndian.Uint16(b)
-	}
-	return 0
-}
-
-func (r *reader) u32() uint32 {
-	if b := r.take(4); b != nil {
-		return binary.BigEndian.Uint32(b)
-	}
-	return 0
-}
-
-func (r *reader) u64() uint64 {
-	if b := r.take(8); b != nil {
-		return binary.BigEndian.Uint64(b)
-	}
-	return 0
-}
-
-func (r *reader) id() (id [16]byte) {
-	copy(id[:], r.take(len(id)))
-	return id
-}
-
-func (r *reader) text() string {
-	n := r.u32()
-	if uint64(n) > uint64(len(r.rest)) {
-		r.take(len(r.rest) + 1)
-		return ""
-	}
-	return string(r.take(int(n)))
-}
+func (r *reader) text() string { return string(r.Take(r.count(1))) }
 
 // count reads a count of items of at least itemBytes each. It checks the count against the
 // remaining input, so that a corrupt count cannot cause a huge allocation.
 func (r *reader) count(itemBytes int) int {
-	n := r.u32()
-	if uint64(n)*uint64(itemBytes) > uint64(len(r.rest)) {
-		r.take(len(r.rest) + 1)
+	n := r.U32()
+	if !r.Require(uint64(n)*uint64(itemBytes) <= uint64(len(r.Rest))) {
 		return 0
 	}
 	return int(n)
 }
 
-func (r *reader) settings() []Setting {
-	n := r.count(8)
-	if n == 0 {
-		return nil
-	}
-	settings := make([]Setting, n)
-	for i := range settings {
-		settings[i] = Setting{r.text(), r.text()}
+func (r *reader) settings() (settings []Setting) {
+	for range r.count(8) {
+		settings = append(settings, Setting{r.text(), r.text()})
 	}
 	return settings
 }

@@ -27,7 +27,7 @@ func (c *NodeDecommission) append(b []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(c.Node))
 }
 
-func (c *NodeDecommission) decode(r *reader) { c.Node = core.NodeID(r.u32()) }
+func (c *NodeDecommission) decode(r *reader) { c.Node = core.NodeID(r.U32()) }
 
 // nodeDecommission starts decommissioning a node. It fails if a topic would be left with more
 // replicas than there are nodes, because only an operator may lower a replication factor. The

@@ -22,7 +22,7 @@ func (c *NodeDowntime) append(b []byte) []byte {
 }
 
 func (c *NodeDowntime) decode(r *reader) {
-	c.Node, c.Downtime = core.NodeID(r.u32()), time.Duration(r.u64())
+	c.Node, c.Downtime = core.NodeID(r.U32()), time.Duration(r.U64())
 }
 
 func (m *Metadata) nodeDowntime(c *NodeDowntime) *proto.Error {

@@ -19,7 +19,7 @@ func (c *FactorSet) append(b []byte) []byte {
 	return binary.BigEndian.AppendUint16(append(b, c.Topic[:]...), c.Replicas)
 }
 
-func (c *FactorSet) decode(r *reader) { c.Topic, c.Replicas = r.id(), r.u16() }
+func (c *FactorSet) decode(r *reader) { c.Topic, c.Replicas = r.id(), r.U16() }
 
 func (m *Metadata) factorSet(c *FactorSet) *proto.Error {
 	before, ok := m.byID.get(c.Topic)

@@ -41,12 +41,12 @@ func (c *Guarded) append(b []byte) []byte {
 }
 
 func (c *Guarded) decode(r *reader) {
-	c.Seen, c.Slots = r.u64(), []byte(r.text())
+	c.Seen, c.Slots = r.U64(), []byte(r.text())
 	inner, err := []byte(r.text()), ErrCommandMalformed
 	if len(inner) >= 2 && inner[1] != kindGuarded {
 		c.Command, err = ParseCommand(inner)
 	}
-	r.short = r.short || err != nil
+	r.Require(err == nil)
 }
 
 // GuardOf returns the guard for an admin request, or nil if the request or the feature level has
@@ -153,7 +153,7 @@ func (m *Metadata) restoreGuards(r *reader) {
 	if r.bool() {
 		m.guards = new(guardTable)
 		for i := range m.guards {
-			m.guards[i] = r.u64()
+			m.guards[i] = r.U64()
 		}
 	}
 }

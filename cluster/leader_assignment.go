@@ -83,8 +83,8 @@ func (c *PartitionsAssignLeaders) append(b []byte) []byte {
 
 func (c *PartitionsAssignLeaders) decode(r *reader) {
 	for range r.count(8 + 4 + 4 + 1) {
-		c.Items = append(c.Items, LeaderChange{core.PartitionID(r.u64()), core.LeaderEpoch(r.u32()),
-			core.NodeID(r.u32()), r.nodes()})
+		c.Items = append(c.Items, LeaderChange{core.PartitionID(r.U64()), core.LeaderEpoch(r.U32()),
+			core.NodeID(r.U32()), r.nodes()})
 	}
 }
 
@@ -99,7 +99,7 @@ func (c *PartitionsActive) append(b []byte) []byte {
 
 func (c *PartitionsActive) decode(r *reader) {
 	for range r.count(8 + 4) {
-		c.Items = append(c.Items, Active{core.PartitionID(r.u64()), core.LeaderEpoch(r.u32())})
+		c.Items = append(c.Items, Active{core.PartitionID(r.U64()), core.LeaderEpoch(r.U32())})
 	}
 }
 
@@ -113,7 +113,7 @@ func (c *PartitionsPlan) append(b []byte) []byte {
 
 func (c *PartitionsPlan) decode(r *reader) {
 	for range r.count(8 + 1) {
-		c.Items = append(c.Items, Plan{core.PartitionID(r.u64()), r.nodes()})
+		c.Items = append(c.Items, Plan{core.PartitionID(r.U64()), r.nodes()})
 	}
 }
 
@@ -128,10 +128,10 @@ func appendNodes(b []byte, nodes []core.NodeID) []byte {
 }
 
 func (r *reader) nodes() (nodes []core.NodeID) {
-	n := r.u8()
-	r.short = r.short || n > core.ReplicasMax
+	n := r.U8()
+	r.Require(n <= core.ReplicasMax)
 	for range n {
-		nodes = append(nodes, core.NodeID(r.u32()))
+		nodes = append(nodes, core.NodeID(r.U32()))
 	}
 	return nodes
 }

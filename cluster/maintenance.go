@@ -20,7 +20,7 @@ func (c *NodeMaintenance) append(b []byte) []byte {
 	return appendBool(binary.BigEndian.AppendUint32(b, uint32(c.Node)), c.On)
 }
 
-func (c *NodeMaintenance) decode(r *reader) { c.Node, c.On = core.NodeID(r.u32()), r.bool() }
+func (c *NodeMaintenance) decode(r *reader) { c.Node, c.On = core.NodeID(r.U32()), r.bool() }
 
 func (m *Metadata) nodeMaintenance(c *NodeMaintenance) *proto.Error {
 	n, err := m.nodeChange(c.Node)

@@ -108,13 +108,13 @@ func (c *NodeStart) append(b []byte) []byte {
 }
 
 func (c *NodeStart) decode(r *reader) {
-	c.Node, c.DirectoryID, c.Start = core.NodeID(r.u32()), r.id(), r.u64()
-	c.Level, c.ReplicasMax, c.Rack, c.Listeners = core.Level(r.u16()), r.u32(), r.text(),
+	c.Node, c.DirectoryID, c.Start = core.NodeID(r.U32()), r.id(), r.U64()
+	c.Level, c.ReplicasMax, c.Rack, c.Listeners = core.Level(r.U16()), r.U32(), r.text(),
 		r.listeners()
-	c.Shards = r.u16()
+	c.Shards = r.U16()
 	if c.History != nil {
-		c.History, r.rest = core.ParseHistory(r.rest)
-		r.short = r.short || c.History == nil
+		c.History, r.Rest = core.ParseHistory(r.Rest)
+		r.Require(c.History != nil)
 	}
 }
 
@@ -122,13 +122,13 @@ func (c *NodeDrain) append(b []byte) []byte {
 	return appendBool(binary.BigEndian.AppendUint32(b, uint32(c.Node)), c.Drain)
 }
 
-func (c *NodeDrain) decode(r *reader) { c.Node, c.Drain = core.NodeID(r.u32()), r.bool() }
+func (c *NodeDrain) decode(r *reader) { c.Node, c.Drain = core.NodeID(r.U32()), r.bool() }
 
 func (c *NodeRemove) append(b []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(c.Node))
 }
 
-func (c *NodeRemove) decode(r *reader) { c.Node = core.NodeID(r.u32()) }
+func (c *NodeRemove) decode(r *reader) { c.Node = core.NodeID(r.U32()) }
 
 func (c *NodeReplace) append(b []byte) []byte {
 	b = append(binary.BigEndian.AppendUint32(b, uint32(c.Node)), c.DirectoryID[:]...)
@@ -136,7 +136,7 @@ func (c *NodeReplace) append(b []byte) []byte {
 }
 
 func (c *NodeReplace) decode(r *reader) {
-	c.Node, c.DirectoryID, c.Bind = core.NodeID(r.u32()), r.id(), r.bool()
+	c.Node, c.DirectoryID, c.Bind = core.NodeID(r.U32()), r.id(), r.bool()
 }
 
 func appendListeners(b []byte, listeners []core.Listener) []byte {
@@ -161,19 +161,10 @@ func appendBool(b []byte, v bool) []byte {
 	return append(b, 0)
 }
 
-func (r *reader) u8() uint8 {
-	if b := r.take(1); b != nil {
-		return b[0]
-	}
-	return 0
-}
-
 // bool accepts only 0 and 1, so that decoding and encoding again yields the same bytes.
 func (r *reader) bool() bool {
-	v := r.u8()
-	if v > 1 {
-		r.short = true
-	}
+	v := r.U8()
+	r.Require(v <= 1)
 	return v == 1
 }
 

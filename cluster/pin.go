@@ -29,12 +29,12 @@ func (c *PartitionRepin) append(b []byte) []byte {
 	return appendNodes(binary.BigEndian.AppendUint64(b, uint64(c.Partition)), c.Pin)
 }
 
-func (c *PartitionRepin) decode(r *reader) { c.Partition, c.Pin = core.PartitionID(r.u64()), r.pin() }
+func (c *PartitionRepin) decode(r *reader) { c.Partition, c.Pin = core.PartitionID(r.U64()), r.pin() }
 
 // pin reads a pin, which is never empty.
 func (r *reader) pin() []core.NodeID {
 	nodes := r.nodes()
-	r.short = r.short || nodes == nil
+	r.Require(nodes != nil)
 	return nodes
 }
 
@@ -117,7 +117,7 @@ func (m *Metadata) appendPins(b []byte) []byte {
 
 func (m *Metadata) restorePins(r *reader) {
 	for range r.count(8 + 1 + 4) {
-		m.setPin(core.PartitionID(r.u64()), r.pin())
+		m.setPin(core.PartitionID(r.U64()), r.pin())
 	}
 }
 

@@ -40,14 +40,14 @@ func (p Placement) append(b []byte) []byte {
 func (r *reader) placement() Placement {
 	p := make(Placement, r.count(4+1))
 	for i := range p {
-		p[i] = Replicas{Leader: core.NodeID(r.u32()), Voters: r.nodes()}
+		p[i] = Replicas{Leader: core.NodeID(r.U32()), Voters: r.nodes()}
 	}
-	if len(r.rest) > 0 {
+	if len(r.Rest) > 0 {
 		for i := range p {
 			p[i].Pin = r.pin()
 		}
 	}
-	r.short = r.short || len(p) == 0
+	r.Require(len(p) > 0)
 	return p
 }
 

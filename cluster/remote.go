@@ -152,10 +152,10 @@ func (c *RemoteSet) append(b []byte) []byte {
 }
 
 func (c *RemoteSet) decode(r *reader) {
-	c.Action, c.After, c.Token = RemoteAction(r.u8()), r.u64(), r.u64()
-	c.Uploaded, c.UploadedAt = r.u64(), int64(r.u64())
-	r.short = r.short || c.Action < RemoteClaim || c.Action > RemoteBeginResume ||
-		(c.Token != 0) != (c.Action != RemoteRecord && c.Action != RemoteResume)
+	c.Action, c.After, c.Token = RemoteAction(r.U8()), r.U64(), r.U64()
+	c.Uploaded, c.UploadedAt = r.U64(), int64(r.U64())
+	r.Require(RemoteClaim <= c.Action && c.Action <= RemoteBeginResume)
+	r.Require((c.Token == 0) == (c.Action == RemoteRecord || c.Action == RemoteResume))
 }
 
 func (m *Metadata) remoteSet(c *RemoteSet) *proto.Error {
@@ -203,11 +203,11 @@ func (m *Metadata) appendRemote(b []byte) []byte {
 }
 
 func (m *Metadata) restoreRemote(r *reader) error {
-	m.remote = Remote{Mode: RemoteMode(r.u8()), Uploaded: r.u64(), UploadedAt: int64(r.u64()),
-		Resumed: r.u64()}
-	m.restoredEpoch = core.LeaderEpoch(r.u32())
+	m.remote = Remote{Mode: RemoteMode(r.U8()), Uploaded: r.U64(), UploadedAt: int64(r.U64()),
+		Resumed: r.U64()}
+	m.restoredEpoch = core.LeaderEpoch(r.U32())
 	for range r.count(8 + 8) {
-		m.remote.Tokens = append(m.remote.Tokens, RemoteToken{r.u64(), r.u64()})
+		m.remote.Tokens = append(m.remote.Tokens, RemoteToken{r.U64(), r.U64()})
 	}
 	if m.remote.Mode > RemoteFenced || len(m.remote.Tokens) > remoteTokensMax {
 		return fmt.Errorf("metadata snapshot: the bucket has the invalid mode %d, or too many tokens (%d)",

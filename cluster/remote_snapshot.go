@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/pulsemq/pulsemq/core"
 )
 
 const (
@@ -44,20 +46,20 @@ func (m *Metadata) AppendRemoteSnapshot(b []byte) []byte {
 // ParseRemoteSnapshot reads what AppendRemoteSnapshot wrote. The state gets the given options.
 func ParseRemoteSnapshot(object []byte, o Options) (RemoteSnapshot, error) {
 	end := len(object) - crc32.Size
-	r := reader{rest: object[:max(0, end)]}
-	if string(r.take(len(remoteSnapshotMagic))) != remoteSnapshotMagic {
+	r := reader{core.Decoder{Rest: object[:max(0, end)]}}
+	if string(r.Take(len(remoteSnapshotMagic))) != remoteSnapshotMagic {
 		return RemoteSnapshot{}, errors.New("the object is not a snapshot of PulseMQ's metadata")
 	}
 	if crc32.Checksum(object[:end], castagnoli) != binary.BigEndian.Uint32(object[end:]) {
 		return RemoteSnapshot{}, errors.New("the metadata snapshot is corrupt: its checksum is wrong")
 	}
-	if version := r.u16(); version != remoteSnapshotVersion {
+	if version := r.U16(); version != remoteSnapshotVersion {
 		return RemoteSnapshot{}, fmt.Errorf(
 			"the metadata snapshot's header has version %d, but this build reads version %d: use a newer release",
 			version, remoteSnapshotVersion)
 	}
-	s := RemoteSnapshot{ClusterID: r.text(), Token: r.u64(), State: NewMetadata(o)}
-	if err := s.State.Restore(r.rest); err != nil {
+	s := RemoteSnapshot{ClusterID: r.text(), Token: r.U64(), State: NewMetadata(o)}
+	if err := s.State.Restore(r.Rest); err != nil {
 		return RemoteSnapshot{}, err
 	}
 	if err := s.State.Readable(); err != nil {

@@ -153,22 +153,22 @@ func appendTopic(b []byte, topic *core.Topic) []byte {
 
 // Restore replaces the state with a snapshot. On error the state is unchanged.
 func (m *Metadata) Restore(snapshot []byte) error {
-	r := reader{rest: snapshot}
-	version := r.u16()
-	if r.short || version < snapshotVersion || version > snapshotVersionPins {
+	r := reader{core.Decoder{Rest: snapshot}}
+	version := r.U16()
+	if r.Failed || version < snapshotVersion || version > snapshotVersionPins {
 		return fmt.Errorf("the metadata snapshot has version %d, but this build reads versions %d to %d",
 			version, snapshotVersion, snapshotVersionPins)
 	}
 	fresh := NewMetadata(m.options)
-	fresh.epoch = r.u64()
-	fresh.ids.next = core.PartitionID(r.u64())
+	fresh.epoch = r.U64()
+	fresh.ids.next = core.PartitionID(r.U64())
 	if fresh.ids.striped() {
-		fresh.ids.hashedEnd = core.PartitionID(r.u64())
+		fresh.ids.hashedEnd = core.PartitionID(r.U64())
 	}
-	fresh.producerNext = core.ProducerID(r.u64())
-	fresh.featureLevel = core.Level(r.u16())
+	fresh.producerNext = core.ProducerID(r.U64())
+	fresh.featureLevel = core.Level(r.U16())
 	for range r.count(4 + 16) {
-		fresh.nodes = append(fresh.nodes, Node{ID: core.NodeID(r.u32()), DirectoryID: r.id()})
+		fresh.nodes = append(fresh.nodes, Node{ID: core.NodeID(r.U32()), DirectoryID: r.id()})
 	}
 	for range r.count(16 + 4 + 2 + 4 + 4) {
 		if err := fresh.restoreTopic(&r); err != nil {
@@ -191,9 +191,7 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	}
 	if version >= snapshotVersionSafeguards {
 		for i := range fresh.nodes {
-			if b := r.take(core.StartTokenBytes); b != nil {
-				fresh.nodes[i].Token = core.ParseStartToken(b)
-			}
+			fresh.nodes[i].Token = core.ParseStartToken(r.Take(core.StartTokenBytes))
 		}
 		fresh.restoreGuards(&r)
 	}
@@ -204,7 +202,7 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	}
 	if version >= snapshotVersionDowntime {
 		for i := range fresh.nodes {
-			fresh.nodes[i].Downtime = time.Duration(r.u64())
+			fresh.nodes[i].Downtime = time.Duration(r.U64())
 		}
 	}
 	if version >= snapshotVersionMaintenance {
@@ -215,7 +213,7 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	if version >= snapshotVersionPins {
 		fresh.restorePins(&r)
 	}
-	if r.short || len(r.rest) != 0 {
+	if !r.Finished() {
 		return fmt.Errorf("the metadata snapshot (%d bytes) is truncated or has trailing bytes",
 			len(snapshot))
 	}
@@ -244,7 +242,7 @@ func (m *Metadata) restoreCluster(r *reader) error {
 		m.configure()
 	}
 	for range r.count(8 + 4 + 3) {
-		id, epoch := core.PartitionID(r.u64()), core.LeaderEpoch(r.u32())
+		id, epoch := core.PartitionID(r.U64()), core.LeaderEpoch(r.U32())
 		voters, base, target := r.nodes(), r.nodes(), r.nodes()
 		topic, number, state := m.Partition(id)
 		if state != PartitionLive || topic == nil || int(number) >= len(topic.Partitions) {
@@ -259,10 +257,10 @@ func (m *Metadata) restoreCluster(r *reader) error {
 }
 
 func (m *Metadata) restoreTopic(r *reader) error {
-	topic := &core.Topic{ID: r.id(), Name: r.text(), Replicas: int(r.u16()),
+	topic := &core.Topic{ID: r.id(), Name: r.text(), Replicas: int(r.U16()),
 		Overrides: map[string]string{}}
 	for range r.count(8 + 4 + 4) {
-		first, count, leader := core.PartitionID(r.u64()), r.u32(), core.NodeID(r.u32())
+		first, count, leader := core.PartitionID(r.U64()), r.U32(), core.NodeID(r.U32())
 		if !m.ids.assigned(first) || !m.ids.assigned(first+core.PartitionID(count)-1) ||
 			len(topic.Partitions)+int(count) > core.PartitionsPerTopicMax {
 			return fmt.Errorf("metadata snapshot: topic %s has partition IDs that were never assigned",
