@@ -14,14 +14,12 @@ const commandVersion = 1
 
 // The kinds of commands. The numbers are stored on disk and never reused.
 const (
-	kindTopicCreate     = 1
-	kindTopicDelete     = 2
-	kindTopicAlter      = 3
-	kindProducerReserve = 4
-	kindNodeRegister    = 5
-	kindFeatureFinalize = 6
-
-	// The following kinds need LevelCluster.
+	kindTopicCreate             = 1
+	kindTopicDelete             = 2
+	kindTopicAlter              = 3
+	kindProducerReserve         = 4
+	kindNodeRegister            = 5
+	kindFeatureFinalize         = 6
 	kindNodeStart               = 7
 	kindNodeDrain               = 8
 	kindNodeRemove              = 9
@@ -41,29 +39,59 @@ const (
 	// instead, release 0.1 refuses to start.
 	kindFeatureFinalizeLater = 23
 
-	kindNodeStartHistory = 24 // NodeStart with a history; needs LevelSafeguards
-
-	kindNodeDowntime = 27 // needs LevelJobs
-
-	kindNodeMaintenance = 28 // needs LevelOperations
-
-	// The following three kinds need LevelRecovery.
+	kindNodeStartHistory  = 24 // NodeStart with a history
+	kindNodeDowntime      = 27
+	kindNodeMaintenance   = 28
 	kindTopicCreatePinned = 29 // TopicCreate with a placement that has pins
 	kindTopicAlterPinned  = 30 // TopicAlter with a placement that has pins
 	kindPartitionRepin    = 31
-
-	kindAccessAlter = 32
-
-	// The following two kinds need LevelHandover.
-	kindLeaderRacksSet = 33
-	kindTopicUnpin     = 34
-
-	kindGuarded = 40 // needs LevelSafeguards
-
-	kindQueueAlter = 56 // needs LevelQueues
-
-	kindRemoteSet = 64 // needs LevelTiering
+	kindAccessAlter       = 32
+	kindLeaderRacksSet    = 33
+	kindTopicUnpin        = 34
+	kindGuarded           = 40
+	kindQueueAlter        = 56
+	kindRemoteSet         = 64
 )
+
+// commandKinds has the lowest feature level of each kind, and a function that returns an empty command
+// to decode into. A command's fields may need a higher level; see levelOf.
+var commandKinds = map[uint8]struct {
+	level core.Level
+	empty func() Command
+}{
+	kindTopicCreate:             {core.LevelFirst, func() Command { return new(TopicCreate) }},
+	kindTopicDelete:             {core.LevelFirst, func() Command { return new(TopicDelete) }},
+	kindTopicAlter:              {core.LevelFirst, func() Command { return new(TopicAlter) }},
+	kindProducerReserve:         {core.LevelFirst, func() Command { return new(ProducerReserve) }},
+	kindNodeRegister:            {core.LevelFirst, func() Command { return new(NodeRegister) }},
+	kindFeatureFinalize:         {core.LevelFirst, func() Command { return new(FeatureFinalize) }},
+	kindNodeStart:               {core.LevelCluster, func() Command { return new(NodeStart) }},
+	kindNodeDrain:               {core.LevelCluster, func() Command { return new(NodeDrain) }},
+	kindNodeRemove:              {core.LevelCluster, func() Command { return new(NodeRemove) }},
+	kindNodeReplace:             {core.LevelCluster, func() Command { return new(NodeReplace) }},
+	kindDefaultsSet:             {core.LevelCluster, func() Command { return new(DefaultsSet) }},
+	kindTopicCreatePlaced:       {core.LevelCluster, func() Command { return &TopicCreate{Placement: Placement{}} }},
+	kindTopicAlterPlaced:        {core.LevelCluster, func() Command { return &TopicAlter{Placement: Placement{}} }},
+	kindPartitionsAssignLeaders: {core.LevelCluster, func() Command { return new(PartitionsAssignLeaders) }},
+	kindPartitionsActive:        {core.LevelCluster, func() Command { return new(PartitionsActive) }},
+	kindPartitionsPlan:          {core.LevelCluster, func() Command { return new(PartitionsPlan) }},
+	kindNodeDecommission:        {core.LevelCluster, func() Command { return new(NodeDecommission) }},
+	kindFactorSet:               {core.LevelCluster, func() Command { return new(FactorSet) }},
+	kindBalanceSet:              {core.LevelCluster, func() Command { return new(BalanceSet) }},
+	kindFeatureFinalizeLater:    {core.LevelFirst, func() Command { return new(FeatureFinalize) }},
+	kindNodeStartHistory:        {core.LevelSafeguards, func() Command { return &NodeStart{History: new(core.History)} }},
+	kindNodeDowntime:            {core.LevelJobs, func() Command { return new(NodeDowntime) }},
+	kindNodeMaintenance:         {core.LevelOperations, func() Command { return new(NodeMaintenance) }},
+	kindTopicCreatePinned:       {core.LevelRecovery, func() Command { return &TopicCreate{Placement: Placement{}} }},
+	kindTopicAlterPinned:        {core.LevelRecovery, func() Command { return &TopicAlter{Placement: Placement{}} }},
+	kindPartitionRepin:          {core.LevelRecovery, func() Command { return new(PartitionRepin) }},
+	kindAccessAlter:             {core.LevelCluster, func() Command { return new(AccessAlter) }},
+	kindLeaderRacksSet:          {core.LevelHandover, func() Command { return new(LeaderRacksSet) }},
+	kindTopicUnpin:              {core.LevelHandover, func() Command { return new(TopicUnpin) }},
+	kindGuarded:                 {core.LevelSafeguards, func() Command { return new(Guarded) }},
+	kindQueueAlter:              {core.LevelQueues, func() Command { return new(QueueAlter) }},
+	kindRemoteSet:               {core.LevelTiering, func() Command { return new(RemoteSet) }},
+}
 
 var (
 	// ErrCommandUnknown reports a command whose version or kind comes from a newer build. Replay
@@ -144,70 +172,11 @@ func ParseCommand(b []byte) (Command, error) {
 		return nil, fmt.Errorf("%w: found version %d, but this build reads version %d", ErrCommandUnknown,
 			b[0], commandVersion)
 	}
-	var c Command
-	switch b[1] {
-	case kindTopicCreate:
-		c = new(TopicCreate)
-	case kindTopicDelete:
-		c = new(TopicDelete)
-	case kindTopicAlter:
-		c = new(TopicAlter)
-	case kindProducerReserve:
-		c = new(ProducerReserve)
-	case kindAccessAlter:
-		c = new(AccessAlter)
-	case kindGuarded:
-		c = new(Guarded)
-	case kindQueueAlter:
-		c = new(QueueAlter)
-	case kindRemoteSet:
-		c = new(RemoteSet)
-	case kindNodeRegister:
-		c = new(NodeRegister)
-	case kindFeatureFinalize, kindFeatureFinalizeLater:
-		c = new(FeatureFinalize)
-	case kindNodeStart:
-		c = new(NodeStart)
-	case kindNodeStartHistory:
-		c = &NodeStart{History: new(core.History)}
-	case kindNodeDrain:
-		c = new(NodeDrain)
-	case kindNodeDecommission:
-		c = new(NodeDecommission)
-	case kindFactorSet:
-		c = new(FactorSet)
-	case kindBalanceSet:
-		c = new(BalanceSet)
-	case kindNodeMaintenance:
-		c = new(NodeMaintenance)
-	case kindNodeDowntime:
-		c = new(NodeDowntime)
-	case kindNodeRemove:
-		c = new(NodeRemove)
-	case kindNodeReplace:
-		c = new(NodeReplace)
-	case kindDefaultsSet:
-		c = new(DefaultsSet)
-	case kindTopicCreatePlaced, kindTopicCreatePinned:
-		c = &TopicCreate{Placement: Placement{}}
-	case kindTopicAlterPlaced, kindTopicAlterPinned:
-		c = &TopicAlter{Placement: Placement{}}
-	case kindPartitionsAssignLeaders:
-		c = new(PartitionsAssignLeaders)
-	case kindPartitionsActive:
-		c = new(PartitionsActive)
-	case kindLeaderRacksSet:
-		c = new(LeaderRacksSet)
-	case kindTopicUnpin:
-		c = new(TopicUnpin)
-	case kindPartitionRepin:
-		c = new(PartitionRepin)
-	case kindPartitionsPlan:
-		c = new(PartitionsPlan)
-	default:
+	kind, known := commandKinds[b[1]]
+	if !known {
 		return nil, fmt.Errorf("%w: kind %d", ErrCommandUnknown, b[1])
 	}
-	r := reader{core.Decoder{Rest: b[2:]}}
+	c, r := kind.empty(), reader{core.Decoder{Rest: b[2:]}}
 	c.decode(&r)
 	if r.Failed {
 		return nil, fmt.Errorf("%w: a command of kind %d is truncated", ErrCommandMalformed, b[1])
@@ -259,11 +228,7 @@ func (c *TopicCreate) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, c.Partitions)
 	b = binary.BigEndian.AppendUint16(b, c.Replicas)
 	b = binary.BigEndian.AppendUint32(b, uint32(c.Leader))
-	b = appendSettings(b, c.Overrides)
-	if c.Placement != nil {
-		b = c.Placement.append(b)
-	}
-	return b
+	return c.Placement.append(appendSettings(b, c.Overrides))
 }
 
 func (c *TopicCreate) decode(r *reader) {
@@ -285,10 +250,7 @@ func (c *TopicAlter) append(b []byte) []byte {
 	}
 	b = binary.BigEndian.AppendUint32(b, c.Partitions)
 	b = binary.BigEndian.AppendUint32(b, uint32(c.Leader))
-	if c.Placement != nil {
-		b = c.Placement.append(b)
-	}
-	return b
+	return c.Placement.append(b)
 }
 
 func (c *TopicAlter) decode(r *reader) {

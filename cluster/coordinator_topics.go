@@ -15,13 +15,12 @@ func (m *Metadata) dependentReplicas() (replicas int) {
 	if m.featureLevel < core.LevelSafeguards {
 		return 0
 	}
-	m.byName.all(func(name string, topic *core.Topic) bool {
+	for name, topic := range m.byName.all {
 		// An even factor survives no more failures than the odd one below it.
 		if odd := (topic.Replicas - 1) | 1; odd > core.FactorAuto && !core.IsCoordinatorTopic(name) {
 			replicas = max(replicas, odd)
 		}
-		return true
-	})
+	}
 	return replicas
 }
 

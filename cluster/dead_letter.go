@@ -124,13 +124,12 @@ func (m *Metadata) deadLetterMoved(before, after string) {
 
 // groupUsing returns a queue group whose own dead-letter topic is the named one, or "".
 func (m *Metadata) groupUsing(name string) (group string) {
-	m.queueGroups.all(func(_ string, g *core.QueueGroup) bool {
+	for _, g := range m.queueGroups.all {
 		if g.Config.Retry.OwnDeadLetterTopic() == name {
-			group = g.Name
+			return g.Name
 		}
-		return group == ""
-	})
-	return group
+	}
+	return ""
 }
 
 // deadLetterSources names one queue group or topic that dead-letters to the named topic, and counts the

@@ -41,19 +41,15 @@ func (m *Metadata) nodeDecommission(c *NodeDecommission) *proto.Error {
 	if left == 0 {
 		return proto.CodeInvalidRequest.Errorf("node %d is the last node in the cluster", c.Node)
 	}
-	m.byName.all(func(name string, topic *core.Topic) bool {
+	for name, topic := range m.byName.all {
 		if desired := m.DesiredReplicas(topic); desired > left && !core.IsCoordinatorTopic(name) {
-			err = proto.CodeInvalidReplicationFactor.Errorf(
+			return withLimit(uint64(left), proto.CodeInvalidReplicationFactor.Errorf(
 				"removing node %d would leave %d nodes, but topic %s has %d replicas: add a node first, or lower the replication factor (pulsectl topic alter %s --replicas %d)",
-				c.Node, left, core.Quote(name), desired, name, left)
-			err.Limit = uint64(left)
+				c.Node, left, core.Quote(name), desired, name, left))
 		}
-		return err == nil
-	})
-	if err == nil {
-		n.Draining, n.Decommissioning = true, true
 	}
-	return err
+	n.Draining, n.Decommissioning = true, true
+	return nil
 }
 
 // IsLeaving reports whether the node is being drained or replaced.

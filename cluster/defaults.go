@@ -76,23 +76,18 @@ func (m *Metadata) defaultsSet(c *DefaultsSet, change *Change) {
 
 // configure recomputes the configuration of every topic.
 func (m *Metadata) configure() {
-	m.byName.all(func(_ string, topic *core.Topic) bool {
+	for _, topic := range m.byName.all {
 		after := *topic
 		after.Config = m.config(&after)
 		m.topicPut(&after, topic.Config.Queue.DeadLetterTopic)
-		return true
-	})
+	}
 }
 
 // readDefaults applies the settings that this build knows on top of the built-in defaults. It
 // ignores the node's configuration, because all nodes must get the same result.
 func (m *Metadata) readDefaults(settings []Setting) *clusterDefaults {
-	base := builtInDefaults()
-	values := make(map[string]string, len(settings))
-	for _, s := range settings {
-		values[s.Key] = s.Value
-	}
-	return &clusterDefaults{settings, m.allowedConfig("cluster defaults", values, base)}
+	values := putSettings(map[string]string{}, settings)
+	return &clusterDefaults{settings, m.allowedConfig("cluster defaults", values, builtInDefaults())}
 }
 
 // builtInDefaults returns the built-in defaults, which are the same on every machine.

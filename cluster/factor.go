@@ -87,9 +87,7 @@ func (m *Metadata) factorAllowed(name string, replicas uint16) *proto.Error {
 	if int(replicas) <= most {
 		return nil
 	}
-	err := proto.CodeInvalidReplicationFactor.Errorf(
+	return withLimit(uint64(most), proto.CodeInvalidReplicationFactor.Errorf(
 		"topic %s cannot have %d replicas, because each needs its own broker: the replication factor must be 1 to %d (%s)",
-		core.Quote(name), replicas, most, why)
-	err.Limit = uint64(most)
-	return err
+		core.Quote(name), replicas, most, why))
 }

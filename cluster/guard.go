@@ -111,11 +111,9 @@ func (m *Metadata) CheckGuard(g *Guard) *proto.Error {
 	}
 	for _, slot := range g.Slots {
 		if at := m.guards[slot]; at > g.Seen {
-			err := proto.CodeStaleEpoch.Errorf(
+			return withLimit(m.epoch, proto.CodeStaleEpoch.Errorf(
 				"the command is based on metadata epoch %d, but another admin command took effect at epoch %d; nothing was changed, so check the current state and try again",
-				g.Seen, at)
-			err.Limit = m.epoch
-			return err
+				g.Seen, at))
 		}
 	}
 	return nil

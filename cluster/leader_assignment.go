@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
 )
 
 // LeaderAssignment is the metadata's record of a partition's leader and replicas. Epochs only rise.
@@ -152,15 +151,14 @@ func (m *Metadata) Stable() bool { return m.transitions.size == 0 }
 // *LeaderAssignment is valid only during the callback.
 func (m *Metadata) LeaderAssignments(each func(*core.Topic, core.PartitionID, *LeaderAssignment) bool) {
 	var a LeaderAssignment
-	m.byName.all(func(_ string, topic *core.Topic) bool {
+	for _, topic := range m.byName.all {
 		for i := range topic.Partitions {
 			a = m.leaderAssignment(&topic.Partitions[i])
 			if !each(topic, topic.Partitions[i].ID, &a) {
-				return false
+				return
 			}
 		}
-		return true
-	})
+	}
 }
 
 func (m *Metadata) leaderAssignment(p *core.TopicPartition) LeaderAssignment {
@@ -265,7 +263,7 @@ func (c *partitionsChange) end() {
 	}
 }
 
-func (m *Metadata) partitionsAssignLeaders(c *PartitionsAssignLeaders, change *Change) *proto.Error {
+func (m *Metadata) partitionsAssignLeaders(c *PartitionsAssignLeaders, change *Change) {
 	changes := m.changePartitions(change)
 	for _, i := range c.Items {
 		changes.do(i.Partition, func(p *core.TopicPartition, a *LeaderAssignment) bool {
@@ -286,10 +284,9 @@ func (m *Metadata) partitionsAssignLeaders(c *PartitionsAssignLeaders, change *C
 		})
 	}
 	changes.end()
-	return nil
 }
 
-func (m *Metadata) partitionsActive(c *PartitionsActive, change *Change) *proto.Error {
+func (m *Metadata) partitionsActive(c *PartitionsActive, change *Change) {
 	changes := m.changePartitions(change)
 	for _, i := range c.Items {
 		changes.do(i.Partition, func(_ *core.TopicPartition, a *LeaderAssignment) bool {
@@ -301,10 +298,9 @@ func (m *Metadata) partitionsActive(c *PartitionsActive, change *Change) *proto.
 		})
 	}
 	changes.end()
-	return nil
 }
 
-func (m *Metadata) partitionsPlan(c *PartitionsPlan, change *Change) *proto.Error {
+func (m *Metadata) partitionsPlan(c *PartitionsPlan, change *Change) {
 	changes := m.changePartitions(change)
 	for _, i := range c.Items {
 		changes.do(i.Partition, func(_ *core.TopicPartition, a *LeaderAssignment) bool {
@@ -324,7 +320,6 @@ func (m *Metadata) partitionsPlan(c *PartitionsPlan, change *Change) *proto.Erro
 		})
 	}
 	changes.end()
-	return nil
 }
 
 // validReplicas reports whether a replica list is valid: non-empty, registered, ascending and

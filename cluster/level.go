@@ -10,45 +10,23 @@ import (
 
 // levelOf returns the lowest feature level at which a command may be written.
 func levelOf(c Command) core.Level {
-	if c.kind() == kindNodeStartHistory || c.kind() == kindGuarded {
-		return core.LevelSafeguards
-	}
-	if c.kind() == kindTopicCreatePinned || c.kind() == kindTopicAlterPinned || c.kind() == kindPartitionRepin {
-		return core.LevelRecovery
-	}
-	if c.kind() == kindLeaderRacksSet || c.kind() == kindTopicUnpin {
-		return core.LevelHandover
-	}
-	if c.kind() == kindRemoteSet {
-		return core.LevelTiering
-	}
-	if c.kind() == kindNodeMaintenance {
-		return core.LevelOperations
-	}
-	if c.kind() == kindNodeDowntime {
-		return core.LevelJobs
-	}
-	if alter, ok := c.(*AccessAlter); ok {
-		return alter.Level()
-	}
-	if alter, ok := c.(*QueueAlter); ok {
-		return alter.level()
-	}
-	if create, ok := c.(*TopicCreate); ok {
-		if _, scheduled := proto.ScheduledFor(create.Name); scheduled {
+	switch c := c.(type) {
+	case *AccessAlter:
+		return c.Level()
+	case *QueueAlter:
+		return c.level()
+	case *TopicCreate:
+		switch _, scheduled := proto.ScheduledFor(c.Name); {
+		case c.Placement.pinned(): // pins need a higher level than any name
+		case scheduled:
 			return core.LevelQueues
-		}
-		if core.IsArchiveTopic(create.Name) {
+		case core.IsArchiveTopic(c.Name):
 			return core.LevelOperations
-		}
-		if create.Name == core.TransactionsTopic {
+		case c.Name == core.TransactionsTopic:
 			return core.LevelTransactions
 		}
 	}
-	if c.kind() >= kindNodeStart && c.kind() != kindFeatureFinalizeLater {
-		return core.LevelCluster
-	}
-	return core.LevelFirst
+	return commandKinds[c.kind()].level
 }
 
 // Allowed returns an error if a command needs a higher feature level than the finalized one. Older
@@ -87,12 +65,11 @@ func (m *Metadata) featureFinalize(level core.Level, change *Change) *proto.Erro
 	}
 	before := m.featureLevel
 	if m.featureLevel = max(before, level); before < core.LevelJobs && level >= core.LevelJobs {
-		m.byName.all(func(_ string, topic *core.Topic) bool {
+		for _, topic := range m.byName.all {
 			if tieredByOwnSetting(topic) { // no group has its own dead-letter topic yet
 				m.tierUnlessSet(topic.Config.Queue.DeadLetterTopic, change)
 			}
-			return true
-		})
+		}
 	}
 	m.adjustCoordinatorTopics()
 	return nil
@@ -101,13 +78,12 @@ func (m *Metadata) featureFinalize(level core.Level, change *Change) *proto.Erro
 // pinRetention sets retention.unfinished=delete on every existing topic, so that none changes its
 // behavior when the default becomes keep.
 func (m *Metadata) pinRetention() {
-	m.byName.all(func(name string, topic *core.Topic) bool {
+	for name, topic := range m.byName.all {
 		if !core.TopicReserved(name) {
 			after := *topic
 			after.Overrides = map[string]string{proto.TopicConfigRetentionUnfinished: "delete"}
 			maps.Copy(after.Overrides, topic.Overrides)
 			m.topicPut(&after, topic.Config.Queue.DeadLetterTopic)
 		}
-		return true
-	})
+	}
 }

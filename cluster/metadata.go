@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -275,10 +276,7 @@ func (m *Metadata) topicCreate(c *TopicCreate, change *Change) *proto.Error {
 		return err
 	}
 	topic := &core.Topic{ID: c.Topic, Name: c.Name, Replicas: int(c.Replicas),
-		Overrides: map[string]string{}}
-	for _, s := range c.Overrides {
-		topic.Overrides[s.Key] = s.Value
-	}
+		Overrides: putSettings(map[string]string{}, c.Overrides)}
 	if err := m.inheritTiering(topic); err != nil {
 		return err
 	}
@@ -348,15 +346,11 @@ func (m *Metadata) topicAlter(c *TopicAlter, change *Change) *proto.Error {
 	}
 	topic := *before
 	topic.Overrides = make(map[string]string, len(before.Overrides)+len(c.Set))
-	for key, value := range before.Overrides {
-		topic.Overrides[key] = value
-	}
+	maps.Copy(topic.Overrides, before.Overrides)
 	for _, key := range c.Unset {
 		delete(topic.Overrides, key)
 	}
-	for _, s := range c.Set {
-		topic.Overrides[s.Key] = s.Value
-	}
+	putSettings(topic.Overrides, c.Set)
 	topic.Config = m.config(&topic)
 	if err := m.deadLetterAllowed(topic.Name, before.Config, topic.Config); err != nil {
 		return err
@@ -467,12 +461,7 @@ func (m *Metadata) allowedConfig(source string, given map[string]string,
 		return config
 	}
 	config = defaults
-	keys := make([]string, 0, len(given))
-	for key := range given {
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
-	for _, key := range keys {
+	for _, key := range slices.Sorted(maps.Keys(given)) {
 		next, errs := core.ParseTopicConfig(map[string]string{key: given[key]}, config)
 		if len(errs) > 0 {
 			errs[0].Source = source

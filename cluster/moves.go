@@ -40,15 +40,14 @@ type BlockedMove struct {
 // empty a node and, while Balancing, those that even out the load.
 func (m *Metadata) Moves(c Conditions) Outlook {
 	p := m.planner(c)
-	m.transitions.all(func(id core.PartitionID, _ transition) bool {
+	for id := range m.transitions.all {
 		a, _ := m.LeaderAssignment(id)
 		a.eachReplica(func(node core.NodeID) {
 			if !slices.Contains(a.planned(), node) {
 				p.nodes[p.at(node)].Replicas--
 			}
 		})
-		return true
-	})
+	}
 	p.topics(p.repair)
 	if m.balancing {
 		p.measure()

@@ -216,12 +216,11 @@ func (m *Metadata) recount() {
 	for i := range m.nodes {
 		m.nodes[i].Replicas, m.nodes[i].Leaders = 0, 0
 	}
-	m.byName.all(func(_ string, topic *core.Topic) bool {
+	for _, topic := range m.byName.all {
 		for i := range topic.Partitions {
 			m.addLoad(&topic.Partitions[i], 1)
 		}
-		return true
-	})
+	}
 }
 
 func (m *Metadata) nodeStart(c *NodeStart) *proto.Error {
@@ -324,7 +323,7 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 // LeaderAssignment.Voters or LeaderAssignment.Base. Base matters because a new leader must consult
 // a majority of it. The second is how many partitions have the node as their only voter.
 func (m *Metadata) votes(node core.NodeID) (votes, alone int) {
-	m.byName.all(func(_ string, topic *core.Topic) bool {
+	for _, topic := range m.byName.all {
 		for i := range topic.Partitions {
 			a := m.leaderAssignment(&topic.Partitions[i])
 			if slices.Contains(a.Voters, node) || slices.Contains(a.Base, node) {
@@ -334,7 +333,6 @@ func (m *Metadata) votes(node core.NodeID) (votes, alone int) {
 				alone++
 			}
 		}
-		return true
-	})
+	}
 	return votes, alone
 }

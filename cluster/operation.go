@@ -231,12 +231,10 @@ func (m *Metadata) partitionNamed(r *proto.AlterClusterRequest) (Move, *proto.Er
 		return Move{}, topicUnknown(r.Topic, core.TopicID{})
 	}
 	if count := uint64(len(topic.Partitions)); uint64(r.Partition) >= count {
-		err := proto.CodeInvalidPartition.Errorf(
+		return Move{}, withLimit(count, proto.CodeInvalidPartition.Errorf(
 			"partition %d of topic %s does not exist: the topic has partitions 0 to %d",
 			r.Partition,
-			core.Quote(r.Topic), count-1)
-		err.Limit = count
-		return Move{}, err
+			core.Quote(r.Topic), count-1))
 	}
 	return Move{Topic: topic, Number: core.PartitionNumber(r.Partition),
 		LeaderAssignment: m.leaderAssignment(&topic.Partitions[r.Partition])}, nil

@@ -47,7 +47,8 @@ func (m *Metadata) partitionRepin(c *PartitionRepin, change *Change) *proto.Erro
 		m.repinEpoch = m.epoch
 	}
 	m.setPin(c.Partition, c.Pin)
-	return m.partitionsPlan(&PartitionsPlan{Items: []Plan{{c.Partition, target}}}, change)
+	m.partitionsPlan(&PartitionsPlan{Items: []Plan{{c.Partition, target}}}, change)
+	return nil
 }
 
 // TopicUnpin removes the pins of a topic's partitions, and starts balancing.
@@ -108,10 +109,9 @@ func (m *Metadata) setPin(id core.PartitionID, pin []core.NodeID) {
 
 func (m *Metadata) appendPins(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.pins.size))
-	m.pins.all(func(id core.PartitionID, pin []core.NodeID) bool {
+	for id, pin := range m.pins.all {
 		b = appendNodes(binary.BigEndian.AppendUint64(b, uint64(id)), pin)
-		return true
-	})
+	}
 	return b
 }
 
@@ -182,7 +182,7 @@ func (p *planner) pin(move *Move) []core.NodeID {
 
 // restorePreferredLeaders transfers each pinned partition to its preferred leader, if that node may lead.
 func (p *planner) restorePreferredLeaders() {
-	p.m.pins.all(func(id core.PartitionID, pin []core.NodeID) bool {
+	for id, pin := range p.m.pins.all {
 		if topic, number, _ := p.m.Partition(id); topic != nil {
 			move := p.newMove(topic, int(number))
 			if p.pin(&move) != nil && move.Leader != pin[0] && move.Target == nil && slices.Contains(move.Voters, pin[0]) &&
@@ -191,6 +191,5 @@ func (p *planner) restorePreferredLeaders() {
 				p.add(move)
 			}
 		}
-		return true
-	})
+	}
 }

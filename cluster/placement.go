@@ -23,6 +23,9 @@ type Replicas struct {
 func (p Placement) pinned() bool { return len(p) > 0 && p[0].Pin != nil }
 
 func (p Placement) append(b []byte) []byte {
+	if p == nil { // a standalone broker stores no placement
+		return b
+	}
 	b = binary.BigEndian.AppendUint32(b, uint32(len(p)))
 	for _, r := range p {
 		b = appendNodes(binary.BigEndian.AppendUint32(b, uint32(r.Leader)), r.Voters)
@@ -85,11 +88,9 @@ func (m *Metadata) Place(partitions, replicas int, leaderRacks string, c Conditi
 	for i := range placed {
 		chosen := p.chooseForEmpty(replicas)
 		if len(chosen) == 0 {
-			err := proto.CodeInvalidPartitionCount.Errorf(
+			return nil, withLimit(uint64(i), proto.CodeInvalidPartitionCount.Errorf(
 				"cannot place %d partitions: there is room for only %d, because a node holds at most %d replicas and a draining node accepts none",
-				partitions, i, core.PartitionsPerNodeMax)
-			err.Limit = uint64(i)
-			return nil, err
+				partitions, i, core.PartitionsPerNodeMax))
 		}
 		leader := p.firstLeader(chosen, leads)
 		chosen = p.choose(chosen, replicas, load{}, func(n *candidate) bool {

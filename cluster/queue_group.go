@@ -25,10 +25,7 @@ func (c *QueueAlter) decode(r *reader) { c.Group, c.Set = r.text(), r.settings()
 
 // level is the lowest feature level at which every node can read the settings.
 func (c *QueueAlter) level() core.Level {
-	given := map[string]string{}
-	for _, s := range c.Set {
-		given[s.Key] = s.Value
-	}
+	given := putSettings(map[string]string{}, c.Set)
 	g, _ := core.ParseQueueGroup(c.Group, given) // applying the command reports the errors
 	level := g.Config.Level()
 	for _, key := range core.QueueGroupKeys() {
@@ -94,9 +91,7 @@ func (m *Metadata) queueAlter(c *QueueAlter, change *Change) *proto.Error {
 	if slices.ContainsFunc(c.Set, func(s Setting) bool { return s.Key == "filter" && s.Value != given[s.Key] }) {
 		delete(given, "filter.backlog") // it was meant for the previous change
 	}
-	for _, s := range c.Set {
-		given[s.Key] = s.Value
-	}
+	putSettings(given, c.Set)
 	after, errs := core.ParseQueueGroup(c.Group, given)
 	oldTarget, target := m.ownDeadLetterTopic(c.Group), after.Config.Retry.OwnDeadLetterTopic()
 	newTarget := change != nil && target != "" && target != oldTarget
@@ -139,33 +134,28 @@ func (m *Metadata) queueGroupFits(before, after *core.QueueGroup) *proto.Error {
 		return nil
 	}
 	configured := 0
-	m.queueGroups.all(func(_ string, g *core.QueueGroup) bool {
+	for _, g := range m.queueGroups.all {
 		if !onlyPaused(g) {
 			configured++
 		}
-		return true
-	})
-	var err *proto.Error
+	}
 	switch {
 	case !onlyPaused(after) && configured >= core.QueueGroupsConfiguredMax:
-		err = proto.CodeGroupFull.Errorf("the limit of %d queue groups with their own settings has been reached: unset the settings of unused groups",
-			configured)
-		err.Limit = core.QueueGroupsConfiguredMax
+		return withLimit(core.QueueGroupsConfiguredMax, proto.CodeGroupFull.Errorf("the limit of %d queue groups with their own settings has been reached: unset the settings of unused groups",
+			configured))
 	case before == nil && m.queueGroups.size >= core.QueueGroupsConfiguredMax+pausedGroupsMax:
-		err = proto.CodeGroupFull.Errorf("the limit of %d queue groups that are paused or have their own settings has been reached: resume unused groups, including deleted ones",
-			m.queueGroups.size)
-		err.Limit = uint64(m.queueGroups.size)
+		return withLimit(uint64(m.queueGroups.size), proto.CodeGroupFull.Errorf("the limit of %d queue groups that are paused or have their own settings has been reached: resume unused groups, including deleted ones",
+			m.queueGroups.size))
 	}
-	return err
+	return nil
 }
 
 // appendQueueGroups appends the queue group settings to a snapshot.
 func (m *Metadata) appendQueueGroups(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.queueGroups.size))
-	m.queueGroups.all(func(name string, g *core.QueueGroup) bool {
+	for name, g := range m.queueGroups.all {
 		b = (&QueueAlter{name, settingsOf(g.Overrides)}).append(b)
-		return true
-	})
+	}
 	return b
 }
 

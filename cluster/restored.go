@@ -22,7 +22,7 @@ func (m *Metadata) RestoredFor(clusterID string, node NodeRegister, now time.Tim
 	if !m.Clustered() && m.defaults != nil && m.defaults.config == n.options.Defaults {
 		n.defaults = nil // a single broker keeps following its configuration
 	}
-	m.byName.all(func(_ string, before *core.Topic) bool {
+	for _, before := range m.byName.all {
 		topic := *before
 		topic.Overrides, topic.Config.LeaderRacks = maps.Clone(before.Overrides), ""
 		delete(topic.Overrides, keyLeaderRacks)
@@ -32,8 +32,7 @@ func (m *Metadata) RestoredFor(clusterID string, node NodeRegister, now time.Tim
 			n.setPin(p.ID, nil)
 		}
 		n.topicPut(&topic, topic.Config.Queue.DeadLetterTopic)
-		return true
-	})
+	}
 	n.setDefaultRacks("", new(Change))
 	n.SkipAhead(now)
 	_, err := n.Apply(&node)

@@ -27,26 +27,21 @@ const (
 // same bytes.
 func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	version := uint16(snapshotVersion)
-	if m.featureLevel >= core.LevelCluster {
-		version = snapshotVersionCluster
-	}
-	if m.featureLevel >= core.LevelQueues {
-		version = snapshotVersionQueues
-	}
-	if m.featureLevel >= core.LevelSafeguards {
-		version = snapshotVersionSafeguards
-	}
-	if len(m.remote.Tokens) > 0 || m.restoredEpoch != 0 {
-		version = snapshotVersionTiering
-	}
-	if m.hasDowntime() {
-		version = snapshotVersionDowntime
-	}
-	if m.hasMaintenance() {
-		version = snapshotVersionMaintenance
-	}
-	if m.pins.size > 0 {
+	switch {
+	case m.pins.size > 0:
 		version = snapshotVersionPins
+	case m.hasMaintenance():
+		version = snapshotVersionMaintenance
+	case m.hasDowntime():
+		version = snapshotVersionDowntime
+	case len(m.remote.Tokens) > 0 || m.restoredEpoch != 0:
+		version = snapshotVersionTiering
+	case m.featureLevel >= core.LevelSafeguards:
+		version = snapshotVersionSafeguards
+	case m.featureLevel >= core.LevelQueues:
+		version = snapshotVersionQueues
+	case m.featureLevel >= core.LevelCluster:
+		version = snapshotVersionCluster
 	}
 	b = binary.BigEndian.AppendUint16(b, version)
 	b = binary.BigEndian.AppendUint64(b, m.epoch)
@@ -61,10 +56,9 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 		b = append(binary.BigEndian.AppendUint32(b, uint32(n.ID)), n.DirectoryID[:]...)
 	}
 	b = binary.BigEndian.AppendUint32(b, uint32(m.byName.size))
-	m.byName.all(func(_ string, topic *core.Topic) bool {
+	for _, topic := range m.byName.all {
 		b = appendTopic(b, topic)
-		return true
-	})
+	}
 	if version >= snapshotVersionCluster {
 		b = m.appendCluster(b)
 		b = appendText(b, string(m.access.Append(nil)))
@@ -115,7 +109,7 @@ func (m *Metadata) appendCluster(b []byte) []byte {
 	}
 	count, at := uint32(0), len(b)
 	b = append(b, 0, 0, 0, 0)
-	m.byName.all(func(_ string, topic *core.Topic) bool {
+	for _, topic := range m.byName.all {
 		for i := range topic.Partitions {
 			p := &topic.Partitions[i]
 			u, open := m.transitions.get(p.ID)
@@ -127,8 +121,7 @@ func (m *Metadata) appendCluster(b []byte) []byte {
 			b = binary.BigEndian.AppendUint32(b, uint32(p.LeaderEpoch))
 			b = appendNodes(appendNodes(appendNodes(b, p.Voters), u.base), u.target)
 		}
-		return true
-	})
+	}
 	binary.BigEndian.PutUint32(b[at:], count)
 	return b
 }
@@ -143,12 +136,7 @@ func appendTopic(b []byte, topic *core.Topic) []byte {
 		b = binary.BigEndian.AppendUint32(b, run.count)
 		b = binary.BigEndian.AppendUint32(b, uint32(run.leader))
 	}
-	settings := make([]Setting, 0, len(topic.Overrides))
-	for key, value := range topic.Overrides {
-		settings = append(settings, Setting{key, value})
-	}
-	sortSettings(settings)
-	return appendSettings(b, settings)
+	return appendSettings(b, settingsOf(topic.Overrides))
 }
 
 // Restore replaces the state with a snapshot. On error the state is unchanged.
@@ -275,9 +263,7 @@ func (m *Metadata) restoreTopic(r *reader) error {
 		}
 	}
 	topic.Partitions = slices.Clip(topic.Partitions)
-	for _, s := range r.settings() {
-		topic.Overrides[s.Key] = s.Value
-	}
+	putSettings(topic.Overrides, r.settings())
 	topic.Config = m.config(topic)
 	m.partitions += len(topic.Partitions)
 	m.topicPut(topic, "")

@@ -32,21 +32,18 @@ func (m *Metadata) tierDeadLetterTopics(source *core.Topic, change *Change) {
 		return
 	}
 	m.tierUnlessSet(source.Config.Queue.DeadLetterTopic, change)
-	m.queueGroups.all(func(_ string, g *core.QueueGroup) bool {
+	for _, g := range m.queueGroups.all {
 		m.tierUnlessSet(g.Config.Retry.OwnDeadLetterTopic(), change)
-		return true
-	})
+	}
 }
 
 // tierGroupDeadLetterTopic tiers a queue group's new dead-letter topic if any topic is tiered.
 func (m *Metadata) tierGroupDeadLetterTopic(name string, change *Change) {
-	found := false
-	m.byName.all(func(_ string, topic *core.Topic) bool {
-		found = found || tieredByOwnSetting(topic)
-		return !found
-	})
-	if found {
-		m.tierUnlessSet(name, change)
+	for _, topic := range m.byName.all {
+		if tieredByOwnSetting(topic) {
+			m.tierUnlessSet(name, change)
+			return
+		}
 	}
 }
 

@@ -144,20 +144,14 @@ func (b *branch[K, V]) depth() int {
 func (b *branch[K, V]) balance() *branch[K, V] {
 	switch lean := b.left.depth() - b.right.depth(); {
 	case lean > 1:
-		left := *b.left
-		if left.left.depth() < left.right.depth() {
+		if left := *b.left; left.left.depth() < left.right.depth() {
 			b.left = left.rotateLeft()
-			return b.rotateRight()
 		}
-		b.left = &left
 		return b.rotateRight()
 	case lean < -1:
-		right := *b.right
-		if right.right.depth() < right.left.depth() {
+		if right := *b.right; right.right.depth() < right.left.depth() {
 			b.right = right.rotateRight()
-			return b.rotateLeft()
 		}
-		b.right = &right
 		return b.rotateLeft()
 	}
 	b.height = 1 + max(b.left.depth(), b.right.depth())

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -48,10 +49,7 @@ func (m *Metadata) PlanCreate(r *proto.CreateTopicRequest, id core.TopicID,
 	if err := m.checkNameUnused(r.Name); err != nil {
 		return nil, err
 	}
-	partitions := r.Partitions
-	if partitions == 0 {
-		partitions = rules.PartitionsDefault
-	}
+	partitions := cmp.Or(r.Partitions, rules.PartitionsDefault)
 	if err := m.partitionsAllowed(r.Name, partitions, 0, nil); err != nil {
 		return nil, err
 	}
@@ -105,15 +103,11 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 	}
 	set, errs := parseTopicSettings(r.Set, r.Unset)
 	after := make(map[string]string, len(topic.Overrides)+len(set))
-	for key, value := range topic.Overrides {
-		after[key] = value
-	}
+	maps.Copy(after, topic.Overrides)
 	for _, key := range r.Unset {
 		delete(after, key)
 	}
-	for key, value := range set {
-		after[key] = value
-	}
+	maps.Copy(after, set)
 	if err := m.configAllowed(topic.Name, after, topic.Config, errs); err != nil {
 		return nil, nil, err
 	}
@@ -138,10 +132,8 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 // PlanRegister returns the command that binds the node to its data directory, or nil if it is
 // already bound.
 func (m *Metadata) PlanRegister(node core.NodeID, directoryID [16]byte) (*NodeRegister, error) {
-	for _, n := range m.nodes {
-		if n.ID == node && n.DirectoryID == directoryID {
-			return nil, nil
-		}
+	if n := m.Node(node); n != nil && n.DirectoryID == directoryID {
+		return nil, nil
 	}
 	if err := m.nodeAllowed(node, directoryID); err != nil {
 		return nil, err
@@ -207,10 +199,8 @@ func topicUnknown(name string, id core.TopicID) *proto.Error {
 func (m *Metadata) partitionsAllowed(name string, count uint32, before int,
 	to Placement) *proto.Error {
 	if count < 1 || count > core.PartitionsPerTopicMax {
-		err := proto.CodeInvalidPartitionCount.Errorf("topic %s cannot have %d partitions: the number must be 1 to %d",
-			core.Quote(name), count, core.PartitionsPerTopicMax)
-		err.Limit = core.PartitionsPerTopicMax
-		return err
+		return withLimit(core.PartitionsPerTopicMax, proto.CodeInvalidPartitionCount.Errorf("topic %s cannot have %d partitions: the number must be 1 to %d",
+			core.Quote(name), count, core.PartitionsPerTopicMax))
 	}
 	if to != nil && int(count) > before {
 		return m.placementAllowed(to, int(count)-before)
@@ -220,10 +210,8 @@ func (m *Metadata) partitionsAllowed(name string, count uint32, before int,
 	}
 	room := core.PartitionsPerNodeMax - m.partitions
 	if added := int(count) - before; added > room {
-		err := proto.CodeInvalidPartitionCount.Errorf("topic %s needs %d more partitions, but the broker already has %d and its limit is %d, so only %d more fit",
-			core.Quote(name), added, m.partitions, core.PartitionsPerNodeMax, room)
-		err.Limit = uint64(before + room)
-		return err
+		return withLimit(uint64(before+room), proto.CodeInvalidPartitionCount.Errorf("topic %s needs %d more partitions, but the broker already has %d and its limit is %d, so only %d more fit",
+			core.Quote(name), added, m.partitions, core.PartitionsPerNodeMax, room))
 	}
 	return nil
 }
@@ -237,11 +225,9 @@ func keepsDedupWindow(topic *core.Topic, set, after map[string]string) bool {
 }
 
 func errFewerPartitions(topic *core.Topic, count uint32) *proto.Error {
-	err := proto.CodeInvalidPartitionCount.Errorf("topic %s cannot shrink from %d to %d partitions: the partition count must be between %d and %d",
+	return withLimit(core.PartitionsPerTopicMax, proto.CodeInvalidPartitionCount.Errorf("topic %s cannot shrink from %d to %d partitions: the partition count must be between %d and %d",
 		core.Quote(topic.Name), len(topic.Partitions), count, len(topic.Partitions),
-		core.PartitionsPerTopicMax)
-	err.Limit = core.PartitionsPerTopicMax
-	return err
+		core.PartitionsPerTopicMax))
 }
 
 // parseTopicSettings is parseSettings for a topic.
@@ -343,10 +329,7 @@ func (m *Metadata) configAllowed(name string, given map[string]string, before co
 }
 
 func settingsOf(given map[string]string) []Setting {
-	if len(given) == 0 {
-		return nil
-	}
-	settings := make([]Setting, 0, len(given))
+	var settings []Setting
 	for key, value := range given {
 		settings = append(settings, Setting{key, value})
 	}
@@ -357,4 +340,18 @@ func settingsOf(given map[string]string) []Setting {
 // sortSettings sorts by key, so that map iteration order never affects a command or a snapshot.
 func sortSettings(settings []Setting) {
 	slices.SortFunc(settings, func(a, b Setting) int { return cmp.Compare(a.Key, b.Key) })
+}
+
+// putSettings adds settings to a map, and returns the map.
+func putSettings(to map[string]string, settings []Setting) map[string]string {
+	for _, s := range settings {
+		to[s.Key] = s.Value
+	}
+	return to
+}
+
+// withLimit sets an error's Limit, and returns the error.
+func withLimit(limit uint64, err *proto.Error) *proto.Error {
+	err.Limit = limit
+	return err
 }

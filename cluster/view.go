@@ -73,12 +73,7 @@ func (v *view) Leader(id core.PartitionID) (node core.NodeID, known bool) {
 }
 
 func (v *view) TopicsAfter(name string, each func(*core.Topic) bool) {
-	visit := func(_ string, topic *core.Topic) bool { return each(topic) }
-	if name == "" { // no topic has the empty name: begin with the first
-		v.byName.all(visit)
-		return
-	}
-	v.byName.after(name, visit)
+	v.byName.after(name, func(_ string, topic *core.Topic) bool { return each(topic) })
 }
 
 // Retired reports whether a data directory was decommissioned or replaced.

@@ -76,8 +76,7 @@ func (l *Liveness) Closed(s *Session, err error, now int64) {
 		return
 	}
 	n.heartbeat, n.until = nil, now+int64(HeartbeatTimeout)
-	var why *Rejection
-	if errors.As(err, &why) && why.Reason == ReasonTimeout {
+	if why, ok := errors.AsType[*Rejection](err); ok && why.Reason == ReasonTimeout {
 		if n.hearsUs = false; !why.Remote {
 			n.until = now // it has already been silent for HeartbeatTimeout
 		}

@@ -153,10 +153,8 @@ func (p *Peers) Closed(s *Session, err error) {
 	if errors.Is(err, ErrLost) && s.peer.Node != 0 {
 		p.RequestRedial(s.peer.Node)
 	}
-	silent := false
-	if why := (*Rejection)(nil); errors.As(err, &why) {
-		silent = why.Reason == ReasonTimeout && p.Liveness.byHeartbeat(s) != nil
-	}
+	why, rejected := errors.AsType[*Rejection](err)
+	silent := rejected && why.Reason == ReasonTimeout && p.Liveness.byHeartbeat(s) != nil
 	p.Liveness.Closed(s, err, p.now)
 	p.Owner.Closed(s, err)
 	if !silent {
