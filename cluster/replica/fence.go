@@ -65,12 +65,7 @@ func (r *Replicator) handlePromiseRequest(c *peer, a promiseRequest) {
 
 // handleResponse handles a replica's response with its promise and log end.
 func (r *Replicator) handleResponse(from core.NodeID, a *response) {
-	s, known := r.slots[a.partition]
-	if !known {
-		return
-	}
-	p := &r.partitions[s]
-	at := p.followerIndex(from)
+	s, p, at := r.findFollower(a.partition, from)
 	if at < 0 || p.role == roleFollower || a.epoch < p.Promise.Epoch {
 		return
 	}
@@ -189,12 +184,7 @@ func (r *Replicator) handleTailRequest(c *peer, want logRange) {
 
 // handleTail appends entries from a newer log to a replica that is opening an epoch.
 func (r *Replicator) handleTail(from core.NodeID, t logRange, frames []byte) {
-	s, known := r.slots[t.partition]
-	if !known {
-		return
-	}
-	p := &r.partitions[s]
-	at := p.followerIndex(from)
+	s, p, at := r.findFollower(t.partition, from)
 	if at < 0 || !p.IsOpening() || p.Promise.Epoch != t.epoch || !p.followers[at].responded {
 		return
 	}

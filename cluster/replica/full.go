@@ -68,12 +68,7 @@ func (r *Replicator) handleDiskFull(c *peer, full logRange) {
 	if full.partition == 0 {
 		c.deliveryRoom = int64(full.prev.Index)
 	}
-	s, known := r.slots[full.partition]
-	if !known {
-		return
-	}
-	p := &r.partitions[s]
-	at := p.followerIndex(c.Node)
+	_, p, at := r.findFollower(full.partition, c.Node)
 	if at < 0 || !p.leading() || full.epoch != p.Promise.Epoch {
 		return
 	}

@@ -90,15 +90,11 @@ func (r *Replicator) sendCommonPosition(s Slot, p *partition, followerIndex int)
 // handlePieceRequest reads a piece for a follower. The follower retries unanswered requests, so
 // none are queued here when the link has no credit or the disk is slow.
 func (r *Replicator) handlePieceRequest(c *peer, w pieceWindow) {
-	s, known := r.slots[w.partition]
-	if !known {
+	s, p, at := r.findFollower(w.partition, c.Node)
+	if at < 0 || p.stored == nil || w.epoch != p.Promise.Epoch {
 		return
 	}
-	p := &r.partitions[s]
-	l, at := p.stored, p.followerIndex(c.Node)
-	if l == nil || at < 0 || w.epoch != p.Promise.Epoch {
-		return
-	}
+	l := p.stored
 	p.Acked(c.Node, w.epoch, min(w.acked, p.closed.Index))
 	r.markDirty(s, p)
 	f := &p.followers[at]

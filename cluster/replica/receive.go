@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // Message handles a message from another shard. It returns an error if the message is malformed.
@@ -75,4 +76,15 @@ func each[T any](body []byte, parse func([]byte) (T, []byte, error), handle func
 		body = rest
 	}
 	return nil
+}
+
+// findFollower returns a partition and the index of a node among its followers. The index is -1 if
+// the partition is unknown or the node is not its follower.
+func (r *Replicator) findFollower(id core.PartitionID, node core.NodeID) (Slot, *partition, int) {
+	s, known := r.slots[id]
+	if !known {
+		return 0, nil, -1
+	}
+	p := &r.partitions[s]
+	return s, p, p.followerIndex(node)
 }

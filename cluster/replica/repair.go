@@ -60,12 +60,7 @@ func (r *Replicator) reportCorruption(p *partition) {
 // handleCorruption handles a follower's report that its log is corrupt at an offset. The leader
 // responds with messageIntact, unless its own log is known to be corrupt at that offset too.
 func (r *Replicator) handleCorruption(c *peer, d corruptionReport) {
-	s, known := r.slots[d.partition]
-	if !known {
-		return
-	}
-	p := &r.partitions[s]
-	at := p.followerIndex(c.Node)
+	_, p, at := r.findFollower(d.partition, c.Node)
 	if at < 0 || p.stored == nil || c.node.shards == 0 {
 		return
 	}

@@ -24,13 +24,8 @@ func (r *Replicator) reportUnopened(c *peer, a promiseRequest) {
 
 // handleUnopened allows a replica to start over if no committed entry depends on it.
 func (r *Replicator) handleUnopened(c *peer, a promiseRequest) {
-	s, known := r.slots[a.partition]
-	if !known || c.node.shards == 0 {
-		return
-	}
-	p := &r.partitions[s]
-	at := p.followerIndex(c.Node)
-	if at < 0 || p.Promise.Epoch != a.epoch {
+	_, p, at := r.findFollower(a.partition, c.Node)
+	if at < 0 || c.node.shards == 0 || p.Promise.Epoch != a.epoch {
 		return
 	}
 	p.followers[at].unopened = true

@@ -169,9 +169,7 @@ func (r *Replicator) promiseChanged(s Slot, p *partition, before Promise) {
 	if p.Promise == before {
 		return
 	}
-	if p.Promise.Epoch != before.Epoch || p.Promise.Leader != before.Leader {
-		r.resetEpoch(s, p)
-	}
+	r.resetEpoch(s, p)
 	// Tell the old leader that it has been replaced. If it is idle and cut off from the metadata,
 	// it has no other way to find out, and neither do the consumers waiting on it.
 	if c := p.leader.peer; c != nil && c.Node == before.Leader && c.Node != p.Promise.Leader &&
