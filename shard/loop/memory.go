@@ -11,26 +11,10 @@ import (
 // budget holds the sizes of a node's arenas. They come from core.MemoryPlan, unless a simulation
 // replaces them.
 type budget struct {
-	ingest int64 // per reactor and shard, for incoming batches
-	local  int64 // a shard's own arena: tail cache, journal writes, reads
-	reads  int64 // a shard's arena for reads only, in case log tails fill local
-	cache  int64 // part of local that keeps written frames for readers
-	hold   int64 // limit for a machine's batches and responses
-	burst  int64 // memory that durability-none topics may use beyond the cache, in ingest and local
-	// schedule is port.Options.ScheduleBytes; only a simulation sets it.
-	schedule int64
-
-	history    int64 // part of local that keeps older frames for readers, in addition to cache
-	recovery   int64 // heap for the frames that startup replays
-	guaranteed int64 // part of ingest that other shards cannot borrow
-	localYield int64 // the most that local gives up for the heap
-	ingestKept int64 // what ingest keeps while the heap is short
-	ingestMin  int64 // the same while the pool is exhausted too
-	shared     bool  // whether a reactor has one arena for all shards, instead of one for each
-
-	// Cluster nodes only.
-	links  int64  // arena per shard, holding other nodes' batches until its next turn
-	credit uint32 // bytes that one link may have in flight to this node
+	core.MemoryPlan
+	schedule int64  // port.Options.ScheduleBytes; only a simulation sets it
+	shared   bool   // whether a reactor has one arena for all shards, instead of one for each
+	credit   uint32 // bytes that one link may have in flight to this node
 }
 
 const (
@@ -48,11 +32,8 @@ const (
 // planBudget returns the sizes of a configuration's arenas.
 func planBudget(c *core.Config) budget {
 	p := core.PlanMemory(c)
-	return budget{history: p.History, recovery: int64(p.Recovery), guaranteed: p.IngestGuaranteed,
-		localYield: p.LocalYield, ingestKept: p.IngestKept, ingestMin: p.IngestMin,
-		shared: p.Ingest*int64(c.Broker.Shards) >= arena.SharedBytesMin,
-		ingest: p.Ingest, local: p.Local, reads: p.Reads, cache: p.Cache, hold: p.Hold,
-		burst: p.Burst, links: p.Links, credit: uint32(min(p.Links/2, creditMax))}
+	return budget{MemoryPlan: *p, credit: uint32(min(p.Links/2, creditMax)),
+		shared: p.Ingest*int64(c.Broker.Shards) >= arena.SharedBytesMin}
 }
 
 // reserveIngest reserves a reactor's memory for incoming batches, and returns each shard's share.
@@ -63,7 +44,7 @@ func (n *Node) reserveIngest(reactor int) ([]*arena.Share, error) {
 	}
 	var shares []*arena.Share
 	for len(shares) < shards {
-		memory, err := arena.New(n.budget.ingest * int64(sharing))
+		memory, err := arena.New(n.budget.Ingest * int64(sharing))
 		if err != nil {
 			return nil, err
 		}
@@ -71,7 +52,7 @@ func (n *Node) reserveIngest(reactor int) ([]*arena.Share, error) {
 		if n.options.Prefault {
 			memory.KeepReady(func() int64 { return n.readyIngestBytes(sharing) })
 		}
-		shares = append(shares, memory.Divide(sharing, n.budget.guaranteed, slabOrigin(reactor))...)
+		shares = append(shares, memory.Divide(sharing, n.budget.IngestGuaranteed, slabOrigin(reactor))...)
 		if n.options.StateMemory != nil {
 			shares[len(shares)-1].Lend(func() int64 { return n.ingestToLend(int64(sharing)) })
 		}
@@ -82,20 +63,20 @@ func (n *Node) reserveIngest(reactor int) ([]*arena.Share, error) {
 // ingestToLend returns what the heap needs of a reactor's arena that serves some shards.
 func (n *Node) ingestToLend(shards int64) int64 {
 	const block = core.SlabClassBytesMax
-	state, least, threads := n.options.StateMemory, n.budget.ingestKept, n.options.Config.Broker
+	state, least, threads := n.options.StateMemory, n.budget.IngestKept, n.options.Config.Broker
 	if state.PoolExhausted() {
-		least = n.budget.ingestMin
+		least = n.budget.IngestMin
 	}
 	wanted := (state.Lent() + n.shortfallAfterCache()) / int64(threads.Reactors*threads.Shards) * shards
-	return min(wanted, max(0, n.budget.ingest-least)*shards/block*block) // the arena would round up
+	return min(wanted, max(0, n.budget.Ingest-least)*shards/block*block) // the arena would round up
 }
 
 // yieldToHeap makes a shard's arenas shrink while the heap needs more than its part of the plan. The
 // local arena gives up as much as its tail cache, and reads gives up the room that readsMin has added.
 func (n *Node) yieldToHeap(local, reads *arena.Local) {
 	if state, b := n.options.StateMemory, n.budget; state != nil {
-		local.Limit(n.shrinking(b.local, b.local-b.localYield, state.Shortfall.Load))
-		reads.Limit(n.shrinking(b.reads, b.reads, state.Shortfall.Load))
+		local.Limit(n.shrinking(b.Local, b.Local-b.LocalYield, state.Shortfall.Load))
+		reads.Limit(n.shrinking(b.Reads, b.Reads, state.Shortfall.Load))
 	}
 }
 
@@ -114,7 +95,7 @@ func (n *Node) shrinking(planned, least int64, shortfall func() int64) func() in
 // and for downloads make up for that, which costs throughput.
 func (n *Node) shortfallAfterCache() int64 {
 	if state := n.options.StateMemory; state != nil {
-		return max(0, state.Shortfall.Load()-n.budget.localYield*int64(n.options.Config.Broker.Shards))
+		return max(0, state.Shortfall.Load()-n.budget.LocalYield*int64(n.options.Config.Broker.Shards))
 	}
 	return 0
 }

@@ -54,7 +54,7 @@ func TestAShardsArenasShrinkWhileTheHeapIsShort(t *testing.T) {
 		t.Cleanup(func() { closeMemory(memory) })
 		return memory
 	}
-	local, reads := reserve(n.budget.local), reserve(readsMin)
+	local, reads := reserve(n.budget.Local), reserve(readsMin)
 	n.yieldToHeap(local, reads)
 	for _, step := range []struct{ shortfall, want int64 }{{0, 60}, {4, 44}, {100, 32}, {0, 60}} {
 		state.Shortfall.Store(step.shortfall << 20)

@@ -19,7 +19,7 @@ func (n *Node) wireNodes() error {
 		LatestTime: latest, ClockCeiling: latest + jumpMax - n.clock.Monotonic(),
 		LinkThreads: make([]mail.Kicker, threads)}
 	for i := range shards {
-		memory, err := arena.New(n.budget.links)
+		memory, err := arena.New(n.budget.Links)
 		if err != nil {
 			return fmt.Errorf("cannot reserve memory for replication: %w", err)
 		}

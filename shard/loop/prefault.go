@@ -42,7 +42,7 @@ func (n *Node) readyBytes() int64 {
 	}
 	c := n.options.Config
 	bytes := max(0, n.replicas.Load()-smallNodeReplicas) * readyFlushes * int64(c.Storage.FlushBytes)
-	return min(min(bytes, readyBytesMax)/int64(c.Broker.Shards), n.budget.cache)
+	return min(min(bytes, readyBytesMax)/int64(c.Broker.Shards), n.budget.Cache)
 }
 
 // readyIngestBytes is like readyBytes, for a reactor's arena that serves some shards.

@@ -32,7 +32,7 @@ func TestThePlanCountsTheRings(t *testing.T) {
 		})
 		n := newNode(Options{Config: c, Cluster: new(Cluster), Disks: memDisks{mem.New()}, Clock: &handClock{now: 1},
 			Log: slog.New(slog.DiscardHandler)})
-		n.budget.ingest, n.budget.links = core.SlabClassBytesMax, core.SlabClassBytesMax // saves address space
+		n.budget.Ingest, n.budget.Links = core.SlabClassBytesMax, core.SlabClassBytesMax // saves address space
 		for range c.Broker.Shards {
 			n.wakers = append(n.wakers, new(stepWaker))
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -67,22 +68,16 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	n := newNode(o.Options)
 	n.slots.Requests, n.slots.Responses = cmp.Or(o.RequestSlots, n.slots.Requests), cmp.Or(o.ResponseSlots, n.slots.Responses)
 	n.slots.Nodes, n.slots.BetweenShards = cmp.Or(o.MessageSlots, n.slots.Nodes), cmp.Or(o.MessageSlots, n.slots.BetweenShards)
-	planned := n.budget
-	n.budget = budget{
-		ingest: cmp.Or(o.IngestBytes, n.budget.ingest), local: cmp.Or(o.LocalBytes, n.budget.local),
-		burst: cmp.Or(o.BurstBytes, n.budget.burst),
-		reads: n.budget.reads, links: n.budget.links, credit: cmp.Or(o.Credit, n.budget.credit),
-		cache: cmp.Or(o.CacheBytes, n.budget.cache), hold: cmp.Or(o.HoldBytes, n.budget.hold),
-		schedule: o.ScheduleBytes,
-	}
-	n.budget.history = cmp.Or(o.HistoryBytes, planned.history)
-	n.budget.guaranteed, n.budget.shared = planned.guaranteed, planned.shared
+	b := &n.budget
+	b.Cache, b.History = cmp.Or(o.CacheBytes, b.Cache), cmp.Or(o.HistoryBytes, b.History)
+	b.Hold, b.Burst = cmp.Or(o.HoldBytes, b.Hold), cmp.Or(o.BurstBytes, b.Burst)
+	b.credit, b.schedule, b.Recovery = cmp.Or(o.Credit, b.credit), o.ScheduleBytes, 0
 	if o.IngestBytes != 0 { // let shards compete for an arena, however small it is
-		n.budget.guaranteed, n.budget.shared = o.IngestBytes/2, true
+		b.Ingest, b.IngestGuaranteed, b.shared = o.IngestBytes, o.IngestBytes/2, true
 	}
-	n.budget.ingestKept, n.budget.ingestMin, n.budget.localYield = n.budget.ingest, n.budget.ingest, o.LocalYield
-	n.budget.ingest += o.IngestYield
-	n.budget.local += o.LocalYield
+	b.IngestKept, b.IngestMin, b.LocalYield = b.Ingest, b.Ingest, o.LocalYield
+	b.Ingest += o.IngestYield
+	b.Local = cmp.Or(o.LocalBytes, b.Local) + o.LocalYield
 	n.topicIDs = func() (id core.TopicID) {
 		_, err := io.ReadFull(o.Random, id[:])
 		core.Assert(err == nil, "the random source of a stepwise node must never fail")
@@ -162,12 +157,7 @@ func (s *Stepwise) prepare(m anyArena) {
 
 // Ready reports whether every shard serves.
 func (s *Stepwise) Ready() bool {
-	for _, l := range s.loops {
-		if !l.machine.Ready() {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(s.loops, func(l *Loop) bool { return !l.machine.Ready() })
 }
 
 // Turn runs one turn of a shard. It returns how many nanoseconds the shard sleeps, unless it is
@@ -287,11 +277,9 @@ func (s *Stepwise) Abandon() {
 	for _, w := range s.wakers {
 		_ = w.Close()
 	}
-	for _, list := range [][]anyArena{s.arenas, s.locals} {
-		for _, a := range list {
-			if a, ok := a.(interface{ Abandon() error }); ok {
-				_ = a.Abandon()
-			}
+	for _, a := range slices.Concat(s.arenas, s.locals) {
+		if a, ok := a.(interface{ Abandon() error }); ok {
+			_ = a.Abandon()
 		}
 	}
 }

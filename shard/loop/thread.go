@@ -70,12 +70,12 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		return nil, fmt.Errorf("shard %d: cannot open the disk driver: %w", id, err)
 	}
 	n.placeKernelWorkers(id, driver)
-	memory, err := arena.NewLocal(n.budget.local)
+	memory, err := arena.NewLocal(n.budget.Local)
 	if err != nil {
 		_ = driver.Close()
 		return nil, fmt.Errorf("shard %d: cannot reserve memory: %w", id, err)
 	}
-	reads, err := arena.NewLocal(max(n.budget.reads, readsMin))
+	reads, err := arena.NewLocal(max(n.budget.Reads, readsMin))
 	if err != nil {
 		closeMemory(memory)
 		_ = driver.Close()
@@ -185,29 +185,29 @@ func (n *Node) storeOptions() segment.Options {
 		JournalSharesDrive:  n.journalSharesDrive(),
 		SerialJournalScan:   n.options.Cluster != nil, // other nodes serve meanwhile
 		ScrubNanos:          scrub,
-		CacheBytes:          n.budget.cache, OpenFiles: n.options.SegmentFiles,
+		CacheBytes:          n.budget.Cache, OpenFiles: n.options.SegmentFiles,
 		FreeBytesLow: int64(storage.MinFree), FlushBytes: int64(storage.FlushBytes),
 		Parallel: n.parallelFor, RetainNanos: int64(storage.RetentionInterval),
 		CompactNanos:   int64(storage.CompactionInterval),
 		ClockJumpNanos: int64(storage.ClockJumpMax),
 		LingerNanos:    parkBusyMax,
 		SpacingNanos:   n.spacing,
-		BurstBytes:     n.budget.burst,
+		BurstBytes:     n.budget.Burst,
 		BurstNanos: int64(min(n.options.Config.Durability.BurstTime,
 			n.options.Config.Broker.ShutdownTimeout/4)),
 		BootID: n.options.BootID,
 
-		HistoryBytes:     n.budget.history,
+		HistoryBytes:     n.budget.History,
 		CompactionMemory: n.options.Memory.Budget(memory.Compaction),
 		Decompress:       n.options.DecompressBudget,
-		RecoveryBytes:    n.budget.recovery,
+		RecoveryBytes:    int64(n.budget.Recovery),
 	}
 }
 
 func (n *Node) machineOptions(id core.ShardID) port.Options {
 	c := n.options.Config
 	o := port.Options{
-		Shard: id, Shards: c.Broker.Shards, Reactors: c.Broker.Reactors, MemoryBytes: n.budget.hold,
+		Shard: id, Shards: c.Broker.Shards, Reactors: c.Broker.Reactors, MemoryBytes: n.budget.Hold,
 		ScheduleBytes:  n.budget.schedule,
 		PartitionBytes: int64(c.Producer.PartitionMax),
 		FetchBytesMax:  int(c.Consumer.MaxFetchBytes), FetchRecordsMax: c.Consumer.MaxFetchMessages,
