@@ -211,9 +211,6 @@ func (p *appender) checkSize(batch proto.Batch) *proto.Error {
 
 // appendError converts a store error to a protocol error.
 func appendError(err error) *proto.Error {
-	if rejection, is := err.(*proto.Error); is {
-		return rejection
-	}
 	if errors.Is(err, segment.ErrEntryTooLarge) {
 		e := proto.CodeBatchTooLarge.Errorf("the batch is too large to store: the limit is %d bytes",
 			core.BatchBytesMax)

@@ -144,7 +144,7 @@ func (p *inspector) reject(r *mail.Request, err error) {
 func (p *inspector) inspectError(err error) *proto.Error {
 	code, _ := proto.CodeOf(err)
 	text := err.Error()
-	if e := (*proto.Error)(nil); errors.As(err, &e) && e.Text != "" {
+	if e, ok := errors.AsType[*proto.Error](err); ok && e.Text != "" {
 		text = e.Text // avoid repeating the code's name in the text
 	}
 	return code.Errorf("topic %s: %s", p.TopicLabel(), text)

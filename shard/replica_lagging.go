@@ -46,8 +46,7 @@ func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging
 // listLagging answers mail.MessageListLagging.
 func (m *Machine) listLagging(msg *mail.Message) {
 	var body []byte
-	for i := 0; i < len(m.replicas.bySlot); i++ {
-		r := m.replicas.bySlot[i]
+	for _, r := range m.replicas.bySlot {
 		if r == nil || r.serving == nil {
 			continue
 		}

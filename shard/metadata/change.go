@@ -139,16 +139,20 @@ func (c *change) advance() bool {
 	return true
 }
 
-// succeed responds to the requester.
-func (c *change) succeed() {
+// respond reports the outcome to the requester of the change. A nil err means success.
+func (c *change) respond(err *proto.Error) {
 	s := c.service
 	s.shard.Wheel.Disarm(&c.timer)
 	switch {
 	case c.done != nil:
-		c.done(nil)
+		c.done(err)
 	case c.group != nil:
-		c.groupDone(nil)
-	case !c.responded:
+		c.groupDone(err)
+	case c.responded:
+	case err != nil:
+		c.responded = true
+		s.shard.Reject(&c.request, err)
+	default:
 		c.responded = true
 		s.shard.Reply(&c.request, c.response)
 	}
@@ -177,16 +181,7 @@ func (c *change) sendCommand(kind mail.MessageKind, topic *core.Topic, number in
 // fail responds to a command that was rejected or lost.
 func (c *change) fail(err *proto.Error) {
 	s := c.service
-	s.shard.Wheel.Disarm(&c.timer)
-	switch {
-	case c.done != nil:
-		c.done(err)
-	case c.group != nil:
-		c.groupDone(err)
-	case !c.responded:
-		c.responded = true
-		s.shard.Reject(&c.request, err)
-	}
+	c.respond(err)
 	if _, ok := c.command.(*cluster.ProducerReserve); ok {
 		s.ids.failWaiting(s.shard, err)
 	}

@@ -72,7 +72,7 @@ func (l localLog) apply(c *change) bool {
 
 func (l localLog) finish(c *change) {
 	l.service.publish(l.service.state)
-	c.succeed()
+	c.respond(nil)
 }
 
 func (l localLog) pending() iter.Seq[*change] {

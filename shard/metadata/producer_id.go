@@ -62,8 +62,7 @@ func (ids *producerIDs) respond(shard *port.Shard, r *mail.Request) {
 // also applies reservations that it made before a restart or with an earlier data directory, and
 // those IDs may already be in use.
 func (s *Service) ownsReservation(r *cluster.ProducerReserve, state *cluster.Metadata) bool {
-	o := &s.shard.Options
-	return r.Node == o.Rules.Node && s.decider.registeredIn(state)
+	return r.Node == s.shard.Options.Rules.Node && s.decider.registeredIn(state)
 }
 
 // reserveAhead keeps a cluster node stocked with IDs, so that new producers are served during an

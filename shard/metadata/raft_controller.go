@@ -92,9 +92,7 @@ func (rn *raftNode) skipPause() {
 
 // liveNodes returns the other nodes that were heard from recently, in ascending order.
 func (rn *raftNode) liveNodes() []core.NodeID {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(rn.lastHeard)), func(node core.NodeID) bool {
-		return rn.shard.Now-rn.lastHeard[node] >= int64(peerTimeout)
-	})
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(rn.lastHeard)), rn.down)
 }
 
 // publishUnreachable tells client sessions which nodes are down, so that clients are not sent to
@@ -131,8 +129,7 @@ func (rn *raftNode) logLiveness(unreachable []core.NodeID) {
 		}
 	}
 	rn.loggedDown = slices.DeleteFunc(rn.loggedDown, func(node core.NodeID) bool {
-		at, heard := rn.lastHeard[node]
-		back := heard && rn.shard.Now-at < int64(peerTimeout)
+		back := !rn.down(node)
 		if back {
 			rn.shard.Ports.Log.Info("another node is up again", "peer", node)
 		}

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"time"
@@ -130,10 +131,7 @@ func (rn *raftNode) announceToken() {
 }
 
 func (rn *raftNode) renewInterval() time.Duration {
-	if every := rn.shard.Options.Cluster.RenewInterval; every != 0 {
-		return every
-	}
-	return renewIntervalDefault
+	return cmp.Or(rn.shard.Options.Cluster.RenewInterval, renewIntervalDefault)
 }
 
 // tokenPending reports whether the newest durable token is due to be registered.

@@ -223,7 +223,7 @@ func (rn *raftNode) finish(c *change) {
 // requester.
 func (rn *raftNode) complete(c *change) {
 	if len(c.followUps) == 0 {
-		c.succeed()
+		c.respond(nil)
 		return
 	}
 	c.command, c.followUps, c.guard = c.followUps[0], c.followUps[1:], nil

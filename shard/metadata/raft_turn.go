@@ -245,9 +245,7 @@ func (rn *raftNode) stop() {
 	}
 	rn.pendingReads = nil
 	for c := range rn.pending() {
-		if _, start := c.command.(*cluster.NodeStart); !start {
-			c.fail(port.ErrTimedOutRequest)
-		}
+		rn.failUnknown(c)
 	}
 	rn.proposed, rn.retries = nil, nil
 }

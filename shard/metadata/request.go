@@ -155,8 +155,7 @@ func (s *Service) alterQueue(r *mail.Request, body *proto.AlterQueueRequest) *pr
 		return err
 	}
 	if body.ValidateOnly {
-		s.shard.Reply(r, &proto.AlterQueueResponse{})
-		return nil
+		return s.validate(r, command, &proto.AlterQueueResponse{})
 	}
 	return s.submit(newChange(s, r, command, &proto.AlterQueueResponse{}, body.TimeoutMs))
 }

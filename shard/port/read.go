@@ -2,7 +2,6 @@ package port
 
 import (
 	"errors"
-	"slices"
 	"strconv"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -153,7 +152,7 @@ func (p *Partition) FailOverCorruptRead(r *segment.Read) bool {
 	if errors.Is(r.Err, ErrCorruptInBucket) {
 		return false // all replicas read the same objects
 	}
-	p.Unreadable = slices.ContainsFunc(p.Topic.Partitions[p.Number].Voters, p.Replica.IntactOn)
+	p.Unreadable = p.IntactElsewhere()
 	p.Shard.SawUnreadable = true
 	return p.Unreadable
 }

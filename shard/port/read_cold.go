@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/lookup"
@@ -112,18 +111,4 @@ func (f *fallback) ReadDone(r *segment.Read) {
 		p.readCold(r)
 	}
 	r.Owner.ReadDone(r)
-}
-
-// coldError returns the protocol error for a failed read from the bucket, or nil for other errors.
-func coldError(err error) *proto.Error {
-	switch err := err.(type) {
-	case *proto.Error:
-		return err
-	case *Download:
-		if err.Failure != nil {
-			return err.Failure
-		}
-		return ErrDownloading
-	}
-	return nil
 }

@@ -1,6 +1,7 @@
 package port
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/pulsemq/pulsemq/cluster/replica"
@@ -44,8 +45,11 @@ func Overloaded(text string) *proto.Error { return mail.Overloaded(text) }
 
 // StorageError converts a store error to a protocol error.
 func StorageError(err error) *proto.Error {
-	if cold := coldError(err); cold != nil {
-		return cold
+	switch err := err.(type) { // rejections, and reads from tiered storage
+	case *proto.Error:
+		return err
+	case *Download:
+		return cmp.Or(err.Failure, ErrDownloading)
 	}
 	corrupt, isCorrupt := errors.AsType[*segment.CorruptError](err)
 	switch {

@@ -192,8 +192,7 @@ func (f *fetch) ReadDone(r *segment.Read) {
 	p := f.partition
 	f.reading = false
 	if f.done {
-		r.Release()
-		f.releaseMemory()
+		f.discard(r)
 		f.release()
 		return
 	}
@@ -208,8 +207,7 @@ func (f *fetch) ReadDone(r *segment.Read) {
 			return
 		}
 		err := p.ReadError(r)
-		r.Release()
-		f.releaseMemory()
+		f.discard(r)
 		f.fail(err)
 		return
 	}
@@ -217,8 +215,7 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		// The topic's durability setting was raised during the read, which moved the high watermark
 		// back, or a follower has received its first transactional batch. Wait until the records
 		// are visible again.
-		r.Release()
-		f.releaseMemory()
+		f.discard(r)
 		f.enqueue()
 		return
 	}
@@ -246,23 +243,20 @@ func (f *fetch) ReadDone(r *segment.Read) {
 	found := r.Bytes
 	if !f.moreFollows && !f.waitExpired && found < f.bytesMin && r.Next >= f.readEnd() &&
 		found < f.bytesLeft {
-		r.Release()
-		f.releaseMemory()
+		f.discard(r)
 		f.waitFor(found)
 		return
 	}
 	if f.moreFollows && (found > f.bytesLeft || r.Records > f.recordsLeft) {
 		// Only the first batch of a response may exceed the limits.
-		r.Release()
-		f.releaseMemory()
+		f.discard(r)
 		f.respondEmpty()
 		return
 	}
 	if found == 0 { // only frames without records between offset and limit
 		// The skipped frames may be from later epochs, so the last epoch is unknown.
 		f.offset, f.lastEpoch = max(f.offset, r.Next), -1
-		r.Release()
-		f.releaseMemory()
+		f.discard(r)
 		if f.offset < f.readEnd() {
 			f.enqueue()
 		} else {
@@ -285,8 +279,7 @@ func (f *fetch) skipGap(r *segment.Read) bool {
 	}
 	p.Stats.Expired += int64(r.Filtered)
 	f.offset, f.lastEpoch, f.skippedGap = r.Next, core.LeaderEpoch(r.Term), true
-	r.Release()
-	f.releaseMemory()
+	f.discard(r)
 	f.enqueue()
 	return true
 }
@@ -366,6 +359,12 @@ func (f *fetch) Cancel() {
 		f.stopWaiting()
 	}
 	f.end()
+}
+
+// discard drops the result of a read, and returns its memory.
+func (f *fetch) discard(r *segment.Read) {
+	r.Release()
+	f.releaseMemory()
 }
 
 func (f *fetch) releaseMemory() {

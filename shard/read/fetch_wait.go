@@ -75,8 +75,7 @@ func (f *fetch) waitForMemory() {
 
 // awaitStore handles a read that the store was too busy for. The fetch waits as it does for memory.
 func (f *fetch) awaitStore(r *segment.Read) {
-	r.Release()
-	f.releaseMemory()
+	f.discard(r)
 	if f.set != nil && f.set.skipForMemory(f) {
 		f.end()
 		return
