@@ -110,10 +110,7 @@ func swapDirs(files core.FS, copied, dir string) error {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := files.SyncDir(path.Dir(dir)); err != nil {
-		return err
-	}
-	return files.SyncDir(format.CopiesDir)
+	return format.SyncDirs(files, path.Dir(dir), format.CopiesDir)
 }
 
 // install resets the log to the state that startup would recover from its new directory.

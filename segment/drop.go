@@ -1,8 +1,6 @@
 package segment
 
 import (
-	"errors"
-	"io/fs"
 	"path"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -116,10 +114,7 @@ func removeDir(files core.FS, dir string) error {
 	if err := files.RemoveAll(dir); err != nil {
 		return err
 	}
-	if err := files.SyncDir(path.Dir(dir)); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return format.IgnoreMissing(files.SyncDir(path.Dir(dir)))
 }
 
 // Done reports that the files are gone, or retries a failed removal of a replica.

@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -69,10 +68,8 @@ func (j *exportJob) Run() {
 // scanFile adds the frames of a segment. A missing file or unreadable blocks leave a gap.
 func (j *exportJob) scanFile(f *exportFile) error {
 	file, err := j.store.workerFS.copies.OpenRead(f.path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
+	if err != nil {
+		return format.IgnoreMissing(err)
 	}
 	defer file.Close()
 	size, err := file.Size()

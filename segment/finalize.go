@@ -2,7 +2,6 @@ package segment
 
 import (
 	"errors"
-	"io/fs"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -79,17 +78,12 @@ func (j *finalizeJob) Run() {
 		j.err = format.WriteIndexFile(files, j.indexTempPath, j.buf)
 	}
 	f, err := files.Open(j.path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return // it was removed meanwhile
-	}
 	if err != nil {
-		j.err = errors.Join(j.err, err)
+		j.err = errors.Join(j.err, format.IgnoreMissing(err)) // it may have been removed meanwhile
 		return
 	}
 	defer f.Close()
-	if err := f.Truncate(j.end); err != nil {
-		j.err = errors.Join(j.err, err)
-	}
+	j.err = errors.Join(j.err, f.Truncate(j.end))
 }
 
 // Done logs any error.

@@ -44,10 +44,7 @@ func (s *Store) Quarantine(known func(core.PartitionID) bool) error {
 		if err := format.WriteFile(s.ports.FS, name, b, true); err != nil {
 			return err
 		}
-		if err := s.ports.FS.SyncDir(datadir.QuarantineDir); err != nil {
-			return err
-		}
-		if err := s.ports.FS.SyncDir("."); err != nil {
+		if err := format.SyncDirs(s.ports.FS, datadir.QuarantineDir, "."); err != nil {
 			return err
 		}
 		s.stats.Quarantined++

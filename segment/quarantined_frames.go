@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -46,10 +45,7 @@ type quarantinedFile struct {
 func (s *Store) listQuarantined() error {
 	r, files := s.replay, s.ports.FS
 	entries, err := files.List(format.QuarantinedFramesDir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
+	if format.IgnoreMissing(err) != nil {
 		return fmt.Errorf("cannot list the journal data saved during an earlier startup: %w", err)
 	}
 	for _, e := range entries {
@@ -132,15 +128,11 @@ func (s *Store) readQuarantined(identity *LogIdentity, f *quarantinedFile, into 
 		return fmt.Errorf("cannot restore this partition's messages from %s: %w: %s; restore the file from a backup, or move it away to continue without those messages",
 			f.path, format.ErrQuarantinedFile, fmt.Sprintf(text, args...))
 	}
-	file, err := s.ports.FS.OpenRead(f.path)
+	file, size, err := format.OpenSized(s.ports.FS, f.path)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	size, err := file.Size()
-	if err != nil {
-		return err
-	}
 	var w format.ScanWindow
 	w.Reset(file, size)
 	end := size - format.QuarantinedEndBytes
@@ -274,10 +266,7 @@ func (s *Store) hold(id *LogIdentity) error {
 // writeQuarantined writes and fsyncs a file under a temporary name, then renames it.
 func (s *Store) writeQuarantined(id *LogIdentity, p *replay.Partition, name string) error {
 	files := s.ports.FS
-	if err := files.MakeDir(format.QuarantinedFramesDir); err != nil {
-		return err
-	}
-	if err := files.SyncDir("."); err != nil {
+	if err := format.MakeTopDir(files, format.QuarantinedFramesDir); err != nil {
 		return err
 	}
 	temp := name + format.TempSuffix
@@ -292,10 +281,7 @@ func (s *Store) writeQuarantined(id *LogIdentity, p *replay.Partition, name stri
 	if err := errors.Join(s.encodeQuarantined(&w, id, p), f.Close()); err != nil {
 		return errors.Join(err, format.RemoveIfExists(files, temp))
 	}
-	if err := files.Rename(temp, name); err != nil {
-		return err
-	}
-	return files.SyncDir(format.QuarantinedFramesDir)
+	return format.RenameDurably(files, temp, name)
 }
 
 // encodeQuarantined writes the content of a file. The frames are taken from the journal and from

@@ -227,15 +227,11 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 	if i+1 < len(l.segments) {
 		end = l.segments[i+1].header.BaseIndex
 	}
-	f, err := r.store.ports.FS.OpenRead(g.path)
+	f, size, err := format.OpenSized(r.store.ports.FS, g.path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return err
-	}
 	if err := sc.Open(f, size, &g.header); err != nil {
 		if w := &sc.Window; w.Unreadable > 0 {
 			err = fmt.Errorf("%w: %w", format.ErrUnreadable, w.Err)

@@ -96,10 +96,8 @@ func (s *Store) createSegmentNow(l *Log, first *chunk) (*segment, error) {
 	if err := files.MakeDir(dir); err != nil {
 		return nil, err
 	}
-	for _, parent := range []string{path.Dir(dir), format.TopicsDir} {
-		if err := files.SyncDir(parent); err != nil {
-			return nil, err
-		}
+	if err := format.SyncDirs(files, path.Dir(dir), format.TopicsDir); err != nil {
+		return nil, err
 	}
 	if err := s.createSegmentFileNow(g); err != nil {
 		if e := format.RemoveIfExists(files, g.path); e != nil {

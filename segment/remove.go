@@ -2,7 +2,6 @@ package segment
 
 import (
 	"errors"
-	"io/fs"
 
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -73,17 +72,12 @@ func (s *removals) newJob(g *segment) *removeFilesJob {
 
 // Run unlinks the files. A missing file is not an error.
 func (j *removeFilesJob) Run() {
+	files := j.environment.workerFS.deletion
 	for _, name := range j.names {
-		if err := j.environment.workerFS.deletion.Remove(name); err != nil &&
-			!errors.Is(err, fs.ErrNotExist) {
-			j.err = errors.Join(j.err, err)
-		}
+		j.err = errors.Join(j.err, format.RemoveIfExists(files, name))
 	}
 	if j.dir != "" {
-		if err := j.environment.workerFS.deletion.SyncDir(j.dir); err != nil &&
-			!errors.Is(err, fs.ErrNotExist) {
-			j.err = errors.Join(j.err, err)
-		}
+		j.err = errors.Join(j.err, format.IgnoreMissing(files.SyncDir(j.dir)))
 	}
 }
 

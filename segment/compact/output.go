@@ -30,10 +30,7 @@ func (o *Output) Path() string {
 // replaced segments are removed afterward. Their removal need not be durable, because
 // SupersededSegments finds them again.
 func (o *Output) Swap(files core.FS) error {
-	if err := files.Rename(o.Path()+format.TempSuffix, o.Path()); err != nil {
-		return err
-	}
-	return files.SyncDir(o.Dir)
+	return format.RenameDurably(files, o.Path()+format.TempSuffix, o.Path())
 }
 
 func (o *Output) discard(files core.FS) {

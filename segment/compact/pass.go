@@ -258,15 +258,11 @@ func (c *Pass) run() error {
 // walk calls each for the frames of a segment that are part of the log.
 func (c *Pass) walk(s *Segment,
 	each func(h *format.FrameHeader, payload []byte) error) error {
-	f, err := c.Files.OpenRead(s.path(c.Dir))
+	f, size, err := format.OpenSized(c.Files, s.path(c.Dir))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return err
-	}
 	if err := c.scanner.Open(f, min(size, format.AlignUp(s.End.Position)), &s.Header); err != nil {
 		return err
 	}

@@ -167,10 +167,7 @@ func open(files core.FS, o Options) (*Dir, error) {
 	if err := d.RenewJournalToken(false); err != nil {
 		return nil, err
 	}
-	if err := files.MakeDir(format.TopicsDir); err != nil {
-		return nil, err
-	}
-	return d, files.SyncDir(".")
+	return d, format.MakeTopDir(files, format.TopicsDir)
 }
 
 func (o *Options) applyDefaults() error {
@@ -232,10 +229,7 @@ func (d *Dir) checkUnused(identity, layout bool) error {
 // create initializes a directory that is empty or was left by an interrupted attempt. The layout
 // file is written last, so if it is missing, no data was ever stored.
 func (d *Dir) create(identity bool, o *Options) error {
-	if err := d.fs.MakeDir(format.MetaDir); err != nil {
-		return err
-	}
-	if err := d.fs.SyncDir("."); err != nil {
+	if err := format.MakeTopDir(d.fs, format.MetaDir); err != nil {
 		return err
 	}
 	if identity {
@@ -276,10 +270,7 @@ func (d *Dir) create(identity bool, o *Options) error {
 	if err := d.saveLayout(); err != nil {
 		return err
 	}
-	if err := d.fs.MakeDir(format.TopicsDir); err != nil {
-		return err
-	}
-	return d.fs.SyncDir(".")
+	return format.MakeTopDir(d.fs, format.TopicsDir)
 }
 
 // journalDiskShare limits new journals to 1/journalDiskShare of the free disk space.
@@ -322,10 +313,7 @@ func (d *Dir) createJournals(layout uint32, journals [][]format.JournalFile) err
 			return err
 		}
 	}
-	if err := d.journalFS.SyncDir(format.LayoutDir(layout)); err != nil {
-		return err
-	}
-	return d.journalFS.SyncDir(".")
+	return format.SyncDirs(d.journalFS, format.LayoutDir(layout), ".")
 }
 
 func (d *Dir) createJournal(layout uint32, shard core.ShardID, listed format.JournalFile,

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -64,15 +63,11 @@ func (d *Dir) AllocateJournal(shard core.ShardID) error {
 
 // replaceJournal replaces a journal file with a copy that is overwritten in place.
 func (d *Dir) replaceJournal(owner blockOwner, name string) error {
-	old, err := d.journalFS.OpenRead(name)
+	old, size, err := format.OpenSized(d.journalFS, name)
 	if err != nil {
 		return err
 	}
 	defer old.Close()
-	size, err := old.Size()
-	if err != nil {
-		return err
-	}
 	temp := name + format.TempSuffix
 	if err := d.journalFS.RemoveAll(temp); err != nil { // left by an interrupted attempt
 		return err
@@ -80,10 +75,7 @@ func (d *Dir) replaceJournal(owner blockOwner, name string) error {
 	if err := d.copyJournal(owner, old, temp, size); err != nil {
 		return errors.Join(err, d.journalFS.RemoveAll(temp))
 	}
-	if err := d.journalFS.Rename(temp, name); err != nil {
-		return err
-	}
-	return d.journalFS.SyncDir(path.Dir(name))
+	return format.RenameDurably(d.journalFS, temp, name)
 }
 
 func (d *Dir) copyJournal(owner blockOwner, old core.File, temp string, size int64) error {

@@ -3,7 +3,6 @@ package datadir
 import (
 	"bytes"
 	"errors"
-	"path"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -39,10 +38,7 @@ func putFile(files core.FS, name string, b []byte) error {
 	if err := format.WriteFile(files, name+format.TempSuffix, b, true); err != nil {
 		return err
 	}
-	if err := files.Rename(name+format.TempSuffix, name); err != nil {
-		return err
-	}
-	return files.SyncDir(path.Dir(name))
+	return format.RenameDurably(files, name+format.TempSuffix, name)
 }
 
 // repairMeta makes each file of meta/ and its copy the same.

@@ -96,10 +96,5 @@ func (d *Dir) quarantineDir(dir, to string) error {
 	if err := d.fs.Rename(dir, to); err != nil {
 		return err
 	}
-	for _, dir := range []string{path.Dir(to), QuarantineDir, ".", path.Dir(dir)} {
-		if err := d.fs.SyncDir(dir); err != nil {
-			return err
-		}
-	}
-	return nil
+	return format.SyncDirs(d.fs, path.Dir(to), QuarantineDir, ".", path.Dir(dir))
 }

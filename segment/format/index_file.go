@@ -171,15 +171,11 @@ func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoi
 	if x, err := LoadIndex(files, stem+IndexExtension, segment, sealed); err == nil {
 		return x, false, nil
 	}
-	f, err := files.OpenRead(stem + LogExtension)
+	f, size, err := OpenSized(files, stem+LogExtension)
 	if err != nil {
 		return nil, true, err
 	}
 	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return nil, true, err
-	}
 	if sealed.Position > 0 {
 		size = min(size, AlignUp(sealed.Position))
 	}

@@ -168,9 +168,7 @@ func (w *StateWrite) Run() {
 		w.Err = errors.Join(w.Err, RemoveIfExists(w.Files, fresh))
 		return
 	}
-	if w.Err = w.Files.Rename(fresh, name); w.Err == nil {
-		w.Err = w.Files.SyncDir(path.Dir(name))
-	}
+	w.Err = RenameDurably(w.Files, fresh, name)
 }
 
 // stateFileBytes returns the size of a state's file.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -18,15 +19,11 @@ func ReadFile(files core.FS, path string, bytesMax int64) ([]byte, error) {
 
 // readInto is like ReadFile, but uses room if the file fits in it.
 func readInto(files core.FS, path string, room []byte, bytesMax int64) ([]byte, error) {
-	f, err := files.OpenRead(path)
+	f, size, err := OpenSized(files, path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
 	if size > bytesMax {
 		return nil, fmt.Errorf("%s is %d bytes long, but the limit is %d", path, size, bytesMax)
 	}
@@ -37,6 +34,20 @@ func readInto(files core.FS, path string, room []byte, bytesMax int64) ([]byte, 
 		return nil, fmt.Errorf("%s: could read only %d of %d bytes: %w", path, n, size, err)
 	}
 	return room[:size], nil
+}
+
+// OpenSized opens a file for reading, and also returns its size.
+func OpenSized(files core.FS, path string) (core.File, int64, error) {
+	f, err := files.OpenRead(path)
+	if err != nil {
+		return nil, 0, err
+	}
+	size, err := f.Size()
+	if err != nil {
+		f.Close()
+		return nil, 0, err
+	}
+	return f, size, nil
 }
 
 // ReadFileHeader reads the header of a file of any size.
@@ -58,9 +69,22 @@ func ReadFileHeader(files core.FS, path string) (FileHeader, error) {
 const TempSuffix = ".new"
 
 // RemoveIfExists removes a file left by a failed attempt, if it exists.
-func RemoveIfExists(files core.FS, name string) error {
-	if err := files.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+func RemoveIfExists(files core.FS, name string) error { return IgnoreMissing(files.Remove(name)) }
+
+// IgnoreMissing returns err, or nil if it says that a file does not exist.
+func IgnoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// SyncDirs fsyncs directories in order, and stops at the first error.
+func SyncDirs(files core.FS, dirs ...string) error {
+	for _, dir := range dirs {
+		if err := files.SyncDir(dir); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -88,6 +112,22 @@ func WriteFile(files core.FS, name string, b []byte, durable bool) error {
 		return fmt.Errorf("write %s: %w", name, errors.Join(err, RemoveIfExists(files, name)))
 	}
 	return nil
+}
+
+// MakeTopDir durably creates a directory at the top of the data directory.
+func MakeTopDir(files core.FS, name string) error {
+	if err := files.MakeDir(name); err != nil {
+		return err
+	}
+	return files.SyncDir(".")
+}
+
+// RenameDurably renames a file within its directory, and fsyncs the directory.
+func RenameDurably(files core.FS, from, to string) error {
+	if err := files.Rename(from, to); err != nil {
+		return err
+	}
+	return files.SyncDir(path.Dir(to))
 }
 
 // FileExists reports whether a file exists.

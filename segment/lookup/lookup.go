@@ -91,15 +91,11 @@ func (l *Job) Run() {
 func (l *Job) Done() { l.OnDone(l) }
 
 func (l *Job) file(s *format.Scanner, source *Source) error {
-	f, err := l.Files.OpenRead(source.Path)
+	f, size, err := format.OpenSized(l.Files, source.Path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return err
-	}
 	if source.End > 0 {
 		size = min(size, source.End)
 	}

@@ -46,13 +46,8 @@ func (y *sourceFile) open(files core.FS, name string) error {
 		return nil
 	}
 	y.Close()
-	file, err := files.OpenRead(name)
+	file, size, err := format.OpenSized(files, name)
 	if err != nil {
-		return err
-	}
-	size, err := file.Size()
-	if err != nil {
-		file.Close()
 		return err
 	}
 	y.file, y.path = file, name

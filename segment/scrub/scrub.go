@@ -82,11 +82,8 @@ func (j *Job) checkIndexAndState() {
 			j.IndexErr = err
 		}
 	}
-	owner := j.Header
-	if _, err := format.LoadState(j.Files, stem+format.StateExtension, &owner,
-		j.Header.BaseOffset); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		j.StateErr = err
-	}
+	_, err := format.LoadState(j.Files, stem+format.StateExtension, &j.Header, j.Header.BaseOffset)
+	j.StateErr = format.IgnoreMissing(err)
 }
 
 // readFrames walks the frames of the range.

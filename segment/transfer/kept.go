@@ -2,7 +2,6 @@ package transfer
 
 import (
 	"errors"
-	"io/fs"
 	"math"
 	"path"
 	"slices"
@@ -60,21 +59,18 @@ func (d *Writer) writeKept() error {
 func MoveKept(files core.FS, dir, copyDir string) error {
 	name := path.Join(copyDir, keptName)
 	list, err := format.ReadFile(files, name, math.MaxInt32)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
+	if err != nil {
+		return format.IgnoreMissing(err)
 	}
 	for file := range strings.FieldsSeq(string(list)) {
-		if err := files.Rename(path.Join(dir, file), path.Join(copyDir, file)); err != nil &&
-			!errors.Is(err, fs.ErrNotExist) {
+		if err := files.Rename(path.Join(dir, file), path.Join(copyDir, file)); format.IgnoreMissing(err) != nil {
 			return err
 		}
 	}
 	if err := files.SyncDir(copyDir); err != nil {
 		return err
 	}
-	if err := files.SyncDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := files.SyncDir(dir); format.IgnoreMissing(err) != nil {
 		return err
 	}
 	return errors.Join(files.Remove(name), files.SyncDir(copyDir))

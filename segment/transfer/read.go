@@ -31,15 +31,11 @@ type Read struct {
 func (r *Read) Run() { r.Err = r.scan() }
 
 func (r *Read) scan() error {
-	f, err := r.Files.OpenRead(r.Path)
+	f, size, err := format.OpenSized(r.Files, r.Path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return err
-	}
 	var sc format.Scanner
 	sc.OpenAs(f, min(size, r.End), &r.Header)
 	if e := r.Entry; e.Position > 0 {
