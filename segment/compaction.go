@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -273,12 +272,8 @@ func (c *compactor) swapNext() {
 func (c *compactor) discard(outputs []*compact.Output) {
 	for _, o := range outputs {
 		c.jobs.submit(&removeFilesJob{environment: c.environment,
-			names: []string{o.Path() + format.TempSuffix, indexPath(o)}})
+			names: []string{o.Path() + format.TempSuffix, o.IndexPath()}})
 	}
-}
-
-func indexPath(o *compact.Output) string {
-	return strings.TrimSuffix(o.Path(), format.LogExtension) + format.IndexExtension
 }
 
 // replacedBy returns the segments that an output replaces, or nil if any of them is gone.
@@ -326,7 +321,7 @@ func (j *swapJob) Done() {
 		}
 		if j.err == nil && l.state != logDropped {
 			s.jobs.submit(&removeFilesJob{environment: s.environment,
-				names: []string{o.Path(), indexPath(o)},
+				names: []string{o.Path(), o.IndexPath()},
 				dir:   o.Dir})
 		}
 		s.discard(c.swaps[1:])

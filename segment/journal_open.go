@@ -86,7 +86,7 @@ func (j *journal) syncLive(r *replay.Journal, f *replay.File, file *journalFile)
 		j.log.Error("a journal file's header was corrupt; rewriting it", "file", f.Path,
 			"error", f.Bad)
 		j.stats.JournalCorruptions++
-		if err := j.writeHeader(open, file); err != nil {
+		if err := j.header(file).Write(open); err != nil {
 			return err
 		}
 	}
@@ -100,20 +100,12 @@ func (j *journal) syncLive(r *replay.Journal, f *replay.File, file *journalFile)
 	return open.Sync()
 }
 
-func (j *journal) header(f *journalFile) format.FileHeader {
-	return format.FileHeader{
+func (j *journal) header(f *journalFile) *format.FileHeader {
+	return &format.FileHeader{
 		Kind: format.FileJournal, DirectoryID: j.dataDir.DirectoryID, Layout: j.dataDir.Layout(),
 		Shard:      j.shard,
 		FileNumber: f.number, FileGeneration: f.generation, Salt: f.salt,
 	}
-}
-
-func (j *journal) writeHeader(open core.File, f *journalFile) error {
-	b := core.HeapSlabs{}.Get(format.FileHeaderBytes).Bytes
-	h := j.header(f)
-	h.Put(b)
-	_, err := open.WriteAt(b[:format.FileHeaderBytes], 0)
-	return err
 }
 
 // startFile switches to a free journal file at startup. A series of interrupted startups can use up
@@ -138,7 +130,7 @@ func (j *journal) startFile() error {
 		return err
 	}
 	defer open.Close()
-	if err := j.writeHeader(open, f); err != nil {
+	if err := j.header(f).Write(open); err != nil {
 		return err
 	}
 	if f.zeroed < f.bytes {
@@ -293,8 +285,7 @@ func (p *filePreparer) step() {
 		}
 		f.generation++
 		f.salt = j.nextSalt()
-		h := j.header(f)
-		h.Put(p.header.Bytes)
+		j.header(f).Put(p.header.Bytes)
 		p.to = 0
 		add(core.DiskOp{Kind: core.DiskWrite, Buf: p.header.Bytes[:format.FileHeaderBytes]})
 		add(core.DiskOp{Kind: core.DiskSync})

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
@@ -296,26 +295,16 @@ func (s *Store) encodeQuarantined(w *quarantinedWriter, id *LogIdentity, p *repl
 		last[g] = i
 	}
 	for i, g := range p.Generations {
-		if last[g] != i {
-			continue
+		if last[g] == i {
+			w.add(g.Frame(id.Partition))
 		}
-		h := format.FrameHeader{Kind: format.FrameGeneration, Partition: id.Partition,
-			Index: g.Start, Term: g.Term, Generation: g.Generation, PayloadCRC: proto.CRC(nil)}
-		b := make([]byte, format.FrameHeaderBytes)
-		h.Put(b)
-		w.add(b)
 	}
 	if s.replay.Corruptions > 0 {
 		p.KeepSynced(id.Partition)
 	}
 	p.KeepMark(id.Partition)
 	if p.HasCheckpoint {
-		payload := format.AppendCheckpoint(nil, &p.Checkpoint)
-		h := format.FrameHeader{Kind: format.FrameCheckpoint, Bytes: uint32(len(payload)),
-			PayloadCRC: proto.CRC(payload)}
-		b := make([]byte, format.FrameHeaderBytes, format.FrameHeaderBytes+len(payload))
-		h.Put(b)
-		w.add(append(b, payload...))
+		w.add(p.Checkpoint.Frame())
 	}
 	source := replay.Source{Location: s.dataDir.Journal(s.shard)}
 	defer source.Close()

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 
@@ -466,18 +465,13 @@ func (d *diskRead) frameBase(b []byte, at int) (core.Offset, bool) {
 // nextMark finds the next write mark and the base offset of the frame after it.
 func (d *diskRead) nextMark(b []byte, from int) (at int, base core.Offset) {
 	for from < len(b) {
-		i := bytes.Index(b[from:], format.FrameMagicBytes)
+		i := format.FindMark(&d.segment.header, b[from:], d.start+int64(from))
 		if i < 0 {
 			return 0, 0
 		}
 		from += i
-		h, err := format.ParseFrameHeader(b[from:])
-		if err == nil && h.Kind == format.FrameWriteMark &&
-			h.Partition == d.read.Log.id.Partition &&
-			format.CheckMark(&h, d.segment.header.Salt, d.start+int64(from)) == nil {
-			if base, ok := d.frameBase(b, from+format.FrameHeaderBytes); ok {
-				return from, base
-			}
+		if base, ok := d.frameBase(b, from+format.FrameHeaderBytes); ok {
+			return from, base
 		}
 		from++
 	}

@@ -126,17 +126,17 @@ func (r *Read) collect(f *frameFields, payload []byte, limit core.Offset) (run [
 	}
 	from := -1
 	for at := 0; at+proto.BatchHeaderBytes <= len(payload); {
-		b := payload[at:]
+		b := proto.Batch(payload[at:])
 		n := int(format.BatchLength(b))
 		if n < proto.BatchHeaderBytes || n > len(b) {
 			break
 		}
-		next := format.BatchBase(b) + core.Offset(format.BatchSpan(b))
+		next := core.Offset(b.NextOffset())
 		if next <= r.Next {
 			at += n
 			continue
 		}
-		count := int(format.BatchCount(b))
+		count := int(b.Count())
 		if next > limit || r.Bytes > 0 &&
 			(r.Bytes+n > r.BytesMax || r.RecordsMax > 0 && r.Records+count > r.RecordsMax) {
 			if from < 0 {

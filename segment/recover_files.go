@@ -181,13 +181,12 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 	}
 	s.log.Error(msgCorruptHeader, "file", g.path, "error", err)
 	r.headersWritten++
-	g.header.Put(b)
 	w, err := s.ports.FS.Open(g.path)
 	if err != nil {
 		return false, err
 	}
 	defer w.Close()
-	if _, err := w.WriteAt(b[:format.FileHeaderBytes], 0); err != nil {
+	if err := g.header.Write(w); err != nil {
 		return false, err
 	}
 	return true, w.Sync()

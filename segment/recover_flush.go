@@ -119,9 +119,7 @@ func (s *Store) createSegmentFileNow(g *segment) error {
 		return err
 	}
 	defer f.Close()
-	b := core.HeapSlabs{}.Get(format.FileHeaderBytes).Bytes
-	g.header.Put(b)
-	if _, err := f.WriteAt(b[:format.FileHeaderBytes], 0); err != nil {
+	if err := g.header.Write(f); err != nil {
 		return err
 	}
 	if err := f.Sync(); err != nil {

@@ -3,7 +3,6 @@ package compact
 import (
 	"fmt"
 	"math"
-	"path"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -21,10 +20,10 @@ type Output struct {
 }
 
 // Path returns the path that the output's file has after Swap.
-func (o *Output) Path() string {
-	return path.Join(o.Dir, format.SegmentName(o.Header.BaseOffset,
-		o.Header.Segment)+format.LogExtension)
-}
+func (o *Output) Path() string { return o.Header.Stem(o.Dir) + format.LogExtension }
+
+// IndexPath returns the path of the output's index file.
+func (o *Output) IndexPath() string { return o.Header.Stem(o.Dir) + format.IndexExtension }
 
 // Swap durably makes the output part of the log. It blocks, so the engine runs it on a worker. The
 // replaced segments are removed afterward. Their removal need not be durable, because
@@ -35,8 +34,7 @@ func (o *Output) Swap(files core.FS) error {
 
 func (o *Output) discard(files core.FS) {
 	_ = files.Remove(o.Path() + format.TempSuffix)
-	_ = files.Remove(path.Join(o.Dir,
-		format.SegmentName(o.Header.BaseOffset, o.Header.Segment)+format.IndexExtension))
+	_ = files.Remove(o.IndexPath())
 }
 
 const (
@@ -190,10 +188,7 @@ func (w *outputWriter) put(h *format.FrameHeader, payload []byte) error {
 			Generation: h.Generation, Salt: w.header.Salt, Position: w.at + int64(w.marked)}
 		mark.Put(w.buf[w.marked:])
 	}
-	at := len(w.buf)
-	w.buf = append(w.buf, format.ZeroBlock[:format.FrameHeaderBytes]...)
-	h.Put(w.buf[at:])
-	w.buf = append(w.buf, payload...)
+	w.buf = h.Append(w.buf, payload)
 	if len(w.buf) >= writeBytes {
 		return w.flush()
 	}
@@ -224,9 +219,7 @@ func (w *outputWriter) finish(clean format.CleanPoints) error {
 		return err
 	}
 	w.header.Clean = clean
-	b := make([]byte, format.FileHeaderBytes)
-	w.header.Put(b)
-	if _, err := w.file.WriteAt(b, 0); err != nil {
+	if err := w.header.Write(w.file); err != nil {
 		return err
 	}
 	return w.file.Sync()
@@ -251,9 +244,7 @@ func (c *Pass) verify(f core.File, o *Output, size int64,
 	}
 	o.End = format.SealedPoint{Segment: o.Header.Segment, Position: size, Index: end.Index,
 		NextOffset: end.NextOffset}
-	stem := path.Join(o.Dir, format.SegmentName(o.Header.BaseOffset, o.Header.Segment))
-	if err := format.SaveIndex(c.Files, stem+format.IndexExtension, &o.Header,
-		o.Index); err != nil {
+	if err := format.SaveIndex(c.Files, o.IndexPath(), &o.Header, o.Index); err != nil {
 		return fmt.Errorf("compaction: %w", err)
 	}
 	return nil

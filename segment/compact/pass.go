@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"path"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -283,10 +282,7 @@ func (c *Pass) walk(s *Segment,
 	return c.scanner.Err()
 }
 
-func (s *Segment) path(dir string) string {
-	return path.Join(dir, format.SegmentName(s.Header.BaseOffset,
-		s.Header.Segment)+format.LogExtension)
-}
+func (s *Segment) path(dir string) string { return s.Header.Stem(dir) + format.LogExtension }
 
 // inspect adds segment i to Skipped if it must not be rewritten, and records each producer's last
 // batch and the outcomes of transactions.

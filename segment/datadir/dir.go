@@ -330,9 +330,7 @@ func (d *Dir) createJournal(layout uint32, shard core.ShardID, listed format.Jou
 		FileNumber:     listed.Number,
 		FileGeneration: 1, Salt: d.Salt(),
 	}
-	b := core.HeapSlabs{}.Get(format.FileHeaderBytes).Bytes
-	h.Put(b)
-	if _, err := f.WriteAt(b[:format.FileHeaderBytes], 0); err != nil {
+	if err := h.Write(f); err != nil {
 		return err
 	}
 	if zero {

@@ -147,11 +147,7 @@ func copyJournal(old *Dir, shard core.ShardID, r *replay.Journal, copies []*jour
 			return p.Unknown
 		}
 		for _, g := range p.Generations {
-			h := format.FrameHeader{Kind: format.FrameGeneration, Partition: id, Index: g.Start,
-				Term: g.Term, Generation: g.Generation, PayloadCRC: proto.CRC(nil)}
-			b := make([]byte, format.FrameHeaderBytes)
-			h.Put(b)
-			if err := to.add(b); err != nil {
+			if err := to.add(g.Frame(id)); err != nil {
 				return err
 			}
 		}
@@ -159,12 +155,7 @@ func copyJournal(old *Dir, shard core.ShardID, r *replay.Journal, copies []*jour
 			p.KeepSynced(id)
 		}
 		if p.HasCheckpoint {
-			payload := format.AppendCheckpoint(nil, &p.Checkpoint)
-			h := format.FrameHeader{Kind: format.FrameCheckpoint, Bytes: uint32(len(payload)),
-				PayloadCRC: proto.CRC(payload)}
-			b := make([]byte, format.FrameHeaderBytes, format.FrameHeaderBytes+len(payload))
-			h.Put(b)
-			if err := to.add(append(b, payload...)); err != nil {
+			if err := to.add(p.Checkpoint.Frame()); err != nil {
 				return err
 			}
 		}

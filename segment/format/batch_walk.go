@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -75,14 +74,8 @@ func PayloadMaxTimestamp(payload []byte) int64 {
 	return most
 }
 
-// BatchSpan reads how many offsets a stored batch spans.
-func BatchSpan(b []byte) int64 { return int64(int32(binary.BigEndian.Uint32(b[23:]))) + 1 }
-
 // BatchCount reads how many records a stored batch holds.
 func BatchCount(b []byte) int64 { return int64(int32(binary.BigEndian.Uint32(b[57:]))) }
 
 // BatchLength reads the whole length of a stored batch.
 func BatchLength(b []byte) int64 { return int64(int32(binary.BigEndian.Uint32(b[8:]))) + 12 }
-
-// BatchBase reads a stored batch's base offset.
-func BatchBase(b []byte) core.Offset { return core.Offset(binary.BigEndian.Uint64(b)) }

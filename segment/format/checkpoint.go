@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // CheckpointEntryBytes is the size of one entry:
@@ -88,6 +89,13 @@ func AppendCheckpoint(b []byte, c *Checkpoint) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(c.Sealed.Index))
 	b = binary.BigEndian.AppendUint64(b, uint64(c.Sealed.NextOffset))
 	return binary.BigEndian.AppendUint64(b, uint64(c.Durable))
+}
+
+// Frame returns a checkpoint frame with only this entry.
+func (c *Checkpoint) Frame() []byte {
+	payload := AppendCheckpoint(nil, c)
+	h := FrameHeader{Kind: FrameCheckpoint, Bytes: uint32(len(payload)), PayloadCRC: proto.CRC(payload)}
+	return h.Append(nil, payload)
 }
 
 // ParseCheckpoints calls each for every entry of a checkpoint frame's payload.

@@ -100,6 +100,14 @@ func (h *FileHeader) Put(b []byte) {
 		crc32.Checksum(b[:FileHeaderBytes-4], Castagnoli))
 }
 
+// Write writes the header to the start of a file.
+func (h *FileHeader) Write(f core.File) error {
+	b := core.HeapSlabs{}.Get(FileHeaderBytes).Bytes[:FileHeaderBytes]
+	h.Put(b)
+	_, err := f.WriteAt(b, 0)
+	return err
+}
+
 // ParseFileHeader decodes and verifies a file's first 4 KiB.
 func ParseFileHeader(b []byte) (FileHeader, error) {
 	var h FileHeader

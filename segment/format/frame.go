@@ -47,29 +47,23 @@ const (
 	// 16 and 19 are reserved for scheduled data and encryption.
 )
 
+var frameKindNames = map[FrameKind]string{
+	FrameData:       "data",
+	FrameNoop:       "noop",
+	FrameMembership: "membership",
+	FrameState:      "cursor",
+	FrameControl:    "control",
+	FrameGeneration: "generation",
+	FrameWriteMark:  "write-mark",
+	FrameCheckpoint: "checkpoint",
+	FrameMarker:     "marker",
+	FrameManifest:   "manifest",
+}
+
 // String returns the kind's name as the dump tool prints it.
 func (k FrameKind) String() string {
-	switch k {
-	case FrameData:
-		return "data"
-	case FrameNoop:
-		return "noop"
-	case FrameMembership:
-		return "membership"
-	case FrameState:
-		return "cursor"
-	case FrameControl:
-		return "control"
-	case FrameGeneration:
-		return "generation"
-	case FrameWriteMark:
-		return "write-mark"
-	case FrameCheckpoint:
-		return "checkpoint"
-	case FrameMarker:
-		return "marker"
-	case FrameManifest:
-		return "manifest"
+	if name, ok := frameKindNames[k]; ok {
+		return name
 	}
 	return fmt.Sprintf("kind-%d", uint8(k))
 }
@@ -144,6 +138,13 @@ func (h *FrameHeader) Put(b []byte) {
 	binary.BigEndian.PutUint32(b[52:], h.Bytes)
 	binary.BigEndian.PutUint64(b[56:], uint64(h.AppendTime))
 	binary.BigEndian.PutUint32(b[8:], FrameHeaderCRC(b))
+}
+
+// Append appends the frame with this header and a payload to b.
+func (h *FrameHeader) Append(b, payload []byte) []byte {
+	b = append(b, ZeroBlock[:FrameHeaderBytes]...)
+	h.Put(b[len(b)-FrameHeaderBytes:])
+	return append(b, payload...)
 }
 
 // NextOffsetOf returns the offset after the last record of a frame that is known to be intact.

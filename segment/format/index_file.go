@@ -41,7 +41,6 @@ func AppendIndexFile(b []byte, segment *FileHeader, x *Index) []byte {
 	start := len(b)
 	b = slices.Grow(b,
 		FileHeaderBytes+indexHeadBytes+len(x.Entries)*indexEntryBytes+4)[:start+FileHeaderBytes]
-	clear(b[start:])
 	h := *segment
 	h.Kind = FileIndex
 	h.Put(b[start:])
@@ -123,9 +122,8 @@ func ParseIndexFile(b []byte) (FileHeader, *Index, error) {
 		return h, nil, fmt.Errorf("%w: the %d bytes after the entries are not a valid list of transaction markers",
 			ErrIndexFile, len(p)-4)
 	}
-	x.LastEntry = last.Position
-	if n == 0 {
-		x.LastEntry = 0
+	if n > 0 {
+		x.LastEntry = last.Position
 	}
 	x.Framed = x.End
 	return h, x, nil

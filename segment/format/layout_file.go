@@ -78,42 +78,31 @@ func ReadLayout(files core.FS, directoryID [16]byte) (l Layout, err error) {
 	if err != nil {
 		return l, err
 	}
-	bad := fmt.Errorf("%w: %s: its lists of journal files are inconsistent", ErrLayout, LayoutPath)
 	if h.DirectoryID != directoryID {
 		return l, fmt.Errorf("%w: %s has directory ID %x, but this data directory has %x",
 			ErrFileForeign, LayoutPath,
 			h.DirectoryID, directoryID)
 	}
-	if len(b) < 4 {
-		return l, bad
-	}
-	shards := binary.BigEndian.Uint32(b)
-	if shards < 1 || shards > core.ShardsMax {
-		return l, bad
-	}
-	l.Number, b = h.Layout, b[4:]
+	l.Number = h.Layout
+	d := core.Decoder{Rest: b}
+	shards := d.U32()
+	d.Require(shards >= 1 && shards <= core.ShardsMax)
 	for range shards {
-		if len(b) < 4 {
-			return l, bad
-		}
-		n := binary.BigEndian.Uint32(b)
-		b = b[4:]
-		if n == 0 || uint64(len(b)) < uint64(n)*12 {
-			return l, bad
+		n := d.U32()
+		if !d.Require(n > 0 && uint64(len(d.Rest)) >= uint64(n)*12) {
+			break
 		}
 		var list []JournalFile
 		for range n {
-			list = append(list, JournalFile{binary.BigEndian.Uint32(b),
-				int64(binary.BigEndian.Uint64(b[4:]))})
-			b = b[12:]
+			list = append(list, JournalFile{d.U32(), int64(d.U64())})
 		}
 		l.Journals = append(l.Journals, list)
 	}
-	if len(b) > 16 && b[16] == '/' {
-		l.JournalDir = JournalDir{Token: binary.BigEndian.Uint64(b),
-			NextToken: binary.BigEndian.Uint64(b[8:]), Path: string(b[16:])}
-	} else if len(b) != 0 {
-		return l, bad
+	if len(d.Rest) > 16 && d.Rest[16] == '/' {
+		l.JournalDir = JournalDir{Token: d.U64(), NextToken: d.U64()}
+		l.JournalDir.Path = string(d.Rest)
+	} else if !d.Finished() {
+		return l, fmt.Errorf("%w: %s: its lists of journal files are inconsistent", ErrLayout, LayoutPath)
 	}
 	return l, nil
 }

@@ -50,6 +50,11 @@ func SegmentName(base core.Offset, segment core.SegmentNumber) string {
 	return string(AppendSegmentName(room[:0], base, segment))
 }
 
+// Stem returns the path of a segment's files in a directory, without the extension.
+func (h *FileHeader) Stem(dir string) string {
+	return path.Join(dir, SegmentName(h.BaseOffset, h.Segment))
+}
+
 // AppendSegmentName appends the result of SegmentName to b.
 func AppendSegmentName(b []byte, base core.Offset, segment core.SegmentNumber) []byte {
 	b = appendDigits(b, uint64(base), 20)

@@ -352,7 +352,7 @@ func (s *Scanner) resync(cause error, from int64) {
 		// Chunks overlap by one byte less than a header, so that no header is missed between two.
 		b := s.Window.View(at, int(AlignUp(at+resyncBytes+FrameHeaderBytes-1)-at))
 		if anchor >= 0 && anchor < at+resyncBytes {
-			if i := s.sealedMark(b, at); i < 0 || at+int64(i) > anchor {
+			if i := FindMark(&s.Header, b, at); i < 0 || at+int64(i) > anchor {
 				s.open(cause, s.At+FrameHeaderBytes)
 				s.At = anchor
 				return
@@ -367,7 +367,7 @@ func (s *Scanner) resync(cause error, from int64) {
 			continue
 		}
 		dirty = true
-		if i := s.sealedMark(b, at); i >= 0 {
+		if i := FindMark(&s.Header, b, at); i >= 0 {
 			s.open(cause, s.At+FrameHeaderBytes)
 			s.At = at + int64(i)
 			return
@@ -407,9 +407,9 @@ func (s *Scanner) anchor(from int64) int64 {
 // resyncBytes is how much of a file is searched for a mark at a time.
 const resyncBytes = 64 << 10
 
-// sealedMark returns the position in b of the first write mark that belongs to this file, or -1. b
+// FindMark returns the position in b of the first write mark that belongs to a segment, or -1. b
 // was read from the given file position.
-func (s *Scanner) sealedMark(b []byte, position int64) int {
+func FindMark(segment *FileHeader, b []byte, position int64) int {
 	for from := 0; from+FrameHeaderBytes <= len(b); {
 		i := bytes.Index(b[from:], FrameMagicBytes)
 		if i < 0 || from+i+FrameHeaderBytes > len(b) {
@@ -417,8 +417,8 @@ func (s *Scanner) sealedMark(b []byte, position int64) int {
 		}
 		from += i
 		h, err := ParseFrameHeader(b[from:])
-		if err == nil && h.Kind == FrameWriteMark && h.Partition == s.Header.Partition &&
-			CheckMark(&h, s.Header.Salt, position+int64(from)) == nil {
+		if err == nil && h.Kind == FrameWriteMark && h.Partition == segment.Partition &&
+			CheckMark(&h, segment.Salt, position+int64(from)) == nil {
 			return from
 		}
 		from++

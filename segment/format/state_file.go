@@ -70,7 +70,6 @@ func AppendStateFile(b []byte, segment *FileHeader, s *State) []byte {
 	core.Assert(len(s.Owner) <= core.StateOwnerBytesMax, "the owner's state must be within its size limit")
 	start := len(b)
 	b = slices.Grow(b, stateFileBytes(s))[:start+FileHeaderBytes]
-	clear(b[start:])
 	h := *segment
 	h.Kind = FileState
 	h.Put(b[start:])

@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -105,10 +106,7 @@ func WriteFile(files core.FS, name string, b []byte, durable bool) error {
 	if err == nil && durable {
 		err = f.Sync()
 	}
-	if e := f.Close(); err == nil {
-		err = e
-	}
-	if err != nil {
+	if err = cmp.Or(err, f.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", name, errors.Join(err, RemoveIfExists(files, name)))
 	}
 	return nil

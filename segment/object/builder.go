@@ -148,8 +148,7 @@ func (b *Builder) Finish(cluster string, epoch core.Term, nonce uint64) (e Entry
 // that the filter hides.
 func AppendFrame(dst []byte, frame *format.FrameHeader, payload []byte, filter aborted.Filter) []byte {
 	h := filterHeader(frame, payload, filter)
-	dst = append(dst, format.ZeroBlock[:format.FrameHeaderBytes]...)
-	h.Put(dst[len(dst)-format.FrameHeaderBytes:])
+	dst = h.Append(dst, nil)
 	eachKept(frame, payload, filter, func(batches []byte) { dst = append(dst, batches...) })
 	return dst
 }

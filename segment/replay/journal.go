@@ -41,6 +41,13 @@ type Generation struct {
 	Term       core.Term
 }
 
+// Frame returns the generation's record, as the journal stores it for a partition.
+func (g Generation) Frame(id core.PartitionID) []byte {
+	h := format.FrameHeader{Kind: format.FrameGeneration, Partition: id, Index: g.Start,
+		Term: g.Term, Generation: g.Generation, PayloadCRC: proto.CRC(nil)}
+	return h.Append(nil, nil)
+}
+
 // Mark records that a log was durable up to an index, in a generation. The zero value records nothing.
 type Mark struct {
 	Durable    core.Index

@@ -140,9 +140,7 @@ func (j *Job) repairHeader() error {
 	if err != nil {
 		return err
 	}
-	b := make([]byte, format.FileHeaderBytes)
-	j.Header.Put(b)
-	if _, err = f.WriteAt(b, 0); err == nil {
+	if err = j.Header.Write(f); err == nil {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())

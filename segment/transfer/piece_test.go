@@ -52,11 +52,11 @@ func TestPieceWithCompactionBoundsVector(t *testing.T) {
 func TestMergedFrameOverlapsThePieceBefore(t *testing.T) {
 	d := Writer{Files: mem.New(), Dir: "copies/1", SegmentBytes: 1 << 20}
 	h := format.FrameHeader{Kind: format.FrameData, Index: 5, BaseOffset: 6, Span: 1}
-	if err := d.Write(&Piece{First: Point{5, 6}, Frames: appendFrame(nil, &h, nil)}); err != nil {
+	if err := d.Write(&Piece{First: Point{5, 6}, Frames: h.Append(nil, nil)}); err != nil {
 		t.Fatal(err)
 	}
 	h.Index, h.Span = 7, 3
-	err := d.Write(&Piece{Compacted: true, Frames: appendFrame(nil, &h, nil)})
+	err := d.Write(&Piece{Compacted: true, Frames: h.Append(nil, nil)})
 	if g := d.last().Header; err != nil || d.Next != (Point{8, 9}) || len(d.Gaps) > 0 ||
 		g.BaseIndex != 6 || g.BaseOffset != 7 || g.ReplacesNext != 8 {
 		t.Fatalf("%v: next %+v, gaps %+v, %+v", err, d.Next, d.Gaps, g)
@@ -65,7 +65,7 @@ func TestMergedFrameOverlapsThePieceBefore(t *testing.T) {
 
 func FuzzPiece(f *testing.F) {
 	h := format.FrameHeader{Kind: format.FrameData, Index: 7, BaseOffset: 6, Span: 3}
-	b := lastPiece(appendFrame(nil, &h, nil)).Append(nil)
+	b := lastPiece(h.Append(nil, nil)).Append(nil)
 	f.Add(b[:len(b)-4])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		b = binary.BigEndian.AppendUint32(bytes.Clone(b), proto.CRC(b))

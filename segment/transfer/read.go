@@ -56,17 +56,11 @@ func (r *Read) scan() error {
 			break
 		}
 		r.AfterHole = r.AfterHole || afterHole
-		r.Frames = appendFrame(r.Frames, h, sc.Payload)
+		r.Frames = h.Append(r.Frames, sc.Payload)
 		r.Last, next = h.Index, Point{h.Index + 1, h.Next()}
 	}
 	if r.Holes = sc.Holes; sc.Window.Unreadable > 0 {
 		return fmt.Errorf("%s: %w: %w", r.Path, format.ErrUnreadable, sc.Window.Err)
 	}
 	return sc.Err()
-}
-
-func appendFrame(b []byte, h *format.FrameHeader, payload []byte) []byte {
-	b = append(b, format.ZeroBlock[:format.FrameHeaderBytes]...)
-	h.Put(b[len(b)-format.FrameHeaderBytes:])
-	return append(b, payload...)
 }

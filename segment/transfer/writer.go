@@ -77,10 +77,6 @@ func (d *Writer) Write(p *Piece) error {
 
 func (d *Writer) last() *Segment { return &d.Segments[len(d.Segments)-1] }
 
-func (d *Writer) stem(g *Segment) string {
-	return path.Join(d.Dir, format.SegmentName(g.Header.BaseOffset, g.Header.Segment))
-}
-
 func (d *Writer) add(h *format.FrameHeader, payload []byte, compacted, afterLoss bool) error {
 	if compacted && h.Bytes == 0 && h.BaseOffset < d.Next.Offset && h.Next() >= d.Next.Offset {
 		// Since the last piece, compaction at the source has merged this frame with frames that
@@ -124,7 +120,7 @@ func (d *Writer) add(h *format.FrameHeader, payload []byte, compacted, afterLoss
 	}
 	h.Generation = generation
 	d.index.AddFrame(h, g.End.Position+int64(len(d.pending)), payload)
-	d.pending = appendFrame(d.pending, h, payload)
+	d.pending = h.Append(d.pending, payload)
 	d.Next = Point{h.Index + 1, h.Next()}
 	if g.End.Index, g.End.NextOffset = h.Index, h.Next(); compacted {
 		g.Header.ReplacesNext = d.Next.Index
@@ -139,7 +135,7 @@ func (d *Writer) roll(number core.SegmentNumber) error {
 	}
 	if d.index != nil && d.Files != nil {
 		g := &d.Segments[d.writing]
-		if err := format.SaveIndex(d.Files, d.stem(g)+format.IndexExtension, &g.Header, d.index); err != nil {
+		if err := format.SaveIndex(d.Files, g.Header.Stem(d.Dir)+format.IndexExtension, &g.Header, d.index); err != nil {
 			return err
 		}
 	}
@@ -168,13 +164,12 @@ func (d *Writer) flush() error {
 	if g.End.Position == format.FileHeaderBytes {
 		open = d.Files.Create
 	}
-	f, err := open(d.stem(g) + format.LogExtension)
+	f, err := open(g.Header.Stem(d.Dir) + format.LogExtension)
 	if err != nil {
 		return err
 	}
-	header, n := make([]byte, format.FileHeaderBytes), int64(len(d.pending))
-	g.Header.Put(header)
-	_, headerErr := f.WriteAt(header, 0)
+	n := int64(len(d.pending))
+	headerErr := g.Header.Write(f)
 	_, err = f.WriteAt(append(d.pending, format.ZeroBlock[:format.AlignUp(n)-n]...), g.End.Position)
 	g.End.Position += format.AlignUp(n)
 	d.pending = d.pending[:0]
@@ -191,7 +186,7 @@ func (d *Writer) Finish(s *format.State) error {
 		return nil
 	}
 	g := d.last()
-	w := format.StateWrite{Files: d.Files, TempPath: format.StateTempPath(d.stem(g)), Segment: g.Header,
+	w := format.StateWrite{Files: d.Files, TempPath: format.StateTempPath(g.Header.Stem(d.Dir)), Segment: g.Header,
 		State: *s}
 	w.State.Generation, w.State.Segment, w.State.Position = generation, g.End.Segment,
 		g.End.Position
