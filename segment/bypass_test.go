@@ -20,7 +20,7 @@ var unscheduled = map[string]string{
 	"it measures the disk itself":        `readProbe.submit`,
 	"they transfer no data": `fileCache.acquire fileCache.close journal.resubmit spaceJob.Run
 		Store.DiskSpace Store.Exists`,
-	"they write one small file, rarely": `saveClockJob.Run saveCorruptionJob.Run saveScrubPositionJob.Run`,
+	"they write one small file, rarely": `clockMonitor.save scrubber.saveCorruption scrubber.save`,
 	"they open the store": `OpenStore clockMonitor.start scrubber.resume
 		scrubber.loadCorruption journal.dropSurplus journal.startFile journal.syncLive journal.writeRestart
 		Store.listDiscards Store.listQuarantined Store.listSuspectMarkers Store.removeCopies`,

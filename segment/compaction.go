@@ -260,7 +260,8 @@ func (c *compactor) passDone(job *compact.Pass) {
 func (c *compactor) swapNext() {
 	l := c.target
 	if len(c.swaps) > 0 && l.state != logDropped && !c.stopping && l.replacedBy(c.swaps[0]) != nil {
-		c.jobs.submit(&swapJob{compactor: c, output: c.swaps[0]})
+		o := c.swaps[0]
+		c.jobs.submit(&funcJob{run: func() error { return o.Swap(c.workerFS.compaction) }, done: c.swapped})
 		return
 	}
 	// Remaining outputs are discarded: the log is gone, or retention removed the inputs first.
@@ -293,60 +294,46 @@ func (l *Log) replacedBy(o *compact.Output) []*segment {
 	return run
 }
 
-// swapJob is the job that durably renames an output to its final name.
-type swapJob struct {
-	compactor *compactor
-	output    *compact.Output
-	err       error
-}
-
-// Run renames the file and fsyncs its directory.
-func (j *swapJob) Run() {
-	j.err = j.output.Swap(j.compactor.workerFS.compaction)
-}
-
-// Done replaces the input segments with the output.
-func (j *swapJob) Done() {
-	s, o := j.compactor, j.output
-	c := s
-	l := c.target
+// swapped replaces the input segments with the next output, once that has its final name.
+func (c *compactor) swapped(err error) {
+	l, o := c.target, c.swaps[0]
 	run := l.replacedBy(o)
-	if j.err != nil || l.state == logDropped || run == nil {
+	if err != nil || l.state == logDropped || run == nil {
 		// If the directory fsync failed, the rename may or may not survive a crash. Recovery uses
 		// the segment headers to decide which files are valid. Until then, this process keeps using
 		// the old segments.
-		if j.err != nil {
-			s.log.Warn("cannot swap in a compacted segment", "log", l.id.String(), "error",
-				j.err)
+		if err != nil {
+			c.log.Warn("cannot swap in a compacted segment", "log", l.id.String(), "error",
+				err)
 		}
-		if j.err == nil && l.state != logDropped {
-			s.jobs.submit(&removeFilesJob{environment: s.environment,
+		if err == nil && l.state != logDropped {
+			c.jobs.submit(&removeFilesJob{environment: c.environment,
 				names: []string{o.Path(), o.IndexPath()},
 				dir:   o.Dir})
 		}
-		s.discard(c.swaps[1:])
+		c.discard(c.swaps[1:])
 		c.swaps = nil
-		s.swapNext()
+		c.swapNext()
 		return
 	}
-	g := s.newSegment(l, o.Header.Segment, o.Header.BaseOffset, o.Header.BaseIndex, o.Header.Salt)
+	g := c.newSegment(l, o.Header.Segment, o.Header.BaseOffset, o.Header.BaseIndex, o.Header.Salt)
 	g.header = o.Header
 	g.position, g.allocated, g.lastIndex, g.next = o.End.Position, o.End.Position, o.End.Index,
 		o.End.NextOffset
-	g.index, g.indexUsed = o.Index, s.mono
+	g.index, g.indexUsed = o.Index, c.mono
 	for l.chunks.len() > 0 && l.chunks.at(0).state == chunkSealed &&
 		l.chunks.at(0).lastIndex <= o.End.Index {
-		s.tails.dropFirst(l, l.chunks.at(0))
+		c.tails.dropFirst(l, l.chunks.at(0))
 	}
 	l.compaction.swaps++
 	old := slices.Clone(run)
 	at := slices.Index(l.segments, old[0])
 	l.segments = slices.Replace(l.segments, at, at+len(old), g)
 	for _, r := range old {
-		s.removals.removeSegment(r)
+		c.removals.removeSegment(r)
 	}
 	c.swaps = c.swaps[1:]
-	s.swapNext()
+	c.swapNext()
 }
 
 // postponeCompaction prevents a pass from starting before a monotonic time.

@@ -100,7 +100,7 @@ func (c *Copy) write() {
 		c.piece.State = nil // the next piece carries it again
 	}
 	r.paused = r.paused || c.piece.State != nil
-	c.store.jobs.submit(&copyJob{run: c.writePiece, done: c.written})
+	c.store.jobs.submit(&funcJob{run: c.writePiece, done: c.written})
 }
 
 // writePiece runs on a worker.
@@ -157,7 +157,7 @@ func (c *Copy) Cancel() {
 // discard removes the copy's directory. The next copy or startup removes any leftovers.
 func (c *Copy) discard() {
 	c.cancelled = true
-	c.store.jobs.submit(&copyJob{
+	c.store.jobs.submit(&funcJob{
 		run: func() error { return removeDir(c.dataDir.Files, c.dataDir.Dir) },
 		done: func(err error) {
 			if c.log.replica.copy = nil; err != nil {
@@ -166,16 +166,3 @@ func (c *Copy) discard() {
 			}
 		}})
 }
-
-// copyJob is a step of a copy on a worker.
-type copyJob struct {
-	run  func() error
-	done func(error)
-	err  error
-}
-
-// Run runs the step.
-func (j *copyJob) Run() { j.err = j.run() }
-
-// Done passes the step's result to its callback.
-func (j *copyJob) Done() { j.done(j.err) }

@@ -79,7 +79,7 @@ func (c *Copy) swap() {
 	c.swapping, l.segments, l.issued, l.dirtyBytes = true, nil, 0, 0
 	l.stateLost = c.piece.StateLost
 	dir := l.id.dir()
-	job := &copyJob{run: func() error { return swapDirs(s.workerFS.copies, c.dataDir.Dir, dir) }}
+	job := &funcJob{run: func() error { return swapDirs(s.workerFS.copies, c.dataDir.Dir, dir) }}
 	job.done = func(err error) {
 		switch {
 		case l.state == logDropped:

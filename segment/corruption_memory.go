@@ -80,10 +80,19 @@ func (c *scrubber) saveCorruption() {
 			b = appendCorruption(b, l)
 		}
 	}
-	if !bytes.Equal(b, s.body) {
-		s.busy = true
-		c.jobs.submit(&saveCorruptionJob{scrubber: c, body: b})
+	if bytes.Equal(b, s.body) {
+		return
 	}
+	s.busy = true
+	c.jobs.submit(&funcJob{
+		run: func() error { return c.dataDir.SaveCorruption(c.shard, b) },
+		done: func(err error) {
+			if s.busy = false; err != nil {
+				c.log.Debug("cannot save the list of corrupt offsets; retrying", "error", err)
+				return
+			}
+			s.body = b
+		}})
 }
 
 // appendCorruption appends the ranges in which a log has lost records.
@@ -99,24 +108,4 @@ func appendCorruption(b []byte, l *Log) []byte {
 		}
 	}
 	return b
-}
-
-// saveCorruptionJob is the job that writes the file.
-type saveCorruptionJob struct {
-	scrubber *scrubber
-	body     []byte
-	err      error
-}
-
-func (j *saveCorruptionJob) Run() {
-	j.err = j.scrubber.dataDir.SaveCorruption(j.scrubber.shard, j.body)
-}
-
-func (j *saveCorruptionJob) Done() {
-	c := j.scrubber
-	if c.saved.busy = false; j.err != nil {
-		c.log.Debug("cannot save the list of corrupt offsets; retrying", "error", j.err)
-		return
-	}
-	c.saved.body = j.body
 }

@@ -20,16 +20,12 @@ func (*preallocator) Awaited() bool { return true }
 func (*spaceJob) Awaited() bool     { return true }
 func (*truncateJob) Awaited() bool  { return true }
 
-func (*copyJob) Awaited() bool              { return false }
-func (*expiryScan) Awaited() bool           { return false }
-func (*exportJob) Awaited() bool            { return false }
-func (*finalizeJob) Awaited() bool          { return false }
-func (*holdJob) Awaited() bool              { return false }
-func (*pieceRead) Awaited() bool            { return false }
-func (*removeDirJob) Awaited() bool         { return false }
-func (*removeFilesJob) Awaited() bool       { return false }
-func (*saveClockJob) Awaited() bool         { return false }
-func (*saveCorruptionJob) Awaited() bool    { return false }
-func (*saveScrubPositionJob) Awaited() bool { return false }
-func (*stateJob) Awaited() bool             { return false }
-func (*swapJob) Awaited() bool              { return false }
+func (*funcJob) Awaited() bool        { return false }
+func (*expiryScan) Awaited() bool     { return false }
+func (*exportJob) Awaited() bool      { return false }
+func (*finalizeJob) Awaited() bool    { return false }
+func (*holdJob) Awaited() bool        { return false }
+func (*pieceRead) Awaited() bool      { return false }
+func (*removeDirJob) Awaited() bool   { return false }
+func (*removeFilesJob) Awaited() bool { return false }
+func (*stateJob) Awaited() bool       { return false }

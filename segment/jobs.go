@@ -55,3 +55,16 @@ func (s *jobQueue) submitAll(jobs []fileJob) []fileJob {
 
 // queued returns the number of jobs that the workers had no room for.
 func (s *jobQueue) queued() int { return len(s.awaited) + len(s.waiting) }
+
+// funcJob is a background job that is too rare to need a type of its own.
+type funcJob struct {
+	run  func() error // called on a worker
+	done func(error)  // called on the shard, with the result of run
+	err  error
+}
+
+// Run calls run.
+func (j *funcJob) Run() { j.err = j.run() }
+
+// Done calls done.
+func (j *funcJob) Done() { j.done(j.err) }

@@ -61,7 +61,7 @@ func (s *Store) QuarantineReplica(c *CorruptReplica, done func(to string, err er
 		return
 	}
 	to, sequence := "", s.journal.sequence
-	s.jobs.submit(&copyJob{
+	s.jobs.submit(&funcJob{
 		run: func() (err error) {
 			to, err = s.quarantineReplica(c.id, sequence)
 			return err

@@ -61,26 +61,15 @@ func (c *scrubber) save(now bool) {
 	b = binary.BigEndian.AppendUint64(b, uint64(c.passStart))
 	b = binary.BigEndian.AppendUint64(b, uint64(c.pass.id))
 	b = binary.BigEndian.AppendUint64(b, uint64(index))
-	c.jobs.submit(&saveScrubPositionJob{scrubber: c, body: b})
-}
-
-// saveScrubPositionJob is the job that writes the scrubber's position.
-type saveScrubPositionJob struct {
-	scrubber *scrubber
-	body     []byte
-	err      error
-}
-
-func (j *saveScrubPositionJob) Run() {
-	c := j.scrubber // the file is only a hint, so it has no backup copy
-	j.err = c.dataDir.PutFile(format.ScrubPositionPath(c.shard),
-		format.MakeMetaFile(c.dataDir.DirectoryID, c.dataDir.Layout(), j.body))
-}
-
-func (j *saveScrubPositionJob) Done() {
-	j.scrubber.saveBusy = false
-	if j.err != nil {
-		j.scrubber.log.Debug("cannot save the scrubber's position; some data will be scrubbed again after a restart",
-			"error", j.err)
-	}
+	c.jobs.submit(&funcJob{
+		run: func() error { // the file is only a hint, so it has no backup copy
+			return c.dataDir.PutFile(format.ScrubPositionPath(c.shard),
+				format.MakeMetaFile(c.dataDir.DirectoryID, c.dataDir.Layout(), b))
+		},
+		done: func(err error) {
+			if c.saveBusy = false; err != nil {
+				c.log.Debug("cannot save the scrubber's position; some data will be scrubbed again after a restart",
+					"error", err)
+			}
+		}})
 }

@@ -93,20 +93,13 @@ func (s *clockMonitor) observe(wall, mono int64) {
 	}
 }
 
-// saveClockJob is the job that writes meta/clock.
-type saveClockJob struct {
-	clock *clockMonitor
-	past  core.ClockState
-	err   error
-}
-
 // save starts writing meta/clock, unless a write is in progress.
 func (s *clockMonitor) save() {
 	if s.saving {
 		return
 	}
-	j := &saveClockJob{clock: s, past: s.steady.State(datadir.ClockSynced(s.ports.Clock))}
-	if s.ports.Workers.Submit(j) {
+	past := s.steady.State(datadir.ClockSynced(s.ports.Clock))
+	if s.ports.Workers.Submit(&funcJob{run: func() error { return s.dataDir.SaveClock(&past) }, done: s.saved}) {
 		s.saving, s.saveAt = true, s.mono+clockSaveNanos
 	}
 }
@@ -121,19 +114,12 @@ func (s *clockMonitor) saveFinal() bool {
 	return !s.saving
 }
 
-// Run writes the file and its copy.
-func (j *saveClockJob) Run() {
-	j.err = j.clock.dataDir.SaveClock(&j.past)
-}
-
-// Done does not retry a failed write, because the next save writes the file again. A full disk is
+// saved does not retry a failed write, because the next save writes the file again. A full disk is
 // not logged, because the old file is still mostly accurate.
-func (j *saveClockJob) Done() {
-	j.clock.saving = false
-	if j.err != nil && !errors.Is(j.err, core.ErrDiskFull) {
-		j.clock.log.Warn("cannot save the clock state; will retry",
-			"error", j.err)
+func (s *clockMonitor) saved(err error) {
+	s.saving = false
+	if err != nil && !errors.Is(err, core.ErrDiskFull) {
+		s.log.Warn("cannot save the clock state; will retry",
+			"error", err)
 	}
 }
-
-var _ core.Job = (*saveClockJob)(nil)
