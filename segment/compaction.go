@@ -132,7 +132,7 @@ func (l *Log) compactionBounds(g *segment) format.CompactionBounds {
 // compaction deadline is near. It reports whether it did.
 func (c *compactor) maybeCompact(l *Log) bool {
 	segments := c.withoutRecent(l, l.onlyUploaded(l.compactable(), c.ports.Level))
-	keepState := c.ports.Level != nil && c.ports.Level() < core.LevelSafeguards
+	keepState := !c.hasLevel(core.LevelSafeguards)
 	dirty, all := compact.DirtyBytes(segments, keepState)
 	points := compact.CleanPoints(segments)
 	droppable := points.Droppable(c.steady.At(c.mono), l.tombstoneNanos())
@@ -217,8 +217,7 @@ func (c *compactor) mayBeCopied(l *Log) bool {
 	if l.compaction.copiedAt == 0 { // a copy may have begun before the log was opened
 		l.compaction.copiedAt = c.mono
 	}
-	return l.replica != nil && (c.mono-l.compaction.copiedAt <= 2*copyPauseMax ||
-		c.ports.Level != nil && c.ports.Level() < core.LevelJobs)
+	return l.replica != nil && (c.mono-l.compaction.copiedAt <= 2*copyPauseMax || !c.hasLevel(core.LevelJobs))
 }
 
 // passDone handles a finished pass and starts swapping in its outputs.

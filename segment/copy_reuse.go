@@ -59,9 +59,7 @@ func (s *Store) BeginRepair(l *Log) (*Copy, error) {
 }
 
 // repairsSegments reports whether every release that may open the data directory can finish a repair.
-func (s *environment) repairsSegments() bool {
-	return s.ports.Level == nil || s.ports.Level() >= core.LevelJobs
-}
+func (s *environment) repairsSegments() bool { return s.hasLevel(core.LevelJobs) }
 
 // HasRoomForRepair reports whether the free disk space exceeds twice the size of the segments that a
 // repair is likely to fetch.

@@ -63,6 +63,11 @@ func (s *environment) awaitedFS(class background.Class) core.FS {
 // paced reports whether writeback has to yield to small producers.
 func (s *environment) paced() bool { return s.ports.Scheduler.Limited(background.Writeback, s.mono) }
 
+// hasLevel reports whether a feature level is finalized.
+func (s *environment) hasLevel(level core.Level) bool {
+	return s.ports.Level == nil || s.ports.Level() >= level
+}
+
 // age returns the age of something stamped with a wall clock time.
 func (s *environment) age(wall int64) int64 { return s.steady.Age(wall, s.mono) }
 

@@ -119,43 +119,30 @@ const (
 )
 
 func (o Options) withDefaults() Options {
-	if o.CacheBytes <= 0 {
-		o.CacheBytes = cacheBytesDefault
-	}
-	if o.OpenFiles <= 0 {
-		o.OpenFiles = openFilesDefault
-	}
-	if o.FreeBytesLow <= 0 {
-		o.FreeBytesLow = freeBytesLowDefault
-	}
+	setDefault(&o.CacheBytes, cacheBytesDefault)
+	setDefault(&o.OpenFiles, openFilesDefault)
+	setDefault(&o.FreeBytesLow, freeBytesLowDefault)
 	if o.FreeBytesHigh <= o.FreeBytesLow {
 		o.FreeBytesHigh = max(freeBytesHighDefault, o.FreeBytesLow+o.FreeBytesLow/4)
 	}
-	if o.IdleNanos <= 0 {
-		o.IdleNanos = idleNanosDefault
-	}
+	setDefault(&o.IdleNanos, idleNanosDefault)
 	o.ScrubNanos = cmp.Or(o.ScrubNanos, scrubNanosDefault)
-	if o.FlushBytes <= 0 {
-		o.FlushBytes = flushBytesTailDefault
-	}
+	setDefault(&o.FlushBytes, flushBytesTailDefault)
 	// A log must start flushing before it reaches the limit at which appends are rejected.
 	o.FlushBytes = min(o.FlushBytes, logDirtyBytesMax/2)
-	if o.RetainNanos <= 0 {
-		o.RetainNanos = retainNanosDefault
-	}
-	if o.CompactNanos <= 0 {
-		o.CompactNanos = compactNanosDefault
-	}
-	if o.ClockJumpNanos <= 0 {
-		o.ClockJumpNanos = clockJumpDefault
-	}
-	if o.RecoveryBytes <= 0 {
-		o.RecoveryBytes = recoveryBytesDefault
-	}
-	if o.StateBytes <= 0 {
-		o.StateBytes = stateBytesDefault
-	}
+	setDefault(&o.RetainNanos, retainNanosDefault)
+	setDefault(&o.CompactNanos, compactNanosDefault)
+	setDefault(&o.ClockJumpNanos, clockJumpDefault)
+	setDefault(&o.RecoveryBytes, recoveryBytesDefault)
+	setDefault(&o.StateBytes, stateBytesDefault)
 	return o
+}
+
+// setDefault replaces an option that is not positive.
+func setDefault[T int | int64](option *T, value T) {
+	if *option <= 0 {
+		*option = value
+	}
 }
 
 // LogOptions are a partition's storage settings. A zero field uses its default, and -1 means
@@ -223,17 +210,11 @@ const (
 )
 
 func (o LogOptions) withDefaults() LogOptions {
-	if o.FlushNanos <= 0 {
-		o.FlushNanos = flushNanosDefault
-	}
-	if o.FlushBytes <= 0 {
-		o.FlushBytes = flushBytesDefault
-	}
+	setDefault(&o.FlushNanos, flushNanosDefault)
+	setDefault(&o.FlushBytes, flushBytesDefault)
 	o.RetentionNanos = cmp.Or(o.RetentionNanos, -1)
 	o.RetentionBytes = cmp.Or(o.RetentionBytes, -1)
-	if o.SegmentBytes <= 0 {
-		o.SegmentBytes = segmentBytesDefault
-	}
+	setDefault(&o.SegmentBytes, segmentBytesDefault)
 	if o.RetentionBytes > 0 && (!o.Compact || o.AlsoDelete) {
 		// Retention removes whole segments, so a single one must not be most of the log.
 		o.SegmentBytes = min(o.SegmentBytes, o.RetentionBytes/2)
@@ -242,9 +223,7 @@ func (o LogOptions) withDefaults() LogOptions {
 		o.SegmentBytes = min(o.SegmentBytes, o.LocalRetentionBytes/2)
 	}
 	o.SegmentBytes = max(o.SegmentBytes, SegmentBytesMin)
-	if o.SegmentNanos <= 0 {
-		o.SegmentNanos = segmentNanosDefault
-	}
+	setDefault(&o.SegmentNanos, segmentNanosDefault)
 	o.SegmentNanos = min(o.SegmentNanos, segmentNanosMax)
 	if o.offloads() && o.LocalRetentionNanos >= 0 {
 		o.SegmentNanos = min(o.SegmentNanos, max(o.LocalRetentionNanos/2, 1e9))
@@ -252,9 +231,7 @@ func (o LogOptions) withDefaults() LogOptions {
 	if o.hasCompactionDeadline() {
 		o.SegmentNanos = min(o.SegmentNanos, max(o.CompactLagMaxNanos/deadlineRolls, 1e9))
 	}
-	if o.TombstoneNanos <= 0 {
-		o.TombstoneNanos = tombstoneNanosDefault
-	}
+	setDefault(&o.TombstoneNanos, tombstoneNanosDefault)
 	return o
 }
 

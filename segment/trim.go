@@ -47,9 +47,7 @@ func (s *Store) moveStart(l *Log, t trim) error {
 }
 
 // storesExpiry reports whether the feature level can store that retention, and not a trim, moved the log start.
-func (s *environment) storesExpiry() bool {
-	return s.ports.Level == nil || s.ports.Level() >= core.LevelHandover
-}
+func (s *environment) storesExpiry() bool { return s.hasLevel(core.LevelHandover) }
 
 // applyRetention applies the log's age and size limits.
 func (s *Store) applyRetention(l *Log) {
