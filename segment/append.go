@@ -203,9 +203,7 @@ func (s *Store) SetTerm(l *Log, term core.Term) {
 // recovery discard older entries from this index on, and a no-op. Both go through the journal and
 // are fsynced at every durability level.
 func (s *Store) openTerm(l *Log) error {
-	if c := l.chunks.last(); c != nil && c.state == chunkOpen {
-		s.tails.closeChunk(c) // later frames must not be written together with earlier ones
-	}
+	s.tails.closeOpenChunk(l) // later frames must not be written together with earlier ones
 	if err := s.appendFrame(l, format.FrameNoop, nil, core.DurabilitySync,
 		frameOpening); err != nil {
 		return err
@@ -328,9 +326,7 @@ func (s *Store) appendDirect(l *Log, e *Entry) error {
 	if e.Start != core.BatchRoomBytes || end > len(e.Slab.Bytes) {
 		return ErrEntryTooLarge
 	}
-	if c := l.chunks.last(); c != nil && c.state == chunkOpen {
-		s.tails.closeChunk(c)
-	}
+	s.tails.closeOpenChunk(l)
 	c := s.tails.newChunk(l, e.Slab, 0, end)
 	c.direct, c.maxTimestamp = true, e.MaxTimestamp
 	batch := e.batch()

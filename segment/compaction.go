@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"slices"
@@ -99,7 +100,7 @@ func (c *compactor) reclaim(l *Log) bool {
 func (l *Log) compactable() []compact.Segment {
 	states, n := 0, 0
 	for i := len(l.segments) - 1; i >= 0; i-- {
-		if g := l.segments[i]; g.statePoint != 0 && g.stateVerified {
+		if l.segments[i].hasVerifiedState() {
 			if states++; states == 2 {
 				n = i
 				break
@@ -214,9 +215,7 @@ func (l *Log) MayResumeCopy(pause int64) bool { return !l.options.Compact || pau
 // mayBeCopied reports whether another replica may be in the middle of copying a log. A replica of
 // release 0.3 ignores copyPauseMax.
 func (c *compactor) mayBeCopied(l *Log) bool {
-	if l.compaction.copiedAt == 0 { // a copy may have begun before the log was opened
-		l.compaction.copiedAt = c.mono
-	}
+	l.compaction.copiedAt = cmp.Or(l.compaction.copiedAt, c.mono) // a copy may have begun before the log was opened
 	return l.replica != nil && (c.mono-l.compaction.copiedAt <= 2*copyPauseMax || !c.hasLevel(core.LevelJobs))
 }
 
@@ -230,9 +229,7 @@ func (c *compactor) passDone(job *compact.Pass) {
 		c.stats.CompactRemoved += uint64(job.Stats.RecordsRead - job.Stats.RecordsKept)
 	}
 	// Retention and the deletion of a topic remove segments without waiting for a pass.
-	overtaken := l.state == logDropped || len(job.Segments) > 0 && !slices.ContainsFunc(l.segments, func(g *segment) bool {
-		return g.header.Segment == job.Segments[0].Header.Segment
-	})
+	overtaken := l.state == logDropped || len(job.Segments) > 0 && l.segmentByNumber(job.Segments[0].Header.Segment) == nil
 	if job.Err != nil && !errors.Is(job.Err, compact.ErrStopped) && !(overtaken && errors.Is(job.Err, fs.ErrNotExist)) {
 		// A broker shutdown is not a failure.
 		c.stats.CompactFailures++
@@ -278,9 +275,7 @@ func (c *compactor) discard(outputs []*compact.Output) {
 
 // replacedBy returns the segments that an output replaces, or nil if any of them is gone.
 func (l *Log) replacedBy(o *compact.Output) []*segment {
-	first := slices.IndexFunc(l.segments, func(g *segment) bool {
-		return g.header.Segment == o.Replaces[0].Header.Segment
-	})
+	first := slices.Index(l.segments, l.segmentByNumber(o.Replaces[0].Header.Segment))
 	if first < 0 || first+len(o.Replaces) > len(l.segments) {
 		return nil
 	}

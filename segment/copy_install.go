@@ -68,9 +68,7 @@ func (c *Copy) swap() {
 		c.fail(err)
 		return
 	}
-	for l.chunks.len() > 0 {
-		s.tails.freeChunk(l.chunks.popFirst())
-	}
+	s.tails.freeChunks(l)
 	for _, g := range l.segments {
 		s.positions.invalidate(g)
 	}

@@ -148,8 +148,7 @@ func (r *pieceRead) Run() { r.job.Run() }
 // Done collects the frames, or skips to the next segment if the rest of this one is corrupt.
 func (r *pieceRead) Done() {
 	s, l, g, j := r.store, r.log, r.segment, &r.job
-	g.readers--
-	s.removals.removeIfUnused(g)
+	s.removals.unpin(g)
 	s.stats.ReadBytes += uint64(len(j.Frames))
 	permanent := errors.Is(j.Err, fs.ErrNotExist)
 	if errors.Is(j.Err, format.ErrUnreadable) {

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -35,7 +36,7 @@ func (s *Store) HasSeenCorruption() bool { return s.logs.sawCorruption }
 // recordCorruption records a corrupt range and logs it once, with the given message. A known range
 // is ignored, and overlapping ranges are merged. It reports whether the range is entirely new.
 func (s *environment) recordCorruption(l *Log, d CorruptRange, message string) (isNew bool) {
-	first := -1
+	isNew = true
 	for i := 0; i < len(l.corruptRanges); i++ {
 		known := &l.corruptRanges[i]
 		if known.Start <= d.Start && known.Next >= d.Next &&
@@ -53,22 +54,20 @@ func (s *environment) recordCorruption(l *Log, d CorruptRange, message string) (
 					max(d.IndexNext, known.IndexNext)
 			}
 			l.corruptRanges = slices.Delete(l.corruptRanges, i, i+1)
-			first = i
+			isNew = false
 			i--
 		}
 	}
 	d.FoundAt, s.sawCorruption = s.wall, true
 	at, _ := slices.BinarySearchFunc(l.corruptRanges, d.Start,
-		func(k CorruptRange, start core.Offset) int {
-			return int(min(max(k.Start-start, -1), 1))
-		})
+		func(k CorruptRange, start core.Offset) int { return cmp.Compare(k.Start, start) })
 	l.corruptRanges = slices.Insert(l.corruptRanges, at, d)
-	if first < 0 {
+	if isNew {
 		s.stats.Corruptions++
 	}
 	s.log.Error(message, append(l.logAttrs(), "offsets", fmt.Sprintf("[%d, %d)", d.Start, d.Next),
 		"file", d.File, "error", d.Cause)...)
-	return first < 0
+	return isNew
 }
 
 // recordHoles records the holes that a segment scan found. It returns the number of new holes, and

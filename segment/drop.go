@@ -2,6 +2,7 @@ package segment
 
 import (
 	"path"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -35,16 +36,7 @@ func (s *Store) DropLog(l *Log, done func()) {
 }
 
 // stepDrops removes the dropped logs that have no I/O in flight.
-func (s *Store) stepDrops() {
-	kept := s.dropping[:0]
-	for _, l := range s.dropping {
-		if !s.dropStep(l) {
-			kept = append(kept, l)
-		}
-	}
-	clear(s.dropping[len(kept):])
-	s.dropping = kept
-}
+func (s *Store) stepDrops() { s.dropping = slices.DeleteFunc(s.dropping, s.dropStep) }
 
 func (s *Store) dropStep(l *Log) bool {
 	if r := l.replica; r != nil &&
@@ -56,17 +48,11 @@ func (s *Store) dropStep(l *Log) bool {
 		return false
 	}
 	for _, g := range l.segments {
-		if g.inUse() {
-			return false
-		}
-		if g.file != 0 && !s.files.close(g) {
+		if g.inUse() || g.file != 0 && !s.files.close(g) {
 			return false
 		}
 	}
-	for l.chunks.len() > 0 {
-		c := l.chunks.popFirst()
-		s.tails.freeChunk(c)
-	}
+	s.tails.freeChunks(l)
 	s.tails.release(l)
 	l.chunks, l.pending, l.segments = chunkDeque{}, pendingRing{}, nil
 	l.leaveJournal()

@@ -202,8 +202,7 @@ func (j *exportJob) findStart() *segment {
 // indexLoaded continues to prepare the export.
 func (j *exportJob) indexLoaded(err error) {
 	g := j.loading
-	g.readers--
-	j.store.removals.removeIfUnused(g)
+	j.store.removals.unpin(g)
 	if errors.Is(err, format.ErrSegmentUnreadable) {
 		j.search.unreadable, j.noIndex, err = g, g, nil
 	}
@@ -246,8 +245,7 @@ func (j *exportJob) Done() {
 		if l.state != logDropped && !f.segment.removing {
 			s.recordHoles(l, f.path, f.holes, msgCorruptSegment)
 		}
-		f.segment.readers--
-		s.removals.removeIfUnused(f.segment)
+		s.removals.unpin(f.segment)
 	}
 	s.stats.ReadBytes += uint64(j.readBytes)
 	if errors.Is(j.Err, ErrExportGap) && l.state != logDropped && j.Gap.Next > l.LocalStart() {

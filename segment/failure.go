@@ -100,9 +100,6 @@ func (s *Store) truncateToDurable(l *Log) {
 // endFailedSegment ends the active segment at its last durable frame.
 func (s *Store) endFailedSegment(l *Log) {
 	g := l.active()
-	if g == nil {
-		return
-	}
 	if l.sealed.Segment == g.header.Segment {
 		g.position, g.lastIndex, g.next = l.sealed.Position, l.sealed.Index, l.sealed.NextOffset
 	} else {

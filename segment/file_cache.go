@@ -20,8 +20,8 @@ type fileCache struct {
 	warnedAt       int64    // monotonic time of the last warning about running out of descriptors
 	oldest, newest *segment // open files without a user, by last use
 
-	ops          []*fileOp    // finished operations, for reuse
-	spareWaiters []fileWaiter // an empty waiter list for reuse, or nil
+	ops          freeList[fileOp] // finished operations, for reuse
+	spareWaiters []fileWaiter     // an empty waiter list for reuse, or nil
 }
 
 // fileOp opens or closes a file.
@@ -59,14 +59,8 @@ func (k *fileCache) acquire(g *segment, w fileWaiter) bool {
 
 // newOp returns an operation on a segment's file.
 func (k *fileCache) newOp(g *segment) *fileOp {
-	var o *fileOp
-	if n := len(k.ops); n > 0 {
-		o, k.ops = k.ops[n-1], k.ops[:n-1]
-	} else {
-		o = &fileOp{files: k}
-	}
-	o.segment = g
-	o.op = core.DiskOp{Owner: o}
+	o := k.ops.get()
+	*o = fileOp{files: k, segment: g, op: core.DiskOp{Owner: o}}
 	return o
 }
 

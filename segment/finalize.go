@@ -23,10 +23,10 @@ func (s *finalizer) finalize(l *Log, g *segment) {
 	g.ended, g.indexUsed = true, s.mono
 	l.states.bytes = max(l.states.bytes, s.options.StateBytes) // every roll triggers a state file
 	s.logs.visitSoon(l)
-	j := s.newJob()
+	j := s.pool.get()
 	l.writing.finalizing++
-	j.log, j.header, j.path, j.end = l, g.header, g.path, g.position
-	if g.indexFrom <= format.FileHeaderBytes && g.index != nil && !g.indexMerged {
+	j.finalizer, j.log, j.header, j.path, j.end = s, l, g.header, g.path, g.position
+	if g.indexComplete() && !g.indexMerged {
 		if !l.transactional() {
 			g.index.Markers.ForgetLoss()
 		}
@@ -57,15 +57,9 @@ const (
 	finalizeJobPooledBytesMax = 256 << 10
 )
 
-func (s *finalizer) newJob() *finalizeJob {
-	j := s.pool.get()
-	j.finalizer = s
-	return j
-}
-
 func (s *finalizer) free(j *finalizeJob) {
 	if len(s.pool) < finalizeJobsPooledMax && cap(j.buf) <= finalizeJobPooledBytesMax {
-		*j = finalizeJob{finalizer: s, buf: j.buf[:0]}
+		*j = finalizeJob{buf: j.buf[:0]}
 		s.pool = append(s.pool, j)
 	}
 }

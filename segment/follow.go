@@ -145,9 +145,7 @@ func (s *Store) followChunk(l *Log, h *format.FrameHeader) *chunk {
 			return nil
 		}
 	}
-	if c := l.chunks.last(); c != nil && c.state == chunkOpen {
-		s.tails.closeChunk(c)
-	}
+	s.tails.closeOpenChunk(l)
 	c := s.tails.newChunk(l, slab, 0, end)
 	c.direct = true
 	return c
@@ -157,8 +155,8 @@ func (s *Store) followChunk(l *Log, h *format.FrameHeader) *chunk {
 // checkpoint is durable. If older frames shared that chunk, they would be held back too. That could
 // deadlock, because the journal may need the older frames flushed to make room for the checkpoint.
 func (s *Store) startChunkForCheckpoint(l *Log) {
-	if c := l.chunks.last(); l.opening == l.index+1 && c != nil && c.state == chunkOpen {
-		s.tails.closeChunk(c)
+	if l.opening == l.index+1 {
+		s.tails.closeOpenChunk(l)
 	}
 }
 

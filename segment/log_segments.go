@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"slices"
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -44,12 +45,7 @@ func (l *Log) segmentByNumber(n core.SegmentNumber) *segment {
 // requires a verified state file in a later segment. A state file is verified once it has been
 // fsynced and read back, or validated at startup.
 func (l *Log) restorable(n int) bool {
-	for _, g := range l.segments[n+1:] {
-		if g.statePoint != 0 && g.stateVerified {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.segments[n+1:], (*segment).hasVerifiedState)
 }
 
 // writtenEnd returns the file position up to which the segment's writes have completed.

@@ -42,9 +42,8 @@ func (l *Log) ReadableOffset() core.Offset {
 	return min(from, l.start)
 }
 
-// applyTrims applies the trims that are now durable and committed, and reports whether there were
-// any.
-func (s *logLists) applyTrims(l *Log) bool {
+// applyTrims applies the trims that are now durable and committed.
+func (s *logLists) applyTrims(l *Log) {
 	n, reached := 0, l.AppliedIndex()
 	for n < len(l.trims) && l.trims[n].index <= reached {
 		l.start, l.trimmed = l.trims[n].after(l.start, l.trimmed)
@@ -58,7 +57,6 @@ func (s *logLists) applyTrims(l *Log) bool {
 		l.retention.swept = false
 		s.visitSoon(l)
 	}
-	return n > 0
 }
 
 // startAt returns the log start and the trimmed offset that result from the frames up to an index. The result can be

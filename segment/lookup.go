@@ -14,6 +14,8 @@ type Lookup struct {
 	Epoch     core.LeaderEpoch
 }
 
+var noMatch = Lookup{Offset: -1, Timestamp: -1}
+
 // LookupOwner receives the result of a lookup.
 type LookupOwner interface {
 	LookupDone(found Lookup, err error)
@@ -69,14 +71,11 @@ func (s *lookups) step() {
 func (u *timeLookup) step() {
 	l := u.log
 	if l.state == logDropped {
-		u.finish(Lookup{Offset: -1, Timestamp: -1}, ErrLogDropped)
+		u.finish(noMatch, ErrLogDropped)
 		return
 	}
 	for _, g := range l.segments {
-		if !g.statsKnown && !g.empty() {
-			if g == l.active() && g.indexComplete() {
-				continue // its index is loaded
-			}
+		if !g.statsKnown && !g.empty() && (g != l.active() || !g.indexComplete()) {
 			u.load(g)
 			return
 		}
@@ -121,7 +120,7 @@ func (u *timeLookup) step() {
 		u.run(nil, []lookup.Source{{Batches: c.batches()}})
 		return
 	}
-	u.finish(Lookup{Offset: -1, Timestamp: -1}, nil)
+	u.finish(noMatch, nil)
 }
 
 // stepMax looks for the record with the greatest timestamp, at the position that the segment
@@ -140,7 +139,7 @@ func (u *timeLookup) stepMax() {
 		}
 	}
 	if newest == format.TimestampNone {
-		u.finish(Lookup{Offset: -1, Timestamp: -1}, nil)
+		u.finish(noMatch, nil)
 		return
 	}
 	var sources []lookup.Source
@@ -198,13 +197,13 @@ func (u *timeLookup) searchDone(j *lookup.Job) {
 	u.unpin()
 	switch {
 	case j.Err != nil:
-		u.finish(Lookup{Offset: -1, Timestamp: -1}, j.Err)
+		u.finish(noMatch, j.Err)
 	case u.committed != nil:
 		u.committedScanDone(j)
 	case j.Found:
 		u.finish(Lookup{Offset: j.Hit.Offset, Timestamp: j.Hit.Timestamp, Epoch: j.Hit.Epoch}, nil)
 	case u.query.Max && u.fullScan:
-		u.finish(Lookup{Offset: -1, Timestamp: -1}, nil)
+		u.finish(noMatch, nil)
 	default:
 		u.fullScan = u.query.Max
 		u.requeue()
@@ -220,9 +219,8 @@ func (u *timeLookup) load(g *segment) {
 }
 
 func (u *timeLookup) indexLoaded(err error) {
-	u.unpin()
 	if err != nil {
-		u.finish(Lookup{Offset: -1, Timestamp: -1}, err)
+		u.finish(noMatch, err)
 		return
 	}
 	u.requeue()
@@ -242,8 +240,7 @@ func (u *timeLookup) pin(g *segment) {
 func (u *timeLookup) unpin() {
 	if g := u.pinned; g != nil {
 		u.pinned = nil
-		g.readers--
-		u.lookups.removals.removeIfUnused(g)
+		u.lookups.removals.unpin(g)
 	}
 }
 

@@ -17,7 +17,7 @@ func (s *Store) LookupMaxCommitted(l *Log, stable core.Offset, recent *aborted.T
 	u := s.lookups.enqueue(l, lookup.Query{Max: true}, owner)
 	u.query.Limit = min(u.query.Limit, stable)
 	u.committed = &committedMax{recent: recent, scans: map[core.SegmentNumber]int{},
-		best: Lookup{Offset: -1, Timestamp: -1}}
+		best: noMatch}
 }
 
 // committedMax is the progress of LookupMaxCommitted. It searches the frames in memory, and then the

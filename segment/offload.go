@@ -132,7 +132,7 @@ func (w ageWaiter) indexLoaded(err error) {
 // may become corrupt, or may not be known as committed after a crash.
 func (l *Log) savedSegments() (n int) {
 	for i, g := range slices.Backward(l.segments) {
-		if g.statePoint != 0 && g.stateVerified {
+		if g.hasVerifiedState() {
 			for n < i && l.segments[n].next <= g.stateOffloadLimit {
 				n++
 			}

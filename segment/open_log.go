@@ -197,9 +197,7 @@ func (s *Store) abandonLog(l *Log) {
 	s.scrubber.ids = slices.DeleteFunc(s.scrubber.ids, func(id core.PartitionID) bool {
 		return id == l.id.Partition
 	})
-	for l.chunks.len() > 0 {
-		s.tails.freeChunk(l.chunks.popFirst())
-	}
+	s.tails.freeChunks(l)
 	s.tails.release(l)
 }
 

@@ -72,9 +72,7 @@ func (s *Store) placeDirect() {
 			kept = append(kept, l)
 			continue
 		}
-		if c := l.chunks.last(); c.state == chunkOpen {
-			s.tails.closeChunk(c)
-		}
+		s.tails.closeOpenChunk(l)
 		s.stats.DirectFrames += uint64(l.index - l.placed)
 		for i := l.chunks.findIndex(l.placed + 1); i < l.chunks.len(); i++ {
 			l.chunks.at(i).bypass = true

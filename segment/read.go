@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"encoding/binary"
 	"errors"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -106,7 +105,7 @@ func (s *Store) readChunks(r *Read, i int, limit core.Offset) {
 		later := l.bytesAfterChunk(i)
 		for at := c.find(r.Next); at < c.used; {
 			f := readFrameFields(c.slab.Bytes[at:])
-			stored := at + frameTimeAt
+			frameAt := at
 			payload := c.slab.Bytes[at+format.FrameHeaderBytes : at+format.FrameHeaderBytes+f.bytes]
 			at += format.FrameHeaderBytes + f.bytes
 			if f.kind != format.FrameData || f.base+core.Offset(f.span) <= r.Next {
@@ -120,7 +119,7 @@ func (s *Store) readChunks(r *Read, i int, limit core.Offset) {
 			}
 			run, more := r.collect(&f, payload, limit)
 			if len(run) > 0 {
-				s.recordAppendTime(r, int64(binary.BigEndian.Uint64(c.slab.Bytes[stored:])))
+				s.recordAppendTime(r, c.appendTime(frameAt))
 			}
 			left := len(run) + c.used - at + later
 			// Copying pays only if it merges slices, and a consumer that is caught up gets one run.

@@ -27,13 +27,8 @@ func (s *reads) hideAborted(r *Read) bool {
 		r.hide(aborted.Filter{r.Aborted.Set()})
 		return true
 	}
-	var o *oldRead
-	if n := len(s.oldPool); n > 0 {
-		o, s.oldPool = s.oldPool[n-1], s.oldPool[:n-1]
-	} else {
-		o = &oldRead{reads: s}
-	}
-	o.read = r
+	o := s.oldPool.get()
+	o.reads, o.read = s, r
 	o.search.reset(r.Offset, r.Next)
 	return o.step()
 }
@@ -88,8 +83,7 @@ func (o *oldRead) step() bool {
 func (o *oldRead) indexLoaded(err error) {
 	s, r, g := o.reads, o.read, o.loading
 	s.count--
-	g.readers--
-	s.removals.removeIfUnused(g)
+	s.removals.unpin(g)
 	if errors.Is(err, format.ErrSegmentUnreadable) {
 		o.search.unreadable, err = g, nil
 	}

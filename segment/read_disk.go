@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -30,7 +31,7 @@ type reads struct {
 	indexes   *indexLoader
 	count     int // in progress
 	pool      freeList[diskRead]
-	oldPool   []*oldRead
+	oldPool   freeList[oldRead]
 	finished  []*frameRead // finished; the next Flush calls their callbacks
 }
 
@@ -91,15 +92,13 @@ func (d *diskRead) locate() {
 	g := d.segment
 	if position, ok := d.reads.positions.get(g, d.read.Offset); ok {
 		d.frame, d.fromCachedPosition = position, true
-		d.fetch(d.untilLastRecord(d.initialBytes()))
+		d.fetch(d.untilLastRecord(initialReadBytes(d.read.BytesMax)))
 		return
 	}
 	d.seekByIndex()
 }
 
-// initialBytes returns how many bytes to read when starting at the first requested batch.
-func (d *diskRead) initialBytes() int { return initialReadBytes(d.read.BytesMax) }
-
+// initialReadBytes returns how many bytes to read when starting at the first requested batch.
 func initialReadBytes(bytesMax int) int {
 	return max(readBytesMin, min(bytesMax, core.ResponseChunkBytesMax)+2*core.DiskAlignment)
 }
@@ -153,7 +152,7 @@ func (d *diskRead) seekByIndex() {
 		entry.Position = format.FileHeaderBytes
 	}
 	d.frame = entry.Position
-	d.fetch(d.untilLastRecord(d.initialBytes() + core.IndexIntervalBytes)) // the entry may be one interval before the frame
+	d.fetch(d.untilLastRecord(initialReadBytes(d.read.BytesMax) + core.IndexIntervalBytes)) // the entry may be one interval before the frame
 }
 
 // indexLoaded resumes the read once the segment's index is loaded.
@@ -236,9 +235,7 @@ func (d *diskRead) submit() {
 		d.waiting++
 		if !d.reads.queue.Submit(background.Read, 0, &d.ops[i]) {
 			d.waiting--
-			if d.err == nil {
-				d.err = ErrStoreBusy
-			}
+			d.err = cmp.Or(d.err, ErrStoreBusy)
 			break
 		}
 	}
@@ -540,9 +537,8 @@ func (d *diskRead) finish(err error) {
 		d.reads.files.release(d.segment)
 	}
 	d.acquired, d.done = false, true
-	d.segment.readers--
 	d.reads.count--
-	d.reads.removals.removeIfUnused(d.segment)
+	d.reads.removals.unpin(d.segment)
 	if d.inline {
 		return
 	}

@@ -260,8 +260,7 @@ func (r *frameRead) finish(err error) {
 			// The segment is known to be corrupt. A log copy (see Copy) can skip the bad range.
 			err = errors.Join(ErrFramesUnavailable, err)
 		}
-		g.readers--
-		r.reads.removals.removeIfUnused(g)
+		r.reads.removals.unpin(g)
 	}
 	r.err = err
 	r.reads.finished = append(r.reads.finished, r)

@@ -152,12 +152,10 @@ func (r *Read) collect(f *frameFields, payload []byte, limit core.Offset) (run [
 		r.Records += count
 		r.Next, r.Term = next, f.term
 	}
-	r.Term = f.term
+	r.Next, r.Term = max(r.Next, min(end, limit)), f.term
 	if from < 0 {
-		r.Next = max(r.Next, min(end, limit)) // a compacted frame may hold nothing here
-		return nil, true
+		return nil, true // a compacted frame may hold nothing here
 	}
-	r.Next = max(r.Next, min(end, limit))
 	return payload[from:], r.Next < limit && len(r.Slices) < readSlicesMax-1
 }
 

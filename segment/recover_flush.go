@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -17,9 +18,7 @@ const recoverWriteBytes = 256 << 10
 // the journal has more data for a partition than the partition may keep in memory. As in normal
 // operation, a failed write ends the segment, and the chunk is written to a new segment.
 func (s *Store) flushNow(l *Log) error {
-	if c := l.chunks.last(); c != nil && c.state == chunkOpen {
-		s.tails.closeChunk(c)
-	}
+	s.tails.closeOpenChunk(l)
 	s.tails.release(l)
 	for l.issued < l.chunks.len() {
 		c := l.chunks.at(l.issued)
@@ -217,9 +216,7 @@ func (r *recovery) rewrite(source *replay.Source, frames []recoveredFrame) error
 		g.index.NoteGap(&h)
 		g.index.AddFrame(&h, at+int64(len(b)), raw[format.FrameHeaderBytes:])
 		b = append(b, raw...)
-		if g.appendFirst == 0 {
-			g.appendFirst = h.AppendTime
-		}
+		g.appendFirst = cmp.Or(g.appendFirst, h.AppendTime)
 		g.lastIndex, g.next, g.appendLast = h.Index, h.Next(), h.AppendTime
 	}
 	if err := write(); err != nil {

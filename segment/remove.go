@@ -26,6 +26,12 @@ func (s *removals) removeSegment(g *segment) {
 	s.removeIfUnused(g)
 }
 
+// unpin ends a reader's use of a segment.
+func (s *removals) unpin(g *segment) {
+	g.readers--
+	s.removeIfUnused(g)
+}
+
 // removeIfUnused removes a segment that waited for its last reader.
 func (s *removals) removeIfUnused(g *segment) {
 	if !g.removing || g.readers > 0 || g.users > 0 || g.indexJob != nil || g.removed ||

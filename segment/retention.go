@@ -207,12 +207,8 @@ func (l *Log) worthRemoving(n int) bool {
 
 // dropChunksOf takes a removed segment's chunks out of memory.
 func (s *retention) dropChunksOf(l *Log, g *segment) {
-	for l.chunks.len() > 0 {
-		c := l.chunks.at(0)
-		if c.segment != g || c.state != chunkSealed {
-			return
-		}
-		s.tails.dropFirst(l, c)
+	for l.chunks.len() > 0 && l.chunks.at(0).segment == g && l.chunks.at(0).state == chunkSealed {
+		s.tails.dropFirst(l, l.chunks.at(0))
 	}
 }
 

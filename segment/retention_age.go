@@ -217,16 +217,13 @@ func (j *expiryScan) Done() {
 	l := g.log
 	s.scans--
 	g.scanningExpiry = false
-	if g.readers--; g.removing {
-		s.removals.removeIfUnused(g)
+	if s.removals.unpin(g); g.removing {
 		return
 	}
 	if j.err != nil || l.state == logDropped || j.start < 0 && j.first == 0 {
 		return // keep the records; their readers report any corruption
 	}
-	if g.appendFirst == 0 {
-		g.appendFirst = j.first
-	}
+	g.appendFirst = cmp.Or(g.appendFirst, j.first)
 	if j.start >= 0 && l.options == j.options && l.state == logServing {
 		a := &l.retention.expiry
 		*a = j.found

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"slices"
@@ -214,12 +215,8 @@ func (c *scrubber) selectNext() bool {
 // across compaction, because a compacted segment has the base index of the first segment that it
 // replaces.
 func (c *scrubber) selectSegment(l *Log, at *scrubCursor) bool {
-	if at.began == 0 {
-		at.began = c.wall
-	}
-	if at.limit == 0 { // the log may grow faster than it is scrubbed
-		at.limit = l.index + 1
-	}
+	at.began = cmp.Or(at.began, c.wall)
+	at.limit = cmp.Or(at.limit, l.index+1) // the log may grow faster than it is scrubbed
 	for _, g := range l.segments {
 		if g.header.BaseIndex < at.index || g.header.BaseIndex >= at.limit {
 			continue
@@ -301,8 +298,7 @@ func (c *scrubber) detach(g *segment) {
 func (c *scrubber) release() {
 	g := c.current
 	c.current, c.detaching = nil, false
-	g.readers--
-	c.removals.removeIfUnused(g)
+	c.removals.unpin(g)
 }
 
 // rangeDone handles the result of a range.

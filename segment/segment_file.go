@@ -94,6 +94,8 @@ func (g *segment) stateTempPath() string {
 
 func (g *segment) empty() bool { return g.position <= format.FileHeaderBytes }
 
+func (g *segment) hasVerifiedState() bool { return g.statePoint != 0 && g.stateVerified }
+
 // inUse reports whether a read, a write or a worker is using the segment's file.
 func (g *segment) inUse() bool {
 	return g.users > 0 || g.readers > 0 || g.indexJob != nil || g.opening || g.releasingExtent

@@ -9,13 +9,7 @@ import (
 
 // indexed reports whether the segment's index covers an offset.
 func (g *segment) indexed(offset core.Offset) bool {
-	if g.index == nil {
-		return false
-	}
-	if g.indexFrom <= format.FileHeaderBytes {
-		return true
-	}
-	return len(g.index.Entries) > 0 && g.index.Entries[0].Offset <= offset
+	return g.indexComplete() || g.index != nil && len(g.index.Entries) > 0 && g.index.Entries[0].Offset <= offset
 }
 
 // indexComplete reports whether the segment's complete index is loaded.

@@ -62,9 +62,7 @@ func (s *snapshots) take(l *Log) {
 			s.write(l, s.newJob(l), g, c.end())
 		}
 	default:
-		if c.state == chunkOpen {
-			s.tails.closeChunk(c)
-		}
+		s.tails.closeOpenChunk(l)
 		c.snapshot = s.newJob(l)
 		s.logs.requestFlush(l, c.lastIndex)
 	}

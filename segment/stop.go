@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -49,9 +50,7 @@ func (s *Store) discardStuckWrites() {
 		s.stopStuckAt = s.mono + stopStuckNanos
 		return
 	}
-	if s.stopStuckAt == 0 {
-		s.stopStuckAt = s.mono + stopStuckNanos
-	}
+	s.stopStuckAt = cmp.Or(s.stopStuckAt, s.mono+stopStuckNanos)
 	// A disk that is merely slow frees journal space as its segment writes complete.
 	if s.mono < max(s.stopStuckAt, s.writers.writtenAt+stopStuckNanos) ||
 		slices.ContainsFunc(s.logs.active, func(l *Log) bool { return l.writing.writer != nil }) {
@@ -106,10 +105,7 @@ func (s *Store) fillFinalGroup(g *journalGroup) {
 
 // stopLog makes all of a log's data durable and reports whether that is done.
 func (s *Store) stopLog(l *Log) bool {
-	if l.state != logServing {
-		return false
-	}
-	if l.writing.writer != nil || l.journal.groups > 0 {
+	if l.state != logServing || l.writing.writer != nil || l.journal.groups > 0 {
 		return false
 	}
 	if l.pending.count > 0 {

@@ -46,12 +46,7 @@ type Store struct {
 
 // Err returns an error once a journal write or fsync has failed. Nothing in doubt is acked after
 // that, and the process must exit.
-func (s *Store) Err() error {
-	if s.journal.err != nil {
-		return s.journal.err
-	}
-	return nil
-}
+func (s *Store) Err() error { return s.journal.err }
 
 // reopened lets a log accept entries under a new generation, for example after the log is created
 // or rolled back.

@@ -104,6 +104,13 @@ func (s *tails) closeChunk(c *chunk) {
 	s.enforceBudget()
 }
 
+// closeOpenChunk closes the log's last chunk if it still accepts frames.
+func (s *tails) closeOpenChunk(l *Log) {
+	if c := l.chunks.last(); c != nil && c.state == chunkOpen {
+		s.closeChunk(c)
+	}
+}
+
 // freeChunk releases a chunk's memory.
 func (s *tails) freeChunk(c *chunk) {
 	s.cache.remove(c)
@@ -111,6 +118,13 @@ func (s *tails) freeChunk(c *chunk) {
 	s.states.drop(c)
 	c.slab, c.log, c.segment = nil, nil, nil
 	s.pool = append(s.pool, c)
+}
+
+// freeChunks discards all of a log's chunks.
+func (s *tails) freeChunks(l *Log) {
+	for l.chunks.len() > 0 {
+		s.freeChunk(l.chunks.popFirst())
+	}
 }
 
 // closeOpenFrame closes the log's last frame if it is still collecting batches.
@@ -157,12 +171,10 @@ func (s *tails) release(l *Log) {
 // chunks that are not durable in the segment.
 func (s *tails) truncate(l *Log, next core.Index) {
 	for l.chunks.len() > 0 && l.chunks.last().firstIndex >= next {
-		c := l.chunks.last()
 		if l.issued == l.chunks.len() {
 			l.issued--
 		}
-		l.chunks.popLast()
-		s.freeChunk(c)
+		s.freeChunk(l.chunks.popLast())
 	}
 	for l.issued > 0 && l.chunks.at(l.issued-1).state != chunkSealed {
 		l.issued--

@@ -52,9 +52,6 @@ func (s *Store) Tick(now int64) {
 		if s.activeNext >= len(s.logs.active) {
 			s.activeNext = 0
 		}
-		if len(s.logs.active) == 0 {
-			break
-		}
 		l := s.logs.active[s.activeNext]
 		if l.state == logDropped || s.tickLog(l, &flushes) {
 			last := len(s.logs.active) - 1
@@ -214,10 +211,7 @@ func (s *Store) releaseIdle(l *Log) bool {
 		r.unapplied = unappliedFrames{}
 	}
 	s.tails.reset(l)
-	held := false
-	if g := l.active(); g != nil && !s.preallocator.release(g) {
-		held = true
-	}
+	held := l.active() != nil && !s.preallocator.release(l.active())
 	for _, g := range l.segments {
 		if g.users > 0 || g.indexJob != nil || g.readers > 0 {
 			held = true

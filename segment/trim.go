@@ -142,10 +142,8 @@ func (s *Store) rollNow(l *Log) {
 		l.retention.swept = false
 		return
 	}
-	if l.issued == l.chunks.len() && !l.following {
-		if s.ports.Replicas.Retain(s, l, l.start) != nil {
-			return
-		}
+	if l.issued == l.chunks.len() && !l.following && s.ports.Replicas.Retain(s, l, l.start) != nil {
+		return
 	}
 	l.writing.rollWanted = true
 	s.logs.requestFlush(l, l.index)

@@ -77,9 +77,7 @@ func (s *Store) quiesce(l *Log, next core.Index) bool {
 // truncateSegments ends a log's segments at its durable point. It returns a function, possibly nil,
 // to call once the truncation is durable in the journal.
 func (s *Store) truncateSegments(l *Log) func() {
-	for l.chunks.len() > 0 { // the segments have every frame that remains
-		s.tails.freeChunk(l.chunks.popFirst())
-	}
+	s.tails.freeChunks(l) // the segments have every frame that remains
 	l.issued, l.sealed = 0, format.SealedPoint{}
 	var gone []*segment
 	for g := l.active(); g != nil && g.header.BaseIndex > l.durableIndex; g = l.active() {
