@@ -1,8 +1,10 @@
 package segment
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -56,6 +58,9 @@ type logUsage struct {
 	previousFile  *journalFile
 	previousIndex int
 }
+
+// obsolete reports whether the log no longer needs these frames in the journal.
+func (t logUsage) obsolete() bool { return t.log.state == logDropped || t.last <= t.log.sealed.Index }
 
 // addUsage makes t the newest usage of its log.
 func (f *journalFile) addUsage(t logUsage) {
@@ -125,7 +130,6 @@ type journal struct {
 
 	standalone standaloneSync
 	rollWanted bool
-	rollDone   bool
 	stalled    *journalGroup       // issued, but the disk queue was full
 	fillFinal  func(*journalGroup) // fills the last group of a clean shutdown
 	closed     bool                // that group is durable
@@ -142,11 +146,6 @@ type journal struct {
 	preparer filePreparer
 
 	err error
-}
-
-func (j *journal) newGroup() *journalGroup {
-	g := &journalGroup{journal: j, parts: make([]groupPart, 0, 256)}
-	return g
 }
 
 // groupBytesMax returns the size limit of a group. Even a small file fits several groups.
@@ -278,11 +277,10 @@ func (j *journal) buildGroup() *journalGroup {
 	if (room < min(whole, core.DiskAlignment) || j.current.replayBytes > j.replayBytesMax()/4 && !j.pinned) && len(j.free) > 0 {
 		j.rollWanted = true
 	}
-	if j.rollWanted && !j.roll() {
-		return nil
-	}
-	if j.rollDone {
-		j.rollDone = false
+	if j.rollWanted {
+		if !j.roll() {
+			return nil
+		}
 		return j.buildGroup()
 	}
 	if rest < core.DiskAlignment {
@@ -302,9 +300,7 @@ func (j *journal) buildGroup() *journalGroup {
 	ordinary, reserve := int(min(whole, room)), int(min(whole, rest))
 	if len(j.free) == 0 {
 		reserve = int(min(whole, rest-j.reserveBytes()/2)) // the other half is for checkpoints
-	}
-	if len(j.free) == 0 { // the last quarter is kept for recycling
-		g.limit = int(min(whole, rest-j.reserveBytes()/4))
+		g.limit = int(min(whole, rest-j.reserveBytes()/4)) // the last quarter is kept for recycling
 	}
 	j.addCheckpoints(g)
 	limit := ordinary
@@ -329,7 +325,7 @@ func (j *journal) buildGroup() *journalGroup {
 // allocGroup returns an empty group with a slab, or nil if memory has run out.
 func (j *journal) allocGroup() *journalGroup {
 	if len(j.spareGroups) == 0 {
-		j.spareGroups = append(j.spareGroups, j.newGroup())
+		j.spareGroups = append(j.spareGroups, &journalGroup{journal: j, parts: make([]groupPart, 0, 256)})
 	}
 	g := j.spareGroups[len(j.spareGroups)-1]
 	if g.slab == nil {
@@ -530,9 +526,8 @@ func (j *journal) issue(g *journalGroup) {
 	j.current.replayBytes += replayBytes
 	j.paceWriteback(g, int64(end), replayBytes)
 	j.protectSmall(g)
-	st := &j.stats
-	st.JournalGroups++
-	st.JournalBytes += uint64(end)
+	j.stats.JournalGroups++
+	j.stats.JournalBytes += uint64(end)
 }
 
 // smallGroupBytesMax is the size of the largest journal group whose producers all count as light. A
@@ -589,9 +584,7 @@ func (g *journalGroup) Complete(op *core.DiskOp) {
 	// so a group that overtook the others would be lost with them.
 	for len(j.inFlightGroups) > 0 && j.inFlightGroups[0].waiting == 0 {
 		first := j.inFlightGroups[0]
-		n := copy(j.inFlightGroups, j.inFlightGroups[1:])
-		j.inFlightGroups[n] = nil
-		j.inFlightGroups = j.inFlightGroups[:n]
+		j.inFlightGroups = slices.Delete(j.inFlightGroups, 0, 1)
 		first.finish()
 	}
 }
@@ -677,9 +670,7 @@ func (b *standaloneSync) Complete(op *core.DiskOp) {
 	j := b.journal
 	j.syncing = false
 	if op.Err != nil {
-		if j.err == nil {
-			j.err = fmt.Errorf("%w: sync of %s: %w", ErrJournalFailed, j.current.path, op.Err)
-		}
+		j.err = cmp.Or(j.err, fmt.Errorf("%w: sync of %s: %w", ErrJournalFailed, j.current.path, op.Err))
 		return
 	}
 	j.observeSync(true, b.began)
@@ -700,7 +691,7 @@ func (j *journal) roll() bool {
 	j.free = append(j.free[:0], j.free[1:]...)
 	j.live = append(j.live, f)
 	j.current, j.position, f.first = f, format.FileHeaderBytes, 0
-	j.rollWanted, j.rollDone = false, true
+	j.rollWanted = false
 	j.rolled()
 	return true
 }

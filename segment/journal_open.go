@@ -1,7 +1,9 @@
 package segment
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -149,8 +151,8 @@ func (j *journal) startFile() error {
 
 // writeRestart writes and syncs the first group of this run.
 func (j *journal) writeRestart(last uint64) error {
-	s, f := j, j.current
-	open, err := s.dataDir.JournalFS().Open(f.path)
+	f := j.current
+	open, err := j.dataDir.JournalFS().Open(f.path)
 	if err != nil {
 		return err
 	}
@@ -163,7 +165,7 @@ func (j *journal) writeRestart(last uint64) error {
 	}
 	b := core.HeapSlabs{}.Get(core.DiskAlignment).Bytes
 	h := format.GroupHeader{
-		Flags: format.GroupRestart, Shard: s.shard, Layout: s.dataDir.Layout(),
+		Flags: format.GroupRestart, Shard: j.shard, Layout: j.dataDir.Layout(),
 		FileGeneration: f.generation,
 		Sequence:       j.sequence, Synced: last, Salt: f.salt,
 	}
@@ -222,9 +224,7 @@ func (o *journalOpen) Complete(op *core.DiskOp) {
 	j := o.journal
 	j.opening--
 	if op.Err != nil {
-		if j.err == nil {
-			j.err = fmt.Errorf("%w: %w", ErrJournalFailed, op.Err)
-		}
+		j.err = cmp.Or(j.err, fmt.Errorf("%w: %w", ErrJournalFailed, op.Err))
 		return
 	}
 	o.file.file = op.File
@@ -290,18 +290,14 @@ func (p *filePreparer) step() {
 		add(core.DiskOp{Kind: core.DiskWrite, Buf: p.header.Bytes[:format.FileHeaderBytes]})
 		add(core.DiskOp{Kind: core.DiskSync})
 	}
-	p.waiting, p.failed, p.busy = n, nil, true
-	if !j.queue.Submit(class, j.spacePressure(), &p.ops[0]) {
-		p.busy = false
-	}
+	p.waiting, p.failed = n, nil
+	p.busy = j.queue.Submit(class, j.spacePressure(), &p.ops[0])
 }
 
 // Complete handles a finished operation.
 func (p *filePreparer) Complete(op *core.DiskOp) {
 	p.waiting--
-	if op.Err != nil && p.failed == nil {
-		p.failed = op.Err
-	}
+	p.failed = cmp.Or(p.failed, op.Err)
 	if p.waiting > 0 {
 		return
 	}
@@ -329,16 +325,13 @@ func (p *filePreparer) Complete(op *core.DiskOp) {
 func (j *journal) restoreUsage(l *Log, p *replay.Partition) {
 	for _, file := range j.live {
 		t := logUsage{log: l}
-		held := false
+		held := slices.Contains(p.Records, file.number)
 		for i := range p.Frames {
 			if f := &p.Frames[i]; f.File == file.number {
 				t.last = max(t.last, f.Index)
 				t.bytes += int64(f.Bytes) + format.FrameHeaderBytes
 				held = true
 			}
-		}
-		for _, number := range p.Records {
-			held = held || number == file.number
 		}
 		t.last = min(t.last, l.index)
 		if held {

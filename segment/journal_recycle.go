@@ -1,6 +1,9 @@
 package segment
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -55,18 +58,11 @@ func (j *journal) recycleStep() {
 	if k.ready || k.submitted {
 		return
 	}
-	waiting := k.waiting[:0]
-	for _, t := range k.waiting {
-		if t.log.state != logDropped && t.log.sealed.Index < t.last {
-			waiting = append(waiting, t)
-		}
-	}
-	clear(k.waiting[len(waiting):])
-	k.waiting = waiting
+	k.waiting = slices.DeleteFunc(k.waiting, logUsage.obsolete)
 	for k.next < len(k.file.usages) && len(k.waiting) < recycleFlushesMax {
 		t := k.file.usages[k.next]
 		k.next++
-		if t.log.state == logDropped || t.last <= t.log.sealed.Index {
+		if t.obsolete() {
 			continue
 		}
 		if bytes, whole := t.log.unsealedBytes(t.last); whole && bytes < copyForwardBytesMax &&
@@ -152,10 +148,7 @@ func (j *journal) addRecycled(g *journalGroup) {
 			flush()
 		}
 	}
-	floor := j.live[1].first
-	if floor == 0 {
-		floor = j.sequence + 1 // this group will be that file's first
-	}
+	floor := cmp.Or(j.live[1].first, j.sequence+1) // if that file has no group yet, this one will be its first
 	k.scratch = format.AppendCheckpoint(k.scratch, format.JournalCheckpoint(floor, j.boot))
 	flush()
 	g.recycles = k.file

@@ -81,6 +81,12 @@ func (l *Log) active() *segment {
 // it, because its header records its last entry.
 func (l *Log) mustRoll(g *segment) bool { return l.writing.rollWanted || g.header.ReplacesNext != 0 }
 
+// rollsBefore reports whether a chunk has to go to a new segment instead of the active segment g.
+func (l *Log) rollsBefore(g *segment, c *chunk) bool {
+	return !g.empty() &&
+		(l.mustRoll(g) || !g.hasRoomForRanges(c.ranges) || g.position+int64(c.bytes()) > l.options.SegmentBytes)
+}
+
 // segmentReady reports whether the active segment has room for all pending data, so that no write
 // has to wait for a new segment and its directory fsyncs.
 //

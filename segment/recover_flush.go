@@ -23,8 +23,7 @@ func (s *Store) flushNow(l *Log) error {
 	for l.issued < l.chunks.len() {
 		c := l.chunks.at(l.issued)
 		g := l.active()
-		if g == nil || l.mustRoll(g) && !g.empty() || !g.empty() && !g.hasRoomForRanges(c.ranges) ||
-			!g.empty() && g.position+int64(c.bytes()) > l.options.SegmentBytes {
+		if g == nil || l.rollsBefore(g, c) {
 			var err error
 			if g, err = s.createSegmentNow(l, c); err != nil {
 				return err

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"syscall"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -83,9 +84,7 @@ func (s *writers) start() {
 		l.listed.kicked = false
 		s.startOne(l)
 	}
-	n := copy(s.logs.kicked, s.logs.kicked[kicked:])
-	clear(s.logs.kicked[n:])
-	s.logs.kicked = s.logs.kicked[:n]
+	s.logs.kicked = slices.Delete(s.logs.kicked, 0, kicked)
 }
 
 // writableChunks returns how many unissued chunks may go to the segment in the next chain.
@@ -121,11 +120,8 @@ func (s *writers) startOne(l *Log) {
 	wanted := false
 	if n > 0 {
 		first := l.chunks.at(l.issued)
-		wanted = first.firstIndex <= l.writing.flushIndex || l.dirtyBytes >= s.options.FlushBytes
-		if !wanted && first.state == chunkOpen &&
-			int64(first.used-first.start) >= s.options.FlushBytes {
-			wanted = true
-		}
+		wanted = first.firstIndex <= l.writing.flushIndex || l.dirtyBytes >= s.options.FlushBytes ||
+			first.state == chunkOpen && int64(first.used-first.start) >= s.options.FlushBytes
 	}
 	g := l.active()
 	syncOnly := !wanted && l.writing.syncIndex > l.sealed.Index && l.issued > 0 && g != nil &&
@@ -136,9 +132,7 @@ func (s *writers) startOne(l *Log) {
 	}
 	w := s.acquire(l)
 	if syncOnly {
-		w.segment = g
-		w.sync = true
-		w.chunks = w.chunks[:0]
+		w.segment, w.sync = g, true
 		s.openSegment(w)
 		return
 	}
@@ -148,12 +142,10 @@ func (s *writers) startOne(l *Log) {
 	}
 	if g != nil && g.ended {
 		g = nil
-	} else if g != nil && (l.mustRoll(g) && !g.empty() ||
-		!g.empty() && !g.hasRoomForRanges(first.ranges) ||
-		!g.empty() && g.position+int64(first.bytes()) > l.options.SegmentBytes) {
+	} else if g != nil && l.rollsBefore(g, first) {
 		if l.lastIssuedIndex() > l.sealed.Index {
 			// The segment must be durable before the next one is created.
-			w.segment, w.sync, w.chunks = g, true, w.chunks[:0]
+			w.segment, w.sync = g, true
 			s.openSegment(w)
 			return
 		}
@@ -211,7 +203,6 @@ func (s *writers) createSegment(w *writer, first *chunk) {
 	g := s.newSegment(l, l.nextSegment, first.base, first.firstIndex, s.nextSalt())
 	l.nextSegment++
 	w.segment, w.step = g, writerCreating
-	w.n = 0
 	if len(l.segments) == 0 {
 		w.add(core.DiskOp{Kind: core.DiskMakeDir, Path: l.id.dir()})
 		w.add(core.DiskOp{Kind: core.DiskSyncDir, Path: path.Dir(l.id.dir())})
@@ -256,16 +247,15 @@ func (s *writers) openSegment(w *writer) {
 func (w *writer) fileReady(_ *segment, err error) {
 	s := w.writers
 	s.opening--
-	if err != nil {
-		if errors.Is(err, ErrStoreBusy) {
-			w.postpone(err)
-			return
-		}
+	switch {
+	case err == nil:
+		s.writeChunks(w)
+	case errors.Is(err, ErrStoreBusy):
+		w.postpone(err)
+	default:
 		s.logs.fail(w.log, err)
 		w.release()
-		return
 	}
-	s.writeChunks(w)
 }
 
 // writeChunks builds the chain: one aligned write for each chunk, its write mark filled in, and an
@@ -505,7 +495,6 @@ func (s *writers) chainFailed(w *writer) {
 			s.files.release(g)
 		}
 		s.removals.removeFile(g.path) // its number is never used again
-		s.logs.fail(l, err)
 	case writerWriting:
 		s.files.release(g)
 		if failed.Kind == core.DiskAllocate {
@@ -516,7 +505,7 @@ func (s *writers) chainFailed(w *writer) {
 			g.index, g.indexFrom = nil, 0
 			s.positions.invalidate(g)
 		}
-		s.logs.fail(l, err)
 	}
+	s.logs.fail(l, err)
 	w.release()
 }
