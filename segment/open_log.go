@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -204,15 +205,10 @@ func (s *Store) abandonLog(l *Log) {
 // scan scans the log's files. It runs off the shard's thread, concurrently with other logs, and
 // must not modify the store.
 func (r *recovery) scan() {
-	r.err = func() error {
-		if err := r.store.loadQuarantined(&r.log.id, r.journal, r.store.discards(r.log)); err != nil {
-			return err
-		}
-		if r.journal.Unknown != nil {
-			return r.journal.Unknown
-		}
-		return runSteps(r.finishDirChange, r.discardIfRequested, r.listSegments, r.checkWritable, r.findState, r.scanSegments)
-	}()
+	err := r.store.loadQuarantined(&r.log.id, r.journal, r.store.discards(r.log))
+	if r.err = cmp.Or(err, r.journal.Unknown); r.err == nil {
+		r.err = runSteps(r.finishDirChange, r.discardIfRequested, r.listSegments, r.checkWritable, r.findState, r.scanSegments)
+	}
 }
 
 // reconcile decides which of the scanned frames make up the log.

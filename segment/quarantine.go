@@ -1,7 +1,7 @@
 package segment
 
 import (
-	"sort"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/datadir"
@@ -21,7 +21,7 @@ func (s *Store) Quarantine(known func(core.PartitionID) bool) error {
 			ids = append(ids, id)
 		}
 	}
-	sort.Slice(ids, func(i, j int) bool { return ids[i] < ids[j] })
+	slices.Sort(ids)
 	source := replay.Source{Location: s.dataDir.Journal(s.shard)}
 	defer source.Close()
 	for _, id := range ids {

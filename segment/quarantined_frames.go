@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -26,11 +27,8 @@ import (
 // A file gets its final name once it is complete and fsynced. A partition's newer file includes
 // the readable contents of its older files, so that those can be removed.
 
-const (
-
-	// quarantinedWriteBytes is how much is buffered for one write.
-	quarantinedWriteBytes = 1 << 20
-)
+// quarantinedWriteBytes is how much is buffered for one write.
+const quarantinedWriteBytes = 1 << 20
 
 // quarantinedFile is a file in held/.
 type quarantinedFile struct {
@@ -43,6 +41,7 @@ type quarantinedFile struct {
 // called once, before the first log is opened.
 func (s *Store) listQuarantined() error {
 	r, files := s.replay, s.ports.FS
+	r.quarantined = make(map[core.PartitionID][]*quarantinedFile)
 	entries, err := files.List(format.QuarantinedFramesDir)
 	if format.IgnoreMissing(err) != nil {
 		return fmt.Errorf("cannot list the journal data saved during an earlier startup: %w", err)
@@ -59,15 +58,10 @@ func (s *Store) listQuarantined() error {
 			}
 			continue
 		}
-		if r.quarantined == nil {
-			r.quarantined = make(map[core.PartitionID][]*quarantinedFile)
-		}
 		r.quarantined[id] = append(r.quarantined[id], &quarantinedFile{number: number, path: name})
 	}
 	for _, list := range r.quarantined {
-		slices.SortFunc(list, func(a, b *quarantinedFile) int {
-			return int(int64(a.number) - int64(b.number))
-		})
+		slices.SortFunc(list, func(a, b *quarantinedFile) int { return cmp.Compare(a.number, b.number) })
 	}
 	return nil
 }
@@ -96,9 +90,7 @@ func (s *Store) loadQuarantined(identity *LogIdentity, p *replay.Partition, disc
 		before.Generations = append(before.Generations, p.Generations...)
 		p.Frames, p.Generations, p.Checkpoint, p.HasCheckpoint = before.Frames, before.Generations,
 			before.Checkpoint, before.HasCheckpoint
-		if p.Unknown == nil {
-			p.Unknown = before.Unknown
-		}
+		p.Unknown = cmp.Or(p.Unknown, before.Unknown)
 	}
 	return nil
 }
@@ -398,11 +390,8 @@ func (w *quarantinedWriter) write() {
 
 // finish writes the remaining data and the trailer, and fsyncs.
 func (w *quarantinedWriter) finish() error {
-	sum := w.sum
-	var b [format.QuarantinedEndBytes]byte
-	binary.BigEndian.PutUint64(b[:], uint64(w.at)+uint64(len(w.b)))
-	binary.BigEndian.PutUint32(b[8:], sum)
-	w.add(b[:])
+	trailer := binary.BigEndian.AppendUint64(nil, uint64(w.at)+uint64(len(w.b)))
+	w.add(binary.BigEndian.AppendUint32(trailer, w.sum))
 	w.write()
 	if w.err != nil {
 		return w.err

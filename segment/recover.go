@@ -206,9 +206,7 @@ func (r *recovery) scanSegments() error {
 	r.frames = make([]recoveredFrame, 0, r.reserved+len(p.Frames))
 	from := 0
 	if r.state != nil {
-		for l.segments[from].header.Segment != r.state.Segment {
-			from++
-		}
+		from = slices.Index(l.segments, l.segmentByNumber(r.state.Segment))
 	}
 	scanner := r.store.replay.scanners.get()
 	defer r.store.replay.scanners.put(scanner)
@@ -295,10 +293,7 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 // keepExcerpt keeps the needed parts of a scanned frame, up to excerptBytesMax per log. A malformed
 // frame is read again if it turns out to belong to the log.
 func (r *recovery) keepExcerpt(f *recoveredFrame, h *format.FrameHeader, payload []byte) {
-	if len(r.excerpts) >= excerptBytesMax {
-		return
-	}
-	if f.parse(h, payload) != nil {
+	if len(r.excerpts) >= excerptBytesMax || f.parse(h, payload) != nil {
 		return
 	}
 	start := len(r.excerpts)

@@ -1,11 +1,12 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
-	"sort"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -74,12 +75,8 @@ func (r *recovery) listSegments() error {
 		return err
 	}
 	// Sort by index first: a compacted segment has a higher number than the segments after it.
-	sort.Slice(l.segments, func(i, j int) bool {
-		a, b := &l.segments[i].header, &l.segments[j].header
-		if a.BaseIndex != b.BaseIndex {
-			return a.BaseIndex < b.BaseIndex
-		}
-		return a.Segment < b.Segment
+	slices.SortFunc(l.segments, func(a, b *segment) int {
+		return cmp.Or(cmp.Compare(a.header.BaseIndex, b.header.BaseIndex), cmp.Compare(a.header.Segment, b.header.Segment))
 	})
 	for i := 1; i < len(l.segments); i++ {
 		if format.SegmentsOverlap(&l.segments[i-1].header, &l.segments[i].header) {
@@ -217,14 +214,11 @@ func (g *segment) acceptHeader(h *format.FileHeader) error {
 func (r *recovery) copiedHeader(g *segment) (format.FileHeader, bool) {
 	for _, extension := range []string{format.IndexExtension, format.StateExtension} {
 		b, err := format.ReadFile(r.store.ports.FS, g.stem()+extension, format.StateFileBytesMax)
-		if err != nil || len(b) < format.FileHeaderBytes {
+		if err != nil {
 			continue
 		}
-		h, err := format.ParseFileHeader(b[:format.FileHeaderBytes])
-		if err == nil {
-			err = format.CheckOwner(&h, &g.header)
-		}
-		if err == nil && h.BaseOffset == g.header.BaseOffset && h.BaseIndex > 0 {
+		h, err := format.ParseFileHeader(b)
+		if err == nil && format.CheckOwner(&h, &g.header) == nil && h.BaseOffset == g.header.BaseOffset && h.BaseIndex > 0 {
 			h.Kind = format.FileSegment
 			return h, true
 		}

@@ -200,6 +200,14 @@ func (o *Options) applyDefaults() error {
 	return nil
 }
 
+// journalFiles lists the files of a new journal: as many as are configured, and at least countMin.
+func (o *Options) journalFiles(countMin int64) (files []format.JournalFile) {
+	for n := range max(o.JournalBytes/o.JournalFileBytes, countMin) {
+		files = append(files, format.JournalFile{Number: uint32(n + 1), Bytes: o.JournalFileBytes})
+	}
+	return files
+}
+
 // checkUnused prevents a data directory that lost files in meta/ from being mistaken for a new one.
 // Initialization writes the layout file last, and topics/ is created after that. If either exists,
 // the directory is not new.
@@ -259,10 +267,7 @@ func (d *Dir) create(identity bool, o *Options) error {
 	d.shards, d.layout = o.Shards, 1
 	d.journals = make([][]format.JournalFile, o.Shards)
 	for shard := range d.journals {
-		for n := range o.JournalBytes / o.JournalFileBytes {
-			d.journals[shard] = append(d.journals[shard],
-				format.JournalFile{Number: uint32(n + 1), Bytes: o.JournalFileBytes})
-		}
+		d.journals[shard] = o.journalFiles(0)
 	}
 	if err := d.createJournals(d.layout, d.journals); err != nil {
 		return err

@@ -36,11 +36,8 @@ func (d *Dir) AllocateJournal(shard core.ShardID) error {
 	if !ok {
 		return nil
 	}
-	d.mu.Lock()
-	listed := d.journals[shard]
-	d.mu.Unlock()
 	var lastErr error
-	for _, l := range listed {
+	for _, l := range d.Journal(shard).Listed {
 		name := format.JournalPath(d.layout, shard, l.Number)
 		err := owner.OwnBlocks(name)
 		if errors.Is(err, core.ErrDiskCopyOnWrite) {

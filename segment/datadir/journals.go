@@ -1,6 +1,8 @@
 package datadir
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -32,13 +34,8 @@ func (d *Dir) AddJournal(shard core.ShardID, bytes int64) (format.JournalFile, e
 func (d *Dir) DropJournal(shard core.ShardID, number uint32) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	kept := make([]format.JournalFile, 0, len(d.journals[shard]))
-	for _, l := range d.journals[shard] {
-		if l.Number != number {
-			kept = append(kept, l)
-		}
-	}
-	d.journals[shard] = kept
+	d.journals[shard] = slices.DeleteFunc(slices.Clone(d.journals[shard]),
+		func(l format.JournalFile) bool { return l.Number == number })
 	if err := d.saveLayout(); err != nil {
 		return err
 	}

@@ -55,16 +55,9 @@ func (d *Dir) changeLayout(o *Options) error {
 	layout := d.layout + 1
 	journals := make([][]format.JournalFile, o.Shards)
 	for shard := range journals {
-		files := o.JournalBytes / o.JournalFileBytes
 		// Allow twice the needed size. Up to half can be wasted on padding and on leftover space
 		// that is too small for a group's last frame.
-		for files < 2*needed[shard]/o.JournalFileBytes+journalFilesMin {
-			files++
-		}
-		for n := range files {
-			journals[shard] = append(journals[shard],
-				format.JournalFile{Number: uint32(n + 1), Bytes: o.JournalFileBytes})
-		}
+		journals[shard] = o.journalFiles(2*needed[shard]/o.JournalFileBytes + journalFilesMin)
 	}
 	next := &Dir{fs: d.fs, log: d.log, rand: d.rand, DirectoryID: d.DirectoryID,
 		ClusterID: d.ClusterID, layout: layout, shards: o.Shards, journals: journals,
@@ -270,8 +263,10 @@ func (c *journalCopy) finish() error {
 			return err
 		}
 	}
-	if err := c.sync(); err != nil {
-		return err
+	if c.file != nil {
+		if err := c.file.Sync(); err != nil {
+			return err
+		}
 	}
 	flags := format.GroupFlags(0)
 	if c.clean {
@@ -281,12 +276,4 @@ func (c *journalCopy) finish() error {
 		return err
 	}
 	return c.close()
-}
-
-// sync syncs the written data without closing the file.
-func (c *journalCopy) sync() error {
-	if c.file == nil {
-		return nil
-	}
-	return c.file.Sync()
 }

@@ -133,6 +133,11 @@ func (g *Group) End() int64 {
 	return format.AlignUp(g.Position + format.GroupHeaderBytes + int64(g.Bytes))
 }
 
+// follows reports whether the group is the successor of the group with a sequence number.
+func (g *Group) follows(last uint64) bool {
+	return g.Sequence == last+1 || g.Flags&format.GroupRestart != 0 && g.Synced <= last && g.Intact
+}
+
 // Read reads all journal files of a shard. It first finds the groups in each file, then reads the
 // frames of the accepted groups in sequence order. The newest keepBytes stay in memory, because the
 // frames of thousands of partitions are interleaved and each would otherwise need its own read.
@@ -390,21 +395,15 @@ func (r *Journal) acceptGroups(d *Location, all []Group, log *slog.Logger) error
 		if g.Sequence <= r.Last || g.Void {
 			continue
 		}
-		follows := g.Sequence == r.Last+1 ||
-			g.Flags&format.GroupRestart != 0 && g.Synced <= r.Last && g.Intact
-		if !follows && r.Synced > r.Last && !torn {
+		if !g.follows(r.Last) && r.Synced > r.Last && !torn {
 			// At least the first of the missing groups was durable.
 			missing := min(r.Synced, g.Sequence-1)
 			r.Corruptions++
 			log.Error("the journal is damaged: groups that were synced are missing", "first",
 				r.Last+1, "last", missing, "before", g.file.Path, "position", g.Position)
-			accepted = append(accepted,
-				Group{GroupHeader: format.GroupHeader{Sequence: r.Last + 1}})
 			r.Last = missing
-			follows = g.Sequence == r.Last+1 ||
-				g.Flags&format.GroupRestart != 0 && g.Synced <= r.Last && g.Intact
 		}
-		if !follows {
+		if !g.follows(r.Last) {
 			torn = true
 			r.TornGroups++
 			continue
@@ -448,20 +447,14 @@ func (r *Journal) acceptGroups(d *Location, all []Group, log *slog.Logger) error
 // collectFrames gathers the frames of the accepted groups. From corrupt groups, it takes the frames
 // that are still intact.
 func (r *Journal) collectFrames(d *Location, accepted []Group) error {
-	known := accepted[:0:0]
-	for _, g := range accepted {
-		if g.file != nil {
-			known = append(known, g)
-		}
-	}
 	keptFrom := uint64(math.MaxUint64)
-	for i, room := len(known)-1, r.keepBytes; i >= 0; i-- {
-		if room -= int64(known[i].Bytes); room < 0 {
+	for i, room := len(accepted)-1, r.keepBytes; i >= 0; i-- {
+		if room -= int64(accepted[i].Bytes); room < 0 {
 			break
 		}
-		keptFrom = known[i].Sequence
+		keptFrom = accepted[i].Sequence
 	}
-	return r.eachGroup(d, known, func(g *Group, body []byte) error {
+	return r.eachGroup(d, accepted, func(g *Group, body []byte) error {
 		kept := g.Sequence >= keptFrom
 		if kept {
 			body = slices.Clone(body)
