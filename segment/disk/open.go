@@ -11,14 +11,7 @@ import (
 )
 
 // Limits sets the limits of a shard's driver. Zero fields use the defaults.
-type Limits struct {
-	// OpsMax is how many operations may be pending. A chain must fit.
-	OpsMax int
-	// FilesMax is how many files may be open.
-	FilesMax int
-	// Workers is how many chains of one lane run at the same time without io_uring.
-	Workers int
-}
+type Limits = posix.DriverOptions
 
 // Options controls how a data directory is accessed.
 type Options struct {
@@ -103,7 +96,9 @@ func (f *Dir) FS() core.FS { return f.posix.FS() }
 // (runtime.LockOSThread) and must make all later calls to the driver. It must call
 // waker.PrepareToPark before it sleeps in Park.
 func (f *Dir) Driver(waker core.Waker, bounds Limits) (core.DiskDriver, Choice, error) {
-	bounds = bounds.withDefaults()
+	bounds.OpsMax = cmp.Or(bounds.OpsMax, posix.DriverDefaults.OpsMax)
+	bounds.FilesMax = cmp.Or(bounds.FilesMax, posix.DriverDefaults.FilesMax)
+	bounds.Workers = cmp.Or(bounds.Workers, posix.DriverDefaults.Workers)
 	choice := f.choice
 	if choice.Driver == core.DiskUring {
 		driver, err := newUring(f.posix, waker, bounds)
@@ -116,16 +111,7 @@ func (f *Dir) Driver(waker core.Waker, bounds Limits) (core.DiskDriver, Choice, 
 		choice = Choice{Driver: core.DiskPosix, Unavailable: err}
 		f.fallback.CompareAndSwap(nil, &choice)
 	}
-	return posix.NewDriver(f.posix, waker, posix.DriverOptions{
-		OpsMax: bounds.OpsMax, FilesMax: bounds.FilesMax, Workers: bounds.Workers,
-	}), choice, nil
-}
-
-func (b Limits) withDefaults() Limits {
-	b.OpsMax = cmp.Or(b.OpsMax, posix.DriverDefaults.OpsMax)
-	b.FilesMax = cmp.Or(b.FilesMax, posix.DriverDefaults.FilesMax)
-	b.Workers = cmp.Or(b.Workers, posix.DriverDefaults.Workers)
-	return b
+	return posix.NewDriver(f.posix, waker, bounds), choice, nil
 }
 
 // Close releases the lock. The drivers must be closed first.

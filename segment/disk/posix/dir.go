@@ -179,11 +179,8 @@ func (f *Dir) open(path string, flag int, direct bool) (*File, error) {
 
 func (f *Dir) makeDir(path string) error {
 	path, err := contract.Path(path)
-	if err != nil {
+	if err != nil || path == "." {
 		return err
-	}
-	if path == "." {
-		return nil
 	}
 	return f.root.MkdirAll(path, dirMode)
 }

@@ -120,7 +120,7 @@ func (d *Driver) Reap(out []*core.DiskOp) int {
 	count := min(len(out), int(d.ready.Load()))
 	for i := range count {
 		e := <-d.done
-		d.updateTable(e)
+		d.table.Update(e.op, e.file)
 		out[i] = e.op
 	}
 	if count > 0 {
@@ -128,23 +128,6 @@ func (d *Driver) Reap(out []*core.DiskOp) int {
 		d.pending -= count
 	}
 	return count
-}
-
-// updateTable updates the file table, which belongs to the shard's thread.
-func (d *Driver) updateTable(e completion) {
-	switch e.op.Kind {
-	case core.DiskOpen, core.DiskCreate:
-		if e.op.Err == nil {
-			d.table.Set(e.op.File, e.file)
-		} else if e.op.File != 0 {
-			d.table.Remove(e.op.File)
-			e.op.File = 0
-		}
-	case core.DiskClose:
-		if e.op.Err != core.ErrDiskCanceled {
-			d.table.Remove(e.op.File) // also after an error: the descriptor is gone
-		}
-	}
 }
 
 // Pending is the number of operations submitted and not yet reaped.

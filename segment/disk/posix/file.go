@@ -108,8 +108,7 @@ func (f *File) wrapError(what string, err error) error {
 	if err == nil || err == core.ErrShortWrite {
 		return err
 	}
-	var named *fs.PathError
-	if errors.As(err, &named) {
+	if _, named := errors.AsType[*fs.PathError](err); named {
 		return err
 	}
 	return &fs.PathError{Op: what, Path: f.path, Err: err}

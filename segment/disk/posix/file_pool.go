@@ -1,6 +1,10 @@
 package posix
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/pulsemq/pulsemq/core"
+)
 
 const (
 	// filePoolMax bounds how many closed Files are kept.
@@ -14,31 +18,24 @@ const (
 // filePool is a pool of closed Files for reuse. It is safe for concurrent use.
 type filePool struct {
 	lock  sync.Mutex
-	list  [filePoolMax]*File // a ring, by the time of closing
-	first int
-	count int
+	files core.Queue[*File] // by the time of closing
 }
 
 // get returns a closed File.
 func (s *filePool) get() *File {
 	s.lock.Lock()
 	defer s.lock.Unlock()
-	if s.count <= filePoolReuseDelay {
+	if s.files.Len() <= filePoolReuseDelay {
 		return &File{}
 	}
-	file := s.list[s.first]
-	s.list[s.first] = nil
-	s.first = (s.first + 1) % filePoolMax
-	s.count--
-	return file
+	return s.files.Pop()
 }
 
 // put adds a closed File to the pool, or leaves it to the garbage collector if the pool is full.
 func (s *filePool) put(file *File) {
 	s.lock.Lock()
 	defer s.lock.Unlock()
-	if s.count < filePoolMax {
-		s.list[(s.first+s.count)%filePoolMax] = file
-		s.count++
+	if s.files.Len() < filePoolMax {
+		s.files.Push(file)
 	}
 }

@@ -70,9 +70,9 @@ func (b *openat2Resolver) openat(path string, flag int, mode uint64) (int, error
 
 // parent opens the directory that contains path. The caller must close it with release.
 func (b *openat2Resolver) parent(path string) (fd int, name string, err error) {
-	dir, name := splitPath(path)
-	if dir == "" {
-		dir = "."
+	dir, name := ".", path
+	if i := strings.LastIndexByte(path, '/'); i >= 0 {
+		dir, name = path[:i], path[i+1:]
 	}
 	fd, err = b.openat(dir, unix.O_PATH|unix.O_DIRECTORY, 0)
 	return fd, name, err
@@ -167,14 +167,6 @@ func (b *openat2Resolver) syncDir(path string) error {
 	}
 	defer unix.Close(fd)
 	return wrapPathError("fsync", path, retryInterrupted(func() error { return unix.Fsync(fd) }))
-}
-
-// splitPath splits a path into its parent ("" for the data directory) and its last component.
-func splitPath(path string) (dir, name string) {
-	if i := strings.LastIndexByte(path, '/'); i >= 0 {
-		return path[:i], path[i+1:]
-	}
-	return "", path
 }
 
 // wrapPathError adds a path to an error.

@@ -31,8 +31,18 @@ func (t *Table) Reserve() core.FileID {
 	return 0
 }
 
-// Set stores the open file of a reserved id.
-func (t *Table) Set(id core.FileID, file *File) { t.files[id-1] = file }
+// Update records the result of a finished or canceled operation. file is the file that it opened.
+func (t *Table) Update(op *core.DiskOp, file *File) {
+	switch {
+	case OpensFile(op.Kind) && op.Err == nil:
+		t.files[op.File-1] = file
+	case OpensFile(op.Kind) && op.File != 0:
+		t.remove(op.File)
+		op.File = 0
+	case op.Kind == core.DiskClose && op.Err != core.ErrDiskCanceled:
+		t.remove(op.File) // also after an error: the descriptor is gone
+	}
+}
 
 // Get returns the open file with the given ID.
 func (t *Table) Get(id core.FileID) *File {
@@ -42,8 +52,8 @@ func (t *Table) Get(id core.FileID) *File {
 	return file
 }
 
-// Remove frees the id of a closed file, or of one that was not opened after all.
-func (t *Table) Remove(id core.FileID) {
+// remove frees the id of a closed file, or of one that was not opened after all.
+func (t *Table) remove(id core.FileID) {
 	t.files[id-1] = nil
 	t.free = append(t.free, id)
 }

@@ -15,15 +15,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 )
 
-// Options bounds a Driver.
-type Options struct {
-	// OpsMax is how many operations may be pending. A chain must fit.
-	OpsMax int
-	// FilesMax is how many files may be open.
-	FilesMax int
-	// Workers is the number of threads for operations that don't use the ring.
-	Workers int
-}
+// Options bounds a Driver. Its workers run the operations that don't use the ring.
+type Options = posix.DriverOptions
 
 // Defaults are a shard's default options. Creating a segment takes several directory syncs, and
 // concurrent syncs share the file system's commits. With only two workers, 128 of them take a
@@ -183,12 +176,8 @@ func (d *Driver) collectCompletions() {
 		d.inKernel--
 		d.complete(int32(user), result)
 	}
-	for {
-		e, ok := d.workers.reap()
-		if !ok {
-			break
-		}
-		d.completeFromWorker(e)
+	for d.workers.ready() {
+		d.completeFromWorker(d.workers.reap())
 	}
 	if k.prepared() > 0 {
 		d.enterNoWait() // submit follow-up runs without waiting for the next turn

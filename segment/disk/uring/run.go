@@ -203,7 +203,8 @@ func (d *Driver) advance(number int32) {
 	for at := c.first; at != slotNone; {
 		next := d.slots[at].next
 		if op := d.slots[at].op; posix.OpensFile(op.Kind) && err == core.ErrDiskCanceled {
-			d.unreserve(op)
+			op.Err = err
+			d.table.Update(op, nil)
 		}
 		d.finish(at, err)
 		at, err = next, core.ErrDiskCanceled
@@ -215,26 +216,11 @@ func (d *Driver) advance(number int32) {
 func (d *Driver) completeFromWorker(e workerResult) {
 	s := &d.slots[e.slot]
 	op := s.op
-	switch {
-	case posix.OpensFile(op.Kind) && op.Err == nil:
-		d.table.Set(op.File, e.file)
-	case posix.OpensFile(op.Kind):
-		d.unreserve(op)
-	case op.Kind == core.DiskClose:
-		d.table.Remove(op.File) // also after an error: the descriptor is gone
-	}
+	d.table.Update(op, e.file)
 	s.state = slotSucceeded
 	if op.Err != nil {
 		s.state = slotFailed
 	}
 	d.chains[s.chain].running--
 	d.advance(s.chain)
-}
-
-// unreserve releases the ID of a file that was not opened.
-func (d *Driver) unreserve(op *core.DiskOp) {
-	if op.File != 0 {
-		d.table.Remove(op.File)
-		op.File = 0
-	}
 }

@@ -63,10 +63,9 @@ func (d *Driver) distributeWritten(at int32, bytes int) {
 		bytes -= took
 		s.op.N, s.state = s.done+took, slotSucceeded
 		at = s.next
-		if s.op.N == len(s.op.Buf) {
-			continue
+		if s.op.N != len(s.op.Buf) {
+			d.resumeShortWrite(s)
+			return
 		}
-		d.resumeShortWrite(s)
-		return
 	}
 }

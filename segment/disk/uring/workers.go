@@ -63,12 +63,10 @@ func (n *workerPool) submit(at int32, s *slot) { n.queue <- workerTask{at, s.op,
 
 func (n *workerPool) ready() bool { return n.doneCount.Load() > 0 }
 
-func (n *workerPool) reap() (workerResult, bool) {
-	if !n.ready() {
-		return workerResult{}, false
-	}
+// reap returns a result. The pool must be ready.
+func (n *workerPool) reap() workerResult {
 	n.doneCount.Add(-1)
-	return <-n.done, true
+	return <-n.done
 }
 
 func (n *workerPool) close() {
