@@ -66,9 +66,6 @@ func (t *keyTable) add(h keyHash, offset core.Offset, grow bool) bool {
 
 // newest returns the offset of the key's newest record, or false if the key is not in the table.
 func (t *keyTable) newest(h keyHash) (core.Offset, bool) {
-	if t.used == 0 {
-		return 0, false
-	}
 	i, ok := t.find(h)
 	if !ok {
 		return 0, false

@@ -55,7 +55,6 @@ type outputWriter struct {
 	at      int64      // file position of buf
 	buf     []byte
 	marked  int // position of the last mark in buf
-	written int64
 
 	lastMarker core.Index // of the inputs; 0 if they have none
 
@@ -96,7 +95,7 @@ func (c *Pass) rewrite(group []Segment, position core.SegmentNumber,
 	if err := w.finish(clean()); err != nil {
 		return fmt.Errorf("compaction: cannot write %s: %w", o.Path(), err)
 	}
-	c.Stats.BytesWritten += w.written
+	c.Stats.BytesWritten += w.at - format.FileHeaderBytes
 	return c.verify(f, o, w.at, last.End)
 }
 
@@ -204,7 +203,6 @@ func (w *outputWriter) flush() error {
 		return err
 	}
 	w.at += int64(len(w.buf))
-	w.written += int64(len(w.buf))
 	w.buf = w.buf[:0]
 	return nil
 }

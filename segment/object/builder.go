@@ -2,7 +2,6 @@ package object
 
 import (
 	"cmp"
-	"fmt"
 	"hash/crc32"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -45,21 +44,6 @@ func (b *Builder) Size() int {
 		return HeaderBytes
 	}
 	return int(b.header.Blocks[len(b.header.Blocks)-1].End)
-}
-
-// AddFrames verifies and adds consecutive frames. It returns those that didn't fit.
-func (b *Builder) AddFrames(frames []byte, filter aborted.Filter) (rest []byte, err error) {
-	for len(frames) > 0 {
-		h, payload, err := format.ParseFrame(frames)
-		if err != nil {
-			return frames, fmt.Errorf("after index %d: %w", b.Last.Index, err)
-		}
-		if !b.Add(&h, payload, filter) {
-			break
-		}
-		frames = frames[format.FrameHeaderBytes+len(payload):]
-	}
-	return frames, nil
 }
 
 // Add adds a verified frame without the batches that the filter hides. It skips a frame that has no

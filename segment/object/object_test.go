@@ -3,6 +3,7 @@ package object_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -51,13 +52,28 @@ func build(t testing.TB, b object.Builder, frames []byte, filter aborted.Filter)
 	b.Partition, b.Buffers = partition, [][]byte{make([]byte, object.HeaderBytes)}
 	for len(frames) > 0 {
 		var err error
-		if frames, err = b.AddFrames(frames, filter); err != nil || b.Full {
+		if frames, err = addFrames(&b, frames, filter); err != nil || b.Full {
 			t.Fatalf("full: %v, error: %v", b.Full, err)
 		}
 		b.Buffers = append(b.Buffers, make([]byte, 333))
 	}
 	e, data := b.Finish(cluster, epoch, 0xabc)
 	return e, slices.Concat(data...)
+}
+
+// addFrames verifies and adds consecutive frames. It returns those that didn't fit.
+func addFrames(b *object.Builder, frames []byte, filter aborted.Filter) (rest []byte, err error) {
+	for len(frames) > 0 {
+		h, payload, err := format.ParseFrame(frames)
+		if err != nil {
+			return frames, fmt.Errorf("after index %d: %w", b.Last.Index, err)
+		}
+		if !b.Add(&h, payload, filter) {
+			break
+		}
+		frames = frames[format.FrameHeaderBytes+len(payload):]
+	}
+	return frames, nil
 }
 
 func parse(t testing.TB, e object.Entry, data []byte) *object.Header {
@@ -109,7 +125,7 @@ func TestABuilderStopsAtItsLimits(t *testing.T) {
 	} {
 		b := object.Builder{Partition: partition, BlockBytes: c.blockBytes, DataBytes: c.dataBytes,
 			Buffers: [][]byte{make([]byte, 1<<20)}}
-		rest, err := b.AddFrames(frames, nil)
+		rest, err := addFrames(&b, frames, nil)
 		if err != nil || !b.Full || len(rest) != len(frames)-c.want*size || b.Last.Index != core.Index(c.want) {
 			t.Errorf("%+v: took %d frames, full: %v, error: %v", c, b.Last.Index, b.Full, err)
 		}

@@ -157,7 +157,12 @@ func (r *Reader) Read(b []byte) (*transfer.Piece, error) {
 	}
 	r.Skip()
 	r.readTo = e.Next
-	return r.place(&transfer.Piece{Compacted: true, Frames: b[object.HeaderBytes:]}), nil
+	p := &transfer.Piece{Compacted: true, Frames: b[object.HeaderBytes:]}
+	if !r.begun { // the log begins with the first object that is read
+		h := format.DecodeFrameHeader(p.Frames)
+		p.First, r.begun = transfer.Point{Index: h.Index, Offset: min(h.BaseOffset, r.State().LogStart)}, true
+	}
+	return p, nil
 }
 
 // Last returns the piece with the newest records and the state.
@@ -170,15 +175,6 @@ func (r *Reader) Last() *transfer.Piece {
 		}
 	}
 	return &last
-}
-
-// place makes the log begin with the first object that is read.
-func (r *Reader) place(p *transfer.Piece) *transfer.Piece {
-	if !r.begun {
-		h := format.DecodeFrameHeader(p.Frames)
-		p.First, r.begun = transfer.Point{Index: h.Index, Offset: min(h.BaseOffset, r.State().LogStart)}, true
-	}
-	return p
 }
 
 // Unusable reports whether an error means that an object is missing or corrupt, so that downloading

@@ -47,8 +47,8 @@ func frame(t testing.TB, offset core.Offset) []byte {
 // sample returns a restore point with offset 1, and its object with offset 0.
 func sample(t testing.TB, offloads bool) (piece *transfer.Piece, data []byte) {
 	b := object.Builder{Partition: partition, BlockBytes: 1024, Buffers: [][]byte{make([]byte, 2*object.HeaderBytes)}}
-	if rest, err := b.AddFrames(frame(t, 0), nil); err != nil || len(rest) > 0 {
-		t.Fatalf("%d bytes don't fit in the object, and the error is %v", len(rest), err)
+	if h, payload, err := format.ParseFrame(frame(t, 0)); err != nil || !b.Add(&h, payload, nil) {
+		t.Fatalf("the frame doesn't fit in the object, and the error is %v", err)
 	}
 	entry, buffers := b.Finish("0123456789abcdef0123456789abcdef", epoch, 0xabc)
 	manifest := &object.Manifest{Offloads: offloads}

@@ -1,6 +1,7 @@
 package scrub
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -188,7 +189,7 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 	j.BytesRead = max(j.BytesRead, format.AlignUp(j.End.Position)-start)
 	j.Holes = s.Holes
 	switch {
-	case s.Err() != nil && errors.Is(s.Err(), format.ErrFrameUnknown):
+	case errors.Is(s.Err(), format.ErrFrameUnknown):
 		j.Err = fmt.Errorf("scrub %s: %w", j.Path, s.Err())
 	case j.Next.Index >= j.End.Index && s.EndsInDiscardedFrame(j.Next.Position, j.End.Index):
 		// Every entry of the segment was read, so nothing is missing.
@@ -199,11 +200,8 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 		h := s.Tail
 		if !s.Torn {
 			h = format.Hole{Start: format.AlignUp(j.Next.Position),
-				End: format.AlignUp(j.End.Position), Cause: format.ErrWriteMissing,
+				End: format.AlignUp(j.End.Position), Cause: cmp.Or(s.Err(), format.ErrWriteMissing),
 				IndexFirst: j.Next.Index + 1, OffsetFirst: j.Next.NextOffset}
-			if s.Err() != nil {
-				h.Cause = s.Err()
-			}
 		}
 		h.End = max(h.End, h.Start)
 		h.IndexNext, h.OffsetNext = max(j.End.Index+1, h.IndexFirst),
