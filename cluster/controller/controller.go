@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
@@ -42,26 +43,13 @@ const (
 // Epoch identifies an epoch of a partition.
 type Epoch = cluster.Active
 
-// Position is the state of a node's replica of a partition.
-type Position struct {
-	Partition core.PartitionID
-	Promised  core.LeaderEpoch // the newest epoch that it knows
-	Term      core.Term        // of its last entry
-	Index     core.Index
-	// Suspect is set if the replica may lack entries that it acknowledged.
-	Suspect bool
-	// LeadsOrOpens is set if the replica leads the epoch in Promised, or will lead it as soon as
-	// other replicas respond.
-	LeadsOrOpens bool
-}
-
 // Transfer is a leadership transfer to another voter, either requested or reported as ready.
 type Transfer struct {
 	Epoch
 	To core.NodeID
 }
 
-// PositionRequest asks a node for its Positions.
+// PositionRequest asks a node where its replicas' logs end.
 type PositionRequest struct {
 	Node       core.NodeID
 	Partitions []core.PartitionID
@@ -71,7 +59,7 @@ type PositionRequest struct {
 type Actions struct {
 	// Commands must be proposed in order.
 	Commands []cluster.Command
-	// PositionRequests are sent to nodes, which respond with Positions.
+	// PositionRequests are sent to nodes, which respond with ReportPosition.
 	PositionRequests []PositionRequest
 	// Transfers are sent to partition leaders. Each leader stops accepting writes, waits for its
 	// successor to catch up, and reports ReportTransferReady. A leader that is shutting down does the
@@ -146,25 +134,6 @@ func New(own core.NodeID, now int64) *Controller {
 	}
 }
 
-// Active records a leader's report that a majority of the voters has each epoch's first entry.
-func (c *Controller) Active(epochs []Epoch) { c.active = append(c.active, epochs...) }
-
-// CaughtUp records a leader's report that its partitions' planned voters have nearly caught up.
-func (c *Controller) CaughtUp(epochs []Epoch) { c.caughtUp = append(c.caughtUp, epochs...) }
-
-// TransfersReady records a leader's report that it is ready to transfer leadership.
-func (c *Controller) TransfersReady(list []Transfer) {
-	c.transfersReady = append(c.transfersReady, list...)
-}
-
-// Resigned records a node's report that it does not lead epochs it was assigned to, because it
-// restarted, lost the tail of its log or cannot reach a majority.
-func (c *Controller) Resigned(epochs []Epoch) {
-	for _, e := range epochs {
-		c.resigned[e.Partition] = max(c.resigned[e.Partition], e.Epoch)
-	}
-}
-
 // Step returns the actions to take now.
 func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 	leaderChange := &leaderAssignments{decided: map[core.PartitionID]bool{}}
@@ -190,10 +159,8 @@ func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 	if c.submitPlanning(); quiet {
 		c.applyPlanning(now, m, &o)
 	}
-	for items := leaderChange.items; len(items) > 0; {
-		n := min(itemsMax, len(items))
-		o.Commands = append(o.Commands, &cluster.PartitionsAssignLeaders{Items: items[:n:n]})
-		items = items[n:]
+	for items := range slices.Chunk(leaderChange.items, itemsMax) {
+		o.Commands = append(o.Commands, &cluster.PartitionsAssignLeaders{Items: items})
 	}
 	return o
 }
@@ -231,9 +198,7 @@ func (c *Controller) activateEpochs(now int64, o *Actions, m *cluster.Metadata) 
 		}
 	}
 	c.active = nil
-	for len(items) > 0 {
-		n := min(itemsMax, len(items))
-		o.Commands = append(o.Commands, &cluster.PartitionsActive{Items: items[:n:n]})
-		items = items[n:]
+	for chunk := range slices.Chunk(items, itemsMax) {
+		o.Commands = append(o.Commands, &cluster.PartitionsActive{Items: chunk})
 	}
 }

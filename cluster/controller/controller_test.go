@@ -266,9 +266,9 @@ func TestReportsFromAnotherEpochAreIgnored(t *testing.T) {
 		{Partition: id, Target: []core.NodeID{1, 2, 4}}}})
 	for epoch, takes := range map[core.LeaderEpoch]bool{6: false, 7: true, 8: false} {
 		at := Epoch{Partition: id, Epoch: epoch}
-		w.c.CaughtUp([]Epoch{at})
+		w.c.report(ReportCaughtUp, at, 0)
 		filled := w.c.Step(w.now, w.m).Commands
-		w.c.TransfersReady([]Transfer{{at, 2}})
+		w.c.report(ReportTransferReady, at, 2)
 		yielded := w.c.Step(w.now, w.m).Commands
 		if len(filled) > 0 != takes || len(yielded) > 0 != takes {
 			t.Errorf("words of epoch %d, while 7 holds: %v, %v", epoch, filled, yielded)

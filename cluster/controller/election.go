@@ -23,19 +23,18 @@ type election struct {
 }
 
 type candidate struct {
-	node core.NodeID
-	Position
+	node   core.NodeID
+	Report // its ReportPosition
 }
 
-// handleResponse records the log position that a node reported for a partition. p is nil if the
-// node has no replica that could lead.
-func (e *election) handleResponse(from core.NodeID, id core.PartitionID, p *Position) {
-	if e == nil || !e.awaiting[from][id] {
+// handleResponse records a node's ReportPosition or ReportAbsent.
+func (e *election) handleResponse(from core.NodeID, r Report) {
+	if e == nil || !e.awaiting[from][r.Partition] {
 		return
 	}
-	delete(e.awaiting[from], id)
-	if p != nil {
-		e.candidates[id] = append(e.candidates[id], candidate{from, *p})
+	delete(e.awaiting[from], r.Partition)
+	if r.Kind == ReportPosition {
+		e.candidates[r.Partition] = append(e.candidates[r.Partition], candidate{from, r})
 	}
 }
 
@@ -166,7 +165,7 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 		newest := !a.Active && e.behind(id, a.Leader)
 		for i := range e.candidates[id] {
 			p := &e.candidates[id][i]
-			epoch = max(epoch, p.Promised)
+			epoch = max(epoch, p.Epoch)
 			if stuck && p.node == a.Leader && !c.lacksLeader(now, id, &a) {
 				continue
 			}
@@ -194,7 +193,7 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 func (e *election) stuck(id core.PartitionID, a *cluster.LeaderAssignment) bool {
 	return !a.Active && e.overdue[Epoch{Partition: id, Epoch: a.Epoch}] &&
 		!slices.ContainsFunc(e.candidates[id], func(p candidate) bool {
-			return p.node == a.Leader && p.Promised == a.Epoch && p.LeadsOrOpens
+			return p.node == a.Leader && p.Epoch == a.Epoch && p.LeadsOrOpens
 		})
 }
 

@@ -83,7 +83,7 @@ func TestLeadersReachTheOtherPreferredRackAfterACrash(t *testing.T) {
 func TestATransferredLeaderReturnsToItsRack(t *testing.T) {
 	w := newRackedWorld(t, "abc", "c", 1)
 	p := w.m.View().TopicByName("orders").Partitions[0]
-	w.c.TransfersReady([]Transfer{{Epoch{Partition: p.ID, Epoch: p.LeaderEpoch}, 1}})
+	w.c.report(ReportTransferReady, Epoch{Partition: p.ID, Epoch: p.LeaderEpoch}, 1)
 	w.awaitLeaders(10, 1)
 	w.awaitLeaders(healthySteps+50, 3)
 }

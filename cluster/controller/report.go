@@ -13,7 +13,8 @@ type ReportKind uint8
 
 // Notes from shards to the controller, repeated until the metadata shows the outcome.
 const (
-	// ReportResigned: this node was assigned to Epoch and does not lead it.
+	// ReportResigned: this node was assigned to Epoch and does not lead it, because it restarted,
+	// lost the tail of its log or cannot reach a majority.
 	ReportResigned ReportKind = 1 + iota
 	// ReportActive: a majority of the voters holds the first entry of Epoch.
 	ReportActive
@@ -59,10 +60,11 @@ type Report struct {
 	Epoch     core.LeaderEpoch
 	Node      core.NodeID
 
-	// Set for ReportPosition, with the same meaning as in Position.
-	Term                  core.Term
-	Index                 core.Index
-	Suspect, LeadsOrOpens bool
+	// These describe the replica in a ReportPosition.
+	Term         core.Term // of its last entry
+	Index        core.Index
+	Suspect      bool // it may lack entries that it acknowledged
+	LeadsOrOpens bool // it leads Epoch, or will as soon as other replicas respond
 
 	// Forced is set in a ReportTransfer to a slow leader, which may never manage to commit its whole log.
 	// It hands over anyway when the transfer times out, and its pending requests fail as in a failover.
@@ -129,25 +131,21 @@ func (c *Controller) HandleReports(from core.NodeID, reports []Report, now int64
 		}
 		switch n.Kind {
 		case ReportResigned:
-			c.Resigned([]Epoch{epoch})
+			c.resigned[n.Partition] = max(c.resigned[n.Partition], n.Epoch)
 		case ReportActive:
-			c.Active([]Epoch{epoch})
+			c.active = append(c.active, epoch)
 		case ReportCaughtUp:
-			c.CaughtUp([]Epoch{epoch})
+			c.caughtUp = append(c.caughtUp, epoch)
 		case ReportTransferReady:
-			c.TransfersReady([]Transfer{{epoch, n.Node}})
+			c.transfersReady = append(c.transfersReady, Transfer{epoch, n.Node})
 		case ReportIneligible:
 			c.markIneligible(from, now)
 		case ReportClockSkewed:
 			c.markClockSkewed(from, now)
 		case ReportHasMissing:
 			c.transfersWanted = append(c.transfersWanted, Transfer{epoch, from})
-		case ReportPosition:
-			c.election.handleResponse(from, n.Partition, &Position{Partition: n.Partition,
-				Promised: n.Epoch, Term: n.Term, Index: n.Index, Suspect: n.Suspect,
-				LeadsOrOpens: n.LeadsOrOpens})
-		case ReportAbsent:
-			c.election.handleResponse(from, n.Partition, nil)
+		case ReportPosition, ReportAbsent:
+			c.election.handleResponse(from, n)
 		}
 	}
 }

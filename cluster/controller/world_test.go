@@ -166,7 +166,7 @@ func (w *world) live(id core.PartitionID, a cluster.LeaderAssignment) {
 		n.leads[id] = -a.Epoch // a negative epoch means that the leader resigned
 	case leads == -a.Epoch:
 		if heard {
-			w.late = append(w.late, func() { w.c.Resigned([]Epoch{epoch}) })
+			w.late = append(w.late, func() { w.c.report(ReportResigned, epoch, 0) })
 		}
 	case leads != a.Epoch && reaches:
 		n.leads[id] = a.Epoch
@@ -178,7 +178,7 @@ func (w *world) live(id core.PartitionID, a cluster.LeaderAssignment) {
 			}
 		}
 		if heard && !a.Active {
-			w.late = append(w.late, func() { w.c.Active([]Epoch{epoch}) })
+			w.late = append(w.late, func() { w.c.report(ReportActive, epoch, 0) })
 		}
 		if heard && a.Target != nil && w.IntN(5) == 0 {
 			for _, t := range a.Target {
@@ -187,7 +187,7 @@ func (w *world) live(id core.PartitionID, a cluster.LeaderAssignment) {
 				}
 				w.nodes[t].last[id] = n.last[id]
 			}
-			w.late = append(w.late, func() { w.c.CaughtUp([]Epoch{epoch}) })
+			w.late = append(w.late, func() { w.c.report(ReportCaughtUp, epoch, 0) })
 		}
 	}
 }
@@ -223,7 +223,7 @@ func (w *world) obey(o Actions) {
 			n := w.nodes[a.Leader]
 			w.nodes[y.To].last[y.Partition] = n.last[y.Partition]
 			n.asked[y.Partition] = true
-			w.late = append(w.late, func() { c.TransfersReady([]Transfer{y}) })
+			w.late = append(w.late, func() { c.report(ReportTransferReady, y.Epoch, y.To) })
 		}
 	}
 }
@@ -258,4 +258,9 @@ func (w *world) until(steps int, what string,
 
 func (w *world) served(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 	return w.serves(id, a) && a.Active
+}
+
+// report delivers a leader's report. It has no sender, so it doesn't count as a shard's sign of life.
+func (c *Controller) report(kind ReportKind, e Epoch, transferee core.NodeID) {
+	c.HandleReports(0, []Report{{Kind: kind, Partition: e.Partition, Epoch: e.Epoch, Node: transferee}}, 0)
 }
