@@ -121,8 +121,8 @@ type Controller struct {
 	inactive                    map[Epoch]int // the number of checks that found each
 	inactiveAt, previousCheckAt int64
 
-	evacuateAt  int64
-	evacuations int
+	evacuateAt int64
+	evacuating map[Epoch]core.NodeID // the successors that the last round proposed
 }
 
 // New creates a controller when this node becomes the metadata leader. Times are monotonic

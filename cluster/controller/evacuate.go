@@ -38,7 +38,7 @@ func (c *Controller) avoidsLeadership(id core.NodeID, now int64) bool {
 
 // evacuate asks all leaders on ineligible nodes to transfer leadership at once. The controller
 // doesn't know which followers are in sync, and a leader ignores a transfer to one that isn't. Each
-// round of requests therefore proposes the next candidate. Only the first round favors the preferred racks.
+// round of requests therefore proposes a partition's next candidate. Only its first request favors the preferred racks.
 func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Actions) {
 	ineligible := func(id core.NodeID) bool { return c.alive(id, now) && c.avoidsLeadership(id, now) }
 	if now < c.evacuateAt || !slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool {
@@ -46,22 +46,22 @@ func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Actions) {
 	}) {
 		return
 	}
-	first := now >= c.evacuateAt+evacuateInterval
-	c.evacuateAt = now + evacuateInterval
-	c.evacuations++
-	turn := c.evacuations
+	tried := c.evacuating
+	c.evacuateAt, c.evacuating = now+evacuateInterval, map[Epoch]core.NodeID{}
 	m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 		if !ineligible(a.Leader) {
 			return true
 		}
 		if candidates := c.successors(now, m, a); len(candidates) > 0 {
+			epoch, turn := Epoch{Partition: id, Epoch: a.Epoch}, len(c.evacuating)
 			preferred := func(node core.NodeID) bool { return m.InLeaderRacks(id, node) && !m.Node(node).Draining }
-			if first && slices.ContainsFunc(candidates, preferred) {
+			if last := slices.Index(candidates, tried[epoch]); last >= 0 {
+				turn = last + 1
+			} else if slices.ContainsFunc(candidates, preferred) {
 				candidates = slices.DeleteFunc(candidates, func(node core.NodeID) bool { return !preferred(node) })
 			}
-			turn++
-			o.Transfers = append(o.Transfers,
-				Transfer{Epoch{Partition: id, Epoch: a.Epoch}, candidates[turn%len(candidates)]})
+			c.evacuating[epoch] = candidates[turn%len(candidates)]
+			o.Transfers = append(o.Transfers, Transfer{epoch, c.evacuating[epoch]})
 		}
 		return true
 	})

@@ -53,10 +53,12 @@ func TestAStoppingNodeHandsOverWithinThePreferredRacks(t *testing.T) {
 	w.awaitLeaders(10, 2)
 }
 
-func TestAnUnreachablePreferredNodeDoesNotBlockAStop(t *testing.T) {
-	w := newRackedWorld(t, "abc", "b,c", 12)
-	w.nodes[3].ineligible, w.cut[[2]core.NodeID{3, 2}] = true, true
-	w.awaitLeaders(25, 1, 2) // after the first round, each round moves half of the remaining leaders
+func TestAnUnreachableFollowerDelaysAStopByOneRound(t *testing.T) {
+	for _, preferred := range []string{"b,c", ""} {
+		w := newRackedWorld(t, "abc", preferred, 96)
+		w.nodes[3].ineligible, w.cut[[2]core.NodeID{3, 2}] = true, true
+		w.awaitLeaders(10, 1, 2) // a round takes 3 steps, and a transfer takes 7
+	}
 }
 
 func TestLeadersReturnOnlyToAHealthyNode(t *testing.T) {
