@@ -26,10 +26,7 @@ func (c *LeaderRacksSet) decode(r *reader)       { c.Racks = r.text() }
 
 func (m *Metadata) planLeaderRacks(racks string) (Command, *proto.Error) {
 	config, errs := core.ParseTopicConfig(map[string]string{keyLeaderRacks: racks}, m.Defaults())
-	if len(errs) == 0 {
-		errs = m.unknownRackErrors(config.LeaderRacks)
-	}
-	if len(errs) > 0 {
+	if errs = append(errs, m.unknownRackErrors(racks)...); len(errs) > 0 {
 		return nil, proto.CodeInvalidRequest.Errorf("%s", errs.Error())
 	}
 	return &LeaderRacksSet{config.LeaderRacks}, nil
@@ -46,7 +43,7 @@ func (m *Metadata) setDefaultRacks(racks string, change *Change) {
 	m.defaultsSet(&DefaultsSet{settings}, change)
 }
 
-// unknownRackErrors reports the first rack in a list that has no node.
+// unknownRackErrors reports the first rack in a list that has no node. The list may be malformed.
 func (m *Metadata) unknownRackErrors(racks string) core.ConfigErrors {
 	var known []string
 	for i := range m.nodes {
@@ -54,11 +51,11 @@ func (m *Metadata) unknownRackErrors(racks string) core.ConfigErrors {
 			known = append(known, rack)
 		}
 	}
-	for _, rack := range core.SplitRacks(racks) {
+	for _, rack := range core.SplitRacks(strings.TrimSpace(racks)) {
 		if !slices.Contains(known, rack) {
 			return core.ConfigErrors{{Key: keyLeaderRacks, Value: racks, Problem: fmt.Sprintf(
-				"no cluster node is in rack %q (known racks: %s); correct the name, or set broker.rack on the nodes first",
-				rack, cmp.Or(strings.Join(known, ", "), "none"))}}
+				"no cluster node is in rack %s (known racks: %s); use a comma-separated list of known racks without spaces, or set broker.rack on the nodes first",
+				core.Quote(rack), cmp.Or(strings.Join(known, ", "), "none"))}}
 		}
 	}
 	return nil

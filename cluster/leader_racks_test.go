@@ -101,7 +101,8 @@ func TestAPinWinsUntilItIsRemoved(t *testing.T) {
 func TestInvalidRacksAreRejected(t *testing.T) {
 	c := newRackedCluster(t, "abc", core.LevelRecovery)
 	for racks, says := range map[string]string{"a,x": "known racks: a, b, c", "a,": "a rack name must", "a": "upgrade finalize",
-		strings.Repeat("a,", 200): "at most 255"} {
+		strings.Repeat("a,", 200): "at most 255", "a b": "comma-separated", "a;b": "comma-separated", "a:b": "comma-separated",
+		"a, b": "without spaces"} {
 		_, err := c.PlanCreate(&proto.CreateTopicRequest{Name: "t", Partitions: 1, Configs: racksSetting(racks)}, topicID(1), down())
 		rejected(t, racks, err, proto.CodeInvalidConfig, says)
 		_, _, err = c.PlanOperation(&proto.AlterClusterRequest{Action: proto.ClusterActionPreferRacks, LeaderRacks: racks}, down())

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -301,15 +302,15 @@ func (m *Metadata) configAllowed(name string, given map[string]string, before co
 	if errs = append(errs, more...); len(more) == 0 {
 		errs = append(errs, after.SizeErrors(m.Defaults(), m.FeatureLevel())...)
 		errs = append(errs, after.LevelErrors(m.FeatureLevel())...)
-		if given[keyLeaderRacks] != "" && after.LeaderRacks != before.LeaderRacks {
-			errs = append(errs, m.unknownRackErrors(after.LeaderRacks)...)
-		}
 		if configErr := m.deadLetterProblem(name, before, after); configErr != nil {
 			errs = append(errs, *configErr)
 		}
 		if configErr := m.tieringProblem(before, after); configErr != nil {
 			errs = append(errs, *configErr)
 		}
+	}
+	if racks := given[keyLeaderRacks]; strings.TrimSpace(racks) != before.LeaderRacks {
+		errs = append(errs, m.unknownRackErrors(racks)...)
 	}
 	if after.Cleanup == core.CleanupCompactDelete && m.FeatureLevel() < core.LevelCluster {
 		errs = append(errs, core.ConfigError{Key: "cleanup.policy", Value: after.Cleanup.String(),
