@@ -36,6 +36,8 @@ type clusterCommand struct {
 	warning func(context.Context, *pulsemq.Admin, []operate.PlannedMove) string
 	// whyNoMoves explains an empty plan. It may be nil.
 	whyNoMoves func(*operate.ClusterState) string
+	// setting describes the value that the change sets, if any.
+	setting string
 
 	dryRun, noWait bool
 }
@@ -105,6 +107,11 @@ func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterCommand)
 	}
 	if s.output != outputJSON {
 		err = s.printMoves(r)
+		if o.setting != "" && o.dryRun {
+			fmt.Fprintln(s.out, "would set", o.setting)
+		} else if o.setting != "" {
+			fmt.Fprintln(s.out, o.setting)
+		}
 	}
 	switch {
 	case err != nil:

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,9 +18,10 @@ func newClusterPreferences(s *session) *cobra.Command {
 		Long: `Lists the partitions that have preferred racks or a pin. STATUS is one of:
 
   ok          The leader is in a preferred rack.
-  elsewhere   The leader returns once a node in those racks has been healthy for a minute.
-  no-replica  No replica is in those racks. Run pulsectl cluster balance to move one there.
-  no-node     No node is in those racks. Add one, or change the preference.
+  elsewhere   The leader is outside the preferred racks, although a replica is in one. That
+              replica takes over once it is in sync and its node has been healthy for a minute.
+  no-replica  No replica is in a preferred rack. Run pulsectl cluster balance to move one there.
+  no-node     No node is in a preferred rack. Add one, or change the preference.
   pinned      A Kafka client chose the nodes, which takes precedence over racks.
   stale-pin   The pin is ignored, because a node was removed or the replication factor changed.
   no-leader   The partition is unavailable.`,
@@ -54,9 +56,11 @@ applies to existing, new and internal topics, unless they have their own setting
 	undo := cmd.Flags().Bool("undo", false, "remove the default")
 	return s.ordering(cmd, func(args []string) (*clusterCommand, error) {
 		if *undo != (len(args) == 0) || len(args) > 0 && args[0] == "" {
-			return nil, usagef("expected either a list of racks or --undo, got %q", args)
+			return nil, usagef("expected either a comma-separated list of racks or --undo, got %q", args)
 		}
-		return balanceCommand(pulsemq.PreferRacks(args...)), nil
+		command := balanceCommand(pulsemq.PreferRacks(args...))
+		command.setting = "default racks: " + cmp.Or(strings.Join(args, ","), "none")
+		return command, nil
 	})
 }
 
