@@ -19,6 +19,8 @@ type Conditions struct {
 	Weights Weights
 	// Proposed is Rules.Proposed. Only Place uses it.
 	Proposed []Placement
+	// reported has the placement that Usage describes. Only a forecast sets it.
+	reported *Metadata
 }
 
 // Snapshot returns a copy that another thread may use.
@@ -78,6 +80,10 @@ func (m *Metadata) planner(c Conditions) *planner {
 // usage returns a partition's size and traffic. Its size is that of its largest replica. Reads are
 // summed, because a former leader's rate fades as the new one's grows.
 func (p *planner) usage(id core.PartitionID, a *LeaderAssignment) ReplicaUsage {
+	if p.reported != nil {
+		reported, _ := p.reported.LeaderAssignment(id)
+		a = &reported
+	}
 	var leader, most ReplicaUsage
 	for _, node := range a.Voters {
 		at, known := p.m.nodeAt(node)
