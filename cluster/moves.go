@@ -70,9 +70,7 @@ func (a *LeaderAssignment) planned() []core.NodeID {
 func (p *planner) repair(topic *core.Topic) {
 	desired := p.m.DesiredReplicas(topic)
 	leaves := func(node core.NodeID) bool { return p.m.Node(node).IsLeaving() }
-	stable := p.m.Stable() && !slices.ContainsFunc(p.m.nodes, func(n Node) bool {
-		return n.IsLeaving()
-	})
+	stable := p.m.Stable() && !slices.ContainsFunc(p.m.nodes, func(n Node) bool { return n.IsLeaving() })
 	for i := range topic.Partitions {
 		if stable && len(topic.Partitions[i].Voters) == desired {
 			continue // fast path: the controller runs this every second

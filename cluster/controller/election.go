@@ -19,12 +19,7 @@ type election struct {
 	// The awaiting map holds, for each node, the partitions whose log positions it has yet to
 	// report.
 	awaiting   map[core.NodeID]map[core.PartitionID]bool
-	candidates map[core.PartitionID][]candidate
-}
-
-type candidate struct {
-	node   core.NodeID
-	Report // its ReportPosition
+	candidates map[core.PartitionID][]Report // the positions, each with its sender as Node
 }
 
 // handleResponse records a node's ReportPosition or ReportAbsent.
@@ -33,8 +28,8 @@ func (e *election) handleResponse(from core.NodeID, r Report) {
 		return
 	}
 	delete(e.awaiting[from], r.Partition)
-	if r.Kind == ReportPosition {
-		e.candidates[r.Partition] = append(e.candidates[r.Partition], candidate{from, r})
+	if r.Node = from; r.Kind == ReportPosition {
+		e.candidates[r.Partition] = append(e.candidates[r.Partition], r)
 	}
 }
 
@@ -59,7 +54,7 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, leaderChange *leaderA
 	}
 	e := &election{startedAt: now, partitions: partitions, overdue: overdue,
 		awaiting:   map[core.NodeID]map[core.PartitionID]bool{},
-		candidates: map[core.PartitionID][]candidate{}}
+		candidates: map[core.PartitionID][]Report{}}
 	requests := map[core.NodeID]int{} // indexes into o.PositionRequests
 	for _, id := range partitions {
 		a, _ := m.LeaderAssignment(id)
@@ -116,11 +111,8 @@ func (c *Controller) leaderless(now int64, m *cluster.Metadata,
 			delete(c.resigned, id)
 		}
 	}
-	search := len(overdue) > 0
-	for _, n := range m.Nodes() {
-		search = search || n.Leaders > 0 && c.dead(n.ID, now)
-	}
-	if !search && len(c.resigned) == 0 {
+	leaderDied := slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool { return n.Leaders > 0 && c.dead(n.ID, now) })
+	if !leaderDied && len(overdue) == 0 && len(c.resigned) == 0 {
 		return nil
 	}
 	m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
@@ -161,15 +153,15 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 		if !exists || !stuck && !c.lacksLeader(now, id, &a) {
 			continue
 		}
-		epoch, best := a.Epoch, (*candidate)(nil)
+		epoch, best := a.Epoch, (*Report)(nil)
 		newest := !a.Active && e.behind(id, a.Leader)
 		for i := range e.candidates[id] {
 			p := &e.candidates[id][i]
 			epoch = max(epoch, p.Epoch)
-			if stuck && p.node == a.Leader && !c.lacksLeader(now, id, &a) {
+			if stuck && p.Node == a.Leader && !c.lacksLeader(now, id, &a) {
 				continue
 			}
-			if slices.Contains(a.Voters, p.node) && c.canLead(p.node, &a, now) &&
+			if slices.Contains(a.Voters, p.Node) && c.canLead(p.Node, &a, now) &&
 				(best == nil || c.compare(now, m, id, p, best, newest, leads) > 0) {
 				best = p
 			}
@@ -183,8 +175,8 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 			default:
 				o.Overdue++
 			}
-			leads[best.node]++
-			leaderChange.add(cluster.LeaderChange{Partition: id, Epoch: epoch + 1, Leader: best.node})
+			leads[best.Node]++
+			leaderChange.add(cluster.LeaderChange{Partition: id, Epoch: epoch + 1, Leader: best.Node})
 		}
 	}
 }
@@ -192,8 +184,8 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 // stuck reports whether an epoch has taken too long to become active, and its leader is the cause.
 func (e *election) stuck(id core.PartitionID, a *cluster.LeaderAssignment) bool {
 	return !a.Active && e.overdue[Epoch{Partition: id, Epoch: a.Epoch}] &&
-		!slices.ContainsFunc(e.candidates[id], func(p candidate) bool {
-			return p.node == a.Leader && p.Epoch == a.Epoch && p.LeadsOrOpens
+		!slices.ContainsFunc(e.candidates[id], func(p Report) bool {
+			return p.Node == a.Leader && p.Epoch == a.Epoch && p.LeadsOrOpens
 		})
 }
 
@@ -201,13 +193,13 @@ func (e *election) stuck(id core.PartitionID, a *cluster.LeaderAssignment) bool 
 // did. It returns false if the given node has not responded.
 func (e *election) behind(id core.PartitionID, node core.NodeID) bool {
 	all := e.candidates[id]
-	i := slices.IndexFunc(all, func(p candidate) bool { return p.node == node })
-	return i >= 0 && slices.ContainsFunc(all, func(p candidate) bool {
+	i := slices.IndexFunc(all, func(p Report) bool { return p.Node == node })
+	return i >= 0 && slices.ContainsFunc(all, func(p Report) bool {
 		return compareLogs(&p, &all[i]) > 0
 	})
 }
 
-func compareLogs(a, b *candidate) int {
+func compareLogs(a, b *Report) int {
 	return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index))
 }
 
@@ -215,20 +207,20 @@ func compareLogs(a, b *candidate) int {
 // with the newer log wins even if it is ineligible or suspect. The caller sets newest after a leader
 // with an older log has failed to start its epoch. Such a leader can never start if the entries
 // that it lacks are trimmed, compacted or corrupt.
-func (c *Controller) compare(now int64, m *cluster.Metadata, id core.PartitionID, a, b *candidate, newest bool,
+func (c *Controller) compare(now int64, m *cluster.Metadata, id core.PartitionID, a, b *Report, newest bool,
 	leads map[core.NodeID]int) int {
 	logs := compareLogs(a, b)
 	if newest && logs != 0 {
 		return logs
 	}
 	return cmp.Or(
-		-compareBools(c.nodes[a.node].Ineligible, c.nodes[b.node].Ineligible),
-		-compareBools(c.avoidsLeadership(a.node, now), c.avoidsLeadership(b.node, now)),
+		-compareBools(c.nodes[a.Node].Ineligible, c.nodes[b.Node].Ineligible),
+		-compareBools(c.avoidsLeadership(a.Node, now), c.avoidsLeadership(b.Node, now)),
 		-compareBools(a.Suspect, b.Suspect),
 		logs,
-		compareBools(m.InLeaderRacks(id, a.node), m.InLeaderRacks(id, b.node)),
-		cmp.Compare(leads[b.node], leads[a.node]),
-		cmp.Compare(b.node, a.node),
+		compareBools(m.InLeaderRacks(id, a.Node), m.InLeaderRacks(id, b.Node)),
+		cmp.Compare(leads[b.Node], leads[a.Node]),
+		cmp.Compare(b.Node, a.Node),
 	)
 }
 

@@ -16,20 +16,6 @@ const (
 	evacuateInterval = int64(300 * time.Millisecond)
 )
 
-func (c *Controller) markIneligible(id core.NodeID, now int64) {
-	if n := c.nodes[id]; n != nil {
-		n.Ineligible, n.ineligibleUntil = true, now+ineligibleTTL
-	}
-}
-
-// markClockSkewed keeps a node from leading. It still gets replicas, which do not depend on its
-// clock.
-func (c *Controller) markClockSkewed(id core.NodeID, now int64) {
-	if n := c.nodes[id]; n != nil {
-		n.clockSkewedUntil = now + ineligibleTTL
-	}
-}
-
 // avoidsLeadership reports whether a node should lead only the partitions that no other node can.
 func (c *Controller) avoidsLeadership(id core.NodeID, now int64) bool {
 	return c.nodes[id].Ineligible || now < c.nodes[id].clockSkewedUntil || slices.Contains(c.barred, id) ||

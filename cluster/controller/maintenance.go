@@ -68,7 +68,7 @@ func (c *Controller) promoteLearners(now int64, m *cluster.Metadata, leaderChang
 		next.Voters = a.Target
 		leader := a.Leader
 		if !slices.Contains(a.Target, leader) {
-			leader = cmp.Or(c.leastLoaded(now, m, &next, a.Voters), c.pickTransferee(now, m, &next)) // a learner may lag
+			leader = c.pickTransferee(now, m, &next, a.Voters)
 		}
 		if leader != 0 && c.canLead(leader, &next, now) {
 			leaderChange.add(cluster.LeaderChange{Partition: f.Partition, Epoch: f.Epoch + 1, Leader: leader,
@@ -88,29 +88,21 @@ func isCurrentEpoch(a *cluster.LeaderAssignment, epoch core.LeaderEpoch) bool {
 	return epoch == a.Epoch || len(a.Voters) == 1 && epoch > a.Epoch
 }
 
-// pickTransferee returns the eligible, fit voter that leads the fewest partitions, or 0 if there is
-// none. A node that avoids leadership is the last resort.
-func (c *Controller) pickTransferee(now int64, m *cluster.Metadata,
-	a *cluster.LeaderAssignment) (transferee core.NodeID) {
-	transferee = c.leastLoaded(now, m, a, a.Voters)
-	for _, id := range a.Voters {
-		if transferee == 0 && id != a.Leader && !m.Node(id).Draining && c.fit(id, now) && c.canLead(id, a, now) {
-			transferee = id
+// pickTransferee returns the eligible, fit voter that leads the fewest partitions, or 0 if there is none. It
+// prefers a current voter, because a learner may lag. A node that avoids leadership is the last resort.
+func (c *Controller) pickTransferee(now int64, m *cluster.Metadata, next *cluster.LeaderAssignment,
+	current []core.NodeID) (best core.NodeID) {
+	better := func(a, b core.NodeID) bool {
+		return cmp.Or(-compareBools(c.avoidsLeadership(a, now), c.avoidsLeadership(b, now)),
+			compareBools(slices.Contains(current, a), slices.Contains(current, b)), m.Node(b).Leaders-m.Node(a).Leaders) > 0
+	}
+	for _, id := range next.Voters {
+		if id != next.Leader && !m.Node(id).Draining && c.fit(id, now) && c.canLead(id, next, now) &&
+			(best == 0 || better(id, best)) {
+			best = id
 		}
 	}
-	return transferee
-}
-
-// leastLoaded returns the eligible voter among the given nodes that leads the fewest partitions, or 0.
-func (c *Controller) leastLoaded(now int64, m *cluster.Metadata, a *cluster.LeaderAssignment,
-	among []core.NodeID) (found core.NodeID) {
-	least := 0
-	for _, id := range a.Voters {
-		if n := m.Node(id); slices.Contains(among, id) && c.mayTakeOver(now, n, a) && (found == 0 || n.Leaders < least) {
-			found, least = id, n.Leaders
-		}
-	}
-	return found
+	return best
 }
 
 // nextTransferee returns the eligible voter after the one that was tried last, or 0 if there is none. A
@@ -150,7 +142,7 @@ func (c *Controller) replace(now int64, m *cluster.Metadata, leaderChange *leade
 				func(id core.NodeID) bool { return id == n.ID })
 			leader := a.Leader
 			if leader == n.ID {
-				leader = c.pickTransferee(now, m, &next)
+				leader = c.pickTransferee(now, m, &next, a.Voters)
 			}
 			if leader != 0 && c.canLead(leader, &next, now) {
 				leaderChange.add(cluster.LeaderChange{Partition: id, Epoch: a.Epoch + 1, Leader: leader,

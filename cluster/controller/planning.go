@@ -15,14 +15,14 @@ const exchangesMax = 3
 // planning is the job that plans moves of replicas and leaders. It visits every partition, so it runs on
 // a worker, with copies of the metadata and of the nodes' status.
 type planning struct {
-	now              int64
-	m                *cluster.Metadata
-	status           *Controller // only its nodes and Usage are set
-	avoided, healthy []core.NodeID
-	returned         bool // leaders are due to be balanced once
-	postponed        bool // they would be, but a restarted node will soon be able to take some
-	awaited          bool // balancing must wait for a node
-	overdue          bool // it started despite CommandsPending
+	now       int64
+	m         *cluster.Metadata
+	status    *Controller // only the nodes' status and Usage are set
+	healthy   []core.NodeID
+	returned  bool // leaders are due to be balanced once
+	postponed bool // they would be, but a restarted node will soon be able to take some
+	awaited   bool // balancing must wait for a node
+	overdue   bool // it started despite CommandsPending
 
 	// weights stay the same while balancing lasts, so that changing traffic can't keep it going forever.
 	weights   cluster.Weights
@@ -43,13 +43,11 @@ func (c *Controller) startPlanning(now int64, m *cluster.Metadata) {
 	}
 	p := &planning{now: now, m: m.Clone(), overdue: c.CommandsPending,
 		status: &Controller{self: c.self, startedAt: c.startedAt, lost: c.lost, Usage: maps.Clone(c.Usage),
-			nodes: map[core.NodeID]*node{}}}
+			barred: c.barred, Demoted: slices.Clone(c.Demoted), nodes: map[core.NodeID]*node{}}}
 	for _, n := range m.Nodes() {
 		if known := c.nodes[n.ID]; known != nil {
 			copied := *known
-			if p.status.nodes[n.ID] = &copied; c.avoidsLeadership(n.ID, now) {
-				p.avoided = append(p.avoided, n.ID)
-			}
+			p.status.nodes[n.ID] = &copied
 		}
 		if c.healthy(n.ID, now) {
 			p.healthy = append(p.healthy, n.ID)
@@ -122,7 +120,7 @@ func (p *planning) Run() {
 	c, m := p.status, p.m
 	conditions := cluster.Conditions{Usage: c.Usage,
 		Fit:   func(id core.NodeID) bool { return c.fit(id, p.now) },
-		Avoid: func(id core.NodeID) bool { return slices.Contains(p.avoided, id) }}
+		Avoid: func(id core.NodeID) bool { return c.nodes[id] != nil && c.avoidsLeadership(id, p.now) }}
 	if p.weights == nil && (m.Balancing() || p.returned) {
 		p.weights = m.Weigh(conditions)
 	}

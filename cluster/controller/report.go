@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 
@@ -124,6 +125,7 @@ func parseReport(b []byte) Report {
 
 // HandleReports handles the reports from a node's shard.
 func (c *Controller) HandleReports(from core.NodeID, reports []Report, now int64) {
+	sender := cmp.Or(c.nodes[from], &node{}) // a node's status is ignored until its first heartbeat
 	for _, n := range reports {
 		epoch := Epoch{Partition: n.Partition, Epoch: n.Epoch}
 		if s := c.shard(from, n.Partition); s != nil && n.Partition != 0 {
@@ -139,9 +141,9 @@ func (c *Controller) HandleReports(from core.NodeID, reports []Report, now int64
 		case ReportTransferReady:
 			c.transfersReady = append(c.transfersReady, Transfer{epoch, n.Node})
 		case ReportIneligible:
-			c.markIneligible(from, now)
+			sender.Ineligible, sender.ineligibleUntil = true, now+ineligibleTTL
 		case ReportClockSkewed:
-			c.markClockSkewed(from, now)
+			sender.clockSkewedUntil = now + ineligibleTTL // it still gets replicas, which don't depend on its clock
 		case ReportHasMissing:
 			c.transfersWanted = append(c.transfersWanted, Transfer{epoch, from})
 		case ReportPosition, ReportAbsent:
