@@ -102,7 +102,8 @@ func (c *measuredCluster) settle(commands ...Command) []BlockedMove {
 		for _, move := range o.Moves {
 			next := LeaderChange{move.Partition(), move.Epoch + 1, cmp.Or(move.Transferee, move.Leader), move.To}
 			if !slices.Contains(move.To, next.Leader) {
-				next.Leader = move.To[0]
+				// The controller prefers a voter that stays to a new replica.
+				next.Leader = move.To[max(0, slices.IndexFunc(move.To, func(id core.NodeID) bool { return slices.Contains(move.Voters, id) }))]
 			}
 			if move.Transferee == 0 {
 				c.copied += c.sizes[next.Partition].Bytes

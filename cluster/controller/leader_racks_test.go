@@ -118,3 +118,22 @@ func TestTransfersToAPreferredRackArePaced(t *testing.T) {
 	}
 	w.awaitLeaders(1, 3)
 }
+
+func TestADryRunPredictsEachNodesLeaders(t *testing.T) {
+	for _, racks := range []string{"abc", "abcd", "abcde"} {
+		w := newRackedWorld(t, racks, "c", 12)
+		w.topic("single", 6, 1)
+		w.runSteps(20)
+		command, predicted := &cluster.LeaderRacksSet{Racks: "a,b"}, map[core.NodeID]int{}
+		for _, move := range w.m.Preview(command, cluster.Rules{}.Conditions()).Moves {
+			predicted[move.Transferee]++
+		}
+		w.apply(command)
+		w.runSteps(300)
+		for _, n := range w.m.Nodes()[:2] {
+			if predicted[n.ID] != 9 || n.Leaders != 9 {
+				t.Errorf("racks %s: node %d gets %d leaders in the dry run and %d in fact, want 9", racks, n.ID, predicted[n.ID], n.Leaders)
+			}
+		}
+	}
+}
