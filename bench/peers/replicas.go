@@ -41,7 +41,7 @@ func declareReplicas(flags *flag.FlagSet) func(context.Context, *fixture) error 
 	flags.IntVar(&s.rate, "rate", 200, "messages per second for the latency")
 	flags.DurationVar(&s.warmup, "warmup", 30*time.Second,
 		"duration of each cluster's warmup for each of the two loads, which is reported separately")
-	flags.DurationVar(&s.rest, "rest", time.Second, "pause before each turn, to let the disk settle")
+	flags.DurationVar(&s.rest, "rest", time.Second, "pause before each load, to let the disk settle")
 	flags.DurationVar(&s.duration, "duration", 10*time.Second, "duration of each load in each run")
 	return allOrNothing(func(ctx context.Context, f *fixture) error {
 		if err := errors.Join(f.needKafka(), checkHopRate(s.rate)); err != nil {
@@ -78,13 +78,10 @@ func (s replicaSuite) turn(ctx context.Context, f *fixture, c *cluster, side rep
 	row := f.report.Row(side.name)
 	row.Workload = fmt.Sprintf("%s. Each cluster warms up for up to %g s per load", keyedLoad(s.rate), s.warmup.Seconds())
 	row.Notes = list(c.version, "")
-	if s.rest > 0 {
-		syscall.Sync() // otherwise Kafka's page cache would be written during this turn
-		if err := cmp.Or(sleep(ctx, s.rest), host.Quiet(ctx, f.dir)); err != nil {
+	err := run(func(f *fixture) error {
+		if err := s.settle(ctx, f); err != nil {
 			return err
 		}
-	}
-	err := run(func(f *fixture) error {
 		clients, err := c.franzHop(ctx, f, side.settings...)
 		if err != nil {
 			return err
@@ -99,6 +96,9 @@ func (s replicaSuite) turn(ctx context.Context, f *fixture, c *cluster, side rep
 	})
 	if err == nil {
 		err = run(func(f *fixture) error {
+			if err := s.settle(ctx, f); err != nil {
+				return err
+			}
 			rate, err := s.peak(ctx, f, c, side)
 			if err == nil {
 				record(side.name, figureRate, report.UnitRecords, rate)
@@ -110,6 +110,16 @@ func (s replicaSuite) turn(ctx context.Context, f *fixture, c *cluster, side rep
 		return fmt.Errorf("%s: %w", side.name, err)
 	}
 	return nil
+}
+
+// settle waits until the disk has finished the previous load, which may have been a discarded peak.
+func (s replicaSuite) settle(ctx context.Context, f *fixture) error {
+	if s.rest == 0 {
+		return nil
+	}
+	defer f.steal.EndSetup()
+	syscall.Sync() // otherwise Kafka's page cache would be written during the next load
+	return cmp.Or(sleep(ctx, s.rest), host.Quiet(ctx, f.dir))
 }
 
 // peak returns the rate of one producer without a limit. It fails unless every message is acknowledged
