@@ -29,7 +29,8 @@ func headlineBlock(r *results) string {
 	disk := r.rate("clients", "disk")
 	bandwidth := fmt.Sprintf("Disk bandwidth: %s (%s MB/s)", rate(disk), number(disk.Median*(recordBytes+recordOverhead)/1e6))
 	rows = append(rows, row{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync")), bandwidth},
-		row{"Go SDK, 32 workers draining a queue", rate(r.figure("queue", "catching up")), bandwidth})
+		row{"Go SDK, 32 workers draining a queue", rate(r.figure("queue", "catching up")),
+			"Disk bandwidth for new jobs: " + rate(disk)}) // it limits a queue's sustained rate, but not the draining itself
 	text := fmt.Sprintf("The table shows the steady state: medians of %d short runs after a warmup. PulseMQ uses %s,\n"+
 		"and shares %d cores (%s) with its clients.", r.table.Runs, r.diskDriver(), env.Cores, env.CPUModel)
 	if len(r.services.Rows) > 0 {

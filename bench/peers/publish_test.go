@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -114,7 +115,8 @@ func TestHeadlineHasLimitsAndNoLatencyOfASaturatedMachine(t *testing.T) {
 		check(t, publish(root, dir))
 		for _, name := range []string{readme, performance} {
 			wantIn(t, read(t, root, name), run.want, "2 discarded, 1 kept", "| One write and fsync: p50 0.2 ms |",
-				"| 1,230,000 messages/s | Disk bandwidth: 2,000,000 messages/s (528 MB/s) |")
+				"| 1,230,000 messages/s | Disk bandwidth: 2,000,000 messages/s (528 MB/s) |",
+				"| Disk bandwidth for new jobs: 2,000,000 messages/s |")
 		}
 	}
 }
@@ -219,6 +221,18 @@ func TestMissingResultChangesNothing(t *testing.T) {
 			t.Errorf("%s was changed although %s is missing", readme, missing)
 		}
 	}
+}
+
+func TestScriptContinuesAfterAFailedSection(t *testing.T) {
+	root := t.TempDir()
+	write(t, filepath.Join(root, "bench/publish"), read(t, "../publish"))
+	write(t, filepath.Join(root, "bin/peers"), `#!/bin/sh
+if [ "$1" = publish ]; then echo published *.json; else touch "$1.json"; [ "$1" != sdks ]; fi`)
+	check(t, os.Chmod(filepath.Join(root, "bin/peers"), 0o700))
+	script := exec.Command("sh", filepath.Join(root, "bench/publish"), "sdks", "wide")
+	script.Env = append(os.Environ(), "BUILD=no", "OUT=.")
+	out, err := script.CombinedOutput()
+	wantIn(t, fmt.Sprint(string(out), err), "published sdks.failed.json wide.json\n", "bench/publish sdks\n", "exit status 1")
 }
 
 func TestBlockWithoutEndMarkerIsAnError(t *testing.T) {
