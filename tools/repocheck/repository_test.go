@@ -6,6 +6,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -14,27 +15,37 @@ const root = "../.."
 
 // skipped are directories that hold nothing of ours.
 var skipped = map[string]bool{".git": true, "bin": true, "data": true, "node_modules": true,
-	"testdata": true, "target": true, "obj": true, "build": true, ".venv": true, ".sdk": true}
+	"testdata": true, "target": true, "obj": true, "build": true, ".venv": true, ".sdk": true, "_previous": true}
 
-// files returns the slash-separated paths of all files whose name ends in suffix.
-func files(t *testing.T, suffix string) []string {
-	t.Helper()
-	var found []string
-	err := filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
+// allFiles walks the repository once, because some tests look up hundreds of names.
+var allFiles = sync.OnceValues(func() (found []string, err error) {
+	err = filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
 		case entry.IsDir() && name != root && skipped[entry.Name()]:
 			return filepath.SkipDir
-		case !entry.IsDir() && strings.HasSuffix(entry.Name(), suffix):
+		case !entry.IsDir():
 			relative, err := filepath.Rel(root, name)
 			found = append(found, filepath.ToSlash(relative))
 			return err
 		}
 		return nil
 	})
+	return found, err
+})
+
+// files returns the slash-separated paths of all files whose name ends in suffix.
+func files(t *testing.T, suffix string) (found []string) {
+	t.Helper()
+	all, err := allFiles()
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, file := range all {
+		if strings.HasSuffix(path.Base(file), suffix) {
+			found = append(found, file)
+		}
 	}
 	return found
 }
