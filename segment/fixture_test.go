@@ -378,12 +378,12 @@ func makeBatch(count, size int, timestamp int64, seed uint64) proto.Batch {
 	b.Reset(proto.CodecNone)
 	random := rand.New(rand.NewPCG(seed, 3))
 	for i := range count {
-		value := make([]byte, size)
-		for j := range value {
-			value[j] = byte(random.Uint32())
+		value := make([]byte, 0, size+7)
+		for len(value) < size {
+			value = binary.LittleEndian.AppendUint64(value, random.Uint64())
 		}
 		if err := b.Append(&proto.Record{Timestamp: timestamp + int64(i),
-			Value: value}); err != nil {
+			Value: value[:size]}); err != nil {
 			panic(err)
 		}
 	}
