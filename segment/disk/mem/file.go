@@ -1,6 +1,7 @@
 package mem
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 )
@@ -15,6 +16,8 @@ const (
 // page is the content of 4 KiB of a file. It is never changed once it is in a
 // file, so that versions and clones share it. Nil is zeros.
 type page []byte
+
+var zeroPage [pageBytes]byte
 
 // fileData is a file's content, now and after a power cut.
 //
@@ -132,7 +135,7 @@ func (f *fileData) writeAt(p []byte, offset int64) {
 			content = make(page, pageBytes)
 			copy(content, f.pages.get(at/pageBytes))
 			copy(content[inPage:], part)
-		case [pageBytes]byte(part) != [pageBytes]byte{}: // journals are written with zeros first
+		case !bytes.Equal(part, zeroPage[:]): // journals are written with zeros first
 			content = slices.Clone(part)
 		}
 		f.setPage(at/pageBytes, content)
