@@ -1,6 +1,7 @@
 package process
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -63,6 +64,9 @@ func build(root, dir string) error {
 // touchSources opens the programs' source directories. Go's test cache cannot see what a child
 // process compiles, but it reruns a test when a directory that the test opened has changed.
 func touchSources(root string) error {
+	if log := flag.Lookup("test.testlogfile"); log == nil || flag.Parsed() && log.Value.String() == "" {
+		return nil // go test sets this flag whenever it may cache the result
+	}
 	dirs, err := goCommand(root, "list", "-deps", "-f",
 		"{{if and .Module .Module.Main}}{{.Dir}}{{end}}", "./cmd/...")
 	if err != nil {
