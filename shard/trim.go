@@ -106,9 +106,8 @@ func (t *trim) Committed() {
 
 // Failed responds with an error.
 func (t *trim) Failed(err *proto.Error) {
-	if t.partition.trims--; t.Stop() {
-		t.Shard.Reject(&t.Request, err)
-	}
+	t.partition.trims--
+	t.Finish(err)
 }
 
 func (p *partition) respondToTrim(r *mail.Request) {

@@ -1,6 +1,9 @@
 package port
 
-import "github.com/pulsemq/pulsemq/ring/mail"
+import (
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
 
 // RequestTimeout is a request that waits for a disk or for other shards. When its deadline passes,
 // the client gets a timeout error, but the work already started continues.
@@ -30,6 +33,23 @@ func (s *Shard) Deadline(r *mail.Request) int64 {
 func (p *RequestTimeout) Stop() bool {
 	p.Shard.Wheel.Disarm(&p.timer)
 	return !p.expired
+}
+
+// Finish cancels the timeout, and rejects the request if err is not nil. It reports whether the client
+// still needs a response.
+func (p *RequestTimeout) Finish(err *proto.Error) bool {
+	waiting := p.Stop()
+	if waiting && err != nil {
+		p.Shard.Reject(&p.Request, err)
+	}
+	return waiting && err == nil
+}
+
+// Respond sends the error if there is one, and otherwise the body, unless the request has timed out.
+func (p *RequestTimeout) Respond(body any, err *proto.Error) {
+	if p.Finish(err) {
+		p.Shard.Reply(&p.Request, body)
+	}
 }
 
 // Expired reports whether the request has timed out.

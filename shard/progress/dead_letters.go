@@ -151,13 +151,7 @@ func (cs *Log) mark(r *mail.Request, m *proto.MarkDeadLettersRequest) {
 	pending := new(port.RequestTimeout)
 	cs.shard.StartTimeout(pending, r)
 	respond := func(err *proto.Error) {
-		switch {
-		case !pending.Stop():
-		case err != nil:
-			cs.shard.Reject(&pending.Request, err)
-		default:
-			cs.shard.Reply(&pending.Request, &proto.MarkDeadLettersResponse{Marked: slices.Clone(e.Marks)})
-		}
+		pending.Respond(&proto.MarkDeadLettersResponse{Marked: slices.Clone(e.Marks)}, err)
 	}
 	if transaction != nil {
 		cs.Stage(transaction.ID, &e, nil, respond)

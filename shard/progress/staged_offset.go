@@ -23,11 +23,7 @@ func (cs *Log) stageCommit(r mail.Request, e offsetstate.Entry) {
 	e.Intent.Producer, e.Number = transaction.Producer, -1
 	cs.shard.StartTimeout(pending, &r)
 	cs.stageOffset(transaction.ID, &e, func(err *proto.Error) {
-		switch {
-		case !pending.Stop():
-		case err != nil:
-			cs.shard.Reject(&pending.Request, err)
-		default:
+		if pending.Finish(err) {
 			cs.respond(&pending.Request, e.Group, nil)
 		}
 	})

@@ -82,19 +82,8 @@ func (q *queueGroup) exportArchived(r *mail.Request, m *proto.ExportJobsRequest,
 				page.Entries = append(page.Entries, proto.ArchiveEntry{Position: job.at, Offset: job.Offset})
 			}
 		}
-		respond(waiting, page, err)
+		waiting.Respond(page, err)
 	})
-}
-
-// respond sends the error if there is one, and otherwise the response, unless the request has timed out.
-func respond(r *port.RequestTimeout, response proto.Message, err *proto.Error) {
-	switch {
-	case !r.Stop():
-	case err != nil:
-		r.Shard.Reject(&r.Request, err)
-	default:
-		r.Shard.Reply(&r.Request, response)
-	}
 }
 
 func (q *queueGroup) layout() (l proto.JobLayout) {

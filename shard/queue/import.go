@@ -192,14 +192,14 @@ func (w *jobImport) Written(_ *progress.Write, outcome offsetstate.Outcome) {
 	if outcome == offsetstate.Stale {
 		w.Failed(nil, progress.StaleOwner(q.name, q.partition.Partition, w.Header.Owner, q.header().Owner))
 	} else {
-		respond(&w.RequestTimeout, &proto.ImportJobsResponse{Imported: uint32(w.ranges)}, nil)
+		w.Respond(&proto.ImportJobsResponse{Imported: uint32(w.ranges)}, nil)
 	}
 }
 
 // Failed responds with an error.
 func (w *jobImport) Failed(_ *progress.Write, err *proto.Error) {
 	w.queue.importing = false
-	respond(&w.RequestTimeout, nil, err)
+	w.Respond(nil, err)
 }
 
 func (q *queueGroup) importArchived(r *mail.Request, m *proto.ArchivedBatch) *proto.Error {
@@ -223,7 +223,7 @@ func (q *queueGroup) importArchived(r *mail.Request, m *proto.ArchivedBatch) *pr
 	q.writeArchived(batch, func(err *proto.Error) {
 		q.importing = false
 		q.enqueue()
-		respond(waiting, &proto.ImportJobsResponse{}, err)
+		waiting.Respond(&proto.ImportJobsResponse{}, err)
 	})
 	return nil
 }

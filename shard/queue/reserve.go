@@ -50,11 +50,7 @@ func (q *queueGroup) hold(r *mail.Request, b *mail.Settle) {
 	pending := new(port.RequestTimeout)
 	m.StartTimeout(pending, r)
 	cs.Stage(b.Transaction.ID, entry, retried, func(err *proto.Error) {
-		switch {
-		case !pending.Stop():
-		case err != nil:
-			m.Reject(&pending.Request, err)
-		default:
+		if pending.Finish(err) {
 			m.respondToSettle(&pending.Request, results)
 		}
 	})

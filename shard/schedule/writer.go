@@ -46,15 +46,7 @@ type request struct {
 	response proto.Message
 }
 
-func (r *request) respond(err *proto.Error) {
-	switch {
-	case !r.Stop():
-	case err != nil:
-		r.Shard.Reject(&r.Request, err)
-	default:
-		r.Shard.Reply(&r.Request, r.response)
-	}
-}
+func (r *request) respond(err *proto.Error) { r.Respond(r.response, err) }
 
 // change is one write to the log: a set of records, and the ops that make them take effect. The
 // in-memory state already reflects the change, so the write is retried until the log accepts it.
