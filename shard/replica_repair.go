@@ -44,7 +44,7 @@ func (s *replicas) offerMissing() {
 		return
 	}
 	s.missingCheckAt = m.Now + interval
-	if view := m.Ports.View(); view == nil || view.Level() < core.LevelJobs {
+	if !m.HasLevel(core.LevelJobs) {
 		return
 	}
 	for _, r := range s.bySlot {

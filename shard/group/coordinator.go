@@ -266,8 +266,7 @@ func (c *Coordinator) configure(e *groupState) {
 	if e.classic != nil {
 		e.classic.memoryMax = e.fullSize() + growth
 	}
-	view := c.shard().Ports.View()
-	mayStore := view != nil && view.Level() >= core.LevelOperations
+	mayStore := c.shard().HasLevel(core.LevelOperations)
 	e.mayStoreWide = e.mayStoreWide || mayStore
 	e.configurePatterns(&c.shard().Options, mayStore)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
 // Kafka's consumer protocol (KIP-848) moves partitions the way a stream group does, so its clients
@@ -53,7 +52,7 @@ func kafkaEpoch(epoch int64) int32 { return int32((epoch-1)%math.MaxInt32) + 1 }
 // it rises with each assignment, as in Kafka. A transactional commit then shows which of the member's
 // assignments it was made under.
 func (e *groupState) newestEpoch(m *Member) int64 {
-	if e.Kind == Stream && progress.TransactionsEnabled(e.coordinator.shard().Shard) {
+	if e.Kind == Stream && e.coordinator.shard().HasLevel(core.LevelTransactions) {
 		return m.Version
 	}
 	return m.Epoch

@@ -11,10 +11,7 @@ import (
 // transaction after its Kafka successor had read the old offset.
 
 // transactionsInUse reports whether any client has ever initialized a transactional producer.
-func (m *Shard) transactionsInUse() bool {
-	view := m.Ports.View()
-	return view != nil && view.TopicByName(core.TransactionsTopic) != nil
-}
+func (m *Shard) transactionsInUse() bool { return m.FindTopic(core.TransactionsTopic) != nil }
 
 // noteNativeMember records that the group has a native member.
 func (e *groupState) noteNativeMember() {

@@ -68,12 +68,8 @@ func (x *offsetIndex) stopOutcomePoll() {
 // Expire sends the queries, except to coordinators that have yet to respond.
 func (p *outcomePoll) Expire() {
 	x, m := p.index, p.index.group.coordinator.shard()
-	view := m.Ports.View()
-	if m.Stopping || view == nil {
-		return
-	}
-	topic := view.TopicByName(core.TransactionsTopic)
-	if topic == nil { // this node's metadata is behind, and the next refresh restarts the poll
+	topic := m.FindTopic(core.TransactionsTopic)
+	if m.Stopping || topic == nil { // if this node's metadata is behind, the next refresh restarts the poll
 		return
 	}
 	var queries [core.TransactionsPartitions][]mail.Join

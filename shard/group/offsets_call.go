@@ -193,7 +193,7 @@ func (c *offsetsCall) query(o *mail.GroupOffset) {
 	case c.unstable && !c.background: // the client will ask again, so do not add more waits
 		o.Code = proto.CodeTransactionBusy
 		return
-	case c.body.Stable && progress.TransactionsEnabled(c.shard.Shard):
+	case c.body.Stable && c.shard.HasLevel(core.LevelTransactions):
 		if message.Kind = mail.MessageGetStableOffset; c.claimEpochs != nil {
 			message.Owner = c.claimEpochs[c.next]
 		}

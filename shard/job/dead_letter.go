@@ -37,7 +37,7 @@ func (l *lookup) notArchived(offset, timestamp int64, checksum uint32, skipped b
 	l.committedOffset = committedOffset{Step: stepDeadLetters, Partition: uint32(l.Number), Offset: offset,
 		Timestamp: timestamp, Checksum: checksum, Skipped: skipped, Began: l.Shard.WallMillis()}
 	l.Failures, l.Since = l.Queue.FailuresAround(l.body.Group, offset)
-	if dead := l.findTopic(l.Queue.DeadLetterTopic(l.body.Group)); dead != nil && l.Failures.Jobs != 0 {
+	if dead := l.Shard.FindTopic(l.Queue.DeadLetterTopic(l.body.Group)); dead != nil && l.Failures.Jobs != 0 {
 		l.reply(l.continueAt(dead.Name, uint32(l.Number)%uint32(len(dead.Partitions))))
 	} else {
 		l.reply(result(l.withoutDeadLetter()))

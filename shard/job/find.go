@@ -107,7 +107,7 @@ func (l *lookup) byID() *proto.Error {
 	switch next, more := l.nextPartition(); {
 	case more:
 		l.reply(l.continueAt(l.topic, next))
-	case l.Step == stepIDs && l.findTopic(scheduled) != nil:
+	case l.Step == stepIDs && l.Shard.FindTopic(scheduled) != nil:
 		l.Step = stepScheduled
 		l.reply(l.continueAt(scheduled, 0))
 	default:
@@ -184,13 +184,6 @@ func (l *lookup) nextPartition() (next uint32, more bool) {
 	count := uint32(len(l.Topic.Partitions))
 	l.Searched++
 	return (uint32(l.Number) + 1) % count, l.Searched < count
-}
-
-func (l *lookup) findTopic(name string) *core.Topic {
-	if view := l.Shard.Ports.View(); view != nil {
-		return view.TopicByName(name)
-	}
-	return nil
 }
 
 func (l *lookup) continueAt(topic string, partition uint32) *proto.FindJobResponse {

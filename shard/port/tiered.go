@@ -9,8 +9,7 @@ import (
 // together with its target, the groups topic together with the first tiered topic, and the transaction
 // coordinators never.
 func (p *Partition) Tiered() bool {
-	view := p.Shard.Ports.View()
-	if view == nil || view.Level() < core.LevelTiering || p.Topic.Name == core.TransactionsTopic {
+	if !p.Shard.HasLevel(core.LevelTiering) || p.Topic.Name == core.TransactionsTopic {
 		return false
 	}
 	if p.Topic.Name == core.GroupsTopic {
@@ -33,10 +32,8 @@ func (p *Partition) RemoteConfig() core.TopicRemoteConfig {
 	if !scheduled {
 		return p.Topic.Config.Remote
 	}
-	if view := p.Shard.Ports.View(); view != nil {
-		if target := view.TopicByName(name); target != nil {
-			return target.Config.Remote
-		}
+	if target := p.Shard.FindTopic(name); target != nil {
+		return target.Config.Remote
 	}
 	return core.TopicRemoteConfig{}
 }

@@ -97,10 +97,8 @@ func (m *Shard) CheckClaims() {
 
 // coordinatorOf returns the partition of a group's coordinator, or false if there is no groups topic.
 func (m *Shard) coordinatorOf(group string) (core.PartitionID, bool) {
-	if view := m.Ports.View(); view != nil {
-		if t := view.TopicByName(core.GroupsTopic); t != nil {
-			return t.Partitions[proto.PartitionForKey([]byte(group), uint32(len(t.Partitions)))].ID, true
-		}
+	if t := m.FindTopic(core.GroupsTopic); t != nil {
+		return t.Partitions[proto.PartitionForKey([]byte(group), uint32(len(t.Partitions)))].ID, true
 	}
 	return 0, false
 }

@@ -114,12 +114,12 @@ func (cs *Log) deadLetterStates() (deadletter.Marks, []proto.ReplayGroup) {
 func (cs *Log) describeDeadLetters(from int64) *proto.DescribeDeadLettersResponse {
 	start, end := int64(cs.Replica.LogStartOffset()), int64(cs.HighWatermark())
 	marks, groups := cs.deadLetterStates()
-	listed, view := marks.From(max(from, start)), cs.shard.Ports.View()
+	listed := marks.From(max(from, start))
 	d := &proto.DescribeDeadLettersResponse{LogStartOffset: start, HighWatermark: end,
 		Replayed:  uint64(marks.Count(proto.DeadLetterStateReplayed, start, end)),
 		Discarded: uint64(marks.Count(proto.DeadLetterStateDiscarded, start, end)),
 		Ranges:    slices.Clone(listed[:min(len(listed), describeRangesMax)]), More: len(listed) > describeRangesMax,
-		CanMark: view != nil && view.Level() >= core.LevelJobs, ReplayGroups: groups[:min(len(groups), replayGroupsMax)]}
+		CanMark: cs.shard.HasLevel(core.LevelJobs), ReplayGroups: groups[:min(len(groups), replayGroupsMax)]}
 	d.Waiting = uint64(max(0, end-start)) - d.Replayed - d.Discarded
 	return d
 }

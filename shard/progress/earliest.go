@@ -18,7 +18,7 @@ func (cs *Log) markReset(e *offsetstate.Entry) {
 	if at != cs.Replica.LogStartOffset() || at >= cs.HighWatermark() || e.LastEpoch >= 0 || cs.Table.Window(e.Group) != nil {
 		return
 	}
-	if view := cs.shard.Ports.View(); view != nil && view.Level() >= core.LevelRecovery {
+	if cs.shard.HasLevel(core.LevelRecovery) {
 		e.LastEpoch = earliestMark
 	}
 }

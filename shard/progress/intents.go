@@ -71,12 +71,6 @@ func (r retriedIntent) Committed() {
 	r.log.staging.intents().Join(r.id, r.transactionalID, r.intentRequest)
 }
 
-// TransactionsEnabled reports whether the feature level allows transactions.
-func TransactionsEnabled(m *port.Shard) bool {
-	view := m.Ports.View()
-	return view != nil && view.Level() >= core.LevelTransactions
-}
-
 // Intents iterates over a group's intents in log order, including those that are being written.
 func (cs *Log) Intents(group string) iter.Seq[*offsetstate.Entry] {
 	return func(yield func(*offsetstate.Entry) bool) {
@@ -100,7 +94,7 @@ func (cs *Log) AdmitIntent(e *offsetstate.Entry) *proto.Error {
 		return ErrOverloaded
 	case e == nil:
 		return nil
-	case !TransactionsEnabled(cs.Shard):
+	case !cs.Shard.HasLevel(core.LevelTransactions):
 		return ErrNoTransactions
 	case !e.Intent.Producer.ID.Transactional():
 		return proto.CodeUnknownTransaction.Errorf("producer ID %d does not belong to a transactional ID",

@@ -60,7 +60,7 @@ func cancelAll(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *prot
 
 // requireLevel rejects a feature that an earlier release could not read, until the upgrade is final.
 func requireLevel(w *writer, level core.Level, feature string) *proto.Error {
-	if view := w.Shard.Ports.View(); view != nil && view.Level() >= level {
+	if w.Shard.HasLevel(level) {
 		return nil
 	}
 	return proto.CodeInvalidRequest.Errorf("%s needs feature %v: run pulsectl upgrade finalize first",

@@ -47,11 +47,6 @@ func (m *Shard) Busy() bool { return m.markers.ready.Len() > 0 && m.maySendMarke
 // Idle reports whether nothing is waiting to be appended.
 func (m *Shard) Idle() bool { return len(m.dirty) == 0 }
 
-func (m *Shard) hasLevel(level core.Level) bool {
-	view := m.Ports.View()
-	return view != nil && view.Level() >= level
-}
-
 // deleted reports whether this node's metadata shows that a partition was deleted.
 func (m *Shard) deleted(id core.PartitionID) bool {
 	view := m.Ports.View()

@@ -78,6 +78,5 @@ func (s *State) gapsEnabled() bool {
 	if s.hadGaps || s.Shard.Ports.View == nil {
 		return s.hadGaps
 	}
-	view := s.Shard.Ports.View()
-	return view != nil && view.Level() >= core.LevelJobs
+	return s.Shard.HasLevel(core.LevelJobs)
 }

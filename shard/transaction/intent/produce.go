@@ -19,18 +19,12 @@ var (
 		Text: "a transaction cannot contain scheduled messages: send a plain job instead, and schedule the message in its handler"}
 )
 
-// Enabled reports whether this node's metadata has the feature level for transactions.
-func Enabled(m *port.Shard) bool {
-	view := m.Ports.View()
-	return view != nil && view.Level() >= core.LevelTransactions
-}
-
 // InTransaction reports whether a batch that names a transaction or has a transactional producer ID
 // must be handled as part of a transaction. Until transactions are enabled, their producer IDs are
 // ordinary ones, as they were in releases 0.1 and 0.2.
 func InTransaction(p *port.Partition, r *mail.Request) bool {
 	t, _ := r.Body.(*mail.Transaction)
-	return t != nil || p.Transactions != nil || Enabled(p.Shard)
+	return t != nil || p.Transactions != nil || p.Shard.HasLevel(core.LevelTransactions)
 }
 
 // Validate checks that the batch belongs to the request's transaction, and that it uses no feature
@@ -43,7 +37,7 @@ func Validate(p *port.Partition, r *mail.Request, batch proto.Batch, b *port.Bat
 	case t == nil:
 		return invalid.Errorf("producer ID %d is reserved for transactions, but the request names no transaction: send the batch in its transaction, or request a producer ID with INIT_PRODUCER",
 			b.Producer)
-	case !Enabled(p.Shard):
+	case !p.Shard.HasLevel(core.LevelTransactions):
 		return invalid.Errorf("transactions need feature %v: run pulsectl upgrade finalize first",
 			core.LevelTransactions)
 	case !b.Producer.Transactional() || t.Producer != core.Producer{ID: b.Producer, Epoch: b.Epoch}:

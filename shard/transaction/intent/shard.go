@@ -118,11 +118,8 @@ func (m *Shard) Flush() {
 
 // TransactionsTopic returns core.TransactionsTopic, or nil if this node does not know it.
 func TransactionsTopic(m *port.Shard) *core.Topic {
-	if view := m.Ports.View(); view != nil {
-		if t := view.TopicByName(core.TransactionsTopic); t != nil &&
-			len(t.Partitions) == core.TransactionsPartitions {
-			return t
-		}
+	if t := m.FindTopic(core.TransactionsTopic); t != nil && len(t.Partitions) == core.TransactionsPartitions {
+		return t
 	}
 	return nil
 }
