@@ -27,8 +27,7 @@ type internalWrite struct {
 	records   int   // reported in the response
 	next      int64 // the offset after the batch if this is an archive, and otherwise 0
 
-	from      mail.Address // the sender
-	requestID uint64
+	caller port.Caller
 }
 
 // appendInternal handles mail.MessageAppendInternal and mail.MessageRequeue.
@@ -49,12 +48,12 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 			b.Producer, p.Topic.Name)
 	}
 	for waiter := range p.Commits.All {
-		if w, ok := waiter.(*internalWrite); ok && w.from == r.From && w.requestID == r.RequestID {
+		if w, ok := waiter.(*internalWrite); ok && w.caller == port.CallerOf(r) {
 			return nil // a retry: the response follows once the batch is durable
 		}
 	}
 	// max.message.bytes doesn't apply, because the messages were checked when they were first accepted.
-	w := &internalWrite{partition: p, from: r.From, requestID: r.RequestID}
+	w := &internalWrite{partition: p, caller: port.CallerOf(r)}
 	if w.records = p.producers.Stored(b.BatchHeader); w.records > 0 {
 		m.counts.Duplicates++
 		// This is a retry. The original batch is either durable already or ahead of this request in
@@ -99,5 +98,5 @@ func (w *internalWrite) Failed(err *proto.Error) { w.respond(err.Code) }
 func (w *internalWrite) respond(code proto.Code) {
 	p := w.partition
 	p.acker.addPendingBytes(-w.bytes)
-	p.Shard.RespondToRPC(w.from, w.requestID, mail.Message{Records: uint32(w.records), Owner: w.next, Code: code})
+	p.Shard.RespondToRPC(w.caller.From, w.caller.RequestID, mail.Message{Records: uint32(w.records), Owner: w.next, Code: code})
 }

@@ -91,7 +91,7 @@ type groupState struct {
 type groupReply struct {
 	request mail.Request
 	group   *groupState
-	body    any // or an rpcReply, or an *offsetsCall, which then continues and sends its own response
+	body    any // or another shard's port.Caller, or an *offsetsCall, which then continues and sends its own response
 	err     *proto.Error
 }
 
@@ -106,7 +106,7 @@ func (a *groupReply) Committed() {
 
 // Failed responds with an error, because the group's state could not be stored.
 func (a *groupReply) Failed(err *proto.Error) {
-	if _, isRPC := a.body.(rpcReply); !isRPC { // an RPC is sent again
+	if _, isRPC := a.body.(port.Caller); !isRPC { // an RPC is sent again
 		a.group.coordinator.shard().Reject(&a.request, err)
 	}
 }
@@ -325,8 +325,8 @@ func (c *Coordinator) respond(a *groupReply) {
 		c.shard().Reject(&a.request, a.err)
 	} else if call, ok := a.body.(*offsetsCall); ok {
 		call.proceed()
-	} else if rpc, ok := a.body.(rpcReply); ok {
-		c.shard().RespondToRPC(rpc.to, rpc.requestID, mail.Message{})
+	} else if rpc, ok := a.body.(port.Caller); ok {
+		c.shard().RespondToRPC(rpc.From, rpc.RequestID, mail.Message{})
 	} else {
 		c.shard().Reply(&a.request, a.body)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
@@ -55,7 +56,7 @@ func (c *Coordinator) OffsetReset(r *mail.Message) {
 			x.scheduleRefresh(refreshDelay)
 		}
 	}
-	c.reply(&mail.Request{}, e, rpcReply{r.From, r.RequestID}, nil)
+	c.reply(&mail.Request{}, e, port.CallerOf(r), nil)
 }
 
 // Takeover handles mail.MessageTakeover. The client may have its epoch from a fence, and never join.
@@ -71,14 +72,8 @@ func (c *Coordinator) Takeover(r *mail.Message) {
 		c.Changed(e)
 	}
 	if !c.overloaded() {
-		c.reply(&mail.Request{}, e, rpcReply{r.From, r.RequestID}, nil)
+		c.reply(&mail.Request{}, e, port.CallerOf(r), nil)
 	}
-}
-
-// rpcReply is the body of a groupReply to another shard.
-type rpcReply struct {
-	to        mail.Address
-	requestID uint64
 }
 
 // nativeAssignment returns an SDK consumer's assignment.

@@ -183,6 +183,15 @@ func (s *Shard) OnResponse(response *mail.Message) {
 	handler.OnResponse(response)
 }
 
+// Caller identifies an RPC that this shard has received. A retry has the same Caller.
+type Caller struct {
+	From      mail.Address
+	RequestID uint64
+}
+
+// CallerOf returns the Caller of an RPC.
+func CallerOf(r *mail.Message) Caller { return Caller{r.From, r.RequestID} }
+
 // RespondToRPC responds to a shard's RPC.
 func (s *Shard) RespondToRPC(to mail.Address, requestID uint64, response mail.Message) {
 	s.messages.out = response

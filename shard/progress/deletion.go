@@ -56,18 +56,15 @@ type offsetDeletion struct {
 	outstanding int
 	lost        bool // an entry did not reach the disk
 
-	from      mail.Address // the requester
-	requestID uint64       // 0 if no response is expected
+	caller port.Caller // zero if no response is expected
 }
 
 // DeleteOffsets deletes a group's offsets from this shard's partitions.
 func (m *Shard) DeleteOffsets(r *mail.Message) {
-	if slices.ContainsFunc(m.deletions, func(d *offsetDeletion) bool {
-		return d.from == r.From && d.requestID == r.RequestID
-	}) {
+	if slices.ContainsFunc(m.deletions, func(d *offsetDeletion) bool { return d.caller == port.CallerOf(r) }) {
 		return // a retry; the response follows when the deletion is durable
 	}
-	d := &offsetDeletion{shard: m, from: r.From, requestID: r.RequestID}
+	d := &offsetDeletion{shard: m, caller: port.CallerOf(r)}
 	m.deletions = append(m.deletions, d)
 	m.deleteOffsets(r.Group, r.Owner, d)
 }
@@ -96,7 +93,7 @@ func (d *offsetDeletion) deleteIn(cs *Log, of claim) {
 			d.done()
 			return
 		}
-		if (err == errIntentsOpen || err == ErrDeadLettering) && d.requestID == 0 { // no coordinator will ask again
+		if (err == errIntentsOpen || err == ErrDeadLettering) && d.caller.RequestID == 0 { // no coordinator will ask again
 			d.shard.claims.Push(of)
 		}
 		d.Failed(nil, err)
@@ -115,13 +112,13 @@ func (d *offsetDeletion) Failed(_ *Write, err *proto.Error) {
 // done marks one partition as done, and responds to the coordinator after the last. If any entry
 // was lost, it does not respond, and the coordinator retries.
 func (d *offsetDeletion) done() {
-	if d.outstanding--; d.outstanding > 0 || d.requestID == 0 {
+	if d.outstanding--; d.outstanding > 0 || d.caller.RequestID == 0 {
 		return
 	}
 	m := d.shard
 	m.deletions = slices.DeleteFunc(m.deletions, func(o *offsetDeletion) bool { return o == d })
 	if !d.lost {
-		m.RespondToRPC(d.from, d.requestID, mail.Message{})
+		m.RespondToRPC(d.caller.From, d.caller.RequestID, mail.Message{})
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
@@ -77,7 +78,7 @@ func (cs *Log) GetOffset(r *mail.Message) {
 // SetOffset stores a group's offset. Kafka clients may set one outside the log's range.
 func (cs *Log) SetOffset(r *mail.Message) {
 	m := cs.shard
-	w := &offsetWrite{log: cs, from: r.From, requestID: r.RequestID}
+	w := &offsetWrite{log: cs, caller: port.CallerOf(r)}
 	w.Entry = offsetstate.Entry{Kind: offsetstate.Seek, Group: r.Group, Epoch: r.Owner, Time: m.StampMillis()}
 	e := &w.Entry
 	var code proto.Code
@@ -151,9 +152,8 @@ func (cs *Log) unchanged(known *offsetstate.State, e *offsetstate.Entry) bool {
 // offsetWrite is an entry that a coordinator waits for.
 type offsetWrite struct {
 	Write
-	log       *Log
-	from      mail.Address
-	requestID uint64
+	log    *Log
+	caller port.Caller
 }
 
 // Written is called once the entry is stored, and responds to the coordinator. If the entry was
@@ -177,7 +177,7 @@ func (w *offsetWrite) respond(code proto.Code) {
 	if !w.log.hasStagedOffset(w.Entry.Group) { // or its transaction could make a copy outdated
 		response.Records = w.log.copyPermission(w.Entry.Group)
 	}
-	w.log.shard.RespondToRPC(w.from, w.requestID, response)
+	w.log.shard.RespondToRPC(w.caller.From, w.caller.RequestID, response)
 }
 
 // claimForFetch raises the group's owner epoch to that of the fetch, and then handles the fetch again.

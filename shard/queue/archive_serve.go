@@ -15,14 +15,13 @@ import (
 // archiveRequest is a request that a partition of a core.ArchiveTopic is handling.
 type archiveRequest struct {
 	partition *Partition
-	from      mail.Address
-	requestID uint64
+	caller    port.Caller
 	read      segment.Read
 }
 
 // serveArchive handles mail.MessageReadArchive and mail.MessageTrimArchive.
 func (p *Partition) serveArchive(m *mail.Message) {
-	r := &archiveRequest{partition: p, from: m.From, requestID: m.RequestID}
+	r := &archiveRequest{partition: p, caller: port.CallerOf(m)}
 	if len(m.Body) != 8 || !core.IsArchiveTopic(p.Topic.Name) {
 		r.respond(mail.Message{Code: proto.CodeInvalidRequest})
 		return
@@ -82,5 +81,5 @@ func (r *archiveRequest) Failed(err *proto.Error) {
 }
 
 func (r *archiveRequest) respond(response mail.Message) {
-	r.partition.shard.RespondToRPC(r.from, r.requestID, response)
+	r.partition.shard.RespondToRPC(r.caller.From, r.caller.RequestID, response)
 }

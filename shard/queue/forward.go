@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue/handover"
 )
 
@@ -37,22 +38,16 @@ func (m *Shard) Forward(r *mail.Request, err *proto.Error) bool {
 	return true
 }
 
-// forwarder identifies a mail.MessageSettle.
-type forwarder struct {
-	from      mail.Address
-	requestID uint64
-}
-
 // settleForwarded handles mail.MessageSettle. It names no member, so it can't affect a lease that this
 // leader has granted.
 func (p *Partition) settleForwarded(r *mail.Message) {
-	m, sender := p.shard, forwarder{r.From, r.RequestID}
+	m, sender := p.shard, port.CallerOf(r)
 	if p.forwarders[sender] {
 		return // it was resent while its outcomes are being written
 	}
 	respond := func(code proto.Code) {
 		delete(p.forwarders, sender)
-		m.RespondToRPC(sender.from, sender.requestID, mail.Message{Code: code})
+		m.RespondToRPC(sender.From, sender.RequestID, mail.Message{Code: code})
 	}
 	p.refreshSettings()
 	group, ranges, ok := handover.ParseSettle(r.Body)
@@ -80,7 +75,7 @@ func (p *Partition) settleForwarded(r *mail.Message) {
 		return
 	}
 	if p.forwarders == nil {
-		p.forwarders = map[forwarder]bool{}
+		p.forwarders = map[port.Caller]bool{}
 	}
 	p.forwarders[sender] = true
 	p.settles += len(ranges)

@@ -34,7 +34,7 @@ type Partition struct {
 
 	notedMemory int // the sum for its groups
 
-	forwarders map[forwarder]bool // whose outcomes are being written
+	forwarders map[port.Caller]bool // whose outcomes are being written
 
 	appended    bool        // in Shard.appended
 	earlyEnd    core.Offset // uncommitted jobs below this offset may be leased

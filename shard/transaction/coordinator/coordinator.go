@@ -31,7 +31,7 @@ type Coordinator struct {
 	unqueued   []port.CommitWaiter // waiting for frames to be appended
 	woken      []*call             // to be evaluated again
 	waiters    int                 // calls and RPCs without a response
-	responding map[rpcID]struct{}
+	responding map[port.Caller]struct{}
 
 	byUse      [useClasses]list.List // of *identity, least recently used first
 	sweep      port.Timer
@@ -57,7 +57,7 @@ func (c *Coordinator) Start() {
 		return
 	}
 	c.shard.serving = append(c.shard.serving, c)
-	c.responding = make(map[rpcID]struct{})
+	c.responding = make(map[port.Caller]struct{})
 	c.rebind(&c.started, connection{})
 	retired := c.retireIfIncomplete()
 	c.orderByUse()

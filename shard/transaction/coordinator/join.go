@@ -4,25 +4,21 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // This file handles the requests of other shards.
 
-type rpcID struct {
-	from mail.Address
-	id   uint64
-}
-
 // rpcResponse waits until the state that it reports can no longer be lost.
 type rpcResponse struct {
 	coordinator *Coordinator
-	to          rpcID
+	to          port.Caller
 	response    mail.Message
 }
 
 // Message handles mail.MessageJoinTransaction and mail.MessageTransactionNumber.
 func (c *Coordinator) Message(r *mail.Message) {
-	request := rpcID{r.From, r.RequestID}
+	request := port.CallerOf(r)
 	if _, repeated := c.responding[request]; repeated || c.waiters >= waitersMax {
 		return // the sender repeats its request until it has a response
 	}
@@ -44,7 +40,7 @@ func (r *rpcResponse) Committed() {
 	c := r.coordinator
 	c.waiters--
 	delete(c.responding, r.to)
-	c.shard.RespondToRPC(r.to.from, r.to.id, r.response)
+	c.shard.RespondToRPC(r.to.From, r.to.RequestID, r.response)
 }
 
 // Failed makes the sender repeat its request, so that the next coordinator receives it.
