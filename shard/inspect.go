@@ -300,15 +300,10 @@ func (p *inspector) failParked(err *proto.Error) {
 	if p.inspect == nil {
 		return
 	}
-	keep := 0
-	if p.inspect.submitted {
-		keep = 1
-	}
 	parked := &p.inspect.parked
-	for n := parked.Len(); n > 0; n-- {
+	for i := range parked.Len() {
 		r := parked.Pop()
-		if keep > 0 {
-			keep--
+		if i == 0 && p.inspect.submitted {
 			parked.Push(r)
 			continue
 		}

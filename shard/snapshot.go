@@ -21,7 +21,6 @@ type PartitionSnapshot struct {
 	LogEndOffset   core.Offset
 	SizeBytes      int64 `partition:"pulsemq_partition_size_bytes Size on disk, by partition." topic:"pulsemq_topic_size_bytes Size on disk, by topic."`
 	UnsyncedBytes  int64 `topic:"pulsemq_topic_at_risk_bytes Bytes accepted but not yet durable, by topic."`
-	UnsyncedNanos  int64 // age of the oldest data at risk
 	Producers      int   `topic:"pulsemq_topic_producers Idempotent producers tracked, summed over partitions."`
 	IDs            int   `topic:"pulsemq_topic_message_ids Message IDs tracked for deduplication, summed over partitions."`
 	CorruptRanges  int   `topic:"pulsemq_topic_damages Corrupt offset ranges, by topic."`
@@ -70,7 +69,6 @@ type Snapshot struct {
 	MemoryLimit     int64 `metric:"pulsemq_shard_memory_limit_bytes The shard's memory limit for batches and responses combined."`
 	UnsyncedNanos   int64 `metric:"pulsemq_at_risk_seconds Age of the oldest data that a power loss would lose right now."`
 	ScrubAgeNanos   int64 `metric:"pulsemq_scrub_age_seconds All data older than this has been verified by the scrubber. 0 until the first pass finishes."`
-	Connections     int   // connections with state on this shard
 	Waiters         int   `metric:"pulsemq_waiters Requests waiting for data, for durability or for a timer."`
 }
 
@@ -99,7 +97,7 @@ func (m *Machine) BeginSnapshot() *SnapshotBuilder {
 		Store:         m.Store.Stats(),
 		MemoryPending: m.Memory.Pending, MemoryResponses: m.Memory.Responses,
 		MemoryLimit: m.Options.MemoryBytes,
-		Connections: m.ConnectionCount(), Waiters: m.Wheel.Armed,
+		Waiters:     m.Wheel.Armed,
 	}
 	if began := s.Store.ScrubStart; began != 0 {
 		s.ScrubAgeNanos = max(m.Wall-began, 0)
@@ -142,7 +140,7 @@ func (b *SnapshotBuilder) Continue(slice port.TimeSlice) *Snapshot {
 		}
 	}
 	s.Members = group.GroupMembers(coordinators)
-	s.Lags, s.LagOthers = m.progress.Lags()
+	s.Lags, s.LagOthers = m.progress.Lag.Done, m.progress.Lag.DoneOthers
 	s.Readers = m.progress.Lag.DoneReaders
 	s.Queues, s.QueueOthers = m.progress.Lag.DoneQueues, m.progress.Lag.DoneQueueOthers
 	return s
@@ -163,7 +161,7 @@ func (b *SnapshotBuilder) addServing(p *partition) {
 	s.PartStats.add(p)
 }
 
-func (p *partitionState) stats(now int64) PartitionSnapshot {
+func (p *partitionState) stats() PartitionSnapshot {
 	s := PartitionSnapshot{PartitionStats: p.Stats, Topic: p.Topic.Name, Number: p.Number,
 		Producers: p.producers.Len(), IDs: p.ids.Len(), MirrorProblem: p.Topic.Config.MirrorState.NeedsAttention()}
 	if p.Log == nil {
@@ -175,8 +173,5 @@ func (p *partitionState) stats(now int64) PartitionSnapshot {
 	s.SizeBytes, s.UnsyncedBytes, s.CorruptRanges = p.Log.SizeBytes(), p.Log.UnsyncedBytes(),
 		len(p.Log.ListedCorruption())
 	s.AwaitsWorkers = p.awaitsQueueGroup() && p.Topic.Config.KeepsUnfinished() && s.HighWatermark > s.LogStartOffset
-	if since := p.Log.UnsyncedSince(); since != 0 {
-		s.UnsyncedNanos = now - since
-	}
 	return s
 }

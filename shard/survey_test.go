@@ -19,7 +19,7 @@ func TestSurveyCoversOnlyServedPartitions(t *testing.T) {
 	}
 	for _, kind := range []mail.RequestKind{mail.RequestGroupOffsets, mail.RequestQueues} {
 		survey := &mail.Survey{Group: "unused"}
-		n.One(mail.Request{Kind: kind, Version: 1, LeaderEpoch: -1, Body: survey})
+		n.One(mail.Request{Kind: kind, LeaderEpoch: -1, Body: survey})
 		slices.SortFunc(survey.Served, func(a, b proto.TopicPartition) int { return int(a.Partition) - int(b.Partition) })
 		if !slices.Equal(survey.Served, want) {
 			t.Errorf("request kind %v covers %v, want %v", kind, survey.Served, want)
@@ -28,7 +28,7 @@ func TestSurveyCoversOnlyServedPartitions(t *testing.T) {
 }
 
 func sendSurvey(n *shardtest.Node, group string) {
-	n.Send(&mail.Request{Kind: mail.RequestGroupOffsets, Version: 1, LeaderEpoch: -1, Body: &mail.Survey{Group: group}})
+	n.Send(&mail.Request{Kind: mail.RequestGroupOffsets, LeaderEpoch: -1, Body: &mail.Survey{Group: group}})
 }
 
 func TestSurveysRunInSlices(t *testing.T) {

@@ -116,10 +116,10 @@ func (c *offsetsCall) eachPartition(topics mail.TopicFilter, visit func(t *core.
 	})
 }
 
-// addOffsets adds the wanted partitions of some topics to those that the call reads.
-func (c *offsetsCall) addOffsets(topics mail.TopicFilter, wanted func(*core.TopicPartition) bool) {
-	c.eachPartition(topics, func(t *core.Topic, i int) {
-		if wanted(&t.Partitions[i]) {
+// addFound adds the found partitions to those that the call reads. A refresh skips those in the index.
+func (c *offsetsCall) addFound() {
+	c.eachPartition(mail.TopicFilter{}, func(t *core.Topic, i int) {
+		if id := t.Partitions[i].ID; c.found[id] && (!c.searching || c.state.index.entry(id) == nil) {
 			c.body.Offsets = append(c.body.Offsets,
 				mail.GroupOffset{Topic: t, Number: core.PartitionNumber(i), Offset: -1, LastEpoch: -1})
 		}
@@ -141,10 +141,8 @@ func (c *offsetsCall) advance() {
 	m, b, e := c.shard, c.body, c.state
 	if c.listing && c.outstanding == 0 {
 		c.listing = false
-		if c.searching {
-			c.addOffsets(mail.TopicFilter{}, func(p *core.TopicPartition) bool { return c.found[p.ID] && e.index.entry(p.ID) == nil })
-		} else if b.Op == mail.OffsetsFetchAll {
-			c.addOffsets(mail.TopicFilter{}, func(p *core.TopicPartition) bool { return c.found[p.ID] })
+		if c.searching || b.Op == mail.OffsetsFetchAll {
+			c.addFound()
 		}
 	}
 	limit := offsetRPCsMax

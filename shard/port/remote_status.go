@@ -1,6 +1,7 @@
 package port
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"github.com/pulsemq/pulsemq/cluster"
@@ -70,12 +71,7 @@ var noRemoteStatus RemoteStatus
 func (s *SharedRemoteStatus) Publish(status *RemoteStatus) { s.newest.Store(status) }
 
 // Load returns the newest status, and never nil.
-func (s *SharedRemoteStatus) Load() *RemoteStatus {
-	if status := s.newest.Load(); status != nil {
-		return status
-	}
-	return &noRemoteStatus
-}
+func (s *SharedRemoteStatus) Load() *RemoteStatus { return cmp.Or(s.newest.Load(), &noRemoteStatus) }
 
 // RemoteStatus returns what this node knows about the bucket.
 func (s *Shard) RemoteStatus() *RemoteStatus { return s.Ports.RemoteStatus.Load() }

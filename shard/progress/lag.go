@@ -69,7 +69,7 @@ type lagPass struct {
 	entriesNow int // the remainder of lagEntriesNow for the current snapshot
 
 	Done       []Lag // result of the last complete pass, sorted by name; immutable
-	doneOthers Lag
+	DoneOthers Lag
 
 	readers, DoneReaders map[Reader]int64 // lag in records
 
@@ -94,6 +94,7 @@ func (m *Shard) BeginLags() {
 		pass.shard, pass.running, pass.next = m, true, 0
 		pass.byName, pass.others = make(map[string]*Lag), Lag{}
 		pass.readers = make(map[Reader]int64)
+		pass.queues.bySum = make(map[*Lag]*QueueStats)
 		pass.lookups.begin()
 	}
 }
@@ -104,9 +105,6 @@ func (m *Shard) ContinueLags(slice port.TimeSlice) (more bool) {
 	m.Lag.entriesNow = m.Lag.step(m.Lag.entriesNow, slice)
 	return m.Lag.entriesNow > 0
 }
-
-// Lags returns the result of the last complete pass.
-func (m *Shard) Lags() (groups []Lag, others Lag) { return m.Lag.Done, m.Lag.doneOthers }
 
 // Expire runs the next step of a pass that was too long to finish when metrics were requested.
 func (l *lagPass) Expire() { l.step(lagEntriesMax, l.shard.BeginSlice(port.ForegroundSlice)) }
@@ -225,7 +223,7 @@ func (l *lagPass) end() {
 	for i, sum := range l.sums {
 		l.Done[i] = *sum
 	}
-	l.doneOthers, l.DoneReaders = l.others, l.readers
+	l.DoneOthers, l.DoneReaders = l.others, l.readers
 	l.DoneQueues, l.DoneQueueOthers, l.queues = l.queues.reported(l.sums), l.queues.others, queueSums{}
 	l.sums, l.byName, l.behind = nil, nil, nil
 	l.lookups.end()

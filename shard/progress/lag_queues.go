@@ -67,17 +67,14 @@ func (l *lagPass) addRetention(p *Log, g *lagging, age time.Duration) {
 
 // queueSum returns the sum that a queue group is added to.
 func (l *lagPass) queueSum(group string) *QueueStats {
-	to := &l.queues.others
-	if sum := l.sum(group); sum != &l.others {
-		if to = l.queues.bySum[sum]; to == nil {
-			if l.queues.bySum == nil {
-				l.queues.bySum = make(map[*Lag]*QueueStats)
-			}
-			to = &QueueStats{Group: group}
-			l.queues.bySum[sum] = to
-		}
+	sum := l.sum(group)
+	if sum == &l.others {
+		return &l.queues.others
 	}
-	return to
+	if l.queues.bySum[sum] == nil {
+		l.queues.bySum[sum] = &QueueStats{Group: group}
+	}
+	return l.queues.bySum[sum]
 }
 
 // evict adds a group that is no longer reported individually to the others.

@@ -159,15 +159,14 @@ func (l *lister) fill(p *page) bool {
 
 // add appends a message to the page, and reports whether there was room.
 func (p *page) add(m message) bool {
-	if p.search != nil {
+	switch {
+	case p.search != nil:
 		p.runs.after = m.Position
 		return p.search.check(m, &p.runs.content)
-	}
-	if p.early != nil {
+	case p.early != nil:
 		p.runs.after = m.Position
 		return p.early.check(m, &p.runs.content)
-	}
-	if p.export != nil {
+	case p.export != nil:
 		p.runs.after = m.Position
 		return p.export.check(m)
 	}

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -175,9 +174,8 @@ func (r *markerRequest) end() {
 // dropStoppedMarkers forgets the markers of coordinators that have stopped.
 func (m *Shard) dropStoppedMarkers() {
 	stopped := func(k marker) bool { return k.of.coordinator.stopped }
-	for _, to := range slices.SortedFunc(maps.Values(m.markers.targets), func(a, b *target) int {
-		return cmp.Compare(a.partition, b.partition)
-	}) {
+	for _, id := range slices.Sorted(maps.Keys(m.markers.targets)) {
+		to := m.markers.targets[id]
 		to.queued = slices.DeleteFunc(to.queued, stopped)
 		for _, r := range slices.Clone(to.requests) {
 			if r.markers = slices.DeleteFunc(r.markers, stopped); len(r.markers) == 0 {
