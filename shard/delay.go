@@ -146,8 +146,7 @@ func (d *delays) run() bool {
 		}
 		r := d.queue.Pop().request
 		if err != nil {
-			r.Slab.Release()
-			m.Reject(&r, err)
+			m.RejectAndFree(&r, err)
 		}
 	}
 	m.Wheel.Disarm(&d.timer)
@@ -167,7 +166,6 @@ func (p *delayer) failDelayed(err *proto.Error) {
 	p.Shard.Wheel.Disarm(&d.timer)
 	for d.queue.Len() > 0 {
 		r := d.queue.Pop().request
-		r.Slab.Release()
-		p.Shard.Reject(&r, err)
+		p.Shard.RejectAndFree(&r, err)
 	}
 }

@@ -54,11 +54,8 @@ func (m *Machine) dispatchDelayed(r *mail.Request) {
 
 // reject fails a partition request and frees its batch. It forwards a share consumer's outcomes instead.
 func (m *Machine) reject(r *mail.Request, err *proto.Error) {
-	if r.Kind == mail.RequestProduce {
-		r.Slab.Release()
-	}
 	if r.Kind != mail.RequestSettle || !m.queues.Forward(r, err) {
-		m.Reject(r, err)
+		m.RejectAndFree(r, err)
 	}
 }
 

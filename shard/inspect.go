@@ -237,8 +237,7 @@ func (p *inspector) finish(r *mail.Request, found error) {
 		p.Shard.Ledger.ActFor(outer)
 	}
 	if err != nil {
-		r.Slab.Release()
-		p.Shard.Reject(r, err)
+		p.Shard.RejectAndFree(r, err)
 	}
 }
 
@@ -308,8 +307,7 @@ func (p *inspector) failParked(err *proto.Error) {
 			continue
 		}
 		p.acker.addPendingBytes(-int64(r.Bytes))
-		r.Slab.Release()
-		p.Shard.Reject(&r, err)
+		p.Shard.RejectAndFree(&r, err)
 	}
 	if parked.Len() == 0 {
 		p.inspect = nil

@@ -68,6 +68,14 @@ func (s *Shard) Reject(r *mail.Request, err *proto.Error) {
 	}
 }
 
+// RejectAndFree is like Reject, but first frees the batch of a produce.
+func (s *Shard) RejectAndFree(r *mail.Request, err *proto.Error) {
+	if r.Kind == mail.RequestProduce {
+		r.Slab.Release()
+	}
+	s.Reject(r, err)
+}
+
 // RejectNow is like Reject, but bypasses DeferError.
 func (s *Shard) RejectNow(r *mail.Request, err *proto.Error) {
 	kind := mail.ResponseError

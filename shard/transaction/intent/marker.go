@@ -16,17 +16,11 @@ import (
 type marker struct {
 	format.Marker
 	state   *State
-	gap     bool       // an empty batch is to precede it if it ends a run
-	request requestKey // the request that it completes, or zero
+	gap     bool        // an empty batch is to precede it if it ends a run
+	request port.Caller // the request that it completes, or zero
 
 	endsRun  bool
 	reserved []core.IntentID // the staged offsets and reserved jobs that it ends
-}
-
-// requestKey identifies a coordinator's request.
-type requestKey struct {
-	from mail.Address
-	id   uint64
 }
 
 // Message handles mail.MessageEndIntents. It responds once all markers are committed.
@@ -35,7 +29,7 @@ func (s *State) Message(r *mail.Message) {
 		s.Shard.RespondToRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeNotLeader})
 		return
 	}
-	key := requestKey{r.From, r.RequestID}
+	key := port.CallerOf(r)
 	if s.requests[key] || len(s.requests) >= markerRequestsMax {
 		return
 	}
@@ -218,6 +212,6 @@ func (m *marker) Failed(err *proto.Error) { m.respond(err.Code) }
 func (m *marker) respond(code proto.Code) {
 	if s := m.state; s.requests[m.request] {
 		delete(s.requests, m.request)
-		s.Shard.RespondToRPC(m.request.from, m.request.id, mail.Message{Code: code})
+		s.Shard.RespondToRPC(m.request.From, m.request.RequestID, mail.Message{Code: code})
 	}
 }

@@ -93,10 +93,10 @@ func (m *Shard) AwaitOwner(r *mail.Request, t *mail.Transaction) bool {
 	case check == nil && m.owners.has(ownerOf(t)):
 		return false
 	case TransactionsTopic(m.Shard) == nil:
-		m.rejectWrite(r, errNoTransactionsTopic)
+		m.RejectAndFree(r, errNoTransactionsTopic)
 		return true
 	case c.writes >= uncheckedMax:
-		m.rejectWrite(r, errTooManyUnchecked)
+		m.RejectAndFree(r, errTooManyUnchecked)
 		return true
 	case check == nil:
 		if c.byTransaction == nil {
@@ -109,13 +109,6 @@ func (m *Shard) AwaitOwner(r *mail.Request, t *mail.Transaction) bool {
 	check.writes = append(check.writes, *r)
 	c.writes++
 	return true
-}
-
-func (m *Shard) rejectWrite(r *mail.Request, err *proto.Error) {
-	if r.Kind == mail.RequestProduce {
-		r.Slab.Release()
-	}
-	m.Reject(r, err)
 }
 
 // sendOwnerChecks sends the queued checks. It ignores the limit on RPCs, because it needs only one
@@ -178,7 +171,7 @@ func (k *ownerCheck) end(err *proto.Error) {
 		if err == nil {
 			c.shard.Dispatch(&writes[i])
 		} else {
-			c.shard.rejectWrite(&writes[i], err)
+			c.shard.RejectAndFree(&writes[i], err)
 		}
 	}
 }
@@ -209,7 +202,7 @@ func (m *Shard) FailUnchecked(partition core.PartitionID, why *proto.Error) {
 			check.writes = slices.DeleteFunc(check.writes, func(r mail.Request) bool {
 				if r.Partition == partition {
 					c.writes--
-					m.rejectWrite(&r, why)
+					m.RejectAndFree(&r, why)
 				}
 				return r.Partition == partition
 			})

@@ -57,13 +57,13 @@ type State struct {
 	// readLimits has an item for each uncommitted marker that ends a run: the first offset of the
 	// oldest run that was open before it.
 	readLimits core.Queue[core.Offset]
-	catchUps   core.Queue[catchUp] // ascending
-	unwritten  core.Queue[*marker] // markers that could not be appended yet
-	requests   map[requestKey]bool // the coordinators' requests that are not answered yet
-	unsynced   []*waiter           // writes that need a marker to be fsynced by a quorum
-	waiters    int                 // in all intents
-	dirty      bool                // in Shard.dirty
-	batchCRC   uint32              // of the records in the batch that is being appended
+	catchUps   core.Queue[catchUp]  // ascending
+	unwritten  core.Queue[*marker]  // markers that could not be appended yet
+	requests   map[port.Caller]bool // the coordinators' requests that are not answered yet
+	unsynced   []*waiter            // writes that need a marker to be fsynced by a quorum
+	waiters    int                  // in all intents
+	dirty      bool                 // in Shard.dirty
+	batchCRC   uint32               // of the records in the batch that is being appended
 }
 
 // intent is an open intent.
@@ -267,7 +267,7 @@ func (s *State) Start() {
 	if s.Unavailable != nil {
 		return
 	}
-	s.serving, s.servingSince, s.requests = true, s.Shard.Now, map[requestKey]bool{}
+	s.serving, s.servingSince, s.requests = true, s.Shard.Now, map[port.Caller]bool{}
 	for e := s.open.Front(); e != nil; e = e.Next() {
 		in := e.Value.(*intent)
 		in.since = s.Shard.Now
