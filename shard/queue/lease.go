@@ -192,7 +192,7 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 // groupBegun starts the consumer once the group's first entry is durable, or ends it if that entry was lost.
 func (s *consumer) groupBegun(pending *port.RequestTimeout, outcome offsetstate.Outcome, err *proto.Error) {
 	switch q := s.queue; {
-	case !pending.Finish(err):
+	case !pending.Finish(err): // the request has timed out or failed
 	case outcome == offsetstate.Stale:
 		q.shard().Reject(&pending.Request, progress.StaleOwner(q.name, q.partition.Partition, s.owner, q.header().Owner))
 	default:

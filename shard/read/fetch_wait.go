@@ -51,17 +51,16 @@ func (f *fetch) stopWaiting() {
 // Expire ends the wait. A fetch waiting for data returns what is available, and a fetch waiting for
 // memory gets OVERLOADED.
 func (f *fetch) Expire() {
-	if f.download.Waiting() {
+	switch {
+	case f.download.Waiting():
 		f.downloadExpired()
-		return
-	}
-	if f.waiterIndex >= 0 {
+	case f.waiterIndex >= 0:
 		f.stopWaiting()
 		f.waitExpired = true
 		f.enqueue()
-		return
+	default:
+		f.fail(errOverloadedRead)
 	}
-	f.fail(errOverloadedRead)
 }
 
 // waitForMemory starts waiting for memory that other responses hold.

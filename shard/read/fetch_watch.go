@@ -51,13 +51,12 @@ func (p *Partition) bounds() bounds {
 // watcher returns the watcher of a request's connection, creating it if necessary.
 func (m *Shard) watcher(r *mail.Request) *watcher {
 	client := m.Connection(r)
-	w := port.FindSubscription(client, 0, func() *watcher {
+	return port.FindSubscription(client, 0, func() *watcher {
 		w := &watcher{shard: m, client: client, conn: r.Conn, reactor: r.Reactor,
 			watches: make(map[core.PartitionID]*watch)}
 		w.set.watcher = w
 		return w
 	})
-	return w
 }
 
 // ID implements port.Subscription. A connection has only one watcher on a shard.

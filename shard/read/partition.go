@@ -110,7 +110,6 @@ func (p *Partition) MoveTo(to *port.Partition) {
 func (p *Partition) End(err *proto.Error) {
 	for _, f := range p.waiters {
 		f.waiterIndex = -1
-		p.Shard.Wheel.Disarm(&f.timer)
 		f.fail(err)
 	}
 	p.waiters = nil
