@@ -285,9 +285,7 @@ func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 	}
 	return admin.NewMetrics(admin.MetricsOptions{
 		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample, Remote: b.remoteSample,
-		Losses: b.operators.losses,
-		Node: nodeSamples{config: b.config, node: b.node, files: b.dir.FS(), nodes: b.nodes, log: b.logQueue,
-			seedsIncomplete: b.seedsIncomplete},
+		Losses: b.operators.losses, Node: b,
 	})
 }
 

@@ -110,8 +110,7 @@ configuration. An internal bug aborts the process with SIGABRT (134 in a shell).
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
 		for _, text := range texts {
 			if flag := cmd.Flags().Lookup(text.name); flag.Changed {
-				value := flag.Value.String()
-				*text.target = &value
+				*text.target = new(flag.Value.String())
 			}
 		}
 	}

@@ -16,15 +16,15 @@ type greeting struct {
 	kafka          string // Kafka address; empty if that listener is off
 	console        bool
 	dataDir        string
-	journalBytes   core.Size
-	pulsectl       string // as it is called from here
+	journalBytes   core.Size // of all shards
+	pulsectl       string    // as it is called from here
 }
 
 // newGreeting builds a greeting whose commands work from the current directory.
 func newGreeting(c *core.Config, clients, admin, program string) greeting {
 	clients, admin = here(clients), here(admin)
 	g := greeting{clients: clients, admin: admin, dataDir: c.Storage.DataDir,
-		journalBytes: journalBytes(c), pulsectl: "pulsectl", console: c.Admin.Console}
+		journalBytes: core.Size(c.Broker.Shards) * c.Storage.JournalSize, pulsectl: "pulsectl", console: c.Admin.Console}
 	if absolute, err := filepath.Abs(g.dataDir); err == nil {
 		g.dataDir = absolute
 	}
@@ -76,9 +76,4 @@ Try it in another terminal:
 Press Ctrl-C to stop.
 
 `, core.Version, g.clients, g.dataDir, g.journalBytes, g.admin, g.pulsectl, more)
-}
-
-// journalBytes returns the disk space that all shards' journals use from the first startup.
-func journalBytes(c *core.Config) core.Size {
-	return core.Size(c.Broker.Shards) * c.Storage.JournalSize
 }

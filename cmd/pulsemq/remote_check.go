@@ -32,12 +32,7 @@ Exit codes: 0 if the bucket works, 1 if it doesn't, 2 for invalid usage or confi
   pulsemq remote check --set remote.url=s3://archive/pulsemq`,
 		Args: cobra.NoArgs,
 	}
-	output := cmd.Flags().StringP("output", "o", "text", "output format: text or json")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		b, err := openOfflineBucket(cmd, *sources, *output)
-		if err != nil {
-			return err
-		}
+	return runOnBucket(cmd, sources, func(b *offlineBucket, output string, _ []string) error {
 		if dir := b.config.Storage.DataDir; b.config.Remote.URL == "" {
 			if _, err := os.Stat(dir); err != nil {
 				return failure{exitUsage, fmt.Errorf("remote.url is not set, and the data directory %s does not exist yet: set remote.url, or start the broker once", dir)}
@@ -45,16 +40,15 @@ Exit codes: 0 if the bucket works, 1 if it doesn't, 2 for invalid usage or confi
 		}
 		results := bucket.Check(cmd.Context(), b.store)
 		write, warning := writeCheckText, missingCluster(cmd.Context(), b.config, b.store, results)
-		if *output == "json" {
+		if output == "json" {
 			write = writeCheckJSON
 		}
 		if err := write(cmd.OutOrStdout(), b.location, results); err != nil || results[len(results)-1].Err != nil {
 			return failure{exitFailure, err}
 		}
-		_, err = io.WriteString(cmd.ErrOrStderr(), warning)
+		_, err := io.WriteString(cmd.ErrOrStderr(), warning)
 		return err
-	}
-	return cmd
+	})
 }
 
 // missingCluster returns a warning if a working bucket has no snapshot of the data directory's cluster.

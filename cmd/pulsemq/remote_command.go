@@ -37,6 +37,19 @@ func oneArgument(usage string) cobra.PositionalArgs {
 	}
 }
 
+// runOnBucket gives a command the --output flag, and makes it open the bucket and call run.
+func runOnBucket(cmd *cobra.Command, sources *config.Sources, run func(b *offlineBucket, output string, args []string) error) *cobra.Command {
+	output := cmd.Flags().StringP("output", "o", "text", "output format: text or json")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		b, err := openOfflineBucket(cmd, *sources, *output)
+		if err != nil {
+			return err
+		}
+		return run(b, *output, args)
+	}
+	return cmd
+}
+
 // printable is a command's result, which can also be encoded as JSON.
 type printable interface{ writeText(io.Writer) error }
 

@@ -34,12 +34,7 @@ usage or configuration.`,
   pulsemq remote list 6f1c9a0e52d84b7f8a3e1d20c4b5967a --set remote.url=s3://archive/pulsemq`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	output := cmd.Flags().StringP("output", "o", "text", "output format: text or json")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		b, err := openOfflineBucket(cmd, *sources, *output)
-		if err != nil {
-			return err
-		}
+	return runOnBucket(cmd, sources, func(b *offlineBucket, output string, args []string) (err error) {
 		var report printable
 		if len(args) == 0 {
 			report, err = listClusters(cmd.Context(), b)
@@ -47,14 +42,13 @@ usage or configuration.`,
 			report, err = listTopics(cmd.Context(), b, args[0])
 		}
 		if err == nil {
-			err = printReport(cmd, *output, report)
+			err = printReport(cmd, output, report)
 		}
 		if err != nil {
 			return failure{exitFailure, err}
 		}
 		return nil
-	}
-	return cmd
+	})
 }
 
 // clusterList is the output of pulsemq remote list.

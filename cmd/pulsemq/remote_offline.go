@@ -57,10 +57,7 @@ func (b *offlineBucket) Do(ctx context.Context, op *core.BucketOp) {
 			return
 		}
 		if !b.reached.Load() || pause > offlinePauseMax || errors.Is(op.Err, core.ErrObjectMissing) ||
-			errors.Is(op.Err, core.ErrBucketDenied) {
-			return
-		}
-		if !core.Sleep(ctx, pause) {
+			errors.Is(op.Err, core.ErrBucketDenied) || !core.Sleep(ctx, pause) {
 			return
 		}
 	}

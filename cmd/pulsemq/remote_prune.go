@@ -30,12 +30,7 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
 	}
 	execute := cmd.Flags().Bool("execute", false, "delete the objects instead of counting them")
 	force := cmd.Flags().Bool("force", false, "prune the cluster even if it has uploaded since it was restored")
-	output := cmd.Flags().StringP("output", "o", "text", "output format: text or json")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		b, err := openOfflineBucket(cmd, *sources, *output)
-		if err != nil {
-			return err
-		}
+	return runOnBucket(cmd, sources, func(b *offlineBucket, output string, args []string) error {
 		p, err := restore.NewPruning(cmd.Context(), b.options(restore.Options{Cluster: args[0], Force: *force}))
 		if err != nil {
 			return failure{exitFailure, fmt.Errorf("nothing was deleted: %w", b.explain(err))}
@@ -46,9 +41,8 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
 			}
 		}
 		report := pruneReport{*execute, totalOf(p.Unused), totalOf(p.Kept), append([]string{}, p.Unknown...)}
-		return printReport(cmd, *output, report)
-	}
-	return cmd
+		return printReport(cmd, output, report)
+	})
 }
 
 type pruneReport struct {

@@ -27,12 +27,7 @@ or configuration.`,
 		Args:    oneArgument("release needs one argument, the restored cluster's ID: pulsemq remote list shows the holds"),
 	}
 	execute := cmd.Flags().Bool("execute", false, "release the hold instead of showing it")
-	output := cmd.Flags().StringP("output", "o", "text", "output format: text or json")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		b, err := openOfflineBucket(cmd, *sources, *output)
-		if err != nil {
-			return err
-		}
+	return runOnBucket(cmd, sources, func(b *offlineBucket, output string, args []string) error {
 		hold, err := restore.HoldOf(cmd.Context(), b, args[0])
 		switch {
 		case err != nil:
@@ -46,9 +41,8 @@ or configuration.`,
 			return failure{exitFailure, b.explain(err)}
 		}
 		report := releaseReport{listedHoldOf(*hold), *execute}
-		return printReport(cmd, *output, report)
-	}
-	return cmd
+		return printReport(cmd, output, report)
+	})
 }
 
 type releaseReport struct {

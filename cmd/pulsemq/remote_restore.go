@@ -68,12 +68,7 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration, 3 
 	flags.BoolVar(&o.Verify, "verify", false, "also download every offloaded object, and check its contents")
 	flags.StringVar(&o.Snapshot, "snapshot", "", "use the metadata snapshot with this `key` instead of the newest")
 	flags.StringArrayVar(&o.Skip, "skip", nil, "leave out the corrupt restore point or object with this `key` (repeatable)")
-	output := flags.StringP("output", "o", "text", "output format: text or json")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		b, err := openOfflineBucket(cmd, *sources, *output)
-		if err != nil {
-			return err
-		}
+	return runOnBucket(cmd, sources, func(b *offlineBucket, output string, args []string) error {
 		if flags.Changed("retention") {
 			if _, faults := core.ParseTopicConfig(map[string]string{"retention.ms": o.Retention},
 				b.config.TopicDefaults()); faults != nil {
@@ -86,7 +81,7 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration, 3 
 		o.Cluster, o.KeepExpired, o.Hold = args[0], true, !*rehearsal
 		report, err := restoreCluster(ctx, b, o, *execute, *fence, cmd.ErrOrStderr())
 		if err == nil {
-			err = printReport(cmd, *output, report)
+			err = printReport(cmd, output, report)
 		}
 		if err != nil {
 			return failure{exitFailure, err}
@@ -95,8 +90,7 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration, 3 
 			return failure{exitLoss, errors.New("some messages are missing or corrupt in the bucket")}
 		}
 		return nil
-	}
-	return cmd
+	})
 }
 
 // restoreReport is the output of pulsemq remote restore.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/segment/disk"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/loop"
@@ -89,36 +88,25 @@ func (s *shardSamples) ShardSample() *admin.ShardSample {
 		ScrubLate:    snapshot.ScrubAgeNanos/2 > int64(s.scrub)}
 }
 
-// nodeSamples provides process-level metrics.
-type nodeSamples struct {
-	config *core.Config
-	node   *loop.Node
-	files  core.FS
-	nodes  *peer.Nodes // nil without a cluster
-	log    *logQueue
-
-	seedsIncomplete func() bool
-}
-
-// NodeSample asks the file system, which may take a while on a stalled disk; the
-// shards do not wait for it.
-func (s nodeSamples) NodeSample() admin.NodeSample {
-	gauges := s.node.Memory()
+// NodeSample returns the process-level metrics. It asks the file system, which may take a while on a
+// stalled disk; the shards do not wait for it.
+func (b *broker) NodeSample() admin.NodeSample {
+	gauges := b.node.Memory()
 	sample := admin.NodeSample{
-		MemoryLimitBytes:   int64(s.config.Memory.Limit),
+		MemoryLimitBytes:   int64(b.config.Memory.Limit),
 		ArenaReservedBytes: gauges.ReservedBytes, ArenaInUseBytes: gauges.InUseBytes,
 		ArenaTouchedBytes: gauges.ResidentBytes,
-		LogDropped:        s.log.dropped.Load(),
-		SeedsIncomplete:   s.seedsIncomplete(),
+		LogDropped:        b.logQueue.dropped.Load(),
+		SeedsIncomplete:   b.seedsIncomplete(),
 	}
-	sample.Level = s.node.Views.Load().Level()
+	sample.Level = b.node.Views.Load().Level()
 	sample.LevelsAhead = core.LevelNewest - sample.Level
-	sample.QueueSettingsNearLimit = admin.QueueSettingsNearLimit(s.node.Views.Load())
-	sample.ShardStalledNanos = int64(s.node.Stalled())
-	if s.nodes != nil {
-		sample.ReplicationNanos, sample.ReplicationStalledNanos = int64(s.nodes.Busy()), int64(s.nodes.Stalled())
+	sample.QueueSettingsNearLimit = admin.QueueSettingsNearLimit(b.node.Views.Load())
+	sample.ShardStalledNanos = int64(b.node.Stalled())
+	if b.nodes != nil {
+		sample.ReplicationNanos, sample.ReplicationStalledNanos = int64(b.nodes.Busy()), int64(b.nodes.Stalled())
 	}
-	if total, free, err := s.files.Space(); err == nil {
+	if total, free, err := b.dir.FS().Space(); err == nil {
 		sample.DiskTotalBytes, sample.DiskFreeBytes = total, free
 	}
 	return sample
