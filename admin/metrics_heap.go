@@ -10,8 +10,5 @@ const heapObjectsSample = "/gc/heap/allocs:objects"
 func heapObjects() float64 {
 	sample := [1]metrics.Sample{{Name: heapObjectsSample}}
 	metrics.Read(sample[:])
-	if sample[0].Value.Kind() != metrics.KindUint64 {
-		return 0
-	}
 	return float64(sample[0].Value.Uint64())
 }

@@ -173,8 +173,7 @@ func (p *page) gauge(name, help string, value float64, labels ...label) {
 
 // write writes the families, sorted by name.
 func (p *page) write(w io.Writer) error {
-	names := slices.Sorted(maps.Keys(p.families))
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(p.families)) {
 		f := p.families[name]
 		if _, err := io.WriteString(w,
 			"# HELP "+name+" "+f.help+"\n# TYPE "+name+" "+string(f.kind)+"\n"); err != nil {

@@ -201,7 +201,7 @@ func deleteGroup(ctx context.Context, c *caller, in *struct {
 	case in.Execute:
 		err = c.Admin().DeleteGroup(ctx, in.Group)
 	case g.Queue != nil:
-		effect.ResetEffect, err = operate.DeleteEffect(ctx, c.Admin(), in.Group)
+		effect.ResetEffect, err = operate.DeleteEffect(ctx, c.Admin(), in.Group, "")
 	}
 	return effect, err
 }

@@ -48,7 +48,7 @@ func (a *API) sessionRoutes() {
 	route(a, view, operation("GET /session", "getSession", "Get the current user"),
 		func(ctx context.Context, c *caller, _ *struct{}) (Session, error) {
 			login, _ := a.loginOf(exchangeOf(ctx).r)
-			_, err := c.Admin().Brokers(ctx) // the login may have expired or become required
+			err := c.confirm(ctx) // the login may have expired or become required
 			anonymous := login == Login{}
 			if login.Token != "" {
 				login.User = c.principal
@@ -131,14 +131,13 @@ func (s *sessions) begin(e exchange, login Login, principal string) {
 	maps.DeleteFunc(s.byCookie, func(_ digest, one session) bool {
 		return time.Now().After(one.ends)
 	})
-	everyone := slices.Collect(maps.Keys(s.byCookie))
-	own := slices.DeleteFunc(slices.Clone(everyone),
+	own := slices.DeleteFunc(slices.Collect(maps.Keys(s.byCookie)),
 		func(cookie digest) bool { return s.byCookie[cookie].principal != principal })
 	byEnd := func(a, b digest) int { return s.byCookie[a].ends.Compare(s.byCookie[b].ends) }
 	switch {
 	case len(own) >= principalSessionsMax:
 		delete(s.byCookie, slices.MinFunc(own, byEnd))
-	case len(everyone) >= sessionsMax:
+	case len(s.byCookie) >= sessionsMax:
 		delete(s.byCookie, slices.MinFunc(s.ofBusiest(), byEnd))
 	}
 	c := cookieFor(e.r)

@@ -68,13 +68,11 @@ func (c *ClusterState) MovesLeft(concerns func(pulsemq.Move) bool) (moves []Plan
 			})
 			switch n := c.Node(node); {
 			case slices.Contains(m.Replicas, node):
-			case n.ID != 0 && !n.Up:
-				// Its last known lag may describe a disk that is being replaced.
+			case at < 0, n.ID != 0 && !n.Up:
+				// The last known lag of a node that is down may describe a disk that is being replaced.
 				bytes += p.SizeBytes
-			case at >= 0:
-				bytes += min(p.Followers[at].LagBytes, p.SizeBytes)
 			default:
-				bytes += p.SizeBytes
+				bytes += min(p.Followers[at].LagBytes, p.SizeBytes)
 			}
 		}
 		total += bytes

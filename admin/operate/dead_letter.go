@@ -61,15 +61,18 @@ func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic
 	var all []*DeadLetterTopic
 	for _, d := range byName(found) {
 		slices.Sort(d.Sources)
-		partitions := descriptions[d.Topic]
-		if slices.ContainsFunc(partitions, unavailable) {
+		d.Partitions = descriptions[d.Topic]
+		if slices.ContainsFunc(d.Partitions, unavailable) {
 			var err error
-			if partitions, err = partitionsOf(ctx, a, d.Topic, AllPartitions); err != nil {
+			if d.Partitions, err = partitionsOf(ctx, a, d.Topic, AllPartitions); err != nil {
 				return nil, err
 			}
 		}
-		if err := d.setPartitions(partitions); err != nil {
-			return nil, err
+		for _, p := range d.Partitions {
+			if p.Err != nil {
+				return nil, fmt.Errorf("topic %s partition %d: %w", d.Topic, p.Number, p.Err)
+			}
+			d.Records += p.HighWatermark - p.LogStartOffset
 		}
 		all = append(all, d)
 	}
@@ -77,17 +80,6 @@ func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic
 }
 
 func unavailable(p pulsemq.PartitionDescription) bool { return p.Err != nil }
-
-func (d *DeadLetterTopic) setPartitions(partitions []pulsemq.PartitionDescription) error {
-	d.Partitions = partitions
-	for _, p := range partitions {
-		if p.Err != nil {
-			return fmt.Errorf("topic %s partition %d: %w", d.Topic, p.Number, p.Err)
-		}
-		d.Records += p.HighWatermark - p.LogStartOffset
-	}
-	return nil
-}
 
 func settingOf(d *pulsemq.TopicDescription, key string) string {
 	for _, c := range d.Config {

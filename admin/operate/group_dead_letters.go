@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,11 +83,8 @@ func addGroupTargets(ctx context.Context, a *pulsemq.Admin, found map[string]*De
 		if target.Topic == "" {
 			continue
 		}
-		d := found[target.Topic]
-		if d == nil {
-			d = &DeadLetterTopic{Topic: target.Topic, Sources: []string{}}
-			found[d.Topic] = d
-		}
+		d := cmp.Or(found[target.Topic], &DeadLetterTopic{Topic: target.Topic, Sources: []string{}})
+		found[d.Topic] = d
 		for _, source := range target.Sources {
 			if source != d.Topic && !slices.Contains(d.Sources, source) {
 				d.Sources = append(d.Sources, source)

@@ -141,10 +141,8 @@ func (s KeySample) newest(ctx context.Context, a *pulsemq.Admin, whole []stretch
 	for _, o := range last {
 		late = max(late, jsonTime(o.Timestamp).UnixMilli()+1)
 	}
-	for many := whole; ; {
-		if late-early <= 1 {
-			return many, nil
-		}
+	many := whole
+	for late-early > 1 {
 		at := max(late-step, (early+late)/2)
 		found, err := s.lookUp(ctx, a, whole, pulsemq.OffsetAtTime(time.UnixMilli(at)))
 		if err != nil {
@@ -166,6 +164,7 @@ func (s KeySample) newest(ctx context.Context, a *pulsemq.Admin, whole []stretch
 			late, step = at, min(4*step, at)
 		}
 	}
+	return many, nil
 }
 
 // lookUp omits partitions that have no matching record.

@@ -104,23 +104,24 @@ func remoteStatusOf(nodes []report.Remote, topics []pulsemq.RemoteTopic, withPar
 		}
 		untroubled[n.Node] = n.Problem == "" && n.Error == ""
 	}
+	var internal []RemoteTopic // they go last
 	for i := range topics {
 		// A node can't use the bucket until its first check has finished, which is not a failure.
 		for j := range topics[i].Partitions {
 			p := &topics[i].Partitions[j]
 			p.BucketUsable = p.BucketUsable || untroubled[p.Leader]
-		}
-		t := remoteTopicOf(&topics[i])
-		for _, p := range topics[i].Partitions {
 			s.noteMode(p.Mode)
 			s.Inherited = append(s.Inherited, p.Inherited...)
 		}
-		s.Topics = append(s.Topics, t)
+		if t := remoteTopicOf(&topics[i]); Internal(t.Topic) {
+			internal = append(internal, t)
+		} else {
+			s.Topics = append(s.Topics, t)
+		}
 	}
+	s.Topics = append(s.Topics, internal...)
 	slices.Sort(s.Inherited)
 	s.Inherited = slices.Compact(s.Inherited)
-	// Internal topics go last.
-	slices.SortStableFunc(s.Topics, func(a, b RemoteTopic) int { return boolInt(Internal(a.Topic)) - boolInt(Internal(b.Topic)) })
 	s.Problems = s.problems()
 	for i := range s.Topics {
 		if !withPartitions {
@@ -128,13 +129,6 @@ func remoteStatusOf(nodes []report.Remote, topics []pulsemq.RemoteTopic, withPar
 		}
 	}
 	return s
-}
-
-func boolInt(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 // noteMode adds one node's opinion of the mode. Nodes differ only while a change is spreading, and

@@ -122,8 +122,10 @@ func (p *RemotePartition) problem(topic string) string {
 		return "is unavailable: " + p.Error
 	case RemoteOverdue:
 		text := "has changes that no restore point has covered for " + words.Seconds(p.UnprotectedSeconds)
-		if cause := p.delay(); cause != "" {
-			text += ": " + cause
+		if p.LastError != "" {
+			text += ": " + p.LastError
+		} else if p.BlockingTransaction != "" {
+			text += fmt.Sprintf(": the open transaction %q blocks it", p.BlockingTransaction)
 		}
 		return text
 	}
@@ -131,12 +133,4 @@ func (p *RemotePartition) problem(topic string) string {
 		return fmt.Sprintf("is led by node %d, which cannot use the bucket", p.Leader)
 	}
 	return "cannot use the bucket: " + p.LastError
-}
-
-// delay says what holds back the partition's next restore point, or returns "" if nothing is known to.
-func (p *RemotePartition) delay() string {
-	if p.LastError == "" && p.BlockingTransaction != "" {
-		return fmt.Sprintf("the open transaction %q blocks it", p.BlockingTransaction)
-	}
-	return p.LastError
 }

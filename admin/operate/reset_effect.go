@@ -41,13 +41,8 @@ func TotalEffect(effects map[uint32]ResetEffect) (total ResetEffect) {
 }
 
 // DeleteEffect counts the jobs that would run again if a queue group were deleted and its workers
-// restarted.
-func DeleteEffect(ctx context.Context, a *pulsemq.Admin, group string) (ResetEffect, error) {
-	return DeleteEffectIn(ctx, a, group, "")
-}
-
-// DeleteEffectIn is like DeleteEffect for the group's state in one topic, or in all if only is empty.
-func DeleteEffectIn(ctx context.Context, a *pulsemq.Admin, group, only string) (e ResetEffect, _ error) {
+// restarted. It covers one topic, or all topics if only is empty.
+func DeleteEffect(ctx context.Context, a *pulsemq.Admin, group, only string) (e ResetEffect, _ error) {
 	partitions, err := a.DescribeQueueIn(ctx, group, only)
 	if err != nil {
 		return e, err

@@ -108,7 +108,7 @@ func (s *session) groupHeld(ctx context.Context, name, topic string) (held heldG
 			}
 		}
 		if d.Kind == pulsemq.GroupQueue {
-			held.ResetEffect, err = operate.DeleteEffectIn(ctx, a, name, topic)
+			held.ResetEffect, err = operate.DeleteEffect(ctx, a, name, topic)
 		}
 		held.missing = a.Missing()
 		return err
