@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sort"
 	"strconv"
@@ -145,4 +146,24 @@ func (c *priorityCheck) inert(r *pulsemq.Record) (_ bool, err error) {
 		c.batches = rest
 	}
 	return false, nil
+}
+
+// renumberJobs translates all offsets of a state. The translation must preserve their order.
+func renumberJobs(s *jobstate.State, translate func(int64) int64) {
+	for i := range s.Layout.Filters {
+		f := &s.Layout.Filters[i]
+		if f.FromOffset = translate(f.FromOffset); f.UntilOffset != math.MaxInt64 {
+			f.UntilOffset = translate(f.UntilOffset)
+		}
+	}
+	for i := range s.Levels {
+		l := &s.Levels[i]
+		if l.Next = translate(l.Next); i > 0 {
+			s.Layout.Levels[i] = translate(s.Layout.Levels[i])
+		}
+		for j, r := range l.Jobs {
+			l.Jobs[j].BaseOffset, l.Jobs[j].NextOffset = translate(r.BaseOffset), translate(r.NextOffset)
+		}
+		l.Jobs = slices.DeleteFunc(l.Jobs, func(r proto.JobRange) bool { return r.BaseOffset == r.NextOffset })
+	}
 }

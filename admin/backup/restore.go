@@ -327,7 +327,7 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 			g.Committed[number] = moved.translate(offset)
 		}
 		if s := g.states[number]; s != nil {
-			s.Renumber(moved.translate)
+			renumberJobs(s, moved.translate)
 		}
 	}
 	if err != nil {

@@ -94,26 +94,6 @@ func (s *State) Has(other *State) bool {
 		len(s.changes(other)) == 0
 }
 
-// Renumber translates all offsets. The translation must preserve their order.
-func (s *State) Renumber(translate func(int64) int64) {
-	for i := range s.Layout.Filters {
-		f := &s.Layout.Filters[i]
-		if f.FromOffset = translate(f.FromOffset); f.UntilOffset != math.MaxInt64 {
-			f.UntilOffset = translate(f.UntilOffset)
-		}
-	}
-	for i := range s.Levels {
-		l := &s.Levels[i]
-		if l.Next = translate(l.Next); i > 0 {
-			s.Layout.Levels[i] = translate(s.Layout.Levels[i])
-		}
-		for j, r := range l.Jobs {
-			l.Jobs[j].BaseOffset, l.Jobs[j].NextOffset = translate(r.BaseOffset), translate(r.NextOffset)
-		}
-		l.Jobs = slices.DeleteFunc(l.Jobs, func(r proto.JobRange) bool { return r.BaseOffset == r.NextOffset })
-	}
-}
-
 // changes returns the ranges that bring s up to date. They are in offset order, so finished jobs make room
 // before new ones need it.
 func (s *State) changes(want *State) (changes []proto.JobRange) {
