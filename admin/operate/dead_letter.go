@@ -36,7 +36,7 @@ func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic
 	var mu sync.Mutex
 	found := map[string]*DeadLetterTopic{}
 	descriptions := map[string][]pulsemq.PartitionDescription{}
-	targets, errs := inParallel(names, func(name string) (string, error) {
+	targets, errs := InParallel(names, func(name string) (string, error) {
 		d, err := a.DescribeTopic(ctx, name)
 		if errors.Is(err, pulsemq.ErrUnknownTopic) {
 			return "", nil // it was just deleted
@@ -44,7 +44,7 @@ func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic
 		mu.Lock()
 		defer mu.Unlock()
 		descriptions[name] = d.Partitions
-		return settingOf(&d, proto.TopicConfigDeadLetterTopic), err
+		return SettingOf(&d, proto.TopicConfigDeadLetterTopic), err
 	})
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
@@ -81,7 +81,8 @@ func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic
 
 func unavailable(p pulsemq.PartitionDescription) bool { return p.Err != nil }
 
-func settingOf(d *pulsemq.TopicDescription, key string) string {
+// SettingOf returns the value of a topic's setting, or "" if the broker doesn't know it.
+func SettingOf(d *pulsemq.TopicDescription, key string) string {
 	for _, c := range d.Config {
 		if c.Key == key {
 			return c.Value

@@ -30,7 +30,7 @@ func ReadDeadLetterStates(ctx context.Context, a *pulsemq.Admin, topic string, p
 	if err != nil {
 		return nil, err
 	}
-	all, errs := inParallel(partitions, func(p pulsemq.PartitionDescription) (*DeadLetterStates, error) {
+	all, errs := InParallel(partitions, func(p pulsemq.PartitionDescription) (*DeadLetterStates, error) {
 		d, err := a.DescribeDeadLetters(ctx, topic, p.Number)
 		if errors.Is(err, pulsemq.ErrUnknownCommand) {
 			d, err = describeFromGroups(ctx, a, topic, &p)
@@ -104,7 +104,7 @@ type ReplayCount struct {
 // CountReplayed returns a count for each topic, even on error. The error explains why a count is
 // empty. It updates the topics' totals, so that the counts add up.
 func CountReplayed(ctx context.Context, a *pulsemq.Admin, topics []*DeadLetterTopic) ([]ReplayCount, error) {
-	counts, errs := inParallel(topics, func(d *DeadLetterTopic) (ReplayCount, error) {
+	counts, errs := InParallel(topics, func(d *DeadLetterTopic) (ReplayCount, error) {
 		states, err := ReadDeadLetterStates(ctx, a, d.Topic, AllPartitions)
 		if err != nil {
 			return ReplayCount{}, fmt.Errorf("topic %s: %w", d.Topic, err)

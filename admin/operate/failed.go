@@ -169,12 +169,12 @@ func (f FailedJobs) locate(ctx context.Context, a *pulsemq.Admin) (dead []pulsem
 		}
 	}
 	target, err := targetOf(ctx, a, f.Group)
-	topics, errs := inParallel(slices.Compact(sources), func(topic string) (string, error) {
+	topics, errs := InParallel(slices.Compact(sources), func(topic string) (string, error) {
 		if target.own && target.name != topic {
 			return target.name, nil
 		}
 		d, err := a.DescribeTopic(ctx, topic)
-		return settingOf(&d, proto.TopicConfigDeadLetterTopic), err
+		return SettingOf(&d, proto.TopicConfigDeadLetterTopic), err
 	})
 	slices.Sort(topics)
 	topics = slices.DeleteFunc(slices.Compact(topics), func(name string) bool { return name == "" })

@@ -61,7 +61,7 @@ func addGroupTargets(ctx context.Context, a *pulsemq.Admin, found map[string]*De
 	if err != nil && !errors.Is(err, pulsemq.ErrUnknownCommand) {
 		return err
 	}
-	targets, errs := inParallel(groups, func(group string) (DeadLetterTopic, error) {
+	targets, errs := InParallel(groups, func(group string) (DeadLetterTopic, error) {
 		target, err := targetOf(ctx, a, group)
 		if visible[target.name] == nil {
 			return DeadLetterTopic{}, err

@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/admin/words"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -23,13 +21,13 @@ type Verdict struct {
 	Notes      []string `json:"notes"`
 }
 
-func yes() Verdict { return Verdict{true, []string{}, []string{}} }
-
-func (v *Verdict) object(format string, args ...any) {
+// Object adds a reason against the maintenance.
+func (v *Verdict) Object(format string, args ...any) {
 	v.OK, v.Objections = false, append(v.Objections, fmt.Sprintf(format, args...))
 }
 
-func (v *Verdict) note(format string, args ...any) {
+// Note adds a remark that doesn't change the verdict.
+func (v *Verdict) Note(format string, args ...any) {
 	v.Notes = append(v.Notes, fmt.Sprintf(format, args...))
 }
 
@@ -50,22 +48,22 @@ func PrepareMaintenance(ctx context.Context, a *pulsemq.Admin) (m Maintenance, e
 
 // CheckRestart reports whether a node can be restarted now. Node 0 means any node.
 func (m *Maintenance) CheckRestart(node uint32) Verdict {
-	v := yes()
+	v := Verdict{true, []string{}, []string{}}
 	for _, problem := range m.Cluster.Health().Problems {
-		v.object("%s%s.", strings.ToUpper(problem[:1]), problem[1:])
+		v.Object("%s%s.", strings.ToUpper(problem[:1]), problem[1:])
 	}
 	whole := v.OK
 	for _, f := range m.Findings {
 		if f.Severity == alert.Act && f.Scope != alert.Group && (whole || f.Alert != "NodeDown" && f.Alert != "ConnectionLimit") {
-			v.object("%s: %s.", f.Summary, f.Detail)
+			v.Object("%s: %s.", f.Summary, f.Detail)
 		}
 	}
 	for _, b := range m.Brokers {
 		if b.GroupsMoving > 0 {
-			v.note("Groups rebalancing on node %d: %d.", b.Node, b.GroupsMoving)
+			v.Note("Groups rebalancing on node %d: %d.", b.Node, b.GroupsMoving)
 		}
 		if b.Error == "" && (node == 0 || node == b.Node) {
-			v.note("The last startup of node %d took %s.", b.Node, words.Seconds(b.StartSeconds))
+			v.Note("The last startup of node %d took %s.", b.Node, words.Seconds(b.StartSeconds))
 		}
 	}
 	waiting := 0
@@ -75,9 +73,9 @@ func (m *Maintenance) CheckRestart(node uint32) Verdict {
 		}
 	}
 	if len(m.Brokers) == 1 {
-		v.note("This is the only node, so clients will wait and retry until it is back.")
+		v.Note("This is the only node, so clients will wait and retry until it is back.")
 	} else if waiting > 0 {
-		v.note("Partitions that will be unavailable during the restart because they have fewer than three replicas: %d.",
+		v.Note("Partitions that will be unavailable during the restart because they have fewer than three replicas: %d.",
 			waiting)
 	}
 	return v
@@ -99,41 +97,9 @@ func (m *Maintenance) Outdated(version string) []uint32 {
 	return append(nodes, last...)
 }
 
-// CheckUpgrade reports whether a rolling restart with another build is safe.
-func CheckUpgrade(ctx context.Context, a *pulsemq.Admin, to report.Build) (Verdict, error) {
-	m, err := PrepareMaintenance(ctx, a)
-	if errors.Is(err, pulsemq.ErrUnknownCommand) {
-		v := yes()
-		v.note("The broker runs release 0.1. Every later release accepts data and settings from 0.1.")
-		v.note("Release 0.1 cannot report its health. Check /metrics and the broker's log.")
-		return v, nil
-	}
-	if err != nil {
-		return Verdict{}, err
-	}
-	settings, err := ListSettings(ctx, a)
-	v, level := m.CheckRestart(0), int(m.Cluster.Level)
-	for _, b := range m.Brokers {
-		for _, s := range settings[b.Node] {
-			if s.Value != s.Default && !slices.Contains(to.Settings, s.Key) {
-				v.object("Node %d sets %s=%s, but %s has no such setting.", b.Node, s.Key, s.Value,
-					to.Version)
-			}
-		}
-	}
-	if to.LevelMax < level {
-		v.object("The data is at feature level %d, but %s supports only up to level %d.", level, to.Version, to.LevelMax)
-	} else if to.LevelMax > level {
-		v.note("%s adds feature level %d. You can roll back until you finalize it.", to.Version,
-			to.LevelMax)
-		v.NoteFinalizeLosses(ctx, a, core.Level(to.LevelMax))
-	}
-	return v, cmp.Or(err, v.checkClients(ctx, a, to))
-}
-
-// checkClients rejects a build that drops a command version that connected clients use. Nothing is
+// CheckClients rejects a build that drops a command version that connected clients use. Nothing is
 // known about other clients, so any dropped version also gets a note.
-func (v *Verdict) checkClients(ctx context.Context, a *pulsemq.Admin, to report.Build) error {
+func (v *Verdict) CheckClients(ctx context.Context, a *pulsemq.Admin, to report.Build) error {
 	var dropped []string
 	for _, c := range proto.Commands() {
 		if !to.Serves(c.Name, c.VersionMin) {
@@ -141,21 +107,21 @@ func (v *Verdict) checkClients(ctx context.Context, a *pulsemq.Admin, to report.
 		}
 	}
 	if dropped != nil {
-		v.note("%s does not support %s. Clients that connect later and use these commands will fail.",
+		v.Note("%s does not support %s. Clients that connect later and use these commands will fail.",
 			to.Version, strings.Join(dropped, ", "))
 	}
 	responses, err := askAll[[]report.CommandUse](ctx, a, report.OfCommands, nil)
 	if errors.Is(err, pulsemq.ErrInvalidRequest) {
-		v.note("These brokers do not report which commands their clients use.")
+		v.Note("These brokers do not report which commands their clients use.")
 		return nil
 	}
 	for _, one := range responses {
 		if one.err != nil {
-			v.note("Node %d does not report which commands its clients use.", one.NodeID)
+			v.Note("Node %d does not report which commands its clients use.", one.NodeID)
 		}
 		for _, use := range one.document {
 			if !to.Serves(use.Command, use.Version) {
-				v.object("%s does not support %s v%d, in use by %s on node %d: %s.", to.Version,
+				v.Object("%s does not support %s v%d, in use by %s on node %d: %s.", to.Version,
 					use.Command, use.Version, words.Counted(use.Connections, "connection"),
 					one.NodeID, strings.Join(use.Clients, ", "))
 			}

@@ -64,7 +64,7 @@ func QueueGroups(ctx context.Context, a *pulsemq.Admin) (groups []pulsemq.GroupL
 // SummarizeQueues counts the jobs of some queue groups. It leaves out those that no longer exist.
 func SummarizeQueues(ctx context.Context, a *pulsemq.Admin,
 	groups []pulsemq.GroupListing) ([]QueueSummary, error) {
-	described, errs := inParallel(groups,
+	described, errs := InParallel(groups,
 		func(g pulsemq.GroupListing) ([]pulsemq.QueuePartition, error) {
 			return a.DescribeQueue(ctx, g.Group)
 		})
@@ -98,13 +98,13 @@ func addTopicCounts(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary
 		deadLetter         string
 	}
 	topics := distinct(queues, func(q QueueSummary) []string { return q.Topics })
-	found, errs := inParallel(topics, func(topic string) (counts, error) {
+	found, errs := InParallel(topics, func(topic string) (counts, error) {
 		d, err := a.DescribeTopic(ctx, topic)
 		scheduled, scheduledErr := a.DescribeScheduled(ctx, topic, 0, nil)
-		return counts{scheduled.Waiting, BlockedMessages(&d), settingOf(&d, proto.TopicConfigDeadLetterTopic)},
+		return counts{scheduled.Waiting, BlockedMessages(&d), SettingOf(&d, proto.TopicConfigDeadLetterTopic)},
 			cmp.Or(err, scheduledErr)
 	})
-	targets, targetErrs := inParallel(queues, func(q QueueSummary) (groupTarget, error) {
+	targets, targetErrs := InParallel(queues, func(q QueueSummary) (groupTarget, error) {
 		return targetOf(ctx, a, q.Group)
 	})
 	for n := range queues {
@@ -136,7 +136,7 @@ func addTopicCounts(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary
 // addDeadLettered counts each group's waiting messages in the dead-letter topics that the caller may see.
 func addDeadLettered(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary) {
 	names := distinct(queues, func(q QueueSummary) []string { return q.DeadLetterTopics })
-	counts, errs := inParallel(names, func(name string) (map[string]int64, error) {
+	counts, errs := InParallel(names, func(name string) (map[string]int64, error) {
 		states, err := ReadDeadLetterStates(ctx, a, name, AllPartitions)
 		if err != nil {
 			return nil, err
@@ -174,8 +174,8 @@ func distinct(queues []QueueSummary, names func(QueueSummary) []string) []string
 	return slices.Compact(all)
 }
 
-// inParallel calls ask for each item, describersMax at a time.
-func inParallel[T, R any](items []T, ask func(T) (R, error)) ([]R, []error) {
+// InParallel calls ask for each item, describersMax at a time.
+func InParallel[T, R any](items []T, ask func(T) (R, error)) ([]R, []error) {
 	results, errs := make([]R, len(items)), make([]error, len(items))
 	var work sync.WaitGroup
 	room := make(chan struct{}, describersMax)

@@ -70,7 +70,7 @@ func describeFromGroups(ctx context.Context, a *pulsemq.Admin, topic string,
 			names = append(names, g.Group)
 		}
 	}
-	groups, errs := inParallel(names, func(name string) (g proto.ReplayGroup, _ error) {
+	groups, errs := InParallel(names, func(name string) (g proto.ReplayGroup, _ error) {
 		offsets, err := a.ReadGroupOffsets(ctx, name, map[string][]uint32{topic: {p.Number}})
 		if err != nil {
 			return g, err

@@ -158,7 +158,7 @@ func (g *partitionGuard) groups(ctx context.Context) (all []groupProgress, err e
 			return nil, err
 		}
 	}
-	described, errs := inParallel(g.to.groups, func(l pulsemq.GroupListing) ([]pulsemq.QueuePartition, error) {
+	described, errs := InParallel(g.to.groups, func(l pulsemq.GroupListing) ([]pulsemq.QueuePartition, error) {
 		return a.DescribeQueueIn(ctx, l.Group, g.topic)
 	})
 	consuming := []pulsemq.GroupListing{}
@@ -200,12 +200,12 @@ func (g *partitionGuard) groups(ctx context.Context) (all []groupProgress, err e
 }
 
 func isCompacted(d *pulsemq.TopicDescription) bool {
-	return strings.Contains(settingOf(d, proto.TopicConfigCleanupPolicy), "compact")
+	return strings.Contains(SettingOf(d, proto.TopicConfigCleanupPolicy), "compact")
 }
 
 // retentionBytes returns 0 if a topic has no size limit.
 func retentionBytes(d *pulsemq.TopicDescription) int64 {
-	size, err := core.ParseSize(settingOf(d, proto.TopicConfigRetentionBytes))
+	size, err := core.ParseSize(SettingOf(d, proto.TopicConfigRetentionBytes))
 	if err != nil || size < 0 || size == math.MaxInt64 {
 		return 0
 	}

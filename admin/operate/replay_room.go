@@ -57,8 +57,8 @@ func (w *stallWatch) stalled(p groupProgress, now time.Time, timeout time.Durati
 
 // sizeLimit returns the size at which retention deletes a partition's unfinished jobs, or 0 if it never does.
 func sizeLimit(d *pulsemq.TopicDescription) int64 {
-	if settingOf(d, proto.TopicConfigRetentionUnfinished) == "reject-producers" ||
-		settingOf(d, proto.TopicConfigCleanupPolicy) == "compact" {
+	if SettingOf(d, proto.TopicConfigRetentionUnfinished) == "reject-producers" ||
+		SettingOf(d, proto.TopicConfigCleanupPolicy) == "compact" {
 		return 0
 	}
 	return retentionBytes(d)

@@ -206,17 +206,17 @@ func (r *Replay) destination(ctx context.Context, topic string) (*destination, e
 		case err != nil:
 			return nil, err
 		}
-		if to.bytesMax, err = core.ParseSize(settingOf(&d, proto.TopicConfigMaxMessageBytes)); err != nil {
+		if to.bytesMax, err = core.ParseSize(SettingOf(&d, proto.TopicConfigMaxMessageBytes)); err != nil {
 			return nil, fmt.Errorf("read max.message.bytes of topic %s: %w", topic, err)
 		}
 		if limit := retentionBytes(&d); limit > 0 { // a transaction that fills the queue by itself could never commit
 			r.roundBytesMax = min(r.roundBytesMax, limit/4)
 		}
-		if to.tiered = settingOf(&d, proto.TopicConfigRemoteStorageEnable) == "true"; !r.options.Force {
+		if to.tiered = SettingOf(&d, proto.TopicConfigRemoteStorageEnable) == "true"; !r.options.Force {
 			to.compacted, to.sizeLimit, to.guards = isCompacted(&d), sizeLimit(&d), map[uint32]*partitionGuard{}
 		}
 		if r.options.To == "" {
-			to.foreign = settingOf(&d, proto.TopicConfigDeadLetterTopic) != r.options.Topic
+			to.foreign = SettingOf(&d, proto.TopicConfigDeadLetterTopic) != r.options.Topic
 			to.allGroups = r.options.AllGroups || !hasSafeguards(&d)
 		}
 	}

@@ -110,7 +110,7 @@ func (s *jobSearch) deadLettered(ctx context.Context) (*JobStatus, error) {
 	if err == nil && !target.own {
 		var d pulsemq.TopicDescription
 		d, err = s.client.Admin().DescribeTopic(ctx, s.Topic)
-		target.name = settingOf(&d, proto.TopicConfigDeadLetterTopic)
+		target.name = SettingOf(&d, proto.TopicConfigDeadLetterTopic)
 	}
 	if err != nil || target.name == "" {
 		return nil, err

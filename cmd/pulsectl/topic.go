@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -92,7 +91,7 @@ type topicSummary struct {
 	ID         string `json:"id,omitempty"`
 	Partitions int    `json:"partitions"`
 	Replicas   int    `json:"replicas"`
-	operate.TopicSize
+	topicSize
 }
 
 // topicIDText formats a topic ID. It returns "" for a dry run, which assigns none.
@@ -126,8 +125,8 @@ size that is unknown, for example because a partition is unavailable, is shown a
 				header := []string{"TOPIC", "PARTITIONS", "REPLICAS", "ID"}
 				if sizes {
 					header = append(header, "BYTES", "ARCHIVE BYTES")
-					for i, size := range operate.TopicSizes(ctx, a, topics) {
-						summaries[i].TopicSize = size
+					for i, size := range topicSizes(ctx, a, topics) {
+						summaries[i].topicSize = size
 					}
 				}
 				if s.output == outputJSON {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -126,7 +125,7 @@ are any, the command names their topics, and finalizes only with --force.`,
 				if err = cmp.Or(err, u.obstacle()); err != nil {
 					return err
 				}
-				losses, err := operate.CountFinalizeLosses(ctx, a, core.Level(u.Finalized), core.Level(u.Newest))
+				losses, err := countFinalizeLosses(ctx, a, core.Level(u.Finalized), core.Level(u.Newest))
 				if err := s.guardFinalize(losses, err, force, doing.dryRun); err != nil {
 					return err
 				}
@@ -158,7 +157,7 @@ are any, the command names their topics, and finalizes only with --force.`,
 }
 
 // guardFinalize returns an error if finalizing may delete jobs. With force or in a dry run, it prints a warning instead.
-func (s *session) guardFinalize(losses operate.FinalizeLosses, countErr error, force, dryRun bool) error {
+func (s *session) guardFinalize(losses finalizeLosses, countErr error, force, dryRun bool) error {
 	var risks []string
 	if len(losses) > 0 {
 		risks = append(risks, "finalizing "+losses.String())

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -66,7 +68,7 @@ func checkUpgrade(ctx context.Context, a *pulsemq.Admin, program string) (operat
 			return operate.Verdict{}, err
 		}
 		v := m.CheckRestart(0)
-		v.NoteFinalizeLosses(ctx, a, core.LevelNewest)
+		noteFinalizeLosses(ctx, a, &v, core.LevelNewest)
 		return v, nil
 	}
 	var build report.Build
@@ -75,5 +77,37 @@ func checkUpgrade(ctx context.Context, a *pulsemq.Admin, program string) (operat
 		return operate.Verdict{}, fmt.Errorf("--with %s: not a pulsemq binary of release 0.2 or later: %w",
 			program, err)
 	}
-	return operate.CheckUpgrade(ctx, a, build)
+	return checkBuild(ctx, a, build)
+}
+
+// checkBuild reports whether a rolling restart with another build is safe.
+func checkBuild(ctx context.Context, a *pulsemq.Admin, to report.Build) (operate.Verdict, error) {
+	m, err := operate.PrepareMaintenance(ctx, a)
+	if errors.Is(err, pulsemq.ErrUnknownCommand) {
+		v := operate.Verdict{OK: true, Objections: []string{}}
+		v.Note("The broker runs release 0.1. Every later release accepts data and settings from 0.1.")
+		v.Note("Release 0.1 cannot report its health. Check /metrics and the broker's log.")
+		return v, nil
+	}
+	if err != nil {
+		return operate.Verdict{}, err
+	}
+	settings, err := operate.ListSettings(ctx, a)
+	v, level := m.CheckRestart(0), int(m.Cluster.Level)
+	for _, b := range m.Brokers {
+		for _, s := range settings[b.Node] {
+			if s.Value != s.Default && !slices.Contains(to.Settings, s.Key) {
+				v.Object("Node %d sets %s=%s, but %s has no such setting.", b.Node, s.Key, s.Value,
+					to.Version)
+			}
+		}
+	}
+	if to.LevelMax < level {
+		v.Object("The data is at feature level %d, but %s supports only up to level %d.", level, to.Version, to.LevelMax)
+	} else if to.LevelMax > level {
+		v.Note("%s adds feature level %d. You can roll back until you finalize it.", to.Version,
+			to.LevelMax)
+		noteFinalizeLosses(ctx, a, &v, core.Level(to.LevelMax))
+	}
+	return v, cmp.Or(err, v.CheckClients(ctx, a, to))
 }

@@ -1,4 +1,4 @@
-package operate
+package main
 
 import (
 	"context"
@@ -8,32 +8,33 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	"github.com/pulsemq/pulsemq/admin/words"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// TopicJobs is a number of jobs in one topic, in all of its queue groups.
-type TopicJobs struct {
+// topicJobs is a number of jobs in one topic, in all of its queue groups.
+type topicJobs struct {
 	Topic string `json:"topic"`
 	Jobs  int64  `json:"jobs"`
 }
 
-// FinalizeLosses lists the archived dead jobs that finalizing would delete.
-type FinalizeLosses []TopicJobs
+// finalizeLosses lists the archived dead jobs that finalizing would delete.
+type finalizeLosses []topicJobs
 
-// CountFinalizeLosses returns what raising the feature level would delete. Level 10 keeps archived jobs in topics with
+// countFinalizeLosses returns what raising the feature level would delete. Level 10 keeps archived jobs in topics with
 // retention.unfinished=delete, and level 11 doesn't. A caller that can read the level can see all topics and groups.
-func CountFinalizeLosses(ctx context.Context, a *pulsemq.Admin, from, to core.Level) (losses FinalizeLosses, _ error) {
+func countFinalizeLosses(ctx context.Context, a *pulsemq.Admin, from, to core.Level) (losses finalizeLosses, _ error) {
 	if from != core.LevelOperations || to < core.LevelRecovery { // lower levels have no archive
 		return nil, nil
 	}
-	groups, err := QueueGroups(ctx, a)
+	groups, err := operate.QueueGroups(ctx, a)
 	if err != nil {
 		return nil, err
 	}
-	counts, errs := inParallel(groups, func(g pulsemq.GroupListing) (map[string]int64, error) {
+	counts, errs := operate.InParallel(groups, func(g pulsemq.GroupListing) (map[string]int64, error) {
 		return expiringJobs(ctx, a, g.Group)
 	})
 	byTopic := map[string]int64{}
@@ -46,7 +47,7 @@ func CountFinalizeLosses(ctx context.Context, a *pulsemq.Admin, from, to core.Le
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
-		losses = append(losses, TopicJobs{topic, byTopic[topic]})
+		losses = append(losses, topicJobs{topic, byTopic[topic]})
 	}
 	return losses, err
 }
@@ -68,12 +69,12 @@ func expiringJobs(ctx context.Context, a *pulsemq.Admin, group string) (map[stri
 				return byTopic, err
 			}
 		}
-		if settingOf(&d, proto.TopicConfigRetentionUnfinished) != "delete" || settingOf(&d, proto.TopicConfigMirror) == "true" {
+		if operate.SettingOf(&d, proto.TopicConfigRetentionUnfinished) != "delete" || operate.SettingOf(&d, proto.TopicConfigMirror) == "true" {
 			continue
 		}
 		var page proto.ExportJobsResponse
 		if err := a.CallLeader(ctx, p.Topic, p.Partition, func(id pulsemq.TopicID) proto.Message {
-			return &proto.ExportJobsRequest{Group: group, TopicID: id, Partition: p.Partition, Level: countOnlyLevel}
+			return &proto.ExportJobsRequest{Group: group, TopicID: id, Partition: p.Partition, Level: operate.CountOnlyLevel}
 		}, &page); err != nil {
 			return byTopic, err
 		}
@@ -85,7 +86,7 @@ func expiringJobs(ctx context.Context, a *pulsemq.Admin, group string) (map[stri
 }
 
 // String names the topics, and says how to keep their jobs. It follows the word "finalizing".
-func (l FinalizeLosses) String() string {
+func (l finalizeLosses) String() string {
 	var topics []string
 	for _, t := range l {
 		topics = append(topics, fmt.Sprintf("%s (%s)", t.Topic, words.Counted(int(t.Jobs), "job")))
@@ -95,17 +96,17 @@ func (l FinalizeLosses) String() string {
 		strings.Join(topics, ", "))
 }
 
-// NoteFinalizeLosses adds a note if finalizing a level would delete jobs. That is no objection to a restart.
-func (v *Verdict) NoteFinalizeLosses(ctx context.Context, a *pulsemq.Admin, level core.Level) {
+// noteFinalizeLosses adds a note if finalizing a level would delete jobs. That is no objection to a restart.
+func noteFinalizeLosses(ctx context.Context, a *pulsemq.Admin, v *operate.Verdict, level core.Level) {
 	d, err := a.DescribeCluster(ctx)
 	if err != nil { // release 0.1 has no such command, and no archive
 		return
 	}
-	losses, err := CountFinalizeLosses(ctx, a, core.Level(d.Level), level)
+	losses, err := countFinalizeLosses(ctx, a, core.Level(d.Level), level)
 	if len(losses) > 0 {
-		v.note("Finalizing the upgrade %v.", losses)
+		v.Note("Finalizing the upgrade %v.", losses)
 	}
 	if err != nil {
-		v.note("The dead jobs that finalizing would delete could not be counted: %v.", err)
+		v.Note("The dead jobs that finalizing would delete could not be counted: %v.", err)
 	}
 }

@@ -1,28 +1,32 @@
-package operate
+package main
 
 import (
 	"context"
 	"errors"
 	"slices"
 	"sync/atomic"
+	"time"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// TopicSize is the space that a topic uses on its leaders' disks. A size is nil if it is unknown.
-type TopicSize struct {
+const topicSizesTime = 5 * time.Second
+
+// topicSize is the space that a topic uses on its leaders' disks. A size is nil if it is unknown.
+type topicSize struct {
 	Bytes        *uint64 `json:"size_bytes,omitempty"`    // includes ArchiveBytes
 	ArchiveBytes *uint64 `json:"archive_bytes,omitempty"` // needs the see permission on all topics
 }
 
-// TopicSizes measures topics and their archives of dead jobs. Topics must stay listable while a node is down,
+// topicSizes measures topics and their archives of dead jobs. Topics must stay listable while a node is down,
 // so it gives up after a few seconds, and returns no error.
-func TopicSizes(ctx context.Context, a *pulsemq.Admin, topics []pulsemq.Topic) []TopicSize {
-	ctx, cancel := context.WithTimeout(ctx, readersTime)
+func topicSizes(ctx context.Context, a *pulsemq.Admin, topics []pulsemq.Topic) []topicSize {
+	ctx, cancel := context.WithTimeout(ctx, topicSizesTime)
 	defer cancel()
 	var denied atomic.Bool // then no archive is visible, and more attempts would only fill the audit log
-	sizes, _ := inParallel(topics, func(t pulsemq.Topic) (size TopicSize, _ error) {
+	sizes, _ := operate.InParallel(topics, func(t pulsemq.Topic) (size topicSize, _ error) {
 		if slices.ContainsFunc(t.Partitions, func(p pulsemq.TopicPartition) bool { return p.Leader == 0 }) {
 			return size, nil
 		}
@@ -35,7 +39,7 @@ func TopicSizes(ctx context.Context, a *pulsemq.Admin, topics []pulsemq.Topic) [
 		}
 		switch archived, err := diskBytes(ctx, a, core.ArchiveTopic(core.TopicID(t.ID))); {
 		case err == nil, errors.Is(err, pulsemq.ErrUnknownTopic), errors.Is(err, pulsemq.ErrInvalidName): // the last before 0.6
-			size = TopicSize{new(bytes + archived), &archived}
+			size = topicSize{new(bytes + archived), &archived}
 		case errors.Is(err, pulsemq.ErrNotAllowed):
 			denied.Store(true)
 		}
