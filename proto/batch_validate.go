@@ -107,17 +107,15 @@ func (b Batch) matchCRC(crc uint32) error {
 func (b Batch) ValidateRecords() error {
 	switch b.Codec() {
 	case CodecNone:
+		return b.validateRecords(b.Records(), BatchHeaderBytes)
 	case CodecZstd:
 		if window := zstdWindowBytes(b.Records()); window > zstdWindowBytesMax {
 			return batchErrorf(CodeUnsupportedCompression, BatchHeaderBytes,
 				"the zstd window is %d bytes, but the limit is %d; use a window log of 27 or less",
 				window, zstdWindowBytesMax)
 		}
-		return nil
-	default:
-		return nil
 	}
-	return b.validateRecords(b.Records(), BatchHeaderBytes)
+	return nil
 }
 
 // ValidateDecompressed applies the checks of ValidateRecords to the batch's decompressed records.

@@ -32,10 +32,8 @@ func (c Codec) String() string {
 
 // ParseCodec returns the codec with the given name.
 func ParseCodec(name string) (Codec, error) {
-	for i, n := range codecNames {
-		if n == name {
-			return Codec(i), nil
-		}
+	if i := slices.Index(codecNames[:], name); i >= 0 {
+		return Codec(i), nil
 	}
 	return 0, CodeUnsupportedCompression.Errorf("unknown codec %q: choose one of %s", name,
 		strings.Join(codecNames[:], ", "))
@@ -63,7 +61,6 @@ func Compress(dst []byte, c Codec, src []byte) ([]byte, error) {
 // malformed input fails with CORRUPT_BATCH.
 func Decompress(dst []byte, c Codec, src []byte, bytesMax int) ([]byte, error) {
 	bytesMax = max(bytesMax, 0)
-	var err error
 	switch c {
 	case CodecNone:
 		if len(src) > bytesMax {
@@ -71,20 +68,15 @@ func Decompress(dst []byte, c Codec, src []byte, bytesMax int) ([]byte, error) {
 		}
 		return append(dst, src...), nil
 	case CodecGzip:
-		dst, err = gzipDecompress(dst, src, bytesMax)
+		return gzipDecompress(dst, src, bytesMax)
 	case CodecSnappy:
-		dst, err = snappyDecompress(dst, src, bytesMax)
+		return snappyDecompress(dst, src, bytesMax)
 	case CodecLZ4:
-		dst, err = lz4Decompress(dst, src, bytesMax)
+		return lz4Decompress(dst, src, bytesMax)
 	case CodecZstd:
-		dst, err = zstdDecompress(dst, src, bytesMax)
-	default:
-		return nil, CodeUnsupportedCompression.Errorf("%s is not supported", c)
+		return zstdDecompress(dst, src, bytesMax)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return dst, nil
+	return nil, CodeUnsupportedCompression.Errorf("%s is not supported", c)
 }
 
 // growBounded grows dst to fit n more bytes. It grows in large steps, but never past the maximum

@@ -51,14 +51,11 @@ func snappyDecompress(dst, src []byte, bytesMax int) ([]byte, error) {
 	}
 	src = src[snappyHeaderBytes:]
 	for len(src) > 0 {
-		if len(src) < 4 {
+		if len(src) < 4 || uint64(binary.BigEndian.Uint32(src)) > uint64(len(src)-4) {
 			return nil, decompressCorrupt(CodecSnappy, errSnappyFraming)
 		}
 		n := binary.BigEndian.Uint32(src)
 		src = src[4:]
-		if uint64(n) > uint64(len(src)) {
-			return nil, decompressCorrupt(CodecSnappy, errSnappyFraming)
-		}
 		var err error
 		if dst, err = snappyBlock(dst, src[:n], end, bytesMax); err != nil {
 			return nil, err

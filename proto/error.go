@@ -89,8 +89,7 @@ func CodeOf(err error) (Code, bool) {
 	if err == nil {
 		return CodeNone, true
 	}
-	var code Code
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[Code](err); ok {
 		return code, true
 	}
 	return CodeInternal, false
@@ -103,8 +102,7 @@ func AsError(err error) *Error {
 	if err == nil {
 		return &Error{}
 	}
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e
 	}
 	code, ok := CodeOf(err)

@@ -41,9 +41,7 @@ type RecordIterator struct {
 // records into at most recordBytesMax bytes. Uncompressed records are read in place. It returns the
 // same error as Err.
 func (it *RecordIterator) Reset(b Batch, recordBytesMax int) error {
-	it.index, it.left, it.err = 0, int(b.Count()), nil
-	it.origin = originOf(b)
-	it.cursor = recordCursor{b: b.Records()}
+	it.ResetDecompressed(b, b.Records())
 	if codec := b.Codec(); codec != CodecNone && it.left > 0 {
 		plain, err := Decompress(it.buffer[:0], codec, b.Records(), recordBytesMax)
 		if err != nil {

@@ -19,9 +19,8 @@ func askGuarded[R any, P responseMessage[R]](ctx context.Context, a *Admin, requ
 	}
 	for *epoch = metadata.MetadataEpoch; ; {
 		response, err := ask[R, P](ctx, a, request)
-		var rejection *proto.Error
-		if !errors.As(err, &rejection) || rejection.Code != proto.CodeStaleEpoch ||
-			rejection.Limit <= *epoch {
+		rejection, ok := errors.AsType[*proto.Error](err)
+		if !ok || rejection.Code != proto.CodeStaleEpoch || rejection.Limit <= *epoch {
 			return response, err
 		}
 		*epoch = rejection.Limit
