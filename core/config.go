@@ -287,7 +287,7 @@ func (c *Config) resolve(m Machine) {
 	}
 	kept.resolveFor(m)
 	if MemoryLimitNeeded(kept) <= c.Memory.Limit && kept.Broker.Shards <= kept.tieringShardsMax() &&
-		kept.relationErrors(func(string) bool { return true }) == nil {
+		kept.relationErrors(nil) == nil {
 		*c = kept
 	}
 }

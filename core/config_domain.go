@@ -139,28 +139,21 @@ func (d Domain) duration(text string) (time.Duration, error) {
 
 // problem returns the reason why a value other than auto is outside the domain, or "".
 func (d Domain) problem(v value) string {
+	valid := true
 	switch d.Kind {
 	case KindCount, KindSize, KindDuration, KindRate:
-		if d.Unlimited && v.number == math.MaxInt64 || d.off(v) {
-			return ""
-		}
-		if v.number < d.Min || v.number > d.Max {
-			return "must be " + d.Allowed()
-		}
+		valid = d.Min <= v.number && v.number <= d.Max || d.Unlimited && v.number == math.MaxInt64 || d.off(v)
 	case KindBackoff:
-		for _, step := range v.backoff {
-			if int64(step) < d.Min || int64(step) > d.Max {
-				return "must be " + d.Allowed()
-			}
-		}
+		valid = d.Min <= int64(slices.Min(v.backoff[:])) && int64(slices.Max(v.backoff[:])) <= d.Max
 	case KindChoice:
-		if v.number < 0 || v.number >= int64(len(d.Choices)) {
-			return "must be " + d.Allowed()
-		}
+		valid = 0 <= v.number && v.number < int64(len(d.Choices))
 	case KindText:
 		if d.Check != nil {
 			return d.Check(v.text)
 		}
+	}
+	if !valid {
+		return "must be " + d.Allowed()
 	}
 	return ""
 }

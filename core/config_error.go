@@ -18,16 +18,14 @@ type ConfigError struct {
 // Error returns a single line. The key and value are quoted and truncated, so that no input can
 // break or flood a log line.
 func (f ConfigError) Error() string {
-	var b strings.Builder
-	b.WriteString(Quote(f.Key))
+	text := Quote(f.Key)
 	if f.Value != "" {
-		b.WriteString(" = " + Quote(f.Value))
+		text += " = " + Quote(f.Value)
 	}
 	if f.Source != "" {
-		b.WriteString(" (" + f.Source + ")")
+		text += " (" + f.Source + ")"
 	}
-	b.WriteString(": " + f.Problem)
-	return b.String()
+	return text + ": " + f.Problem
 }
 
 // ConfigErrors is a list of ConfigError values, printed one per line.

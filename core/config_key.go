@@ -58,25 +58,38 @@ const (
 
 // The domains that a broker key and a topic key share.
 var (
-	flushTimeDomain = Domain{Kind: KindDuration, Min: int64(time.Millisecond),
-		Max: int64(time.Hour)}
-	flushBytesDomain    = Domain{Kind: KindSize, Min: int64(4 * KiB), Max: int64(GiB)}
-	retentionTimeDomain = Domain{Kind: KindDuration, Min: int64(time.Second), Max: int64(tenYears),
-		Unlimited: true}
-	retentionBytesDomain = Domain{Kind: KindSize, Min: int64(MiB), Max: int64(1024 * TiB),
-		Unlimited: true}
-	segmentBytesDomain = Domain{Kind: KindSize, Min: int64(MiB), Max: int64(16 * GiB)}
-	segmentTimeDomain  = Domain{Kind: KindDuration, Min: int64(time.Second), Max: int64(tenYears),
-		Unlimited: true}
-	batchBytesDomain     = Domain{Kind: KindSize, Min: int64(KiB), Max: BatchBytesMax}
-	timestampAheadDomain = Domain{Kind: KindDuration, Min: int64(time.Second), Max: int64(tenYears),
-		Unlimited: true}
+	flushTimeDomain      = durationRange(time.Millisecond, time.Hour)
+	flushBytesDomain     = sizeRange(4*KiB, GiB)
+	retentionTimeDomain  = orUnlimited(durationRange(time.Second, tenYears))
+	retentionBytesDomain = orUnlimited(sizeRange(MiB, 1024*TiB))
+	segmentBytesDomain   = sizeRange(MiB, 16*GiB)
+	segmentTimeDomain    = orUnlimited(durationRange(time.Second, tenYears))
+	batchBytesDomain     = sizeRange(KiB, BatchBytesMax)
+	timestampAheadDomain = orUnlimited(durationRange(time.Second, tenYears))
 )
 
 // inMillis returns d for a key that also accepts a plain number of milliseconds.
 func inMillis(d Domain) Domain {
 	d.Millis = true
 	return d
+}
+
+func orUnlimited(d Domain) Domain {
+	d.Unlimited = true
+	return d
+}
+
+func orAuto(d Domain) Domain {
+	d.Auto = true
+	return d
+}
+
+func durationRange(least, most time.Duration) Domain {
+	return Domain{Kind: KindDuration, Min: int64(least), Max: int64(most)}
+}
+
+func sizeRange(least, most Size) Domain {
+	return Domain{Kind: KindSize, Min: int64(least), Max: int64(most)}
 }
 
 // The domains of text values.
@@ -109,13 +122,11 @@ var keys = append([]Key{
 	{"broker.optimize-for", "balanced", Domain{Kind: KindChoice, Choices: optimizeForNames},
 		"Trades CPU time for latency under light load. `balanced` lets requests gather during a commit, for at most 2 ms, if CPU is scarce. `latency` reads each request at once, and keeps pinned reactors spinning instead of sleeping. Shards spin too if a CPU is spare, but replication threads never do. A spinning thread uses a whole CPU even when idle. `cpu` makes a lightly loaded reactor read requests only every 8 ms, so that they share wakeups and fsyncs.",
 		func(c *Config) any { return &c.Broker.OptimizeFor }},
-	{"broker.shutdown-timeout", "30s",
-		Domain{Kind: KindDuration, Min: int64(time.Second), Max: int64(10 * time.Minute)},
+	{"broker.shutdown-timeout", "30s", durationRange(time.Second, 10*time.Minute),
 		"How long the broker may take after SIGTERM to finish in-flight requests and fsync its data.",
 		func(c *Config) any { return &c.Broker.ShutdownTimeout }},
 
-	{"memory.limit", "auto", Domain{Kind: KindSize, Min: int64(memoryLimitMin),
-		Max: int64(16 * TiB), Auto: true},
+	{"memory.limit", "auto", orAuto(sizeRange(memoryLimitMin, 16*TiB)),
 		"Memory budget of the broker. At the limit, it evicts what it safely can, and rejects requests that need more with OVERLOADED. `auto` is half of the cgroup's memory limit, or half of the machine's memory if there is no limit. It is higher if the thread counts that you set need more.",
 		func(c *Config) any { return &c.Memory.Limit }},
 
@@ -142,30 +153,25 @@ var keys = append([]Key{
 		Domain{Kind: KindCount, Min: 1, Max: 1_000_000, Unlimited: true},
 		"Maximum number of client connections from one IP address.",
 		func(c *Config) any { return &c.Network.MaxConnectionsPerIP }},
-	{"network.handshake-timeout", "10s",
-		Domain{Kind: KindDuration, Min: int64(100 * time.Millisecond), Max: int64(5 * time.Minute)},
+	{"network.handshake-timeout", "10s", durationRange(100*time.Millisecond, 5*time.Minute),
 		"How long a new connection has to send its first valid request. When authentication is off, a Kafka client has 10 minutes.",
 		func(c *Config) any { return &c.Network.HandshakeTimeout }},
-	{"network.idle-timeout", "90s", Domain{Kind: KindDuration, Min: int64(time.Second),
-		Max: int64(Day)},
+	{"network.idle-timeout", "90s", durationRange(time.Second, Day),
 		"How long a client may send nothing before the broker closes its connection.",
 		func(c *Config) any { return &c.Network.IdleTimeout }},
-	{"network.keepalive", "30s", Domain{Kind: KindDuration, Min: int64(100 * time.Millisecond),
-		Max: int64(time.Hour)},
+	{"network.keepalive", "30s", durationRange(100*time.Millisecond, time.Hour),
 		"How long a connection may be idle before the broker sends a PING to check that the client is alive.",
 		func(c *Config) any { return &c.Network.Keepalive }},
-	{"network.window-bytes", "8MiB", Domain{Kind: KindSize, Min: RequestBytesMax, Max: int64(GiB)},
+	{"network.window-bytes", "8MiB", sizeRange(RequestBytesMax, GiB),
 		"Maximum total size of the in-flight requests on one connection.",
 		func(c *Config) any { return &c.Network.WindowBytes }},
 	{"network.window-requests", "1024", Domain{Kind: KindCount, Min: 1, Max: 65536},
 		"Maximum number of in-flight requests on one connection.",
 		func(c *Config) any { return &c.Network.WindowRequests }},
-	{"network.slow-reader-timeout", "30s",
-		Domain{Kind: KindDuration, Min: int64(100 * time.Millisecond), Max: int64(time.Hour)},
+	{"network.slow-reader-timeout", "30s", durationRange(100*time.Millisecond, time.Hour),
 		"How long a client may stop reading its responses before the broker closes its connection.",
 		func(c *Config) any { return &c.Network.SlowReaderTimeout }},
-	{"network.send-buffer-max", "8MiB",
-		Domain{Kind: KindSize, Min: RequestBytesMax, Max: int64(GiB)},
+	{"network.send-buffer-max", "8MiB", sizeRange(RequestBytesMax, GiB),
 		"Maximum bytes buffered for sending on one connection. While the buffer is full, the broker reads nothing more from disk for that connection.",
 		func(c *Config) any { return &c.Network.SendBufferMax }},
 
@@ -182,7 +188,7 @@ var keys = append([]Key{
 	{"kafka.advertised-port", "auto", Domain{Kind: KindCount, Min: 1, Max: 65535, Auto: true},
 		"Port that Kafka clients are told to connect to. `auto` is the port that the Kafka listener uses. Set this when the port is mapped to another.",
 		func(c *Config) any { return &c.Kafka.AdvertisedPort }},
-	{"kafka.initial-rebalance-delay", "0s", Domain{Kind: KindDuration, Max: int64(5 * time.Minute)},
+	{"kafka.initial-rebalance-delay", "0s", durationRange(0, 5*time.Minute),
 		"How long a Kafka group delays its first rebalance to wait for more consumers. This avoids repeated rebalances when many consumers start together. Applies to Kafka's classic group protocol.",
 		func(c *Config) any { return &c.Kafka.InitialRebalanceDelay }},
 	{"kafka.promote-two-replicas", "true", Domain{Kind: KindBool},
@@ -215,8 +221,7 @@ var keys = append([]Key{
 		Check: traceURLProblem},
 		"URL of your tracing UI, with `{trace}` in place of the trace ID. The console uses it to link a message's `traceparent` header. `auto` shows no links.",
 		func(c *Config) any { return &c.Admin.TraceURL }},
-	{"admin.sample-interval", "10s", Domain{Kind: KindDuration, Min: int64(time.Second),
-		Max: int64(time.Hour)},
+	{"admin.sample-interval", "10s", durationRange(time.Second, time.Hour),
 		"How often the broker samples its metrics for alerts and charts when nobody is viewing them. Like a scrape of `/metrics`, each sample visits every partition.",
 		func(c *Config) any { return &c.Admin.SampleInterval }},
 
@@ -238,47 +243,37 @@ var keys = append([]Key{
 	{"storage.segment-ms", "7d", inMillis(segmentTimeDomain),
 		"Age at which a partition starts a new segment file. Default for the topic setting segment.ms.",
 		func(c *Config) any { return &c.Storage.SegmentTime }},
-	{"storage.journal-size", "512MiB",
-		Domain{Kind: KindSize, Min: int64(16 * MiB), Max: int64(64 * GiB)},
+	{"storage.journal-size", "512MiB", sizeRange(16*MiB, 64*GiB),
 		"Total size of each shard's journal (its write-ahead log).",
 		func(c *Config) any { return &c.Storage.JournalSize }},
-	{"storage.journal-file-size", "64MiB",
-		Domain{Kind: KindSize, Min: int64(4 * MiB), Max: int64(GiB)},
+	{"storage.journal-file-size", "64MiB", sizeRange(4*MiB, GiB),
 		"Size of one journal file. It must be a multiple of 1MiB.",
 		func(c *Config) any { return &c.Storage.JournalFileSize }},
-	{"storage.min-free", "512MiB", Domain{Kind: KindSize, Min: int64(MiB), Max: int64(16 * TiB)},
+	{"storage.min-free", "512MiB", sizeRange(MiB, 16*TiB),
 		"Minimum free space on the data directory's file system. Below it, producers get STORAGE_FULL. Reading, trimming and deleting still work.",
 		func(c *Config) any { return &c.Storage.MinFree }},
-	{"storage.tail-cache", "auto", Domain{Kind: KindSize, Min: int64(tailCacheMin),
-		Max: int64(16 * TiB), Auto: true},
+	{"storage.tail-cache", "auto", orAuto(sizeRange(tailCacheMin, 16*TiB)),
 		"Memory for caching the newest messages, which serves consumers that are caught up. All shards share this amount. `auto` is 1/16 of memory.limit, plus 1/8 of the part above 16 GiB.",
 		func(c *Config) any { return &c.Storage.TailCache }},
-	{"storage.flush-bytes", "1MiB", Domain{Kind: KindSize, Min: int64(64 * KiB),
-		Max: SegmentExtentBytes},
+	{"storage.flush-bytes", "1MiB", sizeRange(64*KiB, SegmentExtentBytes),
 		"How many bytes of small batches a partition buffers before writing them to its segment. The journal keeps them durable in the meantime.",
 		func(c *Config) any { return &c.Storage.FlushBytes }},
-	{"storage.retention-interval", "1m",
-		Domain{Kind: KindDuration, Min: int64(100 * time.Millisecond), Max: int64(Day)},
+	{"storage.retention-interval", "1m", durationRange(100*time.Millisecond, Day),
 		"How often the broker checks for messages that are past their retention.",
 		func(c *Config) any { return &c.Storage.RetentionInterval }},
-	{"storage.compaction-interval", "5m",
-		Domain{Kind: KindDuration, Min: int64(100 * time.Millisecond), Max: int64(Day)},
+	{"storage.compaction-interval", "5m", durationRange(100*time.Millisecond, Day),
 		"How often the broker checks whether compacted topics need compaction.",
 		func(c *Config) any { return &c.Storage.CompactionInterval }},
-	{"storage.clock-jump-max", "1h", Domain{Kind: KindDuration, Min: int64(time.Second),
-		Max: int64(30 * Day)},
+	{"storage.clock-jump-max", "1h", durationRange(time.Second, 30*Day),
 		"Prevents messages from being deleted early when the system clock is wrong. If the broker seems to have been down for longer than this, retention ignores the downtime, unless the system clock is synchronized (NTP). Clock jumps larger than this are logged.",
 		func(c *Config) any { return &c.Storage.ClockJumpMax }},
-	{"storage.scrub-rate", "auto", Domain{Kind: KindSize, Min: int64(64 * KiB),
-		Max: int64(16 * GiB), Auto: true},
+	{"storage.scrub-rate", "auto", orAuto(sizeRange(64*KiB, 16*GiB)),
 		"Maximum read rate of the scrubber in bytes per second, for all shards together. The scrubber rereads stored data in the background to find corruption while it can still be repaired. `auto` is 8MiB, or more if a pass needs it to finish within storage.scrub-interval or one day, whichever is longer.",
 		func(c *Config) any { return &c.Storage.ScrubRate }},
-	{"storage.scrub-interval", "1d", Domain{Kind: KindDuration, Min: int64(time.Second),
-		Max: int64(tenYears), Unlimited: true},
+	{"storage.scrub-interval", "1d", orUnlimited(durationRange(time.Second, tenYears)),
 		"Minimum time between the starts of two scrubber passes. With `unlimited`, the scrubber runs only when you run `pulsectl scrub start`.",
 		func(c *Config) any { return &c.Storage.ScrubInterval }},
-	{"storage.max-queue-delay", "400us", Domain{Kind: KindDuration, Min: int64(100 * time.Microsecond),
-		Max: int64(time.Second), Unlimited: true},
+	{"storage.max-queue-delay", "400us", orUnlimited(durationRange(100*time.Microsecond, time.Second)),
 		"Target for how long large writes and reads may delay a small `sync` message at the disk. A higher value gives bulk traffic more throughput while small producers are active. `unlimited` turns disk scheduling off.",
 		func(c *Config) any { return &c.Storage.QueueDelayMax }},
 
@@ -291,8 +286,7 @@ var keys = append([]Key{
 	{"durability.flush-bytes", "16MiB", flushBytesDomain,
 		"With `batch` durability, the most bytes that may be waiting for fsync. Default for the topic setting flush.bytes.",
 		func(c *Config) any { return &c.Durability.FlushBytes }},
-	{"durability.burst-time", "5s", Domain{Kind: KindDuration, Min: int64(time.Millisecond),
-		Max: int64(time.Minute)},
+	{"durability.burst-time", "5s", durationRange(time.Millisecond, time.Minute),
 		"With `none` durability, a standalone broker absorbs bursts by buffering messages in memory. A crash loses the buffered messages. The buffer holds as much as the disk can write in this amount of time, up to 3/8 of (memory.limit - 1GiB). This setting is capped at a quarter of broker.shutdown-timeout, so that a shutdown can flush the buffer.",
 		func(c *Config) any { return &c.Durability.BurstTime }},
 
@@ -317,26 +311,22 @@ var keys = append([]Key{
 		Check: clusterNameProblem},
 		"Name of the cluster, such as `production`. Use the same name on every node. A new node joins only a cluster with this name, so a wrong seed address can't put it in another cluster. The name is not a secret and doesn't replace TLS. `auto` means no name.",
 		func(c *Config) any { return &c.Cluster.Name }},
-	{"cluster.clock-skew-max", "1m", Domain{Kind: KindDuration, Min: int64(5 * time.Second),
-		Max: int64(Day)},
+	{"cluster.clock-skew-max", "1m", durationRange(5*time.Second, Day),
 		"How far this node's clock may differ from the clocks of most nodes. If it differs more, the node uses their time, transfers partition leadership to other nodes and raises an alert.",
 		func(c *Config) any { return &c.Cluster.ClockSkewMax }},
 	{"cluster.replication-threads", "auto", Domain{Kind: KindCount, Min: 1, Max: ShardsMax, Auto: true},
 		"Number of threads that send and receive replicated data. At most one runs for each shard. `auto` is one per four shards. With cluster.cert-file, it is up to one per two shards, as long as CPUs remain for four reactors, or for broker.reactors if you set it. Nodes can have different values.",
 		func(c *Config) any { return &c.Cluster.ReplicationThreads }},
-	{"cluster.copy-rate", "unlimited", Domain{Kind: KindSize, Min: int64(MiB),
-		Max: int64(16 * GiB), Unlimited: true},
+	{"cluster.copy-rate", "unlimited", orUnlimited(sizeRange(MiB, 16*GiB)),
 		"Maximum bytes per second that this node sends to new replicas. Each shard gets an equal share. Existing replicas that are catching up are not limited. A replica move finishes only if this rate exceeds the partition's write rate.",
 		func(c *Config) any { return &c.Cluster.CopyRate }},
-	{"cluster.rebuild-after", "unlimited", Domain{Kind: KindDuration, Min: int64(10 * time.Second),
-		Max: int64(30 * Day), Unlimited: true},
+	{"cluster.rebuild-after", "unlimited", orUnlimited(durationRange(10*time.Second, 30*Day)),
 		"How long a node may be down before its replicas are rebuilt on other nodes. Set it longer than your longest planned maintenance. The controller's value applies, so use the same value on every node.",
 		func(c *Config) any { return &c.Cluster.RebuildAfter }},
 	{"cluster.demote-slow-nodes", "true", Domain{Kind: KindBool},
 		"Move leaders and the controller off a node that is much slower than the others. If this is off, the alert NodeSlow still fires, except for a node that is only far away. The controller's value applies, so use the same value on every node.",
 		func(c *Config) any { return &c.Cluster.DemoteSlowNodes }},
-	{"cluster.suspect-timeout", "5m", Domain{Kind: KindDuration, Min: int64(time.Second),
-		Max: int64(30 * Day), Unlimited: true},
+	{"cluster.suspect-timeout", "5m", orUnlimited(durationRange(time.Second, 30*Day)),
 		"How long a partition waits for all of its replicas after a power loss. When this time is up, it continues with a majority of them and loses any messages that only the missing replicas had. Applies to `batch` and `none` durability.",
 		func(c *Config) any { return &c.Cluster.SuspectTimeout }},
 	{"cluster.force-controller", "auto", Domain{Kind: KindCount, Min: 1, Max: 1<<31 - 1,
@@ -398,33 +388,28 @@ var keys = append([]Key{
 		"What happens to a batch when memory is short. `reject` returns OVERLOADED immediately, and the client retries. `delay` holds the batch until there is room or the request times out. `throttle` delays batches by up to 100ms once a partition uses half of the memory that producer.partition-max allows, and rejects them at the limit. Default for the topic setting producer.overload.",
 		func(c *Config) any { return &c.Producer.Overload }},
 	{"producer.partition-max", "auto",
-		Domain{Kind: KindSize, Min: int64(partitionMaxMin), Max: int64(16 * TiB), Auto: true},
+		orAuto(sizeRange(partitionMaxMin, 16*TiB)),
 		"Maximum memory per partition for batches that have not yet reached their durability level. A single batch is accepted even if it is larger. `auto` is memory.limit / (32 x shards).",
 		func(c *Config) any { return &c.Producer.PartitionMax }},
-	{"producer.expiry", "7d", Domain{Kind: KindDuration, Min: int64(time.Minute),
-		Max: int64(tenYears)},
+	{"producer.expiry", "7d", durationRange(time.Minute, tenYears),
 		"How long a partition remembers an idle idempotent producer. After that, the producer's retries are not detected as duplicates. Gaps of over an hour in which nobody writes to the partition don't count as idle time.",
 		func(c *Config) any { return &c.Producer.Expiry }},
 
 	{"consumer.max-fetch-messages", "100000", Domain{Kind: KindCount, Min: 1, Max: 10_000_000},
 		"Maximum number of messages in a fetch response, even if the client asks for more. Batches are never split, so the last batch may exceed the limit.",
 		func(c *Config) any { return &c.Consumer.MaxFetchMessages }},
-	{"consumer.max-fetch-bytes", "16MiB",
-		Domain{Kind: KindSize, Min: int64(4 * KiB), Max: int64(GiB)},
+	{"consumer.max-fetch-bytes", "16MiB", sizeRange(4*KiB, GiB),
 		"Maximum size of a fetch response, even if the client asks for more. A batch larger than this is returned on its own.",
 		func(c *Config) any { return &c.Consumer.MaxFetchBytes }},
-	{"consumer.max-fetch-wait", "30s",
-		Domain{Kind: KindDuration, Min: int64(time.Millisecond), Max: int64(time.Hour)},
+	{"consumer.max-fetch-wait", "30s", durationRange(time.Millisecond, time.Hour),
 		"Maximum time that a fetch waits for new messages, even if the client asks for longer.",
 		func(c *Config) any { return &c.Consumer.MaxFetchWait }},
 
-	{"offsets.retention", "7d", Domain{Kind: KindDuration, Min: int64(time.Second),
-		Max: int64(tenYears)},
+	{"offsets.retention", "7d", durationRange(time.Second, tenYears),
 		"How long committed offsets are kept for a consumer group that has no consumers and makes no commits.",
 		func(c *Config) any { return &c.Offsets.Retention }},
 
-	{"transactions.timeout-max", "1h", Domain{Kind: KindDuration, Min: int64(time.Second),
-		Max: int64(24 * time.Hour)},
+	{"transactions.timeout-max", "1h", durationRange(time.Second, 24*time.Hour),
 		"The longest transaction timeout that a client may ask for. An open transaction holds back the consumers of its partitions.",
 		func(c *Config) any { return &c.Transactions.TimeoutMax }},
 

@@ -47,8 +47,7 @@ func ParseConfig(settings []Setting, machine Machine) (Config, ConfigErrors) {
 	c.Kafka.Optional = last["kafka.port"].Key == ""
 	c.resolve(machine)
 	// Skip relations that involve an invalid value. They would only repeat its error.
-	understood := func(name string) bool { return !invalid[name] }
-	conflicts := c.relationErrors(understood)
+	conflicts := c.relationErrors(invalid)
 	if len(invalid) == 0 {
 		conflicts = append(conflicts, c.listenerErrors()...)
 	}

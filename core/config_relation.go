@@ -129,13 +129,11 @@ var relations = append([]Relation{
 // Relations returns the declarations in the order in which they are listed.
 func Relations() []Relation { return slices.Clone(relations) }
 
-// relationErrors checks every relation whose keys are all usable.
-func (c *Config) relationErrors(usable func(name string) bool) ConfigErrors {
+// relationErrors checks every relation that involves none of the invalid keys.
+func (c *Config) relationErrors(invalid map[string]bool) ConfigErrors {
 	var errs ConfigErrors
 	for _, r := range relations {
-		if !usable(r.Key) || slices.ContainsFunc(r.With, func(name string) bool {
-			return !usable(name)
-		}) {
+		if invalid[r.Key] || slices.ContainsFunc(r.With, func(name string) bool { return invalid[name] }) {
 			continue
 		}
 		if problem := r.problem(c); problem != "" {

@@ -54,12 +54,10 @@ const (
 )
 
 var (
-	localRetentionTimeDomain = Domain{Kind: KindDuration, Max: int64(tenYears), Unlimited: true,
-		Millis: true}
-	localRetentionBytesDomain = Domain{Kind: KindSize, Max: int64(1024 * TiB), Unlimited: true}
-	restorePointDomain        = Domain{Kind: KindDuration, Min: int64(10 * time.Second),
-		Max: int64(30 * Day), Millis: true}
-	remoteRateDomain = Domain{Kind: KindSize, Min: int64(64 * KiB), Max: int64(TiB), Unlimited: true}
+	localRetentionTimeDomain  = inMillis(orUnlimited(durationRange(0, tenYears)))
+	localRetentionBytesDomain = orUnlimited(sizeRange(0, 1024*TiB))
+	restorePointDomain        = inMillis(durationRange(10*time.Second, 30*Day))
+	remoteRateDomain          = orUnlimited(sizeRange(64*KiB, TiB))
 )
 
 var remoteKeys = []Key{
@@ -78,7 +76,7 @@ var remoteKeys = []Key{
 	{"remote.credentials", RemoteCredentialsEnv, Domain{Kind: KindText, Noun: "path, env or iam", Check: pathProblem},
 		"Source of the S3 credentials. A path names a file in the format of `~/.aws/credentials`, which is read again every minute. `env` reads AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN. `iam` uses the role of the pod, container or EC2 instance.",
 		func(c *Config) any { return &c.Remote.Credentials }},
-	{"remote.memory", "auto", Domain{Kind: KindSize, Min: int64(RemoteMemoryPerShardMin), Max: int64(TiB), Auto: true},
+	{"remote.memory", "auto", orAuto(sizeRange(RemoteMemoryPerShardMin, TiB)),
 		"Memory for tiered topics. It is part of memory.limit, and the broker never uses more than 3/16 of that limit for it. Half is for uploads, and half caches records that were read from the bucket. None is used until a topic is tiered. `auto` is 1/16 of memory.limit, and at least 48MiB for each shard.",
 		func(c *Config) any { return &c.Remote.Memory }},
 	{"remote.log.manager.copy.max.bytes.per.second", "unlimited", remoteRateDomain,
@@ -87,10 +85,10 @@ var remoteKeys = []Key{
 	{"remote.log.manager.fetch.max.bytes.per.second", "unlimited", remoteRateDomain,
 		"Most bytes that this node downloads per second.",
 		func(c *Config) any { return &c.Remote.FetchRate }},
-	{"remote.verify-interval", "90d", Domain{Kind: KindDuration, Min: int64(7 * Day), Max: int64(tenYears), Unlimited: true},
+	{"remote.verify-interval", "90d", orUnlimited(durationRange(7*Day, tenYears)),
 		"How often each object in the bucket is downloaded to check its contents. Leaders check a share of their objects every week. With `unlimited`, only `pulsectl remote verify` does so.",
 		func(c *Config) any { return &c.Remote.VerifyInterval }},
-	{"remote.sweep-interval", "1h", Domain{Kind: KindDuration, Min: int64(time.Second), Max: int64(time.Hour)},
+	{"remote.sweep-interval", "1h", durationRange(time.Second, time.Hour),
 		"How often each partition deletes its expired objects from the bucket. Lower it to test retention. A deleted topic's objects are always kept for an hour.",
 		func(c *Config) any { return &c.Remote.SweepInterval }},
 	{"remote.storage.enable", "false", Domain{Kind: KindBool},

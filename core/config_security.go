@@ -283,7 +283,7 @@ var securityKeys = []Key{
 	{"audit.dir", "auto", Domain{Kind: KindText, Noun: "path", Auto: true, Check: pathProblem},
 		"Directory for the audit log. `auto` is the `audit` directory inside storage.data-dir.",
 		func(c *Config) any { return &c.Audit.Dir }},
-	{"audit.file-size", "64MiB", Domain{Kind: KindSize, Min: int64(64 * KiB), Max: int64(4 * GiB)},
+	{"audit.file-size", "64MiB", sizeRange(64*KiB, 4*GiB),
 		"Size at which the audit log starts a new file.",
 		func(c *Config) any { return &c.Audit.FileSize }},
 	{"audit.files", "16", Domain{Kind: KindCount, Min: 2, Max: 10_000},

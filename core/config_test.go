@@ -318,5 +318,5 @@ func (c *Config) Validate() ConfigErrors {
 			errs = append(errs, ConfigError{Key: key.Name, Value: key.format(v), Problem: problem})
 		}
 	}
-	return slices.Concat(errs, c.relationErrors(func(string) bool { return true }), c.listenerErrors())
+	return slices.Concat(errs, c.relationErrors(nil), c.listenerErrors())
 }

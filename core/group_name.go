@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 )
@@ -17,26 +18,28 @@ const GroupsPartitions = 16
 // GroupNameProblem returns the reason why a group name is invalid, or "". A name must be printable
 // on one line.
 func GroupNameProblem(name string) string {
-	allowed := fmt.Sprintf("use 1 to %d bytes of UTF-8 without control characters",
-		GroupNameBytesMax)
-	switch {
-	case name == "":
-		return "the group name is empty; " + allowed
-	case len(name) > GroupNameBytesMax:
-		return fmt.Sprintf("group name %s is too long; %s", Quote(name), allowed)
-	case !utf8.ValidString(name):
-		return fmt.Sprintf("group name %s is not UTF-8; %s", Quote(name), allowed)
-	case !printable(name):
-		return fmt.Sprintf("group name %s contains an invalid character; %s", Quote(name), allowed)
+	if name == "" {
+		return fmt.Sprintf("the group name is empty; "+nameAllowed, GroupNameBytesMax)
 	}
-	return ""
+	return nameProblem("group name", name, GroupNameBytesMax)
 }
 
-func printable(text string) bool {
-	for _, c := range text {
-		if !unicode.IsPrint(c) {
-			return false
-		}
+const nameAllowed = "use 1 to %d bytes of UTF-8 without control characters"
+
+// nameProblem returns the reason why a name is not short, printable text, or "".
+func nameProblem(noun, name string, bytesMax int) string {
+	problem := ""
+	switch {
+	case name == "":
+		problem = "is empty"
+	case len(name) > bytesMax:
+		problem = "is too long"
+	case !utf8.ValidString(name):
+		problem = "is not UTF-8"
+	case strings.ContainsFunc(name, func(c rune) bool { return !unicode.IsPrint(c) }):
+		problem = "contains an invalid character"
+	default:
+		return ""
 	}
-	return true
+	return fmt.Sprintf("%s %s %s; "+nameAllowed, noun, Quote(name), problem, bytesMax)
 }

@@ -175,8 +175,7 @@ var topicKeys = []TopicKey{
 	{"queue.window.max", "", Domain{Kind: KindCount, Min: 1, Max: QueueWindowMax},
 		"How many jobs a queue group may have in flight in a partition. Jobs that wait for a retry, a snooze, their key or the dead-letter topic don't count.",
 		func(c *TopicConfig) any { return &c.Queue.WindowMax }},
-	{"queue.ack.timeout.ms", "", Domain{Kind: KindDuration, Min: int64(QueueAckTimeoutMin),
-		Max: int64(QueueAckTimeoutMax), Millis: true},
+	{"queue.ack.timeout.ms", "", inMillis(durationRange(QueueAckTimeoutMin, QueueAckTimeoutMax)),
 		"Default lease time (visibility timeout): how long a worker has to finish a job before it is delivered again. A worker can request a different time.",
 		func(c *TopicConfig) any { return &c.Queue.AckTimeout }},
 	{"queue.max.deliveries", "", deliveriesDomain,
@@ -206,14 +205,13 @@ var topicKeys = []TopicKey{
 	{"dead.letter.topic", "", deadLetterDomain,
 		"Topic that receives jobs that have failed permanently. It must exist and must not be compacted. If this is empty, failed jobs stay in their partition until you requeue or discard them.",
 		func(c *TopicConfig) any { return &c.Queue.DeadLetterTopic }},
-	{"message.ttl.ms", "", Domain{Kind: KindDuration, Min: int64(time.Millisecond),
-		Max: int64(tenYears), Unlimited: true, Millis: true},
+	{"message.ttl.ms", "", inMillis(orUnlimited(durationRange(time.Millisecond, tenYears))),
 		"Time to live, counted from when a message is stored. An expired message is no longer delivered, and retention removes it.",
 		func(c *TopicConfig) any { return &c.Message.TTL }},
 	{"queue.expired", "", Domain{Kind: KindChoice, Choices: expiredPolicies},
 		"What a queue group does with an expired job: `drop` discards it, and `dead-letter` treats it as if its last attempt had failed. With `dead-letter`, expired messages stay on disk for retention.ms.",
 		func(c *TopicConfig) any { return &c.Message.Expired }},
-	{"dedup.window.ms", "", Domain{Kind: KindDuration, Max: int64(30 * Day), Millis: true},
+	{"dedup.window.ms", "", inMillis(durationRange(0, 30*Day)),
 		"How long the topic remembers a stored message's ID and drops new messages with the same ID. 0 turns deduplication off.",
 		func(c *TopicConfig) any { return &c.Message.DedupWindow }},
 	{"remote.storage.enable", "remote.storage.enable", Domain{Kind: KindBool},
@@ -264,8 +262,7 @@ var topicKeys = []TopicKey{
 }
 
 func compactionTimeDomain(least time.Duration) Domain {
-	return Domain{Kind: KindDuration, Min: int64(least), Max: int64(tenYears), Unlimited: true,
-		Millis: true}
+	return inMillis(orUnlimited(durationRange(least, tenYears)))
 }
 
 // TopicKeys returns the declarations in the order in which they are listed.

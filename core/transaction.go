@@ -2,9 +2,7 @@ package core
 
 import (
 	"encoding/binary"
-	"fmt"
 	"time"
-	"unicode/utf8"
 )
 
 // TransactionsTopic stores the state of transactional IDs. The leader of an ID's partition is the
@@ -120,19 +118,5 @@ func ParseIntentID(b []byte) IntentID {
 // TransactionalIDProblem returns the reason why a transactional ID or an SDK's name for one is
 // invalid, or "".
 func TransactionalIDProblem(id string, bytesMax int) string {
-	problem := ""
-	switch {
-	case id == "":
-		problem = "is empty"
-	case len(id) > bytesMax:
-		problem = "is too long"
-	case !utf8.ValidString(id):
-		problem = "is not UTF-8"
-	case !printable(id):
-		problem = "contains an invalid character"
-	default:
-		return ""
-	}
-	return fmt.Sprintf("transactional ID %s %s; use 1 to %d bytes of UTF-8 without control characters",
-		Quote(id), problem, bytesMax)
+	return nameProblem("transactional ID", id, bytesMax)
 }

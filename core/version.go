@@ -15,11 +15,10 @@ const Release = "0.7.0"
 var Version string
 
 func init() {
-	if Version != "" {
-		return
+	if Version == "" {
+		info, _ := debug.ReadBuildInfo()
+		Version = versionOf(info)
 	}
-	info, _ := debug.ReadBuildInfo()
-	Version = versionOf(info)
 }
 
 // versionOf returns the version of a program's main module, or of the checkout that it was built

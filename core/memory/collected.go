@@ -24,10 +24,9 @@ func (p *Pool) Collected(use Use) *Collected { return &Collected{Shared: p.Share
 // Allocate calls allocate with the free memory until it reports that this was enough, or the timeout has passed.
 // Between attempts it runs the garbage collector. The function passes its buffer to Track.
 func (c *Collected) Allocate(timeout time.Duration, allocate func(room int) (enough bool)) {
-	for deadline := time.Now().Add(timeout); !c.attempt(allocate); time.Sleep(retryInterval) {
-		if !time.Now().Before(deadline) {
-			return
-		}
+	deadline := time.Now().Add(timeout)
+	for !c.attempt(allocate) && time.Now().Before(deadline) {
+		time.Sleep(retryInterval)
 	}
 }
 
