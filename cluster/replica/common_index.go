@@ -4,7 +4,6 @@ import (
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 // lastCommonIndex returns the last index at which this log matches another replica's log, as
@@ -19,17 +18,12 @@ func lastCommonIndex(log Log, a *response) core.Index {
 	for _, theirs := range a.starts[:a.count] {
 		i := sort.Search(len(starts), func(i int) bool { return starts[i].Term >= theirs.Term })
 		if i < len(starts) && starts[i].Term == theirs.Term {
-			return min(end, termEnd(starts, i, last))
+			if i+1 < len(starts) {
+				last = starts[i+1].Index - 1 // the term ends there in this log
+			}
+			return min(end, last)
 		}
 		end = theirs.Index - 1
 	}
 	return 0
-}
-
-// termEnd returns the last index of a log's i-th term.
-func termEnd(starts []format.EpochStart, i int, last core.Index) core.Index {
-	if i+1 < len(starts) {
-		return starts[i+1].Index - 1
-	}
-	return last
 }

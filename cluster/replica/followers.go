@@ -90,9 +90,7 @@ func (l *Replicated) InSync(node core.NodeID) bool {
 }
 
 // IsReachable reports whether a node is this one or was heard from recently.
-func (l *Replicated) IsReachable(node core.NodeID) bool {
-	return node == l.replicator.id || !l.replicator.node(node).unreachable
-}
+func (l *Replicated) IsReachable(node core.NodeID) bool { return l.replicator.reaches(node) }
 
 // KeepsUp reports whether this node follows a reachable leader and is not far behind it.
 func (l *Replicated) KeepsUp() bool {

@@ -143,8 +143,7 @@ func (a *response) describeLog(log Log) {
 }
 
 func appendResponse(b []byte, a *response) []byte {
-	b = binary.BigEndian.AppendUint64(b, uint64(a.partition))
-	b = binary.BigEndian.AppendUint32(b, uint32(a.epoch))
+	b = appendPromiseRequest(b, promiseRequest{a.partition, a.epoch})
 	b = appendPosition(b, a.last)
 	b = append(b, a.flags, a.count)
 	for _, s := range a.starts[:a.count] {
@@ -186,8 +185,7 @@ type logRange struct {
 }
 
 func appendLogRange(b []byte, s logRange) []byte {
-	b = binary.BigEndian.AppendUint64(b, uint64(s.partition))
-	b = binary.BigEndian.AppendUint32(b, uint32(s.epoch))
+	b = appendPromiseRequest(b, promiseRequest{s.partition, s.epoch})
 	return appendPosition(b, s.prev)
 }
 
@@ -208,8 +206,7 @@ type confirm struct {
 }
 
 func appendConfirm(b []byte, c confirm) []byte {
-	b = binary.BigEndian.AppendUint64(b, uint64(c.partition))
-	b = binary.BigEndian.AppendUint32(b, uint32(c.epoch))
+	b = appendPromiseRequest(b, promiseRequest{c.partition, c.epoch})
 	return binary.BigEndian.AppendUint32(b, c.round)
 }
 

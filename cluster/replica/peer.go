@@ -111,11 +111,10 @@ func (r *Replicator) Connected(node core.NodeID, shards int) {
 	n.shards, n.lastHeard = shards, r.now
 	n.inflight.reset()
 	for i := range r.partitions {
-		if p := &r.partitions[i]; p.id != 0 {
-			if at := p.followerIndex(node); at >= 0 {
-				r.requestPromise(p, &p.followers[at])
-				r.requestConfirmation(p, &p.followers[at])
-			}
+		p := &r.partitions[i]
+		if at := p.followerIndex(node); p.id != 0 && at >= 0 {
+			r.requestPromise(p, &p.followers[at])
+			r.requestConfirmation(p, &p.followers[at])
 		}
 	}
 }

@@ -51,13 +51,6 @@ func (p *partition) hasAllCommitted() bool {
 	if p.leading() {
 		return p.log.DurableIndex() >= max(p.commit, p.epochStart)
 	}
-	all, promised := 0, 0
-	for _, m := range p.members {
-		if m.flags&isBase != 0 {
-			if all++; m.flags&hasPromised != 0 {
-				promised++
-			}
-		}
-	}
+	all, promised := p.count(isBase, hasPromised)
 	return p.IsOpening() && !p.baseReduced && 2*promised >= all && p.log.DurableIndex() >= p.log.Last().Index
 }

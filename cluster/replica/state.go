@@ -87,7 +87,19 @@ func (s *State) member(node core.NodeID) *quorumMember {
 // majority looks at the members that have the flag given as set. It reports whether more than half
 // of them also have the flag given as done.
 func (s *State) majority(set, done memberFlags) bool {
-	all, have := 0, 0
+	all, have := s.count(set, done)
+	return 2*have > all
+}
+
+// The all method is like majority, but requires the done flag of every member of the set. It
+// returns false for an empty set.
+func (s *State) all(set, done memberFlags) bool {
+	all, have := s.count(set, done)
+	return all > 0 && have == all
+}
+
+// count returns the size of a set, and how many of its members have the flag done.
+func (s *State) count(set, done memberFlags) (all, have int) {
 	for i := range s.members {
 		if is := s.members[i].flags; is&set != 0 {
 			all++
@@ -96,21 +108,7 @@ func (s *State) majority(set, done memberFlags) bool {
 			}
 		}
 	}
-	return 2*have > all
-}
-
-// The all method is like majority, but requires the done flag of every member of the set. It
-// returns false for an empty set.
-func (s *State) all(set, done memberFlags) bool {
-	some := false
-	for i := range s.members {
-		if is := s.members[i].flags; is&set != 0 {
-			if some = is&done != 0; !some {
-				return false
-			}
-		}
-	}
-	return some
+	return all, have
 }
 
 // Voters returns the voters of the epoch that this replica opens or leads.

@@ -73,7 +73,7 @@ func (r *Replicator) Tick(now int64) {
 		}
 		switch {
 		case p.id == 0 || p.role == roleFollower:
-		case !p.reachesQuorum(r):
+		case !p.HasQuorum(r.reaches):
 			r.resign(Slot(i), p)
 		case check:
 			r.checkLeader(Slot(i), p)
@@ -95,12 +95,8 @@ func (p *partition) checkDisk() (stalled bool) {
 // Stalled reports whether this shard's disk is making no progress, so other nodes should lead.
 func (r *Replicator) Stalled() bool { return r.stalled }
 
-// reachesQuorum reports whether a quorum was heard from recently.
-func (p *partition) reachesQuorum(r *Replicator) bool {
-	return p.HasQuorum(func(node core.NodeID) bool {
-		return node == r.id || !r.node(node).unreachable
-	})
-}
+// reaches reports whether a node is this one, or has been heard from recently.
+func (r *Replicator) reaches(node core.NodeID) bool { return node == r.id || !r.node(node).unreachable }
 
 // checkLeader is a leader's periodic check. It retries requests that got no response.
 func (r *Replicator) checkLeader(s Slot, p *partition) {
