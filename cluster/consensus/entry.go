@@ -3,7 +3,6 @@ package consensus
 import (
 	"github.com/pulsemq/pulsemq/core"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 )
 
 // toRaft converts entries to raft's type.
@@ -35,10 +34,4 @@ func fromRaft(entries []*raftpb.Entry) []Entry {
 			Payload: e.Data}
 	}
 	return list
-}
-
-// unmarshal decodes a membership change from the log. Only this package writes them.
-func unmarshal(b []byte, change *raftpb.ConfChangeV2) {
-	err := proto.Unmarshal(b, change)
-	core.Assert(err == nil, "a membership change in the metadata log must be readable")
 }

@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
+	"google.golang.org/protobuf/proto"
 )
 
 const (
@@ -242,10 +243,8 @@ func (g *Group) write(m *message) {
 			Members: membersOf(meta.GetConfState()), State: s.GetData()}
 		g.last = w.Snapshot.Index
 	}
-	if n := len(w.Entries); n > 0 {
-		g.last = w.Entries[n-1].Index
-	}
 	for _, e := range w.Entries {
+		g.last = e.Index
 		if e.Kind == EntryMembers {
 			g.change = position{e.Index, e.Term}
 		}
@@ -274,7 +273,8 @@ func (g *Group) apply(e *raftpb.Entry) {
 	switch e.GetType() {
 	case raftpb.EntryConfChangeV2:
 		change := &raftpb.ConfChangeV2{}
-		unmarshal(e.Data, change)
+		err := proto.Unmarshal(e.Data, change)
+		core.Assert(err == nil, "a membership change in the metadata log must be readable")
 		g.members = membersOf(g.raft.ApplyConfChange(change))
 	default:
 		if done {

@@ -65,10 +65,9 @@ func (g *Group) Step(from core.NodeID, b []byte) error {
 		return ErrMessage
 	}
 	kind, body := b[0], b[1:]
-	if kind == messageRaft {
-		return g.stepRaft(from, body)
-	}
 	switch {
+	case kind == messageRaft:
+		return g.stepRaft(from, body)
 	case kind == messageProposal && len(body) > 8:
 		g.handleProposal(from, Token(binary.BigEndian.Uint64(body)), body[8:])
 	case kind == messageAccepted && len(body) == 8+12:

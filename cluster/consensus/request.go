@@ -128,15 +128,13 @@ func (g *Group) handleProposal(from core.NodeID, token Token, command []byte) {
 	if g.seenProposals[from].isDuplicate(token) {
 		return
 	}
-	at, err := position{}, error(ErrNoLeader)
+	response := appendToken(messageRejected, token)
 	if g.current().Leader == g.node {
-		at, err = g.append(command)
+		if at, err := g.append(command); err == nil {
+			response = appendPosition(appendToken(messageAccepted, token), at)
+		}
 	}
-	if err != nil {
-		g.links.Send(from, appendToken(messageRejected, token))
-		return
-	}
-	g.links.Send(from, appendPosition(appendToken(messageAccepted, token), at))
+	g.links.Send(from, response)
 }
 
 // handleAccepted handles the leader's report of a proposal's log position.

@@ -28,15 +28,12 @@ func (w *Write) Append(b []byte) []byte {
 	if s := w.Snapshot; s == nil {
 		b = append(b, 0)
 	} else {
-		b = binary.BigEndian.AppendUint64(append(b, 1), uint64(s.Index))
-		b = binary.BigEndian.AppendUint32(b, uint32(s.Term))
+		b = appendPosition(append(b, 1), position{s.Index, s.Term})
 		b = appendBytes(s.Members.Append(b), s.State)
 	}
 	b = binary.BigEndian.AppendUint32(b, uint32(len(w.Entries)))
-	for i := range w.Entries {
-		e := &w.Entries[i]
-		b = binary.BigEndian.AppendUint64(b, uint64(e.Index))
-		b = binary.BigEndian.AppendUint32(b, uint32(e.Term))
+	for _, e := range w.Entries {
+		b = appendPosition(b, position{e.Index, e.Term})
 		b = appendBytes(append(b, byte(e.Kind)), e.Payload)
 	}
 	return b

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -32,13 +33,10 @@ func (p *partition) checkOffloaded(ctx context.Context, s *source) error {
 
 func (c *offloadedCheck) checkAll(ctx context.Context, entries object.Entries) error {
 	for _, e := range entries.From(c.source.State().LogStart) {
-		err := c.check(ctx, &e)
-		if !point.Unusable(err) {
-			if err != nil {
-				return err
-			}
-		} else if c.bad++; c.first == "" {
-			c.first = e.Key(c.id)
+		if err := c.check(ctx, &e); point.Unusable(err) {
+			c.bad, c.first = c.bad+1, cmp.Or(c.first, e.Key(c.id))
+		} else if err != nil {
+			return err
 		}
 	}
 	return nil
