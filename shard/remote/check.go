@@ -14,13 +14,6 @@ import (
 // rest.
 const pointKeysMax = 1000
 
-// check is the comparison of the bucket with the log. If the newest restore point is not from the
-// log's history, the log has lost entries or another cluster writes to the bucket. Uploading or
-// deleting could then destroy the only copy of some records.
-type check struct {
-	passed bool // the first check has passed
-}
-
 // takeOver notes how long the log was before this copy served. A single broker keeps its epoch across
 // a clean restart, so a fenced log may since have grown past the foreign restore point. No restore
 // point can be trusted then.
@@ -55,16 +48,19 @@ func (s *session) checkFirst() {
 			if s.hasOffloaded() {
 				found = nil // see last_point.go
 			}
-			s.delete(s.pointKeys(found), func() { s.check.passed = true })
+			s.delete(s.pointKeys(found), func() { s.checked = true })
 			return
 		}
-		s.check.passed = true
+		s.checked = true
 		s.adoptPoints(found)
 	})
 }
 
 // checkPoints lists the restore points. If the newest one is from this log, it calls passed with the
 // newest ones in ascending order. Otherwise it fences the partition.
+//
+// If the newest restore point is not from the log's history, the log has lost entries or another
+// cluster writes to the bucket. Uploading or deleting could then destroy the only copy of some records.
 func (s *session) checkPoints(passed func([]object.PointName)) {
 	var found []object.PointName
 	s.list(object.PointPrefix(s.cluster, s.ID), "", func(keys []core.BucketKey, next func()) {

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -64,12 +65,7 @@ func describeUploads(d *proto.RemotePartition, s *Status) {
 	d.BlockingTransaction, d.FencedBy, d.LastError = s.BlockedBy, s.FencedBy, errorText(s.LastErr)
 	d.Verifying, d.VerifyError = s.Verifying, errorText(s.VerifyErr)
 	d.MissingObjects, d.MissingKey = uint32(s.MissingObjects), s.MissingKey
-	if s.PointTime != 0 {
-		d.RestorePointMs = s.PointTime
-	}
-	if s.VerifiedTime != 0 {
-		d.VerifiedMs = s.VerifiedTime
-	}
+	d.RestorePointMs, d.VerifiedMs = cmp.Or(s.PointTime, -1), cmp.Or(s.VerifiedTime, -1)
 }
 
 // errorTextMax limits an error's text in a response. It can quote the bucket's server, and a response

@@ -37,7 +37,7 @@ func (s *session) stepManifest() {
 		return
 	}
 	m.announcing = m.announcing && m.dirty
-	if m.draft.Fenced && s.check.passed {
+	if m.draft.Fenced && s.checked {
 		m.draft.Fenced, m.dirty = false, true
 	}
 	if !m.dirty || s.rewrites.running { // otherwise new pages could postpone the frame forever

@@ -84,7 +84,8 @@ func (s *session) stepObjects() {
 		return
 	}
 	if s.needsFirstRewrite() {
-		s.requestRewrite()
+		s.rewrites.wanted = true
+		s.wake()
 		return
 	}
 	bufferBytes := int64(core.SlabClassBytes(int(min(objectBytes, bufferBytesMax))))

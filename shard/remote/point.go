@@ -216,11 +216,6 @@ func compareEntries(a, b object.PointName) int {
 
 // olderThan returns the restore points of earlier entries. Two of the same entry must not delete each
 // other, because a delete may take effect late.
-func olderThan(names []object.PointName, newest object.PointName) (older []object.PointName) {
-	for _, name := range names {
-		if compareEntries(name, newest) < 0 {
-			older = append(older, name)
-		}
-	}
-	return older
+func olderThan(names []object.PointName, newest object.PointName) []object.PointName {
+	return slices.DeleteFunc(slices.Clone(names), func(n object.PointName) bool { return compareEntries(n, newest) >= 0 })
 }

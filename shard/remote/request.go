@@ -61,7 +61,7 @@ func (s *Shard) maySubmit() bool {
 		return false
 	}
 	r := s.requests.queued.Front().Value.(*request)
-	return s.BucketUsable() || s.RemoteMode() == port.RemoteFenced && r.Kind == core.BucketList && !r.session.check.passed
+	return s.BucketUsable() || s.RemoteMode() == port.RemoteFenced && r.Kind == core.BucketList && !r.session.checked
 }
 
 func (s *Shard) submitRequests() {

@@ -38,11 +38,6 @@ func (s *session) needsFirstRewrite() bool {
 	return s.compacts() && !s.rewrites.running && len(s.manifest.draft.Entries) == 0
 }
 
-func (s *session) requestRewrite() {
-	s.rewrites.wanted = true
-	s.wake()
-}
-
 // rewriteDue reports whether the manifest should be replaced.
 func (s *session) rewriteDue() bool {
 	r, d, o := &s.rewrites, s.manifest.draft, s.shared.options()

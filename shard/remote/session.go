@@ -41,7 +41,7 @@ type session struct {
 	exportFailedAt int64 // monotonic; of the first of those failures
 	hint           segment.ExportHint
 
-	check    check
+	checked  bool // the first checkPoints has passed
 	manifest manifestWriter
 	objects  objects
 	rewrites rewrites
@@ -80,7 +80,7 @@ func (s *session) step() {
 	s.wakeAt = never
 	if s.mode == modeCleanUp {
 		s.stepManifest()
-	} else if s.check.passed {
+	} else if s.checked {
 		s.followLogStart()
 		if s.stepManifest(); s.manifest.announced() {
 			s.stepPoint()

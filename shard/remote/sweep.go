@@ -80,7 +80,7 @@ type reachedEntry struct {
 // first moves the restore point's log start.
 func (s *session) sweepBasis() (m *object.Manifest, logStart core.Offset, ok bool) {
 	if s.mode == modeCleanUp {
-		return s.Manifest, s.Replica.LogStartOffset(), s.check.passed && s.manifestSettled()
+		return s.Manifest, s.Replica.LogStartOffset(), s.checked && s.manifestSettled()
 	}
 	p := s.points.newest
 	if p == nil || p.rewrites != s.rewrites.started || s.rewrites.wanted {
