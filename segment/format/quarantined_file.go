@@ -1,7 +1,6 @@
 package format
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"path"
@@ -9,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
 )
 
 // QuarantinedFramesDir holds the data of partitions that could not be opened.
@@ -18,20 +16,6 @@ const QuarantinedFramesDir = "held"
 // QuarantinedFramesPath returns the path of one of a partition's quarantined files.
 func QuarantinedFramesPath(id core.PartitionID, number uint64) string {
 	return path.Join(QuarantinedFramesDir, fmt.Sprintf("partition-%d-%d%s", id, number, QuarantinedExtension))
-}
-
-// QuarantinedWholeBytesMax is the size of the largest file in QuarantinedFramesDir that the offline
-// tools inspect. They read the whole file into memory.
-const QuarantinedWholeBytesMax = 1 << 30
-
-// QuarantinedFrames verifies a complete quarantined file and returns its frames.
-func QuarantinedFrames(b []byte) ([]byte, error) {
-	end := len(b) - QuarantinedEndBytes
-	if end < FileHeaderBytes || binary.BigEndian.Uint64(b[end:]) != uint64(end) ||
-		binary.BigEndian.Uint32(b[end+8:]) != proto.CRC(b[:end]) {
-		return nil, fmt.Errorf("%w: its checksum does not match", ErrQuarantinedFile)
-	}
-	return b[FileHeaderBytes:end], nil
 }
 
 // ErrQuarantinedFile reports a corrupt file in held/.

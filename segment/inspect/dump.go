@@ -49,7 +49,7 @@ func Dump(files core.FS, name string, r *Report) error {
 		}
 		dumpWhole(b, kind, name, r)
 	case format.FileQuarantinedFrames:
-		b, err := format.ReadFile(files, name, format.QuarantinedWholeBytesMax)
+		b, err := format.ReadFile(files, name, quarantinedWholeBytesMax)
 		if err != nil {
 			return err
 		}
@@ -61,7 +61,7 @@ func Dump(files core.FS, name string, r *Report) error {
 }
 
 func dumpQuarantined(b []byte, name string, r *Report) {
-	body, err := format.QuarantinedFrames(b)
+	body, err := quarantinedFrames(b)
 	if err != nil {
 		r.corruptf(name, "%v", err)
 		return

@@ -198,13 +198,13 @@ func (v *verifier) checkQuarantined() error {
 			v.report.warn(name, "is unexpected: this directory holds only the journal data of partitions that could not be opened")
 			continue
 		}
-		b, err := format.ReadFile(v.files, name, format.QuarantinedWholeBytesMax)
+		b, err := format.ReadFile(v.files, name, quarantinedWholeBytesMax)
 		if err != nil {
 			v.report.corruptf(name, "%v", err)
 			continue
 		}
 		v.sum.Bytes += int64(len(b))
-		frames, err := format.QuarantinedFrames(b)
+		frames, err := quarantinedFrames(b)
 		if err == nil {
 			var h format.FileHeader
 			if h, err = format.ParseFileHeader(b); err == nil {
