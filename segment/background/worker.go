@@ -78,7 +78,10 @@ func (s *Scheduler) Free(file core.File, size int64, pressure func() Pressure) {
 		var began int64
 		err := s.do(Deletion, p, cost, func() error {
 			began = s.clock.Monotonic()
-			return shrink(file, size)
+			if err := file.Truncate(size); err != nil {
+				return err
+			}
+			return file.Sync() // or the file system would collect the steps, and free them together
 		})
 		if err != nil {
 			return
@@ -88,12 +91,4 @@ func (s *Scheduler) Free(file core.File, size int64, pressure func() Pressure) {
 			s.sleep(int64(float64(min(rest, waitNanosMax)) * float64(1-p)))
 		}
 	}
-}
-
-// shrink is one step of freeing a file's space.
-func shrink(file core.File, size int64) error {
-	if err := file.Truncate(size); err != nil {
-		return err
-	}
-	return file.Sync() // or the file system would collect the steps, and free them together
 }

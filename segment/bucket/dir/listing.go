@@ -26,8 +26,6 @@ type listing struct {
 
 func newListing() *listing { return &listing{began: time.Now(), dirs: map[string][]string{}} }
 
-func (l *listing) expired() bool { return time.Since(l.began) > listingLifetime }
-
 // listings holds the newest paused listing of each prefix.
 type listings struct {
 	mu       sync.Mutex
@@ -38,7 +36,7 @@ type listings struct {
 func (ls *listings) resume(op *core.BucketOp) *listing {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	maps.DeleteFunc(ls.byPrefix, func(_ string, l *listing) bool { return l.expired() })
+	maps.DeleteFunc(ls.byPrefix, func(_ string, l *listing) bool { return time.Since(l.began) > listingLifetime })
 	if l := ls.byPrefix[op.Key]; l != nil && l.after == op.After {
 		delete(ls.byPrefix, op.Key)
 		return l
