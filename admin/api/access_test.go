@@ -14,7 +14,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/netio/secure/certgen"
 	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
@@ -196,8 +196,8 @@ func TestAuthenticatedCallersUseTheirOwnPermissions(t *testing.T) {
 func TestTheAPIReachesItsBrokerWithTLSAndBehindAMappedPort(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	files := secure.FilesOf(dir, "broker")
-	must(0, must(secure.OpenCA(dir)).Issue(files, []string{"mq.test"}, 10*time.Minute,
+	files := certgen.FilesOf(dir, "broker")
+	must(0, must(certgen.OpenCA(dir)).Issue(files, []string{"mq.test"}, 10*time.Minute,
 		x509.ExtKeyUsageServerAuth))
 	_, outside, _ := net.SplitHostPort(must(process.FreeAddress()))
 	u := userOf(t, processtest.Start(t, "tls.cert-file="+files.Cert, "tls.key-file="+files.Key,

@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/report"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/netio/secure/certgen"
 	"github.com/pulsemq/pulsemq/proto/sasl"
 )
 
@@ -57,11 +57,11 @@ func measureTLS(ctx context.Context, t *Table, row *report.Row) error {
 // protect writes a certificate and a user to a directory, and returns the matching broker and
 // client settings.
 func protect(dir string) (settings []string, s link.Security, err error) {
-	authority, err := secure.OpenCA(dir)
+	authority, err := certgen.OpenCA(dir)
 	if err != nil {
 		return nil, s, err
 	}
-	files, users := secure.FilesOf(dir, "broker"), filepath.Join(dir, "admin")
+	files, users := certgen.FilesOf(dir, "broker"), filepath.Join(dir, "admin")
 	secret := pulsemq.NewSecret()
 	s.Login = sasl.Secret("bench", func(context.Context) (string, error) { return secret, nil })
 	s.TLS = &tls.Config{RootCAs: x509.NewCertPool(), DynamicRecordSizingDisabled: true}

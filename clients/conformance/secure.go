@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/netio/login/logintest"
-	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/netio/secure/certgen"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -21,12 +21,12 @@ import (
 // README lists. The user app, the certificate and the token may do everything, guest nothing.
 func (k *kit) startSecure() (line.Fields, error) {
 	dir := filepath.Join(k.dir, "tls")
-	authority, err := secure.OpenCA(dir)
-	other, otherErr := secure.OpenCA(filepath.Join(dir, "other"))
+	authority, err := certgen.OpenCA(dir)
+	other, otherErr := certgen.OpenCA(filepath.Join(dir, "other"))
 	if err := errors.Join(err, otherErr); err != nil {
 		return nil, err
 	}
-	server, client := secure.FilesOf(dir, "broker"), secure.FilesOf(dir, "app")
+	server, client := certgen.FilesOf(dir, "broker"), certgen.FilesOf(dir, "app")
 	if err := errors.Join(
 		authority.Issue(server, []string{"127.0.0.1"}, time.Hour, x509.ExtKeyUsageServerAuth),
 		authority.Issue(client, []string{"app"}, time.Hour, x509.ExtKeyUsageClientAuth),

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/netio/secure/certgen"
 )
 
 func newTLS(s *session) *cobra.Command {
@@ -48,11 +48,11 @@ This command runs locally and does not contact a broker. Brokers do not need ca.
 			if client || node {
 				uses = append(uses, x509.ExtKeyUsageClientAuth)
 			}
-			authority, err := secure.OpenCA(dir)
+			authority, err := certgen.OpenCA(dir)
 			if err != nil {
 				return err
 			}
-			files := secure.FilesOf(dir, names[0])
+			files := certgen.FilesOf(dir, names[0])
 			if err := authority.Issue(files, names, life, uses...); err != nil {
 				return err
 			}

@@ -9,15 +9,15 @@ import (
 
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/netio/secure/certgen"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
 // brokerWithTLS returns a broker that has opened its TLS files. CA in a setting is the CA's file.
 func brokerWithTLS(t *testing.T, settings string) *broker {
 	dir := t.TempDir()
-	ca, err := secure.OpenCA(dir)
-	own := secure.FilesOf(dir, "broker")
+	ca, err := certgen.OpenCA(dir)
+	own := certgen.FilesOf(dir, "broker")
 	if err == nil {
 		err = ca.Issue(own, []string{"localhost"}, time.Hour)
 	}

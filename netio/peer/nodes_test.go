@@ -16,6 +16,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/netio/secure/certgen"
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -38,14 +39,14 @@ func (*socketNode) Kick() {}
 
 // nodeCertificates creates a CA and the certificates of nodes 1 and 2 in dir.
 func nodeCertificates(t *testing.T, dir string) (stores [2]*secure.Store) {
-	ca, err := secure.OpenCA(dir)
+	ca, err := certgen.OpenCA(dir)
 	for i := 0; i < len(stores) && err == nil; i++ {
 		name := fmt.Sprint("node-", i+1)
-		files := secure.FilesOf(dir, name)
+		files := certgen.FilesOf(dir, name)
 		if err = ca.Issue(files, []string{name}, time.Hour, x509.ExtKeyUsageServerAuth,
 			x509.ExtKeyUsageClientAuth); err == nil {
 			stores[i], err = secure.Open(secure.Options{CertFile: files.Cert, KeyFile: files.Key,
-				CAFile: secure.FilesOf(dir, "ca").Cert, Mutual: true})
+				CAFile: certgen.FilesOf(dir, "ca").Cert, Mutual: true})
 		}
 	}
 	if err != nil {
@@ -309,9 +310,9 @@ func TestBusyTimeFollowsTheBusiestLinkThread(t *testing.T) {
 // These are the pairs that occur while TLS is turned on by two rolling restarts.
 func TestANodeWithOptionalTLSConnectsToNodesWithAndWithoutIt(t *testing.T) {
 	dir := t.TempDir()
-	required, files := nodeCertificates(t, dir), secure.FilesOf(dir, "node-1")
+	required, files := nodeCertificates(t, dir), certgen.FilesOf(dir, "node-1")
 	optional, err := secure.Open(secure.Options{CertFile: files.Cert, KeyFile: files.Key,
-		CAFile: secure.FilesOf(dir, "ca").Cert, Mutual: true, Optional: true})
+		CAFile: certgen.FilesOf(dir, "ca").Cert, Mutual: true, Optional: true})
 	if err != nil {
 		t.Fatal(err)
 	}

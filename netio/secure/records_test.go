@@ -10,6 +10,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/pulsemq/pulsemq/netio/secure/certgen"
 )
 
 // pipe is one direction of a connection.
@@ -24,8 +26,8 @@ func (p *pipe) Receive(b []byte)   { p.got = append(p.got, b...) }
 
 func newPipe(t *testing.T, version uint16) *pipe {
 	dir := t.TempDir()
-	files := FilesOf(dir, "host")
-	authority, err := OpenCA(dir)
+	files := certgen.FilesOf(dir, "host")
+	authority, err := certgen.OpenCA(dir)
 	if err != nil || authority.Issue(files, []string{"host"}, time.Hour) != nil {
 		t.Fatal(err)
 	}

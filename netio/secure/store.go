@@ -3,6 +3,7 @@ package secure
 import (
 	"bytes"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -117,4 +118,21 @@ func (s *Store) ServerWithOptionalCertificate() *tls.Config {
 		}
 		return c, nil
 	}}
+}
+
+// ReadPool reads a PEM file of CA certificates. If file is empty, it returns nil, which makes
+// crypto/tls use the system's CAs.
+func ReadPool(file string) (*x509.CertPool, error) {
+	if file == "" {
+		return nil, nil
+	}
+	text, err := readPEM(file)
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("%s contains no PEM certificate", file)
+	}
+	return pool, nil
 }

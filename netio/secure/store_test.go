@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/secure/certgen"
 )
 
 // issued returns the files of a new certificate with the given lifetime.
-func issued(t *testing.T, life time.Duration) Files {
+func issued(t *testing.T, life time.Duration) certgen.Files {
 	dir := t.TempDir()
-	files := FilesOf(dir, "broker")
-	ca, err := OpenCA(dir)
+	files := certgen.FilesOf(dir, "broker")
+	ca, err := certgen.OpenCA(dir)
 	if err == nil {
 		err = ca.Issue(files, []string{"broker"}, life, x509.ExtKeyUsageServerAuth)
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/bench/link"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/netio/secure/certgen"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/proto/sasl"
 )
@@ -24,9 +24,9 @@ import (
 // issue writes a Secret as cert-manager does, with a CA of its own.
 func (r *release) issue(secret string, names ...string) {
 	dir := r.secret(secretKey{Name: secret})
-	authority := must(secure.OpenCA(filepath.Join(r.dir, secret+"-ca")))
+	authority := must(certgen.OpenCA(filepath.Join(r.dir, secret+"-ca")))
 	r.write(filepath.Join("secrets", secret, "ca.crt"), string(must(os.ReadFile(authority.Cert))))
-	check(authority.Issue(secure.Files{Cert: dir + "/tls.crt", Key: dir + "/tls.key"}, names,
+	check(authority.Issue(certgen.Files{Cert: dir + "/tls.crt", Key: dir + "/tls.key"}, names,
 		90*core.Day, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth))
 }
 

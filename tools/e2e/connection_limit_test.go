@@ -12,7 +12,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/netio/secure/certgen"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
@@ -23,11 +23,11 @@ func TestHealthNamesTheConnectionLimit(t *testing.T) {
 // A TLS listener at its limit closes connections without sending an error.
 func TestHealthNamesTheConnectionLimitWithTLS(t *testing.T) {
 	dir := t.TempDir()
-	ca, err := secure.OpenCA(dir)
+	ca, err := certgen.OpenCA(dir)
 	processtest.Must(t, err)
-	files := secure.FilesOf(dir, "broker")
+	files := certgen.FilesOf(dir, "broker")
 	processtest.Must(t, ca.Issue(files, []string{"127.0.0.1"}, 90*24*time.Hour, x509.ExtKeyUsageServerAuth))
-	checkHealthAtConnectionLimit(t, secure.FilesOf(dir, "ca").Cert,
+	checkHealthAtConnectionLimit(t, certgen.FilesOf(dir, "ca").Cert,
 		"tls.cert-file="+files.Cert, "tls.key-file="+files.Key)
 }
 

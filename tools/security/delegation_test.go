@@ -11,6 +11,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/bench/link"
 	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/netio/secure/certgen"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
@@ -28,7 +29,7 @@ func (s *fixture) apiAs(config *tls.Config) func(method, path, body string) stri
 }
 
 // delegates says whether the owner of a key is served on behalf of certificates.
-func (s *fixture) delegates(own secure.Files, caller [][]byte) bool {
+func (s *fixture) delegates(own certgen.Files, caller [][]byte) bool {
 	pair, config := must(tls.LoadX509KeyPair(own.Cert, own.Key)), s.tls()
 	pair.Certificate = append(pair.Certificate[:1], caller...)
 	config.Certificates = []tls.Certificate{pair}
@@ -56,8 +57,8 @@ func TestCertificateLogsInAtTheAPI(t *testing.T) {
 	s.says(stranger("POST", "/session", `{"user":"cert:app"}`), "401 Unauthorized")
 	s.says(stranger("POST", "/session", `{"user":"cert:app","Chain":"a"}`), "422 Unprocessable")
 
-	for _, own := range []secure.Files{s.issue("other", year, x509.ExtKeyUsageClientAuth),
-		secure.FilesOf(s.dir, "127.0.0.1")} {
+	for _, own := range []certgen.Files{s.issue("other", year, x509.ExtKeyUsageClientAuth),
+		certgen.FilesOf(s.dir, "127.0.0.1")} {
 		if s.delegates(own, config.Certificates[0].Certificate) || s.delegates(own, nil) {
 			t.Errorf("%s is served on behalf of another", own.Cert)
 		}
@@ -72,10 +73,10 @@ func TestCertificateLogsInAtTheAPI(t *testing.T) {
 func TestCertificateAtTheAPIReachesEveryNode(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
-	nodes := must(secure.OpenCA(s.path("nodes")))
-	issue := func(by *secure.CA, id int) secure.Files {
+	nodes := must(certgen.OpenCA(s.path("nodes")))
+	issue := func(by *certgen.CA, id int) certgen.Files {
 		name := fmt.Sprint("node-", id)
-		files := secure.FilesOf(t.TempDir(), name)
+		files := certgen.FilesOf(t.TempDir(), name)
 		check(by.Issue(files, []string{name}, year, x509.ExtKeyUsageServerAuth,
 			x509.ExtKeyUsageClientAuth))
 		return files
@@ -104,7 +105,7 @@ func TestCertificateAtTheAPIReachesEveryNode(t *testing.T) {
 	if s.delegates(member, must(tls.LoadX509KeyPair(member.Cert, member.Key)).Certificate) {
 		t.Error("a member is served on behalf of a certificate that is no client's")
 	}
-	for who, own := range map[string]secure.Files{"a revoked node": revoked,
+	for who, own := range map[string]certgen.Files{"a revoked node": revoked,
 		"a node that is no member": issue(nodes, 7), "a client": issue(s.authority, 2)} {
 		if s.delegates(own, public) {
 			t.Errorf("%s is served on behalf of another", who)

@@ -18,6 +18,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/login/logintest"
 	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/netio/secure/certgen"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/proto/sasl"
 	"github.com/pulsemq/pulsemq/tools/process"
@@ -49,7 +50,7 @@ type fixture struct {
 	*processtest.Node
 	ctx       context.Context
 	dir       string
-	authority *secure.CA
+	authority *certgen.CA
 	issuer    *logintest.Issuer
 	settings  []string
 	ops       *pulsemq.Client
@@ -62,7 +63,7 @@ func prepare(t *testing.T) *fixture {
 	t.Cleanup(cancel)
 	s := &fixture{T: t, ctx: ctx, dir: t.TempDir(), issuer: logintest.NewIssuer()}
 	t.Cleanup(s.issuer.Close)
-	s.authority = must(secure.OpenCA(s.dir))
+	s.authority = must(certgen.OpenCA(s.dir))
 	own := s.issue("127.0.0.1", year, x509.ExtKeyUsageServerAuth)
 	check(os.WriteFile(s.path("admin"), []byte("ops:"+secret+"\n"), 0o600))
 	s.settings = []string{"oidc.issuer=" + s.issuer.URL, "oidc.audience=" + logintest.Audience,
@@ -98,8 +99,8 @@ func (s *fixture) awaitPage(path, want string, meanwhile ...string) {
 
 func (s *fixture) path(name string) string { return filepath.Join(s.dir, name) }
 
-func (s *fixture) issue(name string, life time.Duration, use x509.ExtKeyUsage) secure.Files {
-	files := secure.FilesOf(s.dir, name)
+func (s *fixture) issue(name string, life time.Duration, use x509.ExtKeyUsage) certgen.Files {
+	files := certgen.FilesOf(s.dir, name)
 	check(s.authority.Issue(files, []string{name}, life, use))
 	return files
 }

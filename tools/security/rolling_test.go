@@ -20,7 +20,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/bench/link"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/netio/secure/certgen"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
@@ -97,15 +97,15 @@ func TestSecurityIsEnabledWithoutDowntime(t *testing.T) {
 	s := prepare(t)
 	runbook := regexp.MustCompile("(?s)```yaml\n(.*?)\n```").FindAllStringSubmatch(
 		string(must(os.ReadFile("../../docs/operations/enable-security.md"))), -1)
-	clients, nodes := must(secure.OpenCA(s.path("tls"))), must(secure.OpenCA(s.path("nodes")))
+	clients, nodes := must(certgen.OpenCA(s.path("tls"))), must(certgen.OpenCA(s.path("nodes")))
 	c := processtest.NewCluster(t, 3, "security.admin-port=protected")
 	for _, n := range c.Nodes {
 		_, port, _ := net.SplitHostPort(must(process.FreeAddress()))
 		n.Set("kafka.port=" + port)
 		node := fmt.Sprint("node-", n.ID)
-		check(clients.Issue(secure.FilesOf(s.path("tls"), fmt.Sprint("broker-", n.ID)), []string{"127.0.0.1"}, year,
+		check(clients.Issue(certgen.FilesOf(s.path("tls"), fmt.Sprint("broker-", n.ID)), []string{"127.0.0.1"}, year,
 			x509.ExtKeyUsageServerAuth))
-		check(nodes.Issue(secure.FilesOf(s.path("nodes"), node), []string{node}, year,
+		check(nodes.Issue(certgen.FilesOf(s.path("nodes"), node), []string{node}, year,
 			x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth))
 	}
 	c.Start()

@@ -22,6 +22,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/netio/secure/certgen"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/proto/sasl"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
@@ -79,7 +80,7 @@ func TestMutualTLSWithoutLogins(t *testing.T) {
 		"anonymous")
 }
 
-func writeCRL(path string, by *secure.CA, revoked ...tls.Certificate) {
+func writeCRL(path string, by *certgen.CA, revoked ...tls.Certificate) {
 	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now(),
 		NextUpdate: time.Now().Add(year)}
 	for _, c := range revoked {
@@ -196,10 +197,10 @@ func TestRepeatedHandshakesDoNotBlockOthers(t *testing.T) {
 func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
-	nodes := must(secure.OpenCA(s.path("nodes")))
-	settings := func(by *secure.CA, id int) []string {
+	nodes := must(certgen.OpenCA(s.path("nodes")))
+	settings := func(by *certgen.CA, id int) []string {
 		name := fmt.Sprint("node-", id)
-		files := secure.FilesOf(s.dir, name)
+		files := certgen.FilesOf(s.dir, name)
 		check(by.Issue(files, []string{name}, year, x509.ExtKeyUsageServerAuth,
 			x509.ExtKeyUsageClientAuth))
 		return []string{"cluster.cert-file=" + files.Cert, "cluster.key-file=" + files.Key,
@@ -247,7 +248,7 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	s.says(err, "unknown certificate authority")
 
 	// A revoked node loses its links, and gets no new one.
-	files := secure.FilesOf(s.dir, "node-1")
+	files := certgen.FilesOf(s.dir, "node-1")
 	config.Certificates[0] = must(tls.LoadX509KeyPair(files.Cert, files.Key))
 	before := len(s.Logged())
 	writeCRL(s.path("crl"), nodes, config.Certificates...)

@@ -1,4 +1,5 @@
-package secure
+// Package certgen issues TLS certificates, for pulsectl and for tests.
+package certgen
 
 import (
 	"crypto/ecdsa"
@@ -108,21 +109,4 @@ func (a *CA) sign(to Files, c *x509.Certificate) error {
 
 func writePEM(path, kind string, der []byte, mode fs.FileMode) error {
 	return os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), mode)
-}
-
-// ReadPool reads a PEM file of CA certificates. If file is empty, it returns nil, which makes
-// crypto/tls use the system's CAs.
-func ReadPool(file string) (*x509.CertPool, error) {
-	if file == "" {
-		return nil, nil
-	}
-	text, err := readPEM(file)
-	if err != nil {
-		return nil, err
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s contains no PEM certificate", file)
-	}
-	return pool, nil
 }
