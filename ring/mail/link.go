@@ -84,23 +84,13 @@ func (v *Views) SetExited(node core.NodeID, now int64) {
 }
 
 // Exited returns each node's last exit. The caller must not change the list.
-func (v *Views) Exited() []LostNode {
-	if nodes := v.exited.Load(); nodes != nil {
-		return *nodes
-	}
-	return nil
-}
+func (v *Views) Exited() []LostNode { return valueOf(v.exited.Load()) }
 
 // SetStale records why the newest View may be out of date. An empty reason clears it.
 func (v *Views) SetStale(reason string) { v.stale.Store(&reason) }
 
 // Stale returns the reason that was last set.
-func (v *Views) Stale() string {
-	if reason := v.stale.Load(); reason != nil {
-		return *reason
-	}
-	return ""
-}
+func (v *Views) Stale() string { return valueOf(v.stale.Load()) }
 
 // SetUnreachable records the nodes that this node has not heard from for a while. That is a local
 // observation, so it is not part of a View.
@@ -108,17 +98,19 @@ func (v *Views) SetUnreachable(nodes []core.NodeID) { v.unreachable.Store(&nodes
 
 // Unreachable reports whether a node was in the last list passed to SetUnreachable.
 func (v *Views) Unreachable(node core.NodeID) bool {
-	nodes := v.unreachable.Load()
-	return nodes != nil && slices.Contains(*nodes, node)
+	return slices.Contains(valueOf(v.unreachable.Load()), node)
 }
 
 // Publish replaces the View.
 func (v *Views) Publish(view core.View) { v.newest.Store(&view) }
 
 // Load returns the newest View, nil before the first was published.
-func (v *Views) Load() core.View {
-	if p := v.newest.Load(); p != nil {
-		return *p
+func (v *Views) Load() core.View { return valueOf(v.newest.Load()) }
+
+// valueOf returns *p, or the zero value if p is nil.
+func valueOf[T any](p *T) (zero T) {
+	if p == nil {
+		return zero
 	}
-	return nil
+	return *p
 }

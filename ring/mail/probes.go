@@ -18,12 +18,7 @@ type Probes struct {
 func (p *Probes) SetWaiting(reason string) { p.waiting.Store(&reason) }
 
 // Waiting returns the reason that was last set.
-func (p *Probes) Waiting() string {
-	if reason := p.waiting.Load(); reason != nil {
-		return *reason
-	}
-	return ""
-}
+func (p *Probes) Waiting() string { return valueOf(p.waiting.Load()) }
 
 // RequestStopCheck asks the shard to check whether the node is safe to stop.
 func (p *Probes) RequestStopCheck() { p.stopRequested.Store(true) }

@@ -144,7 +144,6 @@ type Request struct {
 	Acks    uint8 // RequestProduce: as in the command
 	Lookup  Lookup
 	Reactor uint8 // index of the sender
-	Version uint8 // of the command
 	// RequestProduce: a producer that the partition does not know may begin with any sequence. In a
 	// transaction, this applies only once the partition has evicted a transactional producer.
 	AnySequence bool
