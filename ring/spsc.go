@@ -119,13 +119,10 @@ func (r *SPSC[T]) Publish() {
 // Pop takes the oldest value, or returns false when there is none. Consumer only.
 func (r *SPSC[T]) Pop() (T, bool) {
 	var zero T
-	if r.headNext == r.cachedTail {
-		r.cachedTail = r.tail.Load()
-		if r.headNext == r.cachedTail {
-			return zero, false
-		}
+	slot := r.Peek()
+	if slot == nil {
+		return zero, false
 	}
-	slot := &r.slots[r.headNext&r.mask]
 	value := *slot
 	*slot = zero // let the garbage collector free the value
 	r.headNext++
@@ -159,25 +156,4 @@ func (r *SPSC[T]) Free() {
 	if r.head.Load() != r.headNext {
 		r.head.Store(r.headNext)
 	}
-}
-
-// PopBatch moves up to len(out) of the oldest values to out and returns how many.
-// It frees their slots with one store. Consumer only.
-func (r *SPSC[T]) PopBatch(out []T) int {
-	if r.cachedTail-r.headNext < uint64(len(out)) {
-		r.cachedTail = r.tail.Load()
-	}
-	count := min(r.cachedTail-r.headNext, uint64(len(out)))
-	if count == 0 {
-		return 0
-	}
-	var zero T
-	for i := range count {
-		slot := &r.slots[(r.headNext+i)&r.mask]
-		out[i] = *slot
-		*slot = zero
-	}
-	r.headNext += count
-	r.head.Store(r.headNext)
-	return int(count)
 }

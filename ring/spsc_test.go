@@ -102,14 +102,14 @@ func TestSPSCModel(t *testing.T) {
 			},
 			"pop batch": func(t *rapid.T) {
 				part := out[:rapid.IntRange(0, len(out)).Draw(t, "n")]
-				n := r.PopBatch(part)
+				n := popBatch(r, part)
 				if n != min(len(part), len(published)) {
-					t.Fatalf("PopBatch = %d with %d there and room for %d", n, len(published),
+					t.Fatalf("popBatch = %d with %d there and room for %d", n, len(published),
 						len(part))
 				}
 				for i, got := range part[:n] {
 					if got != published[i] {
-						t.Fatalf("PopBatch[%d] = %d, want %d", i, got, published[i])
+						t.Fatalf("popBatch[%d] = %d, want %d", i, got, published[i])
 					}
 				}
 				published = published[n:]
@@ -135,7 +135,7 @@ func TestSPSCReleasesPoppedValues(t *testing.T) {
 	r.Pop()
 	r.Peek()
 	r.Advance()
-	r.PopBatch(make([]*int, 2))
+	popBatch(r, make([]*int, 2))
 	for i, slot := range r.slots {
 		if slot != nil {
 			t.Errorf("slot %d still points at a popped value", i)
@@ -182,7 +182,7 @@ func TestSPSCTwoThreads(t *testing.T) {
 			}
 			r.Free()
 		default:
-			n = r.PopBatch(out)
+			n = popBatch(r, out)
 		}
 		for _, v := range out[:n] {
 			if v.sequence != want || v.square != want*want {
@@ -216,7 +216,7 @@ func TestSPSCAllocatesNothing(t *testing.T) {
 		r.Peek()
 		r.Advance()
 		r.Free()
-		r.PopBatch(out)
+		popBatch(r, out)
 	}); n != 0 {
 		t.Errorf("%v allocations per round", n)
 	}
@@ -252,4 +252,16 @@ func BenchmarkSPSCTwoThreads(b *testing.B) {
 		}
 	}
 	<-done
+}
+
+// popBatch moves up to len(out) values to out, and frees their slots together, as a turn does.
+func popBatch[T any](r *SPSC[T], out []T) (n int) {
+	for ; n < len(out) && r.Peek() != nil; n++ {
+		out[n] = *r.Peek()
+		r.Advance()
+	}
+	if n > 0 {
+		r.Free()
+	}
+	return n
 }

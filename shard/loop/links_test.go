@@ -199,7 +199,9 @@ func TestLinksKeepOrderAndCreditThroughFullRings(t *testing.T) {
 		if p.move(); to.rings.In.Len() != before+1 {
 			t.Error("a message of the metadata group waits for batches to be acked")
 		}
-		to.rings.In.PopBatch(make([]mail.Message, 64))
+		for range 64 {
+			to.rings.In.Pop()
+		}
 		if batches < 40 || batches > 64 || len(to.unacked) != batches || to.next != p.sent {
 			t.Fatalf("%d batches had credit, %d have arrived", batches, len(to.unacked))
 		}
