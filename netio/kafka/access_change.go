@@ -20,9 +20,6 @@ var (
 		Text: "this change would remove the last administrator: create another one first"}
 )
 
-// allowSecurity checks that the client may read and change users and grants.
-func (s *session) allowSecurity() *proto.Error { return s.allowAccess(proto.RightSecure) }
-
 // allowAccess checks that the client is authenticated and has a permission on the cluster.
 func (s *session) allowAccess(permission proto.Right) *proto.Error {
 	if s.conn.Principal == netio.Anonymous {

@@ -16,7 +16,7 @@ import (
 var errDenyRejected = invalidACL("this ACL was not created, because a DENY ACL in the same request was rejected")
 
 func (s *session) createACLs(m *kmsg.CreateACLsRequest) {
-	denied, rejected := s.allowSecurity(), make([]*proto.Error, len(m.Creations))
+	denied, rejected := s.allowAccess(proto.RightSecure), make([]*proto.Error, len(m.Creations))
 	respond := func() {
 		results := make([]kmsg.CreateACLsResponseResult, len(rejected))
 		for i, e := range rejected {
@@ -58,7 +58,7 @@ func (s *session) createACLs(m *kmsg.CreateACLsRequest) {
 }
 
 func (s *session) deleteACLs(m *kmsg.DeleteACLsRequest) {
-	denied, remaining, tooMany := s.allowSecurity(), s.aclsMax(), s.tooManyACLs()
+	denied, remaining, tooMany := s.allowAccess(proto.RightSecure), s.aclsMax(), s.tooManyACLs()
 	results := make([]kmsg.DeleteACLsResponseResult, len(m.Filters))
 	var edit aclEdit
 	var stored []*access.ACL // for each match; nil for a grant

@@ -28,7 +28,7 @@ func (s *session) tooManyACLs() *proto.Error {
 // no ACLs to show, whereas an authorization error can make them fail.
 var errACLsHidden = invalidACL("permission denied: listing ACLs needs the secure permission or a Describe ACL on the cluster")
 
-// allowListing is like allowSecurity, for DescribeAcls. It does not write denials to the audit log,
+// allowListing is like allowAccess, for DescribeAcls. It does not write denials to the audit log,
 // because admin UIs send this request over and over.
 func (s *session) allowListing() *proto.Error {
 	if s.conn.Principal != netio.Anonymous && !s.conn.May(proto.ResourceCluster, "", access.ListACLs) {

@@ -202,14 +202,10 @@ func brokerConfigs(c *core.Config) []describedConfig {
 			pairs = append(pairs, "message.max.bytes", *config.Value)
 		}
 	}
-	return fixedConfigs(kmsg.ConfigSourceStaticBrokerConfig, pairs...)
-}
-
-// fixedConfigs describes name-value pairs as read-only settings.
-func fixedConfigs(source kmsg.ConfigSource, pairs ...string) (configs []describedConfig) {
+	var configs []describedConfig
 	for pair := range slices.Chunk(pairs, 2) {
 		configs = append(configs, describedConfig{Name: pair[0], Value: &pair[1], ReadOnly: true,
-			Source: source, ConfigType: kmsg.ConfigTypeString})
+			Source: kmsg.ConfigSourceStaticBrokerConfig, ConfigType: kmsg.ConfigTypeString})
 	}
 	return configs
 }

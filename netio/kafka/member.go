@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"crypto/rand"
 	"log/slog"
 
@@ -37,11 +38,7 @@ func (s *session) joinGroup(m *kmsg.JoinGroupRequest) {
 	command := &mail.KafkaCommand{Group: m.Group, Request: m,
 		InitialDelay: s.reactor.settings.InitialRebalanceDelay}
 	// Assignors sort by member ID, so a static member's ID starts with its stable instance ID.
-	if m.InstanceID != nil {
-		command.NewMemberID = *m.InstanceID + "-" + rand.Text()
-	} else {
-		command.NewMemberID = s.conn.Client.Name + "-" + rand.Text()
-	}
+	command.NewMemberID = *cmp.Or(m.InstanceID, &s.conn.Client.Name) + "-" + rand.Text()
 	// All members wait at the same time, so neither the request's bytes nor m may stay in memory.
 	x, member := *s.exchanges.Front(), m.MemberID
 	s.reactor.PutBuffer(x.body)

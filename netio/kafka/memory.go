@@ -60,7 +60,7 @@ func (s *session) responseCost(m kmsg.Request) int {
 	bytes := 0
 	switch m := m.(type) {
 	case *kmsg.MetadataRequest:
-		bytes = s.metadataCost(m)
+		s.eachRequestedTopic(m, func(t *core.Topic) { bytes += numberBytes * (1 + len(t.Partitions)) })
 	case *kmsg.DescribeConfigsRequest:
 		bytes = createdTopicBytes * len(m.Resources)
 	default:
@@ -71,11 +71,6 @@ func (s *session) responseCost(m kmsg.Request) int {
 		return 0
 	}
 	return min(bytes, s.reactor.Memory.Requests.EstimateMax())
-}
-
-func (s *session) metadataCost(m *kmsg.MetadataRequest) (bytes int) {
-	s.eachRequestedTopic(m, func(t *core.Topic) { bytes += numberBytes * (1 + len(t.Partitions)) })
-	return bytes
 }
 
 func itemsCost(v reflect.Value) (bytes int) {
@@ -157,14 +152,6 @@ func (s *session) checkMemory(x *exchange, cost int) bool {
 // canReserve reports whether there is memory for a request now.
 func (s *session) canReserve(cost int) bool {
 	return s.reactor.Memory.Requests.Fits(s.conn.MemoryPrincipal(), cost)
-}
-
-// addReservation adds memory that is already allocated to an exchange's reservation.
-func (s *session) addReservation(x *exchange, bytes int) {
-	if !x.memory.Large() {
-		s.reactor.reservations++
-	}
-	s.reactor.Memory.Requests.Charge(&x.memory, s.conn.MemoryPrincipal(), bytes)
 }
 
 func (r *reactor) endReservation(x *exchange) {
@@ -284,7 +271,11 @@ func (s *session) releaseJoin() {
 // chargeResponse counts memory that the oldest exchange has gathered for its response.
 func (s *session) chargeResponse(bytes int) {
 	if bytes > 0 && !s.ended {
-		s.addReservation(*s.exchanges.Front(), bytes)
+		x := *s.exchanges.Front()
+		if !x.memory.Large() {
+			s.reactor.reservations++
+		}
+		s.reactor.Memory.Requests.Charge(&x.memory, s.conn.MemoryPrincipal(), bytes)
 	}
 }
 

@@ -57,14 +57,10 @@ func offsetCodeOf(o *mail.GroupOffset) int16 {
 	switch o.Code {
 	case proto.CodeNone:
 		return o.RejectCode
-	case proto.CodeUnknownTopic:
-		return int16(codeUnknownTopicOrPartition)
-	case proto.CodeOffsetOutOfRange:
-		return int16(codeOffsetOutOfRange)
+	case proto.CodeUnknownTopic, proto.CodeOffsetOutOfRange, proto.CodeGroupKindMismatch:
+		return int16(codes[o.Code])
 	case proto.CodeGroupFull:
 		return int16(codeInvalidCommitSize)
-	case proto.CodeGroupKindMismatch:
-		return int16(codeInconsistentGroup)
 	}
 	return int16(codeCoordinatorLoading) // the client retries
 }

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"log/slog"
@@ -59,9 +60,7 @@ type reactor struct {
 }
 
 func newReactor(r *netio.Reactor, settings Settings, log *slog.Logger) *reactor {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return &reactor{Reactor: r, settings: settings, log: log, names: make(map[string]string),
 		logged: -logInterval, memoryWaits: make(map[*netio.Principal]*list.List)}
 }
