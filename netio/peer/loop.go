@@ -47,7 +47,6 @@ type Loop struct {
 	vector     [link.SlicesMax]syscall.Iovec
 
 	wake         *wake.Waker
-	tickDue      atomic.Bool
 	ticksMissed  atomic.Int64 // ticks since the last one that the loop handled
 	busy         atomic.Int64 // nanoseconds spent handling events
 	recentEvents int          // recent events, halved on each tick; loop thread only
@@ -170,7 +169,6 @@ func startTicks(loops ...*Loop) (stop func()) {
 			case <-ticker.C:
 				for _, l := range loops {
 					l.ticksMissed.Add(1)
-					l.tickDue.Store(true)
 					l.Kick()
 				}
 			}
@@ -183,8 +181,7 @@ func startTicks(loops ...*Loop) (stop func()) {
 func (l *Loop) kicked() {
 	defer l.busySince(l.options.Clock.Monotonic())
 	call(l.options.OnKick)
-	if l.tickDue.Swap(false) {
-		l.ticksMissed.Store(0)
+	if l.ticksMissed.Swap(0) > 0 {
 		l.recentEvents /= 2
 		call(l.options.OnTick)
 		l.peers.Tick(l.options.Clock.Monotonic(), l.dial)

@@ -32,7 +32,13 @@ func probe(ctx context.Context, address string, o NodesOptions) (inCluster bool,
 	}
 	defer socket.Close()
 	defer context.AfterFunc(ctx, func() { socket.Close() })()
-	stream := withTLS(socket, o.TLS)
+	stream := socket
+	if o.TLS != nil {
+		t := &connTLS{trust: o.TLS.Current()}
+		config := t.trust.Server.Clone()
+		config.InsecureSkipVerify, config.VerifyConnection = true, t.verify // a node has no host name
+		stream = tls.Client(socket, config)
+	}
 	if _, err := stream.Write(link.AppendHello(nil, &link.Hello{Node: o.Node, Name: o.ClusterName,
 		Levels: link.Levels{Oldest: core.LevelCluster, Newest: core.LevelNewest}, Shards: 1,
 		Link: link.Control, Credit: probeCredit})); err != nil {
@@ -40,14 +46,4 @@ func probe(ctx context.Context, address string, o NodesOptions) (inCluster bool,
 	}
 	hello, err := link.ReadHello(stream)
 	return hello.Cluster != link.ClusterID{}, err
-}
-
-func withTLS(socket net.Conn, store *secure.Store) net.Conn {
-	if store == nil {
-		return socket
-	}
-	t := &connTLS{trust: store.Current()}
-	config := t.trust.Server.Clone()
-	config.InsecureSkipVerify, config.VerifyConnection = true, t.verify // a node has no host name
-	return tls.Client(socket, config)
 }
