@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -32,9 +33,4 @@ func (c *Conn) audit(id *access.Identity, e core.AuditEvent) {
 var anonymousIdentity = &access.Identity{Name: Anonymous.Name}
 
 // Identity returns the connection's authenticated identity.
-func (c *Conn) Identity() *access.Identity {
-	if c.login.identity == nil {
-		return anonymousIdentity
-	}
-	return c.login.identity
-}
+func (c *Conn) Identity() *access.Identity { return cmp.Or(c.login.identity, anonymousIdentity) }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -40,7 +41,7 @@ type connectionLimits struct {
 	perIPMax int
 	count    int
 	perIP    map[limitKey]int
-	rejected uint64
+	rejected atomic.Uint64
 
 	log      *slog.Logger // nil if rejections are not logged
 	loggedAt time.Time
@@ -55,7 +56,7 @@ func (c *connectionLimits) acquire(key limitKey) *proto.Error {
 	rejection, warn := c.tryAcquire(key)
 	if warn {
 		c.log.Warn("rejecting new connections", "reason", rejection.Text, "from", key.Addr().String(),
-			"rejected", c.RejectedCount())
+			"rejected", c.rejected.Load())
 	}
 	return rejection
 }
@@ -73,7 +74,7 @@ func (c *connectionLimits) tryAcquire(key limitKey) (rejection *proto.Error, war
 		c.perIP[key]++
 		return nil, false
 	}
-	c.rejected++
+	c.rejected.Add(1)
 	if warn = c.log != nil && time.Since(c.loggedAt) >= rejectionLogInterval; warn {
 		c.loggedAt = time.Now()
 	}
@@ -112,11 +113,4 @@ func tooManyConnections(limit int, why string) *proto.Error {
 		Text:  fmt.Sprintf("the limit of %d connections has been reached: %s", limit, why),
 		Limit: uint64(limit),
 	}
-}
-
-// RejectedCount returns the number of connections refused because of a limit.
-func (c *connectionLimits) RejectedCount() uint64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.rejected
 }

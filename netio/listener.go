@@ -111,10 +111,7 @@ func closeAll(sockets []*net.TCPListener) {
 
 // hosts resolves Host to its distinct addresses.
 func (l *Listener) hosts() ([]string, error) {
-	if l.Host == "" {
-		return []string{""}, nil
-	}
-	if _, err := netip.ParseAddr(l.Host); err == nil {
+	if _, err := netip.ParseAddr(l.Host); err == nil || l.Host == "" {
 		return []string{l.Host}, nil
 	}
 	hosts, err := net.DefaultResolver.LookupHost(context.Background(), l.Host)

@@ -8,19 +8,6 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// partitionOf finds a partition that this node may lead (see CheckMayLead).
-func (r *Reactor) partitionOf(topic *core.Topic, number uint32) (*core.Topic, *core.TopicPartition,
-	*proto.Error) {
-	if uint64(number) >= uint64(len(topic.Partitions)) {
-		return nil, nil, r.UnlessStale(invalidPartition(topic, number))
-	}
-	p := &topic.Partitions[number]
-	if e := r.CheckMayLead(p); e != nil {
-		return nil, nil, e
-	}
-	return topic, p, nil
-}
-
 // CheckMayLead is like CheckLeader, but leaves the decision to the shard if this node has a replica. The
 // shard learns of a new leader first, and holds requests while it takes over.
 func (r *Reactor) CheckMayLead(p *core.TopicPartition) *proto.Error {

@@ -89,29 +89,23 @@ func (c *Conn) AllowTopicID(id core.TopicID, permission proto.Right) (*core.Topi
 	return nil, c.reactor.UnlessStale(UnknownTopicID(id))
 }
 
-// AllowPartition finds a partition that this node may lead, and checks a permission on its topic.
-func (c *Conn) AllowPartition(id core.TopicID, number uint32, permission proto.Right) (*core.Topic,
-	*core.TopicPartition, *proto.Error) {
-	topic, e := c.AllowTopicID(id, permission)
-	if e != nil {
-		return nil, nil, e
-	}
-	return c.reactor.partitionOf(topic, number)
-}
-
-// AllowPartitionToRead is like AllowPartition, but for reads. If the epoch is
-// proto.LeaderEpochAnyReplica, this node need not lead the partition. The shard then checks whether
-// this node has a follower replica of it.
-func (c *Conn) AllowPartitionToRead(id core.TopicID, number uint32, permission proto.Right,
-	epoch core.LeaderEpoch) (*core.Topic, *core.TopicPartition, *proto.Error) {
+// AllowPartition finds a partition that this node may lead, and checks a permission on its topic. If
+// anyReplica is set, this node need not lead the partition. The shard then checks whether this node
+// has a follower replica of it.
+func (c *Conn) AllowPartition(id core.TopicID, number uint32, permission proto.Right,
+	anyReplica bool) (*core.Topic, *core.TopicPartition, *proto.Error) {
 	topic, e := c.AllowTopicID(id, permission)
 	switch {
 	case e != nil:
-		return nil, nil, e
-	case epoch == proto.LeaderEpochAnyReplica && uint64(number) < uint64(len(topic.Partitions)):
-		return topic, &topic.Partitions[number], nil
+	case uint64(number) >= uint64(len(topic.Partitions)):
+		e = c.reactor.UnlessStale(invalidPartition(topic, number))
+	case !anyReplica:
+		e = c.reactor.CheckMayLead(&topic.Partitions[number])
 	}
-	return c.reactor.partitionOf(topic, number)
+	if e != nil {
+		return nil, nil, e
+	}
+	return topic, &topic.Partitions[number], nil
 }
 
 // AllowTransaction authorizes a transactional ID: produce uses it, see describes it, and manage

@@ -131,8 +131,7 @@ func NewReactor(o ReactorOptions) *Reactor {
 	}
 	r.auth = authState{Security: o.Security, policy: access.Empty, version: 1,
 		principals: make(map[string]*Principal)}
-	r.Stats.init()
-	r.snapshots.request()
+	r.Stats = Stats{Produce: NewLatency(), Fetch: NewLatency(), Other: NewLatency()}
 	r.snapshots.publish(&r.Stats) // so that Server.Stats never leaves out a slow reactor
 	r.beginEvent()
 	return r

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -55,7 +54,6 @@ type Server struct {
 
 	views   *mail.Views
 	started atomic.Bool
-	ticking sync.WaitGroup
 }
 
 // ServerOptions configures a Server.
@@ -163,7 +161,7 @@ func (s *Server) Start() error {
 			s.admit(conn, s.socketListeners[i], enrolled)
 		})
 	}
-	s.ticking.Go(s.tick)
+	s.accept.running.Go(s.tick)
 	return nil
 }
 
@@ -290,7 +288,6 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.handshakes.stop()
 	}
 	s.accept.running.Wait()
-	s.ticking.Wait()
 	late := s.await(ctx, func(l *loop) { l.drainDue.Store(true) }, func(l *loop) bool {
 		return l.drained.Load()
 	})
@@ -314,8 +311,6 @@ func (s *Server) await(ctx context.Context, start func(*loop), done func(*loop) 
 	for _, l := range s.loops {
 		start(l)
 	}
-	ticker := time.NewTicker(drainPollInterval)
-	defer ticker.Stop()
 	for {
 		all := true
 		for _, l := range s.loops {
@@ -327,10 +322,8 @@ func (s *Server) await(ctx context.Context, start func(*loop), done func(*loop) 
 		if all {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !core.Sleep(ctx, drainPollInterval) {
 			return context.Cause(ctx)
-		case <-ticker.C:
 		}
 	}
 }
@@ -398,7 +391,7 @@ func (s *Server) Alive() error {
 }
 
 // ConnectionsRejected returns the number of connections refused because of a limit.
-func (s *Server) ConnectionsRejected() uint64 { return uint64(s.limits.RejectedCount()) }
+func (s *Server) ConnectionsRejected() uint64 { return s.limits.rejected.Load() }
 
 // AcceptFailures returns the number of failed accepts.
-func (s *Server) AcceptFailures() uint64 { return uint64(s.accept.failures.Load()) }
+func (s *Server) AcceptFailures() uint64 { return s.accept.failures.Load() }

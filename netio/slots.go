@@ -60,14 +60,10 @@ func (r *Reactor) Sessions() iter.Seq[Session] {
 
 // conn returns the connection for ref, or nil if it is gone.
 func (r *Reactor) conn(ref mail.ConnRef) *Conn {
-	if int(ref.Slot) >= len(r.slots) {
+	if int(ref.Slot) >= len(r.slots) || r.slots[ref.Slot].serial != ref.Serial {
 		return nil
 	}
-	entry := &r.slots[ref.Slot]
-	if entry.serial != ref.Serial {
-		return nil
-	}
-	return entry.conn
+	return r.slots[ref.Slot].conn
 }
 
 // release frees the slot of a connection that is gone.

@@ -57,10 +57,6 @@ const (
 	latencyMax = int64(60e9)
 )
 
-func (s *Stats) init() {
-	s.Produce, s.Fetch, s.Other = NewLatency(), NewLatency(), NewLatency()
-}
-
 // ingested counts a batch that was sent to its shard.
 func (s *Stats) ingested(b proto.Batch) {
 	s.RecordsReceived += uint64(b.Count())
@@ -97,11 +93,8 @@ type statsSnapshots struct {
 	newest    atomic.Pointer[Stats]
 }
 
-// publish stores a copy if one was requested.
+// publish stores a copy, and ends the request for it.
 func (p *statsSnapshots) publish(s *Stats) {
-	if !p.requested.Load() {
-		return
-	}
 	copied := *s
 	copied.Produce = hdrhistogram.Import(s.Produce.Export())
 	copied.Fetch = hdrhistogram.Import(s.Fetch.Export())

@@ -48,10 +48,7 @@ func (c *byteCredit) add(bytes uint64) {
 	} else {
 		c.bytes += more
 	}
-	for c.parked.Len() > 0 {
-		if c.bytes <= 0 && c.parked.Front().response.Batches != nil {
-			break
-		}
+	for c.parked.Len() > 0 && (c.bytes > 0 || c.parked.Front().response.Batches == nil) {
 		push := c.parked.Pop()
 		c.deliver(push.shard, &push.response, &push.at)
 	}

@@ -139,7 +139,7 @@ func (s *session) log(level slog.Level, message string, attrs []any) {
 		attrs = append(attrs, "user", id.Name)
 	}
 	s.reactor.log.Log(context.Background(), level, message,
-		append(attrs, "client", s.clientName, "remote", s.conn.Remote())...)
+		append(attrs, "client", s.conn.Client.Name, "remote", s.conn.Remote())...)
 }
 
 // missingTopicsMax is how many topics a warning names.

@@ -37,7 +37,7 @@ func TestChangesAreLogged(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	log := b.logged()
 	s, c := b.connect()
-	s.clientName = "billing\n{}"
+	s.conn.Client.Name = "billing\n{}"
 	who := func(m map[string]any) map[string]any {
 		m["client"], m["remote"] = "billing\n{}", "test"
 		return m

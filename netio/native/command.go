@@ -24,8 +24,6 @@ func (s *session) handle(p []byte) {
 		s.credit(h.RequestID, p)
 	case proto.CommandFetch:
 		e = s.fetch(h.RequestID, p)
-	case proto.CommandSubscribe:
-		e = s.subscribe(h.RequestID, p)
 	case proto.CommandCommitOffset:
 		e = s.commitOffset(h.RequestID, p)
 	case proto.CommandLease:
@@ -57,6 +55,8 @@ func (s *session) decodeAndHandle(id uint64, command proto.Command, p []byte) *p
 		return s.describeAccess(id, m)
 	case *proto.MetadataRequest:
 		return s.metadata(id, m)
+	case *proto.SubscribeRequest:
+		return s.subscribe(id, m)
 	case *proto.ListOffsetsRequest:
 		return s.listOffsets(id, m)
 	case *proto.DescribeTopicRequest:
@@ -93,7 +93,7 @@ func (s *session) decodeAndHandle(id uint64, command proto.Command, p []byte) *p
 	case *proto.MarkDeadLettersRequest:
 		return s.markDeadLetters(id, m)
 	case *proto.ExportJobsRequest:
-		return s.exportJobs(id, m)
+		return s.sendCopyJobs(id, m, m.Group, m.TopicID, m.Partition)
 	case *proto.ImportJobsRequest:
 		return s.importJobs(id, m)
 	case *proto.FindJobRequest:

@@ -6,11 +6,6 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// exportJobs handles EXPORT_JOBS.
-func (s *session) exportJobs(id uint64, m *proto.ExportJobsRequest) *proto.Error {
-	return s.sendCopyJobs(id, m, m.Group, m.TopicID, m.Partition)
-}
-
 // importJobs handles IMPORT_JOBS.
 func (s *session) importJobs(id uint64, m *proto.ImportJobsRequest) *proto.Error {
 	if e := s.checkImportLevel(); e != nil {
@@ -27,6 +22,7 @@ func (s *session) checkImportLevel() *proto.Error {
 		core.LevelOperations)
 }
 
+// sendCopyJobs passes EXPORT_JOBS or IMPORT_JOBS to the owner of the partition.
 func (s *session) sendCopyJobs(id uint64, m proto.Message, group string, topic [16]byte, number uint32) *proto.Error {
 	r, e := s.groupScope(m.Command(), group)
 	if e != nil {

@@ -2,6 +2,7 @@ package native
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -14,13 +15,10 @@ const findJobOffsetBytesMax = 1024
 // findJob passes FIND_JOB to the owner of the partition.
 func (s *session) findJob(id uint64, m *proto.FindJobRequest) *proto.Error {
 	r, e := s.groupScope(proto.CommandFindJob, m.Group)
-	var partition *core.TopicPartition
-	if e == nil {
-		e = validateFindJob(m)
+	if e = cmp.Or(e, validateFindJob(m)); e != nil {
+		return e
 	}
-	if e == nil {
-		_, partition, e = r.Partition(m.TopicID, m.Partition)
-	}
+	_, partition, e := r.Partition(m.TopicID, m.Partition)
 	if e != nil {
 		return e
 	}

@@ -3,6 +3,7 @@ package native
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
@@ -27,9 +28,7 @@ func (s *session) Receive(b []byte) {
 			n := min(len(b), s.in.left)
 			s.in.left -= n
 			b = b[n:]
-			if s.in.left == 0 {
-				s.in.phase = phaseHeader
-			}
+			s.in.skip()
 		}
 	}
 }
@@ -98,15 +97,11 @@ var rules = func() (t [128]rule) {
 		if !info.Request {
 			continue
 		}
-		window := true
-		switch info.Command {
-		case proto.CommandHello, proto.CommandAuth, proto.CommandPing, proto.CommandCredit:
-			window = false
-		}
+		exempt := []proto.Command{proto.CommandHello, proto.CommandAuth, proto.CommandPing, proto.CommandCredit}
 		t[info.Command] = rule{
 			known:    true,
 			versions: proto.VersionRange{VersionMin: info.VersionMin, VersionMax: info.VersionMax},
-			window:   window,
+			window:   !slices.Contains(exempt, info.Command),
 		}
 	}
 	return t

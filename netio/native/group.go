@@ -18,7 +18,7 @@ func (s *session) groupCommand(id uint64, m proto.Message) *proto.Error {
 	}
 	if join, ok := m.(*proto.JoinGroupRequest); ok {
 		if join.ClientName == "" { // shown to operators
-			join.ClientName = s.clientName
+			join.ClientName = s.conn.Client.Name
 		}
 		s.warnIfTopicsMissing(join)
 	}

@@ -14,11 +14,10 @@ const clientTextBytesMax = 255
 // hello handles HELLO: it describes the broker and grants a window.
 func (s *session) hello(id uint64, p []byte) {
 	var m proto.HelloRequest
-	if err := m.Decode(p); err != nil {
+	switch err := m.Decode(p); {
+	case err != nil:
 		s.endHello(id, proto.AsError(err))
 		return
-	}
-	switch {
 	case m.Magic != proto.Magic:
 		s.endHello(id, proto.CodeMalformedRequest.Errorf("wrong magic number %#08x: expected %#08x",
 			m.Magic, uint32(proto.Magic)))
@@ -39,7 +38,6 @@ func (s *session) hello(id uint64, p []byte) {
 		s.window.enforced = s.window.granted
 		r.countWindows()
 		s.conn.Client.Name, s.conn.Client.Version = m.ClientName, m.ClientVersion
-		s.clientName = m.ClientName
 		s.conn.DetectProxy()
 		s.predatesTransactions = predates(&m, proto.CommandInitTransaction)
 		s.predatesArchives = predates(&m, proto.CommandExportJobs)

@@ -239,17 +239,11 @@ func (s *session) brokers() []proto.MetadataBroker {
 	var list []proto.MetadataBroker
 	listener := core.NamedListener(core.ListenerClients, s.conn.Address.Listener)
 	for _, b := range s.reactor.View().Brokers() {
-		if b.ID == s.reactor.settings.NodeID {
-			list = append(list, proto.MetadataBroker{
-				NodeID: uint32(b.ID),
-				Host:   s.conn.Address.Host,
-				Port:   uint16(s.conn.Address.Port),
-				Rack:   b.Rack,
-			})
-			continue
-		}
 		host, port, err := net.SplitHostPort(b.Address(listener))
 		number, _ := strconv.ParseUint(port, 10, 16)
+		if b.ID == s.reactor.settings.NodeID {
+			host, number, err = s.conn.Address.Host, uint64(s.conn.Address.Port), nil
+		}
 		if err == nil {
 			list = append(list, proto.MetadataBroker{NodeID: uint32(b.ID), Host: host,
 				Port: uint16(number), Rack: b.Rack})

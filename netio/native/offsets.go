@@ -18,11 +18,9 @@ func (s *session) commitOffset(id uint64, p []byte) *proto.Error {
 		return e
 	}
 	if parts.request.Seek && parts.request.Transaction != nil {
-		e = proto.CodeInvalidRequest.Errorf("a transaction cannot reset offsets: unset seek, or omit the transaction")
-	} else {
-		parts.transaction, e = s.transactionOf(parts.request.Transaction)
+		return proto.CodeInvalidRequest.Errorf("a transaction cannot reset offsets: unset seek, or omit the transaction")
 	}
-	if e != nil {
+	if parts.transaction, e = s.transactionOf(parts.request.Transaction); e != nil {
 		return e
 	}
 	parts.scope = topics

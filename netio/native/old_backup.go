@@ -9,7 +9,7 @@ import (
 // archived jobs. The backup of pulsectl 0.4 sends that request for every partition, while its other commands
 // send it only for dead-letter topics. See ADR 30.
 func (s *session) checkOldBackup(id core.TopicID) *proto.Error {
-	if !s.predatesArchives || s.clientName != "pulsectl" || s.reactor.View().TopicByName(core.ArchiveTopic(id)) == nil {
+	if !s.predatesArchives || s.conn.Client.Name != "pulsectl" || s.reactor.View().TopicByName(core.ArchiveTopic(id)) == nil {
 		return nil
 	}
 	topic, e := s.scope().Topic("", id)

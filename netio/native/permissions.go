@@ -74,14 +74,14 @@ func (s *session) groupScope(command proto.Command, group string) (scope, *proto
 // Partition finds a partition that this node leads.
 func (s scope) Partition(id [16]byte, number uint32) (*core.Topic, *core.TopicPartition,
 	*proto.Error) {
-	return s.conn.AllowPartition(id, number, s.permission)
+	return s.conn.AllowPartition(id, number, s.permission, false)
 }
 
 // PartitionToRead is like Partition, but also finds a partition that a follower may serve.
 func (s scope) PartitionToRead(id [16]byte, number uint32, epoch core.LeaderEpoch) (*core.Topic,
 	*core.TopicPartition,
 	*proto.Error) {
-	return s.conn.AllowPartitionToRead(id, number, s.permission, epoch)
+	return s.conn.AllowPartition(id, number, s.permission, epoch == proto.LeaderEpochAnyReplica)
 }
 
 // Topic finds a topic by name or ID.

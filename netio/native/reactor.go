@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"log/slog"
 
 	"github.com/pulsemq/pulsemq/netio"
@@ -34,7 +35,6 @@ type encodeScratch struct {
 	fetchResponse   proto.FetchResponse
 	deliverPush     proto.DeliverPush
 	leasedPush      proto.LeasedPush
-	deleteRecords   proto.DeleteRecordsResponse
 	ping            proto.PingRequest
 	pong            proto.PingResponse
 	creditRequest   proto.CreditRequest
@@ -42,9 +42,7 @@ type encodeScratch struct {
 }
 
 func newReactor(r *netio.Reactor, settings Settings, log *slog.Logger) *reactor {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return &reactor{Reactor: r, settings: settings, log: log,
 		windows: windowBudget{total: settings.WindowBudgetBytes}}
 }

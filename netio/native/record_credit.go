@@ -119,8 +119,10 @@ func (c *recordCredit) lend() {
 			mail.Request{Kind: mail.RequestLeaseCredit, Records: uint32(part)})
 	}
 	for i := range c.shards {
-		if c.needsCredit(i) { // no credit is left
-			c.recallOthers(i)
+		if c.needsCredit(i) { // no credit is left, so recall it from the shards that have some
+			for shard := range c.shards {
+				c.idle(core.ShardID(shard))
+			}
 			return
 		}
 	}
@@ -130,15 +132,6 @@ func (c *recordCredit) lend() {
 func (c *recordCredit) needsCredit(shard int) bool {
 	loan := &c.shards[shard]
 	return loan.wants && c.sub.perShard[shard] > 0 && loan.lent == 0
-}
-
-// recallOthers recalls unused credit from all shards except the given one.
-func (c *recordCredit) recallOthers(wanting int) {
-	for i := range c.shards {
-		if i != wanting {
-			c.idle(core.ShardID(i))
-		}
-	}
 }
 
 // idle is called when a shard should no longer hold credit. It recalls the shard's unused credit.

@@ -37,10 +37,8 @@ func (s *session) HandleResponse(shard core.ShardID, a *mail.Response) {
 	}
 	waiting := s.endPending(a.ID)
 	s.logChange(a.ID, a.Err)
-	if a.Err != nil && s.listing != nil {
-		delete(s.listing, a.ID)
-	}
 	if a.Err != nil || a.Kind == mail.ResponseError {
+		delete(s.listing, a.ID)
 		if _, rejected := s.rejected[a.ID]; rejected { // already rejected by the shutdown
 			delete(s.rejected, a.ID)
 			return
@@ -73,9 +71,7 @@ func (s *session) HandleResponse(shard core.ShardID, a *mail.Response) {
 		m.Dropped, _ = a.Body.(*proto.DroppedRecords)
 		s.push(a.ID, m)
 	case mail.ResponseTrim:
-		m := &scratch.deleteRecords
-		*m = proto.DeleteRecordsResponse{LogStartOffset: int64(a.LogStartOffset)}
-		s.push(a.ID, m)
+		s.push(a.ID, &proto.DeleteRecordsResponse{LogStartOffset: int64(a.LogStartOffset)})
 	case mail.ResponseSettle:
 		s.respondToSettle(a)
 	case mail.ResponseAdmin:

@@ -41,7 +41,6 @@ type session struct {
 
 	listed int // partitions in the lists of all topics that the current call of Receive has built
 
-	clientName string // as reported in HELLO
 	// predatesTransactions is set if the client listed its commands in HELLO, and INIT_TRANSACTION is not one.
 	predatesTransactions bool
 	// predatesArchives is the same for EXPORT_JOBS.

@@ -7,11 +7,7 @@ import (
 )
 
 // subscribe creates, changes or closes a subscription that pushes all records.
-func (s *session) subscribe(id uint64, p []byte) *proto.Error {
-	m := new(proto.SubscribeRequest)
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) subscribe(id uint64, m *proto.SubscribeRequest) *proto.Error {
 	c := &subscriptionChange{id: id, subscription: m.Subscription, close: m.Close,
 		remove: m.Remove, credit: m.CreditBytes, additions: (*subscribeAdditions)(m)}
 	return c.begin(s, false, newByteCredit)

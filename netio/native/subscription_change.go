@@ -1,6 +1,8 @@
 package native
 
 import (
+	"cmp"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -132,10 +134,7 @@ func (c *subscriptionChange) build(i int, q *mail.Request) (core.ShardID, *proto
 	r := c.topics
 	invalid := c.additions.build(c.sub, i, q)
 	_, partition, e := r.PartitionToRead(topic, number, q.LeaderEpoch)
-	if e == nil {
-		e = invalid
-	}
-	switch {
+	switch e = cmp.Or(e, invalid); {
 	case e != nil:
 		return 0, e
 	case c.sub.partitions[partition.ID] != nil:

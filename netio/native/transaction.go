@@ -82,7 +82,7 @@ func (s *session) parseTransaction(m proto.Message) (*mail.TransactionCommand, *
 		}
 		return &mail.TransactionCommand{Op: mail.TransactionInit, ID: id, Native: true, NewEpoch: true,
 			Timeout: time.Duration(m.TimeoutMs) * time.Millisecond,
-			Client:  strings.TrimSpace(s.clientName + " " + s.conn.Remote())}, e
+			Client:  strings.TrimSpace(s.conn.Client.Name + " " + s.conn.Remote())}, e
 	case *proto.EndTransactionRequest:
 		t, e := s.transactionOf(&m.Transaction)
 		if e != nil {
