@@ -2,6 +2,7 @@ package access
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -96,16 +97,12 @@ func (s *aclSet) with(wanted map[ACL]bool) *aclSet {
 	if len(wanted) == 0 {
 		return s
 	}
-	var keys []bucketKey
 	changed := make(map[bucketKey][]ACL)
 	for a := range wanted {
 		key := keyOf(&a)
-		if changed[key] == nil {
-			keys = append(keys, key)
-		}
 		changed[key] = append(changed[key], a)
 	}
-	slices.SortFunc(keys, bucketKey.compare)
+	keys := slices.SortedFunc(maps.Keys(changed), bucketKey.compare)
 	next := &aclSet{buckets: make([]*aclBucket, 0, len(s.buckets)+len(keys)), bytes: s.bytes, denies: s.denies}
 	copied := 0
 	for _, key := range keys {

@@ -98,7 +98,7 @@ func (p *Policy) HasAdministrator() bool {
 func (p *Policy) Manageable() bool {
 	return p.HasAdministrator() || slices.ContainsFunc(p.entries, func(e *Entry) bool {
 		return Kind(e.Name) != Role && !e.Disabled &&
-			p.Permissions(&Identity{Name: e.Name}).On(proto.ResourceCluster, "")&secure != 0
+			p.Permissions(&Identity{Name: e.Name}).IsAdmin()
 	}) || slices.ContainsFunc(p.acls.buckets, func(b *aclBucket) bool {
 		e := p.Entry(b.principal)
 		missingUser := e == nil && Kind(b.principal) == User && NameProblem(b.principal) == ""
