@@ -10,8 +10,7 @@ import (
 
 // DirDisks implements Disks on a local directory.
 type DirDisks struct {
-	Dir    *disk.Dir
-	Limits disk.Limits
+	Dir *disk.Dir
 	// Log gets one warning if io_uring was wanted but is unavailable. It may be nil.
 	Log *slog.Logger
 
@@ -32,8 +31,8 @@ func (d DirDisks) FS() core.FS { return d.Dir.FS() }
 
 // Driver makes the calling thread's driver.
 func (d DirDisks) Driver(waker core.Waker) (core.DiskDriver, error) {
-	driver, choice, err := d.Dir.Driver(waker, d.Limits)
-	if err == nil && choice.Unavailable != nil && d.Log != nil && d.warned != nil {
+	driver, choice, err := d.Dir.Driver(waker, disk.Limits{})
+	if err == nil && choice.Unavailable != nil && d.Log != nil {
 		d.warned.Do(func() {
 			d.Log.Warn("io_uring cannot be used: worker threads do the disk's work, which is slower",
 				"reason", choice.Unavailable.Error())
