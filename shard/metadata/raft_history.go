@@ -102,7 +102,8 @@ func (rn *raftNode) renewToken() {
 	}
 	registered := rn.registeredToken()
 	if registered != rn.lastRegistered || rn.registerTokenAt == 0 {
-		rn.lastRegistered, rn.registerTokenAt = registered, rn.shard.Now+int64(rn.renewInterval())
+		interval := cmp.Or(rn.shard.Options.Cluster.RenewInterval, renewIntervalDefault)
+		rn.lastRegistered, rn.registerTokenAt = registered, rn.shard.Now+int64(interval)
 	}
 	due := rn.wrote && rn.shard.Now >= rn.renewedAt+int64(RenewAfterWrites) ||
 		registered == token && rn.shard.Now >= rn.registerTokenAt
@@ -128,10 +129,6 @@ func (rn *raftNode) announceToken() {
 		rn.shard.SendMessage(&mail.Message{Kind: mail.MessageToken, From: rn.shard.Address(),
 			Body: token.Append(nil)})
 	}
-}
-
-func (rn *raftNode) renewInterval() time.Duration {
-	return cmp.Or(rn.shard.Options.Cluster.RenewInterval, renewIntervalDefault)
 }
 
 // tokenPending reports whether the newest durable token is due to be registered.

@@ -106,10 +106,7 @@ func (s *Service) Run() {
 }
 
 func (s *Service) applyChanges() {
-	for {
-		if s.current != nil && !s.current.advance() {
-			return
-		}
+	for s.current == nil || s.current.advance() {
 		if s.queued.Len() == 0 || !s.decider.committed(*s.queued.Front()) {
 			return
 		}
