@@ -115,15 +115,17 @@ func (d Domain) parse(text string) (value, error) {
 		v.backoff, err = parseBackoff(text, d.duration)
 	case KindChoice:
 		v.number = int64(slices.Index(d.Choices, text))
+		valid = v.number >= 0
 	case KindText:
 		v.text = text
 	}
-	switch problem := d.problem(v); {
+	switch {
 	case err != nil:
 		return value{}, fmt.Errorf("%w; must be %s", err, d.Allowed())
 	case !valid:
 		return value{}, fmt.Errorf("must be %s", d.Allowed())
-	case problem != "":
+	}
+	if problem := d.problem(v); problem != "" {
 		return value{}, errors.New(problem)
 	}
 	return v, nil

@@ -205,9 +205,6 @@ func (l *Log) LostFrames() bool { return l.lost }
 // UnsyncedBytes returns the number of appended bytes that are not durable yet.
 func (l *Log) UnsyncedBytes() int64 { return l.unsynced }
 
-// UnsyncedSince returns the monotonic time at which the oldest non-durable byte was appended, or 0.
-func (l *Log) UnsyncedSince() int64 { return l.unsyncedSince }
-
 // lastIssuedIndex returns the index of the last frame handed to the writer, or 0 if none is in
 // memory.
 func (l *Log) lastIssuedIndex() core.Index {

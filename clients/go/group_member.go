@@ -66,7 +66,7 @@ func (g *GroupConsumer) waitForPoll() bool {
 	return true
 }
 
-// join adds the member to its group, and returns its first assignment.
+// join waits for a stuck application to poll again, adds the member to its group, and returns its first assignment.
 func (g *GroupConsumer) join() (*proto.GroupAssignment, error) {
 	if !g.waitForPoll() {
 		return nil, g.ctx.Err()

@@ -35,8 +35,8 @@ func (w *offsetWrites) add(o mail.GroupOffset, result *int16) {
 	w.results = append(w.results, offsetResult{index, result})
 }
 
-// addCommit adds an offset to commit or delete, or sets the result to the reason why it is invalid.
-func (w *offsetWrites) addCommit(topic authorizedTopic, p *kmsg.OffsetCommitRequestTopicPartition,
+// addChecked adds an offset to commit or delete, or sets the result to the reason why it is invalid.
+func (w *offsetWrites) addChecked(topic authorizedTopic, p *kmsg.OffsetCommitRequestTopicPartition,
 	result *int16) {
 	// Replace invalid UTF-8, as Kafka does, because native clients accept only valid text.
 	switch metadata := string([]rune(textOf(p.Metadata))); {
@@ -90,7 +90,7 @@ func (s *session) offsetCommit(m *kmsg.OffsetCommitRequest) {
 		results := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			results[i].Partition = p.Partition
-			w.addCommit(topic, &p, &results[i].ErrorCode)
+			w.addChecked(topic, &p, &results[i].ErrorCode)
 		}
 		response.Topics = append(response.Topics,
 			kmsg.OffsetCommitResponseTopic{Topic: t.Topic, Partitions: results})
@@ -124,7 +124,7 @@ func (s *session) offsetDelete(m *kmsg.OffsetDeleteRequest) {
 		results := make([]kmsg.OffsetDeleteResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			results[i].Partition = p.Partition
-			w.addCommit(topic, &kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: -1, LeaderEpoch: -1},
+			w.addChecked(topic, &kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: -1, LeaderEpoch: -1},
 				&results[i].ErrorCode)
 		}
 		response.Topics = append(response.Topics,

@@ -28,7 +28,7 @@ func (s *session) txnOffsetCommit(m *kmsg.TxnOffsetCommitRequest) {
 				results[i].ErrorCode = transactionCodeOf(denied, x)
 				continue
 			}
-			w.addCommit(topic, &kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition,
+			w.addChecked(topic, &kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition,
 				Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata}, &results[i].ErrorCode)
 		}
 		response.Topics = append(response.Topics,

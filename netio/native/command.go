@@ -42,7 +42,8 @@ func (s *session) handle(p []byte) {
 	}
 }
 
-// decodeAndHandle serves a request as a new message, which a shard may keep. Its byte slices alias p.
+// decodeAndHandle serves a request as a new message, which a shard may keep. Its byte slices alias p, which is
+// reused. A handler that keeps one must clone it, unless handle has cloned the payload.
 func (s *session) decodeAndHandle(id uint64, command proto.Command, p []byte) *proto.Error {
 	m := proto.NewRequest(command)
 	if err := m.Decode(p); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Indexes and states are files that are read and written as a whole.
+// These are the blocking file operations that jobs and startup share. Indexes and states are read and written as a whole.
 
 // ReadFile reads a whole small file.
 func ReadFile(files core.FS, path string, bytesMax int64) ([]byte, error) {

@@ -61,8 +61,9 @@ func (g *Group) hasRestoredMembers() bool {
 // FlushGroups stores the groups that changed in this turn.
 func (m *Shard) FlushGroups() {
 	m.groupsDirty = slices.DeleteFunc(m.groupsDirty, func(c *Coordinator) bool {
-		c.flushScheduled = !c.partition.Retired && !c.flush()
-		return !c.flushScheduled
+		done := c.partition.Retired || c.flush()
+		c.flushScheduled = !done
+		return done
 	})
 }
 

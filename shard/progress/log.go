@@ -159,8 +159,9 @@ func (cs *Log) Register() {
 // Flush appends the turn's entries, one frame for each partition.
 func (m *Shard) Flush() {
 	m.dirty = slices.DeleteFunc(m.dirty, func(cs *Log) bool {
-		cs.flushScheduled = !cs.Retired && !cs.flush()
-		return !cs.flushScheduled
+		done := cs.Retired || cs.flush()
+		cs.flushScheduled = !done
+		return done
 	})
 }
 

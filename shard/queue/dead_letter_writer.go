@@ -288,7 +288,9 @@ func (b *deadLetterWriter) ReadDone(r *segment.Read) {
 	case corrupt && !p.FailOverCorruptRead(r):
 		p.shard.Stats.Corrupt++
 		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: window.Corrupt})
-	case trimmed, r.Err == nil && r.Next > first: // the latter has nothing but frames without records
+	case trimmed:
+		b.rejectFirst(window.Op{Kind: window.Settle})
+	case r.Err == nil && r.Next > first: // nothing but frames without records
 		b.rejectFirst(window.Op{Kind: window.Settle})
 	default:
 		b.fail()
