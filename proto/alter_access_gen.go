@@ -342,17 +342,14 @@ type AlterAccessRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *AlterAccessRequest) size() int {
-	n := 4 // fixed fields
+	n := 5 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Changes)))
 	for i := range m.Changes {
 		n += m.Changes[i].size()
 	}
-	tags := uint64(0)
 	if m.MetadataEpoch != 0 {
-		tags++
 		n += sizeTag(7, 8)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -363,13 +360,9 @@ func (m *AlterAccessRequest) append(b []byte) []byte {
 		b = m.Changes[i].append(b)
 	}
 	b = binary.BigEndian.AppendUint32(b, uint32(m.TimeoutMs))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.MetadataEpoch != 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.MetadataEpoch != 0 {
-		b = appendTag(b, 7, 8)
+		b = appendTag(b, countAt, 7, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.MetadataEpoch))
 	}
 	return b
@@ -483,38 +476,29 @@ type AccessChange struct {
 
 // size is the number of bytes that append writes.
 func (m *AccessChange) size() int {
-	n := 1 // fixed fields
+	n := 2 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Principal))
-	tags := uint64(0)
 	if m.Grant != nil {
-		tags++
 		n += sizeTag(0, m.Grant.size())
 	}
 	if len(m.Role) > 0 {
-		tags++
 		n += sizeTag(1, sizeBytes(len(m.Role)))
 	}
 	if m.Secret != nil {
-		tags++
 		n += sizeTag(2, m.Secret.size())
 	}
 	if m.KeepOldMs != 0 {
-		tags++
 		n += sizeTag(3, 8)
 	}
 	if m.Quota != nil {
-		tags++
 		n += sizeTag(4, m.Quota.size())
 	}
 	if m.Verifier != nil {
-		tags++
 		n += sizeTag(5, m.Verifier.size())
 	}
 	if m.ACL != nil {
-		tags++
 		n += sizeTag(6, m.ACL.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -522,55 +506,33 @@ func (m *AccessChange) size() int {
 func (m *AccessChange) append(b []byte) []byte {
 	b = append(b, byte(m.Op))
 	b = appendBytes(b, m.Principal)
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Grant != nil {
-		tags++
-	}
-	if len(m.Role) > 0 {
-		tags++
-	}
-	if m.Secret != nil {
-		tags++
-	}
-	if m.KeepOldMs != 0 {
-		tags++
-	}
-	if m.Quota != nil {
-		tags++
-	}
-	if m.Verifier != nil {
-		tags++
-	}
-	if m.ACL != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Grant != nil {
-		b = appendTag(b, 0, m.Grant.size())
+		b = appendTag(b, countAt, 0, m.Grant.size())
 		b = m.Grant.append(b)
 	}
 	if len(m.Role) > 0 {
-		b = appendTag(b, 1, sizeBytes(len(m.Role)))
+		b = appendTag(b, countAt, 1, sizeBytes(len(m.Role)))
 		b = appendBytes(b, m.Role)
 	}
 	if m.Secret != nil {
-		b = appendTag(b, 2, m.Secret.size())
+		b = appendTag(b, countAt, 2, m.Secret.size())
 		b = m.Secret.append(b)
 	}
 	if m.KeepOldMs != 0 {
-		b = appendTag(b, 3, 8)
+		b = appendTag(b, countAt, 3, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.KeepOldMs))
 	}
 	if m.Quota != nil {
-		b = appendTag(b, 4, m.Quota.size())
+		b = appendTag(b, countAt, 4, m.Quota.size())
 		b = m.Quota.append(b)
 	}
 	if m.Verifier != nil {
-		b = appendTag(b, 5, m.Verifier.size())
+		b = appendTag(b, countAt, 5, m.Verifier.size())
 		b = m.Verifier.append(b)
 	}
 	if m.ACL != nil {
-		b = appendTag(b, 6, m.ACL.size())
+		b = appendTag(b, countAt, 6, m.ACL.size())
 		b = m.ACL.append(b)
 	}
 	return b
@@ -684,18 +646,14 @@ type AccessGrant struct {
 
 // size is the number of bytes that append writes.
 func (m *AccessGrant) size() int {
-	n := 3 // fixed fields
+	n := 4 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Name))
-	tags := uint64(0)
 	if len(m.GrantedBy) > 0 {
-		tags++
 		n += sizeTag(0, sizeBytes(len(m.GrantedBy)))
 	}
 	if m.GrantedMs != 0 {
-		tags++
 		n += sizeTag(1, 8)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -705,20 +663,13 @@ func (m *AccessGrant) append(b []byte) []byte {
 	b = append(b, byte(m.Resource))
 	b = appendBytes(b, m.Name)
 	b = appendBool(b, m.Prefix)
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if len(m.GrantedBy) > 0 {
-		tags++
-	}
-	if m.GrantedMs != 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if len(m.GrantedBy) > 0 {
-		b = appendTag(b, 0, sizeBytes(len(m.GrantedBy)))
+		b = appendTag(b, countAt, 0, sizeBytes(len(m.GrantedBy)))
 		b = appendBytes(b, m.GrantedBy)
 	}
 	if m.GrantedMs != 0 {
-		b = appendTag(b, 1, 8)
+		b = appendTag(b, countAt, 1, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.GrantedMs))
 	}
 	return b
@@ -765,21 +716,17 @@ type AccessSecret struct {
 
 // size is the number of bytes that append writes.
 func (m *AccessSecret) size() int {
-	n := 0 // fixed fields
+	n := 1 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Salt))
 	n += sizeBytes(len(m.StoredKey))
 	n += sizeBytes(len(m.ServerKey))
-	tags := uint64(0)
 	if m.CreatedMs != 0 {
-		tags++
 		n += sizeTag(0, 8)
 	}
 	if m.ExpiresMs != 0 {
-		tags++
 		n += sizeTag(1, 8)
 	}
 	if len(m.Verifiers) > 0 {
-		tags++
 		body := 0
 		body += sizeUvarint(uint64(len(m.Verifiers)))
 		for i := range m.Verifiers {
@@ -787,7 +734,6 @@ func (m *AccessSecret) size() int {
 		}
 		n += sizeTag(2, body)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -796,23 +742,13 @@ func (m *AccessSecret) append(b []byte) []byte {
 	b = appendBytes(b, m.Salt)
 	b = appendBytes(b, m.StoredKey)
 	b = appendBytes(b, m.ServerKey)
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.CreatedMs != 0 {
-		tags++
-	}
-	if m.ExpiresMs != 0 {
-		tags++
-	}
-	if len(m.Verifiers) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.CreatedMs != 0 {
-		b = appendTag(b, 0, 8)
+		b = appendTag(b, countAt, 0, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.CreatedMs))
 	}
 	if m.ExpiresMs != 0 {
-		b = appendTag(b, 1, 8)
+		b = appendTag(b, countAt, 1, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.ExpiresMs))
 	}
 	if len(m.Verifiers) > 0 {
@@ -821,7 +757,7 @@ func (m *AccessSecret) append(b []byte) []byte {
 		for i := range m.Verifiers {
 			body += m.Verifiers[i].size()
 		}
-		b = appendTag(b, 2, body)
+		b = appendTag(b, countAt, 2, body)
 		b = binary.AppendUvarint(b, uint64(len(m.Verifiers)))
 		for i := range m.Verifiers {
 			b = m.Verifiers[i].append(b)
@@ -927,25 +863,19 @@ type AccessQuota struct {
 
 // size is the number of bytes that append writes.
 func (m *AccessQuota) size() int {
-	n := 20 // fixed fields
-	tags := uint64(0)
+	n := 21 // fixed fields and the count of tags
 	if m.Topics != 0 {
-		tags++
 		n += sizeTag(0, 4)
 	}
 	if m.Partitions != 0 {
-		tags++
 		n += sizeTag(1, 4)
 	}
 	if m.Groups != 0 {
-		tags++
 		n += sizeTag(2, 4)
 	}
 	if m.TransactionalIDs != 0 {
-		tags++
 		n += sizeTag(3, 4)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -954,34 +884,21 @@ func (m *AccessQuota) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.ProduceBytes))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.FetchBytes))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.Connections))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Topics != 0 {
-		tags++
-	}
-	if m.Partitions != 0 {
-		tags++
-	}
-	if m.Groups != 0 {
-		tags++
-	}
-	if m.TransactionalIDs != 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Topics != 0 {
-		b = appendTag(b, 0, 4)
+		b = appendTag(b, countAt, 0, 4)
 		b = binary.BigEndian.AppendUint32(b, uint32(m.Topics))
 	}
 	if m.Partitions != 0 {
-		b = appendTag(b, 1, 4)
+		b = appendTag(b, countAt, 1, 4)
 		b = binary.BigEndian.AppendUint32(b, uint32(m.Partitions))
 	}
 	if m.Groups != 0 {
-		b = appendTag(b, 2, 4)
+		b = appendTag(b, countAt, 2, 4)
 		b = binary.BigEndian.AppendUint32(b, uint32(m.Groups))
 	}
 	if m.TransactionalIDs != 0 {
-		b = appendTag(b, 3, 4)
+		b = appendTag(b, countAt, 3, 4)
 		b = binary.BigEndian.AppendUint32(b, uint32(m.TransactionalIDs))
 	}
 	return b

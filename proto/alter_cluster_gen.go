@@ -116,20 +116,16 @@ type AlterClusterRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *AlterClusterRequest) size() int {
-	n := 18 // fixed fields
+	n := 19 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Topic))
 	n += sizeUvarint(uint64(len(m.Replicas)))
 	n += 4 * len(m.Replicas)
-	tags := uint64(0)
 	if m.MetadataEpoch != 0 {
-		tags++
 		n += sizeTag(7, 8)
 	}
 	if len(m.LeaderRacks) > 0 {
-		tags++
 		n += sizeTag(8, sizeBytes(len(m.LeaderRacks)))
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -147,20 +143,13 @@ func (m *AlterClusterRequest) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(m.Level))
 	b = appendBool(b, m.ValidateOnly)
 	b = binary.BigEndian.AppendUint32(b, uint32(m.TimeoutMs))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.MetadataEpoch != 0 {
-		tags++
-	}
-	if len(m.LeaderRacks) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.MetadataEpoch != 0 {
-		b = appendTag(b, 7, 8)
+		b = appendTag(b, countAt, 7, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.MetadataEpoch))
 	}
 	if len(m.LeaderRacks) > 0 {
-		b = appendTag(b, 8, sizeBytes(len(m.LeaderRacks)))
+		b = appendTag(b, countAt, 8, sizeBytes(len(m.LeaderRacks)))
 		b = appendBytes(b, m.LeaderRacks)
 	}
 	return b
@@ -227,14 +216,12 @@ type AlterClusterResponse struct {
 
 // size is the number of bytes that append writes.
 func (m *AlterClusterResponse) size() int {
-	n := 0 // fixed fields
+	n := 1 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Moves)))
 	for i := range m.Moves {
 		n += m.Moves[i].size()
 	}
-	tags := uint64(0)
 	if len(m.Blocked) > 0 {
-		tags++
 		body := 0
 		body += sizeUvarint(uint64(len(m.Blocked)))
 		for i := range m.Blocked {
@@ -242,7 +229,6 @@ func (m *AlterClusterResponse) size() int {
 		}
 		n += sizeTag(1, body)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -252,18 +238,14 @@ func (m *AlterClusterResponse) append(b []byte) []byte {
 	for i := range m.Moves {
 		b = m.Moves[i].append(b)
 	}
-	tags := uint64(0)
-	if len(m.Blocked) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
+	b, countAt := beginTags(b)
 	if len(m.Blocked) > 0 {
 		body := 0
 		body += sizeUvarint(uint64(len(m.Blocked)))
 		for i := range m.Blocked {
 			body += m.Blocked[i].size()
 		}
-		b = appendTag(b, 1, body)
+		b = appendTag(b, countAt, 1, body)
 		b = binary.AppendUvarint(b, uint64(len(m.Blocked)))
 		for i := range m.Blocked {
 			b = m.Blocked[i].append(b)

@@ -23,7 +23,7 @@ type AlterQueueRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *AlterQueueRequest) size() int {
-	n := 5 // fixed fields
+	n := 6 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Group))
 	n += sizeUvarint(uint64(len(m.Set)))
 	for i := range m.Set {
@@ -33,12 +33,9 @@ func (m *AlterQueueRequest) size() int {
 	for i := range m.Unset {
 		n += sizeBytes(len(m.Unset[i]))
 	}
-	tags := uint64(0)
 	if m.MetadataEpoch != 0 {
-		tags++
 		n += sizeTag(7, 8)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -55,13 +52,9 @@ func (m *AlterQueueRequest) append(b []byte) []byte {
 	}
 	b = appendBool(b, m.ValidateOnly)
 	b = binary.BigEndian.AppendUint32(b, uint32(m.TimeoutMs))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.MetadataEpoch != 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.MetadataEpoch != 0 {
-		b = appendTag(b, 7, 8)
+		b = appendTag(b, countAt, 7, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.MetadataEpoch))
 	}
 	return b

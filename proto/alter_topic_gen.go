@@ -28,7 +28,7 @@ type AlterTopicRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *AlterTopicRequest) size() int {
-	n := 21 // fixed fields
+	n := 22 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Name))
 	n += sizeUvarint(uint64(len(m.Set)))
 	for i := range m.Set {
@@ -38,16 +38,12 @@ func (m *AlterTopicRequest) size() int {
 	for i := range m.Unset {
 		n += sizeBytes(len(m.Unset[i]))
 	}
-	tags := uint64(0)
 	if m.Partitions != 0 {
-		tags++
 		n += sizeTag(0, 4)
 	}
 	if m.MetadataEpoch != 0 {
-		tags++
 		n += sizeTag(7, 8)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -65,20 +61,13 @@ func (m *AlterTopicRequest) append(b []byte) []byte {
 	}
 	b = appendBool(b, m.ValidateOnly)
 	b = binary.BigEndian.AppendUint32(b, uint32(m.TimeoutMs))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Partitions != 0 {
-		tags++
-	}
-	if m.MetadataEpoch != 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Partitions != 0 {
-		b = appendTag(b, 0, 4)
+		b = appendTag(b, countAt, 0, 4)
 		b = binary.BigEndian.AppendUint32(b, uint32(m.Partitions))
 	}
 	if m.MetadataEpoch != 0 {
-		b = appendTag(b, 7, 8)
+		b = appendTag(b, countAt, 7, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.MetadataEpoch))
 	}
 	return b

@@ -20,8 +20,13 @@ func appendBytes[T string | []byte](b []byte, v T) []byte {
 	return append(b, v...)
 }
 
-// appendTag appends the header of a tagged field: its tag and the size of its value.
-func appendTag(b []byte, tag uint64, bodyBytes int) []byte {
+// beginTags appends a count of zero tagged fields, and returns its position. The count stays one byte long,
+// because tools/gen allows only tags below 127.
+func beginTags(b []byte) (_ []byte, countAt int) { return append(b, 0), len(b) }
+
+// appendTag counts a tagged field, and appends its header: its tag and the size of its value.
+func appendTag(b []byte, countAt int, tag uint64, bodyBytes int) []byte {
+	b[countAt]++
 	b = binary.AppendUvarint(b, tag)
 	return binary.AppendUvarint(b, uint64(bodyBytes))
 }

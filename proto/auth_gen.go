@@ -70,22 +70,17 @@ type AuthResponse struct {
 
 // size is the number of bytes that append writes.
 func (m *AuthResponse) size() int {
-	n := 1 // fixed fields
+	n := 2 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Data))
-	tags := uint64(0)
 	if len(m.Principal) > 0 {
-		tags++
 		n += sizeTag(0, sizeBytes(len(m.Principal)))
 	}
 	if m.LifetimeMs != 0 {
-		tags++
 		n += sizeTag(1, 8)
 	}
 	if len(m.BrokerVersion) > 0 {
-		tags++
 		n += sizeTag(2, sizeBytes(len(m.BrokerVersion)))
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -93,27 +88,17 @@ func (m *AuthResponse) size() int {
 func (m *AuthResponse) append(b []byte) []byte {
 	b = appendBool(b, m.Done)
 	b = appendBytes(b, m.Data)
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if len(m.Principal) > 0 {
-		tags++
-	}
-	if m.LifetimeMs != 0 {
-		tags++
-	}
-	if len(m.BrokerVersion) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if len(m.Principal) > 0 {
-		b = appendTag(b, 0, sizeBytes(len(m.Principal)))
+		b = appendTag(b, countAt, 0, sizeBytes(len(m.Principal)))
 		b = appendBytes(b, m.Principal)
 	}
 	if m.LifetimeMs != 0 {
-		b = appendTag(b, 1, 8)
+		b = appendTag(b, countAt, 1, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.LifetimeMs))
 	}
 	if len(m.BrokerVersion) > 0 {
-		b = appendTag(b, 2, sizeBytes(len(m.BrokerVersion)))
+		b = appendTag(b, countAt, 2, sizeBytes(len(m.BrokerVersion)))
 		b = appendBytes(b, m.BrokerVersion)
 	}
 	return b

@@ -23,21 +23,17 @@ type CancelScheduledRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *CancelScheduledRequest) size() int {
-	n := 20 // fixed fields
+	n := 21 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Matches)))
 	for i := range m.Matches {
 		n += m.Matches[i].size()
 	}
-	tags := uint64(0)
 	if m.All {
-		tags++
 		n += sizeTag(0, 1)
 	}
 	if m.Deliver != nil {
-		tags++
 		n += sizeTag(1, m.Deliver.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -49,20 +45,13 @@ func (m *CancelScheduledRequest) append(b []byte) []byte {
 		b = m.Matches[i].append(b)
 	}
 	b = binary.BigEndian.AppendUint32(b, uint32(m.TimeoutMs))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.All {
-		tags++
-	}
-	if m.Deliver != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.All {
-		b = appendTag(b, 0, 1)
+		b = appendTag(b, countAt, 0, 1)
 		b = appendBool(b, m.All)
 	}
 	if m.Deliver != nil {
-		b = appendTag(b, 1, m.Deliver.size())
+		b = appendTag(b, countAt, 1, m.Deliver.size())
 		b = m.Deliver.append(b)
 	}
 	return b
@@ -122,25 +111,18 @@ type CancelScheduledResponse struct {
 
 // size is the number of bytes that append writes.
 func (m *CancelScheduledResponse) size() int {
-	n := 0 // fixed fields
-	tags := uint64(0)
+	n := 1 // fixed fields and the count of tags
 	if m.Delivered {
-		tags++
 		n += sizeTag(0, 1)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
 // append writes the fields and the tags.
 func (m *CancelScheduledResponse) append(b []byte) []byte {
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Delivered {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Delivered {
-		b = appendTag(b, 0, 1)
+		b = appendTag(b, countAt, 0, 1)
 		b = appendBool(b, m.Delivered)
 	}
 	return b

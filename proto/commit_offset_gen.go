@@ -19,18 +19,15 @@ type CommitOffsetRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *CommitOffsetRequest) size() int {
-	n := 1 // fixed fields
+	n := 2 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Group))
 	n += sizeUvarint(uint64(len(m.Items)))
 	for i := range m.Items {
 		n += m.Items[i].size()
 	}
-	tags := uint64(0)
 	if m.Transaction != nil {
-		tags++
 		n += sizeTag(0, m.Transaction.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -42,13 +39,9 @@ func (m *CommitOffsetRequest) append(b []byte) []byte {
 	for i := range m.Items {
 		b = m.Items[i].append(b)
 	}
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Transaction != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Transaction != nil {
-		b = appendTag(b, 0, m.Transaction.size())
+		b = appendTag(b, countAt, 0, m.Transaction.size())
 		b = m.Transaction.append(b)
 	}
 	return b

@@ -19,14 +19,11 @@ type DeleteTopicRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *DeleteTopicRequest) size() int {
-	n := 20 // fixed fields
+	n := 21 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Name))
-	tags := uint64(0)
 	if m.MetadataEpoch != 0 {
-		tags++
 		n += sizeTag(7, 8)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -35,13 +32,9 @@ func (m *DeleteTopicRequest) append(b []byte) []byte {
 	b = appendBytes(b, m.Name)
 	b = append(b, m.TopicID[:]...)
 	b = binary.BigEndian.AppendUint32(b, uint32(m.TimeoutMs))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.MetadataEpoch != 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.MetadataEpoch != 0 {
-		b = appendTag(b, 7, 8)
+		b = appendTag(b, countAt, 7, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.MetadataEpoch))
 	}
 	return b

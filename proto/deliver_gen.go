@@ -27,13 +27,10 @@ type DeliverPush struct {
 
 // size is the number of bytes that append writes.
 func (m *DeliverPush) size() int {
-	n := 44 // fixed fields
-	tags := uint64(0)
+	n := 45 // fixed fields and the count of tags
 	if m.Error != nil {
-		tags++
 		n += sizeTag(0, m.Error.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -45,13 +42,9 @@ func (m *DeliverPush) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.LeaderEpoch))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.HighWatermark))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.LogStartOffset))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Error != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Error != nil {
-		b = appendTag(b, 0, m.Error.size())
+		b = appendTag(b, countAt, 0, m.Error.size())
 		b = m.Error.append(b)
 	}
 	return b

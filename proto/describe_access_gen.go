@@ -19,49 +19,34 @@ type DescribeAccessRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *DescribeAccessRequest) size() int {
-	n := 0 // fixed fields
+	n := 1 // fixed fields and the count of tags
 	n += sizeBytes(len(m.After))
-	tags := uint64(0)
 	if m.WithVerifiers {
-		tags++
 		n += sizeTag(0, 1)
 	}
 	if m.WithACLs {
-		tags++
 		n += sizeTag(1, 1)
 	}
 	if m.AfterACL != nil {
-		tags++
 		n += sizeTag(2, m.AfterACL.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
 // append writes the fields and the tags.
 func (m *DescribeAccessRequest) append(b []byte) []byte {
 	b = appendBytes(b, m.After)
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.WithVerifiers {
-		tags++
-	}
-	if m.WithACLs {
-		tags++
-	}
-	if m.AfterACL != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.WithVerifiers {
-		b = appendTag(b, 0, 1)
+		b = appendTag(b, countAt, 0, 1)
 		b = appendBool(b, m.WithVerifiers)
 	}
 	if m.WithACLs {
-		b = appendTag(b, 1, 1)
+		b = appendTag(b, countAt, 1, 1)
 		b = appendBool(b, m.WithACLs)
 	}
 	if m.AfterACL != nil {
-		b = appendTag(b, 2, m.AfterACL.size())
+		b = appendTag(b, countAt, 2, m.AfterACL.size())
 		b = m.AfterACL.append(b)
 	}
 	return b
@@ -130,7 +115,7 @@ type DescribeAccessResponse struct {
 
 // size is the number of bytes that append writes.
 func (m *DescribeAccessResponse) size() int {
-	n := 2 // fixed fields
+	n := 3 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Caller))
 	n += sizeUvarint(uint64(len(m.CallerGroups)))
 	for i := range m.CallerGroups {
@@ -140,9 +125,7 @@ func (m *DescribeAccessResponse) size() int {
 	for i := range m.Principals {
 		n += m.Principals[i].size()
 	}
-	tags := uint64(0)
 	if len(m.ACLs) > 0 {
-		tags++
 		body := 0
 		body += sizeUvarint(uint64(len(m.ACLs)))
 		for i := range m.ACLs {
@@ -151,14 +134,11 @@ func (m *DescribeAccessResponse) size() int {
 		n += sizeTag(0, body)
 	}
 	if m.OnlyOwnACLs {
-		tags++
 		n += sizeTag(1, 1)
 	}
 	if len(m.CallerSubject) > 0 {
-		tags++
 		n += sizeTag(2, sizeBytes(len(m.CallerSubject)))
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -175,35 +155,25 @@ func (m *DescribeAccessResponse) append(b []byte) []byte {
 		b = m.Principals[i].append(b)
 	}
 	b = appendBool(b, m.More)
-	tags := uint64(0)
-	if len(m.ACLs) > 0 {
-		tags++
-	}
-	if m.OnlyOwnACLs {
-		tags++
-	}
-	if len(m.CallerSubject) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
+	b, countAt := beginTags(b)
 	if len(m.ACLs) > 0 {
 		body := 0
 		body += sizeUvarint(uint64(len(m.ACLs)))
 		for i := range m.ACLs {
 			body += m.ACLs[i].size()
 		}
-		b = appendTag(b, 0, body)
+		b = appendTag(b, countAt, 0, body)
 		b = binary.AppendUvarint(b, uint64(len(m.ACLs)))
 		for i := range m.ACLs {
 			b = m.ACLs[i].append(b)
 		}
 	}
 	if m.OnlyOwnACLs {
-		b = appendTag(b, 1, 1)
+		b = appendTag(b, countAt, 1, 1)
 		b = appendBool(b, m.OnlyOwnACLs)
 	}
 	if len(m.CallerSubject) > 0 {
-		b = appendTag(b, 2, sizeBytes(len(m.CallerSubject)))
+		b = appendTag(b, countAt, 2, sizeBytes(len(m.CallerSubject)))
 		b = appendBytes(b, m.CallerSubject)
 	}
 	return b

@@ -114,7 +114,7 @@ type DescribeClusterResponse struct {
 
 // size is the number of bytes that append writes.
 func (m *DescribeClusterResponse) size() int {
-	n := 15 // fixed fields
+	n := 16 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Nodes)))
 	for i := range m.Nodes {
 		n += m.Nodes[i].size()
@@ -123,9 +123,7 @@ func (m *DescribeClusterResponse) size() int {
 	for i := range m.Moves {
 		n += m.Moves[i].size()
 	}
-	tags := uint64(0)
 	if len(m.Blocked) > 0 {
-		tags++
 		body := 0
 		body += sizeUvarint(uint64(len(m.Blocked)))
 		for i := range m.Blocked {
@@ -134,10 +132,8 @@ func (m *DescribeClusterResponse) size() int {
 		n += sizeTag(1, body)
 	}
 	if len(m.LeaderRacks) > 0 {
-		tags++
 		n += sizeTag(2, sizeBytes(len(m.LeaderRacks)))
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -155,28 +151,21 @@ func (m *DescribeClusterResponse) append(b []byte) []byte {
 	for i := range m.Moves {
 		b = m.Moves[i].append(b)
 	}
-	tags := uint64(0)
-	if len(m.Blocked) > 0 {
-		tags++
-	}
-	if len(m.LeaderRacks) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
+	b, countAt := beginTags(b)
 	if len(m.Blocked) > 0 {
 		body := 0
 		body += sizeUvarint(uint64(len(m.Blocked)))
 		for i := range m.Blocked {
 			body += m.Blocked[i].size()
 		}
-		b = appendTag(b, 1, body)
+		b = appendTag(b, countAt, 1, body)
 		b = binary.AppendUvarint(b, uint64(len(m.Blocked)))
 		for i := range m.Blocked {
 			b = m.Blocked[i].append(b)
 		}
 	}
 	if len(m.LeaderRacks) > 0 {
-		b = appendTag(b, 2, sizeBytes(len(m.LeaderRacks)))
+		b = appendTag(b, countAt, 2, sizeBytes(len(m.LeaderRacks)))
 		b = appendBytes(b, m.LeaderRacks)
 	}
 	return b
@@ -269,21 +258,16 @@ type ClusterNode struct {
 
 // size is the number of bytes that append writes.
 func (m *ClusterNode) size() int {
-	n := 17 // fixed fields
-	tags := uint64(0)
+	n := 18 // fixed fields and the count of tags
 	if m.Maintenance {
-		tags++
 		n += sizeTag(0, 1)
 	}
 	if len(m.MissingListener) > 0 {
-		tags++
 		n += sizeTag(1, sizeBytes(len(m.MissingListener)))
 	}
 	if m.Slow {
-		tags++
 		n += sizeTag(2, 1)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -296,27 +280,17 @@ func (m *ClusterNode) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(m.LevelMax))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.Leaders))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.Replicas))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Maintenance {
-		tags++
-	}
-	if len(m.MissingListener) > 0 {
-		tags++
-	}
-	if m.Slow {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Maintenance {
-		b = appendTag(b, 0, 1)
+		b = appendTag(b, countAt, 0, 1)
 		b = appendBool(b, m.Maintenance)
 	}
 	if len(m.MissingListener) > 0 {
-		b = appendTag(b, 1, sizeBytes(len(m.MissingListener)))
+		b = appendTag(b, countAt, 1, sizeBytes(len(m.MissingListener)))
 		b = appendBytes(b, m.MissingListener)
 	}
 	if m.Slow {
-		b = appendTag(b, 2, 1)
+		b = appendTag(b, countAt, 2, 1)
 		b = appendBool(b, m.Slow)
 	}
 	return b

@@ -14,33 +14,26 @@ type DescribeGroupRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *DescribeGroupRequest) size() int {
-	n := 0 // fixed fields
+	n := 1 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Group))
-	tags := uint64(0)
 	if len(m.CheckTopics) > 0 {
-		tags++
 		body := 0
 		body += sizeUvarint(uint64(len(m.CheckTopics)))
 		body += 16 * len(m.CheckTopics)
 		n += sizeTag(0, body)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
 // append writes the fields and the tags.
 func (m *DescribeGroupRequest) append(b []byte) []byte {
 	b = appendBytes(b, m.Group)
-	tags := uint64(0)
-	if len(m.CheckTopics) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
+	b, countAt := beginTags(b)
 	if len(m.CheckTopics) > 0 {
 		body := 0
 		body += sizeUvarint(uint64(len(m.CheckTopics)))
 		body += 16 * len(m.CheckTopics)
-		b = appendTag(b, 0, body)
+		b = appendTag(b, countAt, 0, body)
 		b = binary.AppendUvarint(b, uint64(len(m.CheckTopics)))
 		for i := range m.CheckTopics {
 			b = append(b, m.CheckTopics[i][:]...)
@@ -109,20 +102,17 @@ type DescribeGroupResponse struct {
 
 // size is the number of bytes that append writes.
 func (m *DescribeGroupResponse) size() int {
-	n := 18 // fixed fields
+	n := 19 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Members)))
 	for i := range m.Members {
 		n += m.Members[i].size()
 	}
-	tags := uint64(0)
 	if len(m.UnusedTopics) > 0 {
-		tags++
 		body := 0
 		body += sizeUvarint(uint64(len(m.UnusedTopics)))
 		body += 16 * len(m.UnusedTopics)
 		n += sizeTag(0, body)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -136,16 +126,12 @@ func (m *DescribeGroupResponse) append(b []byte) []byte {
 	for i := range m.Members {
 		b = m.Members[i].append(b)
 	}
-	tags := uint64(0)
-	if len(m.UnusedTopics) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
+	b, countAt := beginTags(b)
 	if len(m.UnusedTopics) > 0 {
 		body := 0
 		body += sizeUvarint(uint64(len(m.UnusedTopics)))
 		body += 16 * len(m.UnusedTopics)
-		b = appendTag(b, 0, body)
+		b = appendTag(b, countAt, 0, body)
 		b = binary.AppendUvarint(b, uint64(len(m.UnusedTopics)))
 		for i := range m.UnusedTopics {
 			b = append(b, m.UnusedTopics[i][:]...)

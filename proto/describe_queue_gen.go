@@ -111,22 +111,18 @@ type DescribeQueueRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *DescribeQueueRequest) size() int {
-	n := 1 // fixed fields
+	n := 2 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Group))
 	n += sizeUvarint(uint64(len(m.Items)))
 	for i := range m.Items {
 		n += m.Items[i].size()
 	}
-	tags := uint64(0)
 	if m.RetryingMax != 0 {
-		tags++
 		n += sizeTag(0, 4)
 	}
 	if m.RetryingFrom != 0 {
-		tags++
 		n += sizeTag(1, 8)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -138,20 +134,13 @@ func (m *DescribeQueueRequest) append(b []byte) []byte {
 	for i := range m.Items {
 		b = m.Items[i].append(b)
 	}
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.RetryingMax != 0 {
-		tags++
-	}
-	if m.RetryingFrom != 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.RetryingMax != 0 {
-		b = appendTag(b, 0, 4)
+		b = appendTag(b, countAt, 0, 4)
 		b = binary.BigEndian.AppendUint32(b, uint32(m.RetryingMax))
 	}
 	if m.RetryingFrom != 0 {
-		b = appendTag(b, 1, 8)
+		b = appendTag(b, countAt, 1, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.RetryingFrom))
 	}
 	return b
@@ -213,17 +202,14 @@ type DescribeQueueResponse struct {
 
 // size is the number of bytes that append writes.
 func (m *DescribeQueueResponse) size() int {
-	n := 0 // fixed fields
+	n := 1 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Items)))
 	for i := range m.Items {
 		n += m.Items[i].size()
 	}
-	tags := uint64(0)
 	if m.Coverage != nil {
-		tags++
 		n += sizeTag(0, m.Coverage.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -233,13 +219,9 @@ func (m *DescribeQueueResponse) append(b []byte) []byte {
 	for i := range m.Items {
 		b = m.Items[i].append(b)
 	}
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Coverage != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Coverage != nil {
-		b = appendTag(b, 0, m.Coverage.size())
+		b = appendTag(b, countAt, 0, m.Coverage.size())
 		b = m.Coverage.append(b)
 	}
 	return b
@@ -343,15 +325,13 @@ type QueuePartition struct {
 
 // size is the number of bytes that append writes.
 func (m *QueuePartition) size() int {
-	n := 100 // fixed fields
+	n := 101 // fixed fields and the count of tags
 	n += m.Error.size()
 	n += sizeUvarint(uint64(len(m.Blockers)))
 	for i := range m.Blockers {
 		n += m.Blockers[i].size()
 	}
-	tags := uint64(0)
 	if len(m.DeadPlaces) > 0 {
-		tags++
 		body := 0
 		body += sizeUvarint(uint64(len(m.DeadPlaces)))
 		for i := range m.DeadPlaces {
@@ -360,15 +340,12 @@ func (m *QueuePartition) size() int {
 		n += sizeTag(0, body)
 	}
 	if m.Hold != 0 {
-		tags++
 		n += sizeTag(1, 1)
 	}
 	if m.KeyWaiting != 0 {
-		tags++
 		n += sizeTag(2, 8)
 	}
 	if len(m.Retrying) > 0 {
-		tags++
 		body := 0
 		body += sizeUvarint(uint64(len(m.Retrying)))
 		for i := range m.Retrying {
@@ -377,18 +354,14 @@ func (m *QueuePartition) size() int {
 		n += sizeTag(3, body)
 	}
 	if m.Ready != 0 {
-		tags++
 		n += sizeTag(4, 8)
 	}
 	if m.HasReady {
-		tags++
 		n += sizeTag(7, 1)
 	}
 	if m.Suspects != 0 {
-		tags++
 		n += sizeTag(8, 8)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -411,47 +384,25 @@ func (m *QueuePartition) append(b []byte) []byte {
 	for i := range m.Blockers {
 		b = m.Blockers[i].append(b)
 	}
-	tags := uint64(0)
-	if len(m.DeadPlaces) > 0 {
-		tags++
-	}
-	if m.Hold != 0 {
-		tags++
-	}
-	if m.KeyWaiting != 0 {
-		tags++
-	}
-	if len(m.Retrying) > 0 {
-		tags++
-	}
-	if m.Ready != 0 {
-		tags++
-	}
-	if m.HasReady {
-		tags++
-	}
-	if m.Suspects != 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
+	b, countAt := beginTags(b)
 	if len(m.DeadPlaces) > 0 {
 		body := 0
 		body += sizeUvarint(uint64(len(m.DeadPlaces)))
 		for i := range m.DeadPlaces {
 			body += m.DeadPlaces[i].size()
 		}
-		b = appendTag(b, 0, body)
+		b = appendTag(b, countAt, 0, body)
 		b = binary.AppendUvarint(b, uint64(len(m.DeadPlaces)))
 		for i := range m.DeadPlaces {
 			b = m.DeadPlaces[i].append(b)
 		}
 	}
 	if m.Hold != 0 {
-		b = appendTag(b, 1, 1)
+		b = appendTag(b, countAt, 1, 1)
 		b = append(b, byte(m.Hold))
 	}
 	if m.KeyWaiting != 0 {
-		b = appendTag(b, 2, 8)
+		b = appendTag(b, countAt, 2, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.KeyWaiting))
 	}
 	if len(m.Retrying) > 0 {
@@ -460,22 +411,22 @@ func (m *QueuePartition) append(b []byte) []byte {
 		for i := range m.Retrying {
 			body += m.Retrying[i].size()
 		}
-		b = appendTag(b, 3, body)
+		b = appendTag(b, countAt, 3, body)
 		b = binary.AppendUvarint(b, uint64(len(m.Retrying)))
 		for i := range m.Retrying {
 			b = m.Retrying[i].append(b)
 		}
 	}
 	if m.Ready != 0 {
-		b = appendTag(b, 4, 8)
+		b = appendTag(b, countAt, 4, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Ready))
 	}
 	if m.HasReady {
-		b = appendTag(b, 7, 1)
+		b = appendTag(b, countAt, 7, 1)
 		b = appendBool(b, m.HasReady)
 	}
 	if m.Suspects != 0 {
-		b = appendTag(b, 8, 8)
+		b = appendTag(b, countAt, 8, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Suspects))
 	}
 	return b

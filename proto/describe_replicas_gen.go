@@ -122,18 +122,15 @@ type TopicReplicas struct {
 
 // size is the number of bytes that append writes.
 func (m *TopicReplicas) size() int {
-	n := 2 // fixed fields
+	n := 3 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Name))
 	n += sizeUvarint(uint64(len(m.Partitions)))
 	for i := range m.Partitions {
 		n += m.Partitions[i].size()
 	}
-	tags := uint64(0)
 	if len(m.LeaderRacks) > 0 {
-		tags++
 		n += sizeTag(0, sizeBytes(len(m.LeaderRacks)))
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -145,13 +142,9 @@ func (m *TopicReplicas) append(b []byte) []byte {
 	for i := range m.Partitions {
 		b = m.Partitions[i].append(b)
 	}
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if len(m.LeaderRacks) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if len(m.LeaderRacks) > 0 {
-		b = appendTag(b, 0, sizeBytes(len(m.LeaderRacks)))
+		b = appendTag(b, countAt, 0, sizeBytes(len(m.LeaderRacks)))
 		b = appendBytes(b, m.LeaderRacks)
 	}
 	return b
@@ -198,19 +191,16 @@ type PartitionReplicas struct {
 
 // size is the number of bytes that append writes.
 func (m *PartitionReplicas) size() int {
-	n := 13 // fixed fields
+	n := 14 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Replicas)))
 	n += 4 * len(m.Replicas)
 	n += sizeUvarint(uint64(len(m.Followers)))
 	for i := range m.Followers {
 		n += m.Followers[i].size()
 	}
-	tags := uint64(0)
 	if m.Pin != nil {
-		tags++
 		n += sizeTag(0, m.Pin.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -227,13 +217,9 @@ func (m *PartitionReplicas) append(b []byte) []byte {
 	for i := range m.Followers {
 		b = m.Followers[i].append(b)
 	}
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Pin != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Pin != nil {
-		b = appendTag(b, 0, m.Pin.size())
+		b = appendTag(b, countAt, 0, m.Pin.size())
 		b = m.Pin.append(b)
 	}
 	return b

@@ -82,7 +82,7 @@ type DescribeScheduledResponse struct {
 
 // size is the number of bytes that append writes.
 func (m *DescribeScheduledResponse) size() int {
-	n := 28 // fixed fields
+	n := 29 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Messages)))
 	for i := range m.Messages {
 		n += m.Messages[i].size()
@@ -92,16 +92,12 @@ func (m *DescribeScheduledResponse) size() int {
 	for i := range m.Schedules {
 		n += m.Schedules[i].size()
 	}
-	tags := uint64(0)
 	if m.InTransit != nil {
-		tags++
 		n += sizeTag(0, m.InTransit.size())
 	}
 	if m.Nulls != nil {
-		tags++
 		n += sizeTag(1, m.Nulls.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -120,20 +116,13 @@ func (m *DescribeScheduledResponse) append(b []byte) []byte {
 	for i := range m.Schedules {
 		b = m.Schedules[i].append(b)
 	}
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.InTransit != nil {
-		tags++
-	}
-	if m.Nulls != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.InTransit != nil {
-		b = appendTag(b, 0, m.InTransit.size())
+		b = appendTag(b, countAt, 0, m.InTransit.size())
 		b = m.InTransit.append(b)
 	}
 	if m.Nulls != nil {
-		b = appendTag(b, 1, m.Nulls.size())
+		b = appendTag(b, countAt, 1, m.Nulls.size())
 		b = m.Nulls.append(b)
 	}
 	return b

@@ -199,20 +199,16 @@ type PartitionDescription struct {
 
 // size is the number of bytes that append writes.
 func (m *PartitionDescription) size() int {
-	n := 40 // fixed fields
+	n := 41 // fixed fields and the count of tags
 	n += m.Error.size()
 	n += sizeUvarint(uint64(len(m.Replicas)))
 	n += 4 * len(m.Replicas)
-	tags := uint64(0)
 	if m.Storage != nil {
-		tags++
 		n += sizeTag(0, m.Storage.size())
 	}
 	if m.ActualHighWatermark != 0 {
-		tags++
 		n += sizeTag(1, 8)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -229,20 +225,13 @@ func (m *PartitionDescription) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.HighWatermark))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.LogEndOffset))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.SizeBytes))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Storage != nil {
-		tags++
-	}
-	if m.ActualHighWatermark != 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Storage != nil {
-		b = appendTag(b, 0, m.Storage.size())
+		b = appendTag(b, countAt, 0, m.Storage.size())
 		b = m.Storage.append(b)
 	}
 	if m.ActualHighWatermark != 0 {
-		b = appendTag(b, 1, 8)
+		b = appendTag(b, countAt, 1, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.ActualHighWatermark))
 	}
 	return b
@@ -300,14 +289,12 @@ type PartitionStorage struct {
 
 // size is the number of bytes that append writes.
 func (m *PartitionStorage) size() int {
-	n := 21 // fixed fields
+	n := 22 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Damages)))
 	for i := range m.Damages {
 		n += m.Damages[i].size()
 	}
-	tags := uint64(0)
 	if len(m.Followers) > 0 {
-		tags++
 		body := 0
 		body += sizeUvarint(uint64(len(m.Followers)))
 		for i := range m.Followers {
@@ -315,7 +302,6 @@ func (m *PartitionStorage) size() int {
 		}
 		n += sizeTag(0, body)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -329,18 +315,14 @@ func (m *PartitionStorage) append(b []byte) []byte {
 	for i := range m.Damages {
 		b = m.Damages[i].append(b)
 	}
-	tags := uint64(0)
-	if len(m.Followers) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
+	b, countAt := beginTags(b)
 	if len(m.Followers) > 0 {
 		body := 0
 		body += sizeUvarint(uint64(len(m.Followers)))
 		for i := range m.Followers {
 			body += m.Followers[i].size()
 		}
-		b = appendTag(b, 0, body)
+		b = appendTag(b, countAt, 0, body)
 		b = binary.AppendUvarint(b, uint64(len(m.Followers)))
 		for i := range m.Followers {
 			b = m.Followers[i].append(b)

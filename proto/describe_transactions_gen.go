@@ -71,15 +71,12 @@ type DescribeTransactionsRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *DescribeTransactionsRequest) size() int {
-	n := 9 // fixed fields
+	n := 10 // fixed fields and the count of tags
 	n += sizeBytes(len(m.TransactionalID))
 	n += sizeBytes(len(m.After))
-	tags := uint64(0)
 	if m.Watch != nil {
-		tags++
 		n += sizeTag(0, m.Watch.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -90,13 +87,9 @@ func (m *DescribeTransactionsRequest) append(b []byte) []byte {
 	b = appendBytes(b, m.After)
 	b = appendBool(b, m.OpenOnly)
 	b = binary.BigEndian.AppendUint32(b, uint32(m.PageMax))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Watch != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Watch != nil {
-		b = appendTag(b, 0, m.Watch.size())
+		b = appendTag(b, countAt, 0, m.Watch.size())
 		b = m.Watch.append(b)
 	}
 	return b

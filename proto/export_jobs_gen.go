@@ -96,18 +96,14 @@ type ExportJobsRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *ExportJobsRequest) size() int {
-	n := 29 // fixed fields
+	n := 30 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Group))
-	tags := uint64(0)
 	if m.Archive {
-		tags++
 		n += sizeTag(0, 1)
 	}
 	if m.View != 0 {
-		tags++
 		n += sizeTag(1, 1)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -118,20 +114,13 @@ func (m *ExportJobsRequest) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.Partition))
 	b = append(b, byte(m.Level))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.FromOffset))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Archive {
-		tags++
-	}
-	if m.View != 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Archive {
-		b = appendTag(b, 0, 1)
+		b = appendTag(b, countAt, 0, 1)
 		b = appendBool(b, m.Archive)
 	}
 	if m.View != 0 {
-		b = appendTag(b, 1, 1)
+		b = appendTag(b, countAt, 1, 1)
 		b = append(b, byte(m.View))
 	}
 	return b
@@ -209,23 +198,19 @@ type ExportJobsResponse struct {
 
 // size is the number of bytes that append writes.
 func (m *ExportJobsResponse) size() int {
-	n := 25 // fixed fields
+	n := 26 // fixed fields and the count of tags
 	n += m.Layout.size()
 	n += sizeUvarint(uint64(len(m.Ranges)))
 	for i := range m.Ranges {
 		n += m.Ranges[i].size()
 	}
-	tags := uint64(0)
 	if m.ArchivedJobs != 0 {
-		tags++
 		n += sizeTag(0, 8)
 	}
 	if len(m.Archived) > 0 {
-		tags++
 		n += sizeTag(1, sizeBytes(len(m.Archived)))
 	}
 	if len(m.Entries) > 0 {
-		tags++
 		body := 0
 		body += sizeUvarint(uint64(len(m.Entries)))
 		for i := range m.Entries {
@@ -234,7 +219,6 @@ func (m *ExportJobsResponse) size() int {
 		n += sizeTag(2, body)
 	}
 	if len(m.Spans) > 0 {
-		tags++
 		body := 0
 		body += sizeUvarint(uint64(len(m.Spans)))
 		for i := range m.Spans {
@@ -242,7 +226,6 @@ func (m *ExportJobsResponse) size() int {
 		}
 		n += sizeTag(3, body)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -257,26 +240,13 @@ func (m *ExportJobsResponse) append(b []byte) []byte {
 	}
 	b = binary.BigEndian.AppendUint64(b, uint64(m.NextOffset))
 	b = appendBool(b, m.More)
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.ArchivedJobs != 0 {
-		tags++
-	}
-	if len(m.Archived) > 0 {
-		tags++
-	}
-	if len(m.Entries) > 0 {
-		tags++
-	}
-	if len(m.Spans) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.ArchivedJobs != 0 {
-		b = appendTag(b, 0, 8)
+		b = appendTag(b, countAt, 0, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.ArchivedJobs))
 	}
 	if len(m.Archived) > 0 {
-		b = appendTag(b, 1, sizeBytes(len(m.Archived)))
+		b = appendTag(b, countAt, 1, sizeBytes(len(m.Archived)))
 		b = appendBytes(b, m.Archived)
 	}
 	if len(m.Entries) > 0 {
@@ -285,7 +255,7 @@ func (m *ExportJobsResponse) append(b []byte) []byte {
 		for i := range m.Entries {
 			body += m.Entries[i].size()
 		}
-		b = appendTag(b, 2, body)
+		b = appendTag(b, countAt, 2, body)
 		b = binary.AppendUvarint(b, uint64(len(m.Entries)))
 		for i := range m.Entries {
 			b = m.Entries[i].append(b)
@@ -297,7 +267,7 @@ func (m *ExportJobsResponse) append(b []byte) []byte {
 		for i := range m.Spans {
 			body += m.Spans[i].size()
 		}
-		b = appendTag(b, 3, body)
+		b = appendTag(b, countAt, 3, body)
 		b = binary.AppendUvarint(b, uint64(len(m.Spans)))
 		for i := range m.Spans {
 			b = m.Spans[i].append(b)

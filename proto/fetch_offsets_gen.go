@@ -81,17 +81,14 @@ type FetchOffsetsResponse struct {
 
 // size is the number of bytes that append writes.
 func (m *FetchOffsetsResponse) size() int {
-	n := 0 // fixed fields
+	n := 1 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Items)))
 	for i := range m.Items {
 		n += m.Items[i].size()
 	}
-	tags := uint64(0)
 	if m.Coverage != nil {
-		tags++
 		n += sizeTag(0, m.Coverage.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -101,13 +98,9 @@ func (m *FetchOffsetsResponse) append(b []byte) []byte {
 	for i := range m.Items {
 		b = m.Items[i].append(b)
 	}
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Coverage != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Coverage != nil {
-		b = appendTag(b, 0, m.Coverage.size())
+		b = appendTag(b, countAt, 0, m.Coverage.size())
 		b = m.Coverage.append(b)
 	}
 	return b
@@ -222,15 +215,12 @@ type FetchOffsetsResult struct {
 
 // size is the number of bytes that append writes.
 func (m *FetchOffsetsResult) size() int {
-	n := 64 // fixed fields
+	n := 65 // fixed fields and the count of tags
 	n += m.Error.size()
 	n += sizeBytes(len(m.Metadata))
-	tags := uint64(0)
 	if m.GapOffsets != 0 {
-		tags++
 		n += sizeTag(0, 8)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -246,13 +236,9 @@ func (m *FetchOffsetsResult) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.OwnerEpoch))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.LogStartOffset))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.HighWatermark))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.GapOffsets != 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.GapOffsets != 0 {
-		b = appendTag(b, 0, 8)
+		b = appendTag(b, countAt, 0, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.GapOffsets))
 	}
 	return b

@@ -80,26 +80,19 @@ type HeartbeatResponse struct {
 
 // size is the number of bytes that append writes.
 func (m *HeartbeatResponse) size() int {
-	n := 8 // fixed fields
-	tags := uint64(0)
+	n := 9 // fixed fields and the count of tags
 	if m.Assignment != nil {
-		tags++
 		n += sizeTag(0, m.Assignment.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
 // append writes the fields and the tags.
 func (m *HeartbeatResponse) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.GroupEpoch))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Assignment != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Assignment != nil {
-		b = appendTag(b, 0, m.Assignment.size())
+		b = appendTag(b, countAt, 0, m.Assignment.size())
 		b = m.Assignment.append(b)
 	}
 	return b

@@ -19,12 +19,10 @@ type HelloRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *HelloRequest) size() int {
-	n := 4 // fixed fields
+	n := 5 // fixed fields and the count of tags
 	n += sizeBytes(len(m.ClientName))
 	n += sizeBytes(len(m.ClientVersion))
-	tags := uint64(0)
 	if len(m.Commands) > 0 {
-		tags++
 		body := 0
 		body += sizeUvarint(uint64(len(m.Commands)))
 		for i := range m.Commands {
@@ -32,7 +30,6 @@ func (m *HelloRequest) size() int {
 		}
 		n += sizeTag(0, body)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -41,18 +38,14 @@ func (m *HelloRequest) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.Magic))
 	b = appendBytes(b, m.ClientName)
 	b = appendBytes(b, m.ClientVersion)
-	tags := uint64(0)
-	if len(m.Commands) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
+	b, countAt := beginTags(b)
 	if len(m.Commands) > 0 {
 		body := 0
 		body += sizeUvarint(uint64(len(m.Commands)))
 		for i := range m.Commands {
 			body += m.Commands[i].size()
 		}
-		b = appendTag(b, 0, body)
+		b = appendTag(b, countAt, 0, body)
 		b = binary.AppendUvarint(b, uint64(len(m.Commands)))
 		for i := range m.Commands {
 			b = m.Commands[i].append(b)
@@ -135,7 +128,7 @@ type HelloResponse struct {
 
 // size is the number of bytes that append writes.
 func (m *HelloResponse) size() int {
-	n := 24 // fixed fields
+	n := 25 // fixed fields and the count of tags
 	n += sizeBytes(len(m.ClusterID))
 	n += sizeBytes(len(m.BrokerVersion))
 	n += sizeUvarint(uint64(len(m.Commands)))
@@ -147,9 +140,7 @@ func (m *HelloResponse) size() int {
 		n += sizeBytes(len(m.Features[i]))
 	}
 	n += m.Limits.size()
-	tags := uint64(0)
 	if len(m.Mechanisms) > 0 {
-		tags++
 		body := 0
 		body += sizeUvarint(uint64(len(m.Mechanisms)))
 		for i := range m.Mechanisms {
@@ -158,10 +149,8 @@ func (m *HelloResponse) size() int {
 		n += sizeTag(0, body)
 	}
 	if len(m.Principal) > 0 {
-		tags++
 		n += sizeTag(1, sizeBytes(len(m.Principal)))
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -183,28 +172,21 @@ func (m *HelloResponse) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.KeepaliveMs))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.WindowBytes))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.WindowRequests))
-	tags := uint64(0)
-	if len(m.Mechanisms) > 0 {
-		tags++
-	}
-	if len(m.Principal) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
+	b, countAt := beginTags(b)
 	if len(m.Mechanisms) > 0 {
 		body := 0
 		body += sizeUvarint(uint64(len(m.Mechanisms)))
 		for i := range m.Mechanisms {
 			body += sizeBytes(len(m.Mechanisms[i]))
 		}
-		b = appendTag(b, 0, body)
+		b = appendTag(b, countAt, 0, body)
 		b = binary.AppendUvarint(b, uint64(len(m.Mechanisms)))
 		for i := range m.Mechanisms {
 			b = appendBytes(b, m.Mechanisms[i])
 		}
 	}
 	if len(m.Principal) > 0 {
-		b = appendTag(b, 1, sizeBytes(len(m.Principal)))
+		b = appendTag(b, countAt, 1, sizeBytes(len(m.Principal)))
 		b = appendBytes(b, m.Principal)
 	}
 	return b

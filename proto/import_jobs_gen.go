@@ -26,19 +26,16 @@ type ImportJobsRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *ImportJobsRequest) size() int {
-	n := 28 // fixed fields
+	n := 29 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Group))
 	n += m.Layout.size()
 	n += sizeUvarint(uint64(len(m.Ranges)))
 	for i := range m.Ranges {
 		n += m.Ranges[i].size()
 	}
-	tags := uint64(0)
 	if m.Archived != nil {
-		tags++
 		n += sizeTag(0, m.Archived.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -53,13 +50,9 @@ func (m *ImportJobsRequest) append(b []byte) []byte {
 	for i := range m.Ranges {
 		b = m.Ranges[i].append(b)
 	}
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Archived != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Archived != nil {
-		b = appendTag(b, 0, m.Archived.size())
+		b = appendTag(b, countAt, 0, m.Archived.size())
 		b = m.Archived.append(b)
 	}
 	return b

@@ -22,7 +22,7 @@ type ImportScheduledRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *ImportScheduledRequest) size() int {
-	n := 32 // fixed fields
+	n := 33 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Released)))
 	for i := range m.Released {
 		n += m.Released[i].size()
@@ -35,12 +35,9 @@ func (m *ImportScheduledRequest) size() int {
 	for i := range m.Schedules {
 		n += m.Schedules[i].size()
 	}
-	tags := uint64(0)
 	if m.Page != nil {
-		tags++
 		n += sizeTag(0, m.Page.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -60,13 +57,9 @@ func (m *ImportScheduledRequest) append(b []byte) []byte {
 	for i := range m.Schedules {
 		b = m.Schedules[i].append(b)
 	}
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Page != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Page != nil {
-		b = appendTag(b, 0, m.Page.size())
+		b = appendTag(b, countAt, 0, m.Page.size())
 		b = m.Page.append(b)
 	}
 	return b

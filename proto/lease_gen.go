@@ -37,7 +37,7 @@ type LeaseRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *LeaseRequest) size() int {
-	n := 17 // fixed fields
+	n := 18 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Group))
 	n += sizeBytes(len(m.MemberID))
 	n += sizeUvarint(uint64(len(m.Add)))
@@ -48,16 +48,12 @@ func (m *LeaseRequest) size() int {
 	for i := range m.Remove {
 		n += m.Remove[i].size()
 	}
-	tags := uint64(0)
 	if m.Workers != 0 {
-		tags++
 		n += sizeTag(0, 4)
 	}
 	if m.Release {
-		tags++
 		n += sizeTag(1, 1)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -77,20 +73,13 @@ func (m *LeaseRequest) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.CreditRecords))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.AckTimeoutMs))
 	b = appendBool(b, m.Close)
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Workers != 0 {
-		tags++
-	}
-	if m.Release {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Workers != 0 {
-		b = appendTag(b, 0, 4)
+		b = appendTag(b, countAt, 0, 4)
 		b = binary.BigEndian.AppendUint32(b, uint32(m.Workers))
 	}
 	if m.Release {
-		b = appendTag(b, 1, 1)
+		b = appendTag(b, countAt, 1, 1)
 		b = appendBool(b, m.Release)
 	}
 	return b

@@ -24,17 +24,14 @@ type LeasedPush struct {
 
 // size is the number of bytes that append writes.
 func (m *LeasedPush) size() int {
-	n := 28 // fixed fields
+	n := 29 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Leases)))
 	for i := range m.Leases {
 		n += m.Leases[i].size()
 	}
-	tags := uint64(0)
 	if m.Error != nil {
-		tags++
 		n += sizeTag(0, m.Error.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -48,13 +45,9 @@ func (m *LeasedPush) append(b []byte) []byte {
 	for i := range m.Leases {
 		b = m.Leases[i].append(b)
 	}
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Error != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Error != nil {
-		b = appendTag(b, 0, m.Error.size())
+		b = appendTag(b, countAt, 0, m.Error.size())
 		b = m.Error.append(b)
 	}
 	return b
@@ -136,13 +129,10 @@ type LeasedRange struct {
 
 // size is the number of bytes that append writes.
 func (m *LeasedRange) size() int {
-	n := 20 // fixed fields
-	tags := uint64(0)
+	n := 21 // fixed fields and the count of tags
 	if m.Last {
-		tags++
 		n += sizeTag(0, 1)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -151,13 +141,9 @@ func (m *LeasedRange) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.BaseOffset))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.NextOffset))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.Attempt))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Last {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Last {
-		b = appendTag(b, 0, 1)
+		b = appendTag(b, countAt, 0, 1)
 		b = appendBool(b, m.Last)
 	}
 	return b

@@ -102,18 +102,15 @@ type ListGroupsResponse struct {
 
 // size is the number of bytes that append writes.
 func (m *ListGroupsResponse) size() int {
-	n := 0 // fixed fields
+	n := 1 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Groups)))
 	for i := range m.Groups {
 		n += m.Groups[i].size()
 	}
 	n += sizeBytes(len(m.Cursor))
-	tags := uint64(0)
 	if m.Coverage != nil {
-		tags++
 		n += sizeTag(0, m.Coverage.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -124,13 +121,9 @@ func (m *ListGroupsResponse) append(b []byte) []byte {
 		b = m.Groups[i].append(b)
 	}
 	b = appendBytes(b, m.Cursor)
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Coverage != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Coverage != nil {
-		b = appendTag(b, 0, m.Coverage.size())
+		b = appendTag(b, countAt, 0, m.Coverage.size())
 		b = m.Coverage.append(b)
 	}
 	return b

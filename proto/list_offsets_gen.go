@@ -216,14 +216,11 @@ type ListOffsetsResult struct {
 
 // size is the number of bytes that append writes.
 func (m *ListOffsetsResult) size() int {
-	n := 20 // fixed fields
+	n := 21 // fixed fields and the count of tags
 	n += m.Error.size()
-	tags := uint64(0)
 	if m.ActualHighWatermark != 0 {
-		tags++
 		n += sizeTag(0, 8)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -233,13 +230,9 @@ func (m *ListOffsetsResult) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.Offset))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.TimestampMs))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.LeaderEpoch))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.ActualHighWatermark != 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.ActualHighWatermark != 0 {
-		b = appendTag(b, 0, 8)
+		b = appendTag(b, countAt, 0, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.ActualHighWatermark))
 	}
 	return b

@@ -21,17 +21,14 @@ type MarkDeadLettersRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *MarkDeadLettersRequest) size() int {
-	n := 21 // fixed fields
+	n := 22 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Ranges)))
 	for i := range m.Ranges {
 		n += m.Ranges[i].size()
 	}
-	tags := uint64(0)
 	if m.Transaction != nil {
-		tags++
 		n += sizeTag(0, m.Transaction.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -44,13 +41,9 @@ func (m *MarkDeadLettersRequest) append(b []byte) []byte {
 		b = m.Ranges[i].append(b)
 	}
 	b = appendBool(b, m.Again)
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Transaction != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Transaction != nil {
-		b = appendTag(b, 0, m.Transaction.size())
+		b = appendTag(b, countAt, 0, m.Transaction.size())
 		b = m.Transaction.append(b)
 	}
 	return b

@@ -227,14 +227,11 @@ type MetadataBroker struct {
 
 // size is the number of bytes that append writes.
 func (m *MetadataBroker) size() int {
-	n := 6 // fixed fields
+	n := 7 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Host))
-	tags := uint64(0)
 	if len(m.Rack) > 0 {
-		tags++
 		n += sizeTag(0, sizeBytes(len(m.Rack)))
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -243,13 +240,9 @@ func (m *MetadataBroker) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.NodeID))
 	b = appendBytes(b, m.Host)
 	b = binary.BigEndian.AppendUint16(b, uint16(m.Port))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if len(m.Rack) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if len(m.Rack) > 0 {
-		b = appendTag(b, 0, sizeBytes(len(m.Rack)))
+		b = appendTag(b, countAt, 0, sizeBytes(len(m.Rack)))
 		b = appendBytes(b, m.Rack)
 	}
 	return b

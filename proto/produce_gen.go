@@ -93,13 +93,10 @@ type ProduceRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *ProduceRequest) size() int {
-	n := 29 // fixed fields
-	tags := uint64(0)
+	n := 30 // fixed fields and the count of tags
 	if m.Transaction != nil {
-		tags++
 		n += sizeTag(0, m.Transaction.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -110,13 +107,9 @@ func (m *ProduceRequest) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.LeaderEpoch))
 	b = append(b, byte(m.Acks))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.TimeoutMs))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Transaction != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Transaction != nil {
-		b = appendTag(b, 0, m.Transaction.size())
+		b = appendTag(b, countAt, 0, m.Transaction.size())
 		b = m.Transaction.append(b)
 	}
 	return b
@@ -198,13 +191,10 @@ type ProduceResponse struct {
 
 // size is the number of bytes that append writes.
 func (m *ProduceResponse) size() int {
-	n := 26 // fixed fields
-	tags := uint64(0)
+	n := 27 // fixed fields and the count of tags
 	if m.Dropped != nil {
-		tags++
 		n += sizeTag(0, m.Dropped.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -215,13 +205,9 @@ func (m *ProduceResponse) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.LogStartOffset))
 	b = append(b, byte(m.Durability))
 	b = appendBool(b, m.Duplicate)
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Dropped != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Dropped != nil {
-		b = appendTag(b, 0, m.Dropped.size())
+		b = appendTag(b, countAt, 0, m.Dropped.size())
 		b = m.Dropped.append(b)
 	}
 	return b

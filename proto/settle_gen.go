@@ -84,19 +84,16 @@ type SettleRequest struct {
 
 // size is the number of bytes that append writes.
 func (m *SettleRequest) size() int {
-	n := 20 // fixed fields
+	n := 21 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Group))
 	n += sizeBytes(len(m.MemberID))
 	n += sizeUvarint(uint64(len(m.Ranges)))
 	for i := range m.Ranges {
 		n += m.Ranges[i].size()
 	}
-	tags := uint64(0)
 	if m.Transaction != nil {
-		tags++
 		n += sizeTag(0, m.Transaction.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -110,13 +107,9 @@ func (m *SettleRequest) append(b []byte) []byte {
 	for i := range m.Ranges {
 		b = m.Ranges[i].append(b)
 	}
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Transaction != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Transaction != nil {
-		b = appendTag(b, 0, m.Transaction.size())
+		b = appendTag(b, countAt, 0, m.Transaction.size())
 		b = m.Transaction.append(b)
 	}
 	return b
@@ -251,14 +244,11 @@ type SettledRange struct {
 
 // size is the number of bytes that append writes.
 func (m *SettledRange) size() int {
-	n := 25 // fixed fields
+	n := 26 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Reason))
-	tags := uint64(0)
 	if m.FencingToken != 0 {
-		tags++
 		n += sizeTag(0, 8)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -270,13 +260,9 @@ func (m *SettledRange) append(b []byte) []byte {
 	b = append(b, byte(m.Outcome))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.DelayMs))
 	b = appendBytes(b, m.Reason)
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.FencingToken != 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.FencingToken != 0 {
-		b = appendTag(b, 0, 8)
+		b = appendTag(b, countAt, 0, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.FencingToken))
 	}
 	return b
@@ -315,14 +301,11 @@ type SettledResult struct {
 
 // size is the number of bytes that append writes.
 func (m *SettledResult) size() int {
-	n := 4 // fixed fields
+	n := 5 // fixed fields and the count of tags
 	n += m.Error.size()
-	tags := uint64(0)
 	if m.Dead != 0 {
-		tags++
 		n += sizeTag(0, 4)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -330,13 +313,9 @@ func (m *SettledResult) size() int {
 func (m *SettledResult) append(b []byte) []byte {
 	b = m.Error.append(b)
 	b = binary.BigEndian.AppendUint32(b, uint32(m.Settled))
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.Dead != 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.Dead != 0 {
-		b = appendTag(b, 0, 4)
+		b = appendTag(b, countAt, 0, 4)
 		b = binary.BigEndian.AppendUint32(b, uint32(m.Dead))
 	}
 	return b

@@ -29,38 +29,29 @@ type Error struct {
 
 // size is the number of bytes that append writes.
 func (m *Error) size() int {
-	n := 2 // fixed fields
+	n := 3 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Text))
-	tags := uint64(0)
 	if m.WaitMs != 0 {
-		tags++
 		n += sizeTag(0, 4)
 	}
 	if m.Leader != nil {
-		tags++
 		n += sizeTag(1, m.Leader.size())
 	}
 	if m.Truncation != nil {
-		tags++
 		n += sizeTag(2, m.Truncation.size())
 	}
 	if m.Offsets != nil {
-		tags++
 		n += sizeTag(3, m.Offsets.size())
 	}
 	if m.Damage != nil {
-		tags++
 		n += sizeTag(4, m.Damage.size())
 	}
 	if m.Limit != 0 {
-		tags++
 		n += sizeTag(5, 8)
 	}
 	if m.Versions != nil {
-		tags++
 		n += sizeTag(6, m.Versions.size())
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -68,55 +59,33 @@ func (m *Error) size() int {
 func (m *Error) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(m.Code))
 	b = appendBytes(b, m.Text)
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if m.WaitMs != 0 {
-		tags++
-	}
-	if m.Leader != nil {
-		tags++
-	}
-	if m.Truncation != nil {
-		tags++
-	}
-	if m.Offsets != nil {
-		tags++
-	}
-	if m.Damage != nil {
-		tags++
-	}
-	if m.Limit != 0 {
-		tags++
-	}
-	if m.Versions != nil {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if m.WaitMs != 0 {
-		b = appendTag(b, 0, 4)
+		b = appendTag(b, countAt, 0, 4)
 		b = binary.BigEndian.AppendUint32(b, uint32(m.WaitMs))
 	}
 	if m.Leader != nil {
-		b = appendTag(b, 1, m.Leader.size())
+		b = appendTag(b, countAt, 1, m.Leader.size())
 		b = m.Leader.append(b)
 	}
 	if m.Truncation != nil {
-		b = appendTag(b, 2, m.Truncation.size())
+		b = appendTag(b, countAt, 2, m.Truncation.size())
 		b = m.Truncation.append(b)
 	}
 	if m.Offsets != nil {
-		b = appendTag(b, 3, m.Offsets.size())
+		b = appendTag(b, countAt, 3, m.Offsets.size())
 		b = m.Offsets.append(b)
 	}
 	if m.Damage != nil {
-		b = appendTag(b, 4, m.Damage.size())
+		b = appendTag(b, countAt, 4, m.Damage.size())
 		b = m.Damage.append(b)
 	}
 	if m.Limit != 0 {
-		b = appendTag(b, 5, 8)
+		b = appendTag(b, countAt, 5, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Limit))
 	}
 	if m.Versions != nil {
-		b = appendTag(b, 6, m.Versions.size())
+		b = appendTag(b, countAt, 6, m.Versions.size())
 		b = m.Versions.append(b)
 	}
 	return b
@@ -801,17 +770,14 @@ type RecurringSchedule struct {
 
 // size is the number of bytes that append writes.
 func (m *RecurringSchedule) size() int {
-	n := 1 // fixed fields
+	n := 2 // fixed fields and the count of tags
 	n += sizeBytes(len(m.Name))
 	n += sizeBytes(len(m.Cron))
 	n += sizeBytes(len(m.TimeZone))
 	n += m.Message.size()
-	tags := uint64(0)
 	if len(m.Creator) > 0 {
-		tags++
 		n += sizeTag(0, sizeBytes(len(m.Creator)))
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -822,13 +788,9 @@ func (m *RecurringSchedule) append(b []byte) []byte {
 	b = appendBytes(b, m.TimeZone)
 	b = append(b, byte(m.CatchUp))
 	b = m.Message.append(b)
-	tags := uint64(0)
+	b, countAt := beginTags(b)
 	if len(m.Creator) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
-	if len(m.Creator) > 0 {
-		b = appendTag(b, 0, sizeBytes(len(m.Creator)))
+		b = appendTag(b, countAt, 0, sizeBytes(len(m.Creator)))
 		b = appendBytes(b, m.Creator)
 	}
 	return b
@@ -953,12 +915,10 @@ type JobLayout struct {
 
 // size is the number of bytes that append writes.
 func (m *JobLayout) size() int {
-	n := 0 // fixed fields
+	n := 1 // fixed fields and the count of tags
 	n += sizeUvarint(uint64(len(m.Levels)))
 	n += 8 * len(m.Levels)
-	tags := uint64(0)
 	if len(m.Filters) > 0 {
-		tags++
 		body := 0
 		body += sizeUvarint(uint64(len(m.Filters)))
 		for i := range m.Filters {
@@ -966,7 +926,6 @@ func (m *JobLayout) size() int {
 		}
 		n += sizeTag(0, body)
 	}
-	n += sizeUvarint(tags)
 	return n
 }
 
@@ -976,18 +935,14 @@ func (m *JobLayout) append(b []byte) []byte {
 	for i := range m.Levels {
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Levels[i]))
 	}
-	tags := uint64(0)
-	if len(m.Filters) > 0 {
-		tags++
-	}
-	b = binary.AppendUvarint(b, tags)
+	b, countAt := beginTags(b)
 	if len(m.Filters) > 0 {
 		body := 0
 		body += sizeUvarint(uint64(len(m.Filters)))
 		for i := range m.Filters {
 			body += m.Filters[i].size()
 		}
-		b = appendTag(b, 0, body)
+		b = appendTag(b, countAt, 0, body)
 		b = binary.AppendUvarint(b, uint64(len(m.Filters)))
 		for i := range m.Filters {
 			b = m.Filters[i].append(b)

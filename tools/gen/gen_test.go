@@ -102,6 +102,7 @@ func TestSchemaMistakes(t *testing.T) {
 			"needs a doc"},
 		{"field twice", "credit.yaml", "name: bytes", "name: subscription", "there twice"},
 		{"tags that fall", "shared.yaml", "tag: 1,", "tag: 0,", "tags must rise"},
+		{"tag too large", "shared.yaml", "tag: 1,", "tag: 127,", "from 0 to 126"},
 		{"no tag", "hello.yaml", "tag: 0, ", "", "have a tag"},
 		{"structure twice", "shared.yaml", "- name: truncation", "- name: leader_hint",
 			"defined twice"},

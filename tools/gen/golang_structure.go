@@ -67,34 +67,29 @@ func (g *goFile) size(name string, st *structure) {
 	}
 	g.p("// size is the number of bytes that append writes.")
 	g.p("func (m *%s) size() int {", name)
-	if len(st.Tagged) == 0 {
-		g.p("n := %d // fixed fields and the count of tags", fixed+1)
-	} else {
-		g.p("n := %d // fixed fields", fixed)
-	}
+	g.p("n := %d // fixed fields and the count of tags", fixed+1)
 	for _, f := range st.Fields {
 		if _, ok := sizeOf(f.typ, ""); !ok {
 			g.sizeAdd("n", f.typ, "m."+camel(f.Name))
 		}
 	}
-	if len(st.Tagged) > 0 {
-		g.p("tags := uint64(0)")
-		for _, f := range st.Tagged {
-			v := "m." + camel(f.Name)
-			g.p("if %s {", present(f.typ, v))
-			g.p("tags++")
-			if e, ok := sizeOf(f.typ, v); ok || f.typ.kind != kindArray {
-				g.p("n += sizeTag(%d, %s)", *f.Tag, e)
-			} else {
-				g.p("body := 0")
-				g.sizeAdd("body", f.typ, v)
-				g.p("n += sizeTag(%d, body)", *f.Tag)
-			}
-			g.p("}")
-		}
-		g.p("n += sizeUvarint(tags)")
+	for _, f := range st.Tagged {
+		v := "m." + camel(f.Name)
+		g.p("if %s {", present(f.typ, v))
+		g.p("n += sizeTag(%d, %s)\n}", *f.Tag, g.tagBodySize(f.typ, v))
 	}
 	g.p("return n\n}\n")
+}
+
+// tagBodySize returns an expression for the size of a tagged field's value. For a list, it first emits the sum.
+func (g *goFile) tagBodySize(t *fieldType, v string) string {
+	if t.kind != kindArray {
+		e, _ := sizeOf(t, v)
+		return e
+	}
+	g.p("body := 0")
+	g.sizeAdd("body", t, v)
+	return "body"
 }
 
 func (g *goFile) sizeAdd(n string, t *fieldType, v string) {
@@ -140,22 +135,11 @@ func (g *goFile) append(name string, st *structure) {
 		g.p("return append(b, 0) // no tags\n}\n")
 		return
 	}
-	g.p("tags := uint64(0)")
-	for _, f := range st.Tagged {
-		g.p("if %s {\ntags++\n}", present(f.typ, "m."+camel(f.Name)))
-	}
-	g.p("b = binary.AppendUvarint(b, tags)")
+	g.p("b, countAt := beginTags(b)")
 	for _, f := range st.Tagged {
 		v := "m." + camel(f.Name)
 		g.p("if %s {", present(f.typ, v))
-		if f.typ.kind == kindArray {
-			g.p("body := 0")
-			g.sizeAdd("body", f.typ, v)
-			g.p("b = appendTag(b, %d, body)", *f.Tag)
-		} else {
-			e, _ := sizeOf(f.typ, v)
-			g.p("b = appendTag(b, %d, %s)", *f.Tag, e)
-		}
+		g.p("b = appendTag(b, countAt, %d, %s)", *f.Tag, g.tagBodySize(f.typ, v))
 		g.appendValue(f.typ, v)
 		g.p("}")
 	}

@@ -92,6 +92,9 @@ func checkStructure(st *structure) error {
 		if tagged != (f.Tag != nil) {
 			return fmt.Errorf("%s.%s: tagged fields have a tag, others have none", st.Name, f.Name)
 		}
+		if tagged && (*f.Tag < 0 || *f.Tag > 126) { // the Go codec counts tagged fields in one byte
+			return fmt.Errorf("%s.%s: tag %d must be from 0 to 126", st.Name, f.Name, *f.Tag)
+		}
 		// An unknown tag is skipped by its size, so tags may grow; their order on the wire is that
 		// of their numbers.
 		if tagged && i > len(st.Fields) && *st.Tagged[i-len(st.Fields)-1].Tag >= *f.Tag {
