@@ -72,7 +72,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	b.Cache, b.History = cmp.Or(o.CacheBytes, b.Cache), cmp.Or(o.HistoryBytes, b.History)
 	b.Hold, b.Burst = cmp.Or(o.HoldBytes, b.Hold), cmp.Or(o.BurstBytes, b.Burst)
 	b.credit, b.schedule = cmp.Or(o.Credit, b.credit), o.ScheduleBytes
-	b.Recovery = 0 // use the store's default
+	b.Recovery = 0          // use the store's default
 	if o.IngestBytes != 0 { // let shards compete for an arena, however small it is
 		b.Ingest, b.IngestGuaranteed, b.shared = o.IngestBytes, o.IngestBytes/2, true
 	}
