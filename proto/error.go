@@ -3,6 +3,7 @@ package proto
 import (
 	"errors"
 	"fmt"
+	"sort"
 	"strconv"
 )
 
@@ -21,6 +22,15 @@ type CodeInfo struct {
 // Codes returns every known code in numeric order.
 func Codes() []CodeInfo {
 	return append([]CodeInfo(nil), codeInfos[:]...)
+}
+
+// codeInfo returns a code's entry, or nil if the code is unknown.
+func codeInfo(c Code) *CodeInfo {
+	i, known := sort.Find(len(codeInfos), func(i int) int { return int(c) - int(codeInfos[i].Code) })
+	if !known {
+		return nil
+	}
+	return &codeInfos[i]
 }
 
 // String returns the code's name, or its number if it is unknown.

@@ -289,13 +289,7 @@ func (g *goFile) errors(s *schema) {
 		g.p("{Code: Code%s, Name: %q, Retriable: %v, Text: %q},", camel(e.Name), e.Name,
 			e.Retriable, e.Text)
 	}
-	g.p("}\n")
-	g.p("// codeInfo finds a code's entry; nil when the code is not known.")
-	g.p("func codeInfo(c Code) *CodeInfo {\nswitch c {")
-	for i, e := range s.errors {
-		g.p("case Code%s: return &codeInfos[%d]", camel(e.Name), i)
-	}
-	g.p("}\nreturn nil\n}")
+	g.p("}")
 }
 
 func (g *goFile) topicConfigs(s *schema) {
