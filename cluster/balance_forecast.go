@@ -10,25 +10,39 @@ import (
 // forecastRoundsMax limits the work of a dry run, because each round visits all partitions.
 const forecastRoundsMax = 12
 
-// balanced returns the metadata as it will be after balancing. That takes several rounds, because a round
+// Forecast is like Preview, but for a command that starts balancing, it lists the net moves of all rounds.
+func (m *Metadata) Forecast(command Command, c Conditions) Outlook {
+	switch command.(type) {
+	case *BalanceSet, *LeaderRacksSet:
+		after := m.Clone()
+		if _, err := after.Apply(command); err == nil && after.balancing {
+			return after.forecastBalancing(c)
+		}
+	}
+	return m.Preview(command, c)
+}
+
+// forecastBalancing balances a copy of the metadata. That takes several rounds, because a round
 // moves a partition only once, and leaders are balanced only when the replicas are in place.
-func (m *Metadata) balanced(c Conditions) *Metadata {
+func (m *Metadata) forecastBalancing(c Conditions) (o Outlook) {
 	c.Weights, c.reported = m.Weigh(c), m
-	m = m.Clone()
+	later := m.Clone()
 	for range forecastRoundsMax {
-		moves := m.Moves(c).Moves
+		o = later.Moves(c)
+		moves := o.Moves
 		if len(moves) == 0 {
-			moves = m.Transfers(c, true)
+			moves = later.Transfers(c, true)
 		}
 		if len(moves) == 0 {
-			moves = m.Exchanges(c)
+			moves = later.Exchanges(c)
 		}
 		if len(moves) == 0 {
 			break
 		}
-		m.complete(moves)
+		later.complete(moves)
 	}
-	return m
+	o.Moves = m.movesTo(later)
+	return o
 }
 
 // complete applies moves at once. A leader that loses its replica hands over to a voter that stays, if any.

@@ -11,7 +11,7 @@ import (
 func (c *measuredCluster) wantForecast(command Command) {
 	c.t.Helper()
 	before := c.Clone()
-	moves := c.Preview(command, c.rules().Conditions()).Moves
+	moves := c.Forecast(command, c.rules().Conditions()).Moves
 	c.settle(command)
 	before.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *LeaderAssignment) bool {
 		for _, move := range moves {
@@ -53,4 +53,16 @@ func TestADryRunCountsTheSpaceOfItsEarlierRounds(t *testing.T) {
 	c.disks[2] = 3 * gb
 	c.wantForecast(&BalanceSet{On: true})
 	c.wantLoads("2/2")
+}
+
+func TestADryRunCountsTheMemoryOfEmptyReplicas(t *testing.T) {
+	c := newMeasuredCluster(t, 1)
+	c.create(24, 1, ReplicaUsage{})
+	c.join(2)
+	c.memories[2] = 4 * emptyReplicaMemory
+	o := c.Forecast(&BalanceSet{On: true}, c.rules().Conditions())
+	copies := slices.DeleteFunc(o.Moves, func(m Move) bool { return m.Transferee != 0 })
+	if len(copies) == 0 || len(copies) > 4 || len(o.Blocked) == 0 {
+		t.Errorf("got %d copies and %d blocked ones, want 1 to 4 copies and some blocked ones", len(copies), len(o.Blocked))
+	}
 }

@@ -34,15 +34,15 @@ func (m *Metadata) PlanOperation(r *proto.AlterClusterRequest, rules Rules) ([]C
 	return []Command{command}, nil, nil
 }
 
-// Preview lists the moves that a command would lead to.
+// Preview lists the moves that would be pending after a command.
 func (m *Metadata) Preview(command Command, c Conditions) Outlook {
 	after := m.Clone()
 	if _, err := after.Apply(command); err != nil {
 		return Outlook{}
 	}
 	o := after.Pending(c)
-	if after.balancing {
-		o.Moves = after.movesTo(after.balanced(c))
+	if after.balancing && len(o.Moves) == 0 {
+		o.Moves = after.Exchanges(c)
 	}
 	if replace, ok := command.(*NodeReplace); ok {
 		o.Moves = append(o.Moves, after.replicasToRecopy(replace.Node, o.Moves)...)

@@ -77,13 +77,19 @@ func (m *Metadata) planner(c Conditions) *planner {
 	return p
 }
 
+// asReported returns the assignment that Usage describes. It differs from a only in a forecast.
+func (p *planner) asReported(id core.PartitionID, a *LeaderAssignment) *LeaderAssignment {
+	if p.reported == nil {
+		return a
+	}
+	reported, _ := p.reported.LeaderAssignment(id)
+	return &reported
+}
+
 // usage returns a partition's size and traffic. Its size is that of its largest replica. Reads are
 // summed, because a former leader's rate fades as the new one's grows.
 func (p *planner) usage(id core.PartitionID, a *LeaderAssignment) ReplicaUsage {
-	if p.reported != nil {
-		reported, _ := p.reported.LeaderAssignment(id)
-		a = &reported
-	}
+	a = p.asReported(id, a)
 	var leader, most ReplicaUsage
 	for _, node := range a.Voters {
 		at, known := p.m.nodeAt(node)
@@ -116,9 +122,9 @@ func (p *planner) reserveRunning() {
 }
 
 func (p *planner) reserve(id core.PartitionID, a *LeaderAssignment) {
-	r := p.usage(id, a)
+	r, existing := p.usage(id, a), p.asReported(id, a).Voters
 	for _, node := range a.planned() {
-		p.nodes[p.at(node)].reserve(r, !slices.Contains(a.Voters, node))
+		p.nodes[p.at(node)].reserve(r, !slices.Contains(existing, node))
 	}
 }
 

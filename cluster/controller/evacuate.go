@@ -27,9 +27,11 @@ func (c *Controller) avoidsLeadership(id core.NodeID, now int64) bool {
 // round of requests therefore proposes a partition's next candidate. Only its first request favors the preferred racks.
 func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Actions) {
 	ineligible := func(id core.NodeID) bool { return c.alive(id, now) && c.avoidsLeadership(id, now) }
-	if now < c.evacuateAt || !slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool {
-		return n.Leaders > 0 && ineligible(n.ID)
-	}) {
+	if now < c.evacuateAt {
+		return
+	}
+	if !slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool { return n.Leaders > 0 && ineligible(n.ID) }) {
+		c.evacuating = nil
 		return
 	}
 	tried := c.evacuating

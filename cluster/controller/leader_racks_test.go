@@ -125,7 +125,7 @@ func TestADryRunPredictsEachNodesLeaders(t *testing.T) {
 		w.topic("single", 6, 1)
 		w.runSteps(20)
 		command, predicted := &cluster.LeaderRacksSet{Racks: "a,b"}, map[core.NodeID]int{}
-		for _, move := range w.m.Preview(command, cluster.Rules{}.Conditions()).Moves {
+		for _, move := range w.m.Forecast(command, cluster.Rules{}.Conditions()).Moves {
 			predicted[move.Transferee]++
 		}
 		w.apply(command)

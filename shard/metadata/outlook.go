@@ -14,6 +14,7 @@ type outlookJob struct {
 	state      *cluster.Metadata
 	conditions cluster.Conditions
 	after      cluster.Command
+	preview    func(*cluster.Metadata, cluster.Command, cluster.Conditions) cluster.Outlook
 	lost       []core.NodeID // down for cluster.rebuild-after
 	then       func([]proto.PartitionMove, []proto.BlockedMove)
 
@@ -21,11 +22,11 @@ type outlookJob struct {
 	blocked []proto.BlockedMove
 }
 
-// withOutlook calls then with the moves that would be pending after a command, which may be nil. In a
+// withOutlook calls then with the moves that would follow a command, which may be nil. In a
 // large cluster, that happens in a later turn.
 func (s *Service) withOutlook(after cluster.Command, then func([]proto.PartitionMove, []proto.BlockedMove)) {
 	j := &outlookJob{state: s.state.Clone(), conditions: s.shard.Options.Rules.Conditions().Snapshot(s.state),
-		after: after, then: then}
+		after: after, preview: (*cluster.Metadata).Forecast, then: then}
 	if c := s.shard.Options.Cluster; c != nil && c.RebuildAfter > 0 {
 		for _, n := range s.state.Nodes() {
 			if n.Downtime >= c.RebuildAfter {
@@ -33,10 +34,14 @@ func (s *Service) withOutlook(after cluster.Command, then func([]proto.Partition
 			}
 		}
 	}
-	if !s.state.Clustered() || s.state.Partitions() <= inlinePartitionsMax || !s.shard.Ports.Workers.Submit(j) {
-		j.Run()
-		j.Done()
+	if s.state.Clustered() && s.state.Partitions() > inlinePartitionsMax {
+		if s.shard.Ports.Workers.Submit(j) {
+			return
+		}
+		j.preview = (*cluster.Metadata).Preview // the shard has time for only one round
 	}
+	j.Run()
+	j.Done()
 }
 
 // Run plans the moves.
@@ -48,7 +53,7 @@ func (j *outlookJob) Run() {
 			o.Blocked = j.state.MovesWithout(j.lost, j.conditions).Blocked
 		}
 	} else {
-		o = j.state.Preview(j.after, j.conditions)
+		o = j.preview(j.state, j.after, j.conditions)
 	}
 	j.moves = listMoves(o.Moves)
 	for _, b := range o.Blocked {
