@@ -15,6 +15,8 @@ import (
 
 // Three producers keep overlapping, while a backup reads the offsets of one partition after the other.
 // Producer 0 keeps one epoch, like an older Kafka client.
+// Its coordinator records where its later transactions begin. Sampling its open transaction instead
+// might never succeed while the producer is busy.
 func TestBackupHasEachTransactionCompletelyOrNotAtAll(t *testing.T) {
 	type transaction struct{ producer, epoch int }
 	type position struct{ partition, offset int }

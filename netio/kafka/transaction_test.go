@@ -385,6 +385,8 @@ func TestOnlyAnOpeningApiVersionsProvesThatAConnectionIsNew(t *testing.T) {
 	}
 }
 
+// Skipping the challenge is safe for kafkajs. It can't continue after a failed commit, so a delayed
+// commit can't end its next transaction.
 func TestOnlyRequestsLikeThoseOfKafkajsAreMarkedAsNotRetried(t *testing.T) {
 	for _, c := range []struct {
 		software string

@@ -176,6 +176,9 @@ func TestSecurityIsEnabledWithoutDowntime(t *testing.T) {
 	}
 }
 
+// If the broker checked passwords without applying permissions, any user could bypass admin.anonymous.
+// Optional authentication is a separate mode, because clients with outdated credentials must keep
+// working with security.login=none.
 func TestOptionalAuthenticationChecksCredentialsAndPermissions(t *testing.T) {
 	t.Parallel()
 	s := prepare(t).start("security.login=optional", "tls.mode=optional", "security.admin-port=protected", "admin.anonymous=view")

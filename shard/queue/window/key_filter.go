@@ -20,7 +20,7 @@ const (
 )
 
 // KeyFilter is a stored Bloom filter of the keys of a window's older records. A new leader can deliver the
-// records of all other keys before it has read the older ones again (docs/adr/0019-queues.md).
+// records of all other keys before it has read the older ones again (docs/adr/0020-queue-order-and-limits.md).
 //
 // Invariant: the filter has the key of every record below Below that has not ended.
 type KeyFilter struct {
