@@ -84,7 +84,7 @@ func (a *Arena) Trim(bytesMax int64) int64 {
 // regularly with a monotonic time, even when busy.
 func (a *Arena) Shrink(now int64) {
 	a.reclaim(math.MaxInt)
-	a.space.shrink(now)
+	a.space.Shrink(now)
 }
 
 // reclaim frees released slabs until none are left or it has reached limit, and returns their
@@ -108,5 +108,5 @@ func (a *Arena) reclaim(limit int) int {
 // Close unmaps the address space. Every slab must have been released.
 func (a *Arena) Close() error {
 	a.reclaim(math.MaxInt)
-	return a.space.close()
+	return a.space.Close()
 }

@@ -34,12 +34,5 @@ func (l *Local) Put(slab *core.Slab) {
 // Trim gives up to bytesMax of free memory back to the kernel, and returns the amount.
 func (l *Local) Trim(bytesMax int64) int64 { return l.space.trim(min(bytesMax, l.space.aboveReady())) }
 
-// Shrink is like Arena.Shrink.
-// It reports whether the owner should call it again after ShrinkPauseNanos.
-func (l *Local) Shrink(now int64) (more bool) { return l.space.shrink(now) }
-
-// Close unmaps the address space. Every slab must have been released.
-func (l *Local) Close() error { return l.space.close() }
-
 // Spare returns how much more can be allocated before the arena is Scarce.
 func (l *Local) Spare() int64 { return l.space.spare() }

@@ -12,11 +12,15 @@ const (
 
 // KeepReady makes the arena keep some bytes resident even while it is idle. Shrink calls the function, and has the
 // missing blocks prefaulted in the background. Call KeepReady before other threads use the arena.
-func (a *Arena) KeepReady(bytes func() int64) { a.space.keepReady(bytes) }
+func (s *space) KeepReady(bytes func() int64) {
+	if s.ready = bytes; s.prefaulter == nil {
+		s.prefaulter = newPrefaulter(s)
+	}
+}
 
 // KeepReady is like Arena.KeepReady, but must be called on the thread that will use the arena most.
 func (l *Local) KeepReady(bytes func() int64) {
-	l.space.keepReady(bytes)
+	l.space.KeepReady(bytes)
 	l.space.place()
 }
 
@@ -25,12 +29,6 @@ func (l *Local) Cold() bool { return l.space.cold() }
 
 // ReportFaults makes Get call a function when it has had to wait for the kernel to provide a block.
 func (l *Local) ReportFaults(faulted func(took time.Duration)) { l.space.faulted = faulted }
-
-func (s *space) keepReady(bytes func() int64) {
-	if s.ready = bytes; s.prefaulter == nil {
-		s.prefaulter = newPrefaulter(s)
-	}
-}
 
 // aboveReady returns the resident bytes that the arena doesn't have to keep. It is negative if some are missing.
 func (s *space) aboveReady() int64 {

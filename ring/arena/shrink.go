@@ -22,9 +22,9 @@ const (
 	ShrinkPauseNanos = 5e6
 )
 
-// shrink gives back part of the memory that was unused during the last period. It reports whether its
-// time slice ended first.
-func (s *space) shrink(now int64) (more bool) {
+// Shrink gives back part of the memory that was unused during the last period. It reports whether its
+// time slice ended first. If so, the owner should call it again after ShrinkPauseNanos.
+func (s *space) Shrink(now int64) (more bool) {
 	u := &s.usage
 	steps := min((now-u.shrunkAt)/shrinkStepNanos, shrinkStepsMax)
 	if steps == 0 && (u.due <= 0 || now < u.continueAt) {

@@ -42,7 +42,7 @@ type space struct {
 
 	prefaulter *prefaulter // nil in a small arena without KeepReady
 	usage      usage
-	clock      func() time.Time // times the slices of shrink
+	clock      func() time.Time // times the slices of Shrink
 
 	// outstanding counts the bytes of slabs in use. Unlike inUse, it is decreased by the releasing
 	// thread.
@@ -243,7 +243,8 @@ func (s *space) trimUntil(bytesMax int64, over func() bool) int64 {
 	return before - s.resident.Load()
 }
 
-func (s *space) close() error {
+// Close unmaps the address space. Every slab must have been released.
+func (s *space) Close() error {
 	core.Assert(s.inUse.Load() == 0, "every slab must be freed before the arena is closed")
 	return s.teardown(unreserve)
 }
