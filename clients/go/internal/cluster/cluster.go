@@ -254,14 +254,10 @@ func (c *Cluster) candidates() []*Link {
 // first returns the first connection that any of the links establishes. Each link starts dialing
 // when the previous one has failed or is slow.
 func first(ctx context.Context, links []*Link) (*conn.Conn, error) {
-	type outcome struct {
-		conn *conn.Conn
-		err  error
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	outcomes := make(chan outcome, len(links))
-	started, failed := 0, 0
+	started := 0
 	start := func() {
 		l := links[started]
 		started++
@@ -271,9 +267,9 @@ func first(ctx context.Context, links []*Link) (*conn.Conn, error) {
 		}()
 	}
 	var errs []error
-	for failed < len(links) {
+	for len(errs) < len(links) {
 		var stagger <-chan time.Time
-		if started == failed {
+		if started == len(errs) {
 			start()
 		}
 		if started < len(links) {
@@ -285,7 +281,6 @@ func first(ctx context.Context, links []*Link) (*conn.Conn, error) {
 				return o.conn, nil
 			}
 			errs = append(errs, o.err)
-			failed++
 		case <-stagger:
 			start()
 		}

@@ -41,6 +41,11 @@ type Link struct {
 type attempt struct {
 	done chan struct{}
 	wake context.CancelFunc // ends its back-off
+	outcome
+}
+
+// outcome is the result of a dial.
+type outcome struct {
 	conn *conn.Conn
 	err  error
 }
@@ -219,10 +224,6 @@ func (l *Link) dial(ctx context.Context) (*conn.Conn, error) {
 func (l *Link) dialEither(ctx context.Context, first, second string) (*conn.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	type outcome struct {
-		conn *conn.Conn
-		err  error
-	}
 	early := make(chan outcome, 1)
 	go func() {
 		c, err := l.dialAt(ctx, first)

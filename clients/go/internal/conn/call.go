@@ -20,30 +20,25 @@ func Call[R any, P message[R]](ctx context.Context, c *Conn, request proto.Messa
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	type resp struct {
-		response *R
-		err      error
-	}
-	responses := make(chan resp, 1)
+	response, done := new(R), make(chan error, 1)
 	r := &Request{Message: request, Keep: true}
 	if deadline, ok := ctx.Deadline(); ok {
 		// The caller's deadline may exceed the connection's request timeout.
 		r.Wait = max(time.Until(deadline)-c.options.RequestTimeout, 0)
 	}
 	r.Done = func(payload []byte, err error) bool {
-		response := new(R)
 		if err == nil {
 			err = P(response).Decode(payload)
 		}
-		responses <- resp{response, err}
+		done <- err
 		return false
 	}
 	if err := c.Start(r); err != nil {
 		return nil, err
 	}
 	select {
-	case a := <-responses:
-		return a.response, a.err
+	case err := <-done:
+		return response, err
 	case <-ctx.Done():
 		if c.Abandon(r) {
 			return nil, fmt.Errorf("pulsemq: %v was not sent to %s: %w", request.Command(),

@@ -21,9 +21,8 @@ type Conn struct {
 	Hello   *proto.HelloResponse
 	Address string
 
-	net      net.Conn
-	options  *Options
-	versions versions
+	net     net.Conn
+	options *Options
 
 	alive   atomic.Bool // there was activity since the watchdog's last tick
 	stalled atomic.Bool
@@ -53,18 +52,17 @@ type Conn struct {
 
 func newConn(nc net.Conn, address string, hello *proto.HelloResponse, o *Options) *Conn {
 	c := &Conn{
-		Hello:    hello,
-		Address:  address,
-		net:      nc,
-		options:  o,
-		versions: hello.Commands,
-		pending:  map[uint64]*Request{},
-		pushes:   map[uint64]pushHandler{},
-		window:   window{bytesMax: hello.WindowBytes, requestsMax: hello.WindowRequests},
-		nextID:   2, // HELLO had 1
-		wake:     make(chan struct{}, 1),
-		closed:   make(chan struct{}),
-		done:     make(chan struct{}),
+		Hello:   hello,
+		Address: address,
+		net:     nc,
+		options: o,
+		pending: map[uint64]*Request{},
+		pushes:  map[uint64]pushHandler{},
+		window:  window{bytesMax: hello.WindowBytes, requestsMax: hello.WindowRequests},
+		nextID:  2, // HELLO had 1
+		wake:    make(chan struct{}, 1),
+		closed:  make(chan struct{}),
+		done:    make(chan struct{}),
 	}
 	go c.run()
 	return c
@@ -91,7 +89,7 @@ func (c *Conn) run() {
 // Start queues a request. Its Done is called once unless Start fails. Requests are written in the
 // order they were started.
 func (c *Conn) Start(r *Request) error {
-	if err := c.versions.check(r.Message.Command()); err != nil {
+	if err := versions(c.Hello.Commands).check(r.Message.Command()); err != nil {
 		return err
 	}
 	r.payloadBytes = r.size()
