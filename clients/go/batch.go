@@ -14,7 +14,7 @@ import (
 //
 // The queue's lock guards everything except the results. Invariants:
 //   - len(done) == len(times) == the number of records.
-//   - Once the batch is numbered, id, epoch and sequence are in wire, and no other records ever
+//   - Once the batch is numbered, its producer ID, epoch and sequence are in wire, and no other records ever
 //     carry them.
 //   - over is set once, and the code that sets it passes the batch to the deliverer.
 //   - holds counts the readers of wire outside the queue's lock. The buffer is reused only when
@@ -34,10 +34,6 @@ type batch struct {
 	flushes  []*flush
 
 	numbered bool
-	id       int64
-	epoch    int16
-	sequence int32
-
 	attempts int
 	sentTo   [16]byte // the topic's id in the last attempt
 	// The last attempt failed, and the batch is waiting for the other in-flight batches.
@@ -84,16 +80,15 @@ func (b *batch) need(kind batchKind) {
 }
 
 // build encodes the batch. No records can be added afterward.
-func (b *batch) build() error {
-	wire, err := b.builder.Build()
-	b.wire = wire
+func (b *batch) build() (err error) {
+	b.wire, err = b.builder.Build()
 	return err
 }
 
 // number gives the records their sequences.
 func (b *batch) number(id int64, epoch int16, sequence int32) {
 	b.wire.SetProducer(id, epoch, sequence)
-	b.numbered, b.id, b.epoch, b.sequence = true, id, epoch, sequence
+	b.numbered = true
 }
 
 // split divides a rejected batch into several. ends holds the record index at which each piece
@@ -127,7 +122,7 @@ func (b *batch) split(codec Compression, ends ...int) ([]*batch, error) {
 			return nil, err
 		}
 		if b.numbered {
-			piece.number(b.id, b.epoch, proto.SequenceAdd(b.sequence, int32(from)))
+			piece.number(b.wire.ProducerID(), b.wire.ProducerEpoch(), proto.SequenceAdd(b.wire.BaseSequence(), int32(from)))
 		}
 		from = end
 	}

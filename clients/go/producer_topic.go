@@ -131,18 +131,16 @@ func (p *Producer) checkTopic(t *producerTopic, was [16]byte) {
 			err = ErrUnknownTopic.Errorf("topic %q is in the cluster metadata, but is unknown to the partition leader",
 				t.name)
 		}
-		if err != nil {
-			if p.ctx.Err() != nil {
-				return
-			}
-			if errors.Is(err, ErrUnknownTopic) {
-				p.forget(t)
-			}
+		if err != nil && p.ctx.Err() != nil {
+			return
+		}
+		if errors.Is(err, ErrUnknownTopic) {
+			p.forget(t)
 		}
 		for _, q := range *t.queues.Load() {
 			q.mu.Lock()
 			if err != nil && (q.suspended || errors.Is(err, ErrUnknownTopic)) {
-				q.failAll(err)
+				q.failEach(func(*batch) error { return err })
 			}
 			q.suspended = false
 			q.mu.Unlock()

@@ -430,9 +430,6 @@ func (q *queue) retryLater(now time.Time, err error) {
 	q.notBefore = now.Add(retryWait(q.producer.backoff, q.failures, err))
 }
 
-// failAll fails every batch with err.
-func (q *queue) failAll(err error) { q.failEach(func(*batch) error { return err }) }
-
 // failEach fails every batch with the error that fate returns for it.
 func (q *queue) failEach(fate func(*batch) error) {
 	q.endInFlight(fate)

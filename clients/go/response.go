@@ -265,9 +265,6 @@ func (q *queue) recover() bool {
 	clear(q.inFlight)
 	q.inFlight = q.inFlight[:0]
 	q.ready = front
-	if q.renumber {
-		q.sequence = 0
-	}
 	q.recovering, q.renumber, q.uncertain = false, false, false
 	return true
 }
