@@ -230,9 +230,7 @@ func (l *leasing) push(payload []byte) {
 			l.leaderChanged(tp, nil, d.Error)
 			return
 		}
-		l.loseAll(d.Error, func(m *QueueMessage) bool {
-			return m.Partition == tp.Partition && l.topic(m) == tp.TopicID
-		})
+		l.loseAll(d.Error, func(m *QueueMessage) bool { return l.partitionOf(m) == tp })
 		l.change()
 		return
 	}

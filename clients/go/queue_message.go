@@ -246,7 +246,7 @@ type QueueOutcome struct {
 	traced    func(error) // nil without a Tracer
 	over      bool
 	err       error
-	done      chan struct{} // created by the first waiter
+	done      signal // fires when over is set
 }
 
 func (m *QueueMessage) newOutcome(outcome proto.Settlement) QueueOutcome {
@@ -259,20 +259,10 @@ func (m *QueueMessage) newOutcome(outcome proto.Settlement) QueueOutcome {
 // or may not have reached the broker.
 func (s *QueueOutcome) Wait(ctx context.Context) error {
 	s.consumer.mu.Lock()
-	if s.over {
-		defer s.consumer.mu.Unlock()
-		return s.err
-	}
-	if s.done == nil {
-		s.done = make(chan struct{})
-	}
-	done := s.done
-	s.consumer.mu.Unlock()
-	if err := waitFor(ctx, done); err != nil {
-		return err
-	}
-	s.consumer.mu.Lock()
 	defer s.consumer.mu.Unlock()
+	if !s.done.waitWhile(ctx, &s.consumer.mu, func() bool { return !s.over }) {
+		return ctx.Err()
+	}
 	return s.err
 }
 
@@ -288,9 +278,7 @@ func (s *QueueOutcome) finish(err error) {
 	if s.traced != nil {
 		s.traced(err)
 	}
-	if s.done != nil {
-		close(s.done)
-	}
+	s.done.fire()
 	m, q := s.message, s.consumer
 	if m == nil {
 		return

@@ -27,9 +27,7 @@ func (l *leasing) part(err error) {
 // leaderChanged saves a subscription's state for a partition that its broker no longer leads. sent
 // holds the outcomes that were rejected for that reason. The caller must hold the lock.
 func (l *leasing) leaderChanged(tp proto.TopicPartition, sent []*QueueOutcome, err error) {
-	l.setHeldAdrift(func(m *QueueMessage) bool {
-		return m.Partition == tp.Partition && l.topic(m) == tp.TopicID
-	})
+	l.setHeldAdrift(func(m *QueueMessage) bool { return l.partitionOf(m) == tp })
 	if t := l.settlers[tp]; t != nil {
 		t.setAdrift(sent, err)
 	}
@@ -95,10 +93,8 @@ func (t *settler) setAdrift(sent []*QueueOutcome, err error) {
 
 // supersede drops an extension that is no longer needed. Close may be waiting for it.
 func (s *QueueOutcome) supersede() {
-	if !s.over && s.done != nil {
-		close(s.done)
-	}
 	s.over = true
+	s.done.fire()
 }
 
 func (q *QueueConsumer) setAdrift(tp proto.TopicPartition, s *QueueOutcome) {
