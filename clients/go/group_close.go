@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"github.com/pulsemq/pulsemq/proto"
 )
 
 // closeLeast is the minimum time that Close allows for the current record, and again for the final
@@ -85,11 +83,7 @@ func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
 // part releases all partitions and leaves the group.
 func (g *GroupConsumer) part(ctx, patience context.Context, inCallback bool) error {
 	g.mu.Lock()
-	joined := g.joined
-	request := &proto.LeaveGroupRequest{
-		Group: g.group, MemberID: g.memberID, InstanceID: g.config.instance, MemberEpoch: g.epoch,
-		Returning: g.config.instance != "",
-	}
+	member, epoch, joined := g.memberID, g.epoch, g.joined
 	g.mu.Unlock()
 	var hangs error
 	if joined {
@@ -111,13 +105,7 @@ func (g *GroupConsumer) part(ctx, patience context.Context, inCallback bool) err
 	if g.config.commit > 0 {
 		err = insist(last, begun, func() error { return g.commit(last, nil) })
 	}
-	left := insist(last, begun, func() error {
-		_, err := askCoordinator[proto.LeaveGroupResponse](last, g.client, g.group, request)
-		return err
-	})
-	if memberOver(left) {
-		left = nil
-	}
+	left := insist(last, begun, func() error { return g.config.leave(last, g.client, g.group, member, epoch) })
 	return errors.Join(hangs, err, left)
 }
 

@@ -98,6 +98,16 @@ func (c *memberConfig) heartbeat(ctx context.Context, client *Client, r *proto.H
 	return response, err
 }
 
+// leave tells the coordinator that a member is closing. It succeeds if the member has already been removed.
+func (c *memberConfig) leave(ctx context.Context, client *Client, group, id string, epoch int64) error {
+	_, err := askCoordinator[proto.LeaveGroupResponse](ctx, client, group, &proto.LeaveGroupRequest{
+		Group: group, MemberID: id, InstanceID: c.instance, MemberEpoch: epoch, Returning: c.instance != ""})
+	if memberOver(err) {
+		return nil
+	}
+	return err
+}
+
 // memberOver reports whether a member must rejoin because it was removed or its group was deleted.
 func memberOver(err error) bool {
 	return errors.Is(err, ErrUnknownMember) || errors.Is(err, ErrUnknownGroup)
