@@ -256,11 +256,7 @@ func (a *Admin) verifyTopic(ctx context.Context, name string) ([]Verification, e
 		return nil, err
 	}
 	all := make([]Verification, len(response.Partitions))
-	type theirs struct {
-		response *proto.VerifyTopicResponse
-		err      error
-	}
-	elsewhere := map[uint32]theirs{}
+	elsewhere := map[uint32]nodeResponse[*proto.VerifyTopicResponse]{}
 	for i := range response.Partitions {
 		all[i] = verification(i, &response.Partitions[i])
 		hint := response.Partitions[i].Error.Leader
@@ -302,19 +298,15 @@ func (a *Admin) Topics(ctx context.Context) iter.Seq2[Topic, error] {
 			}
 			for i := range page.Topics {
 				m := &page.Topics[i]
-				if err := m.Error.Err(); err != nil {
-					if !yield(Topic{Name: m.Name, ID: m.TopicID}, err) {
-						return
+				t, err := Topic{Name: m.Name, ID: m.TopicID}, m.Error.Err()
+				if err == nil {
+					t.Partitions = make([]TopicPartition, len(m.Partitions))
+					for n, p := range m.Partitions {
+						t.Partitions[n] = TopicPartition{Number: uint32(n), Leader: p.Leader,
+							LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas}
 					}
-					continue
 				}
-				t := Topic{Name: m.Name, ID: m.TopicID,
-					Partitions: make([]TopicPartition, len(m.Partitions))}
-				for n, p := range m.Partitions {
-					t.Partitions[n] = TopicPartition{Number: uint32(n), Leader: p.Leader,
-						LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas}
-				}
-				if !yield(t, nil) {
+				if !yield(t, err) {
 					return
 				}
 			}

@@ -23,10 +23,9 @@ type Client struct {
 	txWarnedIgnored atomic.Bool // a transaction has logged a dropped attribute header
 	warnedUsers     atomic.Bool // usersWarning has been reached
 
-	mu     sync.Mutex
-	closed bool
-	ended  chan struct{} // closed when everything has ended
-	users  map[user]struct{}
+	mu    sync.Mutex
+	ended chan struct{}     // closed when everything has ended
+	users map[user]struct{} // nil once Close has been called
 }
 
 // user is a producer, consumer or group member that is closed together with its client. abandon
@@ -109,12 +108,10 @@ func (c *Client) ClusterID() string { return c.cluster.ID() }
 // progress. Do not call Close from a callback.
 func (c *Client) Close() error {
 	c.mu.Lock()
-	first := !c.closed
-	c.closed = true
 	users := c.users
 	c.users = nil
 	c.mu.Unlock()
-	if !first {
+	if users == nil {
 		<-c.ended
 		return nil
 	}
@@ -155,7 +152,7 @@ func (q *QueueConsumer) sessionTimeout() time.Duration { return q.config.session
 // closed.
 func (c *Client) enter(u user) bool {
 	c.mu.Lock()
-	if c.closed {
+	if c.users == nil {
 		c.mu.Unlock()
 		return false
 	}

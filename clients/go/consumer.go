@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
@@ -27,7 +28,7 @@ type Consumer struct {
 	cancel context.CancelFunc
 
 	polling chan struct{} // holds a token while no Poll is running
-	ended   chan struct{} // closed when everything has ended
+	closing sync.Once     // a second Close waits for the first
 
 	closed bool
 	parts  map[partKey]*part
@@ -65,7 +66,6 @@ func (c *Client) NewConsumer(options ...ConsumerOption) (*Consumer, error) {
 		decompress: c.config.decompress,
 		config:     config,
 		polling:    make(chan struct{}, 1),
-		ended:      make(chan struct{}),
 		parts:      map[partKey]*part{},
 		follow:     map[string][16]byte{},
 	}
@@ -397,20 +397,15 @@ func (k *Consumer) learned(t *cluster.Topic) {
 func (k *Consumer) refresh() {
 	ticker := time.NewTicker(k.client.config.metadataAge)
 	defer ticker.Stop()
-	for {
-		select {
-		case <-k.ctx.Done():
-			return
-		case <-ticker.C:
-			k.mu.Lock()
-			topics := map[string]bool{}
-			for key := range k.parts {
-				topics[key.topic] = true
-			}
-			k.mu.Unlock()
-			for topic := range topics {
-				k.client.cluster.RefreshLater(topic)
-			}
+	for waitFor(k.ctx, ticker.C) == nil {
+		k.mu.Lock()
+		topics := map[string]bool{}
+		for key := range k.parts {
+			topics[key.topic] = true
+		}
+		k.mu.Unlock()
+		for topic := range topics {
+			k.client.cluster.RefreshLater(topic)
 		}
 	}
 }
@@ -418,12 +413,12 @@ func (k *Consumer) refresh() {
 // Close stops the consumer and waits for it to shut down. A blocked Poll returns [ErrClosed]. It is
 // safe to call Close more than once.
 func (k *Consumer) Close() error {
+	k.closing.Do(k.close)
+	return nil
+}
+
+func (k *Consumer) close() {
 	k.mu.Lock()
-	if k.closed {
-		k.mu.Unlock()
-		<-k.ended
-		return nil
-	}
 	for _, s := range k.subscriptions {
 		s.close()
 	}
@@ -438,8 +433,6 @@ func (k *Consumer) Close() error {
 	k.scheduler.end()
 	k.goroutines.Wait()
 	k.client.leave(k)
-	close(k.ended)
-	return nil
 }
 
 // abandon closes the consumer when its client is closed.

@@ -45,12 +45,7 @@ func retryWait(backoff conn.Backoff, failures int, err error) time.Duration {
 
 // sleep waits for a duration. It returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return waitFor(ctx, time.After(d)) == nil
 }
 
 // leaderID returns the node that leads a partition.

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/proto"
@@ -75,8 +74,7 @@ func (g *GroupConsumer) giveUp(ctx context.Context, keys []partKey) {
 		}
 	}
 	g.mu.Unlock()
-	by := time.Now().Add(g.config.rebalance)
-	bound, cancel := context.WithDeadline(ctx, by)
+	bound, cancel := context.WithTimeout(ctx, g.config.rebalance)
 	defer cancel()
 	g.returned(bound, keys)
 	if ctx.Err() != nil {
@@ -191,10 +189,8 @@ type taking struct {
 func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, newer func() bool) {
 	redirected := false
 	for failures := 0; len(fresh) > 0 && ctx.Err() == nil && !newer(); failures++ {
-		if failures > 0 && !redirected {
-			if !sleep(ctx, groupRetry.After(failures)) {
-				return
-			}
+		if failures > 0 && !redirected && !sleep(ctx, groupRetry.After(failures)) {
+			return
 		}
 		redirected = false
 		var mu sync.Mutex
@@ -223,6 +219,7 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 					case owned:
 						got = append(got, t)
 						found[t.key] = &response.Items[i]
+						delete(fresh, t.key)
 					case !again:
 						delete(fresh, t.key)
 					}
@@ -230,9 +227,6 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 			})
 		}
 		all.Wait()
-		for _, t := range got {
-			delete(fresh, t.key)
-		}
 		g.startAll(ctx, got, found)
 	}
 }

@@ -211,15 +211,10 @@ func trimmed(err error, offset int64) bool {
 func (g *GroupConsumer) autoCommit() {
 	ticker := time.NewTicker(g.config.commit)
 	defer ticker.Stop()
-	for {
-		select {
-		case <-g.ctx.Done():
-			return
-		case <-ticker.C:
-			ctx, cancel := context.WithTimeout(g.ctx, max(g.config.commit, 5*time.Second))
-			_ = g.commit(ctx, nil)
-			cancel()
-		}
+	for waitFor(g.ctx, ticker.C) == nil {
+		ctx, cancel := context.WithTimeout(g.ctx, max(g.config.commit, 5*time.Second))
+		_ = g.commit(ctx, nil)
+		cancel()
 	}
 }
 

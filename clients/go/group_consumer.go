@@ -185,7 +185,7 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 		}
 	}
 	g.mu.Lock()
-	g.atHand.forget(key)
+	delete(g.atHand.handed, key)
 	p.processed, p.began, p.acks = -1, -1, groupAcks{}
 	g.mu.Unlock()
 	if err := g.reader.assign(ctx, topic, []uint32{partition}, to, true); err != nil {

@@ -46,9 +46,6 @@ func newAtHand() atHand {
 	return atHand{handed: map[partKey]handedOut{}, heard: time.Now(), most: pollRecordsFirst}
 }
 
-// forget drops the state of a partition that is resuming elsewhere.
-func (h *atHand) forget(key partKey) { delete(h.handed, key) }
-
 // alive records that the application is active.
 func (h *atHand) alive() { h.heard = time.Now() }
 

@@ -2,7 +2,6 @@ package pulsemq
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -80,14 +79,11 @@ type item struct {
 
 // start begins at an offset.
 func (p *part) start(id [16]byte, offset int64, earliest bool) {
-	p.discard()
+	p.restart(offset, -1)
 	p.id = id
-	p.position, p.next = offset, offset
-	p.positionEpoch, p.nextEpoch = -1, -1
 	p.begun = !earliest
 	p.stopped, p.ended, p.failures, p.refetches = false, false, 0, 0
 	p.notBefore = time.Time{}
-	p.consumer.scheduler.look(p)
 }
 
 // discard invalidates all prefetched and in-flight records.
@@ -195,18 +191,14 @@ func (p *part) step(now time.Time) time.Time {
 	if p.fetching || p.subscription != nil {
 		return again
 	}
-	live, leader := p.source(now)
-	if live == nil {
-		if now.Before(p.notBefore) {
-			return p.notBefore
-		}
-		return time.Time{}
-	}
-	if k.config.mode == ConsumerPush || p.caughtUp && k.waitsInSubscription(live) {
+	switch live, leader := p.source(now); {
+	case live == nil:
+		again = time.Time{}
+	case k.config.mode == ConsumerPush || p.caughtUp && k.waitsInSubscription(live):
 		p.waiting, p.refused = p.caughtUp, true
 		p.caughtUp = false // whatever ends the subscription, a fetch comes next
 		k.subscribe(p, live, leader)
-	} else {
+	default:
 		p.fetch(live, leader)
 	}
 	if now.Before(p.notBefore) {
@@ -345,8 +337,6 @@ func (p *part) onRejected(err error) {
 
 // outOfRange applies the offset reset policy and reports the error.
 func (p *part) outOfRange(err error, have *proto.OffsetRange) {
-	base := p.next
-	to := have.Latest
 	if p.end >= 0 {
 		p.end = min(p.end, have.Latest)
 	}
@@ -356,17 +346,15 @@ func (p *part) outOfRange(err error, have *proto.OffsetRange) {
 		// reporting.
 		p.restart(have.Earliest, -1)
 		p.begun = true
-		return
 	case p.consumer.config.reset == ConsumerResetEarliest:
-		to = have.Earliest
+		p.goOn(err, have.Earliest)
 	case p.consumer.config.reset == ConsumerResetError:
-		p.report(&PartitionError{Err: err, Base: base, Next: base, Stopped: true})
-		return
+		p.report(&PartitionError{Err: err, Base: p.next, Next: p.next, Stopped: true})
 	case p.consumer.config.reset == consumerResetAt:
 		p.resetAt(err)
-		return
+	default:
+		p.goOn(err, have.Latest)
 	}
-	p.goOn(err, to)
 }
 
 // goOn skips missing offsets and reports the gap. Prefetched records remain valid and are returned
@@ -461,5 +449,3 @@ func (p *part) misses(t *cluster.Topic) error {
 	}
 	return nil
 }
-
-func (p *part) String() string { return fmt.Sprintf("%s/%d", p.topic, p.number) }

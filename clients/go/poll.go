@@ -161,10 +161,8 @@ var errWoken = errors.New("pulsemq: the poll was interrupted")
 // poll takes up to most records from the partition whose turn it is. While it waits for records,
 // wake interrupts it.
 func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (taken, error) {
-	select {
-	case <-k.polling:
-	case <-ctx.Done():
-		return taken{}, ctx.Err()
+	if err := waitFor(ctx, k.polling); err != nil {
+		return taken{}, err
 	}
 	defer func() { k.polling <- struct{}{} }()
 	k.mu.Lock()

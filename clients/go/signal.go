@@ -36,7 +36,7 @@ func (s *signal) waitWhile(ctx context.Context, mu *sync.Mutex, busy func() bool
 }
 
 // waitFor waits until over is closed or has an element, or until ctx ends.
-func waitFor(ctx context.Context, over <-chan struct{}) error {
+func waitFor[T any](ctx context.Context, over <-chan T) error {
 	select {
 	case <-over:
 		return nil

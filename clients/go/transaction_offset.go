@@ -205,7 +205,7 @@ func (g *GroupConsumer) rewindKnown() (unknown taking, ok bool) {
 		default:
 			at := p.resume()
 			p.processed, p.epoch, p.acks.rewind = at, -1, false
-			g.atHand.forget(key)
+			delete(g.atHand.handed, key)
 			g.reader.rewind(key, at)
 		}
 	}
