@@ -18,8 +18,6 @@ import (
 // offsets: to resume after a restart, store [Consumer.Positions] with your results. It is safe for
 // concurrent use, but messages arrive in order only if a single goroutine polls.
 type Consumer struct {
-	decompress decompressor
-
 	subscriber
 	config  consumerConfig
 	unwatch func()
@@ -63,11 +61,10 @@ func (c *Client) NewConsumer(options ...ConsumerOption) (*Consumer, error) {
 		return nil, fmt.Errorf("pulsemq: %w", err)
 	}
 	k := &Consumer{
-		decompress: c.config.decompress,
-		config:     config,
-		polling:    make(chan struct{}, 1),
-		parts:      map[partKey]*part{},
-		follow:     map[string][16]byte{},
+		config:  config,
+		polling: make(chan struct{}, 1),
+		parts:   map[partKey]*part{},
+		follow:  map[string][16]byte{},
 	}
 	if config.reuse {
 		k.reuse = &reuse{bytesMax: config.bufferBytes}

@@ -182,6 +182,7 @@ func (g *GroupConsumer) drop(keys []partKey, owner int64) {
 type taking struct {
 	key   partKey
 	owner int64
+	found *proto.FetchOffsetsResult // set once the member owns the partition
 }
 
 // takeOver fences the partitions' previous owners and starts at the group's committed offsets. A
@@ -195,9 +196,8 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 		redirected = false
 		var mu sync.Mutex
 		var list, got []taking
-		found := map[partKey]*proto.FetchOffsetsResult{}
 		for key, owner := range fresh {
-			list = append(list, taking{key, owner})
+			list = append(list, taking{key: key, owner: owner})
 		}
 		leaders := byLeader(ctx, g.client, list, func(t taking) partKey { return t.key },
 			func(t taking, err error) {
@@ -217,8 +217,7 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 					}
 					switch owned, again := g.taken(t, rejection); {
 					case owned:
-						got = append(got, t)
-						found[t.key] = &response.Items[i]
+						got = append(got, taking{t.key, t.owner, &response.Items[i]})
 						delete(fresh, t.key)
 					case !again:
 						delete(fresh, t.key)
@@ -227,7 +226,7 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 			})
 		}
 		all.Wait()
-		g.startAll(ctx, got, found)
+		g.startAll(ctx, got)
 	}
 }
 
@@ -274,12 +273,11 @@ func (g *GroupConsumer) own(ctx context.Context, leader uint32,
 
 // startAll starts reading newly owned partitions after notifying the application, which may seek or
 // pause them first.
-func (g *GroupConsumer) startAll(ctx context.Context, got []taking,
-	found map[partKey]*proto.FetchOffsetsResult) {
+func (g *GroupConsumer) startAll(ctx context.Context, got []taking) {
 	if len(got) == 0 {
 		return
 	}
-	begin, stopped := g.begins(ctx, got, found)
+	begin, stopped := g.begins(ctx, got)
 	var positions []GroupPartition
 	g.mu.Lock()
 	for _, t := range got {
@@ -288,7 +286,7 @@ func (g *GroupConsumer) startAll(ctx context.Context, got []taking,
 			at = handedOut{-1, -1}
 		}
 		p := &groupPart{owner: t.owner, began: at.offset, processed: at.offset, epoch: at.epoch,
-			committed: found[t.key].Committed, starting: true}
+			committed: t.found.Committed, starting: true}
 		g.owned[t.key] = p
 		positions = append(positions, p.groupPlace(t.key))
 	}
@@ -297,10 +295,10 @@ func (g *GroupConsumer) startAll(ctx context.Context, got []taking,
 	if waitFor(ctx, g.runCallback(ctx, g.config.assigned, positions)) != nil {
 		return
 	}
-	g.commitStarts(ctx, got, found)
+	g.commitStarts(ctx, got)
 	for _, t := range got {
 		if topic, err := g.client.cluster.Topic(ctx, t.key.topic); err == nil {
-			g.start(topic, t, found[t.key].HighWatermark, stopped[t.key])
+			g.start(topic, t, t.found.HighWatermark, stopped[t.key])
 		}
 	}
 	g.event()
@@ -324,13 +322,11 @@ func (g *GroupConsumer) start(topic *cluster.Topic, t taking, end int64, stopped
 
 // begins returns each partition's start offset: the committed offset, or else the GroupStart
 // position. A partition that cannot start gets an error to report.
-func (g *GroupConsumer) begins(ctx context.Context, got []taking,
-	found map[partKey]*proto.FetchOffsetsResult) (map[partKey]handedOut,
-	map[partKey]*PartitionError) {
+func (g *GroupConsumer) begins(ctx context.Context, got []taking) (map[partKey]handedOut, map[partKey]*PartitionError) {
 	begin, stopped := map[partKey]handedOut{}, map[partKey]*PartitionError{}
 	unknown := map[string][]uint32{} // without a committed offset, by topic
 	for _, t := range got {
-		r := found[t.key]
+		r := t.found
 		switch {
 		case r.Committed >= 0:
 			begin[t.key] = handedOut{r.Committed, r.LastEpoch}

@@ -222,14 +222,13 @@ func (g *GroupConsumer) autoCommit() {
 // group starts at the first record. Otherwise the group would show lag for records that it never
 // intends to read, and the next member would start over at the latest record. If this fails, the
 // first regular commit covers it.
-func (g *GroupConsumer) commitStarts(ctx context.Context, got []taking,
-	found map[partKey]*proto.FetchOffsetsResult) {
+func (g *GroupConsumer) commitStarts(ctx context.Context, got []taking) {
 	var keys []partKey
 	g.mu.Lock()
 	for _, t := range got {
 		// Skip partitions that were repositioned by a seek.
 		if p := g.owned[t.key]; p != nil && p.owner == t.owner && p.committed < 0 &&
-			(p.processed > found[t.key].LogStartOffset ||
+			(p.processed > t.found.LogStartOffset ||
 				p.processed >= 0 && g.config.start.kind == startLatest) {
 			keys = append(keys, t.key)
 		}

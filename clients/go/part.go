@@ -258,7 +258,7 @@ func (p *part) received(batches []byte, highWatermark int64, payload []byte, fro
 // onCorrupt handles data that is corrupt on arrival. The data is refetched, and an error is reported
 // if that doesn't help. base and next give its offset range, and are equal if the range is unknown.
 func (p *part) onCorrupt(base, next int64, err error) {
-	rejected := p.consumer.decompress.isRejected(err)
+	rejected := p.consumer.client.config.decompress.isRejected(err)
 	if p.refetches < refetchesMax && !rejected {
 		p.refetches++
 		p.restart(p.position, p.positionEpoch)

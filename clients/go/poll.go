@@ -215,7 +215,7 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 		// goroutine reads this item: only one polls at a time, and discarding an item only drops
 		// the reference.
 		bad := i.decode(p, from, end, k.config.pollRecords, k.config.recordBytesMax,
-			k.decompress)
+			k.client.config.decompress)
 		k.mu.Lock()
 		k.unpacking = nil
 		if p.generation != t.generation {

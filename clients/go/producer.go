@@ -39,15 +39,15 @@ type Producer struct {
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
 
-	topics   atomic.Pointer[map[string]*producerTopic]
-	stopped  atomic.Bool   // no more messages are added; read under a queue's lock
-	closing  chan struct{} // closed when no more messages are taken
-	ended    chan struct{} // closed when everything has ended, with closeErr
-	closeErr error
+	topics    atomic.Pointer[map[string]*producerTopic]
+	stopped   atomic.Bool   // no more messages are added; read under a queue's lock
+	closing   chan struct{} // closed when no more messages are taken
+	ended     chan struct{} // closed when everything has ended, with closeErr
+	closeErr  error
+	closeOnce sync.Once
 
 	mu              sync.Mutex
 	all             []*producerTopic // includes forgotten topics
-	closed          bool
 	identity        *identity
 	identityWaiters []*queue
 }
@@ -443,15 +443,12 @@ func (p *Producer) abandon() {
 	<-p.ended
 }
 
-func (p *Producer) beginClose() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.closed {
-		return false
-	}
-	p.closed = true
-	close(p.closing)
-	return true
+func (p *Producer) beginClose() (first bool) {
+	p.closeOnce.Do(func() {
+		first = true
+		close(p.closing)
+	})
+	return first
 }
 
 // endClose completes all remaining batches and stops all goroutines.

@@ -201,7 +201,7 @@ func (g *GroupConsumer) rewindKnown() (unknown taking, ok bool) {
 		case p.acks.open != nil:
 			g.rewinding = true
 		case p.acks.unknown > 0:
-			g.rewinding, unknown, ok = true, taking{key, p.owner}, true
+			g.rewinding, unknown, ok = true, taking{key: key, owner: p.owner}, true
 		default:
 			at := p.resume()
 			p.processed, p.epoch, p.acks.rewind = at, -1, false
