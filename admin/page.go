@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/valyala/bytebufferpool"
 
@@ -147,20 +146,10 @@ func (f *family) collect(suffix string, value float64, labels []label) {
 // appendLabelValue escapes a value for the text format and replaces invalid UTF-8, so that no name
 // can break the page.
 func appendLabelValue(b []byte, value string) []byte {
-	for _, r := range strings.ToValidUTF8(value, "\uFFFD") {
-		switch r {
-		case '\\':
-			b = append(b, `\\`...)
-		case '"':
-			b = append(b, `\"`...)
-		case '\n':
-			b = append(b, `\n`...)
-		default:
-			b = utf8.AppendRune(b, r)
-		}
-	}
-	return b
+	return append(b, labelEscapes.Replace(strings.ToValidUTF8(value, "\uFFFD"))...)
 }
+
+var labelEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
 // counter and gauge add one series.
 func (p *page) counter(name, help string, value float64, labels ...label) {

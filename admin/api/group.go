@@ -1,9 +1,7 @@
 package api
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
@@ -148,9 +146,6 @@ func describeGroup(ctx context.Context, a *pulsemq.Admin, name string) (Group, e
 		g.Partitions = append(g.Partitions, GroupPartition{o.Topic, o.Partition, o.Committed,
 			o.HighWatermark, o.Lag(), textOf(o.Err)})
 	}
-	slices.SortFunc(g.Partitions, func(a, b GroupPartition) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
 	if err == nil && d.Kind == pulsemq.GroupQueue {
 		g.Queue, err = getQueue(ctx, a, name)
 	}

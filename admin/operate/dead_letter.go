@@ -26,24 +26,21 @@ const describersMax = 16
 
 // DeadLetterTopics returns the dead-letter topics, sorted by name.
 func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic, error) {
-	var names []string
-	for topic, err := range a.Topics(ctx) {
-		if err != nil {
-			return nil, err
-		}
-		names = append(names, topic.Name)
+	topics, err := a.ListTopics(ctx)
+	if err != nil {
+		return nil, err
 	}
 	var mu sync.Mutex
 	found := map[string]*DeadLetterTopic{}
 	descriptions := map[string][]pulsemq.PartitionDescription{}
-	targets, errs := InParallel(names, func(name string) (string, error) {
-		d, err := a.DescribeTopic(ctx, name)
+	targets, errs := InParallel(topics, func(t pulsemq.Topic) (string, error) {
+		d, err := a.DescribeTopic(ctx, t.Name)
 		if errors.Is(err, pulsemq.ErrUnknownTopic) {
 			return "", nil // it was just deleted
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		descriptions[name] = d.Partitions
+		descriptions[t.Name] = d.Partitions
 		return SettingOf(&d, proto.TopicConfigDeadLetterTopic), err
 	})
 	if err := errors.Join(errs...); err != nil {
@@ -52,7 +49,7 @@ func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic
 	for i, target := range targets {
 		if target != "" {
 			found[target] = cmp.Or(found[target], &DeadLetterTopic{Topic: target})
-			found[target].Sources = append(found[target].Sources, names[i])
+			found[target].Sources = append(found[target].Sources, topics[i].Name)
 		}
 	}
 	if err := addGroupTargets(ctx, a, found, descriptions); err != nil {
@@ -63,15 +60,11 @@ func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic
 		slices.Sort(d.Sources)
 		d.Partitions = descriptions[d.Topic]
 		if slices.ContainsFunc(d.Partitions, unavailable) {
-			var err error
 			if d.Partitions, err = partitionsOf(ctx, a, d.Topic, AllPartitions); err != nil {
 				return nil, err
 			}
 		}
 		for _, p := range d.Partitions {
-			if p.Err != nil {
-				return nil, fmt.Errorf("topic %s partition %d: %w", d.Topic, p.Number, p.Err)
-			}
 			d.Records += p.HighWatermark - p.LogStartOffset
 		}
 		all = append(all, d)
