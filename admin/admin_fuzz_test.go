@@ -29,7 +29,7 @@ func FuzzAdmin(f *testing.F) {
 	}
 	a := New(Options{Config: core.AdminConfig{Host: "127.0.0.1"}, Health: &Health{},
 		Log: slog.New(slog.DiscardHandler),
-		Metrics: NewMetrics(MetricsOptions{Node: fixedNode{},
+		Metrics: NewMetrics(MetricsOptions{Node: fixedNode,
 			Shards: []ShardSource{shardOf(func(*shard.Snapshot) {})}})})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(b)))
@@ -55,7 +55,7 @@ func FuzzMetricsPage(f *testing.F) {
 		f.Add(name)
 	}
 	f.Fuzz(func(t *testing.T, name string) {
-		m := NewMetrics(MetricsOptions{PerTopic: true, Node: fixedNode{}, Shards: []ShardSource{
+		m := NewMetrics(MetricsOptions{PerTopic: true, Node: fixedNode, Shards: []ShardSource{
 			shardOf(func(s *shard.Snapshot) {
 				s.Partitions = samplePartitions(1, 2, func(int) string { return name })
 			})}})

@@ -37,9 +37,7 @@ func shardOf(fill func(*shard.Snapshot)) ShardSource {
 	return fixedShard{&ShardSample{Snapshot: s}}
 }
 
-type fixedNode struct{}
-
-func (fixedNode) NodeSample() NodeSample { return NodeSample{MemoryLimitBytes: 1 << 30} }
+func fixedNode() NodeSample { return NodeSample{MemoryLimitBytes: 1 << 30} }
 
 var seriesLine = regexp.MustCompile(`^([a-zA-Z_:][a-zA-Z0-9_:]*)(\{(?:[a-zA-Z_][a-zA-Z0-9_]*="(?:[^"\\\n]|\\["\\n])*",? ?)*\})? (\S+)$`)
 
@@ -107,7 +105,7 @@ func TestMetricsPageIsValid(t *testing.T) {
 	write := netio.NewLatency()
 	_ = write.RecordValue(5e6)
 	m := NewMetrics(MetricsOptions{
-		PerTopic: true, Node: fixedNode{},
+		PerTopic: true, Node: fixedNode,
 		Shards: []ShardSource{
 			shardOf(func(s *shard.Snapshot) {
 				s.MessagesIn, s.Write.Histogram, s.UnsyncedNanos = 7, write, 5e8

@@ -38,7 +38,7 @@ type ServerSource interface {
 type MetricsOptions struct {
 	Server ServerSource
 	Shards []ShardSource
-	Node   NodeSource
+	Node   func() NodeSample
 
 	Security func() SecuritySample
 	Remote   func() RemoteSample
@@ -90,7 +90,7 @@ func (m *Metrics) fill(p *page, now time.Time) {
 		m.remote(p)
 	}
 	if m.options.Node != nil {
-		p.declared(m.options.Node.NodeSample(), ofProcess)
+		p.declared(m.options.Node(), ofProcess)
 	}
 	if losses := m.options.Losses; losses != nil {
 		losses.write(p)

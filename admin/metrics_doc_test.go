@@ -23,7 +23,7 @@ const metricsDoc = "../docs/operations/metrics.md"
 // The reference of the metrics is what the page says about itself.
 func TestMetricsAreDocumented(t *testing.T) {
 	m := NewMetrics(MetricsOptions{Server: fixedServer{{MissingTopics: []string{"m"}, Produce: netio.NewLatency(),
-		Fetch: netio.NewLatency(), Other: netio.NewLatency()}}, Node: fixedNode{}, PerTopic: true, Shards: []ShardSource{
+		Fetch: netio.NewLatency(), Other: netio.NewLatency()}}, Node: fixedNode, PerTopic: true, Shards: []ShardSource{
 		shardOf(func(s *shard.Snapshot) {
 			s.Partitions = samplePartitions(1, 1, func(int) string { return "t" })
 			s.Scheduled = []schedule.Stats{{Topic: "t"}}

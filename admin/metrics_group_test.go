@@ -41,7 +41,7 @@ func manyGroups(groups, partitions int) []ShardSource {
 // groups there are: what has none of its own is in the sum of the others.
 func TestGroupSeriesAreBounded(t *testing.T) {
 	for _, groups := range []int{1_000, 1_500, 50_000} {
-		m := NewMetrics(MetricsOptions{Node: fixedNode{}, PerTopic: true,
+		m := NewMetrics(MetricsOptions{Node: fixedNode, PerTopic: true,
 			Shards: manyGroups(groups, 10_000)})
 		var page bytes.Buffer
 		if err := m.Write(&page); err != nil {
@@ -98,7 +98,7 @@ func TestQueueSeries(t *testing.T) {
 				QueueCounts: progress.QueueCounts{Delivered: 50, Redelivered: 5, Acked: 40}}}
 		})
 	}
-	m := NewMetrics(MetricsOptions{Node: fixedNode{}, PerTopic: true,
+	m := NewMetrics(MetricsOptions{Node: fixedNode, PerTopic: true,
 		Shards: []ShardSource{source(0), source(1)}})
 	var page bytes.Buffer
 	if err := m.Write(&page); err != nil {

@@ -20,11 +20,6 @@ type ShardSample struct {
 	ScrubLate    bool `metric:"pulsemq_scrub_late 1 if some stored data has not been scrubbed in more than twice storage.scrub-interval."`
 }
 
-// NodeSource provides metrics of the process and its machine.
-type NodeSource interface {
-	NodeSample() NodeSample
-}
-
 // NodeSample is a snapshot of the process.
 type NodeSample struct {
 	MemoryLimitBytes   int64      `metric:"pulsemq_memory_limit_bytes Memory that the broker may use (memory.limit)."`

@@ -131,7 +131,8 @@ func (b *broker) start(ctx context.Context) error {
 	if b.config.Cluster.Enabled() {
 		health.Cluster = &b.probes
 	}
-	metrics := newMetricsPage()
+	metrics := new(metricsPage)
+	metrics.Store(admin.NewMetrics(admin.MetricsOptions{}))
 	b.operators.losses = admin.OpenLosses(b.config.Storage.DataDir, b.log)
 	b.progress = newStartProgress(health, b.log)
 	go newNotifier().watch(ctx, health.Progress, b.alive)
@@ -218,13 +219,12 @@ func (b *broker) start(ctx context.Context) error {
 	}
 	b.warnOfWildcards()
 	b.logNamedListeners()
-	metrics.show(b.metrics(b.config.Metrics.PerTopic, sampleWait))
+	metrics.Store(b.metrics(b.config.Metrics.PerTopic, sampleWait))
 	b.serveOperators(time.Since(began))
 	b.progress.ready(b.partitions)
 	if b.config.Log.Format == core.LogText && forPeople(os.Stderr, core.LogAuto) {
-		text := newGreeting(b.config, addressOf(server.Addresses()), admin.Address().String(),
-			os.Args[0])
-		text.kafka = here(addressOf(server.AddressesOf(core.ListenerKafka)))
+		text := greeting(b.config, addressOf(server.Addresses()), admin.Address().String(),
+			addressOf(server.AddressesOf(core.ListenerKafka)), os.Args[0])
 		b.logQueue.flush(logFlushWait)
 		fmt.Fprint(os.Stderr, text)
 		return nil
@@ -256,7 +256,7 @@ func (b *broker) partitions() (count int) {
 // alive returns an error if the process should be restarted.
 func (b *broker) alive() error {
 	// The fields are set once, before progress reports that they are ready.
-	if !b.progress.isReady() {
+	if !b.progress.served.Load() {
 		return nil
 	}
 	err := errors.Join(b.node.Err(), b.server.Alive(), checkStall("shard", b.node.Stalled()))
@@ -285,7 +285,7 @@ func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 	}
 	return admin.NewMetrics(admin.MetricsOptions{
 		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample, Remote: b.remoteSample,
-		Losses: b.operators.losses, Node: b,
+		Losses: b.operators.losses, Node: b.nodeSample,
 	})
 }
 

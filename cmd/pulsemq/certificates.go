@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -32,7 +33,6 @@ type certificates struct {
 	watched  []*watchedStore
 	log      *slog.Logger
 	failures atomic.Uint64
-	stop     chan struct{}
 }
 
 type watchedStore struct {
@@ -43,7 +43,7 @@ type watchedStore struct {
 }
 
 func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err error) {
-	all := &certificates{named: make(map[string]*secure.Store), log: log, stop: make(chan struct{})}
+	all := &certificates{named: make(map[string]*secure.Store), log: log}
 	if tls := &c.TLS; tls.Enabled() {
 		all.clients, err = all.openForClients(c, c.Security.Login, secure.Options{
 			CertFile: tls.CertFile, KeyFile: tls.KeyFile, CAFile: tls.ClientCAFile, CRLFile: tls.ClientCRLFile,
@@ -113,7 +113,7 @@ func (c *certificates) open(o secure.Options) (*secure.Store, error) {
 }
 
 // watch reloads the files from time to time and at SIGHUP.
-func (c *certificates) watch(audit core.Auditor) {
+func (c *certificates) watch(ctx context.Context, audit core.Auditor) {
 	if len(c.watched) == 0 {
 		return
 	}
@@ -126,7 +126,7 @@ func (c *certificates) watch(audit core.Auditor) {
 				c.reload(w, audit)
 			}
 			select {
-			case <-c.stop:
+			case <-ctx.Done():
 				return
 			case <-hangups:
 			case <-time.After(reloadEvery):
@@ -134,8 +134,6 @@ func (c *certificates) watch(audit core.Auditor) {
 		}
 	}()
 }
-
-func (c *certificates) close() { close(c.stop) }
 
 func (c *certificates) reload(w *watchedStore, audit core.Auditor) {
 	changed, err := w.Reload()

@@ -10,56 +10,34 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// greeting replaces the "ready" log line on a terminal. It shows addresses and commands to try.
-type greeting struct {
-	clients, admin string // addresses
-	kafka          string // Kafka address; empty if that listener is off
-	console        bool
-	dataDir        string
-	journalBytes   core.Size // of all shards
-	pulsectl       string    // as it is called from here
-}
-
-// newGreeting builds a greeting whose commands work from the current directory.
-func newGreeting(c *core.Config, clients, admin, program string) greeting {
+// greeting replaces the "ready" log line on a terminal. It shows addresses, and commands that work from the current
+// directory. The Kafka address is empty if that listener is off.
+func greeting(c *core.Config, clients, admin, kafka, program string) string {
 	clients, admin = here(clients), here(admin)
-	g := greeting{clients: clients, admin: admin, dataDir: c.Storage.DataDir,
-		journalBytes: core.Size(c.Broker.Shards) * c.Storage.JournalSize, pulsectl: "pulsectl", console: c.Admin.Console}
-	if absolute, err := filepath.Abs(g.dataDir); err == nil {
-		g.dataDir = absolute
+	dataDir := c.Storage.DataDir
+	if absolute, err := filepath.Abs(dataDir); err == nil {
+		dataDir = absolute
 	}
+	pulsectl, brokers := "pulsectl", clients
 	// A program found in PATH has no directory in its name. Its sibling programs are in PATH too.
-	if beside := filepath.Join(filepath.Dir(program), g.pulsectl); strings.ContainsRune(program,
-		filepath.Separator) {
+	if strings.ContainsRune(program, filepath.Separator) {
+		beside := filepath.Join(filepath.Dir(program), pulsectl)
 		if _, err := os.Stat(beside); err == nil {
-			g.pulsectl = beside
+			pulsectl = beside
 		}
 	}
 	if c.TLS.Enabled() {
-		clients = "mqs://" + clients
+		brokers = "mqs://" + brokers
 	}
-	if clients != "127.0.0.1:9090" {
-		g.pulsectl += " --brokers " + clients
+	if brokers != "127.0.0.1:9090" {
+		pulsectl += " --brokers " + brokers
 	}
-	return g
-}
-
-// here returns an address that can be dialed locally, which a wildcard address cannot.
-func here(address string) string {
-	host, port, err := net.SplitHostPort(address)
-	if ip := net.ParseIP(host); err == nil && ip != nil && ip.IsUnspecified() {
-		return net.JoinHostPort("127.0.0.1", port)
-	}
-	return address
-}
-
-func (g greeting) String() string {
 	more := ""
-	if g.console {
-		more = "\n  console   http://" + g.admin + "/"
+	if c.Admin.Console {
+		more = "\n  console   http://" + admin + "/"
 	}
-	if g.kafka != "" {
-		more += "\n  kafka     " + g.kafka
+	if kafka != "" {
+		more += "\n  kafka     " + here(kafka)
 	}
 	return fmt.Sprintf(`
 PulseMQ %s is listening on %s
@@ -75,5 +53,14 @@ Try it in another terminal:
 
 Press Ctrl-C to stop.
 
-`, core.Version, g.clients, g.dataDir, g.journalBytes, g.admin, g.pulsectl, more)
+`, core.Version, clients, dataDir, core.Size(c.Broker.Shards)*c.Storage.JournalSize, admin, pulsectl, more)
+}
+
+// here returns an address that can be dialed locally, which a wildcard address cannot.
+func here(address string) string {
+	host, port, err := net.SplitHostPort(address)
+	if ip := net.ParseIP(host); err == nil && ip != nil && ip.IsUnspecified() {
+		return net.JoinHostPort("127.0.0.1", port)
+	}
+	return address
 }

@@ -29,7 +29,7 @@ func TestHumanReadableLog(t *testing.T) {
 func TestGreeting(t *testing.T) {
 	c := &core.Config{Broker: core.BrokerConfig{Shards: 2},
 		Storage: core.StorageConfig{DataDir: "/d", JournalSize: 512 * core.MiB}}
-	text := newGreeting(c, "[::]:9090", "127.0.0.1:9080", "pulsemq").String()
+	text := greeting(c, "[::]:9090", "127.0.0.1:9080", "", "pulsemq")
 	for _, want := range []string{"is listening on 127.0.0.1:9090\n",
 		" /d (the journal uses 1GiB)\n", " http://127.0.0.1:9080/metrics\n",
 		"\n  pulsectl topic create hello\n"} {
@@ -37,8 +37,8 @@ func TestGreeting(t *testing.T) {
 			t.Errorf("no %q in %s", want, text)
 		}
 	}
-	if text := newGreeting(c, "10.0.0.1:7", "127.0.0.1:9080",
-		"pulsemq").String(); !strings.Contains(text,
+	if text := greeting(c, "10.0.0.1:7", "127.0.0.1:9080", "",
+		"pulsemq"); !strings.Contains(text,
 		"| pulsectl --brokers 10.0.0.1:7 produce hello\n") {
 		t.Errorf("how to reach another address is missing: %s", text)
 	}

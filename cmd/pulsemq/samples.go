@@ -88,9 +88,9 @@ func (s *shardSamples) ShardSample() *admin.ShardSample {
 		ScrubLate:    snapshot.ScrubAgeNanos/2 > int64(s.scrub)}
 }
 
-// NodeSample returns the process-level metrics. It asks the file system, which may take a while on a
+// nodeSample returns the process-level metrics. It asks the file system, which may take a while on a
 // stalled disk; the shards do not wait for it.
-func (b *broker) NodeSample() admin.NodeSample {
+func (b *broker) nodeSample() admin.NodeSample {
 	gauges := b.node.Memory()
 	sample := admin.NodeSample{
 		MemoryLimitBytes:   int64(b.config.Memory.Limit),

@@ -40,7 +40,7 @@ type security struct {
 	views                  atomic.Pointer[mail.Views] // nil during the recovery
 	server                 *netio.Server
 	sso                    *sso.Provider      // nil without single sign-on
-	stopKeys               context.CancelFunc // stops refreshing the issuer's keys
+	stopWatching           context.CancelFunc // stops reloading the certificates and the issuer's keys
 }
 
 // openSecurity reads the files that the configuration names.
@@ -76,18 +76,17 @@ func openSecurity(c *core.Config, log *slog.Logger) (*security, error) {
 	files := c.Audit
 	files.Dir = cmp.Or(files.Dir, filepath.Join(c.Storage.DataDir, "audit"))
 	s.audit = audit.Open(files, c.Broker.NodeID, log)
-	s.certificates.watch(s.audit)
+	var ctx context.Context
+	ctx, s.stopWatching = context.WithCancel(context.Background())
+	s.certificates.watch(ctx, s.audit)
 	s.TLS, s.Audit = s.certificates.clients, s.audit
 	s.TLSLogins, s.PlaintextLogins = s.Logins, s.Logins.With(c.LoginMode(), c.PlaintextTrusted())
-	var ctx context.Context
-	ctx, s.stopKeys = context.WithCancel(context.Background())
 	go s.Logins.WatchKeys(ctx)
 	return s, nil
 }
 
 func (s *security) close() {
-	s.stopKeys()
-	s.certificates.close()
+	s.stopWatching()
 	s.audit.Close()
 }
 

@@ -107,5 +107,3 @@ func (p *startProgress) stageFields() []any {
 	defer p.mu.Unlock()
 	return p.stages.fields()
 }
-
-func (p *startProgress) isReady() bool { return p.served.Load() }
