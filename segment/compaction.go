@@ -268,8 +268,7 @@ func (c *compactor) swapNext() {
 
 func (c *compactor) discard(outputs []*compact.Output) {
 	for _, o := range outputs {
-		c.jobs.submit(&removeFilesJob{environment: c.environment,
-			names: []string{o.Path() + format.TempSuffix, o.IndexPath()}})
+		c.removals.removeFiles("", o.Path()+format.TempSuffix, o.IndexPath())
 	}
 }
 
@@ -299,11 +298,8 @@ func (c *compactor) swapped(err error) {
 		if err != nil {
 			c.log.Warn("cannot swap in a compacted segment", "log", l.id.String(), "error",
 				err)
-		}
-		if err == nil && l.state != logDropped {
-			c.jobs.submit(&removeFilesJob{environment: c.environment,
-				names: []string{o.Path(), o.IndexPath()},
-				dir:   o.Dir})
+		} else if l.state != logDropped {
+			c.removals.removeFiles(o.Dir, o.Path(), o.IndexPath())
 		}
 		c.discard(c.swaps[1:])
 		c.swaps = nil

@@ -81,13 +81,13 @@ func (s *Store) saveHeld(f *quarantinedFile, dir string) error {
 // endDiscards removes the requests, also those that name no replica, so that none applies later.
 func (s *Store) endDiscards() {
 	for _, id := range slices.Sorted(maps.Keys(s.replay.discards)) {
-		remove := &removeFilesJob{environment: s.environment, dir: ".", names: []string{format.DiscardPath(id)}}
+		remove := func() { s.removals.removeFiles(".", format.DiscardPath(id)) }
 		if l := s.logs.byID[id]; l != nil && s.discards(l) {
-			s.logs.checkpointFirst(l, func() { s.jobs.submit(remove) })
+			s.logs.checkpointFirst(l, remove)
 		} else {
 			s.log.Warn("ignored a request to discard a replica; it is the only one, or this node doesn't have it open",
 				"partition_id", id)
-			s.jobs.submit(remove)
+			remove()
 		}
 	}
 }

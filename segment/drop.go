@@ -57,7 +57,7 @@ func (s *Store) dropStep(l *Log) bool {
 	l.chunks, l.pending, l.segments = chunkDeque{}, pendingRing{}, nil
 	l.leaveJournal()
 	s.logs.writeback.dropped(l)
-	s.jobs.submit(&removeDirJob{store: s, log: l})
+	s.removeDropped(l)
 	return true
 }
 
@@ -74,25 +74,16 @@ func (l *Log) leaveJournal() {
 	}
 }
 
-// removeDirJob is the job that removes a partition's directory.
-type removeDirJob struct {
-	store *Store
-	log   *Log
-	err   error
-}
-
-// Run durably removes the directory, and the topic's directory if this was its last partition.
-func (j *removeDirJob) Run() {
-	files, dir := j.store.workerFS.deletion, j.log.id.dir()
-	if j.err = removeDir(files, dir); j.err != nil {
-		return
+// removePartitionDir durably removes a partition's directory, and the topic's directory if this was its last partition.
+func removePartitionDir(files core.FS, dir string) error {
+	if err := removeDir(files, dir); err != nil {
+		return err
 	}
 	topic := path.Dir(dir)
-	if left, err := files.List(topic); err == nil && len(left) == 0 {
-		if files.Remove(topic) == nil {
-			j.err = files.SyncDir(format.TopicsDir)
-		}
+	if left, err := files.List(topic); err == nil && len(left) == 0 && files.Remove(topic) == nil {
+		return files.SyncDir(format.TopicsDir)
 	}
+	return nil
 }
 
 // removeDir durably removes a directory. A missing directory is not an error.
@@ -103,24 +94,27 @@ func removeDir(files core.FS, dir string) error {
 	return format.IgnoreMissing(files.SyncDir(path.Dir(dir)))
 }
 
-// Done reports that the files are gone, or retries a failed removal of a replica.
-func (j *removeDirJob) Done() {
-	s, l := j.store, j.log
-	switch {
-	case j.err != nil && l.replica != nil:
-		s.log.Warn("cannot remove a replica's directory; will retry", "folder",
-			l.id.dir(), "error", j.err)
-		s.jobs.retry(j)
-		return
-	case j.err != nil:
-		s.log.Warn("cannot remove a deleted partition's directory; will retry at the next startup",
-			"folder", l.id.dir(), "error", j.err)
-	case l.replica != nil:
-		s.finishRemoval(l)
+// removeDropped removes a dropped log's files, and reports when they are gone. It retries a failed removal of a replica.
+func (s *Store) removeDropped(l *Log) {
+	job := &funcJob{run: func() error { return removePartitionDir(s.workerFS.deletion, l.id.dir()) }}
+	job.done = func(err error) {
+		switch {
+		case err != nil && l.replica != nil:
+			s.log.Warn("cannot remove a replica's directory; will retry", "folder",
+				l.id.dir(), "error", err)
+			s.jobs.retry(job)
+			return
+		case err != nil:
+			s.log.Warn("cannot remove a deleted partition's directory; will retry at the next startup",
+				"folder", l.id.dir(), "error", err)
+		case l.replica != nil:
+			s.finishRemoval(l)
+		}
+		if l.onDropped != nil {
+			l.onDropped()
+		}
 	}
-	if l.onDropped != nil {
-		l.onDropped()
-	}
+	s.jobs.submit(job)
 }
 
 // finishRemoval allows a partition's next log to write, now that the previous log's directory is

@@ -24,8 +24,6 @@ func (*funcJob) Awaited() bool        { return false }
 func (*expiryScan) Awaited() bool     { return false }
 func (*exportJob) Awaited() bool      { return false }
 func (*finalizeJob) Awaited() bool    { return false }
-func (*holdJob) Awaited() bool        { return false }
 func (*pieceRead) Awaited() bool      { return false }
-func (*removeDirJob) Awaited() bool   { return false }
 func (*removeFilesJob) Awaited() bool { return false }
 func (*stateJob) Awaited() bool       { return false }

@@ -13,33 +13,25 @@ func (s *Store) holdLater(ids []*LogIdentity) {
 	s.log.Warn("the disk is too full to save the journal data of partitions that cannot be opened; the journal will fill up unless you free space",
 		"partitions", len(ids))
 	s.journal.pinned = true
-	s.jobs.retry(&holdJob{store: s, ids: ids, startup: &Store{environment: s.environment, replay: s.replay}})
-}
-
-// holdJob is the job that retries Store.hold.
-type holdJob struct {
-	store   *Store
-	startup *Store // has only what hold needs, which store gives up when it starts
-	ids     []*LogIdentity
-	err     error // of the last run
-	logged  bool
-}
-
-func (j *holdJob) Run() {
-	for ; len(j.ids) > 0; j.ids = j.ids[1:] {
-		if j.err = j.startup.hold(j.ids[0]); j.err != nil {
-			return
+	// The job's store has only what hold needs, which s gives up when it starts.
+	startup, logged := &Store{environment: s.environment, replay: s.replay}, false
+	job := &funcJob{run: func() error {
+		for ; len(ids) > 0; ids = ids[1:] {
+			if err := startup.hold(ids[0]); err != nil {
+				return err
+			}
+		}
+		return nil
+	}}
+	job.done = func(err error) {
+		if err != nil && !errors.Is(err, core.ErrDiskFull) && !logged {
+			logged = true
+			s.log.Error("cannot save the journal data of a partition that cannot be opened; the journal will fill up unless you fix the cause",
+				"log", ids[0].String(), "error", err)
+		}
+		if s.journal.pinned = len(ids) > 0; s.journal.pinned {
+			s.jobs.retry(job)
 		}
 	}
-}
-
-func (j *holdJob) Done() {
-	if j.err != nil && !errors.Is(j.err, core.ErrDiskFull) && !j.logged {
-		j.logged = true
-		j.store.log.Error("cannot save the journal data of a partition that cannot be opened; the journal will fill up unless you fix the cause",
-			"log", j.ids[0].String(), "error", j.err)
-	}
-	if j.store.journal.pinned = len(j.ids) > 0; j.store.journal.pinned {
-		j.store.jobs.retry(j)
-	}
+	s.jobs.retry(job)
 }

@@ -15,9 +15,9 @@ type removals struct {
 	retries   []*segment // segments whose file could not be closed yet
 }
 
-// removeFile unlinks a file that nothing uses any more.
-func (s *removals) removeFile(name string) {
-	s.jobs.submit(&removeFilesJob{environment: s.environment, names: []string{name}})
+// removeFiles unlinks files that nothing uses anymore. It then fsyncs dir, unless it is "".
+func (s *removals) removeFiles(dir string, names ...string) {
+	s.jobs.submit(&removeFilesJob{environment: s.environment, dir: dir, names: names})
 }
 
 // removeSegment removes a segment's files once no read uses them.

@@ -158,7 +158,5 @@ func (s *Store) listSuspectMarkers() error {
 // suspect flag.
 func (s *Store) applySuspectMarker(l *Log) {
 	l.replica.suspect = true
-	remove := &removeFilesJob{environment: s.environment, dir: datadir.QuarantineDir,
-		names: []string{suspectMarkerPath(l.id.Partition)}}
-	s.logs.checkpointFirst(l, func() { s.jobs.submit(remove) })
+	s.logs.checkpointFirst(l, func() { s.removals.removeFiles(datadir.QuarantineDir, suspectMarkerPath(l.id.Partition)) })
 }

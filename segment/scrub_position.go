@@ -54,7 +54,7 @@ func (c *scrubber) save(now bool) {
 	c.savedAt, c.saveBusy = c.mono, true
 	// After a restart, the current segment is scrubbed again from its beginning.
 	index := c.pass.index
-	if c.current != nil && !c.forRequest {
+	if c.current != nil && c.cursor == &c.pass {
 		index = c.current.header.BaseIndex
 	}
 	b := binary.BigEndian.AppendUint64(nil, uint64(c.lastPassStart))

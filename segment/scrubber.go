@@ -49,14 +49,14 @@ type scrubber struct {
 
 	request scrubCursor
 
-	current    *segment
-	end        format.SealedPoint // where scrubbing of current stops
-	from       format.SealedPoint // start of the next range; zero for the first frame
-	forRequest bool               // current belongs to request, else to pass
-	running    bool
-	detaching  bool // release current after the running range
-	budget     scrub.Budget
-	job        scrub.Job // the running range; its buffers are reused for the whole pass
+	current   *segment
+	end       format.SealedPoint // where scrubbing of current stops
+	from      format.SealedPoint // start of the next range; zero for the first frame
+	cursor    *scrubCursor       // pass or request, whichever has selected current
+	running   bool
+	detaching bool // release current after the running range
+	budget    scrub.Budget
+	job       scrub.Job // the running range; its buffers are reused for the whole pass
 
 	savedAt  int64 // monotonic
 	saveBusy bool
@@ -173,7 +173,6 @@ func (c *scrubber) selectNext() bool {
 	if len(c.requested) > 0 {
 		l := c.logs.byID[c.requested[0]]
 		if l != nil && c.selectSegment(l, &c.request) {
-			c.forRequest = true
 			return true
 		}
 		if l != nil {
@@ -203,7 +202,6 @@ func (c *scrubber) selectNext() bool {
 		c.pass = scrubCursor{id: l.id.Partition}
 	}
 	if c.selectSegment(l, &c.pass) {
-		c.forRequest = false
 		return true
 	}
 	c.finishLog(l, &c.pass)
@@ -222,7 +220,7 @@ func (c *scrubber) selectSegment(l *Log, at *scrubCursor) bool {
 			continue
 		}
 		if end, ok := l.scrubEnd(g); ok {
-			c.current, c.end, c.from = g, end, format.SealedPoint{}
+			c.current, c.cursor, c.end, c.from = g, at, end, format.SealedPoint{}
 			at.index = g.header.BaseIndex + 1
 			g.readers++
 			return true
@@ -307,7 +305,7 @@ func (c *scrubber) rangeDone(j *scrub.Job) {
 	c.running = false
 	c.budget.Spend(j.BytesRead)
 	c.stats.ScrubBytes += uint64(max(j.BytesRead, 0))
-	if !c.forRequest {
+	if c.cursor == &c.pass {
 		c.passBytesLeft -= j.BytesRead
 	}
 	if !g.removing && g.log.state != logDropped {
@@ -350,11 +348,7 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 			c.stats.ScrubFiles++
 		}
 	default: // an error such as running out of descriptors does not indicate corruption
-		at := &c.pass
-		if c.forRequest {
-			at = &c.request
-		}
-		at.failed = true
+		c.cursor.failed = true
 		c.log.Warn("a sealed segment could not be read again", "file", j.Path, "error", j.Err)
 	}
 	if j.IndexErr != nil {
