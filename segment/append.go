@@ -240,14 +240,9 @@ func (s *Store) appendFrame(l *Log, kind format.FrameKind, payload []byte, level
 // frameAdded records a complete frame at the end of a chunk.
 func (s *Store) frameAdded(l *Log, c *chunk, at, bytes int, level core.Durability, next core.Offset,
 	flags uint8) {
-	l.index++
-	l.updateEpochs(l.end)
-	if c.lastIndex < c.firstIndex || c.empty() {
-		c.firstIndex, c.base = l.index, l.end
-	}
-	c.addPoint(l.end, at)
+	l.beginFrame(c, at)
 	c.used = at + bytes
-	c.lastIndex, c.next = l.index, next
+	c.next = next
 	c.level = max(c.level, level)
 	l.end = next
 	l.pending.push(l.index, pendingFrame{next: next, at: s.mono, bytes: uint32(bytes),
@@ -259,11 +254,17 @@ func (s *Store) frameAdded(l *Log, c *chunk, at, bytes int, level core.Durabilit
 	}
 }
 
-// updateEpochs updates the epoch table: a term starts at the first frame that carries it.
-func (l *Log) updateEpochs(base core.Offset) {
+// beginFrame gives the next index to the frame at a chunk position. The first frame of a term also starts an epoch.
+func (l *Log) beginFrame(c *chunk, at int) {
+	l.index++
 	if last, ok := l.epochs.Last(); !ok || last.Term < l.term {
-		l.epochs.Add(l.term, l.index, base)
+		l.epochs.Add(l.term, l.index, l.end)
 	}
+	if c.lastIndex < c.firstIndex || c.empty() {
+		c.firstIndex, c.base = l.index, l.end
+	}
+	c.addPoint(l.end, at)
+	c.lastIndex = l.index
 }
 
 // appendTail copies a small batch to the partition's tail, its in-memory write buffer. The small
@@ -286,13 +287,7 @@ func (s *Store) appendTail(l *Log, e *Entry) error {
 		}
 		c.frameOpen, c.frameUsed, c.frameCRC = true, c.used+format.FrameHeaderBytes, 0
 		c.frameSummed, c.frameBase, c.frameFlags = c.frameUsed, l.end, e.Flags
-		l.index++
-		l.updateEpochs(l.end)
-		if c.lastIndex < c.firstIndex || c.empty() {
-			c.firstIndex, c.base = l.index, l.end
-		}
-		c.addPoint(l.end, c.used)
-		c.lastIndex = l.index
+		l.beginFrame(c, c.used)
 		l.pending.push(l.index, pendingFrame{at: s.mono, bytes: format.FrameHeaderBytes})
 		l.unsynced += format.FrameHeaderBytes
 		s.stats.Frames++

@@ -12,21 +12,18 @@ import (
 func (s *Store) rollBackFailed() {
 	kept := s.logs.failed[:0]
 	for _, l := range s.logs.failed {
-		if l.state != logFailing {
+		switch {
+		case l.state != logFailing:
 			l.listed.failed = false
-			continue
-		}
-		if l.writing.writer != nil || l.journal.groups > 0 {
+		case l.writing.writer != nil || l.journal.groups > 0:
 			kept = append(kept, l)
-			continue
-		}
-		if l.journal.unsynced {
+		case l.journal.unsynced:
 			s.logs.journalSync = true
 			kept = append(kept, l)
-			continue
+		default:
+			l.listed.failed = false
+			s.rollBack(l)
 		}
-		l.listed.failed = false
-		s.rollBack(l)
 	}
 	clear(s.logs.failed[len(kept):])
 	s.logs.failed = kept

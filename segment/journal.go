@@ -692,17 +692,12 @@ func (j *journal) roll() bool {
 	j.live = append(j.live, f)
 	j.current, j.position, f.first = f, format.FileHeaderBytes, 0
 	j.rollWanted = false
-	j.rolled()
+	// With durability none, data written directly to a segment becomes durable by the next journal
+	// rotation at the latest.
+	for _, l := range j.logs.unsynced {
+		j.logs.requestSync(l)
+	}
 	return true
 }
 
 func framePayloadCRC(frame []byte) uint32 { return binary.BigEndian.Uint32(frame[12:]) }
-
-// rolled runs after the journal switches files, and requests an fsync for all unsynced logs. With
-// durability none, data written directly to a segment thus becomes durable by the next journal
-// rotation at the latest.
-func (j *journal) rolled() {
-	for _, l := range j.logs.unsynced {
-		j.logs.requestSync(l)
-	}
-}

@@ -241,7 +241,7 @@ type filePreparer struct {
 	busy    bool
 	header  *core.Slab
 	zeros   *core.Slab
-	ops     [4]core.DiskOp
+	ops     [2]core.DiskOp
 	waiting int
 	to      int64
 	failed  error
@@ -260,15 +260,6 @@ func (p *filePreparer) step() {
 		return
 	}
 	f := p.queue[0]
-	n := 0
-	add := func(op core.DiskOp) {
-		op.Owner, op.File = p, f.file
-		p.ops[n] = op
-		if n > 0 {
-			p.ops[n-1].Next = &p.ops[n]
-		}
-		n++
-	}
 	class := background.Writeback
 	if f.zeroed < f.bytes {
 		class = background.Zeroing
@@ -277,8 +268,8 @@ func (p *filePreparer) step() {
 		}
 		length := min(datadir.ZeroBytes, f.bytes-f.zeroed)
 		p.to = f.zeroed + length
-		add(core.DiskOp{Kind: core.DiskAllocate, Offset: f.zeroed, Length: length})
-		add(core.DiskOp{Kind: core.DiskWrite, Buf: p.zeros.Bytes[:length], Offset: f.zeroed})
+		p.ops[0] = core.DiskOp{Kind: core.DiskAllocate, Offset: f.zeroed, Length: length, File: f.file, Owner: p}
+		p.ops[1] = core.DiskOp{Kind: core.DiskWrite, Buf: p.zeros.Bytes[:length], Offset: f.zeroed, File: f.file, Owner: p}
 	} else {
 		if p.header == nil {
 			p.header = core.HeapSlabs{}.Get(format.FileHeaderBytes)
@@ -287,10 +278,11 @@ func (p *filePreparer) step() {
 		f.salt = j.nextSalt()
 		j.header(f).Put(p.header.Bytes)
 		p.to = 0
-		add(core.DiskOp{Kind: core.DiskWrite, Buf: p.header.Bytes[:format.FileHeaderBytes]})
-		add(core.DiskOp{Kind: core.DiskSync})
+		p.ops[0] = core.DiskOp{Kind: core.DiskWrite, Buf: p.header.Bytes[:format.FileHeaderBytes], File: f.file, Owner: p}
+		p.ops[1] = core.DiskOp{Kind: core.DiskSync, File: f.file, Owner: p}
 	}
-	p.waiting, p.failed = n, nil
+	p.ops[0].Next = &p.ops[1]
+	p.waiting, p.failed = len(p.ops), nil
 	p.busy = j.queue.Submit(class, j.spacePressure(), &p.ops[0])
 }
 

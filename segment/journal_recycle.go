@@ -160,24 +160,15 @@ func (j *journal) addRecycled(g *journalGroup) {
 // new journal group. The copies keep their generation, so recovery treats a copy and its original
 // as the same frame.
 func (j *journal) copyForward(g *journalGroup, l *Log, last core.Index) {
-	first := l.sealed.Index + 1
 	bytes := int64(0)
 	copied := core.Index(0)
-	for i := l.chunks.findIndex(first); i < l.chunks.len(); i++ {
-		c := l.chunks.at(i)
-		for at := c.start + format.FrameHeaderBytes; at < c.used; {
-			f := readFrameFields(c.slab.Bytes[at:])
-			n := format.FrameHeaderBytes + f.bytes
-			if f.index > last {
-				break
-			}
-			if f.index >= first {
-				g.add(c.slab.Bytes[at : at+n])
-				bytes += int64(n)
-				copied = f.index
-			}
-			at += n
+	for f, frame := range l.framesFrom(l.sealed.Index + 1) {
+		if f.index > last {
+			break
 		}
+		g.add(frame)
+		bytes += int64(len(frame))
+		copied = f.index
 	}
 	if copied > 0 {
 		j.recordUsage(l, copied, bytes)

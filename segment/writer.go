@@ -35,7 +35,7 @@ type writers struct {
 	preallocator *preallocator
 	finalizer    *finalizer
 	snapshots    *snapshots
-	pool         []*writer
+	pool         freeList[writer]
 	opening      int   // writers that wait for their file
 	writtenAt    int64 // monotonic time of the last successful chain
 	unsynced     int64 // bytes written with durability batch since the last fsync of any segment
@@ -101,9 +101,8 @@ func (l *Log) writableChunks() int {
 
 // startOne starts a log's next chain if a write or fsync is due.
 func (s *writers) startOne(l *Log) {
-	if l.writing.writer != nil && l.writing.writer.step != writerIdle || l.state != logServing ||
-		l.writing.retryAt > s.mono {
-		if w := l.writing.writer; w != nil && w.stalled {
+	if w := l.writing.writer; w != nil || l.state != logServing || l.writing.retryAt > s.mono {
+		if w != nil && w.stalled {
 			s.submitChain(w)
 		} else if w != nil && l.writing.writingBack && l.writeClass() != background.Writeback {
 			s.logs.writeback.done(l)
@@ -124,8 +123,7 @@ func (s *writers) startOne(l *Log) {
 			first.state == chunkOpen && int64(first.used-first.start) >= s.options.FlushBytes
 	}
 	g := l.active()
-	syncOnly := !wanted && l.writing.syncIndex > l.sealed.Index && l.issued > 0 && g != nil &&
-		!g.empty() &&
+	syncOnly := !wanted && l.writing.syncIndex > l.sealed.Index && g != nil && !g.empty() &&
 		l.lastIssuedIndex() > l.sealed.Index
 	if !wanted && !syncOnly || l.writeClass() == background.Writeback && !s.admitWriteback(l) {
 		return
@@ -140,19 +138,16 @@ func (s *writers) startOne(l *Log) {
 	if first.state == chunkOpen {
 		s.tails.closeChunk(first)
 	}
-	if g != nil && g.ended {
-		g = nil
-	} else if g != nil && l.rollsBefore(g, first) {
+	if g != nil && !g.ended && l.rollsBefore(g, first) {
 		if l.lastIssuedIndex() > l.sealed.Index {
 			// The segment must be durable before the next one is created.
 			w.segment, w.sync = g, true
 			s.openSegment(w)
 			return
 		}
-		s.finalizer.finalize(l, g)
-		g = nil
+		s.finalizer.finalize(l, g) // ends g
 	}
-	if g == nil {
+	if g == nil || g.ended {
 		s.createSegment(w, first)
 		return
 	}
@@ -161,18 +156,10 @@ func (s *writers) startOne(l *Log) {
 }
 
 func (s *writers) acquire(l *Log) *writer {
-	if l.writing.writer == nil {
-		if n := len(s.pool); n > 0 {
-			l.writing.writer = s.pool[n-1]
-			s.pool = s.pool[:n-1]
-		} else {
-			l.writing.writer = &writer{writers: s, chunks: make([]*chunk, 0, writerChunksMax)}
-		}
-		l.writing.writer.log = l
-	}
-	w := l.writing.writer
+	w := s.pool.get()
+	w.writers, w.log, l.writing.writer = s, l, w
 	w.sync, w.failed, w.n, w.waiting, w.stalled = false, nil, 0, 0, false
-	w.chunks = w.chunks[:0]
+	w.chunks = slices.Grow(w.chunks[:0], writerChunksMax)
 	return w
 }
 
