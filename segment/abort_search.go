@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"slices"
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -94,4 +95,16 @@ func (q *abortSearch) addUnwritten(l *Log) {
 		}
 	}
 	q.add(&q.unwritten)
+}
+
+// copyRanges returns the ranges of interest, both those that the search has found and the recent ones.
+func (q *abortSearch) copyRanges(recent *aborted.Table) (ranges []format.AbortedRange) {
+	for _, set := range append(slices.Clip(q.filter), recent.Set()) {
+		for _, r := range set.Ranges() {
+			if r.First < q.next && r.Next > q.first {
+				ranges = append(ranges, r)
+			}
+		}
+	}
+	return ranges
 }

@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -69,7 +68,6 @@ type exportJob struct {
 
 	search  abortSearch
 	loading *segment // pinned while its index loads
-	noIndex *segment // its index could not be loaded
 
 	files  []exportFile // pinned, in log order
 	slabs  []*core.Slab // retained
@@ -168,14 +166,7 @@ func (j *exportJob) findAborted() *segment {
 			return g
 		}
 	}
-	j.ranges, j.unknown = j.ranges[:0], j.search.unknown
-	for _, set := range append(slices.Clip(j.search.filter), recent.Set()) {
-		for _, r := range set.Ranges() {
-			if r.First < j.end && r.Next > j.From {
-				j.ranges = append(j.ranges, r)
-			}
-		}
-	}
+	j.ranges, j.unknown = j.search.copyRanges(recent), j.search.unknown
 	return nil
 }
 
@@ -191,7 +182,7 @@ func (j *exportJob) findStart() *segment {
 		entry, _ := g.index.Find(j.From)
 		j.Hint, g.indexUsed = ExportHint{g, entry}, j.store.mono
 	case j.Hint.segment == g && j.Hint.entry.Offset <= j.From:
-	case g.header.BaseOffset < j.From && g != j.noIndex:
+	case g.header.BaseOffset < j.From && g != j.search.unreadable:
 		return g
 	default:
 		j.Hint = ExportHint{}
@@ -204,7 +195,7 @@ func (j *exportJob) indexLoaded(err error) {
 	g := j.loading
 	j.store.removals.unpin(g)
 	if errors.Is(err, format.ErrSegmentUnreadable) {
-		j.search.unreadable, j.noIndex, err = g, g, nil
+		j.search.unreadable, err = g, nil
 	}
 	if err != nil {
 		j.fail(fmt.Errorf("index of %s: %w", g.path, err))

@@ -100,13 +100,7 @@ func (u *timeLookup) findAborted(first, next core.Offset) bool {
 		}
 	}
 	own := new(format.RangeSet)
-	for _, set := range append(q.filter, recent.Set()) {
-		for _, r := range set.Ranges() {
-			if r.First < q.next && r.Next > q.first {
-				own.Add(r)
-			}
-		}
-	}
+	own.Add(q.copyRanges(recent)...)
 	u.query.Aborted = aborted.Filter{own}
 	return true
 }

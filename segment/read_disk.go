@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 
@@ -131,10 +130,7 @@ func (d *diskRead) restartFromIndex() bool {
 		return false
 	}
 	d.fromCachedPosition = false
-	if d.slab != nil {
-		d.slab.Release()
-		d.slab = nil
-	}
+	releaseSlab(&d.slab)
 	d.seekByIndex()
 	return true
 }
@@ -227,19 +223,16 @@ func (d *diskRead) submit() {
 	part := int(format.AlignUp(int64((d.length + readDepth - 1) / readDepth)))
 	part = max(part, 64<<10)
 	d.err = nil
-	d.waiting = 1 // so that nothing ends before all are submitted
 	for i, at := 0, 0; at < d.length; i, at = i+1, at+part {
 		n := min(part, d.length-at)
 		d.ops[i] = core.DiskOp{Kind: core.DiskRead, File: d.segment.file,
 			Buf: d.slab.Bytes[at : at+n], Offset: d.start + int64(at), Owner: d}
-		d.waiting++
 		if !d.reads.queue.Submit(background.Read, 0, &d.ops[i]) {
-			d.waiting--
-			d.err = cmp.Or(d.err, ErrStoreBusy)
+			d.err = ErrStoreBusy
 			break
 		}
+		d.waiting++
 	}
-	d.waiting--
 	if d.waiting == 0 {
 		d.parse()
 	} else if s := d.reads; !s.times.reads.running {
@@ -428,8 +421,7 @@ func (d *diskRead) continueAt(frame int64, wanted int) {
 		d.failCorrupt(frame, nil, format.ErrFrameShort)
 		return
 	}
-	d.slab.Release()
-	d.slab = nil
+	releaseSlab(&d.slab)
 	d.frame = frame
 	d.fetch(wanted)
 }
@@ -529,10 +521,7 @@ func (d *diskRead) finish(err error) {
 	if err == nil && d.nextPosition > 0 {
 		d.reads.positions.put(d.segment, r.Next, d.nextPosition)
 	}
-	if d.slab != nil {
-		d.slab.Release()
-		d.slab = nil
-	}
+	releaseSlab(&d.slab)
 	if d.acquired {
 		d.reads.files.release(d.segment)
 	}
@@ -553,4 +542,12 @@ func (d *diskRead) free() {
 	s := d.reads
 	d.read, d.segment, d.reads = nil, nil, nil
 	s.pool = append(s.pool, d)
+}
+
+// releaseSlab releases the slab in a field, if there is one, and clears the field.
+func releaseSlab(slab **core.Slab) {
+	if *slab != nil {
+		(*slab).Release()
+		*slab = nil
+	}
 }

@@ -167,7 +167,7 @@ func (r *frameRead) fileReady(_ *segment, err error) {
 func (r *frameRead) fetch(n int) {
 	start := r.position &^ (core.DiskAlignment - 1)
 	n = int(min(format.AlignUp(int64(n)), r.segment.position-start, core.SlabBytesMax))
-	r.release()
+	releaseSlab(&r.slab)
 	if n <= 0 {
 		r.finish(ErrFramesUnavailable)
 		return
@@ -240,13 +240,6 @@ func (r *frameRead) collectFrames(w *frameWalk) error {
 	return nil
 }
 
-func (r *frameRead) release() {
-	if r.slab != nil {
-		r.slab.Release()
-		r.slab = nil
-	}
-}
-
 // finish releases the segment and queues the result for the next Flush.
 func (r *frameRead) finish(err error) {
 	if g := r.segment; g != nil {
@@ -279,7 +272,7 @@ func (s *reads) notifyFrameReads() {
 			r.err = ErrStoreBusy // the entries may have been replaced since
 		}
 		if r.err != nil {
-			r.release()
+			releaseSlab(&r.slab)
 			r.done(nil, nil, r.err)
 		} else {
 			r.done(r.slab.Bytes[:r.used], r.slab, nil)

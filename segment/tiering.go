@@ -63,13 +63,10 @@ func (l *Log) LocalStart() core.Offset { return max(l.start, l.firstStored()) }
 // firstStored returns the first offset in the log's segments or memory, which may be before the log
 // start.
 func (l *Log) firstStored() core.Offset {
-	switch {
-	case len(l.segments) > 0:
+	if len(l.segments) > 0 {
 		return l.segments[0].header.BaseOffset
-	case l.chunks.len() > 0:
-		return l.chunks.at(0).base
 	}
-	return l.end
+	return l.memoryStart()
 }
 
 // TotalBytes estimates the size of the log, including the part that is only in the bucket. It equals

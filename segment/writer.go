@@ -394,8 +394,7 @@ func (w *writer) Complete(op *core.DiskOp) {
 		s.files.created(g, w.ops[w.n-1].File)
 		s.initSegment(w)
 	case writerInitializing:
-		w.header.Release()
-		w.header = nil
+		releaseSlab(&w.header)
 		l.segments = append(l.segments, g)
 		l.writing.rollWanted, l.writing.createFailed = false, false
 		s.writeChunks(w)
@@ -462,10 +461,7 @@ func (s *writers) preallocationFailed(l *Log, failed *core.DiskOp, needed int64)
 func (s *writers) chainFailed(w *writer) {
 	l, g, failed := w.log, w.segment, w.failed
 	err := fmt.Errorf("%s %s: %w", failed.Kind, g.path, failed.Err)
-	if w.header != nil {
-		w.header.Release()
-		w.header = nil
-	}
+	releaseSlab(&w.header)
 	if w.step == writerCreating && errors.Is(err, core.ErrTooManyFiles) {
 		s.files.shrinkLimit()
 		w.postpone(err) // no file was made

@@ -58,11 +58,12 @@ type Job struct {
 	// OnDone is called on the shard with Found, Hit and Err set.
 	OnDone func(*Job)
 
-	Found bool
+	Found bool // meaningless if Err is set
 	Hit   Hit
 	Err   error
 
-	finder timeFinder
+	done bool // nothing that follows can change the answer
+	it   proto.RecordIterator
 }
 
 // Awaited tells the worker pool that a request waits for the job.
@@ -70,21 +71,19 @@ func (*Job) Awaited() bool { return true }
 
 // Run searches the sources.
 func (l *Job) Run() {
-	l.finder.reset(l.Query)
-	l.finder.budget = l.Decompress
+	l.Found, l.done = false, false
 	var s format.Scanner
 	for i := range l.Sources {
 		source := &l.Sources[i]
 		if source.Path == "" {
-			l.finder.batches(source.Batches)
-		} else if l.Err = l.file(&s, source); l.Err != nil {
-			return
+			l.batches(source.Batches)
+		} else {
+			l.Err = l.file(&s, source)
 		}
-		if l.finder.done {
+		if l.done || l.Err != nil {
 			break
 		}
 	}
-	l.Found, l.Hit = l.finder.found, l.finder.hit
 }
 
 // Done calls OnDone.
@@ -106,9 +105,9 @@ func (l *Job) file(s *format.Scanner, source *Source) error {
 	if source.From.Position > 0 {
 		s.Seek(source.From)
 	}
-	for !l.finder.done && s.Next() {
+	for !l.done && s.Next() {
 		if s.Frame.Kind == format.FrameData {
-			l.finder.batches(s.Payload)
+			l.batches(s.Payload)
 		}
 	}
 	if s.Window.Unreadable > 0 && (len(s.Holes) > 0 || s.Torn) { // the result may be among the skipped records
@@ -117,80 +116,68 @@ func (l *Job) file(s *format.Scanner, source *Source) error {
 	return s.Err()
 }
 
-type timeFinder struct {
-	query Query
-	hit   Hit
-	found bool
-	done  bool // nothing that follows can change the answer
-	it    proto.RecordIterator
-
-	budget *memory.Shared
-}
-
-func (f *timeFinder) reset(q Query) { f.query, f.found, f.done = q, false, false }
-
-func (f *timeFinder) batches(b []byte) {
-	for len(b) > 0 && !f.done {
+func (l *Job) batches(b []byte) {
+	for len(b) > 0 && !l.done {
 		batch, rest, err := proto.NextBatch(b)
 		if err != nil {
 			return // corrupt; the frame's checksum matched, so it was stored this way
 		}
-		f.batch(batch)
+		l.batch(batch)
 		b = rest
 	}
 }
 
 // batch decodes a batch only if its header shows that it may contain the result.
-func (f *timeFinder) batch(b proto.Batch) {
-	q := &f.query
+func (l *Job) batch(b proto.Batch) {
+	q := &l.Query
 	if core.Offset(b.BaseOffset()) >= q.Limit {
-		f.done = true
+		l.done = true
 		return
 	}
 	if b.Count() == 0 || core.Offset(b.NextOffset()) <= q.First || q.Aborted.Hides(b) {
 		return
 	}
-	if q.Max && f.found && b.MaxTimestamp() <= f.hit.Timestamp ||
+	if q.Max && l.Found && b.MaxTimestamp() <= l.Hit.Timestamp ||
 		!q.Max && b.MaxTimestamp() < q.Timestamp {
 		return
 	}
-	err := format.WithinBudget(f.budget, b, func(bytesMax int) error { return f.records(b, bytesMax) },
-		func() { f.it = proto.RecordIterator{} })
-	if err != nil && !(q.Max && f.found && f.hit.Timestamp >= b.MaxTimestamp()) {
-		f.take(b, max(core.Offset(b.BaseOffset()), q.First), b.MaxTimestamp(), true)
-		f.done = !q.Max
+	err := format.WithinBudget(l.Decompress, b, func(bytesMax int) error { return l.records(b, bytesMax) },
+		func() { l.it = proto.RecordIterator{} })
+	if err != nil && !(q.Max && l.Found && l.Hit.Timestamp >= b.MaxTimestamp()) {
+		l.take(b, max(core.Offset(b.BaseOffset()), q.First), b.MaxTimestamp(), true)
+		l.done = !q.Max
 	}
 }
 
 // records searches a batch's records.
-func (f *timeFinder) records(b proto.Batch, bytesMax int) error {
-	q := &f.query
-	err := f.it.Reset(b, bytesMax)
-	for err == nil && f.it.Next() {
-		r := f.it.Record()
+func (l *Job) records(b proto.Batch, bytesMax int) error {
+	q := &l.Query
+	err := l.it.Reset(b, bytesMax)
+	for err == nil && l.it.Next() {
+		r := l.it.Record()
 		if offset := core.Offset(r.Offset); offset < q.First {
 			continue
 		} else if offset >= q.Limit {
-			f.done = true
+			l.done = true
 			return nil
 		}
 		switch {
-		case q.Max && (!f.found || r.Timestamp > f.hit.Timestamp):
-			f.take(b, core.Offset(r.Offset), r.Timestamp, false)
+		case q.Max && (!l.Found || r.Timestamp > l.Hit.Timestamp):
+			l.take(b, core.Offset(r.Offset), r.Timestamp, false)
 		case !q.Max && r.Timestamp >= q.Timestamp:
-			f.take(b, core.Offset(r.Offset), r.Timestamp, false)
-			f.done = true
+			l.take(b, core.Offset(r.Offset), r.Timestamp, false)
+			l.done = true
 			return nil
 		}
 	}
 	if err == nil {
-		err = f.it.Err()
+		err = l.it.Err()
 	}
 	return err
 }
 
-func (f *timeFinder) take(b proto.Batch, offset core.Offset, timestamp int64, inexact bool) {
-	f.found = true
-	f.hit = Hit{Offset: offset, Timestamp: timestamp, Epoch: core.LeaderEpoch(b.LeaderEpoch()),
+func (l *Job) take(b proto.Batch, offset core.Offset, timestamp int64, inexact bool) {
+	l.Found = true
+	l.Hit = Hit{Offset: offset, Timestamp: timestamp, Epoch: core.LeaderEpoch(b.LeaderEpoch()),
 		Inexact: inexact}
 }

@@ -109,8 +109,7 @@ func TestTimeLookupBomb(t *testing.T) {
 // Find searches batches in memory. It decompresses them, so use it only on workers or for small log
 // tails.
 func Find(batches []byte, q Query) (Hit, bool) {
-	var f timeFinder
-	f.reset(q)
-	f.batches(batches)
-	return f.hit, f.found
+	j := Job{Query: q}
+	j.batches(batches)
+	return j.Hit, j.Found
 }
