@@ -99,17 +99,10 @@ func (s *Store) openSome(list []LogRequest) int {
 	for i := range list {
 		s.reconcileOpen(&list[i])
 	}
-	errs := s.syncFiles(list)
-	for i := range list {
-		q := &list[i]
-		if q.recovery == nil {
-			continue
+	for i, err := range s.syncFiles(list) {
+		if q := &list[i]; q.recovery != nil {
+			s.finishOpen(q, err)
 		}
-		err := error(nil)
-		for name := range q.recovery.unsynced {
-			err = errors.Join(err, errs[name])
-		}
-		s.finishOpen(q, err)
 	}
 	return len(list)
 }
@@ -137,8 +130,6 @@ func (s *Store) reconcileOpen(q *LogRequest) {
 		if err == nil || !s.retryOpen(q, err) {
 			return
 		}
-		s.beginOpen(q)
-		q.recovery.scan()
 	}
 }
 
@@ -158,8 +149,6 @@ func (s *Store) finishOpen(q *LogRequest, err error) {
 		if !s.retryOpen(q, err) {
 			return
 		}
-		s.beginOpen(q)
-		q.recovery.scan()
 		if s.reconcileOpen(q); q.recovery == nil {
 			return
 		}
@@ -170,8 +159,8 @@ func (s *Store) finishOpen(q *LogRequest, err error) {
 	}
 }
 
-// retryOpen releases the resources of a log that failed to open and reports whether to retry. If
-// not, the log stays closed.
+// retryOpen releases the resources of a log that failed to open, and reports whether it has scanned
+// the log again. If not, the log stays closed.
 func (s *Store) retryOpen(q *LogRequest, err error) bool {
 	s.abandonLog(q.recovery.log)
 	found := q.recovery.journal
@@ -185,6 +174,8 @@ func (s *Store) retryOpen(q *LogRequest, err error) bool {
 	}
 	s.log.Warn("reopening a partition after a disk error", "partition", q.Identity.String(),
 		"error", err)
+	s.beginOpen(q)
+	q.recovery.scan()
 	return true
 }
 
@@ -233,21 +224,24 @@ func runSteps(steps ...func() error) error {
 	return nil
 }
 
-// syncFiles concurrently fsyncs the files from which frames were accepted.
-func (s *Store) syncFiles(list []LogRequest) map[string]error {
+// syncFiles concurrently fsyncs the files from which frames were accepted, and returns each request's result.
+func (s *Store) syncFiles(list []LogRequest) []error {
 	var names []string
+	var requests []int // for each name
 	for i := range list {
 		if r := list[i].recovery; r != nil {
-			names = append(names, slices.Sorted(maps.Keys(r.unsynced))...)
+			for _, name := range slices.Sorted(maps.Keys(r.unsynced)) {
+				names, requests = append(names, name), append(requests, i)
+			}
 		}
 	}
 	errs := make([]error, len(names))
 	s.options.Parallel.Do(len(names), func(i int) { errs[i] = s.syncFile(names[i]) })
-	byName := make(map[string]error, len(names))
-	for i, name := range names {
-		byName[name] = errs[i]
+	results := make([]error, len(list))
+	for i, request := range requests {
+		results[request] = errors.Join(results[request], errs[i])
 	}
-	return byName
+	return results
 }
 
 func (s *Store) syncFile(name string) error {

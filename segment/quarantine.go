@@ -26,12 +26,11 @@ func (s *Store) Quarantine(known func(core.PartitionID) bool) error {
 	defer source.Close()
 	for _, id := range ids {
 		var b []byte
-		for i := range s.replay.Partitions[id].Frames {
-			f := &s.replay.Partitions[id].Frames[i]
+		for _, f := range s.replay.Partitions[id].Frames {
 			if f.Bad {
 				continue
 			}
-			_, raw, err := source.Frame(f, "")
+			_, raw, err := source.Frame(&f, "")
 			if err != nil {
 				return err
 			}

@@ -178,15 +178,7 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 	}
 	s.log.Error(msgCorruptHeader, "file", g.path, "error", err)
 	r.headersWritten++
-	w, err := s.ports.FS.Open(g.path)
-	if err != nil {
-		return false, err
-	}
-	defer w.Close()
-	if err := g.header.Write(w); err != nil {
-		return false, err
-	}
-	return true, w.Sync()
+	return true, g.header.Rewrite(s.ports.FS, g.path)
 }
 
 // acceptHeader replaces the header that the segment's name implies with its file's header, if they match.

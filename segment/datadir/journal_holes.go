@@ -5,13 +5,8 @@ import (
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
 )
-
-// sparseFile is a file that can report its holes.
-type sparseFile interface {
-	// Extent returns the first range of data at or after a position, or an empty range at the file's end.
-	Extent(position int64) (start, end int64, err error)
-}
 
 // holesError explains an error from fillHoles.
 func holesError(name string, err error) error {
@@ -30,7 +25,7 @@ func (d *Dir) fillHoles(name string) error {
 		return err
 	}
 	defer f.Close()
-	sparse, ok := f.(sparseFile)
+	sparse, ok := f.(format.SparseFile)
 	size, err := f.Size()
 	if !ok || err != nil {
 		return err

@@ -93,13 +93,8 @@ func (t *EpochTable) Truncate(index core.Index) {
 // Trim removes the epochs that end at or before logStart. It keeps the epoch in which the log
 // starts, and the newest epoch.
 func (t *EpochTable) Trim(logStart core.Offset) {
-	n := 0
-	for n+1 < len(t.Starts) && t.Starts[n+1].Offset <= logStart {
-		n++
-	}
-	if n > 0 {
-		t.Starts = append(t.Starts[:0], t.Starts[n:]...)
-	}
+	n := sort.Search(len(t.Starts), func(i int) bool { return t.Starts[i].Offset > logStart })
+	t.Starts = append(t.Starts[:0], t.Starts[max(n-1, 0):]...)
 }
 
 // TrimIndex removes the epochs that end before index.
@@ -145,11 +140,8 @@ func ParseEpochTable(b []byte) (EpochTable, []byte, error) {
 			Index:  core.Index(binary.BigEndian.Uint64(b[4:])),
 			Offset: core.Offset(binary.BigEndian.Uint64(b[12:])),
 		}
-		if i > 0 {
-			last := t.Starts[i-1]
-			if e.Term <= last.Term || e.Index <= last.Index || e.Offset < last.Offset {
-				return t, nil, fmt.Errorf("%w: entry %d", ErrEpochTable, i)
-			}
+		if last, ok := t.Last(); ok && (e.Term <= last.Term || e.Index <= last.Index || e.Offset < last.Offset) {
+			return t, nil, fmt.Errorf("%w: entry %d", ErrEpochTable, i)
 		}
 		t.Starts = append(t.Starts, e)
 		b = b[EpochStartBytes:]

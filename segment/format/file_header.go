@@ -108,6 +108,19 @@ func (h *FileHeader) Write(f core.File) error {
 	return err
 }
 
+// Rewrite durably replaces the header of an existing file.
+func (h *FileHeader) Rewrite(files core.FS, name string) error {
+	f, err := files.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := h.Write(f); err != nil {
+		return err
+	}
+	return f.Sync()
+}
+
 // ParseFileHeader decodes and verifies a file's first 4 KiB.
 func ParseFileHeader(b []byte) (FileHeader, error) {
 	var h FileHeader

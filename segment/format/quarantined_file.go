@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"strconv"
-	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -23,16 +21,8 @@ var ErrQuarantinedFile = errors.New("the partition's saved journal data is corru
 
 // ParseQuarantinedName parses a file name produced by QuarantinedFramesPath.
 func ParseQuarantinedName(name string) (id core.PartitionID, number uint64, ok bool) {
-	stem, found := strings.CutSuffix(name, QuarantinedExtension)
-	stem, prefixed := strings.CutPrefix(stem, "partition-")
-	first, second, both := strings.Cut(stem, "-")
-	if !found || !prefixed || !both {
-		return 0, 0, false
-	}
-	n, err := strconv.ParseUint(first, 10, 64)
-	number, e := strconv.ParseUint(second, 10, 64)
-	return core.PartitionID(n), number, err == nil && e == nil &&
-		QuarantinedFramesPath(core.PartitionID(n), number) == path.Join(QuarantinedFramesDir, name)
+	_, err := fmt.Sscanf(name, "partition-%d-%d", &id, &number)
+	return id, number, err == nil && name == path.Base(QuarantinedFramesPath(id, number))
 }
 
 const (

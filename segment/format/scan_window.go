@@ -138,8 +138,8 @@ func (w *ScanWindow) isUnreadable(at, end int64) bool {
 	return w.badFirst >= 0 && end > w.badFirst && at < w.BadLast+core.DiskAlignment
 }
 
-// extentFile is a file that can report which ranges have been written.
-type extentFile interface {
+// SparseFile is a file that can report which ranges have been written.
+type SparseFile interface {
 	// Extent returns the first range [start, end) at or after a position that may contain nonzero
 	// data. If there is none, it returns an empty range at the end of the file.
 	Extent(position int64) (start, end int64, err error)
@@ -148,7 +148,7 @@ type extentFile interface {
 // extent returns the first range at or after a position that may contain nonzero data. Space that
 // was preallocated but never written is known to be zeros without being read.
 func (w *ScanWindow) extent(at int64) (start, end int64) {
-	f, ok := w.r.(extentFile)
+	f, ok := w.r.(SparseFile)
 	if !ok || at >= w.Size {
 		return at, w.Size
 	}

@@ -131,11 +131,8 @@ func RenameDurably(files core.FS, from, to string) error {
 // FileExists reports whether a file exists.
 func FileExists(files core.FS, name string) (bool, error) {
 	f, err := files.OpenRead(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
 	if err != nil {
-		return false, err
+		return false, IgnoreMissing(err)
 	}
 	return true, f.Close()
 }

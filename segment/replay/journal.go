@@ -325,7 +325,7 @@ func floorOf(body []byte) (floor uint64, err error) {
 
 // eachGroup calls each with the body of every group, in the given order.
 func (r *Journal) eachGroup(d *Location, groups []Group,
-	each func(g *Group, body []byte) error) error {
+	each func(g *Group, body []byte)) error {
 	var w format.ScanWindow
 	defer w.Release()
 	var open *File
@@ -358,9 +358,7 @@ func (r *Journal) eachGroup(d *Location, groups []Group,
 			// overwrite the data that was not replayed.
 			return fmt.Errorf("%s: %w: %w", g.file.Path, format.ErrUnreadable, w.Err)
 		}
-		if err := each(g, body); err != nil {
-			return err
-		}
+		each(g, body)
 	}
 	return nil
 }
@@ -454,7 +452,7 @@ func (r *Journal) collectFrames(d *Location, accepted []Group) error {
 		}
 		keptFrom = accepted[i].Sequence
 	}
-	return r.eachGroup(d, accepted, func(g *Group, body []byte) error {
+	return r.eachGroup(d, accepted, func(g *Group, body []byte) {
 		kept := g.Sequence >= keptFrom
 		if kept {
 			body = slices.Clone(body)
@@ -476,7 +474,6 @@ func (r *Journal) collectFrames(d *Location, accepted []Group) error {
 			}
 			position = next
 		}
-		return nil
 	})
 }
 

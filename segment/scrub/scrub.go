@@ -103,7 +103,7 @@ func (j *Job) readFrames() {
 	if errors.Is(err, format.ErrFileHeader) {
 		// The frames are unaffected, and the store knows the header's correct content.
 		j.HeaderErr = err
-		j.HeaderRepaired = j.repairHeader() == nil
+		j.HeaderRepaired = j.Header.Rewrite(j.Files, j.Path) == nil
 		s.OpenAs(f, min(size, format.AlignUp(j.End.Position)), &j.Header)
 	} else if err != nil {
 		j.Err, j.Finished = fmt.Errorf("scrub %s: %w", j.Path, err), true
@@ -133,18 +133,6 @@ func (j *Job) readFrames() {
 		j.walk(f, &again)
 		j.BytesRead += read
 	}
-}
-
-// repairHeader rewrites the segment's header, as startup would.
-func (j *Job) repairHeader() error {
-	f, err := j.Files.Open(j.Path)
-	if err != nil {
-		return err
-	}
-	if err = j.Header.Write(f); err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
 }
 
 // anchors returns the frame positions listed in the segment's index.
