@@ -45,15 +45,11 @@ func newKeyTable(bytesMax int64) *keyTable {
 func (t *keyTable) add(h keyHash, offset core.Offset, grow bool) bool {
 	if 4*(t.used+1) > 3*len(t.hashes) {
 		slots := max(2*len(t.hashes), keySlotsMin)
-		if slots > t.max && !grow {
-			// The key may be in the table already.
-			if i, ok := t.find(h); ok {
-				t.next[i] = max(t.next[i], offset+1)
-				return true
-			}
+		if slots <= t.max || grow {
+			t.resize(slots)
+		} else if _, known := t.find(h); !known { // a known key needs no free slot
 			return false
 		}
-		t.resize(slots)
 	}
 	i, ok := t.find(h)
 	if !ok {

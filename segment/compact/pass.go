@@ -109,7 +109,6 @@ type Pass struct {
 	keys      *keyTable
 	droppable core.Offset // tombstones below this may be dropped
 	producers map[int64]core.Offset
-	skipped   map[core.SegmentNumber]bool
 	torn      map[core.SegmentNumber]bool // accepted segments that end in a discarded frame
 	outcomes  outcomes
 	scanner   format.Scanner
@@ -203,7 +202,6 @@ func (c *Pass) run() error {
 	points := CleanPoints(c.Segments)
 	c.CleanNext = points.Next()
 	c.producers = map[int64]core.Offset{}
-	c.skipped = map[core.SegmentNumber]bool{}
 	c.torn = map[core.SegmentNumber]bool{}
 	c.AppendLast = map[core.SegmentNumber]int64{}
 	c.outcomes = outcomes{bySegment: map[core.SegmentNumber]segmentOutcomes{}, flaggedFrom: math.MaxInt64}
@@ -326,7 +324,7 @@ func (c *Pass) inspect(i int) error {
 	}
 	if !regular || len(c.scanner.Holes) > 0 || index != s.End.Index || next != s.End.NextOffset ||
 		c.scanner.Torn && !c.mayDropTail(i, stable) {
-		c.skip(s.Header.Segment)
+		c.Skipped = append(c.Skipped, s.Header.Segment)
 		c.outcomes.noteLoss(stable, s.End.NextOffset)
 	} else {
 		c.AppendLast[s.Header.Segment] = appended
@@ -363,11 +361,6 @@ func (c *Pass) mayDropTail(i int, stable core.Offset) bool {
 	return c.scanner.EndsInDiscardedFrame(end, s.End.Index)
 }
 
-func (c *Pass) skip(number core.SegmentNumber) {
-	c.skipped[number] = true
-	c.Skipped = append(c.Skipped, number)
-}
-
 // limitProducers bounds the number of producers that the pass tracks. When there are twice as many
 // as a partition remembers, it forgets the least recently seen ones.
 func (c *Pass) limitProducers() {
@@ -388,7 +381,7 @@ func (c *Pass) buildKeyMap(clean core.Offset) error {
 		if s.End.NextOffset <= start {
 			continue
 		}
-		if c.skipped[s.Header.Segment] {
+		if slices.Contains(c.Skipped, s.Header.Segment) {
 			c.CleanNext = s.End.NextOffset
 			continue
 		}
@@ -487,7 +480,7 @@ func (c *Pass) groups() [][]Segment {
 			s.Header.BaseOffset == c.Segments[i-1].End.NextOffset
 		unseen := s.Header.BaseOffset >= c.CleanNext &&
 			(c.KeepState || s.End.NextOffset > c.CleanNext)
-		if unseen || c.skipped[s.Header.Segment] || s.End.Index < s.Header.BaseIndex {
+		if unseen || slices.Contains(c.Skipped, s.Header.Segment) || s.End.Index < s.Header.BaseIndex {
 			open = false
 			continue
 		}

@@ -87,9 +87,9 @@ func (c *Pass) excludeUndecided() {
 		number := c.Segments[i].Header.Segment
 		old := c.evictedBatches(number)
 		switch {
-		case c.skipped[number]:
+		case slices.Contains(c.Skipped, number):
 		case slices.ContainsFunc(o.unknown, func(u format.OffsetRange) bool { return old.Overlaps(u.First, u.Next) }):
-			c.skip(number)
+			c.Skipped = append(c.Skipped, number)
 		case old.Overlaps(o.stable, t.CompleteFrom):
 			c.Segments = c.Segments[:i]
 			return
