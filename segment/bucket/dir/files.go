@@ -147,7 +147,7 @@ func (s *Store) get(op *core.BucketOp, data *payload) core.BucketResult {
 	} else if info.IsDir() {
 		return core.BucketResult{Err: core.ErrObjectMissing}
 	}
-	n, err := newTransfer(file).read(data, op.Position, min(op.Position+data.size(), info.Size()))
+	n, err := newTransfer(file).read(data, op.Position, min(op.Position+data.size, info.Size()))
 	return core.BucketResult{Err: err, Bytes: n, Size: info.Size()}
 }
 

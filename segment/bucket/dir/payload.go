@@ -11,6 +11,7 @@ var errAbandoned = errors.New("the request was abandoned")
 // payload is a request's data. System calls never get that memory directly, because one may hang
 // until after the request has timed out and the memory has been reused.
 type payload struct {
+	size     int64 // of all the parts; it never changes
 	mu       sync.Mutex
 	parts    [][]byte
 	used     int // bytes of parts[0]
@@ -36,16 +37,6 @@ func (p *payload) Read(b []byte) (int, error) {
 // Write copies b into the data.
 func (p *payload) Write(b []byte) (int, error) {
 	return p.advance(b, func(part, b []byte) int { return copy(part, b) })
-}
-
-// size returns the size of the data. It must be called before Read and Write.
-func (p *payload) size() (n int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for i := 0; i < len(p.parts) && !p.detached; i++ {
-		n += int64(len(p.parts[i]))
-	}
-	return n
 }
 
 func (p *payload) advance(b []byte, move func(part, b []byte) int) (total int, err error) {

@@ -52,7 +52,7 @@ func Open(root string, create bool) *Store {
 func (s *Store) Do(ctx context.Context, op *core.BucketOp) {
 	ctx, cancel := context.WithTimeout(ctx, core.BucketDeadline)
 	defer cancel()
-	request, data, done := *op, &payload{parts: op.Data}, make(chan core.BucketResult, 1)
+	request, data, done := *op, &payload{size: int64(op.DataBytes()), parts: op.Data}, make(chan core.BucketResult, 1)
 	defer data.detach()
 	var result core.BucketResult
 	select {

@@ -33,21 +33,17 @@ func checksum(data [][]byte) string {
 	return base64.StdEncoding.EncodeToString(hash.Sum(nil))
 }
 
-func (s *Store) put(ctx context.Context, key string, data [][]byte, sum string) error {
-	var size int64
-	for _, part := range data {
-		size += int64(len(part))
-	}
-	body := &requestBody{parts: slices.Clone(data)}
+func (s *Store) put(ctx context.Context, op *core.BucketOp, sum string) error {
+	body := &requestBody{parts: slices.Clone(op.Data)}
 	defer body.detach()
-	_, err := s.client.Load().PutObject(ctx, s.bucket, s.prefix+key, body, size, sum, "",
+	_, err := s.client.Load().PutObject(ctx, s.bucket, s.prefix+op.Key, body, int64(op.DataBytes()), sum, "",
 		minio.PutObjectOptions{DisableContentSha256: true, ContentType: "application/octet-stream"})
 	return err
 }
 
 // CheckChecksums sends an object with a wrong checksum, and returns an error unless it is rejected.
 func (s *Store) CheckChecksums(ctx context.Context, key string) error {
-	err := s.put(ctx, key, [][]byte{[]byte("corrupt")}, checksum([][]byte{[]byte("intact")}))
+	err := s.put(ctx, &core.BucketOp{Key: key, Data: [][]byte{[]byte("corrupt")}}, checksum([][]byte{[]byte("intact")}))
 	switch {
 	case err == nil:
 		return errors.New("the server stored an object with a wrong Content-MD5, so it would not notice a corrupt upload")

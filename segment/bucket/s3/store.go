@@ -140,7 +140,7 @@ func (s *Store) runInRegion(ctx context.Context, op *core.BucketOp) core.BucketR
 func (s *Store) run(ctx context.Context, op *core.BucketOp) (result core.BucketResult) {
 	switch op.Kind {
 	case core.BucketPut:
-		result.Err = s.put(ctx, op.Key, op.Data, checksum(op.Data))
+		result.Err = s.put(ctx, op, checksum(op.Data))
 	case core.BucketGet:
 		result = s.get(ctx, op)
 	case core.BucketList:

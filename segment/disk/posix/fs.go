@@ -22,14 +22,7 @@ func (f *Dir) FS() FS { return FS{f} }
 func (s FS) Open(path string) (core.File, error) { return s.open(path, os.O_RDWR) }
 
 // OpenRead opens an existing file for reading.
-func (s FS) OpenRead(path string) (core.File, error) {
-	file, err := s.dir.open(path, os.O_RDONLY, false)
-	if err != nil {
-		return nil, translateError(err)
-	}
-	disableReadahead(file)
-	return file, nil
-}
+func (s FS) OpenRead(path string) (core.File, error) { return s.open(path, os.O_RDONLY) }
 
 // Create makes a new file.
 func (s FS) Create(path string) (core.File, error) {
@@ -40,6 +33,9 @@ func (s FS) open(path string, flag int) (core.File, error) {
 	file, err := s.dir.open(path, flag, false)
 	if err != nil {
 		return nil, translateError(err) // a nil *File would be a non-nil interface
+	}
+	if flag == os.O_RDONLY {
+		disableReadahead(file)
 	}
 	return file, nil
 }

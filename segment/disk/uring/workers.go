@@ -16,7 +16,7 @@ type workerPool struct {
 	dir     *posix.Dir
 	waker   core.Waker
 	queue   chan workerTask
-	done    chan workerResult
+	done    chan workerTask
 	workers sync.WaitGroup
 
 	// doneCount counts the operations in the done channel. The shard checks it after calling
@@ -28,13 +28,7 @@ type workerPool struct {
 type workerTask struct {
 	slot int32
 	op   *core.DiskOp
-	file *posix.File
-}
-
-// workerResult is a completed operation, with the file that it opened.
-type workerResult struct {
-	slot int32
-	file *posix.File
+	file *posix.File // after an open has completed, the file that it opened
 }
 
 func newWorkerPool(dir *posix.Dir, waker core.Waker, options Options) *workerPool {
@@ -42,7 +36,7 @@ func newWorkerPool(dir *posix.Dir, waker core.Waker, options Options) *workerPoo
 		dir:   dir,
 		waker: waker,
 		queue: make(chan workerTask, options.OpsMax),
-		done:  make(chan workerResult, options.OpsMax),
+		done:  make(chan workerTask, options.OpsMax),
 	}
 	for range options.Workers {
 		n.workers.Go(n.work)
@@ -52,8 +46,8 @@ func newWorkerPool(dir *posix.Dir, waker core.Waker, options Options) *workerPoo
 
 func (n *workerPool) work() {
 	for task := range n.queue {
-		file := n.dir.Execute(task.op, task.file)
-		n.done <- workerResult{task.slot, file}
+		task.file = n.dir.Execute(task.op, task.file)
+		n.done <- task
 		n.doneCount.Add(1)
 		n.waker.Kick()
 	}
@@ -64,7 +58,7 @@ func (n *workerPool) submit(at int32, s *slot) { n.queue <- workerTask{at, s.op,
 func (n *workerPool) ready() bool { return n.doneCount.Load() > 0 }
 
 // reap returns a result. The pool must be ready.
-func (n *workerPool) reap() workerResult {
+func (n *workerPool) reap() workerTask {
 	n.doneCount.Add(-1)
 	return <-n.done
 }
