@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -20,15 +19,10 @@ type appendTimeSearch struct {
 	low, high core.Offset
 }
 
-func (p *Partition) searchAppendTime(r *mail.Request) *proto.Error {
-	if p.shard.lookups >= lookupsMax {
-		return errOverloadedLookup
-	}
-	p.shard.lookups++
+func (p *Partition) searchAppendTime(r *mail.Request) {
 	s := &appendTimeSearch{partition: p, low: p.Replica.LogStartOffset(), high: p.HighWatermark()}
 	p.Shard.StartTimeout(&s.RequestTimeout, r)
 	s.step()
-	return nil
 }
 
 func (s *appendTimeSearch) step() {
