@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/alert"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // lossesFile is in the data directory. It exists only while an alert is unacknowledged.
@@ -158,7 +159,7 @@ func (l *Losses) save() error {
 		err = replaceFile(l.path, encoded)
 	}
 	if err == nil {
-		err = syncPath(filepath.Dir(l.path))
+		err = core.SyncPath(filepath.Dir(l.path))
 	}
 	if err != nil && !l.failed {
 		l.log.Error("cannot store the unacknowledged alerts; retrying", "error", err)
@@ -172,16 +173,8 @@ func replaceFile(path string, content []byte) error {
 	if err := os.WriteFile(temporary, content, 0o600); err != nil {
 		return err
 	}
-	if err := syncPath(temporary); err != nil {
+	if err := core.SyncPath(temporary); err != nil {
 		return err
 	}
 	return os.Rename(temporary, path)
-}
-
-func syncPath(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }

@@ -1,6 +1,10 @@
 package core
 
-import "io"
+import (
+	"errors"
+	"io"
+	"os"
+)
 
 // FS is a blocking interface to a data directory, for startup, recovery, worker jobs and offline
 // tools. A shard never calls it while serving. Paths are relative to the data directory, with '/'
@@ -44,4 +48,13 @@ type File interface {
 	Truncate(size int64) error
 	// Allocate reserves and zeroes [offset, offset+length), growing the file.
 	Allocate(offset, length int64) error
+}
+
+// SyncPath fsyncs a file or a directory by its path in the operating system, for code that has no FS.
+func SyncPath(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
 }

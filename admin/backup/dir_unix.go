@@ -3,11 +3,12 @@
 package backup
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // lock locks a directory against other backups until the file is closed or the process exits.
@@ -23,10 +24,4 @@ func lock(dir string) (*os.File, error) {
 	return f, nil
 }
 
-func syncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
-}
+func syncDir(dir string) error { return core.SyncPath(dir) }

@@ -45,11 +45,11 @@ func (s *Store) put(key string, data *payload) error {
 		return err
 	}
 	s.removeAbandoned(uploads)
-	if err := syncPath(filepath.Dir(target)); err != nil {
+	if err := core.SyncPath(filepath.Dir(target)); err != nil {
 		return err
 	}
 	// This flushes the rename on a drive that ignores FUA (ADR 4). The object may already be deleted.
-	if err := syncPath(target); !errors.Is(err, fs.ErrNotExist) {
+	if err := core.SyncPath(target); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -89,16 +89,7 @@ func (s *Store) makeDir(dir string) error {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return syncPath(filepath.Dir(dir))
-}
-
-// syncPath fsyncs a file or a directory.
-func syncPath(path string) error {
-	file, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(file.Sync(), file.Close())
+	return core.SyncPath(filepath.Dir(dir))
 }
 
 // removeAbandoned removes, once a day, the temporary files that crashes have left.
@@ -173,7 +164,7 @@ func (s *Store) delete(key string) error {
 		}
 	}
 	s.dirs.Unlock()
-	if err := syncPath(dir); !errors.Is(err, fs.ErrNotExist) {
+	if err := core.SyncPath(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -3,10 +3,11 @@ package posix
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // syncAncestors syncs a directory's ancestors, up to the root of its file system. Data synced
@@ -27,7 +28,7 @@ func syncAncestors(dir string) error {
 		if same, err = sameDevice(path, parent); err != nil || !same {
 			return err
 		}
-		err = syncDirPath(parent)
+		err = core.SyncPath(parent)
 		if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) ||
 			errors.Is(err, unix.EINVAL) {
 			// The directory is not writable by this process, or is not on a disk.
@@ -48,12 +49,4 @@ func sameDevice(a, b string) (bool, error) {
 		return false, &fs.PathError{Op: "stat", Path: b, Err: err}
 	}
 	return one.Dev == other.Dev, nil
-}
-
-func syncDirPath(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

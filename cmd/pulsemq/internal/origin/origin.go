@@ -16,6 +16,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // FileName is the name of the file in the data directory.
@@ -154,9 +156,5 @@ func record(dir, name string, rebooted bool) error {
 	if err := os.Rename(temporary, filepath.Join(dir, name)); err != nil {
 		return err
 	}
-	directory, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(directory.Sync(), directory.Close())
+	return core.SyncPath(dir)
 }
