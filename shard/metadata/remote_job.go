@@ -9,13 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-const (
-	// deletesInFlightMax limits a job's concurrent delete requests.
-	deletesInFlightMax = 8
-
-	// resubmitInterval is the pause before a job offers work to a full queue again.
-	resubmitInterval = 10 * time.Millisecond
-)
+// resubmitInterval is the pause before a job offers work to a full queue again.
+const resubmitInterval = 10 * time.Millisecond
 
 // bucketJob is a chain of steps that use the bucket. The first error ends it. No step of a job that
 // has ended is continued.
@@ -127,25 +122,4 @@ func (j *bucketJob) list(prefix string, shallow bool, page func(keys []core.Buck
 }
 
 // deleteAll deletes the keys, a few at a time, and then calls done.
-func (j *bucketJob) deleteAll(keys []string, done func()) {
-	remaining := len(keys)
-	if remaining == 0 {
-		done()
-		return
-	}
-	var deleteNext func()
-	deleteNext = func() {
-		op := &core.BucketOp{Kind: core.BucketDelete, Key: keys[0]}
-		keys = keys[1:]
-		j.request(op, func() {
-			if remaining--; remaining == 0 {
-				done()
-			} else if len(keys) > 0 {
-				deleteNext()
-			}
-		})
-	}
-	for range min(len(keys), deletesInFlightMax) {
-		deleteNext()
-	}
-}
+func (j *bucketJob) deleteAll(keys []string, done func()) { port.DeleteKeys(j.request, keys, done) }

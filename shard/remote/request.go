@@ -13,8 +13,6 @@ import (
 const (
 	// requestsMax limits a shard's requests in flight. The rest of the bucket's limit is left to readers.
 	requestsMax = 64
-	// deletesMax limits the deletes that one caller has in flight.
-	deletesMax = 8
 	// warnInterval is the least time between two of a shard's warnings about failed uploads.
 	warnInterval = int64(time.Minute)
 )
@@ -148,24 +146,7 @@ func (s *session) list(prefix, after string, each func(keys []core.BucketKey, ne
 
 // delete deletes keys, a few at a time, and then calls done.
 func (s *session) delete(keys []string, done func()) {
-	left := len(keys)
-	if left == 0 {
-		done()
-		return
-	}
-	var sendNext func()
-	sendNext = func() {
-		op := core.BucketOp{Kind: core.BucketDelete, Key: keys[0]}
-		keys = keys[1:]
-		s.send(&request{BucketOp: op, done: func(*core.BucketOp) {
-			if left--; left == 0 {
-				done()
-			} else if len(keys) > 0 {
-				sendNext()
-			}
-		}})
-	}
-	for range min(left, deletesMax) {
-		sendNext()
-	}
+	port.DeleteKeys(func(op *core.BucketOp, next func()) {
+		s.send(&request{BucketOp: *op, done: func(*core.BucketOp) { next() }})
+	}, keys, done)
 }
