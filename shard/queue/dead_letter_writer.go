@@ -84,7 +84,7 @@ type deadLetterWriter struct {
 	records       []window.DeadLetteringRecord // the current round
 	read          segment.Read
 	reservedBytes int64 // bytes reserved for the read
-	job           deadLetterJob
+	composer      deadletter.Composer
 	rpc           port.RPC // the append request to the dead-letter topic
 }
 
@@ -99,9 +99,7 @@ func (b *deadLetterWriters) ready() bool {
 }
 
 func newDeadLetterWriter(p *Partition, group string, window deadLetterSource) *deadLetterWriter {
-	b := &deadLetterWriter{partition: p, group: group, source: window}
-	b.job.writer = b
-	return b
+	return &deadLetterWriter{partition: p, group: group, source: window}
 }
 
 // deadLetterProducer returns the producer ID for a window's dead letters. It is stable across
@@ -283,21 +281,18 @@ func (b *deadLetterWriter) ReadDone(r *segment.Read) {
 		b.finish()
 		b.state = deadLetterWaiting
 	case r.Offset != first: // the failure may concern a record later in the round
-		b.exact = true
-		b.retry()
+		b.retryFromFirst()
 	case corrupt && !p.FailOverCorruptRead(r):
 		p.shard.Stats.Corrupt++
 		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: window.Corrupt})
-	case trimmed:
-		b.rejectFirst(window.Op{Kind: window.Settle})
-	case r.Err == nil && r.Next > first: // nothing but frames without records
+	case trimmed, r.Err == nil && r.Next > first: // it was trimmed, or there are only frames without records
 		b.rejectFirst(window.Op{Kind: window.Settle})
 	default:
 		b.fail()
 	}
 }
 
-// compose submits the batches that were read to a worker goroutine.
+// compose builds the dead letters on a worker goroutine. The shard leaves the read and the composer alone meanwhile.
 func (b *deadLetterWriter) compose() {
 	p := b.partition
 	m := p.shard
@@ -312,61 +307,42 @@ func (b *deadLetterWriter) compose() {
 		b.fail()
 		return
 	}
-	j := &b.job
-	j.target = target.Partitions[int(p.Number)%len(target.Partitions)].ID
-	j.origin = deadletter.Origin{Topic: p.Topic.Name, Partition: uint32(p.Number), Group: b.group,
+	to := target.Partitions[int(p.Number)%len(target.Partitions)].ID
+	origin := deadletter.Origin{Topic: p.Topic.Name, Partition: uint32(p.Number), Group: b.group,
 		OwnTarget: target.Name != p.Topic.Config.Queue.DeadLetterTopic}
-	j.source, j.now, j.bytesMax = b.read.Slices, m.WallMillis(),
-		int(target.Config.MessageBytesMax)
+	now, bytesMax := m.WallMillis(), int(target.Config.MessageBytesMax)
 	if m.levelEnabled(core.LevelJobs) { // older nodes enforce the dead-letter topic's limit
-		j.bytesMax = core.BatchBytesMax
+		bytesMax = core.BatchBytesMax
 	}
-	j.failures = j.failures[:0]
+	failures := make([]deadletter.Failure, 0, len(b.records))
 	for i, r := range b.records {
 		if i > 0 && (r.Sequence != b.records[i-1].Sequence+1 || b.trimmed(&r)) {
 			break // sequence numbers in a batch must be consecutive
 		}
-		j.failures = append(j.failures, deadletter.Failure{Offset: r.Offset, Attempts: uint32(r.Attempts),
+		failures = append(failures, deadletter.Failure{Offset: r.Offset, Attempts: uint32(r.Attempts),
 			Reason: r.Reason.String(), Text: r.Text})
 	}
+	var made deadletter.Result
+	build := func() {
+		made = b.composer.Compose(b.read.Slices, origin, failures, now, bytesMax)
+		made.Batch = bytes.Clone(made.Batch)
+	}
 	b.state = deadLetterComposing
-	if !m.Ports.Workers.Submit(j) {
+	if !m.Ports.Workers.Submit(&workerStep{run: build, done: func() { b.composed(made, to) }}) {
 		b.finish()
 		b.pause(deadLetterPause)
 	}
 }
 
-// deadLetterJob builds dead letters on a worker goroutine. It does not modify the read's buffers.
-type deadLetterJob struct {
-	writer   *deadLetterWriter
-	composer deadletter.Composer
-	target   core.PartitionID
-	origin   deadletter.Origin
-	source   [][]byte
-	failures []deadletter.Failure
-	now      int64
-	bytesMax int
-	result   deadletter.Result
-}
-
-// Run builds the batch on a worker goroutine.
-func (j *deadLetterJob) Run() {
-	j.result = j.composer.Compose(j.source, j.origin, j.failures, j.now, j.bytesMax)
-	j.result.Batch = bytes.Clone(j.result.Batch)
-}
-
-// Done sends the dead letters, or handles a first record that could not become one.
-func (j *deadLetterJob) Done() {
-	b := j.writer
-	made := j.result
-	j.result, j.source = deadletter.Result{}, nil
+// composed sends the dead letters, or handles a first record that could not become one.
+func (b *deadLetterWriter) composed(made deadletter.Result, to core.PartitionID) {
 	if b.abandoned() {
 		b.finish()
 		return
 	}
 	switch made.Obstacle {
 	case deadletter.NoObstacle:
-		b.send(made.Batch)
+		b.send(made.Batch, to)
 	case deadletter.Compacted:
 		b.rejectFirst(window.Op{Kind: window.Settle})
 	case deadletter.Corrupt:
@@ -381,18 +357,17 @@ func (j *deadLetterJob) Done() {
 			b.rejectFirst(window.Op{Kind: window.Settle})
 			return
 		}
-		b.exact = true
-		b.retry()
+		b.retryFromFirst()
 	}
 }
 
 // send asks the dead-letter topic to store the batch.
-func (b *deadLetterWriter) send(batch proto.Batch) {
+func (b *deadLetterWriter) send(batch proto.Batch, to core.PartitionID) {
 	b.release()
 	batch.SetProducer(int64(b.source.ProducerID()), 0, int32(b.records[0].Sequence&0x7fffffff))
 	b.state = deadLetterSent
 	b.partition.shard.SendRPC(&b.rpc, b, &mail.Message{Kind: mail.MessageAppendInternal,
-		Partition: b.job.target, Batch: batch})
+		Partition: to, Batch: batch})
 }
 
 // OnResponse settles the records that the dead-letter topic has stored.
@@ -425,8 +400,9 @@ func (b *deadLetterWriter) rejectFirst(op window.Op) {
 	b.resolveSkipped([]window.Op{op})
 }
 
-// retry ends the round and schedules a new read.
-func (b *deadLetterWriter) retry() {
+// retryFromFirst ends the round, and schedules a new read at the first record's offset.
+func (b *deadLetterWriter) retryFromFirst() {
+	b.exact = true
 	b.finish()
 	b.schedule()
 }
