@@ -22,15 +22,17 @@ type opBatch struct {
 
 var opBatches = port.NewPool[opBatch]()
 
-// release returns the opBatch to its pool.
+// release returns a finished opBatch to its pool, and drops its group if nothing else needs it.
 func (t *opBatch) release() {
-	shard := t.queue.partition.Shard
+	q := t.queue
+	t.countWriting(-1)
 	clear(t.Ops)
 	clear(t.settles)
 	clear(t.grants)
 	*t = opBatch{Write: progress.Write{Ops: t.Ops[:0], Entry: offsetstate.Entry{Queue: t.Entry.Queue[:0]}},
 		settles: t.settles[:0], grants: t.grants[:0]}
-	opBatches.Put(shard, t)
+	opBatches.Put(q.partition.Shard, t)
+	q.release()
 }
 
 // sortOps sorts a turn's ops by level and offset, and merges adjacent ones. Reordering is safe
@@ -156,7 +158,7 @@ func (t *opBatch) Written(_ *progress.Write, outcome offsetstate.Outcome) {
 	if q.started() {
 		q.windowsChanged()
 	}
-	q.done(t)
+	t.release()
 }
 
 // windowsChanged resumes the work that a stored change to the windows may have unblocked.
@@ -196,7 +198,7 @@ func (q *queueGroup) countDead(ops []window.Op) {
 // Failed fails the frame's waiters. The partition has stopped, so its windows are not used again.
 func (t *opBatch) Failed(_ *progress.Write, err *proto.Error) {
 	failWaiters(t.settles, t.grants, err)
-	t.queue.done(t)
+	t.release()
 }
 
 func failWaiters(settles []*settlement, grants []*grant, err *proto.Error) {
@@ -206,12 +208,6 @@ func failWaiters(settles []*settlement, grants []*grant, err *proto.Error) {
 	for _, s := range settles {
 		s.fail(err)
 	}
-}
-
-func (q *queueGroup) done(t *opBatch) {
-	t.countWriting(-1)
-	t.release()
-	q.release()
 }
 
 // failPending drops all ops that are not in a frame yet, and fails their waiters.

@@ -1,8 +1,5 @@
 package queue
 
-// StateMemory implements port.Freezer.
-func (p *Partition) StateMemory() int { return p.memory() }
-
 // Freeze implements port.Freezer.
 func (p *Partition) Freeze() func([]byte) []byte {
 	if p.Offsets.Table.Queues() == 0 {

@@ -320,20 +320,14 @@ func (g *grant) Failed(err *proto.Error) {
 
 // Returned releases the grant once its push has been written to the socket or dropped.
 func (g *grant) Returned(bytes int64) {
-	l := g.consumer.subscription
+	l, shard := g.consumer.subscription, g.consumer.queue.partition.Shard
 	g.clearFinalAttempts()
-	g.release()
-	l.Delivered(bytes)
-}
-
-var grants = port.NewPool[grant]()
-
-// release returns the grant to its pool.
-func (g *grant) release() {
-	shard := g.consumer.queue.partition.Shard
 	clear(g.slices)
 	g.Reset()
 	*g = grant{Delivery: g.Delivery, slices: g.slices[:0],
 		leased: mail.Leased{Ranges: g.leased.Ranges[:0]}}
 	grants.Put(shard, g)
+	l.Delivered(bytes)
 }
+
+var grants = port.NewPool[grant]()

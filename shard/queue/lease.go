@@ -3,7 +3,6 @@ package queue
 import (
 	"encoding/binary"
 	"hash/fnv"
-	"maps"
 	"slices"
 	"time"
 
@@ -489,18 +488,17 @@ func (s *consumer) removeFrom(list []*consumer) []*consumer {
 // have all been settled. Finding them takes a scan of the whole window, so it looks for them only
 // when q.departed has doubled in size.
 func (q *queueGroup) pruneDeparted() {
-	var holders map[uint32]struct{}
+	var holders map[uint32]bool
 	scan := len(q.departed) >= q.pruneAt
 	if scan {
-		holders = map[uint32]struct{}{}
+		holders = map[uint32]bool{}
 		for _, v := range q.levels {
-			maps.Copy(holders, v.window.Holders())
+			v.window.AddHolders(holders)
 		}
 	}
 	for i := len(q.departed) - 1; i >= 0; i-- {
 		s := q.departed[i]
-		_, holds := holders[s.holder]
-		if s.leaseDeadline <= q.shard().Now || scan && !holds {
+		if s.leaseDeadline <= q.shard().Now || scan && !holders[s.holder] {
 			s.forget()
 		}
 	}

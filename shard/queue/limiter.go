@@ -43,23 +43,17 @@ func (m *Shard) limiterFor(coordinator *port.Partition, group string) *limiter {
 		return nil
 	}
 	if l == nil || l.coordinator != coordinator {
-		l = m.newLimiter(coordinator, group, settings)
+		l = &limiter{shard: m, group: group, coordinator: coordinator}
+		l.Limiter = limit.New(m.Now, settings, func(id core.PartitionID) {
+			m.SendMessage(&mail.Message{Kind: mail.MessageQueuePermits, From: m.Address(),
+				To: m.AddressOf(id), Partition: id, Group: group})
+		})
+		if m.limiters == nil {
+			m.limiters = map[string]*limiter{}
+		}
+		m.limiters[group] = l
 	}
 	l.Configure(settings)
-	return l
-}
-
-func (m *Shard) newLimiter(coordinator *port.Partition, group string,
-	settings core.QueueGroupConfig) *limiter {
-	l := &limiter{shard: m, group: group, coordinator: coordinator}
-	l.Limiter = limit.New(m.Now, settings, func(id core.PartitionID) {
-		m.SendMessage(&mail.Message{Kind: mail.MessageQueuePermits, From: m.Address(),
-			To: m.AddressOf(id), Partition: id, Group: group})
-	})
-	if m.limiters == nil {
-		m.limiters = map[string]*limiter{}
-	}
-	m.limiters[group] = l
 	return l
 }
 

@@ -9,7 +9,7 @@ import (
 
 // CountMemory implements port.MemoryUser.
 func (p *Partition) CountMemory(to *ledger.Usage) {
-	to[ledger.Jobs] += p.memory()
+	to[ledger.Jobs] += p.StateMemory()
 	for _, q := range p.list {
 		q.noteMemory()
 	}
@@ -29,8 +29,8 @@ func (q *queueGroup) noteMemory() {
 	q.notedMemory = bytes
 }
 
-// memory includes the windows of groups whose start is being written.
-func (p *Partition) memory() (bytes int) {
+// StateMemory implements port.Freezer. It includes the windows of groups whose start is being written.
+func (p *Partition) StateMemory() (bytes int) {
 	for w := range p.Offsets.Table.AllWindows {
 		bytes += w.MemoryBytes()
 	}

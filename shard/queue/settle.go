@@ -161,7 +161,7 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 		case s.fenced(r):
 			return records, records > 0 && r.Outcome != proto.SettlementExtend
 		case r.Outcome == proto.SettlementExtend:
-			records += s.extend(v, r)
+			records += s.renew(r, v.window.Extend)
 		default:
 			take(s.holder)
 		}
@@ -174,7 +174,7 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 	case r.Outcome != proto.SettlementExtend:
 		take(window.NoHolder)
 	case live != nil:
-		records += live.resume(v, r)
+		records += live.renew(r, v.window.Resume)
 	case r.FencingToken == 0:
 		records += v.keepLost(r)
 	}
@@ -222,18 +222,19 @@ func (v *level) nack(base, end int64, r *proto.SettledRange) {
 	}
 }
 
-// extend renews the consumer's leases in a range.
-func (s *consumer) extend(v *level, r *proto.SettledRange) int64 {
-	deadline := s.deadline(r)
-	return s.noteLeases(r, deadline, v.window.Extend(s.holder, uint16(r.Attempt), r.BaseOffset,
-		r.NextOffset, deadline))
-}
-
-// resume restores the member's lost leases on records that no other worker has leased since.
-func (s *consumer) resume(v *level, r *proto.SettledRange) int64 {
-	deadline := s.deadline(r)
-	return s.noteLeases(r, deadline, v.window.Resume(s.holder, uint16(r.Attempt), r.BaseOffset,
-		r.NextOffset, deadline))
+// renew gives the consumer's leases in a range a new deadline, and returns their number. The lease argument is
+// Window.Extend, or Window.Resume for lost leases on records that no other worker has leased since.
+func (s *consumer) renew(r *proto.SettledRange, lease func(holder uint32, attempts uint16, base, next, deadline int64) int) int64 {
+	deadline := s.queue.shard().Now + cmp.Or(int64(r.DelayMs)*int64(time.Millisecond), s.leaseTimeout())
+	records := lease(s.holder, uint16(r.Attempt), r.BaseOffset, r.NextOffset, deadline)
+	if records > 0 {
+		if r.FencingToken != 0 {
+			s.storeToken(r)
+		}
+		s.leaseDeadline = max(s.leaseDeadline, deadline)
+		s.queue.arm()
+	}
+	return int64(records)
 }
 
 // keepLost handles an extend of lost leases from a member that has no subscription to restore them to.
@@ -243,22 +244,6 @@ func (v *level) keepLost(r *proto.SettledRange) int64 {
 	wait := cmp.Or(time.Duration(r.DelayMs)*time.Millisecond, q.config().AckTimeout)
 	records := v.window.Postpone(uint16(r.Attempt), r.BaseOffset, r.NextOffset, q.shard().Now, int64(wait))
 	q.arm()
-	return int64(records)
-}
-
-// deadline returns the deadline for renewed leases.
-func (s *consumer) deadline(r *proto.SettledRange) int64 {
-	return s.queue.shard().Now + cmp.Or(int64(r.DelayMs)*int64(time.Millisecond), s.leaseTimeout())
-}
-
-func (s *consumer) noteLeases(r *proto.SettledRange, deadline int64, records int) int64 {
-	if records > 0 {
-		if r.FencingToken != 0 {
-			s.storeToken(r)
-		}
-		s.leaseDeadline = max(s.leaseDeadline, deadline)
-		s.queue.arm()
-	}
 	return int64(records)
 }
 

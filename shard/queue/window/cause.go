@@ -15,30 +15,23 @@ type causes struct {
 	bytes int      // total text size, counted once per record
 }
 
-func (c *causes) add(reason Reason, text string) uint32 {
-	c.bytes += len(text)
+// add stores the failure reason of some records, and returns its index.
+func (c *causes) add(reason Reason, text string, records int) uint32 {
+	c.bytes += records * len(text)
 	if int(c.last) < len(c.list) {
 		if l := &c.list[c.last]; l.records > 0 && l.reason == reason && l.text == text {
-			l.records++
+			l.records += records
 			return c.last
 		}
 	}
 	if n := len(c.spare); n > 0 {
 		c.last, c.spare = c.spare[n-1], c.spare[:n-1]
-		c.list[c.last] = cause{reason, text, 1}
+		c.list[c.last] = cause{reason, text, records}
 		return c.last
 	}
 	c.last = uint32(len(c.list))
-	c.list = append(c.list, cause{reason, text, 1})
+	c.list = append(c.list, cause{reason, text, records})
 	return c.last
-}
-
-// addAll is like add, for several records with the same failure reason.
-func (c *causes) addAll(reason Reason, text string, records int) uint32 {
-	tag := c.add(reason, text)
-	c.list[tag].records += records - 1
-	c.bytes += (records - 1) * len(text)
-	return tag
 }
 
 // same reports whether two causes have the same reason and text.

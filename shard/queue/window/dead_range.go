@@ -172,7 +172,7 @@ func (w *Window) decodeDeadRanges(r *reader) {
 			r.fail(errors.New("found an offset range without records"))
 			return
 		}
-		p.tag = w.causes.addAll(reason, text, int(p.next-p.base))
+		p.tag = w.causes.add(reason, text, int(p.next-p.base))
 		w.deadRanges = append(w.deadRanges, p)
 		w.deadBelowLow += int(p.next - p.base)
 		previous = p.next

@@ -103,7 +103,7 @@ func (w *Window) restore(d durable) {
 		w.setHistory(i, d.history)
 	}
 	if d.state == DeadLettering || d.state == Dead {
-		r.tag = w.causes.add(d.reason, d.text)
+		r.tag = w.causes.add(d.reason, d.text, 1)
 	}
 	if d.state == Delayed {
 		w.setDelay(i, d.at)

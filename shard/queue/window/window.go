@@ -186,13 +186,11 @@ func (w *Window) Leased() int {
 // Claims returns the number of records that are claimed but not delivered yet.
 func (w *Window) Claims() int { return w.byMark[claimed] }
 
-// Holders returns the set of holders that have leases.
-func (w *Window) Holders() map[uint32]struct{} {
-	holders := make(map[uint32]struct{})
+// AddHolders adds the holders that have leases to a set.
+func (w *Window) AddHolders(holders map[uint32]bool) {
 	for i := range w.all(classLeased) {
-		holders[w.at(i).tag] = struct{}{}
+		holders[w.at(i).tag] = true
 	}
-	return holders
 }
 
 // Delayed returns the number of records waiting for a delay or backoff to end.
@@ -332,16 +330,8 @@ func (w *Window) advance() {
 		w.forget(w.low)
 		w.low++
 	}
-	if w.first = max(w.first, w.low); w.byState[Dead] == 0 {
-		w.live = 0
-	} else {
-		w.passDead()
-	}
-}
-
-// passDead updates live.
-func (w *Window) passDead() {
-	if w.at(w.low).state != Dead {
+	w.first = max(w.first, w.low)
+	if w.byState[Dead] == 0 || w.at(w.low).state != Dead {
 		w.live = 0
 		return
 	}
@@ -526,7 +516,7 @@ func (w *Window) setCause(i slot, r *record, op *Op, room int) int {
 	if len(text) > room {
 		text = ""
 	}
-	r.tag = w.causes.add(op.Reason, text)
+	r.tag = w.causes.add(op.Reason, text, 1)
 	return len(text)
 }
 
