@@ -71,15 +71,25 @@ func (e *groupState) failHeartbeats(err *proto.Error) {
 
 // assignment returns the partitions that a member may read.
 func assignment(g *Group, m *Member) proto.GroupAssignment {
-	settled := true
-	topics := partitionsWhere(g, m, func(p *Partition) bool {
-		if g.Kind == Queue {
-			return slices.Contains(p.Workers, m)
+	a := proto.GroupAssignment{Version: m.Version, Settled: true}
+	for _, t := range g.Topics {
+		var list []proto.AssignedPartition
+		for i := range t.Partitions {
+			switch p := &t.Partitions[i]; {
+			case slices.Contains(p.Workers, m): // in a queue group, a partition has no single owner
+				list = append(list, proto.AssignedPartition{Partition: uint32(i), OwnerEpoch: m.Epoch})
+			case p.Target == m && p.Holder == m:
+				list = append(list, proto.AssignedPartition{Partition: uint32(i), OwnerEpoch: p.Epoch})
+			case p.Target == m:
+				a.Settled = false
+			}
 		}
-		settled = settled && (p.Target != m || p.Holder == m)
-		return p.Holder == m && p.Target == m
-	})
-	return proto.GroupAssignment{Version: m.Version, Settled: settled, Topics: topics}
+		if list != nil {
+			a.Topics = append(a.Topics, proto.AssignedTopic{TopicID: t.ID, Name: t.Name,
+				Partitions: list})
+		}
+	}
+	return a
 }
 
 func (c *Coordinator) replyHeartbeat(r *mail.Request, e *groupState, member *Member,
@@ -93,27 +103,6 @@ func (c *Coordinator) replyHeartbeat(r *mail.Request, e *groupState, member *Mem
 		response.Assignment = new(e.nativeAssignment(member))
 	}
 	c.reply(r, e, response, nil)
-}
-
-// partitionsWhere lists some partitions, with the epochs under which m uses them.
-func partitionsWhere(g *Group, m *Member, holds func(*Partition) bool) (topics []proto.AssignedTopic) {
-	for _, t := range g.Topics {
-		var list []proto.AssignedPartition
-		for i := range t.Partitions {
-			if p := &t.Partitions[i]; holds(p) {
-				epoch := p.Epoch
-				if g.Kind == Queue { // a partition has no single owner
-					epoch = m.Epoch
-				}
-				list = append(list, proto.AssignedPartition{Partition: uint32(i), OwnerEpoch: epoch})
-			}
-		}
-		if list != nil {
-			topics = append(topics, proto.AssignedTopic{TopicID: t.ID, Name: t.Name,
-				Partitions: list})
-		}
-	}
-	return topics
 }
 
 // assignments is assignment for all members, in one pass.

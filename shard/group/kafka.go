@@ -43,9 +43,7 @@ func (c *Coordinator) receiveKafka(r *mail.Request, command *mail.GroupCommand) 
 	case *kmsg.ShareGroupHeartbeatRequest:
 		return c.heartbeatShare(r, b, command)
 	case *mail.GroupOffsets:
-		if !c.fetchForLostGroup(r, b, command.Kafka.Group) {
-			return c.offsets(r, b, command)
-		}
+		return c.offsets(r, b, command)
 	case *kmsg.ListGroupsRequest:
 		c.reply(r, nil, filterListing(c.kafkaListings(), b), nil)
 	case *kmsg.DescribeGroupsRequest:

@@ -231,9 +231,7 @@ func (e *groupState) reconcile(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
 		}
 	}
 	applied := m.Version
-	if m.RebalanceDeadline != 0 && state.ownsAny(partitionsWhere(e.Group, m, func(p *Partition) bool {
-		return p.Holder == m && p.Target != m
-	})) {
+	if m.RebalanceDeadline != 0 && e.ownsRevoked(m) {
 		applied = -1
 	}
 	e.Heartbeat(m, applied, now)
@@ -263,11 +261,12 @@ func (e *groupState) reconcile(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
 	return response
 }
 
-// ownsAny reports whether the client may still be reading one of the partitions.
-func (m *consumerMember) ownsAny(topics []proto.AssignedTopic) bool {
-	for _, t := range topics {
-		for _, p := range t.Partitions {
-			if m.owned == nil || m.owned[topicPartition{t.TopicID, int32(p.Partition)}] {
+// ownsRevoked reports whether a Kafka client may still be reading a partition that was revoked from it.
+func (g *Group) ownsRevoked(m *Member) bool {
+	owned := m.consumer.owned
+	for _, t := range g.Topics {
+		for i := range t.Partitions {
+			if revokedFrom(&t.Partitions[i]) == m && (owned == nil || owned[topicPartition{t.ID, int32(i)}]) {
 				return true
 			}
 		}

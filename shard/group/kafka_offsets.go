@@ -39,6 +39,13 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 		}
 	}
 	if b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll {
+		if e == nil && c.epochFloor >= epochsPerEra {
+			// The coordinator may have lost the group with its log, for example in a restore from the bucket. The
+			// partitions may still have its offsets. This state is not stored, because a fetch creates no group.
+			call.state = &groupState{Group: &Group{Name: name}, coordinator: c}
+			call.proceed()
+			return nil
+		}
 		if e == nil {
 			c.reply(r, nil, b, nil)
 			return nil
