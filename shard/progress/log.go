@@ -45,7 +45,7 @@ type Log struct {
 	serving        bool // false for the instance that only replays the log
 	staging        staging
 	marking        []*offsetstate.Entry // Mark entries outside transactions that are not in Table yet
-	resets         map[string]int       // by group, the requests between their resetReport and their result
+	resets         map[string]int       // by group, the requests between reportReset and their result
 }
 
 // NewLog creates the progress log of a partition. The intents function returns the partition's
@@ -128,11 +128,6 @@ func (cs *Log) Write(w *Write) {
 	cs.Writes++
 	cs.Growth += w.Growth
 	cs.WindowGrowth += w.WindowGrowth
-	cs.ScheduleFlush()
-}
-
-// ScheduleFlush schedules the partition to write a frame in this turn.
-func (cs *Log) ScheduleFlush() {
 	if !cs.flushScheduled {
 		cs.flushScheduled = true
 		cs.shard.dirty = append(cs.shard.dirty, cs)

@@ -19,7 +19,7 @@ type offsetRequest struct {
 // Receive handles one request about a group's offset.
 func (cs *Log) Receive(request mail.Request) { cs.receive(request, false) }
 
-// receive handles a request before or after its resetReport.
+// receive handles a request before or after reportReset has delayed it.
 func (cs *Log) receive(request mail.Request, reported bool) {
 	m, r := cs.shard, &request
 	c := r.Body.(*mail.CommittedOffset)

@@ -2,6 +2,7 @@ package progress
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -67,18 +68,9 @@ func (cs *Log) countResets(group string, change int) {
 	}
 }
 
-// resetReport is a native client's seek or takeover that waits for the group's coordinator. Each
-// connection's limit on requests in flight bounds their number.
-type resetReport struct {
-	rpc     port.RPC
-	timer   port.Timer
-	log     *Log
-	group   string
-	request mail.Request
-}
-
 // reportReset delays a request until the coordinator has discarded its copy of the offset. It returns false if
-// the request needs no report. A report after the write could be lost in a crash.
+// the request needs no report. A report after the write could be lost in a crash. Each connection's limit on
+// requests in flight bounds the number of reports.
 func (cs *Log) reportReset(r *mail.Request, e *offsetstate.Entry) bool {
 	m := cs.shard
 	guarded := e.Kind == offsetstate.Own && e.Epoch > 0 && e.Epoch%guardedEpochStep == 0
@@ -89,36 +81,27 @@ func (cs *Log) reportReset(r *mail.Request, e *offsetstate.Entry) bool {
 	if !found {
 		return false
 	}
-	report := &resetReport{log: cs, group: e.Group, request: *r}
+	request, group, code := *r, e.Group, proto.CodeNone
 	reset := Reset{cs.ID, cs.Number, cs.Topic.ID, mail.OnlyTopic(cs.Topic.Name)}
 	cs.countResets(e.Group, 1)
-	m.Wheel.Arm(&report.timer, report, m.Deadline(r))
-	m.SendRPC(&report.rpc, report, &mail.Message{Kind: mail.MessageOffsetReset, Partition: coordinator,
+	report := m.NewFanout(func(response *mail.Message) { code = response.Code })
+	report.Send(&mail.Message{Kind: mail.MessageOffsetReset, Partition: coordinator,
 		Group: e.Group, Owner: e.Epoch, Body: reset.body()})
+	report.Await(time.Duration(m.Deadline(r)-m.Now), func(responded bool) {
+		cs.countResets(group, -1)
+		switch {
+		case !responded:
+			m.Reject(&request, port.ErrTimedOutRequest)
+		case cs.Retired:
+			m.Reject(&request, cs.RetiredErr)
+		case code == proto.CodeStaleEpoch:
+			m.Reject(&request, code.Errorf("a consumer has committed a newer offset, so nothing was changed: read the offset again"))
+		case code != proto.CodeNone || m.Stopping:
+			m.Reject(&request, proto.CodePartitionUnavailable.Errorf("the partition is waiting for the coordinator of group %s, so nothing was changed: try again",
+				core.Quote(group)))
+		default:
+			cs.receive(request, true)
+		}
+	})
 	return true
-}
-
-// OnResponse continues the request, unless the coordinator has rejected it.
-func (p *resetReport) OnResponse(response *mail.Message) {
-	cs, m := p.log, p.log.shard
-	m.Wheel.Disarm(&p.timer)
-	cs.countResets(p.group, -1)
-	switch {
-	case cs.Retired:
-		m.Reject(&p.request, cs.RetiredErr)
-	case response.Code == proto.CodeStaleEpoch:
-		m.Reject(&p.request, response.Code.Errorf("a consumer has committed a newer offset, so nothing was changed: read the offset again"))
-	case response.Code != proto.CodeNone || m.Stopping:
-		m.Reject(&p.request, proto.CodePartitionUnavailable.Errorf("the partition is waiting for the coordinator of group %s, so nothing was changed: try again",
-			core.Quote(p.group)))
-	default:
-		cs.receive(p.request, true)
-	}
-}
-
-// Expire fails the request.
-func (p *resetReport) Expire() {
-	p.rpc.Cancel()
-	p.log.countResets(p.group, -1)
-	p.log.shard.Reject(&p.request, port.ErrTimedOutRequest)
 }
