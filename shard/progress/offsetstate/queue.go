@@ -27,16 +27,11 @@ func (t *Table) Windows(group string) []*window.Window {
 	return nil
 }
 
-// AllWindows iterates over the windows of all queue groups.
+// AllWindows iterates over the windows of all queue groups, at every priority level.
 func (t *Table) AllWindows(each func(*window.Window) bool) {
-	t.allWindows(func(_ *groupEntry, w *window.Window) bool { return each(w) })
-}
-
-// allWindows iterates over the windows of all queue groups, at every priority level.
-func (t *Table) allWindows(each func(*groupEntry, *window.Window) bool) {
 	for _, p := range t.windows {
 		for _, w := range p.levels {
-			if !each(p, w) {
+			if !each(w) {
 				return
 			}
 		}
@@ -47,7 +42,7 @@ func (t *Table) allWindows(each func(*groupEntry, *window.Window) bool) {
 // producer identity for dead-lettering. Dead-letter topics remember the sequence numbers used by
 // the lost entries, and would otherwise drop the window's next messages as duplicates.
 func (t *Table) Restored(era int64) {
-	for _, w := range t.allWindows {
+	for w := range t.AllWindows {
 		w.Restored(era)
 	}
 }
@@ -65,7 +60,7 @@ func (p *groupEntry) low() int64 {
 // that can be requeued is unfinished. The result is math.MaxInt64 if there is no queue group.
 func (t *Table) OldestUnfinished() int64 {
 	oldest := int64(math.MaxInt64)
-	for _, w := range t.allWindows {
+	for w := range t.AllWindows {
 		oldest = min(oldest, w.Start())
 	}
 	return oldest
@@ -121,8 +116,8 @@ func (t *Table) queueBytesReserved() int {
 // CheckQueues returns an error if the totals differ from the sums of the windows.
 func (t *Table) CheckQueues() error {
 	overhead := 0
-	for p := range t.allWindows {
-		overhead += queueBytes + len(p.group)
+	for _, p := range t.windows {
+		overhead += len(p.levels) * (queueBytes + len(p.group))
 	}
 	if overhead != t.overhead {
 		return fmt.Errorf("the windows' overhead is counted as %d bytes, want %d", t.overhead, overhead)
@@ -160,10 +155,10 @@ const queueBytes = 2 + 8 + 4
 // QueueBytes returns the maximum size of the windows' snapshot, excluding its header. It is
 // computed on demand, because a window also grows when its jobs are claimed for delivery.
 func (t *Table) QueueBytes() (bytes int) {
-	for p, w := range t.allWindows {
-		bytes += queueBytes + len(p.group) + w.Bytes()
+	for w := range t.AllWindows {
+		bytes += w.Bytes()
 	}
-	return bytes
+	return t.overhead + bytes
 }
 
 // QueueGrowth returns how many bytes starting a group's window adds to the table's snapshot and to
@@ -183,7 +178,7 @@ func (t *Table) QueueGrowth(group string) (table, windows int) {
 // jobs.
 func (t *Table) textCapacity() int {
 	room := core.QueueTextBytesMax
-	for _, w := range t.allWindows {
+	for w := range t.AllWindows {
 		room -= w.TextBytes()
 	}
 	return room
@@ -193,7 +188,7 @@ func (t *Table) textCapacity() int {
 // their limit.
 func (t *Table) limitDeadRanges(w *window.Window) {
 	ranges := 0
-	for _, w := range t.allWindows {
+	for w := range t.AllWindows {
 		ranges += w.DeadRangeCount()
 	}
 	if over := ranges - core.QueuePositionsMax; over > 0 {
@@ -317,7 +312,7 @@ const queueSnapshotVersion = 1
 func (t *Table) AppendQueues(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, queueSnapshotVersion)
 	var windows uint32
-	for range t.allWindows {
+	for range t.AllWindows {
 		windows++
 	}
 	b = binary.BigEndian.AppendUint32(b, windows)
@@ -341,8 +336,10 @@ func (t *Table) AppendQueues(b []byte) []byte {
 
 // CloneQueues adds copies of another table's windows to a table that was restored from its snapshot.
 func (t *Table) CloneQueues(from *Table) {
-	for p, w := range from.allWindows {
-		t.addWindow(t.byGroup[p.group], w.Clone(), p.startEpoch)
+	for _, p := range from.windows {
+		for _, w := range p.levels {
+			t.addWindow(t.byGroup[p.group], w.Clone(), p.startEpoch)
+		}
 	}
 }
 
