@@ -38,7 +38,8 @@ func (l *lister) deliverEarly(r *mail.Request, body *proto.CancelScheduledReques
 	} else if size == 0 {
 		return err
 	}
-	return l.push(r, &page{messagesMax: 1, early: e, runs: cursors{writer: l.writer, after: after}})
+	check := func(m message) bool { return e.check(m, &l.content) }
+	return l.push(r, &page{messagesMax: 1, early: e, check: check, runs: cursors{writer: l.writer, after: after}})
 }
 
 // check examines a message, and reports whether the search continues. It must rule out a second match.

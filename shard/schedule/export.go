@@ -36,8 +36,9 @@ func selects(s *proto.ScheduledSelection, offset core.Offset) bool {
 
 func (l *lister) export(r *mail.Request, body *proto.ExportScheduledRequest) *proto.Error {
 	if s := body.Selection; s.BelowOffset != 0 {
+		e := &export{ExportScheduledRequest: body}
 		// A block is always after its messages in the log, so the earlier blocks need not be read.
-		return l.push(r, &page{messagesMax: 1, export: &export{ExportScheduledRequest: body},
+		return l.push(r, &page{messagesMax: 1, export: e, check: e.check,
 			runs: cursors{writer: l.writer, after: positionOf(s.After), from: core.Offset(s.FromOffset)}})
 	}
 	waiting := &request{response: l.summary()}

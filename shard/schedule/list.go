@@ -36,7 +36,8 @@ type page struct {
 	// part of a run that the cursors have already passed, and the page would miss them.
 	memtable *memtable
 	// A listing has none of these.
-	search *search
+	check  func(message) bool   // examines a message instead of listing it, and reports whether to continue
+	found  func() proto.Message // returns the response of Find
 	early  *earlyDelivery
 	export *export
 }
@@ -92,8 +93,8 @@ func (l *lister) run(stalled bool) {
 		p.response, p.memtable, p.runs = &p.export.response, nil, cursors{}
 		l.respondCommitted(&p.request)
 	default:
-		if p.InTransit = l.stage.inTransit(); p.search != nil {
-			p.response = p.search.respond(p.search.Found)
+		if p.InTransit = l.stage.inTransit(); p.found != nil {
+			p.response = p.found()
 		}
 		p.respond(nil)
 	}
@@ -159,16 +160,9 @@ func (l *lister) fill(p *page) bool {
 
 // add appends a message to the page, and reports whether there was room.
 func (p *page) add(m message) bool {
-	switch {
-	case p.search != nil:
+	if p.check != nil {
 		p.runs.after = m.Position
-		return p.search.check(m, &p.runs.content)
-	case p.early != nil:
-		p.runs.after = m.Position
-		return p.early.check(m, &p.runs.content)
-	case p.export != nil:
-		p.runs.after = m.Position
-		return p.export.check(m)
+		return p.check(m)
 	}
 	if p.NextDueMs < 0 {
 		p.NextDueMs = m.Due

@@ -78,14 +78,10 @@ func (r *reader) ReadDone(read *segment.Read) {
 	if read.Err != nil {
 		r.next = r.offsetAfterError()
 	} else {
-		bytes := 0
-		for _, slice := range read.Slices {
-			bytes += len(slice)
-		}
-		if r.admit != nil && !r.admit(bytes) {
+		if r.admit != nil && !r.admit(read.Bytes) {
 			return
 		}
-		r.batches = slices.Grow(r.batches, bytes)
+		r.batches = slices.Grow(r.batches, read.Bytes)
 		for _, slice := range read.Slices {
 			r.batches = append(r.batches, slice...)
 		}

@@ -39,14 +39,12 @@ type recurring struct {
 	denied map[string]bool // by creator, under policy
 }
 
-// fire adds a message to the round of delivery for each occurrence that is due. It returns the next
-// due time after now.
-func (r *recurring) fire(to *stage, now int64) (next int64) {
-	next, fired := cron.Never, 0
+// fire adds a message to the round of delivery for each occurrence that is due.
+func (r *recurring) fire(to *stage, now int64) {
+	fired := 0
 	for _, s := range r.table.Schedules {
 		due := s.Message.DueMs
 		if due > now {
-			next = min(next, due)
 			continue
 		}
 		e := r.expression(s)
@@ -65,7 +63,6 @@ func (r *recurring) fire(to *stage, now int64) (next int64) {
 		}
 		r.change.ops.Recur(&s.RecurringSchedule, due) // committing this triggers the next step
 	}
-	return next
 }
 
 // nextAfter returns the first time after the given one at which a schedule is due, or cron.Never.

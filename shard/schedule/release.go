@@ -73,7 +73,7 @@ func (r *releaser) run(target *core.Topic) {
 	r.stage.partitions = uint32(len(target.Partitions))
 	r.stage.useLanes = r.Shard.Ports.View().Level() >= core.LevelRecovery
 	r.stage.skipStalled()
-	nextRecurring := r.recurring.fire(&r.stage, now)
+	r.recurring.fire(&r.stage, now)
 	r.takeEarly(now)
 	r.refresh(r.table.Runs)
 	if last := r.take(min(now, r.in.horizon())); last != state.Start {
@@ -85,7 +85,7 @@ func (r *releaser) run(target *core.Topic) {
 		r.lastMillis = max(0, now)
 		r.stage.close()
 	}
-	if next := min(r.next, nextRecurring, now+recheckInterval/int64(time.Millisecond)); next > now {
+	if next := min(r.next, r.recurring.nextAfter(now), now+recheckInterval/int64(time.Millisecond)); next > now {
 		r.wakeIn(next*int64(time.Millisecond) - r.Shard.Wall)
 	}
 }
