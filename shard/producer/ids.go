@@ -3,7 +3,6 @@ package producer
 import (
 	"encoding/binary"
 	"errors"
-	"log/slog"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -252,7 +251,7 @@ func (d *IDs) AppendState(b []byte) []byte {
 	if d.partition.AttributesEnd == 0 {
 		return b
 	}
-	return d.state(d.table).append(b)
+	return d.encoder(d.table)(b)
 }
 
 // StateMemory implements port.Freezer.
@@ -263,31 +262,22 @@ func (d *IDs) Freeze() func([]byte) []byte {
 	if d.partition.AttributesEnd == 0 {
 		return func(b []byte) []byte { return b }
 	}
-	return d.state(d.table.Freeze(d.partition.AttributesEnd)).append
+	return d.encoder(d.table.Freeze(d.partition.AttributesEnd))
 }
 
-// idState has everything that is needed to encode the IDs, so that a worker never reads the partition.
-type idState struct {
-	table     *dedup.Table
-	end       core.Offset
-	topic     string
-	partition core.PartitionNumber
-	log       *slog.Logger
-}
-
-func (d *IDs) state(table *dedup.Table) idState {
+// encoder returns a function that appends the state. A worker may call it, because it never reads the partition.
+func (d *IDs) encoder(table *dedup.Table) func([]byte) []byte {
 	p := d.partition
-	return idState{table, p.AttributesEnd, p.Topic.Name, p.Number, p.Shard.Ports.Log}
-}
-
-func (s idState) append(b []byte) []byte {
-	b = binary.BigEndian.AppendUint64(b, uint64(s.end))
-	b, missing := s.table.AppendSnapshot(b, s.end, idStateEnd-len(b))
-	if missing > 0 {
-		s.log.Warn("cannot save a partition's oldest deduplication IDs because its group state is too large; a restart or leader change will lose those IDs",
-			"topic", s.topic, "partition", s.partition, "ids", missing)
+	end, topic, number, log := p.AttributesEnd, p.Topic.Name, p.Number, p.Shard.Ports.Log
+	return func(b []byte) []byte {
+		b = binary.BigEndian.AppendUint64(b, uint64(end))
+		b, missing := table.AppendSnapshot(b, end, idStateEnd-len(b))
+		if missing > 0 {
+			log.Warn("cannot save a partition's oldest deduplication IDs because its group state is too large; a restart or leader change will lose those IDs",
+				"topic", topic, "partition", number, "ids", missing)
+		}
+		return b
 	}
-	return b
 }
 
 // Restore loads the output of AppendState.

@@ -271,13 +271,11 @@ func (t *Table) Stored(b port.BatchHeader) int {
 // ForgetTransactional is called at the partition's first transaction. It forgets the plain producers
 // that made up a transactional ID, so that they cannot fence the transaction that gets the same one.
 func (t *Table) ForgetTransactional() {
-	for p := t.oldest; p != nil; {
-		next := p.next
+	for _, p := range t.byID { // the order doesn't matter
 		if p.id.Transactional() {
 			delete(t.byID, p.id)
 			t.unlink(p)
 		}
-		p = next
 	}
 }
 
