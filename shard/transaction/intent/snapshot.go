@@ -72,23 +72,17 @@ func (s *State) appendGaps(b []byte) []byte {
 }
 
 // restoreGaps loads the output of appendGaps, and reports whether it is valid.
-func (s *State) restoreGaps(b []byte) (rest []byte, ok bool) {
-	if len(b) < 8*s.open.Len()+2 {
-		return nil, false
-	}
+func (s *State) restoreGaps(d *core.Decoder) bool {
 	for e := s.open.Front(); e != nil; e = e.Next() {
-		b = parseOffsets(b, &e.Value.(*intent).size)
+		e.Value.(*intent).size = readOffset(d)
 	}
-	count := int(binary.BigEndian.Uint16(b))
-	if b = b[2:]; count > gapsMax || count*storedGapBytes > len(b) {
-		return nil, false
+	if count := d.U16(); d.Require(count <= gapsMax) {
+		s.gaps = make(gapList, count)
+		for i := range s.gaps {
+			s.gaps[i] = gap{base: readOffset(d), next: readOffset(d), offsets: readOffset(d)}
+		}
 	}
-	s.gaps = make(gapList, count)
-	for i := range s.gaps {
-		g := &s.gaps[i]
-		b = parseOffsets(b, &g.base, &g.next, &g.offsets)
-	}
-	return b, true
+	return !d.Failed
 }
 
 // mayHaveLostAll reports whether the partition may look unused only because all of its transactional
@@ -103,21 +97,22 @@ func (s *State) Restore(state []byte) error {
 		return fmt.Errorf("transaction state of %d bytes: unsupported format; this build reads version %d",
 			len(state), stateVersion)
 	}
-	be := binary.BigEndian
 	s.active, s.evicted = state[1]&flagActive != 0, state[1]&flagEvicted != 0
 	s.incomplete = state[1]&flagIncomplete != 0
-	s.doubtfulUntil, s.afterGap = core.Index(be.Uint64(state[2:])), core.Index(be.Uint64(state[10:]))
-	b := parseOffsets(state[18:], &s.stable, &s.gapStart, &s.tail.committedEnd, &s.tail.trackedEnd)
-	count := be.Uint32(b)
-	if b = b[4:]; uint64(count)*storedIntentBytes > uint64(len(b)) {
+	d := &core.Decoder{Rest: state[2:]}
+	s.doubtfulUntil, s.afterGap = core.Index(d.U64()), core.Index(d.U64())
+	s.stable, s.gapStart = readOffset(d), readOffset(d)
+	s.tail = logTail{committedEnd: readOffset(d), trackedEnd: readOffset(d)}
+	count := d.U32()
+	if uint64(count)*storedIntentBytes > uint64(len(d.Rest)) {
 		return fmt.Errorf("transaction state of %d bytes is truncated", len(state))
 	}
 	for range count {
 		in := new(intent)
-		in.ID, b = core.ParseIntentID(b), b[core.IntentIDBytes:]
-		in.Kind, in.Number = core.IntentKind(b[0]), int32(be.Uint32(b[1:]))
-		b = parseOffsets(b[5:], &in.first, &in.next, &in.committedEnd)
-		in.firstCRC, b = be.Uint32(b), b[4:]
+		in.ID = core.ParseIntentID(d.Take(core.IntentIDBytes))
+		in.Kind, in.Number = core.IntentKind(d.U8()), int32(d.U32())
+		in.first, in.next, in.committedEnd = readOffset(d), readOffset(d), readOffset(d)
+		in.firstCRC = d.U32()
 		if in.Kind < core.IntentRun || in.Kind > core.IntentJobs || s.byID[in.ID] != nil ||
 			in.Kind == core.IntentRun && (!s.active || s.currentRun(in.ID.Producer) != nil) {
 			return fmt.Errorf("transaction state of %d bytes: an intent of producer %d is malformed",
@@ -125,16 +120,13 @@ func (s *State) Restore(state []byte) error {
 		}
 		s.add(in)
 	}
-	if s.hadGaps = state[1]&flagGaps != 0; s.hadGaps {
-		var ok bool
-		if b, ok = s.restoreGaps(b); !ok {
-			return fmt.Errorf("transaction state of %d bytes: its offset gaps are malformed", len(state))
-		}
+	if s.hadGaps = state[1]&flagGaps != 0; s.hadGaps && !s.restoreGaps(d) {
+		return fmt.Errorf("transaction state of %d bytes: its offset gaps are malformed", len(state))
 	}
 	if s.active {
 		s.Transactions = s
 	}
-	return s.aborted.Restore(b)
+	return s.aborted.Restore(d.Rest)
 }
 
 func appendOffsets(b []byte, offsets ...core.Offset) []byte {
@@ -144,9 +136,4 @@ func appendOffsets(b []byte, offsets ...core.Offset) []byte {
 	return b
 }
 
-func parseOffsets(b []byte, offsets ...*core.Offset) (rest []byte) {
-	for _, offset := range offsets {
-		*offset, b = core.Offset(binary.BigEndian.Uint64(b)), b[8:]
-	}
-	return b
-}
+func readOffset(d *core.Decoder) core.Offset { return core.Offset(d.U64()) }
