@@ -17,24 +17,22 @@ const (
 	bufferTrimInterval    = int64(time.Minute)
 )
 
-// bufferPool is a pool shared by a reactor's connections.
-type bufferPool [][]byte
-
-// get returns an empty buffer.
-func (l *bufferPool) get() []byte {
-	if n := len(*l); n > 0 {
-		b := (*l)[n-1]
-		(*l)[n-1] = nil
-		*l = (*l)[:n-1]
+// GetBuffer returns an empty buffer from the pool that the reactor's connections share.
+func (r *Reactor) GetBuffer() []byte {
+	if n := len(r.buffers); n > 0 {
+		b := r.buffers[n-1]
+		r.buffers[n-1] = nil
+		r.buffers = r.buffers[:n-1]
 		return b[:0]
 	}
 	return make([]byte, 0, bufferBytesMin)
 }
 
-// put returns a buffer to the pool. It ignores nil, and buffers that are too small or too large.
-func (l *bufferPool) put(b []byte) {
-	if cap(b) >= bufferBytesMin && cap(b) <= pooledBufferBytesMax && len(*l) < pooledBuffersMax {
-		*l = append(*l, b)
+// PutBuffer returns a buffer to the pool, even if it has grown. It ignores nil, and buffers that are too
+// small or too large.
+func (r *Reactor) PutBuffer(b []byte) {
+	if cap(b) >= bufferBytesMin && cap(b) <= pooledBufferBytesMax && len(r.buffers) < pooledBuffersMax {
+		r.buffers = append(r.buffers, b)
 	}
 }
 

@@ -18,7 +18,7 @@ func (c *Conn) Receive(b []byte) {
 	if c.state == connOpen && c.login.endReason == "" {
 		c.session.Receive(b)
 	}
-	r.packs.end()
+	clear(r.packs) // the next event needs new shared slabs
 }
 
 // OnClose is called once when the connection is gone, whichever side closed it.

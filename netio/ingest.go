@@ -2,7 +2,6 @@ package netio
 
 import (
 	"cmp"
-	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -317,12 +316,9 @@ func (in *Ingest) checkHeader(batch []byte, repairTime bool) *proto.Error {
 	if count <= limit {
 		return nil
 	}
-	return &proto.Error{
-		Code: proto.CodeBatchTooLarge,
-		Text: fmt.Sprintf("the batch has %d messages, but the broker allows at most %d (producer.max-batch-size); send smaller batches",
-			count, limit),
-		Limit: uint64(limit),
-	}
+	return LimitError(proto.CodeBatchTooLarge, limit,
+		"the batch has %d messages, but the broker allows at most %d (producer.max-batch-size); send smaller batches",
+		count, limit)
 }
 
 // checkSize checks the size of a batch for a topic.
@@ -347,19 +343,16 @@ func (in *Ingest) checkSize(topic *core.Topic, size int) *proto.Error {
 	}
 	if node := cmp.Or(in.conn.reactor.settings.BatchBytesMax, core.BatchBytesMax); size-removed > node &&
 		node < limit+room {
-		return &proto.Error{Code: proto.CodeBatchTooLarge, Limit: uint64(node),
-			Text: fmt.Sprintf("the batch is %d bytes, but this node has memory for at most %d; send smaller batches, or raise producer.max-batch-bytes",
-				size, node)}
+		return LimitError(proto.CodeBatchTooLarge, node,
+			"the batch is %d bytes, but this node has memory for at most %d; send smaller batches, or raise producer.max-batch-bytes",
+			size, node)
 	}
 	if size <= limit+room {
 		return nil
 	}
-	return &proto.Error{
-		Code: proto.CodeBatchTooLarge,
-		Text: fmt.Sprintf("the batch is %d bytes, but the topic allows at most %d (max.message.bytes); send smaller batches",
-			size, limit),
-		Limit: uint64(limit),
-	}
+	return LimitError(proto.CodeBatchTooLarge, limit,
+		"the batch is %d bytes, but the topic allows at most %d (max.message.bytes); send smaller batches",
+		size, limit)
 }
 
 // RequireSequence withdraws AnySequence from the batch that is arriving.

@@ -108,9 +108,10 @@ func (c *connectionLimits) release(key limitKey) {
 }
 
 func tooManyConnections(limit int, why string) *proto.Error {
-	return &proto.Error{
-		Code:  proto.CodeTooManyConnections,
-		Text:  fmt.Sprintf("the limit of %d connections has been reached: %s", limit, why),
-		Limit: uint64(limit),
-	}
+	return LimitError(proto.CodeTooManyConnections, limit, "the limit of %d connections has been reached: %s", limit, why)
+}
+
+// LimitError returns an error that tells the client which limit it has exceeded.
+func LimitError(code proto.Code, limit int, format string, args ...any) *proto.Error {
+	return &proto.Error{Code: code, Text: fmt.Sprintf(format, args...), Limit: uint64(limit)}
 }

@@ -80,11 +80,7 @@ func UnknownTopicName(name string) *proto.Error {
 }
 
 func invalidPartition(topic *core.Topic, number uint32) *proto.Error {
-	return &proto.Error{
-		Code: proto.CodeInvalidPartition,
-		Text: fmt.Sprintf("partition %d of topic %s does not exist: the topic has partitions 0 to %d",
-			number,
-			core.Quote(topic.Name), len(topic.Partitions)-1),
-		Limit: uint64(len(topic.Partitions)),
-	}
+	return LimitError(proto.CodeInvalidPartition, len(topic.Partitions),
+		"partition %d of topic %s does not exist: the topic has partitions 0 to %d",
+		number, core.Quote(topic.Name), len(topic.Partitions)-1)
 }

@@ -42,12 +42,10 @@ type loop struct {
 	load        recentLoad
 
 	// nanoseconds since the previous tick, or 0 if no tick is due
-	tickDue                               atomic.Int64
-	drainDue                              atomic.Bool
-	drained                               atomic.Bool
-	shutdownNoticeDue, shutdownNoticeSent atomic.Bool
-	lastTurnAt                            atomic.Int64 // monotonic time of the last turn
-	lastTickAt                            int64        // monotonic time of the last tick
+	tickDue             atomic.Int64
+	phaseDue, phaseDone [Closing + 1]atomic.Bool // see Server.await
+	lastTurnAt          atomic.Int64             // monotonic time of the last turn
+	lastTickAt          int64                    // monotonic time of the last tick
 }
 
 const (
@@ -115,13 +113,13 @@ func (l *loop) serve() {
 // turn handles a wake-up.
 func (l *loop) turn() {
 	l.lastTurnAt.Store(l.reactor.clock.Monotonic())
-	if l.drainDue.Load() {
+	if l.phaseDue[Draining].Load() {
 		l.reactor.Drain()
-		l.drained.Store(l.reactor.Drained())
+		l.phaseDone[Draining].Store(l.reactor.Drained())
 	}
-	if l.shutdownNoticeDue.Load() {
+	if l.phaseDue[Closing].Load() {
 		l.reactor.SendShutdown()
-		l.shutdownNoticeSent.Store(true)
+		l.phaseDone[Closing].Store(true)
 	}
 	if since := l.tickDue.Swap(0); since > 0 {
 		l.tick(since)

@@ -76,7 +76,7 @@ func (o *output) empty() bool { return len(o.control) == 0 && o.records.Len() ==
 // Buffer returns the buffer to append a frame without records to. Pass the result to Send.
 func (c *Conn) Buffer() []byte {
 	if c.out.control == nil {
-		c.out.control = c.reactor.buffers.get()
+		c.out.control = c.reactor.GetBuffer()
 	}
 	return c.out.control
 }
@@ -100,7 +100,7 @@ func (c *Conn) Send(b []byte) {
 func (c *Conn) Head() []byte {
 	o := &c.out
 	if o.heads == nil {
-		o.heads = c.reactor.buffers.get()
+		o.heads = c.reactor.GetBuffer()
 	}
 	if o.headsSent > len(o.heads)/2 {
 		o.heads = o.heads[:copy(o.heads, o.heads[o.headsSent:])]
@@ -245,7 +245,7 @@ func (c *Conn) flushControl() {
 	c.reactor.Stats.BytesSent += uint64(len(control))
 	c.out.written += int64(len(control))
 	c.handleWriteResult(c.socket.Write(control))
-	c.reactor.buffers.put(control)
+	c.reactor.PutBuffer(control)
 }
 
 // handleWriteResult handles the result of a write.
@@ -268,7 +268,7 @@ func (c *Conn) handleWriteResult(err error) {
 func (c *Conn) flushRecords() {
 	r := c.reactor
 	buf := append(r.writeBuffer, c.out.control...)
-	r.buffers.put(c.out.control)
+	r.PutBuffer(c.out.control)
 	c.out.control = nil
 	slices, mark, bytes, total := r.slices[:0], 0, 0, 0
 	var err error
@@ -335,7 +335,7 @@ func (c *Conn) flushRecords() {
 	}
 	clear(r.returns)
 	if c.out.records.Len() == 0 {
-		r.buffers.put(c.out.heads)
+		r.PutBuffer(c.out.heads)
 		c.out.heads, c.out.headsSent = nil, 0
 	}
 	r.Stats.BytesSent += uint64(total)
@@ -355,7 +355,7 @@ func (o *output) pop() (Records, []byte) {
 
 // dropOutput discards unwritten output and returns its batches to their shards.
 func (c *Conn) dropOutput() {
-	c.reactor.buffers.put(c.out.control)
+	c.reactor.PutBuffer(c.out.control)
 	c.out.control = nil
 	c.dropRecords()
 }
@@ -366,7 +366,7 @@ func (c *Conn) dropRecords() {
 		records := c.out.records.Pop()
 		c.reactor.Return(records.Shard, records.Batches)
 	}
-	c.reactor.buffers.put(c.out.heads)
+	c.reactor.PutBuffer(c.out.heads)
 	c.out.heads, c.out.headsSent = nil, 0
 	c.out.records = core.ElasticQueue[Records]{}
 	c.out.recordBytes = 0

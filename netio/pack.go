@@ -59,6 +59,3 @@ func (l packs) allocate(arena mail.Arena, shard core.ShardID, size, left int) (*
 	p.used += size
 	return p.slab, start
 }
-
-// end forgets the shared slabs of the current socket event, so that the next event gets new ones.
-func (l packs) end() { clear(l) }

@@ -66,7 +66,7 @@ type Reactor struct {
 
 	slices  [core.ResponseSlicesMax][]byte
 	returns []*mail.Batches // by shard: the linked batches to return after the current write
-	buffers bufferPool
+	buffers [][]byte        // see GetBuffer
 	trimmer idleTrimmer
 
 	buffersTrimmedAt int64
@@ -174,12 +174,6 @@ func (r *Reactor) Shards() int { return len(r.links) }
 func (r *Reactor) Shard(partition core.PartitionID) core.ShardID {
 	return core.ShardOf(partition, len(r.links))
 }
-
-// GetBuffer returns an empty pooled buffer for a session to collect data in.
-func (r *Reactor) GetBuffer() []byte { return r.buffers.get() }
-
-// PutBuffer returns a buffer from GetBuffer to the pool, even if it has grown. It ignores nil.
-func (r *Reactor) PutBuffer(b []byte) { r.buffers.put(b) }
 
 // Policy returns the users and grants as of the current event.
 func (r *Reactor) Policy() *access.Policy { return r.auth.policy }

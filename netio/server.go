@@ -288,9 +288,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.handshakes.stop()
 	}
 	s.accept.running.Wait()
-	late := s.await(ctx, func(l *loop) { l.drainDue.Store(true) }, func(l *loop) bool {
-		return l.drained.Load()
-	})
+	late := s.await(ctx, Draining)
 	if late != nil {
 		late = fmt.Errorf("requests were still in flight when the shutdown timeout expired: %w",
 			late)
@@ -298,23 +296,21 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	// This involves only the reactors, so it is quick enough to run even after the timeout.
 	notice, cancel := context.WithTimeout(context.Background(), shutdownNoticeTimeout)
 	defer cancel()
-	_ = s.await(notice, func(l *loop) { l.shutdownNoticeDue.Store(true) }, func(l *loop) bool {
-		return l.shutdownNoticeSent.Load()
-	})
+	_ = s.await(notice, Closing)
 	err := s.network.stop()
 	s.closeWakers()
 	return errors.Join(late, err)
 }
 
-// await calls start for every loop, and waits until all are done or the context ends.
-func (s *Server) await(ctx context.Context, start func(*loop), done func(*loop) bool) error {
+// await moves every loop to a phase, and waits until all have finished it or the context ends.
+func (s *Server) await(ctx context.Context, phase Phase) error {
 	for _, l := range s.loops {
-		start(l)
+		l.phaseDue[phase].Store(true)
 	}
 	for {
 		all := true
 		for _, l := range s.loops {
-			if !done(l) {
+			if !l.phaseDone[phase].Load() {
 				all = false
 				l.wake.Kick()
 			}
@@ -357,11 +353,11 @@ const statsWaitMax = 200 * time.Millisecond
 // It must not be called by a reactor or a shard.
 func (s *Server) Stats() []*Stats {
 	for _, l := range s.loops {
-		l.reactor.snapshots.request()
+		l.reactor.snapshots.requested.Store(true)
 		l.wake.Kick()
 	}
 	list := make([]*Stats, 0, len(s.loops))
-	stale := func(l *loop) bool { return !l.reactor.snapshots.fresh() }
+	stale := func(l *loop) bool { return l.reactor.snapshots.requested.Load() }
 	for start := time.Now(); slices.ContainsFunc(s.loops, stale) && time.Since(start) <= statsWaitMax; {
 		time.Sleep(time.Millisecond)
 	}

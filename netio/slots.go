@@ -1,8 +1,6 @@
 package netio
 
 import (
-	"iter"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -48,12 +46,10 @@ func (r *Reactor) open(socket core.Conn, kind SessionFactory, address Address, l
 }
 
 // Sessions iterates over the sessions of all connections, whatever their protocol.
-func (r *Reactor) Sessions() iter.Seq[Session] {
-	return func(yield func(Session) bool) {
-		for _, position := range r.slots {
-			if position.conn != nil && !yield(position.conn.session) {
-				return
-			}
+func (r *Reactor) Sessions(yield func(Session) bool) {
+	for _, position := range r.slots {
+		if position.conn != nil && !yield(position.conn.session) {
+			return
 		}
 	}
 }

@@ -102,8 +102,3 @@ func (p *statsSnapshots) publish(s *Stats) {
 	p.newest.Store(&copied)
 	p.requested.Store(false)
 }
-
-// The request method asks the reactor for a copy of its Stats, and the fresh method reports whether
-// that copy is ready. Any thread may call them.
-func (p *statsSnapshots) request()    { p.requested.Store(true) }
-func (p *statsSnapshots) fresh() bool { return !p.requested.Load() }

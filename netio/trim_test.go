@@ -16,7 +16,7 @@ func TestBusyConnectionFreesTheQueuesOfABurst(t *testing.T) {
 	}
 	// The reactor's buffer pool has a limit of its own, and is not part of what a connection keeps.
 	for range pooledBuffersMax {
-		r.buffers.put(make([]byte, 0, bufferBytesMin))
+		r.PutBuffer(make([]byte, 0, bufferBytesMin))
 	}
 	usage := netiotest.Measure(func() {
 		for _, c := range conns {

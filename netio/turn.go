@@ -93,7 +93,7 @@ func (r *Reactor) Turn() (wait int64) {
 	r.resume()
 	r.runTasks()
 	wait = r.Flush()
-	if !r.snapshots.fresh() {
+	if r.snapshots.requested.Load() {
 		r.Stats.MissingTopics = r.missing.awaited(r.view, r.uptime)
 		r.snapshots.publish(&r.Stats)
 	}

@@ -72,7 +72,7 @@ func (r *reactor) shedWatches(bytes int) bool {
 	if input := &r.Memory.KafkaInput; input.Limit() == input.Max { // more room in the pool would not help
 		return false
 	}
-	for each := range r.Sessions() {
+	for each := range r.Sessions {
 		if s, ok := each.(*session); ok && (s.watches.memory.Large() || s.fetchSession.memory.Large()) {
 			if s.watches.startPolling(); r.canHold(bytes) {
 				return true
@@ -91,7 +91,7 @@ func (s *session) shedHeld(bytes int) {
 	r, own := s.reactor, s.conn.Principal
 	var others []*session
 	byPrincipal := map[*netio.Principal]int{own: bytes}
-	for each := range r.Sessions() {
+	for each := range r.Sessions {
 		if other, ok := each.(*session); ok && other.held > 0 {
 			byPrincipal[other.conn.Principal] += other.held
 			if other.conn.Principal != own {

@@ -156,10 +156,7 @@ func (c *clockMonitor) tick() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.readings = slices.DeleteFunc(c.readings, func(r clockReading) bool {
-		_, member := slices.BinarySearchFunc(c.members, r.node, func(b core.Broker, id core.NodeID) int {
-			return cmp.Compare(b.ID, id)
-		})
-		return c.members != nil && !member
+		return c.members != nil && !slices.ContainsFunc(c.members, func(b core.Broker) bool { return b.ID == r.node })
 	})
 	c.chooseTime()
 	ahead := c.clock.Correction()

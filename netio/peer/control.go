@@ -144,7 +144,3 @@ func (r *Router) notifyAlive(node core.NodeID) {
 		}
 	}
 }
-
-func (r *Router) peerDisconnected(node core.NodeID) {
-	r.notifyMetadata(&mail.Message{Kind: mail.MessageNodeExited, From: mail.Address{Node: node}})
-}

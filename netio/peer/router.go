@@ -49,7 +49,9 @@ func NewRouter(o NodesOptions) *Router {
 		r.seeds = append(r.seeds, &seed{address: address})
 	}
 	r.init(s, r)
-	r.Peers.OnExit = r.peerDisconnected
+	r.Peers.OnExit = func(node core.NodeID) {
+		r.notifyMetadata(&mail.Message{Kind: mail.MessageNodeExited, From: mail.Address{Node: node}})
+	}
 	r.Peers.OnSilent = func(node core.NodeID) { r.notifyLinkThreads(notice{node: node, silent: true}) }
 	r.syncLinks()
 	r.clocks.newNode = r.cluster == (link.ClusterID{})
