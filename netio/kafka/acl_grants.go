@@ -120,12 +120,7 @@ func eachACL(e *access.Entry, visit func(t aclTarget, o kmsg.ACLOperation, permi
 		var listed []proto.Right
 		for o := kmsg.ACLOperationAll; o <= kmsg.ACLOperationAlterConfigs; o++ {
 			needed := permissionsOf(t.resource, o)
-			var permissions []proto.Right
-			for _, permission := range needed {
-				if held[t].Has(permission) {
-					permissions = append(permissions, permission)
-				}
-			}
+			permissions := slices.DeleteFunc(slices.Clone(needed), func(p proto.Right) bool { return !held[t].Has(p) })
 			if len(permissions) > 0 && (o != kmsg.ACLOperationAll || len(permissions) == len(needed)) {
 				visit(t, o, permissions, slices.Contains(listed, permissions[0]))
 				if o == kmsg.ACLOperationAll || o == kmsg.ACLOperationDescribe {

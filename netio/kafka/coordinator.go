@@ -38,7 +38,7 @@ func (s *session) findCoordinator(m *kmsg.FindCoordinatorRequest) {
 	} else if r := s.reactor; slices.Contains(denied, nil) && r.View().TopicByName(core.TransactionsTopic) == nil {
 		p.admin(&mail.CreateTransactionsTopic{}, func(*mail.Response, *proto.Error) { r.Refresh() })
 	}
-	p.then(func() kmsg.Response {
+	p.next(func() {
 		response := &kmsg.FindCoordinatorResponse{}
 		for i, key := range keys {
 			response.Coordinators = append(response.Coordinators,
@@ -46,10 +46,10 @@ func (s *session) findCoordinator(m *kmsg.FindCoordinatorRequest) {
 		}
 		if m.Version < 4 {
 			c := response.Coordinators[0]
-			return &kmsg.FindCoordinatorResponse{ErrorCode: c.ErrorCode, ErrorMessage: c.ErrorMessage,
+			response = &kmsg.FindCoordinatorResponse{ErrorCode: c.ErrorCode, ErrorMessage: c.ErrorMessage,
 				NodeID: c.NodeID, Host: c.Host, Port: c.Port}
 		}
-		return response
+		s.respond(response)
 	})
 }
 

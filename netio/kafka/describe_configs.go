@@ -154,7 +154,7 @@ func topicConfigs(t *core.Topic, replicas int) []describedConfig {
 		case "message.timestamp.type":
 			c.Value = &timestampTypes[t.Config.Timestamp]
 		}
-		c.ReadOnly = !knownToKafka(c.Name)
+		c.ReadOnly = !knownToKafka[c.Name]
 		configs = append(configs, c)
 	}
 	add := func(name, value string) {

@@ -197,14 +197,14 @@ func newBenchOnPool(t testing.TB, sendBuffer, requestMemory int, policy *access.
 			&core.Config{Security: core.SecurityConfig{Login: core.LoginRequired},
 				Network: core.NetworkConfig{Plaintext: true}}, nil, nil)}
 	}
-	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{Clock: b.clock, Views: b.views,
+	b.reactor = NewFactory(netio.NewReactor(netio.ReactorOptions{Clock: b.clock, Views: b.views,
 		Memory: pool, Security: security, Links: []*mail.Link{b.link},
 		Settings: netio.Settings{NodeID: 1, SendBufferMax: sendBuffer, UnauthenticatedMax: 16,
 			SlowReaderTimeout: 30e9, BatchRecordsMax: 100_000}}),
 		Settings{NodeID: 1, HandshakeTimeout: 10e9, RequestTimeout: 30e9, AutoCreate: true, Unreachable: b.views.Unreachable,
 			BatchBytesMax: 1 << 20, AdminBytesMax: 1 << 20, ConfigsBytesMax: 64 << 10,
 			WindowBytes: 1 << 20, ReactorWindowBytes: 2 << 20,
-			FetchBytesMax: 2 << 20, FetchRecordsMax: 100_000, FetchWaitMax: 30e9}, nil)
+			FetchBytesMax: 2 << 20, FetchRecordsMax: 100_000, FetchWaitMax: 30e9}, nil).(*reactor)
 	m := &b.reactor.Memory
 	m.Requests.Max, m.Unsent.Max = requestMemory, 4*requestMemory
 	m.KafkaInput.Size = memory.Size{Max: heldCopies * heldBytesMax, Guaranteed: 1 << 20}
@@ -214,7 +214,7 @@ func newBenchOnPool(t testing.TB, sendBuffer, requestMemory int, policy *access.
 
 // Open creates the connection's session, and stores it in b so that the test can inspect it.
 func (b *bench) Open(c *netio.Conn) netio.Session {
-	b.session = newSession(b.reactor, c)
+	b.session = b.reactor.Open(c).(*session)
 	return b.session
 }
 

@@ -29,7 +29,8 @@ func withLagging[M kmsg.Request](serve func(*session, M)) func(*session, M) {
 			return
 		}
 		r.laggingUntil = r.Uptime() + laggingAgeMax
-		r.laggingRefresh.start(s)
+		r.laggingRefresh.end()
+		r.laggingRefresh.until = r.Uptime() + laggingWaitMax
 		q := mail.Request{Kind: mail.RequestLagging, Partition: core.MetadataPartition}
 		p := &plan{session: s, steps: []step{{q, func(a *mail.Response, e *proto.Error) {
 			if r.laggingRefresh.end(); e == nil {
@@ -47,11 +48,6 @@ const laggingWaitMax = int64(100 * time.Millisecond)
 type laggingRefresh struct {
 	until   int64
 	waiting []*session // to resume at its end
-}
-
-func (l *laggingRefresh) start(s *session) {
-	l.end()
-	l.until = s.reactor.Uptime() + laggingWaitMax
 }
 
 func (l *laggingRefresh) end() {

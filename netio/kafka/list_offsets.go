@@ -3,7 +3,6 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -23,29 +22,26 @@ func (s *session) listOffsets(m *kmsg.ListOffsetsRequest) {
 		s.export(encoded)
 		return
 	}
-	l := &listOffsetsParts{session: s, response: kmsg.NewPtrListOffsetsResponse(),
-		uncommitted: m.IsolationLevel == readUncommitted}
-	l.response.Topics = make([]kmsg.ListOffsetsResponseTopic, len(m.Topics))
+	l := &listOffsetsParts{session: s, uncommitted: m.IsolationLevel == readUncommitted}
+	response := &kmsg.ListOffsetsResponse{Topics: make([]kmsg.ListOffsetsResponseTopic, len(m.Topics))}
 	for i := range m.Topics {
-		t := &l.response.Topics[i]
+		t := &response.Topics[i]
 		t.Topic = m.Topics[i].Topic
 		t.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, len(m.Topics[i].Partitions))
 		topic := s.topic(t.Topic, proto.RightSee)
 		for j := range m.Topics[i].Partitions {
 			requested := &m.Topics[i].Partitions[j]
-			t.Partitions[j].Default()
 			t.Partitions[j].Partition = requested.Partition
 			l.parts = append(l.parts, offsetLookup{topic, requested.Timestamp, requested.CurrentLeaderEpoch,
 				&t.Partitions[j]})
 		}
 	}
-	s.scatter(len(l.parts), l)
+	s.scatter(len(l.parts), l, func() { s.respond(response) })
 }
 
 type listOffsetsParts struct {
-	session  *session
-	parts    []offsetLookup
-	response *kmsg.ListOffsetsResponse
+	session *session
+	parts   []offsetLookup
 
 	uncommitted bool
 }
@@ -57,11 +53,11 @@ type offsetLookup struct {
 	result    *kmsg.ListOffsetsResponseTopicPartition
 }
 
-func (l *listOffsetsParts) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
+func (l *listOffsetsParts) build(part int, q *mail.Request) *proto.Error {
 	p := &l.parts[part]
 	partition, e := l.session.partition(p.topic, p.result.Partition)
 	if e != nil {
-		return 0, e
+		return e
 	}
 	q.Kind, q.Partition, q.Uncommitted = mail.RequestListOffset, partition.ID, l.uncommitted
 	q.LeaderEpoch = expectedEpoch(partition, p.epoch)
@@ -81,10 +77,10 @@ func (l *listOffsetsParts) build(part int, q *mail.Request) (core.ShardID, *prot
 	case p.timestamp == offsetMaxTimestamp:
 		q.Lookup = mail.LookupMaxTimestamp
 	default:
-		return 0, proto.CodeInvalidRequest.Errorf("invalid timestamp %d: must be a time in milliseconds, or one of the special values -1 to -5",
+		return proto.CodeInvalidRequest.Errorf("invalid timestamp %d: must be a time in milliseconds, or one of the special values -1 to -5",
 			p.timestamp)
 	}
-	return l.session.reactor.Shard(partition.ID), nil
+	return nil
 }
 
 func (l *listOffsetsParts) done(part int, a *mail.Response, e *proto.Error) {
@@ -98,5 +94,3 @@ func (l *listOffsetsParts) done(part int, a *mail.Response, e *proto.Error) {
 		r.LeaderEpoch = reportedEpoch(&l.parts[part].topic.Partitions[r.Partition], a.LeaderEpoch)
 	}
 }
-
-func (l *listOffsetsParts) finish() kmsg.Response { return l.response }

@@ -20,12 +20,3 @@ func NewListener(c *core.Config, unreachable func(core.NodeID) bool, log *slog.L
 		NewFactory: func(r *netio.Reactor) netio.SessionFactory { return NewFactory(r, settings, log) },
 	}
 }
-
-// NewFactory returns a reactor's factory for Kafka sessions. Changes made by clients are logged to
-// log, which may be nil.
-func NewFactory(r *netio.Reactor, settings Settings, log *slog.Logger) netio.SessionFactory {
-	return newReactor(r, settings, log)
-}
-
-// Open begins a session.
-func (r *reactor) Open(c *netio.Conn) netio.Session { return newSession(r, c) }

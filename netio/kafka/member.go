@@ -25,12 +25,12 @@ func (s *session) forward(command *mail.KafkaCommand, rejected func(*proto.Error
 			response = a.Body
 		}
 	})
-	p.then(func() kmsg.Response {
+	p.next(func() {
 		if wide, ok := response.(*mail.WideJoin); ok {
 			s.streamJoin(wide)
-			return nil
+			return
 		}
-		return response.(kmsg.Response)
+		s.respond(response.(kmsg.Response))
 	})
 }
 

@@ -45,7 +45,7 @@ func (s *session) serveMetadata(m *kmsg.MetadataRequest) {
 	p := &plan{session: s}
 	p.admin(&proto.MetadataRequest{Selection: proto.TopicSelectionNames, Names: missing},
 		func(*mail.Response, *proto.Error) { s.reactor.Refresh() }) // the View shows the outcome
-	p.then(func() kmsg.Response { return s.metadataResponse(m) })
+	p.next(func() { s.respond(s.metadataResponse(m)) })
 }
 
 // metadataResponse builds the response to a Metadata request.

@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
@@ -130,19 +132,27 @@ func (s *session) offsetDelete(m *kmsg.OffsetDeleteRequest) {
 		response.Topics = append(response.Topics,
 			kmsg.OffsetDeleteResponseTopic{Topic: t.Topic, Partitions: results})
 	}
+	s.alterOffsets(m.Group, w, "a group's offsets were deleted", func(e *proto.Error) {
+		response.ErrorCode, response.Topics = groupCodeOf(e), nil
+	}).respond(response)
+}
+
+// alterOffsets returns the plan for resetting or deleting offsets, which logs message if it succeeds. If the
+// response has one error code for several partitions, it reports the first error.
+func (s *session) alterOffsets(group string, w *offsetWrites, message string, rejected func(*proto.Error)) *plan {
 	p := &plan{session: s}
-	p.group(&mail.KafkaCommand{Group: m.Group, Request: &w.GroupOffsets},
+	p.group(&mail.KafkaCommand{Group: group, Request: &w.GroupOffsets},
 		func(_ *mail.Response, e *proto.Error) {
 			if e != nil {
-				response.ErrorCode, response.Topics = groupCodeOf(e), nil
+				rejected(e)
 				return
 			}
 			for _, r := range w.results {
-				*r.code = offsetCodeOf(&w.Offsets[r.index])
+				*r.code = cmp.Or(*r.code, offsetCodeOf(&w.Offsets[r.index]))
 			}
-			s.logChange("a group's offsets were deleted", "group", m.Group)
+			s.logChange(message, "group", group)
 		})
-	p.respond(response)
+	return p
 }
 
 // textOf returns the value of a nullable string, or "" for null.

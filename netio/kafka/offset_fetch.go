@@ -72,20 +72,18 @@ func (s *session) fetchGroups(m *kmsg.OffsetFetchRequest, groups []kmsg.OffsetFe
 	p := &plan{session: s}
 	for i, g := range groups {
 		response.Groups[i].Group = g.Group
-		switch {
-		case g.Topics != nil:
+		if g.Topics == nil {
+			p.fetchAllOffsets(m.RequireStable, viewIsCurrent, &response.Groups[i])
+		} else {
 			p.fetchOffsets(g.Topics, m.RequireStable, viewIsCurrent, &response.Groups[i])
-		case viewIsCurrent:
-			p.fetchAllOffsets(m.RequireStable, &response.Groups[i])
-		default:
-			response.Groups[i].ErrorCode = int16(codeCoordinatorLoading)
 		}
 	}
-	p.then(func() kmsg.Response {
+	p.next(func() {
 		if m.Version < 8 {
-			return offsetsOfOneGroup(&response.Groups[0])
+			s.respond(offsetsOfOneGroup(&response.Groups[0]))
+			return
 		}
-		return response
+		s.respond(response)
 	})
 }
 
@@ -127,7 +125,11 @@ func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic, stable, 
 		})
 }
 
-func (p *plan) fetchAllOffsets(stable bool, group *kmsg.OffsetFetchResponseGroup) {
+func (p *plan) fetchAllOffsets(stable, viewIsCurrent bool, group *kmsg.OffsetFetchResponseGroup) {
+	if !viewIsCurrent {
+		group.ErrorCode = int16(codeCoordinatorLoading)
+		return
+	}
 	found := &mail.GroupOffsets{Op: mail.OffsetsFetchAll, Stable: stable}
 	p.group(&mail.KafkaCommand{Group: group.Group, Request: found},
 		func(_ *mail.Response, e *proto.Error) {

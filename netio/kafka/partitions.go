@@ -108,7 +108,7 @@ func (s *session) describeLogDirs(m *kmsg.DescribeLogDirsRequest) {
 		}
 	})
 	s.chargeResponse(len(p.steps) * stepBytes) // a small request can ask for all partitions
-	p.then(func() kmsg.Response {
+	p.next(func() {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
 		if s.conn.May(proto.ResourceCluster, "", access.DescribeCluster) {
 			dir.Dir = s.reactor.settings.DataDir
@@ -121,7 +121,7 @@ func (s *session) describeLogDirs(m *kmsg.DescribeLogDirsRequest) {
 				dir.Topics = append(dir.Topics, *t)
 			}
 		}
-		return &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{dir}}
+		s.respond(&kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{dir}})
 	})
 }
 

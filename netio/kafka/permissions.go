@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -29,10 +30,7 @@ func (s *session) topic(name string, permission proto.Right) authorizedTopic {
 // authorize authorizes a topic that was already looked up. topic is nil if it does not exist.
 func (s *session) authorize(name string, topic *core.Topic, permission proto.Right) authorizedTopic {
 	if topic == nil {
-		if e := s.conn.Allow(proto.ResourceTopic, name, permission); e != nil {
-			return authorizedTopic{err: e}
-		}
-		return authorizedTopic{err: errUnknownTopic}
+		return authorizedTopic{err: cmp.Or(s.conn.Allow(proto.ResourceTopic, name, permission), errUnknownTopic)}
 	}
 	if e := s.conn.AllowTopic(topic, permission); e != nil {
 		return authorizedTopic{err: e}

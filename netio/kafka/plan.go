@@ -10,9 +10,8 @@ import (
 
 // plan lists the shard requests needed for one Kafka request, with a callback for each result.
 type plan struct {
-	session  *session
-	steps    []step
-	response func() kmsg.Response
+	session *session
+	steps   []step
 }
 
 type step struct {
@@ -43,33 +42,20 @@ func (p *plan) admin(body any, done resultFunc) {
 
 // respond sends the plan's requests to the shards. Their callbacks fill in the given response, which
 // is then sent to the client.
-func (p *plan) respond(response kmsg.Response) { p.then(func() kmsg.Response { return response }) }
-
-// then sends the requests, and builds the response after the last result.
-func (p *plan) then(response func() kmsg.Response) {
-	p.response = response
-	p.session.scatter(len(p.steps), p)
-}
+func (p *plan) respond(response kmsg.Response) { p.next(func() { p.session.respond(response) }) }
 
 // next sends the requests, and calls step after the last result. step is responsible for
 // responding.
-func (p *plan) next(step func()) {
-	p.then(func() kmsg.Response {
-		step()
-		return nil
-	})
-}
+func (p *plan) next(step func()) { p.session.scatter(len(p.steps), p, step) }
 
-func (p *plan) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
+func (p *plan) build(part int, q *mail.Request) *proto.Error {
 	if p.session.rejectsForShutdown() {
-		return 0, errShuttingDown
+		return errShuttingDown
 	}
 	request := p.steps[part].request
 	request.ID, request.Received, request.Wait = q.ID, q.Received, q.Wait
 	*q = request
-	return p.session.reactor.Shard(q.Partition), nil
+	return nil
 }
 
 func (p *plan) done(part int, a *mail.Response, e *proto.Error) { p.steps[part].done(a, e) }
-
-func (p *plan) finish() kmsg.Response { return p.response() }

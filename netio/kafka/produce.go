@@ -41,11 +41,9 @@ const produceNewEpochVersion = 12
 func (s *session) parseProduce(r *reader) {
 	in := &s.in
 	h := &in.header
-	var transaction []byte
+	var transaction []byte // Kafka accepts "" for plain batches
 	if h.version >= 3 {
-		if id := r.text(h.flexible, fieldsBytesMax); len(id) > 0 { // Kafka accepts "" for plain batches
-			transaction = id
-		}
+		transaction = r.text(h.flexible, fieldsBytesMax)
 	}
 	acks, timeout := r.i16(), r.i32()
 	topics := r.length(h.flexible, 4)
@@ -58,9 +56,9 @@ func (s *session) parseProduce(r *reader) {
 	}
 	in.rejection, in.to.Transaction = nil, nil
 	switch {
-	case transaction != nil && acks != acksAll:
+	case len(transaction) > 0 && acks != acksAll:
 		in.rejection = errTransactionAcks
-	case transaction != nil:
+	case len(transaction) > 0:
 		if s.transaction == nil || s.transaction.ID != string(transaction) {
 			s.transaction = &mail.Transaction{ID: string(transaction)}
 		}
@@ -73,7 +71,7 @@ func (s *session) parseProduce(r *reader) {
 	}
 	// Shards acknowledge even with acks=0, which provides the backpressure on the producer.
 	in.exchange.noResponse = acks == acksNone
-	in.exchange.transactional = transaction != nil
+	in.exchange.transactional = len(transaction) > 0
 	in.to.Acks, in.to.Wait = proto.AcksDurable, int64(timeout)*1e6
 	if timeout <= 0 {
 		in.to.Wait = s.reactor.settings.RequestTimeout
@@ -147,11 +145,8 @@ func (s *session) parseFields(r *reader) {
 func (s *session) beginPart(number int32, size int) {
 	in := &s.in
 	in.phase, in.batchLeft, in.batchStarted, in.skipping = phaseBatch, max(size, 0), false, false
-	in.headBytes, in.to.AnySequence = 0, true
 	x := in.exchange
-	if in.to.Transaction != nil && x.version >= produceNewEpochVersion {
-		in.to.AnySequence = false
-	}
+	in.headBytes, in.to.AnySequence = 0, in.to.Transaction == nil || x.version < produceNewEpochVersion
 	in.to.Request = requestID(x.number, len(x.parts))
 	x.parts = append(x.parts, producePart{number: number, bytes: size, baseOffset: -1,
 		appendTime: -1, logStartOffset: -1})

@@ -59,7 +59,9 @@ type reactor struct {
 	stoppingSince *int64 // Reactor.Uptime; see tooLateFor
 }
 
-func newReactor(r *netio.Reactor, settings Settings, log *slog.Logger) *reactor {
+// NewFactory returns a reactor's factory for Kafka sessions. Changes made by clients are logged to
+// log, which may be nil.
+func NewFactory(r *netio.Reactor, settings Settings, log *slog.Logger) netio.SessionFactory {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return &reactor{Reactor: r, settings: settings, log: log, names: make(map[string]string),
 		logged: -logInterval, memoryWaits: make(map[*netio.Principal]*list.List)}

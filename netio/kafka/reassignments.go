@@ -174,9 +174,7 @@ func (p *plan) moveReplicas(t kmsg.AlterPartitionAssignmentsRequestTopic,
 		}
 		move := &proto.AlterClusterRequest{Action: proto.ClusterActionMoveReplicas, Topic: t.Topic,
 			Partition: uint32(requested.Partition)}
-		for _, id := range requested.Replicas {
-			move.Replicas = append(move.Replicas, uint32(id))
-		}
+		move.Replicas = core.AppendNodeIDs(nil, nodeIDs(requested.Replicas))
 		p.admin(move, func(_ *mail.Response, e *proto.Error) {
 			if r.ErrorCode, r.ErrorMessage = errorOf(e); e == nil {
 				p.session.logChange("a partition was reassigned", "topic", t.Topic, "partition",

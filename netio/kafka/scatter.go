@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -17,26 +15,25 @@ const changesInFlightMax = 2
 type parts interface {
 	// build fills in a part's shard request, or returns an error. It may be called again for the
 	// same part if the request could not be sent.
-	build(part int, q *mail.Request) (core.ShardID, *proto.Error)
+	build(part int, q *mail.Request) *proto.Error
 	// done stores a part's response or error.
 	done(part int, a *mail.Response, e *proto.Error)
-	// finish builds the response. It returns nil if it has started another step that will respond.
-	finish() kmsg.Response
 }
 
-// scatter serves an exchange with a netio.Scatter, and responds when all parts have finished.
+// scatter serves an exchange with a netio.Scatter, and calls next when all parts have finished.
 type scatter struct {
 	netio.Scatter
 	session *session
 	number  uint32 // of the exchange
 	parts   parts
+	next    func()
 }
 
 var _ call = (*scatter)(nil)
 
-// scatter starts serving the oldest exchange as count parts.
-func (s *session) scatter(count int, p parts) {
-	c := &scatter{session: s, number: s.first, parts: p}
+// scatter starts serving the oldest exchange as count parts. next is responsible for responding.
+func (s *session) scatter(count int, p parts, next func()) {
+	c := &scatter{session: s, number: s.first, parts: p, next: next}
 	c.Scatter = netio.NewScatter(count, c)
 	s.call = c
 	c.resume()
@@ -50,9 +47,7 @@ func (c *scatter) resume() {
 		s.conn.AwaitTurn()
 	case netio.ScatterDone:
 		s.call = nil
-		if response := c.parts.finish(); response != nil {
-			s.respond(response)
-		}
+		c.next()
 	}
 }
 
@@ -61,8 +56,7 @@ func (c *scatter) SendPart(part int) (bool, *proto.Error) {
 	s := c.session
 	q := mail.Request{ID: requestID(c.number, part), LeaderEpoch: -1,
 		Received: s.reactor.Now(), Wait: s.reactor.settings.RequestTimeout}
-	shard, e := c.parts.build(part, &q)
-	switch {
+	switch e := c.parts.build(part, &q); {
 	case e != nil:
 		return false, e
 	case s.responseFull(&q):
@@ -70,7 +64,7 @@ func (c *scatter) SendPart(part int) (bool, *proto.Error) {
 	case (q.Kind == mail.RequestAdmin || hasLargeResponse(&q)) && c.InFlight() >= changesInFlightMax:
 		return false, nil
 	}
-	return s.conn.TrySubmit(shard, &q), nil
+	return s.conn.TrySubmit(s.reactor.Shard(q.Partition), &q), nil
 }
 
 // PartDone implements netio.Parts.
@@ -96,10 +90,10 @@ func (c *scatter) handleResponse(shard core.ShardID, part int, a *mail.Response)
 func (c *scatter) drop() {}
 
 // admin fills in a request for the metadata shard.
-func (s *session) admin(q *mail.Request, body any) (core.ShardID, *proto.Error) {
+func (s *session) admin(q *mail.Request, body any) *proto.Error {
 	if s.rejectsForShutdown() {
-		return 0, errShuttingDown
+		return errShuttingDown
 	}
 	q.Kind, q.Partition, q.Body = mail.RequestAdmin, core.MetadataPartition, body
-	return s.reactor.Shard(core.MetadataPartition), nil
+	return nil
 }

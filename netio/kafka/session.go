@@ -70,7 +70,8 @@ type call interface {
 	drop()
 }
 
-func newSession(r *reactor, c *netio.Conn) *session {
+// Open begins a session.
+func (r *reactor) Open(c *netio.Conn) netio.Session {
 	s := &session{reactor: r, conn: c, opened: r.Uptime()}
 	s.in.batch = netio.NewIngest(c)
 	s.fetch.session = s

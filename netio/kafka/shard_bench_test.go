@@ -56,9 +56,9 @@ func newShardBench(t *testing.T, shards, partitions int, change ...func(*port.Op
 		b.links = append(b.links, &mail.Link{Requests: ring.NewSPSC[mail.Request](4096),
 			Responses: ring.NewSPSC[mail.Response](4096), Shard: noKicks{}, Reactor: b})
 	}
-	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{Clock: reactorClock{b.node.Clock, b}, Views: b.views,
+	b.reactor = NewFactory(netio.NewReactor(netio.ReactorOptions{Clock: reactorClock{b.node.Clock, b}, Views: b.views,
 		Links: b.links, Settings: netio.Settings{NodeID: 1, SendBufferMax: 8 << 20,
-			UnauthenticatedMax: 16, SlowReaderTimeout: 30e9}}), b.reactor.settings, nil)
+			UnauthenticatedMax: 16, SlowReaderTimeout: 30e9}}), b.reactor.settings, nil).(*reactor)
 	b.open()
 	return b
 }

@@ -45,11 +45,11 @@ func (s *session) shareAcknowledge(m *kmsg.ShareAcknowledgeRequest) {
 		response.Topics = append(response.Topics,
 			kmsg.ShareAcknowledgeResponseTopic{TopicID: t.TopicID, Partitions: results})
 	}
-	p.then(func() kmsg.Response {
+	p.next(func() {
 		if response.AcquisitionLockTimeoutMillis = h.lockMillis; m.ShareSessionEpoch == shareEpochClose {
 			h.close()
 		}
-		return response
+		s.respond(response)
 	})
 }
 

@@ -30,16 +30,13 @@ func (s *session) fetchShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest, vi
 			topics = append(topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic,
 				Partitions: t.Partitions})
 		}
-		switch found[i].Group = g.GroupID; {
-		case g.Topics != nil:
+		if found[i].Group = g.GroupID; g.Topics == nil {
+			p.fetchAllOffsets(false, viewIsCurrent, &found[i])
+		} else {
 			p.fetchOffsets(topics, false, false, &found[i])
-		case viewIsCurrent:
-			p.fetchAllOffsets(false, &found[i])
-		default:
-			found[i].ErrorCode = int16(codeCoordinatorLoading)
 		}
 	}
-	p.then(func() kmsg.Response {
+	p.next(func() {
 		response := &kmsg.DescribeShareGroupOffsetsResponse{}
 		for _, g := range found {
 			group := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.Group,
@@ -56,7 +53,7 @@ func (s *session) fetchShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest, vi
 			}
 			response.Groups = append(response.Groups, group)
 		}
-		return response
+		s.respond(response)
 	})
 }
 
@@ -84,7 +81,7 @@ func (s *session) alterShareOffsets(m *kmsg.AlterShareGroupOffsetsRequest) {
 		}
 		response.Topics = append(response.Topics, result)
 	}
-	s.writeShareOffsets(m.GroupID, w, func(e *proto.Error) {
+	s.alterOffsets(m.GroupID, w, "a group's offsets were changed", func(e *proto.Error) {
 		response.ErrorCode, response.ErrorMessage, response.Topics = groupCodeOf(e), &e.Text, nil
 	}).respond(response)
 }
@@ -109,26 +106,7 @@ func (s *session) deleteShareOffsets(m *kmsg.DeleteShareGroupOffsetsRequest) {
 				Offset: -1, LastEpoch: -1}, &r.ErrorCode)
 		}
 	}
-	s.writeShareOffsets(m.GroupID, w, func(e *proto.Error) {
+	s.alterOffsets(m.GroupID, w, "a group's offsets were changed", func(e *proto.Error) {
 		response.ErrorCode, response.ErrorMessage, response.Topics = groupCodeOf(e), &e.Text, nil
 	}).respond(response)
-}
-
-// writeShareOffsets returns the plan for altering or deleting offsets. If the response has one
-// error code for several partitions, it reports the first error.
-func (s *session) writeShareOffsets(group string, w *offsetWrites,
-	rejected func(*proto.Error)) *plan {
-	p := &plan{session: s}
-	p.group(&mail.KafkaCommand{Group: group, Request: &w.GroupOffsets},
-		func(_ *mail.Response, e *proto.Error) {
-			if e != nil {
-				rejected(e)
-				return
-			}
-			for _, r := range w.results {
-				*r.code = cmp.Or(*r.code, offsetCodeOf(&w.Offsets[r.index]))
-			}
-			s.logChange("a group's offsets were changed", "group", group)
-		})
-	return p
 }

@@ -79,15 +79,13 @@ func topicKey(name string) string {
 	return name
 }
 
-var kafkaKeys = func() map[string]bool {
+var knownToKafka = func() map[string]bool {
 	keys := make(map[string]bool)
 	for _, name := range core.KafkaSettingNames {
 		keys[name] = true
 	}
 	return keys
 }()
-
-func knownToKafka(name string) bool { return kafkaKeys[name] }
 
 func invalidSetting(name, value, problem string) *proto.Error {
 	return proto.CodeInvalidConfig.Errorf("%s=%s: %s", name, core.Quote(value), problem)
@@ -116,7 +114,7 @@ func storedSettings(name, value string, replicas int, level core.Level) ([]proto
 	if set && (level >= max(core.LevelSafeguards, core.TopicKeyLevel(name)) || !impliedAtLowerLevels(name, native)) {
 		entries = append(entries, proto.TopicConfig{Key: topicKey(name), Value: native})
 	}
-	if current && knownToKafka(name) && (!set || reportedValue(name, native) != value) {
+	if current && knownToKafka[name] && (!set || reportedValue(name, native) != value) {
 		entries = append(entries, proto.TopicConfig{Key: core.KafkaSettingPrefix + name, Value: value})
 	}
 	return entries, nil
@@ -174,7 +172,7 @@ func nativeValue(name, value string) (native string, set bool, problem string) {
 			value = core.TimestampType(i).String()
 		}
 	default:
-		if knownToKafka(name) {
+		if knownToKafka[name] {
 			return "", false, inactiveProblem(name, value)
 		}
 		if key.Unlimited && n == math.MaxInt64 && err == nil {

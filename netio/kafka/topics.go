@@ -21,7 +21,7 @@ func (s *session) createTopics(m *kmsg.CreateTopicsRequest) {
 		c.response.Topics[i].Topic = m.Topics[i].Topic
 		c.response.Topics[i].Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 	}
-	s.scatter(len(m.Topics), c)
+	s.scatter(len(m.Topics), c, func() { s.respond(c.response) })
 }
 
 type createTopicsParts struct {
@@ -31,10 +31,10 @@ type createTopicsParts struct {
 	settings [][]proto.TopicConfig // of each topic, as stored
 }
 
-func (c *createTopicsParts) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
+func (c *createTopicsParts) build(part int, q *mail.Request) *proto.Error {
 	requested := &c.request.Topics[part]
 	if e := c.session.conn.Allow(proto.ResourceTopic, requested.Topic, access.Create); e != nil {
-		return 0, e
+		return e
 	}
 	m := &proto.CreateTopicRequest{Name: requested.Topic, ValidateOnly: c.request.ValidateOnly,
 		TimeoutMs: uint32(max(c.request.TimeoutMillis, 0))}
@@ -44,15 +44,15 @@ func (c *createTopicsParts) build(part int, q *mail.Request) (core.ShardID, *pro
 	case len(requested.ReplicaAssignment) > 0:
 		var e *proto.Error
 		if assignment, e = c.session.topicAssignment(requested); e != nil {
-			return 0, e
+			return e
 		}
 		partitions, factor = len(assignment), len(assignment[0])
 	case requested.NumPartitions == 0 || requested.NumPartitions < -1:
-		return 0, proto.CodeInvalidPartitionCount.Errorf(
+		return proto.CodeInvalidPartitionCount.Errorf(
 			"invalid number of partitions %d: must be at least 1, or -1 for the broker's default",
 			requested.NumPartitions)
 	case requested.ReplicationFactor == 0 || requested.ReplicationFactor < -1:
-		return 0, proto.CodeInvalidReplicationFactor.Errorf(
+		return proto.CodeInvalidReplicationFactor.Errorf(
 			"invalid replication factor %d: must be at least 1, or -1 for the broker's default",
 			requested.ReplicationFactor)
 	}
@@ -61,7 +61,7 @@ func (c *createTopicsParts) build(part int, q *mail.Request) (core.ShardID, *pro
 		factor = c.session.replicasOf(&core.Topic{Replicas: c.session.reactor.settings.ReplicasDefault})
 	}
 	if len(requested.Configs) > settingsPerTopicMax {
-		return 0, errTooManySettings
+		return errTooManySettings
 	}
 	for _, config := range requested.Configs {
 		if config.Value == nil {
@@ -70,13 +70,13 @@ func (c *createTopicsParts) build(part int, q *mail.Request) (core.ShardID, *pro
 		entries, e := storedSettings(config.Name, *config.Value, factor,
 			c.session.reactor.View().Level())
 		if e != nil {
-			return 0, e
+			return e
 		}
 		m.Configs = append(m.Configs, entries...)
 	}
 	c.settings[part] = m.Configs
 	if e := c.session.conn.AllowSettings(m.Name, m.Configs); e != nil {
-		return 0, e
+		return e
 	}
 	return c.session.admin(q, withAssignment(m, assignment))
 }
@@ -110,8 +110,6 @@ func (c *createTopicsParts) done(part int, a *mail.Response, e *proto.Error) {
 	}
 }
 
-func (c *createTopicsParts) finish() kmsg.Response { return c.response }
-
 // deleteTopics handles DeleteTopics, with one part per topic.
 func (s *session) deleteTopics(m *kmsg.DeleteTopicsRequest) {
 	d := &deleteTopicsParts{session: s, timeout: m.TimeoutMillis,
@@ -123,7 +121,7 @@ func (s *session) deleteTopics(m *kmsg.DeleteTopicsRequest) {
 	for _, t := range m.Topics {
 		d.response.Topics = append(d.response.Topics, kmsg.DeleteTopicsResponseTopic{Topic: t.Topic, TopicID: t.TopicID})
 	}
-	s.scatter(len(d.response.Topics), d)
+	s.scatter(len(d.response.Topics), d, func() { s.respond(d.response) })
 }
 
 type deleteTopicsParts struct {
@@ -132,7 +130,7 @@ type deleteTopicsParts struct {
 	response *kmsg.DeleteTopicsResponse
 }
 
-func (d *deleteTopicsParts) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
+func (d *deleteTopicsParts) build(part int, q *mail.Request) *proto.Error {
 	t := &d.response.Topics[part]
 	var topic authorizedTopic
 	if t.TopicID != (core.TopicID{}) {
@@ -144,7 +142,7 @@ func (d *deleteTopicsParts) build(part int, q *mail.Request) (core.ShardID, *pro
 		topic.err = c.AllowTopic(topic.Topic, proto.RightSee) // Kafka requires Describe too
 	}
 	if e := cmp.Or(topic.err, d.session.conn.AllowDeletion(topic.Topic)); e != nil {
-		return 0, e
+		return e
 	}
 	t.Topic = &topic.Name
 	return d.session.admin(q,
@@ -162,5 +160,3 @@ func (d *deleteTopicsParts) done(part int, a *mail.Response, e *proto.Error) {
 	t.TopicID = deleted.TopicID
 	d.session.logChange("a topic was deleted", "topic", *t.Topic)
 }
-
-func (d *deleteTopicsParts) finish() kmsg.Response { return d.response }

@@ -43,11 +43,7 @@ func (s *session) describeTransactions(m *kmsg.DescribeTransactionsRequest) {
 				s.describeTransaction(&states[i], &r.Transactions[0])
 			}
 		}
-		if e := s.allowTransaction(id, proto.RightSee); e != nil {
-			done(nil, e)
-		} else {
-			p.transaction(&mail.TransactionCommand{Op: mail.TransactionDescribe, ID: id}, done)
-		}
+		p.transaction(&mail.TransactionCommand{Op: mail.TransactionDescribe, ID: id}, s.allowTransaction(id, proto.RightSee), done)
 	}
 	p.respond(&kmsg.DescribeTransactionsResponse{TransactionStates: states})
 }

@@ -25,10 +25,8 @@ func (s *session) versions(x *exchange) {
 		m.ErrorCode = int16(s.checkDestination(&q))
 	}
 	addFeatures(m, s.reactor.View().Level())
-	for i := range apis {
-		key := kmsg.NewApiVersionsResponseApiKey()
-		key.ApiKey, key.MinVersion, key.MaxVersion = int16(apis[i].api), apis[i].min, apis[i].max
-		m.ApiKeys = append(m.ApiKeys, key)
+	for _, a := range apis {
+		m.ApiKeys = append(m.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(a.api), MinVersion: a.min, MaxVersion: a.max})
 	}
 	s.respond(m)
 }
