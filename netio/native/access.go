@@ -78,9 +78,7 @@ func (s *session) describeAccess(id uint64, m *proto.DescribeAccessRequest) *pro
 	} else if s.predatesTransactions {
 		hideTransactionGrants(response.Principals)
 	}
-	s.endPending(id)
-	s.push(id, response)
-	return nil
+	return s.respond(id, response)
 }
 
 // aclPageBytes is the size at which a page of ACLs is full.

@@ -20,40 +20,6 @@ type change struct {
 	routine bool // a mirror makes it continually, so a success is logged only at the debug level
 }
 
-// topicChange describes an admin command for the log, or returns nil if it changes nothing.
-func (s *session) topicChange(m proto.Message) *change {
-	switch m := m.(type) {
-	case *proto.CreateTopicRequest:
-		if !m.ValidateOnly {
-			return &change{message: "a topic was created", attrs: topicAttrs(m.Name, m.Partitions, m.Configs, nil)}
-		}
-	case *proto.AlterTopicRequest:
-		if !m.ValidateOnly {
-			return &change{message: "a topic was altered",
-				attrs: topicAttrs(s.topicText(m.Name, m.TopicID), m.Partitions, m.Set, m.Unset)}
-		}
-	case *proto.AlterQueueRequest:
-		if !m.ValidateOnly {
-			return &change{message: "a queue group's settings were changed",
-				attrs: appendSettings([]any{"group", m.Group}, m.Set, m.Unset)}
-		}
-	case *proto.AlterClusterRequest:
-		if !m.ValidateOnly {
-			c := &change{message: "the cluster was altered", attrs: []any{"action", m.Action.String(),
-				"node", m.NodeID, "topic", m.Topic, "partition", m.Partition,
-				"replicas", m.Replicas[:min(len(m.Replicas), core.ReplicasMax)], "factor", m.Factor,
-				"feature_level", m.Level}}
-			if m.Action == proto.ClusterActionPreferRacks {
-				c.attrs = append(c.attrs, "racks", m.LeaderRacks[:min(len(m.LeaderRacks), core.RackListBytesMax)])
-			}
-			return c
-		}
-	case *proto.DeleteTopicRequest:
-		return &change{message: "a topic was deleted", attrs: []any{"topic", s.topicText(m.Name, m.TopicID)}}
-	}
-	return nil
-}
-
 // topicText returns a topic's name for the log, or its ID if the name is unknown.
 func (s *session) topicText(name string, id core.TopicID) string {
 	if name != "" {

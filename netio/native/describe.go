@@ -15,10 +15,8 @@ func (s *session) describeTopic(id uint64, m *proto.DescribeTopicRequest) *proto
 	topic, e := s.scope().Topic(m.Name, m.TopicID)
 	if e != nil && e.Code == proto.CodeUnknownTopic {
 		// Programs ask this to learn whether a topic exists, so it is not one of the client's errors.
-		s.endPending(id)
 		s.reactor.Stats.Fail(e.Code)
-		s.push(id, e)
-		return nil
+		return s.respond(id, e)
 	}
 	if e == nil && !core.IsCoordinatorTopic(topic.Name) {
 		e = s.conn.AllowUnlessDenied(proto.ResourceTopic, topic.Name, access.DescribeConfigs)
@@ -27,7 +25,7 @@ func (s *session) describeTopic(id uint64, m *proto.DescribeTopicRequest) *proto
 		return e
 	}
 	parts := &describeParts{topicParts: topicParts{s.scope(), mail.RequestDescribe, topic}}
-	if sc := s.gather(id, len(topic.Partitions), parts); sc != nil {
+	return s.gather(id, len(topic.Partitions), parts, func() {
 		parts.response = proto.DescribeTopicResponse{
 			TopicID:    topic.ID,
 			Name:       topic.Name,
@@ -35,9 +33,7 @@ func (s *session) describeTopic(id uint64, m *proto.DescribeTopicRequest) *proto
 			Partitions: make([]proto.PartitionDescription, len(topic.Partitions)),
 			Configs:    topicConfigs(topic),
 		}
-		sc.advance()
-	}
-	return nil
+	})
 }
 
 // corruptRangesMax limits the corrupt ranges listed in one response, across all partitions. Each

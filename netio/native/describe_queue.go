@@ -24,11 +24,9 @@ func (s *session) describeQueue(id uint64, m *proto.DescribeQueueRequest) *proto
 		return all.start(s, id, len(m.Items))
 	}
 	parts := &queueParts{scope: topics, request: m}
-	if sc := s.gather(id, len(m.Items), parts); sc != nil {
+	return s.gather(id, len(m.Items), parts, func() {
 		parts.response.Items = make([]proto.QueuePartition, len(m.Items))
-		sc.advance()
-	}
-	return nil
+	})
 }
 
 type queueParts struct {

@@ -18,10 +18,7 @@ func (s *session) describeReplicas(id uint64, m *proto.DescribeReplicasRequest) 
 		}
 		return !parts.response.More
 	})
-	if sc := s.gather(id, len(parts.led), parts); sc != nil {
-		sc.advance()
-	}
-	return nil
+	return s.gather(id, len(parts.led), parts, func() {})
 }
 
 type replicaParts struct {

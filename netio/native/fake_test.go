@@ -523,19 +523,19 @@ func newBench(t tb, o benchOptions) *bench {
 	if o.settings != nil {
 		o.settings(&settings)
 	}
-	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{
+	b.reactor = NewFactory(netio.NewReactor(netio.ReactorOptions{
 		Settings: netio.Settings{NodeID: settings.NodeID, SendBufferMax: settings.SendBufferMax,
 			SlowReaderTimeout: settings.SlowReaderTimeout,
 			BatchRecordsMax:   settings.BatchRecordsMax, UnauthenticatedMax: 16},
 		Clock: b.clock, Views: b.views, Links: b.links, Security: o.security,
-	}), settings, nil)
+	}), settings, nil).(*reactor)
 	b.reactor.Memory.Requests.Max, b.reactor.Memory.SmallRequests.Max = o.requestMemory, o.requestMemory
 	return b
 }
 
 // Open keeps the session for the test.
 func (b *bench) Open(c *netio.Conn) netio.Session {
-	b.opened = newSession(b.reactor, c)
+	b.opened = b.reactor.Open(c).(*session)
 	return b.opened
 }
 

@@ -187,10 +187,9 @@ func (s *session) refuse(e *proto.Error) {
 
 // requestTooLarge returns the error for a payload that is too large to buffer on the heap.
 func requestTooLarge(h *proto.FrameHeader) *proto.Error {
-	e := proto.CodeFrameTooLarge.Errorf("a payload of %d bytes is too large for %v: only PRODUCE may exceed %d bytes",
+	return netio.LimitError(proto.CodeFrameTooLarge, core.RequestBytesMax+proto.FrameHeaderBytes-4,
+		"a payload of %d bytes is too large for %v: only PRODUCE may exceed %d bytes",
 		h.PayloadBytes(), h.Command, core.RequestBytesMax)
-	e.Limit = core.RequestBytesMax + proto.FrameHeaderBytes - 4
-	return e
 }
 
 // charge counts a request against the window and records it as pending.
@@ -206,20 +205,14 @@ func (s *session) charge(h *proto.FrameHeader) bool {
 			h.RequestID))
 		return false
 	case s.inFlight.count >= s.reactor.settings.WindowRequests:
-		s.end(h.RequestID, &proto.Error{
-			Code: proto.CodeWindowExceeded,
-			Text: fmt.Sprintf("more than %d requests are in flight; wait for responses (HELLO and CREDIT announce the limit)",
-				s.reactor.settings.WindowRequests),
-			Limit: uint64(s.window.enforced),
-		})
+		s.end(h.RequestID, netio.LimitError(proto.CodeWindowExceeded, int(s.window.enforced),
+			"more than %d requests are in flight; wait for responses (HELLO and CREDIT announce the limit)",
+			s.reactor.settings.WindowRequests))
 		return false
 	case s.window.bytes > 0 && s.window.bytes+bytes > s.window.enforced:
-		s.end(h.RequestID, &proto.Error{
-			Code: proto.CodeWindowExceeded,
-			Text: fmt.Sprintf("this request (%d bytes) plus the %d bytes already in flight exceeds the window of %d bytes; wait for responses (HELLO and CREDIT announce the limit)",
-				bytes, s.window.bytes, s.window.enforced),
-			Limit: uint64(s.window.enforced),
-		})
+		s.end(h.RequestID, netio.LimitError(proto.CodeWindowExceeded, int(s.window.enforced),
+			"this request (%d bytes) plus the %d bytes already in flight exceeds the window of %d bytes; wait for responses (HELLO and CREDIT announce the limit)",
+			bytes, s.window.bytes, s.window.enforced))
 		return false
 	}
 	s.window.bytes += bytes

@@ -108,9 +108,7 @@ func (s *session) listGroups(id uint64, m *proto.ListGroupsRequest) *proto.Error
 		m.Cursor = nil
 	}
 	if topic == nil || number >= len(topic.Partitions) {
-		s.endPending(id)
-		s.push(id, &proto.ListGroupsResponse{Coverage: &proto.Coverage{}})
-		return nil
+		return s.respond(id, &proto.ListGroupsResponse{Coverage: &proto.Coverage{}})
 	}
 	if s.listing == nil {
 		s.listing = make(map[uint64]groupPage)

@@ -11,29 +11,32 @@ import (
 // clientTextBytesMax bounds the client's name and version.
 const clientTextBytesMax = 255
 
-// hello handles HELLO: it describes the broker and grants a window.
+// hello handles HELLO: it describes the broker and grants a window. An error closes the connection
+// if the HELLO is the connection's first or is malformed.
 func (s *session) hello(id uint64, p []byte) {
 	var m proto.HelloRequest
+	var e *proto.Error
 	switch err := m.Decode(p); {
 	case err != nil:
-		s.endHello(id, proto.AsError(err))
-		return
+		e = proto.AsError(err)
 	case m.Magic != proto.Magic:
-		s.endHello(id, proto.CodeMalformedRequest.Errorf("wrong magic number %#08x: expected %#08x",
-			m.Magic, uint32(proto.Magic)))
-		return
+		e = proto.CodeMalformedRequest.Errorf("wrong magic number %#08x: expected %#08x", m.Magic, uint32(proto.Magic))
 	case len(m.ClientName) > clientTextBytesMax || len(m.ClientVersion) > clientTextBytesMax:
-		s.endHello(id,
-			proto.CodeInvalidRequest.Errorf("the client name is %d bytes and its version is %d bytes; the limit for each is %d",
-				len(m.ClientName), len(m.ClientVersion), clientTextBytesMax))
+		e = proto.CodeInvalidRequest.Errorf("the client name is %d bytes and its version is %d bytes; the limit for each is %d",
+			len(m.ClientName), len(m.ClientVersion), clientTextBytesMax)
+	case s.state == stateHandshake && s.reactor.Phase() != netio.Serving:
+		e = errShuttingDown
+	}
+	if e != nil {
+		if s.state == stateHandshake || e.Code == proto.CodeMalformedRequest {
+			s.end(id, e)
+		} else {
+			s.fail(id, e)
+		}
 		return
 	}
 	r := s.reactor
 	if s.state == stateHandshake {
-		if r.Phase() != netio.Serving {
-			s.end(id, errShuttingDown)
-			return
-		}
 		s.window.granted = r.windows.acquire()
 		s.window.enforced = s.window.granted
 		r.countWindows()
@@ -72,16 +75,6 @@ func (s *session) hello(id uint64, p []byte) {
 func predates(m *proto.HelloRequest, command proto.Command) bool {
 	return len(m.Commands) > 0 &&
 		!slices.ContainsFunc(m.Commands, func(c proto.CommandRange) bool { return c.Command == command })
-}
-
-// endHello rejects a HELLO. It closes the connection if the HELLO is the connection's first or is
-// malformed. Any other rejected HELLO gets an error, and the connection stays open.
-func (s *session) endHello(id uint64, e *proto.Error) {
-	if s.state == stateHandshake || e.Code == proto.CodeMalformedRequest {
-		s.end(id, e)
-		return
-	}
-	s.fail(id, e)
 }
 
 // supportedCommands lists every command with its versions.

@@ -14,11 +14,7 @@ func (s *session) listOffsets(id uint64, m *proto.ListOffsetsRequest) *proto.Err
 		return proto.CodeInvalidRequest.Errorf("the request has %d items, but the limit is %d: split it into several requests",
 			count, scatterPartsMax)
 	}
-	if sc := s.gather(id, count, parts); sc != nil {
-		parts.response.Items = make([]proto.ListOffsetsResult, count)
-		sc.advance()
-	}
-	return nil
+	return s.gather(id, count, parts, func() { parts.response.Items = make([]proto.ListOffsetsResult, count) })
 }
 
 type offsetParts struct {

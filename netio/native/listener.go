@@ -21,12 +21,3 @@ func NewListener(c *core.Config, windowBudgetBytes int64, log *slog.Logger) neti
 		Reject:     func(e *proto.Error) []byte { return proto.AppendFrame(nil, 0, e) },
 	}
 }
-
-// NewFactory returns a reactor's factory for native sessions. Changes made by clients are logged to
-// log, which may be nil.
-func NewFactory(r *netio.Reactor, settings Settings, log *slog.Logger) netio.SessionFactory {
-	return newReactor(r, settings, log)
-}
-
-// Open begins a session.
-func (r *reactor) Open(c *netio.Conn) netio.Session { return newSession(r, c) }

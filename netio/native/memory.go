@@ -78,11 +78,9 @@ func (s *session) serve(p []byte) {
 	limit := (s.reactor.ReservationMax() - in.memory.Bytes()) / itemBytes
 	items := proto.CountItems(h.Command, p, limit)
 	if items > limit {
-		e := proto.CodeInvalidRequest.Errorf(
+		s.rejectUnread(netio.LimitError(proto.CodeInvalidRequest, limit,
 			"the request has more than %d items, which is the limit for this broker's memory: split it into several requests, or raise memory.limit",
-			limit)
-		e.Limit = uint64(limit)
-		s.rejectUnread(e)
+			limit))
 		return
 	}
 	if !s.reserve(items * itemBytes) {
@@ -147,13 +145,6 @@ func smallItems(command proto.Command, p []byte) int {
 		return 1 + len(p)/frequentItemBytes
 	}
 	return 1 + proto.CountItems(command, p, smallPayloadBytesMax)
-}
-
-// releaseSmall frees the memory of a small request that has been answered.
-func (s *session) releaseSmall(items int) {
-	if items > 0 {
-		s.reactor.Memory.SmallRequests.Shrink(&s.small, items*itemBytes)
-	}
 }
 
 // release frees the memory of a request that has been answered.

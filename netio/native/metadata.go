@@ -167,15 +167,13 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) *proto.Error
 	if page.rejected != nil {
 		return page.rejected
 	}
-	s.endPending(id)
-	s.push(id, &proto.MetadataResponse{
+	return s.respond(id, &proto.MetadataResponse{
 		MetadataEpoch: view.Epoch(),
 		ClusterID:     view.ClusterID(),
 		Brokers:       s.brokers(),
 		Topics:        page.topics,
 		Cursor:        page.cursor,
 	})
-	return nil
 }
 
 // metadataPage gathers topics until the page is full.

@@ -24,11 +24,9 @@ func (s *session) commitOffset(id uint64, p []byte) *proto.Error {
 		return e
 	}
 	parts.scope = topics
-	if sc := s.gather(id, len(parts.request.Items), parts); sc != nil {
+	return s.gather(id, len(parts.request.Items), parts, func() {
 		parts.response.Items = make([]proto.CommitOffsetResult, len(parts.request.Items))
-		sc.advance()
-	}
-	return nil
+	})
 }
 
 // offsetScope makes the checks that are common to all commands on a group's offsets.
@@ -118,11 +116,9 @@ func (s *session) fetchOffsets(id uint64, m *proto.FetchOffsetsRequest) *proto.E
 		return all.start(s, id, len(m.Items))
 	}
 	parts := &fetchOffsetParts{scope: topics, request: m}
-	if sc := s.gather(id, len(m.Items), parts); sc != nil {
+	return s.gather(id, len(m.Items), parts, func() {
 		parts.response.Items = make([]proto.FetchOffsetsResult, len(m.Items))
-		sc.advance()
-	}
-	return nil
+	})
 }
 
 type fetchOffsetParts struct {

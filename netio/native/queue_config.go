@@ -32,7 +32,5 @@ func (s *session) describeQueueConfig(id uint64, m *proto.DescribeQueueConfigReq
 		response.Configs = append(response.Configs, proto.QueueConfigEntry{Key: key.Name,
 			Value: key.Value(g.Config), Changed: changed, Doc: key.Doc})
 	}
-	s.endPending(id)
-	s.push(id, response)
-	return nil
+	return s.respond(id, response)
 }

@@ -41,7 +41,9 @@ type encodeScratch struct {
 	creditPush      proto.CreditPush
 }
 
-func newReactor(r *netio.Reactor, settings Settings, log *slog.Logger) *reactor {
+// NewFactory returns a reactor's factory for native sessions. Changes made by clients are logged to
+// log, which may be nil.
+func NewFactory(r *netio.Reactor, settings Settings, log *slog.Logger) netio.SessionFactory {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return &reactor{Reactor: r, settings: settings, log: log,
 		windows: windowBudget{total: settings.WindowBudgetBytes}}

@@ -14,8 +14,7 @@ func (s *session) describeRemote(id uint64, m *proto.DescribeRemoteRequest) *pro
 	if e := parts.selectTopics(m.Topic, m.AfterTopic, proto.RightSee); e != nil {
 		return e
 	}
-	parts.start(id)
-	return nil
+	return parts.start(id)
 }
 
 // alterRemote handles ALTER_REMOTE.
@@ -41,8 +40,7 @@ func (s *session) alterRemote(id uint64, m *proto.AlterRemoteRequest) *proto.Err
 	if resume {
 		parts.change = &change{message: "a topic was told to resume its uploads", attrs: []any{"topic", m.Topic}}
 	}
-	parts.start(id)
-	return nil
+	return parts.start(id)
 }
 
 // remoteParts sends one shard request for each selected partition that this node leads.
@@ -131,20 +129,17 @@ func (r *remoteParts) add(t *core.Topic) {
 	r.topics = append(r.topics, topic)
 }
 
-func (r *remoteParts) start(id uint64) {
+func (r *remoteParts) start(id uint64) *proto.Error {
 	count := len(r.led)
 	if r.action != nil && r.action != proto.RemoteActionResume {
 		count++ // the last part makes the node check the bucket and the metadata snapshot
 	}
-	sc := r.session.gather(id, count, r)
-	if sc == nil {
-		return
-	}
-	// The shards act even if the client disconnects, so the entry is written before they respond.
-	if r.change != nil {
-		r.session.logDone(r.change)
-	}
-	sc.advance()
+	return r.session.gather(id, count, r, func() {
+		// The shards act even if the client disconnects, so the entry is written before they respond.
+		if r.change != nil {
+			r.session.logDone(r.change)
+		}
+	})
 }
 
 func (r *remoteParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {

@@ -80,19 +80,20 @@ func (s *session) scatter(id uint64, count int, p parts) *scatter {
 	return sc
 }
 
-// gather is like scatter, but for a request that keeps the results of its parts until all have
-// arrived. If the reactor already holds too many such results, or has no memory for more, it rejects
-// the request and returns nil.
-func (s *session) gather(id uint64, count int, p parts) *scatter {
+// gather starts a scattered request that keeps the results of its parts until all have arrived. It
+// returns an error if the reactor already holds too many such results, or has no memory for more.
+// Otherwise, it first calls prepare, which may allocate the results.
+func (s *session) gather(id uint64, count int, p parts, prepare func()) *proto.Error {
 	r := s.reactor
 	if r.results > 0 && (r.results+count > scatterResultsMax || !s.reserveResults(id, count)) {
-		s.reject(id, netio.ErrOverloaded)
-		return nil
+		return netio.ErrOverloaded
 	}
 	sc := s.scatter(id, count, p)
 	sc.results = count
 	r.results += count
-	return sc
+	prepare()
+	sc.advance()
+	return nil
 }
 
 // dropScatters forgets the requests of a session that is gone.

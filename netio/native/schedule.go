@@ -35,9 +35,7 @@ func (s *session) schedule(id uint64, m proto.Message) *proto.Error {
 			also = proto.RightProduce
 		}
 		if topicID = m.TopicID; topicID == (core.TopicID{}) {
-			s.endPending(id)
-			s.push(id, &proto.ImportScheduledResponse{})
-			return nil
+			return s.respond(id, &proto.ImportScheduledResponse{})
 		}
 	case *proto.AlterScheduleRequest:
 		if topicID, timeoutMs = m.TopicID, m.TimeoutMs; !m.Remove {

@@ -81,7 +81,8 @@ type session struct {
 	serverID uint64 // last request ID that the broker used on this connection
 }
 
-func newSession(r *reactor, c *netio.Conn) *session {
+// Open begins a session.
+func (r *reactor) Open(c *netio.Conn) netio.Session {
 	return &session{reactor: r, conn: c, opened: r.Uptime(),
 		in: parser{batch: netio.NewIngest(c)}}
 }
@@ -158,6 +159,13 @@ func (s *session) OnClose() {
 	r.Memory.SmallRequests.Release(&s.small)
 }
 
+// respond ends a pending request with a response. It always returns nil, for its handler to return.
+func (s *session) respond(id uint64, m proto.Message) *proto.Error {
+	s.endPending(id)
+	s.push(id, m)
+	return nil
+}
+
 // reject ends a pending request with an error.
 func (s *session) reject(id uint64, e *proto.Error) {
 	s.endPending(id)
@@ -194,7 +202,9 @@ func (s *session) endPending(id uint64) bool {
 		if len(s.reserved) > 0 {
 			s.release(id)
 		}
-		s.releaseSmall(int(entry.items))
+		if entry.items > 0 {
+			s.reactor.Memory.SmallRequests.Shrink(&s.small, int(entry.items)*itemBytes)
+		}
 	}
 	return ok
 }

@@ -76,8 +76,8 @@ func (c *subscriptionChange) find(s *session, leases bool,
 		return invalid("request ID %d cannot identify a new subscription: it is 0 or already in use",
 			c.id)
 	case len(s.subscriptions) >= subscriptionsMax:
-		return tooManySubscriptions("the connection has reached its subscription limit; close a subscription first",
-			subscriptionsMax)
+		return netio.LimitError(proto.CodeTooManySubscriptions, subscriptionsMax,
+			"the connection has reached its subscription limit; close a subscription first")
 	case !s.conn.Reserve(&s.reactor.Memory.Subscriptions, &s.subscribed, subscriptionBytes):
 		return errNoSubscriptionMemory
 	}
@@ -99,10 +99,6 @@ func (c *subscriptionChange) find(s *session, leases bool,
 
 var errNoSubscriptionMemory = &proto.Error{Code: proto.CodeOverloaded, WaitMs: netio.ErrOverloaded.WaitMs,
 	Text: "the broker has no memory for more subscriptions: close unused ones, or raise memory.limit"}
-
-func tooManySubscriptions(text string, limit uint64) *proto.Error {
-	return &proto.Error{Code: proto.CodeTooManySubscriptions, Text: text, Limit: limit}
-}
 
 // apply performs the change, removals first.
 func (c *subscriptionChange) apply() {
@@ -141,8 +137,8 @@ func (c *subscriptionChange) build(i int, q *mail.Request) (core.ShardID, *proto
 		return 0, proto.CodeInvalidRequest.Errorf("partition %d is already subscribed; to change its offset, remove it in the same request",
 			number)
 	case len(c.sub.partitions) >= subscriptionPartitionsMax:
-		return 0, tooManySubscriptions("the subscription has reached its partition limit; remove partitions or open another subscription",
-			subscriptionPartitionsMax)
+		return 0, netio.LimitError(proto.CodeTooManySubscriptions, subscriptionPartitionsMax,
+			"the subscription has reached its partition limit; remove partitions or open another subscription")
 	}
 	q.ID, q.Partition = c.sub.key, partition.ID
 	return r.Shard(partition.ID), nil

@@ -31,11 +31,8 @@ func (v *survey[T]) start(s *session, id uint64, items int) *proto.Error {
 	if items > 0 {
 		return proto.CodeInvalidRequest.Errorf("items must be empty when all is set, but it has %d entries", items)
 	}
-	v.shards = make([]mail.Survey, s.reactor.Shards())
-	if sc := s.gather(id, len(v.shards), v); sc != nil {
-		sc.advance()
-	}
-	return nil
+	shards := s.reactor.Shards()
+	return s.gather(id, shards, v, func() { v.shards = make([]mail.Survey, shards) })
 }
 
 func (v *survey[T]) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {

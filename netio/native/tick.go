@@ -26,7 +26,9 @@ func (s *session) Tick() {
 		s.tickOpen()
 	}
 	if waiting, slow := s.conn.Slow(); slow {
-		s.end(0, slowConsumer(waiting, &s.reactor.settings))
+		s.end(0, netio.LimitError(proto.CodeSlowConsumer, s.reactor.settings.SendBufferMax,
+			"%d bytes are waiting to be sent, but the client has read nothing for %v; read faster or request less",
+			waiting, time.Duration(s.reactor.settings.SlowReaderTimeout)))
 	}
 	if s.state == stateOpen {
 		s.balanceWindow()
@@ -91,13 +93,6 @@ const frameBytesPerSecondMin = 4 << 10
 func (s *session) frameTimeout() int64 {
 	return s.reactor.settings.HandshakeTimeout +
 		s.in.frameBytes()*int64(time.Second)/frameBytesPerSecondMin
-}
-
-func slowConsumer(waiting int, settings *Settings) *proto.Error {
-	e := proto.CodeSlowConsumer.Errorf("%d bytes are waiting to be sent, but the client has read nothing for %v; read faster or request less",
-		waiting, time.Duration(settings.SlowReaderTimeout))
-	e.Limit = uint64(settings.SendBufferMax)
-	return e
 }
 
 // trim frees the memory that the session has not needed since the previous call. No budget counts it.

@@ -11,20 +11,40 @@ func (s *session) admin(id uint64, m proto.Message) *proto.Error {
 	if e := s.allowChange(m); e != nil {
 		return e
 	}
-	var timeoutMs uint32
+	var (
+		timeoutMs uint32
+		dryRun    bool
+		c         *change
+	)
 	switch m := m.(type) {
 	case *proto.CreateTopicRequest:
-		timeoutMs = m.TimeoutMs
+		timeoutMs, dryRun = m.TimeoutMs, m.ValidateOnly
+		c = &change{message: "a topic was created", attrs: topicAttrs(m.Name, m.Partitions, m.Configs, nil)}
+	case *proto.AlterTopicRequest:
+		timeoutMs, dryRun = m.TimeoutMs, m.ValidateOnly
+		c = &change{message: "a topic was altered",
+			attrs: topicAttrs(s.topicText(m.Name, m.TopicID), m.Partitions, m.Set, m.Unset)}
+	case *proto.AlterQueueRequest:
+		timeoutMs, dryRun = m.TimeoutMs, m.ValidateOnly
+		c = &change{message: "a queue group's settings were changed",
+			attrs: appendSettings([]any{"group", m.Group}, m.Set, m.Unset)}
 	case *proto.AlterClusterRequest:
-		timeoutMs = m.TimeoutMs
+		timeoutMs, dryRun = m.TimeoutMs, m.ValidateOnly
+		c = &change{message: "the cluster was altered", attrs: []any{"action", m.Action.String(),
+			"node", m.NodeID, "topic", m.Topic, "partition", m.Partition,
+			"replicas", m.Replicas[:min(len(m.Replicas), core.ReplicasMax)], "factor", m.Factor,
+			"feature_level", m.Level}}
+		if m.Action == proto.ClusterActionPreferRacks {
+			c.attrs = append(c.attrs, "racks", m.LeaderRacks[:min(len(m.LeaderRacks), core.RackListBytesMax)])
+		}
 	case *proto.DeleteTopicRequest:
 		timeoutMs = m.TimeoutMs
-	case *proto.AlterTopicRequest:
-		timeoutMs = m.TimeoutMs
-	case *proto.AlterQueueRequest:
-		timeoutMs = m.TimeoutMs
+		c = &change{message: "a topic was deleted", attrs: []any{"topic", s.topicText(m.Name, m.TopicID)}}
 	}
-	return s.forwardAdmin(id, m, timeoutMs, s.topicChange(m))
+	if dryRun {
+		c = nil
+	}
+	return s.forwardAdmin(id, m, timeoutMs, c)
 }
 
 // deleteRecords passes DELETE_RECORDS to the owner of the partition.

@@ -58,16 +58,13 @@ func (s *session) withoutTransactionsTopic(id uint64, m proto.Message, command *
 	case command.Op == mail.TransactionInit:
 		return netio.ErrOverloaded // another request is creating it
 	case command.Op == mail.TransactionList:
-		s.endPending(id)
-		s.push(id, &proto.DescribeTransactionsResponse{})
+		return s.respond(id, &proto.DescribeTransactionsResponse{})
 	case command.Op == mail.TransactionEnd && len(s.reactor.View().Brokers()) > 1:
 		// This node's metadata may be out of date. Calling the ID unknown would end the client's retries.
 		return proto.CodeNotLeader.Errorf("this node does not know the transaction's coordinator yet")
-	default:
-		return proto.CodeUnknownTransaction.Errorf("transactional ID %s does not exist",
-			core.Quote(command.ID))
 	}
-	return nil
+	return proto.CodeUnknownTransaction.Errorf("transactional ID %s does not exist",
+		core.Quote(command.ID))
 }
 
 // parseTransaction validates and authorizes a request, and converts it for the coordinator.

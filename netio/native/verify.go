@@ -12,12 +12,10 @@ func (s *session) verifyTopic(id uint64, m *proto.VerifyTopicRequest) *proto.Err
 		return e
 	}
 	parts := &verifyParts{topicParts: topicParts{s.scope(), mail.RequestVerify, topic}}
-	if sc := s.gather(id, len(topic.Partitions), parts); sc != nil {
+	return s.gather(id, len(topic.Partitions), parts, func() {
 		parts.response = proto.VerifyTopicResponse{TopicID: topic.ID, Name: topic.Name,
 			Partitions: make([]proto.VerifyPartition, len(topic.Partitions))}
-		sc.advance()
-	}
-	return nil
+	})
 }
 
 type verifyParts struct {
