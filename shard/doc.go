@@ -6,7 +6,7 @@
 //
 //	Receive   a request from a reactor
 //	Message   a request or response from another shard
-//	Complete  a finished disk operation (JobDone: a finished job)
+//	Complete  a finished disk operation (Job.Done: a finished job)
 //	Tick      the current time, for timeouts, retention and flush intervals
 //	Flush     the end of a turn: gathers writes into one journal write, sends responses
 //

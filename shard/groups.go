@@ -48,18 +48,12 @@ func (m *Machine) handleGroupMessage(r *mail.Message) {
 		p.respondConfirmed(r, func(p *partition, r *mail.Message) { p.coordinator().OffsetReset(r) })
 	case r.Kind == mail.MessageCountGroups:
 		m.groups.CountGroups(p.coordinator(), r)
-	case p.coordinator().ByName[r.Group] == nil, r.Kind == mail.MessageTakeover:
+	case r.Kind == mail.MessageTakeover:
+		p.respondConfirmed(r, func(p *partition, r *mail.Message) { p.coordinator().Takeover(r) })
+	case p.coordinator().ByName[r.Group] == nil:
 		// Confirm leadership first, because the sender deletes an unknown group's offsets.
-		p.respondConfirmed(r, findGroup)
+		p.respondConfirmed(r, func(p *partition, r *mail.Message) { p.coordinator().FindGroup(r) })
 	default:
-		findGroup(p, r)
-	}
-}
-
-func findGroup(p *partition, r *mail.Message) {
-	if r.Kind == mail.MessageTakeover {
-		p.coordinator().Takeover(r)
-	} else {
 		p.coordinator().FindGroup(r)
 	}
 }

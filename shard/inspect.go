@@ -138,16 +138,12 @@ func (p *inspector) reject(r *mail.Request, err error) {
 			mail.Keyless(keyless))
 		return
 	}
-	p.Shard.Reject(r, p.inspectError(err))
-}
-
-func (p *inspector) inspectError(err error) *proto.Error {
 	code, _ := proto.CodeOf(err)
 	text := err.Error()
 	if e, ok := errors.AsType[*proto.Error](err); ok && e.Text != "" {
 		text = e.Text // avoid repeating the code's name in the text
 	}
-	return code.Errorf("topic %s: %s", p.TopicLabel(), text)
+	p.Shard.Reject(r, code.Errorf("topic %s: %s", p.TopicLabel(), text))
 }
 
 // Run checks the batch on a worker.

@@ -108,10 +108,6 @@ func (p *partition) configured() {
 	p.Advanced(p.Log) // a lower durability may already be reached
 }
 
-func (p *partition) deletedError() *proto.Error {
-	return proto.CodeUnknownTopic.Errorf("topic %s was deleted", p.TopicLabel())
-}
-
 // retire stops serving permanently. Waiting and later requests fail with the given error.
 func (p *partition) retire(why *proto.Error) {
 	p.Retired, p.RetiredErr = true, why

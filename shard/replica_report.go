@@ -91,7 +91,12 @@ func (s *replicas) sendReport() {
 
 // handleCommands carries out the controller's orders.
 func (s *replicas) handleCommands(message *mail.Message) {
-	for _, n := range s.machine.parseReports(message) {
+	reports, err := controller.ParseReports(message.Body)
+	if err != nil {
+		s.machine.Ports.Log.Warn("received an invalid message from another node", "node", int(message.From.Node),
+			"error", err)
+	}
+	for _, n := range reports {
 		r := s.byID[n.Partition]
 		switch {
 		case n.Kind == controller.ReportTransfer && r != nil:
@@ -111,14 +116,4 @@ func (s *replicas) handleCommands(message *mail.Message) {
 			s.queueReport(r.position())
 		}
 	}
-}
-
-func (m *Machine) parseReports(message *mail.Message) []controller.Report {
-	reports, err := controller.ParseReports(message.Body)
-	if err != nil {
-		m.Ports.Log.Warn("received an invalid message from another node", "node",
-			int(message.From.Node),
-			"error", err)
-	}
-	return reports
 }

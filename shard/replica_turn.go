@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/controller"
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -67,7 +68,7 @@ func (s *replicas) delete(id core.PartitionID) {
 	}
 	if p := r.serving; p != nil {
 		r.confirmRound = 0
-		r.stopServing(p.deletedError())
+		r.stopServing(proto.CodeUnknownTopic.Errorf("topic %s was deleted", p.TopicLabel()))
 	}
 	r.remove()
 }

@@ -10,9 +10,6 @@ import (
 // Complete passes a finished disk operation to its owner.
 func (m *Machine) Complete(op *core.DiskOp) { op.Owner.Complete(op) }
 
-// JobDone passes a finished job back to its submitter.
-func (m *Machine) JobDone(job core.Job) { job.Done() }
-
 // storeTickNanos is how often a busy shard ticks the store. The store's shortest interval is a
 // millisecond.
 const storeTickNanos = 1_000_000

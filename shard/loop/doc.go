@@ -5,7 +5,7 @@
 //
 //	          requests (SPSC, one per reactor)          messages (SPSC, one per other shard)
 //	reactor ──────────────────────────> Loop <────────────────────────── Loop
-//	   ^                                 │ turn: Tick, Receive, Message, Complete, JobDone, Flush
+//	   ^                                 │ turn: Tick, Receive, Message, Complete, Job.Done, Flush
 //	   └── responses (SPSC), one kick ───┤
 //	                                     └──> DiskDriver ──> Park until a completion, a kick or a timer
 //

@@ -162,7 +162,7 @@ func (l *Loop) turn() (worked bool, err error) {
 	}
 	// Finished background jobs count as work, but don't update workedAt. The scrubber always has
 	// jobs, so the shard would otherwise never take long sleeps.
-	worked = l.workers.reap(m.JobDone) > 0 || worked
+	worked = l.workers.reap(core.Job.Done) > 0 || worked
 	// Messages from other nodes don't update workedAt either, because pings never stop. The other
 	// messages lead to disk operations, which do update it.
 	worked = l.receiveNodes() || worked
@@ -348,9 +348,6 @@ func (l *Loop) stop(deadline int64) {
 	l.stopping.Store(true)
 	l.waker.Kick()
 }
-
-// abandon ends the loop immediately, after startup has failed elsewhere.
-func (l *Loop) abandon() { l.stop(0) }
 
 // close closes the driver, on the loop's thread. It waits for in-flight operations, because the
 // kernel may still write to their memory.

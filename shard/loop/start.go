@@ -239,7 +239,7 @@ func (n *Node) launch() error {
 		n.mu.Lock() // a shard may still be starting; it will find the gates closed
 		for _, l := range n.loops {
 			if l != nil {
-				l.abandon()
+				l.stop(0) // without waiting for its work
 			}
 		}
 		n.mu.Unlock()

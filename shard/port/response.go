@@ -6,13 +6,10 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// outbox holds, in order, the responses that did not fit in a reactor's ring.
-type outbox struct{ responses core.Queue[mail.Response] }
-
-// Send sends s.Answer to a reactor, or keeps a copy until its ring has room.
+// Send sends s.Response to a reactor, or keeps a copy until its ring has room.
 func (s *Shard) Send(reactor uint8) {
 	core.Assert(int(reactor) < len(s.outboxes), "a request must identify the reactor that sent it")
-	box := &s.outboxes[reactor].responses
+	box := &s.outboxes[reactor]
 	if s.Response.Kind == mail.ResponseError || s.Response.Err != nil {
 		s.Stats.failed(s.Response.Err)
 	}
@@ -25,7 +22,7 @@ func (s *Shard) Send(reactor uint8) {
 // SendPending retries the responses and messages that did not fit in their rings.
 func (s *Shard) SendPending() {
 	for i := range s.outboxes {
-		box := &s.outboxes[i].responses
+		box := &s.outboxes[i]
 		for box.Len() > 0 && s.Ports.Out.Respond(i, box.Front()) {
 			box.Pop()
 		}
@@ -36,7 +33,7 @@ func (s *Shard) SendPending() {
 // HasPendingResponses reports whether any responses are waiting for room in a ring.
 func (s *Shard) HasPendingResponses() bool {
 	for i := range s.outboxes {
-		if s.outboxes[i].responses.Len() > 0 {
+		if s.outboxes[i].Len() > 0 {
 			return true
 		}
 	}
@@ -85,25 +82,23 @@ func (s *Shard) RejectNow(r *mail.Request, err *proto.Error) {
 	case mail.RequestLease:
 		kind = mail.ResponseLease
 	}
-	s.reject(kind, r.Reactor, r.Conn, r.ID, r.Partition, r.Received, err)
+	s.reject(kind, r.Reactor, r.Conn, r.ID, r.Partition, r.Received, err, nil)
 }
 
 // RejectWith responds to a request with an error and a body with details.
 func (s *Shard) RejectWith(r *mail.Request, err *proto.Error, body any) {
-	s.Response = mail.Response{Kind: mail.ResponseError, Conn: r.Conn, ID: r.ID, Partition: r.Partition,
-		Received: r.Received, Err: err, Offset: -1, Timestamp: -1, LeaderEpoch: -1, Body: body}
-	s.Send(r.Reactor)
+	s.reject(mail.ResponseError, r.Reactor, r.Conn, r.ID, r.Partition, r.Received, err, body)
 }
 
 // RejectByID is like RejectNow for a caller that has kept only the request's identifying fields.
 func (s *Shard) RejectByID(reactor uint8, conn mail.ConnRef, id uint64, partition core.PartitionID,
 	received int64, err *proto.Error) {
-	s.reject(mail.ResponseError, reactor, conn, id, partition, received, err)
+	s.reject(mail.ResponseError, reactor, conn, id, partition, received, err, nil)
 }
 
 func (s *Shard) reject(kind mail.ResponseKind, reactor uint8, conn mail.ConnRef, id uint64,
-	partition core.PartitionID, received int64, err *proto.Error) {
+	partition core.PartitionID, received int64, err *proto.Error, body any) {
 	s.Response = mail.Response{Kind: kind, Conn: conn, ID: id, Partition: partition,
-		Received: received, Err: err, Offset: -1, Timestamp: -1, LeaderEpoch: -1}
+		Received: received, Err: err, Offset: -1, Timestamp: -1, LeaderEpoch: -1, Body: body}
 	s.Send(reactor)
 }

@@ -1,6 +1,7 @@
 package port
 
 import (
+	"cmp"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -30,8 +31,8 @@ type Shard struct {
 	uptime   uptime
 
 	Wheel    Wheel
-	Response mail.Response // passed by reference; a Response on the stack would escape
-	outboxes []outbox      // per reactor
+	Response mail.Response               // passed by reference; a Response on the stack would escape
+	outboxes []core.Queue[mail.Response] // per reactor, the responses that did not fit in its ring
 	messages messages
 	Memory   Memory
 	Ledger   ledger.Ledger
@@ -70,17 +71,13 @@ type Shard struct {
 // Init initializes the shard. The store does not have to be started yet.
 func (s *Shard) Init(store *segment.Store, ports Ports, options Options) {
 	s.Options, s.Ports, s.store = options.withDefaults(), ports, store
-	if s.Ports.Log == nil {
-		s.Ports.Log = slog.New(slog.DiscardHandler)
-	}
-	if s.Ports.RemoteStatus == nil {
-		s.Ports.RemoteStatus = new(SharedRemoteStatus)
-	}
+	s.Ports.Log = cmp.Or(ports.Log, slog.New(slog.DiscardHandler))
+	s.Ports.RemoteStatus = cmp.Or(ports.RemoteStatus, new(SharedRemoteStatus))
 	s.Options.Metadata.NoBucket = ports.Bucket == nil
 	s.Ledger.Limit(options.StateMemory)
 	s.freeLists = make([]any, pools)
 	s.connections = make(map[connectionKey]*Connection)
-	s.outboxes = make([]outbox, max(1, s.Options.Reactors))
+	s.outboxes = make([]core.Queue[mail.Response], max(1, s.Options.Reactors))
 	s.ReadClock()
 	s.wallBase = s.store.SteadyClock().Schedule(0) / int64(time.Millisecond)
 	s.Wheel.Init(s.Now)

@@ -91,15 +91,12 @@ func (w *Wheel) Advance(now int64) {
 		}
 		// Expire may arm and disarm other timers in this slot, so restart the walk after each call.
 		// It terminates because new timers are due after tick.
-		for again := true; again; {
-			again = false
-			for t := w.slots[slot].next; t != &w.slots[slot]; t = t.next {
-				if t.due <= tick {
-					w.Disarm(t)
-					t.owner.Expire()
-					again = true
-					break
-				}
+		head := &w.slots[slot]
+		for t := head.next; t != head; t = t.next {
+			if t.due <= tick {
+				w.Disarm(t)
+				t.owner.Expire()
+				t = head
 			}
 		}
 	}

@@ -218,7 +218,7 @@ func (n *Node) Turn() bool {
 		}
 		for _, j := range jobs {
 			j.Run()
-			m.JobDone(j)
+			j.Done()
 			moved = true
 		}
 		before := n.Outs[i].Count
