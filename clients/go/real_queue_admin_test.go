@@ -37,16 +37,17 @@ func TestRealBrokerQueueSnoozeAndRetryNow(t *testing.T) {
 	waitFor := func(retrying, deliveries int) {
 		t.Helper()
 		processtest.Eventually(t, func() bool {
+			// Count the deliveries first, so that the list shows the snoozes that followed them.
 			listed, delivered := 0, 0
+			r.mu.Lock()
+			for _, n := range r.seen {
+				delivered += n
+			}
+			r.mu.Unlock()
 			for job, err := range a.RetryingJobs(within(t), "q") {
 				if listed++; err != nil || job.Attempt != 0 {
 					t.Fatalf("%+v, %v", job, err)
 				}
-			}
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			for _, n := range r.seen {
-				delivered += n
 			}
 			return listed == retrying && delivered == deliveries
 		})
