@@ -61,6 +61,19 @@ func TestAnUnreachableFollowerDelaysAStopByOneRound(t *testing.T) {
 	}
 }
 
+func TestALaterEvacuationStartsWithThePreferredRacksAgain(t *testing.T) {
+	w := newRackedWorld(t, "abc", "b,c", 2)
+	for evacuation := 1; evacuation <= 2; evacuation++ {
+		w.c.Demoted = []core.NodeID{3}
+		transfers := w.c.Step(w.now, w.m).Transfers // never delivered, so the epoch stays the same
+		if len(transfers) != 1 || transfers[0].To != 2 {
+			t.Fatalf("evacuation %d starts with %+v, want one transfer to node 2", evacuation, transfers)
+		}
+		w.c.Demoted = nil
+		w.runSteps(10)
+	}
+}
+
 func TestLeadersReturnOnlyToAHealthyNode(t *testing.T) {
 	w := newRackedWorld(t, "abc", "c", 12)
 	for range 3 {
