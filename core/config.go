@@ -310,14 +310,10 @@ func (c *Config) resolveFor(m Machine) {
 	if needed := MemoryLimitNeeded(*c); autoLimit && needed <= m.MemoryBytes/10*9 {
 		c.Memory.Limit = needed
 	}
-	if c.Remote.Memory == 0 {
-		c.Remote.Memory = max(c.Memory.Limit/remoteMemoryShare/MiB*MiB,
-			RemoteMemoryPerShardMin*Size(c.Broker.Shards))
-	}
-	if c.Producer.PartitionMax == 0 {
-		c.Producer.PartitionMax = max(partitionMaxMin,
-			c.Memory.Limit/partitionMaxShare/Size(c.Broker.Shards)/MiB*MiB)
-	}
+	c.Remote.Memory = cmp.Or(c.Remote.Memory, max(c.Memory.Limit/remoteMemoryShare/MiB*MiB,
+		RemoteMemoryPerShardMin*Size(c.Broker.Shards)))
+	c.Producer.PartitionMax = cmp.Or(c.Producer.PartitionMax, max(partitionMaxMin,
+		c.Memory.Limit/partitionMaxShare/Size(c.Broker.Shards)/MiB*MiB))
 	c.Kafka.Host = cmp.Or(c.Kafka.Host, c.Network.Host)
 	if c.Network.AdvertisedHost == "" && !hostIsWildcard(c.Network.Host) {
 		c.Network.AdvertisedHost = c.Network.Host
@@ -380,7 +376,7 @@ func (c *Config) TopicDefaults() TopicConfig {
 		TimestampAheadMax:   c.Topics.TimestampAheadMax,
 		CompressionValidate: c.Topics.ValidateCompressed,
 		Queue:               queueDefaults(c.Topics.QueueBackoff),
-		Message:             messageDefaults(),
+		Message:             MessageConfig{TTL: DurationUnlimited, DedupWindow: 2 * time.Minute},
 		Remote:              c.Remote.Topics,
 	}
 }

@@ -20,9 +20,6 @@ const (
 var anonymousAccesses = []string{"auto", "none", "view", "all"}
 
 func traceURLProblem(text string) string {
-	if !strings.HasPrefix(text, "http://") && !strings.HasPrefix(text, "https://") ||
-		!strings.Contains(text, "{trace}") {
-		return "must be an http or https URL that contains {trace}"
-	}
-	return ""
+	isHTTP := strings.HasPrefix(text, "http://") || strings.HasPrefix(text, "https://")
+	return require(isHTTP && strings.Contains(text, "{trace}"), "must be an http or https URL that contains {trace}")
 }

@@ -40,6 +40,14 @@ func (fs ConfigErrors) Error() string {
 	return strings.Join(lines, "\n")
 }
 
+// require returns "" if a setting is valid, and otherwise the formatted problem.
+func require(valid bool, format string, args ...any) (problem string) {
+	if valid {
+		return ""
+	}
+	return fmt.Sprintf(format, args...)
+}
+
 // quoteBytesMax limits how much untrusted text an error includes.
 const quoteBytesMax = 64
 

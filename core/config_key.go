@@ -92,12 +92,16 @@ func sizeRange(least, most Size) Domain {
 	return Domain{Kind: KindSize, Min: int64(least), Max: int64(most)}
 }
 
+func textOrAuto(noun string, check func(string) string) Domain {
+	return Domain{Kind: KindText, Noun: noun, Auto: true, Check: check}
+}
+
 // The domains of text values.
 var (
 	hostDomain = Domain{Kind: KindText, Noun: "host", Check: hostProblem}
 	pathDomain = Domain{Kind: KindText, Noun: "path", Check: pathProblem}
 
-	addressDomain = Domain{Kind: KindText, Noun: "HOST:PORT", Auto: true, Check: addressProblem}
+	addressDomain = textOrAuto("HOST:PORT", addressProblem)
 
 	deadLetterDomain = Domain{Kind: KindText, Noun: "topic name", Check: deadLetterProblem}
 )
@@ -107,7 +111,7 @@ var keys = append([]Key{
 	{"broker.node-id", "1", Domain{Kind: KindCount, Min: 1, Max: math.MaxInt32},
 		"ID of this node in its cluster. It is stored in the data directory and cannot change later. For StatefulSet pods, set this to `hostname`. The ID is then the number at the end of the host name plus 1, so pod mq-0 is node 1.",
 		func(c *Config) any { return &c.Broker.NodeID }},
-	{"broker.rack", "auto", Domain{Kind: KindText, Noun: "name", Auto: true, Check: rackProblem},
+	{"broker.rack", "auto", textOrAuto("name", rackProblem),
 		"Rack or availability zone of this node. Give the same name to nodes that can fail together. A partition's replicas are placed in different racks where possible. `auto` treats the node as its own rack.",
 		func(c *Config) any { return &c.Broker.Rack }},
 	{"broker.shards", "auto", Domain{Kind: KindCount, Min: 1, Max: ShardsMax, Auto: true},
@@ -136,8 +140,7 @@ var keys = append([]Key{
 	{"network.port", "9090", Domain{Kind: KindCount, Min: 0, Max: 65535},
 		"Port to listen on for clients. 0 picks a free port, which the `ready` log line reports.",
 		func(c *Config) any { return &c.Network.Port }},
-	{"network.advertised-host", "auto",
-		Domain{Kind: KindText, Noun: "host", Auto: true, Check: hostProblem},
+	{"network.advertised-host", "auto", orAuto(hostDomain),
 		"Host that clients are told to connect to. `auto` is network.host. If the broker listens on all interfaces, `auto` is the address that the client connected to. Set this when clients connect through NAT or a mapped port.",
 		func(c *Config) any { return &c.Network.AdvertisedHost }},
 	{"network.advertised-port", "auto", Domain{Kind: KindCount, Min: 1, Max: 65535, Auto: true},
@@ -175,14 +178,13 @@ var keys = append([]Key{
 		"Maximum bytes buffered for sending on one connection. While the buffer is full, the broker reads nothing more from disk for that connection.",
 		func(c *Config) any { return &c.Network.SendBufferMax }},
 
-	{"kafka.host", "auto", Domain{Kind: KindText, Noun: "host", Auto: true, Check: hostProblem},
+	{"kafka.host", "auto", orAuto(hostDomain),
 		"Address to listen on for Kafka clients. `auto` is network.host.",
 		func(c *Config) any { return &c.Kafka.Host }},
 	{"kafka.port", "9092", Domain{Kind: KindCount, Min: 0, Max: 65535, Off: true},
 		"Port to listen on for [Kafka clients](kafka.md), or `off`. If this is not set and 9092 is in use, the broker warns and starts without the Kafka listener. 0 picks a free port, which the `ready` log line reports.",
 		func(c *Config) any { return &c.Kafka.Port }},
-	{"kafka.advertised-host", "auto",
-		Domain{Kind: KindText, Noun: "host", Auto: true, Check: hostProblem},
+	{"kafka.advertised-host", "auto", orAuto(hostDomain),
 		"Host that Kafka clients are told to connect to. `auto` is network.advertised-host if that is set, and otherwise kafka.host. If the broker listens on all interfaces, `auto` is the address that the client connected to.",
 		func(c *Config) any { return &c.Kafka.AdvertisedHost }},
 	{"kafka.advertised-port", "auto", Domain{Kind: KindCount, Min: 1, Max: 65535, Auto: true},
@@ -213,12 +215,10 @@ var keys = append([]Key{
 	{"admin.anonymous", "auto", Domain{Kind: KindChoice, Choices: anonymousAccesses},
 		"What anonymous users may do in the HTTP API and the console when authentication is off. `view` is read-only and shows names and metrics, but no messages. `auto` is `all` if admin.host is a loopback address, and `view` otherwise.",
 		func(c *Config) any { return &c.Admin.Anonymous }},
-	{"admin.allowed-hosts", "auto", Domain{Kind: KindText, Noun: "list of host names", Auto: true,
-		Check: listOf(hostProblem)},
+	{"admin.allowed-hosts", "auto", textOrAuto("list of host names", listOf(hostProblem)),
 		"Comma-separated host names that clients may use to reach the HTTP API. IP addresses, `localhost` and admin.host are always allowed. `auto` allows no other names.",
 		func(c *Config) any { return &c.Admin.AllowedHosts }},
-	{"admin.trace-url", "auto", Domain{Kind: KindText, Noun: "URL", Auto: true,
-		Check: traceURLProblem},
+	{"admin.trace-url", "auto", textOrAuto("URL", traceURLProblem),
 		"URL of your tracing UI, with `{trace}` in place of the trace ID. The console uses it to link a message's `traceparent` header. `auto` shows no links.",
 		func(c *Config) any { return &c.Admin.TraceURL }},
 	{"admin.sample-interval", "10s", durationRange(time.Second, time.Hour),
@@ -228,7 +228,7 @@ var keys = append([]Key{
 	{"storage.data-dir", "./data", pathDomain,
 		"Directory where the broker stores all of its data. Each broker needs its own.",
 		func(c *Config) any { return &c.Storage.DataDir }},
-	{"storage.journal-dir", "auto", Domain{Kind: KindText, Noun: "path", Auto: true, Check: pathProblem},
+	{"storage.journal-dir", "auto", textOrAuto("path", pathProblem),
 		"Directory for the journal, usually on a drive of its own. It must exist, and each broker needs its own. `auto` keeps the journal in storage.data-dir. If you change this setting, the next startup moves the journal. Needs feature level 5.",
 		func(c *Config) any { return &c.Storage.JournalDir }},
 	{"storage.disk", "auto", Domain{Kind: KindChoice, Choices: diskChoices},
@@ -303,12 +303,10 @@ var keys = append([]Key{
 	{"cluster.advertised", "auto", addressDomain,
 		"Address that other nodes are told to connect to. `auto` is cluster.listen. If the node listens on all interfaces, `auto` is the machine's host name with the same port.",
 		func(c *Config) any { return &c.Cluster.Advertised }},
-	{"cluster.seeds", "auto", Domain{Kind: KindText, Noun: "list of HOST:PORT", Auto: true,
-		Check: listOf(addressProblem)},
+	{"cluster.seeds", "auto", textOrAuto("list of HOST:PORT", listOf(addressProblem)),
 		"Comma-separated addresses of cluster nodes. Use the same list on every node. A new node (one with an empty data directory) joins the seeds' cluster. If all seeds are new, the one with the lowest broker.node-id bootstraps a cluster. A standalone broker that already has topics bootstraps the cluster if all other seeds are new. `auto` means no seeds.",
 		func(c *Config) any { return &c.Cluster.Seeds }},
-	{"cluster.name", "auto", Domain{Kind: KindText, Noun: "name", Auto: true,
-		Check: clusterNameProblem},
+	{"cluster.name", "auto", textOrAuto("name", clusterNameProblem),
 		"Name of the cluster, such as `production`. Use the same name on every node. A new node joins only a cluster with this name, so a wrong seed address can't put it in another cluster. The name is not a secret and doesn't replace TLS. `auto` means no name.",
 		func(c *Config) any { return &c.Cluster.Name }},
 	{"cluster.clock-skew-max", "1m", durationRange(5*time.Second, Day),
@@ -413,8 +411,7 @@ var keys = append([]Key{
 		"The longest transaction timeout that a client may ask for. An open transaction holds back the consumers of its partitions.",
 		func(c *Config) any { return &c.Transactions.TimeoutMax }},
 
-	{"log.level", "info", Domain{Kind: KindChoice,
-		Choices: []string{"debug", "info", "warn", "error"}},
+	{"log.level", "info", choiceOf("debug", "info", "warn", "error"),
 		"Minimum severity to log.",
 		func(c *Config) any { return &c.Log.Level }},
 	{"log.format", "auto", Domain{Kind: KindChoice, Choices: logFormats},

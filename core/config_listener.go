@@ -67,7 +67,7 @@ func ListenerKeys(name string) []Key {
 		return Key{ListenerPrefix + name + "." + setting, initial, d, doc,
 			func(c *Config) any { return field(c.listener(name)) }}
 	}
-	host := Domain{Kind: KindText, Noun: "host", Auto: true, Check: hostProblem}
+	host := orAuto(hostDomain)
 	port := Domain{Kind: KindCount, Min: 1, Max: math.MaxUint16, Auto: true}
 	return []Key{
 		key("protocol", "pulsemq", choiceOf("pulsemq", "kafka"),

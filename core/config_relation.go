@@ -20,19 +20,15 @@ var relations = append([]Relation{
 			memoryLimitMin, memoryPerThreadMin),
 		func(c *Config) string {
 			least := minMemory(c.Broker.Shards + c.Broker.Reactors)
-			if c.Memory.Limit >= least {
-				return ""
-			}
-			return fmt.Sprintf("%s and %s need at least %v: raise it, or lower broker.shards or broker.reactors",
+			return require(c.Memory.Limit >= least,
+				"%s and %s need at least %v: raise it, or lower broker.shards or broker.reactors",
 				plural(c.Broker.Shards, "shard"), plural(c.Broker.Reactors, "reactor"), least)
 		}},
 	{"storage.tail-cache", []string{"memory.limit"},
 		"must be at most 1/3 of memory.limit.",
 		func(c *Config) string {
-			if c.Storage.TailCache <= c.Memory.Limit/tailCacheShareMax {
-				return ""
-			}
-			return fmt.Sprintf("must be at most 1/3 of memory.limit (%v): lower it, or raise memory.limit",
+			return require(c.Storage.TailCache <= c.Memory.Limit/tailCacheShareMax,
+				"must be at most 1/3 of memory.limit (%v): lower it, or raise memory.limit",
 				c.Memory.Limit)
 		}},
 	{"producer.max-batch-bytes", []string{"memory.limit", "broker.shards", "broker.reactors"},
@@ -40,20 +36,16 @@ var relations = append([]Relation{
 		func(c *Config) string {
 			slab := Size(SlabClassBytes(BatchRoomBytes + int(c.Producer.MaxBatchBytes)))
 			least := slab * Size(c.Broker.Shards*c.Broker.Reactors)
-			if slab <= SlabClassBytesMax || c.Memory.Limit >= least {
-				return ""
-			}
-			return fmt.Sprintf("with %s and %s, batches of this size need a memory.limit of at least %v, but it is %v: lower the batch size or the number of threads, or raise memory.limit",
+			return require(slab <= SlabClassBytesMax || c.Memory.Limit >= least,
+				"with %s and %s, batches of this size need a memory.limit of at least %v, but it is %v: lower the batch size or the number of threads, or raise memory.limit",
 				plural(c.Broker.Shards, "shard"), plural(c.Broker.Reactors, "reactor"), least, c.Memory.Limit)
 		}},
 	{"admin.port", []string{"admin.host", "network.port", "network.host"},
 		"must differ from network.port if both listen on the same address.",
 		func(c *Config) string {
-			if c.Admin.Port == 0 || c.Admin.Port != c.Network.Port ||
-				!hostsOverlap(c.Network.Host, c.Admin.Host) {
-				return ""
-			}
-			return "network.port already uses this port on the same address: choose another port"
+			return require(c.Admin.Port == 0 || c.Admin.Port != c.Network.Port ||
+				!hostsOverlap(c.Network.Host, c.Admin.Host),
+				"network.port already uses this port on the same address: choose another port")
 		}},
 	{"kafka.port", []string{"kafka.host", "network.port", "network.host", "admin.port",
 		"admin.host"},
@@ -71,28 +63,22 @@ var relations = append([]Relation{
 	{"network.port", []string{"network.advertised-port", "cluster.listen", "cluster.seeds"},
 		"must not be 0 on a cluster node, unless network.advertised-port is set.",
 		func(c *Config) string {
-			if !c.Cluster.Enabled() || c.Network.Port != 0 || c.Network.AdvertisedPort != 0 {
-				return ""
-			}
-			return "must not be 0 on a cluster node, which announces its port before it starts listening: choose a port"
+			return require(!c.Cluster.Enabled() || c.Network.Port != 0 || c.Network.AdvertisedPort != 0,
+				"must not be 0 on a cluster node, which announces its port before it starts listening: choose a port")
 		}},
 	{"network.max-connections-per-ip", []string{"network.max-connections"},
 		"must be at most network.max-connections, or unlimited.",
 		func(c *Config) string {
-			if c.Network.MaxConnectionsPerIP <= c.Network.MaxConnections ||
-				c.Network.MaxConnectionsPerIP == CountUnlimited {
-				return ""
-			}
-			return fmt.Sprintf("must be at most network.max-connections (%d), or unlimited",
+			return require(c.Network.MaxConnectionsPerIP <= c.Network.MaxConnections ||
+				c.Network.MaxConnectionsPerIP == CountUnlimited,
+				"must be at most network.max-connections (%d), or unlimited",
 				c.Network.MaxConnections)
 		}},
 	{"network.idle-timeout", []string{"network.keepalive"},
 		"must be at least twice network.keepalive, or healthy clients would be disconnected.",
 		func(c *Config) string {
-			if c.Network.IdleTimeout >= 2*c.Network.Keepalive {
-				return ""
-			}
-			return fmt.Sprintf("must be at least twice network.keepalive (%s), or healthy clients would be disconnected",
+			return require(c.Network.IdleTimeout >= 2*c.Network.Keepalive,
+				"must be at least twice network.keepalive (%s), or healthy clients would be disconnected",
 				FormatDuration(c.Network.Keepalive))
 		}},
 	{"storage.segment-size", []string{"producer.max-batch-bytes"},
@@ -100,28 +86,22 @@ var relations = append([]Relation{
 			segmentRoomBytes),
 		func(c *Config) string {
 			least := c.Producer.MaxBatchBytes + segmentRoomBytes
-			if c.Storage.SegmentSize >= least {
-				return ""
-			}
-			return fmt.Sprintf("a segment must fit the largest batch plus %v of headers: raise it to at least %v, or lower producer.max-batch-bytes",
+			return require(c.Storage.SegmentSize >= least,
+				"a segment must fit the largest batch plus %v of headers: raise it to at least %v, or lower producer.max-batch-bytes",
 				segmentRoomBytes, least)
 		}},
 	{"storage.journal-file-size", nil,
 		fmt.Sprintf("must be a multiple of %v.", Size(JournalGroupBytesMax)),
 		func(c *Config) string {
-			if c.Storage.JournalFileSize%JournalGroupBytesMax == 0 {
-				return ""
-			}
-			return fmt.Sprintf("must be a multiple of %v", Size(JournalGroupBytesMax))
+			return require(c.Storage.JournalFileSize%JournalGroupBytesMax == 0,
+				"must be a multiple of %v", Size(JournalGroupBytesMax))
 		}},
 	{"storage.journal-size", []string{"storage.journal-file-size"},
 		fmt.Sprintf("must be at least %d times storage.journal-file-size.", journalFilesMin),
 		func(c *Config) string {
 			least := journalFilesMin * c.Storage.JournalFileSize
-			if c.Storage.JournalSize >= least {
-				return ""
-			}
-			return fmt.Sprintf("must hold at least %d files of storage.journal-file-size (%v each): raise it to %v, or lower the file size",
+			return require(c.Storage.JournalSize >= least,
+				"must hold at least %d files of storage.journal-file-size (%v each): raise it to %v, or lower the file size",
 				journalFilesMin, c.Storage.JournalFileSize, least)
 		}},
 }, slices.Concat(remoteRelations, securityRelations)...)

@@ -61,13 +61,13 @@ var (
 )
 
 var remoteKeys = []Key{
-	{"remote.url", "auto", Domain{Kind: KindText, Noun: "URL or path", Auto: true, Check: remoteURLProblem},
+	{"remote.url", "auto", textOrAuto("URL or path", remoteURLProblem),
 		"Where tiered topics are uploaded: `s3://BUCKET/PREFIX`, or a directory. All nodes of a cluster must use the same place. On a standalone broker, `auto` is the `remote` directory inside storage.data-dir. A cluster has no default.",
 		func(c *Config) any { return &c.Remote.URL }},
-	{"remote.endpoint", "auto", Domain{Kind: KindText, Noun: "URL", Auto: true, Check: remoteEndpointProblem},
+	{"remote.endpoint", "auto", textOrAuto("URL", remoteEndpointProblem),
 		"Address of an S3-compatible server, such as `https://s3.example.com:9000`. `auto` is Amazon S3.",
 		func(c *Config) any { return &c.Remote.Endpoint }},
-	{"remote.region", "auto", Domain{Kind: KindText, Noun: "name", Auto: true, Check: textProblem},
+	{"remote.region", "auto", textOrAuto("name", textProblem),
 		"Region of the bucket, such as `eu-west-1`. `auto` asks the server. With Amazon S3, it tries AWS_REGION first.",
 		func(c *Config) any { return &c.Remote.Region }},
 	{"remote.ca", "auto", fileDomain,
@@ -110,27 +110,22 @@ var remoteRelations = []Relation{
 		fmt.Sprintf("must be at least %v for each shard.", RemoteMemoryPerShardMin),
 		func(c *Config) string {
 			least := RemoteMemoryPerShardMin * Size(c.Broker.Shards)
-			if c.Remote.Memory >= least {
-				return ""
-			}
-			return fmt.Sprintf("%d shards need at least %v: raise it, or lower broker.shards",
+			return require(c.Remote.Memory >= least,
+				"%d shards need at least %v: raise it, or lower broker.shards",
 				c.Broker.Shards, least)
 		}},
 	{"remote.endpoint", []string{"remote.url"},
 		"can be set only if remote.url begins with `s3://`.",
 		func(c *Config) string {
-			if _, _, s3 := c.Remote.S3(); s3 || c.Remote.Endpoint == "" {
-				return ""
-			}
-			return "applies only to S3: set remote.url to s3://BUCKET/PREFIX, or remove this setting"
+			_, _, s3 := c.Remote.S3()
+			return require(s3 || c.Remote.Endpoint == "",
+				"applies only to S3: set remote.url to s3://BUCKET/PREFIX, or remove this setting")
 		}},
 	{"remote.storage.enable", []string{"remote.url", "cluster.listen", "cluster.seeds"},
 		"needs remote.url on a cluster node.",
 		func(c *Config) string {
-			if !c.Remote.Topics.Enabled || c.Remote.URL != "" || !c.Cluster.Enabled() {
-				return ""
-			}
-			return "a cluster has no default bucket: set remote.url on every node"
+			return require(!c.Remote.Topics.Enabled || c.Remote.URL != "" || !c.Cluster.Enabled(),
+				"a cluster has no default bucket: set remote.url on every node")
 		}},
 }
 

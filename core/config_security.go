@@ -170,10 +170,7 @@ func IssuerURLProblem(text string) string {
 }
 
 func textProblem(text string) string {
-	if text == "" || strings.ContainsAny(text, "\x00\n") {
-		return "must be a single, non-empty line"
-	}
-	return ""
+	return require(text != "" && !strings.ContainsAny(text, "\x00\n"), "must be a single, non-empty line")
 }
 
 func requiredClaimsProblem(text string) string {
@@ -186,8 +183,8 @@ func requiredClaimsProblem(text string) string {
 }
 
 var (
-	fileDomain    = Domain{Kind: KindText, Noun: "path", Auto: true, Check: textProblem}
-	urlDomain     = Domain{Kind: KindText, Noun: "URL", Auto: true, Check: IssuerURLProblem}
+	fileDomain    = textOrAuto("path", textProblem)
+	urlDomain     = textOrAuto("URL", IssuerURLProblem)
 	loginDomain   = choiceOf("auto", "required", "none", "optional")
 	tlsModeDomain = choiceOf("required", "optional")
 	claimDomain   = Domain{Kind: KindText, Noun: "name", Check: textProblem}
@@ -237,7 +234,7 @@ var securityKeys = []Key{
 	{"oidc.issuer", "auto", urlDomain,
 		"OpenID Connect issuer whose tokens the broker accepts. It must match the tokens' iss claim. `auto` turns token authentication off.",
 		func(c *Config) any { return &c.OIDC.Issuer }},
-	{"oidc.audience", "auto", Domain{Kind: KindText, Noun: "name", Auto: true, Check: textProblem},
+	{"oidc.audience", "auto", textOrAuto("name", textProblem),
 		"Accepted audiences, separated by commas. A token's aud claim must contain one of them. `auto` means not set.",
 		func(c *Config) any { return &c.OIDC.Audience }},
 	{"oidc.audience-claim", "aud", claimDomain,
@@ -258,29 +255,26 @@ var securityKeys = []Key{
 	{"oidc.groups-claim", "groups", claimDomain,
 		"Token claim that lists the user's groups, each of which becomes group:NAME. Use dots for a nested claim, as in realm_access.roles. The claims scope and scp are split on spaces. A token can have up to 256 groups.",
 		func(c *Config) any { return &c.OIDC.GroupsClaim }},
-	{"oidc.required-claims", "auto", Domain{Kind: KindText, Noun: "list of NAME=VALUE", Auto: true,
-		Check: requiredClaimsProblem},
+	{"oidc.required-claims", "auto", textOrAuto("list of NAME=VALUE", requiredClaimsProblem),
 		"Claims that every token must have, separated by commas, as in token_use=access. An array claim must contain the given value. `auto` requires none.",
 		func(c *Config) any { return &c.OIDC.RequiredClaims }},
 	{"oidc.extra-issuers-file", "auto", fileDomain,
 		"YAML file with [more issuers](operations/identity-providers.md#several-issuers). Their principals are named token:ISSUER:NAME and group:ISSUER:NAME. The file is read at startup. `auto` means not set.",
 		func(c *Config) any { return &c.OIDC.ExtraIssuersFile }},
-	{"oidc.console-client-id", "auto", Domain{Kind: KindText, Noun: "name", Auto: true,
-		Check: textProblem},
+	{"oidc.console-client-id", "auto", textOrAuto("name", textProblem),
 		"Client ID under which the console is registered with the identity provider (oidc.issuer). Setting it enables [single sign-on](operations/identity-providers.md#single-sign-on-for-the-console). `auto` turns single sign-on off.",
 		func(c *Config) any { return &c.OIDC.ConsoleClientID }},
 	{"oidc.console-secret-file", "auto", fileDomain,
 		"File with the client secret for oidc.console-client-id. It is reread each time it is used. `auto` is for a public client, which has no secret.",
 		func(c *Config) any { return &c.OIDC.ConsoleSecretFile }},
-	{"oidc.console-scopes", "auto", Domain{Kind: KindText, Noun: "list of scopes", Auto: true,
-		Check: textProblem},
+	{"oidc.console-scopes", "auto", textOrAuto("list of scopes", textProblem),
 		"Scopes that the console requests in addition to openid, separated by spaces or commas. `auto` requests profile, email, groups and offline_access if the issuer advertises them.",
 		func(c *Config) any { return &c.OIDC.ConsoleScopes }},
 	{"oidc.console-token", "id", choiceOf("id", "access"),
 		"Whether the console authenticates with the user's ID token or access token after single sign-on. An access token must be a JWT.",
 		func(c *Config) any { return &c.OIDC.ConsoleToken }},
 
-	{"audit.dir", "auto", Domain{Kind: KindText, Noun: "path", Auto: true, Check: pathProblem},
+	{"audit.dir", "auto", textOrAuto("path", pathProblem),
 		"Directory for the audit log. `auto` is the `audit` directory inside storage.data-dir.",
 		func(c *Config) any { return &c.Audit.Dir }},
 	{"audit.file-size", "64MiB", sizeRange(64*KiB, 4*GiB),
@@ -303,10 +297,8 @@ var securityRelations = []Relation{
 	{"cluster.listen", []string{"tls.cert-file", "cluster.cert-file", "network.plaintext"},
 		"must be a loopback address if a listener uses TLS without cluster.cert-file or network.plaintext.",
 		func(c *Config) string {
-			if !c.ClientTLS() || c.Cluster.CertFile != "" || !c.NodesExposed() {
-				return ""
-			}
-			return "anyone who can reach this port could pose as a node and bypass TLS and authentication: set cluster.cert-file, or set network.plaintext=true if the network is trusted"
+			return require(!c.ClientTLS() || c.Cluster.CertFile != "" || !c.NodesExposed(),
+				"anyone who can reach this port could pose as a node and bypass TLS and authentication: set cluster.cert-file, or set network.plaintext=true if the network is trusted")
 		}},
 	needs("oidc.issuer", "oidc.audience"),
 	needs("oidc.audience", "oidc.issuer"),
@@ -319,26 +311,21 @@ var securityRelations = []Relation{
 	{"oidc.console-client-id", []string{"oidc.audience", "oidc.console-token"},
 		"must be listed in oidc.audience, unless oidc.console-token is `access`.",
 		func(c *Config) string {
-			if o := &c.OIDC; o.ConsoleClientID == "" || o.ConsoleToken == ConsoleAccessToken ||
-				ListsAudience(o.Audience, o.ConsoleClientID) {
-				return ""
-			}
-			return "ID tokens have this client ID as their audience: add it to oidc.audience, or set oidc.console-token=access"
+			o := &c.OIDC
+			return require(o.ConsoleClientID == "" || o.ConsoleToken == ConsoleAccessToken ||
+				ListsAudience(o.Audience, o.ConsoleClientID),
+				"ID tokens have this client ID as their audience: add it to oidc.audience, or set oidc.console-token=access")
 		}},
 	{"oidc.keys-file", []string{"oidc.keys-url"}, "cannot be combined with oidc.keys-url.",
 		func(c *Config) string {
-			if c.OIDC.KeysFile == "" || c.OIDC.KeysURL == "" {
-				return ""
-			}
-			return "the keys can have only one source: remove this setting or oidc.keys-url"
+			return require(c.OIDC.KeysFile == "" || c.OIDC.KeysURL == "",
+				"the keys can have only one source: remove this setting or oidc.keys-url")
 		}},
 	{"oidc.issuer", []string{"tls.cert-file", "network.host", "kafka.host", "network.plaintext"},
 		"requires TLS, a loopback address or network.plaintext, because anyone who intercepts a token can use it.",
 		func(c *Config) string {
-			if c.OIDC.Issuer == "" || c.Confidential() {
-				return ""
-			}
-			return "tokens would be sent unencrypted: set tls.cert-file, or set network.plaintext=true if something else encrypts the traffic"
+			return require(c.OIDC.Issuer == "" || c.Confidential(),
+				"tokens would be sent unencrypted: set tls.cert-file, or set network.plaintext=true if something else encrypts the traffic")
 		}},
 }
 
@@ -347,9 +334,6 @@ func needs(name, other string) Relation {
 	return Relation{name, []string{other}, "requires " + other + ".",
 		func(c *Config) string {
 			given := func(key string) bool { return load(keys[keyIndex(key)].field(c)).text != "" }
-			if given(name) && !given(other) {
-				return "set " + other + " as well, or remove this setting"
-			}
-			return ""
+			return require(!given(name) || given(other), "set %s as well, or remove this setting", other)
 		}}
 }

@@ -25,13 +25,6 @@ const (
 
 var expiredPolicies = []string{"drop", "dead-letter"}
 
-// String returns the policy as it is written in the configuration.
-func (p ExpiredPolicy) String() string { return expiredPolicies[p] }
-
-func messageDefaults() MessageConfig {
-	return MessageConfig{TTL: math.MaxInt64, DedupWindow: 2 * time.Minute}
-}
-
 // TTL is the age at which messages expire; 0 when they do not.
 func (c *TopicConfig) TTL() time.Duration {
 	if c.Message.TTL == math.MaxInt64 {

@@ -13,6 +13,3 @@ const (
 )
 
 var overloads = []string{"reject", "delay", "throttle"}
-
-// String returns the value as it is written in the configuration.
-func (o Overload) String() string { return overloads[o] }

@@ -92,9 +92,6 @@ const (
 
 var queueAttempts = []string{"durable", "relaxed"}
 
-// String returns the value as it is written in the configuration.
-func (a QueueAttempts) String() string { return queueAttempts[a] }
-
 // queueDefaults returns a topic's default queue settings.
 func queueDefaults(backoff Backoff) QueueConfig {
 	return QueueConfig{WindowMax: 10_000, AckTimeout: 30 * time.Second, DeliveriesMax: 5,

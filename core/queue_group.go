@@ -214,7 +214,7 @@ func ParseQueueGroup(name string, given map[string]string) (*QueueGroup, ConfigE
 	names := QueueGroupKeyNames()
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		at := slices.Index(names, name)
-		if at < 0 && slices.Contains(topicKeyNames(), name) {
+		if at < 0 && slices.Contains(TopicKeyNames(), name) {
 			errs = append(errs, ConfigError{Key: name,
 				Problem: "this is a topic setting, which applies to all of the topic's groups: use pulsectl topic alter"})
 			continue

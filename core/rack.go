@@ -10,10 +10,7 @@ import (
 var rackName = regexp.MustCompile(`^[A-Za-z0-9._:-]{1,63}$`)
 
 func rackProblem(name string) string {
-	if rackName.MatchString(name) {
-		return ""
-	}
-	return "a rack name must be 1 to 63 characters from A-Z a-z 0-9 . _ : -"
+	return require(rackName.MatchString(name), "a rack name must be 1 to 63 characters from A-Z a-z 0-9 . _ : -")
 }
 
 // RackListBytesMax keeps a list of racks about as short as a topic's name, next to which it is sent.
@@ -40,8 +37,5 @@ func SplitRacks(list string) []string {
 }
 
 func clusterNameProblem(name string) string {
-	if rackName.MatchString(name) {
-		return ""
-	}
-	return "a cluster name must be 1 to 63 characters from A-Z a-z 0-9 . _ : -"
+	return require(rackName.MatchString(name), "a cluster name must be 1 to 63 characters from A-Z a-z 0-9 . _ : -")
 }

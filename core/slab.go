@@ -1,6 +1,9 @@
 package core
 
-import "unsafe"
+import (
+	"math/bits"
+	"unsafe"
+)
 
 // Slab is a 4 KiB aligned block of payload memory, which the broker allocates outside the Go heap.
 // It passes from a reactor to a shard and then back to its allocator. Only the thread
@@ -121,9 +124,5 @@ func SlabClassBytes(n int) int {
 	if n > SlabClassBytesMax {
 		return (n + SlabClassBytesMax - 1) / SlabClassBytesMax * SlabClassBytesMax
 	}
-	size := SlabBytesMin
-	for size < n {
-		size <<= 1
-	}
-	return size
+	return 1 << bits.Len(uint(max(n, SlabBytesMin)-1))
 }

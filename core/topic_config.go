@@ -327,7 +327,8 @@ func (c TopicConfig) List(given map[string]string) []TopicSetting {
 	return list
 }
 
-func topicKeyNames() []string {
+// TopicKeyNames returns the names of the topic keys.
+func TopicKeyNames() []string {
 	names := make([]string, len(topicKeys))
 	for i, key := range topicKeys {
 		names[i] = key.Name
@@ -353,6 +354,6 @@ func unknownTopicKey(name string) string {
 		return "this is a queue group setting, not a topic setting: use pulsectl queue alter GROUP --config " +
 			name + "=VALUE"
 	}
-	return "unknown topic setting" + didYouMean(name, topicKeyNames(),
-		"the settings are "+strings.Join(topicKeyNames(), ", "))
+	return "unknown topic setting" + didYouMean(name, TopicKeyNames(),
+		"the settings are "+strings.Join(TopicKeyNames(), ", "))
 }

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"fmt"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -31,19 +30,15 @@ func (s *MirrorState) NeedsAttention() bool { return s.Problem != "" || s.Diverg
 func IsMirrorSetting(name string) bool { return name == "mirror" || strings.HasPrefix(name, "mirror.") }
 
 func mirrorSourceProblem(id string) string {
-	if id != "" && (len(id) != 2*len(TopicID{}) || strings.Trim(id, "0123456789abcdef") != "") {
-		return "must be empty or 32 lowercase hexadecimal digits"
-	}
-	return ""
+	return require(id == "" || len(id) == 2*len(TopicID{}) && strings.Trim(id, "0123456789abcdef") == "",
+		"must be empty or 32 lowercase hexadecimal digits")
 }
 
 func mirrorTextDomain(noun string) Domain { return boundedTextDomain(noun, mirrorTextBytesMax) }
 
 func boundedTextDomain(noun string, bytesMax int) Domain {
 	return Domain{Kind: KindText, Noun: noun, Check: func(text string) string {
-		if len(text) > bytesMax || !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {
-			return fmt.Sprintf("must be at most %d bytes of text without control characters", bytesMax)
-		}
-		return ""
+		return require(len(text) <= bytesMax && utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl),
+			"must be at most %d bytes of text without control characters", bytesMax)
 	}}
 }
