@@ -100,11 +100,9 @@ func (r *Replicator) ReadDone(id ReadID, frames []byte, slab *core.Slab) {
 	switch {
 	case id.peer != nil:
 		if p.Promise == (Promise{Epoch: id.epoch, Leader: id.peer.Node}) {
-			m := &id.peer.responses
 			before := Position{p.log.TermAt(id.from - 1), id.from - 1}
-			m.add(messageTail, append(appendLogRange(m.body, logRange{p.id, id.epoch, before}),
+			r.respond(id.peer, messageTail, append(appendLogRange(id.peer.responses.body, logRange{p.id, id.epoch, before}),
 				frames...))
-			r.queueFlush(id.peer)
 		}
 	case id.session != id.node.session:
 	case int(id.followerIndex) >= len(p.followers) || p.followers[id.followerIndex].stream != id.stream:

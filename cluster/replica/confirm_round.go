@@ -51,26 +51,19 @@ func (r *Replicator) startConfirmRounds() {
 // requestConfirmation sends one replica the confirmation request. It is repeated on each new link.
 func (r *Replicator) requestConfirmation(p *partition, f *follower) {
 	if p.confirmState == confirmSent && f.peer != nil {
-		m := &f.peer.outbox
-		m.add(messageConfirm, appendConfirm(m.body, confirm{p.id, p.Promise.Epoch, p.confirmRound}))
-		r.queueFlush(f.peer)
+		r.send(f.peer, messageConfirm, appendConfirm(f.peer.outbox.body, confirm{p.id, p.Promise.Epoch, p.confirmRound}))
 	}
 }
 
 // handleConfirmRequest confirms a leader, unless this replica has promised a later epoch.
 func (r *Replicator) handleConfirmRequest(c *peer, q confirm) {
 	if s, known := r.slots[q.partition]; known && r.partitions[s].MayConfirm(q.epoch) {
-		c.responses.add(messageConfirmed, appendConfirm(c.responses.body, q))
-		r.queueFlush(c)
+		r.respond(c, messageConfirmed, appendConfirm(c.responses.body, q))
 	}
 }
 
 func (r *Replicator) handleConfirmation(from core.NodeID, q confirm) {
-	s, known := r.slots[q.partition]
-	if !known {
-		return
-	}
-	if p := &r.partitions[s]; p.confirmState == confirmSent && p.confirmRound == q.round {
+	if s, p := r.find(q.partition); p != nil && p.confirmState == confirmSent && p.confirmRound == q.round {
 		p.Confirmed(from, q.epoch)
 		r.markDirty(s, p)
 	}

@@ -20,9 +20,7 @@ func (r *Replicator) requestPromise(p *partition, f *follower) {
 		return
 	}
 	f.peer = r.peer(link.Address{Node: f.node, Shard: core.ShardOf(p.id, n.shards)})
-	m := &f.peer.outbox
-	m.add(messagePromiseRequest, appendPromiseRequest(m.body, promiseRequest{p.id, p.Promise.Epoch}))
-	r.queueFlush(f.peer)
+	r.send(f.peer, messagePromiseRequest, appendPromiseRequest(f.peer.outbox.body, promiseRequest{p.id, p.Promise.Epoch}))
 }
 
 // reportPosition sends a leader this replica's promise and log end.
@@ -39,20 +37,18 @@ func (r *Replicator) reportPosition(c *peer, p *partition, flags uint8) {
 }
 
 func (r *Replicator) sendResponse(c *peer, a *response) {
-	c.responses.add(messageResponse, appendResponse(c.responses.body, a))
-	r.queueFlush(c)
+	r.respond(c, messageResponse, appendResponse(c.responses.body, a))
 }
 
 // handlePromiseRequest promises an epoch to its leader, unless that conflicts with an existing
 // promise.
 func (r *Replicator) handlePromiseRequest(c *peer, a promiseRequest) {
-	s, known := r.slots[a.partition]
-	if !known {
+	s, p := r.find(a.partition)
+	if p == nil {
 		r.sendResponse(c, &response{partition: a.partition, epoch: a.epoch, flags: responseRetry})
 		r.reportUnopened(c, a)
 		return
 	}
-	p := &r.partitions[s]
 	before := p.Promise
 	if _, ok := p.Fence(a.epoch, c.Node, p.log); !ok {
 		r.reportPosition(c, p, responseFenced)
@@ -162,19 +158,14 @@ func (r *Replicator) requestTail(p *partition, f *follower) {
 	}
 	p.fetchingTail = true
 	before := Position{p.log.TermAt(f.commonIndex), f.commonIndex}
-	f.peer.outbox.add(messageTailRequest, appendLogRange(f.peer.outbox.body,
+	r.send(f.peer, messageTailRequest, appendLogRange(f.peer.outbox.body,
 		logRange{p.id, p.Promise.Epoch, before}))
-	r.queueFlush(f.peer)
 }
 
 // handleTailRequest reads the entries that a leader lacks before it opens its epoch.
 func (r *Replicator) handleTailRequest(c *peer, want logRange) {
-	s, known := r.slots[want.partition]
-	if !known {
-		return
-	}
-	p := &r.partitions[s]
-	if p.Promise != (Promise{Epoch: want.epoch, Leader: c.Node}) ||
+	s, p := r.find(want.partition)
+	if p == nil || p.Promise != (Promise{Epoch: want.epoch, Leader: c.Node}) ||
 		!has(p.log, want.prev) {
 		return // the leader will ask for this replica's position again
 	}

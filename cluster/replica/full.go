@@ -44,8 +44,7 @@ func (r *Replicator) announceFull() {
 		for shard := range n.shards {
 			c := r.peer(link.Address{Node: n.id, Shard: core.ShardID(shard)})
 			if len(c.outbox.body) < messageBytes { // a link without credit must not pile them up
-				c.outbox.add(messageDiskFull, appendLogRange(c.outbox.body, report))
-				r.queueFlush(c)
+				r.send(c, messageDiskFull, appendLogRange(c.outbox.body, report))
 			}
 		}
 	}
@@ -54,9 +53,8 @@ func (r *Replicator) announceFull() {
 // reportFull tells a leader which entry this follower has no room for, if its disk is full.
 func (r *Replicator) reportFull(c *peer, p *partition, index core.Index) {
 	if r.diskFull() {
-		c.responses.add(messageDiskFull,
+		r.respond(c, messageDiskFull,
 			appendLogRange(c.responses.body, logRange{p.id, p.Promise.Epoch, Position{Index: index}}))
-		r.queueFlush(c)
 	}
 }
 
@@ -116,12 +114,8 @@ func (r *Replicator) handleRemoteEnd(c *peer, end logStart) {
 // fullFollower returns the log that a leader's response to messageDiskFull is for, or nil if the
 // response no longer applies.
 func (r *Replicator) fullFollower(c *peer, m logStart) *Replicated {
-	s, known := r.slots[m.partition]
-	if !known || !r.diskFull() {
-		return nil
-	}
-	p := &r.partitions[s]
-	if p.Promise != (Promise{Epoch: m.epoch, Leader: c.Node}) || p.setAsideIn != 0 {
+	_, p := r.find(m.partition)
+	if p == nil || !r.diskFull() || p.Promise != (Promise{Epoch: m.epoch, Leader: c.Node}) || p.setAsideIn != 0 {
 		return nil
 	}
 	return p.stored

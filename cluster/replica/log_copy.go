@@ -61,12 +61,8 @@ type receivedPiece struct {
 // handleCopyOffer handles a leader's instruction to copy its whole log. The leader sends this when
 // it cannot supply the entries that follow the last one that this replica reported.
 func (r *Replicator) handleCopyOffer(c *peer, o logRange) {
-	s, known := r.slots[o.partition]
-	if !known {
-		return
-	}
-	switch p := &r.partitions[s]; {
-	case p.Promise != (Promise{Epoch: o.epoch, Leader: c.Node}):
+	switch s, p := r.find(o.partition); {
+	case p == nil || p.Promise != (Promise{Epoch: o.epoch, Leader: c.Node}):
 	case o.prev != p.log.Last():
 		p.leader = leaderRef{c, true}
 		r.markDirty(s, p)

@@ -69,9 +69,7 @@ func (r *Replicator) offerCopy(s Slot, p *partition, followerIndex int) {
 	if !r.sendCommonPosition(s, p, followerIndex) {
 		return
 	}
-	m := &f.peer.outbox
-	m.add(messageCopyOffer, appendLogRange(m.body, logRange{p.id, p.Promise.Epoch, f.last}))
-	r.queueFlush(f.peer)
+	r.send(f.peer, messageCopyOffer, appendLogRange(f.peer.outbox.body, logRange{p.id, p.Promise.Epoch, f.last}))
 }
 
 // sendCommonPosition tells a follower how far its log matches the leader's. The follower can then
@@ -156,8 +154,7 @@ func (r *Replicator) readPiece(s *copySource, charged int) {
 		piece.StateLost = r.SelfRepair && !l.removed && l.mayRegainState()
 		piece.KeepPausing = r.SelfRepair && s.unneeded && s.round.Pinned()
 		r.refund(charged, len(piece.Frames))
-		c.outbox.add(messagePiece, piece.Append(appendPieceRequest(c.outbox.body, w)))
-		r.queueFlush(c)
+		r.send(c, messagePiece, piece.Append(appendPieceRequest(c.outbox.body, w)))
 		if current && len(piece.Frames) > 0 && piece.State == nil {
 			s.next, s.hasNext = piece.Next, true
 			r.continueCopy(s)

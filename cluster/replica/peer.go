@@ -86,6 +86,18 @@ func (r *Replicator) queueFlush(c *peer) {
 	}
 }
 
+// send queues an item for the next Flush. The caller appends it to c.outbox.body, and passes the result.
+func (r *Replicator) send(c *peer, kind link.MessageKind, body []byte) {
+	c.outbox.add(kind, body)
+	r.queueFlush(c)
+}
+
+// respond is like send, for c.responses.
+func (r *Replicator) respond(c *peer, kind link.MessageKind, body []byte) {
+	c.responses.add(kind, body)
+	r.queueFlush(c)
+}
+
 // flushPeer sends a peer's buffered output and reports whether all of it was sent.
 func (r *Replicator) flushPeer(c *peer) bool {
 	for i := range c.batches {

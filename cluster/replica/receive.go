@@ -78,13 +78,19 @@ func each[T any](body []byte, parse func([]byte) (T, []byte, error), handle func
 	return nil
 }
 
+// find returns a partition, or nil if this shard has no replica of it.
+func (r *Replicator) find(id core.PartitionID) (Slot, *partition) {
+	if s, known := r.slots[id]; known {
+		return s, &r.partitions[s]
+	}
+	return 0, nil
+}
+
 // findFollower returns a partition and the index of a node among its followers. The index is -1 if
 // the partition is unknown or the node is not its follower.
 func (r *Replicator) findFollower(id core.PartitionID, node core.NodeID) (Slot, *partition, int) {
-	s, known := r.slots[id]
-	if !known {
-		return 0, nil, -1
+	if s, p := r.find(id); p != nil {
+		return s, p, p.followerIndex(node)
 	}
-	p := &r.partitions[s]
-	return s, p, p.followerIndex(node)
+	return 0, nil, -1
 }

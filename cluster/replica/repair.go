@@ -51,9 +51,8 @@ func (r *Replicator) reportCorruption(p *partition) {
 	}
 	if all := p.stored.corruptRanges(); len(all) > 0 {
 		offset := all[r.ticks/ticksPerCheck%len(all)].Start
-		c.responses.add(messageCorrupt,
+		r.respond(c, messageCorrupt,
 			appendCorruptionReport(c.responses.body, corruptionReport{p.id, offset}))
-		r.queueFlush(c)
 	}
 }
 
@@ -71,16 +70,14 @@ func (r *Replicator) handleCorruption(c *peer, d corruptionReport) {
 	if p.stored.mayRepair(c.Node) && !slices.ContainsFunc(p.stored.corruptRanges(), func(own segment.CorruptRange) bool {
 		return own.Start <= d.offset && d.offset < own.Next
 	}) {
-		c.outbox.add(messageIntact, appendCorruptionReport(c.outbox.body, d))
-		r.queueFlush(c)
+		r.send(c, messageIntact, appendCorruptionReport(c.outbox.body, d))
 	}
 }
 
 // handleIntact handles the leader's response that it has the records that are corrupt here. It
 // starts the repair if the disk has room for it.
 func (r *Replicator) handleIntact(c *peer, d corruptionReport) {
-	if s, known := r.slots[d.partition]; known {
-		p := &r.partitions[s]
+	if _, p := r.find(d.partition); p != nil {
 		if l := p.stored; l != nil && len(l.corruptRanges()) > 0 && r.now >= l.repairAt &&
 			l.store.HasRoomForRepair(l.log) {
 			r.queueCopy(p, c, true)

@@ -17,8 +17,7 @@ func (r *Replicator) AwaitReplacement(id core.PartitionID, replace func(leader c
 // reportUnopened asks a leader whether a replica may start over, if it waits for that.
 func (r *Replicator) reportUnopened(c *peer, a promiseRequest) {
 	if r.SelfRepair && r.unopened[a.partition] != nil {
-		c.responses.add(messageUnopened, appendPromiseRequest(c.responses.body, a))
-		r.queueFlush(c)
+		r.respond(c, messageUnopened, appendPromiseRequest(c.responses.body, a))
 	}
 }
 
@@ -30,8 +29,7 @@ func (r *Replicator) handleUnopened(c *peer, a promiseRequest) {
 	}
 	p.followers[at].unopened = true
 	if p.hasAllCommitted() {
-		c.outbox.add(messageReplace, appendPromiseRequest(c.outbox.body, a))
-		r.queueFlush(c)
+		r.send(c, messageReplace, appendPromiseRequest(c.outbox.body, a))
 	}
 }
 
