@@ -7,6 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -89,18 +90,8 @@ func ACLText(a *ACL) string {
 // CompareACLs orders ACLs by principal, and then by resource.
 func CompareACLs(a, b ACL) int {
 	return cmp.Or(strings.Compare(a.Principal, b.Principal), cmp.Compare(a.Resource, b.Resource),
-		strings.Compare(a.Name, b.Name), compareBools(a.Prefix, b.Prefix), cmp.Compare(a.Operation, b.Operation),
-		strings.Compare(a.Host, b.Host), compareBools(a.Deny, b.Deny))
-}
-
-func compareBools(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return 1
-	}
-	return -1
+		strings.Compare(a.Name, b.Name), core.CompareBools(a.Prefix, b.Prefix), cmp.Compare(a.Operation, b.Operation),
+		strings.Compare(a.Host, b.Host), core.CompareBools(a.Deny, b.Deny))
 }
 
 // ACLAffects reports whether an ACL allows or denies a permission, or a part of it. It ignores the

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // aclSet is an immutable set of ACLs. A change copies only the buckets that it touches.
@@ -32,7 +34,7 @@ func keyOf(a *ACL) bucketKey { return bucketKey{PrincipalOf(a.Principal), a.Host
 
 func (k bucketKey) compare(other bucketKey) int {
 	return cmp.Or(strings.Compare(k.principal, other.principal), strings.Compare(k.host, other.host),
-		compareBools(k.deny, other.deny))
+		core.CompareBools(k.deny, other.deny))
 }
 
 // aclBucket holds the ACLs with one key.

@@ -214,22 +214,12 @@ func (c *Controller) compare(now int64, m *cluster.Metadata, id core.PartitionID
 		return logs
 	}
 	return cmp.Or(
-		-compareBools(c.nodes[a.Node].Ineligible, c.nodes[b.Node].Ineligible),
-		-compareBools(c.avoidsLeadership(a.Node, now), c.avoidsLeadership(b.Node, now)),
-		-compareBools(a.Suspect, b.Suspect),
+		-core.CompareBools(c.nodes[a.Node].Ineligible, c.nodes[b.Node].Ineligible),
+		-core.CompareBools(c.avoidsLeadership(a.Node, now), c.avoidsLeadership(b.Node, now)),
+		-core.CompareBools(a.Suspect, b.Suspect),
 		logs,
-		compareBools(m.InLeaderRacks(id, a.Node), m.InLeaderRacks(id, b.Node)),
+		core.CompareBools(m.InLeaderRacks(id, a.Node), m.InLeaderRacks(id, b.Node)),
 		cmp.Compare(leads[b.Node], leads[a.Node]),
 		cmp.Compare(b.Node, a.Node),
 	)
-}
-
-func compareBools(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return 1
-	}
-	return -1
 }

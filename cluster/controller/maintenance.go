@@ -93,8 +93,8 @@ func isCurrentEpoch(a *cluster.LeaderAssignment, epoch core.LeaderEpoch) bool {
 func (c *Controller) pickTransferee(now int64, m *cluster.Metadata, next *cluster.LeaderAssignment,
 	current []core.NodeID) (best core.NodeID) {
 	better := func(a, b core.NodeID) bool {
-		return cmp.Or(-compareBools(c.avoidsLeadership(a, now), c.avoidsLeadership(b, now)),
-			compareBools(slices.Contains(current, a), slices.Contains(current, b)), m.Node(b).Leaders-m.Node(a).Leaders) > 0
+		return cmp.Or(-core.CompareBools(c.avoidsLeadership(a, now), c.avoidsLeadership(b, now)),
+			core.CompareBools(slices.Contains(current, a), slices.Contains(current, b)), m.Node(b).Leaders-m.Node(a).Leaders) > 0
 	}
 	for _, id := range next.Voters {
 		if id != next.Leader && !m.Node(id).Draining && c.fit(id, now) && c.canLead(id, next, now) &&

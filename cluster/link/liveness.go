@@ -24,9 +24,6 @@ type neighbor struct {
 	hearsUs   bool     // according to its last ping
 }
 
-// NewLiveness returns a Liveness that has not heard any node.
-func NewLiveness(own core.NodeID) *Liveness { return &Liveness{own: own} }
-
 // find returns a node's index in the list, or its insertion point.
 func (l *Liveness) find(node core.NodeID) (int, bool) {
 	return slices.BinarySearchFunc(l.nodes, node, func(n neighbor, id core.NodeID) int {

@@ -32,7 +32,7 @@ type Peers struct {
 
 // NewPeers returns a Peers with no connections.
 func NewPeers(self Self, owner Owner) *Peers {
-	return &Peers{Owner: owner, Self: self, Liveness: NewLiveness(self.Hello.Node)}
+	return &Peers{Owner: owner, Self: self, Liveness: &Liveness{own: self.Hello.Node}}
 }
 
 // Add creates a link from a shard to a node. Node 0 means any node at the dialed address.
@@ -170,19 +170,13 @@ func (p *Peers) Closed(s *Session, err error) {
 // retransmission backoff would make them recover later than new ones.
 func (p *Peers) CloseSilent(node core.NodeID) {
 	text := fmt.Sprintf("node %d and node %d cannot reach each other", p.Self.Hello.Node, node)
-	for _, other := range p.accepted {
-		other.closeWith(node, text)
-	}
+	sessions := slices.Clone(p.accepted)
 	for _, l := range p.links {
-		if l.session != nil {
-			l.session.closeWith(node, text)
-		}
+		sessions = append(sessions, l.session)
 	}
-}
-
-// closeWith closes an open connection with a node that is silent.
-func (s *Session) closeWith(node core.NodeID, text string) {
-	if s.Open() && s.peer.Node == node {
-		s.Close(&Rejection{Reason: ReasonTimeout, Text: text})
+	for _, s := range sessions {
+		if s != nil && s.Open() && s.peer.Node == node {
+			s.Close(&Rejection{Reason: ReasonTimeout, Text: text})
+		}
 	}
 }
