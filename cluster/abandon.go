@@ -50,8 +50,7 @@ func (m *Metadata) planAbandon(nodes []uint32, rules Rules) ([]Command, []Move, 
 	p := m.planner(rules.Conditions())
 	p.topics(func(t *core.Topic) {
 		for i := 0; i < len(t.Partitions) && err == nil; i++ {
-			err = p.abandon(Move{Topic: t, Number: core.PartitionNumber(i),
-				LeaderAssignment: m.leaderAssignment(&t.Partitions[i])}, lost)
+			err = p.abandon(p.newMove(t, i), lost)
 		}
 	})
 	if err != nil {

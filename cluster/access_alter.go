@@ -76,7 +76,7 @@ func (m *Metadata) accessAlter(c *AccessAlter) *proto.Error {
 }
 
 // Access returns the view's policy, for access.Of.
-func (v *view) Access() *access.Policy { return v.access }
+func (v *view) Access() *access.Policy { return v.state.access }
 
 // otherTopic returns how an error message should refer to a topic that the request did not name. If
 // the cluster has an access policy, the name is hidden, because the client might not have

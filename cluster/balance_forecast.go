@@ -10,7 +10,7 @@ import (
 // forecastRoundsMax limits the work of a dry run, because each round visits all partitions.
 const forecastRoundsMax = 12
 
-// Forecast is like Preview, but for a command that starts balancing, it lists the net moves of all rounds.
+// Forecast is like Preview, but for BalanceSet and LeaderRacksSet, it lists the net moves of all rounds.
 func (m *Metadata) Forecast(command Command, c Conditions) Outlook {
 	switch command.(type) {
 	case *BalanceSet, *LeaderRacksSet:

@@ -244,10 +244,7 @@ func (c *TopicDelete) decode(r *reader)       { c.Topic = r.id() }
 
 func (c *TopicAlter) append(b []byte) []byte {
 	b = appendSettings(append(b, c.Topic[:]...), c.Set)
-	b = binary.BigEndian.AppendUint32(b, uint32(len(c.Unset)))
-	for _, key := range c.Unset {
-		b = appendText(b, key)
-	}
+	b = appendList(b, c.Unset, appendText)
 	b = binary.BigEndian.AppendUint32(b, c.Partitions)
 	b = binary.BigEndian.AppendUint32(b, uint32(c.Leader))
 	return c.Placement.append(b)
@@ -287,12 +284,17 @@ func appendText(b []byte, text string) []byte {
 	return append(binary.BigEndian.AppendUint32(b, uint32(len(text))), text...)
 }
 
-func appendSettings(b []byte, settings []Setting) []byte {
-	b = binary.BigEndian.AppendUint32(b, uint32(len(settings)))
-	for _, s := range settings {
-		b = appendText(appendText(b, s.Key), s.Value)
+// appendList appends the number of items as a u32, and then each item.
+func appendList[T any](b []byte, items []T, appendItem func([]byte, T) []byte) []byte {
+	b = binary.BigEndian.AppendUint32(b, uint32(len(items)))
+	for _, item := range items {
+		b = appendItem(b, item)
 	}
 	return b
+}
+
+func appendSettings(b []byte, settings []Setting) []byte {
+	return appendList(b, settings, func(b []byte, s Setting) []byte { return appendText(appendText(b, s.Key), s.Value) })
 }
 
 // reader adds the field types of commands and snapshots to core.Decoder.

@@ -54,10 +54,7 @@ func (m *Metadata) PlanTransactions(id core.TopicID, rules Rules) (*TopicCreate,
 // segments are deleted as soon as a state snapshot covers them.
 func (m *Metadata) planCoordinatorTopic(name string, partitions uint32, id core.TopicID,
 	rules Rules) (*TopicCreate, *proto.Error) {
-	if err := m.checkNameUnused(name); err != nil {
-		return nil, err
-	}
-	if err := m.partitionsAllowed(name, partitions, 0, nil); err != nil {
+	if err := cmp.Or(m.checkNameUnused(name), m.partitionsAllowed(name, partitions, 0, nil)); err != nil {
 		return nil, err
 	}
 	placement, err := m.place(int(partitions),

@@ -15,30 +15,30 @@ import (
 // deadLetterPathMax limits the length of a chain of dead-letter topics.
 const deadLetterPathMax = 8
 
-// deadLetterProblem returns an error if a change to a topic's configuration would break the
+// deadLetterErrors returns an error if a change to a topic's configuration would break the
 // dead-letter invariants. For a new topic, the before argument is zero. Unchanged settings are not
 // rechecked.
-func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig) *core.ConfigError {
+func (m *Metadata) deadLetterErrors(name string, before, after core.TopicConfig) core.ConfigErrors {
 	if after.Cleanup.Compacts() && !before.Cleanup.Compacts() &&
 		m.deadLetterSourceCount(name) > 0 {
-		return &core.ConfigError{Key: "cleanup.policy", Value: after.Cleanup.String(),
+		return core.ConfigErrors{{Key: "cleanup.policy", Value: after.Cleanup.String(),
 			Problem: fmt.Sprintf(
 				"it is the dead-letter topic of %s, and compaction would drop dead-lettered messages that share a key and reject those without one: keep cleanup.policy=delete, or change their dead.letter.topic first",
-				m.deadLetterSources(name))}
+				m.deadLetterSources(name))}}
 	}
 	target := after.Queue.DeadLetterTopic
 	if target == "" || target == before.Queue.DeadLetterTopic {
 		return nil
 	}
-	configErr := func(format string, args ...any) *core.ConfigError {
-		return &core.ConfigError{Key: "dead.letter.topic", Value: target,
-			Problem: fmt.Sprintf(format, args...)}
+	configErr := func(format string, args ...any) core.ConfigErrors {
+		return core.ConfigErrors{{Key: "dead.letter.topic", Value: target,
+			Problem: fmt.Sprintf(format, args...)}}
 	}
 	if target == name {
 		return configErr("a topic cannot be its own dead-letter topic, because failed jobs would be redelivered forever; create a separate topic")
 	}
-	if problem := m.targetProblem(target, after.Mirror); problem != nil {
-		return problem
+	if errs := m.targetErrors(target, after.Mirror); errs != nil {
+		return errs
 	}
 	topic, _ := m.byName.get(target)
 	for steps := 1; topic.Config.Queue.DeadLetterTopic != ""; steps++ {
@@ -59,8 +59,8 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 	return nil
 }
 
-// targetProblem returns an error if a topic can't become a dead-letter topic.
-func (m *Metadata) targetProblem(target string, mayBeMirror bool) *core.ConfigError {
+// targetErrors returns an error if a topic can't become a dead-letter topic.
+func (m *Metadata) targetErrors(target string, mayBeMirror bool) core.ConfigErrors {
 	var problem string
 	switch topic, ok := m.byName.get(target); {
 	case !ok:
@@ -72,17 +72,13 @@ func (m *Metadata) targetProblem(target string, mayBeMirror bool) *core.ConfigEr
 	default:
 		return nil
 	}
-	return &core.ConfigError{Key: "dead.letter.topic", Value: target, Problem: problem}
+	return core.ConfigErrors{{Key: "dead.letter.topic", Value: target, Problem: problem}}
 }
 
-// deadLetterAllowed runs deadLetterProblem when a command is applied, because the state may have
+// deadLetterAllowed runs deadLetterErrors when a command is applied, because the state may have
 // changed since it was planned.
 func (m *Metadata) deadLetterAllowed(name string, before, after core.TopicConfig) *proto.Error {
-	if configErr := m.deadLetterProblem(name, before, after); configErr != nil {
-		return proto.CodeInvalidConfig.Errorf("topic %s: %s", core.Quote(name),
-			core.ConfigErrors{*configErr}.Error())
-	}
-	return nil
+	return topicConfigError(name, m.deadLetterErrors(name, before, after))
 }
 
 // checkNotDeadLetterTopic rejects the deletion of a dead-letter topic that is in use, because
@@ -102,10 +98,7 @@ func (m *Metadata) checkNotDeadLetterTopic(topic *core.Topic) *proto.Error {
 }
 
 // deadLetterSourceCount returns how many topics and queue groups dead-letter to the named topic.
-func (m *Metadata) deadLetterSourceCount(name string) int {
-	count, _ := m.deadLetters.get(name)
-	return count
-}
+func (m *Metadata) deadLetterSourceCount(name string) int { return m.deadLetters.value(name) }
 
 // deadLetterMoved updates the counts when a dead.letter.topic setting changes. "" means none.
 func (m *Metadata) deadLetterMoved(before, after string) {
@@ -153,7 +146,4 @@ func (m *Metadata) deadLetterSources(name string) (sources string) {
 }
 
 // IsDeadLetterTopic reports whether any topic or queue group sends its dead letters to the named topic.
-func (v *view) IsDeadLetterTopic(name string) bool {
-	sources, _ := v.deadLetters.get(name)
-	return sources > 0
-}
+func (v *view) IsDeadLetterTopic(name string) bool { return v.state.deadLetterSourceCount(name) > 0 }

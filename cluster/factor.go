@@ -22,22 +22,18 @@ func (c *FactorSet) append(b []byte) []byte {
 func (c *FactorSet) decode(r *reader) { c.Topic, c.Replicas = r.id(), r.U16() }
 
 func (m *Metadata) factorSet(c *FactorSet) *proto.Error {
-	before, ok := m.byID.get(c.Topic)
+	topic, ok := m.byID.get(c.Topic)
 	if !ok {
 		return topicUnknown("", c.Topic)
 	}
-	topic := *before
-	topic.Replicas = int(c.Replicas)
-	m.topicPut(&topic, topic.Config.Queue.DeadLetterTopic)
-	m.adjustCoordinatorTopics()
-	if archive, ok := m.byName.get(core.ArchiveTopic(topic.ID)); ok {
-		if err := m.factorSet(&FactorSet{Topic: archive.ID, Replicas: c.Replicas}); err != nil {
-			return err
+	for _, name := range []string{topic.Name, core.ArchiveTopic(topic.ID), proto.ScheduleTopic(topic.Name)} {
+		if before, ok := m.byName.get(name); ok {
+			after := *before
+			after.Replicas = int(c.Replicas)
+			m.topicPut(&after, after.Config.Queue.DeadLetterTopic)
 		}
 	}
-	if scheduled, ok := m.byName.get(proto.ScheduleTopic(topic.Name)); ok {
-		return m.factorSet(&FactorSet{Topic: scheduled.ID, Replicas: c.Replicas})
-	}
+	m.adjustCoordinatorTopics()
 	return nil
 }
 

@@ -71,13 +71,11 @@ func (*PartitionsActive) kind() uint8        { return kindPartitionsActive }
 func (*PartitionsPlan) kind() uint8          { return kindPartitionsPlan }
 
 func (c *PartitionsAssignLeaders) append(b []byte) []byte {
-	b = binary.BigEndian.AppendUint32(b, uint32(len(c.Items)))
-	for _, i := range c.Items {
+	return appendList(b, c.Items, func(b []byte, i LeaderChange) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(i.Partition))
 		b = binary.BigEndian.AppendUint32(b, uint32(i.Epoch))
-		b = appendNodes(binary.BigEndian.AppendUint32(b, uint32(i.Leader)), i.Voters)
-	}
-	return b
+		return appendNodes(binary.BigEndian.AppendUint32(b, uint32(i.Leader)), i.Voters)
+	})
 }
 
 func (c *PartitionsAssignLeaders) decode(r *reader) {
@@ -88,12 +86,10 @@ func (c *PartitionsAssignLeaders) decode(r *reader) {
 }
 
 func (c *PartitionsActive) append(b []byte) []byte {
-	b = binary.BigEndian.AppendUint32(b, uint32(len(c.Items)))
-	for _, i := range c.Items {
+	return appendList(b, c.Items, func(b []byte, i Active) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(i.Partition))
-		b = binary.BigEndian.AppendUint32(b, uint32(i.Epoch))
-	}
-	return b
+		return binary.BigEndian.AppendUint32(b, uint32(i.Epoch))
+	})
 }
 
 func (c *PartitionsActive) decode(r *reader) {
@@ -103,11 +99,9 @@ func (c *PartitionsActive) decode(r *reader) {
 }
 
 func (c *PartitionsPlan) append(b []byte) []byte {
-	b = binary.BigEndian.AppendUint32(b, uint32(len(c.Items)))
-	for _, i := range c.Items {
-		b = appendNodes(binary.BigEndian.AppendUint64(b, uint64(i.Partition)), i.Target)
-	}
-	return b
+	return appendList(b, c.Items, func(b []byte, i Plan) []byte {
+		return appendNodes(binary.BigEndian.AppendUint64(b, uint64(i.Partition)), i.Target)
+	})
 }
 
 func (c *PartitionsPlan) decode(r *reader) {

@@ -22,18 +22,6 @@ func (c *NodeMaintenance) append(b []byte) []byte {
 
 func (c *NodeMaintenance) decode(r *reader) { c.Node, c.On = core.NodeID(r.U32()), r.bool() }
 
-func (m *Metadata) nodeMaintenance(c *NodeMaintenance) *proto.Error {
-	n, err := m.nodeChange(c.Node)
-	if err == nil {
-		n.Maintenance = c.On
-	}
-	return err
-}
-
-func (m *Metadata) hasMaintenance() bool {
-	return slices.ContainsFunc(m.nodes, func(n Node) bool { return n.Maintenance })
-}
-
 // BarredFromLeading lists the nodes that are in maintenance mode or lack a listener. They lead only
 // the partitions that no other node can.
 func (m *Metadata) BarredFromLeading() (barred []core.NodeID) {

@@ -231,9 +231,9 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 	case *BalanceSet:
 		m.balancing = c.On
 	case *NodeMaintenance:
-		err = m.nodeMaintenance(c)
+		err = m.updateNode(c.Node, func(n *Node) { n.Maintenance = c.On })
 	case *NodeDowntime:
-		err = m.nodeDowntime(c)
+		err = m.updateNode(c.Node, func(n *Node) { n.Downtime = c.Downtime })
 	case *NodeRemove:
 		err = m.nodeRemove(c)
 	case *NodeReplace:
@@ -335,18 +335,11 @@ func (m *Metadata) topicAlter(c *TopicAlter, change *Change) *proto.Error {
 	if !ok {
 		return topicUnknown("", c.Topic)
 	}
-	if c.Partitions != 0 && int(c.Partitions) < len(before.Partitions) {
-		return errFewerPartitions(before, c.Partitions)
-	}
-	if c.Partitions != 0 {
-		if err := m.partitionsAllowed(before.Name, c.Partitions, len(before.Partitions),
-			c.Placement); err != nil {
-			return err
-		}
+	if err := m.newCountAllowed(before, c.Partitions, c.Placement); err != nil {
+		return err
 	}
 	topic := *before
-	topic.Overrides = make(map[string]string, len(before.Overrides)+len(c.Set))
-	maps.Copy(topic.Overrides, before.Overrides)
+	topic.Overrides = maps.Clone(before.Overrides)
 	for _, key := range c.Unset {
 		delete(topic.Overrides, key)
 	}

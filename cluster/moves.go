@@ -161,9 +161,7 @@ func (m *Metadata) MovesWithout(nodes []core.NodeID, c Conditions) Outlook {
 		m = m.Clone()
 	}
 	for _, id := range nodes {
-		if n, err := m.nodeChange(id); err == nil {
-			n.Draining = true
-		}
+		_ = m.updateNode(id, func(n *Node) { n.Draining = true }) // the node may have been removed
 	}
 	return m.Moves(c)
 }

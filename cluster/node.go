@@ -99,7 +99,7 @@ func (c *NodeStart) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, c.Start)
 	b = binary.BigEndian.AppendUint16(b, uint16(c.Level))
 	b = binary.BigEndian.AppendUint32(b, c.ReplicasMax)
-	b = appendListeners(appendText(b, c.Rack), c.Listeners)
+	b = appendList(appendText(b, c.Rack), c.Listeners, appendListener)
 	b = binary.BigEndian.AppendUint16(b, c.Shards)
 	if c.History != nil {
 		b = c.History.Append(b)
@@ -139,12 +139,8 @@ func (c *NodeReplace) decode(r *reader) {
 	c.Node, c.DirectoryID, c.Bind = core.NodeID(r.U32()), r.id(), r.bool()
 }
 
-func appendListeners(b []byte, listeners []core.Listener) []byte {
-	b = binary.BigEndian.AppendUint32(b, uint32(len(listeners)))
-	for _, l := range listeners {
-		b = appendText(appendText(b, l.Name), l.Address)
-	}
-	return b
+func appendListener(b []byte, l core.Listener) []byte {
+	return appendText(appendText(b, l.Name), l.Address)
 }
 
 func (r *reader) listeners() (list []core.Listener) {
@@ -197,6 +193,15 @@ func (m *Metadata) nodeChange(id core.NodeID) (*Node, *proto.Error) {
 	return &m.nodes[at], nil
 }
 
+// updateNode makes a change that fails only if the node doesn't exist.
+func (m *Metadata) updateNode(id core.NodeID, update func(*Node)) *proto.Error {
+	n, err := m.nodeChange(id)
+	if err == nil {
+		update(n)
+	}
+	return err
+}
+
 func (m *Metadata) nodeRegister(c *NodeRegister) *proto.Error {
 	at, known := m.nodeAt(c.Node)
 	if known && (m.nodes[at].DirectoryID == c.DirectoryID || m.nodes[at].Vacant()) {
@@ -232,10 +237,8 @@ func (m *Metadata) nodeStart(c *NodeStart) *proto.Error {
 			"node %d supports feature levels up to %d, but level %d is finalized: start a newer version",
 			c.Node, c.Level, m.featureLevel)
 	}
-	if m.Node(c.Node) == nil {
-		if err := m.nodeRegister(&NodeRegister{c.Node, c.DirectoryID}); err != nil {
-			return err
-		}
+	if err := m.nodeRegister(&NodeRegister{c.Node, c.DirectoryID}); err != nil { // does nothing for a known node
+		return err
 	}
 	n, err := m.nodeChange(c.Node)
 	if err != nil {
@@ -259,15 +262,12 @@ func (m *Metadata) nodeStart(c *NodeStart) *proto.Error {
 }
 
 func (m *Metadata) nodeDrain(c *NodeDrain) *proto.Error {
-	n, err := m.nodeChange(c.Node)
-	if err != nil {
-		return err
-	}
-	if n.Draining && !c.Drain {
-		n.Decommissioning, m.balancing = false, true
-	}
-	n.Draining = c.Drain
-	return nil
+	return m.updateNode(c.Node, func(n *Node) {
+		if n.Draining && !c.Drain {
+			n.Decommissioning, m.balancing = false, true
+		}
+		n.Draining = c.Drain
+	})
 }
 
 func (m *Metadata) nodeRemove(c *NodeRemove) *proto.Error {

@@ -84,15 +84,9 @@ func (m *Metadata) topicUnpin(c *TopicUnpin) *proto.Error {
 func (m *Metadata) RepinEpoch() uint64 { return m.repinEpoch }
 
 // Pin returns a partition's pin, or nil.
-func (v *view) Pin(id core.PartitionID) []core.NodeID {
-	pin, _ := v.pins.get(id)
-	return pin
-}
+func (v *view) Pin(id core.PartitionID) []core.NodeID { return v.state.pin(id) }
 
-func (m *Metadata) pin(id core.PartitionID) []core.NodeID {
-	pin, _ := m.pins.get(id)
-	return pin
-}
+func (m *Metadata) pin(id core.PartitionID) []core.NodeID { return m.pins.value(id) }
 
 // setPin stores a pin, or removes it if pin is nil.
 func (m *Metadata) setPin(id core.PartitionID, pin []core.NodeID) {

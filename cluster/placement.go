@@ -82,7 +82,8 @@ func (m *Metadata) Place(partitions, replicas int, leaderRacks string, c Conditi
 	p.markCrowded()
 	p.countProposed()
 	shards.sortNodes(p.order)
-	p.putCrowdedLast()
+	// Crowded nodes come last, so that leaders rotate in the same order as replicas. Otherwise they would be uneven.
+	slices.SortStableFunc(p.order, func(a, b int) int { return core.CompareBools(p.nodes[a].crowded, p.nodes[b].crowded) })
 	leads := make([]int, len(p.nodes)) // leaderships among the new partitions
 	placed := make(Placement, partitions)
 	for i := range placed {
@@ -140,19 +141,6 @@ func (p *planner) markCrowded() {
 		n := &p.nodes[at]
 		n.crowded = n.diskUsed(0) > crowdedDisk || p.spread.share(p.spread.nodes[at]) > crowdedShare
 	}
-}
-
-// putCrowdedLast makes leaders rotate in the same order as replicas. Otherwise they would be uneven.
-func (p *planner) putCrowdedLast() {
-	var first, last []int
-	for _, at := range p.order {
-		if p.nodes[at].crowded {
-			last = append(last, at)
-		} else {
-			first = append(first, at)
-		}
-	}
-	p.order = append(first, last...)
 }
 
 // chooseForEmpty chooses available nodes for an empty partition. Those without room come last.

@@ -112,13 +112,12 @@ func (p *planner) usage(id core.PartitionID, a *LeaderAssignment) ReplicaUsage {
 // reserveRunning takes the space for the copies that are in progress. Unlike measure, it doesn't visit
 // every partition.
 func (p *planner) reserveRunning() {
-	p.m.transitions.all(func(id core.PartitionID, t transition) bool {
+	for id, t := range p.m.transitions.all {
 		if t.target != nil {
 			a, _ := p.m.LeaderAssignment(id)
 			p.reserve(id, &a)
 		}
-		return true
-	})
+	}
 }
 
 func (p *planner) reserve(id core.PartitionID, a *LeaderAssignment) {
@@ -247,10 +246,9 @@ func (p *planner) block(move *Move, n *candidate, why urgency) {
 }
 
 func (p *planner) topics(each func(*core.Topic)) {
-	p.m.byName.all(func(_ string, topic *core.Topic) bool {
+	for _, topic := range p.m.byName.all {
 		each(topic)
-		return true
-	})
+	}
 }
 
 // newMove returns a move of a partition that has no destination yet.

@@ -57,8 +57,8 @@ func (m *Metadata) PlanQueue(r *proto.AlterQueueRequest) (*QueueAlter, *proto.Er
 		return nil, err
 	}
 	if target := given.Config.Retry.OwnDeadLetterTopic(); target != "" && target != m.ownDeadLetterTopic(r.Group) {
-		if problem := m.targetProblem(target, slices.Contains(r.Set, byMirror)); problem != nil {
-			return nil, queueConfigError(r.Group, core.ConfigErrors{*problem})
+		if errs := m.targetErrors(target, slices.Contains(r.Set, byMirror)); errs != nil {
+			return nil, queueConfigError(r.Group, errs)
 		}
 	}
 	return c, nil
@@ -96,9 +96,7 @@ func (m *Metadata) queueAlter(c *QueueAlter, change *Change) *proto.Error {
 	oldTarget, target := m.ownDeadLetterTopic(c.Group), after.Config.Retry.OwnDeadLetterTopic()
 	newTarget := change != nil && target != "" && target != oldTarget
 	if newTarget {
-		if problem := m.targetProblem(target, true); problem != nil {
-			errs = append(errs, *problem)
-		}
+		errs = append(errs, m.targetErrors(target, true)...)
 	}
 	switch {
 	case len(errs) > 0:
@@ -170,11 +168,8 @@ func (m *Metadata) restoreQueueGroups(r *reader) error {
 	return nil
 }
 
-func (v *view) QueueGroup(name string) *core.QueueGroup {
-	g, _ := v.queueGroups.get(name)
-	return g
-}
+func (v *view) QueueGroup(name string) *core.QueueGroup { return v.state.queueGroups.value(name) }
 
 func (v *view) QueueGroups(each func(*core.QueueGroup) bool) {
-	v.queueGroups.all(func(_ string, g *core.QueueGroup) bool { return each(g) })
+	v.state.queueGroups.all(func(_ string, g *core.QueueGroup) bool { return each(g) })
 }

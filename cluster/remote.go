@@ -195,11 +195,7 @@ func (m *Metadata) appendRemote(b []byte) []byte {
 	r := &m.remote
 	b = appendUint64s(append(b, byte(r.Mode)), r.Uploaded, uint64(r.UploadedAt), r.Resumed)
 	b = binary.BigEndian.AppendUint32(b, uint32(m.restoredEpoch))
-	b = binary.BigEndian.AppendUint32(b, uint32(len(r.Tokens)))
-	for _, t := range r.Tokens {
-		b = appendUint64s(b, t.Token, t.Epoch)
-	}
-	return b
+	return appendList(b, r.Tokens, func(b []byte, t RemoteToken) []byte { return appendUint64s(b, t.Token, t.Epoch) })
 }
 
 func (m *Metadata) restoreRemote(r *reader) error {

@@ -7,14 +7,13 @@ import (
 	"hash/crc32"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 const (
 	remoteSnapshotMagic   = "PMQMETAD"
 	remoteSnapshotVersion = 1
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // RemoteSnapshot is a snapshot of the metadata as it is stored in the bucket.
 //
@@ -40,7 +39,7 @@ func (m *Metadata) AppendRemoteSnapshot(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(append(b, remoteSnapshotMagic...), remoteSnapshotVersion)
 	b = binary.BigEndian.AppendUint64(appendText(b, m.options.ClusterID), m.remote.Newest().Token)
 	b = state.AppendSnapshot(b)
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
+	return binary.BigEndian.AppendUint32(b, proto.CRC(b[start:]))
 }
 
 // ParseRemoteSnapshot reads what AppendRemoteSnapshot wrote. The state gets the given options.
@@ -50,7 +49,7 @@ func ParseRemoteSnapshot(object []byte, o Options) (RemoteSnapshot, error) {
 	if string(r.Take(len(remoteSnapshotMagic))) != remoteSnapshotMagic {
 		return RemoteSnapshot{}, errors.New("the object is not a snapshot of PulseMQ's metadata")
 	}
-	if crc32.Checksum(object[:end], castagnoli) != binary.BigEndian.Uint32(object[end:]) {
+	if proto.CRC(object[:end]) != binary.BigEndian.Uint32(object[end:]) {
 		return RemoteSnapshot{}, errors.New("the metadata snapshot is corrupt: its checksum is wrong")
 	}
 	if version := r.U16(); version != remoteSnapshotVersion {

@@ -220,7 +220,7 @@ func FuzzParseRemoteSnapshot(f *testing.F) {
 	object := activeMetadata(f).AppendRemoteSnapshot(nil)
 	f.Add(object[:len(object)-crc32.Size])
 	f.Fuzz(func(t *testing.T, b []byte) {
-		b = binary.BigEndian.AppendUint32(slices.Clip(b), crc32.Checksum(b, castagnoli))
+		b = binary.BigEndian.AppendUint32(slices.Clip(b), proto.CRC(b))
 		if s, err := ParseRemoteSnapshot(b, Options{}); err == nil {
 			s.State.View()
 			s.State.OwnsSnapshot(s.State.Epoch(), s.Token)

@@ -30,9 +30,9 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	switch {
 	case m.pins.size > 0:
 		version = snapshotVersionPins
-	case m.hasMaintenance():
+	case slices.ContainsFunc(m.nodes, func(n Node) bool { return n.Maintenance }):
 		version = snapshotVersionMaintenance
-	case m.hasDowntime():
+	case slices.ContainsFunc(m.nodes, func(n Node) bool { return n.Downtime != 0 }):
 		version = snapshotVersionDowntime
 	case len(m.remote.Tokens) > 0 || m.restoredEpoch != 0:
 		version = snapshotVersionTiering
@@ -99,10 +99,8 @@ func (m *Metadata) appendCluster(b []byte) []byte {
 			n.Listeners, n.Shards, nil}).append(b)
 		b = append(appendBool(appendBool(b, n.Draining), n.Decommissioning), n.Replacement[:]...)
 	}
-	b = binary.BigEndian.AppendUint32(appendBool(b, m.balancing), uint32(len(m.retired)))
-	for _, directoryID := range m.retired {
-		b = append(b, directoryID[:]...)
-	}
+	b = appendBool(b, m.balancing)
+	b = appendList(b, m.retired, func(b []byte, directoryID [16]byte) []byte { return append(b, directoryID[:]...) })
 	b = appendBool(b, m.defaults != nil)
 	if m.defaults != nil {
 		b = appendSettings(b, m.defaults.settings)
@@ -129,13 +127,11 @@ func (m *Metadata) appendCluster(b []byte) []byte {
 func appendTopic(b []byte, topic *core.Topic) []byte {
 	b = appendText(append(b, topic.ID[:]...), topic.Name)
 	b = binary.BigEndian.AppendUint16(b, uint16(topic.Replicas))
-	found := runs(topic.Partitions)
-	b = binary.BigEndian.AppendUint32(b, uint32(len(found)))
-	for _, run := range found {
+	b = appendList(b, runs(topic.Partitions), func(b []byte, run idRun) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(run.first))
 		b = binary.BigEndian.AppendUint32(b, run.count)
-		b = binary.BigEndian.AppendUint32(b, uint32(run.leader))
-	}
+		return binary.BigEndian.AppendUint32(b, uint32(run.leader))
+	})
 	return appendSettings(b, settingsOf(topic.Overrides))
 }
 

@@ -66,27 +66,27 @@ func (m *Metadata) tierUnlessSet(name string, change *Change) {
 	m.tierUnlessSet(after.Config.Queue.DeadLetterTopic, change)
 }
 
-// tieringProblem checks a planned change of a topic's settings against the rules for tiered topics.
-func (m *Metadata) tieringProblem(before, after core.TopicConfig) *core.ConfigError {
+// tieringErrors checks a planned change of a topic's settings against the rules for tiered topics.
+func (m *Metadata) tieringErrors(before, after core.TopicConfig) core.ConfigErrors {
 	if m.featureLevel < core.LevelTiering {
 		return nil
 	}
 	if after.Remote.Enabled && !before.Remote.Enabled && m.options.NoBucket {
-		return &core.ConfigError{Key: keyTiered, Value: "true",
-			Problem: "this node has no bucket: set remote.url to the same place on every node, and restart the nodes"}
+		return core.ConfigErrors{{Key: keyTiered, Value: "true",
+			Problem: "this node has no bucket: set remote.url to the same place on every node, and restart the nodes"}}
 	}
-	return cleanupProblem(before, after)
+	return cleanupErrors(before, after)
 }
 
-// cleanupProblem keeps a tiered topic's cleanup policy fixed, because the policy decides whether the
+// cleanupErrors keeps a tiered topic's cleanup policy fixed, because the policy decides whether the
 // topic's records may leave the local disk.
-func cleanupProblem(before, after core.TopicConfig) *core.ConfigError {
+func cleanupErrors(before, after core.TopicConfig) core.ConfigErrors {
 	if !before.Remote.Enabled || before.Cleanup == after.Cleanup {
 		return nil
 	}
-	return &core.ConfigError{Key: "cleanup.policy", Value: after.Cleanup.String(),
+	return core.ConfigErrors{{Key: "cleanup.policy", Value: after.Cleanup.String(),
 		Problem: "the policy of a tiered topic cannot be changed from " + before.Cleanup.String() +
-			": create a new topic, or set remote.storage.enable=false first (messages that are already offloaded are never compacted)"}
+			": create a new topic, or set remote.storage.enable=false first (messages that are already offloaded are never compacted)"}}
 }
 
 // cleanupAllowed repeats the check of the cleanup policy when a command is applied, since another
@@ -96,9 +96,5 @@ func (m *Metadata) cleanupAllowed(before *core.Topic, after core.TopicConfig) *p
 	if _, own := before.Overrides[keyTiered]; !own && m.defaults == nil {
 		return nil
 	}
-	if problem := cleanupProblem(before.Config, after); problem != nil {
-		return proto.CodeInvalidConfig.Errorf("topic %s: %s", core.Quote(before.Name),
-			core.ConfigErrors{*problem}.Error())
-	}
-	return nil
+	return topicConfigError(before.Name, cleanupErrors(before.Config, after))
 }

@@ -36,6 +36,12 @@ func (t tree[K, V]) get(key K) (value V, ok bool) {
 	return value, false
 }
 
+// value is like get, but returns only the value, which is zero for a missing key.
+func (t tree[K, V]) value(key K) V {
+	value, _ := t.get(key)
+	return value
+}
+
 // floor returns the entry with the largest key that is not above the one given.
 func (t tree[K, V]) floor(key K) (found K, value V, ok bool) {
 	for b := t.root; b != nil; {

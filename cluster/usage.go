@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -68,11 +69,7 @@ func (u Usage) Record(m *Metadata, node core.NodeID, shard core.ShardID, s *Shar
 		}
 		shards[shard], u[node] = s, shards
 	}
-	for id := range u {
-		if m.Node(id) == nil {
-			delete(u, id)
-		}
-	}
+	maps.DeleteFunc(u, func(id core.NodeID, _ []*ShardUsage) bool { return m.Node(id) == nil })
 }
 
 // Covers reports whether all of a node's shards have reported on its current data directory.

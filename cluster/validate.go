@@ -47,11 +47,8 @@ func (m *Metadata) PlanCreate(r *proto.CreateTopicRequest, id core.TopicID,
 	if problem := core.TopicNameProblem(r.Name); problem != "" {
 		return nil, proto.CodeInvalidName.Errorf("%s", problem)
 	}
-	if err := m.checkNameUnused(r.Name); err != nil {
-		return nil, err
-	}
 	partitions := cmp.Or(r.Partitions, rules.PartitionsDefault)
-	if err := m.partitionsAllowed(r.Name, partitions, 0, nil); err != nil {
+	if err := cmp.Or(m.checkNameUnused(r.Name), m.partitionsAllowed(r.Name, partitions, 0, nil)); err != nil {
 		return nil, err
 	}
 	// Check the replication factor only if the request specifies one. Otherwise the topic gets the
@@ -93,18 +90,11 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 	if err != nil {
 		return nil, nil, err
 	}
-	if r.Partitions != 0 {
-		if int64(r.Partitions) < int64(len(topic.Partitions)) {
-			return nil, nil, errFewerPartitions(topic, r.Partitions)
-		}
-		if err := m.partitionsAllowed(topic.Name, r.Partitions, len(topic.Partitions),
-			nil); err != nil {
-			return nil, nil, err
-		}
+	if err := m.newCountAllowed(topic, r.Partitions, nil); err != nil {
+		return nil, nil, err
 	}
 	set, errs := parseTopicSettings(r.Set, r.Unset)
-	after := make(map[string]string, len(topic.Overrides)+len(set))
-	maps.Copy(after, topic.Overrides)
+	after := maps.Clone(topic.Overrides)
 	for _, key := range r.Unset {
 		delete(after, key)
 	}
@@ -124,9 +114,7 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 	if err != nil {
 		return nil, nil, err
 	}
-	unset := slices.Clone(r.Unset)
-	slices.Sort(unset)
-	return &TopicAlter{Topic: topic.ID, Set: settingsOf(set), Unset: unset,
+	return &TopicAlter{Topic: topic.ID, Set: settingsOf(set), Unset: slices.Sorted(slices.Values(r.Unset)),
 		Partitions: r.Partitions, Leader: rules.Node, Placement: placement}, topic, nil
 }
 
@@ -225,7 +213,14 @@ func keepsDedupWindow(topic *core.Topic, set, after map[string]string) bool {
 	return topic.Config.Message.DedupWindow > 0 && after[key] != "" && set[key] == ""
 }
 
-func errFewerPartitions(topic *core.Topic, count uint32) *proto.Error {
+// newCountAllowed is partitionsAllowed for an existing topic, which can't shrink. A count of 0 changes nothing.
+func (m *Metadata) newCountAllowed(topic *core.Topic, count uint32, to Placement) *proto.Error {
+	if count == 0 {
+		return nil
+	}
+	if int64(count) >= int64(len(topic.Partitions)) {
+		return m.partitionsAllowed(topic.Name, count, len(topic.Partitions), to)
+	}
 	return withLimit(core.PartitionsPerTopicMax, proto.CodeInvalidPartitionCount.Errorf("topic %s cannot shrink from %d to %d partitions: the partition count must be between %d and %d",
 		core.Quote(topic.Name), len(topic.Partitions), count, len(topic.Partitions),
 		core.PartitionsPerTopicMax))
@@ -233,10 +228,7 @@ func errFewerPartitions(topic *core.Topic, count uint32) *proto.Error {
 
 // parseTopicSettings is parseSettings for a topic.
 func parseTopicSettings(set []proto.TopicConfig, unset []string) (map[string]string, core.ConfigErrors) {
-	var known []string
-	for _, key := range core.TopicKeys() {
-		known = append(known, key.Name)
-	}
+	known := core.TopicKeyNames()
 	for _, key := range unset {
 		if core.IsKafkaSetting(key) {
 			known = append(known, key)
@@ -302,12 +294,8 @@ func (m *Metadata) configAllowed(name string, given map[string]string, before co
 	if errs = append(errs, more...); len(more) == 0 {
 		errs = append(errs, after.SizeErrors(m.Defaults(), m.FeatureLevel())...)
 		errs = append(errs, after.LevelErrors(m.FeatureLevel())...)
-		if configErr := m.deadLetterProblem(name, before, after); configErr != nil {
-			errs = append(errs, *configErr)
-		}
-		if configErr := m.tieringProblem(before, after); configErr != nil {
-			errs = append(errs, *configErr)
-		}
+		errs = append(errs, m.deadLetterErrors(name, before, after)...)
+		errs = append(errs, m.tieringErrors(before, after)...)
 	}
 	if racks := given[keyLeaderRacks]; strings.TrimSpace(racks) != before.LeaderRacks {
 		errs = append(errs, m.unknownRackErrors(racks)...)
@@ -322,6 +310,11 @@ func (m *Metadata) configAllowed(name string, given map[string]string, before co
 				"this needs feature %v: run pulsectl upgrade finalize first", level)})
 		}
 	}
+	return topicConfigError(name, errs)
+}
+
+// topicConfigError combines a topic's invalid settings into one error, which is nil if there are none.
+func topicConfigError(name string, errs core.ConfigErrors) *proto.Error {
 	if len(errs) == 0 {
 		return nil
 	}
