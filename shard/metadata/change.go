@@ -97,14 +97,10 @@ func (c *change) apply() {
 
 // sendDeletion lists the orders that delete a topic's partitions, its schedule topic and its archive.
 func (c *change) sendDeletion() {
-	topic := c.outcome.Topic
-	c.unsent = append(c.unsent,
-		commandRange{mail.MessageDeletePartition, topic, 0, len(topic.Partitions)})
-	if schedule := c.outcome.ScheduleTopic; schedule != nil {
-		c.unsent = append(c.unsent, commandRange{mail.MessageDeletePartition, schedule, 0, 1})
-	}
-	if archive := c.outcome.ArchiveTopic; archive != nil {
-		c.unsent = append(c.unsent, commandRange{mail.MessageDeletePartition, archive, 0, len(archive.Partitions)})
+	for _, topic := range []*core.Topic{c.outcome.Topic, c.outcome.ScheduleTopic, c.outcome.ArchiveTopic} {
+		if topic != nil {
+			c.unsent = append(c.unsent, commandRange{mail.MessageDeletePartition, topic, 0, len(topic.Partitions)})
+		}
 	}
 }
 

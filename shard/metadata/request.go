@@ -100,11 +100,10 @@ func (s *Service) create(r *mail.Request, body *proto.CreateTopicRequest, rules 
 	topic := core.Topic{Replicas: int(command.Replicas)}
 	response := &proto.CreateTopicResponse{Partitions: command.Partitions,
 		Replicas: uint16(topic.Factor(s.state.RemainingNodes()))}
-	if body.ValidateOnly {
-		return s.validate(r, command, response)
+	if !body.ValidateOnly {
+		response.TopicID = command.Topic
 	}
-	response.TopicID = command.Topic
-	return s.submit(newChange(s, r, command, response, body.TimeoutMs))
+	return s.submitOrValidate(newChange(s, r, command, response, body.TimeoutMs), body.ValidateOnly)
 }
 
 // checkGrowth rejects a command that gives a topic more partitions than the quota or the memory allows.
@@ -115,11 +114,14 @@ func (s *Service) checkGrowth(command cluster.Command, topic string, partitions 
 	return s.checkMemory(command)
 }
 
-// validate responds to a dry run.
-func (s *Service) validate(r *mail.Request, command cluster.Command, response any) *proto.Error {
-	err := s.state.Fits(command)
+// submitOrValidate submits a change, or responds to its dry run.
+func (s *Service) submitOrValidate(c *change, validateOnly bool) *proto.Error {
+	if !validateOnly {
+		return s.submit(c)
+	}
+	err := s.state.Fits(c.command)
 	if err == nil {
-		s.shard.Reply(r, response)
+		s.shard.Reply(&c.request, c.response)
 	}
 	return err
 }
@@ -143,10 +145,7 @@ func (s *Service) alter(r *mail.Request, body *proto.AlterTopicRequest, rules cl
 	}
 	response := &proto.AlterTopicResponse{TopicID: topic.ID,
 		Partitions: max(uint32(len(topic.Partitions)), command.Partitions)}
-	if body.ValidateOnly {
-		return s.validate(r, command, response)
-	}
-	return s.submit(newChange(s, r, command, response, body.TimeoutMs))
+	return s.submitOrValidate(newChange(s, r, command, response, body.TimeoutMs), body.ValidateOnly)
 }
 
 func (s *Service) alterQueue(r *mail.Request, body *proto.AlterQueueRequest) *proto.Error {
@@ -154,10 +153,7 @@ func (s *Service) alterQueue(r *mail.Request, body *proto.AlterQueueRequest) *pr
 	if err != nil {
 		return err
 	}
-	if body.ValidateOnly {
-		return s.validate(r, command, &proto.AlterQueueResponse{})
-	}
-	return s.submit(newChange(s, r, command, &proto.AlterQueueResponse{}, body.TimeoutMs))
+	return s.submitOrValidate(newChange(s, r, command, &proto.AlterQueueResponse{}, body.TimeoutMs), body.ValidateOnly)
 }
 
 // autoCreate creates the named topics that don't exist. It skips any that cannot be created, and
