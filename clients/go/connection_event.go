@@ -62,6 +62,10 @@ func (c *clientConfig) hook() func(cluster.Event) {
 	if c.onConnection == nil {
 		return c.watchOutages()
 	}
+	kinds := map[cluster.EventKind]ConnectionEventKind{
+		cluster.ConnectionMade: ConnectionMade, cluster.ConnectionEnded: ConnectionEnded,
+		cluster.ConnectionFailed: ConnectionFailed,
+	}
 	var calls callbacks
 	var pending atomic.Int64
 	return func(e cluster.Event) { // the cluster reports one event at a time
@@ -74,7 +78,7 @@ func (c *clientConfig) hook() func(cluster.Event) {
 		done := calls.add(func() {
 			defer pending.Add(-1)
 			defer c.logPanic("the ClientOnConnection callback")
-			c.onConnection(ConnectionEvent{Kind: ConnectionEventKind(e.Kind), Address: e.Address, NodeID: e.Node,
+			c.onConnection(ConnectionEvent{Kind: kinds[e.Kind], Address: e.Address, NodeID: e.Node,
 				Err: e.Err})
 		})
 		if !blocked {

@@ -5,7 +5,7 @@ import "github.com/pulsemq/pulsemq/clients/go/internal/conn"
 // EventKind is the type of a connection event.
 type EventKind uint8
 
-// The kinds of events. Their values are those of the public ConnectionEventKind.
+// The kinds of events.
 const (
 	ConnectionMade   EventKind = iota
 	ConnectionEnded            // Err says why
