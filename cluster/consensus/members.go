@@ -66,25 +66,36 @@ func (m *Members) Changing() bool { return len(m.Outgoing) > 0 }
 
 func (m *Members) state() *raftpb.ConfState {
 	return &raftpb.ConfState{
-		Voters: sortedIDs[uint64](m.Voters), Learners: sortedIDs[uint64](m.Learners), VotersOutgoing: sortedIDs[uint64](m.Outgoing),
-		LearnersNext: sortedIDs[uint64](m.LearnersNext), AutoLeave: new(m.Changing()),
+		Voters: toRaftIDs(m.Voters), Learners: toRaftIDs(m.Learners), VotersOutgoing: toRaftIDs(m.Outgoing),
+		LearnersNext: toRaftIDs(m.LearnersNext), AutoLeave: new(m.Changing()),
 	}
 }
 
 func membersOf(s *raftpb.ConfState) Members {
 	return Members{
-		Voters: sortedIDs[core.NodeID](s.GetVoters()), Learners: sortedIDs[core.NodeID](s.GetLearners()),
-		Outgoing: sortedIDs[core.NodeID](s.GetVotersOutgoing()), LearnersNext: sortedIDs[core.NodeID](s.GetLearnersNext()),
+		Voters: fromRaftIDs(s.GetVoters()), Learners: fromRaftIDs(s.GetLearners()),
+		Outgoing: fromRaftIDs(s.GetVotersOutgoing()), LearnersNext: fromRaftIDs(s.GetLearnersNext()),
 	}
 }
 
-// sortedIDs converts node IDs to or from raft's type, in ascending order.
-func sortedIDs[To, From core.NodeID | uint64](from []From) (to []To) {
-	for _, id := range from {
-		to = append(to, To(id))
+func toRaftIDs(nodes []core.NodeID) []uint64 {
+	ids := make([]uint64, len(nodes))
+	for i, node := range nodes {
+		ids[i] = uint64(node)
 	}
-	slices.Sort(to)
-	return to
+	return ids
+}
+
+func fromRaftIDs(ids []uint64) []core.NodeID {
+	if len(ids) == 0 {
+		return nil
+	}
+	nodes := make([]core.NodeID, len(ids))
+	for i, id := range ids {
+		nodes[i] = core.NodeID(id)
+	}
+	slices.Sort(nodes)
+	return nodes
 }
 
 // changes returns the steps that turn m into the target membership, or none if the two are equal.
