@@ -72,35 +72,51 @@ func NewGrant(permission, resource, name string, exact bool) (*Grant, error) {
 // ChangeText describes a change to a principal, without revealing any part of a verifier.
 func ChangeText(c *proto.AccessChange) string {
 	text := c.Op.String()
-	switch q, v := c.Quota, c.Verifier; {
-	case (c.Op == proto.AccessOpGrant || c.Op == proto.AccessOpRevoke) && c.Grant != nil:
-		text += " " + GrantText(c.Grant)
-	case changesACL(c) && c.ACL != nil:
-		text += " " + ACLText(c.ACL)
-	case c.Op == proto.AccessOpAssign || c.Op == proto.AccessOpUnassign:
+	switch c.Op {
+	case proto.AccessOpGrant, proto.AccessOpRevoke:
+		if c.Grant != nil {
+			text += " " + GrantText(c.Grant)
+		}
+	case proto.AccessOpAddACL, proto.AccessOpRemoveACL:
+		if c.ACL != nil {
+			text += " " + ACLText(c.ACL)
+		}
+	case proto.AccessOpAssign, proto.AccessOpUnassign:
 		text += " " + c.Role
-	case c.Op == proto.AccessOpSetSecret && c.KeepOldMs > 0:
-		text += ", keep the old one for " +
-			core.FormatDuration(time.Duration(c.KeepOldMs)*time.Millisecond)
-	case c.Op == proto.AccessOpSetVerifier && v != nil && proto.ScramHash(v.Mechanism) != nil:
-		if text += " " + v.Mechanism; len(v.Salt) == 0 {
-			text += ", remove it"
+	case proto.AccessOpSetSecret:
+		if c.KeepOldMs > 0 {
+			text += ", keep the old one for " +
+				core.FormatDuration(time.Duration(c.KeepOldMs)*time.Millisecond)
 		}
-	case c.Op == proto.AccessOpSetQuota && q != nil:
-		text += fmt.Sprintf(" produce=%d fetch=%d connections=%d", q.ProduceBytes, q.FetchBytes,
-			q.Connections)
-		if q.Topics|q.Partitions|q.Groups != 0 {
-			text += fmt.Sprintf(" topics=%d partitions=%d groups=%d", q.Topics, q.Partitions, q.Groups)
+	case proto.AccessOpSetVerifier:
+		if v := c.Verifier; v != nil && proto.ScramHash(v.Mechanism) != nil {
+			if text += " " + v.Mechanism; len(v.Salt) == 0 {
+				text += ", remove it"
+			}
 		}
-		if q.TransactionalIDs != 0 {
-			text += fmt.Sprintf(" transactional-ids=%d", q.TransactionalIDs)
+	case proto.AccessOpSetQuota:
+		if q := c.Quota; q != nil {
+			text += fmt.Sprintf(" produce=%d fetch=%d connections=%d", q.ProduceBytes, q.FetchBytes,
+				q.Connections)
+			if q.Topics|q.Partitions|q.Groups != 0 {
+				text += fmt.Sprintf(" topics=%d partitions=%d groups=%d", q.Topics, q.Partitions, q.Groups)
+			}
+			if q.TransactionalIDs != 0 {
+				text += fmt.Sprintf(" transactional-ids=%d", q.TransactionalIDs)
+			}
 		}
-	case c.Op == proto.AccessOpSetProduceQuota && q != nil:
-		text += fmt.Sprintf(" produce=%d", q.ProduceBytes)
-	case c.Op == proto.AccessOpSetFetchQuota && q != nil:
-		text += fmt.Sprintf(" fetch=%d", q.FetchBytes)
-	case c.Op == proto.AccessOpSetTransactionQuota && q != nil:
-		text += fmt.Sprintf(" transactional-ids=%d", q.TransactionalIDs)
+	case proto.AccessOpSetProduceQuota:
+		if c.Quota != nil {
+			text += fmt.Sprintf(" produce=%d", c.Quota.ProduceBytes)
+		}
+	case proto.AccessOpSetFetchQuota:
+		if c.Quota != nil {
+			text += fmt.Sprintf(" fetch=%d", c.Quota.FetchBytes)
+		}
+	case proto.AccessOpSetTransactionQuota:
+		if c.Quota != nil {
+			text += fmt.Sprintf(" transactional-ids=%d", c.Quota.TransactionalIDs)
+		}
 	}
 	return text
 }
