@@ -56,12 +56,12 @@ func (s *session) transactionPartition(id string) (*core.Topic, int32) {
 // transactionFunc receives a coordinator's result, which is nil if there is an error.
 type transactionFunc func(r *mail.TransactionResult, e *proto.Error)
 
-// The transaction method adds a command for an ID's coordinator to the plan, unless denied is set.
-func (p *plan) transaction(command *mail.TransactionCommand, denied *proto.Error, done transactionFunc) {
+// The transaction method adds an authorized command for an ID's coordinator to the plan.
+func (p *plan) transaction(command *mail.TransactionCommand, done transactionFunc) {
 	s, b := p.session, binding{id: command.ID}
 	topic, number := s.transactionPartition(command.ID)
-	if denied != nil || topic == nil {
-		done(nil, cmp.Or(denied, errNoTransactionsYet))
+	if topic == nil {
+		done(nil, errNoTransactionsYet)
 		return
 	}
 	command.Origin = s.origin(b)
@@ -102,7 +102,11 @@ func (s *session) coordinate(command *mail.TransactionCommand, denied *proto.Err
 			s.logTransactionError(command.ID, e)
 		}
 	}
-	p.transaction(command, denied, done)
+	if denied != nil {
+		done(nil, denied)
+	} else {
+		p.transaction(command, done)
+	}
 	p.next(func() { s.respond(respond(next, errorCode)) })
 }
 

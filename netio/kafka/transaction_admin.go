@@ -43,7 +43,11 @@ func (s *session) describeTransactions(m *kmsg.DescribeTransactionsRequest) {
 				s.describeTransaction(&states[i], &r.Transactions[0])
 			}
 		}
-		p.transaction(&mail.TransactionCommand{Op: mail.TransactionDescribe, ID: id}, s.allowTransaction(id, proto.RightSee), done)
+		if e := s.allowTransaction(id, proto.RightSee); e != nil {
+			done(nil, e)
+		} else {
+			p.transaction(&mail.TransactionCommand{Op: mail.TransactionDescribe, ID: id}, done)
+		}
 	}
 	p.respond(&kmsg.DescribeTransactionsResponse{TransactionStates: states})
 }
