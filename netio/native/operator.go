@@ -56,15 +56,7 @@ func (s *session) callOperator(id uint64, m proto.Message) *proto.Error {
 func runOperator(o Operator, m proto.Message) (proto.Message, *change, error) {
 	switch r := m.(type) {
 	case *proto.CloseConnectionRequest:
-		closed, err := o.CloseConnection(r.Connection)
-		if closed == nil {
-			return &proto.CloseConnectionResponse{}, nil, err
-		}
-		// Truncate the client's name, so that a long one cannot crowd out who closed the connection.
-		return &proto.CloseConnectionResponse{Closed: true}, &change{message: "a connection was closed",
-			attrs: []any{"connection", r.Connection, "closed_remote", closed.Remote,
-				"closed_user", closed.Principal, "closed_client",
-				fmt.Sprintf("%.64s", closed.Name)}}, nil
+		return closeConnection(o, r)
 	case *proto.AcknowledgeAlertRequest:
 		if cleared, err := o.AcknowledgeAlert(r.Alert, r.Subject); !cleared {
 			return &proto.AcknowledgeAlertResponse{}, nil, err
@@ -74,6 +66,18 @@ func runOperator(o Operator, m proto.Message) (proto.Message, *change, error) {
 	}
 	response, err := o.DescribeBroker(m.(*proto.DescribeBrokerRequest))
 	return response, nil, err
+}
+
+func closeConnection(o Operator, r *proto.CloseConnectionRequest) (proto.Message, *change, error) {
+	closed, err := o.CloseConnection(r.Connection)
+	if closed == nil {
+		return &proto.CloseConnectionResponse{}, nil, err
+	}
+	// Truncate the client's name, so that a long one cannot crowd out who closed the connection.
+	return &proto.CloseConnectionResponse{Closed: true}, &change{message: "a connection was closed",
+		attrs: []any{"connection", r.Connection, "closed_remote", closed.Remote,
+			"closed_user", closed.Principal, "closed_client",
+			fmt.Sprintf("%.64s", closed.Name)}}, nil
 }
 
 // finishOperatorCall sends the Operator's response.

@@ -47,6 +47,11 @@ func parseAll[T any](text []byte, kind string, parse func([]byte) (T, error)) ([
 	return all, nil
 }
 
+func (s *Set) readCAs(text []byte) (err error) {
+	s.cas, err = parseAll(text, "CERTIFICATE", x509.ParseCertificate)
+	return err
+}
+
 func (s *Set) readRevocations(text []byte) error {
 	lists, err := parseAll(text, "X509 CRL", x509.ParseRevocationList)
 	if err != nil && strings.Contains(err.Error(), "unsupported crl version") {

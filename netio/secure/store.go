@@ -84,7 +84,7 @@ func (s *Store) Reload() (changed bool, err error) {
 			o.CertFile,
 			leaf.NotBefore.Format(time.RFC3339), leaf.NotAfter.Format(time.RFC3339))
 	}
-	if set.cas, err = parseAll(contents[2], "CERTIFICATE", x509.ParseCertificate); err != nil && o.CAFile != "" {
+	if err := set.readCAs(contents[2]); err != nil && o.CAFile != "" {
 		return false, fmt.Errorf("CA file %s: %w", o.CAFile, err)
 	}
 	if err := set.readRevocations(contents[3]); err != nil && o.CRLFile != "" {
