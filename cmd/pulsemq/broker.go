@@ -131,8 +131,7 @@ func (b *broker) start(ctx context.Context) error {
 	if b.config.Cluster.Enabled() {
 		health.Cluster = &b.probes
 	}
-	metrics := new(metricsPage)
-	metrics.Store(admin.NewMetrics(admin.MetricsOptions{}))
+	metrics := newMetricsPage()
 	b.operators.losses = admin.OpenLosses(b.config.Storage.DataDir, b.log)
 	b.progress = newStartProgress(health, b.log)
 	go newNotifier().watch(ctx, health.Progress, b.alive)
@@ -219,7 +218,7 @@ func (b *broker) start(ctx context.Context) error {
 	}
 	b.warnOfWildcards()
 	b.logNamedListeners()
-	metrics.Store(b.metrics(b.config.Metrics.PerTopic, sampleWait))
+	metrics.show(b.metrics(b.config.Metrics.PerTopic, sampleWait))
 	b.serveOperators(time.Since(began))
 	b.progress.ready(b.partitions)
 	if b.config.Log.Format == core.LogText && forPeople(os.Stderr, core.LogAuto) {

@@ -39,10 +39,7 @@ usage or configuration.`,
 		if len(args) == 0 {
 			report, err = listClusters(cmd.Context(), b)
 		} else {
-			var plan *restore.Plan
-			if plan, err = b.plan(cmd.Context(), restore.Options{Cluster: args[0]}); err == nil {
-				report = describeContents(plan)
-			}
+			report, err = listTopics(cmd.Context(), b, args[0])
 		}
 		if err == nil {
 			err = printReport(cmd, output, report)
@@ -170,6 +167,14 @@ type topicContents struct {
 	RestorePoints int       `json:"restore_points"`
 	Oldest        time.Time `json:"oldest_restore_point,omitzero"`
 	Newest        time.Time `json:"newest_restore_point,omitzero"`
+}
+
+func listTopics(ctx context.Context, b *offlineBucket, id string) (clusterContents, error) {
+	plan, err := b.plan(ctx, restore.Options{Cluster: id})
+	if err != nil {
+		return clusterContents{}, err
+	}
+	return describeContents(plan), nil
 }
 
 func describeContents(plan *restore.Plan) clusterContents {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -43,10 +42,27 @@ func ReadTopology(root fs.FS, cpus []int) Topology {
 }
 
 // Cores returns the number of cores.
-func (t Topology) Cores() int { return len(slices.Concat(t...)) }
+func (t Topology) Cores() (count int) {
+	for _, cores := range t {
+		count += len(cores)
+	}
+	return count
+}
 
 // CPUs returns the number of CPUs.
-func (t Topology) CPUs() int { return len(slices.Concat(slices.Concat(t...)...)) }
+func (t Topology) CPUs() (count int) {
+	for _, cores := range t {
+		count += countCPUs(cores)
+	}
+	return count
+}
+
+func countCPUs(cores [][]int) (count int) {
+	for _, cpus := range cores {
+		count += len(cpus)
+	}
+	return count
+}
 
 // Place gives each thread its own CPU. It takes the number of threads of each kind, which must fit,
 // and returns the CPUs of each kind. Every kind is spread over the NUMA nodes in proportion to their
@@ -65,7 +81,7 @@ func (t Topology) Place(threads ...int) [][]int {
 func (t Topology) divide(threads []int) [][]int {
 	shares, size, used := make([][]int, len(t)), make([]int, len(t)), make([]int, len(t))
 	for node, cores := range t {
-		shares[node], size[node] = make([]int, len(threads)), len(slices.Concat(cores...))
+		shares[node], size[node] = make([]int, len(threads)), countCPUs(cores)
 	}
 	for kind, count := range threads {
 		for range count {
