@@ -237,8 +237,10 @@ func (m *Metadata) nodeStart(c *NodeStart) *proto.Error {
 			"node %d supports feature levels up to %d, but level %d is finalized: start a newer version",
 			c.Node, c.Level, m.featureLevel)
 	}
-	if err := m.nodeRegister(&NodeRegister{c.Node, c.DirectoryID}); err != nil { // does nothing for a known node
-		return err
+	if m.Node(c.Node) == nil {
+		if err := m.nodeRegister(&NodeRegister{c.Node, c.DirectoryID}); err != nil {
+			return err
+		}
 	}
 	n, err := m.nodeChange(c.Node)
 	if err != nil {
