@@ -66,8 +66,9 @@ type QueueConsumer struct {
 	// Signaled when timeout gets shorter.
 	beats chan struct{}
 	// Topics for which the missing dead-letter topic has already been logged.
-	warned  map[string]bool
-	reports mailbox[queueReport]
+	warned   map[string]bool
+	reports  []queueReport
+	reporter chan struct{} // has an element when there are reports
 }
 
 // queueReport is a pending call to QueueOnError.
@@ -101,8 +102,8 @@ func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueC
 		decompress: c.config.decompress,
 		group:      group, config: config,
 		parts: map[partKey]*queuePart{}, all: map[*leasing]struct{}{},
-		beats:   make(chan struct{}, 1),
-		reports: newMailbox[queueReport](), arrived: make(chan struct{}, 1),
+		beats:    make(chan struct{}, 1),
+		reporter: make(chan struct{}, 1), arrived: make(chan struct{}, 1),
 		pace: newPace(&config), ended: make(chan struct{}),
 	}
 	q.ctx, q.cancel = context.WithCancel(context.Background())
@@ -376,22 +377,32 @@ func (q *QueueConsumer) wakePoll() {
 
 // report queues a call to QueueOnError. The caller must hold the lock.
 func (q *QueueConsumer) report(m *QueueMessage, err error) {
-	if q.config.onError != nil {
-		q.reports.push(queueReport{m, err})
+	if q.config.onError == nil {
+		return
 	}
+	q.reports = append(q.reports, queueReport{m, err})
+	wakeUp(q.reporter)
 }
 
 // notify calls QueueOnError.
 func (q *QueueConsumer) notify() {
-	context.AfterFunc(q.over, q.reports.close)
-	q.reports.serve(func(reports []queueReport) {
+	for over := false; !over; {
+		select {
+		case <-q.reporter:
+		case <-q.over.Done():
+			over = true // after delivering the remaining reports
+		}
+		q.mu.Lock()
+		reports := q.reports
+		q.reports = nil
+		q.mu.Unlock()
 		for _, r := range reports {
 			func() {
 				defer q.client.config.logPanic("the QueueOnError callback")
 				q.config.onError(r.message, r.err)
 			}()
 		}
-	})
+	}
 }
 
 // step leases from the partition if its leader is known and connected.
