@@ -157,9 +157,11 @@ func (q *queueGroup) blocker(info *window.RecordInfo) proto.QueueBlocker {
 
 // holderOf returns the member ID for a holder ID.
 func (q *queueGroup) holderOf(holder uint32) string {
-	for _, s := range slices.Concat(q.consumers, q.departed) {
-		if s.holder == holder {
-			return s.member
+	for _, list := range [][]*consumer{q.consumers, q.departed} {
+		for _, s := range list {
+			if s.holder == holder {
+				return s.member
+			}
 		}
 	}
 	return ""

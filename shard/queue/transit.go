@@ -117,22 +117,31 @@ func (s *consumer) transitGrace() int64 {
 // lagging finds the grace periods for one check of a group's leases.
 type lagging struct {
 	queue    *queueGroup
-	byHolder map[uint32]*consumer // the consumers with a grace period; nil until a lease reaches its deadline
+	byHolder map[uint32]*consumer // the consumers with a grace period
+	searched bool
 }
 
 // end is a window.LeaseEndFunc.
 func (l *lagging) end(holder uint32, deadline int64) int64 {
-	if l.byHolder == nil {
-		l.byHolder = map[uint32]*consumer{}
-		for _, s := range slices.Concat(l.queue.consumers, l.queue.departed) {
-			if s.transitGrace() > 0 {
-				l.byHolder[s.holder] = s
-			}
-		}
+	if !l.searched {
+		l.searched = true
+		l.add(l.queue.consumers)
+		l.add(l.queue.departed)
 	}
 	if s := l.byHolder[holder]; s != nil {
 		deadline += s.transitGrace()
 		s.leaseDeadline = max(s.leaseDeadline, deadline)
 	}
 	return deadline
+}
+
+func (l *lagging) add(consumers []*consumer) {
+	for _, s := range consumers {
+		if s.transitGrace() > 0 {
+			if l.byHolder == nil {
+				l.byHolder = map[uint32]*consumer{}
+			}
+			l.byHolder[s.holder] = s
+		}
+	}
 }
