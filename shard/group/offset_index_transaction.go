@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -22,7 +23,14 @@ const (
 type outcomePoll struct {
 	index *offsetIndex
 	timer port.Timer
-	rpcs  map[core.PartitionID]*port.Fanout // unanswered, by transaction coordinator
+	rpcs  []*outcomeRPC // at most one for each transaction coordinator
+}
+
+type outcomeRPC struct {
+	port.RPC
+	poll        *outcomePoll
+	coordinator core.PartitionID
+	queries     []mail.Join
 }
 
 func (n *indexEntry) report() progress.StagedReport {
@@ -51,7 +59,7 @@ func (x *offsetIndex) scheduleOutcomePoll() {
 
 func (x *offsetIndex) stopOutcomePoll() {
 	x.group.coordinator.shard().Wheel.Disarm(&x.outcomes.timer)
-	for _, q := range x.outcomes.rpcs { // the order doesn't matter
+	for _, q := range x.outcomes.rpcs {
 		q.Cancel()
 	}
 	x.outcomes.rpcs = nil
@@ -84,25 +92,28 @@ func (p *outcomePoll) Expire() {
 func (p *outcomePoll) send(to core.PartitionID, queries []mail.Join) {
 	m := p.index.group.coordinator.shard()
 	// Queries wait for as long as their coordinator is offline, so they must leave room for refreshes.
-	if m.PendingRPCs() >= offsetRPCsMax/2 || p.rpcs[to] != nil {
+	if m.PendingRPCs() >= offsetRPCsMax/2 || slices.ContainsFunc(p.rpcs, func(q *outcomeRPC) bool { return q.coordinator == to }) {
 		return
 	}
 	var body []byte
 	for i := range queries {
 		body = queries[i].Append(body)
 	}
-	if p.rpcs == nil {
-		p.rpcs = make(map[core.PartitionID]*port.Fanout)
+	q := &outcomeRPC{poll: p, coordinator: to, queries: queries}
+	p.rpcs = append(p.rpcs, q)
+	m.SendRPC(&q.RPC, q, &mail.Message{Kind: mail.MessageJoinTransaction, Partition: to, Body: body})
+}
+
+// OnResponse applies the outcomes.
+func (q *outcomeRPC) OnResponse(response *mail.Message) {
+	p := q.poll
+	p.rpcs = slices.DeleteFunc(p.rpcs, func(other *outcomeRPC) bool { return other == q })
+	if response.Code != proto.CodeNone || len(response.Body) != len(q.queries) {
+		return
 	}
-	p.rpcs[to] = m.NewFanout(func(response *mail.Message) {
-		delete(p.rpcs, to)
-		if response.Code == proto.CodeNone && len(response.Body) == len(queries) {
-			for i := range queries {
-				p.index.applyOutcome(&queries[i], mail.JoinResult(response.Body[i]))
-			}
-		}
-	})
-	p.rpcs[to].Send(&mail.Message{Kind: mail.MessageJoinTransaction, Partition: to, Body: body})
+	for i := range q.queries {
+		p.index.applyOutcome(&q.queries[i], mail.JoinResult(response.Body[i]))
+	}
 }
 
 // applyOutcome replaces a staged entry with the resulting offset, or only lists it if that is uncertain.
