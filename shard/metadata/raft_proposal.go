@@ -190,13 +190,16 @@ func (rn *raftNode) committed(c *change) bool { return c.index <= rn.appliedInde
 
 // apply never rejects a change, because Apply has already applied its command to the state.
 func (rn *raftNode) apply(c *change) bool {
-	topics := c.outcome.Tiered
-	if c.outcome.Deleted {
+	switch topic := c.outcome.Topic; {
+	case topic == nil:
+	case c.outcome.Deleted:
 		c.sendDeletion()
-	} else if c.outcome.Topic != nil {
-		topics = append([]*core.Topic{c.outcome.Topic}, topics...)
+	default:
+		for i := range topic.Partitions {
+			c.outcome.Partitions = append(c.outcome.Partitions, topic.Partitions[i].ID)
+		}
 	}
-	for _, topic := range topics {
+	for _, topic := range c.outcome.Tiered {
 		for i := range topic.Partitions {
 			c.outcome.Partitions = append(c.outcome.Partitions, topic.Partitions[i].ID)
 		}

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -19,10 +20,15 @@ type appendTimeSearch struct {
 	low, high core.Offset
 }
 
-func (p *Partition) searchAppendTime(r *mail.Request) {
+func (p *Partition) searchAppendTime(r *mail.Request) *proto.Error {
+	if p.shard.lookups >= lookupsMax {
+		return errOverloadedLookup
+	}
+	p.shard.lookups++
 	s := &appendTimeSearch{partition: p, low: p.Replica.LogStartOffset(), high: p.HighWatermark()}
 	p.Shard.StartTimeout(&s.RequestTimeout, r)
 	s.step()
+	return nil
 }
 
 func (s *appendTimeSearch) step() {

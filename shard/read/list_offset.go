@@ -29,15 +29,13 @@ func (p *Partition) ListOffset(r *mail.Request) *proto.Error {
 		respondToLookup(p, r, p.ReadEnd(r.Uncommitted), -1)
 	case mail.LookupEpochEnd:
 		respondWithEpochEnd(p, r)
-	case mail.LookupAppendTime, mail.LookupTime, mail.LookupMaxTimestamp:
+	case mail.LookupAppendTime:
+		return p.searchAppendTime(r)
+	case mail.LookupTime, mail.LookupMaxTimestamp:
 		if p.shard.lookups >= lookupsMax {
 			return errOverloadedLookup
 		}
 		p.shard.lookups++
-		if r.Lookup == mail.LookupAppendTime {
-			p.searchAppendTime(r)
-			return nil
-		}
 		l := &offsetLookup{partition: p}
 		m.StartTimeout(&l.RequestTimeout, r)
 		switch {
