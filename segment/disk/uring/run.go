@@ -213,7 +213,7 @@ func (d *Driver) advance(number int32) {
 }
 
 // completeFromWorker handles a worker's result.
-func (d *Driver) completeFromWorker(e workerTask) {
+func (d *Driver) completeFromWorker(e workerResult) {
 	s := &d.slots[e.slot]
 	op := s.op
 	d.table.Update(op, e.file)

@@ -16,7 +16,7 @@ type workerPool struct {
 	dir     *posix.Dir
 	waker   core.Waker
 	queue   chan workerTask
-	done    chan workerTask
+	done    chan workerResult
 	workers sync.WaitGroup
 
 	// doneCount counts the operations in the done channel. The shard checks it after calling
@@ -28,7 +28,13 @@ type workerPool struct {
 type workerTask struct {
 	slot int32
 	op   *core.DiskOp
-	file *posix.File // after an open has completed, the file that it opened
+	file *posix.File
+}
+
+// workerResult is a completed operation, with the file that it opened.
+type workerResult struct {
+	slot int32
+	file *posix.File
 }
 
 func newWorkerPool(dir *posix.Dir, waker core.Waker, options Options) *workerPool {
@@ -36,7 +42,7 @@ func newWorkerPool(dir *posix.Dir, waker core.Waker, options Options) *workerPoo
 		dir:   dir,
 		waker: waker,
 		queue: make(chan workerTask, options.OpsMax),
-		done:  make(chan workerTask, options.OpsMax),
+		done:  make(chan workerResult, options.OpsMax),
 	}
 	for range options.Workers {
 		n.workers.Go(n.work)
@@ -46,8 +52,8 @@ func newWorkerPool(dir *posix.Dir, waker core.Waker, options Options) *workerPoo
 
 func (n *workerPool) work() {
 	for task := range n.queue {
-		task.file = n.dir.Execute(task.op, task.file)
-		n.done <- task
+		file := n.dir.Execute(task.op, task.file)
+		n.done <- workerResult{task.slot, file}
 		n.doneCount.Add(1)
 		n.waker.Kick()
 	}
@@ -58,7 +64,7 @@ func (n *workerPool) submit(at int32, s *slot) { n.queue <- workerTask{at, s.op,
 func (n *workerPool) ready() bool { return n.doneCount.Load() > 0 }
 
 // reap returns a result. The pool must be ready.
-func (n *workerPool) reap() workerTask {
+func (n *workerPool) reap() workerResult {
 	n.doneCount.Add(-1)
 	return <-n.done
 }
