@@ -310,7 +310,7 @@ func (b *deadLetterWriter) compose() {
 	to := target.Partitions[int(p.Number)%len(target.Partitions)].ID
 	origin := deadletter.Origin{Topic: p.Topic.Name, Partition: uint32(p.Number), Group: b.group,
 		OwnTarget: target.Name != p.Topic.Config.Queue.DeadLetterTopic}
-	now, bytesMax := m.WallMillis(), int(target.Config.MessageBytesMax)
+	batches, now, bytesMax := b.read.Slices, m.WallMillis(), int(target.Config.MessageBytesMax)
 	if m.levelEnabled(core.LevelJobs) { // older nodes enforce the dead-letter topic's limit
 		bytesMax = core.BatchBytesMax
 	}
@@ -324,7 +324,7 @@ func (b *deadLetterWriter) compose() {
 	}
 	var made deadletter.Result
 	build := func() {
-		made = b.composer.Compose(b.read.Slices, origin, failures, now, bytesMax)
+		made = b.composer.Compose(batches, origin, failures, now, bytesMax)
 		made.Batch = bytes.Clone(made.Batch)
 	}
 	b.state = deadLetterComposing
