@@ -96,7 +96,7 @@ func (w *Wheel) Advance(now int64) {
 			if t.due <= tick {
 				w.Disarm(t)
 				t.owner.Expire()
-				t = head
+				t = head // the loop continues at head.next
 			}
 		}
 	}
