@@ -14,15 +14,11 @@ import (
 // held/ or meta/ file. It is read-only, needs only that file, and continues past corruption. It
 // returns read errors; corruption goes in the report.
 func Dump(files core.FS, name string, r *Report) error {
-	f, err := files.OpenRead(name)
+	f, size, err := format.OpenSized(files, name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return err
-	}
 	head := make([]byte, min(size, format.FileHeaderBytes))
 	if _, err := f.ReadAt(head, 0); err != nil && int64(len(head)) < size {
 		return err
@@ -150,8 +146,7 @@ func dumpJournal(f core.File, size int64, name string, r *Report) {
 	last := map[core.PartitionID]point{}
 	holes := func() {
 		for ; shown < len(s.Holes); shown++ {
-			h := s.Holes[shown]
-			r.addCorruption(CorruptionLine{File: name, Start: h.Start, End: h.End, What: journalHoleText(h)})
+			r.addCorruption(journalHoleLine(name, s.Holes[shown]))
 		}
 	}
 	follows := func(h *format.FrameHeader) {
@@ -160,11 +155,10 @@ func dumpJournal(f core.File, size int64, name string, r *Report) {
 		}
 		if l, ok := last[h.Partition]; ok && l.behind < shown && h.Index > l.index+1 &&
 			h.BaseOffset > l.next {
-			base, next := l.next, h.BaseOffset
 			r.addCorruption(CorruptionLine{File: name,
 				What:       "log entries are missing, or were written directly to a segment",
 				Partition:  h.Partition,
-				IndexFirst: l.index + 1, IndexNext: h.Index, OffsetFirst: &base, OffsetNext: &next})
+				IndexFirst: l.index + 1, IndexNext: h.Index, OffsetFirst: new(l.next), OffsetNext: new(h.BaseOffset)})
 		}
 		last[h.Partition] = point{h.Index, h.Next(), shown}
 	}
@@ -201,9 +195,10 @@ func dumpJournal(f core.File, size int64, name string, r *Report) {
 	}
 }
 
-func journalHoleText(h JournalHole) string {
-	return fmt.Sprintf("journal writes [%d, %d) are missing, but a later write shows that they were fsynced: %v",
+func journalHoleLine(name string, h JournalHole) CorruptionLine {
+	what := fmt.Sprintf("journal writes [%d, %d) are missing, but a later write shows that they were fsynced: %v",
 		h.First, h.Next, h.Cause)
+	return CorruptionLine{File: name, Start: h.Start, End: h.End, What: what}
 }
 
 // journalTail builds the report line for a journal file's torn end.

@@ -2,9 +2,7 @@ package inspect
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"math"
 	"path"
@@ -134,10 +132,7 @@ func (e *exporter) readJournal(journalFiles core.FS) error {
 
 func listIfExists(files core.FS, dir string) ([]core.DirEntry, error) {
 	entries, err := files.List(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return entries, err
+	return entries, format.IgnoreMissing(err)
 }
 
 // readSegments looks for the partition's directory, which only its segments' headers identify.
@@ -182,7 +177,7 @@ func (e *exporter) readDir(dir string) error {
 			continue
 		}
 		name := path.Join(dir, entry.Name)
-		switch h, err := readHeader(e.files, name); {
+		switch h, err := format.ReadFileHeader(e.files, name); {
 		case err == nil && h.Partition != e.id && len(headers) == 0:
 			return nil
 		case err == nil && h.Partition == e.id && name == segmentPath(dir, &h):
@@ -228,28 +223,13 @@ func segmentPath(dir string, h *format.FileHeader) string {
 	return path.Join(dir, format.SegmentName(h.BaseOffset, h.Segment)+format.LogExtension)
 }
 
-func readHeader(files core.FS, name string) (format.FileHeader, error) {
-	f, err := files.OpenRead(name)
-	if err != nil {
-		return format.FileHeader{}, err
-	}
-	defer f.Close()
-	b := make([]byte, format.FileHeaderBytes)
-	n, _ := f.ReadAt(b, 0) // a short header doesn't parse
-	return format.ParseFileHeader(b[:n])
-}
-
 // scanSegment collects a segment's entries below the index at which the next segment begins.
 func (e *exporter) scanSegment(name string, header *format.FileHeader, end core.Index) error {
-	f, err := e.files.OpenRead(name)
+	f, size, err := format.OpenSized(e.files, name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return err
-	}
 	var s format.Scanner
 	if err := s.Open(f, size, header); err != nil {
 		return fmt.Errorf("%s: %w", name, err)

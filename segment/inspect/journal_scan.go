@@ -79,9 +79,8 @@ type JournalScanner struct {
 // Open starts a scan after the file header. If want is not nil, the file's directory ID, layout,
 // shard and file number must match it.
 func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *format.FileHeader) error {
-	w := s.window
-	w.Reset(r, size)
-	*s = JournalScanner{window: w, Holes: s.Holes[:0]}
+	s.window.Reset(r, size)
+	*s = JournalScanner{window: s.window, Holes: s.Holes[:0]}
 	h, err := format.ParseFileHeader(s.window.View(0, format.FileHeaderBytes))
 	if err != nil {
 		return s.fail(err)
@@ -90,19 +89,15 @@ func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *format.FileHeader
 		return s.fail(fmt.Errorf("%w: found file kind %d where a journal (%d) is expected", format.ErrFileForeign,
 			h.Kind, format.FileJournal))
 	}
-	if want != nil {
-		switch {
-		case h.DirectoryID != want.DirectoryID:
-			err = fmt.Errorf("%w: the file has directory ID %x, but this data directory has %x", format.ErrFileForeign,
-				h.DirectoryID, want.DirectoryID)
-		case h.Layout != want.Layout || h.Shard != want.Shard || h.FileNumber != want.FileNumber:
-			err = fmt.Errorf("%w: found layout %d, shard %d, file %d, but expected layout %d, shard %d, file %d",
-				format.ErrFileForeign,
-				h.Layout, h.Shard, h.FileNumber, want.Layout, want.Shard, want.FileNumber)
-		}
-		if err != nil {
-			return s.fail(err)
-		}
+	switch {
+	case want == nil:
+	case h.DirectoryID != want.DirectoryID:
+		return s.fail(fmt.Errorf("%w: the file has directory ID %x, but this data directory has %x", format.ErrFileForeign,
+			h.DirectoryID, want.DirectoryID))
+	case h.Layout != want.Layout || h.Shard != want.Shard || h.FileNumber != want.FileNumber:
+		return s.fail(fmt.Errorf("%w: found layout %d, shard %d, file %d, but expected layout %d, shard %d, file %d",
+			format.ErrFileForeign,
+			h.Layout, h.Shard, h.FileNumber, want.Layout, want.Shard, want.FileNumber))
 	}
 	s.Header = h
 	s.at, s.End = format.FileHeaderBytes, format.FileHeaderBytes
@@ -112,9 +107,8 @@ func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *format.FileHeader
 // Salvage opens a journal file whose header is lost, using its newest group to tell which groups
 // belong together. It returns false if there is no group.
 func (s *JournalScanner) Salvage(r io.ReaderAt, size int64, want *format.FileHeader) bool {
-	w := s.window
-	w.Reset(r, size)
-	*s = JournalScanner{window: w, Holes: s.Holes[:0], Header: *want, at: format.FileHeaderBytes,
+	s.window.Reset(r, size)
+	*s = JournalScanner{window: s.window, Holes: s.Holes[:0], Header: *want, at: format.FileHeaderBytes,
 		End: format.FileHeaderBytes}
 	var found bool
 	s.Header.Salt, s.Header.FileGeneration, found = format.NewestGroup(&s.window, want.Layout, want.Shard)
@@ -181,7 +175,6 @@ func (s *JournalScanner) parse(at int64) (format.GroupHeader, error) {
 	h, err := format.ParseGroupHeader(b)
 	if errors.Is(err, format.ErrGroupUnknown) && h.Salt == s.Header.Salt {
 		s.fail(fmt.Errorf("%w: at position %d", format.ErrGroupUnknown, at))
-		return h, err
 	}
 	if err != nil {
 		return h, err

@@ -44,16 +44,9 @@ func (r *Report) add(line reportLine) {
 		return
 	}
 	if r.json {
-		b, err := json.Marshal(line)
-		if err != nil {
-			r.err = err
-			return
-		}
-		_, r.err = r.out.Write(append(b, '\n'))
-		return
-	}
-	if _, r.err = r.out.WriteString(line.text()); r.err == nil {
-		r.err = r.out.WriteByte('\n')
+		r.err = json.NewEncoder(r.out).Encode(line)
+	} else {
+		_, r.err = fmt.Fprintln(r.out, line.text())
 	}
 }
 

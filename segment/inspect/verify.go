@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -78,10 +77,8 @@ func VerifyWithJournal(files, journalFiles core.FS, r *Report) (VerifySummary, e
 	if err == nil {
 		r.add(&v.sum)
 	}
-	if e := r.Flush(); err == nil {
-		err = e
-	}
-	return v.sum, err
+	flushErr := r.Flush()
+	return v.sum, cmp.Or(err, flushErr)
 }
 
 type verifier struct {
@@ -162,8 +159,8 @@ func (v *verifier) run() error {
 	if err := v.checkQuarantined(); err != nil {
 		return err
 	}
-	topics, err := v.files.List(format.TopicsDir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	topics, err := listIfExists(v.files, format.TopicsDir)
+	if err != nil {
 		return err
 	}
 	for _, e := range topics {
@@ -184,8 +181,8 @@ func (v *verifier) run() error {
 // checkQuarantined reads the data set aside for partitions that could not be opened, treating it as
 // journal data.
 func (v *verifier) checkQuarantined() error {
-	entries, err := v.files.List(format.QuarantinedFramesDir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	entries, err := listIfExists(v.files, format.QuarantinedFramesDir)
+	if err != nil {
 		return err
 	}
 	for _, e := range entries {
@@ -213,11 +210,7 @@ func (v *verifier) checkQuarantined() error {
 					"contains journal data for partition id %d, which the last startup could not open",
 					h.Partition)
 				shard := core.ShardID(0) // only matters for the journal's own entries
-				err = format.EachFrame(frames, func(_ int, h *format.FrameHeader, payload []byte,
-					err error) error {
-					v.checkJournalFrame(shard, name, h, payload, err)
-					return nil
-				})
+				err = v.checkJournalFrames(shard, name, frames)
 			}
 		}
 		if err != nil {
@@ -371,7 +364,6 @@ func (v *verifier) checkLayout(dir string, layout uint32) error {
 // journalEnds holds the information needed to join one journal file to the next.
 type journalEnds struct {
 	name      string
-	size      int64
 	first     format.GroupHeader
 	expected  uint64
 	torn      *CorruptionLine // reported only if no later file shows it is corruption
@@ -457,19 +449,15 @@ func (v *verifier) sortJournal(dir string, entries []core.DirEntry) {
 }
 
 func (v *verifier) checkJournalFile(name string, want format.FileHeader, ends *[]journalEnds) error {
-	f, err := v.journalFiles.OpenRead(name)
+	f, size, err := format.OpenSized(v.journalFiles, name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return err
-	}
 	v.sum.Bytes += size
 	want.DirectoryID = v.directoryID
 	s := &v.journals
-	end := journalEnds{name: name, size: size}
+	end := journalEnds{name: name}
 	if err := s.Open(f, size, &want); errors.Is(err, format.ErrFileHeader) {
 		end.badHeader = &CorruptionLine{File: name, End: min(size, format.FileHeaderBytes),
 			What: err.Error()}
@@ -483,12 +471,7 @@ func (v *verifier) checkJournalFile(name string, want format.FileHeader, ends *[
 			end.first = s.Group
 		}
 		v.sum.Groups++
-		err := format.EachFrame(s.Body, func(_ int, h *format.FrameHeader, payload []byte,
-			err error) error {
-			v.checkJournalFrame(want.Shard, name, h, payload, err)
-			return nil
-		})
-		if err != nil {
+		if err := v.checkJournalFrames(want.Shard, name, s.Body); err != nil {
 			v.corruptJournal[want.Shard] = true
 			v.report.addCorruption(CorruptionLine{File: name, Start: s.Position, End: s.End,
 				What: err.Error()})
@@ -496,8 +479,7 @@ func (v *verifier) checkJournalFile(name string, want format.FileHeader, ends *[
 	}
 	for _, h := range s.Holes {
 		v.corruptJournal[want.Shard] = true
-		v.report.addCorruption(CorruptionLine{File: name, Start: h.Start, End: h.End,
-			What: journalHoleText(h)})
+		v.report.addCorruption(journalHoleLine(name, h))
 	}
 	if s.Err() != nil {
 		v.report.corruptf(name, "%v", s.Err())
@@ -512,6 +494,13 @@ func (v *verifier) checkJournalFile(name string, want format.FileHeader, ends *[
 	}
 	*ends = append(*ends, end)
 	return nil
+}
+
+func (v *verifier) checkJournalFrames(shard core.ShardID, name string, frames []byte) error {
+	return format.EachFrame(frames, func(_ int, h *format.FrameHeader, payload []byte, err error) error {
+		v.checkJournalFrame(shard, name, h, payload, err)
+		return nil
+	})
 }
 
 func (v *verifier) checkJournalFrame(shard core.ShardID, name string, h *format.FrameHeader,
@@ -639,10 +628,7 @@ func liveRuns(runs []frameRun, starts map[core.Generation]core.Index) (live []fr
 		}
 	}
 	slices.SortStableFunc(live, func(a, b frameRun) int {
-		if c := cmp.Compare(a.first, b.first); c != 0 {
-			return c
-		}
-		return strings.Compare(a.file, b.file)
+		return cmp.Or(cmp.Compare(a.first, b.first), strings.Compare(a.file, b.file))
 	})
 	return live, discarded
 }

@@ -160,10 +160,7 @@ func (p *partitionVerifier) dropSuperseded() {
 		left = append(left, p.segments[i])
 	}
 	slices.SortStableFunc(left, func(a, b verifiedSegment) int {
-		if c := cmp.Compare(a.header.BaseIndex, b.header.BaseIndex); c != 0 {
-			return c
-		}
-		return cmp.Compare(a.header.Segment, b.header.Segment)
+		return cmp.Or(cmp.Compare(a.header.BaseIndex, b.header.BaseIndex), cmp.Compare(a.header.Segment, b.header.Segment))
 	})
 	for i := 1; i < len(left); i++ {
 		if a, b := &left[i-1].header, &left[i].header; format.SegmentsOverlap(a, b) ||
@@ -236,14 +233,12 @@ func (p *partitionVerifier) checkSegment(v *verifiedSegment) error {
 			p.checkBatches(v.name, s)
 		case format.FrameMarker:
 			checkMarker(p.report, v.name, &s.Frame, s.Payload)
-		}
-		p.index.AddScanned(s)
-		if s.Frame.Kind == format.FrameWriteMark {
+		case format.FrameWriteMark:
 			p.durable = max(p.durable, p.journaled.validUpTo(s.Frame.Index, s.Frame.Generation))
-		}
-		if s.Frame.Kind == format.FrameGeneration {
+		case format.FrameGeneration:
 			p.journaled.recordGeneration(s.Frame.Generation, s.Frame.Index)
 		}
+		p.index.AddScanned(s)
 		if !format.FrameIndexed(s.Frame.Kind) {
 			continue
 		}
@@ -297,11 +292,10 @@ func (p *partitionVerifier) checkBatches(name string, s *format.Scanner) {
 	h := &s.Frame
 	next := h.BaseOffset
 	corrupt := func(what string) {
-		base, end := h.BaseOffset, h.Next()
 		p.report.addCorruption(CorruptionLine{File: name, Start: s.Position,
 			End: s.Position + format.FrameHeaderBytes + int64(h.Bytes), What: what,
-			Partition: h.Partition, IndexFirst: h.Index, IndexNext: h.Index + 1, OffsetFirst: &base,
-			OffsetNext: &end})
+			Partition: h.Partition, IndexFirst: h.Index, IndexNext: h.Index + 1, OffsetFirst: new(h.BaseOffset),
+			OffsetNext: new(h.Next())})
 	}
 	err := format.EachBatch(s.Payload, func(_ int, b proto.Batch) error {
 		p.sum.Batches++
