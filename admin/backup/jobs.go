@@ -87,11 +87,7 @@ func (j *Job) prepareImport(ctx context.Context, t *Topic) error {
 }
 
 func (j *Job) setMirror(ctx context.Context, t *Topic, on bool) error {
-	_, err := within(ctx, j, func(ctx context.Context) (any, error) {
-		return j.Client.Admin().AlterTopic(ctx, t.Name,
-			pulsemq.TopicChange{Set: map[string]string{proto.TopicConfigMirror: strconv.FormatBool(on)}})
-	})
-	return err
+	return j.alterTopic(ctx, t, pulsemq.TopicChange{Set: map[string]string{proto.TopicConfigMirror: strconv.FormatBool(on)}})
 }
 
 // storedJobs returns the current state of a group that is being restored.

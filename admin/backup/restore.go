@@ -160,9 +160,21 @@ func (j *Job) checkSettings(ctx context.Context, t *Topic, existing []string) er
 	if !slices.Contains(existing, settings[deadLetterKey]) {
 		delete(settings, deadLetterKey)
 	}
+	return j.createTopic(ctx, t, pulsemq.TopicSpec{Config: settings, ValidateOnly: true})
+}
+
+// createTopic sends a spec with the topic's name and partition count.
+func (j *Job) createTopic(ctx context.Context, t *Topic, spec pulsemq.TopicSpec) error {
+	spec.Name, spec.Partitions = t.Name, uint32(len(t.Partitions))
 	_, err := within(ctx, j, func(ctx context.Context) (any, error) {
-		return j.Client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: t.Name,
-			Partitions: uint32(len(t.Partitions)), Config: settings, ValidateOnly: true})
+		return j.Client.Admin().CreateTopic(ctx, spec)
+	})
+	return err
+}
+
+func (j *Job) alterTopic(ctx context.Context, t *Topic, change pulsemq.TopicChange) error {
+	_, err := within(ctx, j, func(ctx context.Context) (any, error) {
+		return j.Client.Admin().AlterTopic(ctx, t.Name, change)
 	})
 	return err
 }
@@ -208,10 +220,7 @@ func (j *Job) postponeTiering(ctx context.Context, t *Topic, loading map[string]
 	if policy := t.Settings[cleanupKey]; policy == "" || policy == loading[cleanupKey] {
 		return nil
 	}
-	_, err := within(ctx, j, func(ctx context.Context) (any, error) {
-		return j.Client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: t.Name, Partitions: uint32(len(t.Partitions)),
-			Config: map[string]string{tieredKey: "false"}, ValidateOnly: true})
-	})
+	err := j.createTopic(ctx, t, pulsemq.TopicSpec{Config: map[string]string{tieredKey: "false"}, ValidateOnly: true})
 	if errors.Is(err, pulsemq.ErrInvalidConfig) { // the target is too old for tiering
 		return nil
 	}
@@ -239,11 +248,7 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 		}
 		settings[key] = value
 	}
-	_, err := within(ctx, j, func(ctx context.Context) (any, error) {
-		return j.Client.Admin().CreateTopic(ctx,
-			pulsemq.TopicSpec{Name: t.Name, Partitions: uint32(len(t.Partitions)),
-				Config: settings})
-	})
+	err := j.createTopic(ctx, t, pulsemq.TopicSpec{Config: settings})
 	if err == nil && (hasStates(t.Groups) || t.Archived.Run > 0) {
 		err = j.prepareImport(ctx, t)
 	}
@@ -263,22 +268,16 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 	if err == nil && t.Archived.Run > 0 {
 		err = j.restoreArchived(ctx, t)
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		err = j.alterTopic(ctx, t, final)
 	}
-	_, err = within(ctx, j, func(ctx context.Context) (any, error) {
-		return j.Client.Admin().AlterTopic(ctx, t.Name, final)
-	})
 	if err != nil || t.Scheduled.Run == 0 {
 		return err
 	}
 	if err := j.restoreScheduled(ctx, t); err != nil { // late, because due messages are appended immediately
 		return err
 	}
-	_, err = within(ctx, j, func(ctx context.Context) (any, error) {
-		return j.Client.Admin().AlterTopic(ctx, t.Name, limits)
-	})
-	return err
+	return j.alterTopic(ctx, t, limits)
 }
 
 // restorePartition restores a partition and translates committed offsets. Restored offsets have no gaps.
