@@ -42,7 +42,7 @@ func ageStep(d *pulsemq.TopicDescription) time.Duration {
 
 // followAges runs alongside the rounds, because lookups by time can be slow.
 func (m *Mirror) followAges(ctx context.Context) {
-	for ; ctx.Err() == nil; sleep(ctx, m.options.Interval) {
+	for ; ctx.Err() == nil; core.Sleep(ctx, m.options.Interval) {
 		m.storeAges(ctx)
 	}
 }
@@ -60,7 +60,7 @@ func (m *Mirror) storeAges(ctx context.Context) {
 		t.copiedLate = false
 	}
 	m.mu.Unlock()
-	_ = inParallel(parallelMax, topics, func(t *topic) error {
+	eachInParallel(parallelMax, topics, func(t *topic) {
 		err := m.storeAgesOf(ctx, t, bytesMax)
 		if err != nil && ctx.Err() == nil {
 			m.warn("cannot store the ages of a topic's messages, so retention.ms may count from when they were copied", err, "topic", t.name)
@@ -72,7 +72,6 @@ func (m *Mirror) storeAges(ctx context.Context) {
 			pause = max(pause, t.stored.ageStep)
 		}
 		t.agesAfter, t.copiedLate = time.Now().Add(pause), t.copiedLate || err != nil && !lasting(err)
-		return nil
 	})
 }
 

@@ -60,9 +60,8 @@ func (m *Mirror) Check(ctx context.Context) ([]Difference, error) {
 	c.readDestination(ctx)
 	c.checkHidden(ctx)
 	c.checkBrokers(ctx)
-	_ = inParallel(parallelMax, topics, func(t sourceTopic) error {
+	eachInParallel(parallelMax, topics, func(t sourceTopic) {
 		c.compareTopic(ctx, t)
-		return nil
 	})
 	c.checkSizes(ctx, topics)
 	c.checkConsumers(ctx)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 const (
@@ -71,7 +72,7 @@ func (f *fetcher) run(ctx context.Context) {
 		if claimed, request := f.claim(ctx); len(claimed) > 0 {
 			f.fetch(ctx, claimed, request)
 		} else {
-			sleep(ctx, busyWait)
+			core.Sleep(ctx, busyWait)
 		}
 	}
 }

@@ -74,7 +74,7 @@ func (r *stateReader) readJobs(ctx context.Context) {
 		}
 	}
 	r.mu.Unlock()
-	_ = inParallel(parallelGroupsMax, tasks, func(t task) error {
+	eachInParallel(parallelGroupsMax, tasks, func(t task) {
 		s, err := r.exportJobs(ctx, t.partition, t.group.name)
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -86,7 +86,6 @@ func (r *stateReader) readJobs(ctx context.Context) {
 			t.group.jobs[key] = nil
 			t.group.err = fmt.Errorf("cannot read its jobs in topic %s partition %d: %w", core.Quote(key.topic), key.number, err)
 		}
-		return nil
 	})
 }
 

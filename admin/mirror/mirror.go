@@ -110,7 +110,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 	m.goroutines.Go(func() { m.followAges(ctx) })
 	for n := 0; ctx.Err() == nil; n++ {
 		m.round(ctx, n%checkRounds == 0)
-		sleep(ctx, m.options.Interval)
+		core.Sleep(ctx, m.options.Interval)
 	}
 	return nil
 }
@@ -372,29 +372,27 @@ func lasting(err error) bool {
 		ok && !code.Retriable() && code != proto.CodeUnknownTopic && code != proto.CodeStaleEpoch
 }
 
-// inParallel calls f for each item, at most limit at a time, and returns one of the errors.
-func inParallel[T any](limit int, items []T, f func(T) error) error {
+// eachInParallel calls f for each item, at most limit at a time.
+func eachInParallel[T any](limit int, items []T, f func(T)) {
 	var all sync.WaitGroup
 	var next atomic.Int64
-	var failure atomic.Pointer[error]
 	for range min(len(items), limit) {
 		all.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(items)); i = next.Add(1) - 1 {
-				if err := f(items[i]); err != nil {
-					failure.CompareAndSwap(nil, &err)
-				}
+				f(items[i])
 			}
 		})
 	}
-	if all.Wait(); failure.Load() != nil {
-		return *failure.Load()
-	}
-	return nil
+	all.Wait()
 }
 
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
+// inParallel is like eachInParallel, and returns one of the errors.
+func inParallel[T any](limit int, items []T, f func(T) error) (failure error) {
+	var first sync.Once
+	eachInParallel(limit, items, func(item T) {
+		if err := f(item); err != nil {
+			first.Do(func() { failure = err })
+		}
+	})
+	return failure
 }

@@ -97,7 +97,7 @@ func (m *Mirror) Plan(ctx context.Context, o PromoteOptions) (*Promotion, error)
 	if _, _, err := m.findObstacles(ctx, o, watch, false); err != nil {
 		return nil, err
 	}
-	sleep(ctx, m.options.Interval)
+	core.Sleep(ctx, m.options.Interval)
 	c, obstacles, err := m.findObstacles(ctx, o, watch, false)
 	if err != nil {
 		return nil, err
@@ -156,7 +156,7 @@ func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, err
 // awaitCutover copies until there are no obstacles and the groups' offsets are written.
 func (m *Mirror) awaitCutover(ctx context.Context, o PromoteOptions) (*Promotion, *checkpoint, error) {
 	watch := &quietWatch{period: o.Quiet}
-	for deadline := time.Now().Add(o.Wait); ; sleep(ctx, m.options.Interval) {
+	for deadline := time.Now().Add(o.Wait); ; core.Sleep(ctx, m.options.Interval) {
 		m.assign(ctx)
 		c, obstacles, failure := m.findObstacles(ctx, o, watch, false)
 		if failure == nil && len(obstacles) == 0 {

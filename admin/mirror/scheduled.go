@@ -157,7 +157,7 @@ func (s *scheduleTopic) update(ctx context.Context) (*proto.ImportScheduledReque
 		}
 	}
 	for now, began := summary, time.Now(); err == nil && now.TransitFrom < summary.TransitEnd; {
-		if sleep(ctx, transitPoll); time.Since(began) > scheduledTime {
+		if core.Sleep(ctx, transitPoll); time.Since(began) > scheduledTime {
 			return nil, errInTransit
 		}
 		now, err = summaryOf(ctx, s.from)

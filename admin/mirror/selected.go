@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -17,10 +18,7 @@ const keySelection = proto.TopicConfigMirrorSelection
 
 // storeSelection only warns if the destination is below feature level 10, or if the patterns are too long.
 func (m *Mirror) storeSelection(ctx context.Context, d *pulsemq.TopicDescription) error {
-	text := strings.Join(m.options.Topics.patterns, " ")
-	if text == "" {
-		text = "*"
-	}
+	text := cmp.Or(strings.Join(m.options.Topics.patterns, " "), "*")
 	for _, pattern := range m.options.Topics.excluded {
 		text += " !" + pattern
 	}

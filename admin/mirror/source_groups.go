@@ -91,11 +91,10 @@ func (s *Source) readCommits(ctx context.Context, groups []*sourceGroup, stable 
 			noteOffsets(byName, shard.Req.(*kmsg.OffsetFetchRequest), shard.Resp, shard.Err)
 		}
 	}
-	_ = inParallel(parallelMax, groups, func(g *sourceGroup) error {
+	eachInParallel(parallelMax, groups, func(g *sourceGroup) {
 		if g.queue && g.err == nil && len(g.commits) == 0 {
 			g.err = s.readShareOffsets(ctx, g, topics)
 		}
-		return nil
 	})
 }
 

@@ -68,9 +68,7 @@ func (m *Mirror) readStates(ctx context.Context, c *checkpoint) error {
 
 // checkStandby forgets what has been copied, so that the next checkpoint is compared with the destination.
 func (m *Mirror) checkStandby(ctx context.Context, topics []*topic) (err error) {
-	ctx, cancel := m.request(ctx)
-	defer cancel()
-	m.standby.canImport, err = m.admin.CanImport(ctx)
+	m.standby.canImport, err = within(ctx, m, m.admin.CanImport)
 	m.standby.checked = err == nil
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -163,9 +163,8 @@ func (m *Mirror) findTopics(ctx context.Context) error {
 
 // addOrphans adds the destination's selected mirrors that the source does not list.
 func (m *Mirror) addOrphans(ctx context.Context) error {
-	request, cancel := m.request(ctx)
-	topics, err := m.admin.ListTopics(request)
-	if cancel(); err != nil {
+	topics, err := within(ctx, m, m.admin.ListTopics)
+	if err != nil {
 		return err
 	}
 	return inParallel(parallelMax, topics, func(t pulsemq.Topic) error {

@@ -128,16 +128,15 @@ func (m *Mirror) forgetDeleted(ctx context.Context, listed map[string]bool) {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
 	unlisted := slices.DeleteFunc(m.sortedTopics(), func(t *topic) bool { return listed[t.name] })
-	_ = inParallel(parallelMax, unlisted, func(t *topic) error {
+	eachInParallel(parallelMax, unlisted, func(t *topic) {
 		if _, err := m.admin.DescribeTopic(ctx, t.name); !errors.Is(err, pulsemq.ErrUnknownTopic) {
-			return err
+			return
 		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		delete(m.topics, t.name)
 		delete(m.standby.deadLetterTopics, t.name)
 		m.compressed.Delete(t.name)
-		return nil
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -31,7 +32,7 @@ func (m *Mirror) write(ctx context.Context, p *partition, batches []proto.Batch)
 		switch code, _ := proto.CodeOf(err); {
 		case err == nil:
 		case code == proto.CodeOverloaded && time.Since(progress) < m.options.Timeout:
-			sleep(ctx, overloadWait)
+			core.Sleep(ctx, overloadWait)
 		case code == proto.CodeBatchTooLarge || code == proto.CodeFrameTooLarge:
 			halves, err := halve(batches[0], err)
 			if err != nil {
