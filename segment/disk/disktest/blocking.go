@@ -74,9 +74,7 @@ func testBlockingView(f *fixture) {
 		check("create", err, nil)
 		check("close", file.Close(), nil)
 	}
-	if got, want := f.names("x"), "10 9 B b c y/"; got != want {
-		f.Errorf("x holds %q, want %q", got, want)
-	}
+	f.expectNames("x", "10 9 B b c y/")
 	entries, _ := disk.List("x")
 	if entries[3].Size != 4 || entries[5].Size != 0 {
 		f.Errorf("sizes in %v", entries)
@@ -90,9 +88,7 @@ func testBlockingView(f *fixture) {
 	}
 	check("remove all", disk.RemoveAll("x"), nil)
 	check("remove all of nothing", disk.RemoveAll("x"), nil)
-	if got := f.names(""); got != "" {
-		f.Errorf("the data folder holds %q", got)
-	}
+	f.expectNames("", "")
 	total, free, err := disk.Space()
 	if err != nil || total <= 0 || free < 0 || free > total {
 		f.Errorf("Space: %d, %d, %v", total, free, err)

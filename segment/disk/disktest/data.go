@@ -17,12 +17,7 @@ func testRoundTrip(f *fixture) {
 	file := f.create("a")
 	data := filled(3*page, 7)
 	data[0], data[len(data)-1] = 1, 2
-	f.do(write(file, page, data), sync(file))
-	for _, op := range f.ended[len(f.ended)-2:] {
-		if op.Err != nil {
-			f.Fatalf("%s: %v", op.Kind, op.Err)
-		}
-	}
+	f.must(write(file, page, data), sync(file))
 	if n := f.ended[len(f.ended)-2].N; n != len(data) {
 		f.Errorf("write: N = %d, want %d", n, len(data))
 	}
@@ -80,11 +75,8 @@ func testChainOrder(f *fixture) {
 		write(file, 0, filled(page, 3)), read(file, 0, page),
 	}
 	ops[5].PathNew = "b"
-	f.do(ops...)
+	f.must(ops...)
 	for i, op := range ops {
-		if op.Err != nil {
-			f.Fatalf("operation %d, %s: %v", i, op.Kind, op.Err)
-		}
 		if f.ended[i] != op {
 			f.Errorf("operation %d, %s, did not end in its place", i, op.Kind)
 		}
@@ -94,6 +86,24 @@ func testChainOrder(f *fixture) {
 			f.Errorf("read %d: %d bytes of %d, want %d", i, ops[i].N, ops[i].Buf[0], want)
 		}
 	}
+}
+
+// stopsAt runs a chain that must stop at one operation, and returns that operation's error.
+func (f *fixture) stopsAt(at int, ops []*core.DiskOp) error {
+	f.Helper()
+	f.ended = nil
+	f.do(ops...)
+	for i, op := range ops {
+		switch {
+		case f.ended[i] != op:
+			f.Errorf("failure at %d: operation %d did not end in its place", at, i)
+		case i < at && op.Err != nil:
+			f.Errorf("failure at %d: operation %d: %v", at, i, op.Err)
+		case i > at && op.Err != core.ErrDiskCanceled:
+			f.Errorf("failure at %d: operation %d: %v, want ErrDiskCanceled", at, i, op.Err)
+		}
+	}
+	return ops[at].Err
 }
 
 // After a failure of any kind, anywhere in the chain, no later operation runs.
@@ -106,28 +116,14 @@ func testChainStops(f *fixture) {
 		ops[at] = named(core.DiskOpen, "missing")
 		ops = append(ops, write(file, 0, filled(page, 9)), named(core.DiskCreate, "never"),
 			sync(file))
-		f.ended = nil
-		f.do(ops...)
-		for i, op := range ops {
-			switch {
-			case f.ended[i] != op:
-				f.Errorf("failure at %d: operation %d did not end in its place", at, i)
-			case i < at && op.Err != nil:
-				f.Errorf("failure at %d: operation %d: %v", at, i, op.Err)
-			case i == at && !errors.Is(op.Err, fs.ErrNotExist):
-				f.Errorf("failure at %d: %v, want that it does not exist", at, op.Err)
-			case i > at && op.Err != core.ErrDiskCanceled:
-				f.Errorf("failure at %d: operation %d: %v, want ErrDiskCanceled", at, i, op.Err)
-			}
+		if err := f.stopsAt(at, ops); !errors.Is(err, fs.ErrNotExist) {
+			f.Errorf("failure at %d: %v, want that it does not exist", at, err)
 		}
 	}
 	if got := f.read(file, 0, page); got[0] != 1 {
 		f.Error("a canceled write was done")
 	}
-	f.do(named(core.DiskOpen, "never"))
-	if err := f.ended[len(f.ended)-1].Err; !errors.Is(err, fs.ErrNotExist) {
-		f.Errorf("a canceled create was done: %v", err)
-	}
+	f.failsWith(named(core.DiskOpen, "never"), fs.ErrNotExist) // the create was canceled
 }
 
 // The same applies when the device reports the failure: no later write or sync in the chain may
@@ -141,19 +137,8 @@ func testChainStopsAtWrite(f *fixture) {
 		ops[at] = write(file, beyond, filled(page, 9))
 		ops = append(ops, write(file, 10*page, filled(page, 9)), sync(file),
 			named(core.DiskCreate, "never"))
-		f.ended = nil
-		f.do(ops...)
-		for i, op := range ops {
-			switch {
-			case f.ended[i] != op:
-				f.Errorf("failure at %d: operation %d did not end in its place", at, i)
-			case i < at && op.Err != nil:
-				f.Errorf("failure at %d: operation %d: %v", at, i, op.Err)
-			case i == at && (op.Err == nil || op.Err == core.ErrDiskCanceled):
-				f.Errorf("failure at %d: %v, want an operating error", at, op.Err)
-			case i > at && op.Err != core.ErrDiskCanceled:
-				f.Errorf("failure at %d: operation %d: %v, want ErrDiskCanceled", at, i, op.Err)
-			}
+		if err := f.stopsAt(at, ops); err == nil || err == core.ErrDiskCanceled {
+			f.Errorf("failure at %d: %v, want an operating error", at, err)
 		}
 		var number syscall.Errno
 		if !errors.As(ops[at].Err, &number) {
@@ -171,17 +156,12 @@ func testShortReadInChain(f *fixture) {
 	file := f.create("a")
 	short, after := read(file, 0, page), write(file, 0, filled(page, 5))
 	inside := read(file, 8*page, page)
-	f.do(write(file, page, filled(page, 4)), inside, write(file, 2*page, filled(page, 6)),
+	f.must(write(file, page, filled(page, 4)), inside, write(file, 2*page, filled(page, 6)),
 		sync(file))
 	f.must(&core.DiskOp{Kind: core.DiskTruncate, File: file})
-	f.do(short, after, read(file, 0, 2*page), sync(file))
+	f.must(short, after, read(file, 0, 2*page), sync(file))
 	if inside.N != 0 {
 		f.Errorf("read %d beyond the end", inside.N)
-	}
-	for _, op := range f.ended[1:] {
-		if op.Err != nil {
-			f.Fatalf("%s: %v", op.Kind, op.Err)
-		}
 	}
 	if short.N != 0 || after.N != page {
 		f.Errorf("read %d, wrote %d", short.N, after.N)
@@ -245,12 +225,7 @@ func testLongestChain(f *fixture) {
 	for i := range ops {
 		ops[i] = write(file, int64(i*page), filled(page, byte(i)))
 	}
-	f.do(ops...)
-	for i, op := range ops {
-		if op.Err != nil {
-			f.Fatalf("operation %d: %v", i, op.Err)
-		}
-	}
+	f.must(ops...)
 	got := f.read(file, 0, OpsMax*page)
 	for i := range OpsMax {
 		if got[i*page] != byte(i) {
@@ -286,10 +261,7 @@ func testSubmitFull(f *fixture) {
 	if got := f.read(file, 40*page, 3*page); got[0] != 0 || got[2*page] != 3 {
 		f.Errorf("pages hold %d and %d, want 0 and 3", got[0], got[2*page])
 	}
-	f.do(first, second)
-	if first.Err != nil || second.Err != nil {
-		f.Errorf("%v, %v", first.Err, second.Err)
-	}
+	f.must(first, second)
 }
 
 // A reused operation does not keep the results of its previous use.

@@ -108,10 +108,16 @@ func (f *fixture) turn() {
 		return
 	}
 	f.Waker.PrepareToPark()
-	if err := f.Driver.Park(int64(10 * time.Second)); err != nil {
+	f.park(10 * time.Second)
+	f.Waker.Unpark()
+}
+
+// park calls Driver.Park, which must succeed.
+func (f *fixture) park(timeout time.Duration) {
+	f.Helper()
+	if err := f.Driver.Park(int64(timeout)); err != nil {
 		f.Fatalf("Park: %v", err)
 	}
-	f.Waker.Unpark()
 }
 
 // drain runs turns until nothing is pending.
@@ -133,13 +139,16 @@ func (f *fixture) do(ops ...*core.DiskOp) {
 	f.drain()
 }
 
-// must runs one operation that must succeed.
-func (f *fixture) must(op *core.DiskOp) *core.DiskOp {
+// must runs a chain that must succeed, and returns its first operation.
+func (f *fixture) must(ops ...*core.DiskOp) *core.DiskOp {
 	f.Helper()
-	if f.do(op); op.Err != nil {
-		f.Fatalf("%s %q: %v", op.Kind, op.Path, op.Err)
+	f.do(ops...)
+	for i, op := range ops {
+		if op.Err != nil {
+			f.Fatalf("operation %d, %s %q: %v", i, op.Kind, op.Path, op.Err)
+		}
 	}
-	return op
+	return ops[0]
 }
 
 func (f *fixture) create(path string) core.FileID {

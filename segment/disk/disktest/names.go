@@ -19,7 +19,16 @@ func (f *fixture) fails(op *core.DiskOp) error {
 	return op.Err
 }
 
-func (f *fixture) names(path string) string {
+// failsWith runs one operation that must fail with a certain error.
+func (f *fixture) failsWith(op *core.DiskOp, want error) {
+	f.Helper()
+	if err := f.fails(op); !errors.Is(err, want) {
+		f.Errorf("%s %q: %v, want %v", op.Kind, op.Path, err, want)
+	}
+}
+
+// expectNames checks a directory's entries, which want separates with spaces.
+func (f *fixture) expectNames(path, want string) {
 	f.Helper()
 	entries, err := f.FS.List(path)
 	if err != nil {
@@ -32,7 +41,9 @@ func (f *fixture) names(path string) string {
 		}
 		names = append(names, e.Name)
 	}
-	return strings.Join(names, " ")
+	if got := strings.Join(names, " "); got != want {
+		f.Errorf("directory %q holds %q, want %q", path, got, want)
+	}
 }
 
 func testNames(f *fixture) {
@@ -40,18 +51,14 @@ func testNames(f *fixture) {
 	f.must(named(core.DiskMakeDir, "x/y/z"))
 	f.must(named(core.DiskMakeDir, "."))
 	file := f.create("x/y/a")
-	if err := f.fails(named(core.DiskCreate, "x/y/a")); !errors.Is(err, fs.ErrExist) {
-		f.Errorf("create of what exists: %v", err)
-	}
+	f.failsWith(named(core.DiskCreate, "x/y/a"), fs.ErrExist)
 	for _, op := range []*core.DiskOp{
 		named(core.DiskOpen, "x/b"), named(core.DiskOpen, "q/b"), named(core.DiskCreate, "q/b"),
 		named(core.DiskRemove, "x/b"),
 		named(core.DiskSyncDir, "q"), {Kind: core.DiskRename, Path: "x/b", PathNew: "x/c"},
 		{Kind: core.DiskRename, Path: "x/y/a", PathNew: "q/a"},
 	} {
-		if err := f.fails(op); !errors.Is(err, fs.ErrNotExist) {
-			f.Errorf("%s %q: %v, want that it does not exist", op.Kind, op.Path, err)
-		}
+		f.failsWith(op, fs.ErrNotExist)
 	}
 	f.fails(named(core.DiskMakeDir, "x/y/a"))
 	f.fails(named(core.DiskOpen, "x/y"))
@@ -61,14 +68,10 @@ func testNames(f *fixture) {
 		f.must(named(core.DiskSyncDir, path))
 	}
 	f.close(file)
-	if got := f.names("x/y"); got != "a z/" {
-		f.Errorf("x/y holds %q", got)
-	}
+	f.expectNames("x/y", "a z/")
 	f.must(named(core.DiskRemove, "x/y/a"))
 	f.must(named(core.DiskRemove, "x/y/z"))
-	if got := f.names("x/y"); got != "" {
-		f.Errorf("x/y holds %q", got)
-	}
+	f.expectNames("x/y", "")
 }
 
 // Paths outside the data directory are rejected.
@@ -81,23 +84,16 @@ func testPaths(f *fixture) {
 		} {
 			op := named(kind, path)
 			op.PathNew = "fine"
-			if err := f.fails(op); !errors.Is(err, contract.ErrPath) {
-				f.Errorf("%s %q: %v", kind, path, err)
-			}
+			f.failsWith(op, contract.ErrPath)
 		}
 		if _, err := f.FS.List(path); !errors.Is(err, contract.ErrPath) {
 			f.Errorf("List(%q): %v", path, err)
 		}
 	}
 	file := f.create("a")
-	if err := f.fails(&core.DiskOp{Kind: core.DiskRename, Path: "a",
-		PathNew: "../a"}); !errors.Is(err, contract.ErrPath) {
-		f.Errorf("rename out of the folder: %v", err)
-	}
+	f.failsWith(&core.DiskOp{Kind: core.DiskRename, Path: "a", PathNew: "../a"}, contract.ErrPath)
 	for _, kind := range []core.DiskOpKind{core.DiskOpen, core.DiskCreate, core.DiskRemove} {
-		if err := f.fails(named(kind, "")); !errors.Is(err, contract.ErrPath) {
-			f.Errorf("%s of the data folder itself: %v", kind, err)
-		}
+		f.failsWith(named(kind, ""), contract.ErrPath)
 	}
 	f.close(file)
 }
@@ -107,9 +103,7 @@ func testRename(f *fixture) {
 	f.must(write(a, 0, filled(page, 1)))
 	f.must(write(b, 0, filled(page, 2)))
 	f.must(&core.DiskOp{Kind: core.DiskRename, Path: "a", PathNew: "b"})
-	if got := f.names("."); got != "b" {
-		f.Errorf("the folder holds %q", got)
-	}
+	f.expectNames(".", "b")
 	// An open file keeps its content after it is renamed or removed.
 	if got := f.read(a, 0, page); got[0] != 1 {
 		f.Errorf("the renamed file holds %d", got[0])
@@ -124,9 +118,7 @@ func testRename(f *fixture) {
 	f.must(named(core.DiskMakeDir, "x"))
 	f.must(&core.DiskOp{Kind: core.DiskRename, Path: "b", PathNew: "x/c"})
 	f.must(&core.DiskOp{Kind: core.DiskRename, Path: "x", PathNew: "y"})
-	if got := f.names("y"); got != "c" {
-		f.Errorf("y holds %q", got)
-	}
+	f.expectNames("y", "c")
 	f.fails(&core.DiskOp{Kind: core.DiskRename, Path: "y", PathNew: "y/z"})
 }
 

@@ -16,9 +16,7 @@ func testWaker(f *fixture) {
 			close(kicked)
 		}()
 		for parked := true; parked; {
-			if err := f.Driver.Park(-1); err != nil { // hangs when the kick is lost
-				f.Fatal(err)
-			}
+			f.park(-1) // hangs when the kick is lost
 			select {
 			case <-kicked:
 				parked = false
@@ -34,15 +32,11 @@ func testParkTimeout(f *fixture) {
 	start := time.Now()
 	f.Waker.PrepareToPark()
 	for time.Since(start) < timeout {
-		if err := f.Driver.Park(int64(timeout)); err != nil {
-			f.Fatal(err)
-		}
+		f.park(timeout)
 	}
 	f.Waker.Unpark()
 	f.Waker.PrepareToPark()
-	if err := f.Driver.Park(0); err != nil {
-		f.Fatal(err)
-	}
+	f.park(0)
 	f.Waker.Unpark()
 }
 
@@ -61,9 +55,7 @@ func testParkCompletion(f *fixture) {
 			}
 			if n == 0 {
 				f.Waker.PrepareToPark()
-				if err := f.Driver.Park(-1); err != nil {
-					f.Fatal(err)
-				}
+				f.park(-1)
 				f.Waker.Unpark()
 			}
 		}
