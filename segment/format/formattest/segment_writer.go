@@ -76,14 +76,11 @@ func (w *SegmentWriter) Pad() {
 func (w *SegmentWriter) Frame(kind format.FrameKind, span uint32, payload []byte) {
 	w.Index++
 	w.now += 1e9
-	h := format.FrameHeader{Kind: kind, PayloadCRC: proto.CRC(payload),
-		Partition: w.Header.Partition, Index: w.Index, Term: w.Term,
-		Generation: w.Gen, BaseOffset: w.Next, Span: span, Bytes: uint32(len(payload)),
-		AppendTime: w.now}
-	b := make([]byte, format.FrameHeaderBytes)
-	h.Put(b)
+	h := format.FrameHeader{Kind: kind, Partition: w.Header.Partition, Index: w.Index, Term: w.Term,
+		Generation: w.Gen, BaseOffset: w.Next, Span: span, AppendTime: w.now}
+	frame := FrameBytes(&h, payload)
 	w.Positions = append(w.Positions, FramePosition{int64(len(w.Bytes)), h, payload})
-	w.Bytes = append(append(w.Bytes, b...), payload...)
+	w.Bytes = append(w.Bytes, frame...)
 	w.Next += core.Offset(span)
 }
 
