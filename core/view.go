@@ -71,6 +71,16 @@ func NamedListener(protocol, name string) string {
 	return protocol + ":" + name
 }
 
+// FindBroker returns a node's entry in brokers, or nil.
+func FindBroker(brokers []Broker, node NodeID) *Broker {
+	for i := range brokers {
+		if brokers[i].ID == node {
+			return &brokers[i]
+		}
+	}
+	return nil
+}
+
 // HintAddress returns a node's address for a leader hint, or "" if it is not known. Hints are made
 // without regard to the client's listener, so they have no address if any node has several. The
 // client then takes the address from its metadata.

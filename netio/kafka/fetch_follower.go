@@ -94,18 +94,8 @@ func (f *fetch) route(p *fetchPart) {
 }
 
 func (r *reactor) inRack(node core.NodeID, rack string) bool {
-	b := r.brokerOf(node)
+	b := core.FindBroker(r.View().Brokers(), node)
 	return b != nil && b.Rack == rack
-}
-
-func (r *reactor) brokerOf(node core.NodeID) *core.Broker {
-	brokers := r.View().Brokers()
-	for i := range brokers {
-		if brokers[i].ID == node {
-			return &brokers[i]
-		}
-	}
-	return nil
 }
 
 // followerIn returns a follower in the rack that is not known to lag, or 0. A follower serves reads
@@ -116,7 +106,7 @@ func (s *session) followerIn(rack string, p *core.TopicPartition) (found core.No
 		switch {
 		case r.settings.Unreachable(node):
 			return 0
-		case r.inRack(node, rack) && r.brokerOf(node).Address(s.listener()) != "" &&
+		case r.inRack(node, rack) && core.FindBroker(r.View().Brokers(), node).Address(s.listener()) != "" &&
 			!r.knownToLag(p.ID, node):
 			found = node
 		}

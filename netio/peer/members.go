@@ -62,27 +62,16 @@ func (r *Router) connect(node core.NodeID) {
 	r.keepLink(l, node)
 }
 
-// broker returns a node's metadata entry, or nil.
-func (r *endpoint) broker(id core.NodeID) *core.Broker {
-	brokers := r.view.Brokers()
-	for i := range brokers {
-		if brokers[i].ID == id {
-			return &brokers[i]
-		}
-	}
-	return nil
-}
-
 // address returns a node's cluster address from the metadata, or "".
 func (r *endpoint) address(id core.NodeID) string {
-	if b := r.broker(id); b != nil {
+	if b := core.FindBroker(r.view.Brokers(), id); b != nil {
 		return b.Address(core.ListenerNodes)
 	}
 	return ""
 }
 
 func (r *endpoint) registered(node core.NodeID) (link.Registration, bool) {
-	b := r.broker(node)
+	b := core.FindBroker(r.view.Brokers(), node)
 	if b == nil || b.Vacant {
 		return link.Registration{}, false
 	}
@@ -92,7 +81,7 @@ func (r *endpoint) registered(node core.NodeID) (link.Registration, bool) {
 
 // isMember reports whether the metadata lists the node with this data directory.
 func (r *endpoint) isMember(node *link.Hello) bool {
-	b := r.broker(node.Node)
+	b := core.FindBroker(r.view.Brokers(), node.Node)
 	return b != nil && b.DirectoryID == node.DirectoryID
 }
 

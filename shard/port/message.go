@@ -88,10 +88,8 @@ func (s *Shard) AddressAt(node core.NodeID, id core.PartitionID) mail.Address {
 	if node == s.Options.Rules.Node { // the metadata may have an outdated shard count
 		return s.LocalAddress(id)
 	}
-	for _, b := range s.Ports.Members.Load().Brokers() {
-		if b.ID == node {
-			return mail.Address{Node: node, Shard: core.ShardOf(id, max(1, b.Shards))}
-		}
+	if b := core.FindBroker(s.Ports.Members.Load().Brokers(), node); b != nil {
+		return mail.Address{Node: node, Shard: core.ShardOf(id, max(1, b.Shards))}
 	}
 	return mail.Address{Node: node}
 }

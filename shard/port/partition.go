@@ -103,13 +103,11 @@ func (p *Partition) CheckServable(epoch core.LeaderEpoch) *proto.Error {
 // LeaderHint returns the hint that sends a client to a node, or nil if the cluster has no such node.
 func (s *Shard) LeaderHint(leader core.NodeID, epoch core.LeaderEpoch) *proto.LeaderHint {
 	brokers := s.Ports.Members.Load().Brokers()
-	for i := range brokers {
-		if brokers[i].ID == leader {
-			return &proto.LeaderHint{NodeID: uint32(leader), LeaderEpoch: int32(epoch),
-				Address: core.HintAddress(brokers, leader)}
-		}
+	if core.FindBroker(brokers, leader) == nil {
+		return nil
 	}
-	return nil
+	return &proto.LeaderHint{NodeID: uint32(leader), LeaderEpoch: int32(epoch),
+		Address: core.HintAddress(brokers, leader)}
 }
 
 // UnknownPartition returns the error for a deleted partition.
