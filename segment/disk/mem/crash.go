@@ -1,6 +1,7 @@
 package mem
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -40,9 +41,7 @@ type CrashOptions struct {
 func (s *FS) Crash(seed uint64, options CrashOptions) *FS {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if options.SectorBytes == 0 {
-		options.SectorBytes = 512
-	}
+	options.SectorBytes = cmp.Or(options.SectorBytes, 512)
 	core.Assert(options.SectorBytes > 0 && pageBytes%options.SectorBytes == 0,
 		"a page is a whole number of sectors")
 	chooser := newChooser(seed)
@@ -100,12 +99,12 @@ func (s *FS) clone() *clonedFS {
 	c.used = s.used
 	c.root = c.copyNode(s.root)
 	for _, change := range s.changes {
-		edits := slices.Clone(change.edits)
+		edits := slices.Clone(change)
 		for i := range edits {
 			edits[i].parent = c.copyNode(edits[i].parent)
 			edits[i].node = c.copyNode(edits[i].node)
 		}
-		c.changes = append(c.changes, newChange(edits))
+		c.changes = append(c.changes, edits)
 	}
 	for _, d := range s.drivers {
 		for _, h := range d.files {
@@ -114,8 +113,6 @@ func (s *FS) clone() *clonedFS {
 	}
 	return c
 }
-
-func newChange(edits []edit) change { return change{edits} }
 
 func (c *clonedFS) copyNode(n *node) *node {
 	if n == nil {
@@ -183,12 +180,13 @@ func (c *clonedFS) applyInFlight(s *FS, chooser *chooser, fate Fate) {
 			}
 		}
 	}
-	c.order = c.order[:0] // include the nodes just created
-	c.collect(c.root, map[*node]bool{})
+	c.collect() // include the nodes just created
 }
 
 // collect lists every node reachable through a current entry, a durable entry or a pending change.
-func (c *clonedFS) collect(root *node, seen map[*node]bool) {
+func (c *clonedFS) collect() {
+	c.order = c.order[:0]
+	seen := map[*node]bool{}
 	var visit func(n *node)
 	visit = func(n *node) {
 		if n == nil || seen[n] {
@@ -205,9 +203,9 @@ func (c *clonedFS) collect(root *node, seen map[*node]bool) {
 			}
 		}
 	}
-	visit(root)
+	visit(c.root)
 	for _, change := range c.changes {
-		for _, e := range change.edits {
+		for _, e := range change {
 			visit(e.parent)
 			visit(e.node)
 		}
@@ -228,8 +226,7 @@ func (c *clonedFS) loseEntries(chooser *chooser, fate Fate) {
 			n.dir.entries = maps.Clone(n.dir.durable)
 		}
 	})
-	c.order = c.order[:0]
-	c.collect(c.root, map[*node]bool{}) // unreachable nodes are gone
+	c.collect() // unreachable nodes are gone
 	c.eachNode(func(n *node) { n.linked = true })
 }
 

@@ -1,6 +1,7 @@
 package mem
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -61,12 +62,8 @@ var _ core.DiskDriver = (*Driver)(nil)
 
 // Driver opens a driver on the file system.
 func (s *FS) Driver(options DriverOptions) *Driver {
-	if options.OpsMax == 0 {
-		options.OpsMax = 1024
-	}
-	if options.FilesMax == 0 {
-		options.FilesMax = 16384
-	}
+	options.OpsMax = cmp.Or(options.OpsMax, 1024)
+	options.FilesMax = cmp.Or(options.FilesMax, 16384)
 	d := &Driver{
 		fs:       s,
 		options:  options,

@@ -1,6 +1,7 @@
 package mem
 
 import (
+	"cmp"
 	"strings"
 	"syscall"
 
@@ -116,10 +117,7 @@ func (f *Fault) hit(kind core.DiskOpKind, path string) bool {
 		return false
 	}
 	f.seen++
-	count := f.Count
-	if count == 0 {
-		count = 1
-	}
+	count := cmp.Or(f.Count, 1)
 	if f.seen <= f.Skip || (count > 0 && f.hits >= count) {
 		return false
 	}

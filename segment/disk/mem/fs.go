@@ -1,6 +1,7 @@
 package mem
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -171,10 +172,7 @@ func (s *FS) List(path string) ([]core.DirEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := s.find(clean)
-	if err == nil && n.dir == nil {
-		err = syscall.ENOTDIR
-	}
+	n, err := s.findDir(clean)
 	if err != nil {
 		return nil, pathError("list", path, err)
 	}
@@ -193,7 +191,7 @@ func namesOf(entries map[string]*node) []string { return slices.Sorted(maps.Keys
 
 // translateError wraps an out-of-space error in core.ErrDiskFull, and returns others unchanged.
 func translateError(err error) error {
-	if isFull(err) {
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: %w", core.ErrDiskFull, err)
 	}
 	return err

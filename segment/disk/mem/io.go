@@ -1,8 +1,8 @@
 package mem
 
 import (
-	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -53,23 +53,19 @@ func (s *FS) write(n *node, path string, p []byte, offset int64) (int, error) {
 	if err := s.reserveSpace(n, offset, int64(len(p))); err != nil {
 		return 0, err
 	}
-	if fault == nil {
-		n.file.writeAt(p, offset)
-		return len(p), nil
-	}
-	switch fault.Action {
-	case FaultFlip:
-		flipped := append([]byte(nil), p...)
-		fault.flip(flipped)
-		n.file.writeAt(flipped, offset)
-		return len(p), nil
-	case FaultShort:
-		stored := min(fault.Bytes, len(p)-1)
-		n.file.writeAt(p[:stored], offset)
-		return stored, core.ErrShortWrite
-	case FaultTear:
-		n.file.writeAt(p[:min(fault.Bytes, len(p))], offset)
-		return 0, fault.error()
+	if fault != nil {
+		switch fault.Action {
+		case FaultFlip:
+			p = slices.Clone(p)
+			fault.flip(p)
+		case FaultShort:
+			stored := min(fault.Bytes, len(p)-1)
+			n.file.writeAt(p[:stored], offset)
+			return stored, core.ErrShortWrite
+		case FaultTear:
+			n.file.writeAt(p[:min(fault.Bytes, len(p))], offset)
+			return 0, fault.error()
+		}
 	}
 	n.file.writeAt(p, offset)
 	return len(p), nil
@@ -131,10 +127,6 @@ func (s *FS) reserveSpace(n *node, offset, length int64) error {
 	}
 	s.used += bytes
 	return nil
-}
-
-func isFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
 // onFile does an operation on an open file. With losesFUA, a synchronous write is as volatile as any other.

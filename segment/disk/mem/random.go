@@ -1,6 +1,7 @@
 package mem
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"syscall"
@@ -37,9 +38,7 @@ func (e *InjectedError) Unwrap() error { return e.Cause }
 // and returns a distinct error.
 func RandomFaults(seed uint64, mix FaultMix) []*Fault {
 	random := rand.New(rand.NewPCG(seed, 0x6661756c74))
-	if mix.DelayMax == 0 {
-		mix.DelayMax = 100
-	}
+	mix.DelayMax = cmp.Or(mix.DelayMax, 100)
 	faults := make([]*Fault, mix.Count)
 	for i := range faults {
 		f := &Fault{

@@ -2,6 +2,7 @@ package mem
 
 import (
 	"io/fs"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -32,7 +33,7 @@ func newDirectory() *node {
 
 // change is a namespace operation that no SyncDir has made durable yet. A crash keeps all of its
 // edits or none, so a rename is atomic.
-type change struct{ edits []edit }
+type change []edit
 
 // edit points a name in a directory at a node. A nil node removes the name.
 type edit struct {
@@ -60,22 +61,28 @@ func (s *FS) find(path string) (*node, error) {
 	return at, nil
 }
 
+// findDir is like find, for a path that must name a directory.
+func (s *FS) findDir(path string) (*node, error) {
+	n, err := s.find(path)
+	if err == nil && n.dir == nil {
+		err = syscall.ENOTDIR
+	}
+	return n, err
+}
+
 // parent returns the directory that contains path, and the last component of path.
 func (s *FS) parent(path string) (*node, string, error) {
 	parent, name := ".", path
 	if i := strings.LastIndexByte(path, '/'); i >= 0 {
 		parent, name = path[:i], path[i+1:]
 	}
-	at, err := s.find(parent)
-	if err == nil && at.dir == nil {
-		err = syscall.ENOTDIR
-	}
+	at, err := s.findDir(parent)
 	return at, name, err
 }
 
 // apply makes a change visible and records it as not yet durable.
 func (s *FS) apply(c change) {
-	for _, e := range c.edits {
+	for _, e := range c {
 		if e.node == nil {
 			delete(e.parent.dir.entries, e.name)
 		} else {
@@ -94,7 +101,7 @@ func (s *FS) create(path string) (*node, error) {
 		return nil, syscall.EEXIST
 	}
 	n := newFile()
-	s.apply(change{[]edit{{parent, name, n}}})
+	s.apply(change{{parent, name, n}})
 	return n, nil
 }
 
@@ -121,7 +128,7 @@ func (s *FS) makeDir(path string) error {
 		next := at.dir.entries[name]
 		if next == nil {
 			next = newDirectory()
-			s.apply(change{[]edit{{at, name, next}}})
+			s.apply(change{{at, name, next}})
 		}
 		at = next
 	}
@@ -143,7 +150,7 @@ func (s *FS) remove(path string) error {
 	if n.dir != nil && len(n.dir.entries) > 0 {
 		return syscall.ENOTEMPTY
 	}
-	s.apply(change{[]edit{{parent, name, nil}}})
+	s.apply(change{{parent, name, nil}})
 	s.unlink(n)
 	return nil
 }
@@ -197,7 +204,7 @@ func (s *FS) rename(path, pathNew string) error {
 			return syscall.ENOTEMPTY
 		}
 	}
-	s.apply(change{[]edit{{parent, name, nil}, {parentNew, nameNew, n}}})
+	s.apply(change{{parent, name, nil}, {parentNew, nameNew, n}})
 	if replaced != nil {
 		s.unlink(replaced)
 	}
@@ -207,20 +214,13 @@ func (s *FS) rename(path, pathNew string) error {
 // syncDir makes the directory's entries durable. A rename that involves the directory becomes
 // durable as a whole, as in a journaling file system.
 func (s *FS) syncDir(path string) error {
-	n, err := s.find(path)
+	n, err := s.findDir(path)
 	if err != nil {
 		return err
 	}
-	if n.dir == nil {
-		return syscall.ENOTDIR
-	}
 	kept := s.changes[:0]
 	for _, c := range s.changes {
-		touches := false
-		for _, e := range c.edits {
-			touches = touches || e.parent == n
-		}
-		if touches {
+		if slices.ContainsFunc(c, func(e edit) bool { return e.parent == n }) {
 			c.makeDurable()
 		} else {
 			kept = append(kept, c)
@@ -232,7 +232,7 @@ func (s *FS) syncDir(path string) error {
 }
 
 func (c change) makeDurable() {
-	for _, e := range c.edits {
+	for _, e := range c {
 		if e.node == nil {
 			delete(e.parent.dir.durable, e.name)
 		} else {
