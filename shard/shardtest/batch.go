@@ -39,14 +39,10 @@ func (n *Node) Batch(s BatchSpec) proto.Batch {
 		for j := range r.Value {
 			r.Value[j] = byte(i + j)
 		}
-		if err := b.Append(&r); err != nil {
-			n.T.Fatal(err)
-		}
+		must(n.T, b.Append(&r))
 	}
 	batch, err := b.Build()
-	if err != nil {
-		n.T.Fatal(err)
-	}
+	must(n.T, err)
 	if s.Producer >= 0 {
 		batch.SetProducer(s.Producer, s.Epoch, s.Sequence)
 	}
@@ -89,12 +85,8 @@ func RecordsIn(t testing.TB, batches *mail.Batches) (records []proto.Record) {
 	for _, slice := range batches.Slices {
 		for len(slice) > 0 {
 			batch, rest, err := proto.NextBatch(slice)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := batch.ValidateCRC(); err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
+			must(t, batch.ValidateCRC())
 			var it proto.RecordIterator
 			for _ = it.Reset(batch, 64<<20); it.Next(); {
 				r := *it.Record()
@@ -106,9 +98,7 @@ func RecordsIn(t testing.TB, batches *mail.Batches) (records []proto.Record) {
 				}
 				records = append(records, r)
 			}
-			if err := it.Err(); err != nil {
-				t.Fatal(err)
-			}
+			must(t, it.Err())
 			slice = rest
 		}
 	}
@@ -150,15 +140,11 @@ func (n *Node) ProduceAttributes(id core.PartitionID, list ...proto.Attributes) 
 	var b proto.BatchBuilder
 	b.UseAttributes()
 	for _, a := range list {
-		if err := b.Append(&proto.Record{Key: []byte("key"),
-			Headers: a.AppendHeaders(nil, nil)}); err != nil {
-			n.T.Fatal(err)
-		}
+		must(n.T, b.Append(&proto.Record{Key: []byte("key"),
+			Headers: a.AppendHeaders(nil, nil)}))
 	}
 	batch, err := b.Build()
-	if err != nil {
-		n.T.Fatal(err)
-	}
+	must(n.T, err)
 	return n.One(n.ProduceBatch(id, batch))
 }
 

@@ -24,7 +24,6 @@ type Disk struct {
 	Dir    *DataDir
 	shard  core.ShardID
 	driver *mem.Driver
-	store  *segment.Store
 	ops    []*core.DiskOp
 	null   *nullDisk // if set, used instead of driver
 }
@@ -48,9 +47,7 @@ func OpenDisks(t testing.TB, fs *mem.FS, shards int) []*Disk {
 		JournalBytes: 8 * datadir.JournalFileBytesMin,
 		Rand:         seeded{rand.New(rand.NewPCG(1, 2))},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var disks []*Disk
 	for i := range shards {
 		disks = append(disks, &Disk{Dir: f, shard: core.ShardID(i),
@@ -62,23 +59,18 @@ func OpenDisks(t testing.TB, fs *mem.FS, shards int) []*Disk {
 func (d *Disk) open(n *Node, workers core.Workers) *segment.Store {
 	d.driver = d.Dir.FS.Driver(mem.DriverOptions{})
 	disk := core.Disk(d.driver)
-	if n.null != nil {
-		d.null = n.null.disk
-		disk = d.null
-	}
 	options := n.Store
 	options.FreeBytesLow, options.FreeBytesHigh = 1, 2
 	if n.null != nil {
+		d.null = n.null.disk
+		disk = d.null
 		options.CacheBytes = nullDiskCacheBytes
 	}
 	store, err := segment.OpenStore(d.Dir.dir, d.shard, segment.Ports{
 		Replicas: replica.Standalone{}, Disk: disk, FS: d.Dir.FS, Clock: n.Clock, Workers: workers,
 		Slabs: n.slabs(),
 	}, options)
-	if err != nil {
-		n.T.Fatal(err)
-	}
-	d.store = store
+	must(n.T, err)
 	return store
 }
 
@@ -108,9 +100,7 @@ func (n *Node) Crash(seed uint64, options mem.CrashOptions) {
 func (n *Node) Restart(fs *mem.FS, change ...func(*port.Options)) {
 	n.T.Helper()
 	shards := len(n.Machines)
-	for i := range n.incoming {
-		n.incoming[i] = nil
-	}
+	clear(n.incoming)
 	n.View, n.Held = nil, false
 	n.Disks = OpenDisks(n.T, fs, shards)
 	n.Start(shards, change...)

@@ -19,8 +19,7 @@ func (n *Node) Admin(body any) mail.Response {
 // Groups creates the internal topic for groups, as the first JOIN_GROUP does.
 func (n *Node) Groups() {
 	n.T.Helper()
-	if a := n.One(mail.Request{Kind: mail.RequestAdmin,
-		Body: &mail.CreateGroupsTopic{}}); a.Err != nil {
+	if a := n.Admin(&mail.CreateGroupsTopic{}); a.Err != nil {
 		n.T.Fatal(a.Err)
 	}
 	if n.View.TopicByName(core.GroupsTopic) == nil {

@@ -21,9 +21,7 @@ type MessageFaults struct {
 func (f *MessageFaults) take(t testing.TB, m mail.Message) {
 	if m.Kind.Routable() {
 		parsed, err := mail.ParseMessage(m.Kind, m.From, m.To, m.AppendBody(nil))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		m = parsed
 	}
 	f.seen = append(f.seen, m)

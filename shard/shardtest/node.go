@@ -107,7 +107,7 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 		for _, c := range change {
 			c(&o)
 		}
-		out, workers := &Out{node: n, shard: i, keep: true}, &Workers{}
+		out, workers := &Out{node: n, keep: true}, &Workers{}
 		n.Outs, n.Workers = append(n.Outs, out), append(n.Workers, workers)
 		ports := port.Ports{
 			Clock: n.Clock, Workers: workers, Slabs: n.slabs(),
@@ -123,9 +123,7 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 		n.Machines = append(n.Machines, shard.New(n.Disks[i].open(n, workers), ports, o))
 	}
 	home := n.Metadata()
-	if err := home.OpenMetadata(); err != nil {
-		n.T.Fatal(err)
-	}
+	must(n.T, home.OpenMetadata())
 	for _, m := range n.Machines {
 		placements := m.Placements(home.Metadata().State())
 		for i := range placements {
@@ -145,12 +143,8 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 			_, _, state := home.Metadata().State().Partition(id)
 			return state != cluster.PartitionUnknown
 		})
-		if err != nil {
-			n.T.Fatal(err)
-		}
-		if err := m.Boot(); err != nil {
-			n.T.Fatal(err)
-		}
+		must(n.T, err)
+		must(n.T, m.Boot())
 	}
 	if clustered {
 		n.awaitCluster()
@@ -227,9 +221,7 @@ func (n *Node) Turn() bool {
 		moved = moved || n.Outs[i].Count != before ||
 			m.Busy() && !n.Outs[i].ResponsesFull && !n.Outs[i].MessagesFull ||
 			n.Disks[i].Pending() && !n.Held
-		if err := errors.Join(m.Err(), m.Parts(0).Queues.Check()); err != nil {
-			n.T.Fatal(err)
-		}
+		must(n.T, errors.Join(m.Err(), m.Parts(0).Queues.Check()))
 	}
 	return moved
 }
@@ -251,9 +243,7 @@ func (n *Node) RunUntilIdle() {
 	if groups := n.View.TopicByName(core.GroupsTopic); groups != nil {
 		for _, p := range groups.Partitions {
 			if c := n.Owner(p.ID).Parts(p.ID).Coordinator; c != nil {
-				if err := c.Check(); err != nil {
-					n.T.Fatal(err)
-				}
+				must(n.T, c.Check())
 			}
 		}
 	}
@@ -310,7 +300,7 @@ func (n *Node) Create(name string, partitions uint32, settings ...string) *core.
 		body.Configs = append(body.Configs,
 			proto.TopicConfig{Key: settings[i], Value: settings[i+1]})
 	}
-	if a := n.One(mail.Request{Kind: mail.RequestAdmin, Body: body}); a.Err != nil {
+	if a := n.Admin(body); a.Err != nil {
 		n.T.Fatal(a.Err)
 	}
 	topic := n.View.TopicByName(name)
@@ -347,4 +337,12 @@ func (n *Node) lost(alert, _ string, count uint64) {
 		n.Alerts = map[port.Loss]uint64{}
 	}
 	n.Alerts[port.Loss(alert)] += count
+}
+
+// must fails the test on an error.
+func must(t testing.TB, err error) {
+	if err != nil {
+		t.Helper()
+		t.Fatal(err)
+	}
 }

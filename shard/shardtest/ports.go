@@ -46,7 +46,6 @@ func (w *Workers) Submit(j core.Job) bool {
 // Out collects what a machine sends.
 type Out struct {
 	node          *Node
-	shard         int
 	Responses     []mail.Response
 	ResponsesFull bool
 	MessagesFull  bool

@@ -2,6 +2,7 @@ package shardtest
 
 import (
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -98,8 +99,7 @@ func (n *NullDiskNode) Produce() {
 func (n *NullDiskNode) Turns(count int) {
 	m := n.Machines[0]
 	for range count {
-		n.Clock.monotonic += 20_000
-		n.Clock.Wall += 20_000
+		n.Clock.Advance(20 * time.Microsecond)
 		n.disk.reap(m)
 		m.Tick()
 		m.Flush()

@@ -34,8 +34,7 @@ func (n *Node) NewKafkaTransactionalProducer(id string) *TransactionalProducer {
 func (n *Node) initTransactions(id string, kafka bool) *TransactionalProducer {
 	n.T.Helper()
 	if n.View.TopicByName(core.TransactionsTopic) == nil {
-		a := n.One(mail.Request{Kind: mail.RequestAdmin, Body: &mail.CreateTransactionsTopic{}})
-		if a.Err != nil {
+		if a := n.Admin(&mail.CreateTransactionsTopic{}); a.Err != nil {
 			n.T.Fatal(a.Err)
 		}
 	}
