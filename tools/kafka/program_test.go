@@ -45,7 +45,8 @@ func launch(t *testing.T, command ...string) *program {
 	defer output.Close()
 	var said strings.Builder
 	p.Stdout, p.Stderr = output, &said
-	p.Env = append(os.Environ(), "PYTHONPATH="+installed(t)+"/python")
+	p.Env = append(os.Environ(), "PYTHONPATH="+installed(t)+"/python",
+		"KAFKA_JVM_FLAGS=-XX:TieredStopAtLevel=1 -XX:+UseSerialGC") // less CPU time in a short run
 	t.Cleanup(func() {
 		cancel()
 		if _ = p.Wait(); t.Failed() && said.Len() > 0 {
