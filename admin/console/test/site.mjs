@@ -15,12 +15,15 @@ process.on("exit", () => {
   for (const child of children) child.kill("SIGKILL");
   rmSync(folder, { recursive: true, maxRetries: 5 });
 });
-execFileSync("go", ["build", "-o", folder, "./cmd/pulsemq", "./cmd/pulsectl", "./tools/traffic"], {
+// clients/check uses the same directory and flags, so Go links each program only once.
+const programs = `${process.cwd()}/../../bin/clients`;
+const flags = ["-buildvcs=false", "-ldflags=-w", "-o", `${programs}/`];
+execFileSync("go", ["build", ...flags, "./cmd/pulsemq", "./cmd/pulsectl", "./tools/traffic"], {
   cwd: "../..",
 });
 
 export function start(program, ...args) {
-  const child = spawn(`${folder}/${program}`, args, { env: { HOME: folder } });
+  const child = spawn(`${programs}/${program}`, args, { env: { HOME: folder } });
   children.push(child);
   return child;
 }
@@ -46,7 +49,7 @@ export async function startBroker(more = "") {
   const { address, admin, kafka } = JSON.parse(await firstLine(child, "stderr", '"msg":"ready"'));
   const brokers = more.includes("cluster.") ? address : `unix:${data}/admin.sock`;
   const ctl = (args) =>
-    execFileSync(`${folder}/pulsectl`, [`--brokers=${brokers}`, ...args.split(" ")], {
+    execFileSync(`${programs}/pulsectl`, [`--brokers=${brokers}`, ...args.split(" ")], {
       encoding: "utf8",
       stdio: "pipe",
       timeout: 120_000,

@@ -31,7 +31,8 @@ void test('the package is installed and used', async (t) => {
   copyFileSync('examples/shop.ts', `${folder}/shop.mts`);
   const strict = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node'];
   const modules = `${process.cwd()}/node_modules`;
-  run(`${modules}/.bin/tsc`, ...strict, '--typeRoots', `${modules}/@types`, 'shop.mts');
+  const libraries = ['--skipDefaultLibCheck', '--typeRoots', `${modules}/@types`];
+  run(`${modules}/.bin/tsc`, ...strict, ...libraries, 'shop.mts');
 
   // A CommonJS bundle has no import.meta.
   assert.throws(() => run('grep', '-rq', 'import.meta', 'node_modules/pulsemq/build'), {
