@@ -312,7 +312,7 @@ console: ## Rebuild the web console; needs Node
 
 .PHONY: console-check
 console-check: ## Lint the web console and test it in Chromium
-	@cd "$(ROOT)/admin/console" && npm ci --silent && npm run --silent check && npm test
+	@cd "$(ROOT)/admin/console" && npm ci --prefer-offline --silent && npm run --silent check && npm test
 
 .PHONY: site
 site: ## Build the documentation site into bin/site and check its links; needs micromamba and npm
