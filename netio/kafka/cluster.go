@@ -28,7 +28,7 @@ func (s *session) brokers() []kmsg.MetadataResponseBroker {
 	return s.brokersExcept(s.reactor.settings.Unreachable)
 }
 
-// exitedListedTime is how long producers and consumers still see a node whose process has exited. It is about as
+// exitedListedTime is how long librdkafka still sees a node whose process has exited. It is about as
 // long as Kafka takes to notice a crash (broker.session.timeout.ms).
 const exitedListedTime = int64(10 * time.Second)
 
@@ -36,7 +36,8 @@ const exitedListedTime = int64(10 * time.Second)
 // coordinator only after it has failed to connect to it. If the node leaves the list first, a transactional producer
 // never sends its offsets. A node that hangs is not kept, because clients would wait for its responses.
 func (s *session) brokersForTopics() []kmsg.MetadataResponseBroker {
-	if s.javaClient { // its share consumer ignores a new leader while the old one is listed
+	// Other clients waste retries on such a node, and Java's share consumer even ignores its successor.
+	if !s.needsExited {
 		return s.brokers()
 	}
 	r := s.reactor

@@ -51,6 +51,7 @@ func TestMetadataListsAllBrokersButSilentOnes(t *testing.T) {
 func TestProducersStillSeeANodeThatHasJustExited(t *testing.T) {
 	b := newRackedBench(t, 1)
 	b.reactor.laggingUntil = math.MaxInt64 // the fake shard does not report lag
+	ask(b, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "librdkafka"}, kmsg.NewPtrApiVersionsResponse())
 	topic := []kmsg.MetadataRequestTopic{{Topic: &b.view.topics[0].Name}}
 	check := func(when string, topics []kmsg.MetadataRequestTopic, want int) {
 		t.Helper()
@@ -72,8 +73,9 @@ func TestProducersStillSeeANodeThatHasJustExited(t *testing.T) {
 	check("node 3 stays down", topic, 2)
 }
 
-func TestJavaClientsDoNotSeeANodeThatHasJustExited(t *testing.T) {
-	for software, want := range map[string]int{"apache-kafka-java": 2, "librdkafka": 3} {
+func TestOnlyLibrdkafkaSeesANodeThatHasJustExited(t *testing.T) {
+	for software, want := range map[string]int{"apache-kafka-java": 2, "kgo": 2, "sarama": 2, "": 2,
+		"librdkafka": 3, "confluent-kafka-python": 3, "unknown-binding": 3} {
 		b := newRackedBench(t, 1)
 		b.reactor.laggingUntil = math.MaxInt64 // the fake shard does not report lag
 		ask(b, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software}, kmsg.NewPtrApiVersionsResponse())

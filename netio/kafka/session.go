@@ -42,7 +42,7 @@ type session struct {
 	kept memory.Reservation
 
 	firstBatches firstBatches
-	javaClient   bool                 // the client library is Kafka's own
+	needsExited  bool                 // see brokersForTopics
 	exactTimes   bool                 // the client library is known to write exact batch headers
 	unaudited    []proto.AccessChange // changes of users and grants that await their outcome
 

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -18,7 +19,7 @@ func (s *session) versions(x *exchange) {
 	if known := specOf(apiVersions); x.version < known.min || x.version > known.max {
 		m.Version, m.ErrorCode = 0, int16(codeUnsupportedVersion)
 	} else if q := (kmsg.ApiVersionsRequest{Version: x.version}); q.ReadFrom(x.body) == nil {
-		s.javaClient = q.ClientSoftwareName == javaSoftware
+		s.needsExited = mayBeLibrdkafka(q.ClientSoftwareName)
 		s.exactTimes = writesExactTimes(q.ClientSoftwareName)
 		s.challenges.named = q.ClientSoftwareName != ""
 		s.greet()
@@ -65,4 +66,9 @@ func addFeatures(m *kmsg.ApiVersionsResponse, level core.Level) {
 func writesExactTimes(software string) bool {
 	return software == javaSoftware || software == "kgo" || software == "librdkafka" ||
 		strings.HasPrefix(software, "confluent-kafka-")
+}
+
+// mayBeLibrdkafka rules out the other well-known libraries. librdkafka sends a name, but its bindings can change it.
+func mayBeLibrdkafka(software string) bool {
+	return !slices.Contains([]string{"", javaSoftware, "kgo", "sarama", "kafka-python"}, software)
 }
