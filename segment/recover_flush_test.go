@@ -41,9 +41,9 @@ func (r *fixture) openSpoiled(id core.PartitionID, spoil func()) (*storeFixtureO
 	r.store.beginOpen(&q[0])
 	q[0].recovery.scan()
 	r.store.reconcileOpen(&q[0])
-	for name, err := range r.store.syncFiles(q) {
+	for _, err := range r.store.syncFiles(q) {
 		if err != nil {
-			r.t.Fatalf("%s: %v", name, err)
+			r.t.Fatalf("syncing the recovered files: %v", err)
 		}
 	}
 	spoil()
