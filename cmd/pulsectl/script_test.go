@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -60,7 +61,7 @@ func TestSystemScripts(t *testing.T) { runScripts(t, filepath.Join("testdata", "
 
 func runScripts(t *testing.T, dir string) {
 	processtest.Broker(t)
-	testscript.Run(t, testscript.Params{
+	testscript.RunT(scriptT{t}, testscript.Params{
 		Dir: dir,
 		Setup: func(env *testscript.Env) error {
 			env.Values[fixtureKey{}] = &scriptFixture{t: env.T().(testing.TB)}
@@ -97,6 +98,16 @@ func runScripts(t *testing.T, dir string) {
 			"commit":      cmdCommit,
 		},
 	})
+}
+
+// scriptT logs the output of passing commands only for go test -v. With -json, testing.Verbose is true as well,
+// and millions of consumed messages would be encoded, decoded and discarded.
+type scriptT struct{ *testing.T }
+
+func (t scriptT) Verbose() bool { return flag.Lookup("test.v").Value.String() == "true" }
+
+func (t scriptT) Run(name string, f func(testscript.T)) {
+	t.T.Run(name, func(t *testing.T) { f(scriptT{t}) })
 }
 
 type fixtureKey struct{}
