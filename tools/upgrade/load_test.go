@@ -179,14 +179,16 @@ func (l *load) progress() (sent, done map[stream]int64) {
 }
 
 // awaitProgress waits until every partition has accepted new messages, and workers have acked new jobs.
+// They must clear their backlog first, which takes too long on an overloaded machine.
 func (l *load) awaitProgress() {
 	l.Helper()
-	before, _ := l.progress()
+	before, doneBefore := l.progress()
 	processtest.Eventually(l.T, func() error {
 		sent, done := l.progress()
 		for s, count := range before {
 			if sent[s] < count+5 || s.topic != eventsTopic && done[s] <= count {
-				return processtest.Want(false, "%v had %d messages, has %d, and its last acked job is %d", s, count, sent[s], done[s])
+				return processtest.Want(false, "%v went from %d to %d messages, and its last acked job from %d to %d",
+					s, count, sent[s], doneBefore[s], done[s])
 			}
 		}
 		return nil
