@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// An operator can force recovery after a majority is permanently lost (ADR 15). The lost nodes may
+// An operator can force recovery after a majority is permanently lost (ADR 14). The lost nodes may
 // have issued epochs and IDs that clients still remember, so numbering resumes after a gap.
 const (
 	leaderEpochGap = core.LeaderEpochGap

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Sessions check permissions here before forwarding a request; shards check nothing. The Allow
+// Sessions check permissions here before forwarding a request (ADR 27 lists two exceptions). The Allow
 // methods authorize a client's action: they count denials, write the audit log, and record that the
 // connection has used a read permission. May has no side effects, and is for filtering lists.
 
