@@ -100,8 +100,10 @@ export async function startCluster() {
   return nodes;
 }
 
+// The headless shell needs half the CPU time of the full browser.
+const findBrowser = "command -v chromium-headless-shell || command -v chromium";
 const browser = await chromium.launch({
-  executablePath: process.env.CHROMIUM ?? execFileSync("which", ["chromium"]).toString().trim(),
+  executablePath: process.env.CHROMIUM ?? execFileSync("sh", ["-c", findBrowser]).toString().trim(),
 });
 
 export async function stop() {
