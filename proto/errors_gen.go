@@ -262,3 +262,34 @@ var codeInfos = [...]CodeInfo{
 	{Code: CodeInvalidTransactionState, Name: "INVALID_TRANSACTION_STATE", Retriable: false, Text: "the transaction is not in a state that allows this request"},
 	{Code: CodeTransactionBusy, Name: "TRANSACTION_BUSY", Retriable: true, Text: "a transaction is in progress"},
 }
+
+// IsTemporary reports whether the error's cause can end without a change to the application.
+// Consumers and workers keep trying after such an error.
+func (c Code) IsTemporary() bool {
+	switch c {
+	case CodeInternal,
+		CodeUnknownCommand,
+		CodeUnsupportedVersion,
+		CodeUnauthenticated,
+		CodeOverloaded,
+		CodeTimedOut,
+		CodeShuttingDown,
+		CodeTooManyConnections,
+		CodeTooManySubscriptions,
+		CodeConnectionIdle,
+		CodeSlowConsumer,
+		CodeUnknownSubscription,
+		CodeNotAllowed,
+		CodeLoginEnded,
+		CodeNotLeader,
+		CodeFencedLeaderEpoch,
+		CodeUnknownLeaderEpoch,
+		CodePartitionUnavailable,
+		CodeStorageFull,
+		CodeStorageError,
+		CodeGroupFull,
+		CodeTransactionBusy:
+		return true
+	}
+	return false
+}

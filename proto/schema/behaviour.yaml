@@ -1,8 +1,11 @@
 # How every client handles each error code, and the client defaults. docs/protocol/behaviour.md is generated from this
 # file, and tests check the Go client against that page. A code that no rule lists gets the `retriable` action if
-# errors.yaml marks it retriable, and the `final` action otherwise.
+# errors.yaml marks it retriable, the `temporary` action if it is temporary, and the `final` action otherwise.
 any_request: [INTERNAL, UNKNOWN_COMMAND, UNSUPPORTED_VERSION, MALFORMED_REQUEST, OVERLOADED, SHUTTING_DOWN, UNAUTHENTICATED, NOT_ALLOWED]
 connection: [FRAME_TOO_LARGE, HANDSHAKE_REQUIRED, WINDOW_EXCEEDED, TOO_MANY_CONNECTIONS, CONNECTION_IDLE, SLOW_CONSUMER, LOGIN_ENDED]
+# The codes that are temporary although they are not retriable: a call fails with them, but their cause can end without a
+# change to the application. Every retriable code is temporary too. Each SDK's list is generated from this one.
+temporary: [INTERNAL, UNKNOWN_COMMAND, UNSUPPORTED_VERSION, UNAUTHENTICATED, TOO_MANY_SUBSCRIPTIONS, UNKNOWN_SUBSCRIPTION, NOT_ALLOWED, GROUP_FULL]
 brokers:
   - {broker: the partition's leader, commands: [PRODUCE, FETCH, SUBSCRIBE, LIST_OFFSETS, DELETE_RECORDS, DESCRIBE_DEAD_LETTERS, MARK_DEAD_LETTERS, FETCH_OFFSETS, COMMIT_OFFSET, LEASE, SETTLE, DESCRIBE_QUEUE, FIND_JOB, MIRROR, EXPORT_JOBS, IMPORT_JOBS, EXPORT_SCHEDULED, IMPORT_SCHEDULED]}
   - {broker: 'the group''s [coordinator](#the-coordinator)', commands: [JOIN_GROUP, HEARTBEAT, LEAVE_GROUP, FENCE_GROUP, DESCRIBE_GROUP, DELETE_GROUP, DELETE_OFFSETS]}
@@ -35,6 +38,7 @@ refusals:
   - name: read
     commands: [FETCH, SUBSCRIBE, DELIVER]
     retriable: retry
+    temporary: report and resume
     final: stop
     rules:
       - {action: retry, doc: 'Retry from the same offset. Log STORAGE_ERROR, because it can last until an operator steps in.'}
@@ -42,25 +46,30 @@ refusals:
       - {action: reset, codes: [OFFSET_OUT_OF_RANGE], doc: 'Apply the reset policy. The default is to stop. The other policies notify the application and continue at a timestamp, or at the error''s earliest or latest offset. A consumer that was told to start at the earliest record and has read nothing yet silently continues at the earliest offset.'}
       - {action: rewind, codes: [LOG_TRUNCATED], doc: 'Discard prefetched records and continue at the error''s end offset. Notify the application if it has already received records from that offset on.'}
       - {action: stop or skip, codes: [CORRUPT_RECORD], doc: 'Stop. If the application chose to skip corrupt records, notify it and continue at the error''s next offset.'}
-      - {action: stop, doc: 'Report the error and stop reading the partition until the application seeks. Other partitions continue.'}
+      - {action: report and resume, doc: 'Report that the partition is stopped, and [keep trying](#resuming-after-a-fault) from the same offset.'}
+      - {action: stop, doc: 'Report the error and stop reading the partition until the application seeks. Other partitions continue. A group member [ends](#resuming-after-a-fault) instead.'}
   - name: member
     commands: [JOIN_GROUP, HEARTBEAT]
     retriable: retry
+    temporary: report and resume
     final: stop
     rules:
       - {action: retry, doc: 'Look up the coordinator with METADATA and retry. A member that gets no response for its session timeout has been removed and must rejoin.'}
       - {action: rejoin, codes: [UNKNOWN_MEMBER, UNKNOWN_GROUP], doc: 'Stop reading immediately and do not commit, because other members own the partitions. Rejoin with a new member ID.'}
-      - {action: stop, doc: 'Stop reading, and return the error from every poll.'}
+      - {action: report and resume, doc: 'A member that has never joined stops. Any other member reports the error and [keeps trying](#resuming-after-a-fault).'}
+      - {action: stop, doc: 'Stop reading, leave the group, and return the error from every poll.'}
   - name: take over
     commands: [FETCH_OFFSETS]
     retriable: retry
+    temporary: report and resume
     final: stop
     rules:
       - {action: retry, doc: 'Retry until a new assignment arrives.'}
       - {action: look up the topic, codes: [UNKNOWN_TOPIC, INVALID_PARTITION], doc: 'Refresh the metadata and retry. The next assignment omits a deleted topic.'}
       - {action: succeed, codes: [OFFSET_OUT_OF_RANGE], doc: 'The member now owns the partition. The committed offset is no longer in the log. Read from it anyway, and handle the error that the read returns.'}
       - {action: skip the partition, codes: [STALE_EPOCH], doc: 'Another member now owns the partition, as the next assignment will show.'}
-      - {action: stop, doc: 'Report the error and do not read the partition.'}
+      - {action: report and resume, doc: 'Report that the partition is stopped, and [keep trying](#resuming-after-a-fault).'}
+      - {action: stop, doc: 'Report the error, and [end the member](#resuming-after-a-fault).'}
   - name: commit
     commands: [COMMIT_OFFSET]
     retriable: retry
@@ -74,12 +83,14 @@ refusals:
   - name: lease
     commands: [LEASE, LEASED]
     retriable: retry
+    temporary: report and resume
     final: stop
     rules:
       - {action: retry, doc: 'Add the partition to the subscription again. Log STORAGE_ERROR, and keep backing off even if LEASE succeeds in between.'}
       - {action: refresh and retry, codes: [UNKNOWN_TOPIC, INVALID_PARTITION, STALE_EPOCH, UNKNOWN_GROUP], doc: 'Refresh the metadata and add the partition again. The next heartbeat shows whether the partition is still assigned.'}
       - {action: set the start offset, codes: [OFFSET_OUT_OF_RANGE], doc: 'The group has no position in the partition yet. Add it again with the application''s start offset.'}
-      - {action: stop, doc: 'Report the error and stop leasing from the partition.'}
+      - {action: report and resume, doc: 'Report that the partition is stopped, and [keep trying](#resuming-after-a-fault).'}
+      - {action: stop, doc: 'Report the error, and [end the worker](#resuming-after-a-fault).'}
   - name: settle
     commands: [SETTLE]
     retriable: fail
@@ -96,6 +107,7 @@ defaults:
   - {name: reconnect backoff, value: 50ms to 2s, doc: 'Between attempts to reach one broker.'}
   - {name: retry backoff, value: 20ms to 1s, doc: 'Between attempts for one partition.'}
   - {name: group backoff, value: 50ms to 2s, doc: 'Between attempts to reach a coordinator or lease from a partition.'}
+  - {name: resume backoff, value: 2s to 10s, doc: 'Between attempts for a partition that a [temporary error](#resuming-after-a-fault) has stopped.'}
   - {name: metadata age, value: 1m, doc: 'Interval between METADATA refreshes for the topics in use.'}
   - {name: linger, value: 1ms, doc: 'How long a record may wait to be batched while its partition, or at least four others, have requests in flight. The default [grows to 25 ms](#linger) while thousands of messages are pending on many partitions. A lone record is sent immediately.'}
   - {name: batch bytes, value: 256KiB, doc: 'Before compression. A larger record is sent alone.'}

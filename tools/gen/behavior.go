@@ -10,6 +10,7 @@ import (
 type behavior struct {
 	AnyRequest []string        `yaml:"any_request"` // codes that any request may get
 	Connection []string        `yaml:"connection"`  // codes with which a broker ends a connection
+	Temporary  []string        `yaml:"temporary"`   // codes that are temporary although they are not retriable
 	Brokers    []*receiver     `yaml:"brokers"`
 	Rejections []*rejection    `yaml:"refusals"`
 	Defaults   []*defaultValue `yaml:"defaults"`
@@ -26,6 +27,7 @@ type rejection struct {
 	Name      string   `yaml:"name"`
 	Commands  []string `yaml:"commands"`
 	Retriable string   `yaml:"retriable"` // the action for a retriable code that no rule names
+	Temporary string   `yaml:"temporary"` // for any other temporary code; the default is Final
 	Final     string   `yaml:"final"`     // and for any other
 	Rules     []*rule  `yaml:"rules"`
 }
@@ -45,7 +47,7 @@ type defaultValue struct {
 
 // resolveBehavior gives each code that a command may be rejected with to exactly one rule.
 func (s *schema) resolveBehavior() error {
-	for _, name := range slices.Concat(s.behavior.AnyRequest, s.behavior.Connection) {
+	for _, name := range slices.Concat(s.behavior.AnyRequest, s.behavior.Connection, s.behavior.Temporary) {
 		if s.errorNamed(name) == nil {
 			return fmt.Errorf("behaviour: no error %s", name)
 		}
@@ -113,6 +115,8 @@ func (s *schema) resolveRejection(r *rejection) error {
 		action := r.Final
 		if e.Retriable {
 			action = r.Retriable
+		} else if r.Temporary != "" && s.temporary(e) {
+			action = r.Temporary
 		}
 		if actions[action] == nil {
 			return fmt.Errorf("no rule says what %q is", action)
@@ -125,6 +129,21 @@ func (s *schema) resolveRejection(r *rejection) error {
 		}
 	}
 	return nil
+}
+
+// temporary reports whether an error's cause can end without a change to the application.
+func (s *schema) temporary(e *errorCode) bool {
+	return e.Retriable || slices.Contains(s.behavior.Temporary, e.Name)
+}
+
+// temporaryCodes returns the temporary codes, each as spell writes it for one language.
+func (s *schema) temporaryCodes(spell func(name string) string) (codes []string) {
+	for _, e := range s.errors {
+		if s.temporary(e) {
+			codes = append(codes, spell(e.Name))
+		}
+	}
+	return codes
 }
 
 func (s *schema) errorNamed(name string) *errorCode {

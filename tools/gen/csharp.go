@@ -291,6 +291,10 @@ public static class Tables
 	}
 	c.p("%s;", strings.Join(retriable, " or\n"))
 	c.p(`
+    /// <summary>Whether the error's cause can end without a change to the application.</summary>
+    public static bool Temporary(Code code) => code is`)
+	c.p("%s;", strings.Join(s.temporaryCodes(func(name string) string { return "        Code." + pascal(name) }), " or\n"))
+	c.p(`
     /// <summary>Decodes and re-encodes a message, given its name in the golden vectors. For tests.</summary>
     public static ReadOnlyMemory<byte> Recode(string message, ReadOnlyMemory<byte> payload) => message switch
     {`)

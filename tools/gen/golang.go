@@ -289,7 +289,12 @@ func (g *goFile) errors(s *schema) {
 		g.p("{Code: Code%s, Name: %q, Retriable: %v, Text: %q},", camel(e.Name), e.Name,
 			e.Retriable, e.Text)
 	}
-	g.p("}")
+	g.p("}\n")
+	temporary := s.temporaryCodes(func(name string) string { return "Code" + camel(name) })
+	g.p("// IsTemporary reports whether the error's cause can end without a change to the application.")
+	g.p("// Consumers and workers keep trying after such an error.")
+	g.p("func (c Code) IsTemporary() bool {\nswitch c {\ncase %s:\nreturn true\n}\nreturn false\n}",
+		strings.Join(temporary, ",\n"))
 }
 
 func (g *goFile) topicConfigs(s *schema) {

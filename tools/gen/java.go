@@ -360,7 +360,15 @@ func (j *javaFile) codes(s *schema) {
     this.retriable = retriable;
     this.text = text;
   }
-}`)
+
+  /** Returns whether the error's cause can end without a change to the application. */
+  public boolean temporary() {
+    return switch (this) {
+%s
+      default -> false;
+    };
+  }
+}`, strings.Join(s.temporaryCodes(func(name string) string { return "      case " + name + " -> true;" }), "\n"))
 }
 
 func (j *javaFile) messages(s *schema) {

@@ -461,6 +461,9 @@ func (m *pythonModule) tables(s *schema) {
 	for _, e := range s.errors {
 		m.p("    %d: (%q, %s, %q),", e.Number, e.Name, pythonBool(e.Retriable), e.Text)
 	}
+	m.p("}\n\n# The codes whose cause can end without a change to the application.")
+	m.p("TEMPORARY: set[int] = {")
+	m.p("%s", strings.Join(s.temporaryCodes(func(name string) string { return "    Code." + name + "," }), "\n"))
 	m.p("}\n\n# The commands that brokers implement, with the versions that this client supports.")
 	m.p("SERVED: tuple[tuple[int, int, int], ...] = (")
 	for _, versions := range s.versions() {

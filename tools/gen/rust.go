@@ -332,7 +332,10 @@ impl Code {`)
 	for _, e := range s.errors {
 		m.p("            Self::%s => (%q, %v, %q),", e.Name, e.Name, e.Retriable, e.Text)
 	}
-	m.p("            _ => return None,\n        })\n    }\n}")
+	m.p("            _ => return None,\n        })\n    }")
+	m.p("\n    /// Whether the error's cause can end without a change to the application.")
+	m.p("    pub fn is_temporary(self) -> bool {\n        matches!(\n            self,\n            %s\n        )\n    }\n}",
+		strings.Join(s.temporaryCodes(func(name string) string { return "Self::" + name }), "\n                | "))
 	m.p(`
 /// Decodes and re-encodes a message, given its name in the golden vectors. For tests.
 #[doc(hidden)]

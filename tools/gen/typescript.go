@@ -301,7 +301,10 @@ func (m *typescriptModule) tables(s *schema) {
 		m.doc("  ", e.Doc)
 		m.p("  %s: { number: %d, retriable: %v, text: %q },", e.Name, e.Number, e.Retriable, e.Text)
 	}
-	m.p("} as const;\n\n/** The codec of each message, keyed by its name in the golden vectors. */")
+	m.p("} as const;\n\n/** The codes whose cause can end without a change to the application. */")
+	m.p("export const temporaryCodes: ReadonlySet<string> = new Set([")
+	m.p("%s", strings.Join(s.temporaryCodes(func(name string) string { return `  "` + name + `",` }), "\n"))
+	m.p("]);\n\n/** The codec of each message, keyed by its name in the golden vectors. */")
 	m.p("export const messages = {")
 	for _, pair := range s.messageNames() {
 		name := typeName(pair[1])

@@ -285,6 +285,32 @@ export const codes = {
   TRANSACTION_BUSY: { number: 133, retriable: true, text: "a transaction is in progress" },
 } as const;
 
+/** The codes whose cause can end without a change to the application. */
+export const temporaryCodes: ReadonlySet<string> = new Set([
+  "INTERNAL",
+  "UNKNOWN_COMMAND",
+  "UNSUPPORTED_VERSION",
+  "UNAUTHENTICATED",
+  "OVERLOADED",
+  "TIMED_OUT",
+  "SHUTTING_DOWN",
+  "TOO_MANY_CONNECTIONS",
+  "TOO_MANY_SUBSCRIPTIONS",
+  "CONNECTION_IDLE",
+  "SLOW_CONSUMER",
+  "UNKNOWN_SUBSCRIPTION",
+  "NOT_ALLOWED",
+  "LOGIN_ENDED",
+  "NOT_LEADER",
+  "FENCED_LEADER_EPOCH",
+  "UNKNOWN_LEADER_EPOCH",
+  "PARTITION_UNAVAILABLE",
+  "STORAGE_FULL",
+  "STORAGE_ERROR",
+  "GROUP_FULL",
+  "TRANSACTION_BUSY",
+]);
+
 /** The codec of each message, keyed by its name in the golden vectors. */
 export const messages = {
   hello_request: { read: readHelloRequest, write: writeHelloRequest },

@@ -398,6 +398,31 @@ public static class Tables
         Code.StorageError or
         Code.TransactionBusy;
 
+    /// <summary>Whether the error's cause can end without a change to the application.</summary>
+    public static bool Temporary(Code code) => code is
+        Code.Internal or
+        Code.UnknownCommand or
+        Code.UnsupportedVersion or
+        Code.Unauthenticated or
+        Code.Overloaded or
+        Code.TimedOut or
+        Code.ShuttingDown or
+        Code.TooManyConnections or
+        Code.TooManySubscriptions or
+        Code.ConnectionIdle or
+        Code.SlowConsumer or
+        Code.UnknownSubscription or
+        Code.NotAllowed or
+        Code.LoginEnded or
+        Code.NotLeader or
+        Code.FencedLeaderEpoch or
+        Code.UnknownLeaderEpoch or
+        Code.PartitionUnavailable or
+        Code.StorageFull or
+        Code.StorageError or
+        Code.GroupFull or
+        Code.TransactionBusy;
+
     /// <summary>Decodes and re-encodes a message, given its name in the golden vectors. For tests.</summary>
     public static ReadOnlyMemory<byte> Recode(string message, ReadOnlyMemory<byte> payload) => message switch
     {

@@ -366,6 +366,32 @@ CODES: dict[int, tuple[str, bool, str]] = {
     133: ("TRANSACTION_BUSY", True, "a transaction is in progress"),
 }
 
+# The codes whose cause can end without a change to the application.
+TEMPORARY: set[int] = {
+    Code.INTERNAL,
+    Code.UNKNOWN_COMMAND,
+    Code.UNSUPPORTED_VERSION,
+    Code.UNAUTHENTICATED,
+    Code.OVERLOADED,
+    Code.TIMED_OUT,
+    Code.SHUTTING_DOWN,
+    Code.TOO_MANY_CONNECTIONS,
+    Code.TOO_MANY_SUBSCRIPTIONS,
+    Code.CONNECTION_IDLE,
+    Code.SLOW_CONSUMER,
+    Code.UNKNOWN_SUBSCRIPTION,
+    Code.NOT_ALLOWED,
+    Code.LOGIN_ENDED,
+    Code.NOT_LEADER,
+    Code.FENCED_LEADER_EPOCH,
+    Code.UNKNOWN_LEADER_EPOCH,
+    Code.PARTITION_UNAVAILABLE,
+    Code.STORAGE_FULL,
+    Code.STORAGE_ERROR,
+    Code.GROUP_FULL,
+    Code.TRANSACTION_BUSY,
+}
+
 # The commands that brokers implement, with the versions that this client supports.
 SERVED: tuple[tuple[int, int, int], ...] = (
     (0, 1, 1),

@@ -303,6 +303,35 @@ impl Code {
             _ => return None,
         })
     }
+
+    /// Whether the error's cause can end without a change to the application.
+    pub fn is_temporary(self) -> bool {
+        matches!(
+            self,
+            Self::INTERNAL
+                | Self::UNKNOWN_COMMAND
+                | Self::UNSUPPORTED_VERSION
+                | Self::UNAUTHENTICATED
+                | Self::OVERLOADED
+                | Self::TIMED_OUT
+                | Self::SHUTTING_DOWN
+                | Self::TOO_MANY_CONNECTIONS
+                | Self::TOO_MANY_SUBSCRIPTIONS
+                | Self::CONNECTION_IDLE
+                | Self::SLOW_CONSUMER
+                | Self::UNKNOWN_SUBSCRIPTION
+                | Self::NOT_ALLOWED
+                | Self::LOGIN_ENDED
+                | Self::NOT_LEADER
+                | Self::FENCED_LEADER_EPOCH
+                | Self::UNKNOWN_LEADER_EPOCH
+                | Self::PARTITION_UNAVAILABLE
+                | Self::STORAGE_FULL
+                | Self::STORAGE_ERROR
+                | Self::GROUP_FULL
+                | Self::TRANSACTION_BUSY
+        )
+    }
 }
 
 /// Decodes and re-encodes a message, given its name in the golden vectors. For tests.

@@ -234,4 +234,33 @@ public enum Code {
     this.retriable = retriable;
     this.text = text;
   }
+
+  /** Returns whether the error's cause can end without a change to the application. */
+  public boolean temporary() {
+    return switch (this) {
+      case INTERNAL -> true;
+      case UNKNOWN_COMMAND -> true;
+      case UNSUPPORTED_VERSION -> true;
+      case UNAUTHENTICATED -> true;
+      case OVERLOADED -> true;
+      case TIMED_OUT -> true;
+      case SHUTTING_DOWN -> true;
+      case TOO_MANY_CONNECTIONS -> true;
+      case TOO_MANY_SUBSCRIPTIONS -> true;
+      case CONNECTION_IDLE -> true;
+      case SLOW_CONSUMER -> true;
+      case UNKNOWN_SUBSCRIPTION -> true;
+      case NOT_ALLOWED -> true;
+      case LOGIN_ENDED -> true;
+      case NOT_LEADER -> true;
+      case FENCED_LEADER_EPOCH -> true;
+      case UNKNOWN_LEADER_EPOCH -> true;
+      case PARTITION_UNAVAILABLE -> true;
+      case STORAGE_FULL -> true;
+      case STORAGE_ERROR -> true;
+      case GROUP_FULL -> true;
+      case TRANSACTION_BUSY -> true;
+      default -> false;
+    };
+  }
 }
