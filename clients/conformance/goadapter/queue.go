@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -14,6 +15,7 @@ type queue struct {
 	member *pulsemq.QueueConsumer
 	next   func() (*pulsemq.QueueMessage, error)
 	last   *pulsemq.QueueMessage
+	ended  atomic.Pointer[error] // the handler loop's result; nil while it runs
 }
 
 func newQueue(_ context.Context, c *pulsemq.Client, f line.Fields) (object, error) {
@@ -36,6 +38,8 @@ func (q *queue) call(ctx context.Context, verb string, f line.Fields) (line.Fiel
 		return nil, q.member.Close(ctx)
 	case "handle":
 		return nil, q.handle(f)
+	case "handling":
+		return q.handling(), nil
 	case "settle":
 		return nil, q.settle(f).Wait(ctx)
 	case "next":
@@ -87,8 +91,24 @@ func (q *queue) handle(f line.Fields) error {
 		}
 		handler = p.Responder(echo, f["reply_to"])
 	}
-	go q.member.Handle(context.Background(), handler)
+	q.ended.Store(nil)
+	go func() {
+		err := q.member.Handle(context.Background(), handler)
+		q.ended.Store(&err)
+	}()
 	return nil
+}
+
+// handling reports whether the handler loop is running, or else how it ended.
+func (q *queue) handling() line.Fields {
+	switch ended := q.ended.Load(); {
+	case ended == nil:
+		return line.Fields{"running": "true"}
+	case *ended == nil:
+		return line.Fields{"running": "false", "ended": "NONE"}
+	default:
+		return line.Fields{"running": "false", "ended": errorName(*ended)}
+	}
 }
 
 func echo(_ context.Context, request *pulsemq.Record) ([]byte, error) {
