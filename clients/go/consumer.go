@@ -39,7 +39,9 @@ type Consumer struct {
 	fetches     int     // FETCH requests in flight
 	hungry      []*part // partitions waiting for bytes or fetches to drop
 	feeding     bool    // a hungry partition has the turn
-	unpacking   *part   // Poll is decoding its first item without the lock
+	unpacking   *part   // Poll is decoding its first items without the lock
+	starved     bool    // a poll has found nothing, and nothing has arrived since
+	batchBytes  int64   // the largest batch so far
 	pausedAhead bool    // paused partitions may hold some of bytes
 	reuse       *reuse  // nil if the application owns records permanently
 }
@@ -315,11 +317,8 @@ func (k *Consumer) pause(topic string, number uint32, paused bool) error {
 		return notAssigned(topic, number)
 	}
 	p.paused = paused
+	k.checkPaused()
 	if paused {
-		k.pausedAhead = true
-		if s := p.subscription; s != nil && k.config.mode == ConsumerPush {
-			k.dropPausedOf(s.request.(*delivering))
-		}
 		k.feed()
 	} else {
 		p.list()

@@ -88,8 +88,8 @@ func ConsumerFetchBytesMin(n int) ConsumerOption {
 	return func(c *consumerConfig) { c.fetchBytesMin = n }
 }
 
-// ConsumerFetchRecords limits the messages requested in one fetch. Batches are always delivered
-// whole. To limit what Poll returns, use [ConsumerPollRecords]. The default is 1,048,576.
+// ConsumerFetchRecords limits the messages requested in one fetch, and those that one Poll combines.
+// A larger batch is still delivered whole. For a strict limit, use [ConsumerPollRecords]. The default is 1,048,576.
 func ConsumerFetchRecords(n int) ConsumerOption {
 	return func(c *consumerConfig) { c.fetchRecords = n }
 }
@@ -107,7 +107,8 @@ func ConsumerFetchConcurrency(n int) ConsumerOption {
 }
 
 // ConsumerBufferBytes limits prefetched data, measured before decompression. A batch that is larger
-// than the whole buffer is still delivered, by itself. The default is 32 MiB.
+// than the whole buffer is still delivered, by itself. Messages that were already on their way can
+// exceed the limit by half. The default is 32 MiB.
 func ConsumerBufferBytes(n int) ConsumerOption {
 	return func(c *consumerConfig) { c.bufferBytes = n }
 }

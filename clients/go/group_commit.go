@@ -49,6 +49,7 @@ func (g *GroupConsumer) CommitRecord(ctx context.Context, record *Record) error 
 		defer g.mu.Unlock()
 		return g.astray(key)
 	}
+	c = g.pastGap(c)
 	if _, err := g.commitExactly(ctx, c); err != nil && !trimmed(err, c.offset) {
 		return err
 	}

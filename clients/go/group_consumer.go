@@ -49,6 +49,7 @@ type GroupConsumer struct {
 	reported []*PartitionError
 	memberID string
 	joined   bool
+	expires  time.Time // the earliest time at which the coordinator may end the session
 	epoch    int64
 	applied  int64    // version of the assignment that is in force
 	settled  bool     // the member is reading all its assigned partitions
@@ -70,12 +71,26 @@ type groupPart struct {
 	committed int64 // last offset confirmed by the broker; -1 if none
 	acks      groupAcks
 
+	// The offsets from gapBase to gapEnd follow the last delivered record, and have no records.
+	gapBase int64
+	gapEnd  handedOut
+
 	starting bool // GroupOnAssigned is running; reading has not started
 	sought   bool // by GroupOnAssigned
 	paused   bool // by GroupOnAssigned
 	leaving  bool // the partition is being released
 	offline  bool // the last commit gave up waiting for a leader
 	revoked  bool // GroupOnRevoked was called
+}
+
+// pastGap moves a commit to the end of a gap that directly follows it.
+func (g *GroupConsumer) pastGap(c commit) commit {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p := g.owned[c.key]; p != nil && p.owner == c.owner && c.offset == p.gapBase && p.gapEnd.offset > c.offset {
+		c.offset, c.epoch = p.gapEnd.offset, p.gapEnd.epoch
+	}
+	return c
 }
 
 // groupPlace returns the member's position in the partition, for status reports and callbacks.
@@ -187,6 +202,7 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 	g.mu.Lock()
 	delete(g.atHand.handed, key)
 	p.processed, p.began, p.acks = -1, -1, groupAcks{}
+	p.gapBase = -1
 	g.mu.Unlock()
 	if err := g.reader.assign(ctx, topic, []uint32{partition}, to, true); err != nil {
 		return err

@@ -71,6 +71,7 @@ func (g *GroupConsumer) join() (*proto.GroupAssignment, error) {
 	if !g.waitForPoll() {
 		return nil, g.ctx.Err()
 	}
+	sent := time.Now()
 	id, response, err := g.config.join(g.joining, g.ctx, g.client, g.group, GroupStream)
 	if err != nil {
 		return nil, err
@@ -78,7 +79,19 @@ func (g *GroupConsumer) join() (*proto.GroupAssignment, error) {
 	g.mu.Lock()
 	g.memberID, g.epoch, g.applied, g.joined = id, response.MemberEpoch, -1, true
 	g.mu.Unlock()
+	g.renewSession(sent)
 	return &response.Assignment, nil
+}
+
+// renewSession records that the coordinator has accepted a request. The session counts from the time of
+// sending, because the response may have waited while the process was suspended.
+func (g *GroupConsumer) renewSession(sent time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if time.Now().After(g.expires) {
+		g.event()
+	}
+	g.expires = sent.Add(g.config.session)
 }
 
 // live sends heartbeats and applies assignments until the membership ends.
@@ -122,12 +135,14 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 		g.mu.Lock()
 		request := &proto.HeartbeatRequest{Group: g.group, MemberID: g.memberID, MemberEpoch: g.epoch, Applied: g.applied}
 		g.mu.Unlock()
+		sent := time.Now()
 		response, err := g.config.heartbeat(ctx, g.client, request)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err == nil:
 			failures, heard = 0, time.Now()
+			g.renewSession(sent)
 			if a := response.Assignment; a != nil && a.Version != seen {
 				seen = a.Version
 				select { // discard the superseded assignment

@@ -57,7 +57,7 @@ func (h *atHand) pace(took, pollInterval time.Duration) {
 	h.returned = 0
 }
 
-// Poll waits for messages and returns one or more from a single partition, in order. It also marks
+// Poll waits for a message, and returns the buffered messages of one partition, in order. It also marks
 // the messages from the previous Poll as processed. The batch is sized to finish well within
 // [GroupMaxPollInterval] and never exceeds [ConsumerPollRecords].
 //
@@ -142,15 +142,23 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 			return taken{}, err
 		}
 		most := g.reader.config.pollRecords
+		g.mu.Lock()
 		if paced {
-			g.mu.Lock()
 			most = min(most, g.atHand.most)
-			g.mu.Unlock()
+		}
+		expired := time.Now().After(g.expires)
+		g.mu.Unlock()
+		if expired {
+			_ = waitFor(ctx, g.events) // until a heartbeat succeeds, or the member rejoins
+			continue
 		}
 		t, err := g.reader.pollTraced(ctx, g.group, most, g.events)
 		var about *PartitionError
 		switch {
 		case errors.Is(err, errWoken):
+			continue
+		case err == nil && len(t.records) == 0:
+			g.passGap(&t)
 			continue
 		case errors.Is(err, ErrEndOfLog) && !g.hasAll():
 			_ = waitFor(ctx, g.events) // an empty result is not the end
@@ -160,6 +168,17 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 			g.commitSkipped(ctx, about)
 		}
 		return t, err
+	}
+}
+
+// passGap delivers a gap, so that it counts as processed like the records before it.
+func (g *GroupConsumer) passGap(t *taken) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	key := t.key()
+	if p := g.owned[key]; p != nil && !p.leaving && !g.closed && g.reader.positionOf(key) == t.through {
+		p.gapEnd = handedOut{t.through, t.epoch}
+		g.atHand.handed[key] = p.gapEnd
 	}
 }
 
@@ -218,7 +237,16 @@ func (g *GroupConsumer) hand(t *taken, n int, loop bool) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	key := t.key()
-	if p := g.owned[key]; p == nil || p.leaving || g.closed {
+	p, now := g.owned[key], time.Now()
+	if p == nil || p.leaving || g.closed {
+		return false
+	}
+	if now.After(g.expires) { // another member may own the partition
+		undelivered := 0
+		if loop {
+			undelivered = n - 1
+		}
+		g.reader.putBackFrom(t, undelivered)
 		return false
 	}
 	at := handedOut{t.records[n-1].Offset + 1, t.records[n-1].LeaderEpoch}
@@ -227,7 +255,8 @@ func (g *GroupConsumer) hand(t *taken, n int, loop bool) bool {
 	}
 	h := &g.atHand
 	h.handed[key] = at
-	h.polling, h.looping, h.heard = false, loop, time.Now()
+	p.gapBase, p.gapEnd = t.records[n-1].Offset+1, at
+	h.polling, h.looping, h.heard = false, loop, now
 	if !loop {
 		h.returned, h.since = n, h.heard
 	}
@@ -286,6 +315,7 @@ func (g *GroupConsumer) skip(about *PartitionError) {
 	switch {
 	case p == nil || about.Stopped:
 	case about.Next < p.processed:
+		p.gapBase = -1
 		p.processed, p.epoch, p.committed = about.Next, -1, min(p.committed, about.Next)
 		p.began, p.acks.acked = min(p.began, about.Next), min(p.acks.acked, about.Next)
 	default:

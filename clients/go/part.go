@@ -11,8 +11,8 @@ import (
 )
 
 // turnsAheadMax is the number of consecutive times that a partition with older records may go ahead
-// of partitions that have waited longer. A lagging partition can catch up but cannot starve the
-// others.
+// of partitions that have waited longer. Together, these polls return about one fetch at most, so a
+// lagging partition cannot starve the others.
 const turnsAheadMax = 4
 
 // refetchesMax is the number of times data with a bad checksum is refetched before the error is
@@ -52,6 +52,8 @@ type part struct {
 	bytes      int64 // size of items, as received
 	listed     bool  // in the consumer's ready
 	turnsAhead int   // consecutive turns taken ahead of others
+	turnBytes  int   // decoded since it last went to the back of the line
+	batchBytes int64 // the largest batch in its last frame; 0 before the first
 	hungry     bool  // in the consumer's hungry
 	fed        bool  // just removed from hungry; it has the turn
 
@@ -64,19 +66,6 @@ type part struct {
 	leaderUntil time.Time // read from the leader until then, after a follower failed
 }
 
-// item is a set of records, or an error, waiting to be returned.
-type item struct {
-	err     *PartitionError
-	payload []byte // the frame that holds the batches
-	raw     []byte // batches not yet decoded
-	decoded []Record
-	slab    *slab // backs decoded; nil before decoding
-	through int64 // position once decoded is returned
-	epoch   int32 // leader epoch of the last record in decoded
-	bytes   int64 // of the consumer's buffer
-	from    *delivering
-}
-
 // start begins at an offset.
 func (p *part) start(id [16]byte, offset int64, earliest bool) {
 	p.restart(offset, -1)
@@ -84,6 +73,7 @@ func (p *part) start(id [16]byte, offset int64, earliest bool) {
 	p.begun = !earliest
 	p.stopped, p.ended, p.failures, p.refetches = false, false, 0, 0
 	p.notBefore = time.Time{}
+	p.consumer.checkPaused()
 }
 
 // discard invalidates all prefetched and in-flight records.
@@ -99,61 +89,19 @@ func (p *part) discard() {
 	p.fetching = false // the response is dropped and releases its bytes on arrival
 }
 
-// free gives the bytes of an item back.
-func (p *part) free(i *item) {
-	if i.bytes == 0 {
-		return
-	}
-	k := p.consumer
-	p.bytes -= i.bytes
-	k.bytes -= i.bytes
-	if i.from != nil {
-		i.from.owe(i.bytes)
-	}
-	i.bytes = 0
-	k.feed()
-	if p.subscription == nil || k.config.rack != "" { // a follower in the rack may have appeared
-		k.scheduler.look(p)
-	}
-}
-
-// feed gives the turn to the first partition waiting for buffer space, if there is space. Only one
-// partition has the turn, and it passes it on (passTurn). If many were woken for a single slot, the
-// rest would go to the back of the line, and with thousands of partitions some would be fetched ten
-// times before others were fetched once. The caller must hold the lock.
-func (k *Consumer) feed() {
-	if k.feeding || len(k.hungry) == 0 {
-		return
-	}
-	bytes := k.hungry[0].reserve()
-	if !k.roomFor(bytes) && k.pausedAhead && k.fetches < k.config.fetchConcurrency {
-		// The shortage is buffer space, not fetch slots.
-		k.feeding = true
-		k.dropPaused(func() bool { return k.roomFor(bytes) })
-		k.feeding = false
-	}
-	if !k.roomFor(bytes) {
-		return
-	}
-	p := k.hungry[0]
-	k.hungry[0] = nil
-	k.hungry = k.hungry[1:]
-	p.hungry, p.fed, k.feeding = false, true, true
-	k.scheduler.look(p)
-}
-
 // list adds the partition to the ready list if it has something to return.
 func (p *part) list() {
 	k := p.consumer
 	if len(p.items) == 0 || p.listed || p.paused || p.removed {
 		return
 	}
-	p.listed = true
-	if len(k.ready) > 0 && p.turnsAhead < turnsAheadMax && p.head() < k.ready[0].head() {
+	p.listed, k.starved = true, false
+	if len(k.ready) > 0 && p.turnsAhead < turnsAheadMax && p.turnBytes < k.config.fetchBytes &&
+		p.head() < k.ready[0].head() {
 		p.turnsAhead++
 		k.ready = slices.Insert(k.ready, 0, p)
 	} else {
-		p.turnsAhead = 0
+		p.turnsAhead, p.turnBytes = 0, 0
 		k.ready = append(k.ready, p)
 	}
 	k.some.fire()
@@ -180,6 +128,9 @@ func (p *part) step(now time.Time) time.Time {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	defer p.passTurn()
+	if p.paused || p.bytes >= int64(k.config.fetchBytes) {
+		p.caughtUp = false // a backlog may build up before it can take pushes
+	}
 	if p.removed || p.stopped || p.paused || p.checking || k.closed ||
 		p.end >= 0 && (p.ended || p.next >= p.end) {
 		return time.Time{}
@@ -220,6 +171,7 @@ func (p *part) received(batches []byte, highWatermark int64, payload []byte, fro
 	p.failures = 0
 	p.highWatermark = highWatermark
 	next, epoch := p.next, p.nextEpoch
+	var largest int64
 	for rest := batches; len(rest) > 0; {
 		b, after, err := proto.NextBatch(rest)
 		if err != nil {
@@ -232,6 +184,7 @@ func (p *part) received(batches []byte, highWatermark int64, payload []byte, fro
 		if b.NextOffset() > next {
 			next, epoch = b.NextOffset(), b.LeaderEpoch()
 		}
+		largest = max(largest, int64(len(b)))
 		rest = after
 	}
 	if next == p.next {
@@ -242,16 +195,11 @@ func (p *part) received(batches []byte, highWatermark int64, payload []byte, fro
 	}
 	p.next, p.nextEpoch = next, epoch
 	p.begun = true
-	i := &item{payload: payload, raw: batches, bytes: int64(len(batches)), from: from}
-	p.items = append(p.items, i)
-	p.bytes += i.bytes
-	p.consumer.bytes += i.bytes
+	p.batchBytes, p.consumer.batchBytes = largest, max(p.consumer.batchBytes, largest)
+	p.buffer(batches, payload, from)
 	p.list()
 	if p.paused {
-		p.consumer.pausedAhead = true
-		if from != nil {
-			p.consumer.dropPausedOf(from)
-		}
+		p.consumer.checkPaused()
 	}
 }
 

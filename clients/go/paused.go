@@ -6,6 +6,31 @@ import "github.com/pulsemq/pulsemq/proto"
 // stay only until another partition needs the space, so that a busy worker's partition cannot block
 // the others.
 
+// checkPaused makes the consumer check whether paused partitions hold space that others need.
+func (k *Consumer) checkPaused() {
+	k.pausedAhead = true
+	if k.config.mode == ConsumerPush {
+		k.some.fire() // a waiting poll calls reclaimCredit
+	}
+}
+
+// reclaimCredit frees the credit that paused partitions hold in push mode, if another partition could use it.
+// Only a poll calls it, so a pause between two polls discards nothing.
+func (k *Consumer) reclaimCredit() {
+	if k.config.mode != ConsumerPush || !k.pausedAhead {
+		return
+	}
+	for _, p := range k.parts {
+		if !p.paused {
+			for _, s := range k.subscriptions {
+				k.dropPausedOf(s.request.(*delivering))
+			}
+			break
+		}
+	}
+	k.pausedAhead = false
+}
+
 // dropPaused discards prefetched records of paused partitions until there is enough space. The
 // caller must hold the lock.
 func (k *Consumer) dropPaused(enough func() bool) {

@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"time"
-
-	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Poll waits for messages and returns one or more from a single partition, in order. Its error is a
+// Poll waits for a message, and returns the buffered messages of one partition, in order. It combines
+// batches up to [ConsumerPollRecords] and about [ConsumerFetchBytes], and never waits for more. Its error is a
 // [PartitionError], [ErrEndOfLog] (with [ConsumerStopAtEnd]), [ErrClosed] or the error of ctx.
 func (k *Consumer) Poll(ctx context.Context) ([]Record, error) {
 	t, err := k.pollTraced(ctx, "", k.config.pollRecords, nil)
@@ -75,7 +73,6 @@ func (k *Consumer) loopOver(ctx context.Context, err error) bool {
 // taken holds records that are being delivered to the application.
 type taken struct {
 	part       *part
-	item       *item // the item that the records come from
 	generation uint32
 	records    []Record
 	through    int64 // position after the last of them
@@ -127,7 +124,7 @@ func (k *Consumer) putBackLocked(t *taken, i int) {
 		return
 	}
 	rest := &item{decoded: t.records[i:], through: t.through, epoch: t.epoch}
-	k.reuse.keep(t.item, rest)
+	k.reuse.keep()
 	p.items = append([]*item{rest}, p.items...)
 	p.list()
 }
@@ -159,7 +156,7 @@ func (k *Consumer) positionOf(key partKey) int64 {
 var errWoken = errors.New("pulsemq: the poll was interrupted")
 
 // poll takes up to most records from the partition whose turn it is. While it waits for records,
-// wake interrupts it.
+// wake interrupts it. Only a group passes wake. It also gets gaps, as results without records.
 func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (taken, error) {
 	if err := waitFor(ctx, k.polling); err != nil {
 		return taken{}, err
@@ -177,8 +174,11 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 			k.mu.Unlock()
 			return taken{}, ErrClosed
 		}
+		k.reclaimCredit()
 		p := k.turn()
 		if p == nil {
+			k.starved = true
+			k.feed()
 			end := k.config.stopAtEnd && k.atEnd()
 			some := k.some.wait()
 			k.mu.Unlock()
@@ -196,6 +196,7 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 		i := p.items[0]
 		if i.err != nil {
 			p.pop()
+			p.list()
 			if !i.err.Stopped {
 				p.position, p.positionEpoch = i.err.Next, -1
 			}
@@ -203,55 +204,65 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 			k.mu.Unlock()
 			return taken{}, i.err
 		}
-		t := taken{part: p, item: i, generation: p.generation}
-		from, end := p.position, p.end
-		if len(i.decoded) == 0 && (i.slab == nil || k.reuse == nil) {
-			// Without reuse, the application owns the records in the previous slab.
-			i.slab = k.reuse.slab()
-		}
-		k.unpacking = p
+		t, ok := p.take(most)
 		k.mu.Unlock()
-		// Decompression is slow, so it must not block connections or other calls. No other
-		// goroutine reads this item: only one polls at a time, and discarding an item only drops
-		// the reference.
-		bad := i.decode(p, from, end, k.config.pollRecords, k.config.recordBytesMax,
-			k.client.config.decompress)
-		k.mu.Lock()
-		k.unpacking = nil
-		if p.generation != t.generation {
-			k.mu.Unlock()
-			continue
-		}
-		if p.items[0] != i {
-			p.list() // a loop that exited early put records back before these
-			k.mu.Unlock()
-			continue
-		}
-		if bad != nil && len(i.decoded) == 0 {
-			p.onCorrupt(bad.base, bad.next, bad.err)
-			k.mu.Unlock()
-			continue
-		}
-		p.refetches = 0
-		n := min(len(i.decoded), most)
-		t.records, i.decoded = i.decoded[:n:n], i.decoded[n:]
-		t.through, t.epoch = i.through, i.epoch
-		if len(i.decoded) > 0 {
-			t.through, t.epoch = i.decoded[0].Offset, t.records[n-1].LeaderEpoch
-		} else if len(i.raw) == 0 {
-			p.pop()
-			k.reuse.finished(i)
-		}
-		if n == 0 {
-			p.position, p.positionEpoch = t.through, t.epoch // skip batches emptied by compaction
-			k.some.fire()
-		}
-		p.list()
-		k.mu.Unlock()
-		if n > 0 {
+		if ok && (len(t.records) > 0 || wake != nil) {
 			return t, nil
 		}
 	}
+}
+
+// take removes up to most records, or a gap, from the partition's buffer. It returns false if the poll must
+// start over. The caller must hold the lock, which is released while batches are decoded.
+func (p *part) take(most int) (taken, bool) {
+	k, i := p.consumer, p.items[0]
+	t := taken{part: p, generation: p.generation}
+	if len(i.decoded) == 0 {
+		d := p.planDecoding(min(most, k.config.fetchRecords))
+		k.unpacking = p
+		k.mu.Unlock()
+		// Decompression is slow, so it must not block connections or other calls. No other
+		// goroutine reads these items: only one polls at a time, and discarding an item only drops
+		// the reference.
+		bad := d.run()
+		k.mu.Lock()
+		k.unpacking = nil
+		switch {
+		case p.generation != t.generation:
+			return t, false
+		case p.items[0] != i:
+			p.list() // a loop that exited early put records back before these
+			return t, false
+		case bad != nil && len(i.decoded) == 0:
+			p.onCorrupt(bad.base, bad.next, bad.err)
+			return t, false
+		case len(i.decoded) > most:
+			p.charge(i, int64(cap(i.decoded))*recordOverhead)
+		}
+	}
+	p.refetches = 0
+	n := min(len(i.decoded), most)
+	t.records, i.decoded = i.decoded[:n:n], i.decoded[n:]
+	t.through, t.epoch = i.through, i.epoch
+	if len(i.decoded) > 0 {
+		t.through, t.epoch = i.decoded[0].Offset, t.records[n-1].LeaderEpoch
+	} else {
+		i.decoded = nil
+		p.charge(i, 0)
+		k.reuse.finished(i)
+	}
+	for len(p.items) > 0 && p.items[0].empty() {
+		k.reuse.finished(p.items[0])
+		p.pop()
+	}
+	if n == 0 && t.through > p.position {
+		p.position, p.positionEpoch = t.through, t.epoch
+	}
+	if n == 0 {
+		k.some.fire()
+	}
+	p.list()
+	return t, true
 }
 
 // turn returns the next partition to deliver from, or nil if none is ready.
@@ -268,12 +279,11 @@ func (k *Consumer) turn() *part {
 	return nil
 }
 
-// pop drops the first item and requeues the partition.
+// pop drops the first item.
 func (p *part) pop() {
 	p.free(p.items[0])
 	p.items[0] = nil
 	p.items = p.items[1:]
-	p.list()
 }
 
 // atEnd reports whether every partition has been consumed to its end. A stopped partition counts as
@@ -285,71 +295,4 @@ func (k *Consumer) atEnd() bool {
 		}
 	}
 	return true
-}
-
-// badBatch describes a corrupt batch.
-type badBatch struct {
-	base, next int64
-	err        error
-}
-
-// decode decodes batches until it has enough records, skipping those before from and past end. It
-// stops before a corrupt batch.
-func (i *item) decode(p *part, from, end int64, enough, bytesMax int,
-	decompress decompressor) *badBatch {
-	if len(i.decoded) > 0 || len(i.raw) == 0 {
-		return nil
-	}
-	// One allocation for all records of a turn, at most.
-	count := 0
-	for rest := i.raw; len(rest) > 0 && count < enough; {
-		b, after, err := proto.NextBatch(rest)
-		if err != nil {
-			break
-		}
-		count += int(b.Count())
-		rest = after
-	}
-	records := i.slab.begin(count)
-	decompressed := 0
-	for len(i.raw) > 0 &&
-		(len(records) == 0 || len(records) < enough && decompressed < pollDecompressedBytes) {
-		b, rest, err := proto.NextBatch(i.raw)
-		if err != nil {
-			i.decoded = records
-			return &badBatch{from, from, err}
-		}
-		it := i.slab.iterator(b)
-		before := len(records)
-		err = b.ValidateCRC()
-		if err == nil {
-			var n int
-			n, err = decompress.open(it, b, bytesMax)
-			decompressed += n
-		}
-		leaderEpoch, timestampType := b.LeaderEpoch(), b.TimestampType()
-		for err == nil && it.Next() {
-			r := it.Record()
-			if r.Offset < from || end >= 0 && r.Offset >= end {
-				continue
-			}
-			records = append(records, Record{
-				Topic: p.topic, Partition: p.number, Offset: r.Offset, LeaderEpoch: leaderEpoch,
-				Timestamp: time.UnixMilli(r.Timestamp), TimestampType: timestampType, Key: r.Key,
-				Value: r.Value, Headers: i.slab.takeHeaders(r.Headers),
-			})
-		}
-		if err == nil {
-			err = it.Err()
-		}
-		if err != nil {
-			i.decoded = records[:before]
-			return &badBatch{max(from, b.BaseOffset()), b.NextOffset(), err}
-		}
-		i.raw = rest
-		i.through, i.epoch = b.NextOffset(), leaderEpoch
-	}
-	i.slab.records = records
-	i.decoded = records
-	return nil
 }

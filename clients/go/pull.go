@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -18,6 +19,10 @@ const (
 	// broker with the requested bytes reserved, so at full size a few idle partitions would take up
 	// the whole buffer.
 	fetchBytesIdle = 64 << 10
+
+	// batchBytesAssumed is the batch size that a consumer expects until it has seen one. It is about the
+	// broker's default limit.
+	batchBytesAssumed = 1 << 20
 
 	// fetchBytesSmall is the size below which a response goes to the application before the next fetch
 	// is sent. After a larger one, the consumer is probably behind, and prefetching matters more.
@@ -47,7 +52,8 @@ func (p *part) fetchWait(live *conn.Conn, reserve int64) time.Duration {
 }
 
 // pushed handles a push in pull mode. If the partition has no room for it, the partition leaves its
-// subscription, and fetches the records when it has. A busy or paused partition therefore can't fill the buffer.
+// subscription, and fetches again when it has. A busy or paused partition therefore can't fill the buffer.
+// This last push is already downloaded, so it may exceed the buffer by up to half.
 func (p *part) pushed(m *proto.DeliverPush, payload []byte) {
 	k := p.consumer
 	needed := int64(len(m.Batches))
@@ -58,7 +64,11 @@ func (p *part) pushed(m *proto.DeliverPush, payload []byte) {
 		p.received(m.Batches, m.HighWatermark, payload, nil)
 		return
 	}
-	p.highWatermark = m.HighWatermark
+	if size := int64(len(m.Batches)); k.fits(size - int64(k.config.bufferBytes)/2) {
+		p.received(m.Batches, m.HighWatermark, payload, nil)
+	} else {
+		p.highWatermark, p.batchBytes = m.HighWatermark, size
+	}
 	p.unsubscribe()
 	k.scheduler.look(p)
 }
@@ -91,7 +101,7 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 			TopicID: p.id, Partition: p.number, LeaderEpoch: leader.LeaderEpoch, Offset: p.next,
 			LastEpoch: p.nextEpoch,
 			MinBytes:  uint32(config.fetchBytesMin), MaxWaitMs: uint32(wait.Milliseconds()),
-			MaxBytes: uint32(reserve), MaxRecords: uint32(config.fetchRecords),
+			MaxBytes: uint32(min(reserve, int64(config.fetchBytes))), MaxRecords: uint32(config.fetchRecords),
 		},
 		Keep:  true,
 		Wait:  wait,
@@ -146,7 +156,8 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 }
 
 // reserve returns the buffer space that a fetch for the partition reserves. On a wide topic, only a
-// known backlog gets the full size, or reservations would leave no room for pushes.
+// known backlog gets the full size, or reservations would leave no room for pushes. A response has
+// at least one batch, so a partition that may have a backlog reserves enough for that.
 func (p *part) reserve() int64 {
 	k := p.consumer
 	bytes := int64(k.config.fetchBytes)
@@ -154,7 +165,11 @@ func (p *part) reserve() int64 {
 	if p.next == p.highWatermark || wide && p.end < 0 && (p.waiting || p.highWatermark < 0) {
 		bytes = min(bytes, fetchBytesIdle)
 	}
-	return bytes
+	if p.next == p.highWatermark {
+		return bytes
+	}
+	assumed := min(batchBytesAssumed, int64(k.config.bufferBytes)/2)
+	return max(bytes, cmp.Or(p.batchBytes, k.batchBytes, assumed))
 }
 
 // roomFor reports whether another fetch that reserves the given bytes is allowed.

@@ -21,7 +21,7 @@ const (
 	reuseSlabRecordsMax = 1 << 16
 )
 
-// slab is the memory of the records of one item.
+// slab is the memory of the records of one poll.
 type slab struct {
 	records []Record
 	headers []Header
@@ -69,12 +69,18 @@ func (s *slab) takeHeaders(from []proto.Header) []Header {
 // left to the garbage collector. The consumer's lock guards everything except buffer and its pool.
 type reuse struct {
 	bytesMax int // limit on the total size of payloads
-	returned []*item
+	returned []returnedMemory
 	slabs    []*slab
 
 	mu       sync.Mutex
 	payloads [][]byte // oldest first
 	bytes    int
+}
+
+// returnedMemory backs records of the last poll. Either field may be nil.
+type returnedMemory struct {
+	slab    *slab
+	payload []byte
 }
 
 // buffer returns a buffer for a connection's reader to read a response into.
@@ -104,21 +110,23 @@ func (r *reuse) slab() *slab {
 	return s
 }
 
-// finished notes that the last record of an item is being returned.
+// finished takes the slab of an item whose decoded records have all been returned, and also its payload if
+// no batches are left.
 func (r *reuse) finished(i *item) {
+	memory := returnedMemory{slab: i.slab}
+	i.slab = nil
+	if len(i.raw) == 0 {
+		memory.payload, i.payload = i.payload, nil
+	}
 	if r != nil {
-		r.returned = append(r.returned, i)
+		r.returned = append(r.returned, memory)
 	}
 }
 
-// keep transfers an item's memory to its remainder, which has been put back.
-func (r *reuse) keep(of, rest *item) {
-	if r == nil {
-		return
-	}
-	if at := slices.Index(r.returned, of); at >= 0 {
-		r.returned = slices.Delete(r.returned, at, at+1)
-		rest.slab, rest.payload = of.slab, of.payload
+// keep leaves the last poll's memory to the garbage collector, because some of its records were put back.
+func (r *reuse) keep() {
+	if r != nil {
+		r.returned = nil
 	}
 }
 
@@ -127,15 +135,13 @@ func (r *reuse) recycle() {
 	if r == nil {
 		return
 	}
-	for i, item := range r.returned {
-		r.returned[i] = nil
-		if len(r.slabs) < reuseSlabsMax && item.slab != nil &&
-			cap(item.slab.records) <= reuseSlabRecordsMax {
-			r.slabs = append(r.slabs, item.slab)
+	for _, m := range r.returned {
+		if len(r.slabs) < reuseSlabsMax && m.slab != nil && cap(m.slab.records) <= reuseSlabRecordsMax {
+			r.slabs = append(r.slabs, m.slab)
 		}
-		r.give(item.payload)
-		item.slab, item.payload = nil, nil
+		r.give(m.payload)
 	}
+	clear(r.returned)
 	r.returned = r.returned[:0]
 }
 

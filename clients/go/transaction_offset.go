@@ -127,11 +127,12 @@ func (g *GroupConsumer) rewindUnprocessed() {
 
 // stage writes the offset. It takes effect when the transaction commits.
 func (o *txOffset) stage(ctx context.Context, c *Client, ref *proto.TransactionRef) error {
+	at := o.consumer.pastGap(o.commit)
 	err := c.txWrite(ctx, o.key, func(live *conn.Conn, t *cluster.Topic) error {
 		response, err := conn.Call[proto.CommitOffsetResponse](ctx, live, &proto.CommitOffsetRequest{
 			Group: o.consumer.group, Transaction: ref,
 			Items: []proto.CommitOffsetItem{{TopicID: t.ID, Partition: o.key.number, OwnerEpoch: o.owner,
-				Offset: o.offset, LastEpoch: o.epoch}}})
+				Offset: at.offset, LastEpoch: at.epoch}}})
 		if err != nil {
 			return err
 		}
@@ -205,6 +206,7 @@ func (g *GroupConsumer) rewindKnown() (unknown taking, ok bool) {
 		default:
 			at := p.resume()
 			p.processed, p.epoch, p.acks.rewind = at, -1, false
+			p.gapBase = -1
 			delete(g.atHand.handed, key)
 			g.reader.rewind(key, at)
 		}
