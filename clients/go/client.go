@@ -15,9 +15,8 @@ import (
 // Client holds a cluster's metadata and the connections that its producers, consumers and Admin
 // share. It is safe for concurrent use, and a program normally needs only one.
 type Client struct {
-	config   clientConfig
-	cluster  *cluster.Cluster
-	patience *conn.Patience // of all connections
+	config  clientConfig
+	cluster *cluster.Cluster
 
 	txNames         txNames
 	txWarnedIgnored atomic.Bool // a transaction has logged a dropped attribute header
@@ -57,13 +56,12 @@ func Connect(ctx context.Context, brokers string, options ...ClientOption) (*Cli
 	if err := config.validate(); err != nil {
 		return nil, fmt.Errorf("pulsemq: %w", err)
 	}
-	patience := conn.NewPatience(config.keepalive, config.keepaliveFixed)
 	connOptions := &conn.Options{
 		ClientName:     config.name,
 		ClientVersion:  config.version,
 		DialTimeout:    config.dialTimeout,
 		RequestTimeout: config.requestTimeout,
-		Patience:       patience,
+		Patience:       conn.NewPatience(config.keepalive, config.keepaliveFixed),
 		Dial:           config.dial,
 		Logger:         config.logger,
 	}
@@ -72,11 +70,10 @@ func Connect(ctx context.Context, brokers string, options ...ClientOption) (*Cli
 		return nil, fmt.Errorf("pulsemq: %w", err)
 	}
 	c := &Client{
-		config:   config,
-		patience: patience,
-		ended:    make(chan struct{}),
-		users:    map[user]struct{}{},
-		txNames:  txNames{taken: make(chan struct{}, txNamesMax)},
+		config:  config,
+		ended:   make(chan struct{}),
+		users:   map[user]struct{}{},
+		txNames: txNames{taken: make(chan struct{}, txNamesMax)},
 		cluster: cluster.New(seeds, conn.Backoff{Min: config.reconnectMin,
 			Max: config.reconnectMax}, config.metadataAge, connOptions, config.hook()),
 	}
@@ -164,7 +161,9 @@ func (c *Client) enter(u user) bool {
 			"open", open)
 	}
 	if m, ok := u.(member); ok {
-		c.patience.Expect(m.sessionTimeout())
+		// The consumers' connections keep their keepalive, because closing one ends every worker's leases.
+		c.cluster.ExpectResponses(cluster.RoleProduce, m.sessionTimeout())
+		c.cluster.ExpectResponses(cluster.RoleMember, m.sessionTimeout())
 	}
 	return true
 }

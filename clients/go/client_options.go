@@ -94,7 +94,7 @@ func ClientFlushTimeout(d time.Duration) ClientOption {
 //
 // The default is 3 seconds. It drops to as little as 1 second when a delivery or session timeout is
 // under 30 seconds. This leaves time for at least two retries if a firewall or load balancer
-// silently drops a request.
+// silently drops a request. Connections that receive messages or jobs keep the default.
 func ClientKeepalive(d time.Duration) ClientOption {
 	return func(c *clientConfig) { c.keepalive, c.keepaliveFixed = d, true }
 }

@@ -85,7 +85,7 @@ func (c *Client) NewProducer(options ...ProducerOption) (*Producer, error) {
 		p.abandon()
 		return nil, ErrClosed
 	}
-	c.patience.Expect(config.deliveryTimeout)
+	c.cluster.ExpectResponses(cluster.RoleProduce, config.deliveryTimeout)
 	return p, nil
 }
 

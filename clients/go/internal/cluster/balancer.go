@@ -29,7 +29,7 @@ func (e *otherBroker) Error() string {
 func (l *Link) dialThrough(ctx context.Context, address string) (*conn.Conn, error) {
 	met := map[uint32]bool{}
 	for try := 1; ; try++ {
-		c, err := conn.Dial(ctx, address, l.cluster.options)
+		c, err := conn.Dial(ctx, address, &l.cluster.roleOptions[l.role])
 		if err != nil {
 			return nil, err
 		}

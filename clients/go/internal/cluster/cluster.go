@@ -21,6 +21,7 @@ const anyStagger = 250 * time.Millisecond
 // Cluster tracks the brokers and topics. It is safe for concurrent use.
 type Cluster struct {
 	options     *conn.Options
+	roleOptions [roleCount]conn.Options // each has its own keepalive
 	seeds       []string
 	backoff     conn.Backoff
 	metadataAge time.Duration
@@ -80,7 +81,17 @@ func New(seeds []string, backoff conn.Backoff, metadataAge time.Duration, o *con
 		moved:       make(chan struct{}),
 	}
 	o.Failover = c
+	for role := range c.roleOptions {
+		c.roleOptions[role] = *o
+		c.roleOptions[role].Patience = o.Patience.Clone()
+	}
 	return c
+}
+
+// ExpectResponses shortens the keepalive of a role's connections for a caller that needs responses within
+// the given time.
+func (c *Cluster) ExpectResponses(role Role, within time.Duration) {
+	c.roleOptions[role].Patience.Expect(within)
 }
 
 // Close closes every connection and waits for all goroutines. It must not be called from a

@@ -16,6 +16,7 @@ const (
 	RoleProduce Role = iota // producing, metadata, administration
 	RoleConsume
 	RoleMember // joining a group, heartbeats and leaving
+	roleCount
 )
 
 // Link manages the connection to one broker in one role, including attempts to connect.

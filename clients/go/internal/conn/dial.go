@@ -17,7 +17,7 @@ import (
 // helloBytesMax limits the HELLO response, which arrives before the broker's limits are known.
 const helloBytesMax = 1 << 20
 
-// Options are the same for all connections of a client.
+// Options are the same for all connections of a client, except for Patience.
 type Options struct {
 	ClientName     string
 	ClientVersion  string

@@ -29,7 +29,7 @@ const (
 	aheadBytesMax = 64 << 20
 )
 
-// Patience holds the keepalive interval. All connections of a client share it.
+// Patience holds the keepalive interval. A client's connections with the same role share it.
 type Patience struct {
 	keepalive atomic.Int64 // nanoseconds
 	fixed     bool
@@ -42,6 +42,9 @@ func NewPatience(keepalive time.Duration, fixed bool) *Patience {
 	p.keepalive.Store(int64(keepalive))
 	return p
 }
+
+// Clone returns a Patience that can be shortened independently.
+func (p *Patience) Clone() *Patience { return NewPatience(p.Keepalive(), p.fixed) }
 
 // Keepalive returns how long a broker may be silent before it is pinged.
 func (p *Patience) Keepalive() time.Duration { return time.Duration(p.keepalive.Load()) }
