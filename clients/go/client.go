@@ -17,6 +17,7 @@ import (
 type Client struct {
 	config  clientConfig
 	cluster *cluster.Cluster
+	waits   waitLog
 
 	txNames         txNames
 	txWarnedIgnored atomic.Bool // a transaction has logged a dropped attribute header
@@ -71,6 +72,7 @@ func Connect(ctx context.Context, brokers string, options ...ClientOption) (*Cli
 	}
 	c := &Client{
 		config:  config,
+		waits:   waitLog{logger: config.warnings, warned: map[waitCause]time.Time{}},
 		ended:   make(chan struct{}),
 		users:   map[user]struct{}{},
 		txNames: txNames{taken: make(chan struct{}, txNamesMax)},
@@ -140,6 +142,7 @@ type member interface {
 	join() (*proto.GroupAssignment, error)
 	live(first *proto.GroupAssignment) error
 	loseAll()
+	interrupted(*membershipError) // passes the error to one poll
 }
 
 func (g *GroupConsumer) sessionTimeout() time.Duration { return g.config.session }

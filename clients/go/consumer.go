@@ -55,6 +55,11 @@ type partKey struct {
 // NewConsumer creates a consumer with no partitions. Call [Consumer.AssignTopic] or
 // [Consumer.AssignPartition] to start reading.
 func (c *Client) NewConsumer(options ...ConsumerOption) (*Consumer, error) {
+	return c.newConsumer("", options)
+}
+
+// newConsumer creates a plain consumer, or the one that reads for a group.
+func (c *Client) newConsumer(group string, options []ConsumerOption) (*Consumer, error) {
 	config := consumerConfigDefault()
 	for _, option := range options {
 		option(&config)
@@ -73,7 +78,7 @@ func (c *Client) NewConsumer(options ...ConsumerOption) (*Consumer, error) {
 	}
 	k.polling <- struct{}{}
 	k.ctx, k.cancel = context.WithCancel(context.Background())
-	k.open(c, conn.Backoff{Min: config.retryMin, Max: config.retryMax}, k.ctx)
+	k.open(c, group, conn.Backoff{Min: config.retryMin, Max: config.retryMax}, k.ctx)
 	k.unwatch = c.cluster.Watch(k.learned)
 	k.goroutines.Go(k.refresh)
 	if !c.enter(k) {
@@ -233,6 +238,7 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 	for i := range left {
 		left[i] = i
 	}
+	var wait waitState
 	for failures := 1; ; failures++ {
 		ask := make([]uint32, len(left))
 		for i, partition := range left {
@@ -254,6 +260,7 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 		}
 		if err == nil {
 			if len(missing) == 0 {
+				k.client.waits.resumed(&wait)
 				return found, nil
 			}
 			// No record is that recent, so start at the end. Records appended later are read even
@@ -268,6 +275,7 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 		if len(again) > 0 && len(missing) == 0 {
 			left = again
 		}
+		k.client.waits.retrying(&wait, k.consuming(topic), err, k.backoff.AtMax(failures))
 		if !sleep(ctx, k.backoff.After(failures)) {
 			return nil, wrapTopic(topic, errors.Join(ctx.Err(), err))
 		}
@@ -334,7 +342,7 @@ type PartitionPosition struct {
 	Position      int64 // offset of the next record that Poll returns
 	HighWatermark int64 // as of the last response; -1 before the first
 	Paused        bool
-	Stopped       bool // true after a PartitionError stopped the partition
+	Stopped       bool // true while the partition is stopped after a PartitionError
 }
 
 // Lag returns the number of offsets between the position and the high watermark, or -1 if it is not
@@ -354,7 +362,7 @@ func (k *Consumer) Positions() []PartitionPosition {
 	for _, p := range k.parts {
 		all = append(all, PartitionPosition{Topic: p.topic, Partition: p.number,
 			Position:      p.position,
-			HighWatermark: p.highWatermark, Paused: p.paused, Stopped: p.stopped})
+			HighWatermark: p.highWatermark, Paused: p.paused, Stopped: p.stopped || p.interruption.active()})
 	}
 	slices.SortFunc(all, func(a, b PartitionPosition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -436,18 +444,18 @@ func (k *Consumer) abandon() { k.Close() }
 
 // startAt starts a partition at a group's committed offset. The leader epoch of the preceding
 // record lets the broker detect that the log has diverged. end is where ConsumerStopAtEnd stops.
-func (k *Consumer) startAt(t *cluster.Topic, number uint32, at handedOut, end int64, paused bool) {
+func (k *Consumer) startAt(key partKey, id TopicID, at handedOut, end int64, paused bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.closed {
 		return
 	}
-	p := k.parts[partKey{t.Name, number}]
+	p := k.parts[key]
 	if p == nil {
-		p = k.newPart(t.Name, number)
+		p = k.newPart(key.topic, key.number)
 	}
 	p.paused = paused
-	p.start(t.ID, at.offset, false)
+	p.start(id, at.offset, false)
 	p.positionEpoch, p.nextEpoch = at.epoch, at.epoch
 	if k.config.stopAtEnd {
 		p.end = max(end, at.offset)

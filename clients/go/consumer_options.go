@@ -142,7 +142,8 @@ func ConsumerSkipCorrupt(skip bool) ConsumerOption {
 }
 
 // ConsumerStopAtEnd makes Poll return [ErrEndOfLog], and ends Records, once every partition has
-// been read up to the end offset that it had at its first fetch.
+// been read up to the end offset that it had at its first fetch. A partition that an error stops counts as
+// ended, and is not tried again.
 func ConsumerStopAtEnd() ConsumerOption { return func(c *consumerConfig) { c.stopAtEnd = true } }
 
 // ConsumerReuse reuses the memory of returned records, which eliminates most garbage collection

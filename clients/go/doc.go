@@ -52,7 +52,8 @@
 // ([ConsumerPush]). Problems with a partition are returned as a [PartitionError], in order with
 // its messages. They include offsets that are no longer retained, corrupt messages, and a
 // truncated log, after which the consumer continues at the point of divergence. Data that fails
-// its checksum is fetched again before it is reported as corrupt.
+// its checksum is fetched again before it is reported as corrupt. After a temporary error, such as a
+// revoked permission, the partition resumes by itself.
 //
 // Records are never overwritten, so you can keep them. A high-volume consumer that keeps none can
 // save CPU time with [ConsumerReuse], or GroupConsumerOptions(ConsumerReuse()) in a group.

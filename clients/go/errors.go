@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
@@ -137,19 +138,35 @@ type PartitionError struct {
 	// [ErrUnknownTopic].
 	Err error
 
-	// Stopped is true if the consumer has stopped reading the partition until Seek or Unassign is
-	// called. Otherwise the error is informational, and reading continues at Next.
+	// Stopped is true if the consumer has stopped reading the partition. If [PartitionError.Temporary] is true,
+	// reading resumes by itself. Otherwise the error's text says what to do, which is usually to call Seek.
+	// If Stopped is false, the error is informational, and reading continues at Next.
 	Stopped bool
 
 	// [Base, Next) is the range of missing or requested offsets. If the range is empty, both fields
 	// hold the consumer's position.
 	Base, Next int64
+
+	recovery recovery
 }
 
+// Temporary reports whether the consumer keeps trying the stopped partition, and resumes when the cause
+// has ended. An example is a permission that is revoked and then granted again.
+func (e *PartitionError) Temporary() bool { return e.recovery == recoveryByRetry }
+
 func (e *PartitionError) Error() string {
-	fate := fmt.Sprintf("reading continues at offset %d", e.Next)
-	if e.Stopped {
-		fate = "the partition is stopped until you call Seek or Unassign"
+	fate := "the partition is stopped until you call Seek or Unassign"
+	switch {
+	case !e.Stopped:
+		fate = fmt.Sprintf("reading continues at offset %d", e.Next)
+	case e.recovery == recoveryByRetry:
+		fate = "the partition is stopped, and resumes when the cause is fixed"
+	case e.recovery == recoveryByAssignment:
+		fate = "the group resumes if the topic is recreated"
+	case e.recovery == recoveryByRestart:
+		fate = "the partition is stopped; set the group's offset or QueueStart, and restart the worker"
+	case e.recovery == recoveryNone:
+		fate = "the consumer is leaving its group"
 	}
 	return fmt.Sprintf("pulsemq: topic %q partition %d at offset %d: %v; %s", e.Topic, e.Partition,
 		e.Base, e.Err, fate)
@@ -157,6 +174,13 @@ func (e *PartitionError) Error() string {
 
 // Unwrap returns the cause.
 func (e *PartitionError) Unwrap() error { return e.Err }
+
+// appendReport queues an error for Poll. It replaces an older one of the same partition, which bounds the queue.
+func appendReport(queued []*PartitionError, e *PartitionError) []*PartitionError {
+	return append(slices.DeleteFunc(queued, func(old *PartitionError) bool {
+		return old.Partition == e.Partition && old.Topic == e.Topic
+	}), e)
+}
 
 // unprefixed returns the text of err without the package's name.
 func unprefixed(err error) string { return strings.TrimPrefix(err.Error(), "pulsemq: ") }

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
-	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -56,6 +56,11 @@ func (g *GroupConsumer) apply(ctx context.Context, a *proto.GroupAssignment, new
 	if len(a.Topics) == 0 {
 		g.warnOfPattern(ctx)
 	}
+	g.settle()
+}
+
+// settle records that each assigned partition is being read, or has reported why it is not.
+func (g *GroupConsumer) settle() {
 	g.mu.Lock()
 	g.settled = true
 	g.settling.fire()
@@ -69,7 +74,7 @@ func (g *GroupConsumer) giveUp(ctx context.Context, keys []partKey) {
 	g.mu.Lock()
 	for _, key := range keys {
 		if p := g.owned[key]; p != nil {
-			p.leaving = true
+			p.leaving, p.unresolved = true, false
 			_ = g.reader.Pause(key.topic, key.number)
 		}
 	}
@@ -168,6 +173,9 @@ func (g *GroupConsumer) drop(keys []partKey, owner int64) {
 		p := g.owned[key]
 		return p == nil || owner >= 0 && p.owner != owner
 	})
+	for _, key := range keys {
+		g.owned[key].unresolved = false
+	}
 	g.mu.Unlock()
 	if len(keys) == 0 {
 		return
@@ -183,11 +191,16 @@ type taking struct {
 	key   partKey
 	owner int64
 	found *proto.FetchOffsetsResult // set once the member owns the partition
+	retry *startRetry
 }
 
 // takeOver fences the partitions' previous owners and starts at the group's committed offsets. A
 // partition that cannot be taken yet stays in fresh and is retried until the next assignment.
 func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, newer func() bool) {
+	retries := map[partKey]*startRetry{}
+	for key := range fresh {
+		retries[key] = new(startRetry)
+	}
 	redirected := false
 	for failures := 0; len(fresh) > 0 && ctx.Err() == nil && !newer(); failures++ {
 		if failures > 0 && !redirected && !sleep(ctx, groupRetry.After(failures)) {
@@ -197,10 +210,20 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 		var mu sync.Mutex
 		var list, got []taking
 		for key, owner := range fresh {
-			list = append(list, taking{key: key, owner: owner})
+			if !time.Now().Before(retries[key].at) {
+				list = append(list, taking{key: key, owner: owner, retry: retries[key]})
+			}
+		}
+		if len(list) == 0 {
+			g.settle()
+			continue
+		}
+		logRetry := func(t taking, err error) {
+			g.client.waits.retrying(&t.retry.wait, g.reader.consuming(t.key.topic), err, groupRetry.AtMax(failures))
 		}
 		leaders := byLeader(ctx, g.client, list, func(t taking) partKey { return t.key },
 			func(t taking, err error) {
+				logRetry(t, err)
 				g.client.cluster.RefreshLater(t.key.topic)
 			})
 		var all sync.WaitGroup
@@ -217,10 +240,14 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 					}
 					switch owned, again := g.taken(t, rejection); {
 					case owned:
-						got = append(got, taking{t.key, t.owner, &response.Items[i]})
+						g.client.waits.resumed(&t.retry.wait)
+						t.found = &response.Items[i]
+						got = append(got, t)
 						delete(fresh, t.key)
 					case !again:
 						delete(fresh, t.key)
+					case ctx.Err() == nil:
+						logRetry(t, rejection)
 					}
 				}
 			})
@@ -239,16 +266,18 @@ func (g *GroupConsumer) taken(t taking, rejection error) (owned, again bool) {
 		return true, false
 	case errors.Is(rejection, ErrStaleEpoch): // another member owns it by now
 		return false, false
-	case !final || memberMayGoOn(rejection):
+	case !final || memberMayGoOn(rejection) || g.client.awaitsCredentials(rejection):
 		g.client.cluster.RefreshLater(t.key.topic)
 		return false, true
 	}
 	g.mu.Lock()
-	g.reported = append(g.reported, &PartitionError{Topic: t.key.topic, Partition: t.key.number,
-		Err: rejection, Stopped: true})
-	g.mu.Unlock()
-	g.event()
-	return false, false
+	defer g.mu.Unlock()
+	e := startError(t.key, rejection)
+	if !e.Temporary() {
+		e.recovery = recoveryNone // the application can't seek in a partition that it doesn't own
+	}
+	g.reportStart(t, e)
+	return false, e.Temporary()
 }
 
 // own takes over partitions that share a leader.
@@ -269,87 +298,4 @@ func (g *GroupConsumer) own(ctx context.Context, leader uint32,
 			len(list))
 	}
 	return response, err
-}
-
-// startAll starts reading newly owned partitions after notifying the application, which may seek or
-// pause them first.
-func (g *GroupConsumer) startAll(ctx context.Context, got []taking) {
-	if len(got) == 0 {
-		return
-	}
-	begin, stopped := g.begins(ctx, got)
-	var positions []GroupPartition
-	g.mu.Lock()
-	for _, t := range got {
-		at, ok := begin[t.key]
-		if !ok {
-			at = handedOut{-1, -1}
-		}
-		p := &groupPart{owner: t.owner, began: at.offset, processed: at.offset, epoch: at.epoch,
-			committed: t.found.Committed, starting: true}
-		g.owned[t.key] = p
-		positions = append(positions, p.groupPlace(t.key))
-	}
-	g.mu.Unlock()
-	sortGroupPartitions(positions)
-	if waitFor(ctx, g.runCallback(ctx, g.config.assigned, positions)) != nil {
-		return
-	}
-	g.commitStarts(ctx, got)
-	for _, t := range got {
-		if topic, err := g.client.cluster.Topic(ctx, t.key.topic); err == nil {
-			g.start(topic, t, t.found.HighWatermark, stopped[t.key])
-		}
-	}
-	g.event()
-}
-
-// start starts reading a partition, or reports why it cannot.
-func (g *GroupConsumer) start(topic *cluster.Topic, t taking, end int64, stopped *PartitionError) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	p := g.owned[t.key]
-	if p == nil || p.owner != t.owner {
-		return // a commit revealed that the partition was lost
-	}
-	p.starting = false
-	if stopped != nil && !p.sought {
-		g.reported = append(g.reported, stopped)
-		return
-	}
-	g.reader.startAt(topic, t.key.number, handedOut{p.began, p.epoch}, end, p.paused)
-}
-
-// begins returns each partition's start offset: the committed offset, or else the GroupStart
-// position. A partition that cannot start gets an error to report.
-func (g *GroupConsumer) begins(ctx context.Context, got []taking) (map[partKey]handedOut, map[partKey]*PartitionError) {
-	begin, stopped := map[partKey]handedOut{}, map[partKey]*PartitionError{}
-	unknown := map[string][]uint32{} // without a committed offset, by topic
-	for _, t := range got {
-		r := t.found
-		switch {
-		case r.Committed >= 0:
-			begin[t.key] = handedOut{r.Committed, r.LastEpoch}
-		case g.config.startNone:
-			stopped[t.key] = &PartitionError{Topic: t.key.topic, Partition: t.key.number,
-				Err: ErrNoOffset, Stopped: true, Base: r.LogStartOffset, Next: r.LogStartOffset}
-		case g.config.start.kind == startLatest && g.known.isNew(t.key, r.TopicID):
-			// The partition was created after the member started, so read all of it.
-			begin[t.key] = handedOut{r.LogStartOffset, -1}
-		default:
-			unknown[t.key.topic] = append(unknown[t.key.topic], t.key.number)
-		}
-	}
-	for topic, numbers := range unknown {
-		offsets, err := g.reader.offsets(ctx, topic, numbers, g.config.start)
-		for i, n := range numbers {
-			if err != nil {
-				stopped[partKey{topic, n}] = &PartitionError{Topic: topic, Partition: n, Err: err,
-					Stopped: true}
-				continue
-			}
-			begin[partKey{topic, n}] = handedOut{offsets[i], -1}
-		}
-	}
-	return begin, stopped
 }

@@ -212,10 +212,19 @@ func trimmed(err error, offset int64) bool {
 func (g *GroupConsumer) autoCommit() {
 	ticker := time.NewTicker(g.config.commit)
 	defer ticker.Stop()
+	var wait waitState
+	failures := 0
 	for waitFor(g.ctx, ticker.C) == nil {
 		ctx, cancel := context.WithTimeout(g.ctx, max(g.config.commit, 5*time.Second))
-		_ = g.commit(ctx, nil)
+		err := g.commit(ctx, nil)
 		cancel()
+		if err == nil {
+			failures = 0
+			g.client.waits.resumed(&wait)
+		} else if g.ctx.Err() == nil {
+			failures++
+			g.client.waits.retrying(&wait, activity{verb: "committing", group: g.group}, err, failures > 1)
+		}
 	}
 }
 
@@ -224,23 +233,19 @@ func (g *GroupConsumer) autoCommit() {
 // intends to read, and the next member would start over at the latest record. If this fails, the
 // first regular commit covers it.
 func (g *GroupConsumer) commitStarts(ctx context.Context, got []taking) {
-	var keys []partKey
+	var commits []commit
 	g.mu.Lock()
 	for _, t := range got {
 		// Skip partitions that were repositioned by a seek.
 		if p := g.owned[t.key]; p != nil && p.owner == t.owner && p.committed < 0 &&
-			(p.processed > t.found.LogStartOffset ||
-				p.processed >= 0 && g.config.start.kind == startLatest) {
-			keys = append(keys, t.key)
+			p.processed >= 0 && (p.began > t.found.LogStartOffset || p.began >= 0 && g.config.start.kind == startLatest) {
+			commits = append(commits, commit{key: t.key, owner: p.owner, offset: p.began, epoch: -1})
 		}
 	}
 	g.mu.Unlock()
-	if len(keys) == 0 {
-		return
-	}
 	bound, cancel := context.WithTimeout(ctx, g.config.rebalance/4)
 	defer cancel()
-	_ = g.commit(bound, keys)
+	_ = g.sendCommits(bound, commits)
 }
 
 // commitSkipped commits the offset after a gap before the gap is reported, so that a program that

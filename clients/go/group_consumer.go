@@ -22,10 +22,11 @@ import (
 // [GroupMaxPollInterval]. Only one goroutine may poll. All other methods are safe for concurrent
 // use.
 type GroupConsumer struct {
-	client *Client
-	group  string
-	config groupConfig
-	reader *Consumer
+	client     *Client
+	group      string
+	config     groupConfig
+	reader     *Consumer
+	membership *membership
 
 	ctx        context.Context // for background work; Close cancels it once processing ends
 	cancel     context.CancelFunc
@@ -41,20 +42,21 @@ type GroupConsumer struct {
 
 	events chan struct{} // wakes a waiting Poll
 
-	mu       sync.Mutex
-	closed   bool          // no more records are handed out
-	over     chan struct{} // closed when Close has ended, with its error in overErr
-	overErr  error
-	fatal    error // why the member cannot continue
-	reported []*PartitionError
-	memberID string
-	joined   bool
-	expires  time.Time // the earliest time at which the coordinator may end the session
-	epoch    int64
-	applied  int64    // version of the assignment that is in force
-	settled  bool     // the member is reading all its assigned partitions
-	settling signal   // fires when settled becomes true
-	absent   []string // topics that did not exist when the member was created
+	mu           sync.Mutex
+	closed       bool          // no more records are handed out
+	over         chan struct{} // closed when Close has ended, with its error in overErr
+	overErr      error
+	fatal        error // why the member cannot continue
+	reported     []*PartitionError
+	interruption *membershipError // for the next poll; nil if there is none
+	memberID     string
+	joined       bool
+	expires      time.Time // the earliest time at which the coordinator may end the session
+	epoch        int64
+	applied      int64    // version of the assignment that is in force
+	settled      bool     // the member is reading all its assigned partitions
+	settling     signal   // fires when settled becomes true
+	absent       []string // topics that did not exist when the member was created
 
 	warnedLateAck bool // a transaction has acked a record that auto-commit covers
 	owned         map[partKey]*groupPart
@@ -75,12 +77,13 @@ type groupPart struct {
 	gapBase int64
 	gapEnd  handedOut
 
-	starting bool // GroupOnAssigned is running; reading has not started
-	sought   bool // by GroupOnAssigned
-	paused   bool // by GroupOnAssigned
-	leaving  bool // the partition is being released
-	offline  bool // the last commit gave up waiting for a leader
-	revoked  bool // GroupOnRevoked was called
+	starting   bool // GroupOnAssigned is running; reading has not started
+	unresolved bool // the lookup of its start offset is being retried
+	sought     bool // by GroupOnAssigned
+	paused     bool // by GroupOnAssigned
+	leaving    bool // the partition is being released
+	offline    bool // the last commit gave up waiting for a leader
+	revoked    bool // GroupOnRevoked was called
 }
 
 // pastGap moves a commit to the end of a gap that directly follows it.
@@ -112,8 +115,8 @@ var ErrNoOffset = errors.New("pulsemq: the group has no committed offset")
 // groupRetry is the backoff between failed attempts.
 var groupRetry = conn.Backoff{Min: 50 * time.Millisecond, Max: 2 * time.Second}
 
-// NewGroupConsumer creates a consumer that joins a consumer group in the background. Temporary
-// failures to join are retried, and permanent ones are returned by Poll. Use
+// NewGroupConsumer creates a consumer that joins a consumer group in the background. Retriable
+// failures to join are retried, and others are returned by Poll. Use
 // [GroupConsumer.WaitAssigned] to wait for partitions.
 func (c *Client) NewGroupConsumer(group string, options ...GroupOption) (*GroupConsumer, error) {
 	config := groupConfigDefault()
@@ -124,7 +127,7 @@ func (c *Client) NewGroupConsumer(group string, options ...GroupOption) (*GroupC
 	if err := config.validate(group); err != nil {
 		return nil, fmt.Errorf("pulsemq: %w", err)
 	}
-	reader, err := c.NewConsumer(config.consumer...)
+	reader, err := c.newConsumer(group, config.consumer)
 	if err != nil {
 		return nil, err
 	}
@@ -135,6 +138,7 @@ func (c *Client) NewGroupConsumer(group string, options ...GroupOption) (*GroupC
 	}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.joining, g.stopJoin = context.WithCancel(context.Background())
+	g.membership = newMembership(g.ctx, c, group, g)
 	if !c.enter(g) {
 		return nil, errors.Join(ErrClosed, reader.Close())
 	}
@@ -189,7 +193,7 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 	key := partKey{topic, partition}
 	g.mu.Lock()
 	p := g.owned[key]
-	starting := p != nil && p.starting
+	starting := p != nil && (p.starting || p.unresolved)
 	g.mu.Unlock()
 	if p == nil {
 		return notAssigned(topic, partition)
@@ -231,6 +235,7 @@ func (g *GroupConsumer) beginAt(ctx context.Context, key partKey, p *groupPart, 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !p.starting {
+		p.unresolved = false
 		return false, nil
 	}
 	p.sought, p.began, p.processed, p.epoch = true, found[0], -1, -1
@@ -255,7 +260,7 @@ func (g *GroupConsumer) pause(topic string, partition uint32, paused bool) error
 	switch {
 	case p == nil:
 		return notAssigned(topic, partition)
-	case p.starting:
+	case p.starting, p.unresolved:
 		p.paused = paused
 		return nil
 	case p.leaving:

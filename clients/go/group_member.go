@@ -21,13 +21,41 @@ func (g *GroupConsumer) belong() {
 	g.mu.Lock()
 	g.absent = absent
 	g.mu.Unlock()
-	if err := stayInGroup(g.ctx, g); err != nil {
-		g.mu.Lock()
-		g.fatal = err
-		g.settling.fire()
-		g.mu.Unlock()
-		g.event()
+	err := g.membership.run()
+	g.mu.Lock()
+	if err != nil {
+		g.fail(err)
 	}
+	id, epoch, joined := g.memberID, g.epoch, g.joined
+	g.mu.Unlock()
+	if !joined || err == nil && g.ctx.Err() != nil {
+		return // Close leaves the group
+	}
+	if err == nil && g.config.commit > 0 { // a partition has failed, so the member still owns the others
+		ctx, cancel := context.WithTimeout(g.joining, closeRetries)
+		_ = g.commit(ctx, nil) // on failure, uncommitted records are processed again
+		cancel()
+	}
+	g.loseAll()
+	g.config.quit(g.joining, g.client, g.group, id, epoch)
+}
+
+// fail makes the member leave its group, and every poll return err. The caller must hold the lock.
+func (g *GroupConsumer) fail(err error) {
+	if g.fatal != nil {
+		return
+	}
+	g.fatal = err
+	g.membership.fail(err)
+	g.settling.fire()
+	g.event()
+}
+
+func (g *GroupConsumer) interrupted(err *membershipError) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.interruption = err
+	g.event()
 }
 
 // warnOfPattern warns once if no topic matches the pattern. It is called when the member gets an
@@ -96,7 +124,7 @@ func (g *GroupConsumer) renewSession(sent time.Time) {
 
 // live sends heartbeats and applies assignments until the membership ends.
 func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
-	ctx, cancel := context.WithCancel(g.ctx)
+	ctx, cancel := context.WithCancel(g.membership.ctx)
 	newest := make(chan *proto.GroupAssignment, 1)
 	applied := make(chan struct{}, 1)
 	var applier sync.WaitGroup
@@ -116,7 +144,7 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 	newest <- first
 	seen := first.Version
 	heard := time.Now()
-	for failures := 0; ; {
+	for {
 		g.mu.Lock()
 		now, stuck := g.applied, !g.atHand.polling && time.Since(g.atHand.heard) > g.config.maxPoll
 		g.mu.Unlock()
@@ -141,7 +169,8 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err == nil:
-			failures, heard = 0, time.Now()
+			heard = time.Now()
+			g.membership.confirmed()
 			g.renewSession(sent)
 			if a := response.Assignment; a != nil && a.Version != seen {
 				seen = a.Version
@@ -151,16 +180,12 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 				}
 				newest <- a
 			}
-		case !memberMayGoOn(err) && !errors.Is(err, context.DeadlineExceeded):
+		case !g.membership.survives(err):
 			return err
+		case time.Since(heard) > g.config.session:
+			return ErrUnknownMember // others may own all its partitions by now
 		default:
-			if time.Since(heard) > g.config.session {
-				return ErrUnknownMember // others may own all its partitions by now
-			}
-			failures++
-			if !sleep(ctx, groupRetry.After(failures)) {
-				return ctx.Err()
-			}
+			g.membership.backOff(err)
 		}
 	}
 }
@@ -171,11 +196,7 @@ func (g *GroupConsumer) leaveStuck() {
 		"group", g.group, "GroupMaxPollInterval", g.config.maxPoll)
 	g.mu.Lock()
 	g.atHand.stuck = true
-	request := &proto.LeaveGroupRequest{Group: g.group, MemberID: g.memberID,
-		InstanceID: g.config.instance, MemberEpoch: g.epoch}
+	id, epoch := g.memberID, g.epoch
 	g.mu.Unlock()
-	ctx, cancel := context.WithTimeout(g.ctx, g.config.session)
-	defer cancel()
-	// If this fails, the session times out instead.
-	_, _ = askCoordinator[proto.LeaveGroupResponse](ctx, g.client, g.group, request)
+	g.config.quit(g.ctx, g.client, g.group, id, epoch)
 }

@@ -61,7 +61,8 @@ func (h *atHand) pace(took, pollInterval time.Duration) {
 // the messages from the previous Poll as processed. The batch is sized to finish well within
 // [GroupMaxPollInterval] and never exceeds [ConsumerPollRecords].
 //
-// Poll returns the same errors as [Consumer.Poll], as well as permanent failures to join the group.
+// Poll returns the same errors as [Consumer.Poll], as well as failures to join or stay in the group.
+// It returns a temporary failure once, and a permanent one from every call.
 func (g *GroupConsumer) Poll(ctx context.Context) ([]Record, error) {
 	for {
 		t, err := g.take(ctx, true)
@@ -80,7 +81,7 @@ func (g *GroupConsumer) Poll(ctx context.Context) ([]Record, error) {
 // unless it is committed with Commit or CommitRecord.
 //
 // The iteration ends when the consumer is closed, or after the current message when ctx is done. A
-// [PartitionError] is yielded to the loop, which may continue.
+// [PartitionError] or a temporary failure to stay in the group is yielded to the loop, which may continue.
 func (g *GroupConsumer) Records(ctx context.Context) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) { g.loop(ctx, yield) }
 }
@@ -92,13 +93,12 @@ func (g *GroupConsumer) loop(ctx context.Context, yield func(*Record, error) boo
 	for {
 		var err error
 		t, err = g.take(ctx, false)
-		var about *PartitionError
 		switch {
 		case g.reader.loopOver(ctx, err):
 			return
 		case err != nil:
 			g.away(true)
-			if !yield(nil, err) || !errors.As(err, &about) {
+			if !yield(nil, err) || !loopContinues(err) {
 				return
 			}
 			continue
@@ -163,7 +163,11 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 		case errors.Is(err, ErrEndOfLog) && !g.hasAll():
 			_ = waitFor(ctx, g.events) // an empty result is not the end
 			continue
-		case errors.As(err, &about):
+		case errors.As(err, &about) && about.recovery == recoveryNone:
+			g.mu.Lock()
+			g.fail(wrapTopic(about.Topic, about.Err))
+			g.mu.Unlock()
+		case about != nil:
 			g.skip(about)
 			g.commitSkipped(ctx, about)
 		}
@@ -206,7 +210,7 @@ func (g *GroupConsumer) ask() (news bool) {
 	}
 	h.polling, h.looping, h.stuck = true, false, false
 	h.moved.fire()
-	news = g.closed || g.fatal != nil || len(g.reported) > 0 || g.rewinding
+	news = g.closed || g.fatal != nil || g.interruption != nil || len(g.reported) > 0 || g.rewinding
 	g.mu.Unlock()
 	switch {
 	case left == nil:
@@ -270,7 +274,7 @@ func (g *GroupConsumer) news(ctx context.Context) error {
 	switch {
 	case g.closed:
 		return ErrClosed
-	case g.fatal != nil:
+	case g.fatal != nil && len(g.reported) == 0:
 		return g.fatal
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -278,6 +282,10 @@ func (g *GroupConsumer) news(ctx context.Context) error {
 		reported := g.reported[0]
 		g.reported = g.reported[1:]
 		return reported
+	case g.interruption != nil:
+		err := g.interruption
+		g.interruption = nil
+		return err
 	}
 	return nil
 }

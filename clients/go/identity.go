@@ -70,6 +70,7 @@ func (p *Producer) askIdentity() {
 		for _, q := range waiters {
 			q.mu.Lock()
 			q.lastErr = err
+			q.logRetry(err, failures)
 			q.mu.Unlock()
 		}
 		if !sleep(p.ctx, p.backoff.After(failures)) {

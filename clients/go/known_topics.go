@@ -19,10 +19,13 @@ type knownTopic struct {
 	partitions int
 }
 
+// lookupFailed stands for a topic that could not be looked up. None of its partitions count as new.
+var lookupFailed = knownTopic{partitions: -1}
+
 // isNew reports whether a partition was created after the snapshot.
 func (k knownTopics) isNew(key partKey, id TopicID) bool {
 	t := k[key.topic]
-	return k != nil && (t.id != id || int(key.number) >= t.partitions)
+	return k != nil && t != lookupFailed && (t.id != id || int(key.number) >= t.partitions)
 }
 
 // topicLookupsMax is the number of topics above which a member lists all topics instead of looking up each.
@@ -60,6 +63,8 @@ func (c *Client) lookAround(ctx context.Context, group string, member *memberCon
 			absent = append(absent, name)
 			c.config.warn("the group's topic does not exist; waiting for it to be created", "group", group,
 				"topic", name)
+		} else if err != nil && latest {
+			known[name] = lookupFailed
 		}
 		if err == nil && latest {
 			known[name] = knownTopic{t.ID, len(t.Partitions)}
@@ -85,14 +90,17 @@ func (c *Client) lookAround(ctx context.Context, group string, member *memberCon
 // checkExists returns ErrUnknownTopic if a topic does not exist. Unlike a metadata lookup, it never
 // auto-creates the topic. It waits for an unreachable broker, and leaves other errors to that lookup.
 func (c *Client) checkExists(ctx context.Context, topic string) error {
+	var wait waitState
 	for failures := 1; ; failures++ {
 		_, err := ask[proto.DescribeTopicResponse](ctx, c.Admin(), &proto.DescribeTopicRequest{Name: topic})
 		if errors.Is(err, ErrUnknownTopic) {
 			return err
 		}
 		if !Retriable(err) {
+			c.waits.resumed(&wait)
 			return nil
 		}
+		c.waits.retrying(&wait, activity{verb: "looking up a topic", topic: topic}, err, groupRetry.AtMax(failures))
 		if !sleep(ctx, groupRetry.After(failures)) {
 			return ctx.Err()
 		}

@@ -50,36 +50,12 @@ func (c *memberConfig) join(ctx, background context.Context, client *Client, gro
 		RebalanceTimeoutMs: uint32(c.rebalance.Milliseconds()),
 		Topics:             c.topics, Pattern: c.pattern,
 	})
-	if err == nil {
+	if err == nil || memberOver(err) {
 		c.joinID = ""
 	} else if errors.Is(err, context.DeadlineExceeded) && background.Err() == nil {
 		err = errors.Join(ErrRequestTimeout, err)
 	}
 	return id, response, err
-}
-
-// stayInGroup joins a group, and rejoins it whenever the membership ends. It returns a permanent failure, or
-// nil when ctx ends.
-func stayInGroup(ctx context.Context, m member) error {
-	for failures := 0; ctx.Err() == nil; {
-		assignment, err := m.join()
-		if err == nil {
-			failures = 0
-			err = m.live(assignment)
-		}
-		switch {
-		case ctx.Err() != nil:
-		case memberOver(err), errors.Is(err, errStuck):
-			m.loseAll()
-		case err != nil && !memberMayGoOn(err):
-			m.loseAll()
-			return err
-		default:
-			failures++
-			sleep(ctx, groupRetry.After(failures))
-		}
-	}
-	return nil
 }
 
 // heartbeat sends a request that long-polls for a new assignment. The heartbeat after a
@@ -106,6 +82,15 @@ func (c *memberConfig) leave(ctx context.Context, client *Client, group, id stri
 		return nil
 	}
 	return err
+}
+
+// quit removes a member that can't work, even a static one, so that others take over its partitions. If that
+// fails, its session times out instead.
+func (c *memberConfig) quit(ctx context.Context, client *Client, group, id string, epoch int64) {
+	ctx, cancel := context.WithTimeout(ctx, c.session)
+	defer cancel()
+	_, _ = askCoordinator[proto.LeaveGroupResponse](ctx, client, group, &proto.LeaveGroupRequest{
+		Group: group, MemberID: id, InstanceID: c.instance, MemberEpoch: epoch})
 }
 
 // memberOver reports whether a member must rejoin because it was removed or its group was deleted.

@@ -72,7 +72,7 @@ func (p *part) start(id [16]byte, offset int64, earliest bool) {
 	p.id = id
 	p.begun = !earliest
 	p.stopped, p.ended, p.failures, p.refetches = false, false, 0, 0
-	p.notBefore = time.Time{}
+	p.notBefore, p.interruption = time.Time{}, interruption{}
 	p.consumer.checkPaused()
 }
 
@@ -169,6 +169,7 @@ func (p *part) passTurn() {
 // received accepts fetched or pushed batches, which point into payload.
 func (p *part) received(batches []byte, highWatermark int64, payload []byte, from *delivering) {
 	p.failures = 0
+	p.consumer.delivered(p.base())
 	p.highWatermark = highWatermark
 	next, epoch := p.next, p.nextEpoch
 	var largest int64
@@ -236,11 +237,31 @@ func (p *part) restart(offset int64, epoch int32) {
 // report queues an error after the records that preceded it.
 func (p *part) report(e *PartitionError) {
 	e.Topic, e.Partition = p.topic, p.number
-	if e.Stopped {
+	if e.Stopped && !e.Temporary() {
 		p.stopped = true
+		p.consumer.warnStopped(e)
 	}
 	p.items = append(p.items, &item{err: e, through: e.Next})
 	p.list()
+}
+
+// stop reports err and stops the partition. If the cause is temporary, the partition is tried again later.
+func (p *part) stop(err, cause error) {
+	k := p.consumer
+	e := &PartitionError{Err: err, Base: p.next, Next: p.next, Stopped: true, recovery: recoveryFrom(cause, k.group != "")}
+	switch {
+	case !e.Temporary():
+	case k.config.stopAtEnd:
+		e.recovery = recoveryBySeek // its loop must end, even if the fault doesn't
+	case !k.interrupt(p, cause):
+		return
+	case len(p.items) > 0:
+		if last := p.items[len(p.items)-1].err; last != nil && last.Temporary() {
+			last.Err = err // errors must not pile up while the application isn't polling
+			return
+		}
+	}
+	p.report(e)
 }
 
 // onRejected handles a failed request for the partition.
@@ -279,7 +300,7 @@ func (p *part) onRejected(err error) {
 	case code.Retriable(), code == ErrTooManySubscriptions && p.waiting:
 		k.tryAgain(p, err, rejection)
 	default:
-		p.report(&PartitionError{Err: err, Base: p.next, Next: p.next, Stopped: true})
+		p.stop(err, err)
 	}
 }
 
@@ -321,8 +342,7 @@ func (p *part) resetAt(cause error) {
 		found, err := k.offsets(k.ctx, p.topic, []uint32{p.number}, StartTime(k.config.resetAt))
 		return func() {
 			if err != nil {
-				p.report(&PartitionError{Err: errors.Join(cause, err), Base: p.next, Next: p.next,
-					Stopped: true})
+				p.stop(errors.Join(cause, err), err)
 				return
 			}
 			p.goOn(cause, found[0])
@@ -378,10 +398,10 @@ func (p *part) checkTopic() {
 				err = p.misses(t)
 			}
 			if err != nil {
-				p.report(&PartitionError{Err: err, Base: p.next, Next: p.next, Stopped: true})
+				p.stop(err, err)
 				return
 			}
-			k.retryLater(p, time.Now(), nil)
+			k.retryLater(p, time.Now(), ErrUnknownTopic.Errorf("partition %d is unknown to its leader", p.number))
 		}
 	})
 }
@@ -389,8 +409,7 @@ func (p *part) checkTopic() {
 // misses returns an error if the partition does not belong to t.
 func (p *part) misses(t *cluster.Topic) error {
 	if t.ID != p.id {
-		return ErrUnknownTopic.Errorf("topic %q was deleted and recreated; call Seek to read the new topic",
-			p.topic)
+		return ErrUnknownTopic.Errorf("topic %q was deleted and recreated", p.topic)
 	}
 	if int(p.number) >= len(t.Partitions) {
 		return partitionError(p.topic, p.number, len(t.Partitions))

@@ -328,6 +328,7 @@ func (p *Producer) connected(t task, err error) {
 	if err != nil {
 		q.mu.Lock()
 		q.lastErr = err
+		q.logRetry(err, 0)
 		q.mu.Unlock()
 		if errors.Is(err, ErrClosed) {
 			return

@@ -193,6 +193,7 @@ func (p *part) fetched(r *proto.FetchResponse, payload []byte, first bool) {
 	p.caughtUp = first || p.next >= r.HighWatermark
 	if !p.refused {
 		p.failures = 0
+		p.consumer.accepted(p.base())
 	}
 	p.highWatermark = r.HighWatermark
 	if p.end >= 0 && first && !r.More && r.HighWatermark >= p.end {

@@ -88,7 +88,14 @@ func (d *delivering) response(payload []byte) (uint64, []proto.PartitionError, e
 }
 
 func (d *delivering) added(r readPartition, rejection error) {
-	if p := r.(*part); p.waiting && rejection == nil {
+	if rejection != nil {
+		return
+	}
+	p := r.(*part)
+	if p.subscription == &d.subscription {
+		d.consumer.accepted(p.base())
+	}
+	if p.waiting {
 		p.refused, p.failures = false, 0
 	}
 }

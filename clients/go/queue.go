@@ -42,6 +42,7 @@ type queue struct {
 	// With renumber: fail the batches that may have been stored, since there is no way to find out.
 	uncertain bool
 	suspended bool // until the topic has been looked up again
+	wait      waitState
 	failures  int
 	notBefore time.Time
 	epoch     int32 // the leader epoch at the last attempt with no batch in flight
@@ -428,6 +429,13 @@ func (q *queue) retryLater(now time.Time, err error) {
 	q.failures++
 	q.lastErr = err
 	q.notBefore = now.Add(retryWait(q.producer.backoff, q.failures, err))
+	q.logRetry(err, q.failures)
+}
+
+// logRetry logs an error that keeps the queue from sending, if it persists.
+func (q *queue) logRetry(err error, failures int) {
+	p := q.producer
+	p.client.waits.retrying(&q.wait, activity{verb: "producing", topic: q.topic.name}, err, p.backoff.AtMax(failures))
 }
 
 // failEach fails every batch with the error that fate returns for it.

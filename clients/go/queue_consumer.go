@@ -23,7 +23,7 @@ type QueueConsumer struct {
 	decompress decompressor
 
 	subscriber // its context ends at the end of Close
-	group      string
+	membership *membership
 	config     queueConfig
 
 	ctx      context.Context // ends with Close
@@ -34,16 +34,17 @@ type QueueConsumer struct {
 	handling sync.WaitGroup
 	ended    chan struct{} // closed when the first Close has ended
 
-	closed   bool
-	handsOff bool   // watchHandedOff is running
-	tokens   uint64 // the last fencing token
-	fatal    error  // why the member cannot continue
-	reported []*PartitionError
-	memberID string
-	joined   bool
-	epoch    int64
-	known    knownTopics            // topics that existed when the member was created
-	parts    map[partKey]*queuePart // the assigned partitions
+	closed       bool
+	handsOff     bool   // watchHandedOff is running
+	tokens       uint64 // the last fencing token
+	fatal        error  // why the member cannot continue
+	reported     []*PartitionError
+	interruption *membershipError // for the next poll; nil if there is none
+	memberID     string
+	joined       bool
+	epoch        int64
+	known        knownTopics            // topics that existed when the member was created
+	parts        map[partKey]*queuePart // the assigned partitions
 	// All subscriptions, including retired ones that are finishing their jobs.
 	all   map[*leasing]struct{}
 	ready []*QueueMessage // leased, and not handed out
@@ -87,8 +88,8 @@ type queuePart struct {
 	storageErrors int // since the last delivery
 }
 
-// NewQueueConsumer creates a worker that joins a queue group in the background. Temporary failures
-// to join are retried, and permanent ones are returned by Poll.
+// NewQueueConsumer creates a worker that joins a queue group in the background. Retriable failures
+// to join are retried, and others are returned by Poll.
 func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueConsumer, error) {
 	config := queueConfigDefault()
 	config.clientName = c.config.name
@@ -100,8 +101,8 @@ func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueC
 	}
 	q := &QueueConsumer{
 		decompress: c.config.decompress,
-		group:      group, config: config,
-		parts: map[partKey]*queuePart{}, all: map[*leasing]struct{}{},
+		config:     config,
+		parts:      map[partKey]*queuePart{}, all: map[*leasing]struct{}{},
 		beats:    make(chan struct{}, 1),
 		reporter: make(chan struct{}, 1), arrived: make(chan struct{}, 1),
 		pace: newPace(&config), ended: make(chan struct{}),
@@ -110,7 +111,8 @@ func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueC
 	q.joining, q.giveUp = context.WithCancel(context.Background())
 	over, finish := context.WithCancel(context.Background())
 	q.finish = finish
-	q.open(c, groupRetry, over)
+	q.open(c, group, groupRetry, over)
+	q.membership = newMembership(q.ctx, c, group, q)
 	if !c.enter(q) {
 		q.scheduler.end()
 		return nil, ErrClosed
@@ -129,8 +131,8 @@ func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueC
 }
 
 // Poll waits for a job. The job stays leased to this worker until you settle it with Ack, Nack,
-// Reject or Release. The error is a [PartitionError], [ErrClosed], a permanent failure to join the
-// group, or the error of ctx.
+// Reject or Release. The error is a [PartitionError], [ErrClosed], a failure to join or stay in the
+// group, or the error of ctx. Poll returns a temporary failure once, and a permanent one from every call.
 func (q *QueueConsumer) Poll(ctx context.Context) (*QueueMessage, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -208,13 +210,17 @@ func (q *QueueConsumer) wait(ctx context.Context) (job *QueueMessage, _ error) {
 		case q.closed && len(q.acked)+q.acking > 0: // no other consumer will get these
 		case q.closed:
 			return nil, ErrClosed
-		case q.fatal != nil:
-			return nil, q.fatal
 		case len(q.reported) > 0:
 			reported := q.reported[0]
 			q.reported = q.reported[1:]
 			q.some.fire() // there may be more, for others
 			return nil, reported
+		case q.fatal != nil:
+			return nil, q.fatal
+		case q.interruption != nil:
+			err := q.interruption
+			q.interruption = nil
+			return nil, err
 		}
 		q.ackAhead()
 		if m := q.next(); m != nil {
@@ -305,18 +311,17 @@ func (q *QueueConsumer) ackedAhead(m *QueueMessage, err error) {
 // which never acks.
 //
 // The iteration ends when the consumer is closed, or after the current job when ctx is done. A
-// [PartitionError] is yielded to the loop, which may continue.
+// [PartitionError] or a temporary failure to stay in the group is yielded to the loop, which may continue.
 func (q *QueueConsumer) Messages(ctx context.Context) iter.Seq2[*QueueMessage, error] {
 	return func(yield func(*QueueMessage, error) bool) {
 		q.giveBackLeft()
 		for {
 			m, err := q.Poll(ctx)
-			var about *PartitionError
 			switch {
 			case errors.Is(err, ErrClosed) || err != nil && ctx.Err() != nil:
 				return
 			case err != nil:
-				if !yield(nil, err) || !errors.As(err, &about) {
+				if !yield(nil, err) || !loopContinues(err) {
 					return
 				}
 				continue
@@ -426,8 +431,13 @@ func (p *queuePart) step(now time.Time) time.Time {
 
 // unknown waits for the next assignment or heartbeat to update the metadata.
 func (p *queuePart) unknown(now time.Time) {
+	p.refresh(now, ErrUnknownTopic.Errorf("cannot look up partition %d; check that the topic exists and that this user may read it", p.number))
+}
+
+// refresh retries the partition with newer metadata.
+func (p *queuePart) refresh(now time.Time, err error) {
 	p.consumer.client.cluster.RefreshLater(p.topic)
-	p.consumer.retryLater(p, now, nil)
+	p.consumer.retryLater(p, now, err)
 }
 
 func (p *queuePart) onRejected(err error) {
@@ -443,7 +453,7 @@ func (p *queuePart) onRejected(err error) {
 		q.begin(p, rejection)
 	case rejection.Code == ErrUnknownTopic, rejection.Code == ErrInvalidPartition,
 		rejection.Code == ErrStaleEpoch, rejection.Code == ErrUnknownGroup:
-		p.unknown(time.Now())
+		p.refresh(time.Now(), err)
 	case rejection.Code == ErrStorageError:
 		// It follows a successful LEASE, which has reset the backoff.
 		p.failures = max(p.failures, p.storageErrors)
@@ -451,28 +461,37 @@ func (p *queuePart) onRejected(err error) {
 		q.tryAgain(p, err, rejection)
 	case rejection.Code.Retriable():
 		q.tryAgain(p, err, rejection)
-	default:
-		q.stop(p, err)
+	case !temporary(err):
+		q.stop(p, err, recoveryNone)
+		q.fail(wrapTopic(p.topic, err))
+	case q.interrupt(p, err):
+		q.stop(p, err, recoveryByRetry)
 	}
 }
 
 // stop reports why a partition has stopped delivering.
-func (q *QueueConsumer) stop(p *queuePart, err error) {
-	p.stopped = true
-	about := &PartitionError{Topic: p.topic, Partition: p.number, Err: err, Stopped: true}
+func (q *QueueConsumer) stop(p *queuePart, err error, how recovery) {
+	about := &PartitionError{Topic: p.topic, Partition: p.number, Err: err, Stopped: true, recovery: how}
 	if rejection, ok := errors.AsType[*proto.Error](err); ok && rejection.Offsets != nil {
 		about.Base, about.Next = rejection.Offsets.Earliest, rejection.Offsets.Earliest
 	}
-	q.reported = append(q.reported, about)
+	if !about.Temporary() {
+		p.stopped = true
+		q.warnStopped(about)
+	}
+	q.reported = appendReport(q.reported, about)
 	q.some.fire()
 }
 
 // begin resolves the group's start offset in a partition.
 func (q *QueueConsumer) begin(p *queuePart, rejection *proto.Error) {
 	start := q.config.start
+	if p.start >= 0 { // the broker has rejected a start offset before
+		q.retryLater(p, time.Now(), rejection)
+	}
 	switch {
 	case q.config.startNone:
-		q.stop(p, errors.Join(ErrNoOffset, rejection))
+		q.stop(p, errors.Join(ErrNoOffset, rejection), recoveryByRestart)
 	case start.kind == startEarliest, start.kind == startLatest && q.known.isNew(p.key(), p.id):
 		p.start = rejection.Offsets.Earliest
 	case start.kind == startLatest:
@@ -480,7 +499,7 @@ func (q *QueueConsumer) begin(p *queuePart, rejection *proto.Error) {
 	case start.kind == startOffset && p.start < 0:
 		p.start = start.offset
 	case start.kind == startOffset:
-		q.stop(p, rejection)
+		q.stop(p, rejection, recoveryByRestart)
 	default:
 		q.beginAt(p, start)
 	}

@@ -214,6 +214,9 @@ func (a *Admin) startQueueGroup(ctx context.Context, group string,
 		}
 		worker.mu.Lock()
 		err = cmp.Or(worker.fatal, err)
+		if worker.interruption != nil {
+			err = worker.interruption.error
+		}
 		if i := slices.IndexFunc(worker.reported, func(e *PartitionError) bool { return e.Stopped }); i >= 0 {
 			err = worker.reported[i]
 		}

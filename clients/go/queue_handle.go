@@ -18,8 +18,9 @@ import (
 // the job without using an attempt. The handler may also settle the job itself. If the lease is
 // lost, the handler's context is canceled, and context.Cause returns the reason.
 //
-// Handle returns nil if the consumer was closed. Otherwise it returns the error of ctx or a
-// permanent failure to join the group. A panic in the handler is logged, and fails the job
+// A temporary [PartitionError] goes to [QueueOnError] and the log, and the partition resumes by itself.
+// Handle returns nil if the consumer was closed, and the error of ctx when ctx is done. Any other error means
+// that the worker has stopped and is leaving its group. A panic in the handler is logged, and fails the job
 // with a reason that includes the stack trace.
 func (q *QueueConsumer) Handle(ctx context.Context,
 	handle func(context.Context, *QueueMessage) error) error {
@@ -47,7 +48,13 @@ func (q *QueueConsumer) Handle(ctx context.Context,
 			for {
 				m, err := q.Poll(ctx)
 				var about *PartitionError
+				var interrupted *membershipError
 				switch {
+				case errors.As(err, &interrupted):
+					// Handle returns this error, so the worker must not keep its partitions.
+					q.mu.Lock()
+					q.fail(interrupted.error)
+					q.mu.Unlock()
 				case errors.As(err, &about):
 					q.mu.Lock()
 					q.report(nil, err)

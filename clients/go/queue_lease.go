@@ -208,6 +208,7 @@ func (l *leasing) added(a readPartition, rejection error) {
 	delete(l.resumes, p)
 	if rejection == nil && p.subscription == &l.subscription {
 		p.failures = 0
+		l.consumer.accepted(p.base())
 	}
 }
 
@@ -249,6 +250,7 @@ func (l *leasing) push(payload []byte) {
 	}
 	if p := q.parts[partKey{name, tp.Partition}]; p != nil && len(d.Leases) > 0 {
 		p.storageErrors = 0
+		q.delivered(p.base())
 	}
 	if tooLarge != nil {
 		q.report(nil, tooLarge)

@@ -1,8 +1,6 @@
 package pulsemq
 
 import (
-	"context"
-	"errors"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -18,12 +16,35 @@ func (q *QueueConsumer) belong() {
 	q.mu.Lock()
 	q.known = known
 	q.mu.Unlock()
-	if err := stayInGroup(q.ctx, q); err != nil {
-		q.mu.Lock()
-		q.fatal = err
-		q.some.fire()
-		q.mu.Unlock()
+	err := q.membership.run()
+	q.mu.Lock()
+	if err != nil {
+		q.fail(err)
 	}
+	id, epoch, joined := q.memberID, q.epoch, q.joined
+	q.mu.Unlock()
+	if !joined || err == nil && q.ctx.Err() != nil {
+		return // Close leaves the group
+	}
+	q.loseAll()
+	q.config.quit(q.joining, q.client, q.group, id, epoch)
+}
+
+// fail makes the worker leave its group, and every poll return err. The caller must hold the lock.
+func (q *QueueConsumer) fail(err error) {
+	if q.fatal != nil {
+		return
+	}
+	q.fatal = err
+	q.membership.fail(err)
+	q.some.fire()
+}
+
+func (q *QueueConsumer) interrupted(err *membershipError) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.interruption = err
+	q.some.fire()
 }
 
 // join adds the member to its group, and returns its first assignment.
@@ -42,30 +63,29 @@ func (q *QueueConsumer) join() (*proto.GroupAssignment, error) {
 func (q *QueueConsumer) live(first *proto.GroupAssignment) error {
 	q.apply(first)
 	applied, heard := first.Version, time.Now()
-	for failures := 0; ; {
+	ctx := q.membership.ctx
+	for {
 		q.mu.Lock()
 		request := &proto.HeartbeatRequest{Group: q.group, MemberID: q.memberID, MemberEpoch: q.epoch, Applied: applied}
 		q.mu.Unlock()
-		response, err := q.config.heartbeat(q.ctx, q.client, request)
+		response, err := q.config.heartbeat(ctx, q.client, request)
 		switch {
-		case q.ctx.Err() != nil:
-			return q.ctx.Err()
+		case ctx.Err() != nil:
+			return ctx.Err()
 		case err == nil:
-			failures, heard = 0, time.Now()
+			heard = time.Now()
+			q.membership.confirmed()
 			if a := response.Assignment; a != nil {
 				q.apply(a)
 				applied = a.Version
 			}
 			continue
-		case !memberMayGoOn(err) && !errors.Is(err, context.DeadlineExceeded):
+		case !q.membership.survives(err):
 			return err
 		case time.Since(heard) > q.config.session:
 			return ErrUnknownMember // it has been removed by now
 		}
-		failures++
-		if !sleep(q.ctx, groupRetry.After(failures)) {
-			return q.ctx.Err()
-		}
+		q.membership.backOff(err)
 	}
 }
 

@@ -3,10 +3,8 @@ package pulsemq
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/proto/reply"
@@ -28,14 +26,13 @@ func (e *ReplyError) Error() string { return "pulsemq: the request failed: " + e
 
 // Requester sends requests and waits for their replies. It is safe for concurrent use.
 type Requester struct {
+	client   *Client
 	producer *Producer
-	consumer *Consumer
-	topic    string        // the reply topic
-	ended    chan struct{} // closed when reading replies has stopped; see err
-	err      error
+	topic    string // the reply topic
 
-	mu    sync.Mutex
-	inbox *reply.Inbox[chan Record]
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	reader chan *replyReader // holds the current reader; taking it is the right to replace it
 }
 
 // NewRequester creates a requester that receives its replies on one partition of replyTopic. Any
@@ -43,26 +40,48 @@ type Requester struct {
 // this call.
 func (c *Client) NewRequester(ctx context.Context, replyTopic string,
 	options ...ProducerOption) (*Requester, error) {
-	t, err := c.cluster.Refresh(ctx, replyTopic)
+	replies, err := c.readReplies(ctx, replyTopic)
 	if err != nil {
-		return nil, wrapTopic(replyTopic, err)
-	}
-	partition := PartitionAtRandom(nil, uint32(len(t.Partitions)))
-	r := &Requester{topic: replyTopic, ended: make(chan struct{}),
-		inbox: reply.NewInbox[chan Record](replyTopic, partition)}
-	if r.consumer, err = c.NewConsumer(ConsumerReset(ConsumerResetEarliest),
-		ConsumerSkipCorrupt(true)); err != nil {
 		return nil, err
 	}
-	if err = r.consumer.AssignPartition(ctx, replyTopic, partition, StartLatest()); err == nil {
-		r.producer, err = c.NewProducer(options...)
-	}
+	producer, err := c.NewProducer(options...)
 	if err != nil {
-		r.consumer.Close()
+		replies.close()
 		return nil, err
 	}
-	go r.read()
+	r := &Requester{client: c, producer: producer, topic: replyTopic, reader: make(chan *replyReader, 1)}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.reader <- replies
 	return r, nil
+}
+
+// replies returns the reader of replies. It starts a new one if an error has ended the last one.
+func (r *Requester) replies(ctx context.Context) (*replyReader, error) {
+	var current *replyReader
+	select {
+	case current = <-r.reader:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	defer func() { r.reader <- current }()
+	select {
+	case <-current.ended:
+	default:
+		return current, nil
+	}
+	if r.ctx.Err() != nil {
+		return nil, ErrClosed
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.ctx, cancel)()
+	next, err := r.client.readReplies(ctx, r.topic)
+	if err == nil {
+		current = next
+	} else if r.ctx.Err() != nil {
+		err = ErrClosed
+	}
+	return next, err
 }
 
 // Request sends a message and returns the first reply, or a [*ReplyError]. ctx must have a
@@ -79,16 +98,13 @@ func (r *Requester) Request(ctx context.Context, m *Message) (Record, error) {
 			"a request to topic %q would be mistaken for its own reply; use a different topic for replies",
 			m.Topic)
 	}
-	select {
-	case <-r.ended:
-		return Record{}, r.err
-	default:
+	replies, err := r.replies(ctx)
+	if err != nil {
+		return Record{}, err
 	}
 	id, replied := rand.Text(), make(chan Record, 1)
-	r.mu.Lock()
-	address := r.inbox.Expect(id, replied)
-	r.mu.Unlock()
-	defer r.end(id)
+	address := replies.expect(id, replied)
+	defer replies.forget(id)
 
 	request := *m
 	request.ExpiresAt, request.TTL = deadline, 0
@@ -103,8 +119,8 @@ func (r *Requester) Request(ctx context.Context, m *Message) (Record, error) {
 			return first, &ReplyError{string(text)}
 		}
 		return first, nil
-	case <-r.ended:
-		return Record{}, r.err
+	case <-replies.ended:
+		return Record{}, replies.err
 	case <-ctx.Done():
 		// This cannot be detected earlier, because a retry of this same request is also a
 		// duplicate.
@@ -117,12 +133,6 @@ func (r *Requester) Request(ctx context.Context, m *Message) (Record, error) {
 	}
 }
 
-func (r *Requester) end(id string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.inbox.End(id)
-}
-
 func clientHeaders(from []proto.Header) []Header {
 	headers := make([]Header, len(from))
 	for i, h := range from {
@@ -131,30 +141,12 @@ func clientHeaders(from []proto.Header) []Header {
 	return headers
 }
 
-func (r *Requester) read() {
-	defer close(r.ended)
-	for {
-		records, err := r.consumer.Poll(context.Background())
-		var partition *PartitionError
-		if err != nil && (!errors.As(err, &partition) || partition.Stopped) {
-			r.err = err
-			return
-		}
-		for i := range records {
-			r.mu.Lock()
-			replied, found := r.inbox.Match(records[i].header)
-			r.mu.Unlock()
-			if found {
-				replied <- records[i].Clone()
-			}
-		}
-	}
-}
-
 // Close fails all pending requests with [ErrClosed].
 func (r *Requester) Close() error {
-	err := r.consumer.Close()
+	r.cancel()
+	replies := <-r.reader
+	replies.close()
+	r.reader <- replies
 	r.producer.abandon()
-	<-r.ended
-	return err
+	return nil
 }

@@ -44,6 +44,7 @@ func (q *queue) onResponse(b *batch, payload []byte, err error) {
 func (q *queue) stored(b *batch, r *proto.ProduceResponse) {
 	q.remove(b)
 	q.failures, q.lastErr = 0, nil
+	q.producer.client.waits.resumed(&q.wait)
 	if b.over {
 		return // the batch already failed, and the deliverer has its result
 	}

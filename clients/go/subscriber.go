@@ -15,6 +15,7 @@ import (
 // leaders, keeps one push subscription per leader, and backs off when a partition fails.
 type subscriber struct {
 	client    *Client
+	group     string // empty for a plain consumer
 	backoff   conn.Backoff
 	scheduler *scheduler
 	links     *links
@@ -54,7 +55,9 @@ type partitionBase struct {
 	subscription *subscription // that pushes it; nil when none does
 	serial       uint32        // incremented each time a subscription adds it
 	checking     bool          // a broker query about it is in progress
-	stopped      bool
+	stopped      bool          // by a permanent error
+	interruption interruption
+	wait         waitState
 	failures     int
 	notBefore    time.Time
 	tried        cluster.Partition // the leader of the last attempt
@@ -69,8 +72,8 @@ func (b *partitionBase) topicPartition() proto.TopicPartition {
 }
 
 // open initializes the subscriber's running components. It must be called first.
-func (r *subscriber) open(c *Client, backoff conn.Backoff, over context.Context) {
-	r.client, r.backoff, r.over = c, backoff, over
+func (r *subscriber) open(c *Client, group string, backoff conn.Backoff, over context.Context) {
+	r.client, r.group, r.backoff, r.over = c, group, backoff, over
 	r.subscriptions = map[uint32]*subscription{}
 	r.scheduler = newScheduler()
 	r.links = newLinks(c.cluster, cluster.RoleConsume, r.connected)
@@ -82,12 +85,14 @@ func (r *subscriber) connected(t task, err error) {
 		if errors.Is(err, ErrClosed) {
 			return
 		}
+		b := t.(readPartition).base()
+		r.mu.Lock()
 		if p, ok := t.(*part); ok {
-			r.mu.Lock()
 			p.leaveFollower()
-			r.mu.Unlock()
 		}
-		r.client.cluster.RefreshLater(t.(readPartition).base().topic)
+		r.client.waits.retrying(&b.wait, r.consuming(b.topic), err, false)
+		r.mu.Unlock()
+		r.client.cluster.RefreshLater(b.topic)
 	}
 	r.scheduler.look(t)
 }
@@ -105,7 +110,7 @@ func (r *subscriber) leader(p readPartition, now time.Time) (*conn.Conn, cluster
 	leader := t.Partitions[b.number]
 	if leader.Leader == 0 {
 		r.client.cluster.RefreshLater(b.topic)
-		r.retryLater(p, now, nil)
+		r.retryLater(p, now, ErrPartitionUnavailable.Errorf("partition %d has no leader", b.number))
 		return nil, leader
 	}
 	b.tried = leader
@@ -136,10 +141,47 @@ func (r *subscriber) retryLater(p readPartition, now time.Time, err error) {
 	b := p.base()
 	b.failures++
 	b.notBefore = now.Add(retryWait(r.backoff, b.failures, err))
+	if !errors.Is(err, ErrStorageError) { // tryAgain logs that
+		r.client.waits.retrying(&b.wait, r.consuming(b.topic), err, r.backoff.AtMax(b.failures))
+	}
 	r.scheduler.look(p)
 }
 
-// tryAgain handles a temporary error. If the leader has changed, it retries immediately when the
+func (r *subscriber) consuming(topic string) activity { return activity{"consuming", r.group, topic} }
+
+// interrupt backs off a partition after a temporary error. It returns whether to report the error.
+func (r *subscriber) interrupt(p readPartition, err error) (report bool) {
+	if r.client.awaitsCredentials(err) {
+		r.retryLater(p, time.Now(), err)
+		return false
+	}
+	b := p.base()
+	b.notBefore, report = b.interruption.fail(err)
+	r.client.waits.failed(&b.wait, r.consuming(b.topic), err)
+	r.scheduler.look(p)
+	return report
+}
+
+// accepted records that a broker has accepted a request for the partition.
+func (r *subscriber) accepted(b *partitionBase) {
+	if b.interruption.active() {
+		b.interruption.accepted = time.Now()
+	}
+	r.client.waits.resumed(&b.wait)
+}
+
+// delivered records that the partition works, because records have arrived.
+func (r *subscriber) delivered(b *partitionBase) {
+	b.interruption = interruption{}
+	r.client.waits.resumed(&b.wait)
+}
+
+// warnStopped logs an error that has stopped a partition permanently.
+func (r *subscriber) warnStopped(e *PartitionError) {
+	r.client.config.warn("pulsemq: a partition has stopped", append(r.consuming(e.Topic).attributes(), "error", e)...)
+}
+
+// tryAgain handles a retriable error. If the leader has changed, it retries immediately when the
 // error names the new leader, and otherwise after a metadata refresh.
 func (r *subscriber) tryAgain(p readPartition, err error, rejection *proto.Error) {
 	b, now := p.base(), time.Now()

@@ -234,6 +234,9 @@ func (g *GroupConsumer) learnOutcome(ctx context.Context, t taking) error {
 	case errors.Is(err, ErrStaleEpoch):
 		g.drop([]partKey{t.key}, t.owner)
 		return nil
+	case g.client.awaitsCredentials(err):
+		sleep(ctx, groupRetry.Max)
+		return g.news(ctx)
 	case Retriable(err):
 		return g.news(ctx) // try again, unless the consumer is closed
 	case err != nil:

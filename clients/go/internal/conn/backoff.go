@@ -20,3 +20,6 @@ func (b Backoff) After(failures int) time.Duration {
 	d = min(d, b.Max)
 	return d/2 + rand.N(d/2+1)
 }
+
+// AtMax reports whether the delay has stopped growing after the given number of failures.
+func (b Backoff) AtMax(failures int) bool { return failures > 0 && b.Max>>(failures-1) <= b.Min }

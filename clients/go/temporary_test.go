@@ -1,0 +1,190 @@
+package pulsemq
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/clients/go/internal/fakebroker"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+func (b *bubble) worker(options ...QueueOption) *QueueConsumer {
+	q, err := b.client.NewQueueConsumer("g", append(options, QueueTopics("t"))...)
+	b.must(err)
+	synctest.Wait()
+	return q
+}
+
+// startPolling creates a consumer of the given kind, and returns its poll.
+func (b *bubble) startPolling(kind string) func(context.Context) error {
+	switch kind {
+	case "pull":
+		return pollOf(b.consumer().Poll)
+	case "push":
+		return pollOf(b.consumer(ConsumerMode(ConsumerPush)).Poll)
+	case "group":
+		return pollOf(b.group().Poll)
+	case "latest":
+		return pollOf(b.group(GroupStart(StartLatest())).Poll)
+	}
+	return pollOf(b.worker().Poll)
+}
+
+// eachPartitionRequest runs a test with each kind of consumer, while a request that it needs fails.
+func eachPartitionRequest(t *testing.T, code proto.Code, test func(*bubble, proto.Command, func(context.Context) error),
+	options ...ClientOption) {
+	for kind, commands := range map[string][]proto.Command{
+		"pull":   {proto.CommandFetch},
+		"push":   {proto.CommandSubscribe},
+		"group":  {proto.CommandFetch, proto.CommandFetchOffsets, proto.CommandListOffsets},
+		"latest": {proto.CommandListOffsets},
+		"worker": {proto.CommandLease},
+	} {
+		for _, command := range commands {
+			t.Run(kind+"/"+command.String(), func(t *testing.T) {
+				inBubble(t, 1, func(b *bubble) {
+					b.reject(code, command)
+					poll := b.startPolling(kind)
+					b.send(0, 1, 10)
+					test(b, command, poll)
+				}, options...)
+			})
+		}
+	}
+}
+
+func TestAPartitionResumesAfterATemporaryError(t *testing.T) {
+	eachPartitionRequest(t, ErrNotAllowed, func(b *bubble, command proto.Command, poll func(context.Context) error) {
+		err := poll(within(b))
+		if e, ok := errors.AsType[*PartitionError](err); !ok || !e.Stopped || !e.Temporary() || strings.Contains(e.Error(), "Seek") {
+			b.Fatalf("got %v, want a partition that is stopped temporarily", err)
+		}
+		b.wantNothing(poll)
+		if n := b.broker.Requests(command); n > 7 {
+			b.Errorf("sent %d requests, want a backoff", n)
+		}
+		b.heal()
+		b.must(poll(within(b)))
+		b.wantLoggedOnce("consuming failed", "consuming resumed")
+	})
+}
+
+func TestRetriesAreOnlyLogged(t *testing.T) {
+	for _, code := range []proto.Code{ErrUnauthenticated, ErrOverloaded} {
+		t.Run(code.String(), func(t *testing.T) {
+			eachPartitionRequest(t, code, func(b *bubble, _ proto.Command, poll func(context.Context) error) {
+				b.wantNothing(poll)
+				b.heal()
+				b.must(poll(within(b)))
+				b.wantLoggedOnce("consuming failed", "consuming resumed")
+			}, ClientToken(func(context.Context) (string, error) { return "late", nil }))
+		})
+	}
+}
+
+func TestAPermanentErrorLeavesNoMemberBehind(t *testing.T) {
+	eachPartitionRequest(t, ErrInvalidRequest, func(b *bubble, _ proto.Command, poll func(context.Context) error) {
+		err := poll(within(b))
+		if e, ok := errors.AsType[*PartitionError](err); !ok || !e.Stopped || e.Temporary() {
+			b.Fatalf("got %v, want a partition that is stopped permanently", err)
+		}
+		if b.broker.Requests(proto.CommandJoinGroup) > 0 {
+			if err := poll(within(b)); !errors.Is(err, ErrInvalidRequest) || loopContinues(err) {
+				b.Errorf("got %v, want an error that ends a loop", err)
+			}
+		}
+		synctest.Wait()
+		if members := b.broker.Members("g"); len(members) > 0 {
+			b.Errorf("the group still has the members %v", members)
+		}
+		b.wantLoggedOnce("a partition has stopped")
+	})
+}
+
+func TestAMemberRejoinsAfterATemporaryError(t *testing.T) {
+	for _, kind := range []string{"group", "worker"} {
+		t.Run(kind, func(t *testing.T) {
+			inBubble(t, 1, func(b *bubble) {
+				poll := b.startPolling(kind)
+				b.reject(ErrNotAllowed, proto.CommandHeartbeat, proto.CommandJoinGroup)
+				if err := poll(within(b)); !errors.Is(err, ErrNotAllowed) {
+					b.Fatalf("got %v, want the heartbeat's error", err)
+				}
+				b.wantNothing(poll)
+				b.wantNothing(poll) // beyond the session timeout
+				b.heal()
+				b.send(0, 1, 10)
+				b.must(poll(within(b)))
+				b.wantNothing(poll)
+				b.wantLoggedOnce("group membership failed", "group membership resumed")
+			})
+		})
+	}
+}
+
+func TestAWorkerLeavesWhenAnErrorEndsHandle(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		q := b.worker()
+		b.reject(ErrNotAllowed, proto.CommandHeartbeat)
+		err := q.Handle(within(b), func(context.Context, *QueueMessage) error { return nil })
+		synctest.Wait()
+		if members := b.broker.Members("g"); !errors.Is(err, ErrNotAllowed) || len(members) > 0 {
+			b.Errorf("got %v and the members %v, want the heartbeat's error and none", err, members)
+		}
+	})
+}
+
+func TestStopAtEndDoesNotWaitForAFaultToEnd(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 1, 10)
+		b.reject(ErrNotAllowed, proto.CommandFetch)
+		k := b.consumer(ConsumerStopAtEnd())
+		for _, want := range []error{ErrNotAllowed, ErrEndOfLog} {
+			if _, err := k.Poll(within(b)); !errors.Is(err, want) {
+				b.Fatalf("got %v, want %v", err, want)
+			}
+		}
+	})
+}
+
+func TestAFailedLookupDoesNotMakeAGroupReadOldMessages(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.reject(ErrNotAllowed, proto.CommandMetadata)
+		known, _ := b.client.lookAround(within(b), "g", &memberConfig{topics: []string{"t"}}, true)
+		if known.isNew(partKey{"t", 0}, TopicID{1}) {
+			b.Error("the topic counts as new, so StartLatest would read all of it")
+		}
+	})
+}
+
+func TestATokenFunctionThatHangsIsAbandoned(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	_, err := interruptible("token", func(context.Context) (string, error) {
+		cancel()
+		<-t.Context().Done()
+		return "", nil
+	})(ctx)
+	if err == nil || !strings.Contains(err.Error(), "token function") {
+		t.Errorf("got %v, want an error that names the token function", err)
+	}
+}
+
+func TestShortTimeoutsKeepTheWorkersConnectionOpen(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		producer(b, b.client, ProducerDeliveryTimeout(10*time.Second))
+		b.worker(QueueSessionTimeout(10 * time.Second))
+		leasing := b.client.cluster.Link(cluster.RoleConsume, 1).Current()
+		producing := b.client.cluster.Link(cluster.RoleProduce, 1).Current()
+		stallEnd := time.Now().Add(7 * time.Second)
+		b.broker.SetFault(func(proto.Message) fakebroker.Fault { return fakebroker.Fault{Delay: time.Until(stallEnd)} })
+		time.Sleep(time.Until(stallEnd) + time.Second)
+		if leasing.Err() != nil || producing.Err() == nil {
+			b.Errorf("the worker's connection has %v, and the producer's %v; want only the latter closed", leasing.Err(), producing.Err())
+		}
+	})
+}
