@@ -56,15 +56,15 @@ func (k *kit) startSecure() (line.Fields, error) {
 
 // startWithTokens starts a broker that accepts tokens without TLS, so that a proxy can read its
 // frames. The token may do everything.
-func (k *kit) startWithTokens() (*broker, line.Fields, error) {
+func (k *kit) startWithTokens(settings ...string) (*broker, line.Fields, error) {
 	issuer, secret := logintest.NewIssuer(), pulsemq.NewSecret()
 	k.atClose(issuer.Close)
 	admin := filepath.Join(k.dir, "admin-"+rand.Text())
 	if err := os.WriteFile(admin, []byte("app:"+secret), 0o600); err != nil {
 		return nil, nil, err
 	}
-	b, err := k.startBroker("security.admin-file="+admin, "oidc.issuer="+issuer.URL,
-		"oidc.audience="+logintest.Audience)
+	b, err := k.startBroker(append(settings, "security.admin-file="+admin, "oidc.issuer="+issuer.URL,
+		"oidc.audience="+logintest.Audience)...)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -52,6 +52,7 @@ type effect func(*link, *frame, *fault) bool
 var requestFaults = map[string]effect{
 	"drop-before": drop,
 	"refuse":      reject,
+	"refuse-push": rejectInPush,
 	"trickle":     trickle,
 	"ignore":      func(*link, *frame, *fault) bool { return false },
 	"refuse-partitions": func(l *link, f *frame, ordered *fault) bool {
@@ -147,6 +148,16 @@ func (p *Proxy) Fault(order line.Fields) error {
 		l.checkSubscribed()
 	}
 	return nil
+}
+
+// Hits returns how often the current faults have been triggered.
+func (p *Proxy) Hits() (hits int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, f := range p.faults {
+		hits += f.hits
+	}
+	return hits
 }
 
 func commandNamed(name string) (proto.Command, error) {

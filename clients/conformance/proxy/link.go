@@ -60,6 +60,7 @@ type link struct {
 	pinged         time.Time     // when the client last sent a PING
 	subscriptions  subscriptions
 	rejections     map[uint64]*proto.Error // by request ID; see rejectPartitions
+	evictions      map[uint64]uint64       // subscriptions by request ID; see rejectInPush
 }
 
 func (p *Proxy) serve(client net.Conn, node uint32) {
@@ -69,7 +70,8 @@ func (p *Proxy) serve(client net.Conn, node uint32) {
 		return
 	}
 	l := &link{Proxy: p, node: node, client: client, server: server, closed: make(chan struct{}),
-		subscriptions: subscriptions{current: map[subscribedKey]*subscribed{}}, rejections: map[uint64]*proto.Error{}}
+		subscriptions: subscriptions{current: map[subscribedKey]*subscribed{}}, rejections: map[uint64]*proto.Error{},
+		evictions: map[uint64]uint64{}}
 	p.mu.Lock()
 	p.links[l] = true
 	if p.state == "down" {
@@ -172,6 +174,9 @@ func (l *link) respond(f *frame) bool {
 	}
 	l.countResponse(f)
 	l.replaceErrors(f)
+	if l.pushErrors(f) {
+		return false
+	}
 	l.advertise(f)
 	return l.hurt(f, responseFaults)
 }

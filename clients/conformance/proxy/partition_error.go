@@ -1,6 +1,10 @@
 package proxy
 
-import "github.com/pulsemq/pulsemq/proto"
+import (
+	"cmp"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
 
 // missingPartition is added to a partition number to make the broker reject that partition.
 const missingPartition = 1 << 24
@@ -35,6 +39,8 @@ func (l *link) rejectPartitions(f *frame, rejection *proto.Error) (found bool) {
 				hide(&m.Items[i].Partition)
 			}
 		})
+	case proto.CommandListOffsets, proto.CommandSettle, proto.CommandMetadata: // only the response changes
+		found = true
 	}
 	if found {
 		l.rejections[f.RequestID] = rejection
@@ -71,5 +77,53 @@ func (l *link) replaceErrors(f *frame) {
 				m.Items[i].Error = *rejection
 			}
 		})
+	case proto.CommandListOffsets:
+		rewrite(f, func(m *proto.ListOffsetsResponse) {
+			for i := range m.Items {
+				m.Items[i].Error = *rejection
+			}
+		})
+	case proto.CommandSettle:
+		rewrite(f, func(m *proto.SettleResponse) {
+			for i := range m.Ranges {
+				m.Ranges[i].Error = *rejection
+			}
+		})
+	case proto.CommandMetadata:
+		rewrite(f, func(m *proto.MetadataResponse) {
+			for i := range m.Topics {
+				m.Topics[i].Error, m.Topics[i].Partitions = *rejection, nil
+			}
+		})
 	}
+}
+
+// rejectInPush lets a LEASE succeed, and then ends each partition that it added with an error in a LEASED.
+func rejectInPush(l *link, f *frame, ordered *fault) bool {
+	if l.rejectPartitions(f, ordered.rejection()) {
+		l.evictions[f.RequestID] = cmp.Or(decode[proto.LeaseRequest](f).Subscription, f.RequestID)
+	} else {
+		ordered.hits-- // the request only grants credit or removes partitions
+	}
+	return true
+}
+
+// pushErrors sends the response to a request that rejectInPush changed, followed by its errors as pushes.
+// It returns false for any other frame.
+func (l *link) pushErrors(f *frame) bool {
+	subscription, found := l.evictions[f.RequestID]
+	if !found || f.Command != proto.CommandLease {
+		return false
+	}
+	delete(l.evictions, f.RequestID)
+	var pushes []byte
+	rewrite(f, func(m *proto.LeaseResponse) {
+		for _, e := range m.Errors {
+			pushes = proto.AppendFrame(pushes, subscription,
+				&proto.LeasedPush{TopicID: e.TopicID, Partition: e.Partition, LeaderEpoch: -1, Error: &e.Error})
+		}
+		m.Errors = nil
+	})
+	l.client.Write(append(f.bytes(), pushes...))
+	return true
 }
