@@ -26,22 +26,27 @@ func main() {
 	verbose := flag.Bool("v", false, "print the steps of scenarios that pass, too")
 	write := flag.Bool("write", false, "record the results and write docs/sdks.md")
 	dir := flag.String("scenarios", "", "run the scenarios in this directory instead of the built-in ones")
+	everyday := flag.String("everyday", "", "run the everyday applications instead: sample, all or benchmark")
 	flag.Parse()
 	all := scenarios()
 	if *dir != "" {
 		all = scenariosIn(os.DirFS(*dir))
 		inheritMeanwhile(all, scenarios())
 	}
-	if err := conform(*sdk, flag.Args(), all, *only, *verbose, *write); err != nil {
+	var err error
+	switch {
+	case *everyday != "":
+		err = runEveryday(*sdk, flag.Args(), *everyday, *only)
+	default:
+		err = conform(*sdk, flag.Args(), all, *only, *verbose, *write)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "conformance:", err)
 		os.Exit(1)
 	}
 }
 
 func conform(sdk string, command []string, all []scenario, only string, verbose, write bool) error {
-	if !slices.Contains(sdks, sdk) || (sdk == "go") != (len(command) == 0) {
-		return fmt.Errorf("-sdk must be one of %v; every SDK except go needs an adapter command after --", sdks)
-	}
 	pattern, err := regexp.Compile(only)
 	if err != nil {
 		return err
@@ -51,6 +56,23 @@ func conform(sdk string, command []string, all []scenario, only string, verbose,
 	})
 	if len(chosen) == 0 {
 		return fmt.Errorf("no scenario matches %q", only)
+	}
+	return withKit(sdk, command, func(k *kit, tested adapter) error {
+		found, err := k.runAll(tested, chosen, os.Stdout, verbose)
+		switch {
+		case err != nil:
+			return err
+		case write:
+			return record(sdk, found)
+		}
+		return compare(sdk, found)
+	})
+}
+
+// withKit starts a broker and an SDK's adapter, calls run, and stops them.
+func withKit(sdk string, command []string, run func(*kit, adapter) error) error {
+	if !slices.Contains(sdks, sdk) || (sdk == "go") != (len(command) == 0) {
+		return fmt.Errorf("-sdk must be one of %v; every SDK except go needs an adapter command after --", sdks)
 	}
 	k, err := newKit()
 	if err != nil {
@@ -74,14 +96,7 @@ func conform(sdk string, command []string, all []scenario, only string, verbose,
 		defer program.close()
 		tested = program
 	}
-	found, err := k.runAll(tested, chosen, os.Stdout, verbose)
-	switch {
-	case err != nil:
-		return err
-	case write:
-		return record(sdk, found)
-	}
-	return compare(sdk, found)
+	return run(k, tested)
 }
 
 // runAll runs scenarios side by side and reports on them.

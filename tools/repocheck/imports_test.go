@@ -168,7 +168,7 @@ var dirRules = []dirRule{
 	{"cmd", []string{"/..."}, []string{""}},
 	{"clients/go", []string{"proto/..."}, nil},
 	{"clients/conformance", []string{"clients/go", "proto", "tools/process", "netio/secure/certgen",
-		"netio/login/logintest"}, nil},
+		"netio/login/logintest"}, []string{"github.com/twmb/franz-go"}},
 	{"bench", []string{"core", "netio/secure/certgen", "clients/go", "proto/...", "tools/process"},
 		[]string{""}},
 	{"examples", []string{"clients/go"}, nil},

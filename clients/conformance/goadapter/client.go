@@ -59,6 +59,10 @@ func (c client) call(ctx context.Context, verb string, f line.Fields) (line.Fiel
 		}
 		return line.Fields{"partitions": fmt.Sprint(len(found.Partitions)),
 			"setting": config[f["setting"]]}, err
+	case "mark_memory":
+		MarkMemory()
+	case "retained_memory":
+		return RetainedMemory(), nil
 	case "request":
 		return c.request(ctx, f)
 	case "transactions":

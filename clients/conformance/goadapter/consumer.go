@@ -51,6 +51,7 @@ func record(r *pulsemq.Record) line.Fields {
 // consumer has the verbs that a consumer and the member of a group share.
 type consumer struct {
 	reader interface {
+		Poll(context.Context) ([]pulsemq.Record, error)
 		Seek(context.Context, string, uint32, pulsemq.Start) error
 		Pause(string, uint32) error
 		Resume(string, uint32) error
@@ -88,6 +89,10 @@ func (k *consumer) call(ctx context.Context, verb string, f line.Fields) (line.F
 		return nil, k.reader.Pause(topic, number)
 	case "resume":
 		return nil, k.reader.Resume(topic, number)
+	case "poll":
+		return k.poll(ctx, f)
+	case "take":
+		return k.take(f.Int("count"))
 	case "next":
 		r, err := k.next()
 		if err != nil {
@@ -126,6 +131,8 @@ func newGroup(_ context.Context, c *pulsemq.Client, f line.Fields) (object, erro
 		"poll_interval":   pulsemq.GroupMaxPollInterval(f.Duration("poll_interval")),
 		"commit_interval": pulsemq.GroupAutoCommit(f.Duration("commit_interval")),
 		"auto_commit":     pulsemq.GroupAutoCommit(0),
+		"fetch_bytes":     pulsemq.GroupConsumerOptions(pulsemq.ConsumerFetchBytes(f.Int("fetch_bytes"))),
+		"buffer_bytes":    pulsemq.GroupConsumerOptions(pulsemq.ConsumerBufferBytes(f.Int("buffer_bytes"))),
 	})
 	member, err := c.NewGroupConsumer(f["group"], append(options,
 		pulsemq.GroupOnAssigned(count(&g.assigned)), pulsemq.GroupOnRevoked(count(&g.revoked)),
@@ -150,9 +157,6 @@ func newGroup(_ context.Context, c *pulsemq.Client, f line.Fields) (object, erro
 
 func (g *group) call(ctx context.Context, verb string, f line.Fields) (line.Fields, error) {
 	switch verb {
-	case "poll":
-		records, err := g.member.Poll(ctx)
-		return line.Fields{"count": fmt.Sprint(len(records))}, err
 	case "commit":
 		return nil, g.member.Commit(ctx)
 	case "assignment":

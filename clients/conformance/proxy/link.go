@@ -55,9 +55,10 @@ type link struct {
 	client, server net.Conn
 	held           []byte // answers that wait for Heal
 	ended          bool
-	closed         chan struct{} // closed when ended is set
-	stalled        [2]bool       // by Direction
-	pinged         time.Time     // when the client last sent a PING
+	closed         chan struct{}   // closed when ended is set
+	stalled        [2]bool         // by Direction
+	pinged         time.Time       // when the client last sent a PING
+	fetching       map[uint64]bool // the request IDs of the fetches that the broker has yet to finish
 	subscriptions  subscriptions
 	rejections     map[uint64]*proto.Error // by request ID; see rejectPartitions
 }
@@ -68,7 +69,7 @@ func (p *Proxy) serve(client net.Conn, node uint32) {
 	if err != nil {
 		return
 	}
-	l := &link{Proxy: p, node: node, client: client, server: server, closed: make(chan struct{}),
+	l := &link{Proxy: p, node: node, client: client, server: server, closed: make(chan struct{}), fetching: map[uint64]bool{},
 		subscriptions: subscriptions{current: map[subscribedKey]*subscribed{}}, rejections: map[uint64]*proto.Error{}}
 	p.mu.Lock()
 	p.links[l] = true
@@ -163,6 +164,9 @@ func (l *link) request(f *frame) bool {
 		return false
 	}
 	l.subscriptions.subscribe(f)
+	if f.Command == proto.CommandFetch {
+		l.fetching[f.RequestID] = true
+	}
 	return true
 }
 

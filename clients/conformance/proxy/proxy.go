@@ -27,6 +27,7 @@ type Proxy struct {
 	pongs  int
 
 	requested int64           // the sum of max_bytes in all fetches
+	records   int             // in all fetch responses and pushes
 	released  int64           // jobs that a SETTLE released
 	names     map[string]bool // of the transactions that the client ended
 

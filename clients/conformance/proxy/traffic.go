@@ -40,10 +40,34 @@ func (l *link) countRequest(f *frame) {
 	}
 }
 
-func (p *Proxy) countResponse(f *frame) {
-	seen := p.seen[f.Command]
+func (l *link) countResponse(f *frame) {
+	seen := l.seen[f.Command]
 	seen.responseBytes += len(f.payload)
-	p.seen[f.Command] = seen
+	l.seen[f.Command] = seen
+	more := false
+	switch f.Command {
+	case proto.CommandFetch:
+		m := decode[proto.FetchResponse](f)
+		l.records += countRecords(m.Batches)
+		more = m.More
+	case proto.CommandDeliver:
+		l.records += countRecords(decode[proto.DeliverPush](f).Batches)
+	}
+	if !more {
+		delete(l.fetching, f.RequestID)
+	}
+}
+
+func countRecords(batches []byte) (count int) {
+	for len(batches) > 0 {
+		batch, rest, err := proto.NextBatch(batches)
+		if err != nil {
+			break
+		}
+		count += int(batch.Count())
+		batches = rest
+	}
+	return count
 }
 
 // requestFields returns the fields of a request that scenarios can check. A change is guarded if it has a
@@ -85,8 +109,9 @@ func (p *Proxy) Seen(name string) (line.Fields, error) {
 	if command == proto.CommandFetch {
 		t.responseBytes += p.seen[proto.CommandDeliver].responseBytes
 	}
-	subscribed := 0
+	subscribed, fetching := 0, 0
 	for l := range p.links {
+		fetching += len(l.fetching)
 		for _, s := range l.subscriptions.current {
 			if s.active() {
 				subscribed++
@@ -94,7 +119,7 @@ func (p *Proxy) Seen(name string) (line.Fields, error) {
 		}
 	}
 	values := map[string]any{"requests": t.requests, "bytes": t.responseBytes, "pongs": p.pongs,
-		"connections": len(p.links), "subscribed": subscribed,
+		"connections": len(p.links), "subscribed": subscribed, "fetching": fetching, "records": p.records,
 		"requested": p.requested, "released": p.released, "names": len(p.names)}
 	maps.Copy(values, t.last)
 	fields := line.Fields{}

@@ -1,0 +1,61 @@
+package goadapter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync/atomic"
+
+	"github.com/pulsemq/pulsemq/clients/conformance/line"
+)
+
+// poll calls Poll once.
+func (k *consumer) poll(ctx context.Context, f line.Fields) (line.Fields, error) {
+	if f.Has("wait") {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, f.Duration("wait"))
+		defer cancel()
+	}
+	records, err := k.reader.Poll(ctx)
+	if f.Has("wait") && errors.Is(err, ctx.Err()) {
+		err = nil
+	}
+	var polled line.Messages
+	for _, r := range records {
+		polled.Add(int(r.Partition), r.Offset, len(r.Value))
+	}
+	return polled.Fields(), err
+}
+
+// take runs count iterations of the consumer's loop.
+func (k *consumer) take(count int) (line.Fields, error) {
+	var taken line.Messages
+	for range count {
+		r, err := k.next()
+		if err != nil {
+			return nil, err
+		}
+		k.last = r
+		taken.Add(int(r.Partition), r.Offset, len(r.Value))
+	}
+	return taken.Fields(), nil
+}
+
+var memoryMark atomic.Int64
+
+// MarkMemory remembers the size of the process's live heap.
+func MarkMemory() { memoryMark.Store(liveBytes()) }
+
+// RetainedMemory returns how much the live heap has grown since MarkMemory.
+func RetainedMemory() line.Fields {
+	return line.Fields{"bytes": fmt.Sprint(liveBytes() - memoryMark.Load())}
+}
+
+func liveBytes() int64 {
+	runtime.GC()
+	runtime.GC() // a sync.Pool keeps its contents for one collection
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
