@@ -25,7 +25,7 @@ func runEveryday(sdk string, command []string, mode, only string) error {
 	if reference {
 		sdk = "go" // its adapter needs no command either
 	}
-	return withKit(sdk, command, func(k *kit, tested adapter) error {
+	return withAdapter(sdk, command, func(k *kit, tested adapter) error {
 		if reference {
 			tested = new(kafkaadapter.Adapter)
 		}

@@ -26,7 +26,8 @@ func main() {
 	verbose := flag.Bool("v", false, "print the steps of scenarios that pass, too")
 	write := flag.Bool("write", false, "record the results and write docs/sdks.md")
 	dir := flag.String("scenarios", "", "run the scenarios in this directory instead of the built-in ones")
-	everyday := flag.String("everyday", "", "run the everyday applications instead: sample, all or benchmark")
+	faults := flag.String("faults", "", "run the fault table instead of the scenarios: sample or all")
+	everyday := flag.String("everyday", "", "run the everyday applications instead of the scenarios: sample, all or benchmark")
 	flag.Parse()
 	all := scenarios()
 	if *dir != "" {
@@ -35,6 +36,8 @@ func main() {
 	}
 	var err error
 	switch {
+	case *faults != "":
+		err = testFaults(*sdk, flag.Args(), *faults, *only, *verbose)
 	case *everyday != "":
 		err = runEveryday(*sdk, flag.Args(), *everyday, *only)
 	default:
@@ -57,7 +60,7 @@ func conform(sdk string, command []string, all []scenario, only string, verbose,
 	if len(chosen) == 0 {
 		return fmt.Errorf("no scenario matches %q", only)
 	}
-	return withKit(sdk, command, func(k *kit, tested adapter) error {
+	return withAdapter(sdk, command, func(k *kit, tested adapter) error {
 		found, err := k.runAll(tested, chosen, os.Stdout, verbose)
 		switch {
 		case err != nil:
@@ -69,8 +72,8 @@ func conform(sdk string, command []string, all []scenario, only string, verbose,
 	})
 }
 
-// withKit starts a broker and an SDK's adapter, calls run, and stops them.
-func withKit(sdk string, command []string, run func(*kit, adapter) error) error {
+// withAdapter starts a kit and the adapter of an SDK, and stops them after the test.
+func withAdapter(sdk string, command []string, test func(*kit, adapter) error) error {
 	if !slices.Contains(sdks, sdk) || (sdk == "go") != (len(command) == 0) {
 		return fmt.Errorf("-sdk must be one of %v; every SDK except go needs an adapter command after --", sdks)
 	}
@@ -96,7 +99,7 @@ func withKit(sdk string, command []string, run func(*kit, adapter) error) error 
 		defer program.close()
 		tested = program
 	}
-	return run(k, tested)
+	return test(k, tested)
 }
 
 // runAll runs scenarios side by side and reports on them.

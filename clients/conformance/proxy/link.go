@@ -61,6 +61,7 @@ type link struct {
 	fetching       map[uint64]bool // the request IDs of the fetches that the broker has yet to finish
 	subscriptions  subscriptions
 	rejections     map[uint64]*proto.Error // by request ID; see rejectPartitions
+	evictions      map[uint64]uint64       // subscriptions by request ID; see rejectInPush
 }
 
 func (p *Proxy) serve(client net.Conn, node uint32) {
@@ -69,8 +70,9 @@ func (p *Proxy) serve(client net.Conn, node uint32) {
 	if err != nil {
 		return
 	}
-	l := &link{Proxy: p, node: node, client: client, server: server, closed: make(chan struct{}), fetching: map[uint64]bool{},
-		subscriptions: subscriptions{current: map[subscribedKey]*subscribed{}}, rejections: map[uint64]*proto.Error{}}
+	l := &link{Proxy: p, node: node, client: client, server: server, closed: make(chan struct{}),
+		subscriptions: subscriptions{current: map[subscribedKey]*subscribed{}}, rejections: map[uint64]*proto.Error{},
+		evictions: map[uint64]uint64{}, fetching: map[uint64]bool{}}
 	p.mu.Lock()
 	p.links[l] = true
 	if p.state == "down" {
@@ -176,6 +178,9 @@ func (l *link) respond(f *frame) bool {
 	}
 	l.countResponse(f)
 	l.replaceErrors(f)
+	if l.pushErrors(f) {
+		return false
+	}
 	l.advertise(f)
 	return l.hurt(f, responseFaults)
 }
