@@ -23,6 +23,7 @@ jobs:
           - {target: sim-reference}
           - {target: compatibility}
           - {target: sdks EARLIER=1 WHOLE=1}
+          - {target: sdks EVERYDAY=all WHOLE=1}
           - {target: deploy-check, conda: true}
           - {target: docker-check}
           - {target: docker-faults FAULTS=100}

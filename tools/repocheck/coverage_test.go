@@ -20,6 +20,7 @@ var (
 	markup       = regexp.MustCompile("[*`[]|\\]\\([^)]*\\)")
 	sentenceEnd  = regexp.MustCompile(`\. +[^ |]`)
 	scenarioHead = regexp.MustCompile(`(?m)^== ([^:]+):`)
+	everydayRow  = regexp.MustCompile(`\{name: "([^"]+)", run:`)
 )
 
 // passage is a paragraph, list item or table row, without its markup.
@@ -107,6 +108,9 @@ func scenarioNames(t *testing.T) map[string]bool {
 		for _, match := range scenarioHead.FindAllStringSubmatch(read(t, file), -1) {
 			names[area+"/"+match[1]] = true
 		}
+	}
+	for _, match := range everydayRow.FindAllStringSubmatch(read(t, "clients/conformance/everyday/table.go"), -1) {
+		names["everyday/"+match[1]] = true
 	}
 	return names
 }

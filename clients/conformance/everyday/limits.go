@@ -36,9 +36,7 @@ func (t *trial) pollAll(handle func(line.Messages)) {
 		t.fail("a poll returned %.1f messages on average, want at least %d", average, want)
 	}
 	if t.unread.count() > 0 {
-		t.fail("after %d of %d messages, the consumer had downloaded %d; the rest was read without the handler",
-			t.delivered, total, t.downloaded())
-		t.readAll()
+		t.fatal("stopped after %d of %d messages, when the consumer had downloaded %d", t.delivered, total, t.downloaded())
 	}
 }
 
@@ -110,7 +108,8 @@ func (t *trial) checkLag() {
 	}
 }
 
-// lag includes the offsets of markers and aborted messages, because retention reports their deletion as data loss.
+// lag includes markers and aborted messages, unlike the lag that the broker reports. A group that has not
+// committed past them gets OFFSET_OUT_OF_RANGE when retention deletes them.
 func (t *trial) lag() (lag int64) {
 	offsets, err := t.admin.GroupOffsets(context.Background(), t.topic)
 	t.must("read the group's offsets", err)
@@ -119,7 +118,7 @@ func (t *trial) lag() (lag int64) {
 	}
 	for _, o := range offsets {
 		t.must("read the group's offset", o.Err)
-		lag += o.HighWatermark - max(o.Committed, 0)
+		lag += t.ends[o.Partition] - max(o.Committed, 0)
 	}
 	return lag
 }

@@ -2,6 +2,7 @@ package everyday
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -50,7 +51,7 @@ func (t *trial) nextPartitions(batches int) []int {
 	return partitions
 }
 
-// produce sends copies of a message to each listed partition, and waits until they are stored.
+// produce sends copies of a message to each listed partition, and waits until they are readable.
 func (t *trial) produce(partitions []int, copies int, m pulsemq.Message) {
 	t.openProducer()
 	var failure atomic.Pointer[error]
@@ -65,6 +66,7 @@ func (t *trial) produce(partitions []int, copies int, m pulsemq.Message) {
 	m.Topic = t.topic
 	for _, p := range partitions {
 		m.Partition = pulsemq.PartitionNumber(uint32(p))
+		t.ends[p] += int64(copies)
 		for range copies {
 			t.must("send", t.producer.SendAsync(context.Background(), &m, stored))
 		}
@@ -73,6 +75,26 @@ func (t *trial) produce(partitions []int, copies int, m pulsemq.Message) {
 	if err := failure.Load(); err != nil {
 		t.fatal("send: %v", *err)
 	}
+	t.awaitEnds()
+}
+
+// awaitEnds waits until consumers can read everything that was sent. The broker acknowledges a transaction, and a
+// message with the durability none, before that.
+func (t *trial) awaitEnds() {
+	if !eventually(func() bool { return slices.Equal(t.readableEnds(), t.ends) }) {
+		t.fatal("the partitions end at %v, want %v", t.readableEnds(), t.ends)
+	}
+}
+
+func (t *trial) readableEnds() []int64 {
+	offsets, err := t.admin.ListOffsets(context.Background(), t.topic, pulsemq.OffsetLatest())
+	t.must("list the offsets", err)
+	ends := make([]int64, t.partitions)
+	for _, o := range offsets {
+		t.must("list an offset", o.Err)
+		ends[o.Partition] = o.Offset
+	}
+	return ends
 }
 
 func (t *trial) openProducer() {
@@ -113,6 +135,7 @@ func (t *trial) transact(batches int, commit bool) {
 			batch[i] = &kgo.Record{Topic: t.topic, Partition: int32(p), Value: value}
 		}
 		t.must("send in the transaction", producer.ProduceSync(ctx, batch...).FirstErr())
+		t.ends[p] = batch[len(batch)-1].Offset + 2 // after the marker
 		if commit {
 			for _, r := range batch {
 				t.unread.add(p, r.Offset)
@@ -120,4 +143,5 @@ func (t *trial) transact(batches int, commit bool) {
 		}
 	}
 	t.must("end the transaction", producer.EndTransaction(ctx, kgo.TransactionEndTry(commit)))
+	t.awaitEnds()
 }

@@ -1,11 +1,6 @@
 package everyday
 
-import (
-	"context"
-
-	"github.com/pulsemq/pulsemq/clients/conformance/line"
-	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-)
+import "github.com/pulsemq/pulsemq/clients/conformance/line"
 
 // seen returns the counts of the client's fetches and pushes.
 func (t *trial) seen() line.Fields {
@@ -42,8 +37,7 @@ func (t *trial) settle() {
 
 // roundTrip waits until the broker has answered the client's fetches, and the client has read what it was sent.
 func (t *trial) roundTrip() {
-	_, err := t.admin.ListOffsets(context.Background(), t.topic, pulsemq.OffsetLatest())
-	t.must("list the offsets", err)
+	t.readableEnds() // gives the broker a turn to push
 	if t.Reference {
 		return
 	}

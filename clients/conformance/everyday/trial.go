@@ -35,6 +35,7 @@ type trial struct {
 	disconnect  func() error // closes the producer's client
 	spread      int          // batches go to this many partitions in turn
 	sentBatches int
+	ends        []int64 // each partition's next offset
 	unread      ledger
 
 	style          style
@@ -93,7 +94,7 @@ func (t *trial) start() {
 func (t *trial) createTopic() {
 	c := t.dial()
 	t.cleanup(func() { c.Close() })
-	t.admin, t.spread = c.Admin(), t.partitions
+	t.admin, t.spread, t.ends = c.Admin(), t.partitions, make([]int64, t.partitions)
 	_, err := t.admin.CreateTopic(context.Background(), pulsemq.TopicSpec{Name: t.topic,
 		Partitions: uint32(t.partitions), Config: map[string]string{"durability": "none"}})
 	t.must("create the topic", err)

@@ -58,6 +58,7 @@ type link struct {
 	closed         chan struct{}   // closed when ended is set
 	stalled        [2]bool         // by Direction
 	pinged         time.Time       // when the client last sent a PING
+	leasing        bool            // the client has sent a LEASE
 	fetching       map[uint64]bool // the request IDs of the fetches that the broker has yet to finish
 	subscriptions  subscriptions
 	rejections     map[uint64]*proto.Error // by request ID; see rejectPartitions

@@ -26,6 +26,8 @@ type Proxy struct {
 	seen   map[proto.Command]traffic
 	pongs  int
 
+	workerKeepalive time.Duration // between the last two PINGs of a connection that leases jobs
+
 	requested int64           // the sum of max_bytes in all fetches
 	records   int             // in all fetch responses and pushes
 	released  int64           // jobs that a SETTLE released

@@ -22,6 +22,9 @@ func (l *link) countRequest(f *frame) {
 	if f.Command == proto.CommandPing {
 		if !l.pinged.IsZero() {
 			seen.last = map[string]any{"interval": time.Since(l.pinged).Milliseconds()}
+			if l.leasing {
+				l.workerKeepalive = time.Since(l.pinged)
+			}
 		}
 		l.pinged = time.Now()
 	}
@@ -29,6 +32,8 @@ func (l *link) countRequest(f *frame) {
 	switch f.Command {
 	case proto.CommandFetch:
 		l.requested += int64(decode[proto.FetchRequest](f).MaxBytes)
+	case proto.CommandLease:
+		l.leasing = true
 	case proto.CommandEndTransaction:
 		l.names[decode[proto.EndTransactionRequest](f).Transaction.Name] = true
 	case proto.CommandSettle:
@@ -120,7 +125,8 @@ func (p *Proxy) Seen(name string) (line.Fields, error) {
 	}
 	values := map[string]any{"requests": t.requests, "bytes": t.responseBytes, "pongs": p.pongs,
 		"connections": len(p.links), "subscribed": subscribed, "fetching": fetching, "records": p.records,
-		"requested": p.requested, "released": p.released, "names": len(p.names)}
+		"requested": p.requested, "released": p.released, "names": len(p.names),
+		"worker_keepalive": p.workerKeepalive.Milliseconds()}
 	maps.Copy(values, t.last)
 	fields := line.Fields{}
 	for name, value := range values {
