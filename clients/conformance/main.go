@@ -27,6 +27,7 @@ func main() {
 	write := flag.Bool("write", false, "record the results and write docs/sdks.md")
 	dir := flag.String("scenarios", "", "run the scenarios in this directory instead of the built-in ones")
 	faults := flag.String("faults", "", "run the fault table instead of the scenarios: sample or all")
+	everyday := flag.String("everyday", "", "run the everyday applications instead of the scenarios: sample, all or benchmark")
 	flag.Parse()
 	all := scenarios()
 	if *dir != "" {
@@ -37,6 +38,8 @@ func main() {
 	switch {
 	case *faults != "":
 		err = testFaults(*sdk, flag.Args(), *faults, *only, *verbose)
+	case *everyday != "":
+		err = runEveryday(*sdk, flag.Args(), *everyday, *only)
 	default:
 		err = conform(*sdk, flag.Args(), all, *only, *verbose, *write)
 	}

@@ -55,9 +55,11 @@ type link struct {
 	client, server net.Conn
 	held           []byte // answers that wait for Heal
 	ended          bool
-	closed         chan struct{} // closed when ended is set
-	stalled        [2]bool       // by Direction
-	pinged         time.Time     // when the client last sent a PING
+	closed         chan struct{}   // closed when ended is set
+	stalled        [2]bool         // by Direction
+	pinged         time.Time       // when the client last sent a PING
+	leasing        bool            // the client has sent a LEASE
+	fetching       map[uint64]bool // the request IDs of the fetches that the broker has yet to finish
 	subscriptions  subscriptions
 	rejections     map[uint64]*proto.Error // by request ID; see rejectPartitions
 	evictions      map[uint64]uint64       // subscriptions by request ID; see rejectInPush
@@ -71,7 +73,7 @@ func (p *Proxy) serve(client net.Conn, node uint32) {
 	}
 	l := &link{Proxy: p, node: node, client: client, server: server, closed: make(chan struct{}),
 		subscriptions: subscriptions{current: map[subscribedKey]*subscribed{}}, rejections: map[uint64]*proto.Error{},
-		evictions: map[uint64]uint64{}}
+		evictions: map[uint64]uint64{}, fetching: map[uint64]bool{}}
 	p.mu.Lock()
 	p.links[l] = true
 	if p.state == "down" {
@@ -165,6 +167,9 @@ func (l *link) request(f *frame) bool {
 		return false
 	}
 	l.subscriptions.subscribe(f)
+	if f.Command == proto.CommandFetch {
+		l.fetching[f.RequestID] = true
+	}
 	return true
 }
 

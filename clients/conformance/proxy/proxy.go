@@ -26,7 +26,10 @@ type Proxy struct {
 	seen   map[proto.Command]traffic
 	pongs  int
 
+	workerKeepalive time.Duration // between the last two PINGs of a connection that leases jobs
+
 	requested int64           // the sum of max_bytes in all fetches
+	records   int             // in all fetch responses and pushes
 	released  int64           // jobs that a SETTLE released
 	names     map[string]bool // of the transactions that the client ended
 
