@@ -154,7 +154,7 @@ func (s *session) connect(ctx context.Context) (*pulsemq.Client, error) {
 	options := []pulsemq.ClientOption{pulsemq.ClientName("pulsectl"),
 		pulsemq.ClientVersion(core.Version),
 		pulsemq.ClientRequestTimeout(s.timeout), pulsemq.ClientDial(s.outage.dial),
-		pulsemq.ClientLogger(slog.New(storageErrors{slog.DiscardHandler, s}))}
+		pulsemq.ClientLogger(slog.New(retriedErrors{slog.DiscardHandler, s}))}
 	if s.overSocket() {
 		options = append(options, pulsemq.ClientOnConnection(s.watchOtherNodes))
 	}
