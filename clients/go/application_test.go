@@ -99,8 +99,8 @@ func TestAnUndecodableJobIsSnoozedIfItsGroupsSettingsAreUnknown(t *testing.T) {
 		Config: map[string]string{proto.TopicConfigDeadLetterTopic: "dead"}}); err != nil {
 		t.Fatal(err)
 	}
-	job := &QueueMessage{Record: Record{Topic: "t"}, Last: true, consumer: &QueueConsumer{group: "g"}}
-	job.consumer.client = client
+	job := &QueueMessage{Record: Record{Topic: "t"}, Last: true, consumer: new(QueueConsumer)}
+	job.consumer.client, job.consumer.group = client, "g"
 	for code, want := range map[proto.Code]bool{proto.CodeNotAllowed: true, proto.CodeUnknownCommand: false} {
 		c.SetFault(func(request proto.Message) (f fakebroker.Fault) {
 			if _, lookup := request.(*proto.DescribeQueueConfigRequest); lookup {

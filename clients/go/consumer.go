@@ -33,17 +33,18 @@ type Consumer struct {
 	// Topics whose new partitions are also read, with their original IDs.
 	follow map[string][16]byte
 	// Partitions with something to return, in turn order. See part.list.
-	ready       []*part
-	some        signal  // fires when ready or the end may have changed
-	bytes       int64   // prefetched or requested
-	fetches     int     // FETCH requests in flight
-	hungry      []*part // partitions waiting for bytes or fetches to drop
-	feeding     bool    // a hungry partition has the turn
-	unpacking   *part   // Poll is decoding its first items without the lock
-	starved     bool    // a poll has found nothing, and nothing has arrived since
-	batchBytes  int64   // the largest batch so far
-	pausedAhead bool    // paused partitions may hold some of bytes
-	reuse       *reuse  // nil if the application owns records permanently
+	ready          []*part
+	some           signal  // fires when ready or the end may have changed
+	bytes          int64   // prefetched or requested
+	fetches        int     // FETCH requests in flight
+	hungry         []*part // partitions waiting for bytes or fetches to drop
+	feeding        bool    // a hungry partition has the turn
+	unpacking      *part   // Poll is decoding its first items without the lock
+	creditWithheld bool    // a subscription waits until the buffer is no longer exceeded
+	starved        bool    // a poll has found nothing, and nothing has arrived since
+	batchBytes     int64   // the largest batch so far
+	pausedAhead    bool    // paused partitions may hold some of bytes
+	reuse          *reuse  // nil if the application owns records permanently
 }
 
 // partKey names a partition.
@@ -326,12 +327,11 @@ func (k *Consumer) pause(topic string, number uint32, paused bool) error {
 	}
 	p.paused = paused
 	k.checkPaused()
-	if paused {
-		k.feed()
-	} else {
+	if !paused {
 		p.list()
 		k.scheduler.look(p)
 	}
+	k.feed()
 	return nil
 }
 

@@ -27,7 +27,7 @@ const refetchesMax = 3
 //     returned after Seek.
 //   - inquiry increases whenever in-flight data becomes invalid. Responses and pushes for an older
 //     value are dropped.
-//   - At most one of fetching and subscription is set.
+//   - At most one of fetching, subscription and leaving is set.
 type part struct {
 	partitionBase
 
@@ -57,6 +57,7 @@ type part struct {
 	hungry     bool  // in the consumer's hungry
 	fed        bool  // just removed from hungry; it has the turn
 
+	leaving  *delivering // the subscription that is removing it, and may still push; nil if none
 	fetching bool
 	caughtUp bool // the last fetch left nothing to read, so the next step may subscribe
 	waiting  bool // it has subscribed since its last fetch
@@ -80,10 +81,11 @@ func (p *part) start(id [16]byte, offset int64, earliest bool) {
 func (p *part) discard() {
 	p.generation++
 	p.inquiry++
-	for _, i := range p.items {
+	items := p.items
+	p.items = nil // freeing an item may drop paused ones
+	for _, i := range items {
 		p.free(i)
 	}
-	p.items = nil
 	p.unsubscribe()
 	p.caughtUp = false
 	p.fetching = false // the response is dropped and releases its bytes on arrival
@@ -139,7 +141,7 @@ func (p *part) step(now time.Time) time.Time {
 		return p.notBefore
 	}
 	again := p.returnToFollower(now)
-	if p.fetching || p.subscription != nil {
+	if p.fetching || p.subscription != nil || p.leaving != nil {
 		return again
 	}
 	switch live, leader := p.source(now); {

@@ -80,6 +80,7 @@ func (p *part) free(i *item) {
 // rest would go to the back of the line, and with thousands of partitions some would be fetched ten
 // times before others were fetched once. The caller must hold the lock.
 func (k *Consumer) feed() {
+	k.returnWithheldCredit()
 	if k.feeding || len(k.hungry) == 0 {
 		return
 	}

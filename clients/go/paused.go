@@ -20,15 +20,21 @@ func (k *Consumer) reclaimCredit() {
 	if k.config.mode != ConsumerPush || !k.pausedAhead {
 		return
 	}
-	for _, p := range k.parts {
-		if !p.paused {
-			for _, s := range k.subscriptions {
-				k.dropPausedOf(s.request.(*delivering))
-			}
-			break
+	if k.anyUnpaused() {
+		for _, s := range k.subscriptions {
+			k.dropPausedOf(s.request.(*delivering))
 		}
 	}
 	k.pausedAhead = false
+}
+
+func (k *Consumer) anyUnpaused() bool {
+	for _, p := range k.parts {
+		if !p.paused {
+			return true
+		}
+	}
+	return false
 }
 
 // dropPaused discards prefetched records of paused partitions until there is enough space. The

@@ -281,9 +281,10 @@ func (k *Consumer) turn() *part {
 
 // pop drops the first item.
 func (p *part) pop() {
-	p.free(p.items[0])
+	i := p.items[0]
 	p.items[0] = nil
 	p.items = p.items[1:]
+	p.free(i)
 }
 
 // atEnd reports whether every partition has been consumed to its end. A stopped partition counts as

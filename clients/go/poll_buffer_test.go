@@ -142,3 +142,30 @@ func TestGroupReturnsNothingWhileItsSessionMayHaveExpired(t *testing.T) {
 		b.Error("the second message never arrived")
 	})
 }
+
+func TestPushesBeyondTheBufferAreBoundedAndKept(t *testing.T) {
+	const partitions, size, buffer = 32, 10_000, 100_000
+	inBubble(t, partitions, func(b *bubble) {
+		k := b.consumer(ConsumerBufferBytes(buffer))
+		for p := range partitions {
+			b.send(p, 1, size)
+		}
+		if n := k.Buffered(); n <= buffer || n > buffer*3/2+2*size {
+			b.Errorf("buffered %d bytes, want more than %d by about half at most", n, buffer)
+		}
+		for p := range uint32(partitions - 1) {
+			b.must(k.Pause("t", p))
+		}
+		b.must(pollOf(k.Poll)(within(b))) // paused partitions give way
+		for p := range uint32(partitions - 1) {
+			b.must(k.Resume("t", p))
+		}
+		read(b.T, k, partitions-1)
+		b.wantNothing(pollOf(k.Poll))
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		if k.bytes != 0 {
+			b.Errorf("an empty buffer is charged %d bytes", k.bytes)
+		}
+	})
+}

@@ -51,28 +51,6 @@ func (p *part) fetchWait(live *conn.Conn, reserve int64) time.Duration {
 	return min(k.config.fetchWait, fetchWaitShared)
 }
 
-// pushed handles a push in pull mode. If the partition has no room for it, the partition leaves its
-// subscription, and fetches again when it has. A busy or paused partition therefore can't fill the buffer.
-// This last push is already downloaded, so it may exceed the buffer by up to half.
-func (p *part) pushed(m *proto.DeliverPush, payload []byte) {
-	k := p.consumer
-	needed := int64(len(m.Batches))
-	if len(k.hungry) > 0 {
-		needed += k.hungry[0].reserve() // pushes must not starve a fetch that waits for room
-	}
-	if !p.paused && p.bytes < int64(k.config.fetchBytes) && k.fits(needed) {
-		p.received(m.Batches, m.HighWatermark, payload, nil)
-		return
-	}
-	if size := int64(len(m.Batches)); k.fits(size - int64(k.config.bufferBytes)/2) {
-		p.received(m.Batches, m.HighWatermark, payload, nil)
-	} else {
-		p.highWatermark, p.batchBytes = m.HighWatermark, size
-	}
-	p.unsubscribe()
-	k.scheduler.look(p)
-}
-
 // fetch requests records, or queues the partition if there is no buffer space. The caller must hold
 // the consumer's lock.
 func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {

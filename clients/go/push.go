@@ -1,6 +1,8 @@
 package pulsemq
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
@@ -17,12 +19,15 @@ type delivering struct {
 	consumer *Consumer
 	credit   int64
 	owed     int64
+
+	leaving  map[proto.TopicPartition]*part // removed for lack of room; their last pushes are still accepted
+	removing []proto.TopicPartition         // by the last request
 }
 
 // subscribe adds a partition to the subscription at its leader.
 func (k *Consumer) subscribe(p *part, live *conn.Conn, leader cluster.Partition) {
 	k.subscriptionAt(leader.Leader, live, func(s subscription) *subscription {
-		d := &delivering{subscription: s, consumer: k, credit: k.creditShare()}
+		d := &delivering{subscription: s, consumer: k, credit: k.creditShare(), leaving: map[proto.TopicPartition]*part{}}
 		d.request = d
 		if k.reuse != nil && k.config.mode == ConsumerPull {
 			d.buffer = k.reuse.buffer
@@ -41,11 +46,18 @@ func (k *Consumer) creditShare() int64 {
 			leaders[t.Partitions[key.number].Leader] = true
 		}
 	}
-	return max(int64(k.config.bufferBytes)/int64(max(len(leaders), 1)), 1)
+	shares := max(len(leaders), 1)
+	if k.config.mode == ConsumerPull {
+		shares *= 2 // pushes in transit come on top of the buffer
+	}
+	return int64(max(k.config.bufferBytes/shares, 1))
 }
 
 // unsubscribe stops pushes of a partition.
 func (p *part) unsubscribe() {
+	if p.leaving != nil {
+		p.left()
+	}
 	if s := p.subscription; s != nil {
 		// Drop in-flight pushes, so that they aren't mistaken for those of a later subscription.
 		p.inquiry++
@@ -54,6 +66,12 @@ func (p *part) unsubscribe() {
 }
 
 func (d *delivering) message(add []readPartition, remove []proto.TopicPartition) proto.Message {
+	for _, tp := range d.removing { // the broker has responded to the last request
+		if p := d.leaving[tp]; p != nil && !slices.Contains(remove, tp) {
+			p.left()
+		}
+	}
+	d.removing = remove
 	if len(add) == 0 && len(remove) == 0 {
 		return nil
 	}
@@ -102,7 +120,11 @@ func (d *delivering) added(r readPartition, rejection error) {
 
 func (d *delivering) idle() { d.owe(0) }
 
-func (d *delivering) over(error) {}
+func (d *delivering) over(error) {
+	for _, p := range d.leaving {
+		p.left()
+	}
+}
 
 // push handles a DELIVER frame.
 func (d *delivering) push(payload []byte) {
@@ -115,7 +137,11 @@ func (d *delivering) push(payload []byte) {
 		// Ignore a push that cannot be decoded. The connection's own checks will close it.
 		return
 	}
-	p, _ := d.parts[proto.TopicPartition{TopicID: m.TopicID, Partition: m.Partition}].(*part)
+	tp := proto.TopicPartition{TopicID: m.TopicID, Partition: m.Partition}
+	p, subscribed := d.parts[tp].(*part)
+	if !subscribed {
+		p = d.leaving[tp]
+	}
 	if p == nil || p.inquiry != m.Cookie {
 		d.owe(int64(len(m.Batches))) // from before a seek
 		return
@@ -126,8 +152,7 @@ func (d *delivering) push(payload []byte) {
 		return
 	}
 	if k.config.mode == ConsumerPull {
-		d.owe(int64(len(m.Batches)))
-		p.pushed(&m, payload)
+		d.pushed(p, &m, payload)
 		return
 	}
 	p.received(m.Batches, m.HighWatermark, nil, d)
@@ -137,6 +162,10 @@ func (d *delivering) push(payload []byte) {
 func (d *delivering) owe(bytes int64) {
 	d.owed += bytes
 	if d.ended || d.id == 0 || d.owed == 0 || d.owed < d.credit/creditFraction {
+		return
+	}
+	if k := d.consumer; k.config.mode == ConsumerPull && k.exceeded() {
+		k.creditWithheld = true
 		return
 	}
 	if d.conn.Notify(&proto.CreditRequest{Subscription: d.id, Bytes: uint64(d.owed)}) == nil {
