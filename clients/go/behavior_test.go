@@ -159,7 +159,7 @@ func TestBehaviorProduce(t *testing.T) {
 
 func TestBehaviorRead(t *testing.T) {
 	table := rejections(t, 1, "retry", "look up the topic", "reset", "rewind", "stop or skip",
-		"stop")
+		"report and resume", "stop")
 	for mode, command := range map[ConsumerModeKind]proto.Command{
 		ConsumerPull: proto.CommandFetch, ConsumerPush: proto.CommandSubscribe} {
 		for action, codes := range table {
@@ -185,7 +185,8 @@ func TestBehaviorRead(t *testing.T) {
 							t.Errorf("%v, %v", records, err)
 						}
 					default:
-						if !errors.As(err, &about) || !about.Stopped || !errors.Is(err, code) {
+						if !errors.As(err, &about) || !about.Stopped || !errors.Is(err, code) ||
+							about.Temporary() != (action == "report and resume") {
 							t.Errorf("%v, %v", records, err)
 						}
 					}
@@ -196,29 +197,36 @@ func TestBehaviorRead(t *testing.T) {
 }
 
 func TestBehaviorGroup(t *testing.T) {
-	for action, codes := range rejections(t, 2, "retry", "rejoin", "stop") {
+	client := connect(t, fake(t, 1))
+	g := &GroupConsumer{client: client, reader: consumer(t, client)}
+	g.membership = newMembership(t.Context(), client, "g", g)
+	g.membership.hasJoined = true
+	for action, codes := range rejections(t, 2, "retry", "rejoin", "report and resume", "stop") {
 		for _, code := range codes {
-			is := "stop"
-			if memberOver(code) {
+			g.interruption = nil
+			is := "retry"
+			switch {
+			case memberOver(code):
 				is = "rejoin"
-			} else if memberMayGoOn(code) {
-				is = "retry"
+			case !g.membership.survives(code):
+				is = "stop"
+			case g.interruption != nil:
+				is = "report and resume"
 			}
 			if is != action {
 				t.Errorf("member, %v: %s, the page says %s", code, is, action)
 			}
 		}
 	}
-	client := connect(t, fake(t, 1))
-	g := &GroupConsumer{client: client}
 	for action, codes := range rejections(t, 3, "retry", "look up the topic", "succeed",
-		"skip the partition", "stop") {
+		"skip the partition", "report and resume", "stop") {
 		for _, code := range codes {
-			g.reported = nil
-			owned, again := g.taken(taking{key: partKey{"t", 0}}, &proto.Error{Code: code})
+			g.reported, g.fatal = nil, nil
+			resumes := action == "report and resume"
+			owned, again := g.taken(taking{key: partKey{"t", 0}, retry: new(startRetry)}, &proto.Error{Code: code})
 			if owned != (action == "succeed") ||
-				again != (action == "retry" || action == "look up the topic") ||
-				len(g.reported) > 0 != (action == "stop") {
+				again != (action == "retry" || action == "look up the topic" || resumes) ||
+				len(g.reported) > 0 != (action == "stop" || resumes) || g.fatal != nil != (action == "stop") {
 				t.Errorf("take over, %v: owned %v, again %v, told %v; the page says %s", code,
 					owned,
 					again, g.reported, action)
@@ -244,9 +252,9 @@ func TestBehaviorQueue(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 100)
-	q := queueConsumer(t, client)
+	q := queueConsumer(t, client, QueueOnDemand())
 	for action, codes := range rejections(t, 5, "retry", "refresh and retry", "set the start offset",
-		"stop") {
+		"report and resume", "stop") {
 		for _, code := range codes {
 			q.mu.Lock()
 			p := &queuePart{consumer: q, start: -1, partitionBase: partitionBase{topic: "no"}}
@@ -255,15 +263,18 @@ func TestBehaviorQueue(t *testing.T) {
 			again := p.failures == 1 && !p.stopped
 			if again != (action == "retry" || action == "refresh and retry") ||
 				p.start >= 0 != (action == "set the start offset") ||
-				p.stopped != (action == "stop") || len(q.reported) > 0 != p.stopped {
+				p.stopped != (action == "stop") || q.fatal != nil != p.stopped ||
+				p.interruption.active() != (action == "report and resume") ||
+				len(q.reported) > 0 != (p.stopped || p.interruption.active()) {
 				t.Errorf("lease, %v: again %v, from %d, stopped %v; the page says %s", code, again,
 					p.start, p.stopped, action)
 			}
 			delete(q.parts, p.key())
-			q.reported = nil
+			q.reported, q.fatal = nil, nil
 			q.mu.Unlock()
 		}
 	}
+	q = queueConsumer(t, client) // the first one has ended
 	for action, codes := range rejections(t, 6, "retry", "follow the leader", "send individually",
 		"fail") {
 		for _, code := range codes {
@@ -291,6 +302,7 @@ func TestBehaviorDefaults(t *testing.T) {
 		"reconnect backoff": []time.Duration{client.reconnectMin, client.reconnectMax},
 		"retry backoff":     []time.Duration{p.retryMin, p.retryMax},
 		"group backoff":     []time.Duration{groupRetry.Min, groupRetry.Max},
+		"resume backoff":    []time.Duration{resumeBackoff.Min, resumeBackoff.Max},
 		"metadata age":      client.metadataAge, "linger": p.linger,
 		"batch bytes": size(p.batchBytes), "batch records": p.batchRecords,
 		"compression": p.compression, "idempotence": map[bool]string{true: "on"}[p.idempotent],
