@@ -25,7 +25,7 @@ func (t *trial) open(verb string, s style, options line.Fields) {
 	maps.Copy(request, options)
 	t.style = s
 	t.call(consumer, verb, request)
-	t.cleanup(func() { t.call(consumer, "close", line.Fields{"timeout": "50000"}) })
+	t.cleanup(func() { t.close(consumer) })
 }
 
 func (t *trial) join(s style, options line.Fields) {

@@ -61,7 +61,7 @@ var applications = []application{
 	{name: "transactions-poll", run: transactions(polling), sample: []string{"single-64"}},
 	{name: "expired-loop", run: expired(looping), sample: []string{"single-64"}},
 	{name: "expired-poll", run: expired(polling), sample: []string{"batched-1"}},
-	{name: "slow-handler", run: slowHandler, sample: []string{"single-64"}, alone: true},
+	{name: "slow-handler", run: slowHandler, sample: []string{"single-64", "large-64"}, alone: true},
 	{name: "slow-replay", run: slowReplay, sample: []string{"large-64"}, alone: true},
 }
 

@@ -122,7 +122,15 @@ func (t *trial) connect() {
 		address = "mq://" + t.proxy.Address()
 	}
 	t.call(client, "connect", line.Fields{"brokers": address, "timeout": "50000"})
-	t.cleanup(func() { t.call(client, "close", line.Fields{"timeout": "50000"}) })
+	t.cleanup(func() { t.close(client) })
+}
+
+func (t *trial) close(object string) {
+	timeout := "50000"
+	if len(t.failures) > 0 {
+		timeout = "1000" // a message may still be in progress, and some SDKs wait for it
+	}
+	t.call(object, "close", line.Fields{"timeout": timeout})
 }
 
 func (t *trial) objectName(object string) string { return object + "_" + t.topic }
