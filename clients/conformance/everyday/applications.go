@@ -74,7 +74,7 @@ func quietPartition(t *trial) {
 	t.catchUp()
 	t.spread = 1
 	t.sendLive(t.batches, t.settle)
-	t.take(1)
+	t.take(t.unread.count() / 4) // past the pushed messages, so that the consumer is fetching
 	t.settle()
 	quiet := t.partitions - 1
 	t.sendSmall(quiet, quiet+1)

@@ -18,9 +18,18 @@ const liveSteps = 20
 // sendLive sends batches in steps, and calls react after each step.
 func (t *trial) sendLive(batches int, react func()) {
 	for step := range liveSteps {
-		t.send(batches*(step+1)/liveSteps - batches*step/liveSteps)
+		t.sendInRounds(batches*(step+1)/liveSteps - batches*step/liveSteps)
 		react()
 	}
+}
+
+// sendInRounds sends one batch per partition at a time, so that the broker pushes each one separately, as it does
+// under a steady load. A single partition would need too many rounds, so it gets a few batches per push.
+func (t *trial) sendInRounds(batches int) {
+	for ; t.spread > 1 && batches > t.spread; batches -= t.spread {
+		t.send(t.spread)
+	}
+	t.send(batches)
 }
 
 func (t *trial) send(batches int) {
