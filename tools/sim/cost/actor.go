@@ -17,6 +17,7 @@ type actor struct {
 	name, group string
 	topics      []topic
 	earliest    bool // a consumer starts at the oldest record
+	fetchBytes  int  // what a consumer asks of each partition
 
 	native   *client.Conn
 	kafka    *client.KafkaConn
@@ -34,7 +35,7 @@ type actor struct {
 var sent = map[string]bool{}
 
 func (s *scene) newActor(name string, topics []topic) *actor {
-	return &actor{scene: s, name: name, group: name, topics: topics}
+	return &actor{scene: s, name: name, group: name, topics: topics, fetchBytes: smallMessages.fetchBytes}
 }
 
 func (a *actor) begin(script func()) {

@@ -19,11 +19,25 @@ var behaviors = []behavior{
 	{"distant", func(w *world.Wire) { w.Throttle(125e6, 256<<10) }},
 }
 
+// messageSize describes the messages that consumers read.
+type messageSize struct {
+	name                string
+	batches             int // in each partition
+	records, valueBytes int // in each batch, and in each record
+	fetchBytes          int // what a consumer asks of each partition
+}
+
+var (
+	smallMessages = messageSize{name: "1KB", batches: 12, records: batchRecords, valueBytes: recordBytes, fetchBytes: 1 << 20}
+	// A read returns at least one batch, so these consumers get far more than they ask for.
+	largeMessages = messageSize{name: "900KB", batches: 4, records: 1, valueBytes: 900_000, fetchBytes: 64 << 10}
+)
+
 const (
 	neighbors = 40
-	// The bystander's backlog, and that of each of the neighbors' partitions, in batches.
-	backlogBatches, historyBatches = 40, 12
-	batchRecords                   = 100
+	// backlogBatches is the length of the bystander's backlog.
+	backlogBatches = 40
+	batchRecords   = 100
 	// slowdownMax is how many times longer the bystander may take than when it is alone.
 	slowdownMax = 5
 	// patience is how long the bystander keeps trying, in simulated time.
@@ -31,29 +45,30 @@ const (
 )
 
 // checkIsolation measures a bystander while many clients of a kind have each behavior.
-func (r *results) checkIsolation(k kind) error {
+func (r *results) checkIsolation(k kind, size messageSize) error {
 	return runScene(256*core.MiB, func(s *scene) {
 		backlog, live, history := s.createTopics("backlog", 1, 1), s.createTopics("live", 1, 1), s.createTopics("history", 1, 32)
-		s.fill(backlog, backlogBatches)
+		s.fill(backlog, backlogBatches, smallMessages)
 		if k.role == consumer {
-			s.fill(history, historyBatches) // which pushes the backlog out of the cache
+			s.fill(history, size.batches, size) // which pushes the backlog out of the cache
 		}
 		s.sleep(2e9)
 		aloneNanos, aloneRequests := s.bystander("alone", backlog, live)
 		for _, b := range behaviors {
 			name := k.name + "-" + b.name
-			actors := s.startNeighbors(name, k, b, history)
+			actors := s.startNeighbors(name, k, b, size, history)
 			var nanos int64
 			var requests int
 			used := s.measure(func() { nanos, requests = s.bystander(name, backlog, live) })
 			if s.Failed != nil {
 				return
 			}
-			name = k.name + "/" + b.name + "/bystander"
+			name = k.name + "/" + size.name + "/" + b.name + "/bystander"
 			held := s.node.Step.Shard(0).Memory.Responses
 			r.check(name+"/time", nanos/1e6, slowdownMax*aloneNanos/1e6, "ms, up from %d, while responses hold %d KiB; most steps at %s",
 				aloneNanos/1e6, held>>10, used.hot)
 			r.check(name+"/requests", int64(requests), int64(10*aloneRequests), "requests, up from %d", aloneRequests)
+			r.check(name+"/memory", held>>10, s.node.Step.Shard(0).Options.MemoryBytes/2>>10, "KiB in responses")
 			for _, a := range actors {
 				a.stopped = true
 				a.wire.Reset()
@@ -63,22 +78,23 @@ func (r *results) checkIsolation(k kind) error {
 	})
 }
 
-func (s *scene) fill(topics []topic, batches int) {
+func (s *scene) fill(topics []topic, batches int, size messageSize) {
 	s.feeder.topics = topics
 	s.run(func(a *actor) {
 		for _, p := range a.partitions() {
 			for range batches {
-				a.produce(p, s.batch(batchRecords), nil)
+				a.produce(p, s.batchOf(size.records, size.valueBytes), nil)
 			}
 		}
 	}, s.feeder)
 }
 
 // startNeighbors starts clients one after another, so that the first ones can take as much as they are allowed.
-func (s *scene) startNeighbors(name string, k kind, b behavior, topics []topic) (actors []*actor) {
+func (s *scene) startNeighbors(name string, k kind, b behavior, size messageSize, topics []topic) (actors []*actor) {
 	for i := range neighbors {
 		a := s.newActor(fmt.Sprint(name, i), topics)
 		a.group, a.earliest, actors = name, true, append(actors, a)
+		a.fetchBytes = size.fetchBytes
 		started := false
 		a.begin(func() {
 			a.connect(k.kafka)

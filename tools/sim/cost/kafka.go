@@ -97,7 +97,7 @@ func (a *actor) kafkaReader(member string, generation, epoch int32) func() {
 	a.fetchCommitted()
 	offsets := a.kafkaStartOffsets()
 	position := func(i int, n int32) kmsg.FetchRequestTopicPartition {
-		return kmsg.FetchRequestTopicPartition{Partition: n, CurrentLeaderEpoch: -1, FetchOffset: offsets[i][n], PartitionMaxBytes: 1 << 20}
+		return kmsg.FetchRequestTopicPartition{Partition: n, CurrentLeaderEpoch: -1, FetchOffset: offsets[i][n], PartitionMaxBytes: int32(a.fetchBytes)}
 	}
 	names, session := a.topicNames(), int32(0)
 	var listed []kmsg.FetchRequestTopic

@@ -90,7 +90,7 @@ func pullConsumer(a *actor) script {
 			}
 			waiting[i] = true
 			a.send(&proto.FetchRequest{TopicID: p.id, Partition: uint32(p.number), LeaderEpoch: -1, Offset: offsets[i],
-				LastEpoch: -1, MinBytes: 1, MaxWaitMs: pollMillis, MaxBytes: 1 << 20}, func(m proto.Message, _ *proto.Error) {
+				LastEpoch: -1, MinBytes: 1, MaxWaitMs: pollMillis, MaxBytes: uint32(a.fetchBytes)}, func(m proto.Message, _ *proto.Error) {
 				r, ok := m.(*proto.FetchResponse)
 				if waiting[i] = ok && r.More; ok {
 					offsets[i] = a.take(r.Batches, offsets[i])

@@ -141,10 +141,12 @@ func (s *scene) createTopics(prefix string, count, partitions int) (topics []top
 	return topics
 }
 
-func (s *scene) batch(records int) proto.Batch {
+func (s *scene) batch(records int) proto.Batch { return s.batchOf(records, recordBytes) }
+
+func (s *scene) batchOf(records, valueBytes int) proto.Batch {
 	s.Builder.Reset(proto.CodecNone)
 	for range records {
-		record := proto.Record{Timestamp: s.Clock.Now() / 1e6, Value: make([]byte, recordBytes)}
+		record := proto.Record{Timestamp: s.Clock.Now() / 1e6, Value: make([]byte, valueBytes)}
 		core.Assert(s.Builder.Append(&record) == nil, "the records must fit in a batch")
 	}
 	batch, err := s.Builder.Build()
