@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -15,7 +16,8 @@ import (
 
 const (
 	// unsentStallMax is how long a client may go without reading before it can be disconnected. It
-	// applies while unread responses use more than half of their memory budget.
+	// applies while unread responses use more than half of their memory budget, and while readers wait for
+	// a shard's memory.
 	unsentStallMax = int64(5 * time.Second)
 
 	// queuedResponseBytesMax is the size of a connection's queued responses, excluding record
@@ -148,4 +150,32 @@ func (r *Reactor) shedUnsent(limit int, stall int64, current *Conn) {
 			c.socket.Close()
 		}
 	}
+}
+
+// findShortShards notes which shards have readers that wait for memory.
+func (r *Reactor) findShortShards() {
+	r.shortShards = 0
+	for shard, link := range r.links {
+		if link.ReadersWaiting.Load() {
+			r.shortShards |= 1 << shard
+		}
+	}
+}
+
+// MustReturn reports whether a shard needs its batches back from a client that has not taken them since an Uptime.
+func (r *Reactor) MustReturn(shard core.ShardID, since int64) bool {
+	return r.shortShards&(1<<shard) != 0 && r.uptime-since >= unsentStallMax
+}
+
+// blocksReaders reports whether a connection with a stuck socket has queued batches that it must return.
+func (c *Conn) blocksReaders() bool {
+	if c.reactor.shortShards == 0 {
+		return false
+	}
+	for i := range c.out.records.Len() {
+		if records := c.out.records.At(i); records.Batches != nil && c.reactor.MustReturn(records.Shard, c.out.stuckSince) {
+			return true
+		}
+	}
+	return false
 }

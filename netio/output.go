@@ -153,7 +153,7 @@ func (c *Conn) Congested() bool {
 func (c *Conn) Slow() (waiting int, slow bool) {
 	buffered := c.socket.Buffered()
 	stuck := c.blocked && c.out.written-int64(buffered) <= c.out.accepted && buffered > 0 &&
-		c.reactor.uptime-c.out.stuckSince >= c.reactor.settings.SlowReaderTimeout
+		(c.reactor.uptime-c.out.stuckSince >= c.reactor.settings.SlowReaderTimeout || c.blocksReaders())
 	return buffered + c.out.recordBytes, stuck || c.Flooded()
 }
 

@@ -56,6 +56,8 @@ type Reactor struct {
 
 	Memory Budgets
 
+	shortShards uint64 // one bit per shard whose readers were waiting for memory at the last Tick
+
 	unsent    int // bytes of the blocked connections, as of the last turn or when they blocked
 	unflushed int // bytes of heads queued since the last Flush
 

@@ -249,3 +249,34 @@ func TestStreamBetweenSocketAndSession(t *testing.T) {
 		t.Errorf("sent %q", got)
 	}
 }
+
+func TestOnlyStalledHoldersAreDisconnectedWhenReadersWaitForMemory(t *testing.T) {
+	for _, test := range []struct {
+		name                    string
+		records                 Records
+		seconds, bytesPerSecond int
+		wantOpen                bool
+	}{
+		{"stalled", Records{Batches: someBatches(100)}, 6, 0, false},
+		{"briefly stalled", Records{Batches: someBatches(100)}, 4, 0, true},
+		{"slow", Records{Batches: someBatches(100)}, 60, 1000, true},
+		{"stalled without batches", Records{}, 20, 0, true},
+		{"stalled with another shard's batches", Records{Shard: 1, Batches: someBatches(100)}, 20, 0, true},
+	} {
+		r, clock, links := testReactor(2)
+		s := &testSocket{stuck: true, buffered: 500, inKernel: 4 << 20}
+		s.conn = r.Open(s, echo("a"), Address{})
+		s.conn.SendRecords(s.conn.Head(), test.records)
+		r.Flush()
+		links[0].ReadersWaiting.Store(true)
+		for range test.seconds {
+			clock.now += 1e9
+			s.inKernel -= test.bytesPerSecond
+			r.Tick()
+		}
+		q, _ := links[0].Requests.Pop()
+		if kept := q.Kind != mail.RequestReturn; s.conn.Open() != test.wantOpen || kept != test.wantOpen {
+			t.Errorf("%s: open %v and batches kept %v, want %v", test.name, s.conn.Open(), kept, test.wantOpen)
+		}
+	}
+}

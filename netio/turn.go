@@ -107,6 +107,7 @@ func (r *Reactor) Tick() (wait int64) {
 	r.unticked = len(r.slots)
 	r.Memory.connections.Set(int(r.Stats.Connections) * r.settings.ConnectionBytes)
 	r.shedUnsent(r.Memory.Unsent.Limit()/2, unsentStallMax, nil)
+	r.findShortShards()
 	r.trimBuffers()
 	r.trimmer.tick(r.now, r.Stats.BatchesReceived, r.links)
 	return r.Turn()

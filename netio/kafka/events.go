@@ -68,7 +68,7 @@ func (s *session) Tick() {
 		s.end("no valid request arrived within network.handshake-timeout", nil)
 		return
 	case slow:
-		s.end("the client is not reading its responses (network.slow-reader-timeout)", nil)
+		s.end("the client is not reading its responses (network.slow-reader-timeout, or less if other consumers need their memory)", nil)
 		return
 	case s.misrouting.confirmed():
 		s.end("the client keeps sending requests that are meant for another node; its DNS cache may be out of date", nil)
@@ -103,6 +103,7 @@ func (s *session) trim() {
 	s.exchanges.Trim()
 	s.sweepFirstBatches()
 	s.redirects.expire(s.reactor.Uptime())
+	s.share.returnDeliveries()
 	s.share.trim()
 }
 

@@ -61,3 +61,21 @@ func TestShareFetchHasOneRecallInFlight(t *testing.T) {
 		b.session.shareResponse(0, &mail.Response{Kind: mail.ResponseLeaseCredit, ID: h.id, Recalled: true}) // the shard keeps the credit
 	}
 }
+
+func TestUnsentRecordsAreReleasedWhenReadersWaitForMemory(t *testing.T) {
+	b := newBench(t)
+	h, _ := b.session.shareSessionFor("g", "m", shareEpochOpen)
+	part, _ := h.part(core.TopicID{1}, 2)
+	b.session.sawRequest = true
+	h.deliveries = []delivery{{part: part, batches: &mail.Batches{}, since: b.reactor.Uptime(),
+		ranges: []proto.LeasedRange{{BaseOffset: 5, NextOffset: 8, Attempt: 1}}}}
+	for _, waiting := range []bool{false, true} {
+		b.link.ReadersWaiting.Store(waiting)
+		b.tickFor(6e9)
+		b.run()
+		released := slices.ContainsFunc(b.seen, func(r mail.Request) bool { return r.Kind == mail.RequestSettle })
+		if dropped := len(h.deliveries) == 0; released != waiting || dropped != waiting {
+			t.Errorf("released %v and dropped %v, want %v", released, dropped, waiting)
+		}
+	}
+}

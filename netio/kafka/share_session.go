@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -98,6 +100,7 @@ type delivery struct {
 	part    *sharePart
 	ranges  []proto.LeasedRange
 	batches *mail.Batches
+	since   int64 // Reactor.Uptime
 }
 
 // shareSessionFor finds or opens the session of a request.
@@ -200,6 +203,23 @@ func (h *shareSession) trim() {
 	}
 }
 
+// returnDeliveries releases the records that have waited too long for a fetch while their shard is short of
+// memory; h may be nil.
+func (h *shareSession) returnDeliveries() {
+	if h == nil {
+		return
+	}
+	r := h.session.reactor
+	h.deliveries = slices.DeleteFunc(h.deliveries, func(d delivery) bool {
+		if !r.MustReturn(d.shard, d.since) {
+			return false
+		}
+		h.release(d.part, d.ranges)
+		r.Return(d.shard, d.batches)
+		return true
+	})
+}
+
 // forget removes a partition. Its records that were already sent can still be acknowledged.
 func (h *shareSession) forget(p *sharePart) {
 	if p.leasing {
@@ -260,7 +280,7 @@ func (s *session) shareResponse(shard core.ShardID, a *mail.Response) {
 		leased := a.Body.(*mail.Leased)
 		h.lent -= leased.Records
 		h.lockMillis = int32(leased.TimeoutMillis)
-		h.deliveries = append(h.deliveries, delivery{shard, p, leased.Ranges, a.Batches})
+		h.deliveries = append(h.deliveries, delivery{shard, p, leased.Ranges, a.Batches, s.reactor.Uptime()})
 	case !p.wanted:
 	case a.Err == nil:
 		h.ready |= 1 << shard

@@ -34,6 +34,7 @@ type parkedPush struct {
 	response mail.Response
 	shard    core.ShardID
 	at       subscribedPartition
+	since    int64 // Reactor.Uptime
 }
 
 func newByteCredit(sub *subscription) credit {
@@ -48,11 +49,16 @@ func (c *byteCredit) add(bytes uint64) {
 	} else {
 		c.bytes += more
 	}
+	c.deliverParked()
+	c.lend()
+}
+
+// deliverParked sends the waiting pushes that the credit allows.
+func (c *byteCredit) deliverParked() {
 	for c.parked.Len() > 0 && (c.bytes > 0 || c.parked.Front().response.Batches == nil) {
 		push := c.parked.Pop()
 		c.deliver(push.shard, &push.response, &push.at)
 	}
-	c.lend()
 }
 
 func (c *byteCredit) lend() {
@@ -94,7 +100,7 @@ func (c *byteCredit) handleResponse(shard core.ShardID, a *mail.Response, at *su
 		c.sub.drop(a.Partition, at, a.Err)
 	}
 	if c.parked.Len() > 0 || c.bytes <= 0 && bytes > 0 {
-		c.parked.Push(parkedPush{*a, shard, *at})
+		c.parked.Push(parkedPush{*a, shard, *at, c.sub.session.reactor.Uptime()})
 		return
 	}
 	c.deliver(shard, a, at)
@@ -145,4 +151,28 @@ func (c *byteCredit) drop() {
 	}
 }
 
-func (c *byteCredit) trim() { c.parked.Trim() }
+func (c *byteCredit) trim() {
+	c.returnParked()
+	c.parked.Trim()
+}
+
+var errPushDropped = &proto.Error{Code: proto.CodeOverloaded, WaitMs: 1000,
+	Text: "the subscription has no credit, and other consumers need the memory of its waiting messages; add the partition again"}
+
+// returnParked drops the pushes that have waited too long for credit while their shard is short of memory. It
+// ends their partitions with a retriable error, so the client adds them again after the last push that it got.
+func (c *byteCredit) returnParked() {
+	for i := 0; i < c.parked.Len(); {
+		push := *c.parked.At(i)
+		id := push.response.Partition
+		at := c.sub.partitions[id]
+		if at == nil || *at != push.at || !c.sub.session.reactor.MustReturn(push.shard, push.since) {
+			i++
+			continue
+		}
+		c.sub.remove(id, at) // which takes this push, and the partition's later ones, out of the queue
+		c.sub.session.reactor.Stats.Fail(errPushDropped.Code)
+		c.deliver(push.shard, &mail.Response{LeaderEpoch: -1, Err: errPushDropped}, at)
+	}
+	c.deliverParked()
+}

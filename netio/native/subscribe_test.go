@@ -463,3 +463,37 @@ func TestSubscribeFailsAfterItFoundNoRoom(t *testing.T) {
 		t.Errorf("left over: %d partitions, %+v", len(sub.partitions), sub.perShard[0])
 	}
 }
+
+func TestPushesWithoutCreditAreDroppedWhenReadersWaitForMemory(t *testing.T) {
+	b := newBench(t, benchOptions{shards: 2})
+	s, c := b.connect()
+	for partition := range uint32(2) {
+		b.ask(s, c, 5, produce(partition, testBatch(t, 1, 100)))
+	}
+	first := pushes(t, b.ask(s, c, 50, &proto.SubscribeRequest{CreditBytes: 1,
+		Add: []proto.SubscribePartition{subscribe(0, 0, 0), subscribe(1, 0, 1)}}))
+	wait := func() (got []proto.DeliverPush, held int) {
+		c.sent = nil
+		b.clock.now.Add(6e9)
+		b.reactor.Tick()
+		got = pushes(t, frames(t, c.sent))
+		b.ask(s, c, 6, &proto.PingRequest{})
+		return got, b.shards[0].unreturned + b.shards[1].unreturned
+	}
+	if got, held := wait(); len(first) != 1 || len(got) != 0 || held != 1 {
+		t.Fatalf("got %d and %d pushes while %d wait for credit, want 1, 0 and 1", len(first), len(got), held)
+	}
+	for _, link := range b.links {
+		link.ReadersWaiting.Store(true)
+	}
+	other := 1 - first[0].Partition
+	got, held := wait()
+	if held != 0 || len(got) != 1 || got[0].Cookie != other || got[0].Error == nil || got[0].Error.Code != proto.CodeOverloaded {
+		t.Fatalf("got %+v while %d pushes wait, want OVERLOADED for partition %d and none waiting", got, held, other)
+	}
+	got = pushes(t, b.ask(s, c, 51, &proto.SubscribeRequest{Subscription: 50, CreditBytes: 1 << 20,
+		Add: []proto.SubscribePartition{subscribe(other, 0, 2)}}))
+	if len(got) != 1 || got[0].Cookie != 2 || len(got[0].Batches) == 0 {
+		t.Errorf("got %+v after adding the partition again, want its records", got)
+	}
+}

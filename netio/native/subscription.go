@@ -58,7 +58,7 @@ type credit interface {
 	idle(shard core.ShardID)
 	// drop releases pushes that have not been sent.
 	drop()
-	// trim frees the memory that has not been needed since the previous call.
+	// trim frees the memory that has not been needed since the previous call, or that a shard needs back.
 	trim()
 }
 

@@ -27,8 +27,7 @@ func (s *session) Tick() {
 	}
 	if waiting, slow := s.conn.Slow(); slow {
 		s.end(0, netio.LimitError(proto.CodeSlowConsumer, s.reactor.settings.SendBufferMax,
-			"%d bytes are waiting to be sent, but the client has read nothing for %v; read faster or request less",
-			waiting, time.Duration(s.reactor.settings.SlowReaderTimeout)))
+			"%d bytes are waiting to be sent, but the client has stopped reading; read faster or request less", waiting))
 	}
 	if s.state == stateOpen {
 		s.balanceWindow()

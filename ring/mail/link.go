@@ -40,6 +40,10 @@ type Link struct {
 	// shard should release from its tail cache in its next turn. Otherwise, cached batches could
 	// keep new ones out forever.
 	Evict atomic.Int64
+
+	// ReadersWaiting is set by the shard while readers wait for its response memory. The reactor then takes
+	// the shard's batches back from stalled clients.
+	ReadersWaiting atomic.Bool
 }
 
 // AskToEvict sets Evict and wakes the shard, unless an earlier request is still pending.

@@ -178,6 +178,7 @@ func (l *Loop) turn() (worked bool, err error) {
 	if h := &l.out.handoff; !l.disk.inline {
 		h.finish(h.heldCount > 0 && !l.hasInput() && !m.Busy())
 	}
+	l.publishReadersWaiting()
 	l.publishSnapshot()
 	if l.disk.inline {
 		return worked, nil

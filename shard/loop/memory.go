@@ -114,3 +114,13 @@ func (n *Node) limitHeap(o *port.Options) {
 		o.Remote.Fit(int64(p.Tiering / o.Shards))
 	}
 }
+
+// publishReadersWaiting tells the reactors whether readers are waiting for the shard's memory.
+func (l *Loop) publishReadersWaiting() {
+	waiting := l.machine.ReadersWaiting()
+	for _, link := range l.links {
+		if link.ReadersWaiting.Load() != waiting {
+			link.ReadersWaiting.Store(waiting)
+		}
+	}
+}

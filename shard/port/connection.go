@@ -22,6 +22,8 @@ type Connection struct {
 	subscriptions []Subscription // sorted by ID; their reactor or coordinator bounds their number
 
 	reservedBytes int64 // memory of the responses that are being read or sent
+	// oversizedBytes is the memory that the last read needed, if it exceeded its requested size or was dropped.
+	oversizedBytes int64
 	// Readers that are waiting for the connection's memory quota. The queue is empty while
 	// reservedBytes is 0, so a waiting reader can count on a later release to wake it.
 	waiting core.Queue[ConnectionReader]

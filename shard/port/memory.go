@@ -20,7 +20,10 @@ type Memory struct {
 	Pending   int64
 	Responses int64
 
-	waiting core.Queue[Reader] // readers waiting for the shard's memory
+	// Readers waiting for the shard's memory. Small reads have their own queue, because they can use memory
+	// that large ones can't.
+	waitingSmall, waitingLarge core.Queue[Reader]
+
 	refused refusedReaders
 }
 
@@ -34,7 +37,7 @@ func (s *Shard) TrackMemory() {
 
 // Reader reads records, and waits when the shard has no memory for them.
 type Reader interface {
-	// NextReadSize returns the size of the next read.
+	// NextReadSize returns the size that the reader will pass to MayRead.
 	NextReadSize() int64
 	// ReadNow resumes the reader immediately, because it has waited longest.
 	ReadNow()
@@ -74,38 +77,19 @@ func (s *Shard) Admit(waiting, bytes int64) *proto.Error {
 	return nil
 }
 
-// HasReadMemory reports whether the shard has the memory to read that many more bytes.
-func (s *Shard) HasReadMemory(bytes int64) bool {
-	return s.Memory.Responses == 0 || s.Memory.Responses+bytes <= s.responseBytesMax()
-}
-
-func (s *Shard) responseBytesMax() int64 { return max(s.Options.MemoryBytes/2, memoryQuotaMin) }
-
-// connectionQuota returns the memory limit of a connection's responses. It shrinks with the cube of the
-// fraction that other connections leave free. Memory can't be taken back from a client that stops reading, and
-// with this curve, a hundred such clients in a row still leave an eighth of it. See ADR 10.
-func (s *Shard) connectionQuota(c *Connection) int64 {
-	free := min(1, 1-float64(s.Memory.Responses-c.reservedBytes)/float64(s.responseBytesMax()))
-	return int64(float64(s.memoryQuota()) * free * free * free)
-}
-
-// readBytesMin is the size below which a shorter read from disk saves no memory.
-const readBytesMin = 32 << 10
-
-// ReadSize lowers the size of a read, so that its slab fits in the connection's quota.
-func (s *Shard) ReadSize(c *Connection, bytes int64) int64 {
-	return min(bytes, max(s.connectionQuota(c)/2, readBytesMin))
-}
-
-// HasReadMemoryFor reports whether a connection's memory quota allows reading that many more bytes.
-func (s *Shard) HasReadMemoryFor(c *Connection, bytes int64) bool {
-	return c.reservedBytes == 0 || c.reservedBytes+bytes <= s.connectionQuota(c)
-}
-
 // WaitForMemory queues a reader until sent responses have released memory.
 func (s *Shard) WaitForMemory(r Reader) {
 	s.Stats.MemoryWaits++
-	s.Memory.waiting.Push(r)
+	if r.NextReadSize() > smallReadBytesMax {
+		s.Memory.waitingLarge.Push(r)
+	} else {
+		s.Memory.waitingSmall.Push(r)
+	}
+}
+
+// ReadersWaiting reports whether any reader is waiting for the shard's memory.
+func (s *Shard) ReadersWaiting() bool {
+	return s.Memory.waitingSmall.Len() > 0 || s.Memory.waitingLarge.Len() > 0
 }
 
 // WaitForConnection queues a reader until its connection's responses have released memory.
@@ -182,13 +166,24 @@ func (c *Connection) resume() {
 // others.
 func (s *Shard) ResumeReaders(more func() bool) {
 	for n := 0; n < resumeMax && more() && s.CanResumeReader(); n++ {
-		s.Memory.waiting.Pop().ReadNow()
+		s.resumableQueue().Pop().ReadNow()
 	}
 }
 
-// CanResumeReader reports whether there is enough memory for the longest-waiting reader.
-func (s *Shard) CanResumeReader() bool {
-	return s.Memory.waiting.Len() > 0 && s.HasReadMemory((*s.Memory.waiting.Front()).NextReadSize())
+// CanResumeReader reports whether ResumeReaders has a reader to run.
+func (s *Shard) CanResumeReader() bool { return s.ReadersWaiting() && s.resumableQueue() != nil }
+
+// resumableQueue returns a queue whose first reader has enough memory, or nil. A small read that has become
+// large is resumed too, so that it changes queues.
+func (s *Shard) resumableQueue() *core.Queue[Reader] {
+	small, large := &s.Memory.waitingSmall, &s.Memory.waitingLarge
+	switch {
+	case small.Len() > 0 && s.MayRead(min((*small.Front()).NextReadSize(), smallReadBytesMax)):
+		return small
+	case large.Len() > 0 && s.MayRead((*large.Front()).NextReadSize()):
+		return large
+	}
+	return nil
 }
 
 var batchesPool = NewPool[mail.Batches]()

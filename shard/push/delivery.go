@@ -29,8 +29,7 @@ func (s *Subscription[S]) Reserve(d *Delivery, p *port.Partition, want ReadRange
 	owner segment.ReadOwner) {
 	s.Credit -= credit
 	s.inFlight++
-	d.Reserved = segment.ReadMemory(int(want.Bytes))
-	s.Shard.ReserveMemory(s.Client, d.Reserved)
+	d.Reserved = s.Shard.ReserveRead(s.Client, want.Bytes)
 	d.Read.Offset, d.Read.Limit = want.Offset, p.StableOffset()
 	d.Read.BytesMax, d.Read.RecordsMax, d.Read.Owner = int(want.Bytes), want.Records, owner
 }

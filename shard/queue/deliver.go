@@ -11,8 +11,13 @@ import (
 
 // A group's workers compete for a partition's records. Waiting workers are served round-robin.
 
-// NextReadSize returns the number of bytes that a delivery reads.
-func (q *queueGroup) NextReadSize() int64 { return queueGrantBytes }
+// NextReadSize returns the expected size of the next delivery.
+func (q *queueGroup) NextReadSize() int64 {
+	if q.ready.Len() == 0 || q.ready.Front().gone() {
+		return queueGrantBytes
+	}
+	return q.ready.Front().subscription.Client.ExpectedSize(queueGrantBytes)
+}
 
 // Serve starts deliveries to the waiting workers, round-robin.
 func (q *queueGroup) Serve() push.Next {
@@ -69,7 +74,7 @@ func (q *queueGroup) Serve() push.Next {
 			q.ready.Pop()
 			s.park()
 			continue
-		case !m.HasReadMemory(queueGrantBytes):
+		case !m.MayRead(q.NextReadSize()):
 			return push.AwaitMemory
 		}
 		v, span, changed := s.claim()

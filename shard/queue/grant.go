@@ -66,6 +66,11 @@ func (g *grant) ReadDone(r *segment.Read) {
 		return
 	}
 	p.ChargeRead(r.Bytes)
+	if r.Bytes > 0 && !q.shard().AdmitResult(s.subscription.Client, r, g.Reserved) {
+		g.drop()
+		q.enqueue()
+		return
+	}
 	g.level.skipExpired(g.span, r)
 	g.leaseBatches(r)
 	if back := g.span.Records - int(g.leased.Records); back > 0 {

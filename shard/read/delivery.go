@@ -25,20 +25,19 @@ func (s *subscription) Serve() push.Next {
 	if s.ready.Len() == 0 || !s.CanDeliver() {
 		return push.Done
 	}
-	want := s.NextReadSize()
-	h := s.ready.Pop()
-	if !h.Ended {
-		switch p := h.partition; {
-		case p.ReadBudgetExhausted():
-			s.ready.Push(h)
+	want := s.requestSize()
+	if h := s.ready.Front(); !h.Ended { // a partition that waits for memory keeps its place
+		switch {
+		case h.partition.ReadBudgetExhausted():
+			s.ready.Push(s.ready.Pop())
 			return push.Requeue
 		case !s.Fits(want):
-			s.ready.Push(h)
 			return push.Done
-		case !s.shard.HasReadMemory(want):
-			s.ready.Push(h)
+		case !s.shard.MayRead(s.Client.ExpectedSize(want)):
 			return push.AwaitMemory
 		}
+	}
+	if h := s.ready.Pop(); !h.Ended {
 		if err := h.partition.CheckReadOffset(h.offset, h.lastEpoch); err != nil {
 			h.fail(err)
 		} else {
@@ -51,12 +50,17 @@ func (s *subscription) Serve() push.Next {
 	return push.Requeue
 }
 
-// NextReadSize returns the maximum size of the next push.
+// NextReadSize returns the expected size of the next push.
 func (s *subscription) NextReadSize() int64 {
-	switch {
-	case s.Ended():
+	if s.Ended() {
 		return 0
-	case s.ready.Len() > 1:
+	}
+	return s.Client.ExpectedSize(s.requestSize())
+}
+
+// requestSize returns how many bytes the next push asks for.
+func (s *subscription) requestSize() int64 {
+	if s.ready.Len() > 1 {
 		return s.shard.ReadSize(s.Client, min(s.Credit, deliverBytesShared))
 	}
 	return s.shard.ReadSize(s.Client, min(s.Credit, core.ResponseChunkBytesMax))
@@ -84,6 +88,10 @@ func (d *delivery) ReadDone(r *segment.Read) {
 		return
 	}
 	p.ChargeRead(r.Bytes)
+	if !s.shard.AdmitResult(s.Client, r, d.Reserved) {
+		d.abort(r)
+		return
+	}
 	p.CountRead(r)
 	s.Credit += int64(r.BytesMax - r.Bytes) // the last push may overdraw by a batch
 	s.AdjustReservation(&d.Delivery, port.Pinned(r.Slabs, r.Bytes))
@@ -123,7 +131,7 @@ func (d *delivery) abort(r *segment.Read) {
 	case empty: // only frames without records
 		// The skipped frames may be from later epochs, so the last epoch is unknown.
 		h.offset, h.lastEpoch = max(h.offset, next), -1
-	default: // the stable offset moved back during the read: wait until the records are visible again
+	default: // there is no memory for the records, or the stable offset moved back during the read
 	}
 	h.state = pushIdle
 	h.wake()

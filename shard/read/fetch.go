@@ -136,12 +136,13 @@ func (f *fetch) run() {
 		f.waitFor(0)
 		return
 	}
-	want := f.NextReadSize()
+	want := f.requestSize()
+	expected := f.client.ExpectedSize(want)
 	switch {
 	case p.ReadBudgetExhausted():
 		f.enqueue()
 		return
-	case f.set != nil && !(m.HasReadMemoryFor(f.client, want) && m.HasReadMemory(want)) &&
+	case f.set != nil && !(m.HasReadMemoryFor(f.client, want) && m.MayRead(expected)) &&
 		f.set.skipForMemory(f):
 		f.end()
 		return
@@ -149,7 +150,7 @@ func (f *fetch) run() {
 		f.waitForMemory()
 		m.WaitForConnection(f.client, f)
 		return
-	case !m.HasReadMemory(want):
+	case !m.MayRead(expected):
 		f.waitForMemory()
 		m.WaitForMemory(f)
 		return
@@ -160,19 +161,23 @@ func (f *fetch) run() {
 
 // begin reserves memory for one chunk and sets up its read.
 func (f *fetch) begin(want int64) {
-	f.reservedBytes = segment.ReadMemory(int(want))
-	f.partition.Shard.ReserveMemory(f.client, f.reservedBytes)
+	f.reservedBytes = f.partition.Shard.ReserveRead(f.client, want)
 	f.reading = true
 	f.read.Offset, f.read.Limit, f.read.Uncommitted = f.offset, f.readEnd(), f.uncommitted
 	f.read.BytesMax, f.read.RecordsMax, f.read.Owner = int(want), f.recordsLeft, f
 	f.read.AlsoExpired = f.partition.ServesExpired(f.gaps)
 }
 
-// NextReadSize returns the maximum size of the next read.
+// NextReadSize returns the expected size of the next read.
 func (f *fetch) NextReadSize() int64 {
 	if f.done {
 		return 0
 	}
+	return f.client.ExpectedSize(f.requestSize())
+}
+
+// requestSize returns how many bytes the next read asks for.
+func (f *fetch) requestSize() int64 {
 	return f.partition.Shard.ReadSize(f.client, int64(min(f.bytesLeft, core.ResponseChunkBytesMax)))
 }
 
@@ -262,6 +267,11 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		} else {
 			f.waitFor(0)
 		}
+		return
+	}
+	if !p.Shard.AdmitResult(f.client, r, f.reservedBytes) {
+		f.discard(r)
+		f.enqueue()
 		return
 	}
 	f.respond(r)

@@ -126,14 +126,7 @@ func (s *fetchSet) compact(r *segment.Read) {
 		m.HasReadMemoryFor(client, m.ReadSize(client, math.MaxInt64)) {
 		return
 	}
-	if slab := m.Ports.Slabs.Get(r.Bytes); slab != nil {
-		batches := slab.Bytes[:0]
-		for _, slice := range r.Slices {
-			batches = append(batches, slice...)
-		}
-		r.Replace(batches)
-		r.Slabs = append(r.Slabs, slab)
-	}
+	m.CompactResult(r)
 }
 
 // store records the result of a part's read. batches is nil if it found no records.

@@ -13,9 +13,11 @@ type behavior struct {
 	apply func(*world.Wire)
 }
 
+var frozen = behavior{"frozen", (*world.Wire).Stall}
+
 var behaviors = []behavior{
 	{"slow", func(w *world.Wire) { w.Throttle(100e6, 10_000) }}, // 50 KB/s
-	{"frozen", (*world.Wire).Stall},
+	frozen,
 	{"distant", func(w *world.Wire) { w.Throttle(125e6, 256<<10) }},
 }
 
@@ -42,6 +44,8 @@ const (
 	slowdownMax = 5
 	// patience is how long the bystander keeps trying, in simulated time.
 	patience = 500e6
+	// giveWayMillis allows five seconds until frozen clients lose their memory, and three for reading.
+	giveWayMillis = 8000
 )
 
 // checkIsolation measures a bystander while many clients of a kind have each behavior.
@@ -75,6 +79,25 @@ func (r *results) checkIsolation(k kind, size messageSize) error {
 			}
 			s.sleep(500e6)
 		}
+	})
+}
+
+// checkFrozenHolders measures a consumer of large messages while frozen clients hold the memory that it needs.
+func (r *results) checkFrozenHolders(k kind) error {
+	return runScene(256*core.MiB, func(s *scene) {
+		history := s.createTopics("history", 1, 32)
+		s.fill(history, largeMessages.batches, largeMessages)
+		s.startNeighbors(k.name, k, frozen, largeMessages, history)
+		reader, began := s.newActor("reader", history), s.Clock.Elapsed
+		reader.earliest = true
+		s.run(func(a *actor) {
+			a.connect(false)
+			script := pullConsumer(a)
+			for a.received < history[0].partitions*largeMessages.batches {
+				script.step()
+			}
+		}, reader)
+		r.check(k.name+"/900KB/frozen/large-bystander/time", (s.Clock.Elapsed-began)/1e6, giveWayMillis, "ms")
 	})
 }
 
