@@ -18,7 +18,8 @@ const (
 // meter tracks one principal's usage on this node, across all reactors.
 type meter struct {
 	produce, fetch bucket
-	connections    int // under meters.mu
+	lightFetch     bucket // the part of fetch for which light readers did not wait
+	connections    int    // under meters.mu
 
 	// pendingEvictions is how many of this principal's connections must close to make room for
 	// other principals.
@@ -41,9 +42,12 @@ func (b *bucket) charge(now int64, bytes int, perSecond uint64) {
 // debt returns how many nanoseconds the principal must wait. Zero or less means no wait.
 func (b *bucket) debt(now int64) int64 { return b.paid.Load() - now - quotaBurst }
 
+// limitDebt forgives the debt above a limit. The bucket must belong to one reactor.
+func (b *bucket) limitDebt(now, limit int64) { b.paid.Store(min(b.paid.Load(), now+quotaBurst+limit)) }
+
 // idle reports whether the principal has no connections and its token buckets are full.
 func (m *meter) idle(now int64) bool {
-	return m.connections == 0 && max(m.produce.paid.Load(), m.fetch.paid.Load()) <= now
+	return m.connections == 0 && max(m.produce.paid.Load(), m.fetch.paid.Load(), m.lightFetch.paid.Load()) <= now
 }
 
 // meters holds the meters of the principals that are connected or have recently used their quota,

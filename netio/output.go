@@ -1,6 +1,8 @@
 package netio
 
 import (
+	"cmp"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -27,6 +29,8 @@ type Records struct {
 	// Push field is set if the frame is not a response to any request.
 	Request uint64
 	Push    bool
+	// Reader is the subscription that the fetch quota charges, or nil for a fetch.
+	Reader *QuotaReader
 
 	head      int32 // bytes, in output.heads
 	withdrawn bool  // withdrawn
@@ -121,7 +125,7 @@ func (c *Conn) SendRecords(head []byte, records Records) {
 	c.out.heads = head
 	c.out.records.Push(records)
 	c.out.recordBytes += records.bytes()
-	c.ChargeFetch(records.bytes())
+	c.chargeReader(cmp.Or(records.Reader, &c.throttle.fetches), records.bytes())
 	c.markDirty()
 }
 
@@ -139,9 +143,10 @@ func (c *Conn) Withdraw(request uint64) {
 }
 
 // Full reports whether the connection has exceeded its send buffer or its fetch quota.
-func (c *Conn) Full() bool {
-	return c.overFetchQuota() || c.Congested()
-}
+func (c *Conn) Full() bool { return c.FullFor(&c.throttle.fetches) }
+
+// FullFor is like Full, for a subscription.
+func (c *Conn) FullFor(reader *QuotaReader) bool { return c.Congested() || c.overFetchQuota(reader) }
 
 // Congested is like Full, but ignores the quota.
 func (c *Conn) Congested() bool {

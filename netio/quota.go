@@ -7,12 +7,15 @@ import (
 )
 
 // Byte rate quotas work by delaying. A producer's acknowledgments are held back, so its window
-// fills. A consumer's connection reports Full, so its session stops fetching records.
+// fills. A consumer's connection reports Full, so its session stops fetching records
+// (fetch_quota.go).
 
 // throttle holds a connection's work that is delayed by a quota.
 type throttle struct {
-	acks    core.ElasticQueue[heldAck] // bounded by the session's limit on requests in flight
-	reading bool                       // the session has been told that the connection is Full
+	acks     core.ElasticQueue[heldAck] // bounded by the session's limit on requests in flight
+	reading  bool                       // the session has been told that the connection is Full
+	resumeAt int64                      // while reading is set, when the first of its readers may continue
+	fetches  QuotaReader                // for all reads outside of subscriptions
 }
 
 type heldAck struct {
@@ -51,28 +54,6 @@ func (c *Conn) holdAck(shard core.ShardID, a *mail.Response) bool {
 	return true
 }
 
-// FetchQuota returns the batch bytes per second that the principal may read, or 0 for no limit.
-func (c *Conn) FetchQuota() uint64 { return c.Principal.quota.FetchBytes }
-
-// ChargeFetch charges batch bytes to the fetch quota. SendRecords calls it for its own batches.
-func (c *Conn) ChargeFetch(bytes int) {
-	if rate := c.FetchQuota(); rate != 0 {
-		c.Principal.meter.fetch.charge(c.reactor.now, bytes, rate)
-	}
-}
-
-// overFetchQuota reports whether the session must stop fetching until its Resume is called.
-func (c *Conn) overFetchQuota() bool {
-	if c.FetchQuota() == 0 || c.Principal.meter.fetch.debt(c.reactor.now) <= 0 {
-		return false
-	}
-	if !c.throttle.reading {
-		c.throttle.reading = true
-		c.reactor.Stats.Throttled++
-	}
-	return true
-}
-
 // unthrottle releases work whose delay has passed. During shutdown, it releases all
 // acknowledgments.
 func (c *Conn) unthrottle() {
@@ -81,7 +62,7 @@ func (c *Conn) unthrottle() {
 		held := t.acks.Pop()
 		c.session.HandleResponse(held.shard, &held.response)
 	}
-	if t.reading && c.Open() && !c.overFetchQuota() {
+	if t.reading && c.Open() && (t.resumeAt <= r.now || c.FetchQuota() == 0) {
 		t.reading = false
 		c.session.Resume()
 	}

@@ -69,7 +69,7 @@ func (c *byteCredit) lend() {
 
 // lendTo tops up a shard's credit once it has used half of its loan.
 func (c *byteCredit) lendTo(shard core.ShardID) {
-	if c.bytes <= 0 || c.sub.perShard[shard] == 0 || !c.sub.session.canPush() {
+	if c.bytes <= 0 || c.sub.perShard[shard] == 0 || !c.sub.canPush() {
 		return
 	}
 	piece := min(c.bytes, lendBytesMax)

@@ -89,7 +89,7 @@ func (c *recordCredit) unlent() int64 {
 
 // lend gives credit to the shards that want some.
 func (c *recordCredit) lend() {
-	if !c.sub.session.canPush() {
+	if !c.sub.canPush() {
 		return
 	}
 	free := c.unlent()

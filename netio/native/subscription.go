@@ -35,6 +35,7 @@ type subscription struct {
 	peak       int   // of partitions; see core.ShrinkMap
 	perShard   []int // number of partitions, by shard
 	credit     credit
+	quota      netio.QuotaReader
 
 	group, member string // LEASE only: the holder of the leases
 	release       bool   // LEASE only: the member is shutting down gracefully
@@ -164,9 +165,10 @@ func (sub *subscription) close() {
 	s.reactor.Stats.Subscriptions--
 }
 
-// canPush reports whether the client is reading and the broker is not shutting down.
-func (s *session) canPush() bool {
-	return s.state == stateOpen && s.reactor.Phase() == netio.Serving && !s.conn.Full()
+// canPush reports whether the client is reading, its quota allows a push, and the broker is not shutting down.
+func (sub *subscription) canPush() bool {
+	s := sub.session
+	return s.state == stateOpen && s.reactor.Phase() == netio.Serving && !s.conn.FullFor(&sub.quota)
 }
 
 // respondToSubscription handles a shard's response for a subscription.
@@ -211,5 +213,5 @@ func (sub *subscription) drop(id core.PartitionID, at *subscribedPartition, e *p
 
 // send sends a push with its records.
 func (sub *subscription) send(m recordsMessage, shard core.ShardID, batches *mail.Batches) {
-	sub.session.sendRecords(sub.id, m, netio.Records{Shard: shard, Batches: batches, Push: true})
+	sub.session.sendRecords(sub.id, m, netio.Records{Shard: shard, Batches: batches, Push: true, Reader: &sub.quota})
 }
