@@ -57,6 +57,7 @@ func openSecurity(c *core.Config, log *slog.Logger) (*security, error) {
 	if err := addExtraIssuers(s.Logins, c.OIDC.ExtraIssuersFile, log); err != nil {
 		return nil, fmt.Errorf("oidc.extra-issuers-file %s: %w", c.OIDC.ExtraIssuersFile, err)
 	}
+	s.Logins.StoreKeysIn(c.Storage.DataDir)
 	if s.sso, err = sso.New(c.OIDC, issuerCAs, log); err != nil {
 		return nil, err
 	}

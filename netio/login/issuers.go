@@ -68,6 +68,9 @@ func (a *Authenticator) WatchKeys(ctx context.Context) {
 	var watching sync.WaitGroup
 	for _, t := range a.issuers {
 		watching.Go(func() { t.keys.watch(ctx) })
+		if t.keys.file != "" {
+			watching.Go(func() { t.keys.storeChanges(ctx) })
+		}
 	}
 	watching.Wait()
 }

@@ -61,12 +61,16 @@ type keyCache struct {
 	fetching       bool
 	done           chan struct{} // closed when the latest fetch has finished
 	failure        string        // why the latest fetch failed, or ""
+	restored       bool          // known comes from the file, so it serves only if a fetch fails or is slow
+
+	file    string        // where the keys are stored, or ""
+	changed chan struct{} // has a value while the file is out of date
 
 	skipped map[string]bool // the unusable keys in the last set; only the running fetch uses it
 }
 
 func newKeyCache(c core.OIDCConfig, roots *x509.CertPool, log *slog.Logger) *keyCache {
-	return &keyCache{oidc: c, log: log, client: &http.Client{
+	return &keyCache{oidc: c, log: log, changed: make(chan struct{}, 1), client: &http.Client{
 		Timeout: fetchTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse
@@ -151,7 +155,7 @@ func (k *keyCache) cached(id string, now time.Time) (found []jose.JSONWebKey, fr
 			found = append(found, key)
 		}
 	}
-	return found, age < keysRefreshInterval
+	return found, age < keysRefreshInterval && !k.restored
 }
 
 // refresh starts a fetch unless one is running or was tried recently. The channel is closed when
@@ -174,7 +178,11 @@ func (k *keyCache) refresh(now time.Time) (_ <-chan struct{}, started bool) {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		if err == nil || err == errNoKeys { // the issuer may have withdrawn all of its keys
-			k.known, k.fetched = fetched, now
+			k.known, k.fetched, k.restored = fetched, now, false
+			select {
+			case k.changed <- struct{}{}:
+			default:
+			}
 		}
 		previous := k.failure
 		k.fetching, k.failure = false, ""
