@@ -372,6 +372,13 @@ func lasting(err error) bool {
 		ok && !code.Retriable() && code != proto.CodeUnknownTopic && code != proto.CodeStaleEpoch
 }
 
+// denied reports whether one of the clusters has rejected the mirror's credentials or permissions, which can
+// come back at any time.
+func denied(err error) bool {
+	return errors.Is(err, pulsemq.ErrNotAllowed) || errors.Is(err, proto.ErrUnauthenticated) ||
+		errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.SaslAuthenticationFailed)
+}
+
 // eachInParallel calls f for each item, at most limit at a time.
 func eachInParallel[T any](limit int, items []T, f func(T)) {
 	var all sync.WaitGroup

@@ -157,7 +157,7 @@ func (m *Mirror) changed(s sourceTopic) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t := m.topics[s.name]
-	return t == nil || t.stale.Swap(false) || t.sourceID != s.id || t.problem == errDeleted ||
+	return t == nil || t.stale.Swap(false) || t.sourceID != s.id || t.problem == errDeleted || denied(t.problem) ||
 		t.failure != nil || t.state == StateUnreadable || t.skipped != nil && !lasting(t.skipped) ||
 		m.topics[t.awaited] != nil && m.topics[t.awaited].exists() && m.topics[t.awaited].state == StateMirroring ||
 		t.state == StateMirroring && len(t.partitions) < len(s.leaders)
