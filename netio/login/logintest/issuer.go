@@ -25,6 +25,7 @@ type Issuer struct {
 	*httptest.Server
 	Key     atomic.Pointer[jose.JSONWebKey]
 	Fetches atomic.Int32 // number of key set requests
+	Down    atomic.Bool  // every request fails
 }
 
 // NewIssuer starts an issuer.
@@ -32,6 +33,10 @@ func NewIssuer() *Issuer {
 	i := new(Issuer)
 	i.Rotate()
 	i.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if i.Down.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
 		url := "http://" + r.Host
 		var page any = map[string]string{"issuer": url, "jwks_uri": url + "/keys"}
 		if r.URL.Path == "/keys" {
