@@ -29,6 +29,7 @@
 //	  discard-<partition id>                   a request to discard a replica at the next startup
 //	  quarantine/                              unknown partitions and corrupt replicas
 //	  alerts.json                              unacknowledged alerts about lost data
+//	  oidc-keys*.json                          a cache of the identity providers' public keys
 //	  ORIGIN                                   detects a copied directory; only with remote.url
 //	  NODE_ORIGIN                              the same for elections; only in a cluster
 //	  BOOTSTRAP                                the address of a node that started empty, without seeds
