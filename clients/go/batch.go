@@ -38,6 +38,7 @@ type batch struct {
 	sentTo   [16]byte // the topic's id in the last attempt
 	// The last attempt failed, and the batch is waiting for the other in-flight batches.
 	retry       bool
+	outOfStep   bool     // its sequence number has forced a new producer ID
 	maybeStored bool     // an attempt may have been stored
 	cause       error    // why the last attempt failed
 	verdict     *verdict // which records are invalid; nil if none was rejected

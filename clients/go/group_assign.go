@@ -293,6 +293,9 @@ func (g *GroupConsumer) own(ctx context.Context, leader uint32,
 			proto.FetchOffsetsItem{TopicID: topic.ID, Partition: t.key.number, OwnerEpoch: t.owner})
 	}
 	response, err := callNode[proto.FetchOffsetsResponse](ctx, g.client.cluster, leader, request)
+	if errors.Is(err, ErrOffsetOutOfRange) { // this means success only as a partition's result
+		return nil, ErrInternal.Errorf("the broker rejected the whole request: %v", err)
+	}
 	if err == nil && len(response.Items) != len(list) {
 		err = ErrInternal.Errorf("the broker returned %d results for %d partitions", len(response.Items),
 			len(list))

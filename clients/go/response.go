@@ -175,6 +175,10 @@ func (q *queue) outOfStep(b *batch, code proto.Code, err error) {
 		q.again(b, err, false)
 		return
 	}
+	if b.outOfStep { // a new producer ID didn't help
+		q.retryLater(time.Now(), err)
+	}
+	b.outOfStep = true
 	q.renew()
 	if code == ErrUnknownProducer {
 		q.uncertain = true

@@ -188,3 +188,28 @@ func TestShortTimeoutsKeepTheWorkersConnectionOpen(t *testing.T) {
 		}
 	})
 }
+
+func TestGroupRetriesATakeoverWithoutResults(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 1, 10)
+		b.reject(ErrOffsetOutOfRange, proto.CommandFetchOffsets)
+		poll := b.startPolling("group")
+		if err := poll(within(b)); !errors.Is(err, ErrInternal) {
+			b.Fatalf("got %v, want an internal error", err)
+		}
+		b.heal()
+		b.must(poll(within(b)))
+	})
+}
+
+func TestRepeatedSequenceErrorsBackOff(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		rejection := ErrOutOfOrderSequence.Errorf("injected")
+		reject(b.broker, proto.CommandProduce, rejection, rejection, rejection)
+		began := time.Now()
+		_, err := producer(b, b.client, ProducerRetry(time.Second, time.Second)).Send(within(b), &Message{Topic: "t"})
+		if waited := time.Since(began); err != nil || waited < time.Second {
+			b.Errorf("got %v after %v on the simulated clock, want success after two backoffs", err, waited)
+		}
+	})
+}
