@@ -83,7 +83,7 @@ func idleLeasing(q *QueueConsumer, tp proto.TopicPartition) *leasing {
 // broker's other partitions must still get credit.
 func TestQueueLeaderChangesBeforeThePartitionIsAdded(t *testing.T) {
 	q := &QueueConsumer{pace: pace{credit: 1, least: 1}}
-	q.client = new(Client)
+	q.client, q.backoff = new(Client), groupRetry
 	part := &queuePart{consumer: q, partitionBase: partitionBase{topic: "jobs", id: [16]byte{1}}}
 	q.parts = map[partKey]*queuePart{part.key(): part}
 	q.scheduler = newScheduler()
