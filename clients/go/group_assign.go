@@ -26,7 +26,7 @@ func (g *GroupConsumer) apply(ctx context.Context, a *proto.GroupAssignment, new
 	}
 	var gone []partKey
 	g.mu.Lock()
-	g.settled = false
+	g.settled, g.fenced = false, false
 	for key, p := range g.owned {
 		if owner, ok := want[key]; !ok || owner != p.owner {
 			gone = append(gone, key)
@@ -174,7 +174,7 @@ func (g *GroupConsumer) drop(keys []partKey, owner int64) {
 		return p == nil || owner >= 0 && p.owner != owner
 	})
 	for _, key := range keys {
-		g.owned[key].unresolved = false
+		g.owned[key].unresolved, g.fenced = false, true
 	}
 	g.mu.Unlock()
 	if len(keys) == 0 {
@@ -265,6 +265,9 @@ func (g *GroupConsumer) taken(t taking, rejection error) (owned, again bool) {
 	case rejection == nil, errors.Is(rejection, ErrOffsetOutOfRange):
 		return true, false
 	case errors.Is(rejection, ErrStaleEpoch): // another member owns it by now
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.fenced = true
 		return false, false
 	case !final || memberMayGoOn(rejection) || g.client.awaitsCredentials(rejection):
 		g.client.cluster.RefreshLater(t.key.topic)

@@ -54,6 +54,7 @@ type GroupConsumer struct {
 	expires      time.Time // the earliest time at which the coordinator may end the session
 	epoch        int64
 	applied      int64    // version of the assignment that is in force
+	fenced       bool     // a leader has rejected an owner epoch since the last assignment was applied
 	settled      bool     // the member is reading all its assigned partitions
 	settling     signal   // fires when settled becomes true
 	absent       []string // topics that did not exist when the member was created

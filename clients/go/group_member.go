@@ -142,7 +142,7 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 		}
 	})
 	newest <- first
-	seen := first.Version
+	current := first
 	heard := time.Now()
 	for {
 		g.mu.Lock()
@@ -152,7 +152,7 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 			g.leaveStuck()
 			return errStuck
 		}
-		if now != seen { // still applying an assignment; the broker would respond at once
+		if now != current.Version { // still applying an assignment; the broker would respond at once
 			select {
 			case <-applied:
 			case <-time.After(g.config.session / 4):
@@ -162,6 +162,7 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 		}
 		g.mu.Lock()
 		request := &proto.HeartbeatRequest{Group: g.group, MemberID: g.memberID, MemberEpoch: g.epoch, Applied: g.applied}
+		fenced := g.fenced
 		g.mu.Unlock()
 		sent := time.Now()
 		response, err := g.config.heartbeat(ctx, g.client, request)
@@ -172,13 +173,15 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 			heard = time.Now()
 			g.membership.confirmed()
 			g.renewSession(sent)
-			if a := response.Assignment; a != nil && a.Version != seen {
-				seen = a.Version
+			if a := response.Assignment; a != nil && a.Version != current.Version {
+				current = a
 				select { // discard the superseded assignment
 				case <-newest:
 				default:
 				}
 				newest <- a
+			} else if fenced && len(newest) == 0 {
+				newest <- current // the partition is still assigned, so nobody else will read it
 			}
 		case !g.membership.survives(err):
 			return err

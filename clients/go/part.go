@@ -334,7 +334,7 @@ func (p *part) goOn(err error, to int64) {
 	base := p.next
 	p.next, p.nextEpoch = to, -1
 	p.report(&PartitionError{Err: err, Base: base, Next: to})
-	p.consumer.scheduler.look(p)
+	p.consumer.retryLater(p, time.Now(), nil) // avoids a busy loop if the error repeats
 }
 
 // resetAt looks up the offset for the reset policy's timestamp and resumes there.

@@ -213,3 +213,14 @@ func TestRepeatedSequenceErrorsBackOff(t *testing.T) {
 		}
 	})
 }
+
+func TestGroupTakesOverAFencedPartitionThatStaysAssigned(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 1, 10)
+		b.reject(ErrStaleEpoch, proto.CommandFetchOffsets)
+		poll := b.startPolling("group")
+		b.wantNothing(poll)
+		b.heal()
+		b.must(poll(within(b)))
+	})
+}
