@@ -207,7 +207,10 @@ func TestRepeatedSequenceErrorsBackOff(t *testing.T) {
 		rejection := ErrOutOfOrderSequence.Errorf("injected")
 		reject(b.broker, proto.CommandProduce, rejection, rejection, rejection)
 		began := time.Now()
-		_, err := producer(b, b.client, ProducerRetry(time.Second, time.Second)).Send(within(b), &Message{Topic: "t"})
+		// Send pools its channels, which must not leave the bubble.
+		p, result := producer(b, b.client, ProducerRetry(time.Second, time.Second)), make(chan error, 1)
+		b.must(p.SendAsync(within(b), &Message{Topic: "t"}, func(_ Result, err error) { result <- err }))
+		err := <-result
 		if waited := time.Since(began); err != nil || waited < time.Second {
 			b.Errorf("got %v after %v on the simulated clock, want success after two backoffs", err, waited)
 		}
