@@ -10,6 +10,8 @@ import io.pulsemq.producer.SendException;
 import io.pulsemq.protocol.Code;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
+import java.lang.management.BufferPoolMXBean;
+import java.lang.management.ManagementFactory;
 import java.util.Map;
 import java.util.NoSuchElementException;
 import java.util.concurrent.CompletionException;
@@ -21,6 +23,7 @@ import java.util.concurrent.Executors;
 public final class Adapter {
   private final Map<String, MqClient> clients = new ConcurrentHashMap<>();
   private final Map<String, Verbs> objects = new ConcurrentHashMap<>();
+  private volatile long markedBytes;
 
   /** What can be done with one object. */
   interface Verbs {
@@ -79,12 +82,32 @@ public final class Adapter {
       case "group" -> made = ConsumerVerbs.group(client, request);
       case "queue" -> made = ConsumerVerbs.queue(client, request);
       case "transaction" -> made = new TransactionVerbs(client, request, objects);
+      case "mark_memory" -> {
+        markedBytes = liveBytes();
+        return "";
+      }
+      case "retained_memory" -> {
+        return "bytes=" + (liveBytes() - markedBytes);
+      }
       default -> {
         return objects.get(request.object()).perform(request);
       }
     }
     objects.put(request.object(), made);
     return "";
+  }
+
+  private static long liveBytes() {
+    // The serial collector leaves dead objects in place, except in every fourth full collection.
+    long heap = Long.MAX_VALUE;
+    for (int i = 0; i < 4; i++) {
+      System.gc();
+      heap = Math.min(heap, ManagementFactory.getMemoryMXBean().getHeapMemoryUsage().getUsed());
+    }
+    return heap
+        + ManagementFactory.getPlatformMXBeans(BufferPoolMXBean.class).stream()
+            .mapToLong(BufferPoolMXBean::getMemoryUsed)
+            .sum();
   }
 
   static String name(Throwable error) {

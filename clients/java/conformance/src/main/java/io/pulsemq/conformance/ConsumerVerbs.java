@@ -19,6 +19,7 @@ import java.time.Duration;
 import java.util.Iterator;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 
@@ -52,6 +53,12 @@ final class ConsumerVerbs {
         case "next" -> {
           return describe(consumer.iterator().next());
         }
+        case "poll" -> {
+          return Runs.poll(consumer::poll, request);
+        }
+        case "take" -> {
+          return Runs.take(consumer.iterator(), request);
+        }
         case "seek" -> consumer.seek(request.partition(), request.offset());
         case "pause" -> consumer.pause(request.partition());
         case "resume" -> consumer.resume(request.partition());
@@ -75,6 +82,8 @@ final class ConsumerVerbs {
     options.duration("session_timeout").ifPresent(builder::sessionTimeout);
     options.duration("poll_interval").ifPresent(builder::pollInterval);
     options.duration("commit_interval").ifPresent(builder::commitInterval);
+    options.number("fetch_bytes").ifPresent(builder::fetchBytes);
+    options.number("buffer_bytes").ifPresent(builder::bufferBytes);
     GroupConsumer consumer = builder.build();
     var last = new AtomicReference<ConsumerRecord>();
     return new Ackable(
@@ -103,7 +112,10 @@ final class ConsumerVerbs {
           return describe(record);
         }
         case "poll" -> {
-          return "count=" + consumer.poll(100, Duration.ofDays(1)).size();
+          return Runs.poll(consumer::poll, request);
+        }
+        case "take" -> {
+          return Runs.take(records.get(), request);
         }
         case "assignment" -> {
           return counts.toString();
@@ -133,13 +145,23 @@ final class ConsumerVerbs {
   private static Adapter.Verbs queueVerbs(
       MqClient client, QueueConsumer consumer, AtomicReference<QueueMessage> last) {
     Iterator<QueueMessage> messages = consumer.iterator();
+    var loop = new AtomicReference<CompletableFuture<Void>>();
     return request -> {
       switch (request.verb()) {
         case "next" -> {
           last.set(messages.next());
           return describe(last.get().record()) + " attempt=" + last.get().attempt();
         }
-        case "handle" -> new Thread(() -> handle(client, consumer, request)).start();
+        case "handle" -> {
+          Executor thread = task -> new Thread(task).start();
+          loop.set(CompletableFuture.runAsync(() -> handle(client, consumer, request), thread));
+        }
+        case "handling" -> {
+          return loop.get()
+              .handle((done, error) -> error == null ? "NONE" : Adapter.name(error.getCause()))
+              .thenApply(name -> "running=false ended=" + name)
+              .getNow("running=true");
+        }
         case "settle" -> settle(last.get(), request).join();
         case "close" -> consumer.close(request.timeout());
         default -> throw new UnsupportedOperationException(request.verb());
