@@ -56,10 +56,10 @@ class ReadAheadTest {
   }
 
   @Test
-  void aDifferentSecondOutcomeFails() {
+  void aSecondOutcomeReturnsTheFirstResult() {
     QueueMessage job = client.queueConsumer(topic, topic).poll(1, TIMEOUT).get(0);
     assertThat(job.nack()).isSameAs(job.nack()).isSameAs(job.release());
-    assertThatThrownBy(job.ack()::join).hasMessageContaining("already");
+    assertThat(job.ack()).isSameAs(job.nack()).succeedsWithin(TIMEOUT);
   }
 
   @Test

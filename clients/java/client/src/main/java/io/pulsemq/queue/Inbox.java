@@ -145,21 +145,16 @@ final class Inbox {
     }
     if (message.outcome == null) {
       long offset = message.record().offset();
-      message.settlement = outcome;
       settled(message, message.settler.add(offset, message.attempt(), outcome, delay, reason));
     }
-    // Applications release in a finally block, in case they have not chosen an outcome.
-    boolean cleanup = outcome == Settlement.RELEASE && delay.isZero() && !message.ackedByLoop;
-    return message.settlement == outcome || cleanup
-        ? message.outcome
-        : failedFuture(conflict(message));
+    // Applications settle in a finally block, in case they have not chosen an outcome.
+    return message.ackedByLoop && outcome != Settlement.ACK
+        ? failedFuture(conflict(message))
+        : message.outcome;
   }
 
   /** Also logs the loss of a failed job, because applications rarely check a nack's future. */
   private static MqException conflict(QueueMessage message) {
-    if (!message.ackedByLoop) {
-      return alreadySettled(message);
-    }
     String text =
         message
             + " was acked when its loop advanced or its handler returned, and will not be retried:"
@@ -216,7 +211,6 @@ final class Inbox {
     message.transaction = null;
     message.held = false;
     if (failure == null) {
-      message.settlement = Settlement.ACK;
       settled(message, completedFuture(null));
       return;
     }

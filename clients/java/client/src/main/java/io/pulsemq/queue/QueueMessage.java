@@ -18,8 +18,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * A job leased to this worker. The client extends the lease until you call {@code ack}, {@code
  * nack}, {@code reject}, {@code snooze} or {@code release}. Only the first of these calls counts.
- * Repeating it, or calling {@code release} afterward, returns the same future. Any other outcome
- * fails with {@code LEASE_LOST}.
+ * Later calls return the same future. After a loop or handler has acked the job automatically, any
+ * other outcome fails with {@code LEASE_LOST}.
  *
  * <p>The future completes when the outcome is on the broker's disk. It fails with {@code
  * LEASE_LOST} if the job has gone to another worker. A worker's callbacks run in order on one
@@ -44,9 +44,6 @@ public class QueueMessage {
   Deadline handleBy = Deadline.never();
   @Nullable Thread holder;
   @Nullable CompletableFuture<Void> outcome;
-
-  /** The {@link Settlement} that was chosen, once there is an outcome. */
-  int settlement;
 
   boolean ackedByLoop;
 
