@@ -93,9 +93,9 @@ public final class Cluster {
     return transactionNames;
   }
 
-  /** Says that something has to succeed within this time, although a connection may be dead. */
-  public void fitKeepalive(Duration limit) {
-    pool.fitKeepalive(limit);
+  /** Makes a lane notice a dead connection soon enough to retry within this time. */
+  public void fitKeepalive(Lane lane, Duration limit) {
+    pool.fitKeepalive(lane, limit);
   }
 
   /** Logs a read's storage error, about once a minute at most. It may need an operator. */

@@ -30,11 +30,11 @@ final class ConnectionPool {
 
   private final ClientSettings settings;
   private final Loop supervisor = new Loop("keepalive", new Object());
-  private final Set<Connection> open = ConcurrentHashMap.newKeySet();
+  private final Map<Connection, Lane> open = new ConcurrentHashMap<>();
   private final Map<Key, Slot> slots = new HashMap<>();
   private final Map<Long, Address> advertised = new HashMap<>();
   private final Map<Long, Address> answeredAt = new HashMap<>();
-  private volatile Duration keepalive;
+  private final Map<Lane, Duration> keepalives = new ConcurrentHashMap<>();
   private boolean closed;
 
   private record Key(long node, Lane lane) {}
@@ -52,14 +52,19 @@ final class ConnectionPool {
 
   ConnectionPool(ClientSettings settings) {
     this.settings = settings;
-    keepalive = settings.keepalive();
-    supervisor.every(Duration.ofMillis(100), () -> open.forEach(each -> each.supervise(keepalive)));
+    supervisor.every(
+        Duration.ofMillis(100),
+        () -> open.forEach((connection, lane) -> connection.supervise(keepalive(lane))));
   }
 
-  /** Shortens the keepalive so that a dead connection leaves time for three tries. */
-  synchronized void fitKeepalive(Duration limit) {
+  private Duration keepalive(Lane lane) {
+    return keepalives.getOrDefault(lane, settings.keepalive());
+  }
+
+  /** Shortens a lane's keepalive so that a dead connection leaves time for three attempts. */
+  synchronized void fitKeepalive(Lane lane, Duration limit) {
     Duration fitting = Collections.max(List.of(KEEPALIVE_MIN, limit.dividedBy(9)));
-    keepalive = Collections.min(List.of(keepalive, fitting));
+    keepalives.put(lane, Collections.min(List.of(keepalive(lane), fitting)));
   }
 
   /** Runs a task until the pool is closed. */
@@ -73,7 +78,7 @@ final class ConnectionPool {
   }
 
   Set<Connection> open() {
-    return open;
+    return open.keySet();
   }
 
   synchronized List<Long> nodesBut(long node) {
@@ -104,7 +109,7 @@ final class ConnectionPool {
   /** Returns whether a node that is being dialed has lost this connection, or has none at all. */
   synchronized boolean mayBeDown(long node, Lane lane) {
     return slot(node, lane).connection != null
-        || open.stream().noneMatch(each -> each.hello().nodeId() == node);
+        || open().stream().noneMatch(each -> each.hello().nodeId() == node);
   }
 
   synchronized CompletableFuture<Connection> any() {
@@ -198,7 +203,8 @@ final class ConnectionPool {
     MqException refusal = null;
     if (closed) {
       refusal = Cluster.closedError();
-    } else if (open.stream().anyMatch(old -> !old.hello().clusterId().equals(hello.clusterId()))) {
+    } else if (open().stream()
+        .anyMatch(old -> !old.hello().clusterId().equals(hello.clusterId()))) {
       refusal =
           new MqException(
               Kind.CONNECTION, connection.address() + " belongs to a different cluster");
@@ -216,7 +222,7 @@ final class ConnectionPool {
       connection.close(new MqException(Kind.CLOSED, "duplicate connection"));
     } else {
       slot.connection = connection;
-      open.add(connection);
+      open.put(connection, lane);
       connection.ended().thenRun(() -> open.remove(connection));
     }
     return slot.connection;
@@ -228,7 +234,7 @@ final class ConnectionPool {
       notifyAll();
     }
     supervisor.close();
-    open.forEach(connection -> connection.close(Cluster.closedError()));
+    open().forEach(connection -> connection.close(Cluster.closedError()));
   }
 
   static <T> T pick(List<T> choices) {

@@ -100,7 +100,9 @@ public final class Membership {
     this.cluster = cluster;
     this.settings = settings;
     this.listener = listener;
-    cluster.fitKeepalive(settings.sessionTimeout);
+    // Heartbeats need metadata too. Closing the third lane would end other workers' leases.
+    cluster.fitKeepalive(Lane.GROUP, settings.sessionTimeout);
+    cluster.fitKeepalive(Lane.PRODUCE, settings.sessionTimeout);
     thread = Loop.threads("heartbeat-" + settings.group).newThread(this::run);
     thread.start();
   }

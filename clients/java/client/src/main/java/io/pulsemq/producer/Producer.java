@@ -6,6 +6,7 @@ import io.pulsemq.MqException.Kind;
 import io.pulsemq.internal.CallbackThread;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Lane;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.Require;
@@ -70,7 +71,7 @@ public class Producer implements AutoCloseable {
             new ProducerIds(cluster),
             new CallbackThread("partitioner"));
     exitFlush = new ExitFlush(buffer);
-    cluster.fitKeepalive(settings.deliveryTimeout);
+    cluster.fitKeepalive(Lane.PRODUCE, settings.deliveryTimeout);
   }
 
   /**
