@@ -102,6 +102,14 @@ public class MqException extends RuntimeException {
     };
   }
 
+  /**
+   * Returns whether the cause can end without a change to the application, as a revoked permission
+   * can. If a poll throws such an error, the consumer keeps trying, so you can poll again.
+   */
+  public boolean temporary() {
+    return retriable() || kind == Kind.SECURITY || code().temporary();
+  }
+
   private static Failure failure(Code code, String text) {
     return new Failure(code.number, text);
   }

@@ -3,21 +3,22 @@ package io.pulsemq.consumer;
 import io.pulsemq.Partition;
 import io.pulsemq.Position;
 import io.pulsemq.internal.Backoff;
-import io.pulsemq.internal.batch.RecordBatch;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One run of reading a partition. A seek or a pause replaces it by a new one, so that whatever is
- * still on its way for it can be told apart and dropped.
+ * The state of reading one partition. A seek replaces the cursor, so that the responses that are
+ * still in transit for the old one can be dropped.
  */
 final class Cursor {
   final Partition partition;
   final Backoff backoff = Backoff.retry();
-  final Deque<RecordBatch> batches = new ArrayDeque<>();
-  final Deque<ConsumerRecord> decoded = new ArrayDeque<>();
+  final Deque<Buffered> batches = new ArrayDeque<>();
+
+  /** The backoff after a temporary error has stopped the partition. It outlasts a seek. */
+  Backoff resume = Backoff.resume();
 
   /** NO_ID until it is known. An offset means nothing in a namesake. */
   UUID topicId;
@@ -25,11 +26,13 @@ final class Cursor {
   /** Where the application wanted to begin; null once it has been given a record. */
   @Nullable Position start;
 
-  /**
-   * Behind the last record that the application was given, and behind the last that was received.
-   */
+  /** The position after the last record that the application received. */
   Place given;
 
+  /** The same position, or the end of a gap that starts there. */
+  Place position;
+
+  /** The position after the last batch from the broker. */
   Place received;
 
   /** Told after the records that were received before it. Nothing is received meanwhile. */
@@ -38,13 +41,18 @@ final class Cursor {
   /** Where to go on after a notice that does not stop. */
   Place afterNotice = Place.UNKNOWN;
 
+  /** The size of the largest recent batch, or 0 if it is unknown. */
+  int batchBytes;
+
+  /** Whether the partition has left the transport because it is paused. */
+  boolean parked;
+
   long bytes;
   long highWatermark = -1;
   int checksumFailures;
   boolean paused;
   boolean stopped;
   boolean obsolete;
-  boolean warned;
 
   Cursor(Partition partition, UUID topicId, @Nullable Position start, Place place) {
     this.partition = partition;
@@ -52,5 +60,6 @@ final class Cursor {
     this.start = start;
     given = start instanceof Position.Offset at ? Place.at(at.offset()) : place;
     received = given;
+    position = given;
   }
 }

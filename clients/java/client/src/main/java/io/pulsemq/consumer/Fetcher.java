@@ -9,7 +9,6 @@ import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Lane;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Topic;
-import io.pulsemq.internal.batch.RecordBatch;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Failure;
 import io.pulsemq.protocol.OffsetRange;
@@ -23,6 +22,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -45,12 +45,19 @@ final class Fetcher {
   /** Those with records or a notice, in the order of their turns. */
   private final Set<Cursor> ready = new LinkedHashSet<>();
 
-  private long bytes;
+  private final ReadBuffer buffer;
+  private Consumer<Cursor> gapListener = cursor -> {};
 
   Fetcher(Cluster cluster, ReadBuilder.ReadSettings settings) {
+    buffer = new ReadBuffer(cursor -> gapListener.accept(cursor));
     this.cluster = cluster;
     this.settings = settings;
     transport = settings.push() ? new PushTransport(this, null) : new PullTransport(this);
+  }
+
+  /** The listener learns that a cursor has no records from {@code given} to {@code position}. */
+  void onGap(Consumer<Cursor> listener) {
+    gapListener = listener;
   }
 
   Set<Partition> partitions() {
@@ -58,21 +65,17 @@ final class Fetcher {
   }
 
   long room() {
-    return settings.bufferBytes() - bytes;
+    return settings.bufferBytes() - buffer.cost();
   }
 
   boolean isEmpty() {
-    return bytes == 0;
+    return buffer.cost() == 0;
   }
 
   synchronized void add(Cursor cursor) {
     remove(cursor.partition);
     cursors.put(cursor.partition, cursor);
-    if (cursor.notice != null) {
-      ready.add(cursor);
-    } else {
-      connect(cursor);
-    }
+    connect(cursor);
   }
 
   synchronized void remove(Partition partition) {
@@ -80,7 +83,7 @@ final class Fetcher {
     if (cursor != null) {
       cursor.obsolete = true;
       ready.remove(cursor);
-      bytes -= cursor.bytes;
+      buffer.discard(cursor);
       transport.stop(cursor);
       loop.execute(transport::refill);
     }
@@ -108,88 +111,123 @@ final class Fetcher {
     restart(cursor(partition), position, Place.UNKNOWN);
   }
 
-  /** A paused partition gives its share of the buffer back. */
   synchronized void pause(Partition partition, boolean paused) {
     Cursor cursor = cursor(partition);
-    if (cursor.paused != paused) {
-      cursor.paused = paused;
-      if (!cursor.stopped) {
-        restart(cursor, cursor.start, cursor.given);
+    cursor.paused = paused;
+    if (!paused) {
+      ready.add(cursor);
+      if (cursor.parked) {
+        cursor.parked = false;
+        connect(cursor);
       }
     }
+    notifyAll();
   }
 
-  private void restart(Cursor old, @Nullable Position start, Place place) {
+  /** Buffers records again, and returns true, if they are the last ones taken from a partition. */
+  boolean putBack(List<ConsumerRecord> records) {
+    ConsumerRecord last = records.get(records.size() - 1);
+    Cursor cursor = cursors.get(last.partition());
+    if (cursor == null || cursor.start != null || !cursor.given.equals(Place.after(last))) {
+      return false;
+    }
+    buffer.putBack(cursor, records);
+    ready.add(cursor);
+    notifyAll();
+    return true;
+  }
+
+  private Cursor restart(Cursor old, @Nullable Position start, Place place) {
     var cursor = new Cursor(old.partition, old.topicId, start, place);
     cursor.paused = old.paused;
     cursor.highWatermark = old.highWatermark;
+    cursor.batchBytes = old.batchBytes;
+    if (old.notice == null) { // Otherwise, the error still has to be reported.
+      cursor.resume = old.resume;
+    }
     add(cursor);
+    return cursor;
   }
 
   synchronized long lag() {
     return cursors.values().stream()
-        .filter(cursor -> cursor.given.offset() >= 0)
-        .mapToLong(cursor -> Math.max(0, cursor.highWatermark - cursor.given.offset()))
+        .filter(cursor -> cursor.position.offset() >= 0)
+        .mapToLong(cursor -> Math.max(0, cursor.highWatermark - cursor.position.offset()))
         .sum();
   }
 
-  /** Adds what is there, up to a count, without waiting. A notice is thrown when it comes first. */
+  synchronized Optional<MqException> temporaryFailure() {
+    return cursors.values().stream()
+        .map(cursor -> cursor.resume.cause())
+        .filter(Objects::nonNull)
+        .findFirst();
+  }
+
+  /** Adds buffered records, up to a count, without waiting. A notice is thrown if it is first. */
   boolean take(List<ConsumerRecord> into, int max) {
     while (into.size() < max && !ready.isEmpty()) {
       Cursor cursor = ready.iterator().next();
-      if (!cursor.decoded.isEmpty()) {
-        while (into.size() < max && !cursor.decoded.isEmpty()) {
-          into.add(cursor.decoded.remove());
-        }
-        cursor.given = Place.after(into.get(into.size() - 1));
-        cursor.start = null;
-        if (cursor.decoded.isEmpty()) {
-          ready.remove(cursor);
-          ready.add(cursor);
-        }
+      if (cursor.paused || cursor.batches.isEmpty() && cursor.notice == null) {
+        ready.remove(cursor);
       } else if (!cursor.batches.isEmpty()) {
-        decode(cursor);
-      } else if (cursor.notice == null) {
-        ready.remove(cursor);
+        takeBatch(cursor, into, max);
       } else if (into.isEmpty()) {
-        ready.remove(cursor);
-        cursor.stopped = cursor.notice.stopped();
-        if (!cursor.stopped) {
-          restart(cursor, null, cursor.afterNotice);
-        }
-        throw cursor.notice;
+        throw takeNotice(cursor);
       } else {
         break;
       }
     }
+    if (into.isEmpty()) {
+      evictPaused();
+    }
     return !into.isEmpty();
   }
 
-  private void decode(Cursor cursor) {
-    RecordBatch batch = cursor.batches.remove();
-    cursor.bytes -= batch.size();
-    bytes -= batch.size();
+  private void takeBatch(Cursor cursor, List<ConsumerRecord> into, int max) {
     try {
-      cursor.decoded.addAll(batch.records(cursor.partition, cursor.given.offset()));
+      if (buffer.take(cursor, into, max)) {
+        ready.remove(cursor);
+        ready.add(cursor);
+        transport.consumed(cursor);
+      }
     } catch (Malformed e) {
-      dropReadAhead(cursor);
-      tell(
-          cursor,
-          new MqException(Code.CORRUPT_RECORD, e.getMessage()),
-          settings.skipDamaged() ? Place.at(batch.nextOffset()) : null);
+      Place next = Place.at(cursor.batches.getFirst().end().offset());
+      buffer.discard(cursor);
+      var failure = new MqException(Code.CORRUPT_RECORD, e.getMessage());
+      tell(cursor, failure, settings.skipDamaged() ? next : null);
+      transport.refill();
     }
-    transport.consumed(cursor);
   }
 
-  private void dropReadAhead(Cursor cursor) {
-    bytes -= cursor.bytes;
-    cursor.bytes = 0;
-    cursor.batches.clear();
-    cursor.decoded.clear();
+  private PartitionException takeNotice(Cursor cursor) {
+    PartitionException notice = Objects.requireNonNull(cursor.notice);
+    cursor.notice = null;
+    if (!notice.stopped()) {
+      restart(cursor, null, cursor.afterNotice);
+    } else if (notice.temporary()) {
+      resumeLater(cursor, notice);
+    } else {
+      cursor.stopped = true;
+    }
+    return notice;
+  }
+
+  /** Discards paused partitions' records while they keep an empty poll from getting any others. */
+  private void evictPaused() {
+    if (isEmpty() || !transport.lacksRoom()) {
+      return;
+    }
+    for (Cursor cursor : List.copyOf(cursors.values())) {
+      if (!cursor.batches.isEmpty() && transport.lacksRoom()) {
+        Position start = cursor.start == Position.EARLIEST ? Position.EARLIEST : null;
+        restart(cursor, start, cursor.position).given = cursor.given;
+        transport.refill();
+      }
+    }
   }
 
   private static boolean isReading(Cursor cursor) {
-    return !cursor.obsolete && !cursor.paused && cursor.notice == null;
+    return !cursor.obsolete && !cursor.stopped && cursor.notice == null;
   }
 
   private <T> void when(Cursor cursor, CompletableFuture<T> future, Consumer<T> then) {
@@ -208,6 +246,10 @@ final class Fetcher {
     if (!isReading(cursor)) {
       return;
     }
+    if (cursor.paused) {
+      cursor.parked = true;
+      return;
+    }
     if (cursor.received.offset() < 0) {
       when(
           cursor,
@@ -215,6 +257,7 @@ final class Fetcher {
           offset -> {
             cursor.given = Place.at(offset);
             cursor.received = cursor.given;
+            cursor.position = cursor.given;
             connect(cursor);
           });
       return;
@@ -236,13 +279,11 @@ final class Fetcher {
       return false;
     }
     try {
-      for (RecordBatch batch : RecordBatch.split(data)) {
-        cursor.batches.add(batch);
-        cursor.bytes += batch.size();
-        bytes += batch.size();
-        cursor.received = new Place(batch.nextOffset(), batch.leaderEpoch());
+      if (data.hasRemaining()) {
+        buffer.add(cursor, data);
         cursor.checksumFailures = 0;
         cursor.backoff.reset();
+        cursor.resume.reset();
         ready.add(cursor);
       }
     } catch (Malformed e) {
@@ -254,7 +295,6 @@ final class Fetcher {
       return false;
     }
     cursor.highWatermark = highWatermark;
-    cursor.warned = false;
     return true;
   }
 
@@ -274,24 +314,37 @@ final class Fetcher {
               settings.skipDamaged() && details.damage() != null
                   ? Place.at(details.damage().nextOffset())
                   : null);
-      default -> retryOrStop(cursor, failure, failure.retriable());
+      default -> retryOrStop(cursor, failure, cluster.shouldRetry(failure));
     }
   }
 
   void retryOrStop(Cursor cursor, MqException failure, boolean retry) {
-    if (!retry) {
-      tell(cursor, failure, null);
+    if (!isReading(cursor)) {
       return;
     }
-    if (failure.kind() == Kind.CONNECTION && !cursor.warned) {
-      cursor.warned = true;
-      LOG.log(
-          Level.WARNING, "{1}; retrying the read from {0}", cursor.partition, failure.getMessage());
+    if (!retry) {
+      stop(cursor, failure);
+      return;
+    }
+    if (failure.kind() == Kind.CONNECTION) {
+      cursor.backoff.warn("the read from " + cursor.partition, failure);
     }
     cluster.warnOfStorageError(cursor.partition, failure);
     loop.after(
         cluster.metadata().recover(cursor.partition, failure, cursor.backoff),
         () -> connect(cursor));
+  }
+
+  private void stop(Cursor cursor, MqException failure) {
+    if (!failure.temporary() || cursor.resume.warn("the read from " + cursor.partition, failure)) {
+      tell(cursor, failure, null);
+    } else {
+      resumeLater(cursor, failure);
+    }
+  }
+
+  private void resumeLater(Cursor cursor, MqException failure) {
+    loop.after(cursor.resume.next(failure), () -> connect(cursor));
   }
 
   private void lookUp(Cursor cursor, MqException failure) {
@@ -303,7 +356,7 @@ final class Fetcher {
                 failure,
                 cursor.partition.number() < topic.size()
                     && (topic.id().equals(cursor.topicId) || cursor.topicId.equals(Topic.NO_ID))),
-        unanswered -> retryOrStop(cursor, unanswered, unanswered.retriable()));
+        unanswered -> retryOrStop(cursor, unanswered, cluster.shouldRetry(unanswered)));
   }
 
   private void reset(Cursor cursor, MqException failure) {
@@ -321,10 +374,13 @@ final class Fetcher {
   }
 
   private void goBack(Cursor cursor, MqException failure, @Nullable Truncation end) {
+    // The new log may have records where the old one had a gap.
+    cursor.position = cursor.given;
+    gapListener.accept(cursor);
     if (end != null && cursor.given.offset() <= end.endOffset()) {
       restart(cursor, null, Place.at(cursor.given.offset()));
     } else {
-      dropReadAhead(cursor);
+      buffer.discard(cursor);
       tell(cursor, failure, end == null ? null : Place.at(end.endOffset()));
     }
   }
@@ -333,6 +389,9 @@ final class Fetcher {
   private void tell(Cursor cursor, MqException failure, @Nullable Place next) {
     if (!cursor.obsolete) {
       cursor.notice = new PartitionException(cursor.partition, failure, next == null);
+      if (next == null && !failure.temporary() && failure.kind() != Kind.CLOSED) {
+        LOG.log(Level.WARNING, cursor.notice.getMessage());
+      }
       cursor.afterNotice = Objects.requireNonNullElse(next, Place.UNKNOWN);
       transport.stop(cursor);
       ready.add(cursor);

@@ -15,8 +15,10 @@ import io.pulsemq.protocol.GroupKind;
 import java.time.Duration;
 import java.util.Iterator;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.Spliterator;
+import java.util.stream.Collectors;
 
 /**
  * A consumer in a consumer group. Each partition is read by one consumer, in order, with
@@ -43,6 +45,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
       Duration pollInterval,
       Duration commitInterval,
       boolean autoMark,
+      boolean retryFirstJoin,
       RebalanceListener listener) {}
 
   private GroupConsumer(Cluster cluster, Settings settings, ReadBuilder.ReadSettings reading) {
@@ -50,6 +53,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     this.settings = settings;
     fetcher = new Fetcher(cluster, reading);
     offsets = new GroupOffsets(cluster, group(), fetcher);
+    fetcher.onGap(offsets::noteGap);
     handout = new Handout(fetcher, offsets, settings.autoMark, settings.pollInterval);
     member = new StreamMember(cluster, settings, this, fetcher, offsets, handout);
     cluster.register(this, deadline -> member.close(deadline, false));
@@ -71,10 +75,12 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    * expires. After a batch has outlasted the poll interval, polls return fewer messages.
    *
    * @throws PartitionException if one partition failed; the others are still being read
-   * @throws MqException if the consumer left the group permanently; every later poll also throws
+   * @throws MqException if the group rejected the consumer; unless the error is {@linkplain
+   *     MqException#temporary temporary}, the consumer has left and every later poll also throws
    */
   public List<ConsumerRecord> poll(int max, Duration timeout) {
     if (handout.absentFor(settings.pollInterval)) {
+      handout.setLoopEnded(false);
       handout.touch();
       member.wake();
     }
@@ -84,6 +90,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     } catch (PartitionException e) {
       if (!e.stopped()) {
         member.commitSkipped(e.partition());
+      } else if (e.endsMember()) {
+        member.end(e);
       }
       throw e;
     }
@@ -114,10 +122,13 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
 
   /**
    * Calls the handler for each message until the consumer is closed or the handler throws. A
-   * message whose handler throws is redelivered.
+   * message whose handler throws is redelivered. If a temporary error from the broker ends this
+   * call, the consumer leaves its group until the next call or poll.
    */
   public void handle(Handler<ConsumerRecord> handler) throws Exception {
-    for (ConsumerRecord record : this) {
+    Iterator<ConsumerRecord> records = iterator();
+    while (hasNextOrLeave(records)) {
+      ConsumerRecord record = records.next();
       try {
         cluster.settings().interceptor().onProcess(record, group(), () -> handler.handle(record));
       } catch (Exception | Error e) {
@@ -125,6 +136,18 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
         handout.abandon();
         throw e;
       }
+    }
+  }
+
+  private boolean hasNextOrLeave(Iterator<ConsumerRecord> records) {
+    try {
+      return records.hasNext();
+    } catch (MqException e) {
+      if (e.temporary()) {
+        handout.setLoopEnded(true);
+        member.wake();
+      }
+      throw e;
     }
   }
 
@@ -188,6 +211,18 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   }
 
   /**
+   * Makes later polls return the unprocessed remainder of the last poll again. Unlike a seek, this
+   * keeps the prefetched messages. For each partition, the list must have every message from the
+   * first unprocessed one to the end of that poll, in order.
+   */
+  public void putBack(List<ConsumerRecord> records) {
+    records.stream()
+        .collect(Collectors.groupingBy(ConsumerRecord::partition))
+        .values()
+        .forEach(handout::putBack);
+  }
+
+  /**
    * Stops returning messages from a partition until it is resumed or reassigned. Keep polling while
    * it is paused, or the consumer leaves the group.
    */
@@ -219,6 +254,11 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   /** Returns the number of messages not yet polled, as of the brokers' latest responses. */
   public long lag() {
     return fetcher.lag();
+  }
+
+  /** Returns a temporary error that still stops the consumer or one of its partitions, if any. */
+  public Optional<MqException> temporaryFailure() {
+    return member.temporaryFailure();
   }
 
   /** Closes the consumer, waiting up to 30 seconds. */
@@ -253,6 +293,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     private Duration pollInterval = Duration.ofMinutes(5);
     private Duration commitInterval = Duration.ofSeconds(1);
     private boolean autoMark = true;
+    private boolean retryFirstJoin;
     private RebalanceListener listener = new RebalanceListener() {};
 
     /**
@@ -351,6 +392,15 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
       return this;
     }
 
+    /**
+     * Sets whether the first attempt to join is retried after a {@linkplain MqException#temporary
+     * temporary} error, such as a missing permission. By default, that error ends the consumer.
+     */
+    public Builder retryFirstJoin(boolean retry) {
+      retryFirstJoin = retry;
+      return this;
+    }
+
     /** Creates the consumer, which joins the group in the background. */
     public GroupConsumer build() {
       var membership =
@@ -364,7 +414,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
               rebalanceTimeout);
       return new GroupConsumer(
           cluster,
-          new Settings(membership, start, pollInterval, commitInterval, autoMark, listener),
+          new Settings(
+              membership, start, pollInterval, commitInterval, autoMark, retryFirstJoin, listener),
           readSettings());
     }
   }

@@ -62,6 +62,14 @@ final class GroupOffsets {
     Place processed = Place.UNKNOWN;
     long committed = -1;
 
+    /** The last range of offsets in which the fetcher found no records. */
+    long gapStart;
+
+    Place gapEnd = Place.UNKNOWN;
+
+    /** Whether the position has been moved since the takeover. */
+    boolean moved;
+
     /** The offset at which the application's commit timed out, or -1. */
     long timedOut = -1;
 
@@ -74,8 +82,14 @@ final class GroupOffsets {
       this.ownership = ownership;
     }
 
+    /** Returns the position after the processed records, and after a gap that follows them. */
+    Place toCommit() {
+      boolean reached = processed.offset() >= gapStart || given.offset() < 0 && !moved;
+      return reached && gapEnd.offset() > processed.offset() ? gapEnd : processed;
+    }
+
     boolean needsCommit() {
-      return !lost && !acks.blocked() && processed.offset() > committed;
+      return !lost && !acks.blocked() && toCommit().offset() > committed;
     }
 
     private boolean isIdle() {
@@ -132,6 +146,18 @@ final class GroupOffsets {
   /** Makes commits look at a partition until it is idle again. The caller holds the monitor. */
   void activate(Progress progress) {
     active.add(progress);
+  }
+
+  /** Records the gap that a cursor has passed, if any. The caller holds the monitor. */
+  void noteGap(Cursor cursor) {
+    Progress progress = owned.get(cursor.partition);
+    progress.gapStart = cursor.given.offset();
+    progress.gapEnd = cursor.position.equals(cursor.given) ? Place.UNKNOWN : cursor.position;
+    activate(progress);
+  }
+
+  boolean shouldRetry(MqException failure) {
+    return cluster.shouldRetry(failure);
   }
 
   /** Returns the partitions that have uncommitted work. The caller holds the monitor. */
@@ -216,7 +242,7 @@ final class GroupOffsets {
       due =
           active().stream()
               .filter(Progress::needsCommit)
-              .collect(Collectors.toMap(each -> each, each -> each.processed.offset()));
+              .collect(Collectors.toMap(each -> each, each -> each.toCommit().offset()));
       offline = offlineAmongHealthy();
     }
     // Even a single attempt would take seconds if it had to connect.
@@ -271,6 +297,7 @@ final class GroupOffsets {
         deadline,
         () -> commitOnce(selected, failed),
         failure -> CompletableFuture.allOf(pauses.values().toArray(CompletableFuture<?>[]::new)));
+    backoffs.values().forEach(Backoff::reset);
   }
 
   /** Tries once to commit the selected partitions, with one request for each leader. */
@@ -313,8 +340,8 @@ final class GroupOffsets {
                         each.ownership.topicId(),
                         each.ownership.partition().number(),
                         each.ownership.epoch(),
-                        each.processed.offset(),
-                        each.processed.epoch(),
+                        each.toCommit().offset(),
+                        each.toCommit().epoch(),
                         ""))
             .toList();
     var call =
@@ -337,6 +364,7 @@ final class GroupOffsets {
                   if (failure == null) {
                     progress.committed = Math.max(progress.committed, items.get(i).offset());
                     progress.timedOut = -1;
+                    progress.backoff.reset();
                     continue;
                   }
                   progress.lost |= failure.code() == Code.STALE_EPOCH;

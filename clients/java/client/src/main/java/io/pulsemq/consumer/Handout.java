@@ -4,6 +4,7 @@ import io.pulsemq.MqException;
 import io.pulsemq.Partition;
 import io.pulsemq.Position;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.PollErrors;
 import io.pulsemq.protocol.Code;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -18,16 +19,20 @@ final class Handout {
   private final GroupOffsets offsets;
   private final boolean autoMark;
   private final PollLimit limit;
+  private final PollErrors errors = new PollErrors();
 
   /** The partitions of the last poll's records, until the next poll. */
   private final Set<GroupOffsets.Progress> atHand = new LinkedHashSet<>();
 
   private @Nullable ConsumerRecord last;
   private @Nullable Thread holder;
-  private @Nullable MqException end;
+  private Deadline sessionEnd = Deadline.never();
   private long activeNanos = System.nanoTime();
   private boolean polling;
   private int withheld;
+
+  /** Whether an error has ended the handler loop, and nothing has polled since. */
+  private boolean loopEnded;
 
   /** Whether a partition may have to go back because its transaction did not commit. */
   private boolean rewinding;
@@ -56,10 +61,8 @@ final class Handout {
         deadline.await(
             fetcher,
             () -> {
-              if (end != null) {
-                throw end;
-              }
-              return rewindAll() && withheld == 0 && take(records, count);
+              errors.throwNext();
+              return rewindAll() && withheld == 0 && !sessionEnd.passed() && take(records, count);
             });
       } finally {
         polling = false;
@@ -178,7 +181,7 @@ final class Handout {
         failure -> {
           if (failure.code() == Code.STALE_EPOCH) {
             lose(progress);
-          } else if (!failure.retriable()) {
+          } else if (!offsets.shouldRetry(failure)) {
             acks.askFailure = failure;
           }
           fetcher.loop.after(offsets.recover(progress, failure), () -> acks.askingBroker = false);
@@ -269,8 +272,32 @@ final class Handout {
     }
   }
 
-  /** Records from the new position on come again, so they must not count as processed. */
+  /** Puts back the last records that one partition returned, or else seeks to the first one. */
+  void putBack(List<ConsumerRecord> records) {
+    synchronized (fetcher) {
+      ConsumerRecord first = records.get(0);
+      Position position = Position.offset(first.offset());
+      GroupOffsets.Progress progress = offsets.owned().get(first.partition());
+      if (progress != null && !progress.acks.blocked() && fetcher.putBack(records)) {
+        unmark(progress, position);
+      } else {
+        seek(first.partition(), position);
+      }
+    }
+  }
+
   private void move(GroupOffsets.Progress progress, Position position) {
+    unmark(progress, position);
+    Partition partition = progress.ownership.partition();
+    if (fetcher.partitions().contains(partition)) {
+      fetcher.seek(partition, position);
+    }
+  }
+
+  /** Records from the new position on come again, so they must not count as processed. */
+  private void unmark(GroupOffsets.Progress progress, Position position) {
+    progress.moved = true;
+    progress.gapEnd = Place.UNKNOWN;
     Partition partition = progress.ownership.partition();
     if (last != null && last.partition().equals(partition)) {
       last = null;
@@ -281,9 +308,6 @@ final class Handout {
     }
     if (to.offset() < progress.processed.offset()) {
       progress.processed = to;
-    }
-    if (fetcher.partitions().contains(partition)) {
-      fetcher.seek(partition, position);
     }
   }
 
@@ -311,16 +335,35 @@ final class Handout {
     }
   }
 
+  void setLoopEnded(boolean ended) {
+    synchronized (fetcher) {
+      loopEnded = ended;
+    }
+  }
+
+  boolean hasLoopEnded() {
+    synchronized (fetcher) {
+      return loopEnded;
+    }
+  }
+
+  void renewSession(Deadline end) {
+    synchronized (fetcher) {
+      sessionEnd = end;
+      fetcher.notifyAll();
+    }
+  }
+
   boolean absentFor(Duration interval) {
     synchronized (fetcher) {
-      return !polling && System.nanoTime() - activeNanos > interval.toNanos();
+      return !polling && (loopEnded || System.nanoTime() - activeNanos > interval.toNanos());
     }
   }
 
   /** An open transaction counts as work, except when the consumer is closing. */
   boolean isWorkingOn(Set<Partition> partitions) {
     return atHand.stream().anyMatch(each -> partitions.contains(each.ownership.partition()))
-        || end == null
+        || !errors.hasEnded()
             && offsets.where(each -> each.acks.open != null).stream()
                 .anyMatch(partitions::contains);
   }
@@ -328,8 +371,9 @@ final class Handout {
   /** Returns whether a partition of the last poll's records is no longer being read. */
   boolean holdsRevoked() {
     synchronized (fetcher) {
-      return atHand.stream()
-          .anyMatch(each -> !fetcher.partitions().contains(each.ownership.partition()));
+      return !atHand.isEmpty() && sessionEnd.passed()
+          || atHand.stream()
+              .anyMatch(each -> !fetcher.partitions().contains(each.ownership.partition()));
     }
   }
 
@@ -352,10 +396,18 @@ final class Handout {
     }
   }
 
+  /** One poll throws this. */
+  void report(MqException error) {
+    synchronized (fetcher) {
+      errors.add(error);
+      fetcher.notifyAll();
+    }
+  }
+
   /** Every poll throws this from now on. */
   void end(MqException reason) {
     synchronized (fetcher) {
-      end = reason;
+      errors.end(reason);
       fetcher.notifyAll();
     }
   }

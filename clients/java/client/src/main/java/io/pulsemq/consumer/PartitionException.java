@@ -3,7 +3,7 @@ package io.pulsemq.consumer;
 import io.pulsemq.MqException;
 import io.pulsemq.Partition;
 
-/** An error in one partition. The consumer is still usable, so keep polling. */
+/** An error in one partition. Keep polling: if it ends the consumer, the next poll says so. */
 public final class PartitionException extends MqException {
   private static final long serialVersionUID = 1;
 
@@ -12,9 +12,25 @@ public final class PartitionException extends MqException {
 
   /** Creates the exception. Only the consumers need to call this. */
   public PartitionException(Partition partition, MqException failure, boolean stopped) {
-    super((stopped ? "stopped reading " : "continuing to read ") + partition, failure);
+    super(describe(failure, stopped) + partition, failure);
     this.partition = partition;
     this.stopped = stopped;
+  }
+
+  private static String describe(MqException failure, boolean stopped) {
+    if (!stopped) {
+      return "continuing to read ";
+    }
+    return failure.temporary() ? "temporarily stopped reading " : "stopped reading ";
+  }
+
+  /** Returns whether the error is permanent, and neither a seek nor a new assignment can help. */
+  boolean endsMember() {
+    return switch (code()) {
+      case OFFSET_OUT_OF_RANGE, LOG_TRUNCATED, CORRUPT_RECORD, CORRUPT_BATCH -> false;
+      case UNKNOWN_TOPIC, INVALID_PARTITION -> false;
+      default -> stopped && !temporary();
+    };
   }
 
   /** Returns the affected partition. */
@@ -23,8 +39,9 @@ public final class PartitionException extends MqException {
   }
 
   /**
-   * Returns true if the partition is stopped until the next seek, or false if reading continues at
-   * another offset.
+   * Returns true if the partition is stopped, or false if reading continues at another offset. A
+   * stopped partition resumes by itself if the error is {@link #temporary}, or if its group assigns
+   * it again, as after its topic is recreated. Otherwise, it waits for a seek.
    */
   public boolean stopped() {
     return stopped;

@@ -18,6 +18,9 @@ final class PullTransport implements Transport, PushTransport.Gate {
   private static final int WAIT_MILLIS = 500;
   private static final int WAIT_MILLIS_IN_TURNS = 50;
 
+  /** A topic's default batch limit. It is assumed until a partition has returned a batch. */
+  private static final int UNKNOWN_BATCH_BYTES = 1 << 20;
+
   private final Fetcher fetcher;
   private final PushTransport caughtUp;
 
@@ -50,7 +53,7 @@ final class PullTransport implements Transport, PushTransport.Gate {
 
   @Override
   public void consumed(Cursor cursor) {
-    Connection leader = full.remove(cursor);
+    Connection leader = isFull(cursor) ? null : full.remove(cursor);
     if (leader != null) {
       idle.put(cursor, leader);
     }
@@ -58,32 +61,59 @@ final class PullTransport implements Transport, PushTransport.Gate {
   }
 
   @Override
-  public boolean accepts(Cursor cursor, int bytes) {
+  public boolean keepsUp(Cursor cursor, int bytes) {
     // Pushes must not take the room that a partition with a backlog is waiting for.
-    long reserved = askedBytes + (idle.isEmpty() ? 0 : fetchSize());
+    long reserved = askedBytes + (idle.isEmpty() ? 0 : reserve(idle.keySet().iterator().next()));
     return cursor.bytes < fetcher.settings.fetchBytes()
         && (reserved + bytes <= fetcher.room() || fetcher.isEmpty());
   }
 
   @Override
   public void fellBehind(Cursor cursor, Connection leader) {
-    (cursor.bytes > 0 ? full : idle).put(cursor, leader);
-    refill();
+    start(cursor, leader);
   }
 
   @Override
   public void refill() {
-    long size = fetchSize();
-    var turns = idle.entrySet().iterator();
-    while (turns.hasNext() && fetches < FETCHES_MAX && askedBytes + size <= fetcher.room()) {
+    caughtUp.refill();
+    for (var turns = idle.entrySet().iterator(); turns.hasNext(); turns.remove()) {
       var turn = turns.next();
-      if (turn.getKey().bytes <= 2 * size) {
-        fetch(turn.getKey(), turn.getValue(), size);
+      Cursor cursor = turn.getKey();
+      if (cursor.paused) {
+        cursor.parked = true;
+      } else if (isFull(cursor)) {
+        full.put(cursor, turn.getValue());
+      } else if (fetches < FETCHES_MAX && fits(reserve(cursor))) {
+        fetch(cursor, turn.getValue());
       } else {
-        full.put(turn.getKey(), turn.getValue());
+        return;
       }
-      turns.remove();
     }
+  }
+
+  @Override
+  public boolean lacksRoom() {
+    refill();
+    return fetches == 0 && !idle.isEmpty() || caughtUp.lacksRoom();
+  }
+
+  private boolean isFull(Cursor cursor) {
+    return cursor.bytes >= Math.min(fetcher.settings.fetchBytes(), 2 * fetchSize());
+  }
+
+  /** Small batches take about twice their size in memory, so requests get half of the buffer. */
+  private boolean fits(long reserve) {
+    return askedBytes + reserve <= Math.min(fetcher.room(), halfBuffer());
+  }
+
+  private long halfBuffer() {
+    return Math.max(1, fetcher.settings.bufferBytes() / 2);
+  }
+
+  /** A response has at least one batch, however few bytes were requested. */
+  private long reserve(Cursor cursor) {
+    long batch = cursor.batchBytes == 0 ? UNKNOWN_BATCH_BYTES : cursor.batchBytes;
+    return Math.min(halfBuffer(), Math.max(fetchSize(), batch));
   }
 
   /** Fetches reserve at most half of the buffer, so idle partitions cannot take it all. */
@@ -93,9 +123,12 @@ final class PullTransport implements Transport, PushTransport.Gate {
         1, Math.min(fetcher.settings.fetchBytes(), fetcher.settings.bufferBytes() / 2 / sharers));
   }
 
-  private void fetch(Cursor cursor, Connection leader, long size) {
+  private void fetch(Cursor cursor, Connection leader) {
+    long reserve = reserve(cursor);
+    long size = Math.min(fetcher.settings.fetchBytes(), Math.max(fetchSize(), cursor.batchBytes));
     boolean subscribes = leader.hello().features().contains("many-subscriptions");
-    int wait = fetcher.partitions().size() > FETCHES_MAX ? WAIT_MILLIS_IN_TURNS : WAIT_MILLIS;
+    long concurrent = Math.min(FETCHES_MAX, halfBuffer() / reserve);
+    int wait = fetcher.partitions().size() > concurrent ? WAIT_MILLIS_IN_TURNS : WAIT_MILLIS;
     var request =
         new FetchRequest(
             cursor.topicId,
@@ -108,16 +141,16 @@ final class PullTransport implements Transport, PushTransport.Gate {
             size,
             0);
     fetches++;
-    askedBytes += size;
+    askedBytes += reserve;
     fetcher.loop.when(
         leader.fetch(request),
         chunks -> {
           fetched(cursor, leader, chunks, subscribes);
-          ended(size);
+          ended(reserve);
         },
         failure -> {
           fetcher.failed(cursor, failure);
-          ended(size);
+          ended(reserve);
         });
   }
 
@@ -134,6 +167,9 @@ final class PullTransport implements Transport, PushTransport.Gate {
       caughtUp.start(cursor, leader);
     } else {
       cursor.backoff.reset();
+      cursor.resume.reset();
+      // The long polls of idle partitions would take turns if each reserved a whole batch.
+      cursor.batchBytes = Math.max(1, cursor.batchBytes);
       idle.put(cursor, leader);
     }
   }

@@ -1,6 +1,7 @@
 package io.pulsemq.consumer;
 
 import io.pulsemq.MqException;
+import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Call;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Connection;
@@ -13,18 +14,21 @@ import io.pulsemq.protocol.SubscribePartition;
 import io.pulsemq.protocol.SubscribeRequest;
 import io.pulsemq.protocol.SubscribeResponse;
 import io.pulsemq.protocol.TopicPartition;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads with one subscription for each leader. Without a gate, a subscription's credit is its share
- * of the free buffer. With a gate, the credit limits only the bytes in transit.
+ * Reads with one subscription for each leader, whose credit follows the free buffer. A partition
+ * that is paused or falls behind leaves its subscription. It keeps the pushes that were already in
+ * transit, so that they are not downloaded twice.
  */
 final class PushTransport implements Transport {
   /** Keeps a SUBSCRIBE request under 64 KiB. */
@@ -35,11 +39,11 @@ final class PushTransport implements Transport {
   private final Map<Connection, Subscription> subscriptions = new HashMap<>();
   private int cookies;
 
-  /** Decides which pushes are buffered. */
+  /** Decides which partitions stay subscribed. */
   interface Gate {
-    boolean accepts(Cursor cursor, int bytes);
+    boolean keepsUp(Cursor cursor, int bytes);
 
-    /** Takes over a partition that has left its subscription because a push was not accepted. */
+    /** Takes over a partition that has left its subscription. */
     void fellBehind(Cursor cursor, Connection leader);
   }
 
@@ -64,6 +68,25 @@ final class PushTransport implements Transport {
   }
 
   @Override
+  public boolean lacksRoom() {
+    return creditLimit() <= 0
+        && subscriptions.values().stream()
+            .filter(each -> each.credit <= 0)
+            .flatMap(each -> each.cookieOf.keySet().stream())
+            .anyMatch(cursor -> !cursor.paused);
+  }
+
+  /**
+   * Returns half of the room, because small pushes take several times their size in memory. Fetches
+   * can fill the buffer, so the partitions that have caught up may exceed it by a quarter.
+   */
+  private long creditLimit() {
+    long buffer = fetcher.settings.bufferBytes();
+    long half = Math.floorDiv(fetcher.room() - 1, 2) + 1;
+    return gate == null ? half : Math.min(half + buffer / 8, Math.max(1, buffer / 2));
+  }
+
+  @Override
   public void close() {
     subscriptions.values().forEach(Subscription::close);
     subscriptions.clear();
@@ -81,6 +104,9 @@ final class PushTransport implements Transport {
     private final Connection connection;
     private final Map<Long, Cursor> byCookie = new HashMap<>();
     private final Map<Cursor, Long> cookieOf = new HashMap<>();
+
+    /** The partitions that accept pushes only until the broker has confirmed their removal. */
+    private final Map<TopicPartition, Cursor> leaving = new HashMap<>();
 
     /** The unsent changes: each partition's new cursor, or null to remove the partition. */
     private final Map<TopicPartition, @Nullable Cursor> changes = new LinkedHashMap<>();
@@ -108,6 +134,7 @@ final class PushTransport implements Transport {
 
     void remove(Cursor cursor) {
       if (byCookie.remove(cookieOf.remove(cursor)) != null) {
+        leaving.remove(name(cursor));
         change(name(cursor), null);
       }
     }
@@ -127,10 +154,13 @@ final class PushTransport implements Transport {
       }
       List<TopicPartition> removed = changes.keySet().stream().limit(CHANGES_MAX).toList();
       Map<TopicPartition, SubscribePartition> added = new LinkedHashMap<>();
+      List<Long> left = new ArrayList<>();
       for (TopicPartition partition : removed) {
         Cursor cursor = changes.remove(partition);
         if (cursor != null) {
           added.put(partition, addition(cursor));
+        } else if (leaving.containsKey(partition)) {
+          left.add(cookieOf.get(leaving.get(partition)));
         }
       }
       List<SubscribePartition> additions = List.copyOf(added.values());
@@ -138,7 +168,10 @@ final class PushTransport implements Transport {
           id == 0
               ? open(additions)
               : connection.call(call(new SubscribeRequest(id, additions, removed, 0, false))),
-          response -> changed(added, response),
+          response -> {
+            left.stream().map(this::forget).filter(Objects::nonNull).forEach(this::handOver);
+            changed(added, response);
+          },
           id == 0 ? this::ended : failure -> rejected(additions, failure));
     }
 
@@ -179,8 +212,19 @@ final class PushTransport implements Transport {
         if (gate != null && cursor != null) {
           cursor.backoff.reset(); // Both its fetch and its SUBSCRIBE have succeeded.
         }
+        if (cursor != null && (cursor.resume.cause() != null || cursor.backoff.cause() != null)) {
+          fetcher.loop.after(Backoff.PUSH_ERROR_WINDOW, () -> confirmResumed(each.cookie()));
+        }
       }
       sendChanges();
+    }
+
+    private void confirmResumed(long cookie) {
+      Cursor cursor = byCookie.get(cookie);
+      if (cursor != null) {
+        cursor.backoff.reset();
+        cursor.resume.reset();
+      }
     }
 
     /** Replaces the subscription, because it still has the partitions that were to be removed. */
@@ -202,8 +246,7 @@ final class PushTransport implements Transport {
     }
 
     private long creditOwed() {
-      long total = gate == null ? fetcher.room() : Math.max(1, fetcher.settings.bufferBytes() / 2);
-      return Math.floorDiv(total - 1, Math.max(1, subscriptions.size())) + 1 - credit;
+      return Math.floorDiv(creditLimit() - 1, Math.max(1, subscriptions.size())) + 1 - credit;
     }
 
     private void delivered(DeliverPush push) {
@@ -218,20 +261,46 @@ final class PushTransport implements Transport {
     }
 
     private void receive(Cursor cursor, DeliverPush push) {
-      if (gate != null && !gate.accepts(cursor, push.batches().remaining())) {
+      if (gate != null && fetcher.room() < -fetcher.settings.bufferBytes() / 2) {
+        // This credit was granted before fetches filled the buffer.
         cursor.highWatermark = push.highWatermark();
         remove(cursor);
-        gate.fellBehind(cursor, connection);
-      } else if (!fetcher.received(cursor, push.batches(), push.highWatermark())) {
+        handOver(cursor);
+        return;
+      }
+      boolean stays =
+          !cursor.paused && (gate == null || gate.keepsUp(cursor, push.batches().remaining()));
+      if (!fetcher.received(cursor, push.batches(), push.highWatermark())) {
         remove(cursor);
+      } else if (!stays && leaving.put(name(cursor), cursor) == null) {
+        change(name(cursor), null);
       }
     }
 
-    private void fail(long cookie, MqException failure) {
+    /** Continues with a partition that has left the subscription. */
+    private void handOver(Cursor cursor) {
+      if (cursor.paused) {
+        cursor.parked = true;
+      } else if (gate != null) {
+        gate.fellBehind(cursor, connection);
+      } else {
+        add(cursor);
+      }
+    }
+
+    private @Nullable Cursor forget(long cookie) {
       Cursor cursor = byCookie.remove(cookie);
       if (cursor != null) {
         cookieOf.remove(cursor);
+        leaving.remove(name(cursor));
         changes.remove(name(cursor), cursor);
+      }
+      return cursor;
+    }
+
+    private void fail(long cookie, MqException failure) {
+      Cursor cursor = forget(cookie);
+      if (cursor != null) {
         if (gate != null && failure.code() == Code.TOO_MANY_SUBSCRIPTIONS) {
           fetcher.retryOrStop(cursor, failure, true);
         } else {

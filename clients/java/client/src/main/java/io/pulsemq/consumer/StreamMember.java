@@ -11,6 +11,7 @@ import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.GroupStart;
 import io.pulsemq.internal.Loop;
+import io.pulsemq.internal.MemberEndedException;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.Membership.Assignment;
 import io.pulsemq.internal.Membership.Ownership;
@@ -22,8 +23,10 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
@@ -51,19 +54,22 @@ final class StreamMember implements Membership.Listener {
   private final Thread thread;
   private final Semaphore wakeups = new Semaphore(0);
 
-  // Of the member's thread alone.
-  private final Map<Ownership, TakeOver> takeOvers = new HashMap<>();
+  // Only the member's thread changes these.
+  private final Map<Ownership, TakeOver> takeOvers = new ConcurrentHashMap<>();
   private CompletableFuture<Void> committing = completedFuture(null);
-  private @Nullable Membership membership;
+  private volatile @Nullable Membership membership;
 
   private @Nullable Assignment assignment;
   private @Nullable Deadline closeBy;
   private @Nullable MqException closeFailure;
   private boolean ended;
+  private volatile boolean hasJoined;
+  private volatile boolean hasFailed;
 
   /** The attempts to take over one partition. */
   private static final class TakeOver {
     final Backoff backoff = Backoff.reconnect();
+    final Backoff resume = Backoff.resume();
     CompletableFuture<Void> pause = completedFuture(null);
     @Nullable CompletableFuture<Cursor> attempt;
   }
@@ -128,7 +134,44 @@ final class StreamMember implements Membership.Listener {
   @Override
   public void failed(MqException failure) {
     removed();
-    handout.end(failure);
+    end(failure);
+  }
+
+  @Override
+  public void renewed(Deadline sessionEnd) {
+    hasJoined = true;
+    handout.renewSession(sessionEnd);
+  }
+
+  @Override
+  public void interrupted(MqException failure) {
+    handout.report(failure);
+  }
+
+  /** Commits and leaves the group in the background, after a permanent error. */
+  void end(MqException failure) {
+    synchronized (fetcher) {
+      if (closeBy == null) {
+        var reason = new MemberEndedException(group(), failure);
+        LOG.log(Level.WARNING, reason.getMessage());
+        handout.end(reason);
+        hasFailed = true;
+        closeBy = Deadline.after(cluster.settings().connectTimeout());
+      }
+    }
+    wake();
+  }
+
+  Optional<MqException> temporaryFailure() {
+    return Optional.ofNullable(membership)
+        .map(Membership::temporaryFailure)
+        .or(fetcher::temporaryFailure)
+        .or(
+            () ->
+                takeOvers.values().stream()
+                    .map(each -> each.resume.cause())
+                    .filter(Objects::nonNull)
+                    .findFirst());
   }
 
   private void run() {
@@ -149,10 +192,10 @@ final class StreamMember implements Membership.Listener {
       dropLost();
       closeFailure = revoke(offsets.where(progress -> true), closeBy());
     } catch (InterruptedException | RuntimeException | Error e) {
-      handout.end(Loop.unwrap(e));
+      end(Loop.unwrap(e));
     } finally {
       if (membership != null) {
-        membership.leave(true, Objects.requireNonNullElse(closeBy(), Deadline.never()));
+        membership.leave(!hasFailed, Objects.requireNonNullElse(closeBy(), Deadline.never()));
       }
       synchronized (fetcher) {
         ended = true;
@@ -171,13 +214,14 @@ final class StreamMember implements Membership.Listener {
   private void followApplication() {
     boolean absent = handout.absentFor(settings.pollInterval());
     if (membership == null && !absent) {
-      membership = new Membership(cluster, settings.membership(), this);
+      boolean persistent = hasJoined || settings.retryFirstJoin();
+      membership = new Membership(cluster, settings.membership(), this, persistent);
     } else if (membership != null && absent) {
       LOG.log(
           Level.WARNING,
-          "no poll for {1}; leaving group {0} until the next poll",
+          "{1}; leaving group {0} until the next poll",
           group(),
-          settings.pollInterval());
+          handout.hasLoopEnded() ? "handle failed" : "no poll for " + settings.pollInterval());
       commit(partition -> true, Deadline.after(Membership.GRACE));
       // The partitions go first, so that the application cannot commit them after the leave.
       removed();
@@ -258,20 +302,13 @@ final class StreamMember implements Membership.Listener {
       }
       try {
         taken.put(each, patience.await(takeOver.attempt));
+        takeOver.backoff.reset();
+        takeOver.resume.reset();
       } catch (MqException e) {
         if (e.kind() == Kind.TIMEOUT) {
           pause = Duration.ZERO;
-        } else if (e.retriable()
-            || e.code() == Code.UNKNOWN_TOPIC
-            || e.code() == Code.INVALID_PARTITION) {
-          takeOver.attempt = null;
-          takeOver.pause = cluster.metadata().recover(each.partition(), e, takeOver.backoff);
-          takeOver.pause.thenRun(this::wake);
-        } else if (e.code() != Code.STALE_EPOCH) {
-          var stopped =
-              new Cursor(each.partition(), each.topicId(), settings.start(), Place.UNKNOWN);
-          stopped.notice = new PartitionException(each.partition(), e, true);
-          taken.put(each, stopped);
+        } else {
+          takeOverFailed(each.partition(), takeOver, e);
         }
       }
     }
@@ -284,6 +321,27 @@ final class StreamMember implements Membership.Listener {
       }
     }
     return pause;
+  }
+
+  private void takeOverFailed(Partition partition, TakeOver takeOver, MqException failure) {
+    takeOver.attempt = null;
+    takeOver.pause = new CompletableFuture<>();
+    if (cluster.shouldRetry(failure)
+        || failure.code() == Code.UNKNOWN_TOPIC
+        || failure.code() == Code.INVALID_PARTITION) {
+      takeOver.pause = cluster.metadata().recover(partition, failure, takeOver.backoff);
+    } else if (failure.temporary() || failure.code() == Code.STALE_EPOCH) {
+      // After STALE_EPOCH, the next assignment normally removes the partition before the retry.
+      if (failure.temporary() && takeOver.resume.warn("the read from " + partition, failure)) {
+        handout.report(new PartitionException(partition, failure, true));
+      }
+      long millis = takeOver.resume.next(failure).toMillis();
+      takeOver.pause.completeOnTimeout(null, millis, TimeUnit.MILLISECONDS);
+    } else {
+      handout.report(new PartitionException(partition, failure, true));
+      end(failure);
+    }
+    takeOver.pause.thenRun(this::wake);
   }
 
   private Set<Partition> begin(Assignment target, Map<Ownership, Cursor> taken) {

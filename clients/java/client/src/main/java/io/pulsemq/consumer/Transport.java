@@ -17,5 +17,8 @@ interface Transport {
     refill();
   }
 
+  /** Returns whether a partition that is not paused is waiting for room in the buffer. */
+  boolean lacksRoom();
+
   void close();
 }

@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
+import io.pulsemq.Credentials;
 import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.Partition;
@@ -96,6 +97,29 @@ public final class Cluster {
   /** Makes a lane notice a dead connection soon enough to retry within this time. */
   public void fitKeepalive(Lane lane, Duration limit) {
     pool.fitKeepalive(lane, limit);
+  }
+
+  /** Returns whether a broker has ever accepted this client's credentials. */
+  boolean hasConnected() {
+    return pool.hasConnected();
+  }
+
+  /**
+   * Returns whether consumers treat an error as a lost connection. That includes a token or
+   * certificate that has stopped working, because each attempt loads it again.
+   */
+  public boolean isConnectionLoss(MqException failure) {
+    boolean reloaded =
+        settings.credentials() instanceof Credentials.Token
+            || settings.credentials() == null && settings.tls() != null;
+    boolean rejected =
+        failure.kind() == Kind.SECURITY || failure.code() == Code.UNAUTHENTICATED && reloaded;
+    return failure.kind() == Kind.CONNECTION || rejected && hasConnected();
+  }
+
+  /** Returns whether consumers retry after an error without reporting it to the application. */
+  public boolean shouldRetry(MqException failure) {
+    return failure.retriable() || isConnectionLoss(failure);
   }
 
   /** Logs a read's storage error, about once a minute at most. It may need an operator. */
@@ -256,7 +280,9 @@ public final class Cluster {
   public <T> T retry(
       Supplier<Partition> partition, Deadline deadline, Supplier<CompletableFuture<T>> attempt) {
     Backoff backoff = Backoff.retry();
-    return retry(deadline, attempt, e -> metadata.recover(partition.get(), e, backoff));
+    T result = retry(deadline, attempt, e -> metadata.recover(partition.get(), e, backoff));
+    backoff.reset();
+    return result;
   }
 
   /** Retries a request, and waits for {@code pause} after each failure. */

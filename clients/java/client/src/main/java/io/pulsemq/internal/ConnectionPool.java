@@ -156,6 +156,9 @@ final class ConnectionPool {
       slot.backoff.reset();
       return connection;
     } catch (MqException e) {
+      if (e.temporary() && !e.retriable() && hasConnected()) {
+        slot.backoff.warn("connections to " + (node == ANY ? "the cluster" : "node " + node), e);
+      }
       slot.notBefore = Deadline.after(slot.backoff.next(e));
       throw e;
     } finally {
@@ -181,6 +184,10 @@ final class ConnectionPool {
       throw new MqException(Kind.CONNECTION, "the address of node " + node + " is unknown");
     }
     throw node == ANY ? failure : DialErrors.ofNode(node, failure, reachedBefore(node));
+  }
+
+  synchronized boolean hasConnected() {
+    return !answeredAt.isEmpty();
   }
 
   private synchronized boolean reachedBefore(long node) {

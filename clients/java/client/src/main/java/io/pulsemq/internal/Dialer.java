@@ -29,7 +29,7 @@ final class Dialer {
     Deadline deadline = Deadline.after(settings.connectTimeout());
     Socket tcp = null;
     try {
-      SSLContext tls = settings.tls() == null ? null : settings.tls().get();
+      SSLContext tls = loadTls(settings);
       tcp = connect(address, deadline);
       Socket stream = tls == null ? tcp : secure(tcp, address, tls, deadline);
       return greet(
@@ -46,6 +46,16 @@ final class Dialer {
             e);
       }
       throw DialErrors.at(address, e);
+    }
+  }
+
+  private static @Nullable SSLContext loadTls(ClientSettings settings) {
+    try {
+      return settings.tls() == null ? null : settings.tls().get();
+    } catch (MqException e) {
+      throw e;
+    } catch (RuntimeException e) {
+      throw new MqException(Kind.SECURITY, "the SSLContext supplier failed", e);
     }
   }
 

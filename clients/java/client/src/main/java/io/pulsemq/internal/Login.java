@@ -12,17 +12,25 @@ import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.MetadataRequest;
 import io.pulsemq.protocol.MetadataResponse;
 import io.pulsemq.protocol.TopicSelection;
-import java.lang.System.Logger;
-import java.lang.System.Logger.Level;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Objects;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 
 /** Logs a connection in: docs/protocol/auth.md. */
 final class Login {
-  private static final Logger LOG = System.getLogger(Login.class.getName());
+  /** Bounds the threads that hung token providers can hold. Further attempts fail and retry. */
+  private static final int CALLS_MAX = 1024;
+
+  private static final Executor PROVIDERS =
+      new ThreadPoolExecutor(
+          0, CALLS_MAX, 0, TimeUnit.SECONDS, new SynchronousQueue<>(), Loop.threads("token"));
 
   private Login() {}
 
@@ -33,9 +41,9 @@ final class Login {
     if (settings.credentials() instanceof Credentials.User user) {
       scram(connection, user, deadline);
     } else if (settings.credentials() instanceof Credentials.Token token) {
-      long lifetime = step(connection, "BEARER", obtain(token), deadline).lifetimeMs();
+      long lifetime = step(connection, "BEARER", obtain(token, deadline), deadline).lifetimeMs();
       if (lifetime > 0) {
-        renewAfter(Math.max(1000, lifetime / 5 * 4), connection, settings);
+        renewAfter(Math.max(1000, lifetime / 5 * 4), connection, settings, Backoff.retry());
       }
     } else {
       // A certificate may have been the login. If not, connecting is what should fail.
@@ -59,23 +67,38 @@ final class Login {
     }
   }
 
-  private static String obtain(Credentials.Token token) {
+  /** A late call is not interrupted, because the provider may cache its token for the next one. */
+  private static String obtain(Credentials.Token token, Deadline deadline) {
+    try {
+      return deadline.await(CompletableFuture.supplyAsync(() -> callProvider(token), PROVIDERS));
+    } catch (RejectedExecutionException e) {
+      throw new MqException(Kind.CONNECTION, "too many calls of the token provider are hanging");
+    } catch (MqException e) {
+      throw e.kind() == Kind.TIMEOUT
+          ? new MqException(Kind.CONNECTION, "the token provider did not return in time")
+          : e;
+    }
+  }
+
+  private static String callProvider(Credentials.Token token) {
     try {
       return Objects.requireNonNull(token.provider().get(), "the provider returned null");
-    } catch (RuntimeException e) {
+    } catch (Exception e) { // Kotlin code can throw checked exceptions here.
       throw new MqException(Kind.CONNECTION, "the token provider failed", e);
     }
   }
 
-  private static void renewAfter(long millis, Connection connection, ClientSettings settings) {
+  private static void renewAfter(
+      long millis, Connection connection, ClientSettings settings, Backoff warnings) {
     Runnable renew =
         () -> {
           try {
             perform(connection, settings, Deadline.after(settings.requestTimeout()));
+            warnings.reset();
           } catch (MqException e) {
             // Retries end with the connection, which the broker closes when the token expires.
-            LOG.log(Level.WARNING, "{0}; cannot renew the token", e.getMessage());
-            renewAfter(Math.max(1000, millis / 16), connection, settings);
+            warnings.warn("the renewal of the token", e);
+            renewAfter(Math.max(1000, millis / 16), connection, settings, warnings);
           }
         };
     connection

@@ -38,7 +38,12 @@ public final class Membership {
   private final Settings settings;
   private final Listener listener;
   private final Thread thread;
+  private final Backoff backoff = Backoff.reconnect();
   private volatile @Nullable Session session;
+  private volatile @Nullable MqException temporaryFailure;
+
+  /** Whether the member outlasts temporary errors, as it always does once it has joined. */
+  private volatile boolean persistent;
 
   /** What a member joins with. */
   public record Settings(
@@ -75,10 +80,16 @@ public final class Membership {
     /** There is a new assignment. */
     void assigned(Assignment assignment);
 
+    /** The broker keeps the member until this deadline at least. */
+    void renewed(Deadline sessionEnd);
+
+    /** A temporary error has occurred, and the member keeps trying. */
+    void interrupted(MqException failure);
+
     /** The member was removed, and joins anew. */
     void removed();
 
-    /** The membership has ended for good. */
+    /** The member has failed permanently. Its owner must call {@link Membership#leave}. */
     void failed(MqException failure);
   }
 
@@ -95,8 +106,9 @@ public final class Membership {
     }
   }
 
-  /** Begins to join. */
-  public Membership(Cluster cluster, Settings settings, Listener listener) {
+  /** Starts to join. A persistent member also retries its first join after a temporary error. */
+  public Membership(Cluster cluster, Settings settings, Listener listener, boolean persistent) {
+    this.persistent = persistent;
     this.cluster = cluster;
     this.settings = settings;
     this.listener = listener;
@@ -113,14 +125,19 @@ public final class Membership {
         "sessionTimeout", timeout, Duration.ofMillis(500), Duration.ofMinutes(30));
   }
 
+  /** Returns the reported error that the member is still retrying, or null. */
+  public @Nullable MqException temporaryFailure() {
+    return temporaryFailure;
+  }
+
   private void run() {
-    Backoff backoff = Backoff.reconnect();
+    Backoff rejoin = Backoff.reconnect();
     try {
       while (true) {
         Session current = new Session();
         try {
           JoinGroupResponse joined = join(current);
-          backoff.reset();
+          rejoin.reset();
           settings.topics.stream().limit(CHECKED_TOPICS_MAX).forEach(this::warnIfMissing);
           announce(current, joined.assignment());
           beat(current, joined.memberEpoch());
@@ -132,12 +149,14 @@ public final class Membership {
           }
           LOG.log(Level.WARNING, "{1}; rejoining group {0}", settings.group, e.getMessage());
           listener.removed();
-          Deadline.after(backoff.next(e)).sleep();
+          Deadline.after(rejoin.next(e)).sleep();
         }
       }
-    } catch (MqException e) {
-      if (e.kind() != Kind.INTERRUPTED) {
-        listener.failed(new MqException("cannot consume in group '" + settings.group + "'", e));
+    } catch (RuntimeException | Error e) {
+      MqException failure = Loop.unwrap(e);
+      temporaryFailure = null;
+      if (failure.kind() != Kind.INTERRUPTED) {
+        listener.failed(failure);
       }
     }
   }
@@ -171,21 +190,20 @@ public final class Membership {
             settings.topics,
             settings.pattern);
     var call = new Call<>(Command.JOIN_GROUP, request::write, JoinGroupResponse::read);
-    Backoff backoff = Backoff.reconnect();
-    Deadline quietUntil = Deadline.after(Duration.ZERO);
     while (true) {
       try {
         listener.joining();
+        Deadline sessionEnd = Deadline.after(settings.sessionTimeout);
         current.joined = cluster.callCoordinator(settings.group, call);
         session = current;
-        return Deadline.never().await(current.joined);
+        JoinGroupResponse joined = Deadline.never().await(current.joined);
+        succeeded(sessionEnd);
+        return joined;
       } catch (MqException e) {
-        if (e.kind() == Kind.CONNECTION && quietUntil.passed()) {
-          quietUntil = Deadline.after(Duration.ofMinutes(1));
-          LOG.log(
-              Level.WARNING, "{1}; still trying to join group {0}", settings.group, e.getMessage());
+        if (e.kind() == Kind.CONNECTION) {
+          warn(e);
         }
-        pause(e, backoff, Deadline.never());
+        pause(e, Deadline.never());
       }
     }
   }
@@ -193,7 +211,6 @@ public final class Membership {
   /** Ends only by throwing; with TIMEOUT when the coordinator was silent for the whole session. */
   private void beat(Session current, long epoch) {
     long interval = Math.min(WAIT_MILLIS_MAX, settings.sessionTimeout.toMillis() / 4);
-    Backoff backoff = Backoff.reconnect();
     Deadline expiry = Deadline.after(settings.sessionTimeout);
     long wait = interval;
     while (true) {
@@ -205,21 +222,47 @@ public final class Membership {
               settings.group, current.memberId, settings.instanceId, epoch, current.applied, wait);
       var call = new Call<>(Command.HEARTBEAT, request::write, HeartbeatResponse::read, wait);
       try {
+        // This counts from the request, because a suspended process reads the response late.
+        Deadline sessionEnd = Deadline.after(settings.sessionTimeout);
         HeartbeatResponse answer = expiry.await(cluster.callCoordinator(settings.group, call));
         expiry = Deadline.after(settings.sessionTimeout);
         wait = interval;
-        backoff.reset();
+        succeeded(sessionEnd);
         announce(current, answer.assignment());
       } catch (MqException e) {
         wait = 0;
-        pause(e, backoff, expiry);
+        pause(e, expiry);
       }
     }
   }
 
-  private void pause(MqException failure, Backoff backoff, Deadline expiry) {
-    if (!failure.retriable()) {
-      throw failure;
+  private void succeeded(Deadline sessionEnd) {
+    persistent = true;
+    temporaryFailure = null;
+    backoff.reset();
+    listener.renewed(sessionEnd);
+  }
+
+  private void warn(MqException failure) {
+    backoff.warn("requests for group '" + settings.group + "'", failure);
+  }
+
+  private void report(MqException failure) {
+    warn(failure);
+    MqException last = temporaryFailure;
+    if (last == null || last.code() != failure.code()) {
+      var error = new MqException("still trying to use group '" + settings.group + "'", failure);
+      temporaryFailure = error;
+      listener.interrupted(error);
+    }
+  }
+
+  private void pause(MqException failure, Deadline expiry) {
+    if (!cluster.shouldRetry(failure)) {
+      if (!failure.temporary() || !persistent || !cluster.hasConnected()) {
+        throw failure;
+      }
+      report(failure);
     }
     expiry.sleep(cluster.metadata().recover(cluster.coordinator(settings.group), failure, backoff));
     if (expiry.passed()) {

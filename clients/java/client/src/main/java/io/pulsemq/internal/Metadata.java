@@ -173,7 +173,8 @@ public final class Metadata {
       pool.widen();
       refresh(partition.topic());
     }
-    return ready.completeOnTimeout(null, backoff.next(failure).toMillis(), TimeUnit.MILLISECONDS);
+    Duration pause = backoff.next("requests to " + partition, failure);
+    return ready.completeOnTimeout(null, pause.toMillis(), TimeUnit.MILLISECONDS);
   }
 
   /** Completes a future when a newer leader is known, unless something else completes it first. */

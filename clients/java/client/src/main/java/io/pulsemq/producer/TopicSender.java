@@ -153,7 +153,7 @@ final class TopicSender {
       context
           .loop()
           .after(
-              backoff.next(failure),
+              backoff.next("the lookup of topic '" + name + "'", failure),
               () -> {
                 lookingUp = false;
                 route();

@@ -29,7 +29,7 @@ public final class GroupStarter {
             cluster,
             new QueueConsumer.Settings(
                 joining, Position.EARLIEST, 0, 0, Duration.ZERO, SESSION, false));
-    var membership = new Membership(cluster, joining, member);
+    var membership = new Membership(cluster, joining, member, false);
     member.start();
     try {
       while (!started.getAsBoolean()) {

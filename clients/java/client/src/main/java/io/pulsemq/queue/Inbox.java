@@ -4,8 +4,8 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
 import io.pulsemq.MqException;
-import io.pulsemq.consumer.PartitionException;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.PollErrors;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Settlement;
 import java.lang.System.Logger;
@@ -34,8 +34,8 @@ final class Inbox {
   private final Runnable demandChanged;
   private final Deque<QueueMessage> waiting = new ArrayDeque<>();
   private final Set<QueueMessage> working = new HashSet<>();
-  private final Deque<PartitionException> notices = new ArrayDeque<>();
-  private @Nullable MqException end;
+  private final PollErrors errors = new PollErrors();
+  private Deadline sessionEnd = Deadline.never();
 
   /** The threads that wait in a poll. They are parked, because the monitor is notified often. */
   private final Deque<Thread> pollers = new ArrayDeque<>();
@@ -67,9 +67,13 @@ final class Inbox {
     }
   }
 
-  void tell(PartitionException notice) {
-    notices.removeIf(old -> old.partition().equals(notice.partition()));
-    notices.add(notice);
+  synchronized void renewSession(Deadline end) {
+    sessionEnd = end;
+    wakePoller();
+  }
+
+  synchronized void tell(MqException notice) {
+    errors.add(notice);
     wakePoller();
   }
 
@@ -86,12 +90,16 @@ final class Inbox {
     while (true) {
       LockSupport.parkNanos(this, deadline.remaining().toNanos());
       synchronized (this) {
-        if (isReady() || deadline.passed() || thread.isInterrupted()) {
+        boolean ready = isReady();
+        if (ready || deadline.passed() || thread.isInterrupted()) {
           polled -= max;
           pollers.remove(thread);
           try {
-            deadline.await(this, this::isReady); // This doesn't wait, but reports an interrupt.
-            return take(max);
+            if (ready) {
+              return take(max);
+            }
+            deadline.sleep(); // This doesn't wait, but reports an interrupt.
+            return new ArrayList<>();
           } finally {
             wakePoller();
           }
@@ -101,7 +109,7 @@ final class Inbox {
   }
 
   private boolean isReady() {
-    return end != null || !notices.isEmpty() || !waiting.isEmpty();
+    return !errors.isEmpty() || !waiting.isEmpty() && !sessionEnd.passed();
   }
 
   /** Wakes one poll if it can return. That poll then wakes the next one. */
@@ -126,12 +134,7 @@ final class Inbox {
 
   /** Throws the error that the next poll would throw, if any. */
   synchronized void throwFailure() {
-    if (end != null) {
-      throw end;
-    }
-    if (!notices.isEmpty()) {
-      throw notices.remove();
-    }
+    errors.throwNext();
   }
 
   synchronized boolean isSettled(QueueMessage message) {
@@ -312,7 +315,7 @@ final class Inbox {
 
   /** Every poll throws this from now on. */
   void end(MqException reason) {
-    end = reason;
+    errors.end(reason);
     wakePoller();
     notifyAll();
   }

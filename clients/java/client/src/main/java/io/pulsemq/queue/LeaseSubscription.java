@@ -1,22 +1,27 @@
 package io.pulsemq.queue;
 
 import io.pulsemq.MqException;
+import io.pulsemq.MqException.Kind;
+import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Call;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Connection;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Membership.Ownership;
 import io.pulsemq.internal.Require;
+import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.LeasePartition;
 import io.pulsemq.protocol.LeaseRequest;
 import io.pulsemq.protocol.LeaseResponse;
 import io.pulsemq.protocol.LeasedPush;
 import io.pulsemq.protocol.TopicPartition;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 
 /** The subscription of one member id at one leader. */
 final class LeaseSubscription {
@@ -25,6 +30,8 @@ final class LeaseSubscription {
   private final QueueContext context;
   private final Pace pace;
   private final CompletableFuture<LeaseResponse> made;
+  private final BiConsumer<LeaseSubscription, MqException> ended;
+  private final Backoff backoff = Backoff.reconnect();
 
   /** The messages that the broker may still lease. */
   private long credit;
@@ -45,6 +52,7 @@ final class LeaseSubscription {
     this.pace = pace;
     this.connection = connection;
     this.memberId = memberId;
+    this.ended = ended;
     Loop loop = context.loop();
     var request = new LeaseRequest(0, context.group(), memberId, List.of(), List.of(), 0, 0, false);
     made =
@@ -95,13 +103,25 @@ final class LeaseSubscription {
               change(List.of(), List.of(), more),
               answer -> {
                 pace.responded(connection.hello().nodeId(), sent, System.nanoTime());
+                backoff.reset();
                 granting = false;
                 grant(demand);
               },
-              failure -> {
-                granting = false;
-                credit -= more;
-              });
+              failure -> grantFailed(more, failure));
+    }
+  }
+
+  private void grantFailed(long amount, MqException failure) {
+    credit -= amount;
+    Duration pause = backoff.next("leases for group '" + context.group() + "'", failure);
+    context.loop().after(pause, () -> granting = false);
+  }
+
+  private void replaceIfUnknown(@Nullable Throwable error) {
+    if (error != null && Loop.unwrap(error).code() == Code.UNKNOWN_SUBSCRIPTION) {
+      close(true);
+      var lost = new MqException(Kind.CONNECTION, "the subscription has ended", Loop.unwrap(error));
+      context.loop().execute(() -> ended.accept(this, lost));
     }
   }
 
@@ -131,7 +151,7 @@ final class LeaseSubscription {
                       settings.ackTimeout().toMillis(),
                       false)
                   .withWorkers(settings.concurrency());
-          return call(request);
+          return call(request).whenComplete((response, error) -> replaceIfUnknown(error));
         });
   }
 

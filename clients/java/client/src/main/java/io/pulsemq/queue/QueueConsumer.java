@@ -9,6 +9,7 @@ import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Failures;
 import io.pulsemq.internal.Loop;
+import io.pulsemq.internal.MemberEndedException;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.PollingIterator;
 import io.pulsemq.internal.Require;
@@ -22,6 +23,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Iterator;
 import java.util.List;
+import java.util.Optional;
 import java.util.Spliterator;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -49,11 +51,14 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
       Duration handleTimeout,
       boolean releaseOnClose) {}
 
-  private QueueConsumer(Cluster cluster, Settings settings) {
+  private QueueConsumer(Cluster cluster, Settings settings, boolean retryFirstJoin) {
     this.cluster = cluster;
     this.settings = settings;
     member = new QueueMember(cluster, settings);
-    membership = new Membership(cluster, settings.membership, member);
+    membership = new Membership(cluster, settings.membership, member, retryFirstJoin);
+    member.fatalError.thenRunAsync(
+        () -> membership.leave(false, Deadline.never()),
+        task -> Loop.threads("leave-" + group()).newThread(task).start());
     cluster.register(this, deadline -> close(deadline, false));
     member.start();
   }
@@ -68,7 +73,8 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
    * expires. The caller must ack, nack, reject or release each job.
    *
    * @throws PartitionException if one partition failed; the others are still being read
-   * @throws MqException if the worker left the group permanently; every later poll also throws
+   * @throws MqException if the group rejected the consumer; unless the error is {@linkplain
+   *     MqException#temporary temporary}, the consumer has left and every later poll also throws
    */
   public List<QueueMessage> poll(int max, Duration timeout) {
     List<QueueMessage> messages =
@@ -112,8 +118,8 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
    * is acked when the handler returns and nacked when it throws, unless the handler already chose
    * an outcome.
    *
-   * @throws MqException if the worker left the group permanently or a partition stopped; the
-   *     consumer is then closed
+   * @throws MqException if the group rejected the worker or a partition stopped; the consumer is
+   *     then closed, so create a new one if the error is temporary
    */
   public void handle(Handler<QueueMessage> handler) {
     Executor thread = task -> Loop.threads("handler-" + group()).newThread(task).start();
@@ -121,6 +127,9 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
     Arrays.setAll(workers, i -> CompletableFuture.runAsync(() -> work(handler), thread));
     try {
       Deadline.never().await(CompletableFuture.anyOf(workers));
+    } catch (MemberEndedException e) {
+      // Only one thread gets a partition's own error, and it may not be the first to end.
+      throw member.fatalError.join() instanceof PartitionException cause ? cause : e;
     } finally {
       close();
     }
@@ -184,6 +193,11 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
     member.pause(false);
   }
 
+  /** Returns a temporary error that still stops the consumer or one of its partitions, if any. */
+  public Optional<MqException> temporaryFailure() {
+    return Optional.ofNullable(membership.temporaryFailure()).or(member::temporaryFailure);
+  }
+
   /** Closes the consumer, waiting up to 30 seconds. */
   @Override
   public void close() {
@@ -224,6 +238,7 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
     private Duration ackTimeout = Duration.ZERO;
     private Duration handleTimeout = Duration.ofHours(1);
     private boolean releaseOnClose;
+    private boolean retryFirstJoin;
 
     /**
      * Creates a builder for internal use. Applications call {@link
@@ -300,6 +315,15 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
       return this;
     }
 
+    /**
+     * Sets whether the first attempt to join is retried after a {@linkplain MqException#temporary
+     * temporary} error, such as a missing permission. By default, that error ends the consumer.
+     */
+    public Builder retryFirstJoin(boolean retry) {
+      retryFirstJoin = retry;
+      return this;
+    }
+
     /** Creates the worker, which joins the group in the background. */
     public QueueConsumer build() {
       var membership =
@@ -308,7 +332,8 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
       return new QueueConsumer(
           cluster,
           new Settings(
-              membership, start, concurrency, prefetch, ackTimeout, handleTimeout, releaseOnClose));
+              membership, start, concurrency, prefetch, ackTimeout, handleTimeout, releaseOnClose),
+          retryFirstJoin);
     }
   }
 }

@@ -14,6 +14,7 @@ import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.GroupStart;
 import io.pulsemq.internal.Lane;
 import io.pulsemq.internal.Loop;
+import io.pulsemq.internal.MemberEndedException;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.Membership.Assignment;
 import io.pulsemq.internal.Membership.Ownership;
@@ -23,6 +24,8 @@ import io.pulsemq.protocol.LeasedPush;
 import io.pulsemq.protocol.LeasedRange;
 import io.pulsemq.protocol.Settlement;
 import io.pulsemq.wire.Malformed;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumSet;
@@ -31,6 +34,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -45,8 +49,12 @@ import org.jspecify.annotations.Nullable;
  * takes the next step for each partition.
  */
 final class QueueMember implements Membership.Listener {
+  private static final Logger LOG = System.getLogger(QueueConsumer.class.getName());
   private static final Set<Code> AWAITED =
       EnumSet.of(Code.UNKNOWN_TOPIC, Code.INVALID_PARTITION, Code.STALE_EPOCH, Code.UNKNOWN_GROUP);
+
+  /** Completes with the permanent error that ends the member, which must then leave its group. */
+  final CompletableFuture<MqException> fatalError = new CompletableFuture<>();
 
   final Inbox inbox;
   private final QueueContext context;
@@ -71,6 +79,7 @@ final class QueueMember implements Membership.Listener {
   private static final class Source {
     final Settler settler;
     final Backoff backoff = Backoff.reconnect();
+    final Backoff resume = Backoff.resume();
     CompletableFuture<Void> pause = completedFuture(null);
 
     /** What the assignment says, what the subscription has, and what was refused for good. */
@@ -126,12 +135,37 @@ final class QueueMember implements Membership.Listener {
   }
 
   @Override
-  public void failed(MqException failure) {
+  public void renewed(Deadline sessionEnd) {
+    inbox.renewSession(sessionEnd);
+  }
+
+  @Override
+  public void interrupted(MqException cause) {
+    inbox.tell(cause);
+  }
+
+  @Override
+  public void failed(MqException cause) {
     change(
         () -> {
-          assignment = null;
-          inbox.end(failure);
+          if (!closing) {
+            closing = true;
+            var reason = new MemberEndedException(context.group(), cause);
+            LOG.log(Level.WARNING, reason.getMessage());
+            fatalError.complete(cause);
+            inbox.end(reason);
+          }
         });
+  }
+
+  Optional<MqException> temporaryFailure() {
+    synchronized (inbox) {
+      return sources.values().stream()
+          .filter(source -> source.wanted != null)
+          .map(source -> source.resume.cause())
+          .filter(Objects::nonNull)
+          .findFirst();
+    }
   }
 
   void pause(boolean pause) {
@@ -245,11 +279,28 @@ final class QueueMember implements Membership.Listener {
               source.subscription.add(ownership, start.join()),
               done -> {
                 source.needsStart = false;
+                confirmResumed(source);
                 if (source.settler.disconnected && source.added != null) {
                   source.settler.disconnected = false;
                   inbox.reclaim(source.settler);
                 }
               });
+        });
+  }
+
+  /** Ends a logged wait even if the partition has no jobs, unless another error follows. */
+  private void confirmResumed(Source source) {
+    if (source.resume.cause() == null && source.backoff.cause() == null) {
+      return;
+    }
+    CompletableFuture<Void> lastPause = source.pause;
+    loop.after(
+        Backoff.PUSH_ERROR_WINDOW,
+        () -> {
+          if (source.added != null && source.pause == lastPause) {
+            source.backoff.reset();
+            source.resume.reset();
+          }
         });
   }
 
@@ -291,7 +342,7 @@ final class QueueMember implements Membership.Listener {
     boolean notBegun = failure.code() == Code.OFFSET_OUT_OF_RANGE;
     if (notBegun && !source.needsStart) {
       source.needsStart = true;
-    } else if (failure.retriable()
+    } else if (context.cluster().shouldRetry(failure)
         || AWAITED.contains(failure.code())
         || notBegun && !(context.settings().start() instanceof Position.Offset)) {
       context.cluster().warnOfStorageError(source.partition(), failure);
@@ -299,10 +350,30 @@ final class QueueMember implements Membership.Listener {
           context.cluster().metadata().recover(source.partition(), failure, source.backoff);
       loop.after(source.pause, () -> revisit(source));
     } else if (source.wanted != null) {
-      source.refused = source.wanted;
-      inbox.tell(new PartitionException(source.partition(), failure, true));
+      stop(source, failure);
     }
     revisit(source);
+  }
+
+  private void stop(Source source, MqException failure) {
+    var notice = new PartitionException(source.partition(), failure, true);
+    if (failure.temporary()) {
+      if (source.resume.warn("leases from " + source.partition(), failure)) {
+        inbox.tell(notice);
+      }
+      long millis = source.resume.next(failure).toMillis();
+      source.pause = new CompletableFuture<>();
+      source.pause.completeOnTimeout(null, millis, TimeUnit.MILLISECONDS);
+      loop.after(source.pause, () -> revisit(source));
+      return;
+    }
+    source.refused = source.wanted;
+    inbox.tell(notice);
+    if (failure.code() == Code.OFFSET_OUT_OF_RANGE) { // The application chose this start offset.
+      LOG.log(Level.WARNING, notice.getMessage());
+    } else {
+      failed(notice);
+    }
   }
 
   private void leased(LeaseSubscription subscription, LeasedPush push) {
@@ -312,6 +383,7 @@ final class QueueMember implements Membership.Listener {
     }
     if (!push.leases().isEmpty()) {
       source.backoff.reset();
+      source.resume.reset();
       accept(source, push);
     }
     if (push.error() != null && source.subscription == subscription) {

@@ -3,7 +3,6 @@ package io.pulsemq.queue;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
 import io.pulsemq.MqException;
-import io.pulsemq.MqException.Kind;
 import io.pulsemq.Partition;
 import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Call;
@@ -176,7 +175,7 @@ final class Settler {
       return;
     }
     boolean again =
-        failure.kind() == Kind.CONNECTION
+        context.cluster().isConnectionLoss(failure)
             || failure.code() == Code.OVERLOADED
             || failure.code() == Code.SHUTTING_DOWN
             || failure.code() == Code.NOT_LEADER;

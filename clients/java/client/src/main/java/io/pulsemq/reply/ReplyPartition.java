@@ -39,6 +39,11 @@ final class ReplyPartition {
     }
   }
 
+  /** Forgets the choice after the reader has failed, because the topic may have been recreated. */
+  synchronized void reset() {
+    chosen = null;
+  }
+
   /**
    * Returns the partition number for a request. A request that comes before the lookup has finished
    * chooses partition 0, which every topic has.

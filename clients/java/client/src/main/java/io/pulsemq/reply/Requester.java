@@ -3,6 +3,7 @@ package io.pulsemq.reply;
 import io.pulsemq.MqClient;
 import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
+import io.pulsemq.Partition;
 import io.pulsemq.Position;
 import io.pulsemq.admin.Admin;
 import io.pulsemq.consumer.ConsumerRecord;
@@ -30,6 +31,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
 /** Sends requests and receives their replies. It is thread-safe, and callbacks can block. */
@@ -42,6 +44,7 @@ public class Requester implements AutoCloseable {
   private final PartitionConsumer consumer;
   private final Producer producer;
   private final Map<String, CompletableFuture<ConsumerRecord>> pending = new ConcurrentHashMap<>();
+  private final AtomicBoolean reading = new AtomicBoolean();
   private volatile @Nullable MqException end;
   private volatile @Nullable MqException lookupFailure;
 
@@ -54,7 +57,13 @@ public class Requester implements AutoCloseable {
     ReplyPartition.Start start = declarations.isBrokerOptional() ? null : replies.lookUp();
     consumer = client.newConsumer().reset(Position.EARLIEST).skipDamaged(true).build();
     producer = client.newProducer().build();
-    Loop.threads("replies").newThread(() -> read(start)).start();
+    startReader(start);
+  }
+
+  private void startReader(ReplyPartition.@Nullable Start start) {
+    if (end == null && reading.compareAndSet(false, true)) {
+      Loop.threads("replies").newThread(() -> read(start)).start();
+    }
   }
 
   /** Sends an object and reads the reply as the given type, using the client's serializer. */
@@ -113,6 +122,7 @@ public class Requester implements AutoCloseable {
                     .withHeader(ReplyHeaders.TOPIC, replies.topic)
                     .withHeader(ReplyHeaders.PARTITION, Integer.toString(replies.number()))
                     .withHeader(ReplyHeaders.CORRELATION_ID, id));
+    startReader(null);
     sent.whenComplete(
         (stored, failure) -> {
           if (failure != null) {
@@ -150,46 +160,64 @@ public class Requester implements AutoCloseable {
   }
 
   /** Assigns the reply partition. If it is not known yet, waits for the broker and the topic. */
-  private void assign(ReplyPartition.@Nullable Start known) {
+  private Partition assign(ReplyPartition.@Nullable Start known) {
     Backoff backoff = Backoff.reconnect();
     while (end == null) {
       try {
         ReplyPartition.Start start = known != null ? known : replies.lookUp();
         consumer.assign(List.of(start.partition()), start.position());
         lookupFailure = null;
-        return;
+        backoff.reset();
+        return start.partition();
       } catch (MqException e) {
-        if (e.retriable() || e.code() == Code.UNKNOWN_TOPIC) {
-          lookupFailure = e;
-          Deadline.after(backoff.next(e)).sleep();
-        } else {
-          fail(e);
+        if (!e.retriable() && e.code() != Code.UNKNOWN_TOPIC) {
+          throw e;
         }
+        lookupFailure = e;
+        Deadline.after(backoff.next("the lookup of topic '" + replies.topic + "'", e)).sleep();
       }
+    }
+    throw end;
+  }
+
+  /** Reads until an error, which fails the pending requests. The next request starts over. */
+  private void read(ReplyPartition.@Nullable Start start) {
+    try {
+      Partition partition = assign(start);
+      try {
+        while (end == null) {
+          pollReplies();
+        }
+      } finally {
+        consumer.unassign(partition);
+      }
+    } catch (MqException e) {
+      replies.reset();
+      reading.set(false);
+      fail(e);
     }
   }
 
-  private void read(ReplyPartition.@Nullable Start start) {
-    assign(start);
-    while (end == null) {
-      try {
-        for (ConsumerRecord reply : consumer.poll(500, Deadline.FOREVER)) {
-          reply
-              .header(ReplyHeaders.CORRELATION_ID)
-              .map(pending::get)
-              .ifPresent(waiting -> waiting.complete(reply));
-        }
-      } catch (MqException e) {
-        if (!(e instanceof PartitionException notice) || notice.stopped()) {
-          fail(e);
-        }
+  private void pollReplies() {
+    try {
+      for (ConsumerRecord reply : consumer.poll(500, Deadline.FOREVER)) {
+        reply
+            .header(ReplyHeaders.CORRELATION_ID)
+            .map(pending::get)
+            .ifPresent(waiting -> waiting.complete(reply));
+      }
+    } catch (PartitionException e) {
+      if (e.stopped()) {
+        throw e;
       }
     }
   }
 
   private void fail(MqException reason) {
-    end = reason;
-    pending.values().forEach(waiting -> waiting.completeExceptionally(reason));
+    if (reason.kind() == Kind.CLOSED) {
+      end = reason;
+    }
+    List.copyOf(pending.values()).forEach(waiting -> waiting.completeExceptionally(reason));
   }
 
   /** Closes the requester immediately. Pending requests fail with {@code CLOSED}. */

@@ -68,6 +68,11 @@ public final class RecordBatch {
     return bytes.limit();
   }
 
+  /** Returns whether the batch only stands for a gap, such as a transaction marker. */
+  public boolean isEmpty() {
+    return bytes.getInt(COUNT_AT) == 0;
+  }
+
   /** The offset behind it, also if compaction has taken its last records. */
   public long nextOffset() {
     return bytes.getLong(0) + bytes.getInt(LAST_DELTA_AT) + 1;

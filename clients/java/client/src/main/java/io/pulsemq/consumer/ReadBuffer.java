@@ -1,0 +1,125 @@
+package io.pulsemq.consumer;
+
+import io.pulsemq.internal.batch.RecordBatch;
+import java.nio.ByteBuffer;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.List;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Accounts for the prefetched batches of all partitions, and moves each partition's position as its
+ * records are taken. Decoded records are several times larger than their batch, so only one batch
+ * is decoded at a time. The fetcher's monitor guards it.
+ */
+final class ReadBuffer {
+  private final Consumer<Cursor> gapPassed;
+  private final Deque<ConsumerRecord> decoded = new ArrayDeque<>();
+
+  /** The cursor whose first batch is decoded. */
+  private @Nullable Cursor decoding;
+
+  private long cost;
+
+  ReadBuffer(Consumer<Cursor> gapPassed) {
+    this.gapPassed = gapPassed;
+  }
+
+  /** Returns the memory that all batches retain. */
+  long cost() {
+    return cost;
+  }
+
+  /** Adds the batches of a response or push. If one is corrupt, it throws and adds none. */
+  void add(Cursor cursor, ByteBuffer data) {
+    long frameBytes = data.remaining() + Buffered.OVERHEAD_BYTES;
+    int largest = 0;
+    for (var batches = RecordBatch.split(data).iterator(); batches.hasNext(); ) {
+      RecordBatch batch = batches.next();
+      long shared = batches.hasNext() ? 0 : frameBytes;
+      var entry = new Buffered.Batch(batch, Buffered.OVERHEAD_BYTES + shared);
+      cursor.batches.add(entry);
+      charge(cursor, entry);
+      largest = Math.max(largest, batch.size());
+    }
+    cursor.batchBytes = Math.max(largest, cursor.batchBytes / 2);
+    cursor.received = cursor.batches.getLast().end();
+    skipEmpty(cursor);
+  }
+
+  /** Undoes the taking of a cursor's most recent records. */
+  void putBack(Cursor cursor, List<ConsumerRecord> records) {
+    stopDecoding(cursor);
+    var entry = new Buffered.Returned(records, cursor.position);
+    cursor.batches.addFirst(entry);
+    charge(cursor, entry);
+    cursor.given = Place.at(records.get(0).offset());
+    cursor.position = cursor.given;
+  }
+
+  /** Takes records from a cursor's first batch, and returns whether that batch is finished. */
+  boolean take(Cursor cursor, List<ConsumerRecord> into, int max) {
+    if (decoding != cursor) {
+      var records = cursor.batches.getFirst().records(cursor.partition, cursor.position.offset());
+      decoded.clear();
+      decoded.addAll(records);
+      decoding = cursor;
+    }
+    if (!decoded.isEmpty()) {
+      while (into.size() < max && !decoded.isEmpty()) {
+        into.add(decoded.remove());
+      }
+      cursor.given = Place.after(into.get(into.size() - 1));
+      cursor.position = cursor.given;
+      cursor.start = null;
+    }
+    if (!decoded.isEmpty()) {
+      return false;
+    }
+    decoding = null;
+    finishBatch(cursor);
+    skipEmpty(cursor);
+    return true;
+  }
+
+  void discard(Cursor cursor) {
+    stopDecoding(cursor);
+    while (!cursor.batches.isEmpty()) {
+      removeFirst(cursor);
+    }
+  }
+
+  private void stopDecoding(Cursor cursor) {
+    if (decoding == cursor) {
+      decoding = null;
+      decoded.clear();
+    }
+  }
+
+  private void skipEmpty(Cursor cursor) {
+    while (!cursor.batches.isEmpty() && cursor.batches.getFirst().isEmpty()) {
+      finishBatch(cursor);
+    }
+  }
+
+  private void finishBatch(Cursor cursor) {
+    Place end = removeFirst(cursor).end();
+    if (end.offset() > cursor.position.offset()) {
+      cursor.position = end;
+      gapPassed.accept(cursor);
+    }
+  }
+
+  private void charge(Cursor cursor, Buffered entry) {
+    cursor.bytes += entry.size();
+    cost += entry.cost();
+  }
+
+  private Buffered removeFirst(Cursor cursor) {
+    Buffered entry = cursor.batches.remove();
+    cursor.bytes -= entry.size();
+    cost -= entry.cost();
+    return entry;
+  }
+}
