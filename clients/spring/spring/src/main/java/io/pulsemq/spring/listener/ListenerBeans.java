@@ -147,7 +147,7 @@ final class ListenerBeans {
             boolean running = container.isRunning();
             boolean overrides =
                 registry.isRunning()
-                    && container.getFailure().isEmpty()
+                    && (running || container.getFailure().isEmpty())
                     && running != container.isAutoStartup();
             states.put(
                 container.endpoint.id(), new State(container.isPaused(), running, overrides));

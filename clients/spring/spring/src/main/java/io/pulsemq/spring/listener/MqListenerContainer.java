@@ -15,6 +15,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
@@ -48,6 +49,9 @@ public abstract class MqListenerContainer implements SmartLifecycle {
   interface Worker {
     /** Polls once, and dispatches what has come. */
     void poll(BooleanSupplier proceed);
+
+    /** Returns an error that the consumer is still retrying, if any. */
+    Optional<MqException> temporaryFailure();
 
     /** Closes a consumer that all threads share. The container's thread calls this at a stop. */
     default void drain(Duration timeout) {}
@@ -89,10 +93,16 @@ public abstract class MqListenerContainer implements SmartLifecycle {
 
   /**
    * Returns the error that stopped the container or one of its partitions since the last start, if
-   * any.
+   * any. A temporary error is returned only until the listener has resumed.
    */
   public Optional<Throwable> getFailure() {
-    return Optional.ofNullable(failure);
+    Run current = run;
+    if (failure != null || current == null || current.stopping.isDone()) {
+      return Optional.ofNullable(failure);
+    }
+    return current.tasks.stream()
+        .<Throwable>flatMap(task -> task.worker.temporaryFailure().stream())
+        .findFirst();
   }
 
   /** Returns the number of retries so far. */
@@ -204,6 +214,19 @@ public abstract class MqListenerContainer implements SmartLifecycle {
         throw named;
       }
       LOG.warn(named.getMessage() + " yet and will keep trying");
+    }
+  }
+
+  /** Returns no messages after a temporary error, because the consumer keeps trying. */
+  final <T> List<T> tryPoll(Supplier<List<T>> poll) {
+    try {
+      return poll.get();
+    } catch (MqException e) {
+      if (!e.temporary()) {
+        throw e;
+      }
+      LOG.error(endpoint.id() + ": " + e.getMessage());
+      return List.of();
     }
   }
 

@@ -1,6 +1,7 @@
 package io.pulsemq.spring.listener;
 
 import io.pulsemq.MqClient;
+import io.pulsemq.MqException;
 import io.pulsemq.Transaction;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.internal.Deadline;
@@ -10,6 +11,7 @@ import io.pulsemq.queue.QueueMessage;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
@@ -32,7 +34,7 @@ final class QueueListenerContainer extends MqListenerContainer {
 
   @Override
   List<? extends Worker> createWorkers() {
-    QueueConsumer.Builder builder = client.newQueueConsumer(endpoint.group());
+    QueueConsumer.Builder builder = client.newQueueConsumer(endpoint.group()).retryFirstJoin(true);
     properties.queueCustomizer.accept(builder);
     QueueConsumer member =
         builder
@@ -83,8 +85,11 @@ final class QueueListenerContainer extends MqListenerContainer {
     @Override
     public void poll(BooleanSupplier proceed) {
       int max = endpoint.batch() ? properties.maxPollRecords : 1;
-      List<Leased> jobs =
-          member.poll(max, Deadline.FOREVER).stream().map(job -> new Leased(job, closed)).toList();
+      List<QueueMessage> polled = tryPoll(() -> member.poll(max, Deadline.FOREVER));
+      if (polled.isEmpty()) {
+        return;
+      }
+      List<Leased> jobs = polled.stream().map(job -> new Leased(job, closed)).toList();
       try {
         dispatcher.dispatch(jobs, proceed);
       } catch (RuntimeException | Error e) {
@@ -98,6 +103,11 @@ final class QueueListenerContainer extends MqListenerContainer {
       if (!proceed.getAsBoolean()) {
         asyncCalls.cancelWaiting();
       }
+    }
+
+    @Override
+    public Optional<MqException> temporaryFailure() {
+      return member.temporaryFailure();
     }
 
     /** The wait for running jobs is part of {@link #drain}. */

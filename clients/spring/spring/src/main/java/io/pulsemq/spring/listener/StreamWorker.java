@@ -15,6 +15,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
@@ -43,6 +44,9 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
   /** From which offset on the records of the last poll come again, here or at another member. */
   private volatile Map<Partition, Long> rewound = new ConcurrentHashMap<>();
 
+  /** The records that are being dispatched. */
+  private List<ConsumerRecord> lastPoll = List.of();
+
   private volatile @Nullable Producer deadLetters;
   private volatile boolean closed;
 
@@ -51,7 +55,7 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
     properties = container.properties;
     MqListenerEndpoint endpoint = container.endpoint;
     GroupConsumer.Builder builder = container.client.newGroupConsumer(endpoint.group());
-    properties.streamCustomizer.accept(builder);
+    properties.streamCustomizer.accept(builder.retryFirstJoin(true));
     if (!properties.instanceId.isEmpty()) {
       builder.instanceId(properties.instanceId + "-" + endpoint.id() + "-" + number);
     }
@@ -66,12 +70,15 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
 
   @Override
   public void poll(BooleanSupplier proceed) {
-    List<ConsumerRecord> records = consumer.poll(properties.maxPollRecords, applyPauses());
+    List<ConsumerRecord> records =
+        container.tryPoll(() -> consumer.poll(properties.maxPollRecords, applyPauses()));
+    lastPoll = records;
     rewound = new ConcurrentHashMap<>();
     List<Polled> polled = records.stream().map(Polled::new).toList();
     container.dispatcher.dispatch(
         polled, () -> proceed.getAsBoolean() && !consumer.isRebalanceWaiting());
     asyncCalls.add(polled);
+    lastPoll = List.of();
     if (properties.ackMode == AckMode.BATCH && !records.isEmpty()) {
       container.dispatcher.confirm(consumer::commitMarked);
     }
@@ -98,6 +105,11 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
       }
     }
     return Duration.ofNanos(wait);
+  }
+
+  @Override
+  public Optional<MqException> temporaryFailure() {
+    return consumer.temporaryFailure();
   }
 
   @Override
@@ -227,7 +239,8 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
       retried.put(record.partition(), this);
       pausedUntil.put(record.partition(), System.nanoTime() + delay.toNanos());
       consumer.pause(record.partition());
-      release();
+      // The listener may have changed the bytes, or an operator may delete the record.
+      rewindTo(record.offset());
     }
 
     @Override
@@ -270,7 +283,12 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
 
     @Override
     void release() {
-      rewindTo(record.offset());
+      rewoundInPoll.put(record.partition(), record.offset());
+      consumer.putBack(
+          lastPoll.stream()
+              .filter(each -> each.partition().equals(record.partition()))
+              .filter(each -> each.offset() >= record.offset())
+              .toList());
     }
 
     private void rewindTo(long offset) {
