@@ -362,7 +362,7 @@ final class Fetcher {
   private void reset(Cursor cursor, MqException failure) {
     if (cursor.start == Position.EARLIEST) {
       OffsetRange held = failure.details().offsets();
-      restart(cursor, Position.EARLIEST, held == null ? Place.UNKNOWN : Place.at(held.earliest()));
+      retryAt(cursor, failure, held == null ? Place.UNKNOWN : Place.at(held.earliest()));
     } else if (settings.reset() == null) {
       tell(cursor, failure, null);
     } else {
@@ -378,11 +378,21 @@ final class Fetcher {
     cursor.position = cursor.given;
     gapListener.accept(cursor);
     if (end != null && cursor.given.offset() <= end.endOffset()) {
-      restart(cursor, null, Place.at(cursor.given.offset()));
+      retryAt(cursor, failure, Place.at(cursor.given.offset()));
     } else {
       buffer.discard(cursor);
       tell(cursor, failure, end == null ? null : Place.at(end.endOffset()));
     }
+  }
+
+  /** Continues at another position after an error that the application need not know about. */
+  private void retryAt(Cursor cursor, MqException failure, Place place) {
+    buffer.discard(cursor);
+    cursor.given = place;
+    cursor.position = place;
+    cursor.received = place;
+    transport.refill();
+    retryOrStop(cursor, failure, true);
   }
 
   /** Tells the application, and then goes on at a place, or stops if there is none. */

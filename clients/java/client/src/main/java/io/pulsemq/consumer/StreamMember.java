@@ -53,6 +53,7 @@ final class StreamMember implements Membership.Listener {
   private final GroupStart groupStart;
   private final Thread thread;
   private final Semaphore wakeups = new Semaphore(0);
+  private final Backoff commitWarnings = Backoff.retry();
 
   // Only the member's thread changes these.
   private final Map<Ownership, TakeOver> takeOvers = new ConcurrentHashMap<>();
@@ -381,14 +382,13 @@ final class StreamMember implements Membership.Listener {
       committing =
           offsets
               .commit(partition -> true)
+              .thenRun(commitWarnings::reset)
               .exceptionally(
                   error -> {
                     MqException failure = Loop.unwrap(error);
-                    LOG.log(
-                        failure.retriable() ? Level.DEBUG : Level.WARNING,
-                        "{1}; background commit failed for group {0}",
-                        group(),
-                        failure.getMessage());
+                    if (!failure.retriable()) {
+                      commitWarnings.warn("the commits for group '" + group() + "'", failure);
+                    }
                     wake();
                     return null;
                   });

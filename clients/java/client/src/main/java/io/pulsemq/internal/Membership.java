@@ -263,6 +263,8 @@ public final class Membership {
         throw failure;
       }
       report(failure);
+    } else if (!failure.retriable()) {
+      warn(failure);
     }
     expiry.sleep(cluster.metadata().recover(cluster.coordinator(settings.group), failure, backoff));
     if (expiry.passed()) {

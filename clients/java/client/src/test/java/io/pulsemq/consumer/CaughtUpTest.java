@@ -22,6 +22,8 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -50,28 +52,63 @@ class CaughtUpTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"1000, 1000000", "1000000, 1500"})
-  void aPushThatDoesNotFitIsFetchedLater(int fetchBytes, int bufferBytes) throws Exception {
+  @CsvSource({"1000, 1000000", "1000000, 2000"})
+  void aFullPartitionKeepsThePushesInTransit(int fetchBytes, int bufferBytes) throws Exception {
     var consumer = client.newConsumer().fetchBytes(fetchBytes).bufferBytes(bufferBytes).build();
     SubscribePartition added = subscribe(consumer);
     push(added, 0);
     push(added, 1);
-    assertThat(nextChange().add()).isEmpty();
-    assertThat(consumer.lag()).isEqualTo(2);
-    assertThat(poll(consumer)).containsExactly(0L);
+    Request removal = cluster.next(Command.SUBSCRIBE);
+    assertThat(removal.read(SubscribeRequest::read).add()).isEmpty();
     push(added, 2);
-    respond(nextFetch(1), 2, batch(1));
-    assertThat(nextChange().add().get(0).offset()).isEqualTo(2);
-    assertThat(poll(consumer)).containsExactly(1L);
+    removal.respond(new SubscribeResponse(subscription.id(), List.of())::write);
+    assertThat(Stream.generate(consumer.iterator()::next).limit(3).map(ConsumerRecord::offset))
+        .containsExactly(0L, 1L, 2L);
+    nextFetch(3);
+  }
+
+  @Test
+  void aPauseKeepsThePrefetchedRecords() throws Exception {
+    var consumer = client.newConsumer().build();
+    SubscribePartition added = subscribe(consumer);
+    consumer.pause(FIRST);
+    push(added, 0);
+    assertThat(nextChange().add()).isEmpty();
+    assertThat(consumer.poll(1, Duration.ZERO)).isEmpty();
+    consumer.resume(FIRST);
+    nextFetch(1);
+    assertThat(poll(consumer)).containsExactly(0L);
+  }
+
+  @Test
+  void aPausedPartitionGivesWayToAnother() throws Exception {
+    var consumer = client.newConsumer().bufferBytes(VALUE_BYTES).build();
+    push(subscribe(consumer), 0);
+    consumer.pause(FIRST);
+    while (consumer.lag() == 0) {
+      consumer.poll(1, Duration.ofMillis(10));
+    }
+    consumer.assign(List.of(new Partition("t", 1)), Position.offset(7));
+    var polled = CompletableFuture.supplyAsync(() -> poll(consumer));
+    respond(nextFetch(7), 8, batch(7));
+    assertThat(polled.get()).containsExactly(7L);
   }
 
   @Test
   void creditReturnsBeforeTheApplicationPolls() throws Exception {
-    var consumer = client.newConsumer().bufferBytes(VALUE_BYTES / 2).build();
+    var consumer = client.newConsumer().bufferBytes(2 * VALUE_BYTES).build();
     SubscribePartition added = subscribe(consumer);
     push(added, 0);
     cluster.next(Command.CREDIT);
-    assertThat(poll(consumer)).containsExactly(0L); // An empty buffer accepts any push.
+    assertThat(poll(consumer)).containsExactly(0L);
+  }
+
+  @Test
+  void anEmptyBufferAcceptsAnyPush() throws Exception {
+    var consumer = client.newConsumer().bufferBytes(1).build();
+    push(subscribe(consumer), 0);
+    assertThat(poll(consumer)).containsExactly(0L);
+    cluster.next(Command.CREDIT);
   }
 
   @Test
@@ -106,7 +143,7 @@ class CaughtUpTest {
   void aRejectedRemovalClosesTheSubscription() throws Exception {
     var consumer = client.newConsumer().build();
     subscribe(consumer);
-    consumer.pause(FIRST);
+    consumer.unassign(FIRST);
     cluster.next(Command.SUBSCRIBE).fail(new Failure(Code.OVERLOADED.number, ""));
     assertThat(nextChange().close()).isTrue();
   }

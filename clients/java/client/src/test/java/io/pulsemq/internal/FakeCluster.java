@@ -149,21 +149,20 @@ public final class FakeCluster implements AutoCloseable {
 
   /** Makes the brokers list these features on later connections. */
   public void setFeatures(String... features) {
-    on(Command.HELLO, request -> hello(request, List.of(features)));
+    on(Command.HELLO, request -> hello(request, List.of(features), List.of()));
   }
 
   static void hello(Request request) {
-    hello(request, List.of());
+    hello(request, List.of(), List.of());
   }
 
-  private static void hello(Request request, List<String> features) {
+  static void hello(Request request, List<String> features, List<String> logins) {
     int node = request.node;
     int max = 1 << 20;
     var limits = new Limits(max, max, max, max, max, max, 5, max, max);
-    List<String> none = List.of();
     var response =
         new HelloResponse(
-            0x504D5131, "fake", node, "", List.of(), features, limits, max, max, max, none, "");
+            0x504D5131, "fake", node, "", List.of(), features, limits, max, max, max, logins, "");
     request.respond(response::write);
   }
 
