@@ -19,6 +19,7 @@ import io.pulsemq.spring.listener.MqListenerEndpoint;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -69,6 +70,35 @@ class LifecycleTest extends BrokerFixture {
     assertThat(seen.poll(300, TimeUnit.MILLISECONDS)).isNull();
     container.resume();
     assertThat(take(2)).containsOnly("b", "c");
+  }
+
+  @Test
+  void aPauseKeepsTheRestOfThePoll() {
+    send("a", "b", "c");
+    MqListenerContainer container = listen(false, this::block);
+    take(1);
+    container.pause();
+    gate.release(3);
+    eventually(() -> committed() == 1);
+    client.admin().deleteRecords(new Partition(topic, 0), 3); // A second download would fail.
+    container.resume();
+    assertThat(take(2)).containsExactly("b", "c");
+  }
+
+  @Test
+  void aBatchListenerCommitsPastAnExpiredMessage() {
+    send("a");
+    var expired = ProducerRecord.of(topic, "expired").withExpiresAt(Instant.ofEpochSecond(1));
+    client.producer(topic).send(expired).join();
+    listen(
+        new Object() {
+          @MqListener(topic = "${t}", batch = true)
+          void on(List<String> texts) {
+            seen.addAll(texts);
+          }
+        });
+    assertThat(take(1)).containsExactly("a");
+    eventually(() -> committed() == 2);
   }
 
   @ParameterizedTest
