@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import gc
 import logging
 import os
 import ssl
 import sys
+import tracemalloc
 from collections import Counter
 from collections.abc import Iterable
 from datetime import UTC, datetime
@@ -17,7 +20,7 @@ import pulsemq
 
 Fields = dict[str, Any]
 
-TIMES = ("timeout", "interval", "keepalive", "delay", "ttl", "linger")
+TIMES = ("timeout", "interval", "keepalive", "delay", "ttl", "linger", "wait")
 NUMBERS = (
     "bytes",
     "records",
@@ -29,6 +32,7 @@ NUMBERS = (
     "fetch",
     "priority",
     "limit",
+    "count",
 )
 CODES = {number: name for name, number in vars(pulsemq.Code).items() if name.isupper()}
 ERRORS: dict[type[Exception], str] = {
@@ -111,6 +115,25 @@ class Producer:
         return f"{r.partition}:{offset}:{r.durability}:{r.duplicate}:{r.scheduled}"
 
 
+class Summary:
+    """Describes messages without keeping them."""
+
+    def __init__(self) -> None:
+        self.size = 0
+        self.runs: list[tuple[int, range]] = []  # a partition and its consecutive offsets
+
+    def add(self, r: pulsemq.Record) -> None:
+        self.size += len(r.value or b"")
+        first = r.offset
+        if self.runs and self.runs[-1][0] == r.partition and self.runs[-1][1].stop == r.offset:
+            first = self.runs.pop()[1].start
+        self.runs.append((r.partition, range(first, r.offset + 1)))
+
+    def fields(self) -> Fields:
+        runs = join(f"{partition}:{run.start}:{len(run)}" for partition, run in self.runs)
+        return {"count": sum(len(run) for _, run in self.runs), "bytes": self.size, "runs": runs}
+
+
 class Consumer:
     def __init__(self, sdk: pulsemq.Consumer | pulsemq.GroupConsumer, told: Counter[str]) -> None:
         self.sdk, self.told = sdk, told
@@ -126,8 +149,17 @@ class Consumer:
                 aiter(self.sdk)  # the exception has ended the loop, so start a new one
                 raise
             return record(found)
+        summary = Summary()
         if verb == "poll":
-            return {"count": len(await self.sdk.poll())}
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(f.get("wait")):
+                    for polled in await self.sdk.poll():
+                        summary.add(polled)
+            return summary.fields()
+        if verb == "take":
+            for _index in range(f["count"]):
+                summary.add(await anext(self.sdk))
+            return summary.fields()
         if verb == "assignment":
             revoked, lost = self.told["on_revoked"], self.told["on_lost"]
             owned = self.told["on_assigned"] - revoked - lost
@@ -158,6 +190,11 @@ class Queue:
             handler = self.client.producer().responder(echo, f["reply_to"]) if f else work
             self.handling = asyncio.create_task(self.sdk.handle(handler))
             return None
+        if verb == "handling":
+            if not self.handling.done():
+                return {"running": "true"}
+            error = self.handling.exception()
+            return {"running": "false", "ended": error_name(error) if error else "NONE"}
         if verb == "next":
             try:
                 self.last = await anext(self.loop)
@@ -327,6 +364,14 @@ async def call(name: str, verb: str, f: Fields) -> Fields | None:
         case "transaction":
             transaction = client.transaction(timeout=f.get("transaction_timeout"))
             objects[name] = Transaction(await transaction.__aenter__())
+        case "mark_memory":
+            gc.collect()
+            tracemalloc.start()
+        case "retained_memory":
+            gc.collect()
+            retained, _ = tracemalloc.get_traced_memory()
+            tracemalloc.stop()
+            return {"bytes": retained}
         case "close":
             await objects[name].sdk.close(**f)
         case _:
