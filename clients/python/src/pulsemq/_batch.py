@@ -7,7 +7,6 @@ from functools import cache
 from itertools import repeat, starmap
 from operator import itemgetter
 from struct import Struct
-from struct import error as struct_error
 from typing import cast
 
 from pulsemq import _attributes, _codec
@@ -35,6 +34,8 @@ except ImportError:  # a thousand times slower, and always there
 HEADER_BYTES = 61
 _HEAD = Struct(">qiibI")  # base offset, length, leader epoch, magic, crc
 _BODY = Struct(">HiqqqhiI")  # from the attributes to the record count
+_TO_VERIFY = Struct(">qiibI2xi")  # the head and the last offset delta
+_TO_DECODE = Struct(">q4xi5xHiqq14xI")  # the header without its length, magic, crc and producer
 _CRC_FROM = 21
 _LENGTH_FROM = 12
 _APPEND_TIME = 8
@@ -223,22 +224,17 @@ class Batch:
     __slots__ = (
         "_attributes",
         "_base_time",
-        "_count",
         "_records",
         "_times",
         "base",
+        "count",
         "epoch",
         "next",
     )
 
     def __init__(self, data: memoryview) -> None:
-        self.base, _, self.epoch, magic, crc = _HEAD.unpack_from(data)
-        if magic != 2:
-            raise Malformed(f"unsupported batch format {magic}; this client reads format 2")
-        if crc32c(data[_CRC_FROM:]) != crc:
-            raise Malformed(f"checksum mismatch in the batch at offset {self.base}")
-        self._attributes, last, self._base_time, self._times, _, _, _, self._count = (
-            _BODY.unpack_from(data, _CRC_FROM)
+        self.base, self.epoch, self._attributes, last, self._base_time, self._times, self.count = (
+            _TO_DECODE.unpack_from(data)
         )
         self.next = self.base + last + 1
         self._records = data[HEADER_BYTES:]
@@ -256,7 +252,7 @@ class Batch:
         records: list[Row] = []
         new, short = tuple.__new__, _SHORT
         at, last_delta, stamp = 0, 0, time
-        left, alike = self._count, True
+        left, alike = self.count, True
         try:
             while left:
                 # Function calls are slow, so the usual numbers are looked up in place.
@@ -353,15 +349,30 @@ def _read_sized(area: bytes, at: int) -> tuple[bytes | None, int]:
     return area[at : at + size], at + size
 
 
-def split(data: Data) -> Iterator[Batch]:
-    """Go over the batches of an answer."""
-    view = memoryview(data)
-    while view:
-        try:
-            end = _LENGTH_FROM + _HEAD.unpack_from(view)[1]
-        except struct_error as e:
-            raise Malformed("a batch is truncated") from e
-        if end < HEADER_BYTES or end > len(view):
-            raise Malformed(f"a batch declares {end} bytes but has {len(view)}")
-        yield Batch(view[:end])
-        view = view[end:]
+def verify(view: memoryview) -> tuple[int, int]:
+    """Check a response's batches. Return the last one's next offset and leader epoch, or -1."""
+    at, size, next_offset, epoch = 0, len(view), -1, -1
+    while at < size:
+        if size - at < _TO_VERIFY.size:
+            raise Malformed("a batch is truncated")
+        base, length, epoch, magic, crc, last = _TO_VERIFY.unpack_from(view, at)
+        length += _LENGTH_FROM
+        if not HEADER_BYTES <= length <= size - at:
+            raise Malformed(f"a batch declares {length} bytes but has {size - at}")
+        if magic != 2:
+            raise Malformed(f"unsupported batch format {magic}; this client reads format 2")
+        if crc32c(view[at + _CRC_FROM : at + length]) != crc:
+            raise Malformed(f"checksum mismatch in the batch at offset {base}")
+        at, next_offset = at + length, base + last + 1
+    return next_offset, epoch
+
+
+def split(data: Data, *, verified: bool = False) -> Iterator[Batch]:
+    """Iterate over the batches of a response."""
+    view, at = memoryview(data), 0
+    if not verified:
+        verify(view)
+    while at < len(view):
+        end = at + _LENGTH_FROM + _HEAD.unpack_from(view, at)[1]
+        yield Batch(view[at:end])
+        at = end

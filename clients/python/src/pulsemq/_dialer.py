@@ -80,17 +80,20 @@ class Dialer:
         self.answered: dict[int, Address] = {}  # where each node was found last
         self.closed = False
         self.keepalive_fixed = False  # the application has chosen it
+        self._keepalives = dict.fromkeys(get_args(Role), settings.keepalive)
 
-    def expect_responses_within(self, seconds: float) -> None:
+    def expect_responses_within(self, seconds: float, *roles: Role) -> None:
         """Shorten the default keepalive, so that three attempts fit in a timeout.
 
         Each attempt can take three keepalives to fail, and one more is left for reconnecting.
+        The consume role must keep its keepalive, because leases end with their connection.
         """
         keepalive = max(seconds / 10, _KEEPALIVE_MIN)
-        if keepalive < self._settings.keepalive and not self.keepalive_fixed:
-            self._settings.keepalive = keepalive
-            for live in self.connections():
-                live.set_keepalive(keepalive)
+        for role in roles:
+            if keepalive < self._keepalives[role] and not self.keepalive_fixed:
+                self._keepalives[role] = keepalive
+                for live in self.connections(role):
+                    live.set_keepalive(keepalive)
 
     def connections(self, role: Role | None = None) -> list[Connection]:
         links = (link for (its, _), link in self._links.items() if role in (its, None))
@@ -128,10 +131,10 @@ class Dialer:
         if link.rejection and monotonic() < link.retry_at:
             raise Unreachable(link.rejection)
         if not link.attempt or (link.attempt.done() and monotonic() >= link.retry_at):
-            link.attempt = shared(self._attempt(link, address))
+            link.attempt = shared(self._attempt(link, role, address))
         return await asyncio.shield(link.attempt)
 
-    async def _attempt(self, link: _Link, address: Address) -> Connection:
+    async def _attempt(self, link: _Link, role: Role, address: Address) -> Connection:
         peer = f"{address[0]}:{address[1]}"
         rejected, link.rejection = link.rejection, ""
         try:
@@ -151,7 +154,7 @@ class Dialer:
             log.info("reconnected to %s", peer)
         if not rejected:  # otherwise this may be the wrong node again
             link.backoff.reset()
-        link.live.set_keepalive(self._settings.keepalive)  # it may have been shortened meanwhile
+        link.live.set_keepalive(self._keepalives[role])
         link.live.on_end = partial(self._on_lost, link.live.hello.node_id)
         self.answered[link.live.hello.node_id] = address
         return link.live

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import uuid
+from collections.abc import Callable
 from time import monotonic
 from typing import Protocol
 
@@ -59,7 +60,8 @@ class Member:
         if not topics and not pattern:
             raise ValueError("no topic or pattern was given")
         require_positive(session_timeout=session, rebalance_timeout=rebalance)
-        cluster.dialer.expect_responses_within(session)
+        # Heartbeats need METADATA, on the produce connection, to find their coordinator.
+        cluster.dialer.expect_responses_within(session, "coordinate", "produce")
         self._cluster, self._owner, self._session = cluster, owner, session
         # How long heartbeats may fail before the member gives up its ID. None leaves that to the
         # coordinator, which is safe only for a queue group, because the broker checks each lease.
@@ -74,6 +76,8 @@ class Member:
         self._newest, self._applied = GroupAssignment(-1, False, []), -1
         self._known = KnownTopics(cluster, group)
         self._changed = Signal()
+        self.expires_at = 0.0  # the earliest time at which the coordinator may end the session
+        self.on_renewed: Callable[[], None] = lambda: None
 
     def start(self, at: Start) -> None:
         if not self._task:
@@ -86,6 +90,14 @@ class Member:
     async def _ask(self, request: Message, kind: type[M], wait: float = 0) -> M:
         return await self._cluster.ask_coordinator(self.group, request, kind, wait)
 
+    async def _renew(self, request: Message, kind: type[M], wait: float = 0) -> M:
+        """Send a join or a heartbeat."""
+        sent = monotonic()
+        response = await self._ask(request, kind, wait)
+        self.expires_at = sent + self._session
+        self.on_renewed()
+        return response
+
     async def _belong(self, at: Start) -> None:
         if at == "latest":
             await self._known.load(self._join.topics, self._join.pattern)
@@ -95,7 +107,7 @@ class Member:
         while not failure:
             # A join that nobody answered may have been heard: it is repeated under the same id.
             self.id = self._join.member_id = uuid.uuid4().hex
-            self._joining = shared(retry(lambda: self._ask(self._join, JoinGroupResponse)))
+            self._joining = shared(retry(lambda: self._renew(self._join, JoinGroupResponse)))
             try:
                 await self._live(await asyncio.shield(self._joining))
             except Error as e:
@@ -123,12 +135,13 @@ class Member:
         usual = min(self._session / 4, 5.0)
         # Until the newest assignment is applied the broker would answer at once.
         await within(usual, self._changed.until(lambda: self._applied == self._newest.version))
-        waits = iter([round(usual * 1000)])  # and 0 after one that had no answer
+        expiring = monotonic() + usual >= self.expires_at
+        waits = iter([0 if expiring else round(usual * 1000)])  # and 0 after one that had no answer
 
         async def attempt() -> HeartbeatResponse:
             who = (self.group, self.id, self._instance, epoch)
             request = HeartbeatRequest(*who, self._applied, next(waits, 0))
-            return await self._ask(request, HeartbeatResponse, usual)
+            return await self._renew(request, HeartbeatResponse, usual)
 
         # After a session without an answer others may have everything.
         self._newest = (await retry(attempt, self.outage_max)).assignment or self._newest

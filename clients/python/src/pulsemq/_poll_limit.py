@@ -1,6 +1,11 @@
 """The size of a group consumer's polls."""
 
+import math
 import sys
+
+# A group's poll combines batches up to this many records, Kafka's default, until the application
+# has shown that it can process more in time.
+_COMBINED_MIN = 500
 
 
 class PollLimit:
@@ -12,6 +17,8 @@ class PollLimit:
     def __init__(self, interval: float) -> None:
         self._interval, self._limit = interval, sys.maxsize
         self._count, self._returned_at = 0, 0.0
+        # A poll that has this many records adds no further batch.
+        self.combined: float = _COMBINED_MIN if interval < math.inf else math.inf
 
     def next(self, now: float) -> int:
         """Return the limit for a poll that starts now."""
@@ -20,6 +27,8 @@ class PollLimit:
             self._limit = max(1, int(self._count / intervals / 4))
         elif intervals < 1 / 4:
             self._limit = max(self._limit, 2 * self._count)
+        if self._count and intervals:
+            self.combined = max(_COMBINED_MIN, self._count / intervals / 4)
         self._count = 0
         return self._limit
 

@@ -10,7 +10,8 @@ from typing import Any, Self
 
 from pulsemq._arguments import to_int
 from pulsemq._cluster import Cluster
-from pulsemq._fetcher import Acks, Chunk, Fetcher, Partition
+from pulsemq._fetcher import Fetcher
+from pulsemq._partition import Acks, Partition
 from pulsemq._poll_limit import PollLimit
 from pulsemq._tasks import Closing, Signal
 from pulsemq._wire import Malformed
@@ -31,11 +32,11 @@ class Reading(Closing):
         self._cluster, self._group = cluster, group
         self._interceptors = cluster.settings.interceptors
         self._fetcher = Fetcher(cluster, self._locate, **options)
+        self._prefetched = self._fetcher.prefetched
         self._partitions: dict[tuple[str, int], Partition] = {}
         self._errors: deque[Exception] = deque()  # to be raised once each
         self._failure: Exception | None = None  # to be raised from now on
         self._at_hand: Partition | None = None  # of what was returned last, until more is asked for
-        self._chunk: Chunk | None = None  # where the last records came from
         self._touched: set[Partition] = set()  # only these can have an offset to commit
         self._reader: asyncio.Task[Any] | None = None  # who asks
         self._asked = Signal()
@@ -69,24 +70,23 @@ class Reading(Closing):
         It raises a PartitionError when something is to be told about a partition; the loop may
         begin anew after it. It ends when the consumer is closed.
         """
-        chunk, p = self._chunk, self._at_hand
-        if chunk and chunk.partition is p and chunk.records and monotonic() < self._turn_ends:
+        p = self._at_hand
+        if p and p.records and not p.paused and monotonic() < self._turn_ends:
             p.processed, p.processed_epoch = p.position, p.position_epoch
-        elif chunk := await self._next():
-            p = chunk.partition
-        else:
+        elif not (p := await self._next()):
             raise StopAsyncIteration
-        record = chunk.records.pop()
-        p.position, p.position_epoch = record.offset + 1, chunk.epoch
+        record = p.records.pop()
+        p.position, p.position_epoch = record.offset + 1, p.records_epoch
         if self._interceptors:
             notify_received(self._interceptors, record, self._group)
         return record
 
     async def poll(self, most: int = 8192) -> list[Record]:
-        """Wait for records and return those of one batch, at most so many.
+        """Wait for a record, and return up to most buffered records of one partition.
 
-        None come when the consumer is closed. It raises what a loop over the consumer does.
-        After a batch has outlasted a group's poll_interval, polls return fewer records.
+        Partitions take turns of about fetch_bytes. The list is empty if the consumer is closed.
+        This raises the same errors as a loop over the consumer. A group returns fewer records if
+        processing them could outlast its poll_interval.
         """
         return await self._poll(most, yielding=True)
 
@@ -94,21 +94,44 @@ class Reading(Closing):
         most = to_int("most", most, "the maximum number of messages, not a timeout")
         require_positive(most=most)
         most = min(most, self._poll_limit.next(monotonic()))
-        chunk = await self._next(yielding)
-        if chunk is None:
+        p = await self._next(yielding)
+        if p is None:
             return []
-        records, p = chunk.records[: -most - 1 : -1], chunk.partition
-        del chunk.records[-most:]
+        records = self._collect(p, most)
         self._poll_limit.returned(len(records), monotonic())
-        p.position, p.position_epoch = records[-1].offset + 1, chunk.epoch
         for record in records if self._interceptors else ():
             notify_received(self._interceptors, record, self._group)
         return records
 
-    async def _next(self, yielding: bool = True) -> Chunk | None:
-        """Wait for a chunk with records. Return None if the consumer is closed.
+    def _collect(self, p: Partition, most: int) -> list[Record]:
+        """Take a partition's records until its turn ends, or up to its next error."""
+        records: list[Record] = []
+        prefetched, enough = self._prefetched, min(most, self._poll_limit.combined)
+        buffered_min = max(p.buffered - self._fetcher.fetch_bytes, 0)
+        while True:
+            room = most - len(records)
+            records += p.records[: -room - 1 : -1]
+            del p.records[-room:]
+            p.position, p.position_epoch = records[-1].offset + 1, p.records_epoch
+            prefetched.advance(p)
+            if len(records) >= enough or p.buffered <= buffered_min:
+                return records
+            if not p.turn_bytes and prefetched.current() is not p:
+                return records
+            try:
+                if not prefetched.decode(p):
+                    return records
+            except (Malformed, ImportError):  # the next poll reports it
+                return records
 
-        Without yielding, a chunk that has arrived is returned before any timeout can fire.
+    def _session_expired(self) -> bool:
+        """Return whether other consumers may own the partitions by now."""
+        return False
+
+    async def _next(self, yielding: bool = True) -> Partition | None:
+        """Wait for a partition with decoded records. Return None if the consumer is closed.
+
+        Without yielding, records that have arrived are returned before any timeout can fire.
         """
         if p := self._at_hand:
             p.processed, p.processed_epoch, self._at_hand = p.position, p.position_epoch, None
@@ -127,16 +150,19 @@ class Reading(Closing):
                     raise self._failure
                 if self._rewinding:
                     self._rewind()
-                if not self._fetcher.ready:
+                if self._session_expired():
                     await self._fetcher.arrived.wait()
-                elif error := (chunk := next(iter(self._fetcher.ready))).error:
-                    self._fetcher.finish(chunk.partition)
+                elif not (p := self._prefetched.current()):
+                    self._fetcher.make_room()
+                    await self._fetcher.arrived.wait()
+                elif error := p.chunks[0].error:
+                    self._prefetched.finish(p)
                     self._errors.append(error)
                     if not error.stopped:
-                        await self._continue_at(chunk.partition, error.offset)
-                elif self._unpack(chunk):
-                    self._chunk, self._at_hand = chunk, chunk.partition
-                    return chunk
+                        await self._continue_at(p, error.offset)
+                elif self._decode(p):
+                    self._at_hand = p
+                    return p
             return None
         finally:
             if monotonic() >= self._turn_ends:
@@ -165,29 +191,19 @@ class Reading(Closing):
         self._touched.add(p)
         self._fetcher.start(p)
 
-    def _unpack(self, chunk: Chunk) -> bool:
-        """Open batches until the chunk has records; one that has none left is finished."""
-        p = chunk.partition
+    def _decode(self, p: Partition) -> bool:
         self._touched.add(p)
-        while not chunk.records and chunk.batches:
-            batch = chunk.batches.popleft()
-            try:
-                chunk.records = batch.records(p.place.topic, p.place.number)[::-1]
-            except (Malformed, ImportError) as e:
-                self._fetcher.stop(p)
-                raise PartitionError(p.place.topic, p.place.number, p.position, True, e) from e
-            chunk.epoch = batch.epoch
-            while chunk.records and chunk.records[-1].offset < p.position:
-                chunk.records.pop()
-        if chunk.records:
-            return True
-        self._fetcher.finish(p)
-        return False
+        try:
+            return self._prefetched.decode(p)
+        except (Malformed, ImportError) as e:
+            self._fetcher.stop(p)
+            raise PartitionError(p.place.topic, p.place.number, p.position, True, e) from e
 
     async def _continue_at(self, p: Partition, offset: int) -> None:
         """Move past a gap or back to a truncation, just before the application learns of it."""
         p.position = p.processed = offset
         p.position_epoch = p.processed_epoch = -1
+        p.gap = range(0)
         p.committed = min(p.committed, offset)
         p.acks.began = min(p.acks.began, offset)
         p.acks.acked = min(p.acks.acked, offset)
@@ -222,16 +238,15 @@ class Reading(Closing):
         self._fetcher.start(p)
 
     async def pause(self, topic: str, partition: int) -> None:
-        """Return nothing of a partition until resume. What was read ahead is dropped."""
-        p = await self._partition(topic, partition)
-        p.paused = True
-        self._fetcher.stop(p)
+        """Return no records of a partition until resume.
+
+        Its prefetched records are kept, unless other partitions need the space.
+        """
+        self._fetcher.pause(await self._partition(topic, partition))
 
     async def resume(self, topic: str, partition: int) -> None:
-        """Go on where the partition was paused."""
-        p = await self._partition(topic, partition)
-        p.paused = False
-        self._fetcher.start(p)
+        """Continue where the partition was paused."""
+        self._fetcher.resume(await self._partition(topic, partition))
 
     def positions(self) -> dict[tuple[str, int], int]:
         """Give the offset of the next record of each partition, by topic and number."""

@@ -11,7 +11,7 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from pulsemq._backoff import retry
-from pulsemq._fetcher import Partition
+from pulsemq._partition import Partition
 from pulsemq._protocol.commit_offset import (
     CommitOffsetItem,
     CommitOffsetRequest,
@@ -104,8 +104,10 @@ def stage(staged: set[StagedOffset], consumer: GroupConsumer, record: Record) ->
         acks.open = StagedOffset(consumer, p)
         staged.add(acks.open)
     if record.offset >= acks.open.offset:
-        acks.open.offset = record.offset + 1
-        acks.open.epoch = p.position_epoch if p.position == record.offset + 1 else -1
+        consumer._prefetched.advance(p)
+        acks.open.offset = p.gap.stop if record.offset + 1 in p.gap else record.offset + 1
+        acks.open.epoch = p.position_epoch if p.position == acks.open.offset else -1
+    consumer._begin_committing()
 
 
 def rewind_unprocessed(consumer: GroupConsumer) -> None:
@@ -116,7 +118,7 @@ def rewind_unprocessed(consumer: GroupConsumer) -> None:
     """
     for p in consumer._partitions.values():
         done = p.processed if consumer._commit_interval else p.resume_offset()
-        if p.located and not p.acks.blocked and p.position > done:
+        if p.located and not p.acks.blocked and p.before_gap(p.position) > done:
             _fail(p, -1)  # no record has failed, so any of them can be acked
             consumer._touched.add(p)
             consumer._rewind_soon()

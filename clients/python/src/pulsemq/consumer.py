@@ -8,7 +8,7 @@ from functools import partial
 
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster, Place
-from pulsemq._fetcher import Partition
+from pulsemq._partition import Partition
 from pulsemq._reading import Reading
 from pulsemq._tasks import shared, spawn
 from pulsemq.errors import Error

@@ -12,8 +12,8 @@ from typing import Self, Unpack
 from pulsemq._backoff import follow_redirects, retry
 from pulsemq._cluster import TOPIC_GONE, Cluster, Place
 from pulsemq._commit_requests import CommitRequests
-from pulsemq._fetcher import Chunk, Partition
 from pulsemq._member import Member, time_to_close
+from pulsemq._partition import Partition
 from pulsemq._poll_limit import PollLimit
 from pulsemq._protocol.commit_offset import CommitOffsetItem
 from pulsemq._protocol.fetch_offsets import (
@@ -67,6 +67,10 @@ class GroupConsumer(Reading):
         self._poll_interval, self._commit_interval = poll_interval, commit_interval
         self._poll_limit = PollLimit(poll_interval)
         self._commits = CommitRequests(group)
+        # A group that never commits must start at the latest record every time. With manual
+        # commits, the SDK therefore stores nothing until it knows that the group commits.
+        self._group_commits = commit_interval is not None
+        self._member.on_renewed = self._fetcher.arrived.notify
         self._reads = 0  # calls that are waiting for a record
         self._warned_late_ack = False
         self._on_assigned, self._on_revoked, self._on_lost = on_assigned, on_revoked, on_lost
@@ -89,7 +93,7 @@ class GroupConsumer(Reading):
             self._restart(p, p.processed, p.processed_epoch)
         return self
 
-    async def _next(self, yielding: bool = True) -> Chunk | None:
+    async def _next(self, yielding: bool = True) -> Partition | None:
         other = self._reader if self._reads else None
         if other and not other.cancelling() and self._commit_interval and not self._closed:
             raise Error(
@@ -101,6 +105,9 @@ class GroupConsumer(Reading):
             return await super()._next(yielding)
         finally:
             self._reads -= 1
+
+    def _session_expired(self) -> bool:
+        return monotonic() >= self._member.expires_at
 
     def _stuck(self) -> bool:
         away = monotonic() - max(self._heard, self._turn_ends)
@@ -173,6 +180,8 @@ class GroupConsumer(Reading):
             if found.error.code != Code.OFFSET_OUT_OF_RANGE:
                 Refused.check(found.error)
         p.committed = found.committed
+        if found.committed >= 0:
+            self._begin_committing()
         new = found.committed < 0 and p.position < 0
         if p.position < 0:  # else the application has sought
             p.move(found.committed, found.last_epoch)
@@ -184,14 +193,25 @@ class GroupConsumer(Reading):
         if p.acks.began < 0:
             p.acks.began = p.position
         if new and self._fetcher.start_at == "latest":
-            # Otherwise, the next owner would skip the messages that arrive until then.
-            shared(retry(partial(self._commit, p, p.position), self._rebalance_timeout))
+            p.start = p.position
+            self._commit_start(p)
+
+    def _begin_committing(self) -> None:
+        if not self._group_commits:
+            self._group_commits = True
+            for p in self._partitions.values():
+                self._commit_start(p)
+
+    def _commit_start(self, p: Partition) -> None:
+        """Store the start, or the next owner would skip the messages that arrive until then."""
+        if self._group_commits and p.start > p.committed:
+            shared(retry(partial(self._commit, p, p.start), self._rebalance_timeout))
 
     async def _continue_at(self, p: Partition, offset: int) -> None:
         """Commit the offset after a gap, so that a program that exits on the error can restart."""
-        awaits_commit = not self._commit_interval and p.processed > max(p.committed, p.acks.began)
+        uncommitted = p.before_gap(p.processed) > max(p.committed, p.acks.began)
         await super()._continue_at(p, offset)
-        if not awaits_commit:
+        if self._commit_interval or (self._group_commits and not uncommitted):
             committing = shared(follow_redirects(partial(self._commit, p, offset)))
             with contextlib.suppress(Error):  # a restart then reports the gap again
                 await within(self._rebalance_timeout / 4, asyncio.shield(committing))
@@ -200,9 +220,13 @@ class GroupConsumer(Reading):
         """Commit every message returned so far, including the current one, and wait until the
         commit is durable.
 
+        It also stores the start position of partitions that have returned no message yet.
         This fails for a partition whose transaction is open, or has aborted since the last poll.
         """
         self._heard, p = monotonic(), self._at_hand
+        self._group_commits = True
+        for touched in self._touched:
+            self._prefetched.advance(touched)
         if p:
             p.processed, p.processed_epoch = p.position, p.position_epoch
         blocked = [_key(q) for q in self._uncommitted() if q.acks.blocked]
@@ -236,7 +260,7 @@ class GroupConsumer(Reading):
     async def _commit(self, p: Partition, start: int | None = None) -> None:
         """Commit the processed offset, or else the offset where reading starts."""
         offset, epoch = (p.processed, p.processed_epoch) if start is None else (start, -1)
-        if not p.located or offset <= p.committed or p.acks.blocked:
+        if not p.located or offset <= p.committed or (p.acks.blocked and start != p.start):
             return
         item = CommitOffsetItem(*p.place[1:], p.owner_epoch, offset, epoch, "")
         await self._cluster.fail_if_down("consume", p.place)  # waiting would delay the others

@@ -32,8 +32,9 @@ class ConnectOptions(TypedDict, total=False):
     """How long to wait for a response before closing the connection. The timeout restarts while a
     slow upload or download is making progress. Default: 30."""
     keepalive: float
-    """How long a connection may be silent before the client pings the broker. Default: 3, or
-    as little as 1 if a delivery or session timeout is under 30 seconds."""
+    """How long a connection may be silent before the client pings the broker. Default: 3.
+    A delivery or session timeout under 30 seconds shortens the default, down to 1, except on the
+    connections that receive messages and jobs."""
     metadata_age: float
     """How long topic metadata is cached. Default: 60."""
     tls: SSLContext | None
@@ -118,9 +119,12 @@ class ConsumerOptions(TypedDict, total=False):
     skip_damaged: bool
     """Whether to report and skip messages that are corrupt on disk instead of stopping."""
     fetch_bytes: int
-    """The maximum size of one fetch. Default: 1 MiB."""
+    """The maximum size of one fetch, and roughly of a partition's turn. Default: 1 MiB."""
     buffer_bytes: int
-    """The limit for prefetched data, per broker in push mode. Default: 32 MiB."""
+    """The limit for prefetched data, per broker in push mode. Default: 32 MiB.
+
+    Messages that are already in transit may exceed it by half.
+    """
 
 
 class MemberOptions(TypedDict, total=False):

@@ -86,7 +86,7 @@ class Producer(Closing):
         self._changed = Signal()
         self._turn_ends = 0.0
         self._closed = self._warned = False
-        cluster.dialer.expect_responses_within(delivery_timeout)
+        cluster.dialer.expect_responses_within(delivery_timeout, "produce")
         cluster.users.add(self)
 
     async def send(

@@ -63,11 +63,11 @@ class Cursor:
                 self.position = await self._cluster.offset(self.place, self._start)
             self.at_end = False
             return []
-        batches = _batch.split(answer.batches)
+        batches = list(_batch.split(answer.batches))
         records = [
             r for b in batches for r in b.records(topic, number) if r.offset >= self.position
         ]
-        if records:
-            self.position = records[-1].offset + 1
-        self.at_end = not records or self.position >= answer.high_watermark
+        if batches:  # expired messages leave batches without records
+            self.position = max(self.position, batches[-1].next)
+        self.at_end = not batches or self.position >= answer.high_watermark
         return records

@@ -1,0 +1,102 @@
+"""The state of a partition that a consumer reads."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from pulsemq._backoff import Backoff
+from pulsemq._batch import Batch
+from pulsemq._cluster import Place
+from pulsemq._tasks import Signal
+from pulsemq._wire import Data
+from pulsemq.errors import PartitionError
+from pulsemq.record import Record
+
+if TYPE_CHECKING:
+    from pulsemq._delivering import Delivering
+    from pulsemq._transaction_offsets import StagedOffset
+
+
+@dataclass(slots=True, eq=False)
+class Acks:
+    """The state of the transactions that ack a partition's records in a consumer group."""
+
+    began: int = -1  # where the member started reading, or sought to
+    acked: int = -1  # the offset that the last committed transaction stored
+    open: StagedOffset | None = None  # of the open transaction
+    rewind: bool = False  # a transaction did not commit, so the next poll moves back
+    failed: int = -1  # its last record, which must be acked before any later one
+    unknown: int | None = None  # its offset, if it may have committed
+
+    @property
+    def blocked(self) -> bool:
+        """Whether committing the processed offset could skip a transaction's record."""
+        return self.rewind or self.open is not None
+
+
+@dataclass(slots=True, eq=False)
+class Partition:
+    """Each offset comes with the leader epoch of the record before it; -1 is unknown."""
+
+    place: Place
+    owner_epoch: int = -1  # the right of a group's member to commit
+    next: int = -1  # to be asked for
+    next_epoch: int = -1
+    position: int = -1  # to be returned
+    position_epoch: int = -1
+    processed: int = -1
+    processed_epoch: int = -1
+    committed: int = -1
+    start: int = -1  # where a group that had no offset found the latest record
+    gap: range = range(0)  # the last offsets without records that the position has passed
+    located: bool = False  # its start is known, and in a group it is taken over
+    from_earliest: bool = False  # it wants the earliest record, and has read none yet
+    paused: bool = False
+    held: bool = False  # by the group, which is about to read it or to give it up
+    refetches: int = 0
+    backoff: Backoff = field(default_factory=Backoff)
+    task: asyncio.Task[None] | None = None
+    subscription: Delivering | None = None
+    chunks: deque[Chunk] = field(default_factory=deque)  # prefetched, oldest first
+    buffered: int = 0  # the size of those chunks
+    drained: Signal = field(default_factory=Signal)  # one of them has been finished
+    batch: Batch | None = None  # the current batch of the oldest chunk
+    records: list[Record] = field(default_factory=list)  # the rest of that batch, in reverse
+    records_epoch: int = -1
+    turn_bytes: int = 0  # what is left of its turn
+    acks: Acks = field(default_factory=Acks)
+
+    def resume_offset(self) -> int:
+        """Return where reading continues after a transaction aborts."""
+        return max(self.acks.began, self.acks.acked, min(self.committed, self.processed))
+
+    def move(self, offset: int, epoch: int = -1) -> None:
+        self.next = self.position = self.processed = offset
+        self.next_epoch = self.position_epoch = self.processed_epoch = epoch
+        self.from_earliest, self.gap = False, range(0)
+
+    def skip_to(self, offset: int, epoch: int) -> None:
+        """Pass a gap. It counts as processed when the record before it does."""
+        if self.processed == self.position:
+            self.processed, self.processed_epoch = offset, epoch
+        self.gap = range(self.before_gap(self.position), offset)
+        self.position, self.position_epoch = offset, epoch
+
+    def before_gap(self, offset: int) -> int:
+        """Return the start of the gap that ends at an offset, or else the offset."""
+        return self.gap.start if offset == self.gap.stop else offset
+
+
+@dataclass(slots=True, eq=False)
+class Chunk:
+    """Encoded batches on their way to the application, or an error to report."""
+
+    data: Data
+    size: int  # bytes, as counted against the buffer
+    release: Callable[[int], None] | None = None  # returns its credit in push mode
+    error: PartitionError | None = None
+    batches: Iterator[Batch] | None = None  # the remaining ones, once reading has begun
