@@ -12,6 +12,7 @@ from typing import Annotated, Any, Literal, Union, get_args, get_origin, get_typ
 from uuid import UUID
 
 from pulsemq import _pydantic
+from pulsemq._tasks import log
 
 
 class Mismatch(TypeError):
@@ -26,7 +27,7 @@ class _Ambiguous(Mismatch):
         )
 
 
-def convert(kind: Any, value: Any, where: str) -> Any:
+def convert(kind: Any, value: Any, where: str, fallback: bool | None) -> Any:
     """Return the value as the given type. Errors refer to the value as `where`."""
     if type(value) is kind and kind is not list and kind is not dict:
         return value
@@ -35,7 +36,7 @@ def convert(kind: Any, value: Any, where: str) -> Any:
     if kind is Any or kind is object:
         return _with_floats(value)
     if origin in (Union, UnionType):
-        return _convert_union(kind, value, where)
+        return _convert_union(kind, value, where, fallback)
     if origin is Annotated or _pydantic.is_model(kind):
         return _pydantic.validate(kind, value)
     if origin is Literal:
@@ -47,14 +48,16 @@ def convert(kind: Any, value: Any, where: str) -> Any:
     if isinstance(kind, type) and dataclasses.is_dataclass(kind):
         if isinstance(value, dict):
             given = ((name, hint) for name, hint in _fields(kind).items() if name in value)
-            return kind(**{n: convert(hint, value[n], f"field {n!r}") for n, hint in given})
+            return kind(
+                **{n: convert(hint, value[n], f"field {n!r}", fallback) for n, hint in given}
+            )
     elif origin is list:
         if isinstance(value, list):
-            return [convert(arguments[0] if arguments else Any, v, where) for v in value]
+            return [convert(arguments[0] if arguments else Any, v, where, fallback) for v in value]
     elif origin is dict and (not arguments or _unwrap(arguments[0]) is str):
         if isinstance(value, dict):
             inner = arguments[1] if arguments else Any
-            return {key: convert(inner, v, where) for key, v in value.items()}
+            return {key: convert(inner, v, where, fallback) for key, v in value.items()}
     elif kind in (datetime, date, time, UUID, Decimal):
         if isinstance(value, str) or (kind is Decimal and type(value) in (int, Decimal)):
             return getattr(kind, "fromisoformat", kind)(value)
@@ -126,7 +129,7 @@ def _members(kind: Any) -> list[Any]:
     return [kind]
 
 
-def _convert_union(kind: Any, value: Any, where: str) -> Any:
+def _convert_union(kind: Any, value: Any, where: str, fallback: bool | None) -> Any:
     members = _members(kind)
     if not isinstance(value, str):  # a number prefers int and float to Decimal
         members.sort(key=lambda member: member is Decimal)
@@ -136,7 +139,7 @@ def _convert_union(kind: Any, value: Any, where: str) -> Any:
         if is_object and _tags(member, value, matching=False):
             continue
         try:
-            fits[member] = convert(member, value, where)
+            fits[member] = convert(member, value, where, fallback)
         except _Ambiguous:
             raise
         except (TypeError, ValueError, ArithmeticError):
@@ -150,24 +153,32 @@ def _convert_union(kind: Any, value: Any, where: str) -> Any:
         raise Mismatch(f"{where} is not a valid {' or '.join(map(_name, members))}")
     first = next(iter(fits))
     if isinstance(value, dict) and _has_fields(first):
-        return fits[_choose(list(filter(_has_fields, members)), fits, value, where)]
+        return fits[_choose(list(filter(_has_fields, members)), fits, value, where, fallback)]
     containers = [member for member in fits if get_origin(member) in (list, dict)]
     elements = tuple(element for member in containers for element in get_args(member)[-1:])
     if first in containers and sum(map(_has_fields, elements)) > 1:
         # In list[Paid] | list[Refunded], the elements decide.
         union: Any = Union
         merged = get_origin(first)[(*get_args(first)[:-1], union[elements])]
-        if (result := convert(merged, value, where)) not in fits.values():
+        if (result := convert(merged, value, where, fallback)) not in fits.values():
             raise _Ambiguous(where, containers)
         return result
     return fits[first]
 
 
-def _choose(classes: list[Any], fits: dict[Any, Any], value: dict[str, Any], where: str) -> Any:
+def _choose(
+    classes: list[Any],
+    fits: dict[Any, Any],
+    value: dict[str, Any],
+    where: str,
+    fallback: bool | None,
+) -> Any:
     """Return the class that describes an object better than each other class does."""
     declared = {kind: _fields(kind, init_only=False).keys() for kind in classes}
     known = {kind: declared[kind] & value.keys() for kind in classes}
     tags = {kind: _tags(kind, value, matching=True) for kind in classes}
+
+    invalid: dict[Any, Any] = {}  # by fallback class, an invalid one that has more of the fields
 
     def beats(kind: Any, other: Any) -> bool:
         # A Literal field that only one class declares, such as a currency, only breaks a tie.
@@ -177,9 +188,11 @@ def _choose(classes: list[Any], fits: dict[Any, Any], value: dict[str, Any], whe
         if tags[kind] & shared > tags[other] & shared:
             return True
         if other not in fits:
-            # A class is a fallback for those before it. Otherwise, an invalid refund must not
-            # pass for a payment that has some of its fields.
-            return classes.index(kind) > classes.index(other) or not known[other] > known[kind]
+            if not known[other] > known[kind]:
+                return True
+            # An invalid refund passes for a payment only if that class is listed as its fallback.
+            invalid[kind] = other
+            return fallback is not False and classes.index(kind) > classes.index(other)
         if tags[other] & shared > tags[kind] & shared:
             return False
         if known[kind] == known[other]:
@@ -193,5 +206,17 @@ def _choose(classes: list[Any], fits: dict[Any, Any], value: dict[str, Any], whe
 
     for kind in classes:
         if kind in fits and all(beats(kind, other) for other in classes if other is not kind):
+            if kind in invalid and fallback is None:
+                _warn_of_fallback(invalid[kind], kind)
             return kind
     raise _Ambiguous(where, classes)
+
+
+@cache  # so that each pair of classes is logged once
+def _warn_of_fallback(invalid: Any, chosen: Any) -> None:
+    log.warning(
+        "an invalid %s was decoded as %s; decode with Json(..., fallback=False) to reject such "
+        "messages, or with fallback=True to accept them without this warning",
+        _name(invalid),
+        _name(chosen),
+    )

@@ -7,7 +7,7 @@ import json
 from datetime import date, time
 from decimal import Decimal
 from enum import Enum
-from typing import Any, Generic, Protocol, TypeVar, cast, get_origin
+from typing import Any, Generic, Protocol, TypeVar, cast, get_origin, overload
 from uuid import UUID
 
 from pulsemq._json_types import convert
@@ -38,12 +38,22 @@ class Json(Generic[T]):
 
     In a union of classes, a Literal field selects the class. Without one, the class that has the
     most of the object's fields is used, and then the one that needs fewer defaults. An object that
-    fits several classes equally well is an error. List a fallback class last: it gets the objects
-    that are invalid for the classes before it.
+    fits several classes equally well is an error.
+
+    Args:
+        fallback: Whether a later class of a union may get an object that has the fields of an
+            earlier class, but is invalid for it. By default it does, and a warning is logged once.
     """
 
-    def __init__(self, kind: type[T] | None = None) -> None:
+    @overload
+    def __init__(self, kind: type[T] | None = None, *, fallback: bool | None = None) -> None: ...
+
+    @overload  # for a union or another type that is not a class
+    def __init__(self: Json[Any], kind: object, *, fallback: bool | None = None) -> None: ...
+
+    def __init__(self, kind: object = None, *, fallback: bool | None = None) -> None:
         self._kind: Any = kind or Any
+        self._fallback = fallback
 
     def serialize(self, value: T) -> bytes:
         """Return the value as UTF-8 JSON."""
@@ -58,7 +68,8 @@ class Json(Generic[T]):
         elif self._kind is Any:
             value = json.loads(data)
         else:
-            value = convert(self._kind, json.loads(data, parse_float=Decimal), "the value")
+            parsed = json.loads(data, parse_float=Decimal)
+            value = convert(self._kind, parsed, "the value", self._fallback)
         return cast(T, value)
 
 
