@@ -332,7 +332,8 @@ async def connect(f: Fields) -> Client:
 
 async def call(name: str, verb: str, f: Fields) -> Fields | None:
     topic, group = f.pop("topic", ""), f.pop("group", "")
-    client: Any = objects[f.pop("client")].sdk if "client" in f else None
+    owner = objects.get(f.pop("client", ""))
+    client: Any = owner.sdk if owner else None
     told: Counter[str] = Counter()
     match verb:
         case "connect":

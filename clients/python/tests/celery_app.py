@@ -36,6 +36,7 @@ def create(url: str) -> Any:
 
 app = create(os.environ.get("TEST_BROKER_URL", ""))
 app.conf.broker_use_ssl = json.loads(os.environ.get("TEST_USE_SSL", "false"))
+app.conf.broker_transport_options["token_file"] = os.environ.get("TEST_TOKEN_FILE")
 
 
 def note(text: str) -> str:

@@ -59,6 +59,7 @@ class Nodes:
             InitProducerRequest: lambda *_: InitProducerResponse(1, 0),
             ProduceRequest: lambda *_: STORED,
         }
+        self.on_tell: Callable[[object], None] = lambda _: None
         self._clock = _Clock()
         self.reset_log()
 
@@ -134,11 +135,12 @@ class _Connection:
         pass
 
     def set_keepalive(self, seconds: float) -> None:
-        pass
+        self.keepalive = seconds
 
     def tell(self, request: object) -> None:
         self._nodes.log.append(Sent(self._nodes.ms, self.hello.node_id, request))
         self.silent_ticks = 0
+        asyncio.get_running_loop().call_later(0.001, self._nodes.on_tell, request)
 
     def end(self, failure: Error) -> None:
         self.failure = failure

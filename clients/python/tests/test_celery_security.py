@@ -7,6 +7,7 @@ import hashlib
 import json
 import os
 import signal
+import ssl
 import subprocess
 import sys
 import time
@@ -20,11 +21,14 @@ import pytest
 from amqp.exceptions import ChannelError
 from kombu import Connection, Queue
 from kombu.exceptions import OperationalError
-from waiting import WAIT
+from waiting import WAIT, eventually
 
+import pulsemq.sync
 from pulsemq.testing import Broker
+from pulsemq.worker import Worker
 
 ISSUER = "https://issuer.test"
+PERMISSIONS = (["produce"], ["consume", "--as=shop--*"], ["manage"])
 
 # The issuer's RSA key is made of two Mersenne primes, which saves a cryptography dependency.
 P, Q, EXPONENT = 2**1279 - 1, 2**2203 - 1, 65537
@@ -72,6 +76,19 @@ class SecureBroker(Broker):
             f"oidc.keys-file={directory}/keys",
         )
         self.url = f"mqs://{self.address}/shop"
+        self._pulsectl = pulsectl
+
+    def as_admin(self, *arguments: str) -> None:
+        login = (f"--brokers=mqs://{self.address}", f"--ca={self.ca}", "--user=ops")
+        self._pulsectl(*login, f"--secret-file={self.directory}/password", *arguments)
+
+    def grant(self, principal: str) -> None:
+        for permission in PERMISSIONS:
+            self.as_admin("grant", *permission, "shop--*", f"--to={principal}")
+
+    def revoke(self, principal: str) -> None:
+        for permission in PERMISSIONS:
+            self.as_admin("revoke", *permission, "shop--*", f"--from={principal}")
 
     def certificate(self, name: str) -> dict[str, str]:
         stem = self.directory / name
@@ -83,11 +100,8 @@ def secure(
     tmp_path_factory: pytest.TempPathFactory, pulsectl: Callable[..., str]
 ) -> Iterator[SecureBroker]:
     with SecureBroker(tmp_path_factory.mktemp("tls"), pulsectl) as broker:
-        login = (f"--brokers=mqs://{broker.address}", f"--ca={broker.ca}", "--user=ops")
-        grant = (*login, f"--secret-file={broker.directory}/password", "grant")
-        for principal in ("cert:shop", "token:shop"):
-            for permission in (["produce"], ["consume", "--as=shop--*"], ["manage"]):
-                pulsectl(*grant, *permission, "shop--*", f"--to={principal}")
+        broker.grant("cert:shop")
+        broker.grant("token:shop")
         yield broker
 
 
@@ -120,6 +134,89 @@ def test_a_worker_with_a_certificate_runs_tasks_from_a_client_with_a_token(
             os.killpg(worker.pid, signal.SIGKILL)
             with contextlib.suppress(AttributeError):  # if no result was awaited
                 app.backend.result_consumer.stop()
+
+
+def test_a_worker_resumes_when_its_permission_or_token_returns(
+    secure: SecureBroker, tmp_path: Path
+) -> None:
+    log, notes = tmp_path / "log", tmp_path / "notes"
+    app = celery_app.create(secure.url)
+    app.conf.broker_use_ssl = secure.certificate("shop")
+
+    def issue(seconds: int) -> None:
+        (tmp_path / "next").write_text(token("night", seconds))
+        (tmp_path / "next").replace(tmp_path / "token")
+
+    @contextlib.contextmanager
+    def expect_warning(text: str) -> Iterator[None]:
+        before = len(log.read_text())
+        yield
+        eventually(lambda: text in log.read_text()[before:], f"the worker to log {text!r}")
+
+    def expect_work(name: str, token_seconds: int = 3600) -> None:
+        def finished() -> bool:
+            assert worker.poll() is None, f"expected the worker to keep running: {log.read_text()}"
+            issue(token_seconds)
+            return name in notes.read_text().splitlines() and bool(app.control.ping(limit=1))
+
+        app.send_task("note", [name], queue="night", ignore_result=True)
+        eventually(finished, f"a task and a ping to work after the {name}")
+
+    variables = {
+        "TEST_BROKER_URL": secure.url,
+        "TEST_DIRECTORY": str(tmp_path),
+        "TEST_USE_SSL": json.dumps({"ca_certs": secure.ca}),
+        "TEST_TOKEN_FILE": str(tmp_path / "token"),
+    }
+    log.touch()
+    notes.touch()
+    issue(3600)
+    secure.grant("token:night")
+    options = ("-c", "1", "-Q", "night", "--without-mingle", "--task-events", "-l", "info")
+    command = [sys.executable, "-m", "celery", "-A", "celery_app", "worker", f"-f{log}", *options]
+    worker = subprocess.Popen(
+        command, cwd=Path(__file__).parent, env=os.environ | variables, start_new_session=True
+    )
+    with app, worker:
+        try:
+            expect_work("start")
+            for restart in (False, True):
+                with expect_warning("retrying topic 'shop--night'"):
+                    secure.revoke("token:night")
+                if restart:
+                    secure.kill()
+                    with expect_warning("NOT_ALLOWED"):
+                        secure.start()
+                secure.grant("token:night")
+                expect_work("restart without permission" if restart else "revocation")
+
+            with expect_warning("rejected the token"):
+                issue(-3600)
+                secure.restart()
+            expect_work("restart without a token", token_seconds=6)
+            with expect_warning("rejected the token"):
+                issue(-3600)  # the worker reads it when its short token is about to expire
+            expect_work("late token")
+            assert log.read_text().count("Connected to") == 1, "expected Celery not to reconnect"
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(worker.pid, signal.SIGKILL)
+
+
+def test_a_background_worker_waits_for_its_permission(secure: SecureBroker) -> None:
+    url, tls = f"mqs://{secure.address}", ssl.create_default_context(cafile=secure.ca)
+    name, errors, jobs = "shop--mail", list[pulsemq.Error](), list[object]()
+    with pulsemq.sync.connect(url, tls=tls, token=token("shop")) as client:
+        client.admin.create_topic(name, 1)
+        client.producer().send(name, "v")
+    with pulsemq.sync.connect(url, tls=tls, token=token("late")) as client:
+        with pytest.raises(pulsemq.Refused, match="NOT_ALLOWED"):
+            Worker(client, name, name, handler=jobs.append).run()
+        with Worker(client, name, name, handler=jobs.append, on_error=errors.append):
+            eventually(lambda: errors, "a call of on_error")
+            assert (errors[0].code, jobs) == (pulsemq.Code.NOT_ALLOWED, [])
+            secure.grant("token:late")
+            eventually(lambda: jobs, "the job to run")
 
 
 def test_a_certificate_has_only_its_own_permissions(secure: SecureBroker) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from unittest.mock import AsyncMock, Mock
 
@@ -9,6 +10,7 @@ import pytest
 from test_vectors import VECTORS
 
 import pulsemq
+from pulsemq._dialer import _describe
 from pulsemq._login import Scram, with_secret, with_token
 
 FRAMES = json.loads((VECTORS / "auth.json").read_text())["frames"]
@@ -45,3 +47,12 @@ async def test_token_is_renewed(monkeypatch: pytest.MonkeyPatch) -> None:
     await live.renewal
     assert [call.args[0].data for call in live.ask.call_args_list] == [b"first", b"second"]
     assert [call.args[0] for call in sleep.call_args_list] == [80, 16]
+
+
+async def test_a_failing_token_function_is_named() -> None:
+    with pytest.raises(TimeoutError) as raised:
+        async with asyncio.timeout(0):
+            await with_token(AsyncMock(), asyncio.Future[str])
+    assert _describe(raised.value, "broker").startswith("the token callback did not return")
+    with pytest.raises(pulsemq.Unreachable, match="the token callback failed"):
+        await with_token(AsyncMock(), Mock(return_value=None))

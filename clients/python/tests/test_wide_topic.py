@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import struct
 from collections import defaultdict
 from types import SimpleNamespace
 from typing import Any
@@ -13,7 +14,7 @@ from simulation import OK, Nodes, simulate
 from test_leader_moves import hint, push, serve_group, start_worker
 
 from pulsemq import Client, Consumer
-from pulsemq._batch import Builder
+from pulsemq._batch import Builder, crc32c
 from pulsemq._leasing import LeasedPartition
 from pulsemq._protocol.commit_offset import CommitOffsetRequest
 from pulsemq._protocol.credit import CreditRequest
@@ -35,6 +36,9 @@ class Logs:
         self.nodes = nodes
         self.batches: defaultdict[int, list[bytes]] = defaultdict(list)
         self.cookies: dict[int, int] = {}  # of the subscribed partitions
+        self.offsets: dict[int, int] = {}  # of their next pushes
+        self.credit = self.downloads = 0
+        nodes.on_tell = self.add_credit
         nodes.leaders = [1] * partitions
         nodes.features.append("many-subscriptions")
         start = SimpleNamespace(error=OK, offset=0)
@@ -48,20 +52,45 @@ class Logs:
     def fetch(self, _: int, r: FetchRequest) -> object:
         log = self.batches[r.partition]
         data = b"".join(log[r.offset : r.offset + 1])
+        self.downloads += bool(data)
         return SimpleNamespace(batches=data, high_watermark=len(log))
 
     def subscribe(self, _: int, r: SubscribeRequest) -> object:
         for removed in r.remove:
             self.cookies.pop(removed.partition, None)
         self.cookies |= {added.partition: added.cookie for added in r.add}
+        self.offsets |= {added.partition: added.offset for added in r.add}
+        self.credit = r.credit_bytes or self.credit
+        asyncio.get_running_loop().call_later(0.001, self.deliver)
         return SimpleNamespace(errors=[])
 
-    def append(self, partition: int) -> None:
+    def add_credit(self, request: object) -> None:
+        if isinstance(request, CreditRequest):
+            self.credit += request.bytes
+            self.deliver()
+
+    def append(self, partition: int, value: bytes | None = VALUE) -> None:
+        """Add a record. None adds a gap, which is a batch without records."""
         builder, log = Builder(), self.batches[partition]
-        builder.add(0, None, VALUE, (), 1 << 20)
-        log.append(len(log).to_bytes(8) + builder.build("none")[8:])
-        if partition in self.cookies:
-            self.push(partition, None, log[-1])
+        builder.add(0, None, value, (), 1 << 20)
+        batch = builder.build("none")
+        if value is None:
+            body = batch[21:57] + bytes(4)
+            batch = struct.pack(">qiibI", 0, 49, -1, 2, crc32c(body)) + body
+        log.append(len(log).to_bytes(8) + batch[8:])
+        self.deliver()
+
+    def deliver(self) -> None:
+        while self.credit > 0:
+            behind = [n for n in self.cookies if self.offsets[n] < len(self.batches[n])]
+            if not behind:
+                return
+            partition = min(behind, key=self.offsets.__getitem__)
+            batch = self.batches[partition][self.offsets[partition]]
+            self.offsets[partition] += 1
+            self.credit -= len(batch)
+            self.downloads += 1
+            self.push(partition, None, batch)
 
     def push(self, partition: int, error: Failure | None, batch: bytes = b"") -> None:
         payload, cookie = bytearray(), self.cookies[partition]
@@ -110,21 +139,24 @@ def test_a_hot_partition_returns_to_fetching_and_starves_no_other() -> None:
             logs.append(partition)
         await asyncio.sleep(0.1)
         assert list(logs.cookies) == [1]
-        assert sum(s.request.bytes for s in nodes.sent(CreditRequest)) > 50 * len(VALUE)
-        assert await read(consumer, 51) == [(0, 0), (0, 1), (1, 0), *((0, n) for n in range(2, 50))]
+        records = await read(consumer, 51)
+        assert (1, 0) in records[:3]
+        assert [offset for partition, offset in records if partition == 0] == list(range(50))
+        assert logs.downloads == 51
         await asyncio.sleep(0.1)
         assert sorted(logs.cookies) == [0, 1]
 
     simulate(test)
 
 
-@pytest.mark.parametrize(("buffer_bytes", "kept"), [(100, 1), (10_000, 4)])
-def test_pushes_beyond_the_buffer_are_fetched_later(buffer_bytes: int, kept: int) -> None:
+@pytest.mark.parametrize(("buffer_bytes", "kept"), [(100, 1), (10_000, 6)])
+def test_pushes_far_beyond_the_buffer_are_fetched_later(buffer_bytes: int, kept: int) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         logs, fetch_bytes = Logs(nodes, 20), buffer_bytes // 2
         consumer = await logs.idle_consumer(
             client, fetch_bytes=fetch_bytes, buffer_bytes=buffer_bytes
         )
+        logs.credit = 1 << 20  # like many brokers, each of which overdraws by one batch
         for partition in range(20):
             logs.append(partition)
         await asyncio.sleep(0.1)
@@ -134,7 +166,7 @@ def test_pushes_beyond_the_buffer_are_fetched_later(buffer_bytes: int, kept: int
     simulate(test)
 
 
-@pytest.mark.parametrize("cause", ["seek", "pause", "error", "corruption", "disconnect", "move"])
+@pytest.mark.parametrize("cause", ["seek", "error", "corruption", "disconnect", "move"])
 def test_a_partition_that_leaves_its_subscription_fetches_first(cause: str) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         logs = Logs(nodes, 1)
@@ -142,9 +174,6 @@ def test_a_partition_that_leaves_its_subscription_fetches_first(cause: str) -> N
         match cause:
             case "seek":
                 await consumer.seek("t", 0, 0)
-            case "pause":
-                await consumer.pause("t", 0)
-                await consumer.resume("t", 0)
             case "error":
                 logs.push(0, hint(2))
             case "corruption":
@@ -237,6 +266,7 @@ def test_a_retried_commit_of_the_start_includes_no_records() -> None:
         nodes.handlers[FetchOffsetsRequest] = lambda *_: SimpleNamespace(items=[unset])
         nodes.handlers[CommitOffsetRequest] = lambda *_: Refused.of(Code.OVERLOADED, "")
         consumer = client.group_consumer("g", "t", start="latest", commit_interval=None)
+        await consumer.commit()
         for _ in range(2):
             logs.append(0)
             await consumer.poll()

@@ -29,6 +29,11 @@ class Backoff:
     def reset(self) -> None:
         self._failures = 0
 
+    @property
+    def longest(self) -> bool:
+        """Whether the waits have stopped growing."""
+        return self._least * (1 << min(self._failures, 32)) >= self._most
+
     def next(self) -> float:
         wait = min(self._least * 2 ** min(self._failures, 32), self._most)
         self._failures += 1
@@ -53,7 +58,11 @@ async def follow_redirects(attempt: Callable[[], Awaitable[T]]) -> T:
 
 
 async def retry(
-    attempt: Callable[[], Awaitable[T]], seconds: float | None = None, who: str = "the broker"
+    attempt: Callable[[], Awaitable[T]],
+    seconds: float | None = None,
+    who: str = "the broker",
+    *,
+    retriable: Callable[[Error], bool] = lambda e: e.retriable,
 ) -> T:
     """Repeat an attempt while that may help. When the time is over, raise the last cause."""
     backoff, cause = Backoff(), None
@@ -63,7 +72,7 @@ async def retry(
                 try:
                     return await attempt()
                 except Error as e:
-                    if not e.retriable:
+                    if not retriable(e):
                         raise
                     cause = e
                 await backoff.wait(cause)

@@ -32,7 +32,7 @@ from pulsemq._protocol.metadata import (
     MetadataTopic,
     TopicSelection,
 )
-from pulsemq._tasks import Closing, log, shared
+from pulsemq._tasks import Closing, shared
 from pulsemq._wire import Message
 from pulsemq.errors import Closed, Code, Disconnected, Error, Refused, Unreachable
 from pulsemq.options import Start
@@ -100,7 +100,8 @@ class Cluster:
         self.users: WeakSet[Closing] = WeakSet()
         self.on_move: set[Callable[[Topic, int], None]] = set()  # called for each new leader
         self.warned_of_header = False  # a transaction has logged a dropped reserved header
-        self._quiet_until: dict[int | None, float] = {}  # by error code, when to warn again
+        # When to warn again, by topic or group and by error code.
+        self.quiet_until: dict[tuple[str, int | None], float] = {}
 
     def check(self) -> None:
         """Refuse what would hang: a closed client, or one from another process or event loop."""
@@ -319,13 +320,12 @@ class Cluster:
             self._learn(place, topic.epochs[place.number], error)
             raise error
 
-    def warn_of_retry(self, place: Place, e: Exception) -> None:
-        """Log a read's storage error or outage, at most once a minute. It may need an operator."""
-        if isinstance(e, Error) and (e.code == Code.STORAGE_ERROR or isinstance(e, Unreachable)):
-            now = monotonic()
-            if now >= self._quiet_until.get(e.code, 0):
-                self._quiet_until[e.code] = now + 60
-                log.warning("%s; retrying topic %r partition %d", e, place.topic, place.number)
+    def is_outage(self, e: Error) -> bool:
+        """Return whether consumers retry an error without raising it.
+
+        That includes a rejected token from a function, because an earlier one was accepted.
+        """
+        return e.retriable or (e.code == Code.UNAUTHENTICATED and callable(self.settings.token))
 
     def _learn(self, place: Place, epoch: int, e: Error) -> None:
         """Decide when and where to retry a request that failed at the leader with this epoch."""

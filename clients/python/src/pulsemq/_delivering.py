@@ -118,8 +118,8 @@ class Delivering(Subscription["Partition"]):
             if p := self._find(key, item.cookie):
                 if key in errors:
                     self.remove(p, Refused(errors[key]))
-                elif self._fetcher.mode == "pull":
-                    p.backoff.reset()
+                elif self._fetcher.mode == "pull" or p.recovery.stopped:
+                    p.recovery.succeeded()
 
     async def _refresh_metadata(self) -> None:
         while True:

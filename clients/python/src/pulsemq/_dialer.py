@@ -49,7 +49,7 @@ class _Link:
     live: Connection | None = None
     attempt: asyncio.Task[Connection] | None = None  # the last one, which all callers share
     retry_at: float = 0
-    down: bool = False  # a failed reconnect has been logged
+    down: tuple[type, object] | None = None  # the logged type and code of a failed reconnect
     rejection: str = ""  # why live was rejected, if it was
     backoff: Backoff = field(default_factory=lambda: Backoff(0.05, 2.0))
 
@@ -63,6 +63,8 @@ def _describe(e: Exception, peer: str) -> str:
     """Describe a failed connection attempt, with the cause first."""
     if was_refused(e):
         return f"connection refused at {peer}"
+    if _login.TOKEN_TIMEOUT in getattr(e.__context__, "__notes__", ()):
+        return f"{_login.TOKEN_TIMEOUT} (connecting to {peer})"
     if isinstance(e, TimeoutError):
         return f"connection timed out at {peer}"
     if isinstance(e, socket.gaierror):
@@ -102,7 +104,7 @@ class Dialer:
     def is_down(self, role: Role, node: int) -> bool:
         """Return whether the last attempt to reconnect to a node failed."""
         link = self._links.get((role, self.answered[node])) if node in self.answered else None
-        return link is not None and link.down and link.retry_at > 0
+        return link is not None and link.down is not None and link.retry_at > 0
 
     def connected(self, role: Role, address: Address) -> Connection | None:
         link = self._links.get((role, address))
@@ -143,14 +145,15 @@ class Dialer:
         # The RuntimeError comes from an executor that can no longer resolve host names.
         except (OSError, ValueError, RuntimeError, Malformed, Error) as e:
             link.retry_at = monotonic() + link.backoff.next()
-            if link.live and not link.down and not self.closed:
-                link.down = True
+            cause = type(e), getattr(e, "code", None)
+            if link.live and link.down != cause and not self.closed:
+                link.down = cause
                 log.warning("%s; lost the connection to this broker", _describe(e, peer))
             if isinstance(e, Error) and (self.closed or e.code == Code.UNAUTHENTICATED):
                 raise
             raise Unreachable(_describe(e, peer)) from e
         if link.down:
-            link.down = False
+            link.down = None
             log.info("reconnected to %s", peer)
         if not rejected:  # otherwise this may be the wrong node again
             link.backoff.reset()

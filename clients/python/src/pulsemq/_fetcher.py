@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 
 from pulsemq import _batch
-from pulsemq._backoff import retry
 from pulsemq._cluster import TOPIC_GONE, Cluster
 from pulsemq._connection import Connection
 from pulsemq._delivering import Delivering
@@ -14,7 +13,8 @@ from pulsemq._prefetched import Prefetched
 from pulsemq._protocol.fetch import FetchRequest, FetchResponse
 from pulsemq._protocol.shared import Failure
 from pulsemq._read_buffer import ReadBuffer
-from pulsemq._tasks import Signal, spawn
+from pulsemq._recovery import Recovery
+from pulsemq._tasks import Signal, log, spawn
 from pulsemq._wire import Data, Malformed
 from pulsemq.errors import Code, Error, PartitionError, Refused
 from pulsemq.options import Mode, Reset, Start, require_one_of, require_start
@@ -24,6 +24,9 @@ _FETCH_WAIT_MS = 500
 _FETCH_WAIT_SHARED_MS = 25  # where partitions wait for their turn
 
 _REFETCHES_MAX = 3
+
+# After these errors, the application has to decide where to continue.
+_NEEDS_SEEK = {Code.OFFSET_OUT_OF_RANGE, Code.LOG_TRUNCATED, Code.CORRUPT_RECORD}
 
 
 class Fetcher:
@@ -53,11 +56,13 @@ class Fetcher:
         self.buffer = ReadBuffer(fetch_bytes, buffer_bytes, self.arrived)
         self.prefetched = Prefetched(self.buffer, fetch_bytes, self.arrived)
         self._subscriptions: dict[int, Delivering] = {}  # by node
+        self.end_member: Callable[[PartitionError, Error], None] | None = None  # only in a group
 
     def start(self, p: Partition) -> None:
         """Read on from its position."""
         if not (p.task or p.paused or p.held):
             p.next, p.next_epoch, p.refetches = p.position, p.position_epoch, 0
+            p.recovery = Recovery(self._cluster, p.place)
             p.task = spawn(self._read(p))
 
     def stop(self, p: Partition) -> None:
@@ -74,6 +79,7 @@ class Fetcher:
 
     def pause(self, p: Partition) -> None:
         p.paused = True
+        self.buffer.admit()
         if p.task and p.task.done():  # an error has stopped it, and resume tries again
             self.stop(p)
 
@@ -104,11 +110,29 @@ class Fetcher:
                     await self._locate(p)
                 await (self._pull(p) if self.mode == "pull" else self._push(p))
             except (Error, Malformed) as e:
-                if not await self._recover(p, e):
-                    self._tell(p, e, stopped=True)
+                cause = await self._recover(p, e)
+                if cause is None:
+                    await p.recovery.wait(e)
+                elif isinstance(cause, Error) and self._resumes_after(cause):
+                    if p.recovery.stop(cause):
+                        self._tell(p, cause, stopped=True, needs_seek=False)
+                    await p.recovery.wait_to_resume()
+                else:
+                    self._give_up(p, cause)
                     return
-                self._cluster.warn_of_retry(p.place, e)
-                await p.backoff.wait(e)
+
+    def _resumes_after(self, e: Error) -> bool:
+        # If a group's topic is really gone, the next assignment takes the partition away.
+        return e.temporary or (e.code in TOPIC_GONE and self.end_member is not None)
+
+    def _give_up(self, p: Partition, cause: Error | Malformed) -> None:
+        topic, _, number = p.place
+        if self.end_member and isinstance(cause, Refused) and cause.code not in _NEEDS_SEEK:
+            error = PartitionError(topic, number, p.next, True, cause, needs_seek=False)
+            self.end_member(error, cause)
+        else:
+            log.warning("%s; stopped reading topic %r partition %d", cause, topic, number)
+            self._tell(p, cause, stopped=True)
 
     async def _pull(self, p: Partition) -> None:
         """Fetch once. If that reaches the end of the partition, wait in a subscription."""
@@ -122,7 +146,7 @@ class Fetcher:
             except Refused as e:
                 if e.code != Code.TOO_MANY_SUBSCRIPTIONS:
                     raise
-                await p.backoff.wait(e)
+                await p.recovery.wait(e)
         # Until then, the partition's next push would end its subscription again.
         await p.drained.until(lambda: p.buffered < self.fetch_bytes)
 
@@ -146,7 +170,7 @@ class Fetcher:
         finally:
             self.buffer.end_fetch()
         if long_poll:
-            p.backoff.reset()
+            p.recovery.succeeded()
             return False
         return not accepted or p.next >= response.high_watermark
 
@@ -174,22 +198,22 @@ class Fetcher:
         next_offset, epoch = _batch.verify(view)
         if next_offset <= p.next:
             return False
-        p.backoff.reset()
+        p.recovery.succeeded()
         p.next, p.next_epoch = next_offset, epoch
         p.refetches, p.from_earliest = 0, False
         self.prefetched.add(p, view, release)
         return True
 
-    async def _recover(self, p: Partition, e: Error | Malformed) -> bool:
-        """Say whether to go on."""
+    async def _recover(self, p: Partition, e: Error | Malformed) -> Error | Malformed | None:
+        """Prepare the next attempt, or return the error that stops the partition."""
         if not isinstance(e, Error):
             p.refetches += 1
-            return p.refetches <= _REFETCHES_MAX
+            return None if p.refetches <= _REFETCHES_MAX else e
         if e.code in TOPIC_GONE:
             try:
-                return p.place in (await retry(lambda: self._cluster.topic(p.place.topic))).places
-            except Error:
-                return False
+                return None if p.place in (await self._cluster.topic(p.place.topic)).places else e
+            except Error as failure:
+                e = failure if failure.temporary else e
         details = e.details if isinstance(e, Refused) else Failure(0, "")
         if details.offsets and p.from_earliest:
             p.next = details.offsets.earliest
@@ -205,10 +229,11 @@ class Fetcher:
         elif details.damage and self._skip_damaged and details.damage.next_offset > p.next:
             p.next, p.next_epoch = details.damage.next_offset, -1
             self._tell(p, e, stopped=False)
-        else:
-            return e.retriable
-        return True
+        elif not self._cluster.is_outage(e):
+            return e
+        return None
 
-    def _tell(self, p: Partition, cause: Exception, stopped: bool) -> None:
-        error = PartitionError(p.place.topic, p.place.number, p.next, stopped, cause)
+    def _tell(self, p: Partition, cause: Exception, stopped: bool, needs_seek: bool = True) -> None:
+        topic, _, number = p.place
+        error = PartitionError(topic, number, p.next, stopped, cause, needs_seek=needs_seek)
         self.prefetched.add_error(p, error)

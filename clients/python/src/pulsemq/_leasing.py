@@ -20,6 +20,7 @@ from pulsemq._protocol.lease import LeasePartition, LeaseRequest, LeaseResponse
 from pulsemq._protocol.leased import LeasedPush
 from pulsemq._protocol.settle import Settlement
 from pulsemq._protocol.shared import TopicPartition
+from pulsemq._recovery import Recovery
 from pulsemq._row import OFFSET
 from pulsemq._settler import Done, Settler
 from pulsemq._subscription import Subscription
@@ -31,8 +32,8 @@ from pulsemq.queue_message import QueueMessage
 if TYPE_CHECKING:
     from pulsemq.queue import QueueConsumer
 
-# After these the next assignment or heartbeat tells what has become of the partition.
-_WAIT = {*TOPIC_GONE, Code.STALE_EPOCH, Code.UNKNOWN_GROUP}
+# These are retried. The next assignment or offset lookup shows what has become of the partition.
+_WAIT = {*TOPIC_GONE, Code.STALE_EPOCH, Code.UNKNOWN_GROUP, Code.OFFSET_OUT_OF_RANGE}
 
 # A stopped partition gets no push when its leader moves, and the new leader reserves running jobs
 # for only a second. In a cluster, their leases are renewed at this interval to find that leader.
@@ -86,8 +87,13 @@ class LeasedPartition:
         self.subscription: Leasing | None = None  # the last one that it was added to
         self.attached = False  # it is there, and has taken up what an earlier connection left
         self.stopped = False
+        self.suspended = False  # by a temporary error, until it is added again
         self._renew_all_at = math.inf
-        self._storage_backoff = Backoff(0.05, 2.0)  # only a delivery resets it
+        self._recovery = queue._recoveries.setdefault(
+            place, Recovery(queue._cluster, place, Backoff(0.05, 2.0))
+        )
+        # STORAGE_ERROR follows a successful LEASE, so only a delivery ends it.
+        self._storage_recovery = Recovery(queue._cluster, place, Backoff(0.05, 2.0))
         self._task = spawn(self._run())
 
     @property
@@ -95,44 +101,65 @@ class LeasedPartition:
         removal = self.settler.after
         return bool(self.held) or self.settler.busy or bool(removal and not removal.done())
 
+    @property
+    def attaching(self) -> bool:
+        """Whether its leases are about to be renewed on a new subscription."""
+        return not (self.attached or self.stopped or self.suspended)
+
     async def _run(self) -> None:
-        backoff, new = Backoff(0.05, 2.0), False
+        queue, new = self._queue, False
         while True:
             try:
-                await self._lease(new, backoff)
+                await self._lease(new)
             except Error as e:
                 self.attached = False
-                self._queue._cluster.warn_of_retry(self.place, e)
                 if e.code == Code.OFFSET_OUT_OF_RANGE and not new:
                     new = True  # the group has not begun in the partition
                 elif e.code == Code.STORAGE_ERROR:
-                    # It follows a successful LEASE, which has reset the backoff.
-                    await self._storage_backoff.wait(e)
-                elif e.retriable or e.code in _WAIT or e.code == Code.OFFSET_OUT_OF_RANGE:
-                    await backoff.wait(e)
+                    await self._storage_recovery.wait(e)
+                elif queue._cluster.is_outage(e) or e.code in _WAIT:
+                    await self._recovery.wait(e)
+                elif e.temporary:
+                    await self._suspend(e)
                 else:
-                    self._queue._raise_later(
-                        PartitionError(self.place.topic, self.place.number, -1, True, e)
-                    )
+                    # Later polls raise e, because applications continue after a PartitionError.
+                    queue._raise_later(self._stopped_by(e))
+                    queue._member.fail(e)
                     self.stop()
                     return
 
-    async def _lease(self, new: bool, backoff: Backoff) -> None:
+    def _stopped_by(self, e: Error) -> PartitionError:
+        return PartitionError(self.place.topic, self.place.number, -1, True, e, needs_seek=False)
+
+    async def _suspend(self, e: Error) -> None:
+        self.suspended = True
+        if e.code == Code.UNKNOWN_SUBSCRIPTION and self.subscription:
+            self.subscription.forget(e)
+        self._release_prefetched()
+        if self._recovery.stop(e):
+            self._queue._interrupted(self._stopped_by(e))
+        await self._recovery.wait_to_resume()
+
+    async def _lease(self, new: bool) -> None:
         queue, key = self._queue, self.place[1:]
         at = queue._member.start_of(self.place, queue._start)
         start = await queue._cluster.offset(self.place, at) if new else -1
         async with queue._cluster.leader("consume", self.place) as live:
             subscription = queue._subscribe(self, live)
             subscription.partitions[key] = self
+            if key in subscription.added:
+                await subscription.remove(key)
             request = subscription.request()
             request.add = [LeasePartition(*key, -1, self.owner_epoch, start)]
             request.ack_timeout_ms, request.workers = queue._ack_timeout_ms, queue._concurrency
             ended = await subscription.add(self, request)
+            subscription.added.add(key)
+            self.suspended = False
             for message in self.held:
                 message._keep()
             await queue._idle.until(lambda: not self.settler.busy)
             self.attached = True
-            backoff.reset()
+            self._recovery.succeeded()
             queue._grant_soon()
             await ended
 
@@ -147,7 +174,7 @@ class LeasedPartition:
             absent, reason = Settlement.NACK, f"the message could not be decoded: {e}"[:256]
             self._queue._report(Error(f"topic {topic!r} partition {number}: {reason}"))
         for lease in push.leases:
-            self._storage_backoff.reset()
+            self._storage_recovery.succeeded()
             offsets = range(lease.base_offset, lease.next_offset)
             start = bisect_left(records, offsets.start, key=_offset_of)
             leased = records[start : bisect_left(records, offsets.stop, key=_offset_of)]
@@ -191,7 +218,7 @@ class LeasedPartition:
                 give_back([message])
             elif now - message._begun > self._queue._handle_timeout:
                 message._lose()
-            elif self.attached or self.stopped:
+            elif not self.attaching:
                 message._keep()
 
     def stop(self) -> None:
@@ -203,10 +230,8 @@ class LeasedPartition:
             self._renew_all_at = monotonic() + _STOPPED_RENEWAL
         self._task.cancel()
         if self.subscription:
-            request = self.subscription.request()
-            request.remove = [TopicPartition(*self.place[1:])]
             # Before that is done, what is released would be leased to this member again.
-            self.settler.after = self.subscription.change(request)
+            self.settler.after = self.subscription.remove(self.place[1:])
             self.subscription.end(self, Error("the partition was revoked"))
         self._release_prefetched()
 
@@ -222,12 +247,34 @@ class Leasing(Subscription[LeasedPartition]):
         super().__init__(live, LeaseRequest(0, group, member, [], [], 0, 0, False), LeaseResponse)
         self.key = (live.hello.node_id, member)
         self.partitions: dict[tuple[bytes, int], LeasedPartition] = {}
+        self.added: set[tuple[bytes, int]] = set()  # adding one of these again would be an error
+        self.unknown = False
         self._credit = 0  # granted and not used yet
         self._pace = pace
         self._measure(self._opened)
 
     def request(self) -> LeaseRequest:
         return LeaseRequest(self.id, "", "", [], [], 0, 0, False)
+
+    def remove(self, key: tuple[bytes, int]) -> asyncio.Future[Any]:
+        """Stop leasing from a partition. Its leases stay valid."""
+
+        def responded(_: object) -> None:
+            if not response.cancelled() and not response.exception():
+                self.added.discard(key)
+
+        request = self.request()
+        request.remove = [TopicPartition(*key)]
+        response = self.change(request)
+        response.add_done_callback(responded)
+        return response
+
+    def forget(self, error: Error) -> None:
+        """Give up a subscription that the broker no longer knows."""
+        if not self.unknown:
+            self.unknown = True
+            self._listen(error)
+            self.close(release=True)
 
     def grant(self, room: int) -> None:
         """Let the broker lease so many more than are here."""
@@ -237,7 +284,10 @@ class Leasing(Subscription[LeasedPartition]):
             self._credit = room
 
             def answered(answer: asyncio.Future[Any]) -> None:
-                self._credit -= more if answer.exception() else 0
+                if isinstance(error := answer.exception(), Error):
+                    self._credit -= more
+                    if not error.retriable:  # the partitions report it and back off
+                        self._listen(error)
 
             response = self.change(request)
             response.add_done_callback(answered)
@@ -262,6 +312,7 @@ class Leasing(Subscription[LeasedPartition]):
         if partition := self.partitions.get((bytes(push.topic_id), push.partition)):
             partition.receive(push)
             if push.error:
+                self.added.discard(partition.place[1:])
                 self.end(partition, Refused(push.error))
 
     def close(self, release: bool) -> asyncio.Future[Any]:

@@ -8,6 +8,7 @@ import hmac
 import inspect
 import re
 import secrets
+from asyncio import CancelledError
 from base64 import b64decode, b64encode
 
 from pulsemq._connection import Connection
@@ -15,6 +16,9 @@ from pulsemq._protocol.auth import AuthRequest, AuthResponse
 from pulsemq._tasks import log, spawn
 from pulsemq.errors import Code, Error, Refused, Unreachable
 from pulsemq.options import Token
+
+# The note on a cancellation that interrupts the token function.
+TOKEN_TIMEOUT = "the token callback did not return in time"
 
 _WRONG_PASSWORD = "wrong user name or password"
 _WRONG_TOKEN = "the broker rejected the token; its audit log has the reason"
@@ -80,7 +84,7 @@ async def _renew(live: Connection, token: Token, lifetime: float) -> None:
             lifetime = await _present(live, token)
         except Error as e:
             log.warning("%s; cannot renew the token", e)
-            if not e.retriable:
+            if not e.temporary:
                 return
             lifetime *= 0.2  # the part of the old token's lifetime that is left
 
@@ -90,7 +94,11 @@ async def _present(live: Connection, token: Token) -> float:
     try:
         given = token if isinstance(token, str) else token()
         text = await given if inspect.isawaitable(given) else given
+        encoded = text.encode()
+    except CancelledError as e:
+        e.add_note(TOKEN_TIMEOUT)
+        raise
     except Exception as e:  # its issuer may be back at the next attempt
         raise Unreachable(f"the token callback failed: {e}") from e
-    accepted = await _step(live, AuthRequest("BEARER", text.encode()), _WRONG_TOKEN)
+    accepted = await _step(live, AuthRequest("BEARER", encoded), _WRONG_TOKEN)
     return (accepted.lifetime_ms or 0) / 1000

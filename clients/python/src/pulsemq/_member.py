@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import uuid
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from time import monotonic
 from typing import Protocol
 
-from pulsemq._backoff import Backoff, follow_redirects, retry
+from pulsemq._backoff import Backoff, follow_redirects
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import M
 from pulsemq._known_topics import KnownTopics
@@ -17,7 +17,8 @@ from pulsemq._protocol.heartbeat import HeartbeatRequest, HeartbeatResponse
 from pulsemq._protocol.join_group import JoinGroupRequest, JoinGroupResponse
 from pulsemq._protocol.leave_group import LeaveGroupRequest, LeaveGroupResponse
 from pulsemq._protocol.shared import GroupAssignment
-from pulsemq._tasks import Signal, shared, spawn, within
+from pulsemq._recovery import Recovery
+from pulsemq._tasks import Signal, log, shared, spawn, within
 from pulsemq._wire import Message
 from pulsemq.errors import Code, Error
 from pulsemq.options import Start, require_positive
@@ -39,6 +40,9 @@ class Owner(Protocol):
 
     async def _lose_all(self, failure: Error | None) -> None:
         """Stop at once; with a failure, for good."""
+
+    def _interrupted(self, error: Error) -> None:
+        """Report a temporary error. The member keeps trying."""
 
     def _stuck(self) -> bool:
         """Say whether the application has asked for nothing for too long."""
@@ -76,6 +80,10 @@ class Member:
         self._newest, self._applied = GroupAssignment(-1, False, []), -1
         self._known = KnownTopics(cluster, group)
         self._changed = Signal()
+        self._recovery = Recovery(cluster, f"group {group!r}")
+        self.keeps_trying = False  # after a temporary error; the first join sets it
+        self._ending = False
+        self._doubted = self._reapply = False  # see doubt_assignment
         self.expires_at = 0.0  # the earliest time at which the coordinator may end the session
         self.on_renewed: Callable[[], None] = lambda: None
 
@@ -95,30 +103,65 @@ class Member:
         sent = monotonic()
         response = await self._ask(request, kind, wait)
         self.expires_at = sent + self._session
+        self.keeps_trying = True
+        self._recovery.succeeded()
         self.on_renewed()
         return response
+
+    async def _persist(self, attempt: Callable[[], Awaitable[M]]) -> M:
+        """Repeat a join or a heartbeat until it succeeds or fails permanently."""
+        while True:
+            try:
+                return await attempt()
+            except Error as e:
+                if not e.retriable:
+                    resumes = self._cluster.is_outage(e) or (e.temporary and self.keeps_trying)
+                    if self._ending or not resumes:
+                        raise
+                    if self._recovery.stop(e):
+                        self._owner._interrupted(e)
+                await self._recovery.wait(e)
+
+    def doubt_assignment(self) -> None:
+        """Apply the assignment again after the next heartbeat, even if it has not changed."""
+        self._doubted = True
+
+    def fail(self, failure: Error) -> None:
+        """End the membership permanently, and leave the group."""
+        if self._task and not self._ending:
+            log.warning("%s; leaving group %r", failure, self.group)
+            self._ending = True
+            self._task.cancel()
+            self._task = spawn(self._withdraw(failure))
+
+    async def _withdraw(self, failure: Error | None) -> None:
+        await self._owner._lose_all(failure)
+        await within(self._session, self._leave(returning=False))
 
     async def _belong(self, at: Start) -> None:
         if at == "latest":
             await self._known.load(self._join.topics, self._join.pattern)
         else:
             spawn(self._known.warn_of_missing(self._join.topics))
-        failure = None
-        while not failure:
+        while True:
             # A join that nobody answered may have been heard: it is repeated under the same id.
             self.id = self._join.member_id = uuid.uuid4().hex
-            self._joining = shared(retry(lambda: self._renew(self._join, JoinGroupResponse)))
+            self._joining = shared(
+                self._persist(lambda: self._renew(self._join, JoinGroupResponse))
+            )
             try:
                 await self._live(await asyncio.shield(self._joining))
+            except TimeoutError:
+                log.warning("the session in group %r has timed out; rejoining", self.group)
             except Error as e:
-                if not e.retriable:
-                    self._joining = None
-                    failure = None if e.code in (Code.UNKNOWN_MEMBER, Code.UNKNOWN_GROUP) else e
-            await self._owner._lose_all(failure)
-            await within(self._session, self._leave(returning=False))
+                if e.code not in (Code.UNKNOWN_MEMBER, Code.UNKNOWN_GROUP):
+                    self.fail(e)
+                    return
+                self._joining = None
+            await self._withdraw(None)
             backoff = Backoff()
             await backoff.wait()
-            while not failure and self._owner._stuck():
+            while self._owner._stuck():
                 await backoff.wait()
 
     async def _live(self, joined: JoinGroupResponse) -> None:
@@ -143,14 +186,19 @@ class Member:
             request = HeartbeatRequest(*who, self._applied, next(waits, 0))
             return await self._renew(request, HeartbeatResponse, usual)
 
+        doubted, self._doubted = self._doubted, False
         # After a session without an answer others may have everything.
-        self._newest = (await retry(attempt, self.outage_max)).assignment or self._newest
+        async with asyncio.timeout(self.outage_max):
+            self._newest = (await self._persist(attempt)).assignment or self._newest
+        self._reapply |= doubted
         self._changed.notify()
 
     async def _apply_all(self) -> None:
         while True:
-            await self._changed.until(lambda: self._applied != self._newest.version)
-            assignment = self._newest
+            await self._changed.until(
+                lambda: self._applied != self._newest.version or self._reapply
+            )
+            assignment, self._reapply = self._newest, False
             await self._owner._apply(
                 {
                     Place(topic.name, bytes(topic.topic_id), p.partition): p.owner_epoch
@@ -170,6 +218,7 @@ class Member:
         self._joining = None
 
     async def close(self, deadline: float) -> None:
+        self._ending = True
         if self._task:
             self._task.cancel()
         await within(time_to_close(deadline), self._leave(returning=True))

@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from pulsemq._backoff import Backoff
 from pulsemq._batch import Batch
 from pulsemq._cluster import Place
+from pulsemq._recovery import Recovery
 from pulsemq._tasks import Signal
 from pulsemq._wire import Data
 from pulsemq.errors import PartitionError
@@ -58,7 +58,7 @@ class Partition:
     paused: bool = False
     held: bool = False  # by the group, which is about to read it or to give it up
     refetches: int = 0
-    backoff: Backoff = field(default_factory=Backoff)
+    recovery: Recovery = field(init=False)  # of its task
     task: asyncio.Task[None] | None = None
     subscription: Delivering | None = None
     chunks: deque[Chunk] = field(default_factory=deque)  # prefetched, oldest first

@@ -41,7 +41,7 @@ class Prefetched:
             last
             and isinstance(last.data, bytearray)
             and not last.batches
-            and last.size < _SHARED_CHUNK_BYTES
+            and last.size < min(_SHARED_CHUNK_BYTES, self._turn_bytes)
         ):
             last.data += view
             last.size += size

@@ -38,8 +38,10 @@ class ReadBuffer:
     def _used(self) -> int:
         return self._prefetched + self._fetches * self._reserve
 
-    def _has_room(self) -> bool:
-        return self._used() + self._reserve <= self._limit
+    def _has_room_for_pushes(self) -> bool:
+        """Pushes must not keep taking the space that a fetch is waiting for."""
+        needed = self._reserve if self._next_fetch() else self._fetch_bytes
+        return self._used() + needed <= self._limit
 
     @property
     def starved(self) -> bool:
@@ -50,7 +52,7 @@ class ReadBuffer:
         """Return whether a fetch fits. Only long polls may reserve the half that pushes need."""
         if not long_poll and 2 * self._fetches * self._reserve >= self._limit:
             return False
-        return self._fetches < _FETCHES_MAX and self._has_room()
+        return self._fetches < _FETCHES_MAX and self._used() + self._reserve <= self._limit
 
     def can_accept(self, size: int) -> bool:
         """Return whether to keep a push. Those in transit may exceed the limit by half."""
@@ -70,7 +72,9 @@ class ReadBuffer:
             await turn
         except asyncio.CancelledError:
             self._waiting.pop(turn, None)
-            if not turn.cancelled():
+            if turn.cancelled():
+                self.admit()
+            else:
                 self.end_fetch()
             raise
 
@@ -90,7 +94,7 @@ class ReadBuffer:
 
     def admit(self) -> None:
         """Give the free space to the subscriptions and fetches that wait for it."""
-        while self._on_room and self._has_room():
+        while self._on_room and self._has_room_for_pushes():
             self._on_room.pop()()
         while self._waiting and (turn := self._next_fetch()):
             _, long_poll = self._waiting[turn]

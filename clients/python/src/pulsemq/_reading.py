@@ -13,7 +13,7 @@ from pulsemq._cluster import Cluster
 from pulsemq._fetcher import Fetcher
 from pulsemq._partition import Acks, Partition
 from pulsemq._poll_limit import PollLimit
-from pulsemq._tasks import Closing, Signal
+from pulsemq._tasks import Closing, Signal, log
 from pulsemq._wire import Malformed
 from pulsemq.errors import Error, PartitionError
 from pulsemq.interceptor import notify_received
@@ -197,7 +197,9 @@ class Reading(Closing):
             return self._prefetched.decode(p)
         except (Malformed, ImportError) as e:
             self._fetcher.stop(p)
-            raise PartitionError(p.place.topic, p.place.number, p.position, True, e) from e
+            topic, _, number = p.place
+            log.warning("%s; stopped reading topic %r partition %d", e, topic, number)
+            raise PartitionError(topic, number, p.position, True, e) from e
 
     async def _continue_at(self, p: Partition, offset: int) -> None:
         """Move past a gap or back to a truncation, just before the application learns of it."""

@@ -8,11 +8,11 @@ from collections import deque
 from typing import TYPE_CHECKING
 
 from pulsemq import _attributes, _batch
-from pulsemq._backoff import Backoff
 from pulsemq._cluster import Place
 from pulsemq._connection import Connection
 from pulsemq._protocol.init_producer import InitProducerResponse
 from pulsemq._protocol.produce import Acks, ProduceRequest, ProduceResponse
+from pulsemq._recovery import Recovery
 from pulsemq._tasks import fail, spawn
 from pulsemq.delivery import Outcome
 from pulsemq.errors import Code, DeliveryTimeout, Error, Refused
@@ -72,7 +72,7 @@ class Sender:
         self._sequence: int | None = None  # None: it begins anew, under another identity
         self._failure: tuple[Batch, Error] | None = None  # handled once nothing is in flight
         self._cause: Error | None = None  # of the last failure, until there is a success
-        self._backoff = Backoff()
+        self._recovery = Recovery(self._cluster, place)
         self._task: asyncio.Task[None] | None = None
 
     def enqueue(self, batch: Batch, at_once: bool = False) -> None:
@@ -152,7 +152,7 @@ class Sender:
         try:
             while self.batches and not self._flight:
                 if failure:
-                    await self._backoff.wait(failure)
+                    await self._recovery.wait(failure)
                 failure = await self._connect_and_send() if self.batches else None
         except Exception as e:
             self.fail_all(e)
@@ -240,7 +240,7 @@ class Sender:
                 self._failure = self._failure or (batch, error)
             elif not self._failure:
                 self._cause = None
-                self._backoff.reset()
+                self._recovery.succeeded()
         if not flight:
             self._queue.release(self)
             if self._failure:

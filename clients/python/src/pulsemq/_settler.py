@@ -76,7 +76,8 @@ class Settler:
 
     async def _settle(self, ranges: list[SettledRange]) -> list[Error | None]:
         try:
-            return await retry(partial(self._send, ranges), self.timeout)
+            send = partial(self._send, ranges)
+            return await retry(send, self.timeout, retriable=self._cluster.is_outage)
         except Error as e:
             return [e] * len(ranges)
 
@@ -86,7 +87,7 @@ class Settler:
             async with self._cluster.leader("consume", self._place) as live:
                 answer = await live.ask(request, SettleResponse)
         except Refused as e:
-            if e.code in _AGAIN:
+            if e.code in _AGAIN or e.code == Code.UNAUTHENTICATED:
                 raise
             if e.code in _ONE_INVALID and len(ranges) > 1:
                 return [(await self._settle([one]))[0] for one in ranges]

@@ -46,7 +46,7 @@ class StagedOffset:
             await retry(attempt, consumer._cluster.settings.request_timeout)
         except Refused as e:
             if e.code == Code.STALE_EPOCH:
-                spawn(consumer._call(consumer._on_lost, consumer._forget([p])))
+                spawn(consumer._lose(p))
             raise
 
     def end(self, committed: bool, unknown: bool) -> None:

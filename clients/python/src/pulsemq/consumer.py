@@ -42,8 +42,9 @@ class Consumer(Reading):
             starting.result()
 
     async def _start(self) -> None:
+        seconds = self._cluster.settings.request_timeout
         for name in self._topics:
-            await retry(partial(self._add, name), self._cluster.settings.request_timeout)
+            await retry(partial(self._add, name), seconds, retriable=self._cluster.is_outage)
         # Fetch only now, so that the offset lookups don't share a slow link with downloads.
         for p in self._partitions.values():
             self._fetcher.start(p)

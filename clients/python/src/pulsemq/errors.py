@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from pulsemq._protocol.shared import Failure
-from pulsemq._protocol.tables import CODES, Code
+from pulsemq._protocol.tables import CODES, TEMPORARY, Code
 from pulsemq._reason import text_of
 
 if TYPE_CHECKING:
@@ -41,6 +41,14 @@ class Error(Exception):
     code: int | None = None
     retriable = False
     redirected = False
+
+    @property
+    def temporary(self) -> bool:
+        """Whether the cause can end without a change to the application.
+
+        This includes retriable errors, and others such as a missing permission.
+        """
+        return self.retriable or self.code in TEMPORARY
 
     def __reduce__(self) -> tuple[object, ...]:
         # Process pools pickle errors. By default __init__ would be called with the text alone.
@@ -140,14 +148,27 @@ class OutcomeUnknown(Error):
 class PartitionError(Error):
     """A problem with one partition. The exception's cause describes it.
 
-    If stopped is true, the partition is not read until you call seek. Otherwise reading continues
-    at offset.
+    If stopped is false, reading continues at offset. A stopped partition resumes by itself if
+    temporary is true, and otherwise when you call seek. An error that a seek can't fix also ends a
+    group member or worker.
     """
 
     def __init__(
-        self, topic: str, partition: int, offset: int, stopped: bool, cause: Exception
+        self,
+        topic: str,
+        partition: int,
+        offset: int,
+        stopped: bool,
+        cause: Exception,
+        *,
+        needs_seek: bool = True,
     ) -> None:
-        fate = "stopped until you call seek" if stopped else f"continuing at offset {offset}"
+        if not stopped:
+            fate = f"continuing at offset {offset}"
+        elif isinstance(cause, Error) and cause.temporary:
+            fate = "stopped until a retry succeeds"
+        else:
+            fate = "stopped until you call seek" if needs_seek else "stopped"
         super().__init__(f"topic {topic!r} partition {partition}: {cause}; {fate}")
         self.topic, self.partition, self.offset, self.stopped = topic, partition, offset, stopped
         self.code = cause.code if isinstance(cause, Error) else None

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+from collections.abc import Coroutine
 from functools import partial
 from time import monotonic
 from typing import Self, Unpack
@@ -23,8 +24,9 @@ from pulsemq._protocol.fetch_offsets import (
 )
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._reading import Reading
+from pulsemq._recovery import Recovery
 from pulsemq._tasks import log, shared, spawn, within
-from pulsemq.errors import Code, Error, Refused
+from pulsemq.errors import Code, Error, PartitionError, Refused
 from pulsemq.options import Callback, ConsumerOptions, Start, require_positive
 
 # Refusals of a commit after which the next assignment tells more.
@@ -71,6 +73,7 @@ class GroupConsumer(Reading):
         # commits, the SDK therefore stores nothing until it knows that the group commits.
         self._group_commits = commit_interval is not None
         self._member.on_renewed = self._fetcher.arrived.notify
+        self._fetcher.end_member = self._end_member
         self._reads = 0  # calls that are waiting for a record
         self._warned_late_ack = False
         self._on_assigned, self._on_revoked, self._on_lost = on_assigned, on_revoked, on_lost
@@ -150,6 +153,20 @@ class GroupConsumer(Reading):
         self._touched.difference_update(partitions)
         return [self._partitions.pop(_key(p)) for p in self._owned(partitions)]
 
+    def _lose(self, p: Partition) -> Coroutine[None, None, None]:
+        """Stop reading a partition after STALE_EPOCH. The result calls on_lost."""
+        self._member.doubt_assignment()
+        return self._call(self._on_lost, self._forget([p]))
+
+    def _interrupted(self, error: Error) -> None:
+        if not self._cluster.is_outage(error):
+            self._raise_later(error)
+
+    def _end_member(self, error: PartitionError, cause: Error) -> None:
+        # Later polls raise the cause, because applications continue after a PartitionError.
+        self._raise_later(error)
+        self._member.fail(cause)
+
     async def _lose_all(self, failure: Error | None) -> None:
         await self._call(self._on_lost, self._forget(list(self._partitions.values())))
         self._failure = failure
@@ -175,8 +192,8 @@ class GroupConsumer(Reading):
             request = FetchOffsetsRequest(self._member.group, False, [item])
             found = (await live.ask(request, FetchOffsetsResponse)).items[0]
             if found.error.code == Code.STALE_EPOCH:
-                spawn(self._call(self._on_lost, self._forget([p])))
-                await asyncio.Future()  # _forget has canceled this task
+                spawn(self._lose(p))
+                await asyncio.Future()  # _lose has canceled this task
             if found.error.code != Code.OFFSET_OUT_OF_RANGE:
                 Refused.check(found.error)
         p.committed = found.committed
@@ -205,7 +222,8 @@ class GroupConsumer(Reading):
     def _commit_start(self, p: Partition) -> None:
         """Store the start, or the next owner would skip the messages that arrive until then."""
         if self._group_commits and p.start > p.committed:
-            shared(retry(partial(self._commit, p, p.start), self._rebalance_timeout))
+            commit = partial(self._commit, p, p.start)
+            shared(retry(commit, self._rebalance_timeout, retriable=lambda e: e.temporary))
 
     async def _continue_at(self, p: Partition, offset: int) -> None:
         """Commit the offset after a gap, so that a program that exits on the error can restart."""
@@ -267,19 +285,26 @@ class GroupConsumer(Reading):
         async with self._cluster.leader("consume", p.place) as live:
             error = await self._commits.commit(live, item)
             if error.code == Code.STALE_EPOCH:
-                await self._call(self._on_lost, self._forget([p]))
+                await self._lose(p)
             if not error.offsets or offset >= error.offsets.earliest:  # else nothing is before it
                 Refused.check(error)
         p.committed = max(p.committed, offset)
 
     async def _commit_often(self, interval: float) -> None:
-        told: set[int | None] = set(_TOLD_OTHERWISE)
+        recovery = Recovery(self._cluster, f"the commits of group {self._group!r}")
+        seen: set[int | None] = set()  # the codes since all commits last succeeded
         while True:
             await asyncio.sleep(interval)
-            for e in await self._commit_all():
-                if isinstance(e, Refused) and not e.retriable and e.code not in told:
-                    told.add(e.code)
-                    self._raise_later(e)
+            errors = {e.code: e for e in await self._commit_all() if isinstance(e, Error)}
+            if not errors:
+                seen.clear()
+                recovery.succeeded()
+            for code, e in errors.items():
+                if code in seen:
+                    recovery.warn(e)
+                elif isinstance(e, Refused) and code not in _TOLD_OTHERWISE:
+                    self._interrupted(e)
+                seen.add(code)
 
     async def close(self, timeout: float = 30.0) -> None:
         """Commit the processed messages and leave the group.

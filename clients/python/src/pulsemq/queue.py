@@ -25,6 +25,7 @@ from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopic
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._protocol.settle import Settlement
 from pulsemq._reason import reason_for
+from pulsemq._recovery import Recovery
 from pulsemq._tasks import Closing, Signal, log, spawn, within
 from pulsemq.errors import Code, Error, Undecodable
 from pulsemq.interceptor import notify_received
@@ -82,6 +83,10 @@ class QueueConsumer(Closing):
         # The partitions of each entry of _subscriptions.
         self._subscribed: defaultdict[tuple[int, str], set[LeasedPartition]] = defaultdict(set)
         self._subscriptions: dict[tuple[int, str], Leasing] = {}  # by node and member id
+        # These outlast a membership, so that rejoining doesn't raise the same errors again.
+        self._recoveries: dict[Place, Recovery] = {}
+        self._waits_out: Callable[[Error], bool] = cluster.is_outage  # these go to on_error
+        self._handling_failed = False  # an error has ended handle, and no poll has followed
         self._prefetched: deque[QueueMessage] = deque()
         self._stale = False  # some prefetched jobs have been released or lost
         self._errors: deque[Error] = deque()  # to be raised once each
@@ -147,7 +152,7 @@ class QueueConsumer(Closing):
         return jobs
 
     async def _take(self, batch_size: int = 1) -> QueueMessage | None:
-        self._batch_size = batch_size
+        self._batch_size, self._handling_failed = batch_size, False
         while not self._ending:
             self._cluster.check()
             if not self._ticker:
@@ -244,6 +249,9 @@ class QueueConsumer(Closing):
         Unless the handler settles the job itself, the job is acked when the handler returns and
         retried when it raises. Canceling this call releases the running jobs without counting an
         attempt. A handler that is not async runs on the event loop, so it must not block.
+
+        If this raises a broker's error, the worker leaves its group. After a temporary error, call
+        it again to continue.
         """
         await self._handle(self.__aiter__, handler)
 
@@ -281,6 +289,9 @@ class QueueConsumer(Closing):
         workers = [spawn(work()) for _ in range(self._concurrency)]
         try:
             await asyncio.gather(*workers)
+        except Error:
+            self._handling_failed = True
+            raise
         finally:
             for worker in workers:
                 worker.cancel()
@@ -332,10 +343,18 @@ class QueueConsumer(Closing):
         self._errors.append(error)
         self._arrived.notify()
 
+    def _interrupted(self, error: Error) -> None:
+        if self._waits_out(error):
+            self._report(error)
+        else:
+            self._raise_later(error)
+
     def _stuck(self) -> bool:
-        return False  # it keeps nothing from others but what it works on
+        return self._handling_failed and not self._arrived.waiting and not self._running
 
     async def _apply(self, given: dict[Place, int]) -> None:
+        if given:
+            self._recoveries = {p: r for p, r in self._recoveries.items() if p in given}
         for p in self._partitions:
             if given.get(p.place) != p.owner_epoch:
                 p.stop()
@@ -351,7 +370,9 @@ class QueueConsumer(Closing):
 
     def _subscribe(self, p: LeasedPartition, live: Connection) -> Leasing:
         found = self._subscriptions.get((live.hello.node_id, p.member))
-        if not found or found.broken:
+        if not found or found.broken or found.unknown:
+            if found:
+                found.live.listeners.pop(found.id, None)
             found = Leasing(live, self._group, p.member, self._pace)
             self._subscriptions[found.key] = found
         self._unsubscribe(p)
@@ -389,7 +410,7 @@ class QueueConsumer(Closing):
             elif room < 0 and self._hoarding(-room):  # it has become slow; others may be idle
                 held = {m for p in active for m in p.held}
                 give_back([m for m in self._ready if m in held][room:])
-            elif all(p.attached or p.stopped for p in active) and any(
+            elif not any(p.attaching for p in active) and any(
                 p.attached and not p.stopped for p in subscribed
             ):
                 subscription.grant(room)

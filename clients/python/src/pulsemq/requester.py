@@ -13,7 +13,7 @@ from pulsemq._headers import Headers
 from pulsemq._tasks import Closing, fail, spawn
 from pulsemq.consumer import Consumer
 from pulsemq.errors import Closed, Error, PartitionError, ReplyError
-from pulsemq.options import require_positive
+from pulsemq.options import ConsumerOptions, require_positive
 from pulsemq.producer import Producer
 from pulsemq.record import Record
 
@@ -30,12 +30,15 @@ class Requester(Closing):
 
     def __init__(self, cluster: Cluster, reply_topic: str) -> None:
         self._topic, self._producer = reply_topic, Producer(cluster)
-        self._replies = _Replies(
-            cluster, (reply_topic,), {"start": "latest", "reset": "earliest", "skip_damaged": True}
-        )
+        self._cluster = cluster
+        self._replies = self._new_reader()
         self._pending: dict[bytes | None, asyncio.Future[Record]] = {}  # by correlation ID
         self._reading: asyncio.Task[None] | None = None
-        self._failure: Error | None = None
+        self._failure: Closed | None = None
+
+    def _new_reader(self) -> _Replies:
+        options: ConsumerOptions = {"start": "latest", "reset": "earliest", "skip_damaged": True}
+        return _Replies(self._cluster, (self._topic,), options)
 
     async def request(
         self,
@@ -89,18 +92,27 @@ class Requester(Closing):
         raise Closed("the requester is closed")
 
     async def _read(self) -> None:
-        while not self._failure:
+        """Pass on replies. An error fails the pending requests, and the next one starts over."""
+        error = await self._read_until_error()
+        for replied in self._pending.values():
+            fail(replied, error)
+        if isinstance(error, Closed):
+            self._failure = error
+        else:
+            await self._replies.close()
+            self._replies, self._reading = self._new_reader(), None
+
+    async def _read_until_error(self) -> Error:
+        while True:
             try:
                 async for reply in self._replies:
                     replied = self._pending.get(dict(reply.headers).get("correlation-id"))
                     if replied and not replied.done():
                         replied.set_result(reply)
-                self._failure = Closed("the requester is closed")
+                return Closed("the requester is closed")
             except Error as e:
                 if not isinstance(e, PartitionError) or e.stopped:
-                    self._failure = e
-        for replied in self._pending.values():
-            fail(replied, self._failure)
+                    return e
 
     async def close(self, timeout: float = 0) -> None:
         """Close the requester. Pending requests fail with Closed."""

@@ -30,6 +30,9 @@ class Worker:
     settles the job itself. In a worker process, call run. Inside a web server, which handles
     signals itself, use start and stop, or a with block.
 
+    A temporary error, such as a revoked permission, goes to on_error. The worker resumes when its
+    cause ends.
+
     Args:
         grace: How many seconds a shutdown waits for running jobs. Jobs that take longer are
             released, without counting an attempt. The default fits Kubernetes' 30 seconds.
@@ -49,6 +52,8 @@ class Worker:
         if not grace >= 0:
             raise ValueError(f"grace is {grace}; it must be 0 or more seconds")
         self._jobs = client.queue_consumer(group, *topics, **options)
+        self._jobs._consumer._waits_out = lambda e: e.temporary
+        self._in_run = False
         self._group, self._grace = group, grace
         self._handler: Callable[[Any], object] = handler
         self._threads = [
@@ -63,9 +68,10 @@ class Worker:
     def run(self) -> None:
         """Process jobs until SIGTERM, SIGINT or stop, and then shut down gracefully.
 
-        Call this on the main thread. A second signal has its usual effect. If the worker cannot
-        continue, for example because it lacks a permission, run raises that error.
+        Call this on the main thread. A second signal has its usual effect. run raises a permanent
+        error, and also a missing permission if the worker has never joined its group.
         """
+        self._in_run = True
         numbers = (signal.SIGINT, signal.SIGTERM)
         previous = {n: signal.signal(n, lambda *_: self._wake.put(None)) for n in numbers}
         try:
@@ -84,6 +90,8 @@ class Worker:
 
     def start(self) -> None:
         """Start processing jobs in the background. The worker stops when the interpreter exits."""
+        if not self._in_run:  # no caller would get the error of the first join
+            self._jobs._consumer._member.keeps_trying = True
         for thread in self._threads:
             thread.start()
         atexit.register(self.stop)

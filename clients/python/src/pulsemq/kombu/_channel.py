@@ -232,9 +232,10 @@ class Channel(StdChannel):  # type: ignore[misc]
                 raise
             for on_return in list(self.events["basic_return"]):
                 on_return(e, exchange, routing_key, self._message(message))
-        except RecoverableConnectionError as e:
+        except (RecoverableConnectionError, ChannelError) as e:
             # Celery would retry a heartbeat or a reply until the outage ends.
-            outage = isinstance(e.__cause__, Error) and e.__cause__.retriable
+            cause = e.__cause__
+            outage = isinstance(cause, Error) and self._open().session().drops_notification(cause)
             if not (urgent and outage) or mandatory:
                 raise
             log.warning("dropped a transient message for exchange %r: %s", exchange, e)

@@ -208,6 +208,8 @@ class Dispatcher:
         if queue not in self._requeued and not (await host.count(queue))[0]:
             return None
         self._requeued.discard(queue)
+        if (failed := self._getters.get(queue)) and failed.error:
+            self._stop(host, queue, self._getters.pop(queue).source)
         if not (getter := self._getters.get(queue)):
             getter = self._getters[queue] = _Getter()
             self.used_work_queue = True

@@ -9,13 +9,15 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
 from time import monotonic, time
 from typing import Any
 
 from pulsemq._backoff import Backoff
+from pulsemq._recovery import Recovery
 from pulsemq._tasks import Signal, spawn
+from pulsemq._wire import Malformed
 from pulsemq.errors import Error
 from pulsemq.kombu._caller import Caller
 from pulsemq.kombu._cursor import FETCH_WAIT, Cursor
@@ -79,8 +81,14 @@ class ReplyFeed(Feed):
 class PrivateQueue:
     """A queue in this process's memory. owner identifies the connection of an exclusive queue."""
 
-    def __init__(self, owner: object, creator: Caller, arguments: Mapping[str, Any]) -> None:
-        self.owner, self.creator = owner, creator
+    def __init__(
+        self,
+        owner: object,
+        creator: Caller,
+        arguments: Mapping[str, Any],
+        waits_out: Callable[[Error], bool],
+    ) -> None:
+        self.owner, self.creator, self._waits_out = owner, creator, waits_out
         self.inherited = False  # from a finished thread with the same ID
         self._expires_ms: float = arguments.get("x-expires") or math.inf
         self._ttl_ms: float = arguments.get("x-message-ttl") or math.inf
@@ -161,18 +169,30 @@ class PrivateQueue:
             self._readers[feed] = spawn(self._follow(feed))
 
     async def _follow(self, feed: Feed) -> None:
-        backoff = Backoff(0.05, 2.0)
+        recovery = Recovery(feed.cursor.cluster, feed.cursor.place, Backoff(0.05, 2.0))
+
+        def receive(records: list[Record]) -> bool:
+            recovery.succeeded()
+            return self._receive(feed, records)
+
         while True:
             await self._drained.until(lambda: len(self._buffer) < _BUFFERED_MAX)
             try:
-                await feed.poll(partial(self._receive, feed))
-                backoff.reset()
+                await feed.poll(receive)
+            except Malformed as e:
+                self._report(Error(f"cannot read topic {feed.cursor.place.topic!r}: {e}"))
+                return
             except Error as e:
-                if not e.retriable:
-                    for subscription in self.subscriptions:
-                        subscription.demand.on_error(e)
+                if not e.temporary:
+                    self._report(e)
                     return
-                await backoff.wait(e)
+                if not e.retriable and recovery.stop(e) and not self._waits_out(e):
+                    self._report(e)
+                await recovery.wait(e)
+
+    def _report(self, error: Error) -> None:
+        for subscription in self.subscriptions:
+            subscription.demand.on_error(error)
 
 
 class PrivateSubscription:

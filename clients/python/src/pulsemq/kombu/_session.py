@@ -91,6 +91,11 @@ class Session:
                 self._host = VirtualHost(Client(cluster), self._settings)
             return self._host
 
+    def drops_notification(self, error: Error) -> bool:
+        """Return whether an event or a remote control reply is dropped after an error."""
+        host = self._host
+        return error.retriable or bool(host and host.has_worker and host.waits_out(error))
+
     def check(self) -> None:
         """Raise a connection error unless a broker responds."""
         self.run(lambda host: _ping(host.client._cluster))

@@ -30,7 +30,7 @@ class Demand(Protocol):
         """Called when the source may have messages to take."""
 
     def on_error(self, error: Error) -> None:
-        """Called when the source has stopped receiving."""
+        """Called when the source has stopped receiving. It resumes after a temporary error."""
 
 
 class Source(Protocol):

@@ -14,7 +14,7 @@ from pulsemq._cluster import Place
 from pulsemq._create_queue import topic_exists
 from pulsemq._tasks import log
 from pulsemq.client import Client
-from pulsemq.errors import Code, Refused
+from pulsemq.errors import Code, Error, Refused
 from pulsemq.kombu._caller import Caller
 from pulsemq.kombu._cursor import Cursor
 from pulsemq.kombu._envelope import MAX_PRIORITY_DEFAULT, Envelope
@@ -62,6 +62,16 @@ class VirtualHost:
         self.private: dict[str, PrivateQueue] = {}
         self._reply_readers: defaultdict[Place, SharedReader] = defaultdict(SharedReader)
         self._swept = monotonic()
+        self.has_worker = False  # a Celery worker has subscribed
+
+    def waits_out(self, error: Error) -> bool:
+        """Return whether to hide an error from Kombu, because the session keeps trying.
+
+        A Celery worker would exit, or reconnect and give up its running tasks. It does have to
+        reconnect after a rejected password, because only then does Kombu supply a new one.
+        """
+        hidden = self.has_worker and error.temporary and error.code != Code.UNAUTHENTICATED
+        return hidden or self.client._cluster.is_outage(error)
 
     async def declare_exchange(self, name: str, kind: str, passive: bool) -> None:
         if kind not in EXCHANGE_TYPES:
@@ -135,7 +145,7 @@ class VirtualHost:
             for argument in arguments.keys() - _PRIVATE_ARGUMENTS:
                 warn_ignored("queue argument", argument)
             self._delete_expired_queues()
-            queue = PrivateQueue(owner, caller, arguments)
+            queue = PrivateQueue(owner, caller, arguments, self.waits_out)
             await self._listen(queue, "", "direct", name)
             self.private.setdefault(name, queue)
         queue = self.private[name]
@@ -222,9 +232,11 @@ class VirtualHost:
         return ready
 
     def subscribe(self, name: str, demand: Demand, worker_name: str = "") -> Source:
+        self.has_worker |= bool(worker_name)
         if private := self.private.get(name):
             return PrivateSubscription(private, demand)
-        return WorkSubscription(self.client._cluster, self._names.queue(name), demand, worker_name)
+        topic = self._names.queue(name)
+        return WorkSubscription(self.client._cluster, topic, demand, worker_name, self.waits_out)
 
     def unsubscribe(self, name: str, source: Source) -> None:
         source.stop()

@@ -22,7 +22,7 @@ from pulsemq._protocol.shared import TopicPartition
 from pulsemq._reason import cut
 from pulsemq._tasks import Signal, log, spawn
 from pulsemq.client import Client
-from pulsemq.errors import Code, Refused
+from pulsemq.errors import Code, Error, Refused
 from pulsemq.kombu._envelope import PRIORITY_LEVELS
 from pulsemq.kombu._source import Demand, Outcome, Taken
 from pulsemq.queue import QueueConsumer
@@ -145,9 +145,16 @@ class WorkSubscription(QueueConsumer):
     Celery's time limits decide how long a task may run.
     """
 
-    def __init__(self, cluster: Cluster, topic: str, demand: Demand, worker_name: str) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        topic: str,
+        demand: Demand,
+        worker_name: str,
+        waits_out: Callable[[Error], bool],
+    ) -> None:
         super().__init__(cluster, topic, (topic,), handle_timeout=math.inf)
-        self._demand, self._taken = demand, 0
+        self._demand, self._taken, self._waits_out = demand, 0, waits_out
         self._finished: list[tuple[QueueMessage, Outcome, str]] = []
         self._empty = False  # until the next job arrives
         self._turn: asyncio.TimerHandle | None = None
