@@ -212,9 +212,12 @@ def test_leases_and_acks_outlast_a_long_outage(
 ) -> None:
     heartbeats: list[object] = []
 
-    def impatient(attempt: Any, seconds: float | None = None) -> Any:
-        heartbeats.append(attempt)
-        return retry(attempt, seconds and 0.01)
+    def impatient(attempt: Any, seconds: float | None = None, **options: Any) -> Any:
+        return retry(attempt, seconds and 0.01, **options)
+
+    def heartbeat_timeout(seconds: float | None) -> asyncio.Timeout:
+        heartbeats.append(seconds)
+        return asyncio.timeout(seconds and 0.01)
 
     with Connection(f"mq://{broker.address}") as connection:
         queue = declare(connection, "q")
@@ -225,7 +228,8 @@ def test_leases_and_acks_outlast_a_long_outage(
                 connection.drain_events(timeout=WAIT)
             with pulsemq.sync.connect(broker.address) as native:
                 member = native.admin.describe_group("q").members[0].member_id
-            monkeypatch.setattr("pulsemq._member.retry", impatient)
+            patched = SimpleNamespace(shield=asyncio.shield, timeout=heartbeat_timeout)
+            monkeypatch.setattr("pulsemq._member.asyncio", patched)
             monkeypatch.setattr("pulsemq._settler.retry", impatient)
             eventually(lambda: heartbeats, "a heartbeat under the shorter limit")
             broker.kill()

@@ -8,6 +8,8 @@ from dataclasses import dataclass
 import pytest
 
 import pulsemq
+from pulsemq import _batch
+from pulsemq._protocol.fetch import FetchRequest, FetchResponse
 from pulsemq.errors import BufferFull
 
 
@@ -38,9 +40,12 @@ async def test_mixed_messages_keep_their_order_and_timestamps(
         deliveries.append(await producer.submit(topic, value, key=key, timestamp=timestamp))
         expected.append((timestamp or 10**12 + clock.microseconds // 1000, key, value))
     assert [(await delivery).offset for delivery in deliveries] == list(range(990))
-    consumer = client.consumer(topic)
+    stored = await client._cluster.ask_partition(
+        topic, 0, lambda topic_id: FetchRequest(topic_id, 0, -1, 0, -1, 0, 0, 0, 0), FetchResponse
+    )
+    batches = _batch.split(stored.batches)
     while expected:
-        batch = await consumer.poll()
+        batch = next(batches).records(topic, 0)
         assert len(batch) <= 150
         assert sum(len(record.value or b"") for record in batch) < 20_000
         assert [record[3:6] for record in batch] == expected[: len(batch)]

@@ -25,6 +25,7 @@ def test_readme(broker: Broker) -> None:
     assert printed == [
         "b'anna' b'two chairs'\n",
         "Order(item='chair', count=2)\n",
+        "[b'17.5', b'18.0']\n",
         "sent to anna in attempt 2\n",
         "sent to anna\n",
         "[b'home', b'cart', b'pay']\n",
