@@ -57,11 +57,12 @@ func (h *atHand) pace(took, pollInterval time.Duration) {
 	h.returned = 0
 }
 
-// Poll waits for messages and returns one or more from a single partition, in order. It also marks
+// Poll waits for a message, and returns the buffered messages of one partition, in order. It also marks
 // the messages from the previous Poll as processed. The batch is sized to finish well within
 // [GroupMaxPollInterval] and never exceeds [ConsumerPollRecords].
 //
-// Poll returns the same errors as [Consumer.Poll], as well as permanent failures to join the group.
+// Poll returns the same errors as [Consumer.Poll], as well as failures to join or stay in the group.
+// It returns a temporary failure once, and a permanent one from every call.
 func (g *GroupConsumer) Poll(ctx context.Context) ([]Record, error) {
 	for {
 		t, err := g.take(ctx, true)
@@ -80,7 +81,7 @@ func (g *GroupConsumer) Poll(ctx context.Context) ([]Record, error) {
 // unless it is committed with Commit or CommitRecord.
 //
 // The iteration ends when the consumer is closed, or after the current message when ctx is done. A
-// [PartitionError] is yielded to the loop, which may continue.
+// [PartitionError] or a temporary failure to stay in the group is yielded to the loop, which may continue.
 func (g *GroupConsumer) Records(ctx context.Context) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) { g.loop(ctx, yield) }
 }
@@ -92,13 +93,12 @@ func (g *GroupConsumer) loop(ctx context.Context, yield func(*Record, error) boo
 	for {
 		var err error
 		t, err = g.take(ctx, false)
-		var about *PartitionError
 		switch {
 		case g.reader.loopOver(ctx, err):
 			return
 		case err != nil:
 			g.away(true)
-			if !yield(nil, err) || !errors.As(err, &about) {
+			if !yield(nil, err) || !loopContinues(err) {
 				return
 			}
 			continue
@@ -142,24 +142,47 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 			return taken{}, err
 		}
 		most := g.reader.config.pollRecords
+		g.mu.Lock()
 		if paced {
-			g.mu.Lock()
 			most = min(most, g.atHand.most)
-			g.mu.Unlock()
+		}
+		expired := time.Now().After(g.expires)
+		g.mu.Unlock()
+		if expired {
+			_ = waitFor(ctx, g.events) // until a heartbeat succeeds, or the member rejoins
+			continue
 		}
 		t, err := g.reader.pollTraced(ctx, g.group, most, g.events)
 		var about *PartitionError
 		switch {
 		case errors.Is(err, errWoken):
 			continue
+		case err == nil && len(t.records) == 0:
+			g.passGap(&t)
+			continue
 		case errors.Is(err, ErrEndOfLog) && !g.hasAll():
 			_ = waitFor(ctx, g.events) // an empty result is not the end
 			continue
-		case errors.As(err, &about):
+		case errors.As(err, &about) && about.recovery == recoveryNone:
+			g.mu.Lock()
+			g.fail(wrapTopic(about.Topic, about.Err))
+			g.mu.Unlock()
+		case about != nil:
 			g.skip(about)
 			g.commitSkipped(ctx, about)
 		}
 		return t, err
+	}
+}
+
+// passGap delivers a gap, so that it counts as processed like the records before it.
+func (g *GroupConsumer) passGap(t *taken) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	key := t.key()
+	if p := g.owned[key]; p != nil && !p.leaving && !g.closed && g.reader.positionOf(key) == t.through {
+		p.gapEnd = handedOut{t.through, t.epoch}
+		g.atHand.handed[key] = p.gapEnd
 	}
 }
 
@@ -187,7 +210,7 @@ func (g *GroupConsumer) ask() (news bool) {
 	}
 	h.polling, h.looping, h.stuck = true, false, false
 	h.moved.fire()
-	news = g.closed || g.fatal != nil || len(g.reported) > 0 || g.rewinding
+	news = g.closed || g.fatal != nil || g.interruption != nil || len(g.reported) > 0 || g.rewinding
 	g.mu.Unlock()
 	switch {
 	case left == nil:
@@ -218,7 +241,16 @@ func (g *GroupConsumer) hand(t *taken, n int, loop bool) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	key := t.key()
-	if p := g.owned[key]; p == nil || p.leaving || g.closed {
+	p, now := g.owned[key], time.Now()
+	if p == nil || p.leaving || g.closed {
+		return false
+	}
+	if now.After(g.expires) { // another member may own the partition
+		undelivered := 0
+		if loop {
+			undelivered = n - 1
+		}
+		g.reader.putBackFrom(t, undelivered)
 		return false
 	}
 	at := handedOut{t.records[n-1].Offset + 1, t.records[n-1].LeaderEpoch}
@@ -227,7 +259,8 @@ func (g *GroupConsumer) hand(t *taken, n int, loop bool) bool {
 	}
 	h := &g.atHand
 	h.handed[key] = at
-	h.polling, h.looping, h.heard = false, loop, time.Now()
+	p.gapBase, p.gapEnd = t.records[n-1].Offset+1, at
+	h.polling, h.looping, h.heard = false, loop, now
 	if !loop {
 		h.returned, h.since = n, h.heard
 	}
@@ -241,7 +274,7 @@ func (g *GroupConsumer) news(ctx context.Context) error {
 	switch {
 	case g.closed:
 		return ErrClosed
-	case g.fatal != nil:
+	case g.fatal != nil && len(g.reported) == 0:
 		return g.fatal
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -249,6 +282,10 @@ func (g *GroupConsumer) news(ctx context.Context) error {
 		reported := g.reported[0]
 		g.reported = g.reported[1:]
 		return reported
+	case g.interruption != nil:
+		err := g.interruption
+		g.interruption = nil
+		return err
 	}
 	return nil
 }
@@ -286,6 +323,7 @@ func (g *GroupConsumer) skip(about *PartitionError) {
 	switch {
 	case p == nil || about.Stopped:
 	case about.Next < p.processed:
+		p.gapBase = -1
 		p.processed, p.epoch, p.committed = about.Next, -1, min(p.committed, about.Next)
 		p.began, p.acks.acked = min(p.began, about.Next), min(p.acks.acked, about.Next)
 	default:

@@ -85,7 +85,7 @@ func (c *Client) NewProducer(options ...ProducerOption) (*Producer, error) {
 		p.abandon()
 		return nil, ErrClosed
 	}
-	c.patience.Expect(config.deliveryTimeout)
+	c.cluster.ExpectResponses(cluster.RoleProduce, config.deliveryTimeout)
 	return p, nil
 }
 
@@ -328,6 +328,7 @@ func (p *Producer) connected(t task, err error) {
 	if err != nil {
 		q.mu.Lock()
 		q.lastErr = err
+		q.logRetry(err, 0)
 		q.mu.Unlock()
 		if errors.Is(err, ErrClosed) {
 			return

@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -18,6 +19,10 @@ const (
 	// broker with the requested bytes reserved, so at full size a few idle partitions would take up
 	// the whole buffer.
 	fetchBytesIdle = 64 << 10
+
+	// batchBytesAssumed is the batch size that a consumer expects until it has seen one. It is about the
+	// broker's default limit.
+	batchBytesAssumed = 1 << 20
 
 	// fetchBytesSmall is the size below which a response goes to the application before the next fetch
 	// is sent. After a larger one, the consumer is probably behind, and prefetching matters more.
@@ -44,23 +49,6 @@ func (p *part) fetchWait(live *conn.Conn, reserve int64) time.Duration {
 		return 0 // the partition may be empty, and thousands of others may be waiting for their first fetch
 	}
 	return min(k.config.fetchWait, fetchWaitShared)
-}
-
-// pushed handles a push in pull mode. If the partition has no room for it, the partition leaves its
-// subscription, and fetches the records when it has. A busy or paused partition therefore can't fill the buffer.
-func (p *part) pushed(m *proto.DeliverPush, payload []byte) {
-	k := p.consumer
-	needed := int64(len(m.Batches))
-	if len(k.hungry) > 0 {
-		needed += k.hungry[0].reserve() // pushes must not starve a fetch that waits for room
-	}
-	if !p.paused && p.bytes < int64(k.config.fetchBytes) && k.fits(needed) {
-		p.received(m.Batches, m.HighWatermark, payload, nil)
-		return
-	}
-	p.highWatermark = m.HighWatermark
-	p.unsubscribe()
-	k.scheduler.look(p)
 }
 
 // fetch requests records, or queues the partition if there is no buffer space. The caller must hold
@@ -91,7 +79,7 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 			TopicID: p.id, Partition: p.number, LeaderEpoch: leader.LeaderEpoch, Offset: p.next,
 			LastEpoch: p.nextEpoch,
 			MinBytes:  uint32(config.fetchBytesMin), MaxWaitMs: uint32(wait.Milliseconds()),
-			MaxBytes: uint32(reserve), MaxRecords: uint32(config.fetchRecords),
+			MaxBytes: uint32(min(reserve, int64(config.fetchBytes))), MaxRecords: uint32(config.fetchRecords),
 		},
 		Keep:  true,
 		Wait:  wait,
@@ -146,7 +134,8 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 }
 
 // reserve returns the buffer space that a fetch for the partition reserves. On a wide topic, only a
-// known backlog gets the full size, or reservations would leave no room for pushes.
+// known backlog gets the full size, or reservations would leave no room for pushes. A response has
+// at least one batch, so a partition that may have a backlog reserves enough for that.
 func (p *part) reserve() int64 {
 	k := p.consumer
 	bytes := int64(k.config.fetchBytes)
@@ -154,7 +143,11 @@ func (p *part) reserve() int64 {
 	if p.next == p.highWatermark || wide && p.end < 0 && (p.waiting || p.highWatermark < 0) {
 		bytes = min(bytes, fetchBytesIdle)
 	}
-	return bytes
+	if p.next == p.highWatermark {
+		return bytes
+	}
+	assumed := min(batchBytesAssumed, int64(k.config.bufferBytes)/2)
+	return max(bytes, cmp.Or(p.batchBytes, k.batchBytes, assumed))
 }
 
 // roomFor reports whether another fetch that reserves the given bytes is allowed.
@@ -178,6 +171,7 @@ func (p *part) fetched(r *proto.FetchResponse, payload []byte, first bool) {
 	p.caughtUp = first || p.next >= r.HighWatermark
 	if !p.refused {
 		p.failures = 0
+		p.consumer.accepted(p.base())
 	}
 	p.highWatermark = r.HighWatermark
 	if p.end >= 0 && first && !r.More && r.HighWatermark >= p.end {
