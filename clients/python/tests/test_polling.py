@@ -58,8 +58,8 @@ def test_a_poll_returns_the_records_before_an_unreadable_batch() -> None:
     simulate(test)
 
 
-@pytest.mark.parametrize(("seconds", "second_poll"), [(0.02, 1500), (10, 500)])
-def test_a_group_combines_only_what_fits_its_poll_interval(
+@pytest.mark.parametrize(("seconds", "second_poll"), [(0, 500), (0.02, 1500), (10, 500)])
+def test_polls_grow_if_that_helps_and_fits_the_poll_interval(
     seconds: float, second_poll: int
 ) -> None:
     async def test(client: Client, nodes: Nodes) -> None:

@@ -1,4 +1,4 @@
-"""The size of a group consumer's polls."""
+"""The size of a consumer's polls."""
 
 import math
 import sys
@@ -6,6 +6,10 @@ import sys
 # A group's poll combines batches up to this many records, Kafka's default, until the application
 # has shown that it can process more in time.
 _COMBINED_MIN = 500
+
+# An application that polls again within this many seconds gains nothing from combining more.
+# Having more records alive at once only costs it CPU time.
+_QUICK_POLL = 0.005
 
 
 class PollLimit:
@@ -27,8 +31,11 @@ class PollLimit:
             self._limit = max(1, int(self._count / intervals / 4))
         elif intervals < 1 / 4:
             self._limit = max(self._limit, 2 * self._count)
-        if self._count and intervals:
-            self.combined = max(_COMBINED_MIN, self._count / intervals / 4)
+        if self._count and now - self._returned_at < _QUICK_POLL:
+            self.combined = _COMBINED_MIN
+        elif self._count:
+            fitting = self._count * self._interval / 4 / (now - self._returned_at)
+            self.combined = max(_COMBINED_MIN, fitting)
         self._count = 0
         return self._limit
 

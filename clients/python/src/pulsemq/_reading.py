@@ -85,8 +85,8 @@ class Reading(Closing):
         """Wait for a record, and return up to most buffered records of one partition.
 
         Partitions take turns of about fetch_bytes. The list is empty if the consumer is closed.
-        This raises the same errors as a loop over the consumer. A group returns fewer records if
-        processing them could outlast its poll_interval.
+        This raises the same errors as a loop over the consumer. A poll may stop at 500 records if
+        larger ones would not be faster, or could outlast a group's poll_interval.
         """
         return await self._poll(most, yielding=True)
 
@@ -110,8 +110,16 @@ class Reading(Closing):
         buffered_min = max(p.buffered - self._fetcher.fetch_bytes, 0)
         while True:
             room = most - len(records)
-            records += p.records[: -room - 1 : -1]
-            del p.records[-room:]
+            if len(p.records) <= room:  # saves a copy
+                taken, p.records = p.records, []
+                taken.reverse()
+            else:
+                taken = p.records[: -room - 1 : -1]
+                del p.records[-room:]
+            if records:
+                records += taken
+            else:
+                records = taken
             p.position, p.position_epoch = records[-1].offset + 1, p.records_epoch
             prefetched.advance(p)
             if len(records) >= enough or p.buffered <= buffered_min:
