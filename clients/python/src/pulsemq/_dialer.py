@@ -49,7 +49,7 @@ class _Link:
     live: Connection | None = None
     attempt: asyncio.Task[Connection] | None = None  # the last one, which all callers share
     retry_at: float = 0
-    down: bool = False  # a failed reconnect has been logged
+    down: tuple[type, object] | None = None  # the logged type and code of a failed reconnect
     rejection: str = ""  # why live was rejected, if it was
     backoff: Backoff = field(default_factory=lambda: Backoff(0.05, 2.0))
 
@@ -63,6 +63,8 @@ def _describe(e: Exception, peer: str) -> str:
     """Describe a failed connection attempt, with the cause first."""
     if was_refused(e):
         return f"connection refused at {peer}"
+    if _login.TOKEN_TIMEOUT in getattr(e.__context__, "__notes__", ()):
+        return f"{_login.TOKEN_TIMEOUT} (connecting to {peer})"
     if isinstance(e, TimeoutError):
         return f"connection timed out at {peer}"
     if isinstance(e, socket.gaierror):
@@ -80,17 +82,20 @@ class Dialer:
         self.answered: dict[int, Address] = {}  # where each node was found last
         self.closed = False
         self.keepalive_fixed = False  # the application has chosen it
+        self._keepalives = dict.fromkeys(get_args(Role), settings.keepalive)
 
-    def expect_responses_within(self, seconds: float) -> None:
+    def expect_responses_within(self, seconds: float, *roles: Role) -> None:
         """Shorten the default keepalive, so that three attempts fit in a timeout.
 
         Each attempt can take three keepalives to fail, and one more is left for reconnecting.
+        The consume role must keep its keepalive, because leases end with their connection.
         """
         keepalive = max(seconds / 10, _KEEPALIVE_MIN)
-        if keepalive < self._settings.keepalive and not self.keepalive_fixed:
-            self._settings.keepalive = keepalive
-            for live in self.connections():
-                live.set_keepalive(keepalive)
+        for role in roles:
+            if keepalive < self._keepalives[role] and not self.keepalive_fixed:
+                self._keepalives[role] = keepalive
+                for live in self.connections(role):
+                    live.set_keepalive(keepalive)
 
     def connections(self, role: Role | None = None) -> list[Connection]:
         links = (link for (its, _), link in self._links.items() if role in (its, None))
@@ -99,7 +104,7 @@ class Dialer:
     def is_down(self, role: Role, node: int) -> bool:
         """Return whether the last attempt to reconnect to a node failed."""
         link = self._links.get((role, self.answered[node])) if node in self.answered else None
-        return link is not None and link.down and link.retry_at > 0
+        return link is not None and link.down is not None and link.retry_at > 0
 
     def connected(self, role: Role, address: Address) -> Connection | None:
         link = self._links.get((role, address))
@@ -128,10 +133,10 @@ class Dialer:
         if link.rejection and monotonic() < link.retry_at:
             raise Unreachable(link.rejection)
         if not link.attempt or (link.attempt.done() and monotonic() >= link.retry_at):
-            link.attempt = shared(self._attempt(link, address))
+            link.attempt = shared(self._attempt(link, role, address))
         return await asyncio.shield(link.attempt)
 
-    async def _attempt(self, link: _Link, address: Address) -> Connection:
+    async def _attempt(self, link: _Link, role: Role, address: Address) -> Connection:
         peer = f"{address[0]}:{address[1]}"
         rejected, link.rejection = link.rejection, ""
         try:
@@ -140,18 +145,19 @@ class Dialer:
         # The RuntimeError comes from an executor that can no longer resolve host names.
         except (OSError, ValueError, RuntimeError, Malformed, Error) as e:
             link.retry_at = monotonic() + link.backoff.next()
-            if link.live and not link.down and not self.closed:
-                link.down = True
+            cause = type(e), getattr(e, "code", None)
+            if link.live and link.down != cause and not self.closed:
+                link.down = cause
                 log.warning("%s; lost the connection to this broker", _describe(e, peer))
             if isinstance(e, Error) and (self.closed or e.code == Code.UNAUTHENTICATED):
                 raise
             raise Unreachable(_describe(e, peer)) from e
         if link.down:
-            link.down = False
+            link.down = None
             log.info("reconnected to %s", peer)
         if not rejected:  # otherwise this may be the wrong node again
             link.backoff.reset()
-        link.live.set_keepalive(self._settings.keepalive)  # it may have been shortened meanwhile
+        link.live.set_keepalive(self._keepalives[role])
         link.live.on_end = partial(self._on_lost, link.live.hello.node_id)
         self.answered[link.live.hello.node_id] = address
         return link.live

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+from collections.abc import Coroutine
 from functools import partial
 from time import monotonic
 from typing import Self, Unpack
@@ -12,8 +13,8 @@ from typing import Self, Unpack
 from pulsemq._backoff import follow_redirects, retry
 from pulsemq._cluster import TOPIC_GONE, Cluster, Place
 from pulsemq._commit_requests import CommitRequests
-from pulsemq._fetcher import Chunk, Partition
 from pulsemq._member import Member, time_to_close
+from pulsemq._partition import Partition
 from pulsemq._poll_limit import PollLimit
 from pulsemq._protocol.commit_offset import CommitOffsetItem
 from pulsemq._protocol.fetch_offsets import (
@@ -23,8 +24,9 @@ from pulsemq._protocol.fetch_offsets import (
 )
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._reading import Reading
+from pulsemq._recovery import Recovery
 from pulsemq._tasks import log, shared, spawn, within
-from pulsemq.errors import Code, Error, Refused
+from pulsemq.errors import Code, Error, PartitionError, Refused
 from pulsemq.options import Callback, ConsumerOptions, Start, require_positive
 
 # Refusals of a commit after which the next assignment tells more.
@@ -67,6 +69,11 @@ class GroupConsumer(Reading):
         self._poll_interval, self._commit_interval = poll_interval, commit_interval
         self._poll_limit = PollLimit(poll_interval)
         self._commits = CommitRequests(group)
+        # A group that never commits must start at the latest record every time. With manual
+        # commits, the SDK therefore stores nothing until it knows that the group commits.
+        self._group_commits = commit_interval is not None
+        self._member.on_renewed = self._fetcher.arrived.notify
+        self._fetcher.end_member = self._end_member
         self._reads = 0  # calls that are waiting for a record
         self._warned_late_ack = False
         self._on_assigned, self._on_revoked, self._on_lost = on_assigned, on_revoked, on_lost
@@ -89,7 +96,7 @@ class GroupConsumer(Reading):
             self._restart(p, p.processed, p.processed_epoch)
         return self
 
-    async def _next(self, yielding: bool = True) -> Chunk | None:
+    async def _next(self, yielding: bool = True) -> Partition | None:
         other = self._reader if self._reads else None
         if other and not other.cancelling() and self._commit_interval and not self._closed:
             raise Error(
@@ -101,6 +108,9 @@ class GroupConsumer(Reading):
             return await super()._next(yielding)
         finally:
             self._reads -= 1
+
+    def _session_expired(self) -> bool:
+        return monotonic() >= self._member.expires_at
 
     def _stuck(self) -> bool:
         away = monotonic() - max(self._heard, self._turn_ends)
@@ -143,6 +153,20 @@ class GroupConsumer(Reading):
         self._touched.difference_update(partitions)
         return [self._partitions.pop(_key(p)) for p in self._owned(partitions)]
 
+    def _lose(self, p: Partition) -> Coroutine[None, None, None]:
+        """Stop reading a partition after STALE_EPOCH. The result calls on_lost."""
+        self._member.doubt_assignment()
+        return self._call(self._on_lost, self._forget([p]))
+
+    def _interrupted(self, error: Error) -> None:
+        if not self._cluster.is_outage(error):
+            self._raise_later(error)
+
+    def _end_member(self, error: PartitionError, cause: Error) -> None:
+        # Later polls raise the cause, because applications continue after a PartitionError.
+        self._raise_later(error)
+        self._member.fail(cause)
+
     async def _lose_all(self, failure: Error | None) -> None:
         await self._call(self._on_lost, self._forget(list(self._partitions.values())))
         self._failure = failure
@@ -168,11 +192,13 @@ class GroupConsumer(Reading):
             request = FetchOffsetsRequest(self._member.group, False, [item])
             found = (await live.ask(request, FetchOffsetsResponse)).items[0]
             if found.error.code == Code.STALE_EPOCH:
-                spawn(self._call(self._on_lost, self._forget([p])))
-                await asyncio.Future()  # _forget has canceled this task
+                spawn(self._lose(p))
+                await asyncio.Future()  # _lose has canceled this task
             if found.error.code != Code.OFFSET_OUT_OF_RANGE:
                 Refused.check(found.error)
         p.committed = found.committed
+        if found.committed >= 0:
+            self._begin_committing()
         new = found.committed < 0 and p.position < 0
         if p.position < 0:  # else the application has sought
             p.move(found.committed, found.last_epoch)
@@ -184,14 +210,26 @@ class GroupConsumer(Reading):
         if p.acks.began < 0:
             p.acks.began = p.position
         if new and self._fetcher.start_at == "latest":
-            # Otherwise, the next owner would skip the messages that arrive until then.
-            shared(retry(partial(self._commit, p, p.position), self._rebalance_timeout))
+            p.start = p.position
+            self._commit_start(p)
+
+    def _begin_committing(self) -> None:
+        if not self._group_commits:
+            self._group_commits = True
+            for p in self._partitions.values():
+                self._commit_start(p)
+
+    def _commit_start(self, p: Partition) -> None:
+        """Store the start, or the next owner would skip the messages that arrive until then."""
+        if self._group_commits and p.start > p.committed:
+            commit = partial(self._commit, p, p.start)
+            shared(retry(commit, self._rebalance_timeout, retriable=lambda e: e.temporary))
 
     async def _continue_at(self, p: Partition, offset: int) -> None:
         """Commit the offset after a gap, so that a program that exits on the error can restart."""
-        awaits_commit = not self._commit_interval and p.processed > max(p.committed, p.acks.began)
+        uncommitted = p.before_gap(p.processed) > max(p.committed, p.acks.began)
         await super()._continue_at(p, offset)
-        if not awaits_commit:
+        if self._commit_interval or (self._group_commits and not uncommitted):
             committing = shared(follow_redirects(partial(self._commit, p, offset)))
             with contextlib.suppress(Error):  # a restart then reports the gap again
                 await within(self._rebalance_timeout / 4, asyncio.shield(committing))
@@ -200,9 +238,13 @@ class GroupConsumer(Reading):
         """Commit every message returned so far, including the current one, and wait until the
         commit is durable.
 
+        It also stores the start position of partitions that have returned no message yet.
         This fails for a partition whose transaction is open, or has aborted since the last poll.
         """
         self._heard, p = monotonic(), self._at_hand
+        self._group_commits = True
+        for touched in self._touched:
+            self._prefetched.advance(touched)
         if p:
             p.processed, p.processed_epoch = p.position, p.position_epoch
         blocked = [_key(q) for q in self._uncommitted() if q.acks.blocked]
@@ -236,26 +278,33 @@ class GroupConsumer(Reading):
     async def _commit(self, p: Partition, start: int | None = None) -> None:
         """Commit the processed offset, or else the offset where reading starts."""
         offset, epoch = (p.processed, p.processed_epoch) if start is None else (start, -1)
-        if not p.located or offset <= p.committed or p.acks.blocked:
+        if not p.located or offset <= p.committed or (p.acks.blocked and start != p.start):
             return
         item = CommitOffsetItem(*p.place[1:], p.owner_epoch, offset, epoch, "")
         await self._cluster.fail_if_down("consume", p.place)  # waiting would delay the others
         async with self._cluster.leader("consume", p.place) as live:
             error = await self._commits.commit(live, item)
             if error.code == Code.STALE_EPOCH:
-                await self._call(self._on_lost, self._forget([p]))
+                await self._lose(p)
             if not error.offsets or offset >= error.offsets.earliest:  # else nothing is before it
                 Refused.check(error)
         p.committed = max(p.committed, offset)
 
     async def _commit_often(self, interval: float) -> None:
-        told: set[int | None] = set(_TOLD_OTHERWISE)
+        recovery = Recovery(self._cluster, f"the commits of group {self._group!r}")
+        seen: set[int | None] = set()  # the codes since all commits last succeeded
         while True:
             await asyncio.sleep(interval)
-            for e in await self._commit_all():
-                if isinstance(e, Refused) and not e.retriable and e.code not in told:
-                    told.add(e.code)
-                    self._raise_later(e)
+            errors = {e.code: e for e in await self._commit_all() if isinstance(e, Error)}
+            if not errors:
+                seen.clear()
+                recovery.succeeded()
+            for code, e in errors.items():
+                if code in seen:
+                    recovery.warn(e)
+                elif isinstance(e, Refused) and code not in _TOLD_OTHERWISE:
+                    self._interrupted(e)
+                seen.add(code)
 
     async def close(self, timeout: float = 30.0) -> None:
         """Commit the processed messages and leave the group.
