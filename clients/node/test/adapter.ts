@@ -1,7 +1,9 @@
 // The adapter for the conformance kit: clients/conformance/README.md.
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { setTimeout } from 'node:timers/promises';
+import { setImmediate, setTimeout } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 
 import * as pulsemq from 'pulsemq';
 
@@ -23,6 +25,8 @@ type Fields = pulsemq.ConnectOptions &
     assignDelay?: number;
     replyTo?: string;
     limit: number;
+    count: number;
+    wait?: number;
     at: pulsemq.Start;
     as: 'ack' | 'nack' | 'reject' | 'release' | 'extend' | 'snooze';
     reason?: string;
@@ -51,6 +55,36 @@ const errorName = (e: unknown): string => (e instanceof pulsemq.PulseError ? e.c
 function show(r: pulsemq.ConsumerRecord): object {
   const headers = r.headers.map(([name, value]) => `${encode(Buffer.from(name))}:${encode(value)}`);
   return { ...r, key: encode(r.key), value: encode(r.value), headers };
+}
+
+/** Describes messages without keeping them. */
+class Tally {
+  private count = 0;
+  private bytes = 0;
+  private readonly runs: { partition: number; first: bigint; count: bigint }[] = [];
+
+  add({ partition, offset, value }: pulsemq.ConsumerRecord): void {
+    this.count++;
+    this.bytes += value?.length ?? 0;
+    const run = this.runs.at(-1);
+    if (run?.partition === partition && run.first + run.count === offset) run.count++;
+    else this.runs.push({ partition, first: offset, count: 1n });
+  }
+
+  response(): object {
+    const runs = this.runs.map((run) => [run.partition, run.first, run.count].join(':'));
+    return { count: this.count, bytes: this.bytes, runs };
+  }
+}
+
+async function liveBytes(): Promise<number> {
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc') as () => void;
+  collect();
+  await setImmediate(); // buffers are freed in the background
+  collect();
+  const { heapUsed, arrayBuffers } = process.memoryUsage();
+  return heapUsed + arrayBuffers;
 }
 
 function steps<T>(source: AsyncIterable<T>): () => Promise<T> {
@@ -145,6 +179,17 @@ function consumer(sdk: pulsemq.Consumer | pulsemq.GroupConsumer, decodes = false
   return {
     close: (f) => sdk.close(f.timeout),
     next: async () => show((last = await next())),
+    take: async ({ count }) => {
+      const tally = new Tally();
+      for (let i = 0; i < count; i++) tally.add(await next());
+      return tally.response();
+    },
+    poll: async ({ wait }) => {
+      const signal = wait === undefined ? undefined : AbortSignal.timeout(wait);
+      const tally = new Tally();
+      for (const record of await sdk.poll({ signal })) tally.add(record);
+      return tally.response();
+    },
     ackLast: (): AckIn => (tx) => tx.ack(last, sdk as pulsemq.GroupConsumer),
     seek: (f) => {
       sdk.seek(f.topic, f.partition, f.offset);
@@ -179,7 +224,6 @@ function group(client: pulsemq.Client, f: Fields): Verbs {
   });
   return {
     ...consumer(sdk, Boolean(f.decode)),
-    poll: async () => ({ count: (await sdk.poll()).length }),
     commit: () => sdk.commit(),
     assignment: () => ({ owned: assigned - revoked - lost, revoked, lost }),
   };
@@ -210,11 +254,19 @@ async function request(client: pulsemq.Client, f: Fields): Promise<object> {
 function queue(client: pulsemq.Client, sdk: pulsemq.QueueConsumer): Verbs {
   const next = steps(sdk);
   let last: pulsemq.QueueMessage;
+  let ended: string | undefined = 'NONE';
   return {
     close: (f) => sdk.close(f.timeout),
     next: async () => ({ ...show((last = await next()).record), attempt: last.attempt }),
     ackLast: (): AckIn => (tx) => tx.ack(last),
-    handle: (f) => void sdk.handle(f.replyTo ? client.producer().responder(echo, f.replyTo) : work),
+    handle: (f) => {
+      ended = undefined;
+      sdk.handle(f.replyTo ? client.producer().responder(echo, f.replyTo) : work).then(
+        () => (ended = 'NONE'),
+        (e: unknown) => (ended = errorName(e)),
+      );
+    },
+    handling: () => (ended ? { running: false, ended } : { running: true }),
     settle: (f) =>
       f.as === 'reject'
         ? last.reject(f.reason)
@@ -300,10 +352,15 @@ async function connect(given: Fields): Promise<Verbs> {
   const { token } = given;
   if (typeof token === 'string') given.token = () => token;
   const sdk = await pulsemq.connect(given.brokers, given);
+  let mark = 0;
   return {
     ...administration(sdk.admin),
     ...scheduling((f) => sdk.admin.scheduler(f.topic)),
     close: (f) => sdk.close(f.timeout),
+    mark_memory: async () => {
+      mark = await liveBytes();
+    },
+    retained_memory: async () => ({ bytes: (await liveBytes()) - mark }),
     producer: (f) => producer(sdk.producer({ ...f, whenFull: f.full ?? 'wait' })),
     consumer: async (f) => consumer(await sdk.consumer(f.topic, f)),
     group: (f) => group(sdk, f),
