@@ -55,7 +55,8 @@ export class Member {
       rebalanceTimeout: 60_000,
     });
     if (!who.topics.length && !o.pattern) throw new RangeError('no topic or pattern was given');
-    cluster.dialer.keepalive.fitInto(o.sessionTimeout);
+    cluster.dialer.keepalives.coordinate.fitInto(o.sessionTimeout);
+    cluster.dialer.keepalives.produce.fitInto(o.sessionTimeout); // for looking up the coordinator
     this.join = {
       ...who,
       memberId: '',

@@ -46,8 +46,8 @@ export interface ConnectOptions extends Abortable {
    */
   requestTimeout?: number;
   /**
-   * How long a connection may be silent before the client pings the broker. Default: 3 s, or as
-   * little as 1 s if a delivery or session timeout is short.
+   * How long a connection may be silent before the client pings the broker. Default: 3 s. A short
+   * delivery or session timeout lowers it to as little as 1 s, except on connections for consuming.
    */
   keepalive?: number;
   /** How long topic metadata is cached. Default: 1 min. */

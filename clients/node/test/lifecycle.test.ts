@@ -17,17 +17,19 @@ void test('a callback can still send while the client closes', async (t) => {
   await assert.rejects(producer.submit('t', 'v'), { code: 'CLOSED' });
 });
 
-void test('short timeouts shorten the keepalive of open connections', async (t) => {
+void test('short timeouts shorten the keepalive of connections without leases', async (t) => {
   const nodes = await Nodes.start(t, { keepalive: 0 });
   const { dialer } = nodes.cluster;
   const [live] = dialer.connections();
+  const leasing = await nodes.finish(nodes.cluster.node('consume', 1));
   nodes.client.groupConsumer('g', 't', { sessionTimeout: 20_000 });
-  assert.equal(dialer.keepalive.interval, 2000);
+  assert.equal(dialer.keepalives.coordinate.interval, 2000);
   nodes.client.producer({ deliveryTimeout: 5000 });
   await nodes.run(2900);
   assert.ok(dialer.connections().some((open) => open === live));
   await nodes.run(600);
   assert.match(String(live?.failure), /no data received/);
+  assert.equal(leasing.failure, undefined);
 });
 
 void test('a keepalive that the application has set is never shortened', () => {

@@ -52,7 +52,8 @@ function describe(error: PulseError, peer: string): string {
 export class Dialer {
   /** Where each node was found last. */
   readonly answered = new Map<number, Address>();
-  readonly keepalive: Keepalive;
+  /** Leases end with their consume connection, so no timeout may shorten its keepalive. */
+  readonly keepalives: Record<Role, Keepalive>;
   closed: PulseError | undefined;
   private readonly links = new Map<string, Link>();
   readonly #settings: Settings; // it has secrets, which console.log must not show
@@ -63,7 +64,11 @@ export class Dialer {
     private readonly onLost: (node: number) => void,
   ) {
     this.#settings = settings;
-    this.keepalive = new Keepalive(settings.keepalive);
+    this.keepalives = {
+      produce: new Keepalive(settings.keepalive),
+      consume: new Keepalive(settings.keepalive),
+      coordinate: new Keepalive(settings.keepalive),
+    };
   }
 
   get settings(): Settings {
@@ -121,7 +126,8 @@ export class Dialer {
   }
 
   private async attempt(link: Link, address: Address): Promise<Connection> {
-    const { settings, keepalive } = this;
+    const { settings } = this;
+    const keepalive = this.keepalives[link.role];
     const name = net.isIP(address.host) ? {} : { servername: address.host };
     const socket = settings.tls
       ? tls.connect({ ...name, ...settings.tls, ...address })

@@ -78,7 +78,7 @@ export class Producer {
       running: new Set(),
       onIdle: this.unregisterIfIdle.bind(this),
     };
-    cluster.dialer.keepalive.fitInto(filled.deliveryTimeout);
+    cluster.dialer.keepalives.produce.fitInto(filled.deliveryTimeout);
   }
 
   /** The client keeps only producers that have messages, so the others need no `close`. */
