@@ -8,6 +8,8 @@ import { setImmediate, setTimeout } from 'node:timers/promises';
 type Stream = Partial<Duplex> & { _readableState?: { pipes?: Stream[] | Stream | null } };
 
 const pollMsMax = 25;
+/** A sink that keeps one message for this many milliseconds may be waiting for a second one. */
+const stalledMs = 10_000;
 
 /** The methods with which `Readable.from` and `pipeline` put an iterator's value into a stream. */
 const entrances = [
@@ -42,38 +44,20 @@ function findReceiver(message: unknown, found: (stream: Stream) => void): void {
 /** A socket's readable side has its peer's data, not the messages that were written to it. */
 const passesOn = (s: Stream): boolean => !!s._readableState && !(s instanceof Socket);
 
-const isBuffering = (s: Stream): boolean =>
-  !!s.writableLength || (passesOn(s) && !!s.readableLength);
+const lengthOf = (s: Stream): number =>
+  (s.writableLength ?? 0) + (passesOn(s) ? (s.readableLength ?? 0) : 0);
 
 const destinations = (s: Stream): Stream[] => [s._readableState?.pipes ?? []].flat();
 
-/** For each watched stream, whether one of its `data` listeners has returned a promise. */
-const returnedPromise = new WeakMap<Stream, boolean>();
-
-/** Replaces one stream's `emit`, because Node's discards the results of listeners. */
-function watchListeners(s: Stream): void {
-  if (!passesOn(s) || returnedPromise.has(s)) return;
-  returnedPromise.set(s, false);
-  const stream = s as Readable;
-  const emit = stream.emit.bind(stream);
-  stream.emit = (event: string | symbol, ...args: unknown[]): boolean => {
-    if (event !== 'data') return emit(event, ...args);
-    destinations(s).forEach(watchListeners); // they may have just been piped
-    const listeners = stream.rawListeners(event);
-    for (const listener of listeners) {
-      const result = Reflect.apply(listener, s, args) as { then?: unknown } | null | undefined;
-      if (typeof result?.then === 'function') returnedPromise.set(s, true);
-    }
-    return listeners.length > 0;
-  };
-}
+/** Returns whether a stream has a `data` listener besides its pipes. It may be asynchronous. */
+const hasListener = (s: Stream): boolean =>
+  passesOn(s) && (s.listenerCount?.('data') ?? 0) > destinations(s).length;
 
 /**
  * Returns whether a stream's reader can take a message while it still works on the last one. A
  * sequential loop and a concurrent `map` look the same: both listen for `readable`.
  */
-const hasHiddenReader = (s: Stream): boolean =>
-  passesOn(s) && (!!s.listenerCount?.('readable') || !!returnedPromise.get(s));
+const hasHiddenReader = (s: Stream): boolean => passesOn(s) && !!s.listenerCount?.('readable');
 
 /** The stream that reads from one loop, and all the streams that it is piped to. */
 export class Downstream {
@@ -81,6 +65,7 @@ export class Downstream {
   // A stream that fails is unpiped, so it has to be remembered until the next message.
   private readonly streams = new Set<Stream>();
   private searched = false;
+  private warned = false;
 
   /** Must be called just before the stream receives each message. */
   follow(message: unknown): void {
@@ -94,28 +79,56 @@ export class Downstream {
     this.all();
   }
 
-  get buffering(): boolean {
-    return this.all().some(isBuffering);
+  /** How many messages or bytes the streams are buffering or writing. */
+  get length(): number {
+    return this.all().reduce((sum, s) => sum + lengthOf(s), 0);
+  }
+
+  /** Whether the streams have a reader that doesn't report when it has finished. */
+  get hidden(): boolean {
+    const all = this.all();
+    return !all.length || all.some(hasHiddenReader);
+  }
+
+  /** Whether a stream was destroyed before it had ended. */
+  get failed(): boolean {
+    return this.all().some(
+      (s) => s.errored ?? (s.destroyed && !s.readableEnded && !s.writableFinished),
+    );
+  }
+
+  /** Whether the first stream has messages that no application code has seen. */
+  get unseen(): boolean {
+    return !(this.first instanceof Writable) && !!this.first?.readableLength;
   }
 
   /** Waits for the streams to process the last message. No event reports that, so it polls. */
-  async outcome(): Promise<'processed' | 'failed' | 'unknown'> {
+  async outcome(warnAfterMs = stalledMs): Promise<'processed' | 'failed' | 'unknown'> {
     for (const began = performance.now(); ;) {
       const all = this.all();
       if (all.some((s) => s.errored ?? s.destroyed)) return 'failed';
-      if (!all.length || all.some(hasHiddenReader)) return 'unknown';
+      if (this.hidden) return 'unknown';
       const paused = all.some((s) => passesOn(s) && s.isPaused?.() && s.listenerCount?.('data'));
-      if (!paused && !all.some(isBuffering)) return 'processed';
+      if (!paused && !all.some(lengthOf)) return all.some(hasListener) ? 'unknown' : 'processed';
       const ms = performance.now() - began;
+      if (ms > warnAfterMs) this.warnOfStall();
       if (ms < 1) await setImmediate();
       else await setTimeout(Math.min(ms / 8, pollMsMax), undefined, { ref: false });
     }
   }
 
+  private warnOfStall(): void {
+    if (this.warned) return;
+    this.warned = true;
+    process.emitWarning(
+      'a piped stream gets no more messages until it has finished the current one; to write batches, use writeTo(), or set commitInterval to false and call commitRecord()',
+      { code: 'PULSEMQ_STREAM_WAITING' },
+    );
+  }
+
   private all(): Stream[] {
     if (this.first) this.streams.add(this.first);
     for (const s of this.streams) {
-      watchListeners(s);
       if (passesOn(s)) for (const to of destinations(s)) this.streams.add(to);
     }
     return [...this.streams];

@@ -1,8 +1,8 @@
 /** Errors other than invalid arguments and aborted signals. */
 
 import type { Failure } from './protocol/shared.js';
-import { codes } from './protocol/tables.js';
-import { textOf } from './thrown.js';
+import { codes, temporaryCodes } from './protocol/tables.js';
+import { messageOf, textOf } from './thrown.js';
 
 /** An error code from a broker or from the client itself. */
 export type Code =
@@ -45,6 +45,11 @@ export class PulseError extends Error {
     this.retriable = retriable.has(code);
   }
 
+  /** Whether the cause can end without a change to the application, like a missing permission. */
+  get temporary(): boolean {
+    return this.retriable || temporaryCodes.has(this.code);
+  }
+
   /** @internal */
   static refused(details: Failure): PulseError {
     const error = new PulseError(names.get(details.code) ?? 'UNKNOWN', details.text);
@@ -76,14 +81,21 @@ export class PartitionError extends PulseError {
     place: { topic: string; partition: number },
     /** The offset at which reading continues, unless the partition is stopped. */
     readonly offset: bigint,
-    /** Whether the partition is stopped until you call `seek`. */
+    /** Whether the partition is stopped. If the error is `temporary`, it resumes by itself. */
     readonly stopped: boolean,
     cause: PulseError,
   ) {
     super(cause.code, '', cause);
     this.topic = place.topic;
     this.partition = place.partition;
-    const fate = stopped ? 'stopped until you call seek' : `continuing at offset ${String(offset)}`;
-    this.message = `topic "${place.topic}" partition ${place.partition}: ${cause.message}; ${fate}`;
+    if (!stopped) this.explain(`continuing at offset ${String(offset)}`);
+    else if (this.temporary) this.explain('stopped until a retry succeeds');
+    else this.explain('stopped until you call seek');
+  }
+
+  /** @internal Sets the part of the message that says what happens next. */
+  explain(next: string): this {
+    this.message = `topic "${this.topic}" partition ${this.partition}: ${messageOf(this.cause)}; ${next}`;
+    return this;
   }
 }

@@ -17,6 +17,10 @@ export class Fifo<T> {
     return this.head?.item;
   }
 
+  get last(): T | undefined {
+    return this.tail?.item;
+  }
+
   push(item: T): Link<T> {
     const link = { item, previous: this.tail, next: undefined };
     if (this.tail) this.tail.next = link;

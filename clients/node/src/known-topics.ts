@@ -28,7 +28,7 @@ export class KnownTopics {
       else await Promise.all(topics.map((name) => this.lookUp(name)));
       this.surveyed = true;
     } catch (e) {
-      if (PulseError.from(e).retriable) throw e;
+      if (this.cluster.retries(PulseError.from(e))) throw e;
     }
   }
 

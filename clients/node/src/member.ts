@@ -11,6 +11,7 @@ import type { HeartbeatResponse } from './protocol/heartbeat.js';
 import type { JoinGroupRequest, JoinGroupResponse } from './protocol/join-group.js';
 import type { GroupAssignment } from './protocol/shared.js';
 import { calls } from './protocol/tables.js';
+import { FaultLog, Recovery } from './recovery.js';
 import { Backoff, Condition, followRedirects, ignore, limited, race, retry } from './waiting.js';
 
 /**
@@ -29,6 +30,10 @@ export interface Owner {
   apply(given: Assignment, signal: AbortSignal): unknown;
   /** Stops at once; with a failure, for good. */
   loseAll(failure: PulseError | undefined): unknown;
+  /** Makes one poll throw a temporary error. */
+  report(error: PulseError): void;
+  /** Receives the earliest time at which the broker can end the session. */
+  renewed?(sessionEnds: number): void;
   /** The application has asked for nothing for too long. */
   stuck(): boolean;
 }
@@ -41,6 +46,10 @@ export class Member {
   private applied = -1n;
   private readonly changed = new Condition();
   private readonly closing = new AbortController();
+  private readonly recovery: Recovery;
+  private readonly rejoinBackoff = new Backoff();
+  private hasJoined = false;
+  private leaving: Promise<unknown> | undefined; // the last LEAVE_GROUP
 
   constructor(
     private readonly cluster: Cluster,
@@ -67,6 +76,7 @@ export class Member {
       pattern: o.pattern,
     };
     this.known = new KnownTopics(cluster);
+    this.recovery = new Recovery(new FaultLog(), `the membership in group "${who.group}"`);
     void this.belong(this.closing.signal);
     void this.warnOfMissingTopics();
   }
@@ -88,30 +98,60 @@ export class Member {
   private async belong(signal: AbortSignal): Promise<void> {
     const closed = (): boolean => signal.aborted;
     const join = (): Promise<JoinGroupResponse> =>
-      (this.joining = this.cluster.askCoordinator(calls.joinGroup, this.join));
-    for (let failure; !failure && !closed();) {
+      (this.joining = this.renew(this.cluster.askCoordinator(calls.joinGroup, this.join)));
+    while (!closed()) {
       // A join that nobody answered may have been heard: it is repeated under the same id.
       this.join.memberId = randomUUID();
       try {
         if (this.options.start === 'latest')
-          await retry(() => this.known.survey(this.join), Infinity, signal);
-        await this.live(await retry(join, Infinity, signal), signal);
+          await retry(() => this.known.survey(this.join), Infinity, signal, this.retries);
+        await this.live(await retry(join, Infinity, signal, this.retries), signal);
       } catch (thrown) {
-        if (closed()) return;
         const e = PulseError.from(thrown);
-        if (!e.retriable) this.joining = undefined;
-        if (!e.retriable && e.code !== 'UNKNOWN_MEMBER' && e.code !== 'UNKNOWN_GROUP') failure = e;
+        if (e.code === 'UNKNOWN_MEMBER' || e.code === 'UNKNOWN_GROUP') this.joining = undefined;
+        else if (!e.temporary || !this.hasJoined) this.fail(e);
+        if (closed()) return;
+        this.recovery.retrying(e);
       }
-      await this.owner.loseAll(failure);
+      await this.owner.loseAll(undefined);
       await this.leave(false, this.join.sessionTimeoutMs);
-      const backoff = new Backoff();
-      do await backoff.wait(undefined, signal);
-      while (!failure && !closed() && this.owner.stuck());
+      do await this.rejoinBackoff.wait(undefined, signal);
+      while (!closed() && this.owner.stuck());
     }
+  }
+
+  /** Reports a failed request, and returns whether to repeat it. */
+  private readonly retries = (e: PulseError, backoff: Backoff): boolean => {
+    if (this.cluster.retries(e)) {
+      this.recovery.retryingRequest(this.cluster, e, backoff);
+      return true;
+    }
+    if (!e.temporary || !this.hasJoined) return false;
+    if (this.recovery.stopped(e)) this.owner.report(e);
+    return true;
+  };
+
+  /** Extends the session if a request succeeds. The response may be old, so its start counts. */
+  private async renew<T>(request: Promise<T>): Promise<T> {
+    const sent = performance.now();
+    const response = await request;
+    this.owner.renewed?.(sent + this.join.sessionTimeoutMs);
+    return response;
+  }
+
+  /** Ends the member after a permanent error, and leaves the group. */
+  fail(error: PulseError): void {
+    if (this.closing.signal.aborted) return;
+    this.closing.abort();
+    this.recovery.stopped(error);
+    void Promise.resolve(this.owner.loseAll(error)).then(() =>
+      this.leave(false, this.join.sessionTimeoutMs),
+    );
   }
 
   /** Sends signs of life, and has assignments applied, until the membership is over. */
   private async live(joined: JoinGroupResponse, signal: AbortSignal): Promise<void> {
+    this.hasJoined = true;
     this.newest = joined.assignment;
     this.applied = -1n;
     const membership = new AbortController();
@@ -131,10 +171,12 @@ export class Member {
     const attempt = (): Promise<HeartbeatResponse> => {
       const request = { ...this.join, memberEpoch, applied: this.applied, waitMs };
       waitMs = 0; // after one that had no answer
-      return this.cluster.askCoordinator(calls.heartbeat, request, request.waitMs);
+      return this.renew(this.cluster.askCoordinator(calls.heartbeat, request, request.waitMs));
     };
     // After a session without an answer others may have everything.
-    this.newest = (await retry(attempt, session, signal)).assignment ?? this.newest;
+    this.newest = (await retry(attempt, session, signal, this.retries)).assignment ?? this.newest;
+    this.recovery.worked();
+    this.rejoinBackoff.reset();
     this.changed.notify();
   }
 
@@ -156,11 +198,16 @@ export class Member {
   /** When this fails its session ends by itself. */
   private async leave(returning: boolean, ms: number): Promise<void> {
     const who = { ...this.join, returning };
-    const left = this.joining?.then(({ memberEpoch }) =>
-      followRedirects(() => this.cluster.askCoordinator(calls.leaveGroup, { ...who, memberEpoch })),
-    );
+    if (this.joining) {
+      this.leaving = this.joining.then(({ memberEpoch }) =>
+        followRedirects(() =>
+          this.cluster.askCoordinator(calls.leaveGroup, { ...who, memberEpoch }),
+        ),
+      );
+    }
     this.joining = undefined;
-    if (left) await limited(ms, (signal) => race(left, signal)).catch(ignore);
+    const { leaving } = this;
+    if (leaving) await limited(ms, (signal) => race(leaving, signal)).catch(ignore);
   }
 
   close(deadline: number): Promise<void> {

@@ -5,63 +5,66 @@ import { Downstream } from './downstream.js';
 /** Matches the stack frames of `Readable.from` and `pipeline`, which both buffer messages. */
 const streamFrame = /node:internal\/streams\/(from|pipeline)/;
 
-/** Counts the pending reads that depend on each other's messages having been processed. */
-export interface Reads {
-  pending: number;
-}
+export const readAheadCode = 'PULSEMQ_READ_AHEAD';
 
-/** A stream whose reader may still be working on the last message. */
-export interface Unfinished<T> {
-  last: T;
-  downstream: Downstream;
-}
+export type Loop<T> = AsyncGenerator<T, void>;
+export type Read<T> = () => Promise<IteratorResult<T, void>>;
 
 /**
- * Makes a Node stream's read wait until the previous message has been processed. It calls
- * `onReadAhead` if that can't be observed, or if another read is pending. If `onReadAhead` throws,
- * the read rejects and the loop doesn't advance.
+ * Guards loops in which asking for a message finishes the previous one. It waits for a pipe, warns
+ * about a reader that it can't observe, and throws only if a message is certainly unprocessed.
  */
-export function watchReadAhead<T>(
-  loop: AsyncGenerator<T, void>,
-  onReadAhead: (stream?: Unfinished<T>) => void,
-  reads: Reads = { pending: 0 },
-): AsyncGenerator<T, void> {
-  const advance = loop.next.bind(loop);
-  const finished = (): void => {
-    reads.pending--;
-  };
-  let streamed: boolean | undefined;
-  const read = (): Promise<IteratorResult<T, void>> => {
-    reads.pending++;
-    const step = advance();
-    step.then(finished, finished);
-    return step;
-  };
-  const readAhead = async (): Promise<IteratorResult<T, void>> => {
-    onReadAhead();
-    return read();
-  };
-  const downstream = new Downstream();
-  let last: T | undefined;
-  const readForStream = async (): Promise<IteratorResult<T, void>> => {
-    try {
-      if (last) {
-        const outcome = await downstream.outcome();
-        if (outcome === 'failed') return await loop.return();
-        if (outcome === 'unknown') onReadAhead({ last, downstream });
-      }
-      const step = await (reads.pending ? readAhead() : read());
-      if (!step.done) downstream.follow((last = step.value));
+export class ReadAhead {
+  private pending = false;
+  private warned = false;
+
+  constructor(private readonly consequence: string) {}
+
+  watch<T>(loop: Loop<T>, isSettled?: (message: T) => boolean): Loop<T> {
+    const advance = loop.next.bind(loop);
+    const read: Read<T> = () => {
+      if (this.pending) return Promise.reject(readAheadError(this.consequence));
+      this.pending = true;
+      const step = advance();
+      step.then(this.finished, this.finished);
       return step;
-    } catch (e) {
-      await loop.return(); // pipeline doesn't close an iterator that has thrown
-      throw e;
-    }
+    };
+    const downstream = new Downstream();
+    let last: T | undefined;
+    return routeReads(loop, read, async () => {
+      try {
+        if (last) {
+          const outcome = await downstream.outcome();
+          if (outcome === 'failed') return await loop.return();
+          if (outcome === 'unknown' && !isSettled?.(last)) this.warn();
+        }
+        const step = await read();
+        if (!step.done) downstream.follow((last = step.value));
+        return step;
+      } catch (e) {
+        await loop.return(); // pipeline doesn't close an iterator that has thrown
+        throw e;
+      }
+    });
+  }
+
+  private readonly finished = (): void => {
+    this.pending = false;
   };
+
+  private warn(): void {
+    if (this.warned) return;
+    this.warned = true;
+    process.emitWarning(`if this stream reads ahead, ${this.consequence}`, { code: readAheadCode });
+  }
+}
+
+/** Replaces a loop's `next` with one of two functions, depending on who calls it first. */
+export function routeReads<T>(loop: Loop<T>, forLoop: Read<T>, forStream: Read<T>): Loop<T> {
+  let read: Read<T> | undefined;
   loop.next = function next() {
-    streamed ??= isCalledByStream(next);
-    if (streamed) return readForStream();
-    return reads.pending ? readAhead() : read();
+    read ??= isCalledByStream(next) ? forStream : forLoop;
+    return read();
   };
   return loop;
 }
@@ -74,8 +77,8 @@ function isCalledByStream(callee: () => unknown): boolean {
   return streamFrame.test(caller);
 }
 
-/** Returns the error for a read that would have acked or committed unprocessed messages. */
+/** Returns the error for a call that would have acked or committed unprocessed messages. */
 export function readAheadError(consequence: string): TypeError {
   const error = new TypeError(`a stream or concurrent loop is reading ahead, so ${consequence}`);
-  return Object.assign(error, { code: 'PULSEMQ_READ_AHEAD' });
+  return Object.assign(error, { code: readAheadCode });
 }

@@ -151,6 +151,10 @@ export class Backoff {
     this.failures = 0;
   }
 
+  get atLongest(): boolean {
+    return this.least * 2 ** this.failures >= this.most;
+  }
+
   next(): number {
     return (Math.min(this.least * 2 ** this.failures++, this.most) * (1 + Math.random())) / 2;
   }
@@ -177,7 +181,12 @@ export async function followRedirects<T>(attempt: () => Promise<T>): Promise<T> 
 }
 
 /** Repeats an attempt while that may help. When the time is over it throws the last cause. */
-export function retry<T>(attempt: () => Promise<T>, ms: number, outer?: AbortSignal): Promise<T> {
+export function retry<T>(
+  attempt: () => Promise<T>,
+  ms: number,
+  outer?: AbortSignal,
+  retries: (e: PulseError, backoff: Backoff) => boolean = (e) => e.retriable,
+): Promise<T> {
   const repeat = async (signal: AbortSignal): Promise<T> => {
     const backoff = new Backoff();
     let cause: PulseError | undefined;
@@ -186,7 +195,7 @@ export function retry<T>(attempt: () => Promise<T>, ms: number, outer?: AbortSig
         return await race(attempt(), signal);
       } catch (e) {
         if (e === signal.reason) break;
-        if (!(e instanceof PulseError) || !e.retriable) throw e;
+        if (!(e instanceof PulseError) || !retries(e, backoff)) throw e;
         cause = e;
       }
       await backoff.wait(cause, signal);

@@ -20,19 +20,10 @@ for (let i = 0; i < 3; i++) await client.producer().send('t', 'v');
 const readAhead = { name: 'TypeError', code: 'PULSEMQ_READ_AHEAD' };
 
 for (const kind of ['queueConsumer', 'groupConsumer'] as const) {
-  void test(`${kind} fails instead of reading ahead`, async () => {
-    let consumer = client[kind](kind, 't');
+  void test(`${kind} rejects overlapping reads`, async () => {
+    const consumer = client[kind](kind, 't');
     const iterate = (): AsyncGenerator<QueueMessage | ConsumerRecord, void> =>
       'messages' in consumer ? consumer.messages() : consumer.records();
-    await assert.rejects(Readable.from(consumer).toArray(), readAhead);
-    await assert.rejects(Readable.from(iterate()).toArray(), readAhead);
-    await assert.rejects(pipeline(iterate(), new WritableStream() as never), readAhead);
-    // eslint-disable-next-line @typescript-eslint/no-misused-promises -- this is the mistake under test
-    const listened = Readable.from(consumer).on('data', async () => setImmediate());
-    await assert.rejects(once(listened, 'end'), readAhead);
-    await consumer.close();
-
-    consumer = client[kind](kind, 't');
     const loop = iterate();
     const [{ value }] = await Promise.all([loop.next(), assert.rejects(loop.next(), readAhead)]);
     assert.ok(value);
@@ -104,20 +95,19 @@ for (const kind of ['queueConsumer', 'groupConsumer'] as const) {
   for (const [name, run] of Object.entries(hiddenReaders)) {
     for (const highWaterMark of [0, 1]) {
       const group = `${kind}-${name}-${highWaterMark}`;
-      void test(`a reader that doesn't wait fails and loses nothing: ${group}`, async () => {
-        const first = client[kind](group, 't');
-        const stream = Readable.from(first, { highWaterMark });
-        const save: Save = (message) => {
-          if (offsetOf(message) > 0) stream.destroy(new Error('the stream read ahead'));
+      void test(`a reader that may not wait causes one warning: ${group}`, async (t) => {
+        const warn = t.mock.method(process, 'emitWarning', () => undefined);
+        await using consumer = client[kind](group, 't');
+        const seen: number[] = [];
+        await run(Readable.from(consumer, { highWaterMark }), (message) => {
+          if (seen.push(offsetOf(message)) === 3) void consumer.close();
           return setImmediate();
-        };
-        await assert.rejects(run(stream, save), readAhead);
-        await first.close();
-
-        await using second = client[kind](group, 't');
-        const left: number[] = [];
-        for await (const message of second) if (left.push(offsetOf(message)) === 3) break;
-        assert.deepEqual(left.sort(), [0, 1, 2]);
+        });
+        assert.deepEqual(seen, [0, 1, 2]);
+        assert.deepEqual(
+          warn.mock.calls.map((call) => call.arguments[1]),
+          [{ code: readAhead.code }],
+        );
       });
     }
   }
@@ -178,11 +168,80 @@ void test('a stream commits only the records that it names', async () => {
     });
   });
   assert.ok(records[0] && records[1]);
-  await assert.rejects(consumer.commit(), readAhead);
   await consumer.commitRecord(records[0]);
   consumer.seek('t', 0, 1);
   await assert.rejects(consumer.commitRecord(records[1]), /has moved back/);
   await consumer.close();
   await assert.rejects(consumer.commitRecord(records[1]), { code: 'STALE_EPOCH' });
   assert.equal((await client.admin.groupOffsets('named'))[0]?.committed, 1n);
+});
+
+/** Returns a sink that finishes no write until it has all three messages. */
+function bulkSink(save: (message: Message) => Promise<void>): Writable {
+  const filled = async (): Promise<void> => {
+    while (sink.writableLength < 3) await setImmediate();
+  };
+  let full: Promise<void> | undefined;
+  const sink = new Writable({
+    objectMode: true,
+    write(message: Message, _, done) {
+      (full ??= filled())
+        .then(() => save(message))
+        .then(() => {
+          done();
+        }, done);
+    },
+  });
+  return sink;
+}
+
+for (const [name, run] of Object.entries(pipelines)) {
+  for (const method of ['commit', 'commitRecord'] as const) {
+    const group = `bulk-${name}-${method}`;
+    void test(`with manual commits, a pipe reads ahead but skips nothing: ${group}`, async () => {
+      await using consumer = client.groupConsumer(group, 't', { commitInterval: false });
+      const sink = bulkSink(async (record) => {
+        if (offsetOf(record) === 1) throw new Error('the sink failed');
+        await consumer[method](record as ConsumerRecord);
+      });
+      await assert.rejects(run(consumer, sink), /the sink failed/);
+      const committed = (await client.admin.groupOffsets(group))[0]?.committed ?? -1n;
+      assert.equal(committed, method === 'commit' ? -1n : 1n);
+      const again: bigint[] = [];
+      for await (const { offset } of consumer) if (again.push(offset) && offset === 2n) break;
+      assert.deepEqual(again, method === 'commit' ? [0n, 1n, 2n] : [1n, 2n]);
+    });
+  }
+}
+
+void test('commit() in a sink takes effect once the sink has caught up', async () => {
+  await using consumer = client.groupConsumer('caught-up', 't', { commitInterval: false });
+  const stop = new AbortController();
+  const sink = bulkSink(async (record) => {
+    await consumer.commit();
+    if (offsetOf(record) === 2) stop.abort();
+  });
+  await pipeline(consumer.records({ signal: stop.signal }), sink);
+  assert.equal((await client.admin.groupOffsets('caught-up'))[0]?.committed, 3n);
+});
+
+void test('close lets a pipe commit its buffered records', async () => {
+  await using consumer = client.groupConsumer('drained', 't', { commitInterval: false });
+  const sink = bulkSink(async (record) => {
+    await consumer.commitRecord(record as ConsumerRecord);
+    void consumer.close();
+  });
+  await pipeline(consumer, sink);
+  assert.equal((await client.admin.groupOffsets('drained'))[0]?.committed, 3n);
+});
+
+void test('writeTo acks finished writes, and stops when its sink fails', async () => {
+  await using worker = client.queueConsumer('written', 't', { concurrency: 3 });
+  const sink = bulkSink((job) =>
+    offsetOf(job) === 1 ? Promise.reject(new Error('the sink failed')) : Promise.resolve(),
+  );
+  await assert.rejects(worker.writeTo(sink), /the sink failed/);
+  const left: string[] = [];
+  for await (const job of worker) if (left.push(`${offsetOf(job)}:${job.attempt}`) === 2) break;
+  assert.deepEqual(left.sort(), ['1:2', '2:2']);
 });

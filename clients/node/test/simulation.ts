@@ -5,7 +5,7 @@ import type { TestContext } from 'node:test';
 import timers from 'node:timers/promises';
 
 import { Client } from '../src/client.js';
-import { PulseError } from '../src/errors.js';
+import { type Code, PulseError } from '../src/errors.js';
 import { Cluster } from '../src/net/cluster.js';
 import { type Call, Connection } from '../src/net/connection.js';
 import type { Settings } from '../src/net/dialer.js';
@@ -181,6 +181,13 @@ export class Nodes {
     this.handlers.set(call, (request, node) =>
       node === 1 ? PulseError.refused(failure) : usual?.(request, node),
     );
+  }
+
+  /** Fails every such request with a code. Returns a function that ends the fault. */
+  refuse(call: object, code: Code): () => void {
+    const usual = this.handlers.get(call) ?? ignore;
+    this.handlers.set(call, () => new PulseError(code, 'refused'));
+    return () => this.handlers.set(call, usual);
   }
 
   get ms(): number {

@@ -1,84 +1,15 @@
 // A consumer fetches a partition's backlog and then waits in a subscription, in simulated time.
 import assert from 'node:assert/strict';
-import { test, type TestContext } from 'node:test';
+import { test } from 'node:test';
 
 import { Budget } from '../src/consume/budget.js';
 import type { Reading } from '../src/consume/reading.js';
 import { PulseError } from '../src/errors.js';
 import { Connection } from '../src/net/connection.js';
 import { probe } from '../src/net/failover.js';
-import type { GroupOptions } from '../src/options.js';
-import { writeDeliverPush } from '../src/protocol/deliver.js';
-import type { Failure } from '../src/protocol/shared.js';
 import { calls, codes } from '../src/protocol/tables.js';
-import { batchAt, Nodes, ok, topicId } from './simulation.js';
-
-const valueBytes = 930;
-const batchBytes = batchAt(0n, valueBytes).length;
-
-/** Serves topic t. Each fetch and push has one record. */
-class Topic {
-  readonly ends = new Map<number, bigint>();
-  readonly cookies = new Map<number, number>(); // by subscribed partition
-  refusing = false;
-
-  constructor(private readonly nodes: Nodes) {
-    nodes.on(calls.listOffsets, ({ items }) => ({
-      items: items.map(() => ({ error: ok, offset: 0n })),
-    }));
-    nodes.on(calls.fetch, ({ partition, offset }) => {
-      const highWatermark = this.ends.get(partition) ?? 0n;
-      return {
-        highWatermark,
-        batches: offset < highWatermark ? batchAt(offset, valueBytes) : Buffer.of(),
-      };
-    });
-    nodes.on(calls.subscribe, ({ add, remove }) => {
-      if (this.refusing) return new PulseError('TOO_MANY_SUBSCRIPTIONS', '');
-      for (const { partition } of remove) this.cookies.delete(partition);
-      for (const { partition, cookie } of add) this.cookies.set(partition, cookie);
-      return { errors: [] };
-    });
-  }
-
-  append(partition: number): void {
-    const offset = this.ends.get(partition) ?? 0n;
-    this.ends.set(partition, offset + 1n);
-    this.push(partition, { batches: batchAt(offset, valueBytes) });
-  }
-
-  push(partition: number, content: { batches: Buffer; error?: Failure }): void {
-    const cookie = this.cookies.get(partition);
-    assert.ok(cookie, `expected partition ${partition} to be subscribed`);
-    const log = {
-      leaderEpoch: 1,
-      highWatermark: this.ends.get(partition) ?? 0n,
-      logStartOffset: 0n,
-    };
-    this.nodes.push(writeDeliverPush, { topicId, partition, cookie, ...log, ...content });
-  }
-}
-
-async function start(t: TestContext, width: number): Promise<[Nodes, Topic]> {
-  const nodes = await Nodes.start(t);
-  nodes.leaders = Array<number>(width).fill(1);
-  nodes.features = ['many-subscriptions'];
-  nodes.assignAll();
-  return [nodes, new Topic(nodes)];
-}
-
-async function open(nodes: Nodes, options: GroupOptions = {}): Promise<Reading> {
-  const consumer = await nodes.finish(nodes.client.consumer('t', options));
-  await nodes.run(100);
-  return consumer;
-}
-
-/** Returns the next records as PARTITION:OFFSET. */
-async function read(nodes: Nodes, consumer: Reading, count: number): Promise<string[]> {
-  const records = [];
-  while (records.length < count) records.push(...(await nodes.finish(consumer.poll())));
-  return records.map((r) => `${r.partition}:${String(r.offset)}`);
-}
+import { batchAt, type Nodes, ok, topicId } from './simulation.js';
+import { batchBytes, open, read, start, type Topic } from './topic.js';
 
 void test('a consumer waits on 1,000 partitions without sending requests', async (t) => {
   const [nodes, topic] = await start(t, 1000);
@@ -101,7 +32,7 @@ void test('a hot partition leaves the subscription, and delays no other', async 
   const consumer = await open(nodes, { fetchBytes: 2 * batchBytes });
   const tell = t.mock.method(Connection.prototype, 'tell');
   for (let i = 0; i < 4; i++) topic.append(0);
-  assert.equal(tell.mock.callCount(), 2, 'expected credit in portions, also for dropped pushes');
+  assert.equal(tell.mock.callCount(), 2, 'expected credit in portions');
   await nodes.run(20);
   assert.deepEqual([...topic.cookies.keys()], [1]);
   topic.append(1);
@@ -120,24 +51,24 @@ void test('pushes that do not fit in the buffer are fetched later', async (t) =>
   assert.deepEqual(await read(nodes, consumer, 4), ['0:0', '1:0', '2:0', '3:0']);
 });
 
-void test('fetches and pushes leave space for each other', () => {
+void test('fetches leave space for pushes, and a full buffer withholds their credit', (t) => {
   const { signal } = new AbortController();
-  const [fetching, pushed] = [new Budget(800, 100), new Budget(100, 100)];
-  for (let i = 0; i < 10; i++) void fetching.startFetch(false, signal);
-  assert.ok(fetching.fitsPush(100), 'expected space for a push');
-  assert.ok(pushed.fitsPush(500), 'expected an empty buffer to accept any push');
-  pushed.use(10);
-  void pushed.startFetch(false, signal);
-  assert.ok(!pushed.fitsPush(10), 'expected the waiting fetch to go first');
+  const budget = new Budget(8 << 20, 1 << 20, t.mock.fn());
+  const grant = t.mock.fn();
+  for (let i = 0; i < 10; i++) void budget.startFetch(false, signal);
+  budget.whenRoom(grant);
+  assert.equal(grant.mock.callCount(), 1, 'expected space for a push');
+  assert.ok(budget.fits(40 << 20), 'expected an empty buffer to accept any push');
+  budget.use(4 << 20);
+  budget.whenRoom(grant);
+  assert.equal(grant.mock.callCount(), 1);
+  budget.release(1 << 20);
+  assert.equal(grant.mock.callCount(), 2);
 });
 
 const causes: Record<string, (nodes: Nodes, topic: Topic, consumer: Reading) => void> = {
   'a seek': (_nodes, _topic, consumer) => {
     consumer.seek('t', 0, 0);
-  },
-  'a pause': (_nodes, _topic, consumer) => {
-    consumer.pause('t', 0);
-    consumer.resume('t', 0);
   },
   'an error': (_, topic) => {
     topic.push(0, { batches: Buffer.of(), error: { code: codes.NOT_LEADER.number, text: '' } });

@@ -1,39 +1,71 @@
 /** Limits the bytes that a consumer has prefetched or requested. */
 
 import { Fifo } from '../fifo.js';
+import { Condition } from '../waiting.js';
 
 const fetchesMax = 64;
+/** Data in transit may overfill the buffer by half, because dropping it wastes its download. */
+const overfillMax = 1.5;
+/** Each response lowers the expected size by this factor, unless it is larger. */
+const sizeDecay = 7 / 8;
 
-/** Gives buffer space to fetches in the order in which they ask, and the remainder to pushes. */
+/** Gives buffer space to fetches in the order in which they ask, and limits push credit. */
 export class Budget {
   private buffered = 0;
-  private fetches = 0; // each reserves fetchBytes
+  private fetches = 0; // each has a reservation
+  private responseBytes = 1 << 20; // the recent maximum; at first, the usual limit for a batch
+  private readonly room = new Condition();
   private readonly waiting = new Fifo<{ longPoll: boolean; start: () => void }>();
 
+  /** `onBlocked` is called whenever `blocked` may have become true. */
   constructor(
     private readonly bufferBytes: number,
     private readonly fetchBytes: number,
+    private readonly onBlocked: () => void,
   ) {
     if (bufferBytes < fetchBytes) throw new RangeError('bufferBytes must be at least fetchBytes');
   }
 
-  private get free(): number {
-    return this.bufferBytes - this.buffered - this.fetches * this.fetchBytes;
+  /** A response has at least one batch, so it can exceed fetchBytes. */
+  private get reservation(): number {
+    return Math.min(Math.max(this.fetchBytes, this.responseBytes), this.bufferBytes);
+  }
+
+  private get hasRoom(): boolean {
+    return this.buffered + (this.fetches + 1) * this.reservation <= this.bufferBytes;
+  }
+
+  get halfFull(): boolean {
+    return this.buffered > this.bufferBytes / 2;
+  }
+
+  /** Whether a fetch or a subscription has to wait until buffered records are released. */
+  get blocked(): boolean {
+    return !this.fetches && (this.waiting.first !== undefined || this.room.hasWaiters);
   }
 
   /**
    * Returns whether a fetch could start now. Only long polls may reserve the whole buffer. If other
-   * fetches did, pushes would be dropped, and each dropped push would cause another fetch.
+   * fetches did, subscriptions would get no credit.
    */
   fitsFetch(longPoll: boolean): boolean {
-    if (this.fetches >= fetchesMax || this.free < this.fetchBytes) return false;
-    return longPoll || this.fetches * this.fetchBytes < this.bufferBytes / 2;
+    if (this.fetches >= fetchesMax || !this.hasRoom) return false;
+    return longPoll || this.fetches * this.reservation < this.bufferBytes / 2;
   }
 
-  /** Returns whether a push fits without taking the space that a fetch is waiting for. */
-  fitsPush(bytes: number): boolean {
-    const needed = bytes + (this.waiting.first ? this.fetchBytes : 0);
-    return needed <= this.free || this.free === this.bufferBytes;
+  /** Returns whether data that has arrived can be kept. */
+  fits(bytes: number): boolean {
+    return !this.buffered || this.buffered + bytes <= this.bufferBytes * overfillMax;
+  }
+
+  /** Calls back once there is room for more pushes. */
+  whenRoom(callback: () => void): void {
+    this.room.listen(callback);
+    this.dispatch();
+  }
+
+  noteResponse(bytes: number): void {
+    this.responseBytes = Math.max(bytes, Math.floor(this.responseBytes * sizeDecay));
   }
 
   /** Waits for space and reserves it. Unless this rejects, the caller must call `endFetch`. */
@@ -69,9 +101,11 @@ export class Budget {
   }
 
   private dispatch(): void {
+    if (this.hasRoom) this.room.notify();
     while (this.waiting.first && this.fitsFetch(this.waiting.first.longPoll)) {
       this.fetches++;
       this.waiting.shift()?.start();
     }
+    if (this.blocked) this.onBlocked();
   }
 }

@@ -20,8 +20,21 @@ const credit = { command: commands.CREDIT.number, version: 1, write: writeCredit
 interface Entry {
   p: Partition;
   cookie: number;
+  leaving?: boolean; // it accepts pushes until the broker has confirmed its removal
+  onAdded(): void;
   resolve(): void;
   reject(error: unknown): void;
+}
+
+/** How a subscription's pushes are received and paid for. */
+export interface Flow {
+  creditBytes: number;
+  /** Credit is sent to the broker when this much is owed. */
+  portionBytes: number;
+  /** Delays the sending of credit. */
+  whenRoom(send: () => void): void;
+  /** Receives a push. It must pass the push's size to `returnCredit`, now or later. */
+  accept(p: Partition, data: Uint8Array, from: Delivering): void;
 }
 
 /** A consumer's subscription at one broker. It batches changes, with one SUBSCRIBE in flight. */
@@ -32,37 +45,42 @@ export class Delivering extends Subscription<SubscribeRequest> {
   private readonly removals = new Map<string, Place>();
   private sending = false;
   private owed = 0;
+  private awaitingRoom = false;
 
-  /**
-   * `accept` receives each push, and must call `release` once to return its credit. Credit is sent
-   * to the broker when `portionBytes` are owed.
-   */
   constructor(
     live: Connection,
-    creditBytes: number,
-    private readonly portionBytes: number,
-    private readonly accept: (p: Partition, data: Uint8Array, release: () => void) => void,
+    private readonly flow: Flow,
   ) {
-    super(live, calls.subscribe, blank, { creditBytes: BigInt(creditBytes) });
+    super(live, calls.subscribe, blank, { creditBytes: BigInt(flow.creditBytes) });
   }
 
   /** Subscribes to a partition. Resolves when it is unsubscribed, and rejects after an error. */
-  follow(p: Partition): Promise<void> {
+  follow(p: Partition, onAdded: () => void): Promise<void> {
     return new Promise((resolve, reject) => {
       const place = { ...p.place }; // a seek may change the topic ID
       const id = idOf(place);
-      const entry = { p, cookie: ++this.lastCookie >>> 0, resolve, reject };
+      const entry: Entry = { p, cookie: ++this.lastCookie >>> 0, onAdded, resolve, reject };
       this.entries.set(id, entry);
       this.additions.set(id, entry);
       p.unsubscribe = () => {
         p.unsubscribe = undefined;
         this.entries.delete(id);
-        if (!this.additions.delete(id)) this.removals.set(id, place);
+        if (!this.additions.delete(id) && !entry.leaving) this.removals.set(id, place);
         void this.sendChanges();
         resolve();
       };
       void this.sendChanges();
     });
+  }
+
+  /** Unsubscribes a partition, but still accepts the pushes that are in transit. */
+  leave(p: Partition): void {
+    const id = idOf(p.place);
+    const entry = this.entries.get(id);
+    if (!entry || entry.leaving) return;
+    entry.leaving = true;
+    this.removals.set(id, { ...p.place });
+    void this.sendChanges();
   }
 
   private async sendChanges(): Promise<void> {
@@ -81,6 +99,7 @@ export class Delivering extends Subscription<SubscribeRequest> {
   private async sendBatch(): Promise<void> {
     // All removals go first, because a partition may be waiting to be added again.
     const remove = [...take(this.removals, itemsMax).values()];
+    const leaving = remove.map((place) => this.entries.get(idOf(place))).filter((e) => e?.leaving);
     const added = take(this.additions, itemsMax - remove.length);
     const add = [...added.values()].map(({ p: { place, next }, cookie }) => ({
       ...place,
@@ -92,6 +111,8 @@ export class Delivering extends Subscription<SubscribeRequest> {
     try {
       for (const refusal of (await this.change({ add, remove })).errors)
         this.fail(added.get(idOf(refusal)), PulseError.refused(refusal.error));
+      for (const entry of leaving) if (this.isCurrent(entry)) entry.p.unsubscribe?.();
+      for (const entry of added.values()) if (this.isCurrent(entry)) entry.onAdded();
     } catch (e) {
       for (const entry of added.values()) this.fail(entry, e);
       if (!remove.length) return;
@@ -102,8 +123,12 @@ export class Delivering extends Subscription<SubscribeRequest> {
     }
   }
 
+  private isCurrent(entry: Entry | undefined): entry is Entry {
+    return !!entry && this.entries.get(idOf(entry.p.place)) === entry;
+  }
+
   private fail(entry: Entry | undefined, error: unknown): void {
-    if (!entry || this.entries.get(idOf(entry.p.place)) !== entry) return;
+    if (!this.isCurrent(entry)) return;
     entry.reject(error);
     entry.p.unsubscribe?.();
   }
@@ -112,23 +137,27 @@ export class Delivering extends Subscription<SubscribeRequest> {
     for (const entry of this.entries.values()) this.fail(entry, error);
   }
 
-  private returnCredit(bytes: number): void {
-    if ((this.owed += bytes) < this.portionBytes) return;
-    this.live.tell(credit, { subscription: this.id, bytes: BigInt(this.owed) });
-    this.owed = 0;
-  }
+  readonly returnCredit = (bytes: number): void => {
+    this.owed += bytes;
+    if (this.owed < this.flow.portionBytes || this.awaitingRoom) return;
+    this.awaitingRoom = true;
+    this.flow.whenRoom(() => {
+      if (!this.broken) this.live.tell(credit, { subscription: this.id, bytes: BigInt(this.owed) });
+      this.owed = 0;
+      this.awaitingRoom = false;
+    });
+  };
 
   protected receive(r: Reader): void {
     const push = readDeliverPush(r);
-    const release = this.returnCredit.bind(this, push.batches.length);
     const entry = this.entries.get(idOf(push));
     if (entry?.cookie !== push.cookie) {
-      release();
+      this.returnCredit(push.batches.length);
       return;
     }
     try {
       if (push.error) throw PulseError.refused(push.error);
-      this.accept(entry.p, push.batches, release);
+      this.flow.accept(entry.p, push.batches, this);
     } catch (e) {
       this.fail(entry, e); // later pushes would leave a gap
     }

@@ -1,16 +1,17 @@
 /** Reading ahead, by FETCH or SUBSCRIBE: "Reading" in docs/protocol/behaviour.md. */
 
 import { withDefaults } from '../defaults.js';
-import { PartitionError, PulseError } from '../errors.js';
-import { Fifo } from '../fifo.js';
+import { type Code, PartitionError, PulseError } from '../errors.js';
 import { type Cluster, topicGone } from '../net/cluster.js';
 import type { Connection } from '../net/connection.js';
 import type { ConsumerOptions } from '../options.js';
 import { calls } from '../protocol/tables.js';
 import { Batch } from '../records/batch.js';
-import { Condition, ignore, race } from '../waiting.js';
+import { FaultLog, nameOf, Recovery } from '../recovery.js';
+import { ignore, race } from '../waiting.js';
 import { Budget } from './budget.js';
 import { Delivering } from './delivering.js';
+import { Inbox } from './inbox.js';
 import { at, type Chunk, type Partition } from './partition.js';
 
 // Long polls are only for older brokers, which need their few subscriptions for workers.
@@ -20,21 +21,32 @@ const refetchesMax = 3;
 /** In pull mode, a subscription's credit has this many portions of at most fetchBytes. */
 const creditPortions = 4;
 
+/** After these errors, only the application can decide where to continue. */
+const needsSeek = new Set<Code>(['OFFSET_OUT_OF_RANGE', 'CORRUPT_RECORD', 'UNREADABLE']);
+
+/** The consumer that a fetcher reads for. */
+interface Owner {
+  locate: (p: Partition, signal: AbortSignal) => Promise<void>;
+  onGap: (p: Partition) => void;
+  /** Ends a group's member. A consumer without a group has none. */
+  endMember: ((error: PartitionError) => void) | undefined;
+}
+
 /**
- * Fills ready, with a loop for each partition. A loop whose signal has aborted touches its
+ * Fills the inbox, with a loop for each partition. A loop whose signal has aborted touches its
  * partition no more: another one may have it by then.
  */
 export class Fetcher {
   readonly options: Required<ConsumerOptions>;
-  readonly ready = new Fifo<Chunk>();
-  readonly arrived = new Condition();
+  readonly inbox: Inbox;
+  private readonly faults = new FaultLog();
   private readonly subscriptions = new Map<Connection, Delivering>();
   private readonly budget: Budget;
 
   constructor(
     private readonly cluster: Cluster,
     options: ConsumerOptions,
-    private readonly locate: (p: Partition, signal: AbortSignal) => Promise<void>,
+    private readonly owner: Owner,
   ) {
     this.options = withDefaults(options, {
       start: 'earliest',
@@ -44,7 +56,11 @@ export class Fetcher {
       fetchBytes: 1 << 20,
       bufferBytes: 32 << 20,
     });
-    this.budget = new Budget(this.options.bufferBytes, this.options.fetchBytes);
+    const { bufferBytes, fetchBytes } = this.options;
+    this.budget = new Budget(bufferBytes, fetchBytes, () => {
+      if (this.inbox.parked.size) this.inbox.arrived.notify(); // a waiting poll makes room
+    });
+    this.inbox = new Inbox(this.budget, fetchBytes, owner.onGap);
   }
 
   /** Reads on from its position. */
@@ -53,37 +69,43 @@ export class Fetcher {
     p.next = p.position;
     p.refetches = 0;
     p.reading = new AbortController();
-    void this.read(p, p.reading.signal);
+    p.awaitsSeek = false;
+    p.recovery = new Recovery(this.faults, nameOf(p.place));
+    void this.read(p, p.recovery, p.reading.signal);
   }
 
   /** Reads a partition no more, and returns nothing more that was read. */
   stop(p: Partition): void {
     p.reading?.abort();
     p.reading = undefined;
+    p.recovery?.forget();
     this.drop(p);
   }
 
   private drop(p: Partition): void {
     p.unsubscribe?.();
-    for (const chunk of p.chunks.keys()) this.finish(chunk);
+    this.inbox.drop(p);
   }
 
-  private enqueue(chunk: Chunk): void {
-    const p = chunk.partition;
-    p.chunks.set(chunk, this.ready.push(chunk));
-    p.bufferedBytes += chunk.bytes;
-    this.budget.use(chunk.bytes);
-    this.arrived.notify();
+  /** Discards paused partitions' records while they keep the other partitions from reading. */
+  makeRoom(): void {
+    for (const p of this.inbox.parked) {
+      if (!(this.options.mode === 'pull' ? this.budget.blocked : this.budget.halfFull)) return;
+      this.stop(p);
+    }
   }
 
-  finish(chunk: Chunk): void {
-    const p = chunk.partition;
-    this.ready.remove(p.chunks.get(chunk));
-    p.chunks.delete(chunk);
-    p.bufferedBytes -= chunk.bytes;
-    this.budget.release(chunk.bytes);
-    chunk.release?.();
-    p.drained.notify();
+  /** Decodes a partition's next batch, and returns whether it has records. */
+  open(p: Partition): boolean {
+    try {
+      return this.inbox.open(p);
+    } catch (thrown) {
+      const e = PulseError.from(thrown, 'UNREADABLE');
+      this.stop(p);
+      p.next = p.position;
+      this.reportStop(p, e);
+      return false;
+    }
   }
 
   close(): void {
@@ -91,28 +113,54 @@ export class Fetcher {
     this.subscriptions.clear();
   }
 
-  private async read(p: Partition, signal: AbortSignal): Promise<void> {
+  private async read(p: Partition, recovery: Recovery, signal: AbortSignal): Promise<void> {
     const step = (live: Connection): Promise<void> =>
       this.options.mode === 'pull' ? this.pull(live, p, signal) : this.subscribe(live, p, signal);
     for (;;) {
       try {
         signal.throwIfAborted();
-        if (!p.located) await this.locate(p, signal);
-        // A new subscription brings new credit, which must not add to the records that are waiting.
-        if (this.options.mode === 'push') await p.drained.until(() => !p.chunks.size, signal);
+        if (!p.located) await this.owner.locate(p, signal);
+        await p.drained.until(() => this.wantsMore(p), signal);
         await this.cluster.withLeader('consume', p.place, step);
       } catch (thrown) {
         const e = PulseError.from(thrown, 'UNREADABLE');
         const stillThere = topicGone(e) && (await this.exists(p));
         if (signal.aborted) return;
-        if (!stillThere && !this.recover(p, e)) {
-          this.tell(p, e, true);
+        if (stillThere || this.recover(p, e)) {
+          recovery.retryingRead(this.cluster, p.place, e, p.backoff);
+          await p.backoff.wait(e, signal);
+        } else if (this.reportStop(p, e)) {
+          await recovery.wait(e, signal);
+          // Errors must not pile up while the application isn't polling.
+          await p.drained.until(() => !p.chunks.last?.error, signal).catch(ignore);
+        } else {
           return;
         }
-        this.cluster.warnOfRetry(p.place, e);
-        await p.backoff.wait(e, signal);
       }
     }
+  }
+
+  private wantsMore(p: Partition): boolean {
+    if (p.paused) return false;
+    // A new subscription brings new credit, which must not add to the records that are waiting.
+    if (this.options.mode === 'push') return !p.chunks.first;
+    return p.bufferedBytes < this.options.fetchBytes;
+  }
+
+  /** Reports that an error has stopped a partition, and returns whether to try it again. */
+  private reportStop(p: Partition, e: PulseError): boolean {
+    const { endMember } = this.owner;
+    const error = new PartitionError(p.place, p.next.offset, true, e);
+    if (endMember && topicGone(e)) {
+      error.explain('stopped until the topic exists again');
+    } else if (endMember && !e.temporary && !needsSeek.has(e.code)) {
+      endMember(error.explain('the consumer is leaving its group'));
+      return false;
+    } else {
+      p.awaitsSeek = !e.temporary;
+    }
+    if (p.recovery?.stopped(error)) this.inbox.addError(p, error);
+    return !p.awaitsSeek;
   }
 
   private async exists({ place }: Partition): Promise<boolean> {
@@ -120,7 +168,7 @@ export class Fetcher {
       const topic = await this.cluster.topic(place.topic);
       return topic.topicId === place.topicId && place.partition < topic.partitions.length;
     } catch (e) {
-      return PulseError.from(e).retriable;
+      return PulseError.from(e).temporary;
     }
   }
 
@@ -128,11 +176,8 @@ export class Fetcher {
   private async pull(live: Connection, p: Partition, signal: AbortSignal): Promise<void> {
     const longPoll = !live.hello.features.includes('many-subscriptions');
     const caughtUp = await this.fetch(live, p, longPoll, signal);
-    if (longPoll) p.backoff.reset();
-    if (longPoll || !caughtUp) return;
-    await this.subscribe(live, p, signal);
-    // Until the partition has room again, its next push would be dropped too.
-    await p.drained.until(() => p.bufferedBytes < this.options.fetchBytes, signal);
+    if (longPoll) p.worked();
+    else if (caughtUp) await this.subscribe(live, p, signal);
   }
 
   /** Returns whether the partition has caught up. */
@@ -145,6 +190,7 @@ export class Fetcher {
     await this.budget.startFetch(longPoll, signal);
     try {
       signal.throwIfAborted();
+      if (p.paused) return false;
       const wait = this.budget.fitsFetch(longPoll) ? fetchWait : fetchWaitShared;
       const request = {
         ...p.place,
@@ -158,6 +204,8 @@ export class Fetcher {
       };
       const response = await race(live.ask(calls.fetch, request, request.maxWaitMs), signal);
       signal.throwIfAborted();
+      this.budget.noteResponse(response.batches.length);
+      if (!this.budget.fits(response.batches.length)) return false;
       this.accept(p, response.batches);
       return !response.batches.length || p.next.offset >= response.highWatermark;
     } finally {
@@ -176,7 +224,7 @@ export class Fetcher {
     const began = performance.now();
     const stopWatching = this.cluster.onLeaderMove(p.place, () => p.unsubscribe?.());
     try {
-      await found.follow(p);
+      await found.follow(p, () => p.recovery?.subscribed());
     } finally {
       stopWatching();
       // Like an empty long poll, a quiet wait is a success.
@@ -186,29 +234,50 @@ export class Fetcher {
 
   private openSubscription(live: Connection): Delivering {
     const { mode, bufferBytes, fetchBytes } = this.options;
-    if (mode === 'push') return new Delivering(live, bufferBytes, 1, this.accept.bind(this));
-    const credit = Math.min(bufferBytes, creditPortions * fetchBytes);
-    return new Delivering(live, credit, credit / creditPortions, (p, data, release) => {
-      release(); // this credit limits only the bytes in transit
-      if (p.bufferedBytes < fetchBytes && this.budget.fitsPush(data.length)) this.accept(p, data);
-      else p.unsubscribe?.(); // the records are fetched when there is room
+    if (mode === 'push') {
+      return new Delivering(live, {
+        creditBytes: bufferBytes,
+        portionBytes: 1,
+        whenRoom: (send) => {
+          send();
+        },
+        accept: (p, data, from) => {
+          if (p.paused && p.bufferedBytes >= fetchBytes) from.leave(p);
+          this.accept(p, data, from.returnCredit);
+        },
+      });
+    }
+    // This credit limits the bytes in transit, which may arrive when the buffer is already full.
+    const creditBytes = Math.min(Math.ceil(bufferBytes / 4), creditPortions * fetchBytes);
+    return new Delivering(live, {
+      creditBytes,
+      portionBytes: creditBytes / creditPortions,
+      whenRoom: this.budget.whenRoom.bind(this.budget),
+      accept: (p, data, from) => {
+        if (p.bufferedBytes >= fetchBytes) from.leave(p);
+        try {
+          if (this.budget.fits(data.length)) this.accept(p, data);
+          else p.unsubscribe?.(); // the records are fetched when there is room
+        } finally {
+          from.returnCredit(data.length);
+        }
+      },
     });
   }
 
-  private accept(p: Partition, data: Uint8Array, release: () => void = ignore): void {
-    let batches: Batch[] = [];
+  private accept(p: Partition, data: Uint8Array, returnCredit?: Chunk['returnCredit']): void {
+    let last: Batch | undefined;
     try {
-      batches = Batch.split(data).filter((batch) => batch.next > p.next.offset);
+      last = Batch.split(data).findLast((batch) => batch.next > p.next.offset);
     } finally {
-      if (!batches.length) release();
+      if (!last) returnCredit?.(data.length);
     }
-    const last = batches.at(-1);
     if (!last) return;
-    p.backoff.reset();
+    p.worked();
     p.next = at(last.next, last.epoch);
     p.refetches = 0;
     p.fromEarliest = false;
-    this.enqueue({ partition: p, batches, records: [], epoch: -1, bytes: data.length, release });
+    this.inbox.add(p, data, returnCredit);
   }
 
   /** Says whether to go on. */
@@ -217,7 +286,7 @@ export class Fetcher {
     const { reset, skipDamaged } = this.options;
     const goOn = (offset: bigint, told: boolean): true => {
       p.next = at(offset);
-      if (told) this.tell(p, e, false);
+      if (told) this.inbox.addError(p, new PartitionError(p.place, offset, false, e));
       return true;
     };
     if (offsets && p.fromEarliest) {
@@ -233,11 +302,6 @@ export class Fetcher {
       return goOn(seen ? truncation.endOffset : p.position.offset, seen);
     }
     if (e.code === 'TOO_MANY_SUBSCRIPTIONS') return this.options.mode === 'pull';
-    return e.code === 'UNREADABLE' ? p.refetches++ < refetchesMax : e.retriable;
-  }
-
-  private tell(p: Partition, cause: PulseError, stopped: boolean): void {
-    const error = new PartitionError(p.place, p.next.offset, stopped, cause);
-    this.enqueue({ partition: p, batches: [], records: [], epoch: -1, bytes: 0, error });
+    return e.code === 'UNREADABLE' ? p.refetches++ < refetchesMax : this.cluster.retries(e);
   }
 }

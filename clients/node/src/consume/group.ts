@@ -3,24 +3,25 @@
 import { setTimeout } from 'node:timers/promises';
 
 import { type Filled, withDefaults } from '../defaults.js';
-import type { Downstream } from '../downstream.js';
 import { type Code, PulseError } from '../errors.js';
 import { type Assignment, Member, timeToClose } from '../member.js';
 import { type Cluster, idOf } from '../net/cluster.js';
 import type { Abortable, GroupOptions, PartitionCallback } from '../options.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { calls, codes } from '../protocol/tables.js';
-import { readAheadError, type Unfinished, watchReadAhead } from '../read-ahead.js';
+import { ReadAhead } from '../read-ahead.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
+import { FaultLog, Recovery } from '../recovery.js';
 import { Condition, followRedirects, ignore, limited, race, retry } from '../waiting.js';
 import { awaitedRetry, type RecordOwner, resumeOffset, type StagedOffset } from './acks.js';
 import { Commits } from './commits.js';
+import { ManualLoop } from './manual-loop.js';
 import { at, Partition, type Position } from './partition.js';
 import { PollLimit } from './poll-limit.js';
 import { keyOf, Reading } from './reading.js';
 
 const earlyCommit =
-  'messages would be committed before they are processed; use one for await loop, or set commitInterval to false and call commitRecord()';
+  'messages can be committed before they are processed; use one for await loop, or set commitInterval to false and call commitRecord()';
 
 const blockedError = ({ topic, partition }: TopicPartition): PulseError =>
   new PulseError(
@@ -36,9 +37,9 @@ const blockedError = ({ topic, partition }: TopicPartition): PulseError =>
 export class GroupConsumer extends Reading {
   private readonly options: Filled<GroupOptions, 'pollInterval' | 'commitInterval'>;
   private warnedLateAck = false;
-  private readonly reads = { pending: 0 }; // of all loops, because they share the current message
-  private readingAhead = false; // until all loops have run to their end
-  private downstream: Downstream | undefined; // of the last stream that read ahead
+  private readonly readAhead = new ReadAhead(earlyCommit); // all loops share the current message
+  private manualLoop: ManualLoop | undefined; // the last one
+  private committing: boolean; // until the group is known to commit, the SDK stores no offset
   private readonly member: Member;
   private readonly owner: RecordOwner;
   private readonly commits: Commits;
@@ -52,6 +53,7 @@ export class GroupConsumer extends Reading {
     super(cluster, group, withDefaults(options, { reset: 'earliest' }));
     this.options = withDefaults(options, { pollInterval: 300_000, commitInterval: 1000 });
     this.pollLimit = new PollLimit(this.options.pollInterval);
+    this.committing = Boolean(this.options.commitInterval);
     this.commits = new Commits(group);
     this.owner = {
       group,
@@ -62,12 +64,17 @@ export class GroupConsumer extends Reading {
       apply: (given, signal) => (this.moving = this.apply(given, signal)),
       loseAll: async (failure) => {
         await this.call(this.options.onLost, this.forget(this.all()));
-        this.failure = failure;
-        this.fetcher.arrived.notify();
+        this.failure ??= failure;
+        this.inbox.arrived.notify();
+      },
+      report: this.throwLater.bind(this),
+      renewed: (sessionEnds) => {
+        this.sessionEnds = sessionEnds;
+        this.inbox.arrived.notify();
       },
       stuck: () => {
         const away = performance.now() - Math.max(this.committedAt, this.turnEnds);
-        return !this.fetcher.arrived.hasWaiters && away > this.options.pollInterval;
+        return !this.waiting && away > this.options.pollInterval;
       },
     });
     if (this.options.commitInterval) void this.commitOften(this.options.commitInterval);
@@ -106,9 +113,11 @@ export class GroupConsumer extends Reading {
       p.move(p.processed);
       this.fetcher.start(p);
     }
-    // A loop that exits early may leave unprocessed records in its stream.
-    if (!this.loops && !p) this.readingAhead = false;
     super.loopLeft();
+  }
+
+  protected override endMember(error: PulseError): void {
+    this.member.fail(error);
   }
 
   private async apply(given: Assignment, signal: AbortSignal): Promise<void> {
@@ -117,7 +126,9 @@ export class GroupConsumer extends Reading {
     if (this.ending) await new Condition().wait(signal); // nothing moves before the last commit
     this.hold(gone);
     const finished = (): boolean => !gone.some((p) => p === this.atHand || p.acks.open);
-    await this.asked.within(rebalanceTimeoutMs * 0.75, finished, signal);
+    const deadline = performance.now() + rebalanceTimeoutMs * 0.75;
+    if (gone.length && this.committing) await this.manualLoop?.drain(deadline - performance.now());
+    await this.asked.within(deadline - performance.now(), finished, signal);
     await this.giveUp(gone, rebalanceTimeoutMs * 0.2);
     signal.throwIfAborted();
     const places = [...given.values()].filter(
@@ -160,7 +171,7 @@ export class GroupConsumer extends Reading {
 
   private throwLater(error: unknown): void {
     this.errors.push(error);
-    this.fetcher.arrived.notify();
+    this.inbox.arrived.notify();
   }
 
   /** Learns how far a partition was read, which ends the right of its former owner. */
@@ -177,6 +188,7 @@ export class GroupConsumer extends Reading {
     signal.throwIfAborted();
     p.committed = found.committed;
     if (p.position.offset < 0) p.move(at(found.committed, found.lastEpoch)); // else it was sought
+    const starting = p.position.offset < 0;
     if (p.position.offset < 0 && isNew) p.move(at(found.logStartOffset), true);
     const { acks } = p;
     if (acks.unknown !== undefined) {
@@ -186,16 +198,39 @@ export class GroupConsumer extends Reading {
     await super.locate(p, signal);
     if (p.acks.floor < 0) p.acks.floor = p.position.offset;
     this.uncommitted.add(p);
-    // After a crash, the next member would start at a later "latest". Periodic commits retry this.
-    if (p.committed < 0 && this.options.start === 'latest' && this.options.commitInterval)
-      this.commitOne(p).catch(ignore);
+    if (starting) p.start = p.position;
+    if (p.committed >= 0) this.startCommitting();
+    else if (this.committing) void this.commitImplied([p]);
+  }
+
+  private startCommitting(): void {
+    if (this.committing) return;
+    this.committing = true;
+    void this.commitImplied(this.toCommit());
+  }
+
+  /** Commits offsets that cover no new record. If that fails, the next commit tries again. */
+  private async commitImplied(partitions: Partition[]): Promise<void> {
+    const commits = partitions.flatMap((p) => {
+      const position = this.impliedPosition(p);
+      return position ? [followRedirects(() => this.sendCommit(p, position))] : [];
+    });
+    await Promise.allSettled(commits);
+  }
+
+  private impliedPosition(p: Partition): Position | undefined {
+    const done = p.committed < 0 ? p.start.offset : p.committed;
+    if (done >= p.gapStart && p.position.offset > done) return p.position;
+    if (p.committed >= 0 || this.options.start !== 'latest') return undefined;
+    // Without an offset, the next owner would start at a later "latest".
+    return this.options.commitInterval ? p.processed : p.start;
   }
 
   /** Commits a gap before it is reported, or an application that exits on errors never passes it. */
   protected override async continueAt(p: Partition, offset: bigint): Promise<void> {
-    const awaitsManualCommit = !this.options.commitInterval && p.position.offset > resumeOffset(p);
+    const awaitsManualCommit = !this.options.commitInterval && p.gapStart > resumeOffset(p);
     await super.continueAt(p, offset);
-    if (awaitsManualCommit) return;
+    if (awaitsManualCommit || !this.committing) return;
     // If the commit fails, the gap is reported again after a restart.
     const timeout = this.member.join.rebalanceTimeoutMs / 4;
     await limited(timeout, (signal) => race(this.commitOne(p), signal)).catch(ignore);
@@ -207,22 +242,34 @@ export class GroupConsumer extends Reading {
   }
 
   /**
-   * Iterates over messages until the consumer is closed or the signal aborts. A piped stream gets
-   * one message at a time. Code that reads ahead must set `commitInterval` to false and call
-   * `commitRecord`.
+   * Iterates over messages until the consumer is closed or the signal aborts. Code that reads
+   * ahead must set `commitInterval` to false and call `commitRecord`.
    */
   override records(options: Abortable = {}): AsyncGenerator<ConsumerRecord, void> {
-    const onReadAhead = (stream?: Unfinished<ConsumerRecord>): void => {
-      if (this.options.commitInterval) throw readAheadError(earlyCommit);
-      this.readingAhead = true;
-      if (stream) this.downstream = stream.downstream;
-    };
-    return watchReadAhead(super.records(options), onReadAhead, this.reads);
+    if (this.options.commitInterval) return this.readAhead.watch(super.records(options));
+    this.manualLoop?.endIfFailed();
+    this.manualLoop = new ManualLoop(
+      (stop) => super.records({ signal: AbortSignal.any([stop, options.signal ?? stop]) }),
+      this.redeliver.bind(this),
+    );
+    return this.manualLoop.records;
+  }
+
+  /** Moves back to a record, but not before the committed offset or the last seek. */
+  private redeliver(record: ConsumerRecord): void {
+    const p = this.partitions.get(keyOf(record));
+    if (!p?.located) return;
+    const offset = record.offset > resumeOffset(p) ? record.offset : resumeOffset(p);
+    if (offset >= p.position.offset) return;
+    this.fetcher.stop(p);
+    p.move(at(offset));
+    this.fetcher.start(p);
   }
 
   /** @internal Makes a transaction commit the offset after a record, or throws. */
   claim(record: ConsumerRecord, tx: object): StagedOffset {
     const { topic, partition, offset } = record;
+    if (this.manualLoop) this.manualLoop.waits = true; // an abort invalidates a pipe's buffer
     const refusal = (why: string, code: Code = 'INVALID_TRANSACTION_STATE'): PulseError => {
       const where = `offset ${String(offset)} of topic "${topic}" partition ${partition}`;
       return new PulseError(code, `cannot acknowledge ${where}: ${why}`);
@@ -249,7 +296,7 @@ export class GroupConsumer extends Reading {
         { code: 'PULSEMQ_LATE_ACK' },
       );
     }
-    const position = offset + 1n === p.position.offset ? p.position : at(offset + 1n);
+    const position = p.after(offset);
     this.uncommitted.add(p);
     acks.open ??= { owner: this.owner, partition: p, position, tx };
     if (position.offset > acks.open.position.offset) acks.open.position = position;
@@ -265,9 +312,9 @@ export class GroupConsumer extends Reading {
     for (const p of this.all()) {
       const done = this.options.commitInterval ? p.processed.offset : resumeOffset(p);
       // No record has failed, so any of them can be acknowledged.
-      if (p.located && !p.acks.blocked && p.position.offset > done) this.needRewind(p, -1n);
+      if (p.located && !p.acks.blocked && p.gapStart > done) this.needRewind(p, -1n);
     }
-    if (this.rewinding.size) this.fetcher.arrived.notify();
+    if (this.rewinding.size) this.inbox.arrived.notify();
   }
 
   private needRewind(p: Partition, offset: bigint): void {
@@ -296,19 +343,21 @@ export class GroupConsumer extends Reading {
         p.move(position);
         this.fetcher.start(p);
       } else if (offset > p.processed.offset) {
-        p.processed = offset === p.position.offset ? p.position : position;
+        p.processed = offset >= p.gapStart ? p.position : position;
       }
+      this.startCommitting();
     }
-    if (this.rewinding.size) this.fetcher.arrived.notify();
+    if (this.rewinding.size) this.inbox.arrived.notify();
   }
 
   /**
    * Commits every message returned so far, including the current one, and waits until the commit is
    * durable. It throws INVALID_TRANSACTION_STATE if a transaction on a partition's records is open
-   * or has just failed.
+   * or has just failed. In a stream, use `commitRecord` instead.
    */
   async commit(): Promise<void> {
-    if (this.readingAhead || this.downstream?.buffering) throw readAheadError(earlyCommit);
+    if (this.manualLoop?.allowsCommit() === false) return;
+    this.committing = true;
     const last = this.atHand;
     if (last) last.processed = last.position;
     this.committedAt = performance.now();
@@ -337,8 +386,12 @@ export class GroupConsumer extends Reading {
       throw new RangeError(
         `cannot commit offset ${String(record.offset)}: the consumer has moved back, and will deliver the message again`,
       );
-    const position = next === p.position.offset ? p.position : at(next);
-    await followRedirects(() => this.sendCommit(p, position));
+    this.committing = true;
+    const position = p.after(record.offset);
+    await Promise.all([
+      followRedirects(() => this.sendCommit(p, position)),
+      this.commitImplied(this.toCommit().filter((other) => other !== p)),
+    ]);
   }
 
   private commitOne(p: Partition): Promise<void> {
@@ -363,13 +416,18 @@ export class GroupConsumer extends Reading {
   private async commitOften(interval: number): Promise<void> {
     // Of these the next assignment tells more.
     const told = new Set<Code>(['STALE_EPOCH', 'UNKNOWN_TOPIC', 'INVALID_PARTITION']);
-    const tell = (thrown: unknown): void => {
-      const e = PulseError.from(thrown);
-      if (!e.retriable && !told.has(e.code)) this.throwLater(e);
-      told.add(e.code);
-    };
+    const recovery = new Recovery(new FaultLog(), `the commit of group "${this.owner.group}"`);
+    let failedBefore = false;
     while (!this.closed) {
-      await Promise.all(this.toCommit().map((p) => this.commitOne(p).catch(tell)));
+      const results = await Promise.allSettled(this.toCommit().map((p) => this.commitOne(p)));
+      const errors = results.flatMap((r) => ('reason' in r ? [PulseError.from(r.reason)] : []));
+      if (!errors.length) recovery.worked();
+      for (const e of errors) {
+        if (e.temporary && failedBefore) recovery.retrying(e);
+        if (!this.cluster.retries(e) && !told.has(e.code)) this.throwLater(e);
+        told.add(e.code);
+      }
+      failedBefore = errors.length > 0;
       await setTimeout(interval, undefined, { ref: false });
     }
   }
@@ -387,6 +445,7 @@ export class GroupConsumer extends Reading {
     const moved = this.moving.catch(ignore);
     clearInterval(this.refresher);
     this.stopReading();
+    if (this.committing) await this.manualLoop?.drain(deadline - performance.now());
     await this.asked.within(deadline - performance.now(), () => !this.atHand || !this.loops);
     this.atHand = undefined;
     this.asked.notify();

@@ -1,10 +1,9 @@
 /** How far a partition is read. */
 
 import type { PartitionError } from '../errors.js';
-import type { Link } from '../fifo.js';
+import { Fifo, type Link } from '../fifo.js';
 import type { Place } from '../net/cluster.js';
-import type { Batch } from '../records/batch.js';
-import type { ConsumerRecord } from '../records/record.js';
+import type { Recovery } from '../recovery.js';
 import { Backoff, Condition } from '../waiting.js';
 import { Acks, resumeOffset } from './acks.js';
 
@@ -23,6 +22,8 @@ export class Partition {
   next = at(-1n); // to be asked for
   position = this.next; // to be returned
   processed = this.next;
+  gapStart = -1n; // there are no records from this offset to the position
+  start = this.next; // where a group without a committed offset began
   committed = -1n;
   acks = new Acks();
   located = false; // its start is known, and in a group it is taken over
@@ -30,10 +31,14 @@ export class Partition {
   paused = false;
   held = false; // by the group, which is about to read it or to give it up
   refetches = 0;
-  readonly chunks = new Map<Chunk, Link<Chunk>>(); // its part of the fetcher's queue
-  bufferedBytes = 0;
-  readonly drained = new Condition(); // notified when a chunk is finished
+  awaitsSeek = false;
+  readonly chunks = new Fifo<Chunk>();
+  bufferedBytes = 0; // of the unread batches
+  turn: Link<Partition> | undefined; // its place among the partitions that have chunks
+  turnBytes = 0; // returned in its current turn
+  readonly drained = new Condition(); // notified when it may be able to fetch again
   readonly backoff = new Backoff();
+  recovery: Recovery | undefined;
   reading: AbortController | undefined;
   unsubscribe: (() => void) | undefined;
 
@@ -43,9 +48,27 @@ export class Partition {
     readonly ownerEpoch = -1n,
   ) {}
 
+  /** Notes a successful read. */
+  worked(): void {
+    this.backoff.reset();
+    this.recovery?.worked();
+  }
+
   move(to: Position, fromEarliest = false): void {
     this.next = this.position = this.processed = to;
     this.fromEarliest = fromEarliest;
+    this.gapStart = to.offset;
+  }
+
+  /** Moves past offsets without records. They count as processed once the earlier records do. */
+  skipTo(to: Position): void {
+    if (this.processed === this.position) this.processed = to;
+    this.position = to;
+  }
+
+  /** Returns the position after a returned record. For the last one, that includes its gap. */
+  after(offset: bigint): Position {
+    return offset + 1n >= this.gapStart ? this.position : at(offset + 1n);
   }
 
   /** Returns to the committed offset after a transaction that did not commit. */
@@ -55,13 +78,11 @@ export class Partition {
   }
 }
 
-/** Batches on their way to the application, or something to be told. */
+/** Verified batches, or an error to report after the earlier chunks. */
 export interface Chunk {
-  partition: Partition;
-  batches: Batch[];
-  records: ConsumerRecord[]; // of the open batch, the next one last
-  epoch: number; // of the open batch
-  bytes: number;
-  release?: () => void; // returns its credit in push mode
+  data: Buffer; // the batches from start to end are unread, and the space after them is free
+  start: number;
+  end: number;
+  returnCredit?: ((bytes: number) => void) | undefined; // in push mode
   error?: PartitionError;
 }

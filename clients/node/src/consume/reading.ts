@@ -3,14 +3,15 @@
 import { setImmediate } from 'node:timers/promises';
 
 import { toOffset, withDefaults } from '../defaults.js';
-import { PartitionError, PulseError } from '../errors.js';
+import type { PartitionError, PulseError } from '../errors.js';
 import type { Cluster } from '../net/cluster.js';
 import type { Abortable, ConsumerOptions } from '../options.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
 import { Condition, ignore, turnMax } from '../waiting.js';
 import { Acks } from './acks.js';
 import { Fetcher } from './fetcher.js';
-import { at, type Chunk, type Partition } from './partition.js';
+import type { Inbox } from './inbox.js';
+import { at, type Partition } from './partition.js';
 import { PollLimit } from './poll-limit.js';
 
 export const keyOf = (p: TopicPartition): string => `${p.topic} ${p.partition}`;
@@ -18,11 +19,14 @@ export const keyOf = (p: TopicPartition): string => `${p.topic} ${p.partition}`;
 /** Reads the partitions that a subclass assigns. */
 export abstract class Reading {
   protected readonly fetcher: Fetcher;
+  protected readonly inbox: Inbox;
   protected readonly partitions = new Map<string, Partition>();
   protected readonly errors: unknown[] = []; // to be thrown once each
   protected failure: PulseError | undefined; // to be thrown from now on
   protected atHand: Partition | undefined; // of what was returned last, until more is asked for
   protected loops = 0;
+  protected waiting = 0; // calls that are waiting for records
+  protected sessionEnds = Infinity; // after this time, other members may own the partitions
   protected readonly asked = new Condition();
   protected turnEnds = performance.now();
   protected pollLimit = new PollLimit(Infinity); // only a group has a poll interval
@@ -37,8 +41,16 @@ export abstract class Reading {
     private readonly group: string | undefined,
     options: ConsumerOptions,
   ) {
-    this.fetcher = new Fetcher(cluster, options, (p, signal) => this.locate(p, signal));
+    this.fetcher = new Fetcher(cluster, options, {
+      locate: (p, signal) => this.locate(p, signal),
+      onGap: (p) => this.uncommitted.add(p),
+      endMember: this.endMember?.bind(this),
+    });
+    this.inbox = this.fetcher.inbox;
   }
+
+  /** Ends a group's member after a permanent error. */
+  protected endMember?(error: PartitionError): void;
 
   protected async locate(p: Partition, signal?: AbortSignal): Promise<void> {
     const { start } = this.fetcher.options;
@@ -76,19 +88,22 @@ export abstract class Reading {
   }
 
   /**
-   * Returns messages from one batch, or none if the consumer is closed or the signal aborts. After
-   * a batch has outlasted a group's `pollInterval`, polls return fewer messages.
+   * Waits for a message, and returns the buffered messages of one partition: at most `most`
+   * (default: 8192), and about `fetchBytes`. It returns none if the consumer is closed or the signal
+   * aborts. After a poll's messages have outlasted a group's `pollInterval`, polls return fewer.
    */
   async poll(options: Abortable & { most?: number } = {}): Promise<ConsumerRecord[]> {
     const { most, signal } = withDefaults(options, { most: 8192 });
     const count = Math.min(most, this.pollLimit.next());
     this.finishAtHand();
     while (await this.wait(signal)) {
-      const chunk = this.fetcher.ready.first;
-      const records = chunk?.records.splice(-count).reverse() ?? [];
-      const last = records.at(-1);
-      if (!chunk || !last) continue; // it was sought or given up since
-      this.handOut(chunk, last);
+      const p = this.inbox.current;
+      if (!p) continue; // it was sought, paused or given up since
+      const { turn } = p;
+      const records = this.inbox.take(count);
+      while (records.length < count && p.turn === turn && this.fetcher.open(p))
+        for (const record of this.inbox.take(count - records.length)) records.push(record);
+      this.handOut(p);
       this.pollLimit.returned(records.length);
       for (const record of records) this.cluster.received(record, this.group);
       return records;
@@ -120,73 +135,63 @@ export abstract class Reading {
   }
 
   private take(): ConsumerRecord | undefined {
-    const chunk = this.fetcher.ready.first;
-    const record = performance.now() < this.turnEnds ? chunk?.records.pop() : undefined;
-    if (chunk && record) {
-      this.handOut(chunk, record);
-      this.cluster.received(record, this.group);
-    }
+    const p = this.inbox.current;
+    if (!p || performance.now() >= Math.min(this.turnEnds, this.sessionEnds)) return undefined;
+    const record = this.inbox.pop();
+    this.handOut(p);
+    if (record) this.cluster.received(record, this.group);
     return record;
   }
 
-  private handOut(chunk: Chunk, last: ConsumerRecord): void {
-    this.atHand = chunk.partition;
-    this.uncommitted.add(chunk.partition);
-    chunk.partition.position = at(last.offset + 1n, chunk.epoch);
+  private handOut(p: Partition): void {
+    this.atHand = p;
+    this.uncommitted.add(p);
   }
 
-  /** Waits until the first chunk has records; false when no more are wanted. */
+  /** Waits until a batch is open. It returns false if no more records are wanted. */
   private async wait(signal: AbortSignal | undefined): Promise<boolean> {
     let yielded = performance.now() >= this.turnEnds;
     if (yielded) await setImmediate(); // for heartbeats
+    this.waiting++;
     try {
       while (!this.closed && !signal?.aborted) {
         if (this.errors.length) throw this.errors.shift();
         if (this.failure) throw this.failure;
         if (this.rewinding.size) this.rewind();
-        const chunk = this.fetcher.ready.first;
-        yielded ||= !chunk;
-        if (!chunk) await this.fetcher.arrived.wait(signal).catch(ignore);
-        else if (chunk.error) await this.throwError(chunk, chunk.error);
-        else if (this.unpack(chunk)) return true;
+        const p = performance.now() < this.sessionEnds ? this.inbox.next() : undefined;
+        const error = p?.chunks.first?.error;
+        yielded ||= !p;
+        if (!p) await this.waitForChunk(signal);
+        else if (error) await this.throwError(p, error);
+        else if (this.fetcher.open(p)) return true;
       }
       return false;
     } finally {
+      this.waiting--;
       if (yielded) this.turnEnds = performance.now() + turnMax;
     }
   }
 
-  /** Opens batches until the chunk has records; one that has none left is finished. */
-  private unpack(chunk: Chunk): boolean {
-    const p = chunk.partition;
-    for (let batch; !chunk.records.length && (batch = chunk.batches.shift());) {
-      try {
-        chunk.records = batch.records(p.place, p.position.offset).reverse();
-        chunk.epoch = batch.epoch;
-      } catch (e) {
-        this.fetcher.stop(p);
-        throw new PartitionError(
-          p.place,
-          p.position.offset,
-          true,
-          PulseError.from(e, 'UNREADABLE'),
-        );
-      }
-    }
-    if (chunk.records.length) return true;
-    this.fetcher.finish(chunk);
+  private waitForChunk(signal: AbortSignal | undefined): Promise<void> {
+    if (this.inbox.parked.size && this.hasUnpaused()) this.fetcher.makeRoom();
+    return this.inbox.arrived.wait(signal).catch(ignore);
+  }
+
+  private hasUnpaused(): boolean {
+    for (const p of this.partitions.values()) if (!p.paused) return true;
     return false;
   }
 
-  private async throwError(chunk: Chunk, error: PartitionError): Promise<never> {
-    this.fetcher.finish(chunk);
-    if (!error.stopped) await this.continueAt(chunk.partition, error.offset);
+  private async throwError(p: Partition, error: PartitionError): Promise<never> {
+    this.inbox.finishChunk(p);
+    if (!error.stopped) await this.continueAt(p, error.offset);
     throw error;
   }
 
   /** Moves a partition's position after records were skipped or truncated. */
   protected continueAt(p: Partition, offset: bigint): Promise<void> {
     p.position = p.processed = at(offset);
+    p.gapStart = offset;
     if (p.committed > offset) p.committed = offset;
     if (p.acks.floor > offset) p.acks.floor = offset;
     this.uncommitted.add(p);
@@ -216,16 +221,21 @@ export abstract class Reading {
     this.fetcher.start(p);
   }
 
-  /** Stops returning a partition's messages until `resume`, and discards prefetched ones. */
+  /**
+   * Stops returning a partition's messages until `resume`. Its prefetched messages are kept, unless
+   * other partitions need the space.
+   */
   pause(topic: string, partition: number): void {
     const p = this.find(topic, partition);
     p.paused = true;
-    this.fetcher.stop(p);
+    if (p.awaitsSeek) this.fetcher.stop(p); // resume tries it again
   }
 
   resume(topic: string, partition: number): void {
     const p = this.find(topic, partition);
     p.paused = false;
+    p.drained.notify();
+    this.inbox.schedule(p);
     this.fetcher.start(p);
   }
 
@@ -249,7 +259,7 @@ export abstract class Reading {
     this.closed = true;
     this.hold(this.partitions.values());
     this.fetcher.close();
-    this.fetcher.arrived.notify();
+    this.inbox.arrived.notify();
   }
 
   abstract close(): Promise<void>;

@@ -19,7 +19,7 @@ import { warn } from '../thrown.js';
 import { ignore, Latch, retry, wakeups } from '../waiting.js';
 import { type Address, parseAddress, show } from './address.js';
 import type { Call, Connection } from './connection.js';
-import { Dialer, type Role, type Settings } from './dialer.js';
+import { Dialer, type Role, type Settings, tokenFailure } from './dialer.js';
 
 /**
  * For this many milliseconds after a leader moves, metadata with a lower epoch is ignored as
@@ -60,6 +60,7 @@ export const idOf = (p: Omit<Place, 'topic'>): string => `${p.topicId} ${p.parti
 function nodeFailure(node: number, e: unknown, reachedBefore: boolean): unknown {
   if (!(e instanceof PulseError) || e.code !== 'UNREACHABLE') return e;
   const reason = e.message.replace('UNREACHABLE: ', '');
+  if (reason.startsWith(tokenFailure)) return e;
   const state = reason.startsWith('connection refused') ? 'down' : 'unreachable';
   const text = reachedBefore
     ? `node ${node} is ${state} (${reason})`
@@ -318,14 +319,25 @@ export class Cluster {
     throw error;
   }
 
-  /** Warns of a read's storage error or outage, at most once a minute. It may need an operator. */
-  warnOfRetry({ topic, partition }: Place, e: PulseError): void {
-    if (e.code !== 'STORAGE_ERROR' && e.code !== 'UNREACHABLE') return;
-    if (performance.now() < this.quietUntil[e.code]) return;
+  /** Returns whether consumers retry after an error without reporting it to a poll. */
+  retries(e: PulseError): boolean {
+    return (
+      e.retriable || (e.code === 'UNAUTHENTICATED' && typeof this.settings.token === 'function')
+    );
+  }
+
+  /**
+   * Warns of a read's storage error or outage, at most once a minute. It may need an operator.
+   * Returns false for other errors.
+   */
+  warnOfRetry({ topic, partition }: Place, e: PulseError): boolean {
+    if (e.code !== 'STORAGE_ERROR' && e.code !== 'UNREACHABLE') return false;
+    if (performance.now() < this.quietUntil[e.code]) return true;
     this.quietUntil[e.code] = performance.now() + 60_000;
     const warning = new PulseError(e.code, '', e);
     warning.message = `${e.message}; retrying topic "${topic}" partition ${partition}`;
     warn(warning); // not onError, which an application may treat as fatal
+    return true;
   }
 
   /** Decides when and where to retry a request that failed at the leader with this epoch. */

@@ -63,6 +63,8 @@ export class Connection {
   failure: PulseError | undefined;
   /** The timer that renews the token. */
   renewal: NodeJS.Timeout | undefined;
+  /** Whether the token function was called and has not returned a token. */
+  awaitingToken = false;
   onEnd: (() => void) | undefined;
   lastId = 0n;
   silentTicks = 0; // counted by watchLeaders

@@ -6,6 +6,8 @@ import tls from 'node:tls';
 import type { Filled } from '../defaults.js';
 import { PulseError } from '../errors.js';
 import type { ConnectOptions } from '../options.js';
+import { FaultLog, Recovery } from '../recovery.js';
+import { messageOf } from '../thrown.js';
 import { Backoff, limited, race } from '../waiting.js';
 import { type Address, show } from './address.js';
 import { Connection } from './connection.js';
@@ -34,6 +36,8 @@ interface Link {
 
 const linkKey = (role: Role, { host, port }: Address): string => `${role} ${host} ${port}`;
 
+export const tokenFailure = 'the token function failed';
+
 /** Describes a failed connection attempt, with the cause first. */
 function describe(error: PulseError, peer: string): string {
   const code = (error.cause as NodeJS.ErrnoException | undefined)?.code;
@@ -56,6 +60,7 @@ export class Dialer {
   readonly keepalives: Record<Role, Keepalive>;
   closed: PulseError | undefined;
   private readonly links = new Map<string, Link>();
+  private readonly authentication = new Recovery(new FaultLog(), 'authentication');
   readonly #settings: Settings; // it has secrets, which console.log must not show
 
   /** onLost is called with the node of each connection that ends. */
@@ -143,9 +148,15 @@ export class Dialer {
       link.retryAt = performance.now() + link.backoff.next();
       link.down = true;
       live.end(error);
+      if (error.code === 'UNAUTHENTICATED' && this.answered.size)
+        this.authentication.retrying(error);
       if (error.code === 'UNAUTHENTICATED' || error.code === 'CLOSED') throw error;
-      throw new PulseError('UNREACHABLE', describe(error, show(address)), error.cause);
+      const reason = live.awaitingToken
+        ? `${tokenFailure}: ${messageOf(e).replace('UNREACHABLE: ', '')}`
+        : describe(error, show(address));
+      throw new PulseError('UNREACHABLE', reason, error.cause);
     }
+    this.authentication.worked();
     Object.assign(link, { ready: true, down: false, retryAt: 0 });
     if (!rejection) link.backoff.reset(); // otherwise this may be the wrong node again
     live.onEnd = () => {

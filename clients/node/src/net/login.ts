@@ -36,8 +36,16 @@ export async function logIn(live: Connection, options: ConnectOptions): Promise<
     }
   };
   if (credentials) await scram(step, credentials.user, credentials.secret, randomUUID());
-  else if (token) await step('BEARER', typeof token === 'string' ? token : await token());
+  else if (token)
+    await step('BEARER', typeof token === 'string' ? token : await getToken(live, token));
   if (typeof token === 'function' && lifetimeMs) scheduleRenewal(live, options, lifetimeMs);
+}
+
+async function getToken(live: Connection, source: () => string | Promise<string>): Promise<string> {
+  live.awaitingToken = true;
+  const token = await source();
+  live.awaitingToken = false;
+  return token;
 }
 
 /** Presents a new token at 80% of the lifetime, because expiry would close the connection. */

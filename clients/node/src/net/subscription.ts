@@ -32,7 +32,7 @@ export abstract class Subscription<Request extends { subscription: bigint; close
 
   protected abstract receive(push: Reader): void;
 
-  /** Reports the end of the connection to every partition. */
+  /** Reports the end of the subscription or its connection to every partition. */
   protected abstract failAll(error: PulseError): void;
 
   get broken(): boolean {
@@ -40,7 +40,14 @@ export abstract class Subscription<Request extends { subscription: bigint; close
   }
 
   change(request: Partial<Request>): Promise<SubscribeResponse> {
-    return this.live.ask(this.call, { ...this.blank, ...request, subscription: this.id });
+    const response = this.live.ask(this.call, { ...this.blank, ...request, subscription: this.id });
+    response.catch((thrown: unknown) => {
+      const e = PulseError.from(thrown);
+      if (e.code !== 'UNKNOWN_SUBSCRIPTION' || this.closed) return;
+      void this.close(); // its partitions need a new one
+      this.failAll(e);
+    });
+    return response;
   }
 
   /** Resolves when the broker has responded or the connection has ended. */

@@ -12,6 +12,7 @@ import type { Unsent } from '../records/builder.js';
 import { codecFor } from '../records/codec.js';
 import { isScheduled, schedulePrefix } from '../records/attributes.js';
 import type { Data, Result, SendOptions } from '../records/record.js';
+import { FaultLog } from '../recovery.js';
 import { reply, type Respond } from '../reply/responder.js';
 import { Condition, ignore, limited, race, retry, turnMax } from '../waiting.js';
 import { Delivery, Outcome } from './delivery.js';
@@ -75,6 +76,7 @@ export class Producer {
       changed: new Condition(),
       slots: new SendSlots(filled.linger, filled.deliveryTimeout),
       turns: new Turns(),
+      faults: new FaultLog(),
       running: new Set(),
       onIdle: this.unregisterIfIdle.bind(this),
     };

@@ -12,6 +12,7 @@ import { Batch } from '../records/batch.js';
 import { Builder } from '../records/builder.js';
 import { type Codec, codecFor } from '../records/codec.js';
 import type { Result } from '../records/record.js';
+import { type FaultLog, nameOf, Recovery } from '../recovery.js';
 import { Backoff, Condition, nextTurn } from '../waiting.js';
 import type { Outcome } from './delivery.js';
 import type { SendSlots, SlotRequest } from './send-slots.js';
@@ -44,6 +45,7 @@ export interface Shared extends Required<Omit<ProducerOptions, 'linger'>> {
   changed: Condition;
   slots: SendSlots;
   turns: Turns;
+  faults: FaultLog;
   running: Set<Sender>;
   onIdle(): void; // called when every batch has a result
   identity?: Promise<InitProducerResponse> | undefined;
@@ -96,6 +98,7 @@ export class Sender {
   private sequence = -1; // -1: it begins anew, under another identity
   private cause: PulseError | undefined; // of the last failure, until there is a success
   private timer: NodeJS.Timeout | undefined;
+  private readonly recovery: Recovery;
   private readonly backoff = new Backoff();
   private readonly changed = new Condition();
 
@@ -104,6 +107,7 @@ export class Sender {
     private readonly place: Place,
   ) {
     this.bytesMax = Math.min(shared.batchBytes, shared.cluster.limits.batchBytesMax);
+    this.recovery = new Recovery(shared.faults, `sending to ${nameOf(place)}`);
   }
 
   /** The topic that the application has named. */
@@ -196,6 +200,7 @@ export class Sender {
       } catch (e) {
         this.releaseSlot();
         this.recover(this.flight[0] ?? head, PulseError.from(e));
+        if (this.cause && this.backoff.atLongest) this.recovery.retrying(this.cause);
         if (this.cause) await this.backoff.wait(this.cause);
       }
     }
@@ -241,6 +246,7 @@ export class Sender {
         this.flight.shift();
         this.cause = undefined;
         this.backoff.reset();
+        this.recovery.worked();
       } else if (!next || this.collecting(next)) {
         await this.changed.wait();
       } else if (linger > 0) {

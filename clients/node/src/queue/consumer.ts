@@ -1,6 +1,8 @@
 /** Work queues, in which each job goes to one worker and is acked individually. */
 
+import { finished, type Writable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
+import { promisify } from 'node:util';
 
 import { withDefaults } from '../defaults.js';
 import { PulseError } from '../errors.js';
@@ -10,9 +12,9 @@ import type { Abortable, QueueOptions } from '../options.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { Settlement } from '../protocol/settle.js';
 import { calls } from '../protocol/tables.js';
-import { readAheadError, watchReadAhead } from '../read-ahead.js';
+import { ReadAhead } from '../read-ahead.js';
 import { isError } from '../thrown.js';
-import { ignore, turnMax } from '../waiting.js';
+import { ignore, race, turnMax } from '../waiting.js';
 import { Leases } from './leases.js';
 import type { QueueMessage } from './message.js';
 import { reasonFor } from './reason.js';
@@ -20,11 +22,15 @@ import { reasonFor } from './reason.js';
 /** How long a job waits for a worker that can decode it. */
 const undecodableSnoozeMs = 60_000;
 
+const earlyAck =
+  'jobs can be acked before they have run; use handle(), writeTo(), or messages({ autoAck: false }) and ack each job';
+
 /** A worker in a queue group. Use `handle`, `poll` or a `for await` loop. */
 export class QueueConsumer {
   private readonly leases: Leases;
   private readonly member: Member;
   private failure: PulseError | undefined;
+  private abandoned = false; // an error has ended handle, and nothing has polled since
   private turnEnds = 0;
   private ending: Promise<void> | undefined;
 
@@ -37,19 +43,20 @@ export class QueueConsumer {
     idle = false, // it joins the group, but never leases a job
   ) {
     const defaults = { start: 'earliest', concurrency: 1, handleTimeout: 3_600_000 } as const;
-    this.leases = new Leases(cluster, {
-      ...withDefaults(options, defaults),
-      ...(idle && { prefetch: 0 }),
+    const filled = { ...withDefaults(options, defaults), ...(idle && { prefetch: 0 }) };
+    this.leases = new Leases(cluster, filled, (error) => {
+      this.member.fail(error);
     });
     this.member = new Member(cluster, { group, kind: GroupKind.queue, topics }, options, {
       apply: (given) => {
-        if (!this.ending) this.leases.assign(given, this.member);
+        if (!this.ending && !this.failure) this.leases.assign(given, this.member);
       },
       loseAll: (failure) => {
-        this.failure = failure;
+        this.failure ??= failure;
         this.leases.stop();
       },
-      stuck: () => false, // it keeps nothing from others but what it works on
+      report: this.leases.report.bind(this.leases),
+      stuck: () => this.abandoned && !this.leases.running.size && !this.leases.arrived.hasWaiters,
     });
     cluster.users.add(this);
   }
@@ -64,6 +71,8 @@ export class QueueConsumer {
       this.turnEnds = performance.now() + turnMax;
     }
     while (!this.ending && !signal?.aborted) {
+      if (this.abandoned) this.leases.errors.length = 0; // old errors must not end the new loop
+      this.abandoned = false;
       const error = this.leases.errors.shift() ?? this.failure;
       if (error) throw error;
       const message = this.leases.take();
@@ -86,18 +95,11 @@ export class QueueConsumer {
    * Iterates over jobs. A job that you have not settled is acked when you ask for the next one. If
    * the loop exits early, its current job is redelivered.
    *
-   * A piped stream gets one job at a time. Code that reads ahead must set `autoAck` to false and
-   * settle every job itself, as with `poll`.
+   * Code that reads ahead must set `autoAck` to false and settle every job itself, as with `poll`.
    */
   messages(options: Abortable & { autoAck?: boolean } = {}): AsyncGenerator<QueueMessage, void> {
     if (options.autoAck === false) return this.pollingLoop(options);
-    return watchReadAhead(this.ackingLoop(options), (stream) => {
-      if (stream?.last.settled) return;
-      stream?.last.settle(Settlement.release, this.report);
-      throw readAheadError(
-        'jobs would be acked before they have run; use handle(), or messages({ autoAck: false }) and ack each job',
-      );
-    });
+    return new ReadAhead(earlyAck).watch(this.ackingLoop(options), (job) => job.settled);
   }
 
   private async *pollingLoop(options: Abortable): AsyncGenerator<QueueMessage, void> {
@@ -121,6 +123,9 @@ export class QueueConsumer {
    * Calls a handler for each job, up to `concurrency` at a time, until the consumer is closed or
    * the signal aborts. Unless the handler settles the job itself, the job is acked when the handler
    * returns and retried when it throws.
+   *
+   * It rejects if the broker stops a partition or the worker, which then leaves its group. If the
+   * error is `temporary`, you can call `handle` again, and the worker rejoins.
    */
   async handle(
     handler: (message: QueueMessage) => unknown,
@@ -145,8 +150,41 @@ export class QueueConsumer {
     };
     try {
       await Promise.all(Array.from({ length: this.leases.options.concurrency }, pulsemqWork));
+    } catch (e) {
+      this.abandoned = true;
+      throw e;
     } finally {
       ended.abort();
+    }
+  }
+
+  /**
+   * Writes jobs to an object-mode stream, up to `concurrency` at a time, and acks each job when its
+   * write has finished. If the stream fails or ends, its unfinished jobs are retried and this call
+   * rejects. Otherwise it runs as long as `handle` does. It doesn't end the stream.
+   */
+  async writeTo(sink: Writable, options: Abortable = {}): Promise<void> {
+    const broken = new AbortController();
+    const stopWatching = finished(sink, { readable: false }, (error) => {
+      broken.abort(error ?? new Error('the stream ended while the worker was writing to it'));
+    });
+    const write = promisify((job: QueueMessage, done: (error?: Error | null) => void) =>
+      sink.write(job, done),
+    );
+    const handler = async (job: QueueMessage): Promise<void> => {
+      try {
+        await race(write(job), broken.signal);
+      } catch (e) {
+        broken.abort(e); // otherwise, every later job would use up its attempts
+        throw e;
+      }
+    };
+    const signal = AbortSignal.any([broken.signal, options.signal ?? broken.signal]);
+    try {
+      await this.handle(handler, { signal });
+      broken.signal.throwIfAborted();
+    } finally {
+      if (!broken.signal.aborted) stopWatching(); // a failed stream may have yet to emit its error
     }
   }
 

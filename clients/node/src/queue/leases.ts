@@ -7,6 +7,7 @@ import { type Cluster, idOf } from '../net/cluster.js';
 import type { Connection } from '../net/connection.js';
 import type { QueueOptions } from '../options.js';
 import { Settlement } from '../protocol/settle.js';
+import { FaultLog } from '../recovery.js';
 import { Condition, ignore, limited, race } from '../waiting.js';
 import { Leasing } from './leasing.js';
 import type { QueueMessage } from './message.js';
@@ -17,7 +18,8 @@ const tickMs = 25;
 
 export class Leases {
   readonly ready = new Set<QueueMessage>(); // in order
-  readonly errors: PulseError[] = []; // to be thrown once each
+  readonly errors: PulseError[] = []; // temporary ones, to be thrown once each
+  readonly faults = new FaultLog();
   readonly arrived = new Condition();
   readonly idle = new Condition();
   readonly running = new Set<QueueMessage>(); // the jobs in loop bodies and handlers
@@ -36,6 +38,7 @@ export class Leases {
   constructor(
     readonly cluster: Cluster,
     readonly options: Filled<QueueOptions, 'start' | 'concurrency' | 'handleTimeout'>,
+    readonly endWorker: (error: PulseError) => void,
   ) {
     this.pace = new Pace(options.concurrency);
   }
@@ -57,6 +60,12 @@ export class Leases {
 
   stop(): void {
     for (const p of this.partitions) p.stop();
+    this.arrived.notify();
+  }
+
+  /** Makes one poll throw an error, unless the same error is already waiting for a poll. */
+  report(error: PulseError): void {
+    if (this.errors.every(({ message }) => message !== error.message)) this.errors.push(error);
     this.arrived.notify();
   }
 
@@ -124,7 +133,7 @@ export class Leases {
         const held = new Set(its.flatMap((p) => [...p.held]));
         const newest = [...this.ready].filter((m) => held.has(m)).slice(room);
         for (const message of newest) message.settle(Settlement.release, ignore);
-      } else if (this.hasAttached(key) && its.every((p) => p.attached || p.stopped)) {
+      } else if (this.hasAttached(key) && its.every((p) => !p.attaching)) {
         subscription.grant(room);
       }
     }

@@ -7,7 +7,8 @@ import { Subscription } from '../net/subscription.js';
 import type { LeaseRequest } from '../protocol/lease.js';
 import { type LeasedPush, readLeasedPush } from '../protocol/leased.js';
 import { calls } from '../protocol/tables.js';
-import { optional } from '../waiting.js';
+import { FaultLog, Recovery } from '../recovery.js';
+import { Backoff, optional } from '../waiting.js';
 import { Malformed, type Reader } from '../wire.js';
 import type { Pace } from './pace.js';
 
@@ -26,6 +27,9 @@ export class Leasing extends Subscription<LeaseRequest> {
   readonly partitions = new Map<string, { receive(push: LeasedPush): void }>();
   private readonly ends = new Map<object, (why: unknown) => void>();
   private credit = 0; // granted and not used yet
+  private grantAt = 0; // the earliest time, after a grant has failed
+  private readonly backoff = new Backoff(50, 2000);
+  private readonly recovery: Recovery;
 
   /** The key is the same for the one that follows it on a new connection. */
   constructor(
@@ -36,6 +40,7 @@ export class Leasing extends Subscription<LeaseRequest> {
     private readonly pace: Pace,
   ) {
     super(live, calls.lease, blank, { group, memberId });
+    this.recovery = new Recovery(new FaultLog(), `the request for jobs of group "${group}"`);
   }
 
   /** Adds a partition. `ended` rejects with the reason when its deliveries end. */
@@ -64,13 +69,20 @@ export class Leasing extends Subscription<LeaseRequest> {
   grant(room: number): void {
     const creditRecords = room - this.credit;
     if (creditRecords <= 0) return;
-    this.credit = room;
     const sent = performance.now();
+    if (sent < this.grantAt) return;
+    this.credit = room;
     this.change({ creditRecords }).then(
       () => {
         this.pace.responded(this.live.hello.nodeId, sent, performance.now());
+        this.backoff.reset();
+        this.recovery.worked();
       },
-      () => (this.credit -= creditRecords),
+      (e: unknown) => {
+        this.credit -= creditRecords;
+        if (this.backoff.atLongest) this.recovery.retrying(PulseError.from(e));
+        this.grantAt = performance.now() + this.backoff.next();
+      },
     );
   }
 

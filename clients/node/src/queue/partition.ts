@@ -8,6 +8,7 @@ import type { LeasedPush } from '../protocol/leased.js';
 import { Settlement } from '../protocol/settle.js';
 import { Batch } from '../records/batch.js';
 import type { ConsumerRecord } from '../records/record.js';
+import { nameOf, Recovery } from '../recovery.js';
 import { Backoff, ignore } from '../waiting.js';
 import type { Leases } from './leases.js';
 import type { Leasing } from './leasing.js';
@@ -35,6 +36,8 @@ export class LeasedPartition {
   readonly held = new Set<QueueMessage>(); // leased and not settled
   subscription: Leasing | undefined; // the last one that it was added to
   attached = false; // it is there, and has taken up what an earlier connection left
+  private suspended = false; // it is waiting for the resume backoff
+  private readonly recovery: Recovery;
   private renewAllAt = Infinity;
   private readonly running = new AbortController();
   private readonly backoff = new Backoff(50, 2000);
@@ -46,11 +49,17 @@ export class LeasedPartition {
     private readonly start: Start,
   ) {
     this.settler = new Settler(leases.cluster, place, leases.idle);
+    this.recovery = new Recovery(leases.faults, nameOf(place));
     void this.run();
   }
 
   get stopped(): boolean {
     return this.running.signal.aborted;
+  }
+
+  /** Whether it is about to be added to a subscription, which also renews its leases. */
+  get attaching(): boolean {
+    return !this.attached && !this.stopped && !this.suspended;
   }
 
   get busy(): boolean {
@@ -67,22 +76,32 @@ export class LeasedPartition {
         const e = PulseError.from(thrown);
         this.attached = false;
         if (this.stopped) return;
-        cluster.warnOfRetry(this.place, e);
         if (e.code === 'OFFSET_OUT_OF_RANGE' && begun) {
           begun = false; // the group has not begun in the partition
-        } else if (e.code === 'STORAGE_ERROR') {
-          // It follows a successful LEASE, which has reset the backoff.
-          await this.storageBackoff.wait(e, this.running.signal);
-        } else if (e.retriable || waitedOut.has(e.code)) {
-          await this.backoff.wait(e, this.running.signal);
+        } else if (cluster.retries(e) || waitedOut.has(e.code)) {
+          // STORAGE_ERROR follows a successful LEASE, which has reset the other backoff.
+          const backoff = e.code === 'STORAGE_ERROR' ? this.storageBackoff : this.backoff;
+          this.recovery.retryingRead(cluster, this.place, e, backoff);
+          await backoff.wait(e, this.running.signal);
+        } else if (e.temporary) {
+          await this.suspend(e);
         } else {
-          this.leases.errors.push(new PartitionError(this.place, -1n, true, e));
-          this.leases.arrived.notify();
-          this.stop();
+          const error = new PartitionError(this.place, -1n, true, e);
+          this.leases.endWorker(error.explain('the worker is leaving its group'));
           return;
         }
       }
     }
+  }
+
+  /** Reports a temporary error, and waits until the next attempt. Running jobs continue. */
+  private async suspend(e: PulseError): Promise<void> {
+    const error = new PartitionError(this.place, -1n, true, e);
+    if (this.recovery.stopped(error)) this.leases.report(error);
+    this.suspended = true;
+    this.releasePrefetched();
+    await this.recovery.wait(e, this.running.signal);
+    this.suspended = false;
   }
 
   private async lease(live: Connection, startOffset: bigint): Promise<never> {
@@ -100,6 +119,7 @@ export class LeasedPartition {
     await leases.idle.until(() => !this.settler.busy);
     this.attached = true;
     this.backoff.reset();
+    this.recovery.subscribed();
     leases.grantSoon();
     return ended;
   }
@@ -118,6 +138,7 @@ export class LeasedPartition {
     }
     for (const lease of push.leases) {
       this.storageBackoff.reset();
+      this.recovery.worked();
       for (let offset = lease.baseOffset; offset < lease.nextOffset; offset++) {
         const record = records.get(offset);
         if (record) {
@@ -152,13 +173,14 @@ export class LeasedPartition {
       if (renewing || (now < message.extendAt && !renewAll)) continue;
       if (!message.begun) message.settle(Settlement.release, ignore);
       else if (now - message.begun > this.leases.options.handleTimeout) message.lose();
-      else if (this.attached || this.stopped) message.keep();
+      else if (!this.attaching) message.keep();
     }
   }
 
   stop(): void {
     if (this.stopped) return;
     this.running.abort();
+    this.recovery.forget();
     this.leases.active.add(this);
     if (this.leases.cluster.brokers.size > 1) this.renewAllAt = performance.now() + stoppedRenewal;
     // Before that is done, what is released would be leased to this member again.

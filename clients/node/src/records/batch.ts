@@ -24,16 +24,37 @@ export const layout = {
 
 const appendTime = 8;
 
-/** A batch whose checksum is right. */
+/** A record batch. `split` verifies checksums. */
 export class Batch {
   readonly base: bigint;
   readonly next: bigint;
   readonly epoch: number;
+  /** The size of the decompressed records, once `records` has been called. */
+  unpackedBytes = 0;
 
   constructor(private readonly data: Buffer) {
     this.base = data.readBigInt64BE(0);
     this.next = this.base + BigInt(data.readInt32BE(layout.lastDelta) + 1);
     this.epoch = data.readInt32BE(layout.epoch);
+  }
+
+  /** Returns the batch that starts at an index of verified data. */
+  static at(data: Buffer, start: number): Batch {
+    const end = start + layout.epoch + data.readInt32BE(start + layout.length);
+    return new Batch(data.subarray(start, end));
+  }
+
+  /** Returns whether the batch that starts at an index has no records. */
+  static isEmptyAt(data: Buffer, start: number): boolean {
+    return data.readInt32BE(start + layout.count) === 0;
+  }
+
+  get bytes(): number {
+    return this.data.length;
+  }
+
+  private verify(): void {
+    const { data } = this;
     const crc = crc32c(data.subarray(layout.attributes));
     if (data[layout.magic] !== 2 || crc !== data.readUInt32BE(layout.crc)) {
       throw new Malformed(`checksum mismatch in the batch at offset ${String(this.base)}`);
@@ -47,7 +68,9 @@ export class Batch {
     while (rest.length) {
       const end = rest.length < layout.records ? 0 : layout.epoch + rest.readInt32BE(layout.length);
       if (end < layout.records || end > rest.length) throw new Malformed('a batch is truncated');
-      batches.push(new Batch(rest.subarray(0, end)));
+      const batch = new Batch(rest.subarray(0, end));
+      batch.verify();
+      batches.push(batch);
       rest = rest.subarray(end);
     }
     return batches;
@@ -59,6 +82,7 @@ export class Batch {
     const appended = attributes & appendTime;
     const time = Number(this.data.readBigInt64BE(appended ? layout.maxTime : layout.baseTime));
     const r = new Cursor(decompress(attributes & 7, this.data.subarray(layout.records)));
+    this.unpackedBytes = r.data.length;
     const records: ConsumerRecord[] = [];
     const skipped = Number(from - this.base);
     for (let left = this.data.readInt32BE(layout.count); left > 0; left--) {

@@ -13,29 +13,46 @@ import { headerOf, listHeaders } from '../records/headers.js';
 import type { ConsumerRecord, Data, Header } from '../records/record.js';
 import { limited, race } from '../waiting.js';
 
+const closedError = (): PulseError => new PulseError('CLOSED', 'the requester is closed');
+
 /** Sends requests and waits for their replies. Any number of requests may be pending. */
 export class Requester {
   /** The pending requests by correlation ID. */
   private readonly pending = new Map<string, (reply: ConsumerRecord | PulseError) => void>();
-  private failure: PulseError | undefined;
+  private readonly producer: Producer;
+  private replies: Consumer | undefined;
+  private partition: number | undefined; // of the replies, unless reading them has failed
+  private reopening: Promise<number> | undefined;
+  private closed: PulseError | undefined;
 
   private constructor(
-    private readonly producer: Producer,
-    private readonly replies: Consumer,
+    private readonly cluster: Cluster,
     private readonly topic: string,
-    private readonly partition: number,
   ) {
-    void this.read();
+    this.producer = new Producer(cluster, {});
   }
 
   /** @internal */
   static async open(cluster: Cluster, topic: string): Promise<Requester> {
+    const requester = new Requester(cluster, topic);
+    await requester.listen();
+    return requester;
+  }
+
+  private async listen(): Promise<number> {
     const options = { start: 'latest', reset: 'earliest', skipDamaged: true } as const;
     let partition: number | undefined;
-    const replies = await Consumer.open(cluster, [topic], options, (all) => [
-      (partition ??= Math.floor(Math.random() * all.length)),
-    ]);
-    return new Requester(new Producer(cluster, {}), replies, topic, partition ?? 0);
+    try {
+      this.replies = await Consumer.open(this.cluster, [this.topic], options, (all) => [
+        (partition ??= Math.floor(Math.random() * all.length)),
+      ]);
+    } finally {
+      this.reopening = undefined;
+    }
+    if (this.closed) await this.replies.close();
+    this.partition = partition ?? 0;
+    void this.read(this.replies);
+    return this.partition;
   }
 
   /**
@@ -48,21 +65,29 @@ export class Requester {
     const { timeout } = withDefaults({ timeout: options.timeout ?? 30_000 }, {});
     if (topic === this.topic)
       throw new RangeError(`a request to "${topic}" would be its own reply; use another topic`);
-    if (this.failure) throw this.failure;
+    if (this.closed) throw this.closed;
     const id = randomUUID();
     const replied = new Promise<ConsumerRecord | PulseError>((resolve) => {
       this.pending.set(id, resolve);
     });
-    const headers: Header[] = [
-      ...listHeaders(options),
-      ['reply-to', this.topic],
-      ['reply-partition', String(this.partition)],
-      ['correlation-id', id],
-    ];
+    const own = listHeaders(options);
     const { key = null, priority = 0 } = options;
     const exchange = async (signal: AbortSignal): Promise<ConsumerRecord | PulseError> => {
       try {
-        await this.producer.send(topic, value, { key, priority, headers, ttl: timeout, signal });
+        let { partition } = this;
+        let ttl = timeout;
+        if (partition === undefined) {
+          const deadline = performance.now() + timeout;
+          partition = await race((this.reopening ??= this.listen()), signal);
+          ttl = Math.max(Math.floor(deadline - performance.now()), 1);
+        }
+        const headers: Header[] = [
+          ...own,
+          ['reply-to', this.topic],
+          ['reply-partition', String(partition)],
+          ['correlation-id', id],
+        ];
+        await this.producer.send(topic, value, { key, priority, headers, ttl, signal });
         return await race(replied, signal);
       } catch (e) {
         if (e !== signal.reason) throw e;
@@ -81,22 +106,27 @@ export class Requester {
     }
   }
 
-  private async read(): Promise<void> {
-    while (!this.failure) {
+  /** Reads until an error, which fails the pending requests. The next request listens again. */
+  private async read(replies: Consumer): Promise<void> {
+    let failure: PulseError | undefined;
+    while (!failure) {
       try {
-        for await (const reply of this.replies)
+        for await (const reply of replies)
           this.pending.get(String(headerOf(reply, 'correlation-id')))?.(reply);
-        this.failure = new PulseError('CLOSED', 'the requester is closed');
+        failure = this.closed ??= closedError();
       } catch (e) {
-        if (!(e instanceof PartitionError) || e.stopped) this.failure = PulseError.from(e);
+        if (!(e instanceof PartitionError) || e.stopped) failure = PulseError.from(e);
       }
     }
-    for (const finish of this.pending.values()) finish(this.failure);
+    this.partition = undefined;
+    for (const finish of this.pending.values()) finish(failure);
+    await replies.close();
   }
 
   /** Closes the requester. Pending requests fail with CLOSED. */
   async close(): Promise<void> {
-    await Promise.all([this.replies.close(), this.producer.close(0)]);
+    this.closed ??= closedError();
+    await Promise.all([this.replies?.close(), this.producer.close(0)]);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

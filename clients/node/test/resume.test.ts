@@ -1,0 +1,111 @@
+// Work resumes after a temporary fault, and the log says so, in simulated time.
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+
+import { PulseError } from '../src/errors.js';
+import { calls } from '../src/protocol/tables.js';
+import { ignore } from '../src/waiting.js';
+import { open, read, start } from './topic.js';
+
+/** Collects the SDK's warnings. */
+function warnings(t: TestContext): string[] {
+  const all: string[] = [];
+  t.mock.method(process, 'emitWarning', (text: unknown) => all.push(String(text)));
+  return all;
+}
+
+void test('stopped partitions are reported once each, logged once, and resume', async (t) => {
+  const [nodes, topic] = await start(t, 2);
+  const log = warnings(t);
+  const heal = nodes.refuse(calls.fetch, 'NOT_ALLOWED');
+  const consumer = await open(nodes);
+  for (const partition of [0, 1])
+    await assert.rejects(consumer.poll(), { partition, stopped: true, temporary: true });
+  await nodes.run(2100);
+  assert.equal(nodes.sent(calls.fetch).length, 4);
+  heal();
+  topic.ends.set(0, 1n).set(1, 1n);
+  assert.deepEqual((await read(nodes, consumer, 2)).sort(), ['0:0', '1:0']);
+  assert.match(log.join('\n'), /^.*NOT_ALLOWED: refused; stopped until a retry.*\n.* works again$/);
+});
+
+void test('retries are logged when they reach the longest backoff', async (t) => {
+  const [nodes] = await start(t, 1);
+  const log = warnings(t);
+  const faults = [calls.fetch, calls.produce].map((call) => nodes.refuse(call, 'OVERLOADED'));
+  const sent = nodes.client.producer().send('t', 'v');
+  await open(nodes);
+  assert.equal(log.length, 0);
+  await nodes.run(2500);
+  for (const heal of faults) heal();
+  await nodes.run(2100);
+  await sent;
+  assert.deepEqual(log.sort(), [
+    'retrying sending to topic "t" partition 0: OVERLOADED: refused',
+    'retrying topic "t" partition 0: OVERLOADED: refused',
+    'sending to topic "t" partition 0 works again',
+    'topic "t" partition 0 works again',
+  ]);
+});
+
+void test('a member reports a rejected heartbeat once, and keeps its partitions', async (t) => {
+  const [nodes, topic] = await start(t, 1);
+  const log = warnings(t);
+  nodes.on(calls.heartbeat, () => ({}));
+  const heal = nodes.refuse(calls.heartbeat, 'NOT_ALLOWED');
+  const group = nodes.client.groupConsumer('g', 't');
+  await assert.rejects(nodes.finish(group.poll()), { code: 'NOT_ALLOWED' });
+  await nodes.run(100);
+  heal();
+  await nodes.run(400);
+  topic.append(0);
+  assert.deepEqual(await read(nodes, group, 1), ['0:0']);
+  assert.match(log.join('\n'), /^.*"g" stopped: NOT_ALLOWED.*\n.*"g" works again$/);
+});
+
+void test('a worker leaves when an error ends handle, and rejoins for the next call', async (t) => {
+  const [nodes] = await start(t, 4);
+  warnings(t);
+  nodes.on(calls.heartbeat, () => ({}));
+  nodes.on(calls.lease, () => ({ errors: [] }));
+  const heal = nodes.refuse(calls.lease, 'NOT_ALLOWED');
+  const worker = nodes.client.queueConsumer('q', 't');
+  await assert.rejects(nodes.finish(worker.handle(ignore)), { code: 'NOT_ALLOWED' });
+  heal();
+  await nodes.run(100);
+  assert.deepEqual(
+    [nodes.sent(calls.joinGroup).length, nodes.sent(calls.leaveGroup).length],
+    [1, 1],
+  );
+  nodes.resetLog();
+  const handled = worker.handle(ignore);
+  await nodes.run(400);
+  assert.equal(nodes.sent(calls.lease).flatMap((s) => s.request.add).length, 4);
+  await nodes.finish(Promise.all([handled, worker.close()]));
+});
+
+const tokenFaults: Record<string, [() => string | Promise<string>, RegExp]> = {
+  'returns an expired token': [() => 'expired', /the broker rejected the token/],
+  fails: [() => Promise.reject(new Error('no issuer')), /: the token function failed: no issuer/],
+  hangs: [() => new Promise(ignore), /: the token function failed: no response within 50 ms/],
+  'gets no response from the broker': [() => 'ignored', /no response within 50 ms \(connecting/],
+};
+for (const [name, [faulty, logged]] of Object.entries(tokenFaults)) {
+  void test(`a consumer outlasts a token function that ${name}`, async (t) => {
+    let token = faulty;
+    const [nodes, topic] = await start(t, 1, { token: () => token(), connectTimeout: 50 });
+    const log = warnings(t);
+    const { hello } = await nodes.cluster.any();
+    nodes.on(calls.hello, (_, nodeId) => ({ ...hello, nodeId, mechanisms: ['BEARER'] }));
+    nodes.on(calls.auth, ({ data }) => {
+      if (String(data) === 'expired') return new PulseError('UNAUTHENTICATED', '');
+      return String(data) === 'valid' ? { data } : undefined;
+    });
+    topic.ends.set(0, 1n);
+    const consumer = await open(nodes);
+    assert.match(log.join(), logged);
+    token = () => 'valid';
+    assert.deepEqual(await read(nodes, consumer, 1), ['0:0']);
+    assert.match(log.at(-1) ?? '', /works again/);
+  });
+}
