@@ -239,8 +239,7 @@ function echo({ value }: pulsemq.ConsumerRecord): Buffer | null {
   return value;
 }
 
-async function request(client: pulsemq.Client, f: Fields): Promise<object> {
-  await using requester = await client.requester(f.replyTo ?? '');
+async function request(requester: pulsemq.Requester, f: Fields): Promise<object> {
   try {
     return {
       value: (await requester.request(f.topic, f.value, { timeout: f.timeout ?? 0 })).value,
@@ -353,6 +352,7 @@ async function connect(given: Fields): Promise<Verbs> {
   if (typeof token === 'string') given.token = () => token;
   const sdk = await pulsemq.connect(given.brokers, given);
   let mark = 0;
+  const requesters = new Map<string, pulsemq.Requester>(); // by reply topic
   return {
     ...administration(sdk.admin),
     ...scheduling((f) => sdk.admin.scheduler(f.topic)),
@@ -365,7 +365,12 @@ async function connect(given: Fields): Promise<Verbs> {
     consumer: async (f) => consumer(await sdk.consumer(f.topic, f)),
     group: (f) => group(sdk, f),
     queue: (f) => queue(sdk, sdk.queueConsumer(f.group, f.topic, f)),
-    request: (f) => request(sdk, f),
+    request: async (f) => {
+      const { replyTo = '' } = f;
+      const requester = requesters.get(replyTo) ?? (await sdk.requester(replyTo));
+      requesters.set(replyTo, requester);
+      return request(requester, f);
+    },
     transaction: (f) => transaction(sdk, f),
   };
 }
@@ -375,7 +380,7 @@ function parse(pair: string): [string, unknown] {
   const camel = name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
   if (name.endsWith('_at')) return [camel, new Date(Number(text))];
   if (text.startsWith('time:')) return [camel, new Date(Number(text.slice(5)))];
-  return [camel, /^\d+$/.test(text) ? Number(text) : text];
+  return [camel, name !== 'value' && /^\d+$/.test(text) ? Number(text) : text];
 }
 
 async function call(name: string, verb: string, f: Fields): Promise<unknown> {
