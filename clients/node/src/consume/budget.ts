@@ -31,8 +31,8 @@ export class Budget {
     return Math.min(Math.max(this.fetchBytes, this.responseBytes), this.bufferBytes);
   }
 
-  private get hasRoom(): boolean {
-    return this.buffered + (this.fetches + 1) * this.reservation <= this.bufferBytes;
+  private get free(): number {
+    return this.bufferBytes - this.buffered - this.fetches * this.reservation;
   }
 
   get halfFull(): boolean {
@@ -49,7 +49,7 @@ export class Budget {
    * fetches did, subscriptions would get no credit.
    */
   fitsFetch(longPoll: boolean): boolean {
-    if (this.fetches >= fetchesMax || !this.hasRoom) return false;
+    if (this.fetches >= fetchesMax || this.free < this.reservation) return false;
     return longPoll || this.fetches * this.reservation < this.bufferBytes / 2;
   }
 
@@ -101,7 +101,8 @@ export class Budget {
   }
 
   private dispatch(): void {
-    if (this.hasRoom) this.room.notify();
+    // Pushes must not keep taking the space that a fetch is waiting for.
+    if (this.free >= (this.waiting.first ? this.reservation : this.fetchBytes)) this.room.notify();
     while (this.waiting.first && this.fitsFetch(this.waiting.first.longPoll)) {
       this.fetches++;
       this.waiting.shift()?.start();
