@@ -48,6 +48,7 @@ export class Member {
   private readonly closing = new AbortController();
   private readonly recovery: Recovery;
   private readonly rejoinBackoff = new Backoff();
+  private readonly fenced: Assignment = new Map(); // lost since the last heartbeat was sent
   private hasJoined = false;
   private leaving: Promise<unknown> | undefined; // the last LEAVE_GROUP
 
@@ -139,6 +140,14 @@ export class Member {
     return response;
   }
 
+  /**
+   * Notes that a partition has rejected its owner epoch. If the next heartbeat still assigns it
+   * that epoch, nobody would read it, so the member rejoins.
+   */
+  noteFenced(place: Place, ownerEpoch: bigint): void {
+    this.fenced.set(idOf(place), { ...place, ownerEpoch });
+  }
+
   /** Ends the member after a permanent error, and leaves the group. */
   fail(error: PulseError): void {
     if (this.closing.signal.aborted) return;
@@ -152,12 +161,25 @@ export class Member {
   /** Sends signs of life, and has assignments applied, until the membership is over. */
   private async live(joined: JoinGroupResponse, signal: AbortSignal): Promise<void> {
     this.hasJoined = true;
+    this.fenced.clear();
     this.newest = joined.assignment;
     this.applied = -1n;
     const membership = new AbortController();
     this.applyAll(membership.signal).catch(ignore);
     try {
-      while (!this.owner.stuck()) await this.beat(joined.memberEpoch, signal);
+      while (!this.owner.stuck()) {
+        const fenced = [...this.fenced];
+        this.fenced.clear();
+        await this.beat(joined.memberEpoch, signal);
+        if (!fenced.length) continue;
+        const given = this.assignment();
+        if (fenced.some(([id, p]) => given.get(id)?.ownerEpoch === p.ownerEpoch)) {
+          this.recovery.retrying(
+            new PulseError('STALE_EPOCH', 'a lost partition is still assigned'),
+          );
+          return;
+        }
+      }
     } finally {
       membership.abort();
     }
@@ -180,15 +202,19 @@ export class Member {
     this.changed.notify();
   }
 
+  private assignment(): Assignment {
+    const given = this.newest.topics.flatMap(({ name, topicId, partitions }) =>
+      partitions.map((p) => ({ topic: name, topicId, ...p })),
+    );
+    return new Map(given.map((p) => [idOf(p), p]));
+  }
+
   private async applyAll(signal: AbortSignal): Promise<never> {
     for (;;) {
       await this.changed.until(() => this.applied !== this.newest.version, signal);
-      const { version, topics } = this.newest;
-      const given = topics.flatMap(({ name, topicId, partitions }) =>
-        partitions.map((p) => ({ topic: name, topicId, ...p })),
-      );
+      const { version } = this.newest;
       signal.throwIfAborted();
-      await this.owner.apply(new Map(given.map((p) => [idOf(p), p])), signal);
+      await this.owner.apply(this.assignment(), signal);
       signal.throwIfAborted();
       this.applied = version;
       this.changed.notify();

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 
 import { PulseError } from '../src/errors.js';
-import { calls } from '../src/protocol/tables.js';
+import { calls, codes } from '../src/protocol/tables.js';
 import { ignore } from '../src/waiting.js';
 import { open, read, start } from './topic.js';
 
@@ -27,6 +27,21 @@ void test('stopped partitions are reported once each, logged once, and resume', 
   topic.ends.set(0, 1n).set(1, 1n);
   assert.deepEqual((await read(nodes, consumer, 2)).sort(), ['0:0', '1:0']);
   assert.match(log.join('\n'), /^.*NOT_ALLOWED: refused; stopped until a retry.*\n.* works again$/);
+});
+
+void test('a topic that the user may no longer see does not count as deleted', async (t) => {
+  const [nodes, topic] = await start(t, 1);
+  warnings(t);
+  const consumer = await open(nodes);
+  const faults = [
+    nodes.refuse(calls.fetch, 'UNKNOWN_TOPIC'),
+    nodes.refuse(calls.metadata, 'NOT_ALLOWED'),
+  ];
+  consumer.seek('t', 0, 0);
+  await assert.rejects(nodes.finish(consumer.poll()), { code: 'NOT_ALLOWED', temporary: true });
+  for (const heal of faults) heal();
+  topic.ends.set(0, 1n);
+  assert.deepEqual(await read(nodes, consumer, 1), ['0:0']);
 });
 
 void test('retries are logged when they reach the longest backoff', async (t) => {
@@ -61,6 +76,19 @@ void test('a member reports a rejected heartbeat once, and keeps its partitions'
   topic.append(0);
   assert.deepEqual(await read(nodes, group, 1), ['0:0']);
   assert.match(log.join('\n'), /^.*"g" stopped: NOT_ALLOWED.*\n.*"g" works again$/);
+});
+
+void test('a member rejoins if a partition that it has lost stays assigned', async (t) => {
+  const [nodes, topic] = await start(t, 1);
+  warnings(t);
+  nodes.on(calls.heartbeat, () => ({}));
+  nodes.on(calls.commitOffset, () => ({ items: [{ error: { code: codes.STALE_EPOCH.number } }] }));
+  topic.ends.set(0, 1n);
+  const group = nodes.client.groupConsumer('g', 't');
+  await read(nodes, group, 1);
+  await assert.rejects(nodes.finish(group.commit()), { code: 'STALE_EPOCH' });
+  assert.deepEqual(await read(nodes, group, 1), ['0:0']);
+  assert.equal(nodes.sent(calls.joinGroup).length, 2);
 });
 
 void test('a worker leaves when an error ends handle, and rejoins for the next call', async (t) => {

@@ -58,7 +58,7 @@ export class GroupConsumer extends Reading {
     this.owner = {
       group,
       ended: this.transactionEnded.bind(this),
-      lose: (p) => void this.call(this.options.onLost, this.forget([p])),
+      lose: (p) => void this.lose(p),
     };
     this.member = new Member(cluster, { group, kind: GroupKind.stream, topics }, options, {
       apply: (given, signal) => (this.moving = this.apply(given, signal)),
@@ -152,6 +152,11 @@ export class GroupConsumer extends Reading {
     const open = this.forget(gone).filter(() => this.options.commitInterval);
     const { onError } = this.cluster.settings;
     await Promise.all(open.map((p) => retry(() => this.commitOne(p), ms).catch(onError)));
+  }
+
+  private lose(p: Partition): Promise<void> {
+    this.member.noteFenced(p.place, p.ownerEpoch);
+    return this.call(this.options.onLost, this.forget([p]));
   }
 
   private forget(partitions: Partition[]): Partition[] {
@@ -405,8 +410,7 @@ export class GroupConsumer extends Reading {
     await this.cluster.failIfDown('consume', p.place); // waiting would delay the others
     await this.cluster.withLeader('consume', p.place, async (live) => {
       const item = await this.commits.send(live, commit);
-      if (item?.error.code === codes.STALE_EPOCH.number)
-        await this.call(this.options.onLost, this.forget([p]));
+      if (item?.error.code === codes.STALE_EPOCH.number) await this.lose(p);
       // One below the earliest offset counts as committed: nothing is left before it.
       if (offset >= (item?.error.offsets?.earliest ?? 0n)) PulseError.check(item);
     });
