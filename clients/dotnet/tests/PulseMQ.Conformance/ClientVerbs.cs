@@ -4,6 +4,7 @@ namespace PulseMQ.Conformance;
 internal sealed class ClientVerbs(MqClient client)
 {
     private readonly Admin admin = client.Admin;
+    private long memoryMark;
 
     public static Task<MqClient> Connect(Request r)
     {
@@ -37,6 +38,8 @@ internal sealed class ClientVerbs(MqClient client)
                 admin.CreateTopicAsync(new(r.Topic, partitions ?? 0) { Settings = settings }),
             "create_queue" => admin.CreateQueueAsync(
                 new(r.Topic, partitions ?? 0) { Settings = settings }, r.Group),
+            "mark_memory" => Task.FromResult(memoryMark = GC.GetTotalMemory(true)),
+            "retained_memory" => Task.FromResult($"bytes={GC.GetTotalMemory(true) - memoryMark}"),
             "request" => SendRequest(r),
             "alter_topic" => admin.AlterTopicAsync(r.Topic, settings!, partitions),
             "delete_topic" => admin.DeleteTopicAsync(r.Topic),

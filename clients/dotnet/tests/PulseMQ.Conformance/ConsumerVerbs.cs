@@ -5,7 +5,11 @@ namespace PulseMQ.Conformance;
 /// <summary>The three ways of reading.</summary>
 internal static class ConsumerVerbs
 {
+    private const string Closed = "error=CLOSED";
+
     private static readonly GroupOptions Defaults = new();
+
+    private delegate Task<string> Step<T>(Func<T, string> describe);
 
     public static async Task<Verbs> Consumer(MqClient client, Request made)
     {
@@ -18,10 +22,12 @@ internal static class ConsumerVerbs
         };
         var consumer = client.CreateConsumer(options);
         await consumer.AssignAsync(made.Topic, made.Start);
-        var next = Steps(consumer, Describe);
+        var next = Steps(consumer, _ => { });
         return r => r.Verb switch
         {
-            "next" => next(),
+            "next" => next(Describe),
+            "take" => Take(next, r),
+            "poll" => Poll(consumer.PollAsync, r),
             "seek" => consumer.SeekAsync(r.Partition, r.Offset),
             "pause" => Task.Run(() => consumer.Pause(r.Partition)),
             "resume" => Task.Run(() => consumer.Resume(r.Partition)),
@@ -36,6 +42,8 @@ internal static class ConsumerVerbs
         var options = new GroupOptions
         {
             Start = made.Start,
+            FetchBytes = made.Count("fetch_bytes") ?? Defaults.FetchBytes,
+            BufferBytes = made.Count("buffer_bytes") ?? Defaults.BufferBytes,
             InstanceId = made["instance"] ?? "",
             SessionTimeout = made.Time("session_timeout") ?? Defaults.SessionTimeout,
             PollInterval = made.Time("poll_interval") ?? Defaults.PollInterval,
@@ -52,24 +60,21 @@ internal static class ConsumerVerbs
         {
             _ = made["decode"] == "json" ? client.Decode<long>(record) : 0;
             TransactionVerbs.AckLast[made.Target] = tx => tx.Ack(consumer, record);
-            return Describe(record);
         });
         return r => r.Verb switch
         {
-            "next" => next(),
+            "next" => next(Describe),
+            "take" => Take(next, r),
             "assignment" =>
                 Task.FromResult($"owned={assigned - revoked - lost} revoked={revoked} lost={lost}"),
             "seek" => consumer.SeekAsync(r.Partition, r.Offset),
             "pause" => Task.Run(() => consumer.Pause(r.Partition)),
             "resume" => Task.Run(() => consumer.Resume(r.Partition)),
-            "poll" => Poll(),
+            "poll" => Poll(consumer.PollAsync, r),
             "commit" => consumer.CommitAsync(),
             "close" => consumer.CloseAsync(r.Timeout),
             _ => throw new NotSupportedException(r.Verb),
         };
-
-        async Task<string> Poll() =>
-            $"count={(await consumer.PollAsync(100, TimeSpan.FromDays(1))).Count}";
 
         Task<int> Counted(int count) => made["callbacks"] == "throw"
             ? throw new InvalidOperationException("the callback failed")
@@ -87,21 +92,22 @@ internal static class ConsumerVerbs
         };
         var consumer = client.CreateQueueConsumer(made.Group, [made.Topic], options);
         QueueMessage last = null!;
+        var handling = Task.CompletedTask;
         var next = Steps(consumer, message =>
         {
             last = message;
             TransactionVerbs.AckLast[made.Target] = tx => tx.Ack(message);
-            return $"{Describe(message.Record)} attempt={message.Attempt}";
         });
         return r => (r["as"] ?? r.Verb) switch
         {
-            "next" => next(),
+            "next" => next(job => $"{Describe(job.Record)} attempt={job.Attempt}"),
             "ack" => last.AckAsync(),
             "nack" => last.NackAsync(r.Time("delay") ?? default, r["reason"] ?? ""),
             "reject" => last.RejectAsync(r["reason"] ?? ""),
             "release" => last.ReleaseAsync(),
             "snooze" => last.SnoozeAsync(r.Time("delay") ?? default),
-            "handle" => Task.Run(() => { _ = Handle(consumer, r); }),
+            "handle" => Task.Run(() => { handling = Handle(consumer, r); }),
+            "handling" => Task.FromResult(Status(handling)),
             "extend" => last.ExtendAsync(r.Time("delay") ?? default),
             "close" => consumer.CloseAsync(r.Timeout),
             _ => throw new NotSupportedException(r.Verb),
@@ -116,15 +122,61 @@ internal static class ConsumerVerbs
             ? throw new InvalidOperationException("the number is negative")
             : Task.Delay(number == 0 ? Timeout.Infinite : 0, stop));
 
+    private static string Status(Task handling) => handling switch
+    {
+        { IsCompleted: false } => "running=true",
+        { Exception.InnerException: { } error } => $"running=false ended={Adapter.Name(error)}",
+        _ => "running=false ended=NONE",
+    };
+
+    private static async Task<string> Poll(
+        Func<int, TimeSpan, CancellationToken, ValueTask<IReadOnlyList<ConsumerRecord>>> poll,
+        Request r)
+    {
+        var summary = new Summary();
+        foreach (var record in await poll(500, r.Time("wait") ?? Timeout.InfiniteTimeSpan, default))
+        {
+            summary.Add(record);
+        }
+
+        return $"{summary}";
+    }
+
+    private static async Task<string> Take(Step<ConsumerRecord> next, Request r)
+    {
+        var summary = new Summary();
+        for (var left = r.Count("count"); left > 0; left--)
+        {
+            if (await next(Add) == Closed)
+            {
+                return Closed;
+            }
+        }
+
+        return $"{summary}";
+
+        string Add(ConsumerRecord record)
+        {
+            summary.Add(record);
+            return "";
+        }
+    }
+
     /// <summary>Takes one step of the loop at each call; after an error it is begun anew.</summary>
-    private static Func<Task<string>> Steps<T>(IAsyncEnumerable<T> items, Func<T, string> describe)
+    private static Step<T> Steps<T>(IAsyncEnumerable<T> items, Action<T> received)
     {
         var loop = items.GetAsyncEnumerator();
-        return async () =>
+        return async describe =>
         {
             try
             {
-                return await loop.MoveNextAsync() ? describe(loop.Current) : "error=CLOSED";
+                if (!await loop.MoveNextAsync())
+                {
+                    return Closed;
+                }
+
+                received(loop.Current);
+                return describe(loop.Current);
             }
             catch (Exception e) when (e is MqException or DeserializationException)
             {

@@ -1,10 +1,14 @@
 //! The verbs for handlers, and for request and reply.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 
 use pulsemq::*;
 
 use crate::fields::Fields;
+
+/// The name of the error that ended each worker's loop.
+static ENDED: Mutex<BTreeMap<String, &str>> = Mutex::new(BTreeMap::new());
 
 async fn work(number: i64, _: Record) -> Result<()> {
     if number == 0 {
@@ -18,16 +22,29 @@ async fn echo(request: Record) -> Result<bytes::Bytes, &'static str> {
     request.value.filter(|value| value != "throw").ok_or("refused")
 }
 
-pub fn start(client: &Client, queue: Arc<QueueConsumer>, f: &Fields) -> Result<()> {
+pub fn start(name: &str, client: &Client, queue: Arc<QueueConsumer>, f: &Fields) -> Result<()> {
     let (producer, reply_to) = (client.producer(Default::default())?, f.get::<String>("reply_to"));
-    tokio::spawn(async move {
+    let handling = async move {
         let Some(topic) = reply_to else { return queue.handle_typed(Json, work).await };
         while let Some(request) = queue.recv().await {
             producer.respond(request?, &[&topic], echo).await?;
         }
         Ok(())
+    };
+    let name = name.to_string();
+    ENDED.lock().unwrap().remove(&name);
+    tokio::spawn(async move {
+        let error = handling.await.err();
+        ENDED.lock().unwrap().insert(name, error.as_ref().map_or("NONE", crate::error_name));
     });
     Ok(())
+}
+
+pub fn status(name: &str) -> String {
+    match ENDED.lock().unwrap().get(name) {
+        Some(error) => format!("running=false ended={error}"),
+        None => "running=true".into(),
+    }
 }
 
 pub async fn request(client: &Client, f: &Fields) -> Result<String> {

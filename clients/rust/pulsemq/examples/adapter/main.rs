@@ -1,5 +1,6 @@
 //! The adapter for the conformance kit: `clients/conformance/README.md`.
 
+mod bulk;
 mod fields;
 mod handlers;
 mod schedules;
@@ -143,6 +144,8 @@ async fn read(reader: &Reader, verb: &str, f: &Fields) -> Result<String> {
     let (topic, partition) = (f.text("topic"), f.number("partition"));
     match verb {
         "next" => Ok(reader.recv().await.transpose()?.as_ref().map_or(CLOSED.into(), show)),
+        "poll" => bulk::poll(reader, f.time("wait")).await,
+        "take" => bulk::take(reader, f.number("count")).await,
         "seek" => reader.seek(topic, partition, f.number("offset")).map(done),
         "pause" => reader.pause(topic, partition).map(done),
         "resume" => reader.resume(topic, partition).map(done),
@@ -163,10 +166,12 @@ fn settle(last: &mut Option<QueueMessage>, f: &Fields) -> Settling {
     }
 }
 
-async fn call(object: &Object, verb: &str, f: &Fields) -> Result<String> {
+async fn call(name: &str, verb: &str, f: &Fields) -> Result<String> {
     let timeout = f.time("timeout").unwrap_or_default();
-    match (object, verb) {
+    match (&*find(name), verb) {
         (Object::Client(client), "close") => client.close_within(timeout).await,
+        (Object::Client(_), "mark_memory") => bulk::mark_memory(),
+        (Object::Client(_), "retained_memory") => return Ok(bulk::retained_memory()),
         (Object::Client(client), "request") => return handlers::request(client, f).await,
         (Object::Client(client), _) => return administer(client.admin(), verb, f).await,
         (Object::Producer(producer, _), "close") => _ = producer.close_within(timeout).await,
@@ -178,9 +183,6 @@ async fn call(object: &Object, verb: &str, f: &Fields) -> Result<String> {
         (Object::Consumer(consumer), _) => return read(consumer, verb, f).await,
         (Object::Group(group, ..), "close") => group.close_within(timeout).await,
         (Object::Group(group, ..), "commit") => group.commit().await?,
-        (Object::Group(group, ..), "poll") => {
-            return Ok(group.recv().await.transpose()?.map_or(CLOSED, |_| "count=1").into());
-        }
         (Object::Group(_, told, _), "assignment") => {
             let [assigned, revoked, lost] = *told.lock().unwrap();
             return Ok(format!(
@@ -204,7 +206,10 @@ async fn call(object: &Object, verb: &str, f: &Fields) -> Result<String> {
             *current = Some(records);
             return Ok(show(&record));
         }
-        (Object::Queue(client, queue, ..), "handle") => handlers::start(client, queue.clone(), f)?,
+        (Object::Queue(client, queue, ..), "handle") => {
+            handlers::start(name, client, queue.clone(), f)?
+        }
+        (Object::Queue(..), "handling") => return Ok(handlers::status(name)),
         (Object::Queue(_, queue, ..), "close") => queue.close_within(timeout).await,
         // An outcome consumes its job, so a second one does not compile.
         (Object::Queue(_, _, last, _), "settle") if last.lock().await.is_none() => {
@@ -259,7 +264,7 @@ async fn serve(name: &str, verb: &str, f: &Fields) -> Result<String> {
             }));
             Object::Group(client().group_consumer(group, topics, options)?, told, None.into())
         }
-        _ => return call(&find(name), verb, f).await,
+        _ => return call(name, verb, f).await,
     };
     Ok(done(OBJECTS.lock().unwrap().insert(name.into(), made.into())))
 }
