@@ -70,12 +70,13 @@ public sealed class GroupConsumer : IGroupConsumer
     /// <summary>
     /// Yields each message as it arrives, until the consumer is closed. If the loop exits early,
     /// its last message is redelivered unless it was marked or committed. With
-    /// <c>AutoMark</c>, <c>Parallel.ForEachAsync</c> and <c>Chunk</c> fail if they read ahead.
+    /// <c>AutoMark</c>, never read ahead, as <c>Parallel.ForEachAsync</c> and <c>Chunk</c> do.
     /// </summary>
     public IAsyncEnumerator<ConsumerRecord> GetAsyncEnumerator(
         CancellationToken cancellationToken = default) =>
         autoMark
             ? ReadAhead.Guard(
+                cluster.Loop,
                 Read(cancellationToken),
                 "commit messages before they are processed. Use PollAsync, and finish each batch "
                 + "before the next poll.",

@@ -39,11 +39,12 @@ public sealed class QueueConsumer : IQueueConsumer
     /// Yields each job as it arrives, until the consumer is closed. Unless you choose another
     /// outcome, a job is acked when the loop continues and nacked when the loop exits early. If
     /// it exits after the token was canceled, the job is released without counting an attempt.
-    /// <c>Parallel.ForEachAsync</c> and <c>Chunk</c> fail if they read ahead.
+    /// Never read ahead, as <c>Parallel.ForEachAsync</c> and <c>Chunk</c> do.
     /// </summary>
     public IAsyncEnumerator<QueueMessage> GetAsyncEnumerator(
         CancellationToken cancellationToken = default) =>
         ReadAhead.Guard(
+            cluster.Loop,
             Read(cancellationToken),
             "ack jobs before they have run. Use HandleAsync with Concurrency, or PollAsync.",
             job => job is { Outcome: not null, Passed: false },

@@ -2,8 +2,8 @@ namespace PulseMQ;
 
 /// <summary>
 /// A job leased to this worker. The client extends the lease until you ack, nack, reject, snooze or
-/// release the job. You can repeat your outcome, or follow it with a release in a <c>finally</c>
-/// block. Any other second outcome fails with <see cref="InvalidOperationException"/>.
+/// release the job. The first outcome counts, and later calls return its task. After the automatic
+/// ack of a loop or handler, a different outcome fails with <see cref="InvalidOperationException"/>.
 /// </summary>
 /// <remarks>
 /// The returned task completes when the outcome is on the broker's disk, and awaiting it is
@@ -124,14 +124,16 @@ public sealed class QueueMessage
     public Task ExtendAsync(TimeSpan length)
     {
         Require.Lease(length, nameof(length));
-        return inbox?.Extend(this, length) ?? Conflict(Settlement.Extend) ?? Task.CompletedTask;
+        return inbox?.Extend(this, length) ?? Task.CompletedTask;
     }
 
-    /// <summary>Returns a failed task if the job already has a different outcome.</summary>
-    internal Task? Conflict(Settlement outcome, TimeSpan delay = default)
+    /// <summary>
+    /// Returns a failed task if a call would extend a settled job, or contradict an automatic ack.
+    /// </summary>
+    internal Task? Conflict(Settlement outcome)
     {
-        var cleansUp = outcome == Settlement.Release && delay == default && !Passed;
-        if (Outcome is null || Outcome == outcome || cleansUp)
+        var fails = outcome == Settlement.Extend || (Passed && Outcome == Settlement.Ack);
+        if (Outcome is null || Outcome == outcome || !(fails || Passed))
         {
             return null;
         }
@@ -145,7 +147,7 @@ public sealed class QueueMessage
             inbox?.Loop.Warn(text);
         }
 
-        return Loop.Failed(new InvalidOperationException(text));
+        return fails ? Loop.Failed(new InvalidOperationException(text)) : null;
     }
 
     private Task Settle(Settlement outcome, TimeSpan delay = default, string reason = "")
@@ -156,6 +158,6 @@ public sealed class QueueMessage
         }
 
         Outcome ??= outcome;
-        return Conflict(outcome, delay) ?? Task.CompletedTask;
+        return Task.CompletedTask;
     }
 }

@@ -13,7 +13,7 @@ internal static class ApplicationTests
         Assert.Throws<ArgumentOutOfRangeException>(() => job.SnoozeAsync(TimeSpan.Zero));
         await job.RejectAsync("no");
         await job.ReleaseAsync();
-        await Assert.Fails<InvalidOperationException>(job.AckAsync());
+        await job.AckAsync();
         Assert.Equal(Settlement.Reject, job.Outcome);
     }
 

@@ -16,10 +16,10 @@ internal static class OutcomeTests
 
         static async Task Check<T>(IAsyncEnumerable<T> items)
         {
+            await Assert.Fails<InvalidOperationException>(items.Chunk(2).FirstAsync().AsTask());
             var unchunked = items.Chunk(1).Select(chunk => chunk[0]);
             foreach (var source in new[] { items, items.Where(_ => true), unchunked })
             {
-                await Assert.Fails<InvalidOperationException>(source.Chunk(2).FirstAsync().AsTask());
                 await Assert.Fails<InvalidOperationException>(Parallel.ForEachAsync(
                     source,
                     new ParallelOptions { MaxDegreeOfParallelism = 2 },
@@ -28,6 +28,25 @@ internal static class OutcomeTests
 
             await ((IAsyncDisposable)items).DisposeAsync();
         }
+    });
+
+    public static Task AChunkAfterAnotherOperatorFailsOnceItHasWaited() => With(1, 0, async client =>
+    {
+        Task[] reads =
+        [
+            client.CreateQueueConsumer("q", ["t"]).Where(_ => true).Chunk(2).FirstAsync().AsTask(),
+            client.CreateGroupConsumer("g", ["t"]).Chunk(1).Chunk(2).FirstAsync().AsTask(),
+        ];
+        await client.CreateProducer().SendAsync("t", "one");
+        await Task.WhenAll(reads.Select(Assert.Fails<InvalidOperationException>));
+    });
+
+    public static Task AnAckAfterANackIsIgnored() => With(1, 1, async client =>
+    {
+        var job = (await client.CreateQueueConsumer("q", ["t"]).PollAsync(1, Assert.Patience))[0];
+        await job.NackAsync(Assert.Patience);
+        await job.AckAsync();
+        Assert.Equal(Settlement.Nack, job.Outcome);
     });
 
     public static Task SequentialLoopsWorkInsideParallel() => With(1, 4, async client =>
@@ -50,6 +69,13 @@ internal static class OutcomeTests
             Func<string, IAsyncEnumerable<T>> create, Func<object, T, Task> finish)
         {
             Assert.Equal(4, await create("chunk").Chunk(1).Take(4).CountAsync());
+            var filtered = create("where").Where((_, index) => index != 1);
+            Assert.Equal(3, await filtered.Chunk(1).Take(3).CountAsync());
+            await foreach (var chunk in create("select").Take(4).Select(item => item).Chunk(1))
+            {
+                Assert.Equal(1, chunk.Length);
+            }
+
             var (one, count) = (new ParallelOptions { MaxDegreeOfParallelism = 1 }, 0);
             await Assert.Fails<IOException>(Parallel.ForEachAsync(create("one"), one, async (_, _) =>
             {

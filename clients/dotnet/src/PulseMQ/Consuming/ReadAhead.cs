@@ -5,7 +5,7 @@ namespace PulseMQ.Consuming;
 /// <summary>
 /// Stops the standard library's operators that request an item before the previous one has been
 /// processed. An enumerator gets the same calls from them as from a sequential loop, so they are
-/// recognized on the stack, once per loop.
+/// recognized on the stack.
 /// </summary>
 internal static class ReadAhead
 {
@@ -17,12 +17,15 @@ internal static class ReadAhead
     /// "takeBack" gets the item that the failing loop has already received.
     /// </summary>
     public static IAsyncEnumerator<T> Guard<T>(
-        IAsyncEnumerator<T> items, string harm, Func<T, bool> finished, Action<T>? takeBack = null)
+        Loop loop,
+        IAsyncEnumerator<T> items,
+        string harm,
+        Func<T, bool> finished,
+        Action<T>? takeBack = null)
     {
         List<string> callers = [.. LibraryCallers()];
-        var operators = callers.FindAll(
-            name => name.StartsWith("System.Linq.", Exact) && name.EndsWith(".MoveNext", Exact));
-        var chunk = operators.FindLastIndex(name => name.Contains("Chunk", Exact));
+        var operators = callers.FindAll(IsOperator);
+        var chunk = operators.FindLastIndex(IsChunk);
         var parallel =
             callers.Exists(name => name.StartsWith("System.Threading.Tasks.Parallel", Exact));
         if (chunk < 0 && !parallel)
@@ -30,20 +33,50 @@ internal static class ReadAhead
             return items;
         }
 
-        // With a parallelism of 1, one async call makes every read. Chunk(1) yields after each
-        // read, so it never makes two in one call. An operator in between hides both patterns.
-        bool IsSequential(bool sameCall) =>
-            parallel ? sameCall && chunk < 0 : !sameCall && chunk == 0;
-
-        return new Checked<T>(items, (previous, sameCall) =>
+        var warned = false;
+        return new Checked<T>(items, (previous, sameCall, waited) =>
         {
-            if (!IsSequential(sameCall) && !finished(previous))
+            if (finished(previous))
+            {
+                return;
+            }
+
+            // With a parallelism of 1, one async call makes every read. Chunk(1) yields after each
+            // read, so it never makes two in one call. An operator in between hides both patterns.
+            var readsAhead = parallel
+                ? !sameCall || chunk >= 0
+                : (sameCall && IsChunk(operators[0])) || (chunk > 0 && waited && ChunkResumed());
+            if (readsAhead)
             {
                 takeBack?.Invoke(previous);
                 var name = parallel ? "Parallel.ForEachAsync" : "Chunk";
                 throw new InvalidOperationException($"{name} can read ahead, so it could {harm}");
             }
+
+            if (chunk > 0 && !warned)
+            {
+                warned = true;
+                loop.Warn($"Chunk reads ahead unless its size is 1, so it could {harm}");
+            }
         });
+    }
+
+    private static bool IsOperator(string name) =>
+        name.StartsWith("System.Linq.", Exact) && name.EndsWith(".MoveNext", Exact);
+
+    private static bool IsChunk(string name) => name.Contains("Chunk", Exact);
+
+    /// <summary>
+    /// Returns whether Chunk makes this read directly after awaiting the previous one. Chunk(1)
+    /// yields in between, so its reads start in its consumer's call of MoveNextAsync.
+    /// </summary>
+    private static bool ChunkResumed()
+    {
+        List<string> callers = [.. LibraryCallers()];
+        var resumption = callers.FindIndex(name => name.Contains("AsyncStateMachineBox", Exact));
+        return resumption > 0
+            && IsOperator(callers[resumption - 1])
+            && IsChunk(callers[resumption - 1]);
     }
 
     /// <summary>Lists the methods between the consumer and the application's own code.</summary>
@@ -55,14 +88,15 @@ internal static class ReadAhead
             .TakeWhile(name => name.StartsWith("System.", Exact));
 
     /// <summary>
-    /// Calls "check" before each read but the first. It passes the previous item, and whether the
-    /// same call of an async method requested that item.
+    /// Calls "check" before each read but the first. It passes the previous item, whether the same
+    /// call of an async method requested that item, and whether that read had to wait.
     /// </summary>
-    private sealed class Checked<T>(IAsyncEnumerator<T> items, Action<T, bool> check)
+    private sealed class Checked<T>(IAsyncEnumerator<T> items, Action<T, bool, bool> check)
         : IAsyncEnumerator<T>
     {
         private readonly AsyncLocal<long> lastReadOfCall = new();
         private long reads;
+        private bool waited;
 
         public T Current => items.Current;
 
@@ -71,11 +105,13 @@ internal static class ReadAhead
         {
             if (items.Current is { } previous)
             {
-                check(previous, lastReadOfCall.Value == reads);
+                check(previous, lastReadOfCall.Value == reads, waited);
             }
 
             lastReadOfCall.Value = ++reads;
-            return items.MoveNextAsync();
+            var read = items.MoveNextAsync();
+            waited = !read.IsCompleted;
+            return read;
         }
 
         public ValueTask DisposeAsync() => items.DisposeAsync();

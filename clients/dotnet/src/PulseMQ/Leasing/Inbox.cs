@@ -121,7 +121,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
                     $"cannot settle {message.Record}: an open transaction has acknowledged it"));
             }
 
-            if (message.Conflict(outcome, delay) is { } conflict)
+            if (message.Conflict(outcome) is { } conflict)
             {
                 return conflict;
             }

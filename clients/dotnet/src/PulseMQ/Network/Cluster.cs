@@ -227,12 +227,16 @@ internal sealed class Cluster
         throw new MqException(ErrorKind.Timeout, "the request timed out", last);
     }
 
+    /// <summary>
+    /// Closes a child with the client. Its time limit shortens the keepalive of the lane that
+    /// carries sends and metadata lookups.
+    /// </summary>
     public void Register(object child, Func<Deadline, Task> close, TimeSpan? mustSucceedIn = null)
     {
         lock (Loop.Gate)
         {
             children[child] = closed ? throw MqException.Closed("client") : close;
-            Pool.FitKeepalive(mustSucceedIn ?? TimeSpan.MaxValue);
+            Pool.FitKeepalive(Lane.Produce, mustSucceedIn ?? TimeSpan.MaxValue);
         }
     }
 

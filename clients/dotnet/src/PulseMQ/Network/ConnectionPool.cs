@@ -20,7 +20,7 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
     private readonly Dictionary<(uint Node, Lane Lane), Slot> slots = [];
     private readonly Dictionary<uint, Address> answeredAt = [];
     private readonly Signal backoffEnded = new(loop);
-    private TimeSpan keepalive = options.Keepalive;
+    private readonly Dictionary<Lane, TimeSpan> keepalives = [];
 
     public bool Closed { get; private set; }
 
@@ -32,18 +32,25 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
     {
         while (!Closed)
         {
-            Open.ForEach(connection => connection.Supervise(keepalive));
+            foreach (var ((_, lane), slot) in slots.ToList())
+            {
+                slot.Open?.Supervise(KeepaliveOf(lane));
+            }
+
             await Task.Delay(100);
         }
     }
 
+    public TimeSpan KeepaliveOf(Lane lane) => keepalives.GetValueOrDefault(lane, options.Keepalive);
+
     /// <summary>
-    /// Shortens the keepalive: a dead connection has to leave time for three tries.
+    /// Shortens a lane's keepalive, so that a dead connection leaves time for three attempts. Never
+    /// use it for the consume lane, because closing that connection ends every worker's leases.
     /// </summary>
-    public void FitKeepalive(TimeSpan limit)
+    public void FitKeepalive(Lane lane, TimeSpan limit)
     {
         var fitting = Math.Max(TimeSpan.TicksPerSecond, limit.Ticks / 9);
-        keepalive = new(Math.Min(keepalive.Ticks, fitting));
+        keepalives[lane] = new(Math.Min(KeepaliveOf(lane).Ticks, fitting));
     }
 
     /// <summary>Connects to one more broker: the one that is asked may be cut off.</summary>

@@ -58,6 +58,7 @@ internal sealed class Membership(
 
     public async Task Run()
     {
+        cluster.Pool.FitKeepalive(Lane.Group, SessionTimeout);
         var backoff = Backoff.Reconnect();
         while (!left)
         {
