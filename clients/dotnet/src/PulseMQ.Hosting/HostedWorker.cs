@@ -24,6 +24,11 @@ internal sealed class HostedWorker(
     {
         var options = services.Options().Workers.GetValueOrDefault(group);
         worker = services.Client().CreateQueueConsumer(group, [topic], options);
+        if (worker is QueueConsumer real)
+        {
+            services.GetRequiredService<MqHealthCheck>().Watch(real);
+        }
+
         return base.StartAsync(cancellationToken);
     }
 
@@ -51,7 +56,15 @@ internal sealed class HostedWorker(
     {
         try
         {
-            await worker!.HandleAsync(Handle, stoppingToken).ConfigureAwait(false);
+            if (worker is QueueConsumer real)
+            {
+                await real.Handle(Handle, inBackground: true, stoppingToken).ConfigureAwait(false);
+            }
+            else
+            {
+                // The application has registered its own IMqClient.
+                await worker!.HandleAsync(Handle, stoppingToken).ConfigureAwait(false);
+            }
         }
         catch (MqException e)
         {

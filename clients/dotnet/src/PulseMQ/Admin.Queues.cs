@@ -165,7 +165,7 @@ public sealed partial class Admin
         {
             while (await CountStarted(group, topic, cancel) < partitions)
             {
-                member.Inbox.ThrowFailure();
+                member.Inbox.Status.ThrowPending();
                 if (deadline.Passed)
                 {
                     throw new MqException(

@@ -33,6 +33,7 @@ public sealed class Consumer : IConsumer
         var place = await cluster.Pin(partition, from, cancel).ConfigureAwait(false);
         lock (cluster.Loop.Gate)
         {
+            fetcher.Outages.ReportAgain(partition);
             Open.Add(new(partition, Guid.Empty, place));
         }
     }

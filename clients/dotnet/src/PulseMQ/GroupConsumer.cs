@@ -31,8 +31,11 @@ public sealed class GroupConsumer : IGroupConsumer
             InstanceId = options.InstanceId,
             RebalanceTimeoutMs = (uint)options.RebalanceTimeout.TotalMilliseconds,
         };
-        fetcher = new(cluster, options);
         offsets = new(cluster, group);
+        fetcher = new(cluster, options)
+        {
+            OnGap = (partition, from, to) => offsets.Owned[partition].AddGap(from, to),
+        };
         handout = new(cluster.Loop, fetcher, offsets, options.AutoMark, new(options.PollInterval));
         member = new(cluster, join, options, this, fetcher, offsets, handout);
         cluster.Register(member, deadline => member.Close(deadline, false), options.SessionTimeout);
@@ -87,10 +90,18 @@ public sealed class GroupConsumer : IGroupConsumer
     public async Task HandleAsync(
         Func<ConsumerRecord, CancellationToken, Task> handler, CancellationToken cancel = default)
     {
-        await foreach (var record in this.WithCancellation(cancel).ConfigureAwait(false))
+        try
         {
-            await Telemetry.Process(record, Group, () => handler(record, cancel))
-                .ConfigureAwait(false);
+            await foreach (var record in this.WithCancellation(cancel).ConfigureAwait(false))
+            {
+                await Telemetry.Process(record, Group, () => handler(record, cancel))
+                    .ConfigureAwait(false);
+            }
+        }
+        catch (MqException e) when (e.Temporary)
+        {
+            handout.Status.HandlerLoopEnded(e);
+            throw;
         }
     }
 

@@ -86,6 +86,15 @@ public class MqException : Exception
         Kind is ErrorKind.Connection or ErrorKind.Timeout or ErrorKind.BufferFull
             || Tables.Retriable(Code);
 
+    /// <summary>
+    /// Gets whether the cause can end without a change to the application, as when a permission is
+    /// granted again. A consumer that throws such an error resumes by itself, so keep polling. It is
+    /// false for the errors of a consumer that has ended.
+    /// </summary>
+    public bool Temporary => !EndedMember && (Retriable || Tables.Temporary(Code));
+
+    internal bool EndedMember { get; init; }
+
     internal static MqException Closed(string what) =>
         new(ErrorKind.Closed, $"the {what} is closed");
 
@@ -156,7 +165,7 @@ public sealed class MqOutcomeUnknownException : MqException
     }
 }
 
-/// <summary>An error in one partition. The consumer is still usable, so keep polling.</summary>
+/// <summary>An error in one partition. Keep polling to read the others.</summary>
 public sealed class PartitionException : MqException
 {
     internal PartitionException(Partition partition, MqException failure, bool stopped)
@@ -170,11 +179,16 @@ public sealed class PartitionException : MqException
     public Partition Partition { get; }
 
     /// <summary>
-    /// Gets whether the partition is stopped until the next seek. If false, reading continues at
-    /// another offset.
+    /// Gets whether the partition is stopped. If false, reading continues at another offset. After a
+    /// <see cref="MqException.Temporary"/> error, a stopped partition resumes by itself. Otherwise,
+    /// it waits for a seek or a new assignment, or the next poll reports that the member has ended.
     /// </summary>
     public bool Stopped { get; }
 
     /// <summary>Where reading continues, if the partition is not stopped.</summary>
     internal Place? Next { get; init; }
+
+    /// <summary>Whether the application has to decide where reading continues.</summary>
+    internal bool NeedsSeek => Code is Code.OffsetOutOfRange or Code.CorruptRecord
+        or Code.CorruptBatch or Code.UnknownTopic or Code.InvalidPartition;
 }

@@ -52,15 +52,8 @@ public sealed class QueueConsumer : IQueueConsumer
 
     /// <inheritdoc/>
     public Task HandleAsync(
-        Func<QueueMessage, CancellationToken, Task> handler, CancellationToken cancel = default)
-    {
-        var parallel = new ParallelOptions
-        {
-            MaxDegreeOfParallelism = concurrency,
-            CancellationToken = cancel,
-        };
-        return Parallel.ForAsync(0, concurrency, parallel, (_, stop) => Work(handler, stop));
-    }
+        Func<QueueMessage, CancellationToken, Task> handler, CancellationToken cancel = default) =>
+        Handle(handler, inBackground: false, cancel);
 
     /// <inheritdoc/>
     public Task HandleAsync<T>(
@@ -105,6 +98,32 @@ public sealed class QueueConsumer : IQueueConsumer
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
+    internal MqException? CurrentFault() => member.CurrentFault();
+
+    /// <summary>Runs handlers. In the background, temporary errors are only logged.</summary>
+    internal async Task Handle(
+        Func<QueueMessage, CancellationToken, Task> handler,
+        bool inBackground,
+        CancellationToken cancel)
+    {
+        var parallel = new ParallelOptions
+        {
+            MaxDegreeOfParallelism = concurrency,
+            CancellationToken = cancel,
+        };
+        try
+        {
+            await Parallel
+                .ForAsync(0, concurrency, parallel, (_, stop) => Work(handler, inBackground, stop))
+                .ConfigureAwait(false);
+        }
+        catch (MqException e) when (e.Temporary)
+        {
+            member.Inbox.Status.HandlerLoopEnded(e);
+            throw;
+        }
+    }
+
     private async IAsyncEnumerator<QueueMessage> Read(CancellationToken cancel)
     {
         Polling.Poll<QueueMessage> poll = PollAsync;
@@ -127,7 +146,9 @@ public sealed class QueueConsumer : IQueueConsumer
     }
 
     private async ValueTask Work(
-        Func<QueueMessage, CancellationToken, Task> handler, CancellationToken stop)
+        Func<QueueMessage, CancellationToken, Task> handler,
+        bool inBackground,
+        CancellationToken stop)
     {
         while (true)
         {
@@ -144,6 +165,10 @@ public sealed class QueueConsumer : IQueueConsumer
             catch (PartitionException e) when (!e.Stopped)
             {
                 cluster.Loop.Warn($"group {Group} could not read some jobs", e);
+            }
+            catch (MqException e) when (inBackground && e.Temporary)
+            {
+                // The member has logged the error, and keeps trying.
             }
         }
     }

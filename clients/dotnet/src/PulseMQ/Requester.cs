@@ -11,20 +11,22 @@ public sealed class ReplyException(string message) : Exception(message);
 /// <summary>Sends requests and receives their replies. It is thread-safe.</summary>
 public sealed class Requester : IRequester
 {
-    private readonly ConcurrentDictionary<string, TaskCompletionSource<ConsumerRecord?>> pending =
+    private readonly ConcurrentDictionary<string, TaskCompletionSource<ConsumerRecord>> pending =
         [];
     private readonly Producer producer;
     private readonly Consumer consumer;
     private readonly ISerializer serializer;
     private readonly Partition replies;
-    private MqException? failure;
+    private readonly Lock gate = new();
+    private MqException? failure; // why replies are not being read
+    private Task restart = Task.CompletedTask;
 
     internal Requester(
         Producer producer, Consumer consumer, ISerializer serializer, Partition replies)
     {
         (this.producer, this.consumer) = (producer, consumer);
         (this.serializer, this.replies) = (serializer, replies);
-        _ = Task.Run(async () => End(await Read()));
+        _ = Task.Run(Read);
     }
 
     /// <inheritdoc/>
@@ -49,25 +51,16 @@ public sealed class Requester : IRequester
         }
 
         var id = Guid.NewGuid().ToString();
-        var reply = pending[id] = new(TaskCreationOptions.RunContinuationsAsynchronously);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         limit.CancelAfter(timeout);
         var duplicate = false;
         try
         {
-            ConsumerRecord? first = null;
-            if (Volatile.Read(ref failure) is null)
-            {
-                var sent = producer.SendAsync(Addressed(record, id, timeout), limit.Token);
-                duplicate = (await sent.ConfigureAwait(false)).Duplicate;
-                first = await reply.Task.WaitAsync(limit.Token).ConfigureAwait(false);
-            }
-
-            if (first is null)
-            {
-                throw new MqException("cannot receive replies", failure!);
-            }
-
+            await RestartIfStopped().WaitAsync(limit.Token).ConfigureAwait(false);
+            var reply = Expect(id);
+            var sent = producer.SendAsync(Addressed(record, id, timeout), limit.Token);
+            duplicate = (await sent.ConfigureAwait(false)).Duplicate;
+            var first = await reply.WaitAsync(limit.Token).ConfigureAwait(false);
             return first.Header(Responder.Error) is { } text
                 ? throw new ReplyException(text)
                 : first;
@@ -113,18 +106,55 @@ public sealed class Requester : IRequester
             ],
         };
 
-    /// <summary>Fails the pending requests, and all later ones.</summary>
-    private void End(MqException reason)
+    private Task<ConsumerRecord> Expect(string id)
     {
-        Volatile.Write(ref failure, reason);
-        foreach (var reply in pending.Values)
+        lock (gate)
         {
-            reply.TrySetResult(null);
+            return failure is null
+                ? (pending[id] = new(TaskCreationOptions.RunContinuationsAsynchronously)).Task
+                : throw new MqException("cannot receive replies", failure);
         }
     }
 
-    /// <summary>Returns the error that ended the reading.</summary>
-    private async Task<MqException> Read()
+    /// <summary>Concurrent requests share one attempt.</summary>
+    private Task RestartIfStopped()
+    {
+        lock (gate)
+        {
+            if (failure is PartitionException stopped && restart.IsCompleted)
+            {
+                restart = Task.Run(() => Restart(stopped));
+                Loop.Forget(restart);
+            }
+
+            return failure is PartitionException ? restart : Task.CompletedTask;
+        }
+    }
+
+    /// <summary>Continues at the end of the partition, since no request is pending.</summary>
+    private async Task Restart(MqException stopped)
+    {
+        await consumer.AssignAsync(replies, Position.Latest);
+        lock (gate)
+        {
+            failure = failure == stopped ? null : failure;
+        }
+    }
+
+    private void FailPending(MqException reason)
+    {
+        lock (gate)
+        {
+            failure = reason;
+            foreach (var reply in pending.Values)
+            {
+                reply.TrySetException(new MqException("cannot receive replies", reason));
+                Loop.Forget(reply.Task);
+            }
+        }
+    }
+
+    private async Task Read()
     {
         while (true)
         {
@@ -139,12 +169,17 @@ public sealed class Requester : IRequester
                     }
                 }
             }
+            catch (PartitionException e)
+            {
+                if (e.Stopped)
+                {
+                    FailPending(e);
+                }
+            }
             catch (MqException e)
             {
-                if (e is not PartitionException { Stopped: false })
-                {
-                    return e;
-                }
+                FailPending(e);
+                return;
             }
         }
     }

@@ -45,6 +45,9 @@ internal sealed class FakeCluster : IDisposable
     public void On<T>(Action<Request> handler)
         where T : IMessage<T> => handlers[T.Command] = handler;
 
+    public void OnPingResponse(Action handler) =>
+        handlers[PingRequest.Command | Frame.AnswerBit] = _ => handler();
+
     public Task<Request> Next<T>()
         where T : IMessage<T> =>
         Queue(T.Command).Reader.ReadAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(20));
@@ -121,6 +124,8 @@ internal sealed class FakeCluster : IDisposable
 
         public void Respond<T>(T response)
             where T : IMessage<T> => Send(T.Command | Frame.AnswerBit, response.Write);
+
+        public void Ping() => Send(PingRequest.Command, Empty<PingRequest>().Write);
 
         public void Fail(Failure failure) => Send(Frame.Error, failure.Write);
 

@@ -12,25 +12,40 @@ internal static class SubscriptionTests
         await using var rig = await Rig.Start(new() { FetchBytes = 100 });
         rig.Push(0, offset: 0);
         rig.Push(0, offset: 1); // The partition has more than FetchBytes buffered.
+        rig.Push(0, offset: 2); // It is in transit during the removal.
         rig.Push(1, offset: 0);
         Assert.Equal(0u, (await rig.NextChange()).Remove.Single().Partition);
-        Assert.Equal(["t/0@0", "t/1@0"], await rig.Read(2));
+        Assert.Equal(["t/0@0", "t/0@1", "t/0@2", "t/1@0"], await rig.Read(4));
 
-        rig.Push(0, offset: 2); // Its cookie is obsolete.
-        await rig.ExpectRejoin(offset: 1);
-        rig.Push(0, offset: 1);
-        Assert.Equal(["t/0@1"], await rig.Read(1));
+        await rig.ExpectRejoin(offset: 3);
+        rig.Push(0, offset: 3);
+        Assert.Equal(["t/0@3"], await rig.Read(1));
     }
 
-    public static async Task AFullBufferDropsPushesButReturnsTheirCredit()
+    public static async Task AnOverdrawnBufferDropsPushes()
     {
         await using var rig = await Rig.Start(new() { BufferBytes = 500 });
-        Assert.Equal(500ul, await rig.NextCredit());
-        rig.Push(1, offset: 0); // An empty buffer accepts a push of any size.
-        rig.Push(0, offset: 0);
-        Assert.Equal(await rig.NextCredit(), await rig.NextCredit());
-        Assert.Equal(["t/1@0"], await rig.Read(1));
-        await rig.ExpectRejoin(offset: 0);
+        rig.Push(0, offset: 0); // An empty buffer accepts a push of any size.
+        rig.Push(0, offset: 1);
+        await rig.Synchronize();
+        Assert.Equal(1, (await rig.Consumer.PollAsync(9, Assert.Patience)).Count);
+        await rig.ExpectRejoin(offset: 1);
+    }
+
+    public static async Task APauseKeepsMessagesUntilAnotherPartitionNeedsTheSpace()
+    {
+        await using var rig = await Rig.Start(new() { BufferBytes = 3000 });
+        rig.Consumer.Pause(First);
+        for (byte offset = 0; offset < 3; offset++)
+        {
+            rig.Push(0, offset);
+        }
+
+        await rig.Synchronize();
+        Assert.Equal([], await rig.Consumer.PollAsync(9, TimeSpan.Zero));
+        rig.Consumer.Resume(First);
+        Assert.Equal(2, (await rig.Consumer.PollAsync(9, TimeSpan.Zero)).Count);
+        await rig.ExpectRejoin(offset: 2);
     }
 
     public static async Task SeeksPausesAndErrorsRestartWithAFetch()
@@ -44,10 +59,12 @@ internal static class SubscriptionTests
         rig.Push(1, offset: 0);
         Assert.Equal(["t/1@0"], await rig.Read(1));
         rig.Consumer.Resume(First);
-        await rig.ExpectRejoin(offset: 7);
+        Assert.Equal(["t/0@7"], await rig.Read(1));
+        await rig.NextChange();
+        await rig.ExpectRejoin(offset: 8);
 
-        rig.Push(0, offset: 7, Ok with { Code = Code.NotLeader });
-        await rig.ExpectRejoin(offset: 7);
+        rig.Push(0, offset: 8, Ok with { Code = Code.NotLeader });
+        await rig.ExpectRejoin(offset: 8);
     }
 
     public static async Task ARejectedOrDisconnectedSubscriptionIsRetried()
@@ -118,8 +135,15 @@ internal static class SubscriptionTests
             return change;
         }
 
-        public async Task<ulong> NextCredit() =>
-            (await Cluster.Next<CreditRequest>()).Frame.As<CreditRequest>().Bytes;
+        /// <summary>Waits until the client has handled all earlier pushes.</summary>
+        public async Task Synchronize()
+        {
+            var answered =
+                new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            Cluster.OnPingResponse(answered.SetResult);
+            created!.Ping();
+            await answered.Task;
+        }
 
         /// <summary>Expects a fetch without a wait, and then a subscription at its offset.</summary>
         public async Task ExpectRejoin(long offset)

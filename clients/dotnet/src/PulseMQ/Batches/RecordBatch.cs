@@ -31,10 +31,17 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
 
     public int Size => bytes.Length;
 
+    /// <summary>Whether the batch only stands for a gap, such as a transaction marker.</summary>
+    public bool IsEmpty => Int32(CountAt) == 0;
+
     public int LeaderEpoch => Int32(LeaderEpochAt);
 
     /// <summary>The offset behind it, also if compaction has taken its last records.</summary>
     public long NextOffset => Int64(0) + Int32(LastDeltaAt) + 1;
+
+    /// <summary>Returns the first batch of data that Split has already verified.</summary>
+    public static RecordBatch First(ReadOnlyMemory<byte> data) =>
+        new(data[..(LeaderEpochAt + BinaryPrimitives.ReadInt32BigEndian(data.Span[LengthAt..]))]);
 
     public static List<RecordBatch> Split(ReadOnlyMemory<byte> data)
     {

@@ -9,20 +9,19 @@ internal readonly record struct Place(long Offset, int Epoch = Cluster.NoEpoch)
 }
 
 /// <summary>
-/// One run of reading a partition; from its earliest record if the place is unknown. A seek or a
-/// pause replaces it, so that what is on its way for it is dropped.
+/// One run of reading a partition; from its earliest record if the place is unknown. A seek or an
+/// eviction replaces it, so that what is on its way for it is dropped.
 /// </summary>
 internal sealed class Cursor(Partition partition, Guid topicId, Place place)
 {
     public Partition Partition => partition;
     public Backoff Backoff { get; } = Backoff.Retry();
-    public Queue<RecordBatch> Batches { get; } = new();
-    public Queue<ConsumerRecord> Decoded { get; } = new();
+    public Prefetched Buffer { get; set; } = new();
 
     /// <summary>Empty until it is known. An offset means nothing in a namesake.</summary>
     public Guid TopicId { get; set; } = topicId;
 
-    /// <summary>Behind the last record that the application was given.</summary>
+    /// <summary>After the last record that the application was given, and any gap after it.</summary>
     public Place Given { get; set; } = place;
 
     /// <summary>The first batch may begin before this offset.</summary>
@@ -34,17 +33,15 @@ internal sealed class Cursor(Partition partition, Guid topicId, Place place)
     /// <summary>Told after the records before it; reading goes on at Next, or stops.</summary>
     public (MqException Failure, Place? Next)? Notice { get; set; }
 
-    public long Bytes { get; set; }
+    /// <summary>The end of the backoff after a temporary error.</summary>
+    public Deadline ResumeAt { get; set; }
+
+    /// <summary>Whether a PartitionReader is running.</summary>
+    public bool HasReader { get; set; }
+
     public int ChecksumFailures { get; set; }
     public bool Paused { get; set; }
     public bool Obsolete { get; set; }
     public bool Queued { get; set; }
-    public bool Warned { get; set; }
-    public bool IsReading => !Obsolete && !Paused && Notice is null;
-
-    public void Recovered()
-    {
-        Backoff.Reset();
-        Warned = false;
-    }
+    public bool IsReading => !Obsolete && Notice is null;
 }

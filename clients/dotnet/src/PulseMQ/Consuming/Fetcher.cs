@@ -5,6 +5,7 @@ internal sealed class Fetcher
 {
     private readonly Dictionary<Partition, Cursor> cursors = [];
     private readonly Queue<Cursor> ready = new();
+    private readonly HashSet<Cursor> paused = [];
     private readonly Cluster cluster;
     private long bytes;
 
@@ -13,6 +14,7 @@ internal sealed class Fetcher
         options.Validate();
         (this.cluster, Options) = (cluster, options);
         Changed = new(cluster.Loop);
+        Outages = new(cluster, "reading");
         Transport = options.Push
             ? new PushTransport(cluster.Loop, this)
             : new PullTransport(cluster.Loop, this);
@@ -20,22 +22,28 @@ internal sealed class Fetcher
 
     public ConsumerOptions Options { get; }
     public ITransport Transport { get; }
+    public Outages<Partition> Outages { get; }
+
+    /// <summary>Receives each range without records that a partition's position has passed.</summary>
+    public Action<Partition, long, Place>? OnGap { get; init; }
+
+    /// <summary>The size of the largest recent batch, or 0 before the first one.</summary>
+    public int BatchBytes { get; private set; }
 
     /// <summary>What polls wait for.</summary>
     public Signal Changed { get; }
 
     public int Count => cursors.Count;
     public long Room => Options.BufferBytes - bytes;
-    public bool IsEmpty => bytes == 0;
 
     public bool Has(Partition partition) => cursors.ContainsKey(partition);
 
     public void Add(Cursor cursor)
     {
+        bytes += cursor.Buffer.Bytes;
         Remove(cursor.Partition);
         cursors[cursor.Partition] = cursor;
-        Enqueue(cursor);
-        cluster.Loop.Start(new PartitionReader(cluster, this, cursor).Run);
+        Pause(cursor.Partition, cursor.Paused);
     }
 
     public void Remove(Partition partition)
@@ -43,6 +51,7 @@ internal sealed class Fetcher
         if (cursors.Remove(partition, out var cursor))
         {
             cursor.Obsolete = true;
+            paused.Remove(cursor);
             DropReadAhead(cursor);
         }
     }
@@ -50,33 +59,71 @@ internal sealed class Fetcher
     public void Seek(Partition partition, Place place)
     {
         var old = CursorOf(partition);
+        Outages.ReportAgain(partition);
         Add(new(partition, old.TopicId, place) { Paused = old.Paused });
     }
 
-    /// <summary>A paused partition gives its share of the buffer back.</summary>
-    public void Pause(Partition partition, bool paused)
+    /// <summary>A paused partition keeps its records until another one needs the space.</summary>
+    public void Pause(Partition partition, bool pause)
     {
         var cursor = CursorOf(partition);
-        if (cursor.Paused != paused)
+        var resumes = cursor.Paused && !pause;
+        cursor.Paused = pause;
+        if (pause)
         {
-            cursor.Paused = paused;
+            paused.Add(cursor);
+            bytes -= cursor.Buffer.Bytes;
+            cursor.Buffer.ChargeDecoded();
+            bytes += cursor.Buffer.Bytes;
+        }
+        else if (resumes && cursor.Notice is not null)
+        {
             Seek(partition, cursor.Given);
         }
-    }
-
-    public void Receive(Cursor cursor, ReadOnlyMemory<byte> data)
-    {
-        foreach (var batch in cursor.IsReading ? RecordBatch.Split(data) : [])
+        else if (cursor.IsReading)
         {
-            cursor.Batches.Enqueue(batch);
-            cursor.Bytes += batch.Size;
-            bytes += batch.Size;
-            cursor.Received = new(batch.NextOffset, batch.LeaderEpoch);
-            cursor.ChecksumFailures = 0;
+            paused.Remove(cursor);
             Enqueue(cursor);
+            StartReader(cursor);
         }
 
-        cursor.Recovered();
+        Transport.Refill(cursor);
+        Changed.Pulse();
+    }
+
+    /// <summary>
+    /// Buffers batches, or returns false if they must be read again. Data that was already in
+    /// transit may overdraw the buffer by half, so that it is not downloaded twice.
+    /// </summary>
+    public bool TryReceive(Cursor cursor, ReadOnlyMemory<byte> data)
+    {
+        if (!cursor.IsReading || (!Options.Push && -Room > Options.BufferBytes / 2))
+        {
+            return false;
+        }
+
+        var from = cursor.Received;
+        BatchBytes -= BatchBytes / 8;
+        foreach (var batch in RecordBatch.Split(data))
+        {
+            BatchBytes = Math.Max(BatchBytes, batch.Size);
+            cursor.Received = new(batch.NextOffset, batch.LeaderEpoch);
+        }
+
+        bytes -= cursor.Buffer.Bytes;
+        cursor.Buffer.Add(from, data);
+        bytes += cursor.Buffer.Bytes;
+        cursor.ChecksumFailures = 0;
+        Advance(cursor);
+        Enqueue(cursor);
+        Recovered(cursor);
+        return true;
+    }
+
+    public void Recovered(Cursor cursor)
+    {
+        cursor.Backoff.Reset();
+        Outages.Ended(cursor.Partition);
     }
 
     public void Tell(Cursor cursor, MqException failure, Place? next = null)
@@ -87,10 +134,8 @@ internal sealed class Fetcher
 
     public void DropReadAhead(Cursor cursor)
     {
-        bytes -= cursor.Bytes;
-        cursor.Bytes = 0;
-        cursor.Batches.Clear();
-        cursor.Decoded.Clear();
+        bytes -= cursor.Buffer.Bytes;
+        cursor.Buffer = new();
         Transport.Halt(cursor);
         Transport.Refill(cursor);
     }
@@ -102,18 +147,23 @@ internal sealed class Fetcher
     {
         while (into.Count < max && ready.TryPeek(out var cursor))
         {
-            if (cursor.Decoded.TryDequeue(out var record))
+            if (cursor.Paused)
+            {
+                ready.Dequeue().Queued = false;
+            }
+            else if (cursor.Buffer.Decoded.TryDequeue(out var record))
             {
                 into.Add(record);
                 cursor.Given = Place.After(record);
-                if (cursor.Decoded.Count == 0)
+                if (cursor.Buffer.Decoded.Count == 0)
                 {
+                    Advance(cursor);
                     ready.Enqueue(ready.Dequeue());
                 }
             }
-            else if (cursor.Batches.TryDequeue(out var batch))
+            else if (cursor.Buffer.Next is not null)
             {
-                Decode(cursor, batch);
+                Decode(cursor, cursor.Buffer.OpenNext());
             }
             else if (cursor.Obsolete || cursor.Notice is not var (failure, next))
             {
@@ -130,12 +180,22 @@ internal sealed class Fetcher
                 {
                     Seek(cursor.Partition, place);
                 }
+                else if (failure.Temporary)
+                {
+                    cursor.Notice = null;
+                    StartReader(cursor);
+                }
 
                 throw new PartitionException(cursor.Partition, failure, stopped: next is null)
                 {
                     Next = next,
                 };
             }
+        }
+
+        if (into.Count == 0)
+        {
+            EvictPaused();
         }
 
         return into.Count > 0;
@@ -153,6 +213,61 @@ internal sealed class Fetcher
             ?? throw new InvalidOperationException(
                 $"{partition} is not assigned to this consumer.");
 
+    private void StartReader(Cursor cursor)
+    {
+        if (!cursor.HasReader)
+        {
+            cursor.HasReader = true;
+            cluster.Loop.Start(new PartitionReader(cluster, this, cursor).Run);
+        }
+    }
+
+    /// <summary>
+    /// Discards the newest records of paused partitions while they keep the others from reading.
+    /// Only an empty poll calls this, because the application otherwise frees space by itself.
+    /// </summary>
+    private void EvictPaused()
+    {
+        while (paused.Count < Count
+            && Transport.NeedsRoom
+            && paused.MaxBy(each => each.Buffer.Bytes) is { Buffer.Bytes: > 0 } old)
+        {
+            var kept = old.Buffer;
+            var next = new Cursor(old.Partition, old.TopicId, old.Given) { Paused = true };
+            bytes -= kept.Bytes;
+            if (kept.DropNewest() is { } from)
+            {
+                (next.Buffer, next.Floor, next.Received) = (kept, old.Floor, from);
+            }
+
+            old.Buffer = new();
+            Add(next);
+        }
+    }
+
+    /// <summary>Moves a cursor past its finished batch, and past any gap that follows.</summary>
+    private void Advance(Cursor cursor)
+    {
+        var (buffer, before) = (cursor.Buffer, cursor.Buffer.Bytes);
+        if (buffer.Decoded.Count > 0)
+        {
+            return;
+        }
+
+        buffer.FindNext();
+        if (buffer.BatchEnd.Offset > cursor.Given.Offset)
+        {
+            OnGap?.Invoke(cursor.Partition, cursor.Given.Offset, buffer.BatchEnd);
+            cursor.Given = buffer.BatchEnd;
+        }
+
+        if (buffer.Bytes < before)
+        {
+            bytes -= before - buffer.Bytes;
+            Transport.Refill(cursor);
+        }
+    }
+
     private void Enqueue(Cursor cursor)
     {
         if (!cursor.Queued)
@@ -165,12 +280,10 @@ internal sealed class Fetcher
 
     private void Decode(Cursor cursor, RecordBatch batch)
     {
-        cursor.Bytes -= batch.Size;
-        bytes -= batch.Size;
         try
         {
-            batch.Records(cursor.Partition, cursor.Floor).ForEach(cursor.Decoded.Enqueue);
-            Transport.Refill(cursor);
+            batch.Records(cursor.Partition, cursor.Floor).ForEach(cursor.Buffer.Decoded.Enqueue);
+            Advance(cursor);
         }
         catch (MalformedException e)
         {

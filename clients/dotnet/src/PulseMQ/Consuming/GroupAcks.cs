@@ -16,6 +16,7 @@ internal sealed class StagedOffset(GroupAcks acks, OwnedPartition owned, Transac
 internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets)
 {
     private readonly HashSet<OwnedPartition> rewinding = [];
+    private readonly Backoff backoff = Backoff.Retry();
     private MqException? failure;
     private bool asking;
     private bool warned;
@@ -192,6 +193,7 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
         try
         {
             var stored = await offsets.FetchCommitted(owned.Ownership);
+            backoff.Reset();
             if (owned.OutcomeUnknown)
             {
                 owned.OutcomeUnknown = false;
@@ -205,7 +207,8 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
         catch (MqException e)
         {
             owned.Lost |= e.Code == Code.StaleEpoch;
-            failure = e.Retriable || owned.Lost ? null : e;
+            failure = offsets.Cluster.Retries(e) || owned.Lost ? null : e;
+            await Task.Delay(backoff.Next(e));
         }
         finally
         {

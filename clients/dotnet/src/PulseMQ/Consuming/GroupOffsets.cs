@@ -3,10 +3,13 @@ namespace PulseMQ.Consuming;
 /// <summary>How far a partition that the member has taken over has come.</summary>
 internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
 {
+    // The last range without records that the reader has passed.
+    private (long From, Place To) gap;
+
     public Ownership Ownership => ownership;
     public Partition Partition => ownership.Partition;
     public Place Given { get; set => field = Tracked(value); } = Place.Unknown;
-    public Place Processed { get; set => field = Tracked(value); } = Place.Unknown;
+    public Place Processed { get; set => field = Tracked(PastGap(value)); } = Place.Unknown;
     public long Committed { get; set; } = -1;
 
     /// <summary>The offset at which the application's commit timed out, or -1.</summary>
@@ -38,7 +41,9 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
 
     /// <summary>What can be committed without skipping a transaction's record.</summary>
     public Place Committable =>
-        Staged is not null || OutcomeUnknown ? Place.Unknown : Aborted is null ? Processed : Resume;
+        Staged is not null || OutcomeUnknown ? Place.Unknown
+            : Aborted is null ? Processed
+            : PastGap(Resume);
 
     /// <summary>Whether the partition is in the list of active partitions.</summary>
     public bool Listed { get; set; }
@@ -51,12 +56,20 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
 
     public void MarkGiven() => Processed = Given.Offset >= 0 ? Given : Processed;
 
+    /// <summary>Counts a gap as processed as soon as the records before it are.</summary>
+    public void AddGap(long from, Place to)
+    {
+        gap = (from == gap.To.Offset ? gap.From : from, to);
+        Processed = PastGap(Processed);
+    }
+
     /// <summary>
     /// Follows the reader over a gap, or back after a truncation. A gap counts as processed unless
     /// an earlier record is still unprocessed.
     /// </summary>
     public void ContinueAt(Place next)
     {
+        gap = default;
         if (next.Offset < Processed.Offset)
         {
             (Processed, Committed) = (next, Math.Min(Committed, next.Offset));
@@ -77,6 +90,9 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
         Resume = place.Offset > Resume.Offset && place.Offset <= Processed.Offset ? place : Resume;
     }
 
+    private Place PastGap(Place place) =>
+        place.Offset >= gap.From && place.Offset < gap.To.Offset ? gap.To : place;
+
     private T Tracked<T>(T value)
     {
         offsets.Activate(this);
@@ -88,6 +104,8 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
 internal sealed class GroupOffsets(Cluster cluster, string group)
 {
     private readonly List<OwnedPartition> active = [];
+
+    public Cluster Cluster => cluster;
 
     public string Group => group;
 

@@ -5,10 +5,11 @@ internal sealed class Handout(
     Loop loop, Fetcher fetcher, GroupOffsets offsets, bool autoMark, PollLimit limit)
 {
     private TimeSpan activeAt = Deadline.Now;
-    private MqException? end;
     private bool polling;
 
     public Loop Loop => loop;
+
+    public MemberStatus Status { get; } = new(loop, fetcher.Changed);
 
     public GroupAcks Acks { get; } = new(loop, fetcher, offsets);
 
@@ -45,6 +46,7 @@ internal sealed class Handout(
             Abandon();
             max = Math.Min(max, limit.Next());
             polling = true;
+            Status.Unattended = false;
         }
 
         List<ConsumerRecord> records = [];
@@ -144,13 +146,6 @@ internal sealed class Handout(
         fetcher.Changed.Pulse();
     }
 
-    /// <summary>Every poll throws this from now on.</summary>
-    public void End(MqException reason)
-    {
-        end = reason;
-        fetcher.Changed.Pulse();
-    }
-
     /// <summary>
     /// Records from the place on come again, so they must not count as processed.
     /// </summary>
@@ -177,14 +172,10 @@ internal sealed class Handout(
 
     private bool Take(List<ConsumerRecord> records, int max)
     {
-        if (end is not null)
-        {
-            throw new MqException("cannot poll", end);
-        }
-
+        Status.ThrowPending();
         try
         {
-            if (Withheld || !Acks.Rewind() || !fetcher.Take(records, max))
+            if (Withheld || Status.SessionExpired || !Acks.Rewind() || !fetcher.Take(records, max))
             {
                 return false;
             }
@@ -192,6 +183,11 @@ internal sealed class Handout(
         catch (PartitionException gap) when (gap.Next is { } next)
         {
             offsets.Owned[gap.Partition].ContinueAt(next);
+            throw;
+        }
+        catch (PartitionException e) when (!e.Temporary && !e.NeedsSeek)
+        {
+            Status.Fail(e);
             throw;
         }
 

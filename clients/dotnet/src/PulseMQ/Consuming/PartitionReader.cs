@@ -9,8 +9,14 @@ internal sealed class PartitionReader(Cluster cluster, Fetcher fetcher, Cursor c
 
     public async Task Run()
     {
-        while (cursor.IsReading)
+        while (cursor.IsReading && !cursor.Paused)
         {
+            if (!cursor.ResumeAt.Passed)
+            {
+                await Task.Delay(cursor.ResumeAt.Timeout);
+                continue;
+            }
+
             try
             {
                 await Read();
@@ -19,42 +25,51 @@ internal sealed class PartitionReader(Cluster cluster, Fetcher fetcher, Cursor c
             {
                 if (cursor.ChecksumFailures++ == ChecksumRetries)
                 {
-                    fetcher.Tell(cursor, new(Code.CorruptBatch, e.Message));
+                    Stop(new(Code.CorruptBatch, e.Message));
                 }
             }
-            catch (MqException e) when (e.Retriable)
+            catch (MqException) when (!cursor.IsReading)
             {
-                if (e.Kind == ErrorKind.Connection && cursor.IsReading && !cursor.Warned)
-                {
-                    cursor.Warned = true;
-                    cluster.Loop.Warn($"retrying the read from {partition}", e);
-                }
-
+                break;
+            }
+            catch (MqException e) when (cluster.Retries(e))
+            {
                 cluster.WarnOfStorageError(partition, e);
+                fetcher.Outages.Retrying(partition, e, cursor.Backoff);
                 await cluster.Metadata.Recover(partition, e, cursor.Backoff);
             }
             catch (MqException e)
             {
-                if (cursor.IsReading)
-                {
-                    fetcher.Tell(cursor, e);
-                }
+                Stop(e);
             }
         }
+
+        cursor.HasReader = false;
+    }
+
+    /// <summary>After a temporary error, the poll that reports it starts the next reader.</summary>
+    private void Stop(MqException failure)
+    {
+        if (fetcher.Outages.Stopped(partition, failure) || !failure.Temporary)
+        {
+            fetcher.Tell(cursor, failure);
+        }
+
+        cursor.ResumeAt = Deadline.After(fetcher.Outages.NextPause(partition, failure));
     }
 
     private async Task Read()
     {
-        if (cursor.Received.Offset < 0)
-        {
-            cursor.Floor = await cluster.Offset(partition, Position.Earliest);
-            cursor.Received = new(cursor.Floor);
-        }
-
         var (topicId, leader) = await cluster.Leader(partition, Lane.Consume);
         cursor.TopicId = cursor.TopicId == Guid.Empty ? topicId : cursor.TopicId;
         try
         {
+            if (cursor.Received.Offset < 0)
+            {
+                cursor.Floor = await cluster.Offset(partition, Position.Earliest);
+                cursor.Received = new(cursor.Floor);
+            }
+
             await fetcher.Transport.Read(cursor, leader);
         }
         catch (MqException e) when (!e.Retriable && cursor.IsReading)
@@ -81,12 +96,15 @@ internal sealed class PartitionReader(Cluster cluster, Fetcher fetcher, Cursor c
                 fetcher.DropReadAhead(cursor);
                 cursor.Floor = failure.Details.Offsets?.Earliest ?? -1;
                 cursor.Received = new(cursor.Floor);
+                await Task.Delay(cursor.Backoff.Next(failure));
                 break;
             case Code.OffsetOutOfRange when fetcher.Options.Reset is { } reset:
                 fetcher.Tell(cursor, failure, new(await cluster.Offset(partition, reset)));
                 break;
             case Code.LogTruncated when cursor.Given.Offset <= end:
-                fetcher.Seek(partition, new(cursor.Given.Offset));
+                fetcher.DropReadAhead(cursor);
+                (cursor.Floor, cursor.Received) = (cursor.Given.Offset, new(cursor.Given.Offset));
+                await Task.Delay(cursor.Backoff.Next(failure));
                 break;
             case Code.LogTruncated when end is not null:
                 fetcher.DropReadAhead(cursor);

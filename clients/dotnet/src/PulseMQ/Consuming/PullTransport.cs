@@ -10,30 +10,48 @@ internal sealed class PullTransport(Loop loop, Fetcher fetcher) : ITransport
     private const uint WaitMs = 500;
     private const uint WaitMsInTurns = 50;
 
-    // The cursors that want to fetch. A turn is the number of bytes to request, or 0 after a halt.
+    // Until a batch has arrived, a fetch reserves the broker's default limit for one.
+    private const int UnknownBatchBytes = 1 << 20;
+
+    // The cursors that want to fetch. A turn is the number of reserved bytes, or 0 after a halt.
     private readonly Dictionary<Cursor, LinkedListNode<TaskCompletionSource<int>>> turns = [];
 
     // The turns of the cursors that have room for another fetch, in order.
     private readonly LinkedList<TaskCompletionSource<int>> line = new();
     private int fetches;
     private long askedBytes;
+    private bool longPolling;
+
+    public bool NeedsRoom => fetches == 0 && (line.Count > 0 || fetcher.Room < 0);
+
+    /// <summary>Half of the buffer is for fetches in flight, so that pushes find room too.</summary>
+    private int AskedBytesMax => fetcher.Options.BufferBytes / 2;
+
+    private int Share => Math.Clamp(
+        AskedBytesMax / Math.Clamp(fetcher.Count, 1, FetchesMax), 1, fetcher.Options.FetchBytes);
+
+    /// <summary>A response has at least one batch, however few bytes were requested.</summary>
+    private int Reservation => fetcher.BatchBytes > 0 || longPolling
+        ? Math.Clamp(fetcher.BatchBytes, Share, fetcher.Options.BufferBytes)
+        : Math.Max(Share, Math.Min(UnknownBatchBytes, AskedBytesMax));
 
     private Tail CaughtUp => field ??= new(loop, fetcher, this);
 
     /// <summary>A fetch that is waiting for room goes first, so pushes can't starve it.</summary>
     private long RoomForPushes =>
-        line.Count > 0 && fetches < FetchesMax ? 0 : fetcher.Room - askedBytes;
+        fetcher.Room - askedBytes - (line.Count > 0 ? Reservation : 0);
 
     public async Task Read(Cursor cursor, Connection leader)
     {
-        var polls = !leader.Hello.Features.Contains("many-subscriptions");
+        var polls = longPolling = !leader.Hello.Features.Contains("many-subscriptions");
         while (cursor.IsReading && await Turn(cursor) is var size and > 0)
         {
-            var waitMs = !polls ? 0 : fetcher.Count > FetchesMax ? WaitMsInTurns : WaitMs;
+            var takesTurns = fetcher.Count > FetchesMax || line.Count > 0;
+            var waitMs = !polls ? 0 : takesTurns ? WaitMsInTurns : WaitMs;
             var caughtUp = await Fetch(cursor, leader, size, waitMs);
             if (polls)
             {
-                cursor.Recovered();
+                fetcher.Recovered(cursor);
             }
             else if (caughtUp)
             {
@@ -53,25 +71,39 @@ internal sealed class PullTransport(Loop loop, Fetcher fetcher) : ITransport
 
     public void Refill(Cursor cursor)
     {
-        // Half of the buffer is for what is asked for, so quiet partitions cannot take it all.
-        var share = fetcher.Options.BufferBytes / 2 / Math.Clamp(fetcher.Count, 1, FetchesMax);
-        var size = Math.Clamp(share, 1, fetcher.Options.FetchBytes);
-        if (cursor.Bytes <= 2 * size
-            && turns.GetValueOrDefault(cursor) is { List: null, Value.Task.IsCompleted: false } turn)
+        if (turns.GetValueOrDefault(cursor) is { Value.Task.IsCompleted: false } turn)
         {
-            line.AddLast(turn);
+            if (cursor.Paused)
+            {
+                turn.List?.Remove(turn);
+            }
+            else if (turn.List is null && cursor.Buffer.Bytes <= 2L * Share)
+            {
+                line.AddLast(turn);
+            }
         }
 
-        while (fetches < FetchesMax && askedBytes + size <= fetcher.Room && line.First is { } next)
+        var size = Reservation;
+        while (HasRoomToFetch(size) && line.First is { } next)
         {
             fetches++;
             askedBytes += size;
             line.RemoveFirst();
             next.Value.SetResult(size);
         }
+
+        CaughtUp.Grant();
+        if (NeedsRoom)
+        {
+            fetcher.Changed.Pulse();
+        }
     }
 
     public void Close() => CaughtUp.Close();
+
+    private bool HasRoomToFetch(int size) =>
+        askedBytes + size <= fetcher.Room
+            && (fetches == 0 || (fetches < FetchesMax && askedBytes + size <= AskedBytesMax));
 
     private Task<int> Turn(Cursor cursor)
     {
@@ -92,7 +124,7 @@ internal sealed class PullTransport(Loop loop, Fetcher fetcher) : ITransport
             LastEpoch = cursor.Received.Epoch,
             MinBytes = 1,
             MaxWaitMs = waitMs,
-            MaxBytes = (uint)size,
+            MaxBytes = (uint)Math.Min(size, fetcher.Options.FetchBytes),
             MaxRecords = 0,
         };
         List<FetchResponse> chunks = [];
@@ -106,8 +138,8 @@ internal sealed class PullTransport(Loop loop, Fetcher fetcher) : ITransport
 
             // An empty response must not reset the backoff of a subscription that keeps failing.
             chunks.RemoveAll(chunk => chunk.Batches.IsEmpty);
-            chunks.ForEach(chunk => fetcher.Receive(cursor, chunk.Batches));
-            return chunks.Count == 0 || cursor.Received.Offset >= last.HighWatermark;
+            return chunks.TrueForAll(chunk => fetcher.TryReceive(cursor, chunk.Batches))
+                && (chunks.Count == 0 || cursor.Received.Offset >= last.HighWatermark);
         }
         finally
         {
@@ -125,24 +157,27 @@ internal sealed class PullTransport(Loop loop, Fetcher fetcher) : ITransport
         }
         catch (MqException e) when (e.Code == Code.TooManySubscriptions)
         {
+            fetcher.Outages.Retrying(cursor.Partition, e, cursor.Backoff);
             await Task.Delay(cursor.Backoff.Next(e));
         }
     }
 
     /// <summary>
-    /// The subscriptions of partitions that have caught up. Their credit limits only the bytes in
-    /// transit. A partition whose push doesn't fit returns to fetching, so it starves no other.
+    /// The subscriptions of partitions that have caught up. Their credit limits the bytes in
+    /// transit, and ends once the buffer is overdrawn by a quarter. A partition whose push doesn't
+    /// fit returns to fetching, so it starves no other.
     /// </summary>
     private sealed class Tail(Loop loop, Fetcher fetcher, PullTransport pull)
         : PushTransport(loop, fetcher)
     {
-        protected override long Credit => Fetcher.Options.BufferBytes;
+        protected override long Credit =>
+            (Fetcher.Options.BufferBytes / 4) + 1 + Math.Min(0, Fetcher.Room);
 
-        public override void Joined(Cursor cursor) => cursor.Recovered();
+        public override void Joined(Cursor cursor) => Fetcher.Recovered(cursor);
 
-        public override bool TryReceive(Cursor cursor, ReadOnlyMemory<byte> batches) =>
-            cursor.Bytes < Fetcher.Options.FetchBytes
-                && (Fetcher.IsEmpty || batches.Length <= pull.RoomForPushes)
-                && base.TryReceive(cursor, batches);
+        public override bool Keeps(Cursor cursor, int bytes) =>
+            !cursor.Paused
+                && cursor.Buffer.Bytes < Fetcher.Options.FetchBytes
+                && bytes <= pull.RoomForPushes;
     }
 }

@@ -7,10 +7,15 @@ internal class PushTransport(Loop loop, Fetcher fetcher) : ITransport
 {
     private readonly Dictionary<Connection, Subscription> subscriptions = [];
 
-    protected Fetcher Fetcher => fetcher;
+    public Fetcher Fetcher => fetcher;
 
-    /// <summary>The credit of all subscriptions together.</summary>
-    protected virtual long Credit => fetcher.Room;
+    public bool NeedsRoom => fetcher.Room <= 0;
+
+    /// <summary>
+    /// The credit of all subscriptions together. It is half of the free space, because a small push
+    /// uses much more memory than credit.
+    /// </summary>
+    protected virtual long Credit => (fetcher.Room + 1) / 2;
 
     public Task Read(Cursor cursor, Connection leader)
     {
@@ -57,10 +62,6 @@ internal class PushTransport(Loop loop, Fetcher fetcher) : ITransport
     {
     }
 
-    /// <summary>Buffers a push, or returns false to remove its partition.</summary>
-    public virtual bool TryReceive(Cursor cursor, ReadOnlyMemory<byte> batches)
-    {
-        fetcher.Receive(cursor, batches);
-        return true;
-    }
+    /// <summary>Returns whether a partition stays subscribed after a push of this size.</summary>
+    public virtual bool Keeps(Cursor cursor, int bytes) => !cursor.Paused;
 }

@@ -19,7 +19,9 @@ internal sealed class StreamMember(
     private readonly Signal changed = new(cluster.Loop);
     private readonly TaskCompletionSource<MqException?> ended = new();
     private readonly HashSet<Ownership> takingOver = [];
-    private readonly List<(OwnedPartition Owned, MqException? Failure)> taken = [];
+    private readonly List<OwnedPartition> taken = [];
+    private readonly Outages<string> groupOutages = new(cluster, "participating in group");
+    private readonly Outages<Partition> takeoverOutages = new(cluster, "taking over");
     private readonly StartPositions starts = new(cluster, options.Start);
     private Membership? membership;
     private Assignment? assignment;
@@ -33,7 +35,7 @@ internal sealed class StreamMember(
             var (committing, nextCommit) =
                 (Task.CompletedTask, Deadline.After(options.CommitInterval));
             var newStart = false;
-            while (closeBy is null)
+            while (closeBy is null && handout.Status.Failure is null)
             {
                 await FollowApplication();
                 await DropLost();
@@ -41,7 +43,7 @@ internal sealed class StreamMember(
 
                 // A new start position is committed at once, because "latest" keeps moving.
                 newStart |=
-                    options.Start.Kind is not null && taken.Exists(each => each.Owned.NeedsCommit);
+                    options.Start.Kind is not null && taken.Exists(each => each.NeedsCommit);
                 await BeginTaken();
                 if (nextCommit.Passed || newStart)
                 {
@@ -55,17 +57,19 @@ internal sealed class StreamMember(
                     nextCommit.AtMost(Tick));
             }
 
+            closeBy ??= Deadline.After(Deadline.CloseTimeout);
             await DropLost();
             failure = await Revoke(offsets.Where(_ => true), closeBy.Value);
         }
         catch (Exception e)
         {
-            handout.End(new(ErrorKind.Callback, "the consumer stopped unexpectedly", e));
+            handout.Status.Fail(new(ErrorKind.Callback, "the consumer stopped unexpectedly", e));
         }
 
         Assigned(null);
         fetcher.Close();
-        await (membership?.Leave(true, closeBy ?? Deadline.Never) ?? Task.CompletedTask);
+        var returning = handout.Status.Failure is null;
+        await (membership?.Leave(returning, closeBy ?? Deadline.Never) ?? Task.CompletedTask);
         cluster.Unregister(this);
         ended.SetResult(failure);
     }
@@ -73,7 +77,7 @@ internal sealed class StreamMember(
     /// <summary>Gives why the last commit failed, if it did.</summary>
     public async Task<MqException?> Close(Deadline deadline, bool waitForApplication)
     {
-        handout.End(MqException.Closed("consumer"));
+        handout.Status.Close();
         await fetcher.Changed.Until(
             () => !waitForApplication || !handout.Enumerating || handout.AtHand.Count == 0,
             deadline);
@@ -113,15 +117,18 @@ internal sealed class StreamMember(
     /// <summary>Is in the group as long as the application polls.</summary>
     private async Task FollowApplication()
     {
-        var absent = handout.Absence > options.PollInterval;
+        var absent = handout.Status.Unattended || handout.Absence > options.PollInterval;
         if (membership is null && !absent)
         {
-            membership = new(cluster, join, starts, Assigned, handout.End);
+            membership = new(cluster, join, starts, Assigned, handout.Status, groupOutages);
             cluster.Loop.Start(membership.Run);
         }
         else if (membership is not null && absent)
         {
-            cluster.Loop.Warn($"no poll for {options.PollInterval}; leaving group {join.Group}");
+            var reason = handout.Status.Unattended
+                ? "an error ended the handler loop"
+                : $"no poll for {options.PollInterval}";
+            cluster.Loop.Warn($"{reason}; leaving group {join.Group}");
             await Commit(default);
             Assigned(null);
             await membership.Leave(false, Deadline.Never);
@@ -191,28 +198,34 @@ internal sealed class StreamMember(
 
     private async Task TakeOver(Ownership ownership)
     {
-        var backoff = Backoff.Reconnect();
+        var (partition, backoff) = (ownership.Partition, Backoff.Reconnect());
         while (IsAssigned(ownership))
         {
             try
             {
-                var owned = await offsets.TakeOver(ownership, starts.Of(ownership));
-                taken.Add((owned, null));
+                taken.Add(await offsets.TakeOver(ownership, starts.Of(ownership)));
+                takeoverOutages.Ended(partition);
                 break;
             }
             catch (MqException e) when (e.Code == Code.StaleEpoch)
             {
-                break;
+                // The next assignment normally takes the partition away during this pause.
+                await Task.Delay(takeoverOutages.NextPause(partition, e));
+            }
+            catch (MqException e)
+                when (cluster.Retries(e) || e.Code is Code.UnknownTopic or Code.InvalidPartition)
+            {
+                takeoverOutages.Retrying(partition, e, backoff);
+                await cluster.Metadata.Recover(partition, e, backoff);
             }
             catch (MqException e)
             {
-                if (!e.Retriable && e.Code is not (Code.UnknownTopic or Code.InvalidPartition))
+                if (!IsAssigned(ownership) || !handout.Status.Stop(takeoverOutages, partition, e))
                 {
-                    taken.Add((new(ownership, offsets), e));
                     break;
                 }
 
-                await cluster.Metadata.Recover(ownership.Partition, e, backoff);
+                await Task.Delay(takeoverOutages.NextPause(partition, e));
             }
         }
 
@@ -222,16 +235,12 @@ internal sealed class StreamMember(
     private Task BeginTaken()
     {
         List<Partition> begun = [];
-        foreach (var (owned, failure) in taken)
+        foreach (var owned in taken)
         {
             takingOver.Remove(owned.Ownership);
             if (IsAssigned(owned.Ownership) && offsets.Owned.TryAdd(owned.Partition, owned))
             {
-                var cursor = new Cursor(
-                    owned.Partition,
-                    owned.Ownership.TopicId,
-                    owned.Processed) { Notice = failure is null ? null : (failure, null) };
-                fetcher.Add(cursor);
+                fetcher.Add(new(owned.Partition, owned.Ownership.TopicId, owned.Processed));
                 offsets.Activate(owned);
                 begun.Add(owned.Partition);
             }

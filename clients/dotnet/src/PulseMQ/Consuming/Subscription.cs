@@ -48,7 +48,7 @@ internal sealed class Subscription
     public void Grant(long target)
     {
         var more = target - credit;
-        if (id.IsCompletedSuccessfully && more > Math.Max(0, credit))
+        if (id.IsCompletedSuccessfully && target > 0 && more > Math.Max(0, credit))
         {
             credit = target;
             leader.Credit(new() { Subscription = id.Result, Bytes = (ulong)more });
@@ -125,7 +125,9 @@ internal sealed class Subscription
     /// <summary>Removes these partitions, and adds those that are wanted again.</summary>
     private async Task Send(PartitionKey[] keys)
     {
-        var added = keys.Where(flows.ContainsKey).ToDictionary(key => key, key => flows[key]);
+        var affected = keys.Where(flows.ContainsKey).Select(key => flows[key]).ToList();
+        var leaving = affected.FindAll(flow => flow.Leaving);
+        var added = affected.Except(leaving).ToDictionary(flow => flow.Key);
         var request = Request(await id) with
         {
             Remove = [.. keys.Select(Removal)],
@@ -144,6 +146,12 @@ internal sealed class Subscription
             foreach (var flow in added.Values.Where(flow => !flow.Task.IsCompleted))
             {
                 transport.Joined(flow.Cursor);
+            }
+
+            foreach (var flow in leaving.Where(flow => !flow.Task.IsCompleted))
+            {
+                flows.Remove(flow.Key);
+                flow.SetResult();
             }
         }
         catch (MqException e)
@@ -164,9 +172,15 @@ internal sealed class Subscription
             try
             {
                 MqException.ThrowIfSet(push.Error);
-                if (!transport.TryReceive(flow.Cursor, push.Batches))
+                var stays = transport.Keeps(flow.Cursor, push.Batches.Length);
+                if (!transport.Fetcher.TryReceive(flow.Cursor, push.Batches))
                 {
                     End(flow, null);
+                }
+                else if (!stays && !flow.Leaving)
+                {
+                    flow.Leaving = true;
+                    Change(flow.Key);
                 }
             }
             catch (Exception e) when (e is MqException or MalformedException)
@@ -193,5 +207,8 @@ internal sealed class Subscription
         public Cursor Cursor => cursor;
         public uint Cookie => cookie;
         public PartitionKey Key => KeyOf(cursor);
+
+        /// <summary>Whether it only accepts pushes until the broker confirms its removal.</summary>
+        public bool Leaving { get; set; }
     }
 }

@@ -17,14 +17,15 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
     /// <summary>
     /// Waits for at least one message and returns up to <c>max</c>. The list is empty if the
     /// timeout expires. After a <see cref="PartitionException"/>, the other partitions are still
-    /// being read. Any other <see cref="MqException"/> is permanent. After a batch has outlasted
-    /// the poll interval, polls return fewer messages.
+    /// being read. Any other <see cref="MqException"/> is permanent, unless it is <c>Temporary</c>.
+    /// After a batch has outlasted the poll interval, polls return fewer messages.
     /// </summary>
     ValueTask<IReadOnlyList<ConsumerRecord>> PollAsync(
         int max, TimeSpan timeout, CancellationToken cancel = default);
 
     /// <summary>
     /// Calls the handler for each message, inside an activity that continues the sender's trace.
+    /// If a temporary error ends this call, the consumer leaves its group until you read again.
     /// </summary>
     Task HandleAsync(
         Func<ConsumerRecord, CancellationToken, Task> handler, CancellationToken cancel = default);

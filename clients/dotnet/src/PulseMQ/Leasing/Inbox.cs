@@ -11,8 +11,6 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 
     // Jobs that have outlasted the handle timeout, until their last lease expires.
     private readonly HashSet<QueueMessage> overdue = [];
-    private readonly Dictionary<Partition, PartitionException> notices = [];
-    private MqException? end;
     private long polled;
 
     /// <summary>Pulsed when the demand may have risen, or something is settled.</summary>
@@ -22,7 +20,12 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 
     public Loop Loop => loop;
 
+    public MemberStatus Status => field ??= new(loop, arrived);
+
     public bool IsWorking => working.Count > 0;
+
+    /// <summary>Whether an error has ended the handler loop, and no other loop is running.</summary>
+    public bool IsUnattended => Status.Unattended && polled == 0 && !IsWorking;
 
     /// <summary>
     /// Whether a job is unsettled and not known to be running. That job may have thrown the
@@ -59,19 +62,6 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         arrived.Pulse();
     }
 
-    public void Tell(PartitionException notice)
-    {
-        notices[notice.Partition] = notice;
-        arrived.Pulse();
-    }
-
-    /// <summary>Every poll throws this from now on.</summary>
-    public void End(MqException reason)
-    {
-        end = reason;
-        arrived.Pulse();
-    }
-
     public async ValueTask<List<QueueMessage>> Poll(
         int max, Deadline deadline, CancellationToken cancel)
     {
@@ -80,6 +70,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         var wanted = Math.Min(max, PolledMax);
         lock (loop.Gate)
         {
+            Status.Unattended = false;
             if (Take(messages, max))
             {
                 return messages;
@@ -259,20 +250,6 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         }
     }
 
-    /// <summary>Throws the error that the next poll would throw, if any.</summary>
-    public void ThrowFailure()
-    {
-        if (end is not null)
-        {
-            throw new MqException("cannot poll", end);
-        }
-
-        if (notices.Count > 0 && notices.Remove(notices.Keys.First(), out var notice))
-        {
-            throw notice;
-        }
-    }
-
     /// <summary>Cancels the jobs that are still running once the worker has closed.</summary>
     public void LoseRunning() =>
         working.Concat(overdue).ToList().ForEach(job => Lose(job, "the worker was closed"));
@@ -333,7 +310,12 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 
     private bool Take(List<QueueMessage> messages, int max)
     {
-        ThrowFailure();
+        Status.ThrowPending();
+        if (Status.SessionExpired)
+        {
+            return false;
+        }
+
         while (messages.Count < max && waiting.First?.Value is { } message)
         {
             waiting.RemoveFirst();

@@ -102,7 +102,8 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
         }
         catch (MalformedException e)
         {
-            inbox.Tell(new(partition, new(Code.CorruptBatch, e.Message), stopped: false));
+            inbox.Status.Report(
+                new PartitionException(partition, new(Code.CorruptBatch, e.Message), stopped: false));
             return ([], e.Message);
         }
     }
@@ -124,14 +125,20 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
             catch (MqException e)
             {
                 var startMoved = e.Code == Code.OffsetOutOfRange && start.Kind is not null;
-                if (!e.Retriable && !Awaited.Contains(e.Code) && !startMoved)
+                if (cluster.Retries(e) || Awaited.Contains(e.Code) || startMoved)
                 {
-                    inbox.Tell(new(partition, e, stopped: true));
+                    cluster.WarnOfStorageError(partition, e);
+                    session.Outages.Retrying(partition, e, backoff);
+                    await cluster.Metadata.Recover(partition, e, backoff);
+                }
+                else if (wanted is not null && inbox.Status.Stop(session.Outages, partition, e))
+                {
+                    await Task.Delay(session.Outages.NextPause(partition, e));
+                }
+                else
+                {
                     break;
                 }
-
-                cluster.WarnOfStorageError(partition, e);
-                await cluster.Metadata.Recover(partition, e, backoff);
             }
         }
 
@@ -152,6 +159,11 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
         try
         {
             await subscription.Add(ownership, startOffset);
+            if (detached is null)
+            {
+                session.Outages.Ended(partition);
+            }
+
             if (settler.Disconnected && detached is null)
             {
                 settler.Disconnected = false;

@@ -79,10 +79,17 @@ internal sealed class LeaseSubscription
                 var sent = Deadline.Now;
                 await Send(request with { CreditRecords = (uint)more });
                 inbox.Pace.Responded(leader.Hello.NodeId, sent, Deadline.Now);
+                session.CreditOutages.Ended(session.Group);
+                backoff.Reset();
             }
             catch (MqException e)
             {
                 credit -= more;
+                if (IsOpen)
+                {
+                    session.CreditOutages.Retrying(session.Group, e, backoff);
+                }
+
                 await Task.Delay(backoff.Next(e));
             }
         }
@@ -106,8 +113,20 @@ internal sealed class LeaseSubscription
         session.Inbox.Changed.Pulse();
     }
 
-    private Task<LeaseResponse> Send(LeaseRequest request) =>
-        leader.Call<LeaseResponse>(request.Write);
+    private async Task<LeaseResponse> Send(LeaseRequest request)
+    {
+        try
+        {
+            return await leader.Call<LeaseResponse>(request.Write);
+        }
+        catch (MqException e) when (e.Code == Code.UnknownSubscription && !closed)
+        {
+            // The partitions move to a new subscription, as after a lost connection.
+            Loop.Forget(Close(release: false));
+            Ended(new(ErrorKind.Connection, "the subscription has ended", e));
+            throw;
+        }
+    }
 
     private LeaseRequest Request(ulong subscription) =>
         new()

@@ -8,10 +8,13 @@ internal sealed class QueueMember
 {
     private readonly Cluster cluster;
     private readonly QueueOptions options;
-    private readonly string group;
+    private readonly JoinGroupRequest join;
     private readonly StartPositions starts;
-    private readonly Membership membership;
+    private readonly Outages<string> groupOutages;
+    private readonly Outages<Partition> leaseOutages;
     private readonly List<QueueSession> sessions = [];
+    private Membership? membership;
+    private Task departure = Task.CompletedTask;
     private Assignment? assignment;
     private Task? leaving;
     private bool paused;
@@ -19,16 +22,26 @@ internal sealed class QueueMember
 
     public QueueMember(Cluster cluster, JoinGroupRequest join, QueueOptions options)
     {
-        (this.cluster, this.options, group) = (cluster, options, join.Group);
+        (this.cluster, this.options, this.join) = (cluster, options, join);
         Inbox = new(cluster.Loop, options);
         starts = new(cluster, options.Start);
-        membership = new(cluster, join, starts, Assigned, Inbox.End);
+        groupOutages = new(cluster, "participating in group");
+        leaseOutages = new(cluster, "leasing from");
         cluster.Register(this, deadline => Close(deadline, false), options.SessionTimeout);
-        cluster.Loop.Start(membership.Run);
         cluster.Loop.Start(Tick);
     }
 
     public Inbox Inbox { get; }
+
+    /// <summary>Returns an error that is keeping the worker from some of its jobs, if any.</summary>
+    public MqException? CurrentFault()
+    {
+        lock (cluster.Loop.Gate)
+        {
+            var causes = assignment?.Partitions.Select(each => leaseOutages.CauseOf(each.Partition));
+            return groupOutages.CauseOf(join.Group) ?? causes?.FirstOrDefault(e => e is not null);
+        }
+    }
 
     public void Pause(bool pause)
     {
@@ -48,7 +61,7 @@ internal sealed class QueueMember
 
         closing = true;
         Assigned(assignment);
-        Inbox.End(MqException.Closed("consumer"));
+        Inbox.Status.Close();
         await Inbox.Changed.Until(
             () => !waitForApplication || !Inbox.IsWorking || leaving is not null, deadline);
         await (leaving ??= Leave(deadline));
@@ -70,7 +83,7 @@ internal sealed class QueueMember
         var closed = Task.WhenAll(sessions.ConvertAll(s => s.Close(release)));
         await Task.WhenAny(closed, Task.Delay(Deadline.Grace));
         Inbox.LoseRunning();
-        await membership.Leave(false, deadline);
+        await (membership?.Leave(false, deadline) ?? departure);
         AppDomain.CurrentDomain.ProcessExit -= ReleaseAtExit;
         cluster.Unregister(this);
     }
@@ -81,7 +94,8 @@ internal sealed class QueueMember
         var active = paused || closing ? null : next;
         if (active is not null && !sessions.Any(session => session.MemberId == active.MemberId))
         {
-            sessions.Add(new(cluster, options, starts, Inbox, group, active.MemberId));
+            sessions.Add(
+                new(cluster, options, starts, Inbox, leaseOutages, join.Group, active.MemberId));
         }
 
         sessions.ForEach(s => s.Want(s.MemberId == active?.MemberId ? active.Partitions : []));
@@ -89,10 +103,28 @@ internal sealed class QueueMember
         next?.Applied();
     }
 
+    /// <summary>Keeps the worker in its group only while it can run jobs.</summary>
+    private void FollowApplication()
+    {
+        var absent = Inbox.Status.Failure is not null || Inbox.IsUnattended;
+        if (membership is null && !absent && !closing)
+        {
+            membership = new(cluster, join, starts, Assigned, Inbox.Status, groupOutages);
+            cluster.Loop.Start(membership.Run);
+        }
+        else if (membership is not null && absent)
+        {
+            Assigned(null);
+            departure = membership.Leave(false, Deadline.Never);
+            membership = null;
+        }
+    }
+
     private async Task Tick()
     {
         while (leaving is null)
         {
+            FollowApplication();
             Inbox.Tick();
             foreach (var source in sessions.SelectMany(session => session.Revoked))
             {

@@ -6,6 +6,7 @@ internal sealed class QueueSession(
     QueueOptions options,
     StartPositions starts,
     Inbox inbox,
+    Outages<Partition> outages,
     string group,
     string memberId)
 {
@@ -15,6 +16,8 @@ internal sealed class QueueSession(
     public QueueOptions Options => options;
     public StartPositions Starts => starts;
     public Inbox Inbox => inbox;
+    public Outages<Partition> Outages => outages;
+    public Outages<string> CreditOutages { get; } = new(cluster, "requesting jobs for group");
     public string Group => group;
     public string MemberId => memberId;
     public IEnumerable<LeaseSource> Sources => sources.Values;

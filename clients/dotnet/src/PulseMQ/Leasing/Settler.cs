@@ -166,10 +166,10 @@ internal sealed class Settler(
                 return await cluster.CallLeader<SettleResponse>(
                     ownership.Partition, Lane.Consume, request.Write);
             }
-            catch (MqException e) when (e.Retriable && !deadline.Passed)
+            catch (MqException e) when (cluster.Retries(e) && !deadline.Passed)
             {
                 var pause = cluster.Metadata.Recover(ownership.Partition, e, backoff);
-                if (e.Kind != ErrorKind.Connection
+                if (e is { Retriable: true, Kind: not ErrorKind.Connection }
                     && e.Code is not (Code.Overloaded or Code.NotLeader or Code.ShuttingDown))
                 {
                     throw;

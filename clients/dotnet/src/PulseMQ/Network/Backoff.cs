@@ -6,9 +6,13 @@ internal sealed class Backoff(int millisecondsMin, int millisecondsMax)
     private int failures;
     private int leaderMoves;
 
+    public bool IsLongest => millisecondsMin << failures >= millisecondsMax;
+
     public static Backoff Retry() => new(20, 1000);
 
     public static Backoff Reconnect() => new(50, 2000);
+
+    public static Backoff Resume() => new(2000, 10_000);
 
     public TimeSpan Next(MqException failure)
     {

@@ -10,8 +10,8 @@ internal sealed class Cluster
     public const int NoEpoch = -1;
 
     private readonly Dictionary<object, Func<Deadline, Task>> children = [];
+    private readonly Dictionary<(string Activity, Code Code), Deadline> quietUntil = [];
     private bool closed;
-    private long quietUntil;
 
     public Cluster(Address[] seeds, ClientOptions options)
     {
@@ -60,13 +60,38 @@ internal sealed class Cluster
     }
 
     /// <summary>
+    /// Returns whether consumers retry an error without reporting it. That includes TLS errors and
+    /// rejected tokens or certificates once a connection has succeeded, since each attempt gets
+    /// those credentials again.
+    /// </summary>
+    public bool Retries(MqException failure)
+    {
+        var renewable =
+            Options.Credentials?.Provider is not null || Options.Tls?.CertificateFile is not null;
+        var mayPass =
+            failure.Kind == ErrorKind.Security || (failure.Code == Code.Unauthenticated && renewable);
+        return failure.Retriable || (mayPass && Pool.HasConnected);
+    }
+
+    /// <summary>Allows one warning a minute per cause, however many partitions it affects.</summary>
+    public bool MayWarnOf(string activity, MqException failure)
+    {
+        if (!quietUntil.GetValueOrDefault((activity, failure.Code)).Passed)
+        {
+            return false;
+        }
+
+        quietUntil[(activity, failure.Code)] = Deadline.After(TimeSpan.FromMinutes(1));
+        return true;
+    }
+
+    /// <summary>
     /// Logs a read's storage error, at most once a minute. It may need an operator.
     /// </summary>
     public void WarnOfStorageError(Partition partition, MqException failure)
     {
-        if (failure.Code == Code.StorageError && Environment.TickCount64 >= quietUntil)
+        if (failure.Code == Code.StorageError && MayWarnOf("reading", failure))
         {
-            quietUntil = Environment.TickCount64 + 60_000;
             Loop.Warn($"retrying the read from {partition}", failure);
         }
     }

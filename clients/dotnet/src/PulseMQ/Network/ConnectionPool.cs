@@ -24,6 +24,8 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
 
     public bool Closed { get; private set; }
 
+    public bool HasConnected => answeredAt.Count > 0;
+
     public Dictionary<uint, Address> Advertised { get; } = [];
 
     public List<Connection> Open => [.. slots.Values.Select(s => s.Open).OfType<Connection>()];

@@ -160,7 +160,12 @@ internal sealed class Dialer(Loop loop, ClientOptions options)
         using var timeout = new CancellationTokenSource(deadline.Timeout);
         try
         {
-            return await Task.Run(() => provider(timeout.Token)).WaitAsync(timeout.Token);
+            return await Task.Run(() => provider(timeout.Token)).WaitAsync(timeout.Token)
+                ?? throw new InvalidOperationException("it returned null");
+        }
+        catch (OperationCanceledException e) when (timeout.IsCancellationRequested)
+        {
+            throw MqException.Unreachable("the token provider did not return in time", e);
         }
         catch (Exception e)
         {

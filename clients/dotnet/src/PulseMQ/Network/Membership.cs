@@ -21,7 +21,8 @@ internal sealed class Membership(
     JoinGroupRequest join,
     StartPositions starts,
     Action<Assignment?> assigned,
-    Action<MqException> failed)
+    MemberStatus status,
+    Outages<string> outages)
 {
     private const uint WaitMsMax = 5000;
 
@@ -66,9 +67,8 @@ internal sealed class Membership(
             {
                 var memberId = Guid.NewGuid().ToString();
                 var joined = await Join(memberId);
-                backoff.Reset();
                 Loop.Forget(WarnOfMissingTopics());
-                await Beat(memberId, joined);
+                await Beat(memberId, joined, backoff);
             }
             catch (MqException) when (left)
             {
@@ -80,7 +80,7 @@ internal sealed class Membership(
                 if (e.Kind != ErrorKind.Timeout
                     && e.Code is not (Code.UnknownMember or Code.UnknownGroup))
                 {
-                    failed(e);
+                    status.Fail(e);
                     return;
                 }
 
@@ -94,7 +94,7 @@ internal sealed class Membership(
     public async Task Leave(bool returning, Deadline deadline)
     {
         left = true;
-        if (session is not var (memberId, joined))
+        if (session is not var (memberId, joined) || joined.IsFaulted)
         {
             return;
         }
@@ -146,7 +146,6 @@ internal sealed class Membership(
     {
         var request = join with { MemberId = memberId, ClientName = cluster.Options.Name };
         var backoff = Backoff.Reconnect();
-        Deadline quietUntil = default;
         while (!left)
         {
             try
@@ -157,18 +156,16 @@ internal sealed class Membership(
                     break;
                 }
 
+                var sessionEnd = Deadline.After(SessionTimeout);
                 var joined = cluster.CallCoordinator<JoinGroupResponse>(join.Group, request.Write);
                 session = (memberId, joined);
-                return await joined;
+                var response = await joined;
+                status.RenewSession(sessionEnd);
+                outages.Ended(join.Group);
+                return response;
             }
-            catch (MqException e) when (e.Retriable)
+            catch (MqException e) when (KeepsTrying(e))
             {
-                if (e.Kind == ErrorKind.Connection && quietUntil.Passed)
-                {
-                    quietUntil = Deadline.After(TimeSpan.FromMinutes(1));
-                    cluster.Loop.Warn($"still trying to join group {join.Group}", e);
-                }
-
                 await Pause(e, backoff, Deadline.Never);
             }
         }
@@ -176,10 +173,9 @@ internal sealed class Membership(
         throw MqException.Closed("member");
     }
 
-    private async Task Beat(string memberId, JoinGroupResponse joined)
+    private async Task Beat(string memberId, JoinGroupResponse joined, Backoff backoff)
     {
         var interval = Math.Min(WaitMsMax, join.SessionTimeoutMs / 4);
-        var backoff = Backoff.Reconnect();
         var expiry = Deadline.After(SessionTimeout);
         var (applied, announced, waitMs) = (-1L, -1L, interval);
         var assignment = joined.Assignment;
@@ -210,13 +206,17 @@ internal sealed class Membership(
             };
             try
             {
+                // Counted from the request, since a response may have waited out a suspension.
+                var sessionEnd = Deadline.After(SessionTimeout);
                 var beat =
                     cluster.CallCoordinator<HeartbeatResponse>(join.Group, request.Write, waitMs);
                 assignment = (await expiry.Wait(beat)).Assignment;
                 (expiry, waitMs) = (Deadline.After(SessionTimeout), interval);
+                status.RenewSession(sessionEnd);
+                outages.Ended(join.Group);
                 backoff.Reset();
             }
-            catch (MqException e) when (e.Retriable)
+            catch (MqException e) when (KeepsTrying(e))
             {
                 waitMs = 0;
                 await Pause(e, backoff, expiry);
@@ -230,8 +230,20 @@ internal sealed class Membership(
         }
     }
 
+    private bool KeepsTrying(MqException failure) =>
+        !left && (cluster.Retries(failure) || (failure.Temporary && status.HasJoined));
+
     private async Task Pause(MqException failure, Backoff backoff, Deadline expiry)
     {
+        if (cluster.Retries(failure))
+        {
+            outages.Retrying(join.Group, failure, backoff);
+        }
+        else if (outages.Stopped(join.Group, failure))
+        {
+            status.Report(new($"still trying to reach group {join.Group}", failure));
+        }
+
         var pause = cluster.Metadata.Recover(cluster.Coordinator(join.Group), failure, backoff);
         await expiry.Sleep(pause);
         if (expiry.Passed)

@@ -272,6 +272,7 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
             batch.Answer = await leader.Call<ProduceResponse>(request.Write, request.TimeoutMs);
             lastFailure = null;
             backoff.Reset();
+            buffer.Outages.Ended(partition);
         }
         catch (MqException e) when (e.Code == Code.DuplicateSequence)
         {
@@ -344,6 +345,11 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
     private Task Pause(MqException failure)
     {
         lastFailure = failure;
+        if (backoff.IsLongest)
+        {
+            buffer.Outages.Retrying(partition, failure, backoff);
+        }
+
         return cluster.Metadata.Recover(partition, failure, backoff);
     }
 

@@ -20,6 +20,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
 
     public Cluster Cluster => cluster;
     public ProducerOptions Options => options;
+    public Outages<Partition> Outages { get; } = new(cluster, "sending to");
     public Linger Linger => field ??= new(options.FixedLinger, () => Deadline.Now, () => count);
     public LingerTimer LingerTimer => field ??= new(cluster.Loop, Linger);
     public long Failures => Interlocked.Read(ref failures);

@@ -1,0 +1,108 @@
+namespace PulseMQ.Network;
+
+/// <summary>
+/// What a group member's polls and its background tasks know about each other. It outlasts the
+/// member's sessions. "polls" wakes the waiting polls.
+/// </summary>
+internal sealed class MemberStatus(Loop loop, Signal polls)
+{
+    // At most one error for each partition, and one for the member.
+    private readonly List<MqException> unreported = [];
+    private Deadline sessionEnd = Deadline.Never;
+    private MqException? lastThrown;
+    private bool closed;
+
+    public bool HasJoined => sessionEnd != Deadline.Never;
+
+    /// <summary>Whether other members may own the partitions, as after a suspension.</summary>
+    public bool SessionExpired => sessionEnd.Passed;
+
+    /// <summary>The permanent error that has ended the member. It then leaves its group.</summary>
+    public MqException? Failure { get; private set; }
+
+    /// <summary>
+    /// Whether a temporary error has ended the handler loop. The member then leaves its group until
+    /// the next poll.
+    /// </summary>
+    public bool Unattended { get; set; }
+
+    public void RenewSession(Deadline end)
+    {
+        if (SessionExpired)
+        {
+            polls.Pulse();
+        }
+
+        sessionEnd = end;
+    }
+
+    /// <summary>Makes one poll throw an error.</summary>
+    public void Report(MqException error)
+    {
+        var partition = (error as PartitionException)?.Partition;
+        unreported.RemoveAll(each => (each as PartitionException)?.Partition == partition);
+        unreported.Add(error);
+        polls.Pulse();
+    }
+
+    /// <summary>Reports a stopped partition once. Returns false if its error ends the member.</summary>
+    public bool Stop(Outages<Partition> outages, Partition partition, MqException failure)
+    {
+        if (outages.Stopped(partition, failure))
+        {
+            Report(new PartitionException(partition, failure, stopped: true));
+        }
+
+        if (!failure.Temporary)
+        {
+            Fail(failure);
+        }
+
+        return failure.Temporary;
+    }
+
+    public void Fail(MqException failure)
+    {
+        if (Failure is null)
+        {
+            Failure = failure;
+            loop.Warn("the consumer has stopped and is leaving its group", failure);
+            polls.Pulse();
+        }
+    }
+
+    public void Close()
+    {
+        closed = true;
+        polls.Pulse();
+    }
+
+    /// <summary>Throws the error that the next poll must return, if any.</summary>
+    public void ThrowPending()
+    {
+        if (closed)
+        {
+            throw new MqException("cannot poll", MqException.Closed("consumer"));
+        }
+
+        if (unreported is [var first, ..])
+        {
+            unreported.RemoveAt(0);
+            throw lastThrown = first;
+        }
+
+        if (Failure is not null)
+        {
+            throw new MqException("cannot poll", Failure) { EndedMember = true };
+        }
+    }
+
+    /// <summary>Notes the error that has ended a handler loop, unless the handler threw it.</summary>
+    public void HandlerLoopEnded(MqException error)
+    {
+        lock (loop.Gate)
+        {
+            Unattended |= error is PartitionException || error == lastThrown;
+        }
+    }
+}
