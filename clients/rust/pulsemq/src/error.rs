@@ -1,5 +1,6 @@
 //! What can go wrong.
 
+use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
 
@@ -46,8 +47,9 @@ pub enum ErrorKind {
 pub struct PartitionNotice {
     /// The affected partition.
     pub partition: TopicPartition,
-    /// The offset where reading continues, or `None` if the partition is stopped until the next
-    /// seek.
+    /// The offset where reading continues, or `None` if the partition is stopped. After a
+    /// [temporary](Error::temporary) error, it resumes by itself. Otherwise, it waits for a seek or
+    /// a new assignment, or the next error reports that the group member has ended.
     pub goes_on_at: Option<i64>,
 }
 
@@ -104,6 +106,13 @@ impl Error {
         }
     }
 
+    /// Returns whether the cause can end without a change to the application, as when a permission
+    /// is granted again. Consumers keep trying after such an error, except for a group member that
+    /// has never joined.
+    pub fn temporary(&self) -> bool {
+        self.retriable() || self.code().is_temporary()
+    }
+
     /// Returns the broker's full error response, including any limits and offsets.
     pub fn details(&self) -> Option<&Failure> {
         self.details.as_deref()
@@ -130,6 +139,21 @@ impl Error {
     #[cfg(feature = "security")]
     pub(crate) fn reworded(self, text: &str) -> Self {
         Self { text: text.into(), ..self }
+    }
+
+    /// Returns whether the application has to decide where reading continues.
+    pub(crate) fn needs_seek(&self) -> bool {
+        self.topic_gone()
+            || self.kind == ErrorKind::Unreadable
+            || matches!(self.code(), Code::OFFSET_OUT_OF_RANGE | Code::CORRUPT_RECORD)
+    }
+
+    /// Adds the error to those that polls will return. It skips duplicates, which bounds the queue.
+    pub(crate) fn add_to(self, errors: &mut VecDeque<Error>) {
+        let subject = |e: &Error| (e.kind, e.notice().map(|notice| notice.partition.clone()));
+        if !errors.iter().any(|e| subject(e) == subject(&self)) {
+            errors.push_back(self);
+        }
     }
 
     pub(crate) fn topic_gone(&self) -> bool {
@@ -174,8 +198,11 @@ impl fmt::Display for Error {
             _ => f.write_str(&self.text),
         }?;
         if let Some(PartitionNotice { partition: p, goes_on_at }) = self.notice() {
-            let fate =
-                goes_on_at.map_or("stopped".into(), |at| format!("continues at offset {at}"));
+            let fate = match goes_on_at {
+                Some(at) => format!("continues at offset {at}"),
+                None if self.temporary() => "stopped, and will be retried".into(),
+                None => "stopped".into(),
+            };
             write!(f, "; topic {:?} partition {} {fate}", p.topic, p.partition)?;
         }
         Ok(())

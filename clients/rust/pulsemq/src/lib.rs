@@ -16,12 +16,15 @@ mod net;
 mod options;
 #[cfg(feature = "otel")]
 pub mod otel;
+mod outage;
 mod payload;
 mod produce;
 mod queue;
 mod records;
 mod requester;
 mod responder;
+#[cfg(test)]
+mod resume_tests;
 mod scheduler;
 #[cfg(feature = "tracing")]
 mod spans;

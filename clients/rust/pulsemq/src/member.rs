@@ -7,12 +7,13 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::error::require;
-use crate::net::{Cluster, Place, follow_redirects};
+use crate::net::{Cluster, Place, Role, follow_redirects};
+use crate::outage::Outage;
 use crate::protocol::{
     GroupAssignment, GroupKind, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
 };
 use crate::starts::Starts;
-use crate::waiting::{Backoff, Task, Watched, millis, random, retry};
+use crate::waiting::{Backoff, Task, Watched, millis, random, retry_while};
 use crate::{Admin, Code, Error, MemberOptions, Result, TopicPartition};
 
 /// A member that does not leave keeps its partitions from others for a session time-out: it has
@@ -26,9 +27,26 @@ pub fn time_to_close(deadline: Instant) -> Duration {
 /// Partitions with their owner epochs.
 pub type Assignment = HashMap<Place, i64>;
 
+/// What a consumer's partitions ask of its membership.
+#[derive(Default)]
+pub struct Requests {
+    /// A permanent error, which ends the member.
+    pub end: Option<Error>,
+    /// A partition was lost. The member takes it again unless a new assignment removes it.
+    pub reapply: bool,
+}
+
 /// The consumer for which a member belongs to the group.
 pub trait Owner: Send + Sync + 'static {
     fn starts(&self) -> &Starts;
+
+    fn requests(&self) -> &Watched<Requests>;
+
+    /// Makes one poll return a temporary error.
+    fn report(&self, e: Error);
+
+    /// Lets polls return messages until this time, when other members may get the partitions.
+    fn renew_session(&self, ends: Instant);
 
     /// Gives up all but these partitions, and takes them.
     fn apply(&self, given: Assignment, member_id: &str) -> impl Future<Output = ()> + Send;
@@ -46,6 +64,7 @@ pub trait Owner: Send + Sync + 'static {
 struct State {
     task: Option<Task>,
     joining: bool,
+    has_joined: bool, // in any session
     joined: Option<LeaveGroupRequest>,
     newest: GroupAssignment,
     applied: i64,
@@ -96,7 +115,10 @@ impl Member {
             pattern: options.pattern.clone(),
             ..Default::default()
         };
-        cluster.expect_responses_within(options.session_timeout);
+        // The coordinator is looked up on the connection for producing.
+        for role in [Role::Coordinate, Role::Produce] {
+            cluster.expect_responses_within(role, options.session_timeout);
+        }
         let (session, state) = (options.session_timeout, Watched::default());
         let member = Arc::new(Self { cluster: cluster.clone(), join, session, state });
         member.state.lock().task = Some(cluster.spawn(member.clone().belong(owner)));
@@ -105,33 +127,84 @@ impl Member {
 
     async fn belong(self: Arc<Self>, owner: impl Owner) {
         owner.starts().look_up(&Admin(self.cluster.clone()), &self.join).await;
+        let e = tokio::select! {
+            e = self.keep_joining(&owner) => e,
+            e = owner.requests().wait(|requests| requests.end.take()) => e,
+        };
+        log::warn!("{e}; the consumer has stopped and is leaving group {:?}", self.join.group);
+        self.state.update(|state| state.joining = false);
+        owner.lose_all(Some(e));
+        self.leave(false, self.session).await;
+    }
+
+    /// Runs one session after another, and returns the error that ends the member.
+    async fn keep_joining(&self, owner: &impl Owner) -> Error {
+        let mut outage = Outage::new(format!("participating in group {:?}", self.join.group));
+        let mut rejoins = Backoff::RETRY;
         loop {
-            if let Err(e) = self.live(&owner).await
-                && !e.retriable()
-            {
-                self.state.update(|state| (state.joining, state.joined) = (false, None));
-                if !matches!(e.code(), Code::UNKNOWN_MEMBER | Code::UNKNOWN_GROUP) {
-                    return owner.lose_all(Some(e));
+            let began = Instant::now();
+            if let Err(e) = self.live(owner, &mut outage).await {
+                if matches!(e.code(), Code::UNKNOWN_MEMBER | Code::UNKNOWN_GROUP) {
+                    self.state.update(|state| (state.joining, state.joined) = (false, None));
+                } else if !self.survives(&e) {
+                    return e;
+                }
+                if self.cluster.may_warn_of(&e) {
+                    log::warn!("{e}; rejoining group {:?}", self.join.group);
                 }
             }
             owner.lose_all(None);
             self.leave(false, self.session).await;
-            let mut backoff = Backoff::RETRY;
-            sleep(backoff.pause()).await;
+            if began.elapsed() > self.session {
+                rejoins.reset();
+            }
+            sleep(rejoins.pause()).await;
             while owner.stuck() {
-                sleep(backoff.pause()).await;
+                sleep(rejoins.pause()).await;
             }
         }
     }
 
+    fn survives(&self, e: &Error) -> bool {
+        self.cluster.retries(e) || (e.temporary() && self.state.lock().has_joined)
+    }
+
+    /// Retries a join or a heartbeat, and renews the session when it succeeds.
+    async fn keep_trying<T, F: Future<Output = Result<T>>>(
+        &self,
+        owner: &impl Owner,
+        outage: &mut Outage,
+        limit: Duration,
+        mut attempt: impl FnMut() -> F,
+    ) -> Result<T> {
+        // The session counts from the request, since a response may have waited out a suspension.
+        let mut sent = Instant::now();
+        let timed = || {
+            sent = Instant::now();
+            attempt()
+        };
+        let again = |e: &Error, backoff: &Backoff| {
+            if self.cluster.retries(e) {
+                outage.retrying(&self.cluster, e, backoff);
+            } else if self.survives(e) && outage.stopped(e) {
+                owner.report(e.clone());
+            }
+            self.survives(e)
+        };
+        let response = retry_while(limit, Backoff::RECONNECT, timed, again).await?;
+        owner.renew_session(sent + self.session);
+        outage.end();
+        Ok(response)
+    }
+
     /// Joins, sends signs of life and has assignments applied, until the membership is over.
-    async fn live(&self, owner: &impl Owner) -> Result<()> {
+    async fn live(&self, owner: &impl Owner, outage: &mut Outage) -> Result<()> {
         // A join that nobody answered may have been heard: it is repeated under the same id.
         let member_id = format!("{:016x}{:016x}", random(), random());
         let join = JoinGroupRequest { member_id, ..self.join.clone() };
         self.state.lock().joining = true;
         let attempt = || self.cluster.ask_coordinator(&join.group, join.clone(), Duration::ZERO);
-        let joined = retry(Duration::MAX, attempt).await?;
+        let joined = self.keep_trying(owner, outage, Duration::MAX, attempt).await?;
         let JoinGroupRequest { group, member_id, instance_id, .. } = join;
         let who = LeaveGroupRequest {
             group,
@@ -143,17 +216,23 @@ impl Member {
         };
         self.state.update(|state| {
             (state.joining, state.joined) = (false, Some(who.clone()));
+            state.has_joined = true;
             (state.newest, state.applied) = (joined.assignment, -1);
         });
         let _checking =
             self.cluster.spawn(warn_if_missing(self.cluster.clone(), self.join.clone()));
         tokio::select! {
-            end = self.beat(&who, owner) => end,
+            end = self.beat(&who, owner, outage) => end,
             () = self.apply_all(&who.member_id, owner) => Ok(()),
         }
     }
 
-    async fn beat(&self, who: &LeaveGroupRequest, owner: &impl Owner) -> Result<()> {
+    async fn beat(
+        &self,
+        who: &LeaveGroupRequest,
+        owner: &impl Owner,
+        outage: &mut Outage,
+    ) -> Result<()> {
         let usual = (self.session / 4).min(Duration::from_secs(5));
         while !owner.stuck() {
             // Until the newest assignment is applied the broker would answer at once.
@@ -178,7 +257,9 @@ impl Member {
                 self.cluster.ask_coordinator(&who.group, request, usual)
             };
             // After a session without an answer others may have everything.
-            if let Some(newest) = retry(self.session, attempt).await?.assignment {
+            if let Some(newest) =
+                self.keep_trying(owner, outage, self.session, attempt).await?.assignment
+            {
                 self.state.update(|state| state.newest = newest);
             }
         }
@@ -187,10 +268,17 @@ impl Member {
 
     async fn apply_all(&self, member_id: &str, owner: &impl Owner) {
         loop {
-            let newest = self
-                .state
-                .wait(|s| (s.applied != s.newest.version).then(|| s.newest.clone()))
-                .await;
+            let lost_partition = async {
+                owner.requests().until(|requests| requests.reapply).await;
+                let mut backoff = Backoff::RESUME;
+                sleep(backoff.pause()).await;
+            };
+            tokio::select! {
+                () = self.state.until(|state| state.applied != state.newest.version) => {}
+                () = lost_partition => {}
+            }
+            owner.requests().lock().reapply = false;
+            let newest = self.state.lock().newest.clone();
             let mut given = Assignment::new();
             for topic in &newest.topics {
                 for p in &topic.partitions {
@@ -208,11 +296,12 @@ impl Member {
 
     /// When this fails its session ends by itself.
     async fn leave(&self, returning: bool, limit: Duration) {
-        let Some(who) = self.state.lock().joined.take() else { return };
+        let Some(who) = self.state.lock().joined.clone() else { return };
         let request = LeaveGroupRequest { returning, ..who };
         let attempt =
             || self.cluster.ask_coordinator(&request.group, request.clone(), Duration::ZERO);
         _ = timeout(limit, follow_redirects(attempt)).await;
+        self.state.lock().joined = None;
     }
 
     pub async fn close(&self, deadline: Instant) {

@@ -110,7 +110,8 @@ options! {
         request_timeout: Duration = Duration::from_secs(30),
         /// How long a connection can be idle before the client pings the broker. The connection is
         /// closed after three such intervals without a response. A delivery or session timeout
-        /// under 30 seconds shortens the default, down to 1 second.
+        /// under 30 seconds shortens the default, down to 1 second, except on the connections
+        /// that receive messages and jobs.
         keepalive: Duration = Duration::from_secs(3),
         /// The interval between refreshes of topic metadata.
         metadata_age: Duration = Duration::from_secs(60),
@@ -163,7 +164,8 @@ options! {
         skip_damaged: bool = false,
         /// The maximum size of one fetch, in bytes.
         fetch_bytes: u32 = 1 << 20,
-        /// The maximum number of bytes to prefetch. With `push`, the limit applies to each broker.
+        /// The maximum number of bytes to prefetch. Messages that are already in transit may
+        /// exceed it.
         buffer_bytes: u32 = 32 << 20,
     }
 }

@@ -9,16 +9,17 @@ use tokio::sync::oneshot;
 use crate::error::require;
 use crate::lifetime::{OnShutdown, runtime_gone};
 use crate::net::Cluster;
-use crate::waiting::{Task, Watched, random};
+use crate::waiting::{Task, Watched, random, retry};
 use crate::{
     Consumer, ConsumerOptions, Error, ErrorKind, Message, Producer, Reader, Record, Reset, Result,
-    Start,
+    Start, TopicPartition,
 };
 
 #[derive(Default)]
 struct Inbox {
     /// The pending requests by correlation ID.
     pending: HashMap<Vec<u8>, oneshot::Sender<Result<Record>>>,
+    /// Why replies are not being read. The next request restarts a stopped partition.
     failure: Option<Error>,
 }
 
@@ -32,6 +33,10 @@ impl Inbox {
         Ok(reply)
     }
 
+    fn is_stopped(&self) -> bool {
+        self.failure.as_ref().is_some_and(|e| e.notice().is_some())
+    }
+
     fn fail(&mut self, e: Error) {
         self.pending.drain().for_each(|(_, request)| _ = request.send(Err(e.clone())));
         self.failure = Some(e);
@@ -41,6 +46,7 @@ impl Inbox {
 /// Sends requests and waits for their replies. Any number of requests may be pending. Dropping the
 /// requester closes it.
 pub struct Requester {
+    cluster: Arc<Cluster>,
     producer: Producer,
     replies: Consumer,
     inbox: Arc<Watched<Inbox>>,
@@ -67,7 +73,7 @@ impl Requester {
         let replies = Consumer::open(cluster, &[reply_topic], options, true).await?;
         let (producer, inbox) = (Producer::new(cluster, Default::default())?, Arc::default());
         let _reading = cluster.spawn(read(Reader::clone(&replies), Arc::clone(&inbox)));
-        Ok(Self { producer, replies, inbox, _reading })
+        Ok(Self { cluster: cluster.clone(), producer, replies, inbox, _reading })
     }
 
     /// Sends a request and returns the first reply.
@@ -86,14 +92,15 @@ impl Requester {
         )?;
         let id = format!("{:016x}{:016x}", random(), random()).into_bytes();
         let _pending = Pending(&self.inbox, id.clone());
-        let reply = self.inbox.lock().expect(id.clone())?;
         let topic = message.topic;
         let message = message
             .expire(timeout)
             .header("reply-to", from.topic.to_string())
             .header("reply-partition", from.partition.to_string())
-            .header("correlation-id", id);
+            .header("correlation-id", id.clone());
         let exchange = async {
+            self.restart_if_stopped(&from, timeout).await?;
+            let reply = self.inbox.lock().expect(id)?;
             self.producer.send(message).await?;
             reply.await.map_err(|_| runtime_gone())?
         };
@@ -104,6 +111,24 @@ impl Requester {
             Some(text) => Err(ErrorKind::Reply.because(String::from_utf8_lossy(text))),
             None => Ok(reply),
         }
+    }
+
+    /// Continues at the end of the partition, since its error has failed all earlier requests.
+    async fn restart_if_stopped(&self, from: &TopicPartition, limit: Duration) -> Result<()> {
+        if !self.inbox.lock().is_stopped() {
+            return Ok(());
+        }
+        let find_end = || async {
+            let topic = self.cluster.topic(&from.topic).await?;
+            self.cluster.offset(&topic.place(from.partition), Start::Latest).await
+        };
+        let end = Box::pin(retry(limit, find_end)).await?;
+        let mut inbox = self.inbox.lock();
+        if inbox.is_stopped() {
+            self.replies.seek(&from.topic, from.partition, end)?;
+            inbox.failure = None;
+        }
+        Ok(())
     }
 }
 
@@ -119,6 +144,7 @@ async fn read(replies: Reader, inbox: Arc<Watched<Inbox>>) {
                 }
             }
             Some(Err(e)) if e.notice().is_some_and(|n| n.goes_on_at.is_some()) => {}
+            Some(Err(e)) if e.notice().is_some() => inbox.lock().fail(e),
             Some(Err(e)) => break e,
             None => break ErrorKind::Closed.because("the requester is closed"),
         }

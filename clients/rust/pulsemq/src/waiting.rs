@@ -183,6 +183,11 @@ pub struct Backoff {
 impl Backoff {
     pub const RETRY: Self = Self { least_ms: 20, most_ms: 1000, failures: 0 };
     pub const RECONNECT: Self = Self { least_ms: 50, most_ms: 2000, failures: 0 };
+    pub const RESUME: Self = Self { least_ms: 2000, most_ms: 10_000, failures: 0 };
+
+    pub fn is_longest(&self) -> bool {
+        self.least_ms << self.failures >= self.most_ms
+    }
 
     pub fn reset(&mut self) {
         self.failures = 0;
@@ -207,15 +212,28 @@ impl Backoff {
 }
 
 /// Repeats an attempt while that may help. When the time is over it fails with the last cause.
-pub async fn retry<T, F>(limit: Duration, mut attempt: impl FnMut() -> F) -> Result<T>
+pub async fn retry<T, F>(limit: Duration, attempt: impl FnMut() -> F) -> Result<T>
 where
     F: Future<Output = Result<T>>,
 {
-    let (mut backoff, mut cause) = (Backoff::RETRY, None);
+    retry_while(limit, Backoff::RETRY, attempt, |e, _| e.retriable()).await
+}
+
+/// Works like [`retry`], but `again` decides which errors to retry.
+pub async fn retry_while<T, F>(
+    limit: Duration,
+    mut backoff: Backoff,
+    mut attempt: impl FnMut() -> F,
+    mut again: impl FnMut(&Error, &Backoff) -> bool,
+) -> Result<T>
+where
+    F: Future<Output = Result<T>>,
+{
+    let mut cause = None;
     let attempts = async {
         loop {
             let e = match attempt().await {
-                Err(e) if e.retriable() => e,
+                Err(e) if again(&e, &backoff) => e,
                 outcome => return outcome,
             };
             backoff.wait(cause.insert(e)).await;

@@ -49,7 +49,8 @@ impl Drop for Credit {
 struct Route {
     topic: Arc<str>,
     from: Position,
-    cookie: u32, // distinguishes pushes from those of an earlier route
+    leaving: bool, // it only accepts pushes until the broker confirms its removal
+    cookie: u32,   // distinguishes pushes from those of an earlier route
     pushes: mpsc::UnboundedSender<Push>, // bounded by the credit
 }
 
@@ -84,14 +85,15 @@ pub struct Following {
     subscription: Arc<Subscription>,
     key: Key,
     cookie: u32,
+    leaving: bool,
     pushes: mpsc::UnboundedReceiver<Push>,
 }
 
 impl Delivering {
     pub fn open(cluster: &Arc<Cluster>, live: Arc<Connection>, options: &ConsumerOptions) -> Self {
-        // In push mode, the credit is the buffer. Otherwise it limits only the bytes in transit.
+        // The credit limits the bytes in transit, and how far they can overdraw the buffer.
         let buffer = u64::from(options.buffer_bytes);
-        let credit_bytes = if options.push { buffer } else { buffer.div_ceil(4) };
+        let credit_bytes = buffer.div_ceil(if options.push { 2 } else { 4 });
         let portion = if options.push { 1 } else { credit_bytes.div_ceil(4) };
         let opened = live.ask(&SubscribeRequest { credit_bytes, ..Default::default() });
         let account = Account { live, subscription: opened.id, portion, owed: Watched::default() };
@@ -129,10 +131,18 @@ impl Delivering {
             routes.last_cookie = routes.last_cookie.wrapping_add(1);
             let (topic, cookie) = (place.name.topic.clone(), routes.last_cookie);
             if routes.failure.is_none() {
-                routes.all.insert(key, Route { topic, from, cookie, pushes: sender });
+                routes
+                    .all
+                    .insert(key, Route { topic, from, leaving: false, cookie, pushes: sender });
                 routes.changed.insert(key);
             }
-            Following { subscription: self.subscription.clone(), key, cookie, pushes }
+            Following {
+                subscription: self.subscription.clone(),
+                key,
+                cookie,
+                leaving: false,
+                pushes,
+            }
         })
     }
 }
@@ -169,6 +179,14 @@ impl Subscription {
                 let key = (added.topic_id, added.partition);
                 self.route(key, added.cookie, errors.remove(&key).map_or(Ok(Bytes::new()), Err));
             }
+            let mut routes = self.routes.lock();
+            for key in request.remove.iter().map(|removed| (removed.topic_id, removed.partition)) {
+                if routes.all.get(&key).is_some_and(|route| route.leaving)
+                    && !routes.changed.contains(&key)
+                {
+                    routes.all.remove(&key);
+                }
+            }
         }
     }
 
@@ -179,14 +197,16 @@ impl Subscription {
         for key in std::iter::from_fn(|| routes.changed.pop_first()).take(most.max(1) as usize) {
             let (topic_id, partition) = key;
             request.remove.push(TopicPartition { topic_id, partition, ..Default::default() });
-            request.add.extend(routes.all.get(&key).map(|route| SubscribePartition {
-                topic_id,
-                partition,
-                leader_epoch: -1,
-                offset: route.from.offset,
-                last_epoch: route.from.epoch,
-                cookie: route.cookie,
-                ..Default::default()
+            request.add.extend(routes.all.get(&key).filter(|route| !route.leaving).map(|route| {
+                SubscribePartition {
+                    topic_id,
+                    partition,
+                    leader_epoch: -1,
+                    offset: route.from.offset,
+                    last_epoch: route.from.epoch,
+                    cookie: route.cookie,
+                    ..Default::default()
+                }
             }));
         }
         (!request.remove.is_empty()).then_some(request)
@@ -223,12 +243,31 @@ impl Subscription {
 }
 
 impl Following {
-    pub async fn next(&mut self) -> Result<(Bytes, Credit)> {
+    /// Removes the partition from the subscription. The pushes in transit still arrive.
+    pub fn leave(&mut self) {
+        if std::mem::replace(&mut self.leaving, true) {
+            return;
+        }
+        self.subscription.routes.update(|routes| {
+            if let Some(route) = routes.all.get_mut(&self.key)
+                && route.cookie == self.cookie
+            {
+                route.leaving = true;
+                routes.changed.insert(self.key);
+            }
+        });
+    }
+
+    /// Returns the next push, or `None` once the partition has left.
+    pub async fn next(&mut self) -> Result<Option<(Bytes, Credit)>> {
         let Some(push) = self.pushes.recv().await else {
+            if self.leaving {
+                return Ok(None);
+            }
             let closed = || ErrorKind::Disconnected.because("the subscription was closed");
             return Err(self.subscription.routes.lock().failure.clone().unwrap_or_else(closed));
         };
-        push.map_err(|e| *e)
+        push.map(Some).map_err(|e| *e)
     }
 }
 

@@ -1,23 +1,24 @@
 //! Reading one partition ahead, by FETCH or SUBSCRIBE: "Reading" in `docs/protocol/behaviour.md`.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use super::delivering::{Delivering, Following};
+use super::delivering::{Credit, Delivering, Following};
 use super::group::send_commit;
+use super::prefetched::{Backlog, Content};
 use super::reader::Shared;
-use super::room::Backlogged;
-use super::state::{Chunk, Partition, PartitionId, Position, State, at};
+use super::room::OVERHEAD_BYTES;
+use super::state::{Partition, PartitionId, Position, State, at};
 use super::transaction::Acks;
 use crate::error::{check, exactly};
 use crate::net::{Connection, Place, Role};
+use crate::outage::Outage;
 use crate::protocol::{Failure, FetchOffsetsItem, FetchOffsetsRequest, FetchRequest};
 use crate::records::Batch;
-use crate::waiting::{Backoff, Guard, Watched, millis, retry};
+use crate::waiting::{Backoff, Guard, Watched, millis};
 use crate::{Code, Error, ErrorKind, Reset, Result, Start};
 
 /// Fetches wait only at brokers that allow too few subscriptions.
@@ -25,33 +26,73 @@ const FETCH_WAIT: Duration = Duration::from_millis(500);
 const FETCH_WAIT_SHARED: Duration = Duration::from_millis(25); // where partitions wait their turn
 const REFETCHES_MAX: u32 = 3;
 
+/// Smaller frames are copied, because each could keep a much larger read buffer alive.
+const COPY_BYTES_MAX: usize = 64 << 10;
+
 struct Fetcher<'a> {
     shared: &'a Shared,
     id: PartitionId,
     place: &'a Place,
     next: Position,
-    /// The buffered bytes that the application has not started on.
-    backlog: Arc<Watched<usize>>,
+    backlog: Arc<Watched<Backlog>>,
     refetches: u32,
     backoff: Backoff,
+    outage: Outage,
 }
 
-pub async fn run(shared: Arc<Shared>, id: PartitionId, place: Place, next: Position) {
+pub async fn run(
+    shared: Arc<Shared>,
+    id: PartitionId,
+    place: Place,
+    next: Position,
+    backlog: Arc<Watched<Backlog>>,
+) {
     let (shared, place) = (&*shared, &place);
-    let (backlog, backoff) = (Arc::default(), Backoff::RETRY);
-    let mut fetcher = Fetcher { shared, id, place, next, backlog, refetches: 0, backoff };
-    loop {
-        let Err(e) = fetcher.step().await else { continue };
-        if let Err(e) = fetcher.recover(&e).await {
-            _ = fetcher.tell(e, None);
-            return;
-        }
-        shared.cluster.warn_of_storage_error(place, &e);
-        fetcher.backoff.wait(&e).await;
-    }
+    let (backoff, outage) = (Backoff::RETRY, Outage::of_partition("reading", place));
+    _ = Fetcher { shared, id, place, next, backlog, refetches: 0, backoff, outage }.run().await;
 }
 
 impl Fetcher<'_> {
+    async fn run(&mut self) -> Result<()> {
+        let cluster = &self.shared.cluster;
+        loop {
+            let Err(e) = self.step().await else { continue };
+            let recovery = self.recover(&e).await;
+            self.partition(|p| p.fetching = false)?;
+            match recovery.err().filter(|e| !cluster.retries(e)) {
+                None => {
+                    cluster.warn_of_storage_error(self.place, &e);
+                    self.outage.retrying(cluster, &e, &self.backoff);
+                    self.backoff.wait(&e).await;
+                }
+                Some(e) if e.temporary() => {
+                    if self.outage.stopped(&e) {
+                        self.tell(e, None)?;
+                    }
+                    self.outage.pause().await;
+                }
+                Some(e) => return self.stop(e),
+            }
+        }
+    }
+
+    /// Reports a permanent error. It ends a group member, unless a seek can get past it.
+    fn stop(&mut self, e: Error) -> Result<()> {
+        self.outage.stopped(&e);
+        if self.shared.group.is_some() && !e.needs_seek() {
+            self.state()?.errors.push_back(e.clone().about(self.place.name.clone(), None));
+            self.shared.requests.update(|requests| requests.end = Some(e));
+        } else {
+            self.tell(e, None)?;
+        }
+        self.partition(|p| p.fetcher = None)
+    }
+
+    fn worked(&mut self) {
+        self.backoff.reset();
+        self.outage.end();
+    }
+
     /// Fails when the partition has been stopped: an aborted task may run on for a moment.
     fn state(&self) -> Result<Guard<'_, State>> {
         let state = self.shared.state.lock();
@@ -67,10 +108,22 @@ impl Fetcher<'_> {
 
     async fn step(&mut self) -> Result<()> {
         let (Shared { cluster, group, options, .. }, place) = (self.shared, self.place);
+        let fetch_bytes = options.fetch_bytes as usize;
+        self.backlog.until(|backlog| !backlog.paused && backlog.bytes < fetch_bytes).await;
         if let Some(group) = group
             && self.partition(|p| p.committed.is_none())?
         {
-            cluster.with_leader(Role::Consume, place, |live| self.take_over(live, group)).await?;
+            match cluster
+                .with_leader(Role::Consume, place, |live| self.take_over(live, group))
+                .await
+            {
+                Err(e) if e.code() == Code::STALE_EPOCH => {
+                    // The next assignment normally takes the partition away during this pause.
+                    self.outage.pause().await;
+                    return Ok(());
+                }
+                taken => taken?,
+            }
         }
         if self.next.offset < 0 {
             let start = self.shared.starts.of(place);
@@ -80,13 +133,16 @@ impl Fetcher<'_> {
                 p.acks = Acks::starting_at(self.next.offset);
             })?;
             // After a crash, the next member would choose a later start and skip messages.
-            if options.start != Start::Earliest && self.state()?.auto_commit {
+            let auto_commit = self.state()?.auto_commit;
+            if auto_commit && options.start != Start::Earliest {
                 self.try_commit(self.next.offset).await?;
+            } else if options.start == Start::Latest && !self.try_commit(self.next.offset).await? {
+                self.partition(|p| p.unstored_start = Some(self.next.offset))?;
+                self.shared.starts_due.notify_one();
             }
         }
-        self.backlog.until(|bytes| *bytes < options.fetch_bytes as usize).await;
         let read = move |live| async move {
-            if options.push { self.subscribe(live).await } else { self.fetch(live).await }
+            if options.push { self.receive_pushes(live).await } else { self.fetch(live).await }
         };
         cluster.with_leader(Role::Consume, place, read).await
     }
@@ -99,10 +155,11 @@ impl Fetcher<'_> {
             vec![FetchOffsetsItem { topic_id, partition, owner_epoch, ..Default::default() }];
         let request = FetchOffsetsRequest { group: group.into(), items, ..Default::default() };
         let [found] = exactly(live.ask(&request).await?.items)?;
-        match found.error.code {
-            Code::STALE_EPOCH => std::future::pending().await, // the next assignment takes it away
-            Code::OFFSET_OUT_OF_RANGE => {}
-            _ => check(&found.error)?,
+        if found.error.code != Code::OFFSET_OUT_OF_RANGE {
+            check(&found.error)?;
+        }
+        if found.committed >= 0 {
+            self.shared.note_commit(&mut *self.state()?);
         }
         if self.next.offset < 0 {
             self.next = Position { offset: found.committed, epoch: found.last_epoch };
@@ -121,7 +178,14 @@ impl Fetcher<'_> {
     /// Fetches once. If the partition has then caught up, it waits in the subscription.
     async fn fetch(&mut self, live: Arc<Connection>) -> Result<()> {
         let (room, subscribes) = (&self.shared.room, live.supports("many-subscriptions"));
+        self.partition(|p| p.fetching = true)?;
+        if room.blocks_fetches() {
+            self.state()?.notify(); // a waiting poll takes space from paused partitions
+        }
         let reserved = room.reserve(subscribes).await;
+        if self.backlog.lock().paused {
+            return Ok(());
+        }
         let wait = match subscribes {
             true => Duration::ZERO,
             false if room.is_full() => FETCH_WAIT_SHARED,
@@ -140,30 +204,45 @@ impl Fetcher<'_> {
             ..Default::default()
         };
         let frames = live.long_poll(&request, wait).all_frames().await?;
-        let bytes = frames.iter().map(|frame| frame.batches.len()).sum();
-        let (end, kept) = (frames.last().map_or(0, |f| f.high_watermark), reserved.keep(bytes));
-        self.accept(frames.into_iter().map(|frame| frame.batches), Box::new(kept))?;
-        if subscribes && (bytes == 0 || self.next.offset >= end) {
-            return self.wait_for_pushes(live).await;
+        let empty = frames.iter().all(|frame| frame.batches.is_empty());
+        let end = frames.last().map_or(0, |frame| frame.high_watermark);
+        for frame in frames {
+            if !self.accept(frame.batches, None)? {
+                return Ok(());
+            }
         }
-        self.backoff.reset();
+        drop(reserved);
+        if subscribes && (empty || self.next.offset >= end) {
+            self.partition(|p| p.fetching = false)?;
+            return self.receive_pushes(live).await;
+        }
+        self.worked();
         Ok(())
     }
 
-    /// Accepts pushes until one does not fit. That one is dropped, and fetched later.
-    async fn wait_for_pushes(&mut self, live: Arc<Connection>) -> Result<()> {
+    /// Accepts pushes until the partition is paused or, outside of push mode, until one doesn't fit.
+    async fn receive_pushes(&mut self, live: Arc<Connection>) -> Result<()> {
         let Shared { room, options, .. } = self.shared;
         let mut following = self.follow(live)?;
-        loop {
-            let (data, _credit) = following.next().await?;
-            self.backoff.reset();
+        while let Some((data, credit)) = following.next().await? {
             if data.is_empty() {
+                // In push mode, no fetch has shown that the partition is readable.
+                if !options.push {
+                    self.worked();
+                }
                 continue;
             }
-            let wanted = *self.backlog.lock() < options.fetch_bytes as usize;
-            let Some(kept) = room.admit(data.len()).filter(|_| wanted) else { return Ok(()) };
-            self.accept([data], Box::new(kept))?;
+            let Backlog { bytes, paused } = *self.backlog.lock();
+            let fits =
+                options.push || (bytes < options.fetch_bytes as usize && room.fits(data.len()));
+            if paused || !fits {
+                following.leave();
+            }
+            if !self.accept(data, Some(credit))? {
+                break;
+            }
         }
+        Ok(())
     }
 
     fn follow(&self, live: Arc<Connection>) -> Result<Following> {
@@ -175,51 +254,48 @@ impl Fetcher<'_> {
         Ok(subscriptions[&node].follow(self.place, self.next))
     }
 
-    /// Reads in push mode, where a push keeps its credit until the application has received it.
-    async fn subscribe(&mut self, live: Arc<Connection>) -> Result<()> {
-        // A new connection brings new credit, which must not come on top of what waits here.
-        self.backlog.until(|bytes| *bytes == 0).await;
-        let mut following = self.follow(live)?;
-        loop {
-            let (data, credit) = following.next().await?;
-            self.accept([data], Box::new(credit))?;
+    /// Buffers one frame's batches, or returns false if they must be fetched again.
+    fn accept(&mut self, mut data: Bytes, credit: Option<Credit>) -> Result<bool> {
+        let Shared { room, options, .. } = self.shared;
+        if !options.push && room.overflows() {
+            return Ok(false);
         }
+        let batches = Batch::split(data.clone())?;
+        let Some(last) = batches.last().filter(|last| last.next > self.next.offset) else {
+            return Ok(true);
+        };
+        room.note_batch(batches.iter().map(Batch::size).max().unwrap_or(0));
+        if data.len() <= COPY_BYTES_MAX {
+            data = Bytes::copy_from_slice(&data);
+        }
+        let space = room.take(data.len() + OVERHEAD_BYTES, credit);
+        self.push(Content::Batches(data, space))?;
+        (self.next, self.refetches) = (Position::after(last), 0);
+        self.worked();
+        Ok(true)
     }
 
-    fn accept(
-        &mut self,
-        frames: impl IntoIterator<Item = Bytes>,
-        room: Box<dyn Send>,
-    ) -> Result<()> {
-        let (mut batches, mut bytes) = (VecDeque::with_capacity(1), 0);
-        for data in frames {
-            bytes += data.len();
-            batches.extend(Batch::split(data)?.into_iter().filter(|b| b.next > self.next.offset));
-        }
-        let Some(last) = batches.back() else { return Ok(()) };
-        self.backoff.reset();
-        (self.next, self.refetches) = (Position { offset: last.next, epoch: last.epoch }, 0);
-        self.partition(|p| p.from_earliest = false)?;
-        let backlogged = Some(Backlogged::new(&self.backlog, bytes));
-        self.push(Chunk { batches, backlogged, _room: Some(room), ..Chunk::default() })
-    }
-
-    fn push(&self, chunk: Chunk) -> Result<()> {
+    fn push(&self, content: Content) -> Result<()> {
         let mut state = self.state()?;
-        state.ready.push_back(Chunk { partition: self.id, ..chunk });
+        let p = state.touch(self.id).expect("state() checked that the partition exists");
+        p.from_earliest &= matches!(content, Content::Error(_));
+        p.prefetched.push(self.next, content);
+        state.enqueue(self.id);
         state.away_since.get_or_insert_with(Instant::now);
         state.notify();
         Ok(())
     }
 
     fn tell(&self, e: Error, goes_on_at: Option<i64>) -> Result<()> {
-        let error = Some(e.about(self.place.name.clone(), goes_on_at));
-        self.push(Chunk { error, ..Chunk::default() })
+        self.push(Content::Error(e.about(self.place.name.clone(), goes_on_at).into()))
     }
 
     /// Commits an offset once, unless an earlier message is uncommitted, and returns whether it did.
     async fn try_commit(&self, offset: i64) -> Result<bool> {
         let Shared { cluster, group: Some(group), .. } = self.shared else { return Ok(false) };
+        if !self.state()?.commits {
+            return Ok(false);
+        }
         let item = self.partition(|p| {
             let clean = p.resume_offset() >= self.next.offset && !p.acks.block_commits();
             clean.then(|| p.commit_item(at(offset)))
@@ -234,13 +310,13 @@ impl Fetcher<'_> {
     async fn recover(&mut self, e: &Error) -> Result<()> {
         let Shared { cluster, options, .. } = self.shared;
         let again = if e.topic_gone() {
-            let topic = retry(Duration::MAX, || cluster.topic(&self.place.name.topic)).await?;
+            let topic = cluster.topic(&self.place.name.topic).await?;
             topic.places().contains(self.place)
         } else if e.kind() == ErrorKind::Unreadable {
             self.refetches += 1;
             self.refetches <= REFETCHES_MAX
         } else {
-            e.retriable() || (e.code() == Code::TOO_MANY_SUBSCRIPTIONS && !options.push)
+            cluster.retries(e) || (e.code() == Code::TOO_MANY_SUBSCRIPTIONS && !options.push)
         };
         let from_earliest = self.partition(|p| p.from_earliest)?;
         let (offset, told) = match e.details() {
@@ -258,7 +334,7 @@ impl Fetcher<'_> {
                 _ => return Err(e.clone()),
             },
             Some(Failure { truncation: Some(log), .. }) => {
-                self.state()?.ready.retain(|chunk| chunk.partition != self.id);
+                self.partition(|p| p.prefetched.clear())?;
                 let position = self.partition(|p| p.position.offset)?;
                 (position.min(log.end_offset), position > log.end_offset)
             }
@@ -274,7 +350,10 @@ impl Fetcher<'_> {
             // The application may close the consumer before it receives the error.
             log::warn!("{}", e.clone().about(self.place.name.clone(), Some(offset)));
         }
+        if told {
+            self.tell(e.clone(), Some(offset))?;
+        }
         self.next = at(offset);
-        if told { self.tell(e.clone(), Some(offset)) } else { Ok(()) }
+        Ok(())
     }
 }

@@ -11,14 +11,15 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::reader::Reader;
 use super::rebalances::Rebalances;
-use super::state::{PartitionId, State};
+use super::state::{PartitionId, State, at};
 use crate::error::{check, exactly, require};
 use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
-use crate::member::{Assignment, Member, Owner, time_to_close};
+use crate::member::{Assignment, Member, Owner, Requests, time_to_close};
 use crate::net::{Cluster, Connection, Place, Role, follow_redirects};
+use crate::outage::Outage;
 use crate::protocol::{CommitOffsetItem, CommitOffsetRequest, GroupKind};
 use crate::starts::Starts;
-use crate::waiting::{Ticket, Watched, retry};
+use crate::waiting::{Backoff, Ticket, Watched, retry};
 use crate::{
     Code, Error, ErrorKind, GroupOptions, Rebalance, Record, Reset, Result, TopicPartition,
 };
@@ -31,7 +32,9 @@ use crate::{
 /// As a `Stream`, the consumer also waits until you have dropped a message's value, for up to
 /// `poll_interval`. Combinators such as `try_for_each_concurrent` can therefore read ahead, as long
 /// as each message stays alive until its work is done. With `buffered`, return the message together
-/// with its result, because a failure may wait behind earlier results.
+/// with its result, because a failure may wait behind earlier results. Don't decode a message in an
+/// earlier stage, because that drops it. If you keep values, as a cache does, copy them or use
+/// `records`. Otherwise they are redelivered after a close.
 ///
 /// Offsets are committed periodically, before partitions move, and on close. Dropping the consumer
 /// closes it in the background.
@@ -55,7 +58,8 @@ impl futures_core::Stream for GroupConsumer {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
-        this.reader.poll_recv(&mut this.ticket, true, cx)
+        let lend = this.group.options.commit_interval.is_some();
+        this.reader.poll_recv(&mut this.ticket, lend, cx)
     }
 }
 
@@ -117,7 +121,10 @@ impl GroupConsumer {
         )?;
         options.consumer.reset.get_or_insert(Reset::Earliest);
         let reader = Reader::new(cluster, Some(name.into()), options.consumer.clone())?;
-        reader.0.state.lock().auto_commit = options.commit_interval.is_some();
+        reader.0.state.update(|state| {
+            state.auto_commit = options.commit_interval.is_some();
+            state.commits = state.auto_commit;
+        });
         let group = Arc::new(Group {
             name: name.into(),
             reader: reader.clone(),
@@ -158,6 +165,7 @@ impl GroupConsumer {
         // One lock covers both steps, so a partition that is lost is either committed or reported.
         let (owned, blocked, commits) = self.group.state().update(|state| {
             state.away_since = state.away_since.and(Some(Instant::now()));
+            self.reader.0.note_commit(state);
             let ids = state.unsettled();
             for id in &ids {
                 state.partitions.entry(*id).and_modify(|p| p.loans.clear());
@@ -232,6 +240,18 @@ impl Owner for Arc<Group> {
         &self.reader.0.starts
     }
 
+    fn requests(&self) -> &Watched<Requests> {
+        &self.reader.0.requests
+    }
+
+    fn report(&self, e: Error) {
+        self.state().update(|state| e.add_to(&mut state.errors));
+    }
+
+    fn renew_session(&self, ends: Instant) {
+        self.state().update(|state| state.session_ends = Some(ends));
+    }
+
     async fn apply(&self, mut given: Assignment, _: &str) {
         let (_turn, limit) = (self.moving.lock().await, self.options.member.rebalance_timeout);
         let gone = self.state().lock().select(|p| given.get(&p.place) != Some(&p.owner_epoch));
@@ -300,6 +320,7 @@ impl Group {
     pub fn lose_if_stale(&self, id: PartitionId, e: &Error) {
         if e.code() == Code::STALE_EPOCH {
             self.tell(Rebalance::Lost, self.forget(&[id]));
+            self.reader.0.requests.update(|requests| requests.reapply = true);
         }
     }
 
@@ -321,6 +342,7 @@ impl Group {
     }
 
     async fn give_up(self: &Arc<Self>, gone: &[PartitionId], limit: Duration) {
+        _ = timeout(limit, self.send_commits(self.unstored_starts())).await;
         if self.options.commit_interval.is_some()
             && let Err(e) = retry(limit, || self.commit(gone)).await
         {
@@ -370,19 +392,58 @@ impl Group {
         Ok(())
     }
 
+    /// Stores the start positions once a group with manual commits is known to commit. Otherwise,
+    /// a partition's next owner would start at a later "latest".
+    async fn store_starts(self: Arc<Self>) {
+        let mut outage = Outage::new(format!("storing the start of group {:?}", self.name));
+        loop {
+            self.reader.0.starts_due.notified().await;
+            let mut backoff = Backoff::RECONNECT;
+            while let Err(e) = self.send_commits(self.unstored_starts()).await {
+                outage.retrying(&self.reader.0.cluster, &e, &backoff);
+                backoff.wait(&e).await;
+            }
+            outage.end();
+        }
+    }
+
+    fn unstored_starts(&self) -> Vec<Commit> {
+        let (state, mut commits) = (self.state().lock(), Vec::new());
+        if !state.commits {
+            return commits;
+        }
+        for (id, p) in &state.partitions {
+            if let Some(start) = p.unstored_start
+                && p.committed == Some(-1)
+                && p.acks.open.is_none()
+            {
+                commits.push((*id, p.place.clone(), p.commit_item(at(start))));
+            }
+        }
+        commits
+    }
+
     async fn commit_often(self: Arc<Self>) {
+        let Some(interval) = self.options.commit_interval else { return self.store_starts().await };
         // Of these the next assignment tells more.
         let mut told =
             HashSet::from([Code::STALE_EPOCH, Code::UNKNOWN_TOPIC, Code::INVALID_PARTITION]);
-        while let Some(interval) = self.options.commit_interval {
+        let mut outage = Outage::new(format!("committing for group {:?}", self.name));
+        loop {
             sleep(interval).await;
             let ids = self.state().lock().unsettled();
             self.state().lock().expire_loans(&ids, self.options.poll_interval);
-            if let Err(e) = self.commit(&ids).await
-                && !e.retriable()
-                && told.insert(e.code())
-            {
-                self.state().update(|state| state.errors.push_back(e));
+            let Err(e) = self.commit(&ids).await else {
+                outage.end();
+                continue;
+            };
+            if !self.reader.0.cluster.retries(&e) {
+                if e.temporary() {
+                    outage.stopped(&e);
+                }
+                if told.insert(e.code()) {
+                    self.report(e);
+                }
             }
         }
     }

@@ -5,6 +5,7 @@ mod delivering;
 mod fetcher;
 mod group;
 mod loans;
+mod prefetched;
 mod reader;
 mod rebalances;
 mod room;

@@ -5,13 +5,15 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::fetcher;
 use super::room::Room;
-use super::state::{Partition, PartitionId, State, at};
+use super::state::{PartitionId, Position, State, at};
 use super::transaction::Acks;
 use crate::error::require;
+use crate::member::Requests;
 use crate::net::Cluster;
 use crate::starts::Starts;
 use crate::waiting::{Ticket, Watched};
@@ -25,6 +27,18 @@ pub struct Shared {
     pub state: Watched<State>,
     pub starts: Starts,
     pub room: Room,
+    pub requests: Watched<Requests>,
+    /// Notified when a group with manual commits may have a start position to store.
+    pub starts_due: Notify,
+}
+
+impl Shared {
+    /// Records that the group commits, so that its start positions are stored from now on.
+    pub fn note_commit(&self, state: &mut State) {
+        if !std::mem::replace(&mut state.commits, true) {
+            self.starts_due.notify_one();
+        }
+    }
 }
 
 /// The methods that [`Consumer`](crate::Consumer) and [`GroupConsumer`](crate::GroupConsumer)
@@ -40,14 +54,24 @@ impl Reader {
     ) -> Result<Self> {
         let starts = Starts::new(options.start);
         let (room, state) = (Room::new(&options)?, Watched::default());
-        Ok(Self(Arc::new(Shared { cluster: cluster.clone(), group, options, state, starts, room })))
+        let (requests, starts_due) = Default::default();
+        Ok(Self(Arc::new(Shared {
+            cluster: cluster.clone(),
+            group,
+            options,
+            state,
+            starts,
+            room,
+            requests,
+            starts_due,
+        })))
     }
 
     /// Waits for the next message, or returns `None` once the consumer is closed. This method is
     /// cancel safe.
     ///
-    /// An error with a [`notice`](crate::Error::notice) affects only one partition, so keep
-    /// reading.
+    /// An error with a [`notice`](crate::Error::notice) affects only one partition, and the
+    /// consumer resumes by itself after a [temporary](crate::Error::temporary) one, so keep reading.
     pub async fn recv(&self) -> Option<Result<Record>> {
         let mut waiter = self.0.state.watch();
         poll_fn(|cx| self.poll_recv(&mut waiter.ticket, false, cx)).await
@@ -66,16 +90,23 @@ impl Reader {
         if state.rewinding {
             self.rewind(&mut state);
         }
-        let before = (state.at_hand.take(), state.ready.len());
-        let mut item = state.errors.pop_front().map(Err).or_else(|| state.take());
+        let (before, now) = (state.at_hand.take(), self.0.group.is_some().then(Instant::now));
+        let expired = state.session_ends.is_some() && now > state.session_ends;
+        let mut item = state.errors.pop_front().map(Err);
+        if item.is_none() && !expired {
+            item = state.take(self.0.options.fetch_bytes as usize);
+            if item.is_none() {
+                self.evict_paused(&mut state);
+            }
+        }
         state.end_returned_loans(item.is_none().then(|| cx.waker()));
         if lend && let Some(Ok(record)) = &mut item {
             state.lend(record);
         }
-        if before != (state.at_hand, state.ready.len()) {
+        if before != state.at_hand {
             state.notify();
         }
-        state.away_since = (item.is_some() && self.0.group.is_some()).then(Instant::now);
+        state.away_since = now.filter(|_| item.is_some());
         if item.is_none() && !state.closed {
             return state.pending(ticket, cx);
         }
@@ -93,24 +124,29 @@ impl Reader {
         require(offset >= 0, "the offset must not be negative")?;
         // It may have stopped at a namesake.
         let known = self.0.cluster.known(topic).filter(|_| self.0.group.is_none());
-        self.restart(topic, partition, |p| {
+        let mut state = self.0.state.lock();
+        let id = assigned(&state, topic, partition)?;
+        if let Some(p) = state.touch(id) {
             p.place.topic_id = known.map_or(p.place.topic_id, |topic| topic.id);
             p.move_to(at(offset), false);
-            p.acks = Acks::starting_at(offset);
+            (p.acks, p.unstored_start) =
+                (Acks::starting_at(offset), p.unstored_start.min(Some(offset)));
             p.loans.clear();
-            true
-        })
+        }
+        state.stop(id);
+        self.start(&mut state, id);
+        Ok(())
     }
 
-    /// Stops returning messages from a partition until it is resumed, and discards its prefetched
-    /// messages.
+    /// Stops returning messages from a partition until it is resumed. Its prefetched messages are
+    /// kept, unless another partition needs the space.
     pub fn pause(&self, topic: &str, partition: u32) -> Result<()> {
-        self.restart(topic, partition, |p| !std::mem::replace(&mut p.paused, true))
+        self.set_paused(topic, partition, true)
     }
 
     /// Resumes reading a paused partition.
     pub fn resume(&self, topic: &str, partition: u32) -> Result<()> {
-        self.restart(topic, partition, |p| std::mem::replace(&mut p.paused, false))
+        self.set_paused(topic, partition, false)
     }
 
     /// Returns the next offset to read in each partition, or -1 if it is not known yet.
@@ -119,31 +155,60 @@ impl Reader {
         state.partitions.values().map(|p| (p.place.name.clone(), p.position.offset)).collect()
     }
 
-    fn restart(
-        &self,
-        topic: &str,
-        partition: u32,
-        changed: impl FnOnce(&mut Partition) -> bool,
-    ) -> Result<()> {
-        let (mut state, name) =
-            (self.0.state.lock(), TopicPartition { topic: topic.into(), partition });
-        let Some(id) = state.find(&name) else {
-            let text = format!("topic {topic:?} partition {partition} is not assigned");
-            return Err(ErrorKind::Invalid.because(text));
-        };
-        if state.touch(id).is_some_and(changed) {
-            state.stop(id);
-            self.start(&mut state, id);
+    fn set_paused(&self, topic: &str, partition: u32, paused: bool) -> Result<()> {
+        let mut state = self.0.state.lock();
+        let id = assigned(&state, topic, partition)?;
+        let Some(p) = state.touch(id).filter(|p| p.paused != paused) else { return Ok(()) };
+        p.paused = paused;
+        p.prefetched.backlog.update(|backlog| backlog.paused = paused);
+        if paused {
+            p.skip_gap();
+            p.prefetched.charge_decoded(&self.0.room);
+        } else if p.fetcher.is_none() && p.prefetched.is_empty() {
+            self.start(&mut state, id); // an error had stopped it
+        } else {
+            state.enqueue(id);
         }
+        state.notify();
         Ok(())
     }
 
-    /// Reads on from its position.
+    /// Discards the newest records of paused partitions while they keep the others from reading.
+    /// Only an empty poll calls this, because the application otherwise frees space by itself.
+    fn evict_paused(&self, state: &mut State) {
+        let room = &self.0.room;
+        while room.blocks_fetches() {
+            let mut reading =
+                state.partitions.values().filter(|p| !p.paused && p.fetcher.is_some());
+            if !reading.any(|p| p.fetching || room.blocks_pushes()) {
+                return;
+            }
+            let paused =
+                state.partitions.iter_mut().filter(|(_, p)| p.paused && !p.prefetched.is_empty());
+            let Some((&id, p)) = paused.max_by_key(|(_, p)| p.prefetched.backlog.lock().bytes)
+            else {
+                return;
+            };
+            if let Some(from) = p.prefetched.drop_newest() {
+                self.start_at(state, id, Some(from));
+            } else {
+                state.stop(id);
+                self.start(state, id);
+            }
+        }
+    }
+
+    /// Starts fetching at the partition's position.
     pub(super) fn start(&self, state: &mut State, id: PartitionId) {
+        self.start_at(state, id, None);
+    }
+
+    fn start_at(&self, state: &mut State, id: PartitionId, from: Option<Position>) {
         if let Some(p) = state.partitions.get_mut(&id)
-            && !(p.paused || p.held || state.closed)
+            && !(p.held || state.closed)
         {
-            let work = fetcher::run(self.0.clone(), id, p.place.clone(), p.position);
+            let (from, backlog) = (from.unwrap_or(p.position), p.prefetched.backlog.clone());
+            let work = fetcher::run(self.0.clone(), id, p.place.clone(), from, backlog);
             p.fetcher = Some(self.0.cluster.spawn(work));
         }
     }
@@ -157,4 +222,10 @@ impl Reader {
         let shared = self.0.clone();
         move |e| shared.state.update(|state| state.fail(e))
     }
+}
+
+fn assigned(state: &State, topic: &str, partition: u32) -> Result<PartitionId> {
+    state.find(&TopicPartition { topic: topic.into(), partition }).ok_or_else(|| {
+        ErrorKind::Invalid.because(format!("topic {topic:?} partition {partition} is not assigned"))
+    })
 }

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::delivering::Delivering;
 use super::loans::{Lender, Loan};
-use super::room::Backlogged;
+use super::prefetched::Prefetched;
 use super::transaction::Acks;
 use crate::net::Place;
 use crate::protocol::CommitOffsetItem;
@@ -19,6 +19,12 @@ use crate::{Error, Record, Result, TopicPartition};
 pub struct Position {
     pub offset: i64,
     pub epoch: i32,
+}
+
+impl Position {
+    pub fn after(batch: &Batch) -> Self {
+        Self { offset: batch.next, epoch: batch.epoch }
+    }
 }
 
 pub fn at(offset: i64) -> Position {
@@ -36,11 +42,16 @@ pub struct Partition {
     pub committed: Option<i64>, // once it is taken over
     pub from_earliest: bool,    // it wants the earliest record, and has read none yet
     pub paused: bool,
-    pub held: bool, // by the group, which is about to read it or to give it up
+    pub fetching: bool, // it needs buffer space, unlike a partition that waits for pushes
+    pub prefetched: Prefetched,
+    pub last_returned: i64, // the offset of a record that only a gap separates from `position`
+    pub unstored_start: Option<i64>, // with manual commits, the "latest" offset where it began
+    pub held: bool,         // by the group, which is about to read it or to give it up
     pub fetcher: Option<Task>,
     pub acks: Acks,
     pub loans: BTreeMap<u64, Loan>, // the oldest first
     touched: bool,
+    queued: bool, // in `State::ready`
 }
 
 impl Partition {
@@ -63,25 +74,32 @@ impl Partition {
 
     pub fn move_to(&mut self, position: Position, from_earliest: bool) {
         (self.position, self.processed, self.from_earliest) = (position, position, from_earliest);
+        self.last_returned = -1;
     }
-}
 
-/// Batches on their way to the application, or something to be told.
-#[derive(Default)]
-pub struct Chunk {
-    pub partition: PartitionId,
-    pub batches: VecDeque<Batch>,
-    pub error: Option<Error>,
-    pub records: VecDeque<Record>,      // of the open batch
-    pub epoch: i32,                     // of the open batch
-    pub backlogged: Option<Backlogged>, // until the application starts on this chunk
-    pub _room: Option<Box<dyn Send>>,   // is given back when this is dropped
+    /// Moves past any gap after the returned records. It counts as processed once they do.
+    pub fn skip_gap(&mut self) {
+        if !self.prefetched.records.is_empty() {
+            return;
+        }
+        self.prefetched.find_next_batch();
+        if let Some(end) = self.prefetched.batch_end
+            && end.offset > self.position.offset
+        {
+            if self.processed.offset == self.position.offset {
+                self.processed = end;
+            }
+            self.position = end;
+        }
+    }
 }
 
 #[derive(Default)]
 pub struct State {
     pub partitions: BTreeMap<PartitionId, Partition>,
-    pub ready: VecDeque<Chunk>,
+    /// The partitions that may have something to return. It is the first one's turn.
+    ready: VecDeque<PartitionId>,
+    turn_bytes: usize, // decoded in this turn
     pub errors: VecDeque<Error>,
     /// Of what was returned last, until more is asked for.
     pub at_hand: Option<PartitionId>,
@@ -89,6 +107,10 @@ pub struct State {
     pub away_since: Option<Instant>,
     pub closed: bool,
     pub auto_commit: bool,
+    /// Whether the group is known to commit. Until then, the client commits nothing by itself,
+    /// because the application may want only live messages after each start.
+    pub commits: bool,
+    pub session_ends: Option<Instant>,
     /// A transaction did not commit, so the next poll must rewind its partitions.
     pub rewinding: bool,
     pub subscriptions: HashMap<u32, Delivering>, // by node
@@ -111,6 +133,11 @@ impl State {
             committed: None,
             from_earliest: false,
             paused: false,
+            fetching: false,
+            prefetched: Prefetched::default(),
+            last_returned: -1,
+            unstored_start: None,
+            queued: false,
             held: false,
             fetcher: None,
             acks: Acks::default(),
@@ -143,6 +170,7 @@ impl State {
     pub fn unsettled(&mut self) -> Vec<PartitionId> {
         self.touched.retain(|id| {
             self.partitions.get_mut(id).is_some_and(|p| {
+                p.skip_gap();
                 let behind = p.committed.is_some_and(|done| done < p.position.offset);
                 p.touched = behind || p.acks.block_commits();
                 p.touched
@@ -157,15 +185,25 @@ impl State {
 
     /// Reads a partition no more, and returns nothing more that was read.
     pub fn stop(&mut self, id: PartitionId) {
-        self.partitions.entry(id).and_modify(|p| p.fetcher = None);
-        self.ready.retain(|chunk| chunk.partition != id);
+        if let Some(p) = self.partitions.get_mut(&id) {
+            p.fetcher = None;
+            p.prefetched.clear();
+        }
+    }
+
+    /// Lines a partition up for a turn.
+    pub fn enqueue(&mut self, id: PartitionId) {
+        if self.partitions.get_mut(&id).is_some_and(|p| !std::mem::replace(&mut p.queued, true)) {
+            self.ready.push_back(id);
+        }
     }
 
     pub fn hold(&mut self, ids: &[PartitionId]) {
         for id in ids {
-            self.partitions.entry(*id).and_modify(|p| (p.held, p.fetcher) = (true, None));
+            self.partitions.entry(*id).and_modify(|p| p.held = true);
+            self.stop(*id);
         }
-        self.ready.retain(|chunk| self.partitions.get(&chunk.partition).is_some_and(|p| !p.held));
+        self.ready.retain(|id| self.partitions.contains_key(id));
         self.touched.retain(|id| self.partitions.contains_key(id));
     }
 
@@ -188,38 +226,55 @@ impl State {
         })
     }
 
-    /// Hands out the next record or error, if there is one.
-    pub fn take(&mut self) -> Option<Result<Record>> {
+    /// Returns the next record or error, if there is one. A turn lasts about `turn_bytes_max`.
+    pub fn take(&mut self, turn_bytes_max: usize) -> Option<Result<Record>> {
         loop {
-            let chunk = self.ready.front_mut()?;
-            let (id, p) = (chunk.partition, self.partitions.get_mut(&chunk.partition)?);
+            let id = *self.ready.front()?;
+            let Some(p) = self.partitions.get_mut(&id).filter(|p| !p.paused) else {
+                self.end_turn();
+                continue;
+            };
             if !std::mem::replace(&mut p.touched, true) {
                 self.touched.push(id);
             }
-            if let Some(record) = chunk.records.pop_front() {
+            while let Some(record) = p.prefetched.records.pop_front() {
                 if record.offset >= p.position.offset {
-                    p.position = Position { offset: record.offset + 1, epoch: chunk.epoch };
-                    self.at_hand = Some(id);
+                    let epoch = p.prefetched.batch_end.map_or(-1, |end| end.epoch);
+                    p.position = Position { offset: record.offset + 1, epoch };
+                    (p.last_returned, self.at_hand) = (record.offset, Some(id));
                     return Some(Ok(record));
                 }
-            } else if let Some(batch) = chunk.batches.pop_front() {
-                chunk.backlogged = None;
-                match batch.records(&p.place.name) {
-                    Ok(records) => (chunk.records, chunk.epoch) = (records.into(), batch.epoch),
+            }
+            p.skip_gap();
+            if self.turn_bytes >= turn_bytes_max {
+                self.end_turn();
+                self.enqueue(id);
+            } else if let Some(decoded) = p.prefetched.decode_next(&p.place.name) {
+                match decoded.map_err(|e| e.about(p.place.name.clone(), None)) {
+                    Ok(bytes) => self.turn_bytes += bytes,
                     Err(e) => {
-                        let e = e.about(p.place.name.clone(), None);
+                        log::warn!("{e}");
                         self.stop(id);
                         return Some(Err(e));
                     }
                 }
-            } else if let Some(e) = self.ready.pop_front()?.error {
+            } else if let Some(e) = p.prefetched.take_error() {
                 if let Some(offset) = e.notice().and_then(|notice| notice.goes_on_at) {
                     p.move_to(at(offset), false);
                     p.committed = p.committed.min(Some(offset));
                     p.acks.floor = p.acks.floor.min(offset);
                 }
                 return Some(Err(e));
+            } else {
+                self.end_turn();
             }
+        }
+    }
+
+    fn end_turn(&mut self) {
+        self.turn_bytes = 0;
+        if let Some(id) = self.ready.pop_front() {
+            self.partitions.entry(id).and_modify(|p| p.queued = false);
         }
     }
 }

@@ -102,19 +102,38 @@ async fn a_hot_partition_returns_to_fetching_and_starves_no_other() {
         assert!(test.fake.next::<CreditRequest>().await.request::<CreditRequest>().bytes > 6000);
     }
     test.push(1, 0, 100);
-    assert_eq!(test.read_all().await, [(0, 0), (0, 1), (1, 0)]);
+    sleep(SECOND).await;
+    assert_eq!(test.read_all().await, [(0, 0), (0, 1), (1, 0), (0, 2), (0, 3)]);
+    assert_eq!(test.fetch().await, (1, 0, 4));
+}
+
+#[tokio::test(start_paused = true)]
+async fn pushes_are_dropped_only_when_the_buffer_is_overdrawn_by_half() {
+    let test = Waiting::start(1, small()).await;
+    test.push(0, 0, 50_000);
+    test.push(0, 1, 20_000);
+    test.push(0, 2, 100);
+    sleep(SECOND).await;
+    let granted = test.fake.next::<CreditRequest>().await.request::<CreditRequest>().bytes;
+    assert!(granted < 51_000);
+    test.change().await;
+    assert_eq!(test.fake.0.lock().calls.len(), 0, "the second push's credit must be withheld");
+    assert_eq!(test.read_all().await, [(0, 0), (0, 1)]);
     assert_eq!(test.fetch().await, (1, 0, 2));
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_an_empty_buffer_accepts_a_push_that_does_not_fit() {
+async fn a_pause_keeps_messages_until_another_partition_needs_the_space() {
     let test = Waiting::start(2, small()).await;
-    test.push(0, 0, 50_000);
-    sleep(SECOND).await;
-    test.push(1, 0, 100);
-    assert_eq!(test.change().await.remove[0].partition, 1);
-    assert_eq!(test.read_all().await, [(0, 0)]);
-    assert_eq!(test.fetch().await, (1, 1, 0));
+    test.consumer.pause("t", 0).unwrap();
+    (0..4).for_each(|offset| test.push(0, offset, 9000));
+    test.change().await;
+    test.consumer.seek("t", 1, 7).unwrap();
+    assert_eq!(test.read_all().await, []);
+    assert_eq!(test.fetch().await, (1, 1, 7));
+    test.consumer.resume("t", 0).unwrap();
+    assert_eq!(test.read_all().await, [(0, 0), (0, 1), (0, 2)]);
+    assert_eq!(test.fetch().await, (1, 0, 3));
 }
 
 #[tokio::test(start_paused = true)]
@@ -135,8 +154,11 @@ async fn a_partition_that_leaves_its_subscription_fetches_again() {
     test.push(1, 0, 100);
     assert_eq!(test.fetch().await, (1, 0, 7));
     assert_eq!(test.read_all().await, []);
+    test.change().await;
+    test.change().await;
     test.consumer.resume("t", 1).unwrap();
-    assert_eq!(test.fetch().await, (1, 1, 0));
+    assert_eq!(test.read_all().await, [(1, 0)]);
+    assert_eq!(test.fetch().await, (1, 1, 1));
     let error = Some(Failure { code: Code::PARTITION_UNAVAILABLE, ..Default::default() });
     let cookie = test.added[2].cookie;
     test.subscription.respond(&DeliverPush { partition: 2, cookie, error, ..Default::default() });
@@ -262,5 +284,35 @@ async fn a_gap_is_committed_before_it_is_reported_unless_a_message_is_uncommitte
         }
         let reported = timeout(SECOND, group.recv()).await.unwrap().unwrap().unwrap_err();
         assert_eq!(reported.notice().unwrap().goes_on_at, Some(5));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_returns_nothing_after_its_session_has_expired() {
+    let (_fake, group) = member(2, Default::default()).await;
+    group.recv().await.unwrap().unwrap();
+    // One poll moves the clock without running any other task, as a suspension does.
+    let mut cx = std::task::Context::from_waker(std::task::Waker::noop());
+    _ = std::pin::pin!(tokio::time::advance(31 * SECOND)).poll(&mut cx);
+    assert!(std::pin::pin!(group.recv()).poll(&mut cx).is_pending());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_manual_group_stores_its_start_only_if_it_has_committed_before() {
+    for other in [-1, 5] {
+        let (fake, cluster) = Fake::start(2).await;
+        let mut options = GroupOptions { commit_interval: None, ..Default::default() };
+        options.consumer.start = crate::Start::Latest;
+        let _group = GroupConsumer::new(&cluster, "g", &["t"], options).unwrap();
+        fake.next::<DescribeTopicRequest>().await.reject(Code::INTERNAL);
+        fake.assign_all().await;
+        for offset in [-1, other] {
+            let mut response =
+                FetchOffsetsResponse { items: vec![Default::default()], ..Default::default() };
+            response.items[0].committed = offset;
+            fake.next::<FetchOffsetsRequest>().await.respond(&response);
+            let stored = timeout(SECOND, committed(&fake)).await.ok();
+            assert_eq!(stored, (offset >= 0).then_some(0));
+        }
     }
 }

@@ -119,6 +119,7 @@ impl GroupConsumer {
         let reject = |why| fail(Code::INVALID_TRANSACTION_STATE, why);
         let state = &mut *self.group.state().lock();
         state.away_since = state.away_since.and(Some(Instant::now()));
+        self.group.reader.0.note_commit(state);
         let id = state.find(&TopicPartition { topic: topic.clone(), partition: *partition });
         let Some((id, p)) = id.zip(id.and_then(|id| state.touch(id))) else {
             return fail(Code::STALE_EPOCH, "the consumer does not own the partition");
@@ -152,7 +153,8 @@ impl GroupConsumer {
         }
         p.acks.open = Some(transaction);
         if *offset >= staged {
-            let next = if offset + 1 == p.position.offset { p.position } else { at(offset + 1) };
+            p.skip_gap();
+            let next = if *offset == p.last_returned { p.position } else { at(offset + 1) };
             let (group, place, owner_epoch) = (self.group.clone(), p.place.clone(), p.owner_epoch);
             match own {
                 Some(i) => offsets[i].next = next,
@@ -211,6 +213,7 @@ impl StagedOffset {
             } else {
                 p.acks.in_doubt = in_doubt.then_some(offset);
                 p.fail_at(offset - 1);
+                self.group.reader.0.starts_due.notify_one();
             }
             state.rewinding |= p.acks.failed.is_some();
         });

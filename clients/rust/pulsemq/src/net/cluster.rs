@@ -80,7 +80,7 @@ struct State {
     topics: HashMap<Arc<str>, Arc<Topic>>,
     limits: Limits,
     hinted_at: Option<Instant>,
-    warned_at: Option<Instant>, // of a storage error
+    warnings: Vec<(ErrorKind, Instant)>, // the causes logged in the last minute
 }
 
 pub struct Cluster {
@@ -135,9 +135,20 @@ impl Cluster {
         self.dialer.closed().unwrap_or_else(|| ErrorKind::Closed.because("the client is closed"))
     }
 
-    /// Shortens the keepalive for a producer or group member that has this deadline.
-    pub fn expect_responses_within(&self, deadline: Duration) {
-        self.dialer.keepalive.fit(deadline);
+    /// Shortens one role's keepalive for a deadline. Never use it for `Role::Consume`, because
+    /// closing that connection ends every worker's leases.
+    pub fn expect_responses_within(&self, role: Role, deadline: Duration) {
+        self.dialer.keepalive(role).fit(deadline);
+    }
+
+    /// Returns whether consumers retry an error without reporting it. That includes a rejected
+    /// token, because the client has authenticated before and each attempt gets a new one.
+    pub fn retries(&self, e: &Error) -> bool {
+        #[cfg(feature = "security")]
+        if e.code() == Code::UNAUTHENTICATED {
+            return self.options().login.as_ref().is_some_and(super::Login::is_token);
+        }
+        e.retriable()
     }
 
     pub fn options(&self) -> &ConnectOptions {
@@ -370,14 +381,20 @@ impl Cluster {
         Err(self.learn(place, epoch, ErrorKind::Unreachable.because(text)))
     }
 
+    /// Allows one warning a minute per cause, however many partitions it affects.
+    pub fn may_warn_of(&self, e: &Error) -> bool {
+        let warnings = &mut self.state.lock().warnings;
+        warnings.retain(|(_, at)| at.elapsed() < Duration::from_secs(60));
+        let new = warnings.iter().all(|(kind, _)| *kind != e.kind());
+        if new {
+            warnings.push((e.kind(), Instant::now()));
+        }
+        new
+    }
+
     /// Logs a read's storage error, at most once a minute. It may need an operator.
     pub fn warn_of_storage_error(&self, place: &Place, e: &Error) {
-        let mut state = self.state.lock();
-        if e.code() == Code::STORAGE_ERROR
-            && state.warned_at.is_none_or(|at| at.elapsed() >= Duration::from_secs(60))
-        {
-            state.warned_at = Some(Instant::now());
-            drop(state);
+        if e.code() == Code::STORAGE_ERROR && self.may_warn_of(e) {
             log::warn!(
                 "{e}; retrying topic {:?} partition {}",
                 place.name.topic,

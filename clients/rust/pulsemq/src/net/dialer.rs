@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tokio::net::{TcpStream, lookup_host};
 use tokio::runtime::Handle;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::address::Address;
 use super::keepalive::Keepalive;
@@ -39,7 +39,7 @@ struct State {
 }
 
 pub struct Dialer {
-    pub keepalive: Keepalive,
+    keepalives: [Keepalive; 3], // by role
     runtime: Handle,
     pub options: ConnectOptions,
     state: Watched<State>,
@@ -50,13 +50,17 @@ pub struct Dialer {
 impl Dialer {
     pub fn new(options: ConnectOptions) -> Arc<Self> {
         Arc::new(Self {
-            keepalive: Keepalive::new(options.keepalive),
+            keepalives: std::array::from_fn(|_| Keepalive::new(options.keepalive)),
             runtime: Handle::current(),
             options,
             state: Watched::default(),
             #[cfg(test)]
             fake: Default::default(),
         })
+    }
+
+    pub fn keepalive(&self, role: Role) -> &Keepalive {
+        &self.keepalives[role as usize]
     }
 
     pub fn connections(&self, role: Option<Role>) -> Vec<Arc<Connection>> {
@@ -130,12 +134,20 @@ impl Dialer {
 
     async fn attempt(self: Arc<Self>, key: (Role, Address)) {
         let ((host, port), mut opened) = (&key.1, None);
+        let deadline = sleep(self.options.connect_timeout).deadline();
         let work = async {
-            let live = opened.insert(self.open(&key.1).await?).clone();
-            self.shake_hands(&live).await.map(|()| live)
+            let live = opened.insert(self.open(key.0, &key.1).await?).clone();
+            self.shake_hands(&live).await?;
+            #[cfg(feature = "security")]
+            if let Some(login) = &self.options.login
+                && !live.hello().mechanisms.is_empty()
+            {
+                login.present(&live, deadline, self.options.request_timeout).await?;
+            }
+            Ok::<_, Error>(live)
         };
 
-        let outcome = match timeout(self.options.connect_timeout, work).await {
+        let outcome = match timeout_at(deadline, work).await {
             Ok(Err(e)) if e.code() != Code::UNAUTHENTICATED && e.socket.is_none() => {
                 Err(ErrorKind::Unreachable.because(format!("{e}; cannot connect to {host}:{port}")))
             }
@@ -161,11 +173,12 @@ impl Dialer {
         });
     }
 
-    async fn open(&self, address: &Address) -> Result<Arc<Connection>> {
+    async fn open(&self, role: Role, address: &Address) -> Result<Arc<Connection>> {
+        let keepalive = self.keepalive(role).clone();
         #[cfg(test)]
         if let Some(fake) = self.fake.get() {
             let stream = fake.dial(address.1.into()).map_err(|e| dial_errors::at(address, e))?;
-            return Ok(Connection::start(stream, &self.options, self.keepalive.clone()));
+            return Ok(Connection::start(stream, &self.options, keepalive));
         }
         let unresolved = |_| dial_errors::at(address, io::ErrorKind::NotFound.into());
         let resolved: Vec<_> = lookup_host(address).await.map_err(unresolved)?.collect();
@@ -177,10 +190,10 @@ impl Dialer {
             return Ok(Connection::start(
                 tls.connect(&address.0, socket).await?,
                 &self.options,
-                self.keepalive.clone(),
+                keepalive,
             ));
         }
-        Ok(Connection::start(socket, &self.options, self.keepalive.clone()))
+        Ok(Connection::start(socket, &self.options, keepalive))
     }
 
     async fn shake_hands(&self, live: &Arc<Connection>) -> Result<()> {
@@ -189,14 +202,7 @@ impl Dialer {
         require(
             self.connections(None).iter().all(same),
             "the broker belongs to a different cluster",
-        )?;
-        #[cfg(feature = "security")]
-        if let Some(login) = &self.options.login
-            && !live.hello().mechanisms.is_empty()
-        {
-            login.present(live).await?;
-        }
-        Ok(())
+        )
     }
 
     pub fn closed(&self) -> Option<Error> {

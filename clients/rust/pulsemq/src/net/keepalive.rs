@@ -12,7 +12,7 @@ const SHORTEST: Duration = Duration::from_secs(1);
 /// A deadline has room for three attempts of three intervals each, and one interval to reconnect.
 const INTERVALS_PER_DEADLINE: u32 = 10;
 
-/// The interval that all connections of a client share.
+/// The interval that a client's connections of one role share.
 #[derive(Clone)]
 pub struct Keepalive {
     interval: Arc<Watched<Duration>>,

@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD as BASE64, Engine};
 use ring::{digest, hmac, pbkdf2, rand};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, Sleep, sleep, sleep_until};
 
 use super::Connection;
 use crate::protocol::AuthRequest;
@@ -50,19 +52,30 @@ impl Login {
         })))
     }
 
-    pub(crate) async fn present(&self, live: &Arc<Connection>) -> Result<()> {
+    pub(crate) fn is_token(&self) -> bool {
+        matches!(self.0, Kind::Token(_))
+    }
+
+    /// Authenticates. A token provider has until `deadline`, and `renewal_timeout` for later calls.
+    pub(crate) async fn present(
+        &self,
+        live: &Arc<Connection>,
+        deadline: Instant,
+        renewal_timeout: Duration,
+    ) -> Result<()> {
         let step = |mechanism: &str, data: String| {
             live.ask(&AuthRequest { mechanism: mechanism.into(), data: data.into() })
         };
         let refuse = |why| ErrorKind::Refused(Code::UNAUTHENTICATED).because(why);
         let (name, secret) = match &self.0 {
             Kind::Token(provide) => {
-                let lifetime = present_token(live, provide).await?;
+                let lifetime = present_token(live, provide, sleep_until(deadline)).await?;
                 let (live, provide) = (live.clone(), provide.clone());
                 tokio::spawn(async move {
+                    let present = || present_token(&live, &provide, sleep(renewal_timeout));
                     tokio::select! {
                         _ = live.ended() => {}
-                        () = renew(lifetime, || present_token(&live, &provide)) => {}
+                        () = renew(lifetime, present) => {}
                     }
                 });
                 return Ok(());
@@ -88,16 +101,34 @@ impl Login {
     }
 }
 
+/// Calls the provider on a task of its own, so that a panic fails only this attempt.
+async fn get_token(provide: Arc<Provider>, limit: Sleep) -> Result<String> {
+    let mut task = JoinSet::new();
+    task.spawn(async move { provide().await });
+    let failed = |how| Err(ErrorKind::Unreachable.because(format!("the token provider {how}")));
+    tokio::select! {
+        Some(ended) = task.join_next() => ended.unwrap_or_else(|_| failed("panicked")),
+        () = limit => failed("did not return in time"),
+    }
+}
+
 /// Sends a token and returns its remaining lifetime, which is zero if it has no limit.
-async fn present_token(live: &Connection, provide: &Arc<Provider>) -> Result<Duration> {
-    let request = AuthRequest { mechanism: "BEARER".into(), data: provide().await?.into() };
+async fn present_token(
+    live: &Connection,
+    provide: &Arc<Provider>,
+    limit: Sleep,
+) -> Result<Duration> {
+    let request = AuthRequest {
+        mechanism: "BEARER".into(),
+        data: get_token(provide.clone(), limit).await?.into(),
+    };
     Ok(Duration::from_millis(live.ask(&request).await?.lifetime_ms))
 }
 
 /// Presents a new token at 80% of each lifetime, until the broker rejects one.
 async fn renew<F: Future<Output = Result<Duration>>>(mut left: Duration, present: impl Fn() -> F) {
     while !left.is_zero() {
-        tokio::time::sleep((left / 5 * 4).max(RENEWAL_DELAY_MIN)).await;
+        sleep((left / 5 * 4).max(RENEWAL_DELAY_MIN)).await;
         match present().await {
             Ok(lifetime) => left = lifetime,
             Err(e) => {
@@ -153,4 +184,14 @@ async fn renewal_continues_after_the_provider_fails() {
     };
     renew(Duration::from_millis(1), present).await;
     assert_eq!(calls.get(), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_provider_that_hangs_or_panics_is_named_in_a_retriable_error() {
+    let providers: [Arc<Provider>; 2] =
+        [Arc::new(|| Box::pin(std::future::pending())), Arc::new(|| panic!("no token file"))];
+    for provide in providers {
+        let e = get_token(provide, sleep(RENEWAL_DELAY_MIN)).await.unwrap_err();
+        assert!(e.retriable() && e.to_string().starts_with("the token provider"), "{e}");
+    }
 }

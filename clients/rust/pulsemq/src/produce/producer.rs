@@ -12,7 +12,7 @@ use super::buffer::{Buffer, PendingBatch, Queue, Route};
 use super::{Delivery, sender, timers};
 use crate::error::require;
 use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
-use crate::net::{Cluster, Topic};
+use crate::net::{Cluster, Role, Topic};
 use crate::records::{Builder, Numbers, SCHEDULE_PREFIX, partition_for};
 use crate::waiting::{Ticket, Watched, random, retry, unix_millis};
 use crate::{ErrorKind, Message, ProducerOptions, Result, Stored};
@@ -64,7 +64,7 @@ impl Producer {
         let limits = cluster.limits();
         options.batch_bytes = options.batch_bytes.min(limits.batch_bytes_max as usize);
         options.batch_records = options.batch_records.min(limits.batch_records_max as usize);
-        cluster.expect_responses_within(options.delivery_timeout);
+        cluster.expect_responses_within(Role::Produce, options.delivery_timeout);
         let (buffer, identity, busy, full) = Default::default();
         let shared =
             Arc::new(Shared { cluster: cluster.clone(), options, buffer, identity, busy, full });

@@ -10,6 +10,7 @@ use tokio::time::timeout;
 use super::buffer::{BatchId, Buffer};
 use super::producer::Shared;
 use crate::net::{Answer, Connection, Place, Role, Topic};
+use crate::outage::Outage;
 use crate::protocol::{Acks, InitProducerRequest, ProduceRequest, ProduceResponse};
 use crate::records::{Builder, Numbers, SCHEDULE_PREFIX};
 use crate::waiting::Backoff;
@@ -43,11 +44,13 @@ struct Sender<'a> {
     blamed: BatchId,          // what the failure of a round is about
     damaged: u32,
     backoff: Backoff,
+    outage: Outage,
 }
 
 pub async fn run(shared: Arc<Shared>, queue: usize, place: Place, wake: Arc<Notify>) {
     let mut sender = Sender {
         shared: &shared,
+        outage: Outage::of_partition("sending to", &place),
         queue,
         place,
         wake,
@@ -108,6 +111,7 @@ impl Sender<'_> {
             if let Err(e) = outcome
                 && buffer.update(|buffer| self.recover(buffer, &e))
             {
+                self.outage.retrying(&self.shared.cluster, &e, &self.backoff);
                 self.backoff.wait(&e).await;
             }
         }
@@ -237,7 +241,9 @@ impl Sender<'_> {
         buffer.finish(self.queue, |batch| batch.id == id, &Ok(stored));
         (buffer.queues[self.queue].cause, self.damaged) = (None, 0);
         buffer.notify();
+        drop(buffer);
         self.backoff.reset();
+        self.outage.end();
         Ok(())
     }
 

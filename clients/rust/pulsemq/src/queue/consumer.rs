@@ -16,7 +16,7 @@ use super::leasing::{Leasing, Subscriber};
 use super::settler::Settler;
 use crate::error::require;
 use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
-use crate::member::{Assignment, Member, Owner, time_to_close};
+use crate::member::{Assignment, Member, Owner, Requests, time_to_close};
 use crate::net::Cluster;
 use crate::protocol::GroupKind;
 use crate::starts::Starts;
@@ -29,6 +29,7 @@ pub struct Shared {
     pub group: String,
     pub options: QueueOptions,
     pub starts: Starts,
+    pub requests: Watched<Requests>,
     pub leases: Watched<Leases>,
     pub subscriptions: Mutex<HashMap<(u32, String), Weak<Leasing>>>, // by node and member id
     /// There may be room for more leases.
@@ -57,6 +58,7 @@ impl QueueConsumer {
             cluster: cluster.clone(),
             group: group.into(),
             starts: Starts::new(options.start),
+            requests: Watched::default(),
             options,
             leases,
             subscriptions,
@@ -90,6 +92,12 @@ impl QueueConsumer {
     pub async fn recv(&self) -> Option<Result<QueueMessage>> {
         let mut waiter = self.shared.leases.enqueue(); // every tick notifies again
         poll_fn(|cx| self.shared.poll_recv(&mut waiter.ticket, cx)).await
+    }
+
+    /// Releases the prefetched jobs, and takes no more.
+    pub(super) fn stop_leasing(&self) {
+        self.shared.leases.lock().closed = true;
+        self.shared.lose_all(None);
     }
 
     pub(super) fn concurrency(&self) -> usize {
@@ -129,12 +137,16 @@ impl Shared {
         if leases.closed || !leases.errors.is_empty() {
             return Poll::Ready(leases.errors.pop_front().map(Err));
         }
+        let now = Instant::now();
+        if leases.session_ends.is_some_and(|end| now > end) {
+            return leases.pending(ticket, cx);
+        }
         let Some((id, record)) = leases.ready.pop_front() else {
             return leases.pending(ticket, cx);
         };
         let (queue, settler) = (self.clone(), leases.partitions[&id.partition].settler.clone());
         let lease = leases.lease(id).expect("every ready job has a lease");
-        lease.begun = Some(Instant::now());
+        lease.begun = Some(now);
         let (attempt, last) = (lease.attempt, lease.last);
         drop(leases);
         budget.made_progress();
@@ -212,6 +224,18 @@ impl Owner for Arc<Shared> {
         &self.starts
     }
 
+    fn requests(&self) -> &Watched<Requests> {
+        &self.requests
+    }
+
+    fn report(&self, e: Error) {
+        self.leases.update(|leases| e.add_to(&mut leases.errors));
+    }
+
+    fn renew_session(&self, ends: Instant) {
+        self.leases.update(|leases| leases.session_ends = Some(ends));
+    }
+
     async fn apply(&self, mut given: Assignment, member_id: &str) {
         let mut leases = self.leases.lock();
         if leases.closed {
@@ -236,7 +260,15 @@ impl Owner for Arc<Shared> {
             let (task, held) = (Some(self.cluster.spawn(subscriber.run())), Default::default());
             leases.partitions.insert(
                 id,
-                Partition { settler, owner_epoch, held, subscription: None, attached: false, task },
+                Partition {
+                    settler,
+                    owner_epoch,
+                    held,
+                    subscription: None,
+                    attached: false,
+                    denied: false,
+                    task,
+                },
             );
         }
     }

@@ -41,7 +41,8 @@ impl QueueConsumer {
     ///
     /// # Errors
     ///
-    /// Fails if the worker cannot continue, for example because it lacks a permission.
+    /// Fails if the worker cannot continue, for example because it may not join its group. The
+    /// worker is then closed. A partition that a temporary error stops is logged and retried.
     pub async fn handle<F, E>(&self, mut handler: impl FnMut(Record) -> F) -> Result<()>
     where
         F: Future<Output = Result<(), E>> + Send + 'static,
@@ -117,17 +118,24 @@ impl QueueConsumer {
                         Ok(Err(e)) => _ = tokio::spawn(fail_undecodable(job, e)),
                         Err(_) => finish(job.borrow(), Err("the handler panicked".into())),
                     },
-                    Some(Err(e)) if e.notice().is_some() => log::warn!("{e}"),
-                    Some(Err(e)) => ended = Some(Err(e)),
+                    Some(Err(e)) if e.notice().is_some() => {} // already logged
+                    Some(Err(e)) => {
+                        self.stop_leasing();
+                        ended = Some(Err(e));
+                    }
                     None => ended = Some(Ok(())),
                 },
                 Some(done) = tasks.join_next_with_id() => {
                     let (id, outcome) = done.unwrap_or_else(|e| (e.id(), Err(e.to_string().into())));
                     finish(running.0.remove(&id).expect("every task has a job").borrow(), outcome);
                 }
-                else => return ended.unwrap_or(Ok(())),
+                else => break,
             }
         }
+        if let Some(Err(_)) = ended {
+            self.close().await;
+        }
+        ended.unwrap_or(Ok(()))
     }
 }
 

@@ -79,6 +79,7 @@ pub struct Partition {
     pub held: BTreeMap<LeaseId, Lease>,
     pub subscription: Option<Arc<Leasing>>, // the last one that it was added to
     pub attached: bool, // it is there, and has taken up what an earlier connection left
+    pub denied: bool,   // a temporary error keeps it detached, but its running jobs are extended
     pub task: Option<Task>, // until it is stopped
 }
 
@@ -116,6 +117,7 @@ pub struct Leases {
     pub errors: VecDeque<Error>,
     pub last_id: u64,
     pub closed: bool,
+    pub session_ends: Option<Instant>,
     pub pace: Pace,
     pub finished_since_wakeup: usize,
 }
@@ -128,11 +130,21 @@ impl Leases {
     /// Attaches or detaches a partition. Returns whether it was attached, or `None` if it is stopped.
     pub fn set_attached(&mut self, id: u64, attached: bool) -> Option<bool> {
         let p = self.partitions.get_mut(&id).filter(|p| p.task.is_some())?;
+        p.denied = false;
         if let Some(node) = p.node() {
             let ids = self.attached.entry(node).or_default();
             _ = if attached { ids.insert(id) } else { ids.remove(&id) };
         }
         Some(std::mem::replace(&mut p.attached, attached))
+    }
+
+    /// Releases the waiting jobs of a partition that a temporary error has detached.
+    pub fn deny(&mut self, id: u64) {
+        if let Some(p) = self.partitions.get_mut(&id) {
+            p.denied = true;
+            p.give_back(|_, _| true);
+            Self::prune_ready(&mut self.ready, &self.partitions);
+        }
     }
 
     pub fn receive(&mut self, partition: u64, settler: &Arc<Settler>, push: &LeasedPush) {
@@ -248,7 +260,7 @@ impl Leases {
                     });
                 }
                 Self::prune_ready(&mut self.ready, &self.partitions);
-            } else if its.all(|p| p.attached)
+            } else if its.all(|p| p.attached || p.denied)
                 && let Some(subscription) =
                     attached.first().and_then(|id| self.partitions.get(id)?.subscription.as_ref())
             {
@@ -283,7 +295,10 @@ impl Leases {
                     return false;
                 }
                 let extend = due(lease) || (probing && now - lease.renewed >= EXTEND_UNSUBSCRIBED);
-                if extend && lease.extension.is_none() && (p.attached || p.task.is_none()) {
+                if extend
+                    && lease.extension.is_none()
+                    && (p.attached || p.denied || p.task.is_none())
+                {
                     lease.extend(&p.settler);
                 }
                 true

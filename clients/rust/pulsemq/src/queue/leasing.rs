@@ -11,7 +11,9 @@ use super::consumer::Shared;
 use super::leases::Partition;
 use super::settler::Settler;
 use crate::error::check;
+use crate::member::Owner;
 use crate::net::{Connection, Role};
+use crate::outage::Outage;
 use crate::protocol::{LeasePartition, LeaseRequest, LeaseResponse, LeasedPush};
 use crate::waiting::{Backoff, Watched, millis};
 use crate::{Code, Error, ErrorKind, Result};
@@ -48,7 +50,7 @@ impl Leasing {
     ) -> Result<Arc<Self>> {
         let (mut all, key) =
             (queue.subscriptions.lock().await, (live.hello().node_id, member_id.into()));
-        all.retain(|_, known| known.upgrade().is_some_and(|known| known.live.is_open()));
+        all.retain(|_, known| known.upgrade().is_some_and(|known| known.is_open()));
         if let Some(found) = all.get(&key).and_then(Weak::upgrade) {
             return Ok(found);
         }
@@ -64,6 +66,20 @@ impl Leasing {
         opened.await.map(|_| made)
     }
 
+    fn is_open(&self) -> bool {
+        self.live.is_open() && !self.state.lock().closed
+    }
+
+    /// Moves the partitions to a new subscription if the broker no longer knows this one.
+    fn replace_if_unknown(&self, e: &Error) {
+        if e.code() == Code::UNKNOWN_SUBSCRIPTION {
+            self.close(false);
+            for end in self.state.lock().routes.values_mut().filter_map(|route| route.end.take()) {
+                _ = end.send(ErrorKind::Disconnected.because(e));
+            }
+        }
+    }
+
     pub fn request(&self) -> LeaseRequest {
         LeaseRequest { subscription: self.id, ..Default::default() }
     }
@@ -76,17 +92,33 @@ impl Leasing {
             return;
         }
         state.credit = room;
-        let (answer, this) =
-            (self.live.ask(&LeaseRequest { credit_records, ..self.request() }), self.clone());
-        let sent = Instant::now();
+        let request = LeaseRequest { credit_records, ..self.request() };
+        let (answer, this, sent) = (self.live.ask(&request), self.clone(), Instant::now());
         tokio::spawn(async move {
-            if answer.await.is_err() {
-                this.state.update(|s| s.credit = s.credit.saturating_sub(credit_records));
-            } else if let Some(queue) = this.queue.upgrade() {
-                let node = this.live.hello().node_id;
-                queue.leases.lock().pace.responded(node, sent, Instant::now());
+            let answer = answer.await;
+            let Some(queue) = this.queue.upgrade() else { return };
+            if let Err(e) = answer {
+                return Box::pin(this.grant_again(&queue, request, e)).await;
             }
+            queue.leases.lock().pace.responded(this.live.hello().node_id, sent, Instant::now());
         });
+    }
+
+    /// Repeats a rejected grant for as long as the subscription is in use.
+    async fn grant_again(self: Arc<Self>, queue: &Shared, request: LeaseRequest, mut e: Error) {
+        let mut outage = Outage::new(format!("requesting jobs for group {:?}", queue.group));
+        let (mut backoff, weak) = (Backoff::RECONNECT, Arc::downgrade(&self));
+        drop(self);
+        loop {
+            backoff.wait(&e).await;
+            let this = weak.upgrade().inspect(|this| this.replace_if_unknown(&e));
+            let Some(this) = this.filter(|this| this.is_open()) else { return };
+            outage.retrying(&queue.cluster, &e, &backoff);
+            match this.live.ask(&request).await {
+                Ok(_) => return outage.end(),
+                Err(next) => e = next,
+            }
+        }
     }
 
     /// Closes the subscription and returns the broker's response, unless it is already closed.
@@ -144,6 +176,7 @@ impl Subscriber {
     pub async fn run(self) {
         let (cluster, place) = (&self.queue.cluster, &self.settler.place);
         let (mut begun, mut backoff) = (true, Backoff::RECONNECT);
+        let mut outage = Outage::of_partition("leasing from", place);
         loop {
             let attempt = async {
                 let start = if begun {
@@ -151,7 +184,10 @@ impl Subscriber {
                 } else {
                     cluster.offset(place, self.queue.starts.of(place)).await?
                 };
-                cluster.with_leader(Role::Consume, place, |live| self.lease(live, start)).await
+                let (this, outage) = (&self, &mut outage);
+                cluster
+                    .with_leader(Role::Consume, place, move |live| this.lease(live, start, outage))
+                    .await
             };
             let Err(e) = attempt.await;
             match self.queue.leases.lock().set_attached(self.id, false) {
@@ -162,14 +198,19 @@ impl Subscriber {
             }
             if e.code() == Code::OFFSET_OUT_OF_RANGE && begun {
                 begun = false; // the group has not begun in the partition
-            } else if e.retriable() || e.topic_gone() || WAITED_OUT.contains(&e.code()) {
+            } else if cluster.retries(&e) || e.topic_gone() || WAITED_OUT.contains(&e.code()) {
                 cluster.warn_of_storage_error(place, &e);
+                outage.retrying(cluster, &e, &backoff);
                 backoff.wait(&e).await;
             } else {
-                return self.queue.leases.update(|leases| {
-                    leases.errors.push_back(e.about(place.name.clone(), None));
-                    leases.stop(|p| Arc::ptr_eq(&p.settler, &self.settler));
-                });
+                if outage.stopped(&e) {
+                    self.queue.report(e.clone().about(place.name.clone(), None));
+                }
+                if !e.temporary() {
+                    return self.queue.requests.update(|requests| requests.end = Some(e));
+                }
+                self.queue.leases.lock().deny(self.id);
+                outage.pause().await;
             }
         }
     }
@@ -181,7 +222,12 @@ impl Subscriber {
         active.map(work).ok_or_else(|| ErrorKind::Closed.because("the partition was revoked"))
     }
 
-    async fn lease(&self, live: Arc<Connection>, start_offset: i64) -> Result<Infallible> {
+    async fn lease(
+        &self,
+        live: Arc<Connection>,
+        start_offset: i64,
+        outage: &mut Outage,
+    ) -> Result<Infallible> {
         let Self { queue, settler, .. } = self;
         let subscription = Leasing::find(queue, live, &settler.member_id).await?;
         let ((end, ended), (topic_id, partition)) = (oneshot::channel(), settler.place.key());
@@ -203,10 +249,12 @@ impl Subscriber {
                 ..subscription.request()
             })
         })?;
-        added.await?.errors.iter().try_for_each(|refusal| check(&refusal.error))?;
+        let added = added.await.inspect_err(|e| subscription.replace_if_unknown(e))?;
+        added.errors.iter().try_for_each(|refusal| check(&refusal.error))?;
         self.partition(|p| p.held.values_mut().for_each(|lease| lease.extend(settler)))?;
         settler.idle().await;
         queue.leases.lock().set_attached(self.id, true);
+        outage.end();
         queue.room.notify_one();
         tokio::select! {
             Ok(e) = ended => Err(e),

@@ -8,18 +8,19 @@ use crate::error::check;
 use crate::lifetime::OnShutdown;
 use crate::net::{Answer, Cluster, Place, Role};
 use crate::protocol::{LeaseResponse, SettleRequest, SettledRange};
-use crate::waiting::{Watched, retry};
+use crate::waiting::{Backoff, Watched, retry_while};
 use crate::{Code, Error, Result};
 
 pub const RANGES_MAX: usize = 1024;
 
 /// After these the outcomes go again, to whoever leads then. NONE is a connection that has ended.
-const AGAIN: [Code; 5] = [
+const AGAIN: [Code; 6] = [
     Code::NONE,
     Code::OVERLOADED,
     Code::NOT_LEADER,
     Code::PARTITION_UNAVAILABLE,
     Code::SHUTTING_DOWN,
+    Code::UNAUTHENTICATED, // only with a token
 ];
 
 type Done = oneshot::Sender<Result<()>>;
@@ -111,7 +112,9 @@ impl Settler {
     }
 
     async fn send_with_retries(&self, request: &SettleRequest) -> Vec<Result<()>> {
-        let results = retry(self.cluster.options().request_timeout, || self.send(request)).await;
+        let (limit, send) = (self.cluster.options().request_timeout, || self.send(request));
+        let results =
+            retry_while(limit, Backoff::RETRY, send, |e, _| self.cluster.retries(e)).await;
         results.unwrap_or_else(|e| vec![Err(e); request.ranges.len()])
     }
 

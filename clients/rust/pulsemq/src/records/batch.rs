@@ -30,16 +30,31 @@ impl Batch {
         let mut batches = Vec::new();
         while !rest.is_empty() {
             let damaged = || ErrorKind::Unreadable.because("a batch is truncated or corrupt");
-            batches.push(Self::take(&mut rest).ok_or_else(damaged)?);
+            batches.push(Self::take(&mut rest, true).ok_or_else(damaged)?);
         }
         Ok(batches)
     }
 
-    fn take(rest: &mut Bytes) -> Option<Self> {
+    /// Takes the first batch of data that `split` has already verified.
+    pub fn take_verified(rest: &mut Bytes) -> Option<Self> {
+        Self::take(rest, false)
+    }
+
+    pub fn size(&self) -> usize {
+        HEADER_BYTES + self.area.len()
+    }
+
+    /// Returns whether the batch only stands for a gap, such as a transaction marker.
+    pub fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+
+    fn take(rest: &mut Bytes, verify: bool) -> Option<Self> {
         let mut h = rest.get(..HEADER_BYTES)?;
         let (base, end) = (h.get_i64(), LENGTH_FROM.checked_add(h.get_u32() as usize)?);
         let (epoch, magic, crc) = (h.get_i32(), h.get_u8(), h.get_u32());
-        if end < HEADER_BYTES || magic != 2 || crc32c::crc32c(rest.get(CRC_FROM..end)?) != crc {
+        let covered = rest.get(CRC_FROM..end)?;
+        if end < HEADER_BYTES || magic != 2 || (verify && crc32c::crc32c(covered) != crc) {
             return None;
         }
         let (attributes, next) = (h.get_u16(), base.checked_add(i64::from(h.get_i32()) + 1)?);
