@@ -29,7 +29,8 @@ internal static class ResumeTests
         (await cluster.Next<FetchRequest>()).Respond(Fetched(new("t", [])));
         Assert.Equal(0, (await consumer.FirstAsync()).Offset);
         await Assert.Eventually(() => log.Count > 1, "expected two warnings");
-        Assert.Equal(["resumed reading t/0", "stopped reading t/0; will keep trying"], log.Order().ToList());
+        Assert.Equal(
+            ["resumed reading t/0", "stopped reading t/0; will keep trying"], log.Order().ToList());
     }
 
     public static async Task AWorkerLeavesWhileNoHandlerLoopRuns()
@@ -77,6 +78,7 @@ internal static class ResumeTests
     public static async Task ARequesterWorksAgainAfterItsReaderHasStopped()
     {
         using var cluster = new FakeCluster();
+        cluster.On<HelloRequest>(r => r.Respond(Hello(r.Node) with { Features = ["attributes"] }));
         var end = Empty<ListOffsetsResponse>() with { Items = [Empty<ListOffsetsResult>()] };
         cluster.On<ListOffsetsRequest>(request => request.Respond(end));
         await using var client = new MqClient(cluster.Address(1));

@@ -74,9 +74,9 @@ internal static class ReadAhead
     {
         List<string> callers = [.. LibraryCallers()];
         var resumption = callers.FindIndex(name => name.Contains("AsyncStateMachineBox", Exact));
-        return resumption > 0
-            && IsOperator(callers[resumption - 1])
-            && IsChunk(callers[resumption - 1]);
+        var resumed =
+            callers.Take(resumption).LastOrDefault(name => name.StartsWith("System.Linq.", Exact), "");
+        return IsOperator(resumed) && IsChunk(resumed);
     }
 
     /// <summary>Lists the methods between the consumer and the application's own code.</summary>
