@@ -156,8 +156,10 @@ final class Fetcher {
         .sum();
   }
 
+  /** Ignores paused partitions, which don't retry and so never learn that a fault has ended. */
   synchronized Optional<MqException> temporaryFailure() {
     return cursors.values().stream()
+        .filter(cursor -> !cursor.paused)
         .map(cursor -> cursor.resume.cause())
         .filter(Objects::nonNull)
         .findFirst();

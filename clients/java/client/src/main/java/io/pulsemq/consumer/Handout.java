@@ -404,6 +404,12 @@ final class Handout {
     }
   }
 
+  void dropTemporaryErrors() {
+    synchronized (fetcher) {
+      errors.dropTemporary();
+    }
+  }
+
   /** Every poll throws this from now on. */
   void end(MqException reason) {
     synchronized (fetcher) {

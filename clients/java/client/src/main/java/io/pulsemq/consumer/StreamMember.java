@@ -218,11 +218,16 @@ final class StreamMember implements Membership.Listener {
       boolean persistent = hasJoined || settings.retryFirstJoin();
       membership = new Membership(cluster, settings.membership(), this, persistent);
     } else if (membership != null && absent) {
+      boolean loopEnded = handout.hasLoopEnded();
+      if (loopEnded) {
+        // Otherwise, each partition's error would end another call, long after the fault.
+        handout.dropTemporaryErrors();
+      }
       LOG.log(
           Level.WARNING,
           "{1}; leaving group {0} until the next poll",
           group(),
-          handout.hasLoopEnded() ? "handle failed" : "no poll for " + settings.pollInterval());
+          loopEnded ? "handle failed" : "no poll for " + settings.pollInterval());
       commit(partition -> true, Deadline.after(Membership.GRACE));
       // The partitions go first, so that the application cannot commit them after the leave.
       removed();

@@ -40,6 +40,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Supplier;
 import java.util.logging.Logger;
 import java.util.logging.SimpleFormatter;
+import java.util.stream.IntStream;
 import java.util.zip.CRC32C;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -162,13 +163,35 @@ class MemberTest {
   }
 
   @Test
+  void aMemberThatHasLeftDropsItsOtherPartitionsErrors() throws Exception {
+    fake.on(Command.FETCH_OFFSETS, request -> request.fail(DENIED));
+    GroupConsumer consumer = builder.build();
+    assign(fake.next(Command.JOIN_GROUP), 8);
+    assertThatThrownBy(() -> consumer.handle(record -> {})).matches(MemberTest::isTemporary);
+    fake.next(Command.LEAVE_GROUP).respond(new LeaveGroupResponse(1)::write);
+    assertThat(consumer.poll(1, Duration.ZERO)).isEmpty();
+  }
+
+  @Test
+  void aPausedPartitionDoesNotCountAsFailing() throws Exception {
+    GroupConsumer consumer = builder.build();
+    assign();
+    fake.next(Command.FETCH).fail(DENIED);
+    assertThatThrownBy(() -> consumer.poll(1, HOUR)).matches(MemberTest::isTemporary);
+    consumer.pause(new Partition("t", 0));
+    assertThat(consumer.temporaryFailure()).isEmpty();
+    consumer.resume(new Partition("t", 0));
+    assertThat(consumer.temporaryFailure()).isPresent();
+  }
+
+  @Test
   void aResponseThatIsOlderThanTheSessionReleasesNoRecords() throws Exception {
     Duration session = Duration.ofSeconds(3);
     fake.on(
         Command.JOIN_GROUP,
         request -> {
           Deadline.after(session).sleep(); // This is how a suspended process sees the response.
-          assign(request);
+          assign(request, 1);
         });
     GroupConsumer consumer = builder.sessionTimeout(session).build();
     deliver(1, 1);
@@ -209,11 +232,12 @@ class MemberTest {
   }
 
   private void assign() throws InterruptedException {
-    assign(fake.next(Command.JOIN_GROUP));
+    assign(fake.next(Command.JOIN_GROUP), 1);
   }
 
-  private static void assign(Request join) {
-    var topic = new AssignedTopic(TOPIC_ID, "t", List.of(new AssignedPartition(0, 1)));
+  private static void assign(Request join, int count) {
+    var partitions = IntStream.range(0, count).mapToObj(i -> new AssignedPartition(i, 1)).toList();
+    var topic = new AssignedTopic(TOPIC_ID, "t", partitions);
     join.respond(new JoinGroupResponse(1, 1, new GroupAssignment(1, true, List.of(topic)))::write);
   }
 
