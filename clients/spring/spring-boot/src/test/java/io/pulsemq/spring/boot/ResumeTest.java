@@ -143,6 +143,24 @@ class ResumeTest {
             });
   }
 
+  @Test
+  void aTokenThatHasNeverWorkedIsNotRetried() throws Exception {
+    ApplicationContextRunner application = application();
+    writeToken(-3600);
+    application.run(
+        context -> assertThat(context).getFailure().hasMessageContaining("UNAUTHENTICATED"));
+    application.withPropertyValues("mq.fail-fast=false").run(ResumeTest::awaitStopped);
+  }
+
+  private static void awaitStopped(ApplicationContext context) {
+    var containers = context.getBean(MqListenerRegistry.class).getListenerContainers();
+    assertThat(containers).hasSameSizeAs(GROUPS);
+    for (var container : containers) {
+      eventually(() -> !container.isRunning());
+      assertThat(container.getFailure().orElseThrow()).hasMessageContaining("UNAUTHENTICATED");
+    }
+  }
+
   private ApplicationContextRunner application() throws Exception {
     return new ApplicationContextRunner()
         .withConfiguration(AutoConfigurations.of(MqAutoConfiguration.class))
