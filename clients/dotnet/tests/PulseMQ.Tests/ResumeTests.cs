@@ -54,6 +54,45 @@ internal static class ResumeTests
         await Admit(cluster);
     }
 
+    public static async Task AMemberThatHasLeftDropsItsOtherPartitionsErrors()
+    {
+        using var cluster = new FakeCluster();
+        cluster.On<LeaseRequest>(request => request.Fail(Denied));
+        cluster.On<FetchOffsetsRequest>(request => request.Fail(Denied));
+        await using var client = new MqClient(cluster.Address(1));
+        var worker = client.CreateQueueConsumer("q", ["t"]);
+        await FailAndLeave(worker.HandleAsync((_, _) => Task.CompletedTask));
+        var group = client.CreateGroupConsumer("g", ["t"]);
+        await FailAndLeave(group.HandleAsync((_, _) => Task.CompletedTask));
+
+        cluster.On<JoinGroupRequest>(request => request.Respond(Empty<JoinGroupResponse>()));
+        cluster.On<LeaveGroupRequest>(request => request.Respond(Empty<LeaveGroupResponse>()));
+        Assert.Equal([], await worker.PollAsync(1, TimeSpan.Zero));
+        Assert.Equal([], await group.PollAsync(1, TimeSpan.Zero));
+
+        async Task FailAndLeave(Task handling)
+        {
+            var partitions = Enumerable.Range(0, 8)
+                .Select(n => new AssignedPartition { Partition = (uint)n, OwnerEpoch = 1 });
+            AssignedTopic topic = new() { TopicId = TopicId, Name = "t", Partitions = [.. partitions] };
+            (await cluster.Next<JoinGroupRequest>()).Respond(Empty<JoinGroupResponse>() with
+            {
+                Assignment = new() { Version = 1, Settled = true, Topics = [topic] },
+            });
+            await Assert.Fails<PartitionException>(handling);
+            (await cluster.Next<LeaveGroupRequest>()).Respond(Empty<LeaveGroupResponse>());
+        }
+    }
+
+    public static Task AnInvalidStartStopsOnlyItsPartition() => ClientTests.With(2, 1, async client =>
+    {
+        var worker = client.CreateQueueConsumer("q", ["t"], new() { Start = Position.At(1) });
+        var error = await Assert.Fails<PartitionException>(worker.FirstAsync().AsTask());
+        Assert.Equal(1, error.Partition.Number);
+        await client.CreateProducer().SendAsync(new("t", []) { Partition = 0 });
+        Assert.Equal(1, (await worker.FirstAsync()).Record.Offset);
+    });
+
     public static async Task AHostedWorkerIsUnhealthyOnlyDuringAFault()
     {
         using var cluster = WithGroup();

@@ -131,6 +131,7 @@ internal sealed class StreamMember(
             cluster.Loop.Warn($"{reason}; leaving group {join.Group}");
             await Commit(default);
             Assigned(null);
+            handout.Status.DropStaleErrors();
             await membership.Leave(false, Deadline.Never);
             membership = null;
         }

@@ -131,6 +131,13 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
                     session.Outages.Retrying(partition, e, backoff);
                     await cluster.Metadata.Recover(partition, e, backoff);
                 }
+                else if (e.Code == Code.OffsetOutOfRange)
+                {
+                    // The application's start offset may still be valid for the other partitions.
+                    session.Outages.Stopped(partition, e);
+                    inbox.Status.Report(new PartitionException(partition, e, stopped: true));
+                    break;
+                }
                 else if (wanted is not null && inbox.Status.Stop(session.Outages, partition, e))
                 {
                     await Task.Delay(session.Outages.NextPause(partition, e));

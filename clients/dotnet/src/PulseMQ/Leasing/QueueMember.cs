@@ -115,6 +115,7 @@ internal sealed class QueueMember
         else if (membership is not null && absent)
         {
             Assigned(null);
+            Inbox.Status.DropStaleErrors();
             departure = membership.Leave(false, Deadline.Never);
             membership = null;
         }

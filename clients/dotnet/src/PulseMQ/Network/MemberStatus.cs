@@ -71,6 +71,18 @@ internal sealed class MemberStatus(Loop loop, Signal polls)
         }
     }
 
+    /// <summary>
+    /// Discards the remaining temporary errors when the member leaves after its handler loop has
+    /// ended. Otherwise, each partition's error would end another loop, long after the fault.
+    /// </summary>
+    public void DropStaleErrors()
+    {
+        if (Unattended)
+        {
+            unreported.RemoveAll(error => error.Temporary);
+        }
+    }
+
     public void Close()
     {
         closed = true;
