@@ -94,6 +94,15 @@ func TestWrongScenariosFail(t *testing.T) {
 	}
 }
 
+func TestAStepCanBeLimitedToSomeSDKs(t *testing.T) {
+	s := scenario{steps: []string{"a connect", "only java,dotnet q read", "except java,dotnet q close"}}
+	for sdk, want := range map[string][]string{"dotnet": {"a connect", "q read"}, "go": {"a connect", "q close"}} {
+		if got := s.forSDK(sdk).steps; !slices.Equal(got, want) {
+			t.Errorf("%s runs %q, want %q", sdk, got, want)
+		}
+	}
+}
+
 func TestCheck(t *testing.T) {
 	got := line.Parse("n=5 list=1,2,3")
 	for want, ok := range map[string]bool{

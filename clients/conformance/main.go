@@ -57,6 +57,9 @@ func conform(sdk string, command []string, all []scenario, only string, verbose,
 	chosen := slices.DeleteFunc(all, func(s scenario) bool {
 		return !pattern.MatchString(s.name)
 	})
+	for i, s := range chosen {
+		chosen[i] = s.forSDK(sdk)
+	}
 	if len(chosen) == 0 {
 		return fmt.Errorf("no scenario matches %q", only)
 	}

@@ -47,6 +47,23 @@ func parseScenarios(area, text string) (all []scenario) {
 	return all
 }
 
+var sdkCondition = regexp.MustCompile(`^(only|except) ([a-z,]+) (.*)$`)
+
+// forSDK returns the scenario without the steps that are meant for other SDKs.
+func (s scenario) forSDK(sdk string) scenario {
+	var steps []string
+	for _, text := range s.steps {
+		match := sdkCondition.FindStringSubmatch(text)
+		if match == nil {
+			steps = append(steps, text)
+		} else if slices.Contains(strings.Split(match[2], ","), sdk) == (match[1] == "only") {
+			steps = append(steps, match[3])
+		}
+	}
+	s.steps = steps
+	return s
+}
+
 var objectRange = regexp.MustCompile(`^([a-z]+)(\d+\.\.\d+)( .*)$`)
 
 // expandObjects writes out the steps for a range of objects: k1..3 is k1, k2 and k3.

@@ -67,7 +67,7 @@ refusals:
       - {action: retry, doc: 'Retry until a new assignment arrives.'}
       - {action: look up the topic, codes: [UNKNOWN_TOPIC, INVALID_PARTITION], doc: 'Refresh the metadata and retry. The next assignment omits a deleted topic.'}
       - {action: succeed, codes: [OFFSET_OUT_OF_RANGE], doc: 'The member now owns the partition. The committed offset is no longer in the log. Read from it anyway, and handle the error that the read returns.'}
-      - {action: skip the partition, codes: [STALE_EPOCH], doc: 'Another member now owns the partition, as the next assignment will show.'}
+      - {action: skip the partition, codes: [STALE_EPOCH], doc: 'Another member now owns the partition, so take it over again only if a later heartbeat still assigns it.'}
       - {action: report and resume, doc: 'Report that the partition is stopped, and [keep trying](#resuming-after-a-fault).'}
       - {action: stop, doc: 'Report the error, and [end the member](#resuming-after-a-fault).'}
   - name: commit
@@ -103,7 +103,7 @@ refusals:
 defaults:
   - {name: connect timeout, value: 5s, doc: 'For one connection attempt, including all addresses of a host name and HELLO.'}
   - {name: request timeout, value: 30s, doc: 'A request that lets the broker wait, such as a long poll, gets that time in addition. The timeout restarts while a [slow transfer](#slow-transfers) is making progress. On timeout the connection is closed.'}
-  - {name: keepalive, value: 3s, doc: 'Idle time before the client sends a PING. After three such intervals of silence, the client closes the connection. If the delivery or session timeout is too short for three attempts, the client shortens the interval, down to 1 s. It does not shorten an interval that the application has set.'}
+  - {name: keepalive, value: 3s, doc: 'Idle time before the client sends a PING. After three such intervals of silence, the client closes the connection. If the delivery or session timeout is too short for three attempts, the client shortens the interval, down to 1 s, but never on a connection that has leases. It does not shorten an interval that the application has set.'}
   - {name: reconnect backoff, value: 50ms to 2s, doc: 'Between attempts to reach one broker.'}
   - {name: retry backoff, value: 20ms to 1s, doc: 'Between attempts for one partition.'}
   - {name: group backoff, value: 50ms to 2s, doc: 'Between attempts to reach a coordinator or lease from a partition.'}

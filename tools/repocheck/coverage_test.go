@@ -99,7 +99,7 @@ func coverageFaults(specification, coverage string, scenarios map[string]bool) (
 }
 
 func scenarioNames(t *testing.T) map[string]bool {
-	names := make(map[string]bool)
+	names := map[string]bool{"faults": true} // the fault table
 	for _, file := range files(t, ".txt") {
 		if path.Dir(file) != "clients/conformance/scenarios" {
 			continue
