@@ -10,6 +10,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/VictoriaMetrics/metrics"
 
+	"github.com/pulsemq/pulsemq/admin/history"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -71,6 +72,14 @@ func (m *Metrics) Write(w io.Writer) error {
 	writeRuntimeMetrics(buffered)
 	metrics.WriteProcMetrics(buffered)
 	return buffered.Flush()
+}
+
+// Sample returns the current metrics in the form that alerts are computed from.
+func (m *Metrics) Sample() map[history.Key]float64 {
+	p := newPage()
+	p.beginSample()
+	m.fill(p, time.Now())
+	return p.values
 }
 
 func (m *Metrics) fill(p *page, now time.Time) {

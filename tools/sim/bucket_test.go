@@ -5,26 +5,16 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/tools/sim/client"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
 
-// unwatched lets a test change the bucket as it likes.
-type unwatched struct{}
-
-func (unwatched) Sending(*world.Node, *core.BucketOp) {}
-func (unwatched) Observe(string)                      {}
-func (unwatched) Stored(*world.BucketChange)          {}
-func (unwatched) Deleted(string)                      {}
-func (unwatched) Fetched(string)                      {}
-
 // withTieredTopic runs a test in a healthy cluster of three, whose topic has one partition and offloads at once.
 func withTieredTopic(t *testing.T, test func(*client.Cluster, *client.Topic)) {
 	c := client.NewCluster(world.New(1, 3))
-	c.AddBucket(unwatched{})
+	c.AddBucket(world.Unwatched{})
 	c.OnShard = append(c.OnShard, func(o *port.Options) {
 		o.Remote = port.RemoteOptions{MemoryBytes: o.Remote.MemoryBytes, ObjectAge: 200e6, RestorePointInterval: 250e6,
 			SweepInterval: 1e9, FullSweepInterval: 1e9, SnapshotInterval: 100e6, CheckInterval: 250e6, IdleCheckInterval: 250e6,

@@ -174,9 +174,8 @@ func (r *Consumer) rejected(p *Conn, e *proto.Error) {
 		if r.Next, r.Epoch = h.Ledger.Reset(e, r.Next, r.Epoch, r.then); e.Offsets != nil {
 			r.Start = e.Offsets.Earliest
 		}
-	case e != nil && e.Code == proto.CodeCorruptRecord && (r.Plan.DiskFaults || r.Plan.Flips) &&
-		h.Topic.Factor == 1:
-		// a failed read of the only replica, or a corrupted marker in it
+	case e != nil && e.Code == proto.CodeCorruptRecord && r.Plan.Flips && h.Topic.Factor == 1:
+		// a corrupted marker in the only replica
 		h.LastError = e
 	case e == nil || e.Offsets == nil && e.Truncation == nil:
 		r.HandleError(h, "a consumer", e)

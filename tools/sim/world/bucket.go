@@ -29,9 +29,11 @@ type bucket struct {
 	failOneIn  int // 0 if requests fail only in outages
 	faulty     bool
 	outages    []bucketOutage
-	misled     map[*Node]bool  // its next start has a wrong remote.url
-	corrupted  map[string]bool // keys that have had a corrupt download
-	Pending    []*BucketChange // puts and deletes that have yet to take effect
+	// Reject, if not nil, returns the error of a request, or nil to let it pass.
+	Reject    func(core.BucketOpKind) error
+	misled    map[*Node]bool  // its next start has a wrong remote.url
+	corrupted map[string]bool // keys that have had a corrupt download
+	Pending   []*BucketChange // puts and deletes that have yet to take effect
 }
 
 // bucketWatcher checks what nodes do with the bucket.
@@ -42,6 +44,15 @@ type bucketWatcher interface {
 	Deleted(key string)
 	Fetched(key string)
 }
+
+// Unwatched is a bucketWatcher that checks nothing.
+type Unwatched struct{}
+
+func (Unwatched) Sending(*Node, *core.BucketOp) {}
+func (Unwatched) Observe(string)                {}
+func (Unwatched) Stored(*BucketChange)          {}
+func (Unwatched) Deleted(string)                {}
+func (Unwatched) Fetched(string)                {}
 
 type bucketOutage struct {
 	of    *Node // nil for all nodes
@@ -89,7 +100,7 @@ func (d *bucketDriver) Start(op *core.BucketOp, finished func(*core.BucketOp)) {
 			}
 		})
 	}
-	latency, err := d.Between(100e3, d.latencyMax), d.failure()
+	latency, err := d.Between(100e3, d.latencyMax), d.failure(op.Kind)
 	if d.faulty && d.Chance(30) {
 		latency = d.Between(0, BucketTimeout)
 	}
@@ -117,7 +128,10 @@ func (d *bucketDriver) Start(op *core.BucketOp, finished func(*core.BucketOp)) {
 var errBucketBusy = errors.New("the bucket is busy")
 
 // failure returns the error of the next request, or nil.
-func (d *bucketDriver) failure() error {
+func (d *bucketDriver) failure(kind core.BucketOpKind) error {
+	if d.Reject != nil {
+		return d.Reject(kind)
+	}
 	for _, o := range d.outages {
 		if (o.of == nil || o.of == d.node) && d.Clock.Elapsed < o.until {
 			return o.err

@@ -182,7 +182,7 @@ func (n *Node) startFailed(err error) {
 	if w.Failed != nil {
 		return
 	}
-	if n.failures > 20 && !w.Clustered { // a cluster has its own deadline
+	if n.failures > 20 && !w.Clustered && !w.Plan.LongOutage { // those runs have their own deadlines
 		w.Fail("node %d does not start: %v", n.ID, err)
 		return
 	}

@@ -39,6 +39,7 @@ type Plan struct {
 	Ends       []string // ways in which processes end
 	EndEvery   int64
 	DiskFaults bool
+	LongOutage bool // a disk may fail for minutes
 	FullDisk   bool
 	Flips      bool
 	ClockJumps bool
