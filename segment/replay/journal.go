@@ -262,7 +262,7 @@ func ReadFile(d *Location, listed format.JournalFile) (*File, error) {
 		}
 	}
 	if w.Unreadable > format.ScanUnreadableMax {
-		return nil, fmt.Errorf("%s: %w", name, w.Err)
+		return nil, unreadableError(fmt.Errorf("%s: %w", name, w.Err))
 	}
 	if w.Unreadable > 0 {
 		f.Unreadable = fmt.Errorf("%s: %w: %w", name, format.ErrUnreadable, w.Err)
@@ -283,11 +283,16 @@ func (r *Journal) checkReadable() error {
 			newest = max(newest, f.Groups[i].Sequence)
 		}
 		if newest == 0 || newest >= r.floor {
-			return fmt.Errorf("the journal holds acknowledged records and cannot be read; restart the broker, and if that does not help, copy the data directory to a healthy disk: %w",
-				f.Unreadable)
+			return unreadableError(f.Unreadable)
 		}
 	}
 	return nil
+}
+
+// unreadableError tells the operator what to do about a read error in the journal.
+func unreadableError(cause error) error {
+	return fmt.Errorf("the journal holds acknowledged records and cannot be read; restart the broker, and if that does not help, rebuild the node from its replicas (pulsectl cluster replace), or copy the data directory to a healthy disk if it has the only replica of a partition: %w",
+		cause)
 }
 
 // findFloor sets r.floor to the sequence number of the first group that is still needed, which is
@@ -356,7 +361,7 @@ func (r *Journal) eachGroup(d *Location, groups []Group,
 			// The group was readable a moment ago, so fail instead of skipping it. Without its
 			// frames, partitions would appear to end or be corrupt here, and recycling would later
 			// overwrite the data that was not replayed.
-			return fmt.Errorf("%s: %w: %w", g.file.Path, format.ErrUnreadable, w.Err)
+			return unreadableError(fmt.Errorf("%s: %w", g.file.Path, w.ReadError()))
 		}
 		each(g, body)
 	}

@@ -35,6 +35,8 @@ type Fault struct {
 	// Path is a pattern in which '*' stands for any text, '/' included. Empty
 	// matches every path. A file keeps the path that it was opened by.
 	Path string
+	// Start and End limit the rule to reads that overlap [Start, End), like a bad sector, unless End is 0.
+	Start, End int64
 	// Skip is how many matching operations pass before the first hit.
 	Skip int
 	// Count is the number of operations to hit. Zero means one, and negative means all.
@@ -79,8 +81,14 @@ func (s *FS) Injected() (counts [FaultSkipSync + 1]int) {
 
 // match finds the rule that hits an operation now, and counts the hit. Delays are matched
 // separately, when an operation reaches the driver.
-func (s *FS) match(kind core.DiskOpKind, path string) *Fault {
+func (s *FS) match(kind core.DiskOpKind, path string) *Fault { return s.matchRange(kind, path, 0, 0) }
+
+// matchRange is like match, for an operation on the bytes [start, end).
+func (s *FS) matchRange(kind core.DiskOpKind, path string, start, end int64) *Fault {
 	for _, f := range s.faults {
+		if f.End != 0 && (end <= f.Start || f.End <= start) {
+			continue
+		}
 		if f.Action != FaultDelay && f.appliesTo(kind) && f.hit(kind, path) {
 			return f
 		}

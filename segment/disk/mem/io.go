@@ -17,7 +17,7 @@ func (s *FS) read(n *node, path string, p []byte, offset int64) (int, error) {
 	if offset < 0 {
 		return 0, syscall.EINVAL
 	}
-	fault := s.match(core.DiskRead, path)
+	fault := s.matchRange(core.DiskRead, path, offset, offset+int64(len(p)))
 	if err := fault.failure(); err != nil {
 		return 0, err
 	}

@@ -54,6 +54,7 @@ type Node struct {
 	jobDue     bool
 
 	failures   int          // starts that failed in a row
+	StartErr   error        // of the last start that failed
 	RejectedIn int          // the life whose start last rejected a partition
 	Rules      []*mem.Fault // disk fault rules
 
@@ -174,7 +175,7 @@ func (n *Node) Start() {
 func (n *Node) startFailed(err error) {
 	w := n.World
 	n.Life++
-	n.State = NodeDown
+	n.State, n.StartErr = NodeDown, err
 	n.failures++
 	w.Exited(ExitCrash)
 	n.Files = n.Files.Kill(w.Random.Uint64()) // closes open files, but keeps written data
