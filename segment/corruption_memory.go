@@ -60,9 +60,7 @@ func (c *scrubber) loadCorruption() {
 			continue
 		}
 		l.scrub.remembered = append(l.scrub.remembered, d)
-		if !l.scrub.requested {
-			l.scrub.requested, c.requested = true, append(c.requested, l.id.Partition)
-		}
+		c.requestLog(l)
 	}
 }
 

@@ -41,6 +41,7 @@ type environment struct {
 	times             diskTimes
 
 	sawCorruption bool
+	readFailures  readFailures
 }
 
 // workerFS has the views of the file system through which background jobs wait for the disk scheduler.

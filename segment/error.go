@@ -17,6 +17,9 @@ var (
 	ErrLogDropped = errors.New("storage: the partition was deleted")
 	// ErrFramesUnavailable reports entries that were lost to retention, compaction or corruption.
 	ErrFramesUnavailable = errors.New("storage: these entries are no longer in the log")
+	// ErrReadFailed reports that the disk returned an error instead of data. The data may be intact, so
+	// the reader must try again instead of skipping it.
+	ErrReadFailed = errors.New("the disk failed to read")
 	// ErrCopyCancelled reports a copy that was canceled before it replaced its log.
 	ErrCopyCancelled = errors.New("storage: the copy was canceled")
 	// ErrNotLeader reports a local append to a replicated log that is not the leader.
@@ -43,8 +46,6 @@ type CorruptError struct {
 	Start core.Offset
 	Next  core.Offset // half open: [Start, Next)
 	Cause error
-	// DiskError is set if the disk returned an error instead of wrong data. A later read may succeed.
-	DiskError bool
 }
 
 func (e *CorruptError) Error() string {

@@ -213,7 +213,7 @@ func (j *exportJob) pin() {
 				break
 			}
 			g.readers++
-			j.files = append(j.files, exportFile{segment: g, path: g.path, header: g.header,
+			j.files = append(j.files, exportFile{segment: g, path: g.path, header: g.header, badSectors: g.badSectors,
 				size: l.writtenEnd(g), indexLimit: min(g.lastIndex, l.sealed.Index) + 1, end: end})
 		}
 	}
@@ -239,10 +239,13 @@ func (j *exportJob) Done() {
 		s.removals.unpin(f.segment)
 	}
 	s.stats.ReadBytes += uint64(j.readBytes)
+	if j.unreadable != nil && errors.Is(j.Err, format.ErrUnreadable) {
+		j.Err = s.readFailed(j.unreadable.path, j.Err)
+	}
 	if errors.Is(j.Err, ErrExportGap) && l.state != logDropped && j.Gap.Next > l.LocalStart() {
 		if j.lostMarker != 0 {
 			s.recordLostMarker(l, j.lostMarker)
-		} else if !j.unreadable {
+		} else if g := l.segmentAt(j.Gap.First); g == nil || g.badSectorAt(j.Gap.First) == nil {
 			_ = s.recordMissing(l, j.Gap.First, j.Gap.Next, errNoFrame)
 		}
 	}

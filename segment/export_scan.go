@@ -20,8 +20,10 @@ type exportFile struct {
 	size       int64
 	indexLimit core.Index
 	end        core.Offset // where the chunks begin, or the export ends
+	badSectors []format.Hole
 
-	holes []format.Hole
+	holes   []format.Hole
+	readErr error
 }
 
 // exportScan is the progress of an export's worker.
@@ -32,7 +34,7 @@ type exportScan struct {
 	readBytes int64
 
 	lostMarker core.Offset // if not 0, the gap has intact records whose marker was lost here
-	unreadable bool        // a disk read has failed, so the gap may be temporary
+	unreadable *exportFile // a read has failed outside its bad sectors, so a gap may be temporary
 }
 
 // Run passes the frames to the sink.
@@ -58,9 +60,6 @@ func (j *exportJob) Run() {
 	}
 	if !j.stopped && j.skipTo(j.end) {
 		j.Complete = j.end == j.Limit
-	}
-	if j.unreadable && errors.Is(j.Err, ErrExportGap) {
-		j.Err = fmt.Errorf("%w: %w", j.Err, format.ErrUnreadable)
 	}
 	j.Sink.Finish(j.Export)
 }
@@ -90,13 +89,21 @@ func (j *exportJob) scanFile(f *exportFile) error {
 				format.IndexEntry{Offset: h.BaseOffset, Index: h.Index, Position: sc.Position}}
 		}
 		j.readBytes += format.FrameHeaderBytes + int64(h.Bytes)
+		j.noteReadError(f, &sc.Window)
 		j.add(*h, sc.Payload)
 	}
-	f.holes, j.unreadable = sc.Holes, j.unreadable || sc.Window.Unreadable > 0
+	f.holes = sc.Holes
+	j.noteReadError(f, &sc.Window)
 	if errors.Is(sc.Err(), format.ErrUnreadable) {
 		return nil
 	}
 	return sc.Err()
+}
+
+func (j *exportJob) noteReadError(f *exportFile, w *format.ScanWindow) {
+	if j.unreadable == nil && w.FailedOutside(f.badSectors) {
+		j.unreadable, f.readErr = f, w.ReadError()
+	}
 }
 
 // add passes a frame to the sink, or stops the scan.
@@ -128,6 +135,10 @@ func (j *exportJob) add(h format.FrameHeader, payload []byte) {
 func (j *exportJob) skipTo(offset core.Offset) bool {
 	if offset <= j.next {
 		return true
+	}
+	if j.unreadable != nil {
+		j.Err, j.stopped = j.unreadable.readErr, true
+		return false
 	}
 	gap := format.OffsetRange{First: j.next, Next: offset}
 	if j.SkipLost == nil || !j.SkipLost(gap) {

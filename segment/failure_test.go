@@ -199,9 +199,8 @@ func TestReadErrorAffectsOnlyItsRange(t *testing.T) {
 	}
 	r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: "topics/*.log"})
 	_, err := o.read(0, o.log.EndOffset(), 64<<10)
-	var corrupt *CorruptError
-	if !errors.As(err, &corrupt) {
-		t.Fatalf("a read error: %v", err)
+	if !errors.Is(err, ErrReadFailed) {
+		t.Fatalf("got %v, want a read error", err)
 	}
 	o.check(0)
 }

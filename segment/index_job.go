@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/background"
@@ -32,6 +33,7 @@ type indexJob struct {
 	upTo    int64 // file position
 
 	transactional bool // a corrupt range may have held a transaction marker
+	badSectors    []format.Hole
 
 	index   *format.Index
 	holes   []format.Hole
@@ -69,7 +71,8 @@ func (s *indexLoader) await(g *segment, w indexWaiter) {
 
 func (s *indexLoader) newJob(g *segment, waiters ...indexWaiter) *indexJob {
 	j := &indexJob{indexes: s, segment: g, header: g.header, stem: g.stem(), sealed: g.end(),
-		files: s.awaitedFS(background.Read), transactional: g.log.transactional(), waiters: waiters}
+		files: s.awaitedFS(background.Read), transactional: g.log.transactional(), waiters: waiters,
+		badSectors: g.badSectors}
 	if g == g.log.active() {
 		j.active, j.upTo = true, g.indexStart()
 	}
@@ -79,10 +82,18 @@ func (s *indexLoader) newJob(g *segment, waiters ...indexWaiter) *indexJob {
 // Run loads the index from its file, or rebuilds it from the segment.
 func (j *indexJob) Run() {
 	var sc format.Scanner
-	defer func() { j.unreadable = sc.Window.Unreadable > 0 }()
+	j.load(&sc)
+	j.unreadable = sc.Window.Unreadable > 0
+	if (j.transactional || j.err != nil) && sc.Window.FailedOutside(j.badSectors) {
+		// Readers would skip the segment, or the transactions whose markers the scan has missed.
+		j.index, j.err = nil, sc.Window.ReadError()
+	}
+}
+
+func (j *indexJob) load(sc *format.Scanner) {
 	if !j.active {
 		j.index, j.rebuilt, j.err = format.OpenIndex(j.files, j.stem, &j.header,
-			j.sealed, j.transactional, &sc)
+			j.sealed, j.transactional, sc)
 		j.holes = sc.Holes
 		if j.index != nil {
 			j.saveErr, j.err = j.err, nil // only costs another rebuild at the next load
@@ -96,12 +107,7 @@ func (j *indexJob) Run() {
 	}
 	defer f.Close()
 	j.rebuilt = true
-	if j.err = sc.Open(f, j.upTo, &j.header); j.err == nil {
-		sc.IndexLimit = j.sealed.Index + 1
-		j.index = format.NewIndex(j.header.BaseOffset, j.header.BaseIndex)
-		j.err = format.RebuildIndex(&sc, j.index)
-	}
-	j.err = format.SegmentUnreadable(j.err)
+	j.index, j.err = format.ScanIndex(sc, f, j.upTo, &j.header, j.sealed.Index+1)
 }
 
 // Done installs the index on the shard's thread.
@@ -114,7 +120,9 @@ func (j *indexJob) Done() {
 		return
 	}
 	g.indexJob = nil
-	if err := errors.Join(j.err, j.saveErr); err != nil {
+	if isDiskError(j.err) && !errors.Is(j.err, format.ErrSegmentUnreadable) {
+		j.err = s.readFailed(g.path, j.err)
+	} else if err := errors.Join(j.err, j.saveErr); err != nil {
 		s.log.Warn("cannot load or write a segment's index file", "segment", j.stem, "error", err)
 	}
 	if j.err == nil {
@@ -142,6 +150,14 @@ func (j *indexJob) Done() {
 	for _, w := range j.waiters {
 		w.indexLoaded(j.err)
 	}
+}
+
+// indexError returns the error for a reader whose index could not be loaded.
+func indexError(g *segment, err error) error {
+	if errors.Is(err, ErrReadFailed) {
+		return err // it names the file
+	}
+	return fmt.Errorf("index of %s: %w", g.path, err)
 }
 
 // drop discards a segment's index. It is loaded or rebuilt on demand.

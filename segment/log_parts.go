@@ -82,7 +82,8 @@ type expiryPoint struct {
 // logScrub tracks scrubbing of a log. It belongs to the scrubber.
 type logScrub struct {
 	at        int64 // wall clock at the start of its last complete scrub; 0 if unknown
-	requested bool  // Verify requested a scrub ahead of the other logs
+	requested bool  // it is scrubbed ahead of the other logs
+	confirms  bool  // an operator requested that scrub, so it confirms bad sectors
 
 	remembered []CorruptRange // found before the last restart, and not checked since
 }

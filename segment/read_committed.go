@@ -2,7 +2,6 @@ package segment
 
 import (
 	"errors"
-	"fmt"
 	"iter"
 	"slices"
 
@@ -88,7 +87,7 @@ func (o *oldRead) indexLoaded(err error) {
 		o.search.unreadable, err = g, nil
 	}
 	if err != nil {
-		o.fail(fmt.Errorf("index of %s: %w", g.path, err))
+		o.fail(indexError(g, err))
 	} else if !o.step() {
 		return
 	}

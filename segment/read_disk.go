@@ -2,7 +2,6 @@ package segment
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -158,12 +157,11 @@ func (d *diskRead) indexLoaded(err error) {
 		// reader can skip ahead.
 		d.reads.log.Error("a segment's index could not be built", "file", d.segment.path, "error",
 			err)
-		d.finish(&CorruptError{Start: d.read.Offset, Next: d.offsetAfter(0), Cause: err,
-			DiskError: errors.Is(err, format.ErrUnreadable)})
+		d.finish(&CorruptError{Start: d.read.Offset, Next: d.offsetAfter(0), Cause: err})
 		return
 	}
 	if err != nil {
-		d.finish(fmt.Errorf("index of %s: %w", d.segment.path, err))
+		d.finish(indexError(d.segment, err))
 		return
 	}
 	d.seekByIndex()
@@ -171,8 +169,9 @@ func (d *diskRead) indexLoaded(err error) {
 
 // fetch reads n bytes starting at d.frame.
 func (d *diskRead) fetch(n int) {
+	end := d.avoidBadSectors()
 	d.start = d.frame &^ (core.DiskAlignment - 1)
-	n = int(min(format.AlignUp(int64(n)), d.segment.position-d.start, core.SlabBytesMax))
+	n = int(min(format.AlignUp(int64(n)), end-d.start, core.SlabBytesMax))
 	if n <= 0 { // the file ends before the expected frames
 		if !d.restartFromIndex() {
 			d.finish(d.missingTailError())
@@ -210,7 +209,10 @@ func (s *reads) slab(n int) *core.Slab {
 	return s.ports.Slabs.Get(n)
 }
 
-func (d *diskRead) fileReady(_ *segment, err error) {
+func (d *diskRead) fileReady(g *segment, err error) {
+	if isDiskError(err) {
+		err = d.reads.readFailed(g.path, err)
+	}
 	if err != nil {
 		d.finish(err)
 		return
@@ -288,16 +290,16 @@ func (d *diskRead) parse() {
 
 // fail ends a read after a disk error.
 func (d *diskRead) fail() {
-	if errors.Is(d.err, ErrStoreBusy) {
+	switch h := d.segment.badSectorAt(d.read.Next); {
+	case errors.Is(d.err, ErrStoreBusy):
 		d.finish(d.err)
-		return
+	case d.read.Next > d.read.Offset: // it has passed compacted offsets
+		d.finish(nil)
+	case h != nil:
+		d.finish(&CorruptError{Start: h.OffsetFirst, Next: h.OffsetNext, Cause: h.Cause})
+	default:
+		d.finish(d.reads.readFailed(d.segment.path, d.err))
 	}
-	if !d.segment.indexed(d.read.Offset) && d.restartFromIndex() {
-		return
-	}
-	d.reads.log.Error("a read failed", "file", d.segment.path, "position", d.start, "error", d.err)
-	d.finish(&CorruptError{Start: d.read.Next, Next: d.offsetAfter(d.start + int64(d.length)),
-		Cause: d.err, DiskError: true})
 }
 
 // collectFrames collects the requested batches from the buffer's frames. It returns true if the

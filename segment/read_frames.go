@@ -186,7 +186,7 @@ func (r *frameRead) fetch(n int) {
 func (r *frameRead) Complete(op *core.DiskOp) {
 	r.reads.stats.ReadBytes += uint64(op.N)
 	if op.Err != nil {
-		r.finish(fmt.Errorf("read %s: %w", r.segment.path, op.Err))
+		r.finish(r.reads.readFailed(r.segment.path, op.Err))
 		return
 	}
 	w := frameWalk{b: op.Buf[:op.N], at: int(r.position - op.Offset), wanted: readBytesMin}

@@ -134,9 +134,9 @@ func TestRemovedSegmentsAreReportedOnce(t *testing.T) {
 	}
 }
 
-// If neither a segment nor its index can be read, reads return an error with the affected range,
-// which readers can skip. The records become readable again when the segment does.
-func TestReadWithoutAnIndexNamesItsRange(t *testing.T) {
+// If neither a segment nor its index can be read, its records are not reported as corrupt. They
+// become readable again when the segment does.
+func TestReadWithoutAnIndexReportsTheDiskError(t *testing.T) {
 	// Startup reads only the frames after the newest state.
 	r := newFixture(t, func(o *storeFixtureOptions) { o.store.StateBytes = 64 << 10 })
 	o := r.serve(1)[0]
@@ -150,13 +150,8 @@ func TestReadWithoutAnIndexNamesItsRange(t *testing.T) {
 	o = r.open(1)
 	r.store.Start()
 	r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: "topics/*.log", Count: -1})
-	var corrupt *CorruptError
-	if _, err := o.read(0, o.log.EndOffset(), 64<<10); !errors.As(err, &corrupt) {
-		t.Fatalf("read: %v", err)
-	}
-	if corrupt.Start != 0 || corrupt.Next <= 0 || corrupt.Next > o.log.EndOffset() {
-		t.Errorf("offsets [%d, %d) are called damaged of [0, %d)", corrupt.Start, corrupt.Next,
-			o.log.EndOffset())
+	if _, err := o.read(0, o.log.EndOffset(), 64<<10); !errors.Is(err, ErrReadFailed) {
+		t.Fatalf("got %v, want a read error", err)
 	}
 	if rebuilt := r.store.Stats().IndexesRebuilt; rebuilt > 0 {
 		t.Fatal("the index was there")

@@ -231,9 +231,6 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 	}
 	defer f.Close()
 	if err := sc.Open(f, size, &g.header); err != nil {
-		if w := &sc.Window; w.Unreadable > 0 {
-			err = fmt.Errorf("%w: %w", format.ErrUnreadable, w.Err)
-		}
 		return fmt.Errorf("%s: %w", g.path, err)
 	}
 	if r.state != nil && r.state.Segment == g.header.Segment {
@@ -275,6 +272,9 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 	}
 	if w := &sc.Window; w.Unreadable > 0 {
 		r.unreadableErr = fmt.Errorf("%s: %w: %w", g.path, format.ErrUnreadable, w.Err)
+		if !w.HasBadSector() {
+			return r.unreadableErr // replaying around intact entries would lose their acks and delayed messages
+		}
 		if w.BadLast >= sc.End {
 			r.unreadableTo = end
 		}

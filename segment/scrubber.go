@@ -123,6 +123,7 @@ func (c *scrubber) bytesPerSecond() int64 {
 // tick starts scrubbing the next range, if there is one and the rate limit allows it.
 func (c *scrubber) tick() {
 	c.saveCorruption()
+	c.retryUnreadable()
 	if c.running || c.stopping {
 		return
 	}
@@ -176,7 +177,7 @@ func (c *scrubber) selectNext() bool {
 			return true
 		}
 		if l != nil {
-			l.scrub.requested = false
+			l.scrub.requested, l.scrub.confirms = false, false
 			c.finishLog(l, &c.request)
 		}
 		c.requested = c.requested[1:]
@@ -323,6 +324,9 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 	l := g.log
 	if len(j.Holes) == 0 && j.Err == nil {
 		l.clearUnreadable(j.Path, j.From.Index+1, j.Next.Index+1)
+	}
+	if j.BadSector && l.scrub.confirms {
+		g.confirmBadSectors(j.Holes)
 	}
 	added, records := c.recordHoles(l, j.Path, j.Holes, msgCorruptSegment)
 	c.stats.ScrubRecords += uint64(records)

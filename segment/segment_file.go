@@ -54,6 +54,10 @@ type segment struct {
 	stateFrameBytes int64
 	statsKnown      bool
 
+	// badSectors are the unreadable holes that readers may skip, in order. Workers share the slice, so it
+	// is never modified.
+	badSectors []format.Hole
+
 	stateTempName   string     // cached result of format.StateTempPath
 	statePoint      core.Index // index of its .state file, or 0
 	stateVerified   bool       // written and read back by this process, or found valid

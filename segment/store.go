@@ -67,6 +67,7 @@ func (s *Store) Stats() Stats {
 	st.ReadsInFlight = s.reads.count
 	st.JournalFree, st.JournalLive = len(s.journal.free), len(s.journal.live)
 	st.Full, st.ClockJumped = s.full, s.clock.jumped
+	st.ReadsFailing = s.mono < s.readFailures.failingUntil
 	st.ScrubStart, st.ScrubLeft = s.scrubber.lastPassStart, s.scrubber.bytesLeft()
 	for _, l := range s.logs.unsynced {
 		st.RiskBytes += l.unsynced

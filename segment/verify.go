@@ -2,12 +2,21 @@ package segment
 
 // Verify schedules a scrub of a log's sealed data ahead of the regular passes, under the same rate
 // limit. It does nothing if such a scrub is already pending.
+// Readers may then skip the bad sectors that it finds, so only an operator may ask for it.
 func (s *Store) Verify(l *Log) {
-	if l.scrub.requested || l.state == logDropped || s.stopping {
-		return
+	c := &s.scrubber
+	if !l.scrub.confirms && len(c.requested) > 0 && c.requested[0] == l.id.Partition {
+		c.request = scrubCursor{} // an automatic scrub may have passed the bad sectors
 	}
-	l.scrub.requested = true
-	s.scrubber.requested = append(s.scrubber.requested, l.id.Partition)
+	c.requestLog(l)
+	l.scrub.confirms = l.scrub.requested
+}
+
+// requestLog puts a log ahead of the pass.
+func (c *scrubber) requestLog(l *Log) {
+	if !l.scrub.requested && l.state != logDropped && !c.stopping {
+		l.scrub.requested, c.requested = true, append(c.requested, l.id.Partition)
+	}
 }
 
 // Verification describes the scrubbing progress of a log.

@@ -240,6 +240,7 @@ func (w *writer) fileReady(_ *segment, err error) {
 	case errors.Is(err, ErrStoreBusy):
 		w.postpone(err)
 	default:
+		s.stats.Failures++
 		s.logs.fail(w.log, err)
 		w.release()
 	}

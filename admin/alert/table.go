@@ -61,6 +61,13 @@ var Table = []*Alert{down, {
 	Next:    "Check the kernel log with `dmesg`. If the disk is faulty, back up or replicate its data before you replace it.",
 	when:    []condition{{increase, "pulsemq_storage_failures_total", 60, ">", 0}},
 }, {
+	Name: "DiskUnreadable", Severity: Act, Scope: Node, Page: "operations/recovery.md",
+	Summary: "The disk on node %s is failing reads",
+	Meaning: "stored messages cannot be read, so consumers, jobs and delayed messages wait unless another replica takes over",
+	Check:   "The node logs `a disk read failed` with the file and the error. If the disk works except for a bad sector, `pulsectl scrub start TOPIC` declares that sector's messages corrupt. They are then repaired from a replica, or skipped if there is none.",
+	Next:    "Check the kernel log with `dmesg`, and fix the disk or volume. Work then resumes automatically.",
+	when:    positive("pulsemq_disk_reads_failing"),
+}, {
 	Name: "Damage", Severity: Act, Scope: Topic, Page: "operations/recovery.md",
 	Summary: "Topic %s has corrupt data",
 	Meaning: "some stored messages cannot be read from the disk",

@@ -120,6 +120,9 @@ limit storage.scrub-rate still applies.
 The command returns immediately. With --wait, it waits for the scrub to finish, however
 long that takes, and exits with 1 if any messages are corrupt.
 
+If a working disk cannot read a sector, this scrub declares its messages corrupt. Without a
+healthy replica, its jobs then fail and its delayed messages are skipped instead of waiting.
+
 In a cluster, the followers that are in sync are scrubbed too. A corrupt follower repairs
 itself from the leader. --wait lists its corrupt ranges, and warns about replicas that it
 could not check.`,

@@ -28,6 +28,14 @@ groups:
         annotations:
           summary: "The disk on node {{ $labels.instance }} is failing"
           description: "A write or fsync failed in the last hour. Check the kernel log with `dmesg`. If the disk is faulty, back up or replicate its data before you replace it."
+      - alert: PulseMQDiskUnreadable
+        expr: |
+          sum by (job, instance) (pulsemq_disk_reads_failing) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The disk on node {{ $labels.instance }} is failing reads"
+          description: "Stored messages cannot be read, so consumers, jobs and delayed messages wait unless another replica takes over. Check the kernel log with `dmesg`, and fix the disk or volume. Work then resumes automatically."
       - alert: PulseMQDamage
         expr: |
           sum by (job, topic) (pulsemq_topic_damages) > 0

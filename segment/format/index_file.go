@@ -174,18 +174,12 @@ func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoi
 		return nil, true, err
 	}
 	defer f.Close()
+	limit := core.Index(0)
 	if sealed.Position > 0 {
-		size = min(size, AlignUp(sealed.Position))
+		size, limit = min(size, AlignUp(sealed.Position)), sealed.Index+1
 	}
-	if err := scanner.Open(f, size, segment); err != nil {
-		return nil, true, SegmentUnreadable(err)
-	}
-	if sealed.Position > 0 {
-		scanner.IndexLimit = sealed.Index + 1
-	}
-	x = NewIndex(segment.BaseOffset, segment.BaseIndex)
-	if err := RebuildIndex(scanner, x); err != nil {
-		return nil, true, SegmentUnreadable(err)
+	if x, err = ScanIndex(scanner, f, size, segment, limit); err != nil {
+		return nil, true, err
 	}
 	if !transactional {
 		x.Markers.ForgetLoss()
@@ -193,6 +187,28 @@ func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoi
 		return x, true, nil // the next scan may find the markers that this one could not read
 	}
 	return x, true, SaveIndex(files, stem+IndexExtension, segment, x)
+}
+
+// ScanIndex builds the index of a segment's first size bytes. The limit is as in Scanner.IndexLimit.
+// It skips bad sectors, but fails after any other read error, because the index would lack intact frames.
+func ScanIndex(s *Scanner, f core.File, size int64, segment *FileHeader, limit core.Index) (*Index, error) {
+	x := NewIndex(segment.BaseOffset, segment.BaseIndex)
+	err := s.Open(f, size, segment)
+	if errors.Is(err, ErrUnreadable) && s.Window.HasBadSector() {
+		s.OpenAs(f, size, segment)
+		err = nil
+	}
+	if err == nil {
+		s.IndexLimit = limit
+		err = RebuildIndex(s, x)
+	}
+	switch {
+	case s.Window.Unreadable > 0 && !s.Window.HasBadSector():
+		return nil, s.Window.ReadError()
+	case err != nil:
+		return nil, fmt.Errorf("%w: %w", ErrSegmentUnreadable, err)
+	}
+	return x, nil
 }
 
 // SaveIndex replaces a segment's index file. The file is synced before the rename, so a power
@@ -209,14 +225,6 @@ func WriteIndexFile(files core.FS, fresh string, b []byte) error {
 	return files.Rename(fresh, strings.TrimSuffix(fresh, TempSuffix))
 }
 
-// SegmentUnreadable marks an error as ErrSegmentUnreadable.
-func SegmentUnreadable(err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("%w: %w", ErrSegmentUnreadable, err)
-}
-
-// ErrSegmentUnreadable reports that a segment's bytes could not be read, so the positions of its
-// records are unknown. It does not cover a failure to open the file, which is transient.
+// ErrSegmentUnreadable reports that a segment is too corrupt to scan, so the positions of its
+// records are unknown. It does not cover an outage of the disk, or a failure to open the file.
 var ErrSegmentUnreadable = errors.New("the segment cannot be read")

@@ -115,6 +115,9 @@ func (s *Scanner) Open(r io.ReaderAt, size int64, want *FileHeader) error {
 	s.reset(r, size)
 	s.Window.Sparse() // scans often resume far past the header
 	b := s.Window.View(0, FileHeaderBytes)
+	if s.Window.isUnreadable(0, FileHeaderBytes) {
+		return s.fail(s.Window.ReadError())
+	}
 	h, err := ParseFileHeader(b)
 	if err != nil {
 		return s.fail(err)

@@ -121,7 +121,6 @@ func (w *ScanWindow) refill(b []byte, got int, err error) {
 			e = fmt.Errorf("the file ends at byte %d, although its size is %d", w.start+int64(from+n), w.Size)
 		}
 		clear(block)
-		w.Err = e
 		position := w.start + int64(from)
 		if position > w.BadLast {
 			w.Unreadable++
@@ -130,6 +129,7 @@ func (w *ScanWindow) refill(b []byte, got int, err error) {
 		if w.badFirst < 0 {
 			w.badFirst = position
 		}
+		w.Err = &BlockError{Position: w.badFirst, Err: e}
 	}
 }
 

@@ -33,6 +33,8 @@ type Job struct {
 	// Holes are the corrupt ranges. All data before End was synced, so none of them can be an
 	// incomplete write left by a crash.
 	Holes []format.Hole
+	// BadSector is set if a block stayed unreadable while the disk could read others.
+	BadSector bool
 	// Next is where the next range begins. Finished is set if there is none.
 	Next     format.SealedPoint
 	Finished bool
@@ -67,13 +69,6 @@ func (j *Job) Run() {
 	}
 }
 
-// uncacher is a file that can be read bypassing the page cache. Cached data proves nothing about
-// the disk.
-type uncacher interface {
-	// Uncache drops a range from the cache.
-	Uncache(offset, length int64)
-}
-
 // checkIndexAndState checks the files derived from the segment.
 func (j *Job) checkIndexAndState() {
 	stem := strings.TrimSuffix(j.Path, format.LogExtension)
@@ -100,10 +95,12 @@ func (j *Job) readFrames() {
 	if err == nil {
 		err = s.Open(f, min(size, format.AlignUp(j.End.Position)), &j.Header)
 	}
-	if errors.Is(err, format.ErrFileHeader) {
+	if unreadable := errors.Is(err, format.ErrUnreadable); unreadable || errors.Is(err, format.ErrFileHeader) {
 		// The frames are unaffected, and the store knows the header's correct content.
-		j.HeaderErr = err
-		j.HeaderRepaired = j.Header.Rewrite(j.Files, j.Path) == nil
+		if !unreadable || s.Window.HasBadSector() {
+			j.HeaderErr = err
+			j.HeaderRepaired = j.Header.Rewrite(j.Files, j.Path) == nil
+		}
 		s.OpenAs(f, min(size, format.AlignUp(j.End.Position)), &j.Header)
 	} else if err != nil {
 		j.Err, j.Finished = fmt.Errorf("scrub %s: %w", j.Path, err), true
@@ -120,6 +117,7 @@ func (j *Job) readFrames() {
 	if !j.walk(f, s) || len(j.Holes) == 0 {
 		return
 	}
+	j.BadSector = s.Window.HasBadSector()
 	// After a corrupt entry header, the scan above skipped to the start of the next write. Readers
 	// can also start at any position in the index, so they may lose less. Scan again with those
 	// positions.
@@ -155,7 +153,7 @@ func (j *Job) anchors() []int64 {
 // the segment.
 func (j *Job) walk(f core.File, s *format.Scanner) bool {
 	start := j.Next.Position
-	if u, ok := f.(uncacher); ok {
+	if u, ok := f.(format.Uncacher); ok {
 		u.Uncache(start, j.BytesMax+format.ScanWindowBytes)
 		defer func() { u.Uncache(start, j.BytesRead+format.ScanWindowBytes) }()
 	}

@@ -132,6 +132,13 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 	if errors.Is(r.Err, segment.ErrStoreBusy) {
 		return errOverloadedDisk
 	}
+	if errors.Is(r.Err, segment.ErrReadFailed) {
+		code := proto.CodeStorageError
+		if p.FailOverCorruptRead(r) {
+			code = proto.CodePartitionUnavailable // clients look for the new leader
+		}
+		return code.Errorf("topic %s, partition %d: %v; try again", p.TopicLabel(), p.Number, r.Err)
+	}
 	err := StorageError(r.Err)
 	if err.Code == proto.CodeCorruptRecord {
 		err.Text = "topic " + p.TopicLabel() + ", partition " +
@@ -145,7 +152,7 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 	return err
 }
 
-// FailOverCorruptRead is called when a read finds corrupt records. It reports whether another voter
+// FailOverCorruptRead is called when a read fails or finds corrupt records. It reports whether another voter
 // may have an intact copy, and if so requests a leadership transfer. In that case the caller must
 // not report the corruption to clients, because consumers and queues would skip the records.
 func (p *Partition) FailOverCorruptRead(r *segment.Read) bool {

@@ -99,14 +99,15 @@ type fallback struct {
 
 var fallbacks = NewPool[fallback]()
 
-// ReadDone reads from the bucket if the local records are corrupt. The store deletes their segment
-// soon, but a consumer would skip them until then.
+// ReadDone reads from the bucket if the local records are corrupt or unreadable. A consumer would
+// otherwise skip them, or wait for the disk.
 func (f *fallback) ReadDone(r *segment.Read) {
 	p := f.partition
 	r.Owner = f.owner
 	*f = fallback{}
 	fallbacks.Put(p.Shard, f)
-	if _, corrupt := errors.AsType[*segment.CorruptError](r.Err); corrupt && !p.Retired && p.inBucket(r.Offset) {
+	_, corrupt := errors.AsType[*segment.CorruptError](r.Err)
+	if (corrupt || errors.Is(r.Err, segment.ErrReadFailed)) && !p.Retired && p.inBucket(r.Offset) {
 		r.Release()
 		p.readCold(r)
 	}

@@ -96,7 +96,7 @@ func (q *queueGroup) Downloaded() {
 	}
 }
 
-// failIdleConsumers reports a failed download to the workers that hold no leases. A worker that gets
+// failIdleConsumers reports a failed read to the workers that hold no leases. A worker that gets
 // an error may drop the jobs that it has prefetched, which would cost each of them an attempt.
 func (q *queueGroup) failIdleConsumers(err *proto.Error) {
 	for _, s := range slices.Clone(q.consumers) {

@@ -33,7 +33,7 @@ const (
 
 	// deadLetterRetryMin and deadLetterRetryMax are the initial and maximum retry backoff.
 	deadLetterRetryMin = 100 * time.Millisecond
-	deadLetterRetryMax = 30 * time.Second
+	deadLetterRetryMax = 10 * time.Second
 	// deadLetterPause is the retry delay when the shard is short of memory or workers.
 	deadLetterPause = 5 * time.Millisecond
 )
@@ -282,6 +282,9 @@ func (b *deadLetterWriter) ReadDone(r *segment.Read) {
 		b.state = deadLetterWaiting
 	case r.Offset != first: // the failure may concern a record later in the round
 		b.retryFromFirst()
+	case errors.Is(r.Err, segment.ErrReadFailed):
+		p.FailOverCorruptRead(r)
+		b.fail()
 	case corrupt && !p.FailOverCorruptRead(r):
 		p.shard.Stats.Corrupt++
 		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: window.Corrupt})

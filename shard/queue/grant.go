@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"errors"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -45,7 +47,6 @@ func (s *consumer) reserve(v *level, span window.Span) *grant {
 
 // ReadDone leases the records that the store has read.
 func (g *grant) ReadDone(r *segment.Read) {
-	g.consumer.queue.retries.observe(r)
 	s, q, p := g.consumer, g.consumer.queue, g.consumer.queue.partition
 	switch {
 	case p.Retired || g.level.removed || s.gone():
@@ -54,6 +55,11 @@ func (g *grant) ReadDone(r *segment.Read) {
 		return
 	case port.DownloadOf(r.Err) != nil:
 		g.awaitDownload(port.DownloadOf(r.Err))
+		return
+	case errors.Is(r.Err, segment.ErrReadFailed):
+		err := p.ReadError(r)
+		g.drop()
+		q.awaitDisk(err)
 		return
 	case r.Err != nil:
 		g.Failed(p.ReadError(r))
@@ -297,10 +303,6 @@ func (g *grant) drop() {
 func (g *grant) Failed(err *proto.Error) {
 	s, q := g.consumer, g.consumer.queue
 	if d := err.Damage; err.Code == proto.CodeCorruptRecord && d != nil {
-		if q.retriesRead(&g.Read) {
-			g.drop()
-			return
-		}
 		g.closeClaimed(max(g.span.Base, d.BaseOffset), d.NextOffset, func(base, end int64, _ uint16) {
 			g.level.add(window.Op{Kind: window.MarkDead, Base: base, Next: end,
 				Reason: window.Corrupt})

@@ -102,7 +102,6 @@ type queueGroup struct {
 	drain     drain
 	turn      *isolationTurn // nil unless jobs run alone or wait to
 	sweeper   *sweeper       // nil until it is needed
-	retries   readRetries
 	timer     port.Timer
 	due       int64 // the timer's deadline if armed; monotonic
 	stalled   bool  // paused until the timer fires

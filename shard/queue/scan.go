@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -219,7 +220,6 @@ func (s *scanner) ReadDone(r *segment.Read) {
 	s.unreadable = s.unreadable && r.Err != nil
 	s.recordBytes = r.Bytes / max(1, r.Records)
 	s.classifier.runs, s.classifier.sample = s.classifier.runs[:0], matchSample{}
-	q.retries.observe(r)
 	switch {
 	case s.replaced() || p.Retired || p.shard.Stopping:
 	case r.Err != nil && s.isAhead():
@@ -251,7 +251,8 @@ func (s *scanner) readBytes(span window.Span) int {
 func (s *scanner) failed(err *proto.Error) {
 	q, at := s.level.queue, int64(s.read.Offset)
 	switch d := err.Damage; {
-	case d != nil && q.retriesRead(&s.read):
+	case errors.Is(s.read.Err, segment.ErrReadFailed):
+		q.awaitDisk(err)
 	case d != nil && d.BaseOffset <= at && at < d.NextOffset:
 		s.classifier.add(run{next: d.NextOffset, kind: runCorrupt})
 	case err.Code == proto.CodeOverloaded, err.Code == proto.CodeOffsetOutOfRange:

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	diskmem "github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -17,7 +18,7 @@ func TestATemporaryReadErrorLeavesNoGap(t *testing.T) {
 	disk := b.Disks[0].Dir.FS
 	fault := disk.Inject(&diskmem.Fault{Kind: core.DiskRead, Path: "topics/*.log", Count: -1})
 	b.set("remote.storage.enable", "true")
-	for range 10 {
+	for range 100 {
 		b.wait(10 * time.Second)
 	}
 	if s := b.status(); fault.Hits() == 0 || s.LastErr == nil || s.PointIndex != 0 {
@@ -26,4 +27,23 @@ func TestATemporaryReadErrorLeavesNoGap(t *testing.T) {
 	disk.ClearFaults()
 	b.wait(time.Minute)
 	b.wantProtected()
+}
+
+func TestAScrubLetsUploadsPassABadSector(t *testing.T) {
+	b := newBroker(t, func(*port.RemoteOptions) {}, "remote.storage.enable", "false")
+	b.produce(2000)
+	b.restart()
+	b.Disks[0].Dir.FS.Inject(&diskmem.Fault{Kind: core.DiskRead, Path: "topics/*.log", Count: -1, Start: 8 << 10, End: 9 << 10})
+	b.set("remote.storage.enable", "true")
+	for _, scrubbed := range []bool{false, true} {
+		if scrubbed {
+			b.One(mail.Request{Kind: mail.RequestVerify, Partition: b.id, LeaderEpoch: -1})
+		}
+		for range 30 {
+			b.wait(10 * time.Second)
+		}
+		if s := b.status(); (s.PointIndex != 0) != scrubbed {
+			t.Fatalf("scrubbed: %t; want a restore point only after the scrub, got %+v", scrubbed, s)
+		}
+	}
 }

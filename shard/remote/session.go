@@ -7,16 +7,11 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
-	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// gapTriesMin is how often an export must stop at lost records before it may skip them. A disk error
-// may be temporary, and the other replicas need time to report whether they are intact.
+// gapTriesMin is how often an export must stop at lost records before it may skip them. The other
+// replicas need time to report whether they are intact.
 const gapTriesMin = 3
-
-// readRetryTime is how long the disk must fail to read the only copy of some records before an export
-// skips them.
-const readRetryTime = 10 * time.Minute
 
 // session is a leader's work in the bucket, from its first look at the restore points until it stops
 // serving, is fenced or changes its mode. Its callbacks are not called after it has ended.
@@ -38,7 +33,6 @@ type session struct {
 	exportFailures int   // in a row
 	exportGaps     int   // how many of those were at lost records
 	exportAt       int64 // monotonic; no export starts before then
-	exportFailedAt int64 // monotonic; of the first of those failures
 	hint           segment.ExportHint
 
 	checked  bool // the first checkPoints has passed
@@ -142,13 +136,6 @@ func (s *session) export(e *segment.Export) {
 	s.Replica.Export(e)
 }
 
-// mayBeReadable reports whether the records in a gap may still exist: the disk has failed to read
-// them, and either that may be temporary or another replica has them.
-func (s *session) mayBeReadable(gap error) bool {
-	return errors.Is(gap, format.ErrUnreadable) &&
-		(s.IntactElsewhere() || s.Shard.Now-s.exportFailedAt < int64(readRetryTime))
-}
-
 // exported records the outcome of an export.
 func (s *session) exported(e *segment.Export) {
 	s.exporting, s.hint = false, e.Hint
@@ -169,10 +156,7 @@ func (s *session) exported(e *segment.Export) {
 		s.exportFailures, s.exportGaps = 0, 0
 		return
 	}
-	if s.exportFailures == 0 {
-		s.exportFailedAt = s.Shard.Now
-	}
-	if errors.Is(e.Err, segment.ErrExportGap) && !s.mayBeReadable(e.Err) {
+	if errors.Is(e.Err, segment.ErrExportGap) {
 		s.exportGaps++
 	}
 	if !errors.Is(e.Err, segment.ErrStoreBusy) {

@@ -8,12 +8,11 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
-	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// readFailuresMax is how many times a read may fail before the data counts as corrupt. With a
-// backoff that grows by retryWait, that takes five minutes.
+// readFailuresMax limits the backoff after a failed read, which grows by retryWait. It is also how
+// many times corrupt data is read before it is skipped, unless the local log has recorded it.
 const readFailuresMax = 250
 
 // reader reads the log for a component of the engine. The component calls load in each step until
@@ -100,13 +99,16 @@ func (r *reader) offsetAfterError() core.Offset {
 	if start := r.Replica.LogStartOffset(); offset < start {
 		return start // consumed in the meantime, or by an op lost to corruption
 	}
+	if errors.Is(r.read.Err, segment.ErrReadFailed) {
+		r.failures = min(r.failures+1, readFailuresMax)
+	}
 	if err.Code != proto.CodeCorruptRecord {
 		return offset
 	}
-	// A device error is also reported as corruption, but the next read may succeed.
+	// The next download of a corrupt object may be intact.
 	r.failures++
 	certain := slices.ContainsFunc(r.Replica.CorruptRanges(), func(d segment.CorruptRange) bool {
-		return d.Start <= offset && offset < d.Next && !errors.Is(d.Cause, format.ErrUnreadable)
+		return d.Start <= offset && offset < d.Next
 	})
 	if !certain && r.failures < readFailuresMax {
 		return offset

@@ -307,10 +307,14 @@ func TestARejectedReadLosesNothing(t *testing.T) {
 	n.RunUntilIdle()
 	n.Stop()
 	n.crash(1, 0)
-	fault := &mem.Fault{Kind: core.DiskRead, Path: n.segments(), Count: 5}
+	fault := &mem.Fault{Kind: core.DiskRead, Path: n.segments(), Count: -1}
 	n.Disks[0].Dir.FS.Inject(fault)
-	for range 8 {
+	for range 600 {
 		n.pass(time.Minute)
+	}
+	n.Disks[0].Dir.FS.ClearFaults()
+	for range 6 {
+		n.pass(5 * time.Second)
 	}
 	if same(t, "delivered", n.delivered(), want); fault.Hits() == 0 {
 		t.Fatal("no read was refused")

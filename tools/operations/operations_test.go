@@ -65,6 +65,7 @@ func group(name string, members, seconds, growth float64) []series {
 var scenarios = map[string][]series{
 	"DiskFull":             {steady("storage_full", "", 1)},
 	"DiskFailing":          {{1, "storage_failures_total", "", 0, 1, 100}},
+	"DiskUnreadable":       {steady("disk_reads_failing", "", 1)},
 	"Damage":               {steady("topic_damages", "topic=t", 2)},
 	"PartitionUnavailable": {steady("topic_partitions_unavailable", "topic=t", 1)},
 	"NoLeader":             {steady("leaderless_partitions", "", 1)},
