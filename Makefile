@@ -258,6 +258,10 @@ sim: ## Run the deterministic simulator: make sim NODES=3 WORKLOADS=any FAULTS=p
 	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 go run ./tools/sim -nodes $(NODES) -seed $(SEED) -runs $(RUNS) \
 		$(if $(WORKLOADS),-workloads $(WORKLOADS)) $(if $(FAULTS),-faults $(FAULTS)) $(SIMFLAGS)
 
+.PHONY: outages
+outages: ## Check that work resumes after each kind of disk and bucket operation has failed, in the simulator
+	cd "$(ROOT)" && go test -count=1 -timeout 1h ./tools/sim/outage -all
+
 .PHONY: cost
 cost: ## Count what each kind of client costs a simulated broker and its other clients: make cost ONLY=worker
 	@cd "$(ROOT)" && go run ./tools/sim/cost/instrument bin/cost && \

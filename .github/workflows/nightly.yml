@@ -21,6 +21,7 @@ jobs:
           - {target: memory-limit THREADS=4x2}
           - {target: memory-limit MEMORY_SETTINGS=storage.disk=posix}
           - {target: sim-reference}
+          - {target: outages}
           - {target: compatibility}
           - {target: sdks EARLIER=1 WHOLE=1}
           - {target: deploy-check, conda: true}

@@ -337,7 +337,7 @@ func (p *LedgerLog) Key() int64 { return int64(p.Topic.number)<<16 | int64(p.Num
 
 // Corrupt checks a CORRUPT_RECORD error, which only a run with flipped bits may see.
 func (l *LedgerLog) Corrupt(e *proto.Error) {
-	if !l.World.Plan.Flips && !l.World.Plan.DiskFaults {
+	if !l.World.Plan.Flips {
 		l.Fail("a record is said to be damaged on a disk that damages nothing: %v", e)
 	}
 }

@@ -21,7 +21,6 @@ type QueueGroup struct {
 	Jobs        map[int64]*Job
 	Low         int64  // everything below is settled
 	start       int64  // where it begins
-	Unread      bool   // a failed read of the only replica made records dead
 	state       string // as it was last described
 	Hold        proto.QueueHold
 	Watcher     watcher // optional
@@ -238,7 +237,6 @@ func (g *QueueGroup) describe(k *Client) {
 		if r, ok := m.(*proto.DescribeQueueResponse); ok && !r.Items[0].Error.Failed() {
 			q := &r.Items[0]
 			g.Hold = q.Hold
-			g.Unread = q.Dead > 0 && k.Plan.DiskFaults && g.Topic.Factor == 1
 			g.Low, g.state = q.LowOffset, fmt.Sprintf("%d leased, %d delayed, %d dying, %d dead",
 				q.Leased, q.Delayed, q.Dying, q.Dead)
 		} else {
@@ -249,7 +247,7 @@ func (g *QueueGroup) describe(k *Client) {
 
 // Missing describes the group's unfinished work.
 func (g *QueueGroup) Missing() string {
-	if g.Low < g.End && !g.Unread {
+	if g.Low < g.End {
 		return fmt.Sprintf("the queue group of %v has settled %d of %d: %s; last error: %v",
 			g.History,
 			g.Low, g.End, g.state, g.LastError)
@@ -283,7 +281,7 @@ func (g *QueueGroup) AuditJobs() {
 			}
 		case t.DeadLetters > 1 || t.DeadLetters > 0 && t.Acked:
 			g.Fail("duplicate: record %d has ended more than once: %+v", offset, *t)
-		case t.DeadLetters == 0 && !g.Unread && (!t.AckSent || t.endedIn != 0 && !t.Acked):
+		case t.DeadLetters == 0 && (!t.AckSent || t.endedIn != 0 && !t.Acked):
 			g.Fail("lost: record %d is neither acked nor a dead letter: %+v", offset, *t)
 		}
 	}

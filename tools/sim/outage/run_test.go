@@ -39,7 +39,11 @@ func (o outage) run(t *testing.T) {
 	defer s.AbandonProcesses()
 	defer s.ReplaceEntropy()()
 	s.configure()
-	for _, phase := range []func(){s.prepare, s.beginFault, s.endureFault, s.endFault, s.checkRecovery} {
+	phases := []func(){s.prepare, s.beginFault, s.endureFault, s.endFault, s.checkRecovery}
+	if o.lasts == long {
+		phases = append(phases, s.interruptJobs, s.endFault, s.checkRecovery)
+	}
+	for _, phase := range append(phases, func() { s.work.finish() }) {
 		if phase(); s.Failed != nil {
 			t.Fatalf("with -seed %d, at %v: %v", *seed, time.Duration(s.Clock.Elapsed), s.Failed)
 		}
@@ -79,7 +83,7 @@ func (s *scene) applyRule(n *world.Node) {
 	}
 }
 
-// prepare stores a backlog, and restarts all nodes so that their caches are cold.
+// prepare stores a backlog, restarts all nodes so that their caches are cold, and starts the clients.
 func (s *scene) prepare() {
 	s.StartNodes()
 	s.Await(world.HealTime, s.AllServe)
@@ -89,6 +93,8 @@ func (s *scene) prepare() {
 		n.KeptDown = false
 	}
 	s.Await(world.HealTime, s.AllServe)
+	s.alerts = watchAlerts(s.World)
+	s.work.start()
 }
 
 // beginFault returns when the first operation has failed.
@@ -107,8 +113,6 @@ func (s *scene) beginFault() {
 		s.bucketHits++
 		return s.err
 	}
-	s.alerts = watchAlerts(s.World)
-	s.work.start()
 	s.Await(120e9, func() string {
 		if s.bucketHits > 0 || s.rule != nil && s.rule.Hits() > 0 {
 			return ""
@@ -137,9 +141,15 @@ func (s *scene) endureFault() {
 	}
 }
 
+// interruptJobs repeats the fault while workers are running jobs, for longer than all of a job's attempts take.
+func (s *scene) interruptJobs() {
+	s.beginFault()
+	s.Sleep(60e9)
+}
+
 func (s *scene) endFault() {
 	s.Note("the fault ends")
-	s.rule, s.Bucket.Reject = nil, nil
+	s.rule, s.Bucket.Reject, s.bucketHits = nil, nil, 0
 	for _, n := range s.Nodes {
 		s.applyRule(n)
 	}
@@ -152,5 +162,4 @@ func (s *scene) checkRecovery() {
 	if lasting := s.alerts.lasting(); len(lasting) > 0 {
 		s.Fail("these alerts don't clear: %v", lasting)
 	}
-	s.work.finish()
 }

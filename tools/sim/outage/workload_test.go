@@ -108,7 +108,7 @@ func (w *workload) schedule() {
 func (w *workload) start() {
 	w.Paces, w.WriteAfter = []int64{4e9}, math.MaxInt64
 	for i, t := range w.queues {
-		w.NewProducer(t.Partitions[0]).ValueBytes = 2 << 10
+		w.NewProducer(t.Partitions[0]).ValueBytes = []int{2 << 10, directBytes, 2 << 10}[i]
 		w.NewQueueGroup(t, w.deadLetters[i])
 		w.Queues[i].Handle = w.handle
 		w.Consumers = append(w.Consumers, subscribe(t))

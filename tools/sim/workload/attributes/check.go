@@ -115,7 +115,7 @@ func (a *Run) auditExpiry(m *sentMessage, g *client.QueueGroup) {
 		a.Fail("%+v is a dead letter for its expiry", *m)
 	case t.DeadLetters > 1 || t.DeadLetters > 0 && t.Acked:
 		a.Fail("duplicate: %+v has ended more than once: %+v", *m, *t)
-	case t.DeadLetters == 0 && !t.AckSent && !g.Unread && (a.expiredAreDead || a.Clock.Now() < earliest):
+	case t.DeadLetters == 0 && !t.AckSent && (a.expiredAreDead || a.Clock.Now() < earliest):
 		a.Fail("lost: %+v is neither acked nor a dead letter: %+v", *m, *t)
 	}
 }

@@ -46,10 +46,8 @@ var (
 	eventCovered = Events.Add("responses that cover the group")
 )
 
-func New(c *client.Cluster, f *fault.Injector) *Run {
-	if c.Plan.Time = 8e9; !c.Clustered {
-		f.Exclude("disk", "read") // a failed read of the only replica would make jobs dead
-	}
+func New(c *client.Cluster, _ *fault.Injector) *Run {
+	c.Plan.Time = 8e9
 	if !c.Plan.Combined {
 		c.OnStart = append(c.OnStart, func(n *world.Node, _ *loop.StepOptions) { n.Config.Offsets.Retention = jobRetention })
 	}

@@ -28,10 +28,8 @@ var (
 	eventSkipped  = TriageEvents.Add("lookups of skipped messages that the new filter matches")
 )
 
-func NewTriage(c *client.Cluster, f *fault.Injector) *Triage {
-	if c.Plan.Time = 8e9; !c.Clustered {
-		f.Exclude("disk", "read") // a failed read of the only replica would make jobs dead
-	}
+func NewTriage(c *client.Cluster, _ *fault.Injector) *Triage {
+	c.Plan.Time = 8e9
 	return &Triage{Cluster: c}
 }
 

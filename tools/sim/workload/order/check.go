@@ -82,7 +82,7 @@ func (o *Run) audit() {
 				keys = append(keys, keyOf{string(r.Key), min(int(a.Priority), o.levels-1)})
 			})
 		}
-		if o.ReadAll([]*client.Consumer{log, g.DeadLetterConsumer()}); o.Failed != nil || g.Unread {
+		if o.ReadAll([]*client.Consumer{log, g.DeadLetterConsumer()}); o.Failed != nil {
 			return
 		}
 		g.AuditJobs()

@@ -69,7 +69,7 @@ func (o *Run) Check() {
 	o.pauseAndResume()
 	o.drain()
 	o.audit()
-	if o.keyInFlight == 1 && o.Failed == nil && !o.Queues[0].Unread {
+	if o.keyInFlight == 1 && o.Failed == nil {
 		o.failOneKey(o.Queues[0])
 	}
 }

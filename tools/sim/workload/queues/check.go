@@ -141,9 +141,7 @@ func (c *queueGroup) undone(l *client.LedgerLog, r *proto.QueuePartition) string
 	switch {
 	case r.Error.Failed():
 		return where + ": " + r.Error.Error()
-	case r.Dead > 0 && l.Topic.Queue.DeadLetters &&
-		!(l.World.Plan.DiskFaults && r.Blockers[0].Reason == "damaged"):
-		// the exception: a failed read may be mistaken for a corrupt record
+	case r.Dead > 0 && l.Topic.Queue.DeadLetters:
 		return fmt.Sprintf("%s has %d dead records although there is a topic for them: %+v", where,
 			r.Dead, r.Blockers)
 	case r.Dead > 0:

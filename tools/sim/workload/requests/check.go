@@ -131,7 +131,7 @@ func (l *requestLedger) pending() string {
 // audit checks that every unexpired request got a reply or was dead-lettered.
 func (l *requestLedger) audit() {
 	for _, k := range l.calls {
-		if t := l.group.Job(k.offset); k.outcome == "" && t.DeadLetters == 0 && !l.group.Unread {
+		if t := l.group.Job(k.offset); k.outcome == "" && t.DeadLetters == 0 {
 			l.Fail("lost: %v has no reply and is no dead letter: %+v", k, *t)
 		}
 	}

@@ -136,7 +136,7 @@ func (k *kafkaReplay) fetch() {
 			}
 			k.next = int64(k.start)
 		case client.KafkaCorrupt:
-			if !r.Plan.DiskFaults && !r.Plan.Flips {
+			if !r.Plan.Flips {
 				k.Fail("a Kafka consumer is told that offset %d is corrupt", k.next)
 			}
 		default:

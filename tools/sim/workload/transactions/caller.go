@@ -357,8 +357,8 @@ func (k *caller) kafkaVerdict(request kmsg.Request, code int16) verdict {
 			k.Fail("a Kafka client gets %s, although no producer ID was replaced", k.lastError)
 		}
 	case client.KafkaCorrupt:
-		if !k.Plan.Flips && !k.Plan.DiskFaults {
-			k.Fail("a Kafka client gets %s, although no disk has failed", k.lastError)
+		if !k.Plan.Flips {
+			k.Fail("a Kafka client gets %s, although no bit has flipped", k.lastError)
 		}
 	case kafkaUnknownProducer:
 		if request.Key() != kmsg.Produce.Int16() {

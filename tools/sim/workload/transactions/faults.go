@@ -1,8 +1,6 @@
 package transactions
 
 import (
-	"slices"
-
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/sim/client"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
@@ -16,13 +14,6 @@ func (r *Run) beginTransactionFaults() {
 		r.After(r.Between(0, r.Plan.Time*2/3), func() { r.corruptSoon(inCoordinator) })
 	case wipedReplica:
 		r.After(r.Between(r.Plan.Time*2/3, r.Plan.Time), r.wipeReplica)
-	}
-
-	// A failed read of the only replica would make jobs dead.
-	usesQueue := r.queueReader != nil ||
-		slices.ContainsFunc(r.applications, func(a *application) bool { return a.kind == nativeQueue })
-	if usesQueue && !r.Clustered {
-		r.faults.Exclude("disk", "read")
 	}
 }
 
