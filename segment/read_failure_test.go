@@ -105,14 +105,17 @@ func TestStartupSkipsNoEntryAfterATemporaryReadError(t *testing.T) {
 func TestAFailedOpenCountsAsAFailedWrite(t *testing.T) {
 	r := newFixture(t, nil)
 	o := r.serve(1)[0]
-	o.append(1, 70<<10)
-	r.settle()
-	for range 4 { // the idle log closes its file
-		r.tick(2e9)
+	writeToSegment := func() {
+		o.append(1, 100)
+		r.settle()
+		r.store.logs.requestFlush(o.log, o.log.index)
+		r.settle()
 	}
+	writeToSegment()
+	r.store.files.close(o.log.active())
 	fault := r.fs.Inject(&mem.Fault{Kind: core.DiskOpen, Path: "topics/*.log"})
-	o.append(1, 70<<10)
-	if r.settle(); fault.Hits() != 1 || r.store.stats.Failures != 1 {
+	writeToSegment()
+	if fault.Hits() != 1 || r.store.stats.Failures != 1 {
 		t.Errorf("%d opens failed and %d failures were counted, want 1 of each", fault.Hits(), r.store.stats.Failures)
 	}
 }

@@ -218,8 +218,8 @@ func TestDeadLetterBacksOff(t *testing.T) {
 		n.RunUntilIdle()
 		n.Clock.Advance(time.Second)
 	}
-	if failed := m.Snapshot().DeadLetterFailures; failed < 8 || failed > 14 {
-		// 0.1 s, 0.2 s, ... 25.6 s, 30 s, 30 s
+	if failed := m.Snapshot().DeadLetterFailures; failed < 15 || failed > 19 {
+		// 0.1 s, 0.2 s, ... 6.4 s, 10 s, 10 s
 		t.Errorf("%d tries in two minutes", failed)
 	}
 	if d.laidOps != 0 || m.Parts(0).Queues.DeadLetterWriters().Active() != 0 {
