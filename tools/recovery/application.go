@@ -91,7 +91,7 @@ func (a *application) setUp() {
 	if a.has("partitions") {
 		a.partitions = 2
 	}
-	if a.broker.release != "" {
+	if a.broker.before07() {
 		delete(topic, "retention.strict") // it is newer than those releases
 	}
 	if a.broker.canPreferRacks() {
@@ -148,7 +148,7 @@ func (a *application) addGroup() {
 			a.offer(g, m)
 		}
 	}
-	if a.broker.release != "" { // up to 0.6, a group can get OVERLOADED while the broker's first one is being created
+	if a.broker.before07() { // up to 0.6, a group can get OVERLOADED while the broker's first one is being created
 		a.broker.creatingGroup.Lock()
 		defer a.broker.creatingGroup.Unlock()
 	}

@@ -79,7 +79,7 @@ func (a *application) observePins(found observed) {
 // defaultRacks lists every node's rack, so that the node of an outage still has leaders to lose.
 const defaultRacks = "rack-1,rack-2,rack-3"
 
-func (n *broker) canPreferRacks() bool { return len(n.Nodes) > 1 && n.release == "" }
+func (n *broker) canPreferRacks() bool { return len(n.Nodes) > 1 && !n.before07() }
 
 // leaderRacks is the main topic's own preference, or else the cluster's default.
 func (a *application) leaderRacks() *fact { return a.setting(a.name, "leader.racks") }

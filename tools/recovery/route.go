@@ -23,7 +23,8 @@ var routes = []route{
 	{"repeated-backup", false, func(b *batch) *broker { return b.backUp(true) }},
 	{"mirror", true, (*batch).promoteMirror},
 	{"bucket", true, (*batch).restoreBucket},
-	{"upgrade", true, func(b *batch) *broker { return b.upgrade(release06) }},
+	{"upgrade", true, func(b *batch) *broker { return b.upgrade(release07) }},
+	{"upgrade-0.6", true, func(b *batch) *broker { return b.upgrade(release06) }},
 	{"upgrade-0.5", true, func(b *batch) *broker { return b.upgrade(release05) }},
 }
 
@@ -50,6 +51,9 @@ func (b *batch) restart() *broker {
 	})
 	return n
 }
+
+// before07 reports whether the broker runs a release before 0.7.
+func (n *broker) before07() bool { return n.release == release05 || n.release == release06 }
 
 // upgrade starts on an earlier release, and finalizes the upgrade during the last phase. Nothing may be lost.
 func (b *batch) upgrade(release string) *broker {
