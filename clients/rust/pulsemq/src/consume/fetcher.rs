@@ -260,17 +260,18 @@ impl Fetcher<'_> {
         if !options.push && room.overflows() {
             return Ok(false);
         }
-        let batches = Batch::split(data.clone())?;
-        let Some(last) = batches.last().filter(|last| last.next > self.next.offset) else {
+        let (last_start, largest) = Batch::verify(&data)?;
+        let last = Batch::take_verified(&mut data.slice(last_start..));
+        let Some(last) = last.filter(|last| last.next > self.next.offset) else {
             return Ok(true);
         };
-        room.note_batch(batches.iter().map(Batch::size).max().unwrap_or(0));
+        room.note_batch(largest);
         if data.len() <= COPY_BYTES_MAX {
             data = Bytes::copy_from_slice(&data);
         }
         let space = room.take(data.len() + OVERHEAD_BYTES, credit);
         self.push(Content::Batches(data, space))?;
-        (self.next, self.refetches) = (Position::after(last), 0);
+        (self.next, self.refetches) = (Position::after(&last), 0);
         self.worked();
         Ok(true)
     }

@@ -10,6 +10,8 @@ pub const HEADER_BYTES: usize = 61;
 pub const LENGTH_FROM: usize = 12;
 pub const CRC_FROM: usize = 21;
 
+const MAGIC_AT: usize = 16;
+const LAST_DELTA_AT: usize = 23;
 const APPEND_TIME: u16 = 8;
 
 /// A batch whose checksum is right.
@@ -27,17 +29,21 @@ pub struct Batch {
 impl Batch {
     /// Takes the batches of an answer apart.
     pub fn split(mut rest: Bytes) -> Result<Vec<Self>> {
-        let mut batches = Vec::new();
-        while !rest.is_empty() {
-            let damaged = || ErrorKind::Unreadable.because("a batch is truncated or corrupt");
-            batches.push(Self::take(&mut rest, true).ok_or_else(damaged)?);
-        }
-        Ok(batches)
+        Self::verify(&rest)?;
+        Ok(std::iter::from_fn(|| Self::take_verified(&mut rest)).collect())
     }
 
-    /// Takes the first batch of data that `split` has already verified.
-    pub fn take_verified(rest: &mut Bytes) -> Option<Self> {
-        Self::take(rest, false)
+    /// Checks the lengths and checksums of batches. Returns where the last batch starts, and the
+    /// size of the largest one.
+    pub fn verify(data: &[u8]) -> Result<(usize, usize)> {
+        let (mut start, mut last_start, mut largest) = (0, 0, 0);
+        while start < data.len() {
+            let corrupt = || ErrorKind::Unreadable.because("a batch is truncated or corrupt");
+            let size = verified_size(&data[start..]).ok_or_else(corrupt)?;
+            (last_start, largest) = (start, largest.max(size));
+            start += size;
+        }
+        Ok((last_start, largest))
     }
 
     pub fn size(&self) -> usize {
@@ -49,14 +55,12 @@ impl Batch {
         self.count == 0
     }
 
-    fn take(rest: &mut Bytes, verify: bool) -> Option<Self> {
+    /// Takes the first batch of data that has passed `verify`.
+    pub fn take_verified(rest: &mut Bytes) -> Option<Self> {
         let mut h = rest.get(..HEADER_BYTES)?;
         let (base, end) = (h.get_i64(), LENGTH_FROM.checked_add(h.get_u32() as usize)?);
-        let (epoch, magic, crc) = (h.get_i32(), h.get_u8(), h.get_u32());
-        let covered = rest.get(CRC_FROM..end)?;
-        if end < HEADER_BYTES || magic != 2 || (verify && crc32c::crc32c(covered) != crc) {
-            return None;
-        }
+        let epoch = h.get_i32();
+        h.advance(1 + 4); // the magic byte and the checksum
         let (attributes, next) = (h.get_u16(), base.checked_add(i64::from(h.get_i32()) + 1)?);
         let (base_time, max_time) = (h.get_i64(), h.get_i64());
         h.advance(8 + 2 + 4); // the producer's id, epoch and sequence
@@ -98,6 +102,16 @@ impl Batch {
         }
         (r.at == end).then_some(record)
     }
+}
+
+/// Returns the size of the first batch, unless it is truncated or corrupt.
+fn verified_size(data: &[u8]) -> Option<usize> {
+    let field = |at: usize| data.get(at..)?.first_chunk().copied().map(u32::from_be_bytes);
+    let size = LENGTH_FROM.checked_add(field(LENGTH_FROM - 4)? as usize)?;
+    let base = i64::from_be_bytes(*data.first_chunk()?);
+    base.checked_add(i64::from(field(LAST_DELTA_AT)? as i32) + 1)?;
+    let intact = crc32c::crc32c(data.get(CRC_FROM..size)?) == field(CRC_FROM - 4)?;
+    (size >= HEADER_BYTES && data[MAGIC_AT] == 2 && intact).then_some(size)
 }
 
 /// Its methods give `None` when the bytes do not hold what is asked for.
