@@ -11,6 +11,7 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 
 	"github.com/pulsemq/pulsemq/admin/history"
+	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -120,6 +121,10 @@ func (m *Metrics) server(p *page, now time.Time) {
 			float64(s.BusyNanos)/1e9, label{"reactor", strconv.Itoa(i)})
 		sum.add(s, ofProcess)
 		missing = append(missing, s.MissingTopics...)
+		for _, f := range s.FailedReads {
+			p.failedReads = append(p.failedReads, report.FailedRead{Client: f.Client, Address: f.Remote,
+				User: f.Principal, Topic: f.Topic, Error: f.Code.String(), Seconds: f.Duration.Seconds()})
+		}
 		for code, n := range s.Failures {
 			failures[code] += n
 		}
@@ -180,6 +185,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 		}
 		remote = append(remote, s.RemotePartitions...)
 		groups.add(s.Snapshot)
+		groups.addStopped(s.Stalls, p.failedReads)
 		causes.add(&s.Counts)
 		waiting = append(waiting, s.Scheduled...)
 		if p.readers != nil {

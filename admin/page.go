@@ -39,6 +39,10 @@ type page struct {
 	desertions map[string]uint64
 	blockers   map[string]string
 	texts      texts
+	// unauthorized is set only when sampling too. See report.Status.Unauthorized.
+	unauthorized map[string]report.Schedule
+
+	failedReads []report.FailedRead // of all reactors
 }
 
 // texts interns series names across samples. They would otherwise be most of the heap allocations
@@ -77,7 +81,7 @@ func (p *page) beginSample() {
 	}
 	p.values = make(map[history.Key]float64, len(p.values)) // the history keeps the last one
 	p.readers, p.desertions = map[progress.Reader]int64{}, map[string]uint64{}
-	p.blockers = map[string]string{}
+	p.blockers, p.unauthorized, p.failedReads = map[string]string{}, map[string]report.Schedule{}, nil
 }
 
 // family returns the named family, creating it if needed.

@@ -19,7 +19,7 @@ type Client struct {
 	Commands [128]uint8
 }
 
-// clientTopicsMax bounds Client.Writes.
+// clientTopicsMax bounds Client.Writes and Conn.failedReads.
 const clientTopicsMax = 8
 
 // Produced records a topic in Writes. It allocates only for a new topic.

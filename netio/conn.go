@@ -55,6 +55,8 @@ type Conn struct {
 	out      output
 	login    loginState
 	throttle throttle
+
+	failedReads []failedRead // not nil while the connection is in reactor.failedReaders
 }
 
 // Ref returns the reference by which shards identify the connection.

@@ -249,6 +249,9 @@ func cacheUsed[K comparable](used map[K]access.PermissionSet, key K, permission 
 
 func (c *Conn) deny(resource proto.Resource, name string, permission proto.Right) *proto.Error {
 	if resource == proto.ResourceTopic {
+		if permission == proto.RightSee { // a consumer that can't look up its topic never gets to read it
+			c.recordFailedRead(c.reactor.view.TopicByName(name), proto.CodeNotAllowed, true)
+		}
 		name, _ = proto.ScheduledFor(name) // grants and ACLs name the topic, not its schedule topic
 	}
 	on := resource.String() + " " + core.Quote(name)

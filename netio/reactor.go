@@ -34,6 +34,8 @@ type Reactor struct {
 	auth  authState
 
 	missing missingTopics
+	// failedReaders are the connections that may have failed reads.
+	failedReaders []mail.ConnRef
 
 	slots []slot
 	free  []uint32 // numbers of slots without a connection

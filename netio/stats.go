@@ -36,6 +36,8 @@ type Stats struct {
 
 	// MissingTopics are the topics that clients keep asking for although they do not exist.
 	MissingTopics []string
+	// FailedReads are the clients that have not read a topic since they got an error for it.
+	FailedReads []FailedRead
 
 	// Failures counts the errors sent, by code. Codes out of range count as INTERNAL.
 	Failures [failureCodes]uint64

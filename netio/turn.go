@@ -95,6 +95,7 @@ func (r *Reactor) Turn() (wait int64) {
 	wait = r.Flush()
 	if r.snapshots.requested.Load() {
 		r.Stats.MissingTopics = r.missing.awaited(r.view, r.uptime)
+		r.Stats.FailedReads = r.FailedReads()
 		r.snapshots.publish(&r.Stats)
 	}
 	return wait

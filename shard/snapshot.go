@@ -62,6 +62,7 @@ type Snapshot struct {
 	StateMemory
 
 	Readers   map[progress.Reader]int64 // lag in records, by reader and topic
+	Stalls    map[progress.Reader]int64 // see progress.Lag.StalledNanos
 	BusyNanos int64                     `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
 
 	MemoryPending   int64 `metric:"pulsemq_shard_pending_bytes Memory held by batches that are waiting to be acknowledged."`
@@ -141,7 +142,7 @@ func (b *SnapshotBuilder) Continue(slice port.TimeSlice) *Snapshot {
 	}
 	s.Members = group.GroupMembers(coordinators)
 	s.Lags, s.LagOthers = m.progress.Lag.Done, m.progress.Lag.DoneOthers
-	s.Readers = m.progress.Lag.DoneReaders
+	s.Readers, s.Stalls = m.progress.Lag.DoneReaders, m.progress.Lag.DoneStalls
 	s.Queues, s.QueueOthers = m.progress.Lag.DoneQueues, m.progress.Lag.DoneQueueOthers
 	return s
 }

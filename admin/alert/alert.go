@@ -167,6 +167,12 @@ func (a *Alert) NextOf(subject string) string {
 // freely, so advice shows a placeholder for any other name.
 var shellWord = regexp.MustCompile(`^\w[\w.:@/-]*$`)
 
+// Quote formats a name that a client chose, for an alert's detail. It escapes backticks, because the
+// console shows the text between them as a command to copy.
+func Quote(name string) string {
+	return strings.ReplaceAll(fmt.Sprintf("%.255q", name), "`", `\x60`)
+}
+
 // Label returns the Prometheus label that identifies the alert's subject.
 func (a *Alert) Label() string {
 	if a.Scope == Node {

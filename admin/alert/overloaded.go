@@ -23,7 +23,7 @@ func unsentResponses(s *report.Status, node string) string {
 	}
 	var list []string
 	for _, c := range s.Holders {
-		list = append(list, fmt.Sprintf("%s (%.40q at %s, %s)", c.ID, c.Name, c.Address, words.Bytes(float64(c.BytesWaiting))))
+		list = append(list, fmt.Sprintf("%s (%s at %s, %s)", c.ID, Quote(fmt.Sprintf("%.40s", c.Name)), c.Address, words.Bytes(float64(c.BytesWaiting))))
 	}
 	return "the connections with the most unsent data are " + strings.Join(list, ", ")
 }

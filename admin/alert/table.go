@@ -155,7 +155,17 @@ var Table = []*Alert{down, {
 		return waiting + ", and the oldest message is " + words.Seconds(v[1]) + " old"
 	},
 }, {
-	Name: "GroupFallsBehind", Severity: Act, Scope: Group, Page: "groups.md",
+	Name: GroupStopped, Severity: Act, Scope: Group, Page: "groups.md",
+	Summary: "Group %s has stopped after an error",
+	Meaning: "the group has consumers, but its messages have waited for a minute without progress, and a client has not read their topic since it got an error",
+	Check:   "`pulsectl health` names the client and its last error. A client that may not see a topic gets UNKNOWN_TOPIC or NOT_ALLOWED. Unlike `pulsectl health`, Prometheus can't check that the client belongs to the group.",
+	Next:    "Fix the cause of the error, such as a missing permission. If the consumer doesn't resume, restart it.",
+	when: []condition{
+		{last, "pulsemq_group_stopped_seconds", 0, ">", 60},
+		{last, "pulsemq_group_size", 0, ">", 0}},
+	detail: func(v []float64) string { return "no progress for " + words.Seconds(v[0]) },
+}, {
+	Name: GroupFallsBehind, Severity: Act, Scope: Group, Page: "groups.md",
 	Summary: "Group %s is falling behind",
 	Meaning: "the group has consumers and is not paused or blocked, but it lags by more than a minute and its backlog has grown in the last 5 minutes",
 	Check:   "`pulsectl top --group GROUP` shows the group's rate and lag. In a consumer group, consumers beyond the number of partitions stay idle. A topic that the group no longer reads also counts; see `pulsectl group leave --help`.",
@@ -345,7 +355,7 @@ var Table = []*Alert{down, {
 	detail:  func(v []float64) string { return "unprotected for " + words.Seconds(v[0]) },
 	cause: func(s *report.Status, topic string) string {
 		if id := s.Blockers[topic]; id != "" {
-			return fmt.Sprintf("the open transaction %q blocks it", id)
+			return fmt.Sprintf("the open transaction %s blocks it", Quote(id))
 		}
 		return ""
 	},
@@ -390,6 +400,17 @@ var Table = []*Alert{down, {
 	Next:    "See why they failed with `pulsectl queue failed %s`. Fix the cause, then preview a retry with `pulsectl queue failed %s --all --retry`.",
 	when:    positive("pulsemq_group_queue_dead_records"),
 	detail:  counted("%s not in a dead-letter topic"),
+}, {
+	Name: GroupNotReading, Severity: Watch, Scope: Group, Page: "groups.md",
+	Summary: "The consumers of group %s are not reading",
+	Meaning: "the group has consumers and waiting messages, but nobody is asking for them. A queue group raises this alert after a minute, and a consumer group after 5 minutes without a commit or any reader on its partitions",
+	Check:   "`pulsectl health` names a consumer and its last error, if it got one. In a consumer group, the application may also have paused every partition, or spent 5 minutes on one batch. Paused queues and busy workers don't raise this alert.",
+	Next:    "List the consumers with `pulsectl group members %s`. Check their logs, and restart those that are stuck.",
+	when: []condition{
+		stalled,
+		{lowest, "pulsemq_group_size", 1, ">", 0},
+		{last, "pulsemq_group_active_partitions", 0, unless, 0}},
+	detail: func(v []float64) string { return "no progress for " + words.Seconds(v[0]) },
 }, {
 	Name: "GroupSkipsTopics", Severity: Watch, Scope: Node, Page: "groups.md",
 	Summary: "A group on node %s is not reading all of its topics",
@@ -456,6 +477,20 @@ var Table = []*Alert{down, {
 	Next:    "Check for a full disk or a partition without a leader: `pulsectl health` reports both.",
 	when:    []condition{{last, "pulsemq_scheduled_late_seconds", 0, ">", 60}},
 	detail:  func(v []float64) string { return "overdue by " + words.Seconds(v[0]) },
+}, {
+	Name: "ScheduleUnauthorized", Severity: Watch, Scope: Topic, Page: "messages/cron.md",
+	Summary: "The creator of a cron schedule on topic %s has lost access",
+	Meaning: "the principal that set a schedule was deleted or disabled, or no longer has the produce permission on the topic",
+	Check:   "`pulsectl health` names the first such schedule and its creator. The schedule keeps running, unless an ACL denies its creator writing to the topic.",
+	Next:    "Review the schedules with `pulsectl cron list %s`. To keep one, set it again as a user that has access. Otherwise, remove it with `pulsectl cron delete`.",
+	when:    positive("pulsemq_schedules_unauthorized"),
+	detail:  counted("%s affected"),
+	cause: func(s *report.Status, topic string) string {
+		if schedule, ok := s.Unauthorized[topic]; ok {
+			return fmt.Sprintf("schedule %s was set by %s", Quote(schedule.Name), Quote(schedule.Creator))
+		}
+		return ""
+	},
 }, {
 	Name: "MemoryFull", Severity: Watch, Scope: Node, Page: "operations/sizing.md",
 	Summary: "Node %s has reached its memory limit",

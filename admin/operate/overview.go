@@ -45,7 +45,9 @@ func GetOverview(ctx context.Context, a *pulsemq.Admin) (Overview, error) {
 		b.Address = net.JoinHostPort(one.Host, strconv.Itoa(int(one.Port)))
 		all = append(all, one.document)
 	}
-	return merge(all), nil
+	o := merge(all)
+	o.nameConsumers(ctx, a, all)
+	return o, nil
 }
 
 func merge(all []report.Status) Overview {

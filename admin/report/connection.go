@@ -64,6 +64,17 @@ type Connection struct {
 	Writes      []string `json:"writes,omitempty" doc:"The first eight topics that the client produced to."`
 }
 
+// FailedRead is a connection's latest error for a topic that it has not read since.
+type FailedRead struct {
+	Client  string `json:"client"`
+	Address string `json:"address"`
+	User    string `json:"user"`
+	Topic   string `json:"topic"`
+	Error   string `json:"error"`
+	// Seconds is the time since the first error, or 0 if the client may have recovered on another connection.
+	Seconds float64 `json:"seconds"`
+}
+
 // CommandUse is a version of a command, and the open connections that have sent it.
 type CommandUse struct {
 	Command     string   `json:"command"`

@@ -30,8 +30,18 @@ type Status struct {
 	Blockers map[string]string `json:"blockers,omitempty"`
 	// Holders are the connections with the most unsent bytes. They are listed only while the node is overloaded.
 	Holders []Connection `json:"holders,omitempty"`
+	// FailedReads are the clients that have not read a topic since they got an error for it.
+	FailedReads []FailedRead `json:"failed_reads,omitempty"`
+	// Unauthorized holds, by topic, the first cron schedule whose creator may no longer produce to it.
+	Unauthorized map[string]Schedule `json:"unauthorized,omitempty"`
 	// AtConnectionLimit is set by the caller if that is why Broker.Error is set.
 	AtConnectionLimit bool `json:"-"`
+}
+
+// Schedule identifies a cron schedule and the principal that set it.
+type Schedule struct {
+	Name    string `json:"name"`
+	Creator string `json:"creator"`
 }
 
 // Signals are the values that alerts evaluate, by PromQL expression and then by topic, group or "".

@@ -31,12 +31,30 @@ func (p *Policy) Creator(id *Identity) string {
 	return fields.Encode()
 }
 
+// ParseCreator decodes the result of Policy.Creator.
+func ParseCreator(creator string) *Identity {
+	fields, _ := url.ParseQuery(creator)
+	return &Identity{Name: fields.Get("n"), Groups: fields["g"], Subject: fields.Get("s"),
+		Host: HostOf(fields.Get("h")), Proxy: HostOf(fields.Get("p"))}
+}
+
+// CreatorPermissions returns the current permissions of a schedule's creator. A deleted or disabled
+// principal has none. It may wait for an index, so it must not run on a shard.
+func (p *Policy) CreatorPermissions(creator string) *Permissions {
+	id := ParseCreator(creator)
+	switch e := p.Entry(id.Name); {
+	case id.Name == Anonymous:
+		return p.AnonymousPermissions(id)
+	case e == nil && Kind(id.Name) == User, e != nil && e.Disabled:
+		return new(Permissions)
+	}
+	return p.Permissions(id)
+}
+
 // DeniesCreator reports whether an ACL denies a schedule's creator writing to a topic. It runs on a
 // shard, so it avoids the indexes, which another thread may be building.
 func (p *Policy) DeniesCreator(creator, topic string) bool {
-	fields, _ := url.ParseQuery(creator)
-	id := &Identity{Name: fields.Get("n"), Groups: fields["g"], Subject: fields.Get("s"),
-		Host: HostOf(fields.Get("h")), Proxy: HostOf(fields.Get("p"))}
+	id := ParseCreator(creator)
 	return slices.ContainsFunc(p.bucketsOf(id, p.Sources(id)), func(b *aclBucket) bool {
 		return b.deny && b.matchesHost(id) && slices.ContainsFunc(b.acls, func(a ACL) bool {
 			return (a.Name == Wildcard || strings.HasPrefix(topic, a.Name)) &&

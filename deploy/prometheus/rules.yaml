@@ -119,6 +119,15 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} has no consumers"
           description: "The group has had no consumers for a minute, and its oldest pending message is more than a minute old. Start its consumers."
+      - alert: PulseMQGroupStopped
+        expr: |
+          max by (job, group) (pulsemq_group_stopped_seconds{group!~"dlq-replay\\..*"}) > 60
+          and sum by (job, group) (pulsemq_group_size) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Group {{ $labels.group }} has stopped after an error"
+          description: "The group has consumers, but its messages have waited for a minute without progress, and a client has not read their topic since it got an error. Fix the cause of the error, such as a missing permission. If the consumer doesn't resume, restart it."
       - alert: PulseMQGroupFallsBehind
         expr: |
           max by (job, group) (pulsemq_group_lag_seconds{group!~"dlq-replay\\..*"}) > 60
@@ -334,6 +343,16 @@ groups:
         annotations:
           summary: "Queue group {{ $labels.group }} has permanently failed jobs"
           description: "Jobs failed permanently and are not in a dead-letter topic. See why they failed with `pulsectl queue failed GROUP`. Fix the cause, then preview a retry with `pulsectl queue failed GROUP --all --retry`."
+      - alert: PulseMQGroupNotReading
+        expr: |
+          max by (job, group) (pulsemq_group_stalled_seconds{group!~"dlq-replay\\..*"}) > 60
+          and sum by (job, group) (min_over_time(pulsemq_group_size[1m]) and pulsemq_group_size offset 1m) > 0
+          unless sum by (job, group) (pulsemq_group_active_partitions) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The consumers of group {{ $labels.group }} are not reading"
+          description: "The group has consumers and waiting messages, but nobody is asking for them. A queue group raises this alert after a minute, and a consumer group after 5 minutes without a commit or any reader on its partitions. List the consumers with `pulsectl group members GROUP`. Check their logs, and restart those that are stuck."
       - alert: PulseMQGroupSkipsTopics
         expr: |
           sum by (job, instance) (min_over_time(pulsemq_group_topics_left_out[1m]) and pulsemq_group_topics_left_out offset 1m) > 0
@@ -407,6 +426,14 @@ groups:
         annotations:
           summary: "Scheduled messages for topic {{ $labels.topic }} are late"
           description: "A scheduled message is more than a minute overdue. Check for a full disk or a partition without a leader: `pulsectl health` reports both."
+      - alert: PulseMQScheduleUnauthorized
+        expr: |
+          sum by (job, topic) (pulsemq_schedules_unauthorized) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The creator of a cron schedule on topic {{ $labels.topic }} has lost access"
+          description: "The principal that set a schedule was deleted or disabled, or no longer has the produce permission on the topic. Review the schedules with `pulsectl cron list {{ $labels.topic }}`. To keep one, set it again as a user that has access. Otherwise, remove it with `pulsectl cron delete`."
       - alert: PulseMQMemoryFull
         expr: |
           sum by (job, instance) (pulsemq_state_memory_full) > 0

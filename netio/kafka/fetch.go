@@ -319,6 +319,7 @@ func (f *fetch) handleResponse(shard core.ShardID, part int, a *mail.Response) {
 		f.storeSet(shard)
 	case a.Err != nil:
 		f.inFlight--
+		f.session.readFailed(f.topics[f.parts[part].topic].topicRef, a.Err)
 		f.fail(&f.parts[part], a.Err)
 	default:
 		core.Assert(!a.More, "a FETCH must get each partition's data in a single response")
@@ -336,6 +337,9 @@ func (f *fetch) storeBatches(p *fetchPart, shard core.ShardID, batches *mail.Bat
 		first, _, _ := proto.NextBatch(batches.Slices[0])
 		p.shard, p.batches, batches.Next = shard, batches, nil
 		f.bytesRead, f.largest = f.bytesRead+batches.Bytes, max(f.largest, len(first))
+		if conn := f.session.conn; conn.HasFailedReads() {
+			conn.ReadResumed(f.topics[p.topic].id, f.topics[p.topic].name)
+		}
 	}
 }
 

@@ -178,6 +178,7 @@ func (f *fetch) addPart(number int32, position fetchPosition, slot int32) {
 		e = errNegativeOffset
 	}
 	if e != nil {
+		s.readFailed(f.topic, e)
 		f.fail(&p, e)
 	} else if earlier := s.watches.attach(&p); earlier != nil {
 		p.topic = earlier.topic
@@ -194,3 +195,12 @@ func (f *fetch) addPart(number int32, position fetchPosition, slot int32) {
 
 var errNegativeOffset = &proto.Error{Code: proto.CodeOffsetOutOfRange,
 	Text: "the offset must not be negative"}
+
+// readFailed records that the client got an error instead of a topic's messages.
+func (s *session) readFailed(topic topicRef, e *proto.Error) {
+	if view := s.reactor.View(); topic.name != "" {
+		s.conn.ReadFailed(view.TopicByName(topic.name), e.Code)
+	} else {
+		s.conn.ReadFailed(view.TopicByID(topic.id), e.Code)
+	}
+}

@@ -134,6 +134,7 @@ func (f *shareFetch) result(topic core.TopicID, number int32) *shareResult {
 
 // reject sets a partition's error, and names the leader if the error does.
 func (f *shareFetch) reject(topic core.TopicID, number int32, e *proto.Error) {
+	f.session.readFailed(topicRef{id: topic}, e)
 	f.rejected = shareKey{topic, number}
 	r := f.result(topic, number)
 	r.ErrorCode, r.ErrorMessage = shareCodeOf(e)
@@ -231,6 +232,9 @@ func (f *shareFetch) add(d delivery) bool {
 	r := f.result(d.part.topic.ID, d.part.number)
 	if r.ErrorCode != 0 || d.ranges[0].BaseOffset < r.next {
 		return false
+	}
+	if f.session.conn.HasFailedReads() {
+		f.session.conn.ReadResumed(d.part.topic.ID, "")
 	}
 	f.session.conn.ChargeFetch(d.batches.Bytes)
 	begin := len(r.Records)

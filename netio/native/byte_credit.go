@@ -98,6 +98,8 @@ func (c *byteCredit) handleResponse(shard core.ShardID, a *mail.Response, at *su
 	}
 	if a.Err != nil {
 		c.sub.drop(a.Partition, at, a.Err)
+	} else {
+		c.sub.session.readResumed(at.topic)
 	}
 	if c.parked.Len() > 0 || c.bytes <= 0 && bytes > 0 {
 		c.parked.Push(parkedPush{*a, shard, *at, c.sub.session.reactor.Uptime()})

@@ -26,8 +26,10 @@ func (s *session) fetch(id uint64, p []byte) *proto.Error {
 		e = negativeOffset(m.Offset)
 	}
 	if e != nil {
+		s.readFailed(m.TopicID, e)
 		return e
 	}
+	s.readResumed(m.TopicID)
 	settings := &r.settings
 	bytesMax := bounded(m.MaxBytes, settings.FetchBytesMax)
 	if rate := s.conn.FetchQuota(); rate != 0 {
@@ -114,4 +116,16 @@ func (s *session) respondToFetch(shard core.ShardID, a *mail.Response) {
 		More:           a.More,
 	}
 	s.sendRecords(a.ID, m, netio.Records{Shard: shard, Batches: a.Batches, Request: a.ID})
+}
+
+// readFailed records that the client got an error instead of a topic's messages.
+func (s *session) readFailed(topic core.TopicID, e *proto.Error) {
+	s.conn.ReadFailed(s.reactor.View().TopicByID(topic), e.Code)
+}
+
+// readResumed clears the record of readFailed.
+func (s *session) readResumed(topic core.TopicID) {
+	if s.conn.HasFailedReads() {
+		s.conn.ReadResumed(topic, "")
+	}
 }

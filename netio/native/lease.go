@@ -17,6 +17,9 @@ func (s *session) lease(id uint64, p []byte) *proto.Error {
 		_, e = s.groupScope(proto.CommandLease, m.Group)
 	}
 	if e != nil {
+		for i := range m.Add {
+			s.readFailed(m.Add[i].TopicID, e)
+		}
 		return e
 	}
 	c := &subscriptionChange{id: id, subscription: m.Subscription, close: m.Close,

@@ -201,6 +201,8 @@ func (sub *subscription) added(at *subscribedPartition, a *mail.Response) {
 	part := at.part
 	if a.Err != nil {
 		sub.forget(a.Partition, at)
+	} else if sub.leases { // other subscriptions can still fail on their first read
+		sub.session.readResumed(at.topic)
 	}
 	sub.change.scatter.onResponse(part, a)
 }
@@ -209,6 +211,7 @@ func (sub *subscription) added(at *subscribedPartition, a *mail.Response) {
 func (sub *subscription) drop(id core.PartitionID, at *subscribedPartition, e *proto.Error) {
 	sub.forget(id, at)
 	sub.session.reactor.Stats.Fail(e.Code)
+	sub.session.readFailed(at.topic, e)
 }
 
 // send sends a push with its records.

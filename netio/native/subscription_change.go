@@ -154,6 +154,7 @@ func (c *subscriptionChange) sent(i int, q *mail.Request, shard core.ShardID) {
 func (c *subscriptionChange) failed(i int, e *proto.Error) {
 	c.sub.session.reactor.Stats.Fail(e.Code)
 	topic, number, _ := c.additions.partition(i)
+	c.sub.session.readFailed(topic, e)
 	c.errors = append(c.errors,
 		proto.PartitionError{TopicID: topic, Partition: number, Error: *e})
 }

@@ -21,6 +21,8 @@ type Partition struct {
 	Confirmations Confirmations
 	// Transactions is nil until a transaction has used the partition.
 	Transactions TransactionView
+	// Demand is nil on a copy that has no read path.
+	Demand ReadDemand
 	// Manifest lists the partition's objects in the bucket. It is the newest committed one, even on a
 	// serving copy, and nil if the partition has never been tiered. It is replaced, never modified.
 	Manifest *object.Manifest
@@ -46,6 +48,12 @@ type Partition struct {
 
 	readBytes int   // in the current turn
 	readTurn  int64 // the turn that readBytes counts
+}
+
+// ReadDemand reports whether clients are asking for a partition's messages.
+type ReadDemand interface {
+	// IdleNanos returns how long the partition has had no fetch or subscription.
+	IdleNanos() int64
 }
 
 // HandoverPosition identifies the latest mail.MessageHandover that a leader has applied.

@@ -23,6 +23,9 @@ type Lag struct {
 
 	BlockedNanos int64 `group:"pulsemq_group_blocked_seconds Age of the oldest message that a group is waiting for because an open transaction blocks it."`
 	Mirrored     int   `group:"pulsemq_group_mirrored_partitions Partitions of a group that a mirror is copying from another cluster."`
+
+	StalledNanos int64 `group:"pulsemq_group_stalled_seconds Longest time that messages in a partition have waited without a commit from a consumer group, or without a worker of a queue group."`
+	Active       int   `group:"pulsemq_group_active_partitions Partitions that had a worker of a queue group in the last minute. For a consumer group, those that had a commit or any reader in the last 5 minutes."`
 }
 
 // Reader is a group with a topic that it reads.
@@ -32,6 +35,8 @@ func (g *Lag) Add(o *Lag) {
 	g.Partitions += o.Partitions
 	g.Mirrored += o.Mirrored
 	g.Records += o.Records
+	g.Active += o.Active
+	g.StalledNanos = max(g.StalledNanos, o.StalledNanos)
 	g.Nanos, g.BlockedNanos = max(g.Nanos, o.Nanos), max(g.BlockedNanos, o.BlockedNanos)
 }
 
@@ -72,6 +77,7 @@ type lagPass struct {
 	DoneOthers Lag
 
 	readers, DoneReaders map[Reader]int64 // lag in records
+	stalls, DoneStalls   map[Reader]int64 // Lag.StalledNanos, if it is not 0
 
 	queues          queueSums
 	DoneQueues      []QueueStats // result of the last complete pass
@@ -82,8 +88,9 @@ type lagPass struct {
 
 // lagging is a group that has not committed everything.
 type lagging struct {
-	group string
-	at    core.Offset // the first uncommitted offset
+	group        string
+	at           core.Offset // the first uncommitted offset
+	stalledNanos int64       // see activity
 }
 
 // BeginLags starts a pass for a metrics snapshot, unless one is running. A stopping shard starts no work,
@@ -93,7 +100,7 @@ func (m *Shard) BeginLags() {
 	if pass.entriesNow = lagEntriesNow; !pass.running && !m.Stopping {
 		pass.shard, pass.running, pass.next = m, true, 0
 		pass.byName, pass.others = make(map[string]*Lag), Lag{}
-		pass.readers = make(map[Reader]int64)
+		pass.readers, pass.stalls = make(map[Reader]int64), make(map[Reader]int64)
 		pass.queues.bySum = make(map[*Lag]*QueueStats)
 		pass.lookups.begin()
 	}
@@ -161,13 +168,19 @@ func (l *lagPass) scanPartition(p *Log, limit int) (scanned int) {
 		if p.Topic.Config.Mirror {
 			l.sum(group).Mirrored++
 		}
-		l.addQueue(p, group, records)
+		activity, isQueue := l.addQueue(p, group, records)
+		if !isQueue {
+			activity = p.consumerActivity(s, records > 0 && at < p.RecordsEnd())
+		}
+		if activity.active {
+			l.sum(group).Active++
+		}
 		reader := Reader{group, p.Topic.Name}
 		if lag, known := l.readers[reader]; known || len(l.readers) < readersMax {
 			l.readers[reader] = lag + records
 		}
 		if at < end {
-			l.behind = append(l.behind, lagging{group, at})
+			l.behind = append(l.behind, lagging{group, at, activity.stalledNanos})
 		}
 	})
 	for i := range l.behind {
@@ -184,6 +197,7 @@ func (l *lagPass) scanPartition(p *Log, limit int) (scanned int) {
 			lag.BlockedNanos = age
 		}
 		l.sum(l.behind[i].group).Add(&lag)
+		l.addStall(p, &l.behind[i], age)
 		l.addRetention(p, &l.behind[i], time.Duration(age))
 	}
 	if l.partial = !all; all {
@@ -223,7 +237,7 @@ func (l *lagPass) end() {
 	for i, sum := range l.sums {
 		l.Done[i] = *sum
 	}
-	l.DoneOthers, l.DoneReaders = l.others, l.readers
+	l.DoneOthers, l.DoneReaders, l.DoneStalls = l.others, l.readers, l.stalls
 	l.DoneQueues, l.DoneQueueOthers, l.queues = l.queues.reported(l.sums), l.queues.others, queueSums{}
 	l.sums, l.byName, l.behind = nil, nil, nil
 	l.lookups.end()

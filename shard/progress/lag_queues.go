@@ -13,15 +13,17 @@ type queueSums struct {
 	others QueueStats
 }
 
-// addQueue adds a queue group's metrics for one partition.
-func (l *lagPass) addQueue(p *Log, group string, lag int64) {
+// addQueue adds a queue group's metrics for one partition. It returns false for any other group.
+func (l *lagPass) addQueue(p *Log, group string, lag int64) (activity, bool) {
 	if p.Queues == nil {
-		return
+		return activity{}, false
 	}
 	if stats, ok := p.Queues.GroupStats(group); ok {
 		stats.LagWithoutJobs = max(0, lag-stats.Ready)
 		l.queueSum(group).add(&stats)
+		return queueActivity(&stats), true
 	}
+	return activity{}, false
 }
 
 // riskFraction is how much of a retention limit unfinished jobs may use before they are at risk.

@@ -31,8 +31,9 @@ func wantLag(n *shardtest.Node, records int64, age time.Duration) {
 	n.T.Helper()
 	lag(n, "g") // starts the disk reads
 	n.RunUntilIdle()
-	if got, want := lag(n, "g"), (progress.Lag{Group: "g", Partitions: 2, Records: records,
-		Nanos: int64(age)}); got != want {
+	got := lag(n, "g")
+	got.StalledNanos, got.Active = 0, 0 // see wantStall
+	if want := (progress.Lag{Group: "g", Partitions: 2, Records: records, Nanos: int64(age)}); got != want {
 		n.T.Fatalf("the lag is %+v (%v), want %+v (%v)", got, time.Duration(got.Nanos), want, age)
 	}
 }

@@ -36,6 +36,7 @@ type QueueStats struct {
 	QueueCounts
 	Windows          int   // partitions in which the group has started
 	LagWithoutJobs   int64 // the part of the lag that is not waiting for a worker
+	IdleNanos        int64 // how long one partition has had no worker; not included in sums
 	WindowsFull      int   `group:"pulsemq_group_queue_windows_full Partitions that deliver no new jobs to a queue group because it has too many jobs in flight (see queue.window.max) or waiting."`
 	Records          int64 `group:"pulsemq_group_queue_window_records Jobs of a queue group that count toward queue.window.max, summed over partitions."`
 	Ready            int64 `group:"pulsemq_group_queue_ready_records Jobs waiting for a worker, including those held back by a limit. With priorities, this is an upper bound."`

@@ -47,6 +47,9 @@ func (q *queueGroup) stats() progress.QueueStats {
 		}
 	}
 	g.Ready += unread
+	if len(q.consumers) == 0 {
+		g.IdleNanos = q.shard().Now - q.idleSince
+	}
 	if q.keepsTooMuchOverhead() {
 		g.Oversized = 1
 	}

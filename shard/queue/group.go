@@ -92,6 +92,7 @@ type queueGroup struct {
 	members   map[string]*consumer       // each member's newest entry in consumers or departed
 	ready     push.RoundRobin[*consumer] // consumers that are waiting for records
 	holders   uint32                     // the last holder ID issued
+	idleSince int64                      // when a consumer last ended, or the group was loaded; monotonic
 
 	resets    int  // how often its windows have been reset or deleted
 	archiving bool // ops in flight change its spans
@@ -107,6 +108,7 @@ type queueGroup struct {
 	stalled   bool  // paused until the timer fires
 	dirty     bool
 	dropped   bool
+	warned    bool           // see warnIfNoBackoff
 	exhausted []window.Range // reused buffer
 	counts    progress.QueueCounts
 	index     int // index in partition.list
@@ -131,6 +133,7 @@ func (p *Partition) queueFor(group string) *queueGroup {
 	}
 	q := &queueGroup{partition: p, name: group, members: make(map[string]*consumer),
 		settings: core.QueueGroupDefaults(), index: len(p.list), clock: p.Shard.NewDelayClock()}
+	q.idleSince = p.Shard.Now
 	q.ready.Init(p.Shard, &p.shard.Leasable, q)
 	q.loadLevels()
 	q.breakerOpen, q.failing = q.breakerStored, q.breakerStored

@@ -216,6 +216,7 @@ func (s *consumer) start(r *mail.Request) {
 	m.Send(r.Reactor)
 	if !s.Ended {
 		s.started = true
+		s.queue.warnIfNoBackoff()
 		s.markReady()
 	}
 }
@@ -408,6 +409,7 @@ func (s *consumer) fail(err *proto.Error) {
 // end removes the consumer from its group and subscription. If abandon is set, its leases end too,
 // and their attempts count.
 func (s *consumer) end(abandon bool) {
+	s.queue.idleSince = s.queue.shard().Now
 	q, l := s.queue, s.subscription
 	if !l.Remove(s, &q.consumers) {
 		return

@@ -32,6 +32,8 @@ type Shard struct {
 
 	keyChecks []*keyCheck // those that continue in the next RunSenders; at most one for each archiver
 
+	warningsUntil int64 // when warnIfNoBackoff may log a full burst again; monotonic
+
 	Counts      progress.QueueCounts
 	DeadLetters DeadLetters
 }

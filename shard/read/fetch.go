@@ -74,6 +74,7 @@ func (p *Partition) Fetch(r *mail.Request) *proto.Error {
 	if err := p.CheckFetchOffset(r.Offset, r.LastEpoch, r.Gaps); err != nil {
 		return err
 	}
+	p.requestedAt = p.Shard.Now
 	if set, ok := r.Body.(*fetchSet); ok {
 		set.accept(p)
 		return nil

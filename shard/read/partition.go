@@ -44,10 +44,23 @@ type Partition struct {
 	subscribers []*subscribedPartition
 	visible     core.Offset // the high watermark at the last wakeup
 	hidden      core.Offset // records below it were acked, then hidden by a raised durability
+	requestedAt int64       // when a fetch last began or a subscription ended; monotonic
 }
 
 // NewPartition returns a partition's read path, without any readers.
-func (m *Shard) NewPartition(p *port.Partition) *Partition { return &Partition{Partition: p, shard: m} }
+func (m *Shard) NewPartition(p *port.Partition) *Partition {
+	readers := &Partition{Partition: p, shard: m, requestedAt: p.Shard.Now}
+	p.Demand = readers
+	return readers
+}
+
+// IdleNanos implements port.ReadDemand.
+func (p *Partition) IdleNanos() int64 {
+	if len(p.waiters)+len(p.watches)+len(p.subscribers) > 0 {
+		return 0
+	}
+	return p.shard.Now - p.requestedAt
+}
 
 // Wake resumes the readers that may have enough data. With transactions, the stable offset can advance
 // without the high watermark.
@@ -88,6 +101,7 @@ func (p *Partition) Configured() {
 // Those beyond the log's new end get an error.
 func (p *Partition) MoveTo(to *port.Partition) {
 	to.AppendedBytes, p.Partition = p.AppendedBytes, to
+	to.Demand = p
 	next := p.Replica.LogEndOffset()
 	p.visible, p.hidden = min(p.visible, next), min(p.hidden, next)
 	p.endWatches()

@@ -129,6 +129,7 @@ func (h *subscribedPartition) fail(err *proto.Error) {
 func (h *subscribedPartition) end() {
 	h.download.Cancel()
 	if s := h.subscription; s.Remove(h, &h.partition.subscribers) {
+		h.partition.requestedAt = s.shard.Now
 		s.ready.Purge(len(s.Partitions))
 	}
 }

@@ -3,6 +3,7 @@ package schedule
 import (
 	"time"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -106,6 +107,14 @@ func (s *Scheduler) Stats() Stats {
 	stats.MemoryBytes = s.engine.intake.memtable.bytes + s.engine.blocks.held.bytes
 	if s.Table.Standby() { // its messages are not late
 		return stats
+	}
+	for _, schedule := range s.Table.Schedules {
+		if schedule.Creator != "" {
+			stats.Creators = append(stats.Creators, Creator{schedule.Name, schedule.Creator})
+		}
+	}
+	if stats.Creators != nil {
+		stats.Policy = access.Of(s.partition.Shard.Ports.View())
 	}
 	now := s.partition.Shard.WallMillis()
 	oldest := min(now, s.engine.releaser.next)

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -22,7 +23,14 @@ type Stats struct {
 	Schedules int    `topic:"pulsemq_schedules Recurring schedules."`
 
 	MemoryBytes int64 `topic:"pulsemq_scheduled_memory_bytes Memory used to sort and read pending scheduled messages."`
+
+	// Creators and Policy let another thread check the permissions behind the running schedules.
+	Creators []Creator
+	Policy   *access.Policy
 }
+
+// Creator is a cron schedule's name, and the identity that access.Policy.Creator encoded for it.
+type Creator struct{ Schedule, Identity string }
 
 // Shard is the state shared by a shard's schedulers.
 type Shard struct {

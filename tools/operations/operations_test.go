@@ -131,6 +131,14 @@ var scenarios = map[string][]series{
 	"GroupAtLimit":         {steady("group_limit_reached", "group=g", 2)},
 	"TopicMissing":         {steady("topic_missing", "topic=t", 1)},
 
+	"ScheduleUnauthorized": {steady("schedules_unauthorized", "topic=t", 1)},
+	"GroupStopped":         append(group("g", 1, 90, 0), steady("group_stopped_seconds", "group=g", 90)),
+	"GroupNotReading":      append(group("g", 1, 400, 0), steady("group_stalled_seconds", "group=g", 400)),
+	"a group is busy on another node": append(group("g", 1, 400, 0), steady("group_stalled_seconds", "group=g", 400),
+		series{2, "group_active_partitions", "group=g", 1, 0, 0}),
+	"a stalled group has no members": {steady("group_stalled_seconds", "group=g", 400),
+		steady("group_stopped_seconds", "group=g", 400), steady("group_size", "group=g", 0)},
+
 	"a group catches up":        group("g", 2, 300, -5),
 	"a job waits for its retry": group("g", 2, 300, 5)[:5], // without the backlog
 	"ages are not added up":     group("g", 2, 40, 5),

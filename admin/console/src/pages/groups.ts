@@ -30,6 +30,8 @@ type Status =
   | "No consumers"
   | "No workers"
   | "Has old jobs"
+  | "Stopped"
+  | "Not reading"
   | "Paused"
   | "Circuit breaker open"
   | "Throttled"
@@ -50,6 +52,9 @@ export function statusOf(g: GroupActivity): Status {
   if (g.breaker_open) return "Circuit breaker open";
   if (g.members === 0 && g.lag === 0) return failureStatus(g) ?? "Idle";
   if (g.members === 0) return g.queue ? "No workers" : "No consumers";
+  const alarms = alertsOf("group", g.name).map((f) => f.alarm);
+  if (alarms.includes("GroupStopped")) return "Stopped";
+  if (alarms.includes("GroupNotReading")) return "Not reading";
   if (g.lag_seconds < keepsUpSeconds) return failureStatus(g) ?? "Keeping up";
   if (g.queue && g.backlog <= g.arrivals * keepsUpSeconds)
     return failureStatus(g) ?? "Has old jobs";

@@ -1,0 +1,105 @@
+package netio
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// A connection remembers the topics that it has failed to read, until it reads them again. The record
+// has no timeout, because a client may stop after a single error.
+
+// failedReadersMax bounds the connections that a reactor tracks, and clientTopicsMax bounds the topics
+// of each. Further failures are ignored.
+const failedReadersMax = 128
+
+// FailedRead describes a client that got an error for a topic, and has not read the topic since.
+type FailedRead struct {
+	Client, Remote, Principal string
+	Topic                     string
+	Code                      proto.Code // the latest error
+	// Duration is the time since the first error. It is 0 if the client may have recovered on another connection.
+	Duration time.Duration
+}
+
+type failedRead struct {
+	topic core.TopicID
+	name  string
+	code  proto.Code
+	since int64 // Reactor.Uptime
+	// lookupOnly is set if the client has only been denied the topic's metadata. It may never read
+	// on this connection, so the failure ends when the permission returns.
+	lookupOnly bool
+}
+
+// ReadFailed records an error for a fetch, subscription or lease. The topic is nil if it doesn't exist.
+func (c *Conn) ReadFailed(topic *core.Topic, code proto.Code) {
+	switch code {
+	case proto.CodeNotLeader, proto.CodeFencedLeaderEpoch, proto.CodeUnknownLeaderEpoch, proto.CodeStaleEpoch,
+		proto.CodeShuttingDown: // the partition is moving to another node or consumer
+	case proto.CodeOverloaded, proto.CodeTimedOut: // the client is being slowed down
+	default:
+		c.recordFailedRead(topic, code, false)
+	}
+}
+
+func (c *Conn) recordFailedRead(topic *core.Topic, code proto.Code, lookup bool) {
+	if topic == nil {
+		return
+	}
+	for i := range c.failedReads {
+		if f := &c.failedReads[i]; f.topic == topic.ID {
+			f.code, f.lookupOnly = code, f.lookupOnly && lookup
+			return
+		}
+	}
+	r := c.reactor
+	if c.failedReads == nil {
+		if len(r.failedReaders) == failedReadersMax {
+			return
+		}
+		r.failedReaders = append(r.failedReaders, c.ref)
+	}
+	if len(c.failedReads) < clientTopicsMax {
+		c.failedReads = append(c.failedReads,
+			failedRead{topic: topic.ID, name: topic.Name, code: code, since: r.uptime, lookupOnly: lookup})
+	}
+}
+
+// HasFailedReads reports whether a successful read must call ReadResumed.
+func (c *Conn) HasFailedReads() bool { return len(c.failedReads) > 0 }
+
+// ReadResumed forgets the failure of a topic, which is given by its ID or its name.
+func (c *Conn) ReadResumed(id core.TopicID, name string) {
+	c.failedReads = slices.DeleteFunc(c.failedReads, func(f failedRead) bool { return f.topic == id || f.name == name })
+}
+
+// FailedReads lists the failures of open connections, and stops tracking connections that have none.
+func (r *Reactor) FailedReads() (list []FailedRead) {
+	r.failedReaders = slices.DeleteFunc(r.failedReaders, func(ref mail.ConnRef) bool {
+		c := r.conn(ref)
+		if c == nil || !c.Open() {
+			return true
+		}
+		c.failedReads = slices.DeleteFunc(c.failedReads, func(f failedRead) bool { return r.view.TopicByID(f.topic) == nil })
+		if !c.HasFailedReads() {
+			c.failedReads = nil
+		}
+		return c.failedReads == nil
+	})
+	for _, ref := range r.failedReaders {
+		c := r.conn(ref)
+		for i := range c.failedReads {
+			f := &c.failedReads[i]
+			if f.lookupOnly && c.May(proto.ResourceTopic, f.name, proto.RightSee) {
+				f.since = r.uptime
+			}
+			list = append(list, FailedRead{Client: c.Client.Name, Remote: c.Remote(), Principal: c.Principal.Name,
+				Topic: f.name, Code: f.code, Duration: time.Duration(r.uptime - f.since)})
+		}
+	}
+	return list
+}
