@@ -10,6 +10,8 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/VictoriaMetrics/metrics"
 
+	"github.com/pulsemq/pulsemq/admin/history"
+	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -73,6 +75,14 @@ func (m *Metrics) Write(w io.Writer) error {
 	return buffered.Flush()
 }
 
+// Sample returns the current metrics in the form that alerts are computed from.
+func (m *Metrics) Sample() map[history.Key]float64 {
+	p := newPage()
+	p.beginSample()
+	m.fill(p, time.Now())
+	return p.values
+}
+
 func (m *Metrics) fill(p *page, now time.Time) {
 	p.gauge("pulsemq_info", "Always 1. The version label identifies the running build.", 1,
 		label{"version", core.Version})
@@ -111,6 +121,10 @@ func (m *Metrics) server(p *page, now time.Time) {
 			float64(s.BusyNanos)/1e9, label{"reactor", strconv.Itoa(i)})
 		sum.add(s, ofProcess)
 		missing = append(missing, s.MissingTopics...)
+		for _, f := range s.FailedReads {
+			p.failedReads = append(p.failedReads, report.FailedRead{Client: f.Client, Address: f.Remote,
+				User: f.Principal, Topic: f.Topic, Error: f.Code.String(), Seconds: f.Duration.Seconds()})
+		}
 		for code, n := range s.Failures {
 			failures[code] += n
 		}
@@ -171,6 +185,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 		}
 		remote = append(remote, s.RemotePartitions...)
 		groups.add(s.Snapshot)
+		groups.addStopped(s.Stalls, p.failedReads)
 		causes.add(&s.Counts)
 		waiting = append(waiting, s.Scheduled...)
 		if p.readers != nil {

@@ -92,6 +92,7 @@ type queueGroup struct {
 	members   map[string]*consumer       // each member's newest entry in consumers or departed
 	ready     push.RoundRobin[*consumer] // consumers that are waiting for records
 	holders   uint32                     // the last holder ID issued
+	idleSince int64                      // when a consumer last ended, or the group was loaded; monotonic
 
 	resets    int  // how often its windows have been reset or deleted
 	archiving bool // ops in flight change its spans
@@ -102,12 +103,12 @@ type queueGroup struct {
 	drain     drain
 	turn      *isolationTurn // nil unless jobs run alone or wait to
 	sweeper   *sweeper       // nil until it is needed
-	retries   readRetries
 	timer     port.Timer
 	due       int64 // the timer's deadline if armed; monotonic
 	stalled   bool  // paused until the timer fires
 	dirty     bool
 	dropped   bool
+	warned    bool           // see warnIfNoBackoff
 	exhausted []window.Range // reused buffer
 	counts    progress.QueueCounts
 	index     int // index in partition.list
@@ -132,6 +133,7 @@ func (p *Partition) queueFor(group string) *queueGroup {
 	}
 	q := &queueGroup{partition: p, name: group, members: make(map[string]*consumer),
 		settings: core.QueueGroupDefaults(), index: len(p.list), clock: p.Shard.NewDelayClock()}
+	q.idleSince = p.Shard.Now
 	q.ready.Init(p.Shard, &p.shard.Leasable, q)
 	q.loadLevels()
 	q.breakerOpen, q.failing = q.breakerStored, q.breakerStored

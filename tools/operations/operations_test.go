@@ -65,6 +65,7 @@ func group(name string, members, seconds, growth float64) []series {
 var scenarios = map[string][]series{
 	"DiskFull":             {steady("storage_full", "", 1)},
 	"DiskFailing":          {{1, "storage_failures_total", "", 0, 1, 100}},
+	"DiskUnreadable":       {steady("disk_reads_failing", "", 1)},
 	"Damage":               {steady("topic_damages", "topic=t", 2)},
 	"PartitionUnavailable": {steady("topic_partitions_unavailable", "topic=t", 1)},
 	"NoLeader":             {steady("leaderless_partitions", "", 1)},
@@ -129,6 +130,14 @@ var scenarios = map[string][]series{
 	"GroupSkipsTopics":     {steady("group_topics_left_out", "", 1)},
 	"GroupAtLimit":         {steady("group_limit_reached", "group=g", 2)},
 	"TopicMissing":         {steady("topic_missing", "topic=t", 1)},
+
+	"ScheduleUnauthorized": {steady("schedules_unauthorized", "topic=t", 1)},
+	"GroupStopped":         append(group("g", 1, 90, 0), steady("group_stopped_seconds", "group=g", 90)),
+	"GroupNotReading":      append(group("g", 1, 400, 0), steady("group_stalled_seconds", "group=g", 400)),
+	"a group is busy on another node": append(group("g", 1, 400, 0), steady("group_stalled_seconds", "group=g", 400),
+		series{2, "group_active_partitions", "group=g", 1, 0, 0}),
+	"a stalled group has no members": {steady("group_stalled_seconds", "group=g", 400),
+		steady("group_stopped_seconds", "group=g", 400), steady("group_size", "group=g", 0)},
 
 	"a group catches up":        group("g", 2, 300, -5),
 	"a job waits for its retry": group("g", 2, 300, 5)[:5], // without the backlog
