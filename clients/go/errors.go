@@ -146,26 +146,24 @@ type PartitionError struct {
 	// [Base, Next) is the range of missing or requested offsets. If the range is empty, both fields
 	// hold the consumer's position.
 	Base, Next int64
-
-	recovery recovery
 }
 
 // Temporary reports whether the consumer keeps trying the stopped partition, and resumes when the cause
 // has ended. An example is a permission that is revoked and then granted again.
-func (e *PartitionError) Temporary() bool { return e.recovery == recoveryByRetry }
+func (e *PartitionError) Temporary() bool { return e.Stopped && e.recovery() == recoveryByRetry }
 
 func (e *PartitionError) Error() string {
 	fate := "the partition is stopped until you call Seek or Unassign"
-	switch {
+	switch how := e.recovery(); {
 	case !e.Stopped:
 		fate = fmt.Sprintf("reading continues at offset %d", e.Next)
-	case e.recovery == recoveryByRetry:
+	case how == recoveryByRetry:
 		fate = "the partition is stopped, and resumes when the cause is fixed"
-	case e.recovery == recoveryByAssignment:
+	case how == recoveryByAssignment:
 		fate = "the group resumes if the topic is recreated"
-	case e.recovery == recoveryByRestart:
+	case how == recoveryByRestart:
 		fate = "the partition is stopped; set the group's offset or QueueStart, and restart the worker"
-	case e.recovery == recoveryNone:
+	case how == recoveryNone:
 		fate = "the consumer is leaving its group"
 	}
 	return fmt.Sprintf("pulsemq: topic %q partition %d at offset %d: %v; %s", e.Topic, e.Partition,

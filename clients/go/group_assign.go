@@ -277,7 +277,7 @@ func (g *GroupConsumer) taken(t taking, rejection error) (owned, again bool) {
 	defer g.mu.Unlock()
 	e := startError(t.key, rejection)
 	if !e.Temporary() {
-		e.recovery = recoveryNone // the application can't seek in a partition that it doesn't own
+		e.setRecovery(recoveryNone) // the application can't seek in a partition that it doesn't own
 	}
 	g.reportStart(t, e)
 	return false, e.Temporary()

@@ -163,7 +163,7 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 		case errors.Is(err, ErrEndOfLog) && !g.hasAll():
 			_ = waitFor(ctx, g.events) // an empty result is not the end
 			continue
-		case errors.As(err, &about) && about.recovery == recoveryNone:
+		case errors.As(err, &about) && about.recovery() == recoveryNone:
 			g.mu.Lock()
 			g.fail(wrapTopic(about.Topic, about.Err))
 			g.mu.Unlock()

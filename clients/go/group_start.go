@@ -17,8 +17,9 @@ type startRetry struct {
 
 // startError returns the error for a partition that could not start.
 func startError(key partKey, err error) *PartitionError {
-	return &PartitionError{Topic: key.topic, Partition: key.number, Err: err, Stopped: true,
-		recovery: recoveryFrom(err, true)}
+	e := &PartitionError{Topic: key.topic, Partition: key.number, Err: err, Stopped: true}
+	e.setRecovery(recoveryFrom(err, true))
+	return e
 }
 
 // reportStart reports why a partition could not start, and ends the member if it never can. The caller
@@ -36,7 +37,7 @@ func (g *GroupConsumer) reportStart(t taking, e *PartitionError) {
 		g.reader.warnStopped(e)
 	}
 	g.reported = appendReport(g.reported, e)
-	if e.recovery == recoveryNone {
+	if e.recovery() == recoveryNone {
 		g.fail(wrapTopic(e.Topic, e.Err))
 	}
 	g.event()

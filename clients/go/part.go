@@ -236,8 +236,13 @@ func (p *part) restart(offset int64, epoch int32) {
 	p.consumer.scheduler.look(p)
 }
 
-// report queues an error after the records that preceded it.
+// report queues an error after the records that preceded it. A partition that it stops waits for a seek.
 func (p *part) report(e *PartitionError) {
+	e.setRecovery(recoveryBySeek)
+	p.queueError(e)
+}
+
+func (p *part) queueError(e *PartitionError) {
 	e.Topic, e.Partition = p.topic, p.number
 	if e.Stopped && !e.Temporary() {
 		p.stopped = true
@@ -250,20 +255,21 @@ func (p *part) report(e *PartitionError) {
 // stop reports err and stops the partition. If the cause is temporary, the partition is tried again later.
 func (p *part) stop(err, cause error) {
 	k := p.consumer
-	e := &PartitionError{Err: err, Base: p.next, Next: p.next, Stopped: true, recovery: recoveryFrom(cause, k.group != "")}
+	e := &PartitionError{Err: err, Base: p.next, Next: p.next, Stopped: true}
+	e.setRecovery(recoveryFrom(cause, k.group != ""))
 	switch {
 	case !e.Temporary():
 	case k.config.stopAtEnd:
-		e.recovery = recoveryBySeek // its loop must end, even if the fault doesn't
+		e.setRecovery(recoveryBySeek) // its loop must end, even if the fault doesn't
 	case !k.interrupt(p, cause):
 		return
 	case len(p.items) > 0:
 		if last := p.items[len(p.items)-1].err; last != nil && last.Temporary() {
-			last.Err = err // errors must not pile up while the application isn't polling
+			last.Err = e.Err // errors must not pile up while the application isn't polling
 			return
 		}
 	}
-	p.report(e)
+	p.queueError(e)
 }
 
 // onRejected handles a failed request for the partition.

@@ -471,7 +471,8 @@ func (p *queuePart) onRejected(err error) {
 
 // stop reports why a partition has stopped delivering.
 func (q *QueueConsumer) stop(p *queuePart, err error, how recovery) {
-	about := &PartitionError{Topic: p.topic, Partition: p.number, Err: err, Stopped: true, recovery: how}
+	about := &PartitionError{Topic: p.topic, Partition: p.number, Err: err, Stopped: true}
+	about.setRecovery(how)
 	if rejection, ok := errors.AsType[*proto.Error](err); ok && rejection.Offsets != nil {
 		about.Base, about.Next = rejection.Offsets.Earliest, rejection.Offsets.Earliest
 	}

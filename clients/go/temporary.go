@@ -50,6 +50,28 @@ func recoveryFrom(err error, member bool) recovery {
 	return recoveryNone
 }
 
+// causeWithRecovery is the cause of a PartitionError whose recovery doesn't follow from the cause alone.
+// PartitionError can't have an unexported field for it, because that would break unkeyed literals.
+type causeWithRecovery struct {
+	error
+	recovery recovery
+}
+
+func (c *causeWithRecovery) Unwrap() error { return c.error }
+
+func (e *PartitionError) recovery() recovery {
+	if cause, ok := errors.AsType[*causeWithRecovery](e.Err); ok {
+		return cause.recovery
+	}
+	return recoveryFrom(e.Err, false)
+}
+
+func (e *PartitionError) setRecovery(how recovery) {
+	if e.Stopped && e.recovery() != how {
+		e.Err = &causeWithRecovery{e.Err, how}
+	}
+}
+
 // interruption tracks the temporary errors of a partition since it last worked.
 type interruption struct {
 	code     proto.Code // of the last error

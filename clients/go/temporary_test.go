@@ -145,8 +145,12 @@ func TestStopAtEndDoesNotWaitForAFaultToEnd(t *testing.T) {
 		b.reject(ErrNotAllowed, proto.CommandFetch)
 		k := b.consumer(ConsumerStopAtEnd())
 		for _, want := range []error{ErrNotAllowed, ErrEndOfLog} {
-			if _, err := k.Poll(within(b)); !errors.Is(err, want) {
+			_, err := k.Poll(within(b))
+			if !errors.Is(err, want) {
 				b.Fatalf("got %v, want %v", err, want)
+			}
+			if e, ok := errors.AsType[*PartitionError](err); ok && e.Temporary() {
+				b.Errorf("%v is temporary, but the partition won't resume", e)
 			}
 		}
 	})
@@ -226,4 +230,13 @@ func TestGroupTakesOverAFencedPartitionThatStaysAssigned(t *testing.T) {
 		b.heal()
 		b.must(poll(within(b)))
 	})
+}
+
+func TestAnApplicationCanConstructAPartitionError(t *testing.T) {
+	for cause, want := range map[error]bool{ErrNotAllowed: true, ErrOffsetOutOfRange: false, ErrNoOffset: false} {
+		e := &PartitionError{"t", 0, cause, true, 0, 0} // an unkeyed literal must keep compiling
+		if e.Temporary() != want {
+			t.Errorf("%v: Temporary returned %t, want %t", e, e.Temporary(), want)
+		}
+	}
 }
