@@ -51,6 +51,41 @@ func TestAReceiptOutlivesItsToken(t *testing.T) {
 	ops.bearing(issuer.Token("app", time.Hour)).expect(`POST /groups/g/lease {"topic":"t"}`, "403")
 }
 
+// withWorkers returns an administrator, and an issuer whose group "workers" may lease jobs of topic t in group g.
+func withWorkers(t *testing.T) (*user, *logintest.Issuer) {
+	ops, issuer := withIssuer(t)
+	ops.expect(`POST /topics {"name":"t"}`, "201")
+	ops.expect(`PATCH /principals/group:workers {"grant":["consume on topic:t","join on group:g"]}`, "204")
+	return ops, issuer
+}
+
+const longLease = `POST /groups/g/lease {"topic":"t","wait_seconds":30}`
+
+func TestAWaitingLeaseFailsWhenItsTokenExpires(t *testing.T) {
+	ops, issuer := withWorkers(t)
+	ops.bearing(issuer.Token("app", 4*time.Second, "workers")).expect(longLease, "401")
+}
+
+func TestEveryWaitingLeaseFailsWhenItsPermissionIsRevoked(t *testing.T) {
+	ops, issuer := withWorkers(t)
+	worker := ops.bearing(issuer.Token("app", time.Hour, "workers"))
+	const requests = 4
+	statuses := make(chan int, requests)
+	for range requests {
+		go func() { statuses <- worker.try(longLease).Code }()
+	}
+	ops.produce("t", "a")
+	if status := <-statuses; status != http.StatusOK {
+		t.Errorf("the first request got %d, want the job", status)
+	}
+	ops.expect(`PATCH /principals/group:workers {"revoke":["join on group:g"]}`, "204")
+	for range requests - 1 {
+		if status := <-statuses; status != http.StatusForbidden {
+			t.Errorf("a waiting request got %d, want 403", status)
+		}
+	}
+}
+
 func TestInvalidTokensAreRejected(t *testing.T) {
 	ops, issuer := withIssuer(t)
 	ops.bearing(strings.Repeat("x", 17_000)).expect("GET /session", "401 .*the limit is 16 KiB")

@@ -97,10 +97,9 @@ func leaseJobs(ctx context.Context, c *caller, in *struct {
 		return jobs, err
 	}
 	defer m.release()
-	wait, cancel := context.WithTimeout(ctx, c.leaseWait(ctx, m.queueKey, *cmp.Or(in.Body.WaitSeconds, new(waitSecondsDefault))))
-	defer cancel()
-	messages, err := m.consumer.PollBatch(wait, in.Body.Max)
-	if wait.Err() != nil && len(messages) == 0 {
+	wait := c.leaseWait(ctx, m.queueKey, *cmp.Or(in.Body.WaitSeconds, new(waitSecondsDefault)))
+	messages, err := m.awaitJobs(ctx, wait, in.Body.Max)
+	if err == nil && len(messages) == 0 {
 		if tooLarge := m.tooLarge.Swap(nil); tooLarge != nil {
 			return jobs, *tooLarge
 		}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -34,4 +35,43 @@ func mayHaveReadyJob(partitions []pulsemq.QueuePartition) bool {
 	return len(partitions) == 0 || slices.ContainsFunc(partitions, func(p pulsemq.QueuePartition) bool {
 		return p.Available > 0 && p.Hold != pulsemq.QueueHoldPaused
 	})
+}
+
+// awaitJobs waits for up to limit jobs. It returns neither jobs nor an error if none arrive in time.
+//
+// The consumer doesn't report a rejected token, because it expects a new one. An HTTP worker needs the error
+// to send one, so awaitJobs checks the token with the broker when it expires and when the wait ends.
+func (m *queueMember) awaitJobs(ctx context.Context, wait time.Duration, limit int) ([]*pulsemq.QueueMessage, error) {
+	c := m.caller
+	if c.token == nil {
+		return m.poll(ctx, wait, limit)
+	}
+	for end := time.Now().Add(wait); wait > 0 && ctx.Err() == nil; wait = time.Until(end) {
+		valid := max(time.Until(expiryOf(*c.token.Load())), renewalTime)
+		if messages, err := m.poll(ctx, min(wait, valid), limit); len(messages) > 0 || err != nil {
+			return messages, err
+		}
+		check, cancel := context.WithTimeout(ctx, renewalTime)
+		err := c.confirm(check)
+		cancel()
+		if errors.Is(err, pulsemq.ErrUnauthenticated) {
+			return nil, Login{Token: *c.token.Load()}.explain(err)
+		}
+	}
+	return nil, nil
+}
+
+// poll is like awaitJobs, but doesn't check the token.
+func (m *queueMember) poll(ctx context.Context, wait time.Duration, limit int) ([]*pulsemq.QueueMessage, error) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	defer context.AfterFunc(m.failed, cancel)()
+	messages, err := m.consumer.PollBatch(ctx, limit)
+	if len(messages) == 0 && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		return nil, context.Cause(m.failed)
+	}
+	if _, onePartition := errors.AsType[*pulsemq.PartitionError](err); err != nil && !onePartition {
+		m.fail(err)
+	}
+	return messages, err
 }

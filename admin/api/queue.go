@@ -52,6 +52,10 @@ type queueMember struct {
 	memory   memory.Claim                     // guarded by queues.mu
 	receipts map[*pulsemq.QueueMessage]string // of its held jobs
 	tooLarge atomic.Pointer[error]            // why a job was passed over; nil once a worker has been told
+
+	// failed ends when the broker rejects the member. The consumer reports that to only one waiting request.
+	failed context.Context
+	fail   context.CancelCauseFunc
 }
 
 type heldJob struct {
@@ -96,6 +100,7 @@ func (c *caller) joinQueue(ctx context.Context, key queueKey) (*queueMember, err
 		return nil, operate.Inputf("%w", err)
 	}
 	c.retain()
+	m.failed, m.fail = context.WithCancelCause(context.Background())
 	m.consumer, m.idle = consumer, time.AfterFunc(memberIdleTime, m.leave)
 	q.members[key] = m
 	return m, nil
