@@ -29,7 +29,9 @@ func (s *session) consumeQueue(ctx context.Context, f *consumeFlags, from pulsem
 	if err != nil {
 		return err
 	}
-	err = s.printQueue(ctx, consumer, printer, f)
+	err = s.whileAuthenticated(ctx, client, func(ctx context.Context) error {
+		return s.printQueue(ctx, consumer, printer, f)
+	})
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		err = nil // an interrupt is a normal exit
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // retriedErrors is the client library's log handler. It prints the storage errors and rejected credentials
@@ -29,6 +30,45 @@ func (h retriedErrors) Handle(_ context.Context, r slog.Record) error {
 		if rejected || errors.Is(err, pulsemq.ErrStorageError) {
 			fmt.Fprintf(h.session.err, "pulsectl: %s; retrying\n", printable(h.session.formatError(err)))
 		}
+		if rejected {
+			select {
+			case h.session.credentialsRejected <- struct{}{}:
+			default:
+			}
+		}
 	}
 	return nil
+}
+
+// whileAuthenticated runs a group member's loop, and fails it if rejected credentials are still rejected after
+// --timeout. The client would retry them forever, but scripts rely on the exit code.
+func (s *session) whileAuthenticated(ctx context.Context, client *pulsemq.Client, loop func(context.Context) error) error {
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	go func() { abort(s.awaitLockout(ctx, client)) }()
+	err := loop(ctx)
+	if cause := context.Cause(ctx); errors.Is(err, context.Canceled) && errors.Is(cause, pulsemq.ErrUnauthenticated) {
+		return s.explainConnect(cause)
+	}
+	return err
+}
+
+// awaitLockout returns the error for credentials that stay rejected, or nil when ctx ends.
+func (s *session) awaitLockout(ctx context.Context, client *pulsemq.Client) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-s.credentialsRejected:
+		}
+		for core.Sleep(ctx, s.timeout) {
+			_, err := client.Admin().Brokers(ctx)
+			if errors.Is(err, pulsemq.ErrUnauthenticated) {
+				return err
+			}
+			if err == nil {
+				break
+			}
+		}
+	}
 }

@@ -52,11 +52,13 @@ type session struct {
 
 	abort     context.CancelCauseFunc // ends the command; nil if it can do without the other nodes
 	rejection sync.Once               // see reportRejection
+
+	credentialsRejected chan struct{} // has a value if the client has started to retry rejected credentials
 }
 
 // execute runs one call and returns its exit code.
 func execute(ctx context.Context, s streams, args []string) int {
-	call := &session{in: s.in, out: s.out, err: newConsole(s.err)}
+	call := &session{in: s.in, out: s.out, err: newConsole(s.err), credentialsRejected: make(chan struct{}, 1)}
 	call.outage = &outage{session: call, gone: map[string]bool{}}
 	root := newRoot(call)
 	root.SetArgs(args)
