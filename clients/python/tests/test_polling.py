@@ -17,6 +17,7 @@ from pulsemq import Client, PartitionError
 from pulsemq._batch import crc32c
 from pulsemq._protocol.commit_offset import CommitOffsetRequest
 from pulsemq._protocol.fetch_offsets import FetchOffsetsRequest
+from pulsemq._protocol.list_offsets import ListOffsetsRequest
 from pulsemq._transaction_offsets import StagedOffset, stage
 from pulsemq.kombu._cursor import Cursor
 
@@ -216,6 +217,28 @@ def test_manual_commits_store_the_start_only_in_a_group_that_commits(
             if evidence == "commit":
                 await group.commit()
         assert commits(nodes) == wanted
+
+    simulate(test)
+
+
+def test_the_stored_start_is_not_after_a_seek() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        serve_group(nodes)
+        logs, found = (
+            Logs(nodes, 1),
+            SimpleNamespace(error=OK, committed=-1, last_epoch=-1, offset=3),
+        )
+        for kind in (FetchOffsetsRequest, ListOffsetsRequest):
+            nodes.handlers[kind] = lambda *_: SimpleNamespace(items=[found, found])
+        for _ in range(3):
+            logs.append(0)
+        group = client.group_consumer("g", "t", start="latest", commit_interval=None)
+        await group.begin()
+        await asyncio.sleep(0.1)
+        await group.seek("t", 0, 1)
+        stage(set(), group, await anext(group))
+        await asyncio.sleep(0.1)
+        assert commits(nodes) == {0: 1}
 
     simulate(test)
 

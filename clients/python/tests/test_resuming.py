@@ -16,6 +16,7 @@ from test_leader_moves import push, serve_group, start_worker
 from test_wide_topic import Logs
 
 from pulsemq import Client, Code, PartitionError, Refused
+from pulsemq._blocking_token import BlockingToken
 from pulsemq._protocol.fetch import FetchRequest
 from pulsemq._protocol.heartbeat import HeartbeatRequest
 from pulsemq._protocol.join_group import JoinGroupRequest
@@ -25,6 +26,7 @@ from pulsemq._protocol.metadata import MetadataRequest
 from pulsemq._protocol.produce import ProduceRequest
 from pulsemq._protocol.settle import SettleRequest
 from pulsemq._protocol.shared import Failure
+from pulsemq._tasks import within
 
 
 @contextmanager
@@ -131,6 +133,45 @@ def test_a_failed_handler_loop_leaves_its_group_until_it_is_called_again() -> No
         push(nodes)
         await handled.wait()
         assert not handling.done()
+
+    simulate(test)
+
+
+def test_a_past_fault_does_not_end_the_next_handler_loop() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        serve_group(nodes, 4)
+        nodes.leaders = [1] * 4
+        worker, handled = client.queue_consumer("g", "t"), list[object]()
+        with refusing(nodes, Code.NOT_ALLOWED, LeaseRequest), pytest.raises(PartitionError):
+            await worker.handle(print)
+        await asyncio.sleep(3)
+        push(nodes)
+        await within(1, worker.handle(handled.append))
+        assert len(handled) == 1
+
+    simulate(test)
+
+
+def test_a_hanging_token_function_keeps_a_limited_number_of_threads() -> None:
+    threads: list[asyncio.Future[str]] = []
+
+    async def hang(_: object) -> str:
+        threads.append(asyncio.Future())
+        return await asyncio.shield(threads[-1])
+
+    async def test(*_: object) -> None:
+        token = BlockingToken(str)
+        with patch("asyncio.to_thread", hang), patch("pulsemq._blocking_token._CALLS_MAX", 20):
+            for _attempt in range(100):
+                await within(1, token())
+            assert len(threads) == 14
+            for _attempt in range(10):
+                await within(20, token())
+            assert len(threads) == 20
+        threads[0].set_result("expired")
+        await asyncio.sleep(1)
+        with patch("asyncio.to_thread", return_value="fresh"):
+            assert await token() == "fresh"
 
     simulate(test)
 

@@ -244,7 +244,7 @@ class Reading(Closing):
             p.place = p.place._replace(topic_id=known.id)  # it may have stopped at a namesake
         p.move(offset)
         self._touched.add(p)
-        p.acks = Acks(began=offset)
+        p.acks, p.start = Acks(began=offset), min(p.start, offset)
         self._fetcher.start(p)
 
     async def pause(self, topic: str, partition: int) -> None:

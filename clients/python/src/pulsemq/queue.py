@@ -152,6 +152,8 @@ class QueueConsumer(Closing):
         return jobs
 
     async def _take(self, batch_size: int = 1) -> QueueMessage | None:
+        if self._handling_failed:  # the other partitions' reports of that fault are outdated
+            self._errors = deque(e for e in self._errors if not e.temporary)
         self._batch_size, self._handling_failed = batch_size, False
         while not self._ending:
             self._cluster.check()

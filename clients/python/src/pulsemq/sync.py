@@ -21,6 +21,7 @@ from itertools import repeat
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack, overload
 
 import pulsemq
+from pulsemq._blocking_token import BlockingToken
 from pulsemq._loop import Loop
 from pulsemq._protocol.settle import Settlement
 from pulsemq._reading import Reading
@@ -635,7 +636,7 @@ def _flush_at_exit() -> None:
 def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:
     """Connect to a cluster. The options are those of pulsemq.connect."""
     if callable(token := options.get("token")):  # it may wait for its issuer
-        options["token"] = lambda: asyncio.to_thread(lambda: str(token()))
+        options["token"] = BlockingToken(token)
     loop = Loop()
     try:
         return Client(loop, loop.wait(lambda: pulsemq.connect(brokers, **options)))
