@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 
 import { withDefaults } from './defaults.js';
-import { PulseError } from './errors.js';
+import { PartitionError, PulseError } from './errors.js';
 import { KnownTopics, topicLookupsMax } from './known-topics.js';
 import { type Cluster, idOf, type Place } from './net/cluster.js';
 import type { MemberOptions, Start } from './options.js';
@@ -30,7 +30,7 @@ export interface Owner {
   apply(given: Assignment, signal: AbortSignal): unknown;
   /** Stops at once; with a failure, for good. */
   loseAll(failure: PulseError | undefined): unknown;
-  /** Makes one poll throw a temporary error. */
+  /** Makes one poll throw an error. */
   report(error: PulseError): void;
   /** Receives the earliest time at which the broker can end the session. */
   renewed?(sessionEnds: number): void;
@@ -153,7 +153,13 @@ export class Member {
     if (this.closing.signal.aborted) return;
     this.closing.abort();
     this.recovery.stopped(error);
-    void Promise.resolve(this.owner.loseAll(error)).then(() =>
+    let failure = error;
+    if (error instanceof PartitionError) {
+      // Later polls throw the cause, because applications continue after a PartitionError.
+      this.owner.report(error);
+      failure = PulseError.from(error.cause);
+    }
+    void Promise.resolve(this.owner.loseAll(failure)).then(() =>
       this.leave(false, this.join.sessionTimeoutMs),
     );
   }

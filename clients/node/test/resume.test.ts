@@ -3,8 +3,11 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 
 import { PulseError } from '../src/errors.js';
+import { Settlement } from '../src/protocol/settle.js';
 import { calls, codes } from '../src/protocol/tables.js';
-import { ignore } from '../src/waiting.js';
+import { Settler } from '../src/queue/settler.js';
+import { Condition, ignore } from '../src/waiting.js';
+import { ok, topicId } from './simulation.js';
 import { open, read, start } from './topic.js';
 
 /** Collects the SDK's warnings. */
@@ -110,6 +113,33 @@ void test('a worker leaves when an error ends handle, and rejoins for the next c
   await nodes.run(400);
   assert.equal(nodes.sent(calls.lease).flatMap((s) => s.request.add).length, 4);
   await nodes.finish(Promise.all([handled, worker.close()]));
+});
+
+for (const kind of ['groupConsumer', 'queueConsumer'] as const) {
+  void test(`a loop that ignores a PartitionError ends with its member: ${kind}`, async (t) => {
+    const [nodes] = await start(t, 1);
+    warnings(t);
+    nodes.on(calls.lease, () => ({ errors: [] }));
+    const code = 'INVALID_REQUEST';
+    for (const call of [calls.fetch, calls.lease]) nodes.refuse(call, code);
+    const member = nodes.client[kind]('g', 't');
+    for (const name of ['PartitionError', 'PulseError', 'PulseError'])
+      await assert.rejects(nodes.finish<unknown>(member.poll()), { name, code });
+  });
+}
+
+void test('an ack outlasts a rejected token from a function', async (t) => {
+  const [nodes] = await start(t, 1, { token: () => 'token' });
+  nodes.on(calls.settle, () => ({ ranges: [{ error: ok }] }));
+  const heal = nodes.refuse(calls.settle, 'UNAUTHENTICATED');
+  const who = { topic: 't', topicId, partition: 0, group: 'q', memberId: 'm' };
+  const ack = { attempt: 1, outcome: Settlement.ack, delayMs: 0, reason: '' };
+  const failure = new Promise((resolve) => {
+    new Settler(nodes.cluster, who, new Condition()).add(0n, ack, resolve);
+  });
+  await nodes.run(50);
+  heal();
+  assert.equal(await nodes.finish(failure), undefined);
 });
 
 const tokenFaults: Record<string, [() => string | Promise<string>, RegExp]> = {

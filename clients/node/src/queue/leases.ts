@@ -18,7 +18,7 @@ const tickMs = 25;
 
 export class Leases {
   readonly ready = new Set<QueueMessage>(); // in order
-  readonly errors: PulseError[] = []; // temporary ones, to be thrown once each
+  readonly errors: PulseError[] = []; // to be thrown once each
   readonly faults = new FaultLog();
   readonly arrived = new Condition();
   readonly idle = new Condition();

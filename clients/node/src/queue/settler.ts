@@ -57,7 +57,9 @@ export class Settler {
   private async settle(ranges: Range[]): Promise<void> {
     let errors;
     try {
-      errors = await retry(() => this.send(ranges), this.cluster.settings.requestTimeout);
+      const { requestTimeout } = this.cluster.settings;
+      const retries = (e: PulseError): boolean => this.cluster.retries(e);
+      errors = await retry(() => this.send(ranges), requestTimeout, undefined, retries);
     } catch (thrown) {
       const e = PulseError.from(thrown);
       if (ranges.length > 1 && invalid.has(e.code)) {
