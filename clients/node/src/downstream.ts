@@ -90,6 +90,11 @@ export class Downstream {
     return !all.length || all.some(hasHiddenReader);
   }
 
+  /** Whether a `data` listener gets the messages. It may still be working on them. */
+  get hasListener(): boolean {
+    return this.all().some(hasListener);
+  }
+
   /** Whether a stream was destroyed before it had ended. */
   get failed(): boolean {
     return this.all().some(

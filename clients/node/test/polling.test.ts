@@ -1,5 +1,7 @@
 // What a poll returns, what the buffer keeps and what a group commits, in simulated time.
 import assert from 'node:assert/strict';
+import { Readable, Writable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
 import { test } from 'node:test';
 
 import { Budget } from '../src/consume/budget.js';
@@ -128,4 +130,77 @@ void test('a member returns no record after its session has expired', async (t) 
   stop.abort();
   clock.mock.restore();
   assert.deepEqual(await polled, []);
+});
+
+for (const [ms, second] of [
+  [1, 700],
+  [100, 500],
+] as const) {
+  void test(`a group's polls grow only if they fit the poll interval: ${ms} ms`, async (t) => {
+    const [nodes, topic] = await start(t, 1);
+    const group = nodes.client.groupConsumer('g', 't', { pollInterval: 300 });
+    await nodes.run(50);
+    const batches = Array.from({ length: 1200 }, (_, i) => batchAt(BigInt(i)));
+    topic.push(0, { batches: Buffer.concat(batches) });
+    assert.equal((await read(nodes, group, 1)).length, 500);
+    await nodes.run(ms);
+    assert.equal((await read(nodes, group, 1)).length, second);
+  });
+}
+
+void test('the stored start position is not after a seek', async (t) => {
+  const [nodes, topic] = await start(t, 2);
+  nodes.on(calls.describeTopic, () => ({ topicId, partitions: [{}, {}] }));
+  nodes.on(calls.fetchOffsets, () => ({ items: [{ error: ok, committed: -1n, lastEpoch: -1 }] }));
+  nodes.on(calls.listOffsets, ({ items }) => ({
+    items: items.map(() => ({ error: ok, offset: 9n })),
+  }));
+  const group = nodes.client.groupConsumer('g', 't', { start: 'latest', commitInterval: false });
+  await nodes.run(50);
+  group.seek('t', 1, 2);
+  topic.push(0, { batches: batchAt(9n) });
+  const [record] = await nodes.finish(group.poll());
+  assert.ok(record);
+  await nodes.finish(group.commitRecord(record));
+  assert.deepEqual(commits(nodes).sort(), ['0:10', '1:2']);
+});
+
+for (const piped of [false, true]) {
+  for (let awaits = 0; awaits < 12; awaits++) {
+    const name = `${piped ? 'piped' : 'direct'}, after ${awaits} awaits`;
+    void test(`commit() excludes a record on its way to the sink: ${name}`, async (t) => {
+      const [nodes, topic] = await start(t, 1);
+      t.mock.method(process, 'emitWarning', ignore);
+      const group = nodes.client.groupConsumer('g', 't', { commitInterval: false });
+      await nodes.run(50);
+      for (let i = 0; i < 2; i++) topic.append(0);
+      const save = async (): Promise<void> => {
+        for (let i = 0; i < awaits; i++) await Promise.resolve();
+        await group.commit();
+        throw new Error('crashed');
+      };
+      const sink = new Writable({
+        objectMode: true,
+        write: (_, __, done) => void save().catch(done),
+      });
+      await assert.rejects(
+        nodes.finish(pipeline(piped ? Readable.from(group) : group, sink)),
+        /crashed/,
+      );
+      assert.ok(!commits(nodes).includes('0:2'), 'expected no commit of the second record');
+    });
+  }
+}
+
+void test('commit() includes the finished records of a pipe that was destroyed', async (t) => {
+  const [nodes, topic] = await start(t, 1);
+  const group = nodes.client.groupConsumer('g', 't', { commitInterval: false });
+  const sink = new Writable({ objectMode: true, write: (_, __, done) => void setImmediate(done) });
+  Readable.from(group).pipe(sink);
+  await nodes.run(50);
+  for (let i = 0; i < 3; i++) topic.append(0);
+  await nodes.run(50);
+  sink.destroy();
+  await nodes.finish(group.commit());
+  assert.deepEqual(commits(nodes), ['0:3']);
 });

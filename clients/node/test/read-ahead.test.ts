@@ -235,6 +235,17 @@ void test('close lets a pipe commit its buffered records', async () => {
   assert.equal((await client.admin.groupOffsets('drained'))[0]?.committed, 3n);
 });
 
+void test("close waits for a pipe before the group's first commit too", async () => {
+  await using consumer = client.groupConsumer('first-commit', 't', { commitInterval: false });
+  const sink = bulkSink(async (record) => {
+    void consumer.close();
+    await setImmediate();
+    await consumer.commitRecord(record as ConsumerRecord);
+  });
+  await pipeline(consumer, sink);
+  assert.equal((await client.admin.groupOffsets('first-commit'))[0]?.committed, 3n);
+});
+
 void test('writeTo acks finished writes, and stops when its sink fails', async () => {
   await using worker = client.queueConsumer('written', 't', { concurrency: 3 });
   const sink = bulkSink((job) =>

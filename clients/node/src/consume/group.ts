@@ -127,7 +127,7 @@ export class GroupConsumer extends Reading {
     this.hold(gone);
     const finished = (): boolean => !gone.some((p) => p === this.atHand || p.acks.open);
     const deadline = performance.now() + rebalanceTimeoutMs * 0.75;
-    if (gone.length && this.committing) await this.manualLoop?.drain(deadline - performance.now());
+    if (gone.length) await this.manualLoop?.drain(deadline - performance.now());
     await this.asked.within(deadline - performance.now(), finished, signal);
     await this.giveUp(gone, rebalanceTimeoutMs * 0.2);
     signal.throwIfAborted();
@@ -256,6 +256,7 @@ export class GroupConsumer extends Reading {
     this.manualLoop = new ManualLoop(
       (stop) => super.records({ signal: AbortSignal.any([stop, options.signal ?? stop]) }),
       this.redeliver.bind(this),
+      () => this.atHand !== undefined,
     );
     return this.manualLoop.records;
   }
@@ -449,7 +450,7 @@ export class GroupConsumer extends Reading {
     const moved = this.moving.catch(ignore);
     clearInterval(this.refresher);
     this.stopReading();
-    if (this.committing) await this.manualLoop?.drain(deadline - performance.now());
+    await this.manualLoop?.drain(deadline - performance.now());
     await this.asked.within(deadline - performance.now(), () => !this.atHand || !this.loops);
     this.atHand = undefined;
     this.asked.notify();

@@ -3,7 +3,7 @@
 import { setImmediate } from 'node:timers/promises';
 
 import { Downstream } from '../downstream.js';
-import { type Loop, readAheadCode, readAheadError, routeReads } from '../read-ahead.js';
+import { type Loop, type Read, readAheadCode, readAheadError, routeReads } from '../read-ahead.js';
 import type { ConsumerRecord } from '../records/record.js';
 import { ignore, limited, race } from '../waiting.js';
 import { keyOf } from './reading.js';
@@ -21,6 +21,7 @@ export class ManualLoop {
   /** Whether the pipe gets one record at a time. */
   waits = false;
   private draining: Promise<unknown> | undefined;
+  private reading = false;
   private watching = false;
   private warned = false;
 
@@ -28,19 +29,34 @@ export class ManualLoop {
   constructor(
     open: (signal: AbortSignal) => Loop<ConsumerRecord>,
     private readonly redeliver: (record: ConsumerRecord) => void,
+    private readonly hasCurrentRecord: () => boolean,
   ) {
     const loop = open(this.stop.signal);
     const advance = loop.next.bind(loop);
-    this.records = routeReads(loop, advance, async () => {
+    const read: Read<ConsumerRecord> = async () => {
       await this.draining;
       if (this.waits) await this.downstream?.outcome();
       if (this.endIfFailed()) return loop.return();
+      this.reading = true;
       const step = await advance();
       if (step.done) return step;
       if (this.endIfFailed()) return loop.return();
       this.follow(step.value);
       return step;
+    };
+    const finished = (): void => {
+      this.reading = false;
+    };
+    this.records = routeReads(loop, advance, () => {
+      const step = read();
+      step.then(finished, finished); // runs just before the stream receives the record
+      return step;
     });
+  }
+
+  /** Whether a record has left the consumer, and has not reached the stream yet. */
+  private get inTransit(): boolean {
+    return this.reading && this.hasCurrentRecord();
   }
 
   private follow(record: ConsumerRecord): void {
@@ -63,7 +79,8 @@ export class ManualLoop {
     await setImmediate();
     await downstream.outcome(Infinity);
     this.watching = false;
-    if (!this.endIfFailed() && downstream.hidden) this.unfinished.clear();
+    if (this.endIfFailed()) return;
+    if (downstream.hidden || (!downstream.length && !this.inTransit)) this.unfinished.clear();
   }
 
   /** Gives the pipe time to finish its records, so that it can commit them before a handover. */
@@ -98,7 +115,10 @@ export class ManualLoop {
       return true;
     }
     this.waits = true;
-    if (!this.ahead || downstream.length <= 1) return true;
+    if (downstream.hasListener) this.warn(`if this stream reads ahead, ${earlyCommit}`);
+    const { length } = downstream;
+    const readAhead = this.inTransit ? length > 0 : this.ahead && length > 1;
+    if (!readAhead) return true;
     this.warn(
       'commit() has no effect until the stream has processed its buffered messages; call commitRecord() instead',
     );

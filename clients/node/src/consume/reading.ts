@@ -90,7 +90,7 @@ export abstract class Reading {
   /**
    * Waits for a message, and returns the buffered messages of one partition: at most `most`
    * (default: 8192), and about `fetchBytes`. It returns none if the consumer is closed or the signal
-   * aborts. After a poll's messages have outlasted a group's `pollInterval`, polls return fewer.
+   * aborts. A group returns fewer messages if more could outlast its `pollInterval`.
    */
   async poll(options: Abortable & { most?: number } = {}): Promise<ConsumerRecord[]> {
     const { most, signal } = withDefaults(options, { most: 8192 });
@@ -101,7 +101,8 @@ export abstract class Reading {
       if (!p) continue; // it was sought, paused or given up since
       const { turn } = p;
       const records = this.inbox.take(count);
-      while (records.length < count && p.turn === turn && this.fetcher.open(p))
+      const enough = Math.min(count, this.pollLimit.combined);
+      while (records.length < enough && p.turn === turn && this.fetcher.open(p))
         for (const record of this.inbox.take(count - records.length)) records.push(record);
       this.handOut(p);
       this.pollLimit.returned(records.length);
@@ -214,6 +215,7 @@ export abstract class Reading {
     const p = this.find(topic, partition);
     p.move(at(toOffset(offset)));
     p.acks = new Acks(p.position.offset);
+    if (p.position.offset < p.start.offset) p.start = p.position;
     this.uncommitted.add(p);
     this.fetcher.stop(p);
     // It may have stopped at a namesake.
