@@ -86,3 +86,19 @@ async fn a_requester_works_again_after_its_reader_has_stopped() {
     };
     assert_eq!(tokio::join!(request(), echo).0.unwrap().value.unwrap(), "v");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_topic_that_the_user_may_no_longer_see_does_not_count_as_deleted() {
+    let (fake, cluster) = Fake::start(1).await;
+    let consumer = Consumer::open(&cluster, &["t"], Default::default(), false).await.unwrap();
+    let fetch = fake.next::<FetchRequest>().await;
+    fake.0.lock().topic_error.code = Code::NOT_ALLOWED;
+    fetch.reject(Code::UNKNOWN_TOPIC);
+    assert_eq!(consumer.recv().await.unwrap().unwrap_err().code(), Code::NOT_ALLOWED);
+    sleep(Duration::from_secs(60)).await;
+    fake.0.lock().topic_error.code = Code::NONE;
+    sleep(Duration::from_secs(10)).await;
+    let batches = batch(0, &Message::new("t", "v"));
+    fake.next::<FetchRequest>().await.respond(&FetchResponse { batches, ..Default::default() });
+    assert_eq!(consumer.recv().await.unwrap().unwrap().offset, 0);
+}

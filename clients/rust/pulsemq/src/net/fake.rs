@@ -44,6 +44,8 @@ impl Call {
 pub struct State {
     /// The partitions that METADATA reports for every topic.
     pub partitions: Vec<MetadataPartition>,
+    /// The error that METADATA reports for every topic.
+    pub topic_error: Failure,
     /// The nodes that refuse connections, and reject requests with SHUTTING_DOWN.
     pub down: Vec<u32>,
     /// The nodes that never respond.
@@ -161,9 +163,13 @@ impl Fake {
             port,
             ..Default::default()
         };
-        let partitions = &self.0.lock().partitions;
-        let topic =
-            |name| MetadataTopic { name, partitions: partitions.clone(), ..Default::default() };
+        let state = self.0.lock();
+        let topic = |name| MetadataTopic {
+            name,
+            error: state.topic_error.clone(),
+            partitions: state.partitions.clone(),
+            ..Default::default()
+        };
         MetadataResponse {
             brokers: (1..=3).map(broker).collect(),
             topics: request.names.into_iter().map(topic).collect(),
