@@ -46,6 +46,8 @@ type loop struct {
 	phaseDue, phaseDone [Closing + 1]atomic.Bool // see Server.await
 	lastTurnAt          atomic.Int64             // monotonic time of the last turn
 	lastTickAt          int64                    // monotonic time of the last tick
+
+	ackCheckDue, awaitsAcks atomic.Bool // see Server.AwaitsAcks
 }
 
 const (
@@ -113,6 +115,10 @@ func (l *loop) serve() {
 // turn handles a wake-up.
 func (l *loop) turn() {
 	l.lastTurnAt.Store(l.reactor.clock.Monotonic())
+	if l.ackCheckDue.Load() {
+		l.ackCheckDue.Store(false)
+		l.awaitsAcks.Store(l.reactor.AwaitsAcks())
+	}
 	if l.phaseDue[Draining].Load() {
 		l.reactor.Drain()
 		l.phaseDone[Draining].Store(l.reactor.Drained())

@@ -302,6 +302,16 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return errors.Join(late, err)
 }
 
+// AwaitsAcks polls Reactor.AwaitsAcks. It returns the reactors' latest results, and asks them for new ones.
+func (s *Server) AwaitsAcks() (awaits bool) {
+	for _, l := range s.loops {
+		awaits = awaits || l.awaitsAcks.Load()
+		l.ackCheckDue.Store(true)
+		l.wake.Kick()
+	}
+	return awaits
+}
+
 // await moves every loop to a phase, and waits until all have finished it or the context ends.
 func (s *Server) await(ctx context.Context, phase Phase) error {
 	for _, l := range s.loops {

@@ -1,5 +1,23 @@
 package netio
 
+// AckForwarder is a Session whose client can acknowledge its jobs only at the node that delivered them.
+type AckForwarder interface {
+	// AwaitsAcks reports whether the client has unacknowledged jobs from a partition that has a new leader.
+	AwaitsAcks() bool
+}
+
+// AwaitsAcks reports whether any session awaits acks, which would be lost if the node stopped.
+func (r *Reactor) AwaitsAcks() bool {
+	for i := range r.slots {
+		if c := r.slots[i].conn; c != nil && c.state == connOpen {
+			if s, ok := c.session.(AckForwarder); ok && s.AwaitsAcks() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Drain starts the shutdown. Sessions reject new requests and finish those in flight.
 func (r *Reactor) Drain() { r.setPhase(Draining) }
 

@@ -307,7 +307,7 @@ func (b *broker) stop() error {
 	}
 	b.operators.stop()
 	if b.server != nil {
-		if !failed && !b.node.TransferLeaderships(min(handOverMax, timeout/3)) {
+		if !failed && !b.node.TransferLeaderships(min(handOverMax, timeout/3), b.server.AwaitsAcks) {
 			b.log.Warn("some partition leaders could not be transferred to other nodes")
 		}
 		if err := b.server.Shutdown(ctx); err != nil && !failed {

@@ -42,10 +42,31 @@ func (h *shareSession) handedOver(p *sharePart) bool {
 	return p.moved || h.session.reactor.Uptime() < p.movedUntil
 }
 
+// hasLeases reports whether the consumer has received records that it can still acknowledge.
+func (h *shareSession) hasLeases(p *sharePart) bool {
+	return len(p.attempts) > 0 && h.session.reactor.Uptime() < p.leasedUntil
+}
+
 // awaitsAcks reports whether a partition has moved, and the consumer still has records to acknowledge.
 func (h *shareSession) awaitsAcks(p *sharePart) bool {
-	return p.moved && (len(p.attempts) > 0 && h.session.reactor.Uptime() < p.leasedUntil ||
+	return p.moved && (h.hasLeases(p) ||
 		slices.ContainsFunc(h.deliveries, func(d delivery) bool { return d.part == p }))
+}
+
+// AwaitsAcks implements netio.AckForwarder.
+func (s *session) AwaitsAcks() bool {
+	h, r := s.share, s.reactor
+	if h == nil || r.View().Level() < core.LevelHandover { // the shards forward no acks below that level
+		return false
+	}
+	return slices.ContainsFunc(h.parts, func(p *sharePart) bool {
+		if p.moved || !h.hasLeases(p) {
+			return h.awaitsAcks(p)
+		}
+		// No shard reports the move of a partition that the consumer has stopped fetching from.
+		t := r.View().TopicByID(p.topic.ID)
+		return t != nil && t.Partitions[p.number].Leader != r.settings.NodeID
+	})
 }
 
 // mustRedirect reports whether the consumer should learn of a move now. That is true only once, so a consumer

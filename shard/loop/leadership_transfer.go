@@ -11,8 +11,8 @@ const (
 	// partitions.
 	transferPollInterval = 5 * time.Millisecond
 
-	// redirectTime is how long a stopping node stays up after its leaderships have moved. A client follows
-	// a redirect at once, but backs off after a closed connection.
+	// redirectTime is how long a stopping node stays up after its leaderships have moved, and after the last ack
+	// that it has forwarded. A client follows a redirect at once, but backs off after a closed connection.
 	redirectTime = int64(500 * time.Millisecond)
 
 	// arrivalTime is how long a stopping node that leads nothing waits for a leadership that is already on its way.
@@ -33,36 +33,49 @@ type transferRequest struct {
 // departure is the progress of Node.RequestTransfer.
 type departure struct {
 	transferred, controllerAsked bool
-	transferredAt                int64 // monotonic
+	began                        bool
+	beganAt, transferredAt       int64 // monotonic
+	forwardsUntil                int64 // monotonic; it rises while share consumers have jobs to acknowledge
 }
+
+// forwardTime returns how long a stopping node may wait for share consumers' acks, which only it can pass to the new
+// leaders. The rest of the timeout is for requests in flight and the last fsync.
+func (n *Node) forwardTime() time.Duration { return n.options.Config.Broker.ShutdownTimeout * 2 / 3 }
 
 // TransferLeaderships moves this node's leaderships to other nodes, and then redirects clients for a
 // moment. It reports whether the leaderships moved within limit. Remaining partitions fail over after
-// shutdown.
-func (n *Node) TransferLeaderships(limit time.Duration) bool {
+// shutdown. It also waits while awaitsAcks reports that share consumers have jobs from the moved partitions.
+func (n *Node) TransferLeaderships(limit time.Duration, awaitsAcks func() bool) bool {
 	if n.nodes == nil {
 		return true
 	}
-	deadline := n.options.Clock.Monotonic() + int64(limit)
-	for !n.RequestTransfer() && n.options.Clock.Monotonic() <= deadline && n.Err() == nil {
+	for !n.RequestTransfer(limit, awaitsAcks()) && n.Err() == nil {
 		time.Sleep(transferPollInterval)
 	}
 	return n.departure.transferred
 }
 
 // RequestTransfer runs one step of TransferLeaderships, and reports whether the node may stop.
-func (n *Node) RequestTransfer() bool {
+func (n *Node) RequestTransfer(limit time.Duration, awaitsAcks bool) bool {
 	d, now := &n.departure, n.options.Clock.Monotonic()
+	if !d.began {
+		d.began, d.beganAt, d.forwardsUntil = true, now, now
+	}
+	if awaitsAcks {
+		d.forwardsUntil = min(now+redirectTime, d.beganAt+int64(n.forwardTime()))
+	}
 	done := !slices.ContainsFunc(n.loops, func(l *Loop) bool { return !l.transfer.done.Load() })
 	if done && !d.transferred {
 		d.transferredAt = now
 	}
 	d.transferred = done
 	led := slices.ContainsFunc(n.loops, func(l *Loop) bool { return l.transfer.led.Load() })
-	if waited := now - d.transferredAt; done && (waited >= redirectTime || !led && waited >= arrivalTime) {
+	waited := now - d.transferredAt
+	redirected := done && (waited >= redirectTime || !led && waited >= arrivalTime)
+	if (redirected || now-d.beganAt > int64(limit)) && now >= d.forwardsUntil {
 		return true
 	}
-	askController := done && !d.controllerAsked && now-d.transferredAt >= controllerDelay
+	askController := done && !d.controllerAsked && waited >= controllerDelay
 	for _, l := range n.loops {
 		if askController {
 			d.controllerAsked = true

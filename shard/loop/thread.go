@@ -215,6 +215,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		BatchRecordsMax: c.Producer.MaxBatchSize, ProducerExpiry: c.Producer.Expiry,
 		OffsetsRetention:      c.Offsets.Retention,
 		TransactionTimeoutMax: c.Transactions.TimeoutMax,
+		ForwardTime:           n.forwardTime(),
 		NoExtraAttempts:       !c.Topics.ExtraAttempts,
 		PatternsMatchDead:     c.Topics.PatternsMatchDead,
 		Remote: port.RemoteOptions{MemoryBytes: max(int64(c.Remote.Memory)/int64(c.Broker.Shards),

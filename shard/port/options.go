@@ -42,6 +42,9 @@ type Options struct {
 	FetchRecordsMax int
 	FetchWaitMax    time.Duration
 
+	// ForwardTime is the longest that a stopping node forwards share consumers' acks to the new leaders.
+	ForwardTime time.Duration
+
 	// BatchRecordsMax bounds the records of one batch.
 	BatchRecordsMax int
 	// ProducerExpiry is how long an idle producer is remembered.

@@ -65,8 +65,11 @@ func (q *queueGroup) handOver(stopping bool) (sections []handover.Section) {
 		for i := range s.Jobs {
 			// The next leader can't tell whether a worker is still there, so the worker must claim its leases. A
 			// share consumer can't do that, and keeps them for as long as this node can forward its outcomes.
-			if j := &s.Jobs[i]; j.State == window.MovedLeased || j.State == window.MovedShared && stopping {
+			switch j := &s.Jobs[i]; {
+			case j.State == window.MovedLeased:
 				j.Wait = min(j.Wait, int64(failoverGrace))
+			case j.State == window.MovedShared && stopping:
+				j.Wait = min(j.Wait, int64(q.shard().Options.ForwardTime+failoverGrace))
 			}
 		}
 		sections, needed = append(sections, s), needed || len(s.Jobs) > 0

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -165,5 +166,45 @@ func TestPlannedRestartCostsAShareConsumerNoAttempt(t *testing.T) {
 		_, acks := s.holdJobs()
 		s.restart(s.replicas()[0])
 		s.expectFirstJob(acks[0].FirstOffset, true)
+	})
+}
+
+func TestPlannedStopWaitsForAShareConsumersAcks(t *testing.T) {
+	runPlannedScene(t, 1, func(s *plannedScene) {
+		c, acks := s.holdJobs()
+		old := s.replicas()[0]
+		old.KeptDown = true
+		old.HandOver()
+		s.Sleep(1400e6) // longer than a worker has to claim its leases
+		if old.State != world.NodeUp {
+			t.Fatal("the node stopped while a share consumer was running its jobs")
+		}
+		s.expectFirstJob(acks[0].FirstOffset, false)
+		if p := c.fetch(acks); p.AcknowledgeErrorCode != 0 {
+			t.Fatalf("got %+v, want a successful ack", p)
+		}
+		if s.Sleep(700e6); old.State == world.NodeUp {
+			t.Error("the node is still waiting after the last ack")
+		}
+		s.wait("the node to stop", func() bool { return old.State == world.NodeDown })
+		s.start(old)
+		s.Sleep(slowLeaseMs * 1e6)
+		s.expectFirstJob(acks[0].FirstOffset, false)
+	})
+}
+
+func TestPlannedStopWaitsForAcksOnlyWithinTheShutdownTimeout(t *testing.T) {
+	runPlannedScene(t, 1, func(s *plannedScene) {
+		s.holdJobs()
+		old := s.replicas()[0]
+		old.Config.Broker.ShutdownTimeout = 1500 * time.Millisecond
+		old.HandOver()
+		if s.Sleep(900e6); old.State != world.NodeUp {
+			t.Error("the node did not wait for two thirds of the timeout")
+		}
+		old.KeptDown = true
+		if s.Sleep(200e6); old.State == world.NodeUp {
+			t.Error("the node is still waiting after two thirds of the timeout")
+		}
 	})
 }

@@ -3,11 +3,13 @@ package world
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
 	nodes "github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/loop"
@@ -183,12 +185,12 @@ func (n *Node) restart(wait int64) {
 // HandOver simulates SIGTERM: the node stops once it has transferred leadership, or after a
 // timeout.
 func (n *Node) HandOver() {
-	life, deadline := n.Life, n.Monotonic()+2e9
+	life := n.Life
 	n.World.Every(5e6, func() bool {
 		if n.Life != life || n.State != NodeUp {
 			return false
 		}
-		if !n.World.Clustered || n.Step.RequestTransfer() || n.Monotonic() > deadline {
+		if !n.World.Clustered || n.Step.RequestTransfer(2e9, slices.ContainsFunc(n.reactors, (*netio.Reactor).AwaitsAcks)) {
 			n.Stop()
 		}
 		return true
