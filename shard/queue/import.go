@@ -174,7 +174,8 @@ func (w *jobImport) addRange(r *proto.JobRange) {
 		add(window.Op{Kind: window.MarkDead, Reason: window.Reason(r.Reason), Text: string(r.Text)})
 		return
 	}
-	op := window.Op{Kind: window.Fail, Attempts: r.Attempts, Text: string(r.Text)}
+	op := window.Op{Kind: window.Fail, Attempts: r.Attempts, Text: string(r.Text),
+		SharesText: w.queue.shard().levelEnabled(core.LevelProgress)}
 	if now := w.queue.shard().WallMillis(); r.UntilMs > now {
 		op.Time = w.queue.delayTime() + min(r.UntilMs-now, importDelayMax)
 	}

@@ -25,6 +25,7 @@ func (v *level) retry(base, end int64, r *proto.SettledRange) {
 	}
 	op := window.Op{Kind: window.Retry, Attempts: uint16(r.Attempt)}
 	if v.window.Sparse || (r.Reason != "" || v.window.HasLastErrors()) && m.levelEnabled(core.LevelSafeguards) {
+		op.SharesText = m.levelEnabled(core.LevelProgress)
 		if op.Kind, op.Text = window.Fail, r.Reason; len(op.Text) > topic.ErrorBytesMax {
 			op.Text = strings.ToValidUTF8(op.Text[:topic.ErrorBytesMax], "") + "…"
 		}

@@ -21,6 +21,7 @@ func (w *Window) Clone() *Window {
 	c.deadLettering.deltas = slices.Clone(w.deadLettering.deltas)
 	c.causes.list, c.causes.spare = slices.Clone(w.causes.list), slices.Clone(w.causes.spare)
 	c.errors.byOffset = maps.Clone(w.errors.byOffset)
+	c.errors.texts = maps.Clone(w.errors.texts)
 	c.handOffs.byOffset = maps.Clone(w.handOffs.byOffset)
 	c.deadRanges = slices.Clone(w.deadRanges)
 	c.Failures.ranges = slices.Clone(w.Failures.ranges)

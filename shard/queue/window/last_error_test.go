@@ -19,7 +19,7 @@ func TestLastErrorsSurviveLogsAndSnapshots(t *testing.T) {
 				Base: rapid.Int64Range(0, 20).Draw(t, "base")}
 			op.Next = op.Base + rapid.Int64Range(1, 5).Draw(t, "records")
 			if op.Kind == Fail && i%4 > 0 {
-				op.Text = fmt.Sprint("error ", i)
+				op.Text, op.SharesText = fmt.Sprint("error ", i%7), rapid.Bool().Draw(t, "shares")
 			}
 			_, stored, err := Parse(op.Append(Header{}.Append(nil), 0), nil)
 			if err != nil {
@@ -54,5 +54,46 @@ func TestLastErrorsLeaveRoomForDeadLetters(t *testing.T) {
 		core.QueueTextBytesMax)
 	if used := w.TextBytes(); used == 0 || used > core.QueueTextBytesMax/2 {
 		t.Errorf("last errors use %d of %d bytes", used, core.QueueTextBytesMax)
+	}
+}
+
+// The budget is nearly used up, so a replica that counted differently would keep other errors.
+func TestReplicasKeepTheSameLastErrors(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		leader, follower := New(0, 0), New(0, 0)
+		apply := func(w *Window, op Op) { w.Apply(&op, textReserved+100-w.TextBytes()) }
+		for range 30 {
+			op := Op{Kind: rapid.SampledFrom([]OpKind{Fail, Fail, Fail, Settle}).Draw(t, "kind"), Attempts: 1,
+				Base: rapid.Int64Range(0, 8).Draw(t, "base"), SharesText: rapid.Bool().Draw(t, "shares"),
+				Text: rapid.SampledFrom([]string{"", "timeout", "connection refused"}).Draw(t, "text")}
+			op.Next = op.Base + rapid.Int64Range(1, 4).Draw(t, "records")
+			_, stored, err := Parse(op.Append(Header{}.Append(nil), 0), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			apply(leader.Clone(), op) // it must not affect the original
+			apply(leader, op)
+			apply(follower, stored[0])
+			got, want := follower.AppendSnapshot(nil), leader.AppendSnapshot(nil)
+			if follower, err = Restore(got); err != nil || !bytes.Equal(got, want) || follower.TextBytes() != leader.TextBytes() {
+				t.Fatalf("the follower has %x, want %x: %v", got, want, err)
+			}
+		}
+	})
+}
+
+func TestLastErrorVectors(t *testing.T) {
+	for _, test := range []struct {
+		shares     bool
+		op, errors string
+	}{
+		{false, "0b0002010001026162", "02" + "0001026162" + "0101026162"},
+		{true, "8a0002010001026162", "0002" + "0000026162" + "0100"},
+	} {
+		w, op := New(0, 0), Op{Kind: Fail, Next: 2, Attempts: 1, Text: "ab", SharesText: test.shares}
+		w.Apply(&op, core.QueueTextBytesMax)
+		if got, want := fmt.Sprintf("%x %x", op.Append(nil, 0), w.errors.append(nil)), test.op+" "+test.errors; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
 	}
 }

@@ -62,6 +62,8 @@ const (
 	// AllowFailures lets the later ops of its entry grow Failures to Next ranges. Every replica thus applies
 	// the same limit, whichever topic settings it has seen. It needs core.LevelOperations.
 	AllowFailures OpKind = 25
+	// failShared is how a Fail op with SharesText is encoded.
+	failShared OpKind = 26
 )
 
 // An op's first byte has the lowest kindBits bits of the kind, then the level, and then the kind's fifth bit.
@@ -109,6 +111,7 @@ type Op struct {
 	Kind       OpKind
 	Level      uint8  // priority level, which selects the group's window
 	Reason     Reason // for MarkDeadLettering and MarkDead
+	SharesText bool   // for Fail: the window stores equal last errors once; needs core.LevelProgress
 	Attempts   uint16 // for Lease, Retry, Fail, Reserve and HandOff: the new attempt count; for NoteKeys: log2 of the filter's words
 	Base, Next int64
 	Time       int64  // for Retry and Fail: end of the delay in milliseconds, or 0; for HandOff: end of the lease
@@ -131,7 +134,7 @@ func (op *Op) Fails() bool { return op.Kind == MarkDeadLettering || op.Kind == M
 // where o's ends.
 func (op *Op) follows(o *Op) bool {
 	return o.Next == op.Base && o.Kind == op.Kind && o.Attempts == op.Attempts &&
-		o.Time == op.Time && o.Level == op.Level && o.Identity == op.Identity &&
+		o.Time == op.Time && o.Level == op.Level && o.Identity == op.Identity && o.SharesText == op.SharesText &&
 		o.Reason == op.Reason && o.Text == op.Text && op.Kind != Begin && op.Kind != HandOff
 }
 
@@ -160,7 +163,11 @@ func (h Header) Append(b []byte) []byte {
 
 // Append appends the op to a body. previous is the previous op's Next, or 0 for the first op.
 func (op *Op) Append(b []byte, previous int64) []byte {
-	b = append(b, byte(op.Kind)>>kindBits<<7|op.Level<<kindBits|byte(op.Kind)&(1<<kindBits-1))
+	kind := op.Kind
+	if kind == Fail && op.SharesText {
+		kind = failShared
+	}
+	b = append(b, byte(kind)>>kindBits<<7|op.Level<<kindBits|byte(kind)&(1<<kindBits-1))
 	b = binary.AppendVarint(b, op.Base-previous)
 	b = binary.AppendUvarint(b, uint64(op.Next-op.Base))
 	switch op.Kind {
@@ -291,6 +298,9 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 	for len(r.b) > 0 {
 		first := r.u8()
 		op := Op{Kind: OpKind(first>>7<<kindBits | first&(1<<kindBits-1)), Level: first >> kindBits & (1<<levelBits - 1)}
+		if op.Kind == failShared {
+			op.Kind, op.SharesText = Fail, true
+		}
 		if op.Level >= core.QueuePrioritiesMax {
 			r.fail(fmt.Errorf("found an operation for priority level %d, which this build does not read", op.Level))
 		}

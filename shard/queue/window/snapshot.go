@@ -32,6 +32,10 @@ import (
 //
 //	error  offset minus the previous error's offset: uvarint | reason u8, text
 //
+// From core.LevelProgress on, a 0 may precede that count. The texts are then numbered from 0, and each is stored once:
+//
+//	error  offset minus the previous error's offset: uvarint | text's number uvarint | if new: length uvarint, bytes
+//
 // From core.LevelTransactions on, a run may have the state Reserved.
 //
 // A sparse window stores the complement of low, and entries instead of runs (sparse_snapshot.go).

@@ -410,7 +410,7 @@ func (w *Window) Apply(op *Op, room int) {
 			w.retry(i, r, op)
 		case Fail:
 			if w.retry(i, r, op); !r.state.ended() && r.attempts > 0 {
-				room = w.errors.put(w.offsetOf(i), op.Text, room)
+				room = w.errors.put(w.offsetOf(i), op.Text, op.SharesText, room)
 			}
 		case MarkDeadLettering:
 			if r.state != DeadLettering && r.state != Dead {
