@@ -12,7 +12,8 @@ import (
 )
 
 // A filter that is replaced still selects jobs among the records that were already in the log. Each
-// partition stores the filters with their offsets (ADR 20).
+// partition stores the filters with their offsets (ADR 20). A group that runs a job without a filter stores the empty
+// filter, so that any later leader knows that the backlog consists of jobs.
 
 // filterHistory is a group's filters in one partition.
 type filterHistory struct {
@@ -22,6 +23,9 @@ type filterHistory struct {
 	unfiltered bool           // the group was last seen without a filter or a history
 	keeps      bool           // the group was last seen with filter.backlog=keep
 }
+
+// emptyFilter is the history of a group that has only run without a filter.
+var emptyFilter = window.Filters{{Until: math.MaxInt64}}
 
 // loadFilters is called when the group's windows are new to it.
 func (q *queueGroup) loadFilters() {
@@ -67,10 +71,13 @@ func (q *queueGroup) changedFilters() window.Filters {
 		low = min(low, v.window.Low())
 	}
 	if q.filters.unfiltered && text != "" && q.hasRun() {
-		list = window.Filters{{Until: math.MaxInt64}}
+		list = emptyFilter
 	}
 	switch n := len(list); {
 	case n == 0 && text == "":
+		if q.needsEmptyFilter() {
+			list = emptyFilter
+		}
 	case n == 0 && q.filters.unfiltered: // the queue is still being set up
 		list = window.Filters{{Text: text, Until: math.MaxInt64}}
 	case n == 0 || list[n-1].Text != text:
@@ -108,9 +115,28 @@ func (q *queueGroup) filtersOverflow(text string) bool {
 	return q.filters.list.Overflows(text, low, unscanned, q.high(), int64(q.partition.Replica.LogEndOffset()))
 }
 
-// hasRun reports whether the group has workers, or has reached any job since it started or was reset.
-func (q *queueGroup) hasRun() bool {
-	return len(q.consumers) > 0 || q.levels[0].window.Failures.Around(q.high()-1).Jobs >= 0
+// hasRun reports whether the group has workers, or has reached a job.
+func (q *queueGroup) hasRun() bool { return len(q.consumers) > 0 || q.hasReachedJob() }
+
+// hasReachedJob reports whether the group has reached any job since it started or was reset.
+func (q *queueGroup) hasReachedJob() bool {
+	return q.levels[0].window.Failures.Around(q.high()-1).Jobs >= 0
+}
+
+// needsEmptyFilter reports whether a group without a filter or a history should store emptyFilter.
+func (q *queueGroup) needsEmptyFilter() bool {
+	return q.shard().levelEnabled(core.LevelProgress) && !q.partition.Topic.Config.Mirror && q.hasReachedJob()
+}
+
+// addEmptyFilter stores emptyFilter in the same entry as the group's first job. It returns how many bytes that adds.
+func (q *queueGroup) addEmptyFilter() (growth int) {
+	h := &q.filters
+	if !h.unfiltered || !q.needsEmptyFilter() || !q.hasRoom(emptyFilter.Bytes()) {
+		return 0
+	}
+	h.list, h.written, h.unfiltered = emptyFilter, emptyFilter, false
+	q.ops = slices.Insert(q.ops, 0, emptyFilter.Op())
+	return emptyFilter.Bytes()
 }
 
 // storeFilters writes the history if it has changed. Without room, it is called again after the next write.

@@ -104,6 +104,7 @@ func (q *queueGroup) write() {
 	p := q.partition
 	t := opBatches.Get(p.Shard)
 	t.queue, t.Waiter, t.Header = q, t, q.header()
+	t.Growth = q.addEmptyFilter()
 	body, previous, n := t.Header.Append(t.Entry.Queue), int64(0), 0
 	for ; n < len(q.ops) && len(body) < progress.FrameBytesMax; n++ {
 		body = q.ops[n].Append(body, previous)
