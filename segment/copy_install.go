@@ -119,7 +119,7 @@ func (c *Copy) install() {
 		id: l.id, options: l.options, owner: l.owner, replica: r, applier: l.applier,
 		following: true, tail: l.tail,
 		journal: l.journal, listed: l.listed, scrub: l.scrub, usedAt: s.mono,
-		start: state.LogStart, trimmed: state.LogStart, end: state.NextOffset, written: state.NextOffset,
+		start: state.LogStart, trimmed: state.LogStart - state.Expired, end: state.NextOffset, written: state.NextOffset,
 		durable: state.NextOffset, index: state.Index, writtenIndex: state.Index,
 		durableIndex: state.Index, placed: state.Index, epochs: state.Epochs,
 		generation: l.generation + 1, generationStart: state.Index + 1,

@@ -273,3 +273,27 @@ func TestCopyRepairsCorruption(t *testing.T) {
 		r.restart()
 	}
 }
+
+func TestACopyOfALogWithATTLDistinguishesTrimsFromRetention(t *testing.T) {
+	withTTL := func(o *storeFixtureOptions) { o.log.TTLNanos = 3600e9 }
+	for level, want := range map[core.Level]core.Offset{core.LevelHandover: 7, core.LevelProgress: 3} {
+		leader, r := newReplica(t, withTTL), newReplica(t, withTTL)
+		leader.store.ports.Level = func() core.Level { return level }
+		leader.lead(1)
+		leader.write(9, 10)
+		leader.commitAll()
+		if err := errors.Join(leader.store.Trim(leader.log, 3), leader.store.SetLogStart(leader.log, 7)); err != nil {
+			t.Fatal(err)
+		}
+		leader.settle()
+		leader.commitAll()
+		leader.settle()
+		r.mustCopy(leader)
+		for _, when := range []string{"before", "after"} {
+			if start, trimmed := r.log.StartOffset(), r.log.TrimmedOffset(); start != 7 || trimmed != want {
+				t.Errorf("level %d, %s a restart: the copy starts at %d and is trimmed to %d, want 7 and %d", level, when, start, trimmed, want)
+			}
+			r.powerCut()
+		}
+	}
+}

@@ -24,8 +24,17 @@ func (l *Log) addTrim(t trim) {
 }
 
 // TrimmedOffset returns the offset below which a trim has deleted the records. Where the log can't tell a trim from
-// retention, as in a new copy or below core.LevelHandover, it assumes a trim.
+// retention, as below core.LevelHandover or in a copy without ExpiredInCopy, it assumes a trim.
 func (l *Log) TrimmedOffset() core.Offset { return l.trimmed }
+
+// ExpiredInCopy returns format.State.Expired for a copy or a restore point of the log. Only a log with a TTL passes it
+// on. Any other copy would offer its expired records to readers, although it may lack them.
+func (s *Store) ExpiredInCopy(l *Log) core.Offset {
+	if l.options.TTLNanos == 0 || !s.hasLevel(core.LevelProgress) {
+		return 0
+	}
+	return l.start - l.trimmed
+}
 
 // ReadableOffset returns the first offset that Read.AlsoExpired can read. That is the beginning of the segment
 // with the log start, unless a trim was later. A rewritten segment may lack its expired records, and doesn't count.

@@ -85,6 +85,7 @@ func (r *recovery) finish() error {
 		l.trimmed = l.start
 	}
 	l.start, l.trimmed = min(l.start, l.end), min(l.trimmed, l.end)
+	l.expiryStored = l.trimmed < l.start
 	l.term = max(l.term, r.journal.Checkpoint.Term, 1)
 	l.generation = max(l.generation, 1)
 	l.generationStart = 1

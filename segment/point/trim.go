@@ -12,6 +12,8 @@ func Trim(b []byte, logStart core.Offset) []byte {
 	if err != nil || p.State.NextOffset < logStart {
 		return nil
 	}
-	p.State.LogStart = max(p.State.LogStart, logStart)
+	if logStart > p.State.LogStart {
+		p.State.LogStart, p.State.Expired = logStart, 0
+	}
 	return p.Append(nil)
 }

@@ -94,7 +94,7 @@ func Filter(p *port.Partition, r *segment.Read) {
 func skipDeleted(p *port.Partition, r *segment.Read) {
 	var outside *segment.RangeError
 	if !errors.As(r.Err, &outside) || r.Offset >= outside.Start ||
-		!p.Topic.Config.RemovesOnlyExpired() {
+		!p.Topic.Config.RemovesOnlyExpired() || r.Offset < p.ExpiredFrom() {
 		return
 	}
 	r.Release()

@@ -72,13 +72,26 @@ func (p *Partition) CheckReadOffset(offset core.Offset, lastEpoch core.LeaderEpo
 			return err
 		}
 	}
-	// An offset before the log start is allowed if retention deletes only expired records. A read
-	// would have skipped those records anyway. See package expiry.
-	if offset < p.Replica.LogStartOffset() &&
-		(offset < 0 || !p.Topic.Config.RemovesOnlyExpired()) || offset > p.Replica.LogEndOffset() {
+	// An offset before the log start is allowed if its record has expired. A read would have skipped
+	// that record anyway. See package expiry.
+	if offset < p.Replica.LogStartOffset() && offset < p.ExpiredFrom() || offset > p.Replica.LogEndOffset() {
 		return p.OutOfRange(offset)
 	}
 	return nil
+}
+
+// ExpiredFrom returns the offset from which all deleted records had outlived the topic's TTL. A reader or a queue group
+// that is before it may have lost records. It is at most the log start.
+func (p *Partition) ExpiredFrom() core.Offset {
+	switch c := &p.Topic.Config; {
+	case !c.RemovesOnlyExpired():
+		return p.Replica.LogStartOffset()
+	case c.Mirror: // it is trimmed whenever records expire at its source
+		return 0
+	case p.Shard.Options.StartLevel < core.LevelProgress && !p.Shard.HasLevel(core.LevelProgress):
+		return 0 // every copy of a replica would take its expired records for trimmed ones
+	}
+	return p.Replica.TrimmedOffset()
 }
 
 func (p *Partition) OutOfRange(offset core.Offset) *proto.Error {

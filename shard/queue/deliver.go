@@ -221,7 +221,11 @@ func (q *queueGroup) finished() bool {
 // are no longer known, and every priority level covers the same offsets. So trim does not add up
 // the levels' counts, but uses the count of the level that lags the most.
 func (q *queueGroup) trim() {
-	start, unsettled, dead := q.partition.Replica.LogStartOffset(), int64(0), int64(0)
+	if q.partition.awaitsView {
+		return // the counts depend on the feature level, and Start trims later
+	}
+	start := q.partition.Replica.LogStartOffset()
+	var unsettled, unexpired, dead int64
 	if q.skipsDue != 0 && slices.ContainsFunc(q.ops, func(op window.Op) bool { return op.Base < int64(start) }) {
 		q.writeSkips() // a restart would report the skipped records as lost jobs
 	}
@@ -229,16 +233,14 @@ func (q *queueGroup) trim() {
 		if q.shard().Stopping || int64(start) <= v.window.Oldest() || start <= v.trimmed {
 			continue
 		}
-		jobs := v.window.Unsettled(int64(start)) - v.window.Unsettled(int64(v.trimmed))
-		// With a filter, only some of the unscanned records were jobs. An estimate never hides a loss.
-		skipped := q.sample.skipped(int64(start) - max(v.window.High(), int64(v.trimmed)))
-		unsettled = max(unsettled, jobs-skipped, min(jobs, 1))
+		unsettled = max(unsettled, v.jobsBelow(start))
+		unexpired = max(unexpired, v.jobsBelow(q.partition.ExpiredFrom()))
 		dead += v.window.RequeueableIn(int64(v.trimmed), int64(start))
 		v.trimmed = start
 		v.add(window.Op{Kind: window.Settle, Base: v.window.Oldest(), Next: int64(start)})
 	}
 	if unsettled+dead > 0 {
-		q.countRemoved(uint64(unsettled), uint64(dead))
+		q.countRemoved(uint64(unsettled), uint64(unexpired), uint64(dead))
 	}
 	if q.partition.Transactions != nil {
 		q.passFinalGap()

@@ -103,13 +103,25 @@ func (c *expiredClaim) end(from, to int64, expired bool) {
 	}
 }
 
+// jobsBelow returns the number of unsettled jobs below an offset that no earlier trim has counted.
+func (v *level) jobsBelow(offset core.Offset) int64 {
+	if offset <= v.trimmed {
+		return 0
+	}
+	jobs := v.window.Unsettled(int64(offset)) - v.window.Unsettled(int64(v.trimmed))
+	// With a filter, only some of the unscanned records were jobs. An estimate never hides a loss.
+	skipped := v.queue.sample.skipped(int64(offset) - max(v.window.High(), int64(v.trimmed)))
+	return max(jobs-skipped, min(jobs, 1))
+}
+
 // countRemoved counts records that left the log before they were settled, and reports those that are lost. An
-// expired job is lost only if it was dead, because it was then waiting for an operator. The two counts may overlap.
-func (q *queueGroup) countRemoved(unsettled, dead uint64) {
+// expired job is lost only if it was dead, because it was then waiting for an operator. The unexpired jobs are among
+// the unsettled ones, and the dead jobs may be.
+func (q *queueGroup) countRemoved(unsettled, unexpired, dead uint64) {
 	c, lost := &q.partition.Topic.Config, unsettled
-	if c.RemovesOnlyExpired() && c.Message.Expired == core.ExpiredDrop {
-		q.count(progress.QueueCounts{Expired: unsettled})
-		lost = 0
+	if c.Message.Expired == core.ExpiredDrop && unexpired < unsettled {
+		q.count(progress.QueueCounts{Expired: unsettled - unexpired})
+		lost = unexpired
 	}
 	if c.AgesOutOnlyDroppedJobs() && c.RetentionUnfinished != core.UnfinishedDelete {
 		lost = max(lost, dead)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -101,5 +103,16 @@ func TestRetentionDoesNotWaitForJobsThatExpired(t *testing.T) {
 	wantLogStart(n, id, "past the TTL", 20)
 	if g := queueMetrics(n, id); g.Expired != 13 || g.Trimmed != 0 {
 		t.Errorf("got %+v, want 13 expired jobs", g)
+	}
+}
+
+func TestTrimmedJobsDoNotCountAsExpired(t *testing.T) {
+	n, id := sevenOfTwentyAcked(t, "message.ttl.ms", "1m")
+	if a := n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 12}); a.Err != nil {
+		t.Fatal(a.Err)
+	}
+	pass(n, 5*time.Minute)
+	if g, lost := queueMetrics(n, id), n.Alerts[port.LossOfJobs]; g.Trimmed != 5 || lost != 5 || g.Expired != 8 {
+		t.Errorf("%d jobs were deleted, %d reported and %d expired, want 5, 5 and 8", g.Trimmed, lost, g.Expired)
 	}
 }

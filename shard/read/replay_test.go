@@ -220,3 +220,21 @@ func TestASeekToAnExpiredOffsetFails(t *testing.T) {
 		Offset: int64(o.expiredEarliest()), LastEpoch: -1})
 	shardtest.WantCode(t, err, proto.CodeOffsetOutOfRange)
 }
+
+func TestATTLDoesNotHideATrim(t *testing.T) {
+	o := newOldTopic(t, "message.ttl.ms", "2h")
+	before := o.start() + 20
+	o.trim(before)
+	if o.age(time.Hour); o.start() <= before {
+		t.Fatal("the TTL has deleted nothing since the trim")
+	}
+	o.afterEachRestart(func() {
+		o.wantOutOfRange(sdk, before-1)
+		o.wantOutOfRange(kafka, before-1)
+		a := o.One(o.FetchRequest(o.id, before))
+		if a.Err != nil {
+			t.Fatalf("got %v, want the expired records to be skipped", a.Err)
+		}
+		o.ReturnBatches(o.id, a.Batches)
+	})
+}
