@@ -114,6 +114,12 @@ func (a *application) setUp() {
 	if a.hasReplay() {
 		a.setUpReplay()
 	}
+	if a.has("topic-ttl") {
+		a.setUpTrim()
+	}
+	if a.has("filter") {
+		a.setUpUnfiltered()
+	}
 }
 
 func settingName(owner, key string) string { return "setting " + key + " of " + owner }

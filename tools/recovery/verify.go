@@ -27,6 +27,12 @@ func (a *application) verify(keepsOffsets bool) {
 	if a.hasReplay() {
 		a.observeReplay(found)
 	}
+	if a.has("topic-ttl") && keepsOffsets {
+		a.checkTrim()
+	}
+	if a.has("filter") {
+		a.checkFirstFilter()
+	}
 	for _, g := range a.groups {
 		a.drainWaiting(found, g)
 	}

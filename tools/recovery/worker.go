@@ -93,8 +93,11 @@ func (a *application) runJobs(g *group, choose func(*message) outcome) (ran bool
 	return ran
 }
 
-// errorText is the reason that a worker gives for a nack.
+// errorText is the reason that a worker gives for a nack. Half of the messages share a text, which the broker stores once.
 func errorText(m *message, attempt int) string {
+	if m.number%2 == 1 {
+		return fmt.Sprint("the database was down during attempt ", attempt)
+	}
 	return fmt.Sprint(m.name(), " failed attempt ", attempt)
 }
 
