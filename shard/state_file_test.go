@@ -40,18 +40,26 @@ func TestStateFilesAreUnchanged(t *testing.T) {
 
 	// At later levels, partitions have other IDs. That changes each file's checksum and the queue
 	// window's identity, which follows the window's length and lowest offset.
-	fromID := regexp.MustCompile(`(?m)[0-9a-f]{8}$|(0000001c00|0000003601)[0-9a-f]{16}`)
+	fromID := regexp.MustCompile(`(?m)[0-9a-f]{8}$|(0000001c00|0000003601|0000004201)[0-9a-f]{16}`)
 	want := fromID.ReplaceAllString(string(golden), "$1")
 	if got := at(core.LevelMirroring); fromID.ReplaceAllString(got, "$1") != want {
 		t.Errorf("at the feature level of release 0.3, the state files differ from the golden file:\n%s", got)
 	}
 
-	// The newest level changes only the window, which is sparse and has the topic's partition count and
+	// The level of release 0.7 changes only the window, which is sparse and has the topic's partition count and
 	// the failure at offset 7, and the lengths that include it.
 	want = strings.NewReplacer("000000f20002", "0000010c0002", "0300000031", "030000004b",
 		"0000001c00"+"00080300010302000100010104010403776879",
 		"0000003601"+"0000000004"+"000000200000000000"+"0102"+"0701"+"008000200000002003776879"+"00"+"001801"+
 			"8899a6e5b733"+"00"+"01"+"070101").Replace(want)
+	if got := at(core.LevelHandover); fromID.ReplaceAllString(got, "$1") != want {
+		t.Errorf("at the feature level of release 0.7, the state files differ from the golden file:\n%s", got)
+	}
+
+	// The newest level adds the empty filter to the window.
+	want = strings.NewReplacer("0000010c0002", "000001180002", "030000004b", "0300000057", "0000003601", "0000004201",
+		"001801"+"8899a6e5b7330001070101",
+		"009801"+"8899a6e5b7330001070101"+"01"+"00"+"ffffffffffffffff7f"+"00").Replace(want)
 	if got := writeStateFiles(t, shardtest.NewWithStore(t, options)); fromID.ReplaceAllString(got, "$1") != want {
 		t.Errorf("at the newest feature level, the state files differ from the golden file:\n%s", got)
 	}

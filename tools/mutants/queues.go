@@ -152,8 +152,22 @@ var queues = []mutant{
 	{
 		Name:  "jobs-last-error",
 		Rule:  "A job's last error survives a restart.",
-		Find:  "if _, text := r.reason(); w.Pending(offset)",
-		Put:   "if _, text := r.reason(); text != \"\" {\n} else if w.Pending(offset)",
+		Find:  "w.errors.put(offset, text, shared,",
+		Put:   "w.errors.put(offset, text[:0], shared,",
 		Tests: []string{"TestJobsAreNeitherLostNorRerun"},
+	},
+	{
+		Name:  "jobs-first-filter",
+		Rule:  "A group that runs a job without a filter stores the empty filter.",
+		Find:  "q.ops = slices.Insert(q.ops, 0, emptyFilter.Op())",
+		Put:   "_ = emptyFilter.Op()",
+		Tests: []string{"TestFirstFilterKeepsTheBacklogOfALeaderlessPartition"},
+	},
+	{
+		Name:  "jobs-trimmed-with-ttl",
+		Rule:  "A trimmed job is reported as deleted, even if its topic has a TTL.",
+		Find:  "return p.Replica.TrimmedOffset()",
+		Put:   "return 0",
+		Tests: []string{"TestTrimmedJobsDoNotCountAsExpired"},
 	},
 }
