@@ -59,6 +59,23 @@ func (l *rawConn) next() (proto.FrameHeader, []byte, error) {
 	}
 }
 
+// askOnce sends a request on a new connection, and returns its error.
+func askOnce(address string, request proto.Message) error {
+	conn, err := dialRawConn(address)
+	if err != nil {
+		return err
+	}
+	defer conn.close()
+	if err := conn.send(2, request); err != nil {
+		return err
+	}
+	h, payload, err := conn.next()
+	if err == nil && h.Command != request.Command() {
+		return rejectionOf(h, payload)
+	}
+	return err
+}
+
 // rejectionOf is the error that a frame carries.
 func rejectionOf(h proto.FrameHeader, payload []byte) error {
 	if h.Command != proto.CommandError {

@@ -11,23 +11,16 @@ import (
 	"strings"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
-// readFaults fail reads of one segment that is not written any more, or make their bytes wrong. The
-// records there are an error that names their range, or they are right; those before and after are
-// served; once the disk is whole, all are.
+// readFaults affect the reads of one ended segment. The other segments stay readable.
 var readFaults = []diskFault{
 	{"read-error", "EIO on every read of one segment",
-		func(ctx context.Context, p *plan) error {
-			return p.failReads(ctx, "fail read 1+ EIO %s",
-				true)
-		}},
+		func(ctx context.Context, p *plan) error { return p.failReads(ctx) }},
 	{"read-flip", "one bit wrong in some of the reads of one segment",
-		func(ctx context.Context, p *plan) error {
-			return p.failReads(ctx, fmt.Sprintf("flip read 500%%%%%d %%s", p.random.Uint32()),
-				false)
-		}},
+		func(ctx context.Context, p *plan) error { return p.flipReads(ctx) }},
 }
 
 // oldSegment is a segment behind which its partition has others.
@@ -93,43 +86,86 @@ func (p *plan) anOldSegment(ctx context.Context) (oldSegment, error) {
 	return segments[p.random.IntN(len(segments))], nil
 }
 
-func (p *plan) failReads(ctx context.Context, rule string, every bool) error {
-	// The newest records are served from memory: a broker that has just started has none of them
-	// there.
+// armColdSegment restarts the broker to empty its cache, and then arms a rule for an ended segment.
+func (p *plan) armColdSegment(ctx context.Context, rule string) (s oldSegment, mark logMark, err error) {
 	if err := p.process.Terminate(); err != nil {
-		return err
+		return s, mark, err
 	}
 	if err := p.start(); err != nil {
-		return err
+		return s, mark, err
 	}
-	s, err := p.anOldSegment(ctx)
+	if s, err = p.anOldSegment(ctx); err != nil {
+		return s, mark, err
+	}
+	if mark, err = p.markLog(); err != nil {
+		return s, mark, err
+	}
+	_, err = p.disk.arm("%s %s", rule, s.path)
+	return s, mark, err
+}
+
+// failReads expects STORAGE_ERROR while the disk fails, and every record afterward.
+func (p *plan) failReads(ctx context.Context) error {
+	s, mark, err := p.armColdSegment(ctx, "fail read 1+ EIO")
 	if err != nil {
 		return err
 	}
-	mark, err := p.markLog()
+	inside, after := p.fetchAt(ctx, s.ledger, s.base), p.fetchAt(ctx, s.ledger, s.next)
+	switch counts, err := p.disk.disarm(); {
+	case err != nil:
+		return err
+	case inside == nil && len(counts) == 0:
+		return fmt.Errorf("%w for %s while the partition was read", errNotHit, s.path)
+	case !errors.Is(inside, proto.ErrStorageError):
+		return fmt.Errorf("a fetch from %s returned %v, want STORAGE_ERROR", s.path, inside)
+	case after != nil:
+		return fmt.Errorf("a fetch after %s: %w", s.path, after)
+	}
+	records, gaps, err := p.readThrough(ctx, s.ledger)
 	if err != nil {
 		return err
 	}
-	if _, err := p.disk.arm(rule, s.path); err != nil {
+	if len(gaps) > 0 {
+		return fmt.Errorf("offsets %v are reported as corrupt after the disk has recovered", gaps)
+	}
+	return errors.Join(s.hold(records, nil), p.surfaced(mark, s.path[1:]), p.process.Alive())
+}
+
+// fetchAt returns the error of a fetch. Unlike a consumer, it retries only while the broker is overloaded.
+func (p *plan) fetchAt(ctx context.Context, l *ledger, offset int64) (rejection error) {
+	p.workload.resting.Store(true)
+	defer p.workload.resting.Store(false)
+	topic, err := p.prober.Admin().DescribeTopic(ctx, l.topic)
+	if err != nil {
+		return err
+	}
+	request := &proto.FetchRequest{TopicID: topic.ID, Partition: l.partition, Offset: offset,
+		LeaderEpoch: -1, LastEpoch: -1, MaxRecords: 1}
+	err = process.Poll(ctx, ruleWait, func() error {
+		rejection = askOnce(p.process.Address, request)
+		return process.Want(!errors.Is(rejection, proto.ErrOverloaded), "the broker is overloaded")
+	})
+	return cmp.Or(err, rejection)
+}
+
+// flipReads expects each record to be either correct or in a reported corrupt range.
+func (p *plan) flipReads(ctx context.Context) error {
+	s, mark, err := p.armColdSegment(ctx, fmt.Sprintf("flip read 500%%%d", p.random.Uint32()))
+	if err != nil {
 		return err
 	}
 	records, gaps, err := p.readThrough(ctx, s.ledger)
-	counts, disarm := p.disk.disarm()
+	_, disarm := p.disk.disarm()
 	if err := errors.Join(err, disarm); err != nil {
 		return err
 	}
-	if every && len(counts) == 0 {
-		return fmt.Errorf("%w for %s while the partition was read", errNotHit, s.path)
-	}
-	if err := s.hold(records, gaps, every); err != nil {
+	if err := s.hold(records, gaps); err != nil {
 		return fmt.Errorf("reads of %s: %w", s.path, err)
 	}
 	if len(gaps) > 0 {
 		if err := p.surfaced(mark, s.path[1:]); err != nil {
 			return err
 		}
-	}
-	if len(gaps) > 0 && !every {
 		// Bytes that were wrong twice are called corrupt from then on, also when the fault was of
 		// the reading.
 		s.ledger.mu.Lock()
@@ -140,15 +176,12 @@ func (p *plan) failReads(ctx context.Context, rule string, every bool) error {
 }
 
 // hold says what was wrong with reading a partition while one segment of it was failing.
-func (s *oldSegment) hold(records []found, gaps []gap, must bool) error {
+func (s *oldSegment) hold(records []found, gaps []gap) error {
 	for _, g := range gaps {
 		if g.base < s.base || g.next > s.next || g.base >= g.next {
 			return fmt.Errorf("offsets [%d, %d) are called damaged; only [%d, %d) could not be read",
 				g.base, g.next, s.base, s.next)
 		}
-	}
-	if must && len(gaps) == 0 {
-		return errors.New("reads failed, and no offset is called damaged")
 	}
 	at := map[int64]stamp{}
 	for _, r := range records {
