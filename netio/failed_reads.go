@@ -33,6 +33,8 @@ type failedRead struct {
 	// lookupOnly is set if the client has only been denied the topic's metadata. It may never read
 	// on this connection, so the failure ends when the permission returns.
 	lookupOnly bool
+	// redirected is set if the client has tried again, and was told that the partition has moved.
+	redirected bool
 }
 
 // ReadFailed records an error for a fetch, subscription or lease. The topic is nil if it doesn't exist.
@@ -40,6 +42,11 @@ func (c *Conn) ReadFailed(topic *core.Topic, code proto.Code) {
 	switch code {
 	case proto.CodeNotLeader, proto.CodeFencedLeaderEpoch, proto.CodeUnknownLeaderEpoch, proto.CodeStaleEpoch,
 		proto.CodeShuttingDown: // the partition is moving to another node or consumer
+		for i := range c.failedReads {
+			if f := &c.failedReads[i]; topic != nil && f.topic == topic.ID {
+				f.redirected = true
+			}
+		}
 	case proto.CodeOverloaded, proto.CodeTimedOut: // the client is being slowed down
 	default:
 		c.recordFailedRead(topic, code, false)
@@ -52,7 +59,7 @@ func (c *Conn) recordFailedRead(topic *core.Topic, code proto.Code, lookup bool)
 	}
 	for i := range c.failedReads {
 		if f := &c.failedReads[i]; f.topic == topic.ID {
-			f.code, f.lookupOnly = code, f.lookupOnly && lookup
+			f.code, f.lookupOnly, f.redirected = code, f.lookupOnly && lookup, false
 			return
 		}
 	}
@@ -77,6 +84,13 @@ func (c *Conn) ReadResumed(id core.TopicID, name string) {
 	c.failedReads = slices.DeleteFunc(c.failedReads, func(f failedRead) bool { return f.topic == id || f.name == name })
 }
 
+// mayReadElsewhere reports whether the client may have recovered on another connection. An unavailable
+// partition usually gets a new leader.
+func (c *Conn) mayReadElsewhere(f *failedRead) bool {
+	return f.redirected || f.code == proto.CodePartitionUnavailable ||
+		f.lookupOnly && c.May(proto.ResourceTopic, f.name, proto.RightSee)
+}
+
 // FailedReads lists the failures of open connections, and stops tracking connections that have none.
 func (r *Reactor) FailedReads() (list []FailedRead) {
 	r.failedReaders = slices.DeleteFunc(r.failedReaders, func(ref mail.ConnRef) bool {
@@ -94,7 +108,7 @@ func (r *Reactor) FailedReads() (list []FailedRead) {
 		c := r.conn(ref)
 		for i := range c.failedReads {
 			f := &c.failedReads[i]
-			if f.lookupOnly && c.May(proto.ResourceTopic, f.name, proto.RightSee) {
+			if c.mayReadElsewhere(f) {
 				f.since = r.uptime
 			}
 			list = append(list, FailedRead{Client: c.Client.Name, Remote: c.Remote(), Principal: c.Principal.Name,

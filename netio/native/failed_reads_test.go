@@ -42,3 +42,25 @@ func TestFailedReadsAreBoundedAndEndWithTheirConnection(t *testing.T) {
 		t.Errorf("got %d failures, want the first 128 without the closed one", got)
 	}
 }
+
+func TestAClientThatIsSentToAnotherNodeDoesNotCountAsStopped(t *testing.T) {
+	for _, c := range []struct {
+		codes   []proto.Code
+		stopped bool
+	}{
+		{[]proto.Code{proto.CodePartitionUnavailable}, false},
+		{[]proto.Code{proto.CodeStorageError, proto.CodeNotLeader}, false},
+		{[]proto.Code{proto.CodeStorageError, proto.CodeNotLeader, proto.CodeNotAllowed}, true},
+	} {
+		b := newBench(t, benchOptions{})
+		s, _ := b.connect()
+		for _, code := range c.codes {
+			s.readFailed(topicA, &proto.Error{Code: code})
+		}
+		b.clock.now.Add(100e6)
+		b.reactor.Tick()
+		if got := b.reactor.FailedReads(); len(got) != 1 || (got[0].Duration > 0) != c.stopped {
+			t.Errorf("after %v, got %+v, want a duration: %t", c.codes, got, c.stopped)
+		}
+	}
+}
