@@ -56,6 +56,14 @@ func (g *segment) confirmBadSectors(holes []format.Hole) {
 	g.badSectors = all
 }
 
+// forgetBadSectors forgets the holes among the entries [first, next), which a scrub has read. Readers
+// would otherwise skip those intact entries during the next outage.
+func (g *segment) forgetBadSectors(first, next core.Index) {
+	g.badSectors = slices.DeleteFunc(slices.Clone(g.badSectors), func(h format.Hole) bool {
+		return first <= h.IndexFirst && h.IndexFirst < next
+	})
+}
+
 // badSectorAt returns the confirmed hole that has an offset, or nil.
 func (g *segment) badSectorAt(offset core.Offset) *format.Hole {
 	for i := range g.badSectors {

@@ -81,6 +81,43 @@ func TestOnlyAnOperatorsScrubLetsReadersSkipABadSector(t *testing.T) {
 	}
 }
 
+func TestASectorThatHasRecoveredIsNotSkippedInALaterOutage(t *testing.T) {
+	r, o, g, _ := coldFixture(t)
+	r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: g.path, Count: -1, Start: core.DiskAlignment, End: core.DiskAlignment + 1})
+	o.verify()
+	_, err := o.read(0, g.next, 64<<10)
+	lost, ok := errors.AsType[*CorruptError](err)
+	if !ok {
+		t.Fatalf("got %v, want a corrupt range", err)
+	}
+	r.fs.ClearFaults()
+	o.verify()
+	r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: g.path, Count: -1})
+	if _, err := o.read(lost.Start, g.next, 64<<10); !errors.Is(err, ErrReadFailed) {
+		t.Errorf("got %v, want a read error", err)
+	}
+}
+
+func TestABadSectorInTheTailIsNotTruncated(t *testing.T) {
+	r := newFixture(t, nil)
+	o := r.serve(1)[0]
+	for _, bytes := range []int{100, 100 << 10, 100 << 10} { // the large batches bypass the journal
+		o.append(1, bytes)
+		r.settle()
+	}
+	acked, at := o.log.DurableOffset(), o.log.active().position-2*core.DiskAlignment
+	c := r.branch(r.fs.Kill(0))
+	c.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: "topics/*.log", Count: -1, Start: at, End: at + 1})
+	if _, err := c.tryOpen(1); !errors.Is(err, format.ErrUnreadable) {
+		t.Fatalf("got %v, want a read error", err)
+	}
+	c.fs.ClearFaults()
+	c.kill(1)
+	if end := c.open(1).log.DurableOffset(); end != acked {
+		t.Errorf("the log ends at %d, want %d", end, acked)
+	}
+}
+
 func TestStartupSkipsNoEntryAfterATemporaryReadError(t *testing.T) {
 	for skip := range 40 {
 		r := newFixture(t, nil)

@@ -324,6 +324,7 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 	l := g.log
 	if len(j.Holes) == 0 && j.Err == nil {
 		l.clearUnreadable(j.Path, j.From.Index+1, j.Next.Index+1)
+		g.forgetBadSectors(j.From.Index+1, j.Next.Index+1)
 	}
 	if j.BadSector && l.scrub.confirms {
 		g.confirmBadSectors(j.Holes)

@@ -58,7 +58,7 @@ var recovery = []mutant{
 		Rule:  "The end of a log that the device does not give is not cut: it may hold acknowledged records.",
 		Find:  "r.unreadableErr != nil && (expected < r.unreadableTo",
 		Put:   "r.unreadableErr != nil && false && (expected < r.unreadableTo",
-		Tests: []string{"TestUnreadableTailIsNotTruncated"},
+		Tests: []string{"TestABadSectorInTheTailIsNotTruncated"},
 	},
 	{
 		Name:  "generation-discards",
