@@ -260,6 +260,7 @@ func (q *queueGroup) Expire() {
 		q.writeSkips()
 	}
 	q.searching() // ends the search if it has timed out
+	q.retryLostAcks()
 	late := lagging{queue: q}
 	for _, v := range q.levels {
 		e := v.window.Expire(m.Now, q.delayTime(), q.attemptsMax(), q.backoff, late.end)

@@ -197,6 +197,9 @@ func (q *queueGroup) countDead(ops []window.Op) {
 
 // Failed fails the frame's waiters. The partition has stopped, so its windows are not used again.
 func (t *opBatch) Failed(_ *progress.Write, err *proto.Error) {
+	if q := t.queue; t.Header.Owner == q.header().Owner { // otherwise the group has been reset
+		q.noteLostAcks(t.Ops)
+	}
 	failWaiters(t.settles, t.grants, err)
 	t.release()
 }
@@ -213,6 +216,7 @@ func failWaiters(settles []*settlement, grants []*grant, err *proto.Error) {
 // failPending drops all ops that are not in a frame yet, and fails their waiters.
 func (p *Partition) failPending(err *proto.Error) {
 	for _, q := range slices.Clone(p.list) {
+		q.noteLostAcks(q.ops)
 		settles, grants := q.settles, q.grants
 		q.ops, q.settles, q.grants = nil, nil, nil
 		failWaiters(settles, grants, err)
@@ -253,6 +257,7 @@ func (p *Partition) Changed(e *offsetstate.Entry) {
 		q.endDeadLetters()
 		q.loadLevels()
 		q.discardOps()
+		q.dropLostAcks()
 		q.loadFilters()
 		if w == nil {
 			q.failConsumers(proto.CodeUnknownGroup.Errorf("group %s was deleted, or expired after a long time without activity",

@@ -67,6 +67,7 @@ type queueGroup struct {
 	filters       filterHistory
 	sample        matchSample // of the records that were last compared with the filter
 	skipsDue      int64       // when to write the delayed skips; 0 if there are none
+	lostAcksDue   int64       // when to write the lost acks again; 0 if there are none
 	permits       *permits    // nil without group-wide limits
 	failing       bool        // it has a circuit breaker, and the latest outcome was a failure
 	breakerOpen   bool        // as last reported by the limiter
@@ -257,6 +258,9 @@ func (q *queueGroup) arm() {
 // nextDue returns when Expire may next have work, or math.MaxInt64 if there is no deadline.
 func (q *queueGroup) nextDue() int64 {
 	m, at := q.shard(), min(cmp.Or(q.searchUntil, math.MaxInt64), cmp.Or(q.skipsDue, math.MaxInt64))
+	if q.lostAcksDue != 0 {
+		at = min(at, q.lostAcksDue)
+	}
 	if q.drain.polls {
 		at = min(at, m.Now+int64(isolationCheckInterval))
 	}

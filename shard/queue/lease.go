@@ -372,6 +372,7 @@ func (l *leaseSubscription) End() {
 
 // leave ends the consumer and its leases, because its subscription has ended.
 func (s *consumer) leave() {
+	s.queue.retryLostAcks()
 	if s.queue.partition.refreshSettings(); s.subscription.graceful {
 		s.release()
 	}

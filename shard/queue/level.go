@@ -32,6 +32,7 @@ type level struct {
 	filtersKeys bool              // the window keeps a KeyFilter
 	notingKeys  bool              // an op in flight changes the KeyFilter
 	deadLetters *deadLetterWriter // nil until a record needs dead-lettering
+	lostAcks    map[int64]lostAck // by offset; at most one for each job in the window
 	trimmed     core.Offset       // an op in flight settles everything below this offset
 	served      int64             // records delivered in the current round of levels
 	charged     int               // its share of Shard.jobs

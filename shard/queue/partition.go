@@ -180,7 +180,9 @@ func (p *Partition) Inherit(previous port.Part) {
 			windows[i].InheritLeases(before[i], int64(p.Replica.LogEndOffset()))
 		}
 		if stopped := old.byName[name]; stopped != nil {
-			p.queueFor(name).inheritHolders(stopped)
+			q := p.queueFor(name)
+			q.inheritHolders(stopped)
+			q.inheritLostAcks(stopped)
 		}
 	}
 }

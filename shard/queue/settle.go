@@ -186,6 +186,7 @@ func (v *level) end(base, end int64, r *proto.SettledRange) {
 	attempts := uint16(r.Attempt)
 	op := window.Op{Kind: window.Settle, Base: base, Next: end}
 	q := v.queue
+	v.replaceLostAcks(base, end)
 	switch r.Outcome {
 	case proto.SettlementAck:
 		q.countOutcomes(int(end-base), 0)

@@ -49,6 +49,15 @@ func (w *Window) TakeAll(holder uint32, each func(offset int64, attempts uint16)
 	}
 }
 
+// EachSettling calls each for the records in [from, next) whose worker's outcome is not stored yet.
+func (w *Window) EachSettling(from, next int64, each func(offset int64, holder uint32, attempts uint16)) {
+	for i, to := w.slots(from, next); i < to; i++ {
+		if r := w.peek(i); r.mark == settling {
+			each(r.offset, r.tag, r.attempts)
+		}
+	}
+}
+
 // TakeRetrying marks the records in [from, next) that wait for another attempt, so that an op can
 // end their delay. It calls each for every record.
 func (w *Window) TakeRetrying(from, next int64, attemptsMax uint16,
