@@ -85,3 +85,22 @@ func TestWorkResumesAfterAnOutage(t *testing.T) {
 		}
 	}
 }
+
+// topicFaults returns the faults of the topics' files that have one of the kinds.
+func topicFaults(kinds ...core.DiskOpKind) []fault {
+	return slices.DeleteFunc(faults(), func(f fault) bool { return f.path == "" || !slices.Contains(kinds, f.disk) })
+}
+
+// A partition that fails to open stays closed until the next restart (ADR 6).
+func TestRestartsDuringAnOutageLoseNothing(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		for _, f := range topicFaults(core.DiskRead, core.DiskWrite, core.DiskSync) {
+			if *all || nodes == 1 {
+				t.Run(fmt.Sprintf("%s,nodes=%d", f.name, nodes), func(t *testing.T) {
+					s := newScene(outage{fault: f, nodes: nodes})
+					s.play(t, s.prepare, s.beginFault, s.cutPower, s.cutPower, s.endFault, s.restart, s.checkRecovery)
+				})
+			}
+		}
+	}
+}

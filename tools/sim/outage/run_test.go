@@ -34,15 +34,24 @@ type scene struct {
 	explained  bool // a node has logged the fault's error, or has exited
 }
 
+func newScene(o outage) *scene {
+	return &scene{Cluster: client.NewCluster(world.New(*seed, o.nodes)), outage: o}
+}
+
 func (o outage) run(t *testing.T) {
-	s := &scene{Cluster: client.NewCluster(world.New(*seed, o.nodes)), outage: o}
-	defer s.AbandonProcesses()
-	defer s.ReplaceEntropy()()
-	s.configure()
+	s := newScene(o)
 	phases := []func(){s.prepare, s.beginFault, s.endureFault, s.endFault, s.checkRecovery}
 	if o.lasts == long {
 		phases = append(phases, s.interruptJobs, s.endFault, s.checkRecovery)
 	}
+	s.play(t, phases...)
+}
+
+// play runs the phases, and then audits the workload.
+func (s *scene) play(t *testing.T, phases ...func()) {
+	defer s.AbandonProcesses()
+	defer s.ReplaceEntropy()()
+	s.configure()
 	for _, phase := range append(phases, func() { s.work.finish() }) {
 		if phase(); s.Failed != nil {
 			t.Fatalf("with -seed %d, at %v: %v", *seed, time.Duration(s.Clock.Elapsed), s.Failed)
@@ -88,13 +97,25 @@ func (s *scene) prepare() {
 	s.StartNodes()
 	s.Await(world.HealTime, s.AllServe)
 	s.work = newWorkload(s.Cluster)
+	s.restart()
+	s.alerts = watchAlerts(s.World)
+	s.work.start()
+}
+
+func (s *scene) restart() {
 	s.ShutDown()
 	for _, n := range s.Nodes {
 		n.KeptDown = false
 	}
 	s.Await(world.HealTime, s.AllServe)
-	s.alerts = watchAlerts(s.World)
-	s.work.start()
+}
+
+// cutPower makes all nodes start while the fault lasts.
+func (s *scene) cutPower() {
+	for _, n := range s.Nodes {
+		n.PowerCut()
+	}
+	s.Sleep(2 * restartDelay)
 }
 
 // beginFault returns when the first operation has failed.
