@@ -16,9 +16,11 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+import celery.exceptions
 import celery_app
 import pytest
 from amqp.exceptions import ChannelError
+from celery.app.task import Context
 from kombu import Connection, Queue
 from kombu.exceptions import OperationalError
 from waiting import WAIT, eventually
@@ -201,6 +203,51 @@ def test_a_worker_resumes_when_its_permission_or_token_returns(
         finally:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(worker.pid, signal.SIGKILL)
+
+
+@pytest.mark.parametrize("first", ["interrupted", "later"])
+def test_an_rpc_caller_resumes_when_its_user_is_enabled_again(
+    secure: SecureBroker, tmp_path: Path, first: str
+) -> None:
+    user, password = f"caller-{first}", tmp_path / "password"
+    password.touch(0o600)
+    password.write_text(os.urandom(24).hex())
+    secure.as_admin("user", "create", user, f"--new-secret-file={password}")
+    secure.grant(user)
+    app = celery_app.create(secure.url)
+    app.conf.update(
+        broker_use_ssl={"ca_certs": secure.ca},
+        broker_user=user,
+        broker_password=password.read_text(),
+    )
+
+    def expect_result(result: Any) -> None:
+        request = Context(reply_to=app.thread_oid, correlation_id=result.id)
+        app.backend.store_result(result.id, "done", "SUCCESS", request=request)
+        assert result.get(WAIT) == "done"
+
+    def can_connect() -> bool:
+        with app.connection() as connection, contextlib.suppress(OperationalError):
+            return bool(connection.ensure_connection(max_retries=0))
+        return False
+
+    with app:
+        interrupted = app.send_task("note", queue="unserved")
+        with pytest.raises(celery.exceptions.TimeoutError):
+            interrupted.get(0.01)
+        try:
+            secure.as_admin("user", "disable", user)
+            with pytest.raises(OperationalError, match="UNAUTHENTICATED"):
+                interrupted.get(WAIT)
+            secure.as_admin("user", "enable", user)
+            eventually(can_connect, "the broker to accept the user")
+            if first == "interrupted":
+                with pytest.raises(celery.exceptions.TimeoutError):
+                    interrupted.get(0.01)  # declares the auto-delete reply queue again
+                expect_result(interrupted)
+            expect_result(app.send_task("note", queue="unserved"))
+        finally:
+            app.backend.result_consumer.stop()
 
 
 def test_a_background_worker_waits_for_its_permission(secure: SecureBroker) -> None:

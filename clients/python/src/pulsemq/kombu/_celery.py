@@ -11,6 +11,8 @@ import sys
 from collections.abc import Callable
 from typing import Any, Literal
 
+from kombu.exceptions import OperationalError
+
 from pulsemq._reason import reason_for, text_of
 from pulsemq._tasks import log
 
@@ -56,6 +58,44 @@ def extend_worker() -> None:
     _observe(consumer, "on_invalid_task", _on_invalid_task)
     _observe(_loaded("request", "Request"), "on_failure", _on_failure)
     _observe(_loaded("consumer.tasks", "Tasks"), "start", _on_start)
+
+
+def extend_rpc_backend() -> None:
+    """Make rpc:// retry a failed reconnect. Celery tries once, and then keeps a closed channel."""
+    cls = getattr(sys.modules.get("celery.backends.rpc"), "ResultConsumer", None)
+    if not cls or not hasattr(cls, "_reconnect") or hasattr(cls, "_pulsemq_extended"):
+        return
+    cls._pulsemq_extended = True
+    consume, drain = cls.consume_from, cls.drain_events
+
+    @functools.wraps(consume)
+    def consume_from(results: Any, task_id: str) -> object:
+        if _reconnect_failed(results):
+            # drain_events reconnects, because under gevent it may be doing so already.
+            results._consumer.queues = [results._create_binding(task_id)]
+            return None
+        return consume(results, task_id)
+
+    @functools.wraps(drain)
+    def drain_events(results: Any, *arguments: object, **options: object) -> object:
+        try:
+            if _reconnect_failed(results):
+                results._reconnect()
+            return drain(results, *arguments, **options)
+        except OperationalError as e:
+            # Under gevent, Celery's drainer retries after an OSError. Any other error ends it.
+            if hasattr(results.drainer, "spawn") and _reconnect_failed(results):
+                raise OSError(str(e)) from e
+            raise
+
+    cls.consume_from, cls.drain_events = consume_from, drain_events
+
+
+def _reconnect_failed(results: Any) -> bool:
+    connection, consumer = results._connection, results._consumer
+    if not connection or not consumer or connection._closed:
+        return False
+    return bool(connection.transport.driver_type == DRIVER_TYPE and consumer.channel.closed)
 
 
 def _loaded(module: str, name: str) -> Any:

@@ -11,7 +11,7 @@ from amqp.exceptions import ChannelError, ConnectionError, RecoverableConnection
 from kombu.transport import base
 
 from pulsemq._address import PORT_DEFAULT
-from pulsemq.kombu._celery import DRIVER_TYPE, extend_worker
+from pulsemq.kombu._celery import DRIVER_TYPE, extend_rpc_backend, extend_worker
 from pulsemq.kombu._channel import Channel
 from pulsemq.kombu._connection import Connection
 from pulsemq.kombu._routing import EXCHANGE_TYPES
@@ -40,6 +40,7 @@ class Transport(base.Transport):  # type: ignore[misc]
         super().__init__(client, **options)
         apply_url(client)
         extend_worker()
+        extend_rpc_backend()
 
     @property
     def default_connection_params(self) -> dict[str, object]:
