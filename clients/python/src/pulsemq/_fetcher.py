@@ -86,7 +86,7 @@ class Fetcher:
     def resume(self, p: Partition) -> None:
         p.paused = False
         self.prefetched.resume(p)
-        self.buffer.admit()
+        self.buffer.resume(p)
         self.start(p)
 
     def make_room(self) -> None:

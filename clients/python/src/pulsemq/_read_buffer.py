@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections import OrderedDict
+import heapq
+import itertools
 from collections.abc import Callable
+from typing import NamedTuple
 
 from pulsemq._partition import Partition
 from pulsemq._tasks import Signal
@@ -13,6 +15,12 @@ _FETCHES_MAX = 64
 
 # A response has at least one batch. Until one arrives, assume the default limit of a topic.
 _FIRST_RESPONSE_BYTES = 1 << 20
+
+
+class _Fetch(NamedTuple):
+    turn: asyncio.Future[None]
+    partition: Partition
+    long_poll: bool
 
 
 class ReadBuffer:
@@ -27,8 +35,10 @@ class ReadBuffer:
         self._prefetched = self._fetches = 0
         self._reserve = 0  # bytes for each fetch
         self.expect(_FIRST_RESPONSE_BYTES)
-        # Each waiting fetch has its partition, and whether it is a long poll.
-        self._waiting: OrderedDict[asyncio.Future[None], tuple[Partition, bool]] = OrderedDict()
+        self._tickets = itertools.count()
+        self._waiting: dict[int, _Fetch] = {}  # by ticket
+        self._line: list[int] = []  # a heap of tickets, including some that no longer wait
+        self._paused: dict[Partition, int] = {}  # tickets that have left the line until resume
         self._on_room: set[Callable[[], None]] = set()
 
     def expect(self, size: int) -> None:
@@ -66,17 +76,32 @@ class ReadBuffer:
     async def begin_fetch(self, p: Partition, long_poll: bool) -> None:
         """Reserve space for a response until end_fetch."""
         turn = asyncio.get_running_loop().create_future()
-        self._waiting[turn] = p, long_poll
+        ticket = next(self._tickets)
+        self._waiting[ticket] = _Fetch(turn, p, long_poll)
+        heapq.heappush(self._line, ticket)
         self.admit()
         try:
             await turn
         except asyncio.CancelledError:
-            self._waiting.pop(turn, None)
+            self._forget(p, ticket)
             if turn.cancelled():
                 self.admit()
             else:
                 self.end_fetch()
             raise
+
+    def _forget(self, p: Partition, ticket: int) -> None:
+        self._waiting.pop(ticket, None)
+        if self._paused.get(p) == ticket:
+            del self._paused[p]
+        if len(self._line) > 2 * len(self._waiting):
+            self._line = sorted(t for t in self._line if t in self._waiting)
+
+    def resume(self, p: Partition) -> None:
+        """Return a partition's fetch to its place in the line."""
+        if p in self._paused:
+            heapq.heappush(self._line, self._paused.pop(p))
+        self.admit()
 
     def end_fetch(self) -> None:
         self._fetches -= 1
@@ -89,20 +114,28 @@ class ReadBuffer:
         self._prefetched -= size
         self.admit()
 
-    def _next_fetch(self) -> asyncio.Future[None] | None:
-        return next((turn for turn, (p, _) in self._waiting.items() if not p.paused), None)
+    def _next_fetch(self) -> _Fetch | None:
+        """Return the first fetch in the line, after removing paused and canceled ones."""
+        while self._line:
+            fetch = self._waiting.get(self._line[0])
+            if fetch and not fetch.partition.paused:
+                return fetch
+            ticket = heapq.heappop(self._line)
+            if fetch:
+                self._paused[fetch.partition] = ticket
+        return None
 
     def admit(self) -> None:
         """Give the free space to the subscriptions and fetches that wait for it."""
         while self._on_room and self._has_room_for_pushes():
             self._on_room.pop()()
-        while self._waiting and (turn := self._next_fetch()):
-            _, long_poll = self._waiting[turn]
+        while self._line and (fetch := self._next_fetch()):
+            turn, _, long_poll = fetch
             if not self.can_fetch(long_poll):
                 if self.starved:
                     self._reader.notify()
                 return
-            del self._waiting[turn]
+            del self._waiting[heapq.heappop(self._line)]
             if not turn.cancelled():
                 self._fetches += 1
                 turn.set_result(None)
