@@ -256,3 +256,11 @@ void test('writeTo acks finished writes, and stops when its sink fails', async (
   for await (const job of worker) if (left.push(`${offsetOf(job)}:${job.attempt}`) === 2) break;
   assert.deepEqual(left.sort(), ['1:2', '2:2']);
 });
+
+void test('writeTo rejects a byte stream without using up an attempt', async () => {
+  await using worker = client.queueConsumer('bytes', 't');
+  await assert.rejects(worker.writeTo(new PassThrough()), /^TypeError: .* in object mode/);
+  const attempts: number[] = [];
+  for await (const job of worker) if (attempts.push(job.attempt) === 3) break;
+  assert.deepEqual(attempts, [1, 1, 1]);
+});

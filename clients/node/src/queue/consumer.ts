@@ -164,6 +164,11 @@ export class QueueConsumer {
    * rejects. Otherwise it runs as long as `handle` does. It doesn't end the stream.
    */
   async writeTo(sink: Writable, options: Abortable = {}): Promise<void> {
+    if (!sink.writableObjectMode) {
+      throw new TypeError(
+        'writeTo() needs a stream in object mode, but got a byte stream; create it with objectMode: true, or write each job in handle()',
+      );
+    }
     const broken = new AbortController();
     const stopWatching = finished(sink, { readable: false }, (error) => {
       broken.abort(error ?? new Error('the stream ended while the worker was writing to it'));
