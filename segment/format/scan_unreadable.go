@@ -45,19 +45,21 @@ func (w *ScanWindow) ReadError() error {
 
 // HasBadSector reports whether the first unreadable block fails again, between two successful reads
 // of the file's first or last block. That distinguishes a bad sector from an outage of the disk.
+// The missing end of a truncated file counts too, because waiting won't bring it back.
 func (w *ScanWindow) HasBadSector() bool {
-	if w.Unreadable == 0 {
-		return false
+	if !w.diskFailed {
+		return w.Unreadable > 0
 	}
 	return slices.ContainsFunc([]int64{0, AlignUp(w.Size) - core.DiskAlignment}, func(other int64) bool {
 		return BlockReadable(w.r, other) && !BlockReadable(w.r, w.badFirst) && BlockReadable(w.r, other)
 	})
 }
 
-// FailedOutside reports whether the first or the last unreadable block is in none of the holes.
+// FailedOutside reports whether the disk returned an error, and the first or the last unreadable block is in
+// none of the holes.
 func (w *ScanWindow) FailedOutside(holes []Hole) bool {
 	known := func(block int64) bool {
 		return slices.ContainsFunc(holes, func(h Hole) bool { return h.Start <= block && block < h.End })
 	}
-	return w.Unreadable > 0 && !(known(w.badFirst) && known(w.BadLast))
+	return w.diskFailed && !(known(w.badFirst) && known(w.BadLast))
 }

@@ -21,6 +21,7 @@ type ScanWindow struct {
 	Unreadable int    // number of unreadable blocks
 	badFirst   int64  // positions of the first and last such block
 	BadLast    int64
+	diskFailed bool // a block is unreadable because of an error, and not because the file is too short
 }
 
 // Reset switches to another file and keeps the buffer.
@@ -119,6 +120,8 @@ func (w *ScanWindow) refill(b []byte, got int, err error) {
 		}
 		if e == nil || e == io.EOF {
 			e = fmt.Errorf("the file ends at byte %d, although its size is %d", w.start+int64(from+n), w.Size)
+		} else {
+			w.diskFailed = true
 		}
 		clear(block)
 		position := w.start + int64(from)
@@ -129,7 +132,10 @@ func (w *ScanWindow) refill(b []byte, got int, err error) {
 		if w.badFirst < 0 {
 			w.badFirst = position
 		}
-		w.Err = &BlockError{Position: w.badFirst, Err: e}
+		w.Err = e
+		if w.diskFailed {
+			w.Err = &BlockError{Position: w.badFirst, Err: e}
+		}
 	}
 }
 
