@@ -46,6 +46,7 @@ type BrokerConfig struct {
 	Shards          int
 	Reactors        int
 	PinThreads      bool
+	BalanceShards   bool
 	OptimizeFor     OptimizeFor
 	ShutdownTimeout time.Duration
 }

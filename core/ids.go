@@ -87,9 +87,10 @@ type NodeID uint32
 // ShardID is a shard's index on its node, from 0.
 type ShardID uint16
 
-// ShardOf returns the shard that owns a partition. From PartitionIDStriped on, consecutive IDs go
-// to consecutive shards. Lower IDs are hashed with the splitmix64 finalizer. The result decides
-// which journal has a partition's data, so it must never change for an existing ID.
+// ShardOf returns a partition's default shard. From PartitionIDStriped on, consecutive IDs go to
+// consecutive shards. Lower IDs are hashed with the splitmix64 finalizer. Below LevelProgress, the
+// result decides which journal has a partition's data, so it must never change for an existing ID.
+// From that level on, a node may choose another shard; see mail.ShardMap.
 func ShardOf(id PartitionID, shards int) ShardID {
 	Assert(shards > 0, "a node has at least one shard")
 	x := uint64(id)

@@ -72,7 +72,7 @@ var levels = [...]struct{ brings, since string }{
 	LevelOperations:   {"placement by capacity, dead jobs that outlive retention", "0.5"},
 	LevelRecovery:     {"safer restarts and restores", "0.6"},
 	LevelHandover:     {"leader moves that keep rate limits, more topic settings", "0.7"},
-	LevelProgress:     {"more queue state that survives restarts and leader changes", "0.8"},
+	LevelProgress:     {"partitions that move between shards, more queue state that survives restarts", "0.8"},
 }
 
 // This fails to compile if the newest level has no description.

@@ -56,6 +56,9 @@ func (l *Link) AskToEvict(bytes int64) {
 // Views holds the newest View. The metadata shard publishes it, and every reactor loads it. A View
 // itself never changes.
 type Views struct {
+	// Shards is local to this node, so it is not part of a View.
+	Shards ShardMap
+
 	newest      atomic.Pointer[core.View]
 	unreachable atomic.Pointer[[]core.NodeID]
 	stale       atomic.Pointer[string]

@@ -221,4 +221,7 @@ type Message struct {
 	// Body is the payload of MessageConsensus and MessageNodeStart. For any message to or from
 	// another node, it is the encoding from AppendBody.
 	Body []byte
+
+	// Parcel is a moving partition. It never leaves the node.
+	Parcel any
 }

@@ -15,6 +15,8 @@ type Nodes struct {
 	Recovering bool
 
 	Shards []NodesLink
+	// Partitions says which shard gets a message for a partition. If it is nil, the sender decides.
+	Partitions *ShardMap
 	// Members holds the newest metadata that this node has applied.
 	Members Views
 	// Clock is the shards' clock. The connections tell it which time the nodes agree on.

@@ -107,6 +107,9 @@ const (
 	// RequestDisconnect drops Conn's waiting requests and subscriptions, and releases its leases.
 	// There is no response.
 	RequestDisconnect
+	// RequestPaused confirms the ResponsePause with the same ID. It follows the reactor's last request for the
+	// moving partition. There is no response.
+	RequestPaused
 )
 
 // Lookup selects the offset that RequestListOffset looks up.

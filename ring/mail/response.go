@@ -49,6 +49,13 @@ const (
 	// ResponseWatch reports that a watched Partition has SizeBytes available. See FetchPart.
 	ResponseWatch
 	ResponseTimer
+	// ResponsePause tells a reactor to hold the requests for Partition, which is about to leave the shard. It is
+	// for no connection, and the reactor confirms it with RequestPaused.
+	ResponsePause
+	// ResponseResume ends the pause. The ShardMap then names the partition's new shard, or still the old one.
+	ResponseResume
+	// ResponseMoved gives back the *Request in Body, which the reactor sends again when the move has ended.
+	ResponseMoved
 )
 
 // Response is one message from a shard to a reactor, copied by value into the ring.
