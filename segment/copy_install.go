@@ -170,8 +170,7 @@ func (s *Store) removeCopies() {
 	for _, e := range entries {
 		n, err := strconv.ParseUint(e.Name, 10, 64)
 		id := core.PartitionID(n)
-		if p := s.replay.Partitions[id]; err != nil || p != nil && p.OpenFailed ||
-			core.ShardOf(id, s.dataDir.Shards()) != s.shard {
+		if p := s.replay.Partitions[id]; err != nil || p != nil && p.OpenFailed || !s.owns(id) {
 			continue
 		}
 		if err := removeDir(s.ports.FS, format.CopyDir(id)); err != nil {

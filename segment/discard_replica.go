@@ -17,7 +17,7 @@ import (
 // copy of some messages. The request is an empty file (format.DiscardPath). The next startup
 // quarantines the replica's files, and removes the request once the journal has the outcome.
 
-// listDiscards finds the requests for this shard's replicas.
+// listDiscards finds the requests. Startup doesn't know yet which of them are for this shard.
 func (s *Store) listDiscards() error {
 	s.replay.discards = make(map[core.PartitionID]bool)
 	entries, err := s.ports.FS.List(".")
@@ -25,7 +25,7 @@ func (s *Store) listDiscards() error {
 		return fmt.Errorf("cannot list the data directory: %w", err)
 	}
 	for _, e := range entries {
-		if id, ok := format.ParseDiscardPath(e.Name); ok && core.ShardOf(id, s.dataDir.Shards()) == s.shard {
+		if id, ok := format.ParseDiscardPath(e.Name); ok {
 			s.replay.discards[id] = true
 		}
 	}
@@ -81,6 +81,9 @@ func (s *Store) saveHeld(f *quarantinedFile, dir string) error {
 // endDiscards removes the requests, also those that name no replica, so that none applies later.
 func (s *Store) endDiscards() {
 	for _, id := range slices.Sorted(maps.Keys(s.replay.discards)) {
+		if !s.owns(id) {
+			continue
+		}
 		remove := func() { s.removals.removeFiles(".", format.DiscardPath(id)) }
 		if l := s.logs.byID[id]; l != nil && s.discards(l) {
 			s.logs.checkpointFirst(l, remove)

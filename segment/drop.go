@@ -66,11 +66,14 @@ var droppedLog = &Log{state: logDropped}
 
 // leaveJournal removes the journal's references to a dropped log. They would keep it and its owner in memory
 // until their files are recycled, which can take days.
-func (l *Log) leaveJournal() {
+func (l *Log) leaveJournal() { l.redirectUsages(droppedLog) }
+
+// redirectUsages makes the journal's usages of l refer to another log.
+func (l *Log) redirectUsages(to *Log) {
 	f, i := l.journal.file, l.journal.usageIndex
 	for l.journal.file = nil; f != nil && i < len(f.usages) && f.usages[i].log == l; {
 		t := &f.usages[i]
-		t.log, f, i = droppedLog, t.previousFile, t.previousIndex
+		t.log, f, i = to, t.previousFile, t.previousIndex
 	}
 }
 

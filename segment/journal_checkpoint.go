@@ -7,9 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// checkpointWrite is a queued checkpoint of a replicated log. One is queued when the replica makes
-// an election promise, starts a new generation or is dropped. The checkpoint captures the log's
-// state at the time it is added to a journal group.
+// checkpointWrite is a queued checkpoint of a replicated or moving log. One is queued when the replica
+// makes an election promise, starts a new generation or is dropped, and when a store claims or releases a
+// log. The checkpoint captures the log's state at the time it is added to a journal group.
 type checkpointWrite struct {
 	log   *Log
 	flags format.CheckpointFlags
@@ -34,6 +34,9 @@ func (s *logLists) checkpointFirst(l *Log, done func()) {
 
 // checkpoint returns the log's state that the journal must preserve.
 func (l *Log) checkpoint() format.Checkpoint {
+	if l.standsFor != nil {
+		return *l.standsFor
+	}
 	c := format.Checkpoint{
 		Partition: l.id.Partition, Term: l.term, Commit: l.durableIndex, Generation: l.generation,
 		GenerationStart: l.generationStart, LogStart: l.start, Sealed: l.sealed,
@@ -76,7 +79,7 @@ func (j *journal) addCheckpoints(g *journalGroup) {
 			continue
 		}
 		c := l.checkpoint()
-		if w.flags&format.CheckpointDropped != 0 {
+		if w.flags&(format.CheckpointDropped|format.CheckpointReleased) != 0 {
 			c = format.Checkpoint{Partition: c.Partition, Flags: w.flags}
 		}
 		entries = format.AppendCheckpoint(entries, &c)
@@ -104,7 +107,7 @@ func (j *journal) addCheckpoints(g *journalGroup) {
 func (g *journalGroup) notifyCheckpoints() {
 	for _, w := range g.checkpoints {
 		l := w.log
-		if l.replica.unsyncedCheckpoints--; l.replica.unsyncedCheckpoints == 0 {
+		if l.replica.unsyncedCheckpoints--; l.replica.unsyncedCheckpoints == 0 && l.standsFor == nil {
 			l.opening = 0
 			g.journal.logs.kick(l)
 			g.journal.logs.markLater(l)

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -62,7 +63,7 @@ func openJournal(s *Store, r *replay.Journal) (*journal, error) {
 	}
 	j.sequence = max(r.Last, r.Sequence) + restartSequences
 	j.written, j.synced = j.sequence, j.sequence
-	return j, j.writeRestart(r.Last)
+	return j, j.writeGroupNow(format.GroupRestart, r.Last, nil)
 }
 
 // dropSurplus removes free files in excess of the journal's configured size.
@@ -149,8 +150,20 @@ func (j *journal) startFile() error {
 	return nil
 }
 
-// writeRestart writes and syncs the first group of this run.
-func (j *journal) writeRestart(last uint64) error {
+// writeNow durably appends a small frame with blocking calls, before the journal has started.
+func (j *journal) writeNow(frame []byte) error {
+	if j.position+core.DiskAlignment > j.current.bytes {
+		if err := j.startFile(); err != nil {
+			return err
+		}
+	}
+	j.sequence++
+	j.written, j.synced = j.sequence, j.sequence
+	return j.writeGroupNow(0, j.sequence-1, frame)
+}
+
+// writeGroupNow writes and syncs a group of one block. synced is the last group that it records as durable.
+func (j *journal) writeGroupNow(flags format.GroupFlags, synced uint64, body []byte) error {
 	f := j.current
 	open, err := j.dataDir.JournalFS().Open(f.path)
 	if err != nil {
@@ -165,11 +178,13 @@ func (j *journal) writeRestart(last uint64) error {
 	}
 	b := core.HeapSlabs{}.Get(core.DiskAlignment).Bytes
 	h := format.GroupHeader{
-		Flags: format.GroupRestart, Shard: j.shard, Layout: j.dataDir.Layout(),
+		Flags: flags, Shard: j.shard, Layout: j.dataDir.Layout(),
 		FileGeneration: f.generation,
-		Sequence:       j.sequence, Synced: last, Salt: f.salt,
+		Sequence:       j.sequence, Synced: synced, Salt: f.salt,
+		Bytes: uint32(len(body)), BodyCRC: proto.CRC(body),
 	}
 	h.Put(b)
+	copy(b[format.GroupHeaderBytes:], body)
 	if _, err := open.WriteAt(b[:core.DiskAlignment], j.position); err != nil {
 		return err
 	}

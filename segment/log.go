@@ -146,6 +146,8 @@ type Log struct {
 	failure   error // why the log is failing
 	lost      bool  // the last rollback discarded frames
 	onDropped func()
+	// standsFor is set if the log only keeps a moving log's checkpoint in the journal. See DetachedLog.
+	standsFor *format.Checkpoint
 	trims     []trim
 }
 

@@ -20,6 +20,7 @@ type logWriting struct {
 	writer        *writer    // nil while idle
 	flushIndex    core.Index // write the chunks up to this index to the segment
 	syncIndex     core.Index // fsync the segment up to this index
+	awaitedIndex  core.Index // clients wait for the frames up to this index to reach the segment; see Settle
 	bypassIndex   core.Index // last frame that bypasses the journal
 	heavyUntil    int64      // monotonic; the log counts as a heavy producer until then
 	rotating      bool       // listed in writeback.rotation

@@ -23,6 +23,8 @@ type Ports struct {
 	Replicas  Replicas              // sets the terms and log starts
 	// Level returns the finalized feature level; nil stands for the newest.
 	Level func() core.Level
+	// ShardOf returns a partition's shard, once startup has decided that. nil stands for core.ShardOf.
+	ShardOf func(core.PartitionID) core.ShardID
 }
 
 // Replicas makes the decisions that belong to a partition's replica: appending to its log, moving

@@ -37,8 +37,8 @@ type quarantinedFile struct {
 	read   bool // its contents are part of the replayed data
 }
 
-// listQuarantined finds the files that earlier startups set aside for the shard's partitions. It is
-// called once, before the first log is opened.
+// listQuarantined finds the files that earlier startups set aside. It is called once, before startup
+// knows which partitions belong to this shard.
 func (s *Store) listQuarantined() error {
 	r, files := s.replay, s.ports.FS
 	r.quarantined = make(map[core.PartitionID][]*quarantinedFile)
@@ -48,8 +48,8 @@ func (s *Store) listQuarantined() error {
 	}
 	for _, e := range entries {
 		id, number, ok := format.ParseQuarantinedName(strings.TrimSuffix(e.Name, format.TempSuffix))
-		if !ok || core.ShardOf(id, s.dataDir.Shards()) != s.shard {
-			continue
+		if !ok || format.IsUnfinished(e.Name) && core.ShardOf(id, s.dataDir.Shards()) != s.shard {
+			continue // only one shard removes an unfinished file
 		}
 		name := path.Join(format.QuarantinedFramesDir, e.Name)
 		if format.IsUnfinished(e.Name) {
@@ -207,7 +207,7 @@ func (s *Store) HoldFailedLogs(known func(core.PartitionID) bool) error {
 		s.holdLater(waiting)
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.replay.quarantined)) {
-		if p := s.replay.Partitions[id]; known(id) && (p == nil || !p.Opened && !p.OpenFailed) {
+		if p := s.replay.Partitions[id]; s.owns(id) && known(id) && (p == nil || !p.Opened && !p.OpenFailed) {
 			for _, f := range s.replay.quarantined[id] {
 				f.read = true
 			}

@@ -96,7 +96,8 @@ func (l *Log) writeClass() background.Class {
 	if l.writesBacklog() {
 		return background.Backlog
 	}
-	if c := l.chunks.last(); l.writing.bypassIndex > l.sealed.Index || c != nil && c.direct && c.lastIndex > l.placed {
+	if c := l.chunks.last(); max(l.writing.bypassIndex, l.writing.awaitedIndex) > l.sealed.Index ||
+		c != nil && c.direct && c.lastIndex > l.placed {
 		return background.Produce
 	}
 	return background.Writeback

@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -33,10 +32,11 @@ func (d *Dir) SaveCorruption(shard core.ShardID, ranges []byte) error {
 // ranges, so the files stay valid for the current layout until the switch.
 func (d *Dir) copyCorruption(next *Dir) error {
 	var all []byte
+	listed := map[string]bool{}
 	for shard := range core.ShardID(d.shards) {
 		for r := range slices.Chunk(d.LoadCorruption(shard), CorruptRangeBytes) {
-			if core.ShardOf(core.PartitionID(binary.BigEndian.Uint64(r)), d.shards) == shard {
-				all = append(all, r...)
+			if !listed[string(r)] {
+				listed[string(r)], all = true, append(all, r...)
 			}
 		}
 	}

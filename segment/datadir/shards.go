@@ -43,8 +43,14 @@ func (d *Dir) changeLayout(o *Options) error {
 		}
 		clean = clean && r.Clean
 		sources = append(sources, r)
+	}
+	owners := replay.Owners(sources)
+	for shard, r := range sources {
+		maps.DeleteFunc(r.Partitions, func(id core.PartitionID, _ *replay.Partition) bool {
+			return owners[id] != core.ShardID(shard) // left over from an interrupted move
+		})
 		for id, p := range r.Partitions {
-			to := core.ShardOf(id, o.Shards)
+			to := d.shardAfterChange(id, core.ShardID(shard), o.Shards)
 			for i := range p.Frames {
 				needed[to] += int64(p.Frames[i].Bytes) + format.FrameHeaderBytes
 			}
@@ -96,6 +102,14 @@ func (d *Dir) changeLayout(o *Options) error {
 	return d.removeOtherLayouts()
 }
 
+// shardAfterChange returns the shard of a partition in the next layout, which has a number of shards.
+func (d *Dir) shardAfterChange(id core.PartitionID, current core.ShardID, shards int) core.ShardID {
+	if shards == d.shards {
+		return current
+	}
+	return core.ShardOf(id, shards)
+}
+
 // journalCopy writes one shard's journal of a new layout with blocking calls.
 type journalCopy struct {
 	dir      *Dir
@@ -135,7 +149,7 @@ func copyJournal(old *Dir, shard core.ShardID, r *replay.Journal, copies []*jour
 	defer source.Close()
 	for _, id := range ids {
 		p := r.Partitions[id]
-		to := copies[core.ShardOf(id, len(copies))]
+		to := copies[old.shardAfterChange(id, shard, len(copies))]
 		if p.Unknown != nil {
 			return p.Unknown
 		}

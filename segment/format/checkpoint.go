@@ -37,7 +37,7 @@ func JournalCheckpoint(floor, boot uint64) *Checkpoint {
 		Durable: core.Index(boot)}
 }
 
-// CheckpointFlags are set only by cluster nodes.
+// CheckpointFlags are set only by cluster nodes, except for CheckpointReleased.
 type CheckpointFlags uint8
 
 const (
@@ -56,6 +56,9 @@ const (
 	// CheckpointStateLost means that the log's state files lack the effect of corrupt entries. Releases
 	// before 0.4 ignore it.
 	CheckpointStateLost
+	// CheckpointReleased invalidates everything that the journal held for the partition before this entry,
+	// because another shard's journal has taken over. The directory stays valid. It requires core.LevelProgress.
+	CheckpointReleased
 )
 
 const checkpointCommitMask = 1<<56 - 1

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math"
 	"path"
 	"slices"
@@ -91,6 +92,33 @@ func (e *exporter) problemf(text string, args ...any) {
 	e.summary.Problems = append(e.summary.Problems, fmt.Sprintf(text, args...))
 }
 
+// findJournal reads the journals of all shards, and returns the one that is responsible for the partition. Another
+// journal's faults matter only if none has the partition, because they may have destroyed its records.
+func (e *exporter) findJournal(locations []*replay.Location) (*replay.Journal, error) {
+	journals := make([]*replay.Journal, len(locations))
+	var unreadable error
+	for shard, location := range locations {
+		journal, err := replay.Read(location, 0, slog.New(slog.DiscardHandler))
+		if err != nil {
+			journal, unreadable = new(replay.Journal), err
+		}
+		maps.DeleteFunc(journal.Partitions, func(id core.PartitionID, _ *replay.Partition) bool { return id != e.id })
+		journals[shard] = journal
+	}
+	shard, found := replay.Owners(journals)[e.id]
+	relevant := journals
+	if found {
+		relevant = journals[shard : shard+1]
+	} else if unreadable != nil {
+		return nil, unreadable
+	}
+	if slices.ContainsFunc(relevant, func(j *replay.Journal) bool { return j.Corruptions > 0 || j.CheckLengths() != nil }) {
+		e.problemf("the journal is corrupt")
+	}
+	e.source.Location = locations[shard]
+	return journals[shard], nil
+}
+
 func (e *exporter) readJournal(journalFiles core.FS) error {
 	directoryID, _, err := format.ReadIdentity(e.files)
 	if err != nil {
@@ -100,15 +128,14 @@ func (e *exporter) readJournal(journalFiles core.FS) error {
 	if err != nil {
 		return err
 	}
-	shard := core.ShardOf(e.id, len(layout.Journals))
-	e.source.Location = &replay.Location{Files: journalFiles, DirectoryID: directoryID, Layout: layout.Number,
-		Shard: shard, Listed: layout.Journals[shard]}
-	journal, err := replay.Read(e.source.Location, 0, slog.New(slog.DiscardHandler))
+	locations := make([]*replay.Location, len(layout.Journals))
+	for shard, listed := range layout.Journals {
+		locations[shard] = &replay.Location{Files: journalFiles, DirectoryID: directoryID, Layout: layout.Number,
+			Shard: core.ShardID(shard), Listed: listed}
+	}
+	journal, err := e.findJournal(locations)
 	if err != nil {
 		return err
-	}
-	if journal.Corruptions > 0 || journal.CheckLengths() != nil {
-		e.problemf("the journal is corrupt")
 	}
 	e.journal, e.found = journal.Partitions[e.id]
 	switch {

@@ -347,6 +347,8 @@ func (v *verifier) checkLayout(dir string, layout uint32) error {
 	if err != nil {
 		return err
 	}
+	all := v.journal
+	defer func() { v.journal = all }()
 	for _, e := range shards {
 		var n core.ShardID
 		if _, err := fmt.Sscanf(e.Name, "shard-%d", &n); err != nil ||
@@ -354,8 +356,14 @@ func (v *verifier) checkLayout(dir string, layout uint32) error {
 			v.report.warn(path.Join(dir, e.Name), "is not a shard directory")
 			continue
 		}
+		v.journal = map[core.PartitionID]*journalState{}
 		if err := v.checkShard(layout, n); err != nil {
 			return err
+		}
+		for id, j := range v.journal { // an interrupted move leaves a partition in two journals
+			if all[id] == nil || j.durable >= all[id].durable {
+				all[id] = j
+			}
 		}
 	}
 	return nil
@@ -519,8 +527,11 @@ func (v *verifier) checkJournalFrame(shard core.ShardID, name string, h *format.
 				v.floors[shard] = max(v.floors[shard], uint64(c.Commit))
 				return
 			}
-			if c.Flags&format.CheckpointDropped != 0 {
+			if c.Flags&(format.CheckpointDropped|format.CheckpointReleased) != 0 {
 				delete(v.journal, c.Partition)
+			}
+			if c.Flags&format.CheckpointReleased != 0 {
+				return
 			}
 			j := v.journalState(c.Partition)
 			if j.flags = c.Flags; c.Flags&format.CheckpointReplicated != 0 {

@@ -495,12 +495,15 @@ func (r *Journal) addFrame(g *Group, h *format.FrameHeader, payload []byte, at i
 	synced bool, err error) {
 	if h.Kind == format.FrameCheckpoint && err == nil {
 		_ = format.ParseCheckpoints(payload, func(c *format.Checkpoint) {
-			if c.Partition != format.CheckpointJournal {
+			switch {
+			case c.Partition == format.CheckpointJournal:
+				r.Boot = uint64(c.Durable)
+			case c.Flags&format.CheckpointReleased != 0:
+				delete(r.Partitions, c.Partition)
+			default:
 				p := r.partition(c.Partition)
 				p.Merge(c)
 				p.recordFile(g.file.Listed.Number)
-			} else {
-				r.Boot = uint64(c.Durable)
 			}
 		})
 		return
