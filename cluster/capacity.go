@@ -52,12 +52,12 @@ func newCapacity(u Usage, n *Node) capacity {
 
 // replica returns what the node has reported about its replica of a partition.
 func (c *capacity) replica(id core.PartitionID) ReplicaUsage {
-	if c.shards != nil {
-		list := c.shards[core.ShardOf(id, len(c.shards))].Replicas
-		if i, found := slices.BinarySearchFunc(list, id, func(r ReplicaUsage, id core.PartitionID) int {
+	for i := range c.shards { // starting with its default shard
+		list := c.shards[(int(core.ShardOf(id, len(c.shards)))+i)%len(c.shards)].Replicas
+		if at, found := slices.BinarySearchFunc(list, id, func(r ReplicaUsage, id core.PartitionID) int {
 			return cmp.Compare(r.Partition, id)
 		}); found {
-			return list[i]
+			return list[at]
 		}
 	}
 	return ReplicaUsage{Partition: id}

@@ -34,9 +34,10 @@ func (ids partitionIDs) assigned(id core.PartitionID) bool {
 
 // rotateShardsAfter skips an ID after a new topic that has equally many partitions on all shards. The next topic's
 // partition 0, which is often the busiest, then gets another shard. The skipped ID counts as a deleted partition.
-// A standalone broker skips none, because its metadata has no shard count.
+// A standalone broker skips none, because its metadata has no shard count. From core.LevelProgress on, each node
+// chooses its shards instead.
 func (m *Metadata) rotateShardsAfter(topic *core.Topic) {
-	if m.featureLevel < core.LevelRecovery || core.IsCoordinatorTopic(topic.Name) {
+	if m.featureLevel < core.LevelRecovery || m.featureLevel >= core.LevelProgress || core.IsCoordinatorTopic(topic.Name) {
 		return
 	}
 	several := false

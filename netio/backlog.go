@@ -24,12 +24,19 @@ var ErrOverloaded = &proto.Error{Code: proto.CodeOverloaded,
 
 // backlogHasSpace reports whether a shard's backlog has space for another client request.
 func (r *Reactor) backlogHasSpace(shard core.ShardID) bool {
-	return r.backlogs[shard].Len() < backlogRequestsMax
+	waiting := r.backlogs[shard].Len()
+	if shard == r.pause.shard {
+		waiting += len(r.pause.held)
+	}
+	return waiting < backlogRequestsMax
 }
 
 // send sends a request to a shard, after any requests in the backlog.
 func (r *Reactor) send(shard core.ShardID, request *mail.Request) {
 	request.Reactor = r.index
+	if r.pause.partition != 0 && r.pause.intercept(shard, request) {
+		return
+	}
 	r.writes.sent(request)
 	backlog := &r.backlogs[shard]
 	if backlog.Len() > 0 || !r.links[shard].Requests.Stage(*request) {

@@ -97,10 +97,10 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 		}
 	}
 	in.deadLetters.update(in.conn, to.Topic)
-	if len(b) >= size && packable(b[:size]) {
+	r := in.conn.reactor
+	if len(b) >= size && packable(b[:size]) && !r.Moving(to.Partition.ID) { // a held batch needs its own slab
 		return in.pack(to, b[:size], len(b))
 	}
-	r := in.conn.reactor
 	shard := r.Shard(to.Partition.ID)
 	slab := r.links[shard].Arena.Get(core.BatchRoomBytes + size)
 	if slab == nil {
@@ -202,11 +202,14 @@ func (in *Ingest) end(b proto.Batch) *proto.Error {
 	if in.named != nil {
 		in.request.Body = in.transaction
 	}
-	if !in.conn.TrySubmit(in.shard, &in.request) {
+	shard := r.Shard(in.request.Partition) // the partition may have moved while the batch arrived
+	if !r.backlogHasSpace(shard) {
 		in.Drop()
 		return ErrOverloaded
 	}
 	r.Stats.ingested(b)
+	r.moveBatch(&in.request, in.shard, shard)
+	in.conn.Submit(shard, &in.request)
 	// The shard now owns the slab.
 	in.slab, in.conn.readBuffer, in.request = nil, nil, mail.Request{}
 	return nil

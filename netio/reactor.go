@@ -48,6 +48,7 @@ type Reactor struct {
 	request     mail.Request // scratch request for nextRequest; zero when unused
 	packs       packs
 	partial     []partialBatches // by shard
+	pause       pause
 
 	dirty   []*Conn // with output to be written at the end of the event
 	blocked []*Conn // whose output did not all fit the socket
@@ -176,7 +177,10 @@ func (r *Reactor) Shards() int { return len(r.links) }
 
 // Shard returns the shard that owns a partition.
 func (r *Reactor) Shard(partition core.PartitionID) core.ShardID {
-	return core.ShardOf(partition, len(r.links))
+	if r.Moving(partition) {
+		return r.pause.shard
+	}
+	return r.views.Shards.Shard(partition, len(r.links))
 }
 
 // Policy returns the users and grants as of the current event.

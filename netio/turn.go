@@ -74,7 +74,7 @@ func (r *Reactor) Turn() (wait int64) {
 		taken := 0
 		for ; taken < responsesPerTurn; taken++ {
 			a := link.Responses.Peek()
-			if a == nil {
+			if a == nil || r.pause.postpones(a) {
 				break
 			}
 			r.deliver(core.ShardID(shard), a)
@@ -104,7 +104,9 @@ func (r *Reactor) Turn() (wait int64) {
 // Tick checks deadlines and then runs a Turn. It is called about ten times a second.
 func (r *Reactor) Tick() (wait int64) {
 	r.beginEvent()
-	r.ticks++
+	if r.ticks++; r.ticks == 1 {
+		r.views.Shards.AddReactor()
+	}
 	r.unticked = len(r.slots)
 	r.Memory.connections.Set(int(r.Stats.Connections) * r.settings.ConnectionBytes)
 	r.shedUnsent(r.Memory.Unsent.Limit()/2, unsentStallMax, nil)
@@ -138,6 +140,10 @@ func (r *Reactor) RecordSuspend(time int64) { r.suspended += time }
 
 // deliver passes a shard's response to its session.
 func (r *Reactor) deliver(shard core.ShardID, a *mail.Response) {
+	if a.Kind == mail.ResponsePause || a.Kind == mail.ResponseResume || a.Kind == mail.ResponseMoved {
+		r.handleMove(shard, a)
+		return
+	}
 	r.writes.answered(a)
 	c := r.conn(a.Conn)
 	if c != nil && a.Batches != nil {

@@ -17,6 +17,9 @@ type Counts struct {
 	Elections        uint64 `metric:"pulsemq_leader_elections_total Times that this node became the leader of a partition."`
 	UncleanElections uint64 `metric:"pulsemq_unclean_elections_total Leader elections that proceeded without all replicas after a power loss and may have lost messages."`
 
+	ShardMoves         uint64 `metric:"pulsemq_shard_moves_total Partitions that have moved from this shard to another one of the node."`
+	ShardMovesCanceled uint64 `metric:"pulsemq_shard_moves_canceled_total Moves to another shard that were given up, usually because the partition's work did not finish in time."`
+
 	Ring  Histogram // from the reactor to the shard
 	Write Histogram // time until a batch is written, for durability batch and none
 	Sync  Histogram // time until a batch is durable, for durability sync

@@ -54,7 +54,7 @@ func (m *Machine) dispatchDelayed(r *mail.Request) {
 
 // reject fails a partition request and frees its batch. It forwards a share consumer's outcomes instead.
 func (m *Machine) reject(r *mail.Request, err *proto.Error) {
-	if r.Kind != mail.RequestSettle || !m.queues.Forward(r, err) {
+	if r.Kind != mail.RequestSettle || err == mail.ErrMoved || !m.queues.Forward(r, err) {
 		m.RejectAndFree(r, err)
 	}
 }
@@ -67,7 +67,7 @@ func (m *Machine) addressee(r *mail.Message, kinds partitionKind) *partition {
 		code = m.missingPartitionError(r.Partition).Code
 	} else if err := p.CheckServable(-1); err != nil {
 		code = err.Code
-	} else if p.local != nil && p.local.transfer.rejects(r.Kind) {
+	} else if p.local != nil && p.local.transfer.rejects(r.Kind) || m.mover.rejects(r.Partition, r.Kind) {
 		code = proto.CodeNotLeader // the sender retries, and finds the next leader
 	} else if p.kind&kinds != 0 {
 		return p
@@ -76,10 +76,12 @@ func (m *Machine) addressee(r *mail.Message, kinds partitionKind) *partition {
 	return nil
 }
 
-// missingPartitionError returns the error for a partition that is not here: another node has it or
+// missingPartitionError returns the error for a partition that is not here: another node or shard has it or
 // will have it, or it was deleted.
 func (m *Machine) missingPartitionError(id core.PartitionID) *proto.Error {
 	switch r := m.replicas.byID[id]; {
+	case m.Elsewhere(id):
+		return mail.ErrMoved
 	case r != nil && m.clustered():
 		return r.notLeader()
 	case r != nil: // its log could not be opened

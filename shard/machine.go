@@ -31,7 +31,9 @@ type Machine struct {
 	awaitingWorker core.Queue[*inspector]
 	delaying       core.Queue[*delayer] // partitions with delayed batches
 
-	reads read.Shard
+	reads    read.Shard
+	surveyor surveyor
+	mover    mover
 	services
 	registry registry
 

@@ -3,6 +3,7 @@ package shard
 import (
 	"time"
 
+	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/metadata"
@@ -78,7 +79,9 @@ func (m *Machine) applyCommand(r *mail.Message) {
 	case r.Kind == mail.MessageConfigurePartition && local != nil:
 		local.configure(r.Topic)
 	case r.Kind == mail.MessageDeletePartition:
-		m.replicas.delete(r.Partition)
+		if m.replicas.delete(r.Partition); m.Ports.Shards != nil {
+			m.Ports.Shards.Delete(r.Partition)
+		}
 	}
 }
 
@@ -87,6 +90,10 @@ type metadataHost struct{ machine *Machine }
 
 func (h metadataHost) ApplyCommand(command mail.Message) { h.machine.applyCommand(&command) }
 func (h metadataHost) Fail(err error)                    { h.machine.fatal = err }
+
+func (h metadataHost) Place(at metadata.Placement, state *cluster.Metadata) {
+	h.machine.place(Placement(at), state, h.machine.HasLevel(core.LevelProgress))
+}
 
 func (h metadataHost) GatherLagging(wait time.Duration, done func(mail.Lagging, bool)) {
 	h.machine.gatherLagging(wait, done)

@@ -216,6 +216,8 @@ func (m *Machine) partTypes() []partType {
 		handlers: handlers{mail.RequestRemote: describeRemote},
 		messages: []mail.MessageKind{mail.MessageFlushArchive},
 		service:  port.Service{Turn: port.Turn{port.LateAppends: m.remote.Run}, Busy: m.remote.Busy},
+	}, {
+		service: m.moveService(),
 	}}
 }
 

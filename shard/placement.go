@@ -1,6 +1,9 @@
 package shard
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
@@ -33,17 +36,77 @@ func (m *Machine) Placements(state *cluster.Metadata) (placements []Placement) {
 		return nil
 	}
 	for _, id := range metadata.PartitionIDs(state) {
-		if core.ShardOf(id, m.Options.Shards) != m.Options.Shard {
+		if m.LocalAddress(id) != m.Address() {
 			continue
 		}
 		// Also open a replica that exists on disk although this metadata does not assign it to this
 		// node. Newer metadata may assign it here again, and the leader epoch stored with the
 		// replica shows whether that has happened.
 		at := Placement(metadata.PlacementOf(state, id))
-		if a := at.leaderAssignment(); !m.clustered() || a.Includes(m.Options.Rules.Node) ||
-			m.Store.Exists(at.identity()) {
+		if m.hasReplica(at) || m.Store.Exists(at.identity()) {
 			placements = append(placements, at)
 		}
 	}
 	return placements
+}
+
+// hasReplica reports whether the metadata gives this node a replica of a partition.
+func (m *Machine) hasReplica(at Placement) bool {
+	a := at.leaderAssignment()
+	return !m.clustered() || a.Includes(m.Options.Rules.Node)
+}
+
+// place chooses the shard of a replica that is new to this node, along with those of the topic's other new replicas.
+// Unless it is free to choose, it takes the default shards. state is needed only in a cluster.
+func (m *Machine) place(at Placement, state *cluster.Metadata, free bool) {
+	shards := m.Ports.Shards
+	isNew := func(id core.PartitionID) bool {
+		_, placed := shards.Lookup(id)
+		return !placed
+	}
+	if id := at.Topic.Partitions[at.Number].ID; shards == nil || !isNew(id) || !m.hasReplica(at) {
+		return
+	} else if !free {
+		shards.Set(id, core.ShardOf(id, m.Options.Shards))
+		return
+	}
+	var ids []core.PartitionID
+	for i := range at.Topic.Partitions {
+		id := at.Topic.Partitions[i].ID
+		if isNew(id) && (!m.clustered() || m.hasReplica(Placement(metadata.PlacementOf(state, id)))) {
+			ids = append(ids, id)
+		}
+	}
+	shards.Place(at.Topic.ID, ids, m.Options.Shards)
+}
+
+// PlaceAll fills the node's shard map at startup, before any shard opens its partitions.
+func (m *Machine) PlaceAll(state *cluster.Metadata, owners *segment.Owners) {
+	shards, free := m.Ports.Shards, state.FeatureLevel() >= core.LevelProgress
+	for _, id := range slices.Sorted(maps.Keys(owners.Journaled)) {
+		if _, _, found := state.Partition(id); found != cluster.PartitionDeleted && id != core.MetadataPartition {
+			shards.Set(id, owners.Journaled[id])
+		}
+	}
+	ids := metadata.PartitionIDs(state)
+	for _, id := range ids {
+		if _, journaled := owners.Journaled[id]; free && !journaled {
+			if shard, required := owners.Required(id); required {
+				shards.Set(id, shard)
+			}
+		}
+	}
+	for _, id := range ids {
+		m.place(Placement(metadata.PlacementOf(state, id)), state, free)
+	}
+}
+
+// KeepPlaces adds the replicas that this shard has opened only because it found their files to the shard map. No other
+// thread may be adding entries.
+func (m *Machine) KeepPlaces() {
+	for id := range m.replicas.byID {
+		if _, placed := m.Ports.Shards.Lookup(id); !placed {
+			m.Ports.Shards.Set(id, m.Options.Shard)
+		}
+	}
 }

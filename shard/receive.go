@@ -96,8 +96,13 @@ func (m *Machine) Message(r *mail.Message) {
 		m.replicas.handleCommands(r)
 	case mail.MessageCreatePartition, mail.MessageConfigurePartition, mail.MessageDeletePartition,
 		mail.MessageAssignPartition:
-		m.applyCommand(r)
-		m.RespondToRPC(r.From, r.RequestID, mail.Message{})
+		var response mail.Message
+		if m.Elsewhere(r.Partition) {
+			response.Code = proto.CodeNotLeader // the sender tries again, at the partition's shard
+		} else {
+			m.applyCommand(r)
+		}
+		m.RespondToRPC(r.From, r.RequestID, response)
 	default:
 		handle := m.registry.messages[r.Kind]
 		core.Assert(handle != nil, "shards send messages of known kinds")

@@ -95,7 +95,13 @@ func (r *localReplica) begin(log *segment.Log, owner segment.LogOwner) {
 	}
 	r.log = owner.(*replica.Replicated)
 	s.replicator.Replicate(r.log, p.ID, s.machine.Store, log, p.Topic.Config.Durability)
-	p.Replica = r.log.Replica()
+	r.enterSlot()
+}
+
+// enterSlot lets the replicator's callbacks find the replica.
+func (r *localReplica) enterSlot() {
+	s := r.replicas
+	r.applied.Replica = r.log.Replica()
 	if int(r.log.Slot) == len(s.bySlot) {
 		s.bySlot = append(s.bySlot, nil)
 	}

@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster/controller"
@@ -96,9 +98,12 @@ func (s *replicas) handleCommands(message *mail.Message) {
 		s.machine.Ports.Log.Warn("received an invalid message from another node", "node", int(message.From.Node),
 			"error", err)
 	}
+	elsewhere := map[mail.Address][]byte{}
 	for _, n := range reports {
 		r := s.byID[n.Partition]
 		switch {
+		case s.machine.Elsewhere(n.Partition):
+			s.machine.mover.passOn(n, elsewhere)
 		case n.Kind == controller.ReportTransfer && r != nil:
 			if s.ineligible() || r.log != nil && !r.awaitsRepair(n.Node) {
 				r.transferLeadership(n.Epoch, n.Node, n.Forced)
@@ -115,5 +120,9 @@ func (s *replicas) handleCommands(message *mail.Message) {
 		default:
 			s.queueReport(r.position())
 		}
+	}
+	for _, to := range slices.SortedFunc(maps.Keys(elsewhere), func(a, b mail.Address) int { return cmp.Compare(a.Shard, b.Shard) }) {
+		s.machine.SendMessage(&mail.Message{Kind: mail.MessageReplicaCommand, From: s.machine.Address(), To: to,
+			Body: elsewhere[to]})
 	}
 }

@@ -143,11 +143,11 @@ func (r *localReplica) endScrubs(over func(*followerScrub) bool) {
 // finished.
 func (s *replicas) scrub(msg *mail.Message) {
 	m := s.machine
-	if len(msg.Body) != 8 {
+	if len(msg.Body) != 8 || m.Elsewhere(msg.Subject()) { // the sender tries again
 		return
 	}
 	var response mail.Message
-	if r := s.byID[core.PartitionID(binary.BigEndian.Uint64(msg.Body))]; r != nil && r.log != nil {
+	if r := s.byID[msg.Subject()]; r != nil && r.log != nil {
 		if r.ownScrub == nil || r.ownScrub.requestID != msg.RequestID {
 			r.ownScrub = &ownScrub{requestID: msg.RequestID, running: true, response: []byte{1}}
 			m.Store.Verify(r.applied.Log)

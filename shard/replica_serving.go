@@ -9,9 +9,9 @@ import (
 // This file creates and drops the serving copy of a replica's state.
 
 // startServing serves requests from a new copy of the committed state. The log must have no entries
-// that the committed state lacks. If the new copy replaces an old one after a lost write (see
-// rebuild), the previous argument holds the old copy's components.
-func (r *localReplica) startServing(writer replica.Replica, previous []hostedPart) *partition {
+// that the committed state lacks. If the new copy continues an earlier one's work, inherit is called
+// before its parts start.
+func (r *localReplica) startServing(writer replica.Replica, inherit func(*partition)) *partition {
 	m, from := r.machine(), r.applied
 	p := newPartition(m, from.ID, from.Topic, from.Number)
 	p.copyFrom(from)
@@ -21,10 +21,8 @@ func (r *localReplica) startServing(writer replica.Replica, previous []hostedPar
 			return r.replicas.replicator.ConfirmLeadership(r.log.Slot)
 		}
 	}
-	for _, old := range previous {
-		if _, ok := old.Part.(port.Inheritor); ok {
-			p.part(old.order).(port.Inheritor).Inherit(old.Part)
-		}
+	if inherit != nil {
+		inherit(p)
 	}
 	r.serving, m.partitions[p.ID], p.started = p, p, true
 	for _, part := range p.parts {
@@ -60,7 +58,13 @@ func (r *localReplica) rebuild(cause error) {
 	old.readers = r.machine().reads.NewPartition(&old.Partition)
 	r.stopServing(why)
 
-	p := r.startServing(old.Replica, old.parts)
+	p := r.startServing(old.Replica, func(p *partition) {
+		for _, part := range old.parts {
+			if _, ok := part.Part.(port.Inheritor); ok {
+				p.part(part.order).(port.Inheritor).Inherit(part.Part)
+			}
+		}
+	})
 	// Consumers keep reading, unless they are beyond the log's new end.
 	p.readers = readers
 	readers.MoveTo(&p.Partition)

@@ -137,7 +137,7 @@ func (r *localReplica) setTransferStage(stage transferStage) {
 	r.transfer.stage = stage
 	r.log.AwaitSuccessor(stage == transferReady)
 	if p := r.serving; p != nil {
-		p.Draining = stage >= transferDraining
+		p.Draining = stage >= transferDraining || p.Leaving
 		p.Advanced(p.Log) // its parts wind down or resume
 	}
 }
@@ -153,7 +153,7 @@ func (p *partition) drained() bool {
 
 // handOverQueues sends the next leader the queue state that is only in memory, if the epoch ends as planned.
 func (r *localReplica) handOverQueues() {
-	if p := r.serving; p.Draining {
+	if p := r.serving; p.Draining && !p.Leaving {
 		r.machine().queues.HandOver(&p.Partition, existing[*queue.Partition](&p.partitionState), r.servedEpoch,
 			r.replicas.shuttingDown)
 	}

@@ -19,7 +19,9 @@ func newReplicas(m *Machine) *replicas {
 		return s
 	}
 	s.replicator = replica.NewReplicator(m.Options.Rules.Node,
-		replica.Ports{Links: m.Ports.Links, Slabs: m.Ports.Slabs, Owner: s, CopyMemory: &m.Ledger.ReplicaCopies})
+		replica.Ports{Links: m.Ports.Links, Slabs: m.Ports.Slabs, Owner: s, CopyMemory: &m.Ledger.ReplicaCopies,
+			Shard: m.Options.Shard, Shards: m.Options.Shards,
+			ShardOf: func(id core.PartitionID) core.ShardID { return m.LocalAddress(id).Shard }})
 	s.replicator.Limits = m.Options.Cluster.Limits
 	s.replicator.DistrustUntil(m.Options.Cluster.DistrustUntil)
 	s.usage.machine = m

@@ -25,7 +25,8 @@ type surveyor struct {
 }
 
 func (m *Machine) surveyService() port.Service {
-	s := &surveyor{machine: m}
+	s := &m.surveyor
+	s.machine = m
 	return port.Service{
 		Requests: map[mail.RequestKind]func(*mail.Request){
 			mail.RequestGroupOffsets: s.receive,

@@ -57,7 +57,9 @@ func (r *Replicator) requestConfirmation(p *partition, f *follower) {
 
 // handleConfirmRequest confirms a leader, unless this replica has promised a later epoch.
 func (r *Replicator) handleConfirmRequest(c *peer, q confirm) {
-	if s, known := r.slots[q.partition]; known && r.partitions[s].MayConfirm(q.epoch) {
+	if s, known := r.slots[q.partition]; !known {
+		r.redirect(c, q.partition)
+	} else if r.partitions[s].MayConfirm(q.epoch) {
 		r.respond(c, messageConfirmed, appendConfirm(c.responses.body, q))
 	}
 }

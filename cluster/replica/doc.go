@@ -76,6 +76,7 @@
 //	repair.go           decides whether a copy would repair a corrupt log
 //	lost_state.go       keeps a leader that has skipped corrupt entries from serving
 //	replace.go          lets a replica that cannot be opened start over
+//	shard_move.go       finds a follower's shard, and moves a replica to another one
 //	full.go             followers whose disks are full
 //	throttle.go         the copy rate limit for learners (new replicas that do not vote yet)
 //	unclean.go          unclean elections, and replicas that return after one

@@ -19,7 +19,7 @@ func (r *Replicator) requestPromise(p *partition, f *follower) {
 	if f.peer = nil; n.shards == 0 {
 		return
 	}
-	f.peer = r.peer(link.Address{Node: f.node, Shard: core.ShardOf(p.id, n.shards)})
+	f.peer = r.peer(link.Address{Node: f.node, Shard: r.followerShard(p, f, n.shards)})
 	r.send(f.peer, messagePromiseRequest, appendPromiseRequest(f.peer.outbox.body, promiseRequest{p.id, p.Promise.Epoch}))
 }
 
@@ -47,6 +47,7 @@ func (r *Replicator) handlePromiseRequest(c *peer, a promiseRequest) {
 	if p == nil {
 		r.sendResponse(c, &response{partition: a.partition, epoch: a.epoch, flags: responseRetry})
 		r.reportUnopened(c, a)
+		r.redirect(c, a.partition)
 		return
 	}
 	before := p.Promise

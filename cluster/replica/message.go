@@ -64,6 +64,9 @@ const (
 	// messagePieceWindow is a messagePieceRequest that also lets the leader send the following pieces. It
 	// has the same fields, then the number of those pieces as a u8. It needs core.LevelOperations.
 	messagePieceWindow
+	// messageShard tells a leader which of the sender's node's shards has a replica: partition u64, shard u16.
+	// It is sent only from core.LevelProgress on.
+	messageShard
 )
 
 const (
@@ -104,6 +107,27 @@ func parsePromiseRequest(b []byte) (promiseRequest, []byte, error) {
 	}
 	return promiseRequest{core.PartitionID(binary.BigEndian.Uint64(b)),
 		core.Term(binary.BigEndian.Uint32(b[8:]))}, b[promiseRequestBytes:], nil
+}
+
+// shardNotice is an item of messageShard.
+type shardNotice struct {
+	partition core.PartitionID
+	shard     core.ShardID
+}
+
+const shardNoticeBytes = 10
+
+func appendShardNotice(b []byte, n shardNotice) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(n.partition))
+	return binary.BigEndian.AppendUint16(b, uint16(n.shard))
+}
+
+func parseShardNotice(b []byte) (shardNotice, []byte, error) {
+	if len(b) < shardNoticeBytes {
+		return shardNotice{}, nil, fmt.Errorf("%w: a shard notice is truncated (%d bytes)", errMessage, len(b))
+	}
+	return shardNotice{core.PartitionID(binary.BigEndian.Uint64(b)),
+		core.ShardID(binary.BigEndian.Uint16(b[8:]))}, b[shardNoticeBytes:], nil
 }
 
 const (

@@ -32,14 +32,17 @@ type partition struct {
 	restarted bool
 	// distrusted is set if the replica started as a suspect only because its data directory is a copy.
 	distrusted bool
+	// leaving is set while a follower is about to move to another shard.
+	leaving bool
 
 	State
 	// lagsSince is the monotonic time when this replica fell behind the leader's commit index, or
 	// 0.
-	lagsSince int64
-	leader    leaderRef   // the leader that gets its responses
-	stored    *Replicated // log, if it is a storage engine log; only those can be copied
-	logCopy   *logCopy    // the copy that will replace the log, or nil
+	lagsSince  int64
+	leader     leaderRef   // the leader that gets its responses
+	rejectedTo *peer       // the shard that was told of the rejection, while rejected is set
+	stored     *Replicated // log, if it is a storage engine log; only those can be copied
+	logCopy    *logCopy    // the copy that will replace the log, or nil
 
 	// setAsideIn is nonzero while this replica refuses to follow the leader, because the leader's
 	// log contradicts entries that the replica has committed and fsynced. It is the last epoch in
@@ -108,6 +111,9 @@ type follower struct {
 	node  core.NodeID
 	peer  *peer // its shard; nil while there is no link
 	state followerState
+	// shard is the one that the follower has last named, if shardKnown is set.
+	shard      core.ShardID
+	shardKnown bool
 	// The stream field numbers the current unbroken run of entries sent to the follower. Acks from
 	// an earlier run are ignored, because the follower may have rejected those entries.
 	stream uint32

@@ -102,4 +102,9 @@ type Ports struct {
 	Owner Owner
 	// CopyMemory pays for the pieces of log copies. If it is nil, there is no limit.
 	CopyMemory *memory.Budget
+
+	// Shard is this one of the node's Shards. ShardOf returns the one that has a partition, and may be nil.
+	Shard   core.ShardID
+	Shards  int
+	ShardOf func(core.PartitionID) core.ShardID
 }

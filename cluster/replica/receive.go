@@ -57,6 +57,8 @@ func (r *Replicator) Message(m *link.Message) error {
 		return each(m.Body, parsePromiseRequest, func(a promiseRequest) { r.handleUnopened(c, a) })
 	case messageReplace:
 		return each(m.Body, parsePromiseRequest, func(a promiseRequest) { r.handleReplace(c.Node, a) })
+	case messageShard:
+		return each(m.Body, parseShardNotice, func(n shardNotice) { r.handleShardNotice(c.Node, n) })
 	case messageConfirm:
 		return each(m.Body, parseConfirm, func(q confirm) { r.handleConfirmRequest(c, q) })
 	case messageConfirmed:

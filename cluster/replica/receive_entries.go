@@ -35,6 +35,7 @@ func (r *Replicator) Received(d Delivery, b *link.Batch) {
 		s, known := r.slots[e.Partition]
 		if !known {
 			r.sendResponse(c, &response{partition: e.Partition, epoch: e.Epoch, flags: responseRetry})
+			r.redirect(c, e.Partition)
 			continue
 		}
 		p := &r.partitions[s]
@@ -71,7 +72,7 @@ func (r *Replicator) receiveEntry(s Slot, p *partition, c *peer, e *link.Entry,
 			r.replaceDiverged(s, p, c, format.IsUnsynced(h, payload))
 		}
 		r.sendResponse(c, &response{partition: p.id, epoch: e.Epoch, flags: responseRetry})
-		p.rejected = true
+		p.rejected, p.rejectedTo = true, c
 		return 0
 	}
 	before := p.Promise
@@ -83,6 +84,10 @@ func (r *Replicator) receiveEntry(s Slot, p *partition, c *peer, e *link.Entry,
 		return 0
 	case VerdictMismatch:
 		r.reject(p, c, e, 0)
+		return 0
+	}
+	if p.leaving {
+		r.reject(p, c, e, responseRetry)
 		return 0
 	}
 	if e.Flags&entryBacklog != 0 && p.stored != nil {
@@ -97,7 +102,9 @@ func (r *Replicator) receiveEntry(s Slot, p *partition, c *peer, e *link.Entry,
 		r.reject(p, c, e, responseRetry)
 		return 0
 	}
-	p.leader.peer, p.rejected = c, false
+	if p.rejected = false; !p.leader.responseDue { // this entry may be from a shard that the leader has left
+		p.leader.peer = c
+	}
 	if verdict != VerdictDuplicate && p.setAsideIn != 0 { // this leader has all that the replica committed
 		r.setAside(p, 0)
 	}
@@ -132,16 +139,16 @@ func (r *Replicator) handleCommitNotice(s Slot, p *partition, c *peer, e *link.E
 }
 
 // reject tells a leader why an entry was rejected. Later entries that were already in flight get no
-// response of their own.
+// response of their own, unless they come from another shard because the leader has moved.
 func (r *Replicator) reject(p *partition, c *peer, e *link.Entry, flags uint8) {
 	if flags&responseFenced != 0 {
 		r.reportPosition(c, p, flags)
 		return
 	}
-	if !p.rejected || e.Flags&entryFirst != 0 {
+	if !p.rejected || p.rejectedTo != c || e.Flags&entryFirst != 0 {
 		r.reportPosition(c, p, flags)
 	}
-	p.rejected = true
+	p.rejected, p.rejectedTo = true, c
 }
 
 // await makes a delivery wait until an entry is durable.

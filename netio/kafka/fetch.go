@@ -86,6 +86,7 @@ type fetch struct {
 	lastRead bool // records that arrive from now on are left for the next Fetch
 	skipped  bool // a shard had no room for a part with records
 
+	moved      core.PartitionID // the last partition that a shard rejected because it was moving
 	throttleMs uint32
 
 	heads         []byte // the encoded response without its records
@@ -263,6 +264,8 @@ func (f *fetch) resume() {
 	f.due = f.due || r.Uptime() >= f.deadline
 	enough := f.due || f.available >= f.bytesMin
 	switch {
+	case f.unknown > 0 && r.Moving(f.moved):
+		f.session.conn.AwaitTurn()
 	case f.unknown > 0 && f.single():
 		f.readSingle()
 	case f.unknown > 0:
@@ -317,6 +320,10 @@ func (f *fetch) handleResponse(shard core.ShardID, part int, a *mail.Response) {
 		f.due = true
 	case a.Kind == mail.ResponseFetchSet:
 		f.storeSet(shard)
+	case a.Err == mail.ErrMoved:
+		f.inFlight--
+		f.parts[part].state, f.moved = partUnknown, f.parts[part].partition.ID
+		f.unknown, f.asked = f.unknown+1, 0
 	case a.Err != nil:
 		f.inFlight--
 		f.session.readFailed(f.topics[f.parts[part].topic].topicRef, a.Err)

@@ -303,6 +303,16 @@ func (s *session) shareResponse(shard core.ShardID, a *mail.Response) {
 	s.Resume()
 }
 
+// PartitionMoved implements netio.ShardBound. The share session must end on the new shard too.
+func (s *session) PartitionMoved(id core.PartitionID, _, to core.ShardID) {
+	if h := s.share; h != nil && h.byID[id] != nil {
+		h.shards |= 1 << to
+	}
+}
+
+// StillSubscribed implements netio.ShardBound. Kafka clients have no subscriptions of that kind.
+func (s *session) StillSubscribed(*mail.Request) bool { return false }
+
 // close ends the session; h may be nil.
 func (h *shareSession) close() {
 	if h == nil {

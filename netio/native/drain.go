@@ -5,6 +5,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 var errShuttingDown = &proto.Error{Code: proto.CodeShuttingDown,
@@ -30,7 +31,7 @@ func (s *session) drain() {
 		s.conn.Withdraw(id)
 		s.reject(id, errShuttingDown)
 	}
-	s.delayed = core.ElasticQueue[delayedFetch]{}
+	s.delayed = core.ElasticQueue[mail.Request]{}
 }
 
 // Busy reports whether a response is outstanding.

@@ -7,12 +7,6 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// delayedFetch is a FETCH that waits until the client has read its earlier responses.
-type delayedFetch struct {
-	shard   core.ShardID
-	request mail.Request
-}
-
 // fetch passes a FETCH to the owner of its partition.
 func (s *session) fetch(id uint64, p []byte) *proto.Error {
 	r := s.reactor
@@ -48,12 +42,11 @@ func (s *session) fetch(id uint64, p []byte) *proto.Error {
 		Wait:        min(int64(m.MaxWaitMs)*1e6, settings.FetchWaitMax),
 		Received:    r.Now(),
 	}
-	shard := r.Shard(partition.ID)
 	if s.delayed.Len() > 0 || s.conn.Full() {
-		s.delayed.Push(delayedFetch{shard, request}) // bounded by the window's requests
+		s.delayed.Push(request) // bounded by the window's requests
 		return nil
 	}
-	if !s.conn.TrySubmit(shard, &request) {
+	if !s.conn.TrySubmit(r.Shard(partition.ID), &request) {
 		return netio.ErrOverloaded
 	}
 	return nil
@@ -70,9 +63,9 @@ func bounded(requested uint32, limit int) uint32 {
 // sendDelayed sends the delayed fetches while the connection has room for output.
 func (s *session) sendDelayed() {
 	for s.delayed.Len() > 0 && s.state == stateOpen && !s.conn.Full() {
-		f := s.delayed.Pop()
-		if !s.conn.TrySubmit(f.shard, &f.request) {
-			s.reject(f.request.ID, netio.ErrOverloaded)
+		request := s.delayed.Pop()
+		if !s.conn.TrySubmit(s.reactor.Shard(request.Partition), &request) {
+			s.reject(request.ID, netio.ErrOverloaded)
 		}
 	}
 }
@@ -80,8 +73,8 @@ func (s *session) sendDelayed() {
 // expireDelayed rejects fetches that a quota has delayed too long, before the client times out.
 func (s *session) expireDelayed() {
 	for s.delayed.Len() > 0 && s.conn.FetchQuota() != 0 &&
-		s.reactor.Now()-s.delayed.Front().request.Received > netio.QuotaDelayMax {
-		s.reject(s.delayed.Pop().request.ID, netio.ErrQuota)
+		s.reactor.Now()-s.delayed.Front().Received > netio.QuotaDelayMax {
+		s.reject(s.delayed.Pop().ID, netio.ErrQuota)
 	}
 }
 

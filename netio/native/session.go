@@ -74,7 +74,7 @@ type session struct {
 	subscriptions     []*subscription // in creation order
 	subscriptionsByID map[subscriptionID]*subscription
 	lastKey           uint64 // last subscription.key assigned
-	delayed           core.ElasticQueue[delayedFetch]
+	delayed           core.ElasticQueue[mail.Request]
 	// rejected is the set of long polls that were rejected at shutdown before their shard responded.
 	rejected map[uint64]struct{}
 
@@ -125,7 +125,7 @@ func (s *session) end(id uint64, e *proto.Error) {
 	s.state = stateEnded
 	s.conn.End()
 	s.in.drop(s.reactor)
-	s.delayed = core.ElasticQueue[delayedFetch]{}
+	s.delayed = core.ElasticQueue[mail.Request]{}
 	for _, sub := range s.subscriptions {
 		sub.credit.drop()
 	}

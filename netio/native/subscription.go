@@ -129,6 +129,31 @@ func (sub *subscription) forget(id core.PartitionID, at *subscribedPartition) {
 	}
 }
 
+// PartitionMoved implements netio.ShardBound.
+func (s *session) PartitionMoved(id core.PartitionID, from, to core.ShardID) {
+	for _, sub := range s.subscriptions {
+		if at := sub.partitions[id]; at != nil && at.shard == from {
+			at.shard = to
+			sub.perShard[to]++
+			if sub.perShard[from]--; sub.perShard[from] == 0 {
+				sub.credit.idle(from)
+			}
+			sub.credit.lend()
+		}
+	}
+}
+
+// StillSubscribed implements netio.ShardBound. A partition that the client has removed and added again continues
+// at its new offset.
+func (s *session) StillSubscribed(request *mail.Request) bool {
+	i, open := s.subscriptionIndex(request.ID)
+	if _, resumed := request.Body.(mail.Resubscribe); !open || !resumed {
+		return open
+	}
+	at := s.subscriptions[i].partitions[request.Partition]
+	return at != nil && !at.waiting
+}
+
 // submit sends a shard a request about this subscription. The request is never rejected, even if
 // the shard's backlog is full.
 func (sub *subscription) submit(shard core.ShardID, request mail.Request) {

@@ -58,6 +58,8 @@ func (v *survey[T]) finish() proto.Message {
 		p, q := v.partitionOf(&a), v.partitionOf(&b)
 		return cmp.Or(slices.Compare(p.TopicID[:], q.TopicID[:]), cmp.Compare(p.Partition, q.Partition))
 	})
+	// Both shards may have answered for a partition that moved meanwhile.
+	v.found = slices.CompactFunc(v.found, func(a, b T) bool { return v.partitionOf(&a) == v.partitionOf(&b) })
 	return v.respond(v.found, v.coverage())
 }
 
@@ -77,7 +79,7 @@ func (v *survey[T]) coverage() *proto.Coverage {
 	for id, partitions := range byTopic {
 		if !v.scope.hides(id) {
 			slices.Sort(partitions)
-			c.Topics = append(c.Topics, proto.CoveredTopic{TopicID: id, Partitions: partitions})
+			c.Topics = append(c.Topics, proto.CoveredTopic{TopicID: id, Partitions: slices.Compact(partitions)})
 		}
 	}
 	slices.SortFunc(c.Topics, func(a, b proto.CoveredTopic) int { return slices.Compare(a.TopicID[:], b.TopicID[:]) })

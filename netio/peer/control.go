@@ -78,6 +78,9 @@ func (r *Router) Message(s *link.Session, m *link.Message) {
 		s.Release(m.From.Shard, m.Cost)
 		return
 	}
+	if id, shards := decoded.Subject(), r.options.Mail.Partitions; id != 0 && shards != nil {
+		decoded.To.Shard = shards.Shard(id, len(r.shards)) // the sender knows only the default shard
+	}
 	if err != nil || !isMetadataMessage(decoded.Kind) && !r.isMember(s.Peer()) ||
 		!r.deliver(&decoded, delivery{s, m.From.Shard, m.Cost}) {
 		s.Release(m.From.Shard, m.Cost)

@@ -15,7 +15,7 @@ func (n *Node) wireNodes() error {
 	threads := max(1, n.options.Config.LinkThreads())
 	jumpMax := int64(n.options.Config.Storage.ClockJumpMax)
 	latest := n.dataDir.LatestTime(n.clock, jumpMax)
-	n.nodes = &mail.Nodes{Credit: n.budget.credit, Clock: n.clock,
+	n.nodes = &mail.Nodes{Credit: n.budget.credit, Clock: n.clock, Partitions: &n.Views.Shards,
 		LatestTime: latest, ClockCeiling: latest + jumpMax - n.clock.Monotonic(),
 		LinkThreads: make([]mail.Kicker, threads)}
 	for i := range shards {

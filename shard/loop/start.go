@@ -263,7 +263,7 @@ func (n *Node) bringUp(steps *steps) error {
 	if err := steps.wait(n.options.Stop); err != nil { // partitions open, stores started
 		return err
 	}
-	n.reportUnavailable()
+	n.afterOpening()
 	if err := n.connect(); err != nil {
 		return err
 	}
@@ -286,7 +286,7 @@ func (n *Node) connect() error {
 }
 
 // afterRecovery runs between journal replay and opening the partitions. It returns the metadata,
-// and quarantines partitions that the metadata does not know.
+// decides each partition's shard, and quarantines partitions that the metadata does not know.
 func (n *Node) afterRecovery() (*cluster.Metadata, error) {
 	home := n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine
 	metadata := home.Metadata().State().Clone()
@@ -295,6 +295,15 @@ func (n *Node) afterRecovery() (*cluster.Metadata, error) {
 			"fault", configErr.Error())
 	}
 	metadata.View() // build the view now, before the shards' threads share it
+	stores := make([]*segment.Store, len(n.loops))
+	for i, l := range n.loops {
+		stores[i] = l.machine.Store
+	}
+	owners, err := segment.FindOwners(stores)
+	if err != nil {
+		return nil, err
+	}
+	home.PlaceAll(metadata, owners)
 	if home.Metadata().Status().Recovering {
 		n.nodes.Recovering = true
 		return metadata, nil
@@ -311,7 +320,11 @@ func (n *Node) afterRecovery() (*cluster.Metadata, error) {
 // fetch the metadata from the other nodes.
 func (n *Node) recovering() bool { return n.nodes != nil && n.nodes.Recovering }
 
-func (n *Node) reportUnavailable() {
+// afterOpening runs once all shards have opened their partitions, before any of them serves.
+func (n *Node) afterOpening() {
+	for _, l := range n.loops {
+		l.machine.KeepPlaces()
+	}
 	slices.SortFunc(n.Unavailable, func(a, b error) int {
 		return cmp.Compare(a.Error(), b.Error())
 	})

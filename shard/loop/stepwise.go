@@ -134,7 +134,7 @@ func (s *Stepwise) bringUp() error {
 			return err
 		}
 	}
-	n.reportUnavailable()
+	n.afterOpening()
 	if err := n.connect(); err != nil {
 		return err
 	}
@@ -253,7 +253,19 @@ func (s *Stepwise) Snapshots() []*shard.Snapshot {
 
 // Parts returns the components of a partition that the node serves. See shard.Machine.Parts.
 func (s *Stepwise) Parts(id core.PartitionID) shard.Parts {
-	return s.loops[core.ShardOf(id, len(s.loops))].machine.Parts(id)
+	return s.loops[s.ShardOf(id)].machine.Parts(id)
+}
+
+// ShardOf returns the shard that has, or would have, a partition.
+func (s *Stepwise) ShardOf(id core.PartitionID) core.ShardID {
+	return s.Views.Shards.Shard(id, len(s.loops))
+}
+
+// MovePartition asks for a partition to be moved to a shard, and calls done in a later turn. The caller must give
+// shard 0 a turn.
+func (s *Stepwise) MovePartition(id core.PartitionID, to core.ShardID, done func(moved bool)) {
+	s.loops[0].machine.MovePartition(id, to, done)
+	s.wakers[0].Kick()
 }
 
 // Shard returns the state that a shard's parts share.

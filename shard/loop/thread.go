@@ -92,6 +92,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		Disk: disk, FS: n.options.Disks.FS(), Clock: n.options.Clock, Workers: workers,
 		Slabs: memory, ReadSlabs: reads, Log: n.options.Log, Replicas: replica.Standalone{},
 		Scheduler: n.options.Scheduler,
+		ShardOf:   func(id core.PartitionID) core.ShardID { return n.Views.Shards.Shard(id, config.Broker.Shards) },
 		Level: func() core.Level {
 			if view := n.Views.Load(); view != nil {
 				return view.Level()
@@ -116,7 +117,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	out.node, out.shard, out.nodes = config.Broker.NodeID, id, n.nodes
 	ports := port.Ports{
 		Clock: n.options.Clock, Workers: workers, Slabs: memory, Out: out,
-		View: n.Views.Load, TopicIDs: n.topicIDs, Log: n.options.Log,
+		View: n.Views.Load, Shards: &n.Views.Shards, TopicIDs: n.topicIDs, Log: n.options.Log,
 		RaiseLevel: n.dataDir.RaiseLevel, Lost: n.options.Lost,
 	}
 	if n.nodes != nil {

@@ -162,9 +162,12 @@ func (c *change) sendCommand(kind mail.MessageKind, topic *core.Topic, number in
 		at = PlacementOf(c.state, c.outcome.Partitions[number])
 	}
 	id := at.Topic.Partitions[at.Number].ID
+	if kind == mail.MessageCreatePartition || kind == mail.MessageAssignPartition {
+		s.host.Place(at, c.state)
+	}
 	message := mail.Message{Kind: kind, To: s.shard.LocalAddress(id), Epoch: c.outcome.Epoch,
 		Partition: id, Topic: at.Topic, Number: at.Number, Base: at.Base, Target: at.Target}
-	if message.To == s.shard.Address() {
+	if message.To == s.shard.Address() && id != s.shard.InTransit {
 		s.host.ApplyCommand(message)
 		return
 	}

@@ -17,6 +17,8 @@ import (
 type Host interface {
 	// ApplyCommand creates, configures, assigns or deletes one of the shard's own partitions.
 	ApplyCommand(command mail.Message)
+	// Place chooses the shard for a partition's replica, if that is new to the node. state is nil on a single broker.
+	Place(at Placement, state *cluster.Metadata)
 	// GatherLagging asks all partition leaders for their lagging followers. It calls done after at
 	// most wait, with complete set to false if a leader has not responded.
 	GatherLagging(wait time.Duration, done func(lagging mail.Lagging, complete bool))

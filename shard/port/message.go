@@ -80,10 +80,23 @@ func (s *Shard) AddressOf(id core.PartitionID) mail.Address {
 
 // LocalAddress returns the shard of this node that has, or would have, a partition.
 func (s *Shard) LocalAddress(id core.PartitionID) mail.Address {
-	return mail.Address{Node: s.Options.Rules.Node, Shard: core.ShardOf(id, s.Options.Shards)}
+	if s.Ports.Shards == nil {
+		return mail.Address{Node: s.Options.Rules.Node, Shard: core.ShardOf(id, s.Options.Shards)}
+	}
+	return mail.Address{Node: s.Options.Rules.Node, Shard: s.Ports.Shards.Shard(id, s.Options.Shards)}
 }
 
-// AddressAt returns the shard of the given node that has, or would have, a partition.
+// Elsewhere reports whether this node has placed a partition on another shard, or is moving it.
+func (s *Shard) Elsewhere(id core.PartitionID) bool {
+	if s.Ports.Shards == nil || id == 0 {
+		return false
+	}
+	shard, placed := s.Ports.Shards.Lookup(id)
+	return placed && shard != s.Options.Shard || id == s.InTransit
+}
+
+// AddressAt returns the shard of the given node that has, or would have, a partition. For another node,
+// that is the default shard, and the node passes the message on.
 func (s *Shard) AddressAt(node core.NodeID, id core.PartitionID) mail.Address {
 	if node == s.Options.Rules.Node { // the metadata may have an outdated shard count
 		return s.LocalAddress(id)
@@ -145,6 +158,8 @@ func (q *RPC) send() {
 	s := q.shard
 	if q.message.Partition != 0 && q.message.Kind.Routable() {
 		q.message.To = s.AddressOf(q.message.Partition)
+	} else if q.message.Kind.ForLocalReplica() {
+		q.message.To = s.LocalAddress(q.message.Partition)
 	}
 	s.Wheel.Arm(&q.timer, q, s.Now+int64(q.backoff))
 	q.backoff = min(2*q.backoff, rpcBackoffMax)

@@ -147,6 +147,8 @@ type Ports struct {
 	Out   Out
 	// View returns the newest view published by any shard, or nil before the first.
 	View func() core.View
+	// Shards says which of the node's shards has each partition. If it is nil, all stay on their default shards.
+	Shards *mail.ShardMap
 	// Members holds the newest metadata that this node has applied, and is used to look up
 	// partition placement and the other nodes. It may be ahead of what the shards have applied. It
 	// is nil without a cluster.

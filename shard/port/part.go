@@ -72,6 +72,12 @@ type Drainer interface {
 	Drained() bool
 }
 
+// Mobile is a part that sometimes has work which can't continue on another shard.
+type Mobile interface {
+	// CanMove reports whether it has no such work now.
+	CanMove() bool
+}
+
 // ConfigWatcher is a part that reacts to a change of the topic's configuration.
 type ConfigWatcher interface {
 	Configured()

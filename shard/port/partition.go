@@ -33,7 +33,8 @@ type Partition struct {
 	Unavailable error
 	Retired     bool // it no longer serves; late completions must do nothing
 	RetiredErr  *proto.Error
-	Draining    bool // its leadership is about to move; see Drainer
+	Draining    bool // it or its leadership is about to move; see Drainer
+	Leaving     bool // it is about to move to another shard, and takes no new readers
 	Handover    HandoverPosition
 	Follower    bool // it serves a follower's readers
 	Unreadable  bool // a read has failed that another replica may be able to serve

@@ -10,7 +10,7 @@ import (
 func (s *Shard) Send(reactor uint8) {
 	core.Assert(int(reactor) < len(s.outboxes), "a request must identify the reactor that sent it")
 	box := &s.outboxes[reactor]
-	if s.Response.Kind == mail.ResponseError || s.Response.Err != nil {
+	if (s.Response.Kind == mail.ResponseError || s.Response.Err != nil) && s.Response.Err != mail.ErrMoved {
 		s.Stats.failed(s.Response.Err)
 	}
 	if box.Len() > 0 || !s.Ports.Out.Respond(int(reactor), &s.Response) {
@@ -75,14 +75,27 @@ func (s *Shard) RejectAndFree(r *mail.Request, err *proto.Error) {
 
 // RejectNow is like Reject, but bypasses DeferError.
 func (s *Shard) RejectNow(r *mail.Request, err *proto.Error) {
+	if err == mail.ErrMoved && canGiveBack(r) {
+		s.Response = mail.Response{Kind: mail.ResponseMoved, Body: new(*r)}
+		s.Send(r.Reactor)
+		return
+	}
 	kind := mail.ResponseError
 	switch r.Kind { // these errors concern one partition, not the whole subscription
 	case mail.RequestSubscribe:
-		kind = mail.ResponseSubscribe
+		if kind = mail.ResponseSubscribe; r.Body == (mail.Resubscribe{}) {
+			kind = mail.ResponseDeliver
+		}
 	case mail.RequestLease:
 		kind = mail.ResponseLease
 	}
 	s.reject(kind, r.Reactor, r.Conn, r.ID, r.Partition, r.Received, err, nil)
+}
+
+// canGiveBack reports whether a reactor could send a rejected request again. A produce has lost its batch, and
+// the fetch of a set's part was made by the shard.
+func canGiveBack(r *mail.Request) bool {
+	return r.Kind != mail.RequestProduce && (r.Kind != mail.RequestFetch || r.Body == nil)
 }
 
 // RejectWith responds to a request with an error and a body with details.

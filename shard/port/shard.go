@@ -41,6 +41,9 @@ type Shard struct {
 	Cold     ColdReader
 	Stats    Stats
 	Stopping bool
+	// InTransit is the partition that has left this shard or is about to reach it, and that no shard serves. It is
+	// usually 0.
+	InTransit core.PartitionID
 
 	// MemoryTracked is set if the memory of a part may have changed since it was counted. Concurrent recoveries set it.
 	MemoryTracked atomic.Bool

@@ -51,6 +51,11 @@ func Lookup[K port.Subscription](shard *port.Shard, r *mail.Request) (known K) {
 // ID returns the reactor's ID for the subscription.
 func (s *Subscription[S]) ID() uint64 { return s.id }
 
+// Request returns a request that names the subscription.
+func (s *Subscription[S]) Request() mail.Request {
+	return mail.Request{Reactor: s.reactor, Conn: s.conn, ID: s.id}
+}
+
 // CanDeliver reports whether a delivery may begin.
 func (s *Subscription[S]) CanDeliver() bool {
 	return !s.ended && !s.blocked && s.Credit > 0 && s.inFlight < s.inFlightMax

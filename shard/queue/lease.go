@@ -401,9 +401,11 @@ func (s *consumer) mustRelease() bool {
 // gone reports whether the consumer has ended, or is about to because its subscription has.
 func (s *consumer) gone() bool { return s.Ended || s.subscription.Ended() }
 
-// fail ends the consumer and sends the client the error.
+// fail ends the consumer and sends the client the error, unless the consumer continues on another shard.
 func (s *consumer) fail(err *proto.Error) {
-	s.subscription.Reject(mail.ResponseLeased, s.queue.partition.ID, err)
+	if err != mail.ErrMoved {
+		s.subscription.Reject(mail.ResponseLeased, s.queue.partition.ID, err)
+	}
 	s.end(false)
 }
 

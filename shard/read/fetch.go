@@ -71,6 +71,9 @@ func (f *fetch) release() {
 
 // Fetch accepts a FETCH. All fetches are read together when the turn is flushed.
 func (p *Partition) Fetch(r *mail.Request) *proto.Error {
+	if p.Leaving {
+		return mail.ErrMoved
+	}
 	if err := p.CheckFetchOffset(r.Offset, r.LastEpoch, r.Gaps); err != nil {
 		return err
 	}
@@ -189,6 +192,9 @@ func (f *fetch) checkServable() *proto.Error {
 	}
 	if p.Shard.Stopping {
 		return port.ErrShuttingDown
+	}
+	if p.Leaving {
+		return mail.ErrMoved
 	}
 	return p.CheckFetchOffset(f.offset, f.lastEpoch, f.gaps)
 }
@@ -343,6 +349,9 @@ func (f *fetch) fail(err *proto.Error) {
 	p := f.partition
 	if f.set != nil {
 		f.set.parts[f.part].Outcome = mail.FetchFailed
+	} else if err == mail.ErrMoved {
+		f.giveBack()
+		return
 	}
 	p.Shard.RejectByID(f.reactor, f.conn, f.id, p.ID, f.received, err)
 	f.end()

@@ -60,8 +60,10 @@ func (p *Partition) Subscribe(r *mail.Request) *proto.Error {
 		return err
 	}
 	s := p.shard.subscription(r)
-	p.NewResponse(mail.ResponseSubscribe, r.Conn, r.ID, r.Received).Offset = r.Offset
-	p.Shard.Send(r.Reactor)
+	if r.Body != (mail.Resubscribe{}) {
+		p.NewResponse(mail.ResponseSubscribe, r.Conn, r.ID, r.Received).Offset = r.Offset
+		p.Shard.Send(r.Reactor)
+	}
 	if old := s.Find(p.ID, p.subscribers); old != nil {
 		old.end()
 	}
@@ -120,6 +122,10 @@ func (h *subscribedPartition) Downloaded() {
 
 // fail sends the client an error for the partition and removes it.
 func (h *subscribedPartition) fail(err *proto.Error) {
+	if err == mail.ErrMoved {
+		h.giveBack()
+		return
+	}
 	h.subscription.Reject(mail.ResponseDeliver, h.partition.ID, err)
 	h.end()
 }

@@ -167,17 +167,37 @@ func (w *Window) isDead(i slot) bool {
 // InheritLeases copies the leases and backoffs from old, the window that w replaces, for the
 // records below the offset end. If a record's ack or nack was lost before it was stored, the record
 // is leased to the same holder again.
-func (w *Window) InheritLeases(old *Window, end int64) {
-	for i := old.low; i < old.high; i++ {
-		was, offset := old.at(i), old.offsetOf(i)
-		if offset >= end || was.mark != leased && was.mark != settling && was.mark != backingOff {
+func (w *Window) InheritLeases(old *Window, end int64) { w.AdoptHeld(old.HeldJobs(), end) }
+
+// HeldJob is a lease or a backoff.
+type HeldJob struct {
+	offset   int64
+	until    int64 // monotonic
+	tag      uint32
+	attempts uint16
+}
+
+// HeldJobs lists the leases and backoffs for a window that will replace w in the same process.
+func (w *Window) HeldJobs() (list []HeldJob) {
+	for i := w.low; i < w.high; i++ {
+		if r := w.at(i); r.mark == leased || r.mark == settling || r.mark == backingOff {
+			list = append(list, HeldJob{offset: w.offsetOf(i), until: r.at, tag: r.tag, attempts: r.attempts})
+		}
+	}
+	return list
+}
+
+// AdoptHeld applies the list from HeldJobs to the records below the offset end.
+func (w *Window) AdoptHeld(list []HeldJob, end int64) {
+	for _, was := range list {
+		if was.offset >= end {
 			continue
 		}
 		// Apply the attempt count here, because with queue.attempts=relaxed it is not in the log.
-		w.Apply(&Op{Kind: Lease, Base: offset, Next: offset + 1, Attempts: was.attempts}, 0)
-		if at, to := w.slots(offset, offset+1); at < to && w.isLeasedTo(at, NoHolder, was.attempts) {
+		w.Apply(&Op{Kind: Lease, Base: was.offset, Next: was.offset + 1, Attempts: was.attempts}, 0)
+		if at, to := w.slots(was.offset, was.offset+1); at < to && w.isLeasedTo(at, NoHolder, was.attempts) {
 			r, m := w.at(at), leased
-			if r.at, r.tag = was.at, was.tag; r.tag == NoHolder || r.tag == recovered {
+			if r.at, r.tag = was.until, was.tag; r.tag == NoHolder || r.tag == recovered {
 				m = backingOff
 			}
 			w.set(at, r, Available, m, false)

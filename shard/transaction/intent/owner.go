@@ -191,6 +191,23 @@ func (c *ownerChecks) dropEnded() {
 	}
 }
 
+// HasWaitingWrites reports whether any of a partition's requests are waiting for a coordinator or a transaction.
+func (m *Shard) HasWaitingWrites(p *port.Partition) bool {
+	if s, active := p.Transactions.(*State); active && s.waiters+len(s.unsynced)+s.unwritten.Len() > 0 {
+		return true
+	}
+	forPartition := func(r mail.Request) bool { return r.Partition == p.ID }
+	for i := range m.coordinators {
+		c := &m.coordinators[i].owners
+		if c.writes > 0 && slices.ContainsFunc(slices.Concat(c.sent, c.queued), func(check *ownerCheck) bool {
+			return slices.ContainsFunc(check.writes, forPartition)
+		}) {
+			return true
+		}
+	}
+	return false
+}
+
 // FailUnchecked rejects the delayed writes to a partition that has stopped serving.
 func (m *Shard) FailUnchecked(partition core.PartitionID, why *proto.Error) {
 	for i := range m.coordinators {

@@ -1,0 +1,119 @@
+package queue
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue/handover"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
+)
+
+// When a partition moves to another shard of its node, its workers stay connected and notice nothing. The new
+// shard therefore gets their subscriptions and leases as they are, in addition to a planned leader move's handover.
+
+// Moved is the state of a partition's queue groups that exists only in memory. It refers to nothing of the old shard.
+type Moved struct{ groups []movedGroup }
+
+type movedGroup struct {
+	name      string
+	holders   uint32
+	consumers []movedConsumer    // oldest first
+	held      [][]window.HeldJob // by level
+	sections  []handover.Section
+
+	tookOver, unknownLeases, failing, warned bool
+	unclaimed                                int
+	claimsUntil                              int64
+}
+
+type movedConsumer struct {
+	consumer                  // without its pointers
+	subscription mail.Request // names it
+}
+
+// CanMove reports whether the groups are free of work that can't continue on another shard.
+func (p *Partition) CanMove() bool {
+	return !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
+		return q.turn != nil || q.lostAcksDue != 0 || q.importing
+	})
+}
+
+// Detach returns the state of a drained partition that is about to stop with mail.ErrMoved.
+func (p *Partition) Detach() *Moved {
+	moved := new(Moved)
+	for _, q := range p.list {
+		g := movedGroup{name: q.name, holders: q.holders, sections: q.handOver(false), tookOver: q.tookOver,
+			unknownLeases: q.unknownLeases, failing: q.failing, warned: q.warned, unclaimed: q.unclaimed,
+			claimsUntil: q.claimsUntil}
+		for _, v := range q.levels {
+			g.held = append(g.held, v.window.HeldJobs())
+		}
+		for _, s := range slices.Concat(q.consumers, q.departed) {
+			g.consumers = append(g.consumers, s.detach())
+		}
+		slices.SortFunc(g.consumers, func(a, b movedConsumer) int { return cmp.Compare(a.holder, b.holder) })
+		moved.groups = append(moved.groups, g)
+	}
+	return moved
+}
+
+func (s *consumer) detach() movedConsumer {
+	c := consumer{member: s.member, owner: s.owner, timeout: s.timeout, holder: s.holder, bytesMax: s.bytesMax,
+		concurrency: s.concurrency, leaseDeadline: s.leaseDeadline, share: s.share, started: s.started,
+		tokens: fencingTokens{maps.Clone(s.tokens.byOffset), s.tokens.kept}}
+	c.Ended = s.Ended
+	return movedConsumer{c, s.subscription.Request()}
+}
+
+// InheritMoved takes over the leases and their consumers, before Start.
+func (p *Partition) InheritMoved(moved *Moved) {
+	for i := range moved.groups {
+		g := &moved.groups[i]
+		for level, w := range p.Offsets.Table.Windows(g.name) {
+			if level < len(g.held) {
+				w.AdoptHeld(g.held[level], int64(p.Replica.LogEndOffset()))
+			}
+		}
+		q := p.queueFor(g.name)
+		q.holders = g.holders
+		for j := range g.consumers {
+			q.attachConsumer(&g.consumers[j])
+		}
+	}
+}
+
+func (q *queueGroup) attachConsumer(moved *movedConsumer) {
+	s, l := new(moved.consumer), q.shard().leaseSubscription(&moved.subscription)
+	s.subscription, s.queue, s.older = l, q, q.members[s.member]
+	if q.members[s.member] = s; s.Ended {
+		q.departed, l.departed = append(q.departed, s), append(l.departed, s)
+		return
+	}
+	l.Add(s, &q.consumers)
+	if s.share { // a share session lends credit only to the shards that have confirmed a partition
+		l.NewResponse(mail.ResponseLease).Partition = q.partition.ID
+		l.Send()
+	}
+}
+
+// ResumeMoved replaces the cautious waits of Start, and lets the consumers lease again.
+func (p *Partition) ResumeMoved(moved *Moved) {
+	for i := range moved.groups {
+		g := &moved.groups[i]
+		q := p.byName[g.name]
+		if q == nil {
+			continue
+		}
+		for j := range g.sections {
+			q.adopt(&g.sections[j], true)
+		}
+		q.tookOver, q.unknownLeases, q.failing, q.warned = g.tookOver, g.unknownLeases, g.failing, g.warned
+		q.unclaimed, q.claimsUntil = g.unclaimed, g.claimsUntil
+		for _, s := range q.consumers {
+			s.markReady()
+		}
+		q.release()
+	}
+}
