@@ -50,6 +50,7 @@ var kinds = []kind{
 	{"unequal", false, single((*Injector).unequalDisks)},
 	{"replace", false, single((*Injector).replace)},
 	{"restore", false, single((*Injector).restore)},
+	{shardFault, true, (*Injector).cutMove},
 	{"delete", true, (*Injector).deleteAnyTopic},
 	{LostBucket, true, func(*Injector, *world.Node) {}},
 }
@@ -73,6 +74,7 @@ type Injector struct {
 	Enabled      []string
 	OnBegin      []func()
 	LosesHistory bool // a forced recovery may lose acknowledged metadata
+	pendingCut   pendingCut
 }
 
 func NewInjector(c *client.Cluster, only []string) *Injector {
@@ -81,6 +83,7 @@ func NewInjector(c *client.Cluster, only []string) *Injector {
 		p.Ends, p.Resets, p.Stalls, p.DiskFaults, p.FullDisk = nil, p.Resets && c.Clustered, false, false, false
 		p.ClockJumps, p.ClockWrong = false, false
 	}
+	c.OnTurn = append(c.OnTurn, f.countTurn)
 	c.OnView = func() {
 		if c.FaultsOn && c.Chance(6) { // random faults rarely hit a leader change
 			c.After(c.Between(0, 4*(c.Plan.DiskLatencyMax+c.Network.DelayMax)), f.strike)
@@ -112,7 +115,7 @@ func (c *Injector) Choose() {
 	case c.Clustered:
 		c.Enable(append(Names(c.Size), c.favored...), 2+c.Random.IntN(5))
 	case c.Chance(3):
-		c.Enable([]string{"stuck", "pause", "fill", "delete"}, 1)
+		c.Enable([]string{"stuck", "pause", "fill", "delete", shardFault, shardFault}, 1)
 	}
 	if c.Has("clock") {
 		c.ClockSlack += 2 * world.SmallSkewMax
@@ -144,6 +147,7 @@ func (c *Injector) Begin() {
 		do()
 	}
 	c.Repeat(10e6, world.Pick[int64](c.World, 600e6, 1500e6, 3e9), c.strike)
+	c.beginShardMoves()
 	if p.Pressure != nil {
 		c.beginPressure()
 	}
