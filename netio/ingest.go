@@ -98,7 +98,7 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 	}
 	in.deadLetters.update(in.conn, to.Topic)
 	r := in.conn.reactor
-	if len(b) >= size && packable(b[:size]) && !r.Moving(to.Partition.ID) { // a held batch needs its own slab
+	if len(b) >= size && packable(b[:size]) && !r.Moving(to.Partition.ID) {
 		return in.pack(to, b[:size], len(b))
 	}
 	shard := r.Shard(to.Partition.ID)
@@ -208,7 +208,9 @@ func (in *Ingest) end(b proto.Batch) *proto.Error {
 		return ErrOverloaded
 	}
 	r.Stats.ingested(b)
-	r.moveBatch(&in.request, in.shard, shard)
+	if shard != in.shard || r.Moving(in.request.Partition) {
+		r.takeBatch(&in.request, in.shard)
+	}
 	in.conn.Submit(shard, &in.request)
 	// The shard now owns the slab.
 	in.slab, in.conn.readBuffer, in.request = nil, nil, mail.Request{}

@@ -1,6 +1,8 @@
 package netio
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -15,14 +17,14 @@ type pause struct {
 	shard     core.ShardID     // which the partition is leaving
 
 	returned []mail.Request // by the shard
-	held     []mail.Request
+	held     []mail.Request // for the partition; their batches are on the heap
+	holding  map[mail.ConnRef]bool
+	later    []shardRequest // for particular shards
 	// endings ended connections or lease subscriptions on the old shard. The partition may have taken their leases along.
 	endings []mail.Request
-	surveys []heldSurvey
 }
 
-// heldSurvey is a request about all of a shard's partitions, which could miss the moving one.
-type heldSurvey struct {
+type shardRequest struct {
 	shard   core.ShardID
 	request mail.Request
 }
@@ -40,16 +42,18 @@ func (r *Reactor) Moving(id core.PartitionID) bool { return id == r.pause.partit
 
 // intercept notes a request that is sent during a pause, and reports whether it is held.
 func (p *pause) intercept(shard core.ShardID, request *mail.Request) bool {
-	switch {
-	case request.Partition == p.partition:
-		p.held = append(p.held, *request)
+	if request.Partition == p.partition {
+		p.held, p.holding[request.Conn] = append(p.held, *request), true
 		return true
-	case request.Kind == mail.RequestGroupOffsets, request.Kind == mail.RequestQueues:
-		p.surveys = append(p.surveys, heldSurvey{shard, *request})
-		return true
-	case shard != p.shard:
-	case request.Kind == mail.RequestDisconnect, request.Kind == mail.RequestUnlease && request.Partition == 0:
+	}
+	ends := request.Kind == mail.RequestDisconnect || request.Kind == mail.RequestUnlease && request.Partition == 0
+	if ends && shard == p.shard {
 		p.endings = append(p.endings, *request)
+	}
+	// An ending must not overtake a worker's acks. A survey of all partitions could miss the moving one.
+	if ends && p.holding[request.Conn] || request.Kind == mail.RequestGroupOffsets || request.Kind == mail.RequestQueues {
+		p.later = append(p.later, shardRequest{shard, *request})
+		return true
 	}
 	return false
 }
@@ -65,7 +69,7 @@ func (r *Reactor) handleMove(shard core.ShardID, a *mail.Response) {
 	switch a.Kind {
 	case mail.ResponsePause:
 		r.send(shard, &mail.Request{Kind: mail.RequestPaused, ID: a.ID})
-		r.pause = pause{partition: a.Partition, shard: shard}
+		r.pause = pause{partition: a.Partition, shard: shard, holding: map[mail.ConnRef]bool{}}
 	case mail.ResponseResume:
 		r.endPause()
 	default:
@@ -94,19 +98,21 @@ func (r *Reactor) endPause() {
 	for i := range p.returned {
 		r.resubmit(to, &p.returned[i])
 	}
+	shared := make(packs, len(r.links))
 	for i := range p.held {
-		if request := &p.held[i]; request.Kind == mail.RequestProduce {
-			r.moveBatch(request, p.shard, to)
-			r.send(to, request)
-		} else if request.Kind != mail.RequestSubscribe || r.stillSubscribed(request) {
+		request := &p.held[i]
+		if request.Kind == mail.RequestProduce {
+			r.copyBatch(request, to, shared)
+		}
+		if request.Kind != mail.RequestSubscribe || r.stillSubscribed(request) {
 			r.send(to, request)
 		}
 	}
+	for i := range p.later {
+		r.send(p.later[i].shard, &p.later[i].request)
+	}
 	for i := range p.endings {
 		r.send(to, &p.endings[i])
-	}
-	for i := range p.surveys {
-		r.send(p.surveys[i].shard, &p.surveys[i].request)
 	}
 }
 
@@ -126,16 +132,34 @@ func (r *Reactor) stillSubscribed(request *mail.Request) bool {
 	return ok && session.StillSubscribed(request)
 }
 
-// moveBatch copies a batch that no shard has seen yet, because only one shard can release the slabs of an arena.
-// The batch has been accepted, so it goes to the heap if the other arena is full.
-func (r *Reactor) moveBatch(request *mail.Request, from, to core.ShardID) {
-	if from == to {
-		return
+// takeBatch copies a batch that was read for a shard out of that shard's arena, because its partition is moving or has
+// moved to another one. Only one shard can release the slabs of an arena, and held batches must not fill it.
+func (r *Reactor) takeBatch(request *mail.Request, from core.ShardID) {
+	old := request.Slab
+	if r.Moving(request.Partition) {
+		request.Slab, request.Start = core.NewSlab(slices.Clone(batchOf(request)), nil), 0
+	} else {
+		r.copyBatch(request, r.Shard(request.Partition), nil)
 	}
-	old, size := request.Slab, int(request.Start+request.Bytes)
-	if request.Slab = r.links[to].Arena.Get(size); request.Slab == nil {
-		request.Slab = core.HeapSlabs{}.Get(size)
-	}
-	copy(request.Slab.Bytes[request.Start:], old.Bytes[request.Start:size])
 	r.links[from].Arena.Discard(old)
 }
+
+// copyBatch gives a produce a new slab for a shard. Small batches share slabs, unless shared is nil. The batch has
+// been accepted, so it stays on the heap if the arena is full.
+func (r *Reactor) copyBatch(request *mail.Request, to core.ShardID, shared packs) {
+	batch, arena := batchOf(request), r.links[to].Arena
+	var slab *core.Slab
+	start := core.BatchRoomBytes
+	if shared != nil && packable(batch) {
+		slab, start = shared.allocate(arena, to, len(batch), packBytesMax*len(shared))
+	} else {
+		slab = arena.Get(start + len(batch))
+	}
+	if slab == nil {
+		slab = core.HeapSlabs{}.Get(start + len(batch))
+	}
+	copy(slab.Bytes[start:], batch)
+	request.Slab, request.Start = slab, uint32(start)
+}
+
+func batchOf(request *mail.Request) []byte { return request.Slab.Bytes[request.Start:][:request.Bytes] }

@@ -93,6 +93,9 @@ func (l *Log) settledCopy() *Log {
 	} else if l.applier != nil {
 		c.applier = new(*l.applier)
 	}
+	if a := c.applier; a != nil {
+		a.unapplied.frames, a.unapplied.excerpts = slices.Clone(a.unapplied.frames), slices.Clone(a.unapplied.excerpts)
+	}
 	c.segments = make([]*segment, len(l.segments))
 	for i, g := range l.segments {
 		c.segments[i] = new(*g)
@@ -103,7 +106,7 @@ func (l *Log) settledCopy() *Log {
 
 // newStandIn returns a log that has nothing but the detached log's checkpoint.
 func (d *DetachedLog) newStandIn() *Log {
-	return &Log{id: d.log.id, sealed: d.checkpoint.Sealed, replica: &logReplica{}, standsFor: &d.checkpoint}
+	return &Log{id: d.log.id, sealed: d.checkpoint.Sealed, replica: &logReplica{}, standsFor: new(d.checkpoint)}
 }
 
 // Claim records a detached log in this store's journal, and calls done once that is durable.
@@ -117,7 +120,14 @@ func (s *Store) Claim(d *DetachedLog, done func()) {
 // new store's claim must be durable.
 func (s *Store) Release(d *DetachedLog, done func()) {
 	d.leaving.state = logDropped
-	s.logs.checkpoint(checkpointWrite{log: d.leaving, flags: format.CheckpointReleased, done: done})
+	release := checkpointWrite{log: d.leaving, flags: format.CheckpointReleased}
+	first := release
+	first.done = func() {
+		// If the release stayed the journal's last write, a bad sector could undo it and look like a torn write.
+		s.logs.checkpoint(release)
+		done()
+	}
+	s.logs.checkpoint(first)
 }
 
 // Attach adds a log that this store has claimed and its old store has released. The owner must have the state
@@ -132,6 +142,7 @@ func (s *Store) Attach(d *DetachedLog, owner LogOwner) *Log {
 	s.logs.byID[l.id.Partition] = l
 	s.scrubber.add(l.id.Partition)
 	s.logs.activate(l)
+	s.logs.markLater(l) // a later write lets recovery tell a corrupt claim from a torn one
 	return l
 }
 

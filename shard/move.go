@@ -20,7 +20,8 @@ const writeBackTimeout = int64(5 * time.Second)
 type moveStage uint8
 
 const (
-	moveWritingBack moveStage = iota // it serves, while its backlog goes to the segment
+	moveOffered     moveStage = iota // the other shard has been asked whether it has room
+	moveWritingBack                  // it serves, while its backlog goes to the segment
 	movePausing                      // the reactors have been asked to hold its requests
 	moveDraining                     // it finishes the requests that it has
 	moveSettling                     // its log finishes its I/O
@@ -62,6 +63,7 @@ func (m *Machine) moveService() port.Service {
 		Requests: map[mail.RequestKind]func(*mail.Request){mail.RequestPaused: v.paused},
 		Messages: map[mail.MessageKind]func(*mail.Message){
 			mail.MessageMovePartition:  v.begin,
+			mail.MessageOfferPartition: v.offer,
 			mail.MessageClaimPartition: v.claim,
 			mail.MessageStartPartition: v.start,
 		},
@@ -101,6 +103,7 @@ func (v *mover) begin(msg *mail.Message) {
 	default:
 		v.departure = &departure{mover: v, replica: r, id: msg.Partition, to: to, caller: port.CallerOf(msg),
 			backlogEnd: r.applied.Log.LastIndex(), deadline: m.Now + writeBackTimeout}
+		v.departure.ask(mail.MessageOfferPartition)
 		return
 	}
 	m.RespondToRPC(msg.From, msg.RequestID, mail.Message{Code: code})
@@ -171,6 +174,7 @@ func (v *mover) rejects(id core.PartitionID, kind mail.MessageKind) bool {
 
 // cancel leaves the partition on this shard.
 func (d *departure) cancel() {
+	d.rpc.Cancel()
 	if d.stage >= moveDraining {
 		d.replica.setLeaving(false)
 	}
@@ -193,9 +197,13 @@ func (d *departure) ask(kind mail.MessageKind) {
 		Parcel: d.parcel})
 }
 
-// OnResponse continues after the other shard's claim is durable, or ends the move after that shard has started.
-func (d *departure) OnResponse(*mail.Message) {
+// OnResponse continues after the other shard has accepted the offer, claimed the partition, or started it.
+func (d *departure) OnResponse(response *mail.Message) {
 	switch m := d.mover.machine; {
+	case d.stage == moveOffered && response.Code != proto.CodeNone:
+		d.cancel()
+	case d.stage == moveOffered:
+		d.stage = moveWritingBack
 	case d.released:
 		d.finish()
 	case !m.Stopping: // the next startup settles which journal has the partition

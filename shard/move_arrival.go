@@ -2,10 +2,11 @@ package shard
 
 import (
 	"github.com/pulsemq/pulsemq/cluster/controller"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// This file receives a partition from another shard of the same node. Both of that shard's requests may be
+// This file receives a partition from another shard of the same node. That shard's requests may be
 // repeated, even long after the move.
 
 type arrivalStage uint8
@@ -19,6 +20,15 @@ const (
 
 // postponedBytesMax limits mover.postponed. The controller repeats the commands that it needs.
 const postponedBytesMax = 4 << 10
+
+// offer handles mail.MessageOfferPartition.
+func (v *mover) offer(msg *mail.Message) {
+	var response mail.Message
+	if !v.machine.Store.CanClaim() {
+		response.Code = proto.CodeOverloaded
+	}
+	v.machine.RespondToRPC(msg.From, msg.RequestID, response)
+}
 
 // claim handles mail.MessageClaimPartition.
 func (v *mover) claim(msg *mail.Message) {

@@ -20,6 +20,7 @@ type parcel struct {
 	replication *replica.Detached // nil on a single broker
 	queues      *queue.Moved      // nil unless it served queue groups
 	serving     bool
+	handover    port.HandoverPosition
 	stats       port.PartitionStats
 	role        replicaRole
 
@@ -51,6 +52,7 @@ func (r *localReplica) pack() *parcel {
 		if queues := existing[*queue.Partition](&r.serving.partitionState); queues != nil {
 			p.queues = queues.Detach()
 		}
+		p.handover = r.serving.Handover
 		r.stopServing(mail.ErrMoved)
 	}
 	if reads := r.followerReads; reads != nil {
@@ -91,6 +93,7 @@ func (s *replicas) unpack(p *parcel) {
 	}
 	if p.serving {
 		r.resumeServing(p.queues)
+		r.serving.Handover = p.handover
 	}
 }
 

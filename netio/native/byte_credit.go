@@ -168,6 +168,9 @@ func (c *byteCredit) returnParked() {
 		push := *c.parked.At(i)
 		id := push.response.Partition
 		at := c.sub.partitions[id]
+		if at != nil {
+			push.at.shard = at.shard // the partition may have moved since
+		}
 		if at == nil || *at != push.at || !c.sub.session.reactor.MustReturn(push.shard, push.since) {
 			i++
 			continue

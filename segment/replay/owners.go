@@ -1,6 +1,11 @@
 package replay
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"cmp"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
 
 // Owners returns the shard that is responsible for each partition in a node's journals, which are listed by
 // shard. A crash during a move between shards can leave a partition in two journals. Both then describe the same
@@ -17,13 +22,18 @@ func Owners(journals []*Journal) map[core.PartitionID]core.ShardID {
 	return owners
 }
 
-// supersedes reports whether j has more trustworthy records of a partition than another journal.
+// supersedes reports whether j has newer records of a partition than another journal, or the same ones and no
+// corruption. A log is never dropped during a move, so a drop is newer than any move.
 func (j *Journal) supersedes(other *Journal, id core.PartitionID) bool {
-	if intact := j.Corruptions == 0; intact != (other.Corruptions == 0) {
-		return intact
+	p, q := j.Partitions[id], other.Partitions[id]
+	if p.isGone() != q.isGone() {
+		return p.isGone()
 	}
-	return j.Partitions[id].lastIndex() > other.Partitions[id].lastIndex()
+	return cmp.Or(cmp.Compare(p.Checkpoint.Term, q.Checkpoint.Term), cmp.Compare(p.lastIndex(), q.lastIndex()),
+		cmp.Compare(other.Corruptions, j.Corruptions)) > 0
 }
+
+func (p *Partition) isGone() bool { return p.Checkpoint.Flags&format.CheckpointDropped != 0 }
 
 // lastIndex returns the highest index that the partition's records mention.
 func (p *Partition) lastIndex() core.Index {

@@ -31,6 +31,7 @@ type movedGroup struct {
 type movedConsumer struct {
 	consumer                  // without its pointers
 	subscription mail.Request // names it
+	lag          int64        // by how much its pushes may still be late; see transit
 }
 
 // CanMove reports whether the groups are free of work that can't continue on another shard.
@@ -64,7 +65,8 @@ func (s *consumer) detach() movedConsumer {
 		concurrency: s.concurrency, leaseDeadline: s.leaseDeadline, share: s.share, started: s.started,
 		tokens: fencingTokens{maps.Clone(s.tokens.byOffset), s.tokens.kept}}
 	c.Ended = s.Ended
-	return movedConsumer{c, s.subscription.Request()}
+	t := &s.subscription.transit
+	return movedConsumer{c, s.subscription.Request(), t.allowed() + t.recentLag(s.queue.shard().Now)}
 }
 
 // InheritMoved takes over the leases and their consumers, before Start.
@@ -86,6 +88,8 @@ func (p *Partition) InheritMoved(moved *Moved) {
 
 func (q *queueGroup) attachConsumer(moved *movedConsumer) {
 	s, l := new(moved.consumer), q.shard().leaseSubscription(&moved.subscription)
+	now := q.shard().Now
+	l.transit.lag, l.transit.lagAt = max(l.transit.recentLag(now), moved.lag), now
 	s.subscription, s.queue, s.older = l, q, q.members[s.member]
 	if q.members[s.member] = s; s.Ended {
 		q.departed, l.departed = append(q.departed, s), append(l.departed, s)

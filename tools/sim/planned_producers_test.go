@@ -21,7 +21,7 @@ const (
 // newSideFlow returns a flow with only a consumer, for a topic that has one partition.
 func (s *plannedScene) newSideFlow(create func(*client.Topic)) *flow {
 	topic := s.NewTopic()
-	topic.Factor = 3
+	topic.Factor = min(3, len(s.Nodes))
 	topic.Resize(1)
 	create(topic)
 	f := s.newFlow(topic, 0, "consumer")

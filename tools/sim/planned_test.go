@@ -36,13 +36,20 @@ func withPlannedScene(t *testing.T, test func(*plannedScene)) {
 }
 
 func runPlannedScene(t *testing.T, seed uint64, test func(*plannedScene)) {
-	c := client.NewCluster(world.New(seed, 4))
+	runPlannedSceneOn(t, world.New(seed, 4), func(*plannedScene) {}, test)
+}
+
+// runPlannedSceneOn is like runPlannedScene, for a world of any size. addClients is called before the first send.
+func runPlannedSceneOn(t *testing.T, w *world.World, addClients, test func(*plannedScene)) {
+	c, seed := client.NewCluster(w), w.Seed
 	defer c.AbandonProcesses()
 	defer c.ReplaceEntropy()()
 	c.Heal()
 	c.OnStart = append(c.OnStart, func(n *world.Node, o *loop.StepOptions) { // Kafka's hints need addresses
-		o.Cluster.Listeners = append(o.Cluster.Listeners,
-			core.Listener{Name: core.ListenerKafka, Address: fmt.Sprintf("node%d:9092", n.ID)})
+		if o.Cluster != nil {
+			o.Cluster.Listeners = append(o.Cluster.Listeners,
+				core.Listener{Name: core.ListenerKafka, Address: fmt.Sprintf("node%d:9092", n.ID)})
+		}
 		o.NoPoison = true // for speed
 		n.Skew = 0        // scheduled messages follow their leader's clock
 	})
@@ -53,8 +60,8 @@ func runPlannedScene(t *testing.T, seed uint64, test func(*plannedScene)) {
 	c.StartNodes()
 
 	s := &plannedScene{repairScene: repairScene{deposedScene: deposedScene{Cluster: c, t: t, topic: c.NewTopic()}}}
-	s.topic.Factor = 3
-	s.topic.Resize(len(s.Nodes))
+	s.topic.Factor = min(3, len(s.Nodes))
+	s.topic.Resize(4)
 	s.CreateAll(s.topic)
 	owners := s.join("g")
 	s.Sleep(3e9) // the metadata gets its voters
@@ -66,6 +73,7 @@ func runPlannedScene(t *testing.T, seed uint64, test func(*plannedScene)) {
 	s.flows[0].startShareConsumer()
 	s.startScheduledFlow()
 	s.startTransactionalFlow()
+	addClients(s)
 	s.Sleep(100e6)
 	s.sending = true
 	s.Sleep(100e6)

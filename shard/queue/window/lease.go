@@ -169,19 +169,22 @@ func (w *Window) isDead(i slot) bool {
 // is leased to the same holder again.
 func (w *Window) InheritLeases(old *Window, end int64) { w.AdoptHeld(old.HeldJobs(), end) }
 
-// HeldJob is a lease or a backoff.
+// HeldJob is a lease, a backoff, or a job that is ready for another attempt.
 type HeldJob struct {
 	offset   int64
 	until    int64 // monotonic
 	tag      uint32
 	attempts uint16
+	ready    bool
 }
 
-// HeldJobs lists the leases and backoffs for a window that will replace w in the same process.
+// HeldJobs lists the delivered, unfinished jobs for a window that will replace w in the same process.
 func (w *Window) HeldJobs() (list []HeldJob) {
 	for i := w.low; i < w.high; i++ {
-		if r := w.at(i); r.mark == leased || r.mark == settling || r.mark == backingOff {
-			list = append(list, HeldJob{offset: w.offsetOf(i), until: r.at, tag: r.tag, attempts: r.attempts})
+		r := w.peek(i)
+		ready := r.mark == free && r.state == Available && r.attempts > 0
+		if ready || r.mark == leased || r.mark == settling || r.mark == backingOff {
+			list = append(list, HeldJob{offset: r.offset, until: r.at, tag: r.tag, attempts: r.attempts, ready: ready})
 		}
 	}
 	return list
@@ -195,7 +198,7 @@ func (w *Window) AdoptHeld(list []HeldJob, end int64) {
 		}
 		// Apply the attempt count here, because with queue.attempts=relaxed it is not in the log.
 		w.Apply(&Op{Kind: Lease, Base: was.offset, Next: was.offset + 1, Attempts: was.attempts}, 0)
-		if at, to := w.slots(was.offset, was.offset+1); at < to && w.isLeasedTo(at, NoHolder, was.attempts) {
+		if at, to := w.slots(was.offset, was.offset+1); !was.ready && at < to && w.isLeasedTo(at, NoHolder, was.attempts) {
 			r, m := w.at(at), leased
 			if r.at, r.tag = was.until, was.tag; r.tag == NoHolder || r.tag == recovered {
 				m = backingOff

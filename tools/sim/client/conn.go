@@ -1,7 +1,10 @@
 package client
 
 import (
+	"bytes"
+
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
 
@@ -94,8 +97,8 @@ func (p *Conn) Request(m proto.Message, done func(proto.Message, *proto.Error)) 
 	return a.id
 }
 
-// send sends a request that has no response.
-func (p *Conn) send(m proto.Message) {
+// Notify sends a request that has no response.
+func (p *Conn) Notify(m proto.Message) {
 	p.nextID++
 	p.silent[p.nextID] = true
 	p.Wire.Send(proto.AppendFrame(nil, p.nextID, m))
@@ -204,7 +207,13 @@ func (p *Conn) frame(h proto.FrameHeader, payload []byte) {
 	a.done(m, nil)
 }
 
+// movedText is in an error that only the broker's threads may see.
+var movedText = []byte(mail.ErrMoved.Text)
+
 func (p *Conn) decode(h proto.FrameHeader, payload []byte, m proto.Message) bool {
+	if bytes.Contains(payload, movedText) {
+		p.World.Fail("%s: %v reveals a move between shards", p.Name, h.Command)
+	}
 	if err := m.Decode(payload); err != nil {
 		p.World.Fail("%s: %v of the node does not decode: %v", p.Name, h.Command, err)
 		return false

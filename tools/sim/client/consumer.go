@@ -124,7 +124,7 @@ func (r *Consumer) Subscribe() {
 			for credit -= int64(len(m.Batches)); credit < 50_000 && p.Wire != nil; {
 				more := 1 + r.Random.Int64N(200_000)
 				credit += more
-				p.send(&proto.CreditRequest{Subscription: id, Bytes: uint64(more)})
+				p.Notify(&proto.CreditRequest{Subscription: id, Bytes: uint64(more)})
 			}
 		}
 	}

@@ -71,7 +71,7 @@ func (w *Producer) send() bool {
 		Acks: proto.AcksDurable, Batch: b.Data}
 	if w.Silent {
 		m.Acks = proto.AcksNone
-		p.send(m)
+		p.Notify(m)
 		w.drop(b)
 		return true
 	}
