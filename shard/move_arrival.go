@@ -53,6 +53,7 @@ func (v *mover) start(msg *mail.Message) {
 	}
 	if p.arrival == arrivalClaimed {
 		p.arrival = arrivalStarted
+		m.SkipRPCIDs(msg.RequestID) // the old shard has sent this after the partition's last RPC
 		m.replicas.unpack(p)
 		v.endTransit()
 	}

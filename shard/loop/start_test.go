@@ -112,11 +112,17 @@ func (l *lockedWriter) Write(p []byte) (int, error) {
 	return l.w.Write(p)
 }
 
+// link returns the link to a partition's shard.
+func (r *testReactor) link(id core.PartitionID) *mail.Link {
+	links := r.node.Links[r.index]
+	return links[r.node.Views.Shards.Shard(id, len(links))]
+}
+
 func (r *testReactor) send(partition core.PartitionID, q mail.Request) uint64 {
 	r.t.Helper()
 	r.id++
 	q.ID, q.Reactor, q.Partition, q.Received = r.id, uint8(r.index), partition, r.clock.Monotonic()
-	link := r.node.Links[r.index][core.ShardOf(partition, len(r.node.Links[r.index]))]
+	link := r.link(partition)
 	for !link.Requests.Push(q) {
 		runtime.Gosched()
 	}
@@ -184,7 +190,7 @@ func (r *testReactor) produceIn(id core.PartitionID, value string, slab *core.Sl
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	arena := r.node.Links[r.index][core.ShardOf(id, len(r.node.Links[r.index]))].Arena
+	arena := r.link(id).Arena
 	for slab == nil {
 		runtime.Gosched()
 		slab = arena.Get(core.BatchRoomBytes + len(batch) + core.DiskAlignment)
