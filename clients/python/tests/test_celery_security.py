@@ -242,10 +242,64 @@ def test_an_rpc_caller_resumes_when_its_user_is_enabled_again(
             secure.as_admin("user", "enable", user)
             eventually(can_connect, "the broker to accept the user")
             if first == "interrupted":
-                with pytest.raises(celery.exceptions.TimeoutError):
-                    interrupted.get(0.01)  # declares the auto-delete reply queue again
                 expect_result(interrupted)
             expect_result(app.send_task("note", queue="unserved"))
+        finally:
+            app.backend.result_consumer.stop()
+
+
+@pytest.mark.parametrize("fault", ["disabled", "revoked", "rotated"])
+@pytest.mark.parametrize("waiting", [True, False])
+def test_an_rpc_caller_gets_the_results_that_were_sent_while_it_was_rejected(
+    secure: SecureBroker, tmp_path: Path, fault: str, waiting: bool
+) -> None:
+    user, password = f"caller-{fault}-{waiting}", tmp_path / "password"
+    password.touch(0o600)
+    password.write_text(os.urandom(24).hex())
+    secure.as_admin("user", "create", user, f"--new-secret-file={password}")
+    secure.grant(user)
+    app, worker = celery_app.create(secure.url), celery_app.create(secure.url)
+    worker.conf.broker_use_ssl = secure.certificate("shop")
+    app.conf.update(
+        broker_use_ssl={"ca_certs": secure.ca},
+        broker_user=user,
+        broker_password=password.read_text(),
+    )
+
+    def finish(result: Any) -> None:
+        request = Context(reply_to=app.thread_oid, correlation_id=result.id)
+        worker.backend.store_result(result.id, result.id, "SUCCESS", request=request)
+
+    def has_access() -> bool:
+        with app.connection() as connection, contextlib.suppress(OperationalError, ChannelError):
+            connection.ensure_connection(max_retries=0)
+            return bool(Queue("unserved")(connection.default_channel).queue_declare(passive=True))
+        return False
+
+    with app, worker:
+        early, late = (app.send_task("note", queue="unserved") for _ in range(2))
+        if waiting:
+            with pytest.raises(celery.exceptions.TimeoutError):
+                early.get(0.01)  # starts the consumer
+        try:
+            if fault == "revoked":
+                secure.revoke(user)
+            elif fault == "disabled":
+                secure.as_admin("user", "disable", user)
+            else:
+                password.write_text(os.urandom(24).hex())
+                secure.as_admin("user", "rotate", user, f"--new-secret-file={password}")
+            with pytest.raises((OperationalError, RuntimeError)):
+                early.get(WAIT)
+            finish(early)
+            if fault == "revoked":
+                secure.grant(user)
+            elif fault == "disabled":
+                secure.as_admin("user", "enable", user)
+            app.conf.broker_password = password.read_text()
+            eventually(has_access, "the caller's access to return")
+            finish(late)
+            assert (early.get(WAIT), late.get(WAIT)) == (early.id, late.id)
         finally:
             app.backend.result_consumer.stop()
 

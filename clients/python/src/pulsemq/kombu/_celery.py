@@ -65,7 +65,7 @@ def extend_rpc_backend() -> None:
     cls = getattr(sys.modules.get("celery.backends.rpc"), "ResultConsumer", None)
     if not cls or not hasattr(cls, "_reconnect") or hasattr(cls, "_pulsemq_extended"):
         return
-    cls._pulsemq_extended = True
+    cls._pulsemq_extended, cls._pulsemq_start_failed = True, False
     consume, drain = cls.consume_from, cls.drain_events
 
     @functools.wraps(consume)
@@ -74,17 +74,28 @@ def extend_rpc_backend() -> None:
             # drain_events reconnects, because under gevent it may be doing so already.
             results._consumer.queues = [results._create_binding(task_id)]
             return None
-        return consume(results, task_id)
+        if _start_failed(results):
+            return None  # drain_events tries again
+        try:
+            return consume(results, task_id)
+        except Exception:
+            results._pulsemq_start_failed = not results._consumer
+            raise
 
     @functools.wraps(drain)
     def drain_events(results: Any, *arguments: object, **options: object) -> object:
         try:
             if _reconnect_failed(results):
                 results._reconnect()
+            elif _start_failed(results):
+                results._connection.close()
+                results.start(None, no_ack=results._no_ack)
             return drain(results, *arguments, **options)
         except OperationalError as e:
             # Under gevent, Celery's drainer retries after an OSError. Any other error ends it.
-            if hasattr(results.drainer, "spawn") and _reconnect_failed(results):
+            if hasattr(results.drainer, "spawn") and (
+                _reconnect_failed(results) or _start_failed(results)
+            ):
                 raise OSError(str(e)) from e
             raise
 
@@ -96,6 +107,13 @@ def _reconnect_failed(results: Any) -> bool:
     if not connection or not consumer or connection._closed:
         return False
     return bool(connection.transport.driver_type == DRIVER_TYPE and consumer.channel.closed)
+
+
+def _start_failed(results: Any) -> bool:
+    """Celery starts the consumer only in a result's first get(), even if that start fails."""
+    connection = results._connection
+    failed = connection and not results._consumer and results._pulsemq_start_failed
+    return bool(failed and connection.transport.driver_type == DRIVER_TYPE)
 
 
 def _loaded(module: str, name: str) -> Any:

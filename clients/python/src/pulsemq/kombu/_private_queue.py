@@ -15,6 +15,7 @@ from time import monotonic, time
 from typing import Any
 
 from pulsemq._backoff import Backoff
+from pulsemq._cluster import Place
 from pulsemq._recovery import Recovery
 from pulsemq._tasks import Signal, spawn
 from pulsemq._wire import Malformed
@@ -90,6 +91,7 @@ class PrivateQueue:
     ) -> None:
         self.owner, self.creator, self._waits_out = owner, creator, waits_out
         self.inherited = False  # from a finished thread with the same ID
+        self._handed_over = False  # see continue_from
         self._expires_ms: float = arguments.get("x-expires") or math.inf
         self._ttl_ms: float = arguments.get("x-message-ttl") or math.inf
         self._prioritized = "x-max-priority" in arguments
@@ -104,6 +106,10 @@ class PrivateQueue:
     @property
     def buffered(self) -> int:
         return len(self._buffer)
+
+    @property
+    def is_reply_queue(self) -> bool:
+        return self.feeds.keys() == {""}
 
     @property
     def expired(self) -> bool:
@@ -190,8 +196,21 @@ class PrivateQueue:
                     self._report(e)
                 await recovery.wait(e)
 
+    def can_hand_over(self, place: Place) -> bool:
+        unused = not (self.owner or self.subscriptions or self._handed_over)
+        return unused and self.is_reply_queue and self.feeds[""].cursor.place == place
+
+    def continue_from(self, earlier: PrivateQueue) -> None:
+        """Go back to the first message that an earlier queue with this name didn't deliver."""
+        offsets = [record.offset for record, _, _ in self._buffer + earlier._buffer]
+        cursor = self.feeds[""].cursor
+        cursor.position = min(cursor.position, earlier.feeds[""].cursor.position, *offsets)
+        self._buffer.clear()
+        earlier._handed_over = True
+
     def _report(self, error: Error) -> None:
         for subscription in self.subscriptions:
+            subscription.failed = True
             subscription.demand.on_error(error)
 
 
@@ -200,6 +219,7 @@ class PrivateSubscription:
 
     def __init__(self, queue: PrivateQueue, demand: Demand) -> None:
         self.queue, self.demand = queue, demand
+        self.failed = False  # its consumer got an error
         # Celery drains a greenlet's consumer forever, so it would collect the results of every
         # later greenlet with the same ID.
         self._reserved_id = queue.creator.reserve_id()

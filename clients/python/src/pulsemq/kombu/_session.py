@@ -88,7 +88,7 @@ class Session:
                 except BaseException:
                     cluster.dialer.close()
                     raise
-                self._host = VirtualHost(Client(cluster), self._settings)
+                self._host = VirtualHost(Client(cluster), self._settings, _open.hosts)
             return self._host
 
     def drops_notification(self, error: Error) -> bool:
@@ -114,6 +114,10 @@ class _OpenSessions:
         # A forked child shares its parent's sockets and epoll set. It keeps the parent's sessions
         # referenced, so that no finalizer touches them.
         self._inherited: list[Session] = []
+
+    def hosts(self) -> list[VirtualHost]:
+        """Return the hosts of the connected sessions. Event loops call it without the lock."""
+        return [session._host for session in self.sessions.copy().values() if session._host]
 
     def reset_after_fork(self) -> None:
         self._inherited += self.sessions.values()

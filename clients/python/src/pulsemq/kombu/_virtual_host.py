@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from time import monotonic
 from typing import Any
 
@@ -40,6 +40,11 @@ _WORK_ARGUMENTS = {"x-message-ttl", "x-max-priority", "x-queue-type", "x-deliver
 _SWEEP_SECONDS = 60
 _BROADCAST_PREFIX = "bcast."  # of the names that Kombu generates for Broadcast queues
 
+# These reply queues were deleted after their consumer got an error. Celery then declares the queue
+# again, and must get the results that were sent meanwhile. All of a process's sessions share this
+# dict, because a new password starts a new session.
+_interrupted: dict[tuple[Place, str], PrivateQueue] = {}
+
 
 def _require_exclusive(name: str, queue: PrivateQueue) -> None:
     """Refuse a task for a private queue that other processes may have declared too."""
@@ -53,8 +58,10 @@ def _require_exclusive(name: str, queue: PrivateQueue) -> None:
 class VirtualHost:
     """One process's view of a virtual host. It is used only on the session's event loop."""
 
-    def __init__(self, client: Client, settings: Settings) -> None:
-        self.client, self._settings = client, settings
+    def __init__(
+        self, client: Client, settings: Settings, all_hosts: Callable[[], list[VirtualHost]]
+    ) -> None:
+        self.client, self._settings, self._all_hosts = client, settings, all_hosts
         self._names = Names(settings.virtual_host)
         self._producer = client.producer(linger=0, delivery_timeout=settings.delivery_timeout)
         self._registry = Registry(client, self._producer, self._names.registry)
@@ -136,7 +143,7 @@ class VirtualHost:
         self, name: str, arguments: Mapping[str, Any], owner: object, caller: Caller
     ) -> tuple[int, int]:
         queue = self.private.get(name)
-        if queue and queue.feeds.keys() == {""} and caller.reuses_id_of(queue.creator):
+        if queue and queue.is_reply_queue and caller.reuses_id_of(queue.creator):
             queue.creator, queue.inherited = caller, True
             if queue.subscriptions:
                 # The finished thread's consumer keeps the old queue, and the caller gets a new one.
@@ -149,13 +156,26 @@ class VirtualHost:
             await self._listen(queue, "", "direct", name)
             self.private.setdefault(name, queue)
         queue = self.private[name]
+        if queue.is_reply_queue and not queue.subscriptions:
+            self._resume_replies(name, queue)
         queue.used = monotonic()
         return queue.buffered, len(queue.subscriptions)
+
+    def _resume_replies(self, name: str, queue: PrivateQueue) -> None:
+        """Give a reply queue the messages of an interrupted one, or of one in another session."""
+        place = queue.feeds[""].cursor.place
+        unread = [host.private.get(name) for host in self._all_hosts() if host is not self]
+        for earlier in (_interrupted.pop((place, name), None), *unread):
+            if earlier and earlier.can_hand_over(place):
+                queue.continue_from(earlier)
 
     def _delete_expired_queues(self) -> None:
         if monotonic() - self._swept > _SWEEP_SECONDS:
             self._swept = monotonic()
             self.private = {n: queue for n, queue in self.private.items() if not queue.expired}
+            for key, queue in _interrupted.copy().items():
+                if queue.expired:
+                    _interrupted.pop(key, None)
 
     async def _listen(self, queue: PrivateQueue, exchange: str, kind: str, key: str) -> None:
         if exchange not in queue.feeds:
@@ -244,6 +264,9 @@ class VirtualHost:
             queue = source.queue
             if not queue.subscriptions and self.private.get(name) is queue:
                 del self.private[name]
+                if source.failed and queue.is_reply_queue:
+                    queue.used = monotonic()
+                    _interrupted[queue.feeds[""].cursor.place, name] = queue
 
     async def delete_exclusive_queues(self, owner: object) -> None:
         for name in [name for name, queue in self.private.items() if queue.owner is owner]:
