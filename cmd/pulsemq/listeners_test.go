@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 func TestTheComposeFilePublishesWhatItsListenersAdvertise(t *testing.T) {
@@ -39,6 +40,9 @@ func TestTheComposeFilePublishesWhatItsListenersAdvertise(t *testing.T) {
 	}
 	if c.Admin.AllowedHosts != "pulsemq" {
 		t.Errorf("admin.allowed-hosts is %q, want the service's name for HTTP workers", c.Admin.AllowedHosts)
+	}
+	if c.Topics.QueueBackoff == (core.Backoff{}) {
+		t.Error("topics.queue-backoff is 0, want a retry backoff")
 	}
 	for _, l := range c.NamedListeners() {
 		if want := fmt.Sprintf("%s:%d:%d", l.AdvertisedHost, l.AdvertisedPort, l.Port); !slices.Contains(service.Ports, want) {
