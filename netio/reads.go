@@ -48,6 +48,7 @@ type read struct {
 type reads struct {
 	list       []read             // sorted
 	memory     memory.Reservation // from the budget for subscriptions
+	restored   []restoredTopic    // the topics in list that the client had lost, and has not read since
 	prefixes   uint8
 	overflowed bool
 }
@@ -86,6 +87,9 @@ func (c *Conn) recordRead(kind readKind, name string) {
 	}
 	c.reactor.auth.readsBytes += bytes
 	r.list = slices.Insert(r.list, at, read{kind, strings.Clone(name)})
+	if kind == readTopic {
+		c.checkRestored(name)
+	}
 }
 
 // dropReads frees the list, and keeps it from growing again.
@@ -120,7 +124,9 @@ func (r *reads) lost(now *authorization, before *access.Permissions) string {
 // keepsReading reports whether the connection's new authorization allows all of its reads.
 func (c *Conn) keepsReading(before *access.Permissions) bool {
 	l := &c.login
-	l.lostRead = l.reads.lost(l.authorization, before)
+	if l.lostRead = l.reads.lost(l.authorization, before); l.lostRead != "" {
+		c.recordRevocation(before)
+	}
 	return l.lostRead == ""
 }
 

@@ -37,8 +37,9 @@ type Security struct {
 	// Timeout limits the time from accepting a connection until it has authenticated.
 	Timeout time.Duration
 
-	steps  atomic.Int32 // authentication steps in progress
-	meters meters
+	steps   atomic.Int32 // authentication steps in progress
+	meters  meters
+	revoked revokedReads
 }
 
 // ListenerSecurity is the TLS and authentication of one listener.

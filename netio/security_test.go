@@ -26,7 +26,8 @@ type policyView struct {
 	policy *access.Policy
 }
 
-func (v policyView) Access() *access.Policy { return v.policy }
+func (v policyView) Access() *access.Policy       { return v.policy }
+func (policyView) TopicByName(string) *core.Topic { return nil }
 
 type guardedSession struct {
 	echoSession

@@ -22,10 +22,11 @@ func newAdminBench(t *testing.T, others ...access.Entry) *bench {
 	return newACLBench(t, nil, others...)
 }
 
+const adminPassword = "a password that is long enough"
+
 // newACLBench is like newAdminBench, but also stores ACLs.
 func newACLBench(t testing.TB, acls []access.ACL, others ...access.Entry) *bench {
-	const password = "a password that is long enough"
-	secret, err := passwords.Verifier(password, []byte("sixteen bytes..."))
+	secret, err := passwords.Verifier(adminPassword, []byte("sixteen bytes..."))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,16 +37,20 @@ func newACLBench(t testing.TB, acls []access.ACL, others ...access.Entry) *bench
 		t.Fatal(err)
 	}
 	b := newBenchWith(t, testRequestMemory, policy.WithACLs(acls))
-	b.socket.conn.Login(proto.MechanismPlain, []byte("\x00admin\x00"+password), func(step netio.LoginStep) {
+	b.loginAsAdmin()
+	return b
+}
+
+func (b *bench) loginAsAdmin() {
+	b.socket.conn.Login(proto.MechanismPlain, []byte("\x00admin\x00"+adminPassword), func(step netio.LoginStep) {
 		if !step.Done {
-			t.Fatal(step.Err)
+			b.t.Fatal(step.Err)
 		}
 	})
 	for !b.socket.conn.LoggedIn() {
 		runtime.Gosched()
 		b.reactor.Turn()
 	}
-	return b
 }
 
 // filterFor matches all ACLs of a principal, or of all principals if it is nil.

@@ -73,6 +73,10 @@ func (s *session) Tick() {
 	case s.misrouting.confirmed():
 		s.end("the client keeps sending requests that are meant for another node; its DNS cache may be out of date", nil)
 		return
+	case s.conn.RegainedTopic():
+		// aiokafka and others drop a topic whose metadata is denied, and ask again only after 5 minutes or a disconnect.
+		s.end("the client may read a topic again, and must refresh its metadata", nil)
+		return
 	case s.conn.Paused():
 	case s.in.midRequest() && idle >= settings.HandshakeTimeout:
 		// An unfinished request holds memory that others could use.

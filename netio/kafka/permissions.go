@@ -38,11 +38,15 @@ func (s *session) authorize(name string, topic *core.Topic, permission proto.Rig
 	return authorizedTopic{Topic: topic}
 }
 
-// topicByID finds and authorizes a topic by ID. A topic that the client may not see is unknown.
+// topicByID finds and authorizes a topic by ID. A topic that the client may not see is unknown, unless
+// the client was reading it when it lost its permission.
 func (s *session) topicByID(id core.TopicID, permission proto.Right) authorizedTopic {
 	topic, e := s.conn.AllowTopicID(id, permission)
 	if e != nil && e.Code == proto.CodeUnknownTopic {
 		e = errUnknownTopicID
+		if s.conn.LostTopic(id) {
+			e = errTopicRevoked
+		}
 	}
 	return authorizedTopic{topic, e}
 }
@@ -53,6 +57,8 @@ func (s *session) canSee(topic string) bool {
 
 // Kafka has a separate authorization error for each resource type.
 var (
+	errTopicRevoked = &proto.Error{Code: proto.CodeNotAllowed,
+		Text: "the permission to read the topic was revoked"}
 	errGroupNotAllowed = &proto.Error{Code: proto.CodeNotAllowed,
 		Text: "permission denied on the group; the broker's audit log names the missing permission"}
 	errClusterNotAllowed = &proto.Error{Code: proto.CodeNotAllowed,
