@@ -11,7 +11,6 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 
 	"github.com/pulsemq/pulsemq/admin/history"
-	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -89,10 +88,11 @@ func (m *Metrics) fill(p *page, now time.Time) {
 	p.counter("pulsemq_heap_objects_total",
 		"Go heap allocations by the whole process. Producing and consuming don't allocate.",
 		heapObjects())
+	var failedReads []netio.FailedRead
 	if m.options.Server != nil {
-		m.server(p, now)
+		failedReads = m.server(p, now)
 	}
-	m.shards(p, now)
+	m.shards(p, now, newStoppedGroups(failedReads))
 	if m.options.Security != nil {
 		p.declared(m.options.Security(), ofProcess)
 	}
@@ -107,8 +107,8 @@ func (m *Metrics) fill(p *page, now time.Time) {
 	}
 }
 
-// server writes the reactors' metrics.
-func (m *Metrics) server(p *page, now time.Time) {
+// server writes the reactors' metrics, and returns their failed reads.
+func (m *Metrics) server(p *page, now time.Time) (failedReads []netio.FailedRead) {
 	var sum samples
 	var failures [len(netio.Stats{}.Failures)]uint64
 	var produce, fetch, other []*hdrhistogram.Histogram
@@ -121,10 +121,7 @@ func (m *Metrics) server(p *page, now time.Time) {
 			float64(s.BusyNanos)/1e9, label{"reactor", strconv.Itoa(i)})
 		sum.add(s, ofProcess)
 		missing = append(missing, s.MissingTopics...)
-		for _, f := range s.FailedReads {
-			p.failedReads = append(p.failedReads, report.FailedRead{Client: f.Client, Address: f.Remote,
-				User: f.Principal, Topic: f.Topic, Error: f.Code.String(), Seconds: f.Duration.Seconds()})
-		}
+		failedReads = append(failedReads, s.FailedReads...)
 		for code, n := range s.Failures {
 			failures[code] += n
 		}
@@ -155,10 +152,11 @@ func (m *Metrics) server(p *page, now time.Time) {
 	m.latencies.write(p, "produce", now, produce...)
 	m.latencies.write(p, "fetch", now, fetch...)
 	m.latencies.write(p, "other", now, other...)
+	return failedReads
 }
 
 // shards writes the shards' metrics.
-func (m *Metrics) shards(p *page, now time.Time) {
+func (m *Metrics) shards(p *page, now time.Time, stopped *stoppedGroups) {
 	var ring, write, sync, total []*hdrhistogram.Histogram
 	var waiting []schedule.Stats
 	var partitions []*shard.PartitionSnapshot
@@ -185,7 +183,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 		}
 		remote = append(remote, s.RemotePartitions...)
 		groups.add(s.Snapshot)
-		groups.addStopped(s.Stalls, p.failedReads)
+		stopped.add(s.Snapshot)
 		causes.add(&s.Counts)
 		waiting = append(waiting, s.Scheduled...)
 		if p.readers != nil {
@@ -208,5 +206,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 		scheduled(p, waiting)
 		remoteTopics(p, remote)
 		groups.write(p)
+		stopped.write(p)
 	}
+	p.failedReads = stopped.failedReads()
 }

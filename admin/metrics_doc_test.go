@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/group"
@@ -23,12 +24,14 @@ const metricsDoc = "../docs/operations/metrics.md"
 // The reference of the metrics is what the page says about itself.
 func TestMetricsAreDocumented(t *testing.T) {
 	m := NewMetrics(MetricsOptions{Server: fixedServer{{MissingTopics: []string{"m"}, Produce: netio.NewLatency(),
-		Fetch: netio.NewLatency(), Other: netio.NewLatency()}}, Node: fixedNode, PerTopic: true, Shards: []ShardSource{
+		Fetch: netio.NewLatency(), Other: netio.NewLatency(),
+		FailedReads: []netio.FailedRead{{Topic: "t", Permissions: access.Everything, Duration: 1}}}}, Node: fixedNode, PerTopic: true, Shards: []ShardSource{
 		shardOf(func(s *shard.Snapshot) {
 			s.Partitions = samplePartitions(1, 1, func(int) string { return "t" })
 			s.Scheduled = []schedule.Stats{{Topic: "t"}}
 			s.RemotePartitions = []shard.RemoteStats{{Topic: "t"}}
-			s.Members = []group.Members{{Group: "g", Members: 1}}
+			s.Members = []group.Members{{Group: "g", Members: 1, Clients: []group.Client{{}}}}
+			s.Stalls = map[progress.Reader]progress.Stall{{Group: "g", Topic: "t"}: {}}
 			s.Queues = []progress.QueueStats{{Group: "g", Windows: 1}}
 		}),
 	}})

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/admin/alert"
-	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/progress"
@@ -61,24 +60,6 @@ func (g *groupSums) add(s *shard.Snapshot) {
 	g.others.add(&group.Members{Members: max(0, s.GroupMembers-named)}, ofGroup)
 }
 
-// stopped combines a shard's view of a group with the reactors' view of the clients.
-type stopped struct {
-	Nanos int64 `group:"pulsemq_group_stopped_seconds How long a group has been stalled on a topic that a connected client has failed to read."`
-}
-
-// addStopped adds the stalls that coincide with a failed read. It must follow add.
-func (g *groupSums) addStopped(stalls map[progress.Reader]int64, failures []report.FailedRead) {
-	failing := map[string]int64{} // nanoseconds, by topic
-	for _, f := range failures {
-		failing[f.Topic] = max(failing[f.Topic], int64(f.Seconds*1e9))
-	}
-	for reader, stalled := range stalls {
-		if sum := g.byName[reader.Group]; sum != nil && failing[reader.Topic] > 0 {
-			sum.add(&stopped{min(stalled, failing[reader.Topic])}, ofGroup)
-		}
-	}
-}
-
 func (g *groupSums) sum(name string) *samples {
 	s := g.byName[name]
 	if s == nil {
@@ -86,7 +67,6 @@ func (g *groupSums) sum(name string) *samples {
 		s.add(&group.Members{}, ofGroup)
 		s.add(&progress.Lag{}, ofGroup)
 		s.add(&backlog{}, ofGroup)
-		s.add(&stopped{}, ofGroup)
 		g.byName[name] = s
 	}
 	return s

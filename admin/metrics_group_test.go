@@ -6,10 +6,8 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/progress"
@@ -139,26 +137,6 @@ func BenchmarkMetricsPageOfGroups(b *testing.B) {
 	for b.Loop() {
 		if err := m.Write(io.Discard); err != nil {
 			b.Fatal(err)
-		}
-	}
-}
-
-func TestAGroupIsStoppedOnlyOnATopicWithAFailedRead(t *testing.T) {
-	server := fixedServer{{Produce: netio.NewLatency(), Fetch: netio.NewLatency(), Other: netio.NewLatency(),
-		FailedReads: []netio.FailedRead{{Topic: "orders", Duration: 70 * time.Second}}}}
-	m := NewMetrics(MetricsOptions{Server: server, PerTopic: true, Shards: []ShardSource{shardOf(func(s *shard.Snapshot) {
-		s.Lags = []progress.Lag{{Group: "busy"}, {Group: "recent"}, {Group: "stopped"}, {Group: "working"}}
-		s.Stalls = map[progress.Reader]int64{{Group: "busy", Topic: "emails"}: 90e9,
-			{Group: "recent", Topic: "orders"}: 5e9, {Group: "stopped", Topic: "orders"}: 90e9}
-	})}})
-	var page bytes.Buffer
-	if err := m.Write(&page); err != nil {
-		t.Fatal(err)
-	}
-	series := parsePage(t, page.Bytes())
-	for name, want := range map[string]float64{"busy": 0, "recent": 5, "stopped": 70, "working": 0} {
-		if got := series[`pulsemq_group_stopped_seconds{group="`+name+`"}`]; got != want {
-			t.Errorf("group %s has been stopped for %v seconds, want %v", name, got, want)
 		}
 	}
 }

@@ -62,8 +62,8 @@ type Snapshot struct {
 	StateMemory
 
 	Readers   map[progress.Reader]int64 // lag in records, by reader and topic
-	Stalls    map[progress.Reader]int64 // see progress.Lag.StalledNanos
-	BusyNanos int64                     `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
+	Stalls    map[progress.Reader]progress.Stall
+	BusyNanos int64 `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
 
 	MemoryPending   int64 `metric:"pulsemq_shard_pending_bytes Memory held by batches that are waiting to be acknowledged."`
 	MemoryResponses int64 `metric:"pulsemq_shard_parcel_bytes Memory held by responses that have not been sent yet."`

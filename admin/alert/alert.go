@@ -58,8 +58,11 @@ type Alert struct {
 	when   []condition            // all must be true; the first is never true for 0
 	detail func([]float64) string // formats the conditions' values; nil uses Meaning
 	// cause returns what one broker knows about the cause, or "". It is added to the detail.
-	cause  func(s *report.Status, subject string) string
-	others string // replaces Next for Others if Next has a command with %s
+	cause func(s *report.Status, subject string) string
+	// members is a metric that lists a group's clients. If it is set, Prometheus applies the first condition
+	// only to those clients, unless the group has no such list.
+	members string
+	others  string // replaces Next for Others if Next has a command with %s
 }
 
 // Finding is a firing alert.
@@ -211,6 +214,9 @@ func (a *Alert) PromQL() string {
 		signal := c.signal()
 		if c.function == lowest { // a series that is younger than the window does not count
 			signal += fmt.Sprintf(" and %s offset %dm", c.series, c.minutes)
+		}
+		if a.members != "" && i == 0 {
+			signal = fmt.Sprintf("\n  %s and on (%s, client) %s\n  or %[1]s unless on (%[2]s) %[3]s", signal, by, a.members)
 		}
 		parts = append(parts, fmt.Sprintf("%s by (%s) (%s) %s %v", combine, by,
 			signal, c.operator, c.threshold))

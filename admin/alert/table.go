@@ -157,13 +157,14 @@ var Table = []*Alert{down, {
 }, {
 	Name: GroupStopped, Severity: Act, Scope: Group, Page: "groups.md",
 	Summary: "Group %s has stopped after an error",
-	Meaning: "the group has consumers, but its messages have waited for a minute without progress, and a client has not read their topic since it got an error",
-	Check:   "`pulsectl health` names the client and its last error. A client that may not see a topic gets UNKNOWN_TOPIC or NOT_ALLOWED. Unlike `pulsectl health`, Prometheus can't check that the client belongs to the group.",
+	Meaning: "the group has consumers, but its messages have waited for a minute without progress, and one of its consumers has not read their topic since it got an error",
+	Check:   "`pulsectl health` names the client and its last error. A client that may not see a topic gets UNKNOWN_TOPIC or NOT_ALLOWED. Clients are identified by their name and host, so give each application its own client name.",
 	Next:    "Fix the cause of the error, such as a missing permission. If the consumer doesn't resume, restart it.",
 	when: []condition{
 		{last, "pulsemq_group_stopped_seconds", 0, ">", 60},
 		{last, "pulsemq_group_size", 0, ">", 0}},
-	detail: func(v []float64) string { return "no progress for " + words.Seconds(v[0]) },
+	members: "pulsemq_group_client_info",
+	detail:  func(v []float64) string { return "no progress for " + words.Seconds(v[0]) },
 }, {
 	Name: GroupFallsBehind, Severity: Act, Scope: Group, Page: "groups.md",
 	Summary: "Group %s is falling behind",
@@ -179,7 +180,7 @@ var Table = []*Alert{down, {
 		{last, "pulsemq_group_queue_breaker_open_partitions", 0, unless, 0},
 		{last, "pulsemq_group_blocked_seconds", 0, unless, 60}},
 	detail: func(v []float64) string {
-		return words.Seconds(v[0]) + " behind, and the backlog grew by " + words.Count(v[1]) +
+		return words.Seconds(v[0]) + " behind, and the backlog grew by " + words.Count(math.Ceil(v[1])) +
 			" in the last 5 min"
 	},
 }, {

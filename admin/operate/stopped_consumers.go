@@ -78,7 +78,10 @@ func (o *Overview) explainGroup(g *report.GroupActivity, members []pulsemq.Group
 	if failure == nil || failure.Seconds == 0 { // the error was another client's, so the group may only be busy
 		o.dismiss(alert.GroupStopped, g.Name)
 	}
-	if o.firing(alert.GroupStopped, g.Name) != nil {
+	if stopped := o.firing(alert.GroupStopped, g.Name); stopped != nil {
+		if behind := o.firing(alert.GroupFallsBehind, g.Name); behind != nil {
+			behind.Next = stopped.Next // more consumers would get the same error
+		}
 		o.dismiss(alert.GroupNotReading, g.Name)
 	}
 	cause := fmt.Sprintf(": no read error is known for client %s at %s", alert.Quote(members[0].ClientName), members[0].Host)

@@ -11,7 +11,7 @@ import (
 
 func TestAlertsNameTheStoppedConsumer(t *testing.T) {
 	const denied = `: client "shop" at 10.0.0.1:2 ("user:a") last got NOT_ALLOWED for topic orders`
-	stopped := []string{"GroupStopped" + denied, "GroupFallsBehind" + denied}
+	stopped := []string{"GroupStopped" + denied + ". Fix it.", "GroupFallsBehind" + denied + ". Fix it."}
 	silent := func(client string) []string {
 		return []string{"GroupFallsBehind", "GroupNotReading: no read error is known for client " + client}
 	}
@@ -28,7 +28,7 @@ func TestAlertsNameTheStoppedConsumer(t *testing.T) {
 		"another topic":  {"shop", "10.0.0.1:1", "emails", false, 90, silent(`"shop" at 10.0.0.1:1`)},
 		"another name":   {"`a`\n", "10.0.0.1:1", "orders", false, 90, silent(`"\x60a\x60\n" at 10.0.0.1:1`)},
 	} {
-		o := Overview{Findings: []alert.Finding{{Alert: alert.GroupStopped, Subject: "g"},
+		o := Overview{Findings: []alert.Finding{{Alert: alert.GroupStopped, Subject: "g", Next: ". Fix it."},
 			{Alert: alert.GroupFallsBehind, Subject: "g"}, {Alert: alert.GroupNotReading, Subject: "g"}}}
 		g := &report.GroupActivity{Name: "g", Queue: c.queue, Topics: map[string]int64{c.topic: 1}}
 		brokers := []report.Status{{}, {FailedReads: []report.FailedRead{{Client: "shop", Address: "10.0.0.1:2",
@@ -36,7 +36,7 @@ func TestAlertsNameTheStoppedConsumer(t *testing.T) {
 		o.explainGroup(g, []pulsemq.GroupMember{{ClientName: c.member, Host: c.host}}, failedReadsOf(g, brokers))
 		var got []string
 		for _, f := range o.Findings {
-			got = append(got, f.Alert+f.Detail)
+			got = append(got, f.Alert+f.Detail+f.Next)
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)

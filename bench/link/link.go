@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -68,7 +69,8 @@ func Dial(ctx context.Context, address, version string) (*Link, error) {
 func Open(ctx context.Context, conn net.Conn, version string) (*Link, error) {
 	l := &Link{conn: conn, in: make([]byte, readBufferBytes), frameMax: readBufferBytes}
 	l.window.requestsMax = 1
-	if err := l.Call(ctx, &proto.HelloRequest{Magic: proto.Magic, ClientName: "pulsebench",
+	name := cmp.Or(securityOf(ctx).ClientName, "pulsebench")
+	if err := l.Call(ctx, &proto.HelloRequest{Magic: proto.Magic, ClientName: name,
 		ClientVersion: version}, &l.hello); err != nil {
 		return nil, err
 	}

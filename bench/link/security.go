@@ -15,6 +15,8 @@ import (
 type Security struct {
 	TLS   *tls.Config
 	Login sasl.Login
+	// ClientName is the name that Dial gives the broker. The default is pulsebench.
+	ClientName string
 	// Client holds the same settings for the Go SDK.
 	Client []pulsemq.ClientOption
 }

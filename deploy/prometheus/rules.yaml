@@ -121,13 +121,15 @@ groups:
           description: "The group has had no consumers for a minute, and its oldest pending message is more than a minute old. Start its consumers."
       - alert: PulseMQGroupStopped
         expr: |
-          max by (job, group) (pulsemq_group_stopped_seconds{group!~"dlq-replay\\..*"}) > 60
+          max by (job, group) (
+            pulsemq_group_stopped_seconds{group!~"dlq-replay\\..*"} and on (job, group, client) pulsemq_group_client_info
+            or pulsemq_group_stopped_seconds{group!~"dlq-replay\\..*"} unless on (job, group) pulsemq_group_client_info) > 60
           and sum by (job, group) (pulsemq_group_size) > 0
         labels:
           severity: critical
         annotations:
           summary: "Group {{ $labels.group }} has stopped after an error"
-          description: "The group has consumers, but its messages have waited for a minute without progress, and a client has not read their topic since it got an error. Fix the cause of the error, such as a missing permission. If the consumer doesn't resume, restart it."
+          description: "The group has consumers, but its messages have waited for a minute without progress, and one of its consumers has not read their topic since it got an error. Fix the cause of the error, such as a missing permission. If the consumer doesn't resume, restart it."
       - alert: PulseMQGroupFallsBehind
         expr: |
           max by (job, group) (pulsemq_group_lag_seconds{group!~"dlq-replay\\..*"}) > 60

@@ -77,7 +77,7 @@ type lagPass struct {
 	DoneOthers Lag
 
 	readers, DoneReaders map[Reader]int64 // lag in records
-	stalls, DoneStalls   map[Reader]int64 // Lag.StalledNanos, if it is not 0
+	stalls, DoneStalls   map[Reader]Stall
 
 	queues          queueSums
 	DoneQueues      []QueueStats // result of the last complete pass
@@ -88,9 +88,9 @@ type lagPass struct {
 
 // lagging is a group that has not committed everything.
 type lagging struct {
-	group        string
-	at           core.Offset // the first uncommitted offset
-	stalledNanos int64       // see activity
+	group string
+	at    core.Offset // the first uncommitted offset
+	activity
 }
 
 // BeginLags starts a pass for a metrics snapshot, unless one is running. A stopping shard starts no work,
@@ -100,7 +100,7 @@ func (m *Shard) BeginLags() {
 	if pass.entriesNow = lagEntriesNow; !pass.running && !m.Stopping {
 		pass.shard, pass.running, pass.next = m, true, 0
 		pass.byName, pass.others = make(map[string]*Lag), Lag{}
-		pass.readers, pass.stalls = make(map[Reader]int64), make(map[Reader]int64)
+		pass.readers, pass.stalls = make(map[Reader]int64), make(map[Reader]Stall)
 		pass.queues.bySum = make(map[*Lag]*QueueStats)
 		pass.lookups.begin()
 	}
@@ -180,7 +180,7 @@ func (l *lagPass) scanPartition(p *Log, limit int) (scanned int) {
 			l.readers[reader] = lag + records
 		}
 		if at < end {
-			l.behind = append(l.behind, lagging{group, at, activity.stalledNanos})
+			l.behind = append(l.behind, lagging{group, at, activity})
 		}
 	})
 	for i := range l.behind {

@@ -18,6 +18,17 @@ const (
 type activity struct {
 	active       bool  // a client has recently asked for messages or committed
 	stalledNanos int64 // the time since the group's last progress, or 0 if it can't make any
+	// uncommitted is set if a consumer group has messages, and has never committed. Other clients' requests
+	// then count as its progress.
+	uncommitted bool
+}
+
+// Stall describes a group that has left a topic's messages waiting. Each field is the maximum over the partitions.
+type Stall struct {
+	// WaitingNanos is how long messages have waited without a commit or a worker. Other readers don't affect it.
+	WaitingNanos int64
+	// IdleNanos is the time since the group's last progress, which can be earlier than the messages.
+	IdleNanos int64
 }
 
 // queueActivity returns the activity of a queue group. A busy or rate-limited worker stays subscribed,
@@ -44,7 +55,7 @@ func (cs *Log) consumerActivity(s *offsetstate.State, hasMessages bool) (a activ
 	switch {
 	case !hasMessages:
 	case s.Time == 0: // some groups never commit
-		a.stalledNanos = sinceRequest
+		a.stalledNanos, a.uncommitted = sinceRequest, true
 	default:
 		a.stalledNanos = sinceCommit
 	}
@@ -54,12 +65,16 @@ func (cs *Log) consumerActivity(s *offsetstate.State, hasMessages bool) (a activ
 // addStall records how long a group has left a partition's messages waiting, given the age of the oldest.
 func (l *lagPass) addStall(p *Log, g *lagging, age int64) {
 	stalled := min(g.stalledNanos, age)
-	if stalled <= 0 || p.Topic.Config.Mirror {
+	waiting := stalled
+	if g.uncommitted {
+		waiting = age
+	}
+	if waiting <= 0 || p.Topic.Config.Mirror {
 		return
 	}
 	l.sum(g.group).Add(&Lag{StalledNanos: stalled})
 	reader := Reader{g.group, p.Topic.Name}
 	if longest, known := l.stalls[reader]; known || len(l.stalls) < readersMax {
-		l.stalls[reader] = max(longest, stalled)
+		l.stalls[reader] = Stall{max(longest.WaitingNanos, waiting), max(longest.IdleNanos, g.stalledNanos)}
 	}
 }

@@ -11,17 +11,19 @@ import (
 )
 
 // wantStall lets time pass, and checks the only group of the topic jobs.
-func wantStall(n *shardtest.Node, after, stalled time.Duration, active int) {
+func wantStall(n *shardtest.Node, after, stalled time.Duration, active int) progress.Stall {
 	n.T.Helper()
 	n.Machines[0].Snapshot() // dates the messages
 	n.Clock.Advance(after)
 	n.RunUntilIdle()
 	s := n.Machines[0].Snapshot()
 	got := s.Lags[0]
+	stall := s.Stalls[progress.Reader{Group: got.Group, Topic: "jobs"}]
 	if time.Duration(got.StalledNanos).Round(time.Minute) != stalled || got.Active != active ||
-		s.Stalls[progress.Reader{Group: got.Group, Topic: "jobs"}] != got.StalledNanos {
+		min(stall.WaitingNanos, stall.IdleNanos) != got.StalledNanos {
 		n.T.Fatalf("got %+v and %v, want a stall of %v and %d active partitions", got, s.Stalls, stalled, active)
 	}
+	return stall
 }
 
 func TestAConsumerGroupStallsWithoutCommits(t *testing.T) {
@@ -49,7 +51,10 @@ func TestASubscribedGroupThatNeverCommitsDoesNotStall(t *testing.T) {
 	n.Own(id, "g", 1)
 	wantStall(n, 6*time.Minute, 6*time.Minute, 0)
 	n.Subscribe(id, 0)
-	wantStall(n, 6*time.Minute, 0, 1)
+	// The reader may belong to another group, so a member's error must still find the waiting messages.
+	if got := time.Duration(wantStall(n, 6*time.Minute, 0, 1).WaitingNanos); got.Round(time.Minute) != 12*time.Minute {
+		t.Errorf("the messages have waited for %v, want 12 minutes", got)
+	}
 }
 
 func TestAQueueGroupStallsOnlyWithoutWorkers(t *testing.T) {

@@ -228,6 +228,32 @@ func TestPrometheusRulesFireLikeBuiltInAlerts(t *testing.T) {
 		"tests": tests})
 }
 
+// The built-in alert matches clients to members in admin/operate, so this rule has its own scenarios.
+func TestGroupStoppedFiresInPrometheusOnlyForAMembersError(t *testing.T) {
+	var tests []object
+	for _, c := range []struct {
+		name, member string
+		fires        bool
+	}{{"a member's error", "a", true}, {"another client's error", "b", false}, {"members that aren't listed", "", true}} {
+		input := []object{
+			{"series": `pulsemq_group_stopped_seconds{job="mq",instance="1",group="g",client="a"}`, "values": "90"},
+			{"series": `pulsemq_group_size{job="mq",instance="2",group="g"}`, "values": "1"},
+			{"series": `pulsemq_group_client_info{job="mq",instance="2",group="other",client="a"}`, "values": "1"}}
+		if c.member != "" {
+			input = append(input, object{"values": "1",
+				"series": fmt.Sprintf(`pulsemq_group_client_info{job="mq",instance="2",group="g",client=%q}`, c.member)})
+		}
+		var firing []object
+		if c.fires {
+			firing = []object{{"labels": `{alertname="PulseMQGroupStopped",group="g"}`, "value": 1}}
+		}
+		tests = append(tests, object{"name": c.name, "interval": "1m", "input_series": input,
+			"promql_expr_test": []object{{"expr": "count by (alertname, group) (ALERTS)", "eval_time": "1m", "exp_samples": firing}}})
+	}
+	file, _ := filepath.Abs(root + "deploy/prometheus/rules.yaml")
+	promtool(t, "test", object{"rule_files": []string{file}, "tests": tests})
+}
+
 func TestPrometheusReadsTheDashboardsQueries(t *testing.T) {
 	var records []object
 	for _, p := range panels {
