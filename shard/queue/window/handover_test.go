@@ -117,3 +117,16 @@ func TestKeysKeepTheirWaits(t *testing.T) {
 		}
 	}
 }
+
+// With queue.attempts=relaxed, the log doesn't have the attempts of a job that is waiting for its next one.
+func TestAReadyJobKeepsItsAttemptsInANewWindow(t *testing.T) {
+	old := recoveredWindow(1)
+	old.Expire(second, 0, 0, noRest, onTime)
+	w := New(0, 1)
+	w.AdoptHeld(old.HeldJobs(), 1)
+	w.Expire(2*second, 0, 0, noRest, onTime)
+	if attempts := w.LeastAttempts(&ClaimLimits{Records: 1, End: 1, WindowMax: 1}); attempts != 1 || w.Ready() != 1 {
+		t.Errorf("%d jobs are ready, with %d attempts, want one job with one attempt", w.Ready(), attempts)
+	}
+	w.check(t)
+}
