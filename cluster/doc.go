@@ -22,8 +22,8 @@
 // once, by core.PartitionIDStriped, at the first partition created at core.LevelSafeguards. An
 // assigned ID that belongs to no topic is therefore a deleted partition, whose frames and
 // directories may be removed. Any other ID was never assigned according to this log, so data found
-// under it is quarantined. No list of deletions is needed. From core.LevelRecovery on, one ID is
-// assigned to no partition after some topics (see rotateShardsAfter).
+// under it is quarantined. No list of deletions is needed. From core.LevelRecovery until nodes place
+// their own partitions, one ID is assigned to no partition after some topics (see rotateShardsAfter).
 //
 // # Several nodes
 //
