@@ -24,6 +24,7 @@ type exportFile struct {
 
 	holes   []format.Hole
 	readErr error
+	failed  *format.BlockRange // the blocks that caused readErr
 }
 
 // exportScan is the progress of an export's worker.
@@ -102,7 +103,7 @@ func (j *exportJob) scanFile(f *exportFile) error {
 
 func (j *exportJob) noteReadError(f *exportFile, w *format.ScanWindow) {
 	if j.unreadable == nil && w.FailedOutside(f.badSectors) {
-		j.unreadable, f.readErr = f, w.ReadError()
+		j.unreadable, f.readErr, f.failed = f, w.ReadError(), w.FailedBlocks()
 	}
 }
 

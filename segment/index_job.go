@@ -42,7 +42,8 @@ type indexJob struct {
 	err     error
 	waiters []indexWaiter
 
-	unreadable bool // the scan could not read some blocks
+	unreadable bool               // the scan could not read some blocks
+	failed     *format.BlockRange // those blocks, unless the file was only too short
 }
 
 // load starts loading a segment's index. It returns false if the workers are busy.
@@ -83,10 +84,9 @@ func (s *indexLoader) newJob(g *segment, waiters ...indexWaiter) *indexJob {
 func (j *indexJob) Run() {
 	var sc format.Scanner
 	j.load(&sc)
-	j.unreadable = sc.Window.Unreadable > 0
-	if (j.transactional || j.err != nil) && sc.Window.FailedOutside(j.badSectors) {
-		// Readers would skip the segment, or the transactions whose markers the scan has missed.
-		j.index, j.err = nil, sc.Window.ReadError()
+	j.unreadable, j.failed = sc.Window.Unreadable > 0, sc.Window.FailedBlocks()
+	if j.err != nil && sc.Window.FailedOutside(j.badSectors) {
+		j.index, j.err = nil, sc.Window.ReadError() // readers would skip the whole segment
 	}
 }
 
@@ -120,6 +120,9 @@ func (j *indexJob) Done() {
 		return
 	}
 	g.indexJob = nil
+	if j.failed != nil && (j.transactional || j.err != nil) {
+		s.suspectBlocks(g, g.header.BaseOffset, *j.failed)
+	}
 	if isDiskError(j.err) && !errors.Is(j.err, format.ErrSegmentUnreadable) {
 		j.err = s.readFailed(g.path, j.err)
 	} else if err := errors.Join(j.err, j.saveErr); err != nil {
@@ -137,7 +140,7 @@ func (j *indexJob) Done() {
 		}
 		g.indexFrom = format.FileHeaderBytes
 		if g.indexUsed = s.mono; j.unreadable && j.transactional {
-			g.indexDoubted = max(s.mono, 1)
+			g.indexDoubted, g.indexSkipped = max(s.mono, 1), j.failed
 		}
 		g.cacheIndexStats()
 		g.measure()
@@ -167,6 +170,6 @@ func (s *indexLoader) drop(g *segment) {
 	} else {
 		g.statsKnown = false
 	}
-	g.index, g.indexDoubted = nil, 0
+	g.index, g.indexDoubted, g.indexSkipped = nil, 0, nil
 	g.indexFrom = g.position
 }

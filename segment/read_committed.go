@@ -136,9 +136,13 @@ func (o *oldRead) stopAtUnknown(until core.Offset) error {
 	if lost.Next == 0 {
 		return nil
 	}
-	o.reads.recordLostMarker(r.Log, markerAt)
+	err := o.reads.awaitMarkers(r.Log)
+	if err == nil {
+		o.reads.recordLostMarker(r.Log, markerAt)
+		err = &CorruptError{Start: r.Offset, Next: lost.Next, Cause: errMarkerLost}
+	}
 	if len(known) == 0 {
-		return &CorruptError{Start: r.Offset, Next: lost.Next, Cause: errMarkerLost}
+		return err
 	}
 	r.Replace(known)
 	r.Next, r.Term, r.Records, r.Expired = lost.First, term, records, min(r.Expired, lost.First)

@@ -169,7 +169,7 @@ func (d *diskRead) indexLoaded(err error) {
 
 // fetch reads n bytes starting at d.frame.
 func (d *diskRead) fetch(n int) {
-	end := d.avoidBadSectors()
+	end := d.avoidUnreadable()
 	d.start = d.frame &^ (core.DiskAlignment - 1)
 	n = int(min(format.AlignUp(int64(n)), end-d.start, core.SlabBytesMax))
 	if n <= 0 { // the file ends before the expected frames
@@ -290,15 +290,20 @@ func (d *diskRead) parse() {
 
 // fail ends a read after a disk error.
 func (d *diskRead) fail() {
-	switch h := d.segment.badSectorAt(d.read.Next); {
+	g, r := d.segment, d.read
+	switch h := holeAt(g.badSectors, r.Next); {
 	case errors.Is(d.err, ErrStoreBusy):
 		d.finish(d.err)
-	case d.read.Next > d.read.Offset: // it has passed compacted offsets
+	case r.Next > r.Offset: // it has passed compacted offsets
 		d.finish(nil)
 	case h != nil:
 		d.finish(&CorruptError{Start: h.OffsetFirst, Next: h.OffsetNext, Cause: h.Cause})
+	case !g.indexed(r.Next) && d.restartFromIndex(): // without an index, the check would read the whole segment
 	default:
-		d.finish(d.reads.readFailed(d.segment.path, d.err))
+		if holeAt(g.suspectHoles, r.Next) == nil {
+			d.reads.suspectRange(g, r.Next, d.start+int64(d.length))
+		}
+		d.finish(d.reads.readFailed(g.path, d.err))
 	}
 }
 

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,7 +11,7 @@ import (
 )
 
 // A read error doesn't show that data is lost, however long it lasts. Readers get ErrReadFailed and
-// try again. They get a CorruptError only for a bad sector that an operator's scrub has confirmed (ADR 6).
+// try again. They get a CorruptError only for a confirmed bad sector (sector_check.go).
 
 const (
 	// readFailureNanos is how often a shard logs its read errors, and retries the ranges that a scan could
@@ -22,10 +21,14 @@ const (
 	probesMax = 4
 )
 
-// readFailures has the monotonic times that pace a shard's handling of read errors.
+// readFailures is the state of a shard's handling of read errors. Its times are monotonic.
 type readFailures struct {
 	failingUntil, logAt, probeAt int64
 	probing                      bool
+
+	suspects []*suspect // in the order of their next checks
+	checkAt  int64      // delays all checks during an outage
+	checking bool
 }
 
 // isDiskError reports whether an error came from the device, unlike a missing file for example.
@@ -43,62 +46,19 @@ func (s *environment) readFailed(file string, cause error) error {
 	return fmt.Errorf("%w %s: %w", ErrReadFailed, file, cause)
 }
 
-// confirmBadSectors lets readers skip the unreadable holes that a scrub has found.
-func (g *segment) confirmBadSectors(holes []format.Hole) {
-	all := slices.Clone(g.badSectors)
-	for _, h := range holes {
-		if errors.Is(h.Cause, format.ErrUnreadable) {
-			all = slices.DeleteFunc(all, func(old format.Hole) bool { return old.Start < h.End && h.Start < old.End })
-			all = append(all, h)
-		}
-	}
-	slices.SortFunc(all, func(a, b format.Hole) int { return cmp.Compare(a.Start, b.Start) })
-	g.badSectors = all
-}
-
-// forgetBadSectors forgets the holes among the entries [first, next), which a scrub has read. Readers
-// would otherwise skip those intact entries during the next outage.
-func (g *segment) forgetBadSectors(first, next core.Index) {
-	g.badSectors = slices.DeleteFunc(slices.Clone(g.badSectors), func(h format.Hole) bool {
-		return first <= h.IndexFirst && h.IndexFirst < next
-	})
-}
-
-// badSectorAt returns the confirmed hole that has an offset, or nil.
-func (g *segment) badSectorAt(offset core.Offset) *format.Hole {
-	for i := range g.badSectors {
-		if h := &g.badSectors[i]; h.OffsetFirst <= offset && offset < h.OffsetNext {
-			return h
-		}
-	}
-	return nil
-}
-
-// avoidBadSectors moves a read past the bad sectors before its offset, and returns the position at which it
-// must end to avoid the next one.
-func (d *diskRead) avoidBadSectors() (end int64) {
-	for i := range d.segment.badSectors {
-		switch h := &d.segment.badSectors[i]; {
-		case d.read.Next >= h.OffsetNext:
-			d.frame = max(d.frame, h.End)
-		case d.read.Next < h.OffsetFirst && d.frame < h.Start:
-			return min(format.AlignUp(h.Start), d.segment.position)
-		}
-	}
-	return d.segment.position
-}
-
 // probe is a retry of a block that a scan could not read.
 type probe struct {
-	log      *Log
-	file     string
-	block    *format.BlockError
-	readable bool
+	segment   *segment
+	file      string
+	block     *format.BlockError
+	confirmed bool // as a bad sector
+	readable  bool
 }
 
-// probes returns the unreadable ranges that are not confirmed as bad sectors. A replica that has
-// lost state keeps its ranges until it is repaired.
-func (c *scrubber) probes() (list []probe) {
+// probes returns the unreadable ranges. The bad sectors come last, because they are the least likely to
+// recover. A replica that has lost state keeps its ranges until it is repaired.
+func (c *scrubber) probes() []probe {
+	var others, confirmed []probe
 	for _, id := range c.ids {
 		l := c.logs.byID[id]
 		if l == nil || l.stateLost {
@@ -106,12 +66,16 @@ func (c *scrubber) probes() (list []probe) {
 		}
 		for _, d := range l.corruptRanges {
 			block, unreadable := errors.AsType[*format.BlockError](d.Cause)
-			if g := l.segmentAt(d.Start); unreadable && g != nil && g.path == d.File && g.badSectorAt(d.Start) == nil {
-				list = append(list, probe{log: l, file: d.File, block: block})
+			switch g := l.segmentAt(d.Start); {
+			case !unreadable || g == nil || g.path != d.File:
+			case holeAt(g.badSectors, d.Start) == nil:
+				others = append(others, probe{segment: g, file: d.File, block: block})
+			default:
+				confirmed = append(confirmed, probe{segment: g, file: d.File, block: block, confirmed: true})
 			}
 		}
 	}
-	return list
+	return append(others, confirmed...)
 }
 
 // retryUnreadable forgets the ranges that have become readable, and scrubs their logs again.
@@ -149,11 +113,15 @@ func runProbes(files core.FS, list []probe) {
 func (c *scrubber) probed(list []probe) {
 	c.readFailures.probing = false
 	for _, p := range list {
-		if !p.readable {
+		switch g, l := p.segment, p.segment.log; {
+		case p.readable:
+			l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d CorruptRange) bool { return errors.Is(d.Cause, p.block) })
+			g.badSectors = slices.DeleteFunc(slices.Clone(g.badSectors), func(h format.Hole) bool {
+				return h.Contains(p.block.Position)
+			})
+			c.requestLog(l)
+		case !p.confirmed:
 			_ = c.readFailed(p.file, p.block)
-			continue
 		}
-		p.log.corruptRanges = slices.DeleteFunc(p.log.corruptRanges, func(d CorruptRange) bool { return errors.Is(d.Cause, p.block) })
-		c.requestLog(p.log)
 	}
 }

@@ -43,7 +43,17 @@ func TestAnOutageOfTheDiskIsReportedAndForgotten(t *testing.T) {
 	o.check(0)
 }
 
-func TestOnlyAnOperatorsScrubLetsReadersSkipABadSector(t *testing.T) {
+// retryReads reads a whole log once a second, as its consumers would, and returns the last error.
+func (o *storeFixtureOwner) retryReads(seconds int) (err error) {
+	for range seconds {
+		o.fixture.tick(1e9)
+		o.fixture.settle()
+		_, err = o.read(0, o.log.EndOffset(), 64<<10)
+	}
+	return err
+}
+
+func TestABadSectorAffectsOnlyItsOffsets(t *testing.T) {
 	for _, withIndex := range []bool{true, false} {
 		for block := int64(1); ; block++ {
 			r, o, g, _ := coldFixture(t)
@@ -57,27 +67,86 @@ func TestOnlyAnOperatorsScrubLetsReadersSkipABadSector(t *testing.T) {
 				break
 			}
 			r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: g.path, Count: -1, Start: at, End: at + 512})
-			r.store.scrubber.requestLog(o.log)
-			for range 100 {
-				r.tick(1e9)
+			wantOthersReadable := func(first, next core.Offset) {
+				t.Helper()
+				_, before := o.read(0, first, 64<<10)
+				_, after := o.read(next, o.log.EndOffset(), 64<<10)
+				if before != nil || after != nil {
+					t.Fatalf("block %d: the reads around [%d, %d) fail with %v and %v", block, first, next, before, after)
+				}
 			}
-			if _, err := o.read(0, g.next, 64<<10); !errors.Is(err, ErrReadFailed) {
-				t.Fatalf("block %d: got %v after an automatic scrub, want a read error", block, err)
+			if err := o.retryReads(2); !errors.Is(err, ErrReadFailed) || len(g.suspectHoles) != 1 {
+				t.Fatalf("block %d: got %v and the holes %v, want a read error and one hole", block, err, g.suspectHoles)
 			}
-			o.verify()
-			_, err := o.read(0, g.next, 64<<10)
+			wantOthersReadable(g.suspectHoles[0].OffsetFirst, g.suspectHoles[0].OffsetNext)
+			if err := o.retryReads(15); !errors.Is(err, ErrReadFailed) {
+				t.Fatalf("block %d: got %v after 17 seconds, want a read error", block, err)
+			}
+			err := o.retryReads(10)
 			lost, ok := errors.AsType[*CorruptError](err)
-			if !ok {
-				t.Fatalf("block %d: got %v, want a corrupt range", block, err)
+			if !ok || len(o.log.CorruptRanges()) != 1 {
+				t.Fatalf("block %d: got %v and %v are listed, want a corrupt range", block, err, o.log.CorruptRanges())
 			}
-			_, before := o.read(0, lost.Start, 64<<10)
-			_, after := o.read(lost.Next, o.log.EndOffset(), 64<<10)
-			if before != nil || after != nil {
-				t.Fatalf("block %d: the reads around %v fail with %v and %v", block, lost, before, after)
+			wantOthersReadable(lost.Start, lost.Next)
+			r.fs.ClearFaults()
+			o.check(0)
+			if _ = o.retryReads(12); len(o.log.CorruptRanges())+len(g.badSectors) > 0 {
+				t.Fatalf("block %d: it is readable again, but still listed in %v and %v", block, o.log.CorruptRanges(), g.badSectors)
+			}
+		}
+	}
+}
+
+func TestNoOutageIsTakenForABadSector(t *testing.T) {
+	for name, fails := range map[string]func(second int) *mem.Fault{
+		"the whole file": func(int) *mem.Fault { return &mem.Fault{} },
+		"a stripe":       func(int) *mem.Fault { return &mem.Fault{Start: 8 << 10, End: 72 << 10} },
+		"a block that sometimes works": func(second int) *mem.Fault {
+			if second%15 == 0 {
+				return nil
+			}
+			return &mem.Fault{Start: 8 << 10, End: 9 << 10}
+		},
+		"one block, and sometimes all": func(second int) *mem.Fault {
+			if second%15 == 0 {
+				return &mem.Fault{}
+			}
+			return &mem.Fault{Start: 8 << 10, End: 9 << 10}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, owners, _ := scrubFixture(t, func(o *storeFixtureOptions) { o.log.SegmentBytes = 128 << 10 })
+			r.tick(2e9)
+			r.tick(2e9)
+			o := owners[1]
+			for second := range 120 {
+				r.fs.ClearFaults()
+				f := fails(second)
+				if f != nil {
+					f.Kind, f.Path, f.Count = core.DiskRead, o.log.segments[0].path, -1
+					r.fs.Inject(f)
+				}
+				if err := o.retryReads(1); f != nil && !errors.Is(err, ErrReadFailed) {
+					t.Fatalf("got %v after %d seconds, want a read error", err, second)
+				}
 			}
 			r.fs.ClearFaults()
 			o.check(0)
-		}
+		})
+	}
+}
+
+func TestAnOperatorsScrubConfirmsAWideHole(t *testing.T) {
+	r, owners, _ := scrubFixture(t, func(o *storeFixtureOptions) { o.log.SegmentBytes = 128 << 10 })
+	o := owners[1]
+	r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: o.log.segments[0].path, Count: -1, Start: 8 << 10, End: 72 << 10})
+	r.store.scrubber.requestLog(o.log)
+	if err := o.retryReads(60); !errors.Is(err, ErrReadFailed) {
+		t.Fatalf("got %v after an automatic scrub, want a read error", err)
+	}
+	o.verify()
+	if _, ok := errors.AsType[*CorruptError](o.retryReads(1)); !ok {
+		t.Error("the range is not reported as corrupt")
 	}
 }
 

@@ -124,6 +124,7 @@ func (c *scrubber) bytesPerSecond() int64 {
 func (c *scrubber) tick() {
 	c.saveCorruption()
 	c.retryUnreadable()
+	c.checkSuspects()
 	if c.running || c.stopping {
 		return
 	}
@@ -257,21 +258,25 @@ func (c *scrubber) checkFirstSegment(l *Log) {
 
 // scrubNextRange submits the next part of the current segment to a worker.
 func (c *scrubber) scrubNextRange() {
-	g := c.current
 	j := &c.job
 	j.Reset()
-	j.Files, j.Path, j.Header, j.From, j.End = c.workerFS.scrubbing, g.path, g.header, c.from, c.end
-	j.Indexed, j.BytesMax = g != g.log.active(), scrubRangeBytes
+	c.prepareJob(j, c.current, c.end)
+	j.From, j.BytesMax = c.from, scrubRangeBytes
 	if j.OnDone == nil {
 		j.OnDone = c.rangeDone
 	}
-	if g == g.log.active() && g.index != nil {
+	c.running = c.ports.Workers.Submit(j)
+}
+
+// prepareJob describes a segment to a job.
+func (c *scrubber) prepareJob(j *scrub.Job, g *segment, end format.SealedPoint) {
+	j.Files, j.Path, j.Header, j.End = c.workerFS.scrubbing, g.path, g.header, end
+	if j.Indexed = g != g.log.active(); !j.Indexed && g.index != nil {
 		j.Anchors = slices.Grow(j.Anchors, len(g.index.Entries))
 		for i := range g.index.Entries {
 			j.Anchors = append(j.Anchors, g.index.Entries[i].Position)
 		}
 	}
-	c.running = c.ports.Workers.Submit(j)
 }
 
 // add includes a log in the scrubber's passes. IDs may be added in any order, and more than once if
@@ -327,7 +332,7 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 		g.forgetBadSectors(j.From.Index+1, j.Next.Index+1)
 	}
 	if j.BadSector && l.scrub.confirms {
-		g.confirmBadSectors(j.Holes)
+		g.badSectors = withUnreadable(g.badSectors, j.Holes)
 	}
 	added, records := c.recordHoles(l, j.Path, j.Holes, msgCorruptSegment)
 	c.stats.ScrubRecords += uint64(records)

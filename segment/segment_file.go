@@ -57,6 +57,10 @@ type segment struct {
 	// badSectors are the unreadable holes that readers may skip, in order. Workers share the slice, so it
 	// is never modified.
 	badSectors []format.Hole
+	// suspectHoles are the unreadable holes that are still being checked, in order.
+	suspectHoles []format.Hole
+	// indexSkipped has the unreadable blocks whose transaction markers the index may lack, or is nil.
+	indexSkipped *format.BlockRange
 
 	stateTempName   string     // cached result of format.StateTempPath
 	statePoint      core.Index // index of its .state file, or 0

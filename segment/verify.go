@@ -2,7 +2,7 @@ package segment
 
 // Verify schedules a scrub of a log's sealed data ahead of the regular passes, under the same rate
 // limit. It does nothing if such a scrub is already pending.
-// Readers may then skip the bad sectors that it finds, so only an operator may ask for it.
+// Readers may then skip the unreadable holes that it finds, whatever their size, so only an operator may ask for it.
 func (s *Store) Verify(l *Log) {
 	c := &s.scrubber
 	if !l.scrub.confirms && len(c.requested) > 0 && c.requested[0] == l.id.Partition {

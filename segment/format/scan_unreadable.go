@@ -55,11 +55,29 @@ func (w *ScanWindow) HasBadSector() bool {
 	})
 }
 
-// FailedOutside reports whether the disk returned an error, and the first or the last unreadable block is in
-// none of the holes.
-func (w *ScanWindow) FailedOutside(holes []Hole) bool {
+// BlockRange has the positions of the first and the last block that a scan could not read.
+type BlockRange struct{ First, Last int64 }
+
+// Within reports whether both blocks are in the holes.
+func (b BlockRange) Within(holes []Hole) bool {
 	known := func(block int64) bool {
-		return slices.ContainsFunc(holes, func(h Hole) bool { return h.Start <= block && block < h.End })
+		return slices.ContainsFunc(holes, func(h Hole) bool { return h.Contains(block) })
 	}
-	return w.diskFailed && !(known(w.badFirst) && known(w.BadLast))
+	return known(b.First) && known(b.Last)
+}
+
+// Contains reports whether a file position is in the hole.
+func (h Hole) Contains(position int64) bool { return h.Start <= position && position < h.End }
+
+// FailedBlocks returns the unreadable blocks if the disk has returned an error, and otherwise nil.
+func (w *ScanWindow) FailedBlocks() *BlockRange {
+	if !w.diskFailed {
+		return nil
+	}
+	return &BlockRange{w.badFirst, w.BadLast}
+}
+
+// FailedOutside reports whether the disk returned an error for blocks that are not within the holes.
+func (w *ScanWindow) FailedOutside(holes []Hole) bool {
+	return w.diskFailed && !w.FailedBlocks().Within(holes)
 }

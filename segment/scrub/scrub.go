@@ -35,6 +35,8 @@ type Job struct {
 	Holes []format.Hole
 	// BadSector is set if a block stayed unreadable while the disk could read others.
 	BadSector bool
+	// UnreadableBlocks counts the blocks that could not be read, if there are holes.
+	UnreadableBlocks int
 	// Next is where the next range begins. Finished is set if there is none.
 	Next     format.SealedPoint
 	Finished bool
@@ -117,7 +119,7 @@ func (j *Job) readFrames() {
 	if !j.walk(f, s) || len(j.Holes) == 0 {
 		return
 	}
-	j.BadSector = s.Window.HasBadSector()
+	j.BadSector, j.UnreadableBlocks = s.Window.HasBadSector(), s.Window.Unreadable
 	// After a corrupt entry header, the scan above skipped to the start of the next write. Readers
 	// can also start at any position in the index, so they may lose less. Scan again with those
 	// positions.

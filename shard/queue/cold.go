@@ -99,8 +99,11 @@ func (q *queueGroup) Downloaded() {
 // failIdleConsumers reports a failed read to the workers that hold no leases. A worker that gets
 // an error may drop the jobs that it has prefetched, which would cost each of them an attempt.
 func (q *queueGroup) failIdleConsumers(err *proto.Error) {
+	if slices.ContainsFunc(q.levels, func(v *level) bool { return v.window.Claims() > 0 }) {
+		return // the error would cancel the deliveries of readable jobs, again at each retry
+	}
 	for _, s := range slices.Clone(q.consumers) {
-		if s.started && s.leaseDeadline <= q.shard().Now && len(q.grants) == 0 {
+		if s.started && s.leaseDeadline <= q.shard().Now {
 			s.fail(err)
 		}
 	}

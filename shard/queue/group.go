@@ -95,6 +95,9 @@ type queueGroup struct {
 	holders   uint32                     // the last holder ID issued
 	idleSince int64                      // when a consumer last ended, or the group was loaded; monotonic
 
+	readBackoff time.Duration // after the latest disk error
+	readRetryAt int64         // when that backoff ends; monotonic
+
 	resets    int  // how often its windows have been reset or deleted
 	archiving bool // ops in flight change its spans
 	listed    archiveList
@@ -279,10 +282,10 @@ func (q *queueGroup) nextDue() int64 {
 	return at
 }
 
-// stall pauses the group for stallDuration.
+// stall pauses the group for stallDuration, or until the backoff after a disk error ends.
 func (q *queueGroup) stall() {
 	m := q.shard()
 	q.stalled = true
-	q.due = m.Now + int64(stallDuration)
+	q.due = max(m.Now+int64(stallDuration), q.readRetryAt)
 	m.Wheel.Arm(&q.timer, q, q.due)
 }

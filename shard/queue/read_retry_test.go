@@ -6,7 +6,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -58,19 +57,46 @@ func TestJobsWaitForADiskThatFailsReads(t *testing.T) {
 	}
 }
 
-func TestAScrubLetsAQueuePassABadSector(t *testing.T) {
+func TestAQueuePassesABadSector(t *testing.T) {
 	for priorities, want := range map[string]int{"1": 10, "2": 20} { // a corrupt job may have either priority
 		n, id := coldQueue(t, priorities)
-		n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: core.DiskRead, Path: "topics/*.log", Count: -1, Start: 160 << 10, End: 161 << 10})
-		w := n.Worker(id, 1)
+		disk, w := n.Disks[0].Dir.FS, n.Worker(id, 1)
+		disk.Inject(&mem.Fault{Kind: core.DiskRead, Path: "topics/*.log", Count: -1, Start: 160 << 10, End: 161 << 10})
 		before, _ := keepLeasing(t, w, 5)
 		if dead := w.Describe().Dead; dead > 0 {
-			t.Errorf("%s priorities: %d jobs are dead before the scrub", priorities, dead)
+			t.Errorf("%s priorities: %d jobs are dead after 10 seconds", priorities, dead)
 		}
-		n.One(mail.Request{Kind: mail.RequestVerify, Partition: id, LeaderEpoch: -1})
-		after, _ := keepLeasing(t, w, 5)
+		if priorities == "1" && before != 10 { // with priorities, the unreadable jobs may be more urgent
+			t.Errorf("%d jobs ran in 10 seconds, want the 10 before the bad sector", before)
+		}
+		after, _ := keepLeasing(t, w, 10)
 		if dead := int(w.Describe().Dead); dead != want || before+after != coldJobs-10 {
 			t.Errorf("%s priorities: %d jobs ran and %d are dead, want only one batch of 10 dead", priorities, before+after, dead)
 		}
+		disk.ClearFaults()
+		tryRequeue(w, 0, coldJobs)
+		if jobs, _ := keepLeasing(t, w, 2); jobs != 10 || w.Describe().Dead > 0 {
+			t.Errorf("%s priorities: %d requeued jobs ran once the sector was readable, want 10", priorities, jobs)
+		}
+	}
+}
+
+func TestAQueueBacksOffFromAFailingDisk(t *testing.T) {
+	n, id := coldQueue(t, "1")
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	w.Credit(1) // a worker that has a job gets no error, so the broker does the retrying
+	fault := n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: core.DiskRead, Path: "topics/*.log", Count: -1})
+	w.Credit(coldJobs)
+	failedReads := func() int {
+		before := fault.Hits()
+		for range 250 {
+			w.Wait(20 * time.Millisecond) // it adds another 20 ms
+		}
+		return fault.Hits() - before
+	}
+	failedReads() // the backoff grows
+	if hits := failedReads(); hits < 10 || hits > 200 {
+		t.Errorf("%d reads failed in 10 seconds, want one round of reads each second", hits)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/ring/mail"
 	diskmem "github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -29,21 +28,20 @@ func TestATemporaryReadErrorLeavesNoGap(t *testing.T) {
 	b.wantProtected()
 }
 
-func TestAScrubLetsUploadsPassABadSector(t *testing.T) {
+func TestUploadsPassABadSector(t *testing.T) {
 	b := newBroker(t, func(*port.RemoteOptions) {}, "remote.storage.enable", "false")
 	b.produce(2000)
 	b.restart()
 	b.Disks[0].Dir.FS.Inject(&diskmem.Fault{Kind: core.DiskRead, Path: "topics/*.log", Count: -1, Start: 8 << 10, End: 9 << 10})
 	b.set("remote.storage.enable", "true")
-	for _, scrubbed := range []bool{false, true} {
-		if scrubbed {
-			b.One(mail.Request{Kind: mail.RequestVerify, Partition: b.id, LeaderEpoch: -1})
-		}
-		for range 30 {
-			b.wait(10 * time.Second)
-		}
-		if s := b.status(); (s.PointIndex != 0) != scrubbed {
-			t.Fatalf("scrubbed: %t; want a restore point only after the scrub, got %+v", scrubbed, s)
-		}
+	b.wait(10 * time.Second)
+	if s := b.status(); s.PointIndex != 0 {
+		t.Fatalf("want no restore point before the bad sector is confirmed, got %+v", s)
+	}
+	for range 30 {
+		b.wait(10 * time.Second)
+	}
+	if s := b.status(); s.PointIndex == 0 {
+		t.Fatalf("want a restore point, got %+v", s)
 	}
 }

@@ -61,6 +61,27 @@ var recovery = []mutant{
 		Tests: []string{"TestABadSectorInTheTailIsNotTruncated"},
 	},
 	{
+		Name:  "bad-sector-time",
+		Rule:  "A block counts as a bad sector only after it has failed every check for a while.",
+		Find:  "case c.mono-u.since < badSectorNanos:",
+		Put:   "case false:",
+		Tests: []string{"TestNoOutageIsTakenForABadSector"},
+	},
+	{
+		Name:  "bad-sector-size",
+		Rule:  "An unreadable stripe is an outage, and not a bad sector.",
+		Find:  "case k.wide:",
+		Put:   "case false:",
+		Tests: []string{"TestNoOutageIsTakenForABadSector"},
+	},
+	{
+		Name:  "bad-sector-marker",
+		Rule:  "A transaction is not corrupt while its marker may become readable again.",
+		Find:  "err := o.reads.awaitMarkers(r.Log)",
+		Put:   "var err error",
+		Tests: []string{"TestABadSectorWithAMarkerAffectsOnlyItsTransactions"},
+	},
+	{
 		Name:  "generation-discards",
 		Rule:  "A generation that begins at an index discards the frames from there on of all lower ones.",
 		Find:  "if g.Generation > generation && index >= g.Start {\n\t\t\treturn true",
