@@ -31,7 +31,7 @@ func (l *Log) AppliedBytes() int64 { return l.applier.dataBytes }
 // AppliedState returns the log's state at AppliedIndex, without the owner's part.
 func (l *Log) AppliedState() *format.State {
 	state := &format.State{Index: l.AppliedIndex(), NextOffset: l.AppliedOffset(), LogStart: l.start,
-		Epochs: l.epochs.Clone()}
+		KnownTrim: l.KnownTrim(), Epochs: l.epochs.Clone()}
 	state.Epochs.Truncate(state.Index + 1)
 	last, _ := state.Epochs.Last()
 	state.Term = last.Term

@@ -37,7 +37,7 @@ func (c *CopyRound) Protect(s *Store, l *Log) {
 }
 
 // advance handles a request that starts at index from. It starts a new round when the current one is complete.
-func (c *CopyRound) advance(s *Store, l *Log, from core.Index) {
+func (c *CopyRound) advance(l *Log, from core.Index) {
 	if c.swaps != l.compaction.swaps {
 		c.state = nil
 	}
@@ -50,7 +50,7 @@ func (c *CopyRound) advance(s *Store, l *Log, from core.Index) {
 	case from > c.last+1 || from == c.last+1 && (c.state == nil || c.stateSent):
 		outpaced := 2*(applied+1-from) > c.last+1-c.first
 		if *c = (CopyRound{first: from, last: applied, swaps: l.compaction.swaps}); outpaced {
-			c.state = s.appliedState(l)
+			c.state = l.appliedState()
 		}
 	}
 }

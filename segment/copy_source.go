@@ -37,7 +37,7 @@ func (s *Store) ReadPiece(l *Log, from core.Index, bytesMax int, round *CopyRoun
 	done func(*transfer.Piece, error)) {
 	r := &pieceRead{store: s, log: l, next: from, bytesMax: bytesMax, done: done, round: round}
 	if round != nil {
-		round.advance(s, l, from)
+		round.advance(l, from)
 	}
 	l.compaction.copiedAt = s.mono
 	if l.replica.applied < l.replica.commit {
@@ -185,7 +185,7 @@ func (r *pieceRead) finish() {
 	if last := r.last(); last > 0 && r.next == last+1 && l.state != logDropped {
 		state := r.pinned()
 		if state == nil {
-			state = r.store.appliedState(l)
+			state = l.appliedState()
 		}
 		if len(p.Frames)+len(state.Owner)+len(state.Epochs.Starts)*format.EpochStartBytes <=
 			core.BatchBytesMax {
@@ -198,9 +198,9 @@ func (r *pieceRead) finish() {
 }
 
 // appliedState returns a snapshot of the log's state after its last applied entry.
-func (s *Store) appliedState(l *Log) *format.State {
+func (l *Log) appliedState() *format.State {
 	state := &format.State{Index: l.replica.applied, NextOffset: l.replica.appliedOffset, LogStart: l.start,
-		Expired: s.ExpiredInCopy(l), Epochs: l.epochs.Clone(), Owner: l.owner.Snapshot(nil)}
+		KnownTrim: l.KnownTrim(), Epochs: l.epochs.Clone(), Owner: l.owner.Snapshot(nil)}
 	state.Epochs.Truncate(state.Index + 1)
 	return state
 }

@@ -274,10 +274,9 @@ func TestCopyRepairsCorruption(t *testing.T) {
 	}
 }
 
-func TestACopyOfALogWithATTLDistinguishesTrimsFromRetention(t *testing.T) {
-	withTTL := func(o *storeFixtureOptions) { o.log.TTLNanos = 3600e9 }
-	for level, want := range map[core.Level]core.Offset{core.LevelHandover: 7, core.LevelProgress: 3} {
-		leader, r := newReplica(t, withTTL), newReplica(t, withTTL)
+func TestACopyKnowsOnlyRealTrims(t *testing.T) {
+	for level, want := range map[core.Level]core.Offset{core.LevelHandover: 0, core.LevelProgress: 3} {
+		leader, r := newReplica(t, nil), newReplica(t, nil)
 		leader.store.ports.Level = func() core.Level { return level }
 		leader.lead(1)
 		leader.write(9, 10)
@@ -290,7 +289,7 @@ func TestACopyOfALogWithATTLDistinguishesTrimsFromRetention(t *testing.T) {
 		leader.settle()
 		r.mustCopy(leader)
 		for _, when := range []string{"before", "after"} {
-			if start, trimmed := r.log.StartOffset(), r.log.TrimmedOffset(); start != 7 || trimmed != want {
+			if start, trimmed := r.log.StartOffset(), r.log.KnownTrim(); start != 7 || trimmed != want {
 				t.Errorf("level %d, %s a restart: the copy starts at %d and is trimmed to %d, want 7 and %d", level, when, start, trimmed, want)
 			}
 			r.powerCut()

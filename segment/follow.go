@@ -68,7 +68,7 @@ func (s *Store) AppendReplicated(l *Log, h *format.FrameHeader, payload []byte) 
 		}
 	case format.FrameControl:
 		if start, err := format.ParseLogStart(payload); err == nil {
-			l.addTrim(trim{index: h.Index, start: min(start, l.end), expiry: format.IsExpiry(payload)})
+			l.addTrim(trim{index: h.Index, start: min(start, l.end), kind: format.ControlKindOf(payload)})
 		}
 		level = core.DurabilitySync
 	case format.FrameMembership, format.FrameMarker, format.FrameManifest:

@@ -70,11 +70,12 @@ type Log struct {
 	owner   LogOwner
 	state   logState
 
-	start   core.Offset // log start
-	trimmed core.Offset // at most start; the records between the two have expired
-	end     core.Offset // next offset to append
-	written core.Offset
-	durable core.Offset
+	start     core.Offset // log start
+	trimmed   core.Offset // at most start; the records between the two have expired
+	knownTrim core.Offset // at most trimmed; see KnownTrim
+	end       core.Offset // next offset to append
+	written   core.Offset
+	durable   core.Offset
 
 	// expiryStored is set if recovery found expired offsets. State files then keep them, even before a starting node
 	// has learned its feature level.

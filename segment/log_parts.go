@@ -111,7 +111,7 @@ type logListed struct{ placing, unsynced, kicked, failed, active, soon, unmarked
 
 // trim is a change of the log start offset that has not taken effect yet.
 type trim struct {
-	index  core.Index // index of its control frame
-	start  core.Offset
-	expiry bool // retention moves the start
+	index core.Index // index of its control frame
+	start core.Offset
+	kind  format.ControlKind
 }

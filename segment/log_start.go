@@ -1,6 +1,9 @@
 package segment
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
 
 // Retention and trims both move the log start. The records that only retention has passed are expired: they
 // are hidden from lookups, but a reader that knows their offsets can get them while they are stored.
@@ -10,31 +13,34 @@ const trimsMax = 16
 
 // after returns a log's start and its trimmed offset once the change has taken effect.
 func (t trim) after(start, trimmed core.Offset) (core.Offset, core.Offset) {
-	if !t.expiry {
+	if t.kind != format.ControlExpiry {
 		trimmed = max(trimmed, t.start)
 	}
 	return max(start, t.start), trimmed
 }
 
+// knownAfter returns a log's KnownTrim once the change has taken effect.
+func (t trim) knownAfter(known core.Offset) core.Offset {
+	if t.kind == format.ControlTrim {
+		return max(known, t.start)
+	}
+	return known
+}
+
 // addTrim keeps a change until its frame is applied, unless it would have no effect.
 func (l *Log) addTrim(t trim) {
-	if start, trimmed := t.after(l.start, l.trimmed); start != l.start || trimmed != l.trimmed {
+	if start, trimmed := t.after(l.start, l.trimmed); start != l.start || trimmed != l.trimmed ||
+		t.knownAfter(l.knownTrim) != l.knownTrim {
 		l.trims = append(l.trims, t)
 	}
 }
 
 // TrimmedOffset returns the offset below which a trim has deleted the records. Where the log can't tell a trim from
-// retention, as below core.LevelHandover or in a copy without ExpiredInCopy, it assumes a trim.
+// retention, as in a new copy or below core.LevelHandover, it assumes a trim.
 func (l *Log) TrimmedOffset() core.Offset { return l.trimmed }
 
-// ExpiredInCopy returns format.State.Expired for a copy or a restore point of the log. Only a log with a TTL passes it
-// on. Any other copy would offer its expired records to readers, although it may lack them.
-func (s *Store) ExpiredInCopy(l *Log) core.Offset {
-	if l.options.TTLNanos == 0 || !s.hasLevel(core.LevelProgress) {
-		return 0
-	}
-	return l.start - l.trimmed
-}
+// KnownTrim is like TrimmedOffset, but assumes retention where the log can't tell.
+func (l *Log) KnownTrim() core.Offset { return min(l.knownTrim, l.start) }
 
 // ReadableOffset returns the first offset that Read.AlsoExpired can read. That is the beginning of the segment
 // with the log start, unless a trim was later. A rewritten segment may lack its expired records, and doesn't count.
@@ -56,6 +62,7 @@ func (s *logLists) applyTrims(l *Log) {
 	n, reached := 0, l.AppliedIndex()
 	for n < len(l.trims) && l.trims[n].index <= reached {
 		l.start, l.trimmed = l.trims[n].after(l.start, l.trimmed)
+		l.knownTrim = l.trims[n].knownAfter(l.knownTrim)
 		n++
 	}
 	if n > 0 {
@@ -79,6 +86,17 @@ func (l *Log) startAt(index core.Index) (start, trimmed core.Offset) {
 		}
 	}
 	return start, trimmed
+}
+
+// knownTrimAt is like startAt, for KnownTrim.
+func (l *Log) knownTrimAt(index core.Index) core.Offset {
+	known := l.knownTrim
+	for _, t := range l.trims {
+		if t.index <= index {
+			known = t.knownAfter(known)
+		}
+	}
+	return known
 }
 
 // truncateTrims discards the trims whose frames were rolled back. Other frames will reuse their

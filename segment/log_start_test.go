@@ -86,3 +86,42 @@ func TestAStateFileKeepsExpiredOffsetsBeforeTheFeatureLevelIsKnown(t *testing.T)
 	r.crash(1, dropAll)
 	r.reopen(16)[0].wantReadableFrom(0)
 }
+
+func TestRetentionAtAnOlderLevelIsNotAKnownTrim(t *testing.T) {
+	r, _ := expiredFixture(t, core.LevelHandover-1)
+	r.crash(1, dropAll)
+	r.store.ports.Level = func() core.Level { return core.LevelNewest }
+	if l := r.reopen(16)[0].log; l.TrimmedOffset() == 0 || l.KnownTrim() != 0 {
+		t.Errorf("the log may be trimmed to %d, and is known to be trimmed to %d; want only the former", l.TrimmedOffset(), l.KnownTrim())
+	}
+}
+
+func TestAFollowerLearnsWhatMovedItsStartEarly(t *testing.T) {
+	for name, want := range map[string]core.Offset{"retention": 0, "a trim": 5} {
+		leader, r := newReplica(t, nil), newReplica(t, nil)
+		leader.lead(1)
+		leader.write(9, 10)
+		leader.commitAll()
+		r.promise(1)
+		r.catchUp(leader)
+		r.commitAll()
+		r.settle()
+		move := leader.store.SetLogStart
+		if want > 0 {
+			move = leader.store.Trim
+		}
+		if err := move(leader.log, 5); err != nil || !r.store.AdvanceFollowerStart(r.log, 5) {
+			t.Fatalf("%s: the log start did not move: %v", name, err)
+		}
+		r.settle()
+		r.powerCut()
+		leader.settle()
+		leader.commitAll()
+		r.catchUp(leader)
+		r.commitAll()
+		r.settle()
+		if start, known := r.log.StartOffset(), r.log.KnownTrim(); start != 5 || known != want {
+			t.Errorf("%s: the follower starts at %d with a known trim to %d, want 5 and %d", name, start, known, want)
+		}
+	}
+}

@@ -150,6 +150,8 @@ func setDefault[T int | int64](option *T, value T) {
 type LogOptions struct {
 	// TTLNanos is the age at which reads report frames as expired. 0 means never.
 	TTLNanos int64
+	// Mirror says that the log is trimmed whenever its source's log start moves, for whatever reason.
+	Mirror bool
 
 	Durability core.Durability
 	// FlushNanos limits the age of unsynced data with durability batch. FlushBytes limits its size

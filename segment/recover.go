@@ -27,9 +27,9 @@ type recoveredFrame struct {
 	maxTimestamp int64       // greatest record timestamp
 	appendTime   int64       // wall clock
 	logStart     core.Offset // the log start that the frame sets, or 0
-	expiry       bool        // retention set it
-	excerpt      []byte      // the part that the owner needs
-	marker       []byte      // the payload, if the frame is a transaction marker
+	startKind    format.ControlKind
+	excerpt      []byte // the part that the owner needs
+	marker       []byte // the payload, if the frame is a transaction marker
 }
 
 // path returns the file of the segment that holds the frame; "" when the journal does.
@@ -122,7 +122,7 @@ func (r *recovery) findState() error {
 	l.index, l.end = state.Index, state.NextOffset
 	l.term, l.generation = state.Term, state.Generation
 	l.start = max(l.start, state.LogStart)
-	r.loggedStart, l.trimmed = state.LogStart, state.LogStart-state.Expired
+	r.loggedStart, l.trimmed, l.knownTrim = state.LogStart, state.LogStart-state.Expired, state.KnownTrim
 	l.epochs = state.Epochs.Clone()
 	l.states.index = state.Index
 	l.setApplied(state.Index, state.NextOffset)
@@ -316,7 +316,7 @@ func (f *recoveredFrame) parse(h *format.FrameHeader, payload []byte) error {
 		})
 	case format.FrameControl:
 		if start, err := format.ParseLogStart(payload); err == nil {
-			f.logStart, f.expiry = start, format.IsExpiry(payload)
+			f.logStart, f.startKind = start, format.ControlKindOf(payload)
 		}
 	case format.FrameMarker:
 		f.marker = slices.Clone(payload)

@@ -94,14 +94,14 @@ func (r *recovery) knownCommit() core.Index {
 // replay hands a frame to the owner, or keeps it until it is known to be committed.
 func (r *recovery) replay(h *format.FrameHeader, f *recoveredFrame, committed bool) {
 	l := r.log
-	move := trim{index: h.Index, start: f.logStart, expiry: f.expiry}
+	move := trim{index: h.Index, start: f.logStart, kind: f.startKind}
 	if !committed {
 		l.replica.unapplied.pushExcerpt(*h, f.excerpt)
 		l.addTrim(move)
 		return
 	}
 	r.loggedStart, l.trimmed = move.after(r.loggedStart, l.trimmed)
-	l.start = max(l.start, r.loggedStart)
+	l.start, l.knownTrim = max(l.start, r.loggedStart), move.knownAfter(l.knownTrim)
 	l.setApplied(h.Index, h.Next())
 	l.owner.Replay(h, f.excerpt)
 }

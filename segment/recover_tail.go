@@ -84,7 +84,7 @@ func (r *recovery) finish() error {
 	if l.start > r.loggedStart { // a checkpoint doesn't say what moved the start
 		l.trimmed = l.start
 	}
-	l.start, l.trimmed = min(l.start, l.end), min(l.trimmed, l.end)
+	l.start, l.trimmed, l.knownTrim = min(l.start, l.end), min(l.trimmed, l.end), min(l.knownTrim, l.end)
 	l.expiryStored = l.trimmed < l.start
 	l.term = max(l.term, r.journal.Checkpoint.Term, 1)
 	l.generation = max(l.generation, 1)

@@ -30,7 +30,7 @@ func (s *Store) resetTrimmed(l *Log) (started bool) {
 	p := &transfer.Piece{First: transfer.Point{Index: l.index, Offset: l.end}, Compacted: true,
 		Frames: make([]byte, format.FrameHeaderBytes), StateLost: l.HasLostState(),
 		State: &format.State{Index: l.index, Term: l.lastTerm(), NextOffset: l.end, LogStart: l.start,
-			Expired: s.ExpiredInCopy(l), Epochs: l.epochs.Clone(), Owner: state}}
+			KnownTrim: l.KnownTrim(), Epochs: l.epochs.Clone(), Owner: state}}
 	last := format.FrameHeader{Kind: format.FrameData, Partition: l.id.Partition, Index: l.index, Term: l.lastTerm(),
 		Generation: l.generation, BaseOffset: l.end, AppendTime: s.wall, PayloadCRC: proto.CRC(nil)}
 	last.Put(p.Frames)

@@ -104,6 +104,7 @@ func (s *snapshots) write(l *Log, j *stateJob, g *segment, at format.SealedPoint
 	x.Index, x.Segment, x.Position = at.Index, at.Segment, at.Position
 	start, trimmed := l.startAt(at.Index)
 	x.NextOffset, x.LogStart, x.Expired = at.NextOffset, min(start, at.NextOffset), 0
+	x.KnownTrim = min(l.knownTrimAt(at.Index), x.LogStart)
 	if l.expiryStored || s.storesExpiry() {
 		x.Expired = max(x.LogStart-trimmed, 0)
 	}

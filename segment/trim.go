@@ -11,18 +11,23 @@ func (s *Store) Trim(l *Log, before core.Offset) error {
 	if before > l.end {
 		return &RangeError{Offset: before, Start: l.start, End: l.end}
 	}
-	if _, trimmed := l.startAt(l.index); before <= trimmed {
+	start, trimmed := l.startAt(l.index)
+	if before <= trimmed {
 		return nil
 	}
 	if len(l.trims) >= trimsMax {
 		return ErrStoreBusy
 	}
-	return s.moveStart(l, trim{start: before})
+	kind := format.ControlLogStart
+	if before > start && !l.options.Mirror && s.hasLevel(core.LevelProgress) {
+		kind = format.ControlTrim
+	}
+	return s.moveStart(l, trim{start: before, kind: kind})
 }
 
 // SetLogStart moves the log start for retention, or repeats it.
 func (s *Store) SetLogStart(l *Log, start core.Offset) error {
-	return s.moveStart(l, trim{start: start, expiry: true})
+	return s.moveStart(l, trim{start: start, kind: format.ControlExpiry})
 }
 
 // moveStart appends a control frame that sets the log start. Once the frame is durable,
@@ -34,10 +39,11 @@ func (s *Store) moveStart(l *Log, t trim) error {
 		return ErrStoreBusy
 	}
 	var room [format.ControlLogStartBytes]byte
-	payload := format.AppendLogStart(room[:0], t.start)
-	if t.expiry && s.storesExpiry() {
-		payload = format.AppendExpiry(room[:0], t.start)
+	kind := t.kind
+	if kind == format.ControlExpiry && !s.storesExpiry() {
+		kind = format.ControlLogStart
 	}
+	payload := format.AppendControl(room[:0], kind, t.start)
 	if err := s.AppendControl(l, format.FrameControl, payload, core.DurabilitySync, true); err != nil {
 		return err
 	}

@@ -241,3 +241,24 @@ func TestMirrorAppliesOnlyItsOwnRetention(t *testing.T) {
 		}
 	}
 }
+
+func TestAPromotedMirrorSkipsMessagesThatExpiredAtItsSource(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1, "mirror", "true", "message.ttl.ms", "1h").Partitions[0].ID
+	mustMirror(n, id, batchAt(n, 0, 10))
+	trim := func(before core.Offset) {
+		if a := n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: before}); a.Err != nil {
+			t.Fatal(a.Err)
+		}
+	}
+	trim(10)
+	promote(n, "t")
+	a := n.One(n.FetchRequest(id, 0))
+	if a.Err != nil {
+		t.Fatalf("got %v, want the deleted messages to be skipped", a.Err)
+	}
+	n.ReturnBatches(id, a.Batches)
+	shardtest.ProduceN(n, id, 1, 2, 10)
+	trim(11)
+	shardtest.WantCode(t, n.One(n.FetchRequest(id, 0)).Err, proto.CodeOffsetOutOfRange)
+}

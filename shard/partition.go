@@ -60,6 +60,7 @@ func logOptions(c core.TopicConfig) segment.LogOptions {
 		FlushBytes:     int64(c.FlushBytes),
 		RetentionNanos: bound(int64(limits.EffectiveRetention())),
 		TTLNanos:       int64(c.TTL()),
+		Mirror:         c.Mirror,
 		RetentionBytes: bound(int64(limits.RetentionBytes)),
 		SegmentBytes:   int64(limits.SegmentBytes),
 		SegmentNanos:   int64(c.SegmentTime),

@@ -29,8 +29,8 @@ func (r *Replica) Epoch() core.LeaderEpoch { return core.LeaderEpoch(r.log.Term(
 // LogStartOffset is the first offset that may be read.
 func (r *Replica) LogStartOffset() core.Offset { return r.log.StartOffset() }
 
-// TrimmedOffset is the offset below which a trim may have deleted the records.
-func (r *Replica) TrimmedOffset() core.Offset { return r.log.TrimmedOffset() }
+// KnownTrim is the offset up to which a trim is known to have deleted records ahead of retention.
+func (r *Replica) KnownTrim() core.Offset { return r.log.KnownTrim() }
 
 // ReadableOffset is the first offset that a read of expired records can get.
 func (r *Replica) ReadableOffset() core.Offset { return r.log.ReadableOffset() }

@@ -22,11 +22,7 @@ func (r *Replica) DecidedOffset() core.Offset { return r.log.DecidedOffset() }
 func (r *Replica) AppliedBytes() int64 { return r.log.AppliedBytes() }
 
 // AppliedState returns the log's state at AppliedIndex, without the owner's part.
-func (r *Replica) AppliedState() *format.State {
-	state := r.log.AppliedState()
-	state.Expired = r.store.ExpiredInCopy(r.log)
-	return state
-}
+func (r *Replica) AppliedState() *format.State { return r.log.AppliedState() }
 
 // BytesFrom estimates the size of the local log at and after an offset.
 func (r *Replica) BytesFrom(offset core.Offset) int64 { return r.log.BytesFrom(offset) }

@@ -50,7 +50,8 @@ func FuzzFrame(f *testing.F) {
 	for _, p := range w.Positions {
 		f.Add(w.Bytes[p.Position : p.Position+format.FrameHeaderBytes+int64(p.Header.Bytes)])
 	}
-	for _, payload := range [][]byte{format.AppendLogStart(nil, 77), format.AppendExpiry(nil, 77),
+	for _, payload := range [][]byte{format.AppendLogStart(nil, 77), format.AppendControl(nil, format.ControlExpiry, 77),
+		format.AppendControl(nil, format.ControlTrim, 77),
 		format.AppendCheckpoint(format.AppendCheckpoint(nil, &format.Checkpoint{Partition: 16}),
 			&format.Checkpoint{Partition: 17, Durable: 4})} {
 		b := make([]byte, format.FrameHeaderBytes)
@@ -83,7 +84,7 @@ func FuzzFrame(f *testing.F) {
 		}
 		_ = format.CheckMark(&h, 1, format.FileHeaderBytes)
 		if start, err := format.ParseLogStart(payload); err == nil &&
-			!bytes.Equal(format.AppendLogStart(nil, start), payload) && !bytes.Equal(format.AppendExpiry(nil, start), payload) {
+			!bytes.Equal(format.AppendControl(nil, format.ControlKindOf(payload), start), payload) {
 			t.Fatal("a log start decodes to something else")
 		}
 		var entries []byte

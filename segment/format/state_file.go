@@ -17,8 +17,10 @@ import (
 // the segment, followed by
 //
 //	0 index u64 | 8 term u32 | 12 generation u32 | 16 position i64 | 24 next offset i64 |
-//	32 log start i64 | 40 epoch table | owner bytes u32 | owner... | expired i64, unless it is 0 |
+//	32 log start i64 | 40 epoch table | owner bytes u32 | owner... | expired i64 | known trim i64 |
 //	crc u32 over the file header and all of this
+//
+// The known trim is left out if it is 0, and the expired count if both are.
 //
 // A state may describe any point in its segment. Each segment has one state file, which is replaced
 // atomically. The partition's newest state is in the file with the highest point, and an older
@@ -27,7 +29,7 @@ const (
 	StateHeadBytes = 40
 
 	StateFileBytesMax = FileHeaderBytes + StateHeadBytes + 4 + EpochTableMax*EpochStartBytes + 4 +
-		core.StateOwnerBytesMax + 8 + 4
+		core.StateOwnerBytesMax + 8 + 8 + 4
 )
 
 var (
@@ -55,6 +57,9 @@ type State struct {
 	// Expired counts the offsets directly before LogStart that retention has passed and no trim has. Any other
 	// value than 0 requires core.LevelHandover.
 	Expired core.Offset
+	// KnownTrim is the offset of the newest ControlTrim, and at most LogStart. Any other value than 0 requires
+	// core.LevelProgress.
+	KnownTrim core.Offset
 }
 
 // Sealed returns the point in the log at which the state was taken. A scan can start there.
@@ -82,8 +87,11 @@ func AppendStateFile(b []byte, segment *FileHeader, s *State) []byte {
 	b = AppendEpochTable(b, &s.Epochs)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(s.Owner)))
 	b = append(b, s.Owner...)
-	if s.Expired != 0 {
+	if s.Expired != 0 || s.KnownTrim != 0 {
 		b = binary.BigEndian.AppendUint64(b, uint64(s.Expired))
+	}
+	if s.KnownTrim != 0 {
+		b = binary.BigEndian.AppendUint64(b, uint64(s.KnownTrim))
 	}
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[start:], Castagnoli))
 }
@@ -122,17 +130,34 @@ func ParseStateFile(b []byte) (FileHeader, *State, error) {
 	if s.Epochs, p, err = ParseEpochTable(p[StateHeadBytes:]); err != nil {
 		return h, nil, fmt.Errorf("%w: %w", ErrStateFile, err)
 	}
-	if end := len(p) - 8; end >= 4 && uint64(binary.BigEndian.Uint32(p)) == uint64(end-4) {
-		if p, s.Expired = p[:end], core.Offset(binary.BigEndian.Uint64(p[end:])); s.Expired <= 0 || s.Expired > s.LogStart {
-			return h, nil, fmt.Errorf("%w: %d expired offsets before offset %d", ErrStateFile, s.Expired, s.LogStart)
-		}
-	}
-	if len(p) < 4 || uint64(binary.BigEndian.Uint32(p)) != uint64(len(p)-4) {
+	if len(p) < 4 || uint64(binary.BigEndian.Uint32(p)) > uint64(len(p)-4) {
 		return h, nil, fmt.Errorf("%w: the partition state section (%d bytes) is invalid", ErrStateFile,
 			len(p))
 	}
-	s.Owner = p[4:]
+	end := 4 + int(binary.BigEndian.Uint32(p))
+	s.Owner = p[4:end]
+	if err := s.parseStartCauses(p[end:]); err != nil {
+		return h, nil, err
+	}
 	return h, s, nil
+}
+
+// parseStartCauses decodes the optional fields that say what moved the log start.
+func (s *State) parseStartCauses(b []byte) error {
+	valid := len(b) == 0
+	switch len(b) {
+	case 8:
+		s.Expired = core.Offset(binary.BigEndian.Uint64(b))
+		valid = s.Expired > 0
+	case 16:
+		s.Expired, s.KnownTrim = core.Offset(binary.BigEndian.Uint64(b)), core.Offset(binary.BigEndian.Uint64(b[8:]))
+		valid = s.Expired >= 0 && s.KnownTrim > 0
+	}
+	if !valid || max(s.Expired, s.KnownTrim) > s.LogStart {
+		return fmt.Errorf("%w: its last %d bytes have %d expired offsets and a trim to %d, but the log starts at %d",
+			ErrStateFile, len(b), s.Expired, s.KnownTrim, s.LogStart)
+	}
+	return nil
 }
 
 // StateWrite is the worker job that makes a state durable. It writes a temporary file, syncs it,
@@ -173,7 +198,10 @@ func (w *StateWrite) Run() {
 // stateFileBytes returns the size of a state's file.
 func stateFileBytes(s *State) int {
 	n := FileHeaderBytes + StateHeadBytes + 4 + len(s.Epochs.Starts)*EpochStartBytes + 4 + len(s.Owner) + 4
-	if s.Expired != 0 {
+	switch {
+	case s.KnownTrim != 0:
+		n += 16
+	case s.Expired != 0:
 		n += 8
 	}
 	return n

@@ -117,11 +117,11 @@ func vectorCompacted(t *testing.T) *formattest.SegmentWriter {
 }
 
 func TestExpiryVectors(t *testing.T) {
-	payload := format.AppendExpiry(nil, 480)
+	payload := format.AppendControl(nil, format.ControlExpiry, 480)
 	if got := hex.EncodeToString(payload); got != "02"+"00000000000001e0" {
 		t.Fatalf("got %s", got)
 	}
-	if start, err := format.ParseLogStart(payload); err != nil || start != 480 || !format.IsExpiry(payload) {
+	if start, err := format.ParseLogStart(payload); err != nil || start != 480 || format.ControlKindOf(payload) != format.ControlExpiry {
 		t.Fatal(start, err)
 	}
 
@@ -134,6 +134,31 @@ func TestExpiryVectors(t *testing.T) {
 	}
 	if _, got, err := format.ParseStateFile(b); err != nil || !reflect.DeepEqual(*got, state) {
 		t.Fatal(got, err)
+	}
+}
+
+func TestKnownTrimVectors(t *testing.T) {
+	payload := format.AppendControl(nil, format.ControlTrim, 480)
+	if got := hex.EncodeToString(payload); got != "03"+"00000000000001e0" {
+		t.Fatalf("got %s", got)
+	}
+	if start, err := format.ParseLogStart(payload); err != nil || start != 480 {
+		t.Fatal(start, err)
+	}
+
+	h, state := vectorState()
+	before := format.AppendStateFile(nil, &h, &state)
+	state.KnownTrim = 7
+	b := format.AppendStateFile(nil, &h, &state)
+	if got := hex.EncodeToString(b[len(before)-4 : len(b)-4]); got != "0000000000000000"+"0000000000000007" {
+		t.Fatalf("got %s", got)
+	}
+	if _, got, err := format.ParseStateFile(b); err != nil || !reflect.DeepEqual(*got, state) {
+		t.Fatal(got, err)
+	}
+	state.KnownTrim = state.LogStart + 1
+	if _, _, err := format.ParseStateFile(format.AppendStateFile(nil, &h, &state)); err == nil {
+		t.Error("a trim past the log start was accepted")
 	}
 }
 

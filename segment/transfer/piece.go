@@ -14,8 +14,8 @@ import (
 //
 //	flags u8 | first index u64 | first offset i64 | frame bytes u32 | frames | bounds | state | crc u32
 //	bounds, with their flag: applied i64 | dropped i64
-//	state, with its flag: index u64 | next offset i64 | log start i64 | expired | epoch table | owner's part
-//	expired, with its flag, which needs core.LevelProgress: i64
+//	state, with its flag: index u64 | next offset i64 | log start i64 | known trim | epoch table | owner's part
+//	known trim, with its flag, which needs core.LevelProgress: i64
 type Piece struct {
 	// First is where the source's log begins, or has index 0 if it is not set. If it is set, the
 	// receiver discards all earlier pieces.
@@ -61,7 +61,7 @@ const (
 	pieceStateLost
 	pieceBounds
 	pieceKeepPausing
-	pieceExpired
+	pieceKnownTrim
 	pieceFlagsEnd
 
 	pieceHeadBytes = 1 + 8 + 8 + 4
@@ -92,8 +92,8 @@ func (p *Piece) Append(b []byte) []byte {
 	}
 	if p.State != nil {
 		flags |= pieceState
-		if p.State.Expired != 0 {
-			flags |= pieceExpired
+		if p.State.KnownTrim != 0 {
+			flags |= pieceKnownTrim
 		}
 	}
 	b = binary.BigEndian.AppendUint64(append(b, flags), uint64(p.First.Index))
@@ -107,8 +107,8 @@ func (p *Piece) Append(b []byte) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(s.Index))
 		b = binary.BigEndian.AppendUint64(b, uint64(s.NextOffset))
 		b = binary.BigEndian.AppendUint64(b, uint64(s.LogStart))
-		if s.Expired != 0 {
-			b = binary.BigEndian.AppendUint64(b, uint64(s.Expired))
+		if s.KnownTrim != 0 {
+			b = binary.BigEndian.AppendUint64(b, uint64(s.KnownTrim))
 		}
 		b = append(format.AppendEpochTable(b, &s.Epochs), s.Owner...)
 	}
@@ -127,7 +127,7 @@ func ParsePiece(b []byte) (*Piece, error) {
 		stateAt += boundsBytes
 	}
 	if flags >= pieceFlagsEnd || stateAt > int64(len(rest)) ||
-		flags&pieceState == 0 && (stateAt != int64(len(rest)) || flags&pieceExpired != 0) {
+		flags&pieceState == 0 && (stateAt != int64(len(rest)) || flags&pieceKnownTrim != 0) {
 		return nil, fmt.Errorf("%w: invalid flags (%#x) or length (it declares %d bytes of log entries, and %d bytes were received)", ErrPiece, flags, n,
 			len(b))
 	}
@@ -146,13 +146,13 @@ func ParsePiece(b []byte) (*Piece, error) {
 		return p, nil
 	}
 	var err error
-	p.State, err = parseState(rest[stateAt:], flags&pieceExpired != 0)
+	p.State, err = parseState(rest[stateAt:], flags&pieceKnownTrim != 0)
 	return p, err
 }
 
-func parseState(b []byte, hasExpired bool) (s *format.State, err error) {
+func parseState(b []byte, hasKnownTrim bool) (s *format.State, err error) {
 	headBytes := stateHeadBytes
-	if hasExpired {
+	if hasKnownTrim {
 		headBytes += 8
 	}
 	if len(b) < headBytes {
@@ -161,10 +161,10 @@ func parseState(b []byte, hasExpired bool) (s *format.State, err error) {
 	s = &format.State{Index: core.Index(binary.BigEndian.Uint64(b)),
 		NextOffset: core.Offset(binary.BigEndian.Uint64(b[8:])),
 		LogStart:   core.Offset(binary.BigEndian.Uint64(b[16:]))}
-	if hasExpired {
-		s.Expired = core.Offset(binary.BigEndian.Uint64(b[stateHeadBytes:]))
-		if s.Expired <= 0 || s.Expired > s.LogStart {
-			return nil, fmt.Errorf("%w: %d expired offsets before offset %d", ErrPiece, s.Expired, s.LogStart)
+	if hasKnownTrim {
+		s.KnownTrim = core.Offset(binary.BigEndian.Uint64(b[stateHeadBytes:]))
+		if s.KnownTrim <= 0 || s.KnownTrim > s.LogStart {
+			return nil, fmt.Errorf("%w: a trim to offset %d, but the log starts at %d", ErrPiece, s.KnownTrim, s.LogStart)
 		}
 	}
 	if s.Epochs, s.Owner, err = format.ParseEpochTable(b[headBytes:]); err != nil {

@@ -47,22 +47,22 @@ func TestPieceWithCompactionBoundsVector(t *testing.T) {
 	}
 }
 
-func TestPieceWithExpiredOffsetsVector(t *testing.T) {
+func TestPieceWithAKnownTrimVector(t *testing.T) {
 	const want = "43" + "0000000000000005" + "0000000000000006" + "00000001aa" +
 		"0000000000000007" + "0000000000000009" + "0000000000000008" + "0000000000000002" +
 		"00000001" + "00000002" + "0000000000000003" + "0000000000000004" + "bb"
 	p := lastPiece([]byte{0xaa})
-	p.State.Expired = 2
+	p.State.KnownTrim = 2
 	b := p.Append(nil)
 	if got := hex.EncodeToString(b[:len(b)-4]); got != want {
 		t.Fatalf("got %s", got)
 	}
-	if got, err := ParsePiece(b); err != nil || got.State.Expired != 2 {
+	if got, err := ParsePiece(b); err != nil || got.State.KnownTrim != 2 {
 		t.Fatalf("parsed %+v, %v", got, err)
 	}
-	p.State.Expired = p.State.LogStart + 1
+	p.State.KnownTrim = p.State.LogStart + 1
 	if _, err := ParsePiece(p.Append(nil)); err == nil {
-		t.Error("a state with more expired offsets than deleted ones was accepted")
+		t.Error("a trim past the log start was accepted")
 	}
 }
 

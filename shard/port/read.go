@@ -80,18 +80,13 @@ func (p *Partition) CheckReadOffset(offset core.Offset, lastEpoch core.LeaderEpo
 	return nil
 }
 
-// ExpiredFrom returns the offset from which all deleted records had outlived the topic's TTL. A reader or a queue group
-// that is before it may have lost records. It is at most the log start.
+// ExpiredFrom returns the offset from which the deleted records count as having outlived the topic's TTL. That includes
+// those whose cause is unknown. A reader or a queue group that is before it may have lost records. It is at most the log start.
 func (p *Partition) ExpiredFrom() core.Offset {
-	switch c := &p.Topic.Config; {
-	case !c.RemovesOnlyExpired():
+	if !p.Topic.Config.RemovesOnlyExpired() {
 		return p.Replica.LogStartOffset()
-	case c.Mirror: // it is trimmed whenever records expire at its source
-		return 0
-	case p.Shard.Options.StartLevel < core.LevelProgress && !p.Shard.HasLevel(core.LevelProgress):
-		return 0 // every copy of a replica would take its expired records for trimmed ones
 	}
-	return p.Replica.TrimmedOffset()
+	return p.Replica.KnownTrim()
 }
 
 func (p *Partition) OutOfRange(offset core.Offset) *proto.Error {

@@ -23,7 +23,7 @@ func (w *sweep) trimLastPoint(found []object.PointName, i int) {
 		if err != nil {
 			w.reportCorruptPoint(err)
 			w.trimLastPoint(found, i-1)
-		} else if b = point.Trim(b, w.logStart); b == nil { // a restore needs only the later objects
+		} else if b = point.Trim(b, w.logStart, w.Replica.KnownTrim()); b == nil { // a restore needs only the later objects
 			w.deleteOlder(found)
 		} else {
 			w.copyPoint(name, b, nil, func(object.PointName) {

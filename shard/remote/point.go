@@ -160,7 +160,7 @@ func (s *session) followLogStart() {
 	case start > p.state.NextOffset, keepsStart && (start > s.objects.next || s.rewrites.running):
 		s.abandonPoint()
 	case !keepsStart:
-		p.state.LogStart, p.state.Expired = start, s.Replica.AppliedState().Expired
+		p.state.LogStart, p.state.KnownTrim = start, s.Replica.KnownTrim()
 	}
 }
 

@@ -166,7 +166,7 @@ var queues = []mutant{
 	{
 		Name:  "jobs-trimmed-with-ttl",
 		Rule:  "A trimmed job is reported as deleted, even if its topic has a TTL.",
-		Find:  "return p.Replica.TrimmedOffset()",
+		Find:  "return p.Replica.KnownTrim()",
 		Put:   "return 0",
 		Tests: []string{"TestTrimmedJobsDoNotCountAsExpired"},
 	},

@@ -38,13 +38,13 @@ func (a *application) setUpTrim() {
 
 // checkTrim checks that a consumer gets an error for the trimmed message, but none for the expired one.
 func (a *application) checkTrim() {
-	if err := a.pollTrimTopic(trimmedOffset); !errors.Is(err, pulsemq.ErrOffsetOutOfRange) {
-		fail("hidden trim", "a consumer at the trimmed offset got %v, want OFFSET_OUT_OF_RANGE", err)
+	if err := a.pollTrimTopic(expiredOffset); err != nil {
+		fail("false trim", "a consumer at the expired offset got %v, want the next message", err)
 	}
-	// The broker assumes a trim after a mirror, a release before 0.7, or a replica copy by 0.7.
-	if a.route == "restart" || a.route == "bucket" || a.route == "upgrade" && !a.has("cluster") {
-		if err := a.pollTrimTopic(expiredOffset); err != nil {
-			fail("false trim", "a consumer at the expired offset got %v, want the next message", err)
+	// Mirrors, backups and releases before 0.8 don't record that the message was trimmed.
+	if a.route == "restart" || a.route == "bucket" {
+		if err := a.pollTrimTopic(trimmedOffset); !errors.Is(err, pulsemq.ErrOffsetOutOfRange) {
+			fail("hidden trim", "a consumer at the trimmed offset got %v, want OFFSET_OUT_OF_RANGE", err)
 		}
 	}
 }
