@@ -13,6 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -237,6 +238,7 @@ func TestQueueSurvivesCrashes(t *testing.T) {
 			produced := int64(n.Machines[0].Parts(id).Log.EndOffset())
 			w := b.workers[0]
 			b.workers = b.workers[:1]
+			n.Clock.Advance(queue.FinalAttemptGrace)
 			b.lease()
 			r := w.Request(mail.RequestLeaseCredit)
 			r.Records = 1000

@@ -171,7 +171,7 @@ func (p *Partition) Start() {
 		p.shard.Wheel.Disarm(&q.timer)
 		for _, v := range q.levels {
 			v.window.RecoverHandOffs(p.shard.Now, q.delayTime())
-			v.window.Recover(p.shard.Now, q.delayTime(), func(attempts uint16) int64 {
+			v.window.Recover(p.shard.Now, q.delayTime(), q.attemptsMax(), int64(finalAttemptGrace), func(attempts uint16) int64 {
 				if p.shard.Options.Cluster != nil {
 					return max(q.backoff(attempts), int64(failoverGrace))
 				}

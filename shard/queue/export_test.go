@@ -38,7 +38,10 @@ const DeadLetterRecordsMax = deadLetterRecordsMax
 const DeadLetterWaiting = deadLetterWaiting
 const DeadLetterWritersMax = deadLetterWritersMax
 const LeftSpare = departedSlack
-const QueueGrace = disconnectGrace
+const (
+	QueueGrace        = disconnectGrace
+	FinalAttemptGrace = finalAttemptGrace
+)
 const SettleRangesWaitMax = settleRangesWaitMax
 
 func (x *DeadLetterWriter) Partition() *Partition      { return x.partition }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -43,6 +44,7 @@ func runAttempts(t *testing.T, attempts, mode string, restart func(*shardtest.No
 	shardtest.ProduceN(n, id, 1, 1, 10)
 	w := n.Worker(id, 1)
 	w.Lease(0)
+	machine := n.Machines[0]
 	for i, end := range attempts {
 		attempt := uint32(i + 1)
 		shardtest.WantRecords(t, "the next attempt", w.Credit(1), shardtest.Records(attempt, 0, 1))
@@ -63,6 +65,9 @@ func runAttempts(t *testing.T, attempts, mode string, restart func(*shardtest.No
 		w = n.Worker(id, attempt+1)
 		w.Lease(-1)
 		w.Wait(6 * time.Second)
+	}
+	if restarted := n.Machines[0] != machine; restarted {
+		w.Wait(queue.FinalAttemptGrace)
 	}
 	if got := w.Credit(1); len(got) > 0 || w.Describe().Dead != 1 {
 		t.Fatalf("got %v and %+v, want a dead job", got, w.Describe())

@@ -47,6 +47,10 @@ const (
 	// leases, so that most work in flight is not done twice.
 	failoverGrace = time.Second
 
+	// finalAttemptGrace replaces failoverGrace and the backoff for a job on its final attempt, after a restart or a
+	// failover. Its worker may still be running it, and clients may need this long to resume (guarantee C8).
+	finalAttemptGrace = 30 * time.Second
+
 	// stallDuration is how long a group waits when a read could not begin.
 	stallDuration = 20 * time.Millisecond
 )

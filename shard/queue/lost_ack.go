@@ -11,26 +11,31 @@ import (
 // If a single broker loses the write of an ack, the worker gets STORAGE_ERROR and keeps its lease. The SDKs
 // don't resend that ack, so the finished job would time out, possibly on its last attempt. The broker therefore
 // writes the ack again: after disconnectGrace at the latest, and always before the lease ends. Until then, the
-// worker can send another outcome, which replaces the ack. No attempt is given back, so the delivery limit holds.
+// worker can send another outcome, which replaces the ack. A release or a snooze is treated like an ack. Only the
+// attempts that workers have asked for are given back, so the delivery limit holds.
 
-// lostAck identifies the lease of a job whose ack did not reach the disk.
+// lostAck is an outcome that did not reach the disk, and the lease that it ends.
 type lostAck struct {
+	op       window.Op
 	holder   uint32
 	attempts uint16
 }
 
-// noteLostAcks remembers the workers' acks among ops that were not stored.
+// noteLostAcks remembers the workers' acks and releases among ops that were not stored.
 func (q *queueGroup) noteLostAcks(ops []window.Op) {
 	for _, op := range ops {
-		if op.Kind != window.Settle || int(op.Level) >= len(q.levels) {
+		if op.Kind != window.Settle && op.Kind != window.Retry || int(op.Level) >= len(q.levels) {
 			continue
 		}
 		v := q.levels[op.Level]
 		v.window.EachSettling(op.Base, op.Next, func(offset int64, holder uint32, attempts uint16) {
+			if op.Kind == window.Retry && op.Attempts >= attempts { // a nack, which uses its attempt anyway
+				return
+			}
 			if v.lostAcks == nil {
 				v.lostAcks = map[int64]lostAck{}
 			}
-			v.lostAcks[offset] = lostAck{holder, attempts}
+			v.lostAcks[offset] = lostAck{op, holder, attempts}
 		})
 	}
 }
@@ -58,7 +63,8 @@ func (q *queueGroup) retryLostAcks() {
 		for _, offset := range slices.Sorted(maps.Keys(v.lostAcks)) {
 			ack := v.lostAcks[offset]
 			if base, end := v.window.Take(ack.holder, ack.attempts, offset, offset+1); base < end {
-				v.add(window.Op{Kind: window.Settle, Base: base, Next: end})
+				ack.op.Base, ack.op.Next = base, end
+				v.add(ack.op)
 			}
 		}
 	}

@@ -107,3 +107,11 @@ func TestALostNackIsNotALostAck(t *testing.T) {
 	w.Lease(0)
 	shardtest.WantRecords(t, "after the timeout", w.Credit(2), shardtest.Records(2, 0, 2))
 }
+
+func TestALostReleaseUsesNoAttempt(t *testing.T) {
+	w := runTwoJobs(t, "queue.max.deliveries", "1")
+	loseOutcome(t, w, proto.SettlementRelease)
+	w.Wait(2 * time.Minute)
+	w.Lease(0)
+	shardtest.WantRecords(t, "after the release", w.Credit(2), shardtest.Records(1, 0, 1))
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -169,6 +170,9 @@ func TestAbortsUseUpAttempts(t *testing.T) {
 				if got := w.Wait(20 * time.Second); attempt < 3 {
 					shardtest.WantRecords(t, "after the backoff", got, shardtest.Records(attempt+1, 0, 1))
 				}
+			}
+			if restart {
+				wantOffsets(t, "after the last attempt", w.Wait(queue.FinalAttemptGrace))
 			}
 			if d := w.Describe(); d.Dead != 1 || d.Leased != 0 {
 				t.Fatalf("got %+v, want one dead job", d)

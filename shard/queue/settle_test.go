@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -175,6 +176,7 @@ func TestFailedRecordsAreDeadLetteredOnce(t *testing.T) {
 	// delivery.
 	shardtest.PowerLoss(n)
 	w.Lease(-1)
+	w.Wait(queue.FinalAttemptGrace)
 	shardtest.WantRecords(t, "after the power cut", w.Credit(2), shardtest.Records(1, 4, 6))
 	for range 5 {
 		n.Clock.Advance(100 * time.Millisecond)
@@ -197,6 +199,7 @@ func TestFailedRecordsAreDeadLetteredOnce(t *testing.T) {
 	}
 	shardtest.PowerLoss(n)
 	w.Lease(-1)
+	w.Wait(queue.FinalAttemptGrace)
 	shardtest.WantRecords(t, "after the next one", w.Credit(1), shardtest.Records(1, 6, 7))
 	for range 5 {
 		n.Clock.Advance(100 * time.Millisecond)

@@ -11,7 +11,7 @@ func TestANewLeaderDoesNotCopyWaitingRecords(t *testing.T) {
 	committed.Apply(&Op{Kind: Lease, Next: 1, Attempts: 3}, 0)
 	allocations := testing.AllocsPerRun(1, func() {
 		w := committed.Clone()
-		w.Recover(0, 20, noRest)
+		w.Recover(0, 20, 0, 0, noRest)
 		w.Expire(0, 20, 0, noRest, onTime)
 		if w.Apply(&Op{Kind: Settle, Base: 5, Next: 6}, 0); w.Delayed() != jobs-2 || w.Pending(5) {
 			t.Fatalf("the clone has %d delayed records, want %d", w.Delayed(), jobs-2)

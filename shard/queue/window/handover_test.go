@@ -14,7 +14,7 @@ const second = int64(time.Second)
 func recoveredWindow(records int64) *Window {
 	w := New(0, 1)
 	w.Apply(&Op{Kind: Lease, Next: records, Attempts: 1}, 0)
-	w.Recover(0, 0, func(uint16) int64 { return second })
+	w.Recover(0, 0, 0, 0, func(uint16) int64 { return second })
 	return w
 }
 

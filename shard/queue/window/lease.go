@@ -324,8 +324,9 @@ func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax ui
 }
 
 // Recover prepares a window for a new leader. Records whose last delivery has no outcome back off first,
-// as if their worker had disconnected. If the clock has gone back, the next Expire checks every delay.
-func (w *Window) Recover(now, wall int64, backoff BackoffFunc) {
+// as if their worker had disconnected. Those with no attempts left wait for their worker for the grace period.
+// If the clock has gone back, the next Expire checks every delay.
+func (w *Window) Recover(now, wall int64, attemptsMax uint16, grace int64, backoff BackoffFunc) {
 	for i, left := w.high-1, w.byState[Available]; left > 0; i-- { // most of them are among the newest
 		r := w.peek(i)
 		if r.state != Available {
@@ -333,7 +334,11 @@ func (w *Window) Recover(now, wall int64, backoff BackoffFunc) {
 		}
 		if left--; r.mark == free && r.attempts > 0 {
 			r = w.at(i)
-			if w.backOff(i, r, now, backoff(r.attempts)); r.mark == backingOff {
+			wait := backoff(r.attempts)
+			if w.exhausted(i, attemptsMax) {
+				wait = max(wait, grace)
+			}
+			if w.backOff(i, r, now, wait); r.mark == backingOff {
 				r.tag = recovered
 			}
 		}

@@ -116,7 +116,7 @@ func TestEndlessDelay(t *testing.T) {
 	w := New(0, 1)
 	w.Apply(&Op{Kind: Retry, Base: 0, Next: 1, Attempts: 1, Time: 5000}, 0)
 	w.Apply(&Op{Kind: Retry, Base: 1, Next: 2, Attempts: 1, Time: 5000 + delayMax}, 0)
-	w.Recover(0, 1000, noRest)
+	w.Recover(0, 1000, 0, 0, noRest)
 	if w.Expire(0, 1000, 0, noRest, onTime); w.Ready() != 1 {
 		t.Fatalf("%d are ready", w.Ready())
 	}
