@@ -170,4 +170,18 @@ var queues = []mutant{
 		Put:   "return 0",
 		Tests: []string{"TestTrimmedJobsDoNotCountAsExpired"},
 	},
+	{
+		Name:  "jobs-unknown-trim",
+		Rule:  "A mirror's trims don't count as losses, because its source's messages may have expired.",
+		Find:  "before > start && !l.options.Mirror &&",
+		Put:   "before > start &&",
+		Tests: []string{"TestAPromotedMirrorSkipsMessagesThatExpiredAtItsSource"},
+	},
+	{
+		Name:  "jobs-final-attempt-grace",
+		Rule:  "After a restart, a job on its final attempt waits for its worker.",
+		Find:  "q.attemptsMax(), int64(finalAttemptGrace),",
+		Put:   "q.attemptsMax(), 0,",
+		Tests: []string{"TestAFinalAttemptWaitsForItsWorkerAfterARestart"},
+	},
 }
