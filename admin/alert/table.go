@@ -64,7 +64,7 @@ var Table = []*Alert{down, {
 	Name: "DiskUnreadable", Severity: Act, Scope: Node, Page: "operations/recovery.md",
 	Summary: "The disk on node %s is failing reads",
 	Meaning: "stored messages cannot be read, so consumers, jobs and delayed messages wait unless another replica takes over",
-	Check:   "The node logs `a disk read failed` with the file and the error. If the disk works except for a bad sector, `pulsectl scrub start TOPIC` declares that sector's messages corrupt. They are then repaired from a replica, or skipped if there is none.",
+	Check:   "The node logs `a disk read failed` with the file and the error. The node declares a bad sector's messages corrupt after 20 seconds. If 64 KiB or more are permanently unreadable, `pulsectl scrub start TOPIC` does that. The messages are then repaired from a replica, or skipped if there is none.",
 	Next:    "Check the kernel log with `dmesg`, and fix the disk or volume. Work then resumes automatically.",
 	when:    positive("pulsemq_disk_reads_failing"),
 }, {
