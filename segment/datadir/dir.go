@@ -25,6 +25,8 @@ type Options struct {
 	Shards int
 	// JournalBytes is the size of one shard's journal. JournalFileBytes is the size of each file.
 	JournalBytes, JournalFileBytes int64
+	// FreeBytesMin is storage.min-free. Journals in the data directory never grow into it.
+	FreeBytesMin int64
 	// JournalDir is the absolute path of the directory for the journal, or "" for the data directory.
 	JournalDir string
 	// OpenJournalDir opens a journal directory. It may be called repeatedly for the same path. If it
@@ -200,14 +202,6 @@ func (o *Options) applyDefaults() error {
 	return nil
 }
 
-// journalFiles lists the files of a new journal: as many as are configured, and at least countMin.
-func (o *Options) journalFiles(countMin int64) (files []format.JournalFile) {
-	for n := range max(o.JournalBytes/o.JournalFileBytes, countMin) {
-		files = append(files, format.JournalFile{Number: uint32(n + 1), Bytes: o.JournalFileBytes})
-	}
-	return files
-}
-
 // checkUnused prevents a data directory that lost files in meta/ from being mistaken for a new one.
 // Initialization writes the layout file last, and topics/ is created after that. If either exists,
 // the directory is not new.
@@ -261,14 +255,11 @@ func (d *Dir) create(identity bool, o *Options) error {
 	if err := d.claimJournalDir(o); err != nil {
 		return err
 	}
-	if err := d.fitJournalToDisk(o); err != nil {
+	journals, err := d.planJournals(o, make([]int64, o.Shards))
+	if err != nil {
 		return err
 	}
-	d.shards, d.layout = o.Shards, 1
-	d.journals = make([][]format.JournalFile, o.Shards)
-	for shard := range d.journals {
-		d.journals[shard] = o.journalFiles(0)
-	}
+	d.shards, d.layout, d.journals = o.Shards, 1, journals
 	if err := d.createJournals(d.layout, d.journals); err != nil {
 		return err
 	}
@@ -276,29 +267,6 @@ func (d *Dir) create(identity bool, o *Options) error {
 		return err
 	}
 	return format.MakeTopDir(d.fs, format.TopicsDir)
-}
-
-// journalDiskShare limits new journals to 1/journalDiskShare of the free disk space.
-const journalDiskShare = 4
-
-// fitJournalToDisk makes new journals smaller than requested on a small disk, to leave room for
-// records. The number of files stays the same, so later startups find as many as they expect.
-func (d *Dir) fitJournalToDisk(o *Options) error {
-	_, free, err := d.journalFS.Space()
-	if err != nil {
-		return err
-	}
-	files := o.JournalBytes / o.JournalFileBytes
-	limit := free / journalDiskShare / int64(o.Shards) / files &^ (core.DiskAlignment - 1)
-	if limit >= o.JournalFileBytes {
-		return nil
-	}
-	o.JournalFileBytes = max(limit, JournalFileBytesMin)
-	requested := o.JournalBytes
-	o.JournalBytes = files * o.JournalFileBytes
-	d.log.Warn("the disk is too small for storage.journal-size; using a smaller journal for each shard",
-		"asked", requested, "bytes", o.JournalBytes, "shards", o.Shards, "free", free)
-	return nil
 }
 
 // createJournals durably creates a layout's directories and files. Each shard's first file is

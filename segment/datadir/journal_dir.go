@@ -118,17 +118,17 @@ func (d *Dir) checkJournalMove(o *Options, level core.Level) error {
 }
 
 // checkJournalSpace returns an error if d's journal files, which don't exist yet, would not fit.
-func (d *Dir) checkJournalSpace() error {
+func (d *Dir) checkJournalSpace(o *Options) error {
 	needed := int64(0)
 	for _, list := range d.journals {
 		for _, f := range list {
 			needed += f.Bytes
 		}
 	}
-	_, free, err := d.journalFS.Space()
-	if err == nil && free < needed {
+	space, err := d.freeSpace(o)
+	if err == nil && space.spare < needed {
 		err = fmt.Errorf("the journal needs %d bytes there, but only %d are free; free up space or lower storage.journal-size",
-			needed, free)
+			needed, space.spare)
 	}
 	return err
 }

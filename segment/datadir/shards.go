@@ -53,11 +53,9 @@ func (d *Dir) changeLayout(o *Options) error {
 		}
 	}
 	layout := d.layout + 1
-	journals := make([][]format.JournalFile, o.Shards)
-	for shard := range journals {
-		// Allow twice the needed size. Up to half can be wasted on padding and on leftover space
-		// that is too small for a group's last frame.
-		journals[shard] = o.journalFiles(2*needed[shard]/o.JournalFileBytes + journalFilesMin)
+	journals, err := d.planJournals(o, needed)
+	if err != nil {
+		return err
 	}
 	next := &Dir{fs: d.fs, log: d.log, rand: d.rand, DirectoryID: d.DirectoryID,
 		ClusterID: d.ClusterID, layout: layout, shards: o.Shards, journals: journals,
@@ -67,7 +65,7 @@ func (d *Dir) changeLayout(o *Options) error {
 		if err := next.claimJournalDir(o); err != nil {
 			return err
 		}
-		if err := next.checkJournalSpace(); err != nil {
+		if err := next.checkJournalSpace(o); err != nil {
 			return err
 		}
 	}

@@ -18,7 +18,7 @@ func (n *Node) openDirs(random io.Reader) (*datadir.Dir, error) {
 	o := datadir.Options{
 		Shards: config.Broker.Shards, JournalBytes: int64(config.Storage.JournalSize),
 		JournalFileBytes: int64(config.Storage.JournalFileSize), JournalDir: config.Storage.JournalDir,
-		Log: n.options.Log, Rand: random,
+		FreeBytesMin: int64(config.Storage.MinFree), Log: n.options.Log, Rand: random,
 	}
 	local, ok := n.options.Disks.(DirDisks)
 	if !ok {
