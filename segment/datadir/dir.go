@@ -37,6 +37,8 @@ type Options struct {
 	// Rand generates the identity and the salts. If it is nil, crypto/rand is used.
 	Rand io.Reader
 	Log  *slog.Logger
+
+	keepJournalSize bool // set after the journals have failed to grow
 }
 
 const (
@@ -84,7 +86,7 @@ type Dir struct {
 // Shards is the number of shards of the layout.
 func (d *Dir) Shards() int { return d.shards }
 
-// Layout numbers the shard layout; it rises when the number of shards changes or the journal moves.
+// Layout numbers the shard layout; it rises when the number of shards changes, or the journal moves or grows.
 func (d *Dir) Layout() uint32 { return d.layout }
 
 // Journal returns the location of a shard's journal.
@@ -96,8 +98,8 @@ func (d *Dir) Journal(shard core.ShardID) *replay.Location {
 }
 
 // Open opens a data directory, creating it at the first startup, and moves the journals if the
-// number of shards or the journal directory changed. It blocks. If a crash interrupts a step, the
-// next startup repeats or finishes it.
+// number of shards or the journal directory changed, or if they must grow. It blocks. If a crash
+// interrupts a step, the next startup repeats or finishes it.
 func Open(files core.FS, o Options) (*Dir, error) {
 	if err := checkRestoreFinished(files); err != nil {
 		return nil, err
@@ -165,7 +167,15 @@ func open(files core.FS, o Options) (*Dir, error) {
 			return nil, fmt.Errorf("cannot change from %d shards to %d: %w", d.shards, o.Shards,
 				err)
 		}
+	} else if !o.keepJournalSize {
+		if err := d.growJournals(&o); err != nil {
+			// Opening the directory again cleans up, as it does after a crash.
+			d.log.Warn("cannot grow the journals to storage.journal-size; will retry at the next startup", "error", err)
+			o.keepJournalSize = true
+			return open(files, o)
+		}
 	}
+	d.JournalFiles = d.intendedFiles(&o)
 	if err := d.RenewJournalToken(false); err != nil {
 		return nil, err
 	}
