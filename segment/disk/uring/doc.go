@@ -4,7 +4,8 @@
 //	Submit ──> slots ──> submission queue ──enter──> kernel
 //	Reap <─ completed <─ completion queue <─────────────┘
 //	                  <─ workers: opens, renames, directory syncs
-//	Park = one enter that submits, waits for a completion, the waker or the timeout
+//	Park = one enter that submits, waits for a completion, the waker or the timeout;
+//	       with nothing in the kernel, one ppoll on the waker
 //
 // # Chains
 //

@@ -40,6 +40,7 @@ type Driver struct {
 	options Options
 	table   *posix.Table
 	workers *workerPool
+	idle    idleWait
 	slotPool
 
 	pending  int // submitted and not reaped
@@ -161,7 +162,8 @@ func (d *Driver) Reap(out []*core.DiskOp) int {
 // starts the runs that were waiting for them.
 func (d *Driver) collectCompletions() {
 	k := d.kernel
-	if (d.inKernel > 0 || d.polling) && k.completionsEmpty() && k.completionsDeferred() {
+	// The waker's poll alone is not worth a system call. Its completion comes with the next submission.
+	if d.inKernel > 0 && k.completionsEmpty() && k.completionsDeferred() {
 		d.enterNoWait()
 	}
 	for {
@@ -199,6 +201,13 @@ func (d *Driver) Park(timeout int64) error {
 	if d.enterErr != nil {
 		return d.enterErr
 	}
+	ready := d.completedHead != d.completedTail || d.workers.ready()
+	if d.inKernel == 0 {
+		if ready || timeout == 0 {
+			return nil
+		}
+		return d.idle.wait(d.waker.FD(), timeout)
+	}
 	if !d.polling {
 		// Poll instead of reading, because a read of a non-blocking eventfd returns immediately.
 		entry := d.kernel.prepare()
@@ -207,8 +216,7 @@ func (d *Driver) Park(timeout int64) error {
 		entry.SetUserData(wakerUserData)
 		d.polling = true
 	}
-	ready := d.completedHead != d.completedTail || d.workers.ready() || !d.kernel.completionsEmpty()
-	return d.enter(!ready && timeout != 0, timeout)
+	return d.enter(!ready && d.kernel.completionsEmpty() && timeout != 0, timeout)
 }
 
 // pollIn is POLLIN for the poll operation. The kernel swaps the halves of the word on big-endian
