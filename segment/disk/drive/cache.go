@@ -5,6 +5,7 @@ package drive
 import (
 	"io/fs"
 	"path"
+	"strconv"
 	"strings"
 )
 
@@ -35,9 +36,9 @@ func (c Cache) NeedsFlush(trustFUA bool) bool {
 // Inspect returns the cache of the block device with the given major:minor number. It reads the
 // directory sys in root.
 func Inspect(root fs.FS, device string) Cache {
-	queue := queueDir(root, device)
-	switch cache, fua := read(root, queue+"/write_cache"), read(root, queue+"/fua"); {
-	case cache == "write through":
+	dir := driveDir(root, device)
+	switch cache, fua := read(root, dir+"/queue/write_cache"), read(root, dir+"/queue/fua"); {
+	case cache == "write through", cache == "write back" && stripesWriteThrough(root, dir):
 		return WriteThrough
 	case cache != "write back":
 		return Unknown
@@ -49,14 +50,35 @@ func Inspect(root fs.FS, device string) Cache {
 	return WriteBackUnreported
 }
 
-// queueDir returns the sysfs directory of a block device's queue. A partition uses its drive's queue.
-func queueDir(root fs.FS, device string) string {
+// stripesWriteThrough reports whether a device is an md RAID 0 array of write-through drives. Linux reports a write-back
+// cache for every array, although RAID 0 only passes each write on.
+//
+// Other levels keep the kernel's answer. They may have a journal, a cache or delayed writes of their own, and a drive
+// with a volatile cache can replace a member while the broker runs.
+func stripesWriteThrough(root fs.FS, dir string) bool {
+	if read(root, dir+"/md/level") != "raid0" {
+		return false
+	}
+	members, err := fs.ReadDir(root, dir+"/slaves")
+	if err != nil || len(members) == 0 || read(root, dir+"/md/raid_disks") != strconv.Itoa(len(members)) {
+		return false
+	}
+	for _, member := range members {
+		if Inspect(root, read(root, path.Join(dir, "slaves", member.Name(), "dev"))) != WriteThrough {
+			return false
+		}
+	}
+	return true
+}
+
+// driveDir returns the sysfs directory of a block device, or of its drive if it is a partition.
+func driveDir(root fs.FS, device string) string {
 	const devices = "sys/dev/block"
 	dir := path.Join(devices, device)
 	if target, err := fs.ReadLink(root, dir); err == nil && read(root, dir+"/partition") != "" {
 		dir = path.Dir(path.Join(devices, target))
 	}
-	return dir + "/queue"
+	return dir
 }
 
 // read returns a file's text, or "" if the file can't be read.

@@ -1,6 +1,7 @@
 package drive
 
 import (
+	"fmt"
 	"io/fs"
 	"testing"
 	"testing/fstest"
@@ -32,6 +33,51 @@ func TestFUAIsTrustedOnlyOnRequest(t *testing.T) {
 			}
 			if cache.NeedsFlush(true) {
 				t.Errorf("device %s, cache %q, FUA %q: flushes although FUA is trusted", device, c.cache, c.fua)
+			}
+		}
+	}
+}
+
+func TestOnlyRAID0OfWriteThroughDrivesNeedsNoFlush(t *testing.T) {
+	const protected, partition, volatile, hidden = "8:0", "8:1", "8:16", "8:32"
+	text := func(s string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(s + "\n")} }
+	link := func(to string) *fstest.MapFile { return &fstest.MapFile{Mode: fs.ModeSymlink, Data: []byte(to)} }
+	for _, c := range []struct {
+		level   string
+		members []string
+		want    Cache
+	}{
+		{"raid0", []string{protected, partition}, WriteThrough},
+		{"raid0", []string{protected, volatile}, WriteBackFUA},
+		{"raid0", []string{protected, hidden}, WriteBackFUA},
+		{"raid0", []string{protected, ""}, WriteBackFUA},
+		{"raid0", []string{protected}, WriteBackFUA}, // the other one is not listed
+		{"raid0", nil, WriteBackFUA},
+		{"raid1", []string{protected, partition}, WriteBackFUA},
+		{"raid5", []string{protected, partition}, WriteBackFUA},
+		{"", []string{protected, partition}, WriteBackFUA}, // such as dm-cache
+	} {
+		root := fstest.MapFS{
+			"sys/dev/block/8:0":                 link("../../devices/sda"),
+			"sys/dev/block/8:1":                 link("../../devices/sda/sda1"),
+			"sys/dev/block/8:16":                link("../../devices/sdb"),
+			"sys/dev/block/9:0":                 link("../../devices/md0"),
+			"sys/dev/block/259:0":               link("../../devices/md0/md0p1"),
+			"sys/devices/sda/sda1/partition":    text("1"),
+			"sys/devices/sda/queue/write_cache": text("write through"),
+			"sys/devices/sdb/queue/write_cache": text("write back"),
+			"sys/devices/md0/md0p1/partition":   text("1"),
+			"sys/devices/md0/queue/write_cache": text("write back"),
+			"sys/devices/md0/queue/fua":         text("1"),
+			"sys/devices/md0/md/level":          text(c.level),
+			"sys/devices/md0/md/raid_disks":     text("2"),
+		}
+		for i, member := range c.members {
+			root[fmt.Sprintf("sys/devices/md0/slaves/member%d/dev", i)] = text(member)
+		}
+		for _, device := range []string{"9:0", "259:0"} {
+			if got := Inspect(root, device); got != c.want {
+				t.Errorf("device %s, %q over %q: got cache %d, want %d", device, c.level, c.members, got, c.want)
 			}
 		}
 	}
