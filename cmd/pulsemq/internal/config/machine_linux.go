@@ -14,8 +14,8 @@ import (
 
 func memoryBytes() (core.Size, error) { return MemoryBytes(os.DirFS("/")) }
 
-// MemoryBytes returns the machine's memory, or the smallest limit of this process's cgroups. root
-// holds /proc and /sys.
+// MemoryBytes returns the machine's memory, or less if this process's cgroups or NUMA binding
+// limit it. root holds /proc and /sys.
 func MemoryBytes(root fs.FS) (core.Size, error) {
 	text, err := fs.ReadFile(root, "proc/meminfo")
 	if err != nil {
@@ -33,6 +33,9 @@ func MemoryBytes(root fs.FS) (core.Size, error) {
 	}
 	if memory == 0 {
 		return 0, fmt.Errorf("cannot determine the machine's memory size: /proc/meminfo has no MemTotal")
+	}
+	if bound := boundMemory(root); bound > 0 {
+		memory = min(memory, bound)
 	}
 	for _, g := range controlGroups(root, "memory") {
 		// "max" is no limit, and version 1 writes a number near 2^63.

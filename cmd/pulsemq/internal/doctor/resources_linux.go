@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -38,20 +37,8 @@ func (h *host) checkCPUs() Check {
 	return ok(detail)
 }
 
-// allowedCPUs parses the process's affinity list, such as 0-3,8.
-func (h *host) allowedCPUs() (cpus []int) {
-	for item := range strings.SplitSeq(h.field("proc/self/status", "Cpus_allowed_list:"), ",") {
-		from, to, _ := strings.Cut(item, "-")
-		first, firstErr := strconv.Atoi(from)
-		last, lastErr := strconv.Atoi(cmp.Or(to, from))
-		if firstErr != nil || lastErr != nil {
-			return nil
-		}
-		for cpu := first; cpu <= last; cpu++ {
-			cpus = append(cpus, cpu)
-		}
-	}
-	return cpus
+func (h *host) allowedCPUs() []int {
+	return config.ParseList(h.field("proc/self/status", "Cpus_allowed_list:"))
 }
 
 func (h *host) checkCPUQuota() Check {
