@@ -155,7 +155,7 @@ func (b *broker) start(ctx context.Context) error {
 		Log: b.log, Lost: b.operators.losses.Add, CPUs: b.layout.shards, SpareCPUs: b.layout.spare, Spin: b.layout.spin,
 		Workers: b.layout.workers, Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,
 		Cluster: cluster, Memory: b.memory.pool, StateMemory: b.memory.state,
-		DecompressBudget: b.memory.pool.Shared(memory.Decompression), Prefault: true,
+		DecompressBudget: b.memory.pool.Shared(memory.Decompression), Prefault: true, AllowedCPUs: b.layout.allowed,
 	}
 	if b.bucket != nil {
 		options.Bucket, options.Scheduler = b.bucket, b.scheduler

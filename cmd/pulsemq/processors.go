@@ -16,6 +16,7 @@ import (
 type layout struct {
 	// These hold the CPU of each thread, or nil if the kernel decides.
 	shards, reactors, links []int
+	allowed                 []int         // all CPUs of the process
 	spare                   []int         // the remaining CPUs, if threads are pinned
 	workers                 *thread.Group // the worker pool, if there are spare CPUs for it
 	spin                    loop.Spin
@@ -31,6 +32,7 @@ func layOutThreads(c *core.Config, log *slog.Logger) layout {
 	if !thread.CanPin {
 		l = layout{ample: l.ample}
 	}
+	l.allowed = allowed
 	if c.Broker.OptimizeFor == core.OptimizeLatency && l.reactors == nil {
 		log.Warn("broker.optimize-for=latency cannot keep threads spinning, because they are not pinned: that needs broker.pin-threads, no CPU quota below the number of CPUs, and a CPU for each shard and reactor",
 			"pin_threads", c.Broker.PinThreads, "cpu_quota", quota, "cpus", len(allowed))

@@ -41,6 +41,8 @@ type Options struct {
 	CPUs []int
 	// SpareCPUs are the CPUs that have no pinned thread. It is empty if nothing is pinned.
 	SpareCPUs []int
+	// AllowedCPUs are all the CPUs that the process may use. It may be nil.
+	AllowedCPUs []int
 	// Workers is the group that the threads of the worker pool join. If it is nil, they run anywhere.
 	Workers *thread.Group
 	// Spin says how idle shards wait for work.

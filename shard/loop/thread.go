@@ -156,19 +156,6 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	return loop, nil
 }
 
-// placeKernelWorkers lets the kernel threads that run a driver's blocking operations use the spare
-// CPUs, so that they don't have to preempt the shard. They keep the shard's CPU in case those are busy.
-func (n *Node) placeKernelWorkers(id core.ShardID, driver core.DiskDriver) {
-	d, ok := driver.(interface{ PlaceWorkers(cpus []int) error })
-	if !ok || len(n.options.SpareCPUs) == 0 {
-		return
-	}
-	if err := d.PlaceWorkers(append(slices.Clone(n.options.SpareCPUs), n.options.CPUs[id])); err != nil {
-		n.options.Log.Warn("cannot move a shard's io_uring workers to the spare CPUs; that needs Linux 5.14",
-			"shard", int(id), "error", err)
-	}
-}
-
 func randomTopicID() (id core.TopicID) {
 	_, _ = rand.Read(id[:]) // crypto/rand does not fail: it ends the process instead
 	return id
