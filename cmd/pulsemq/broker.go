@@ -205,6 +205,7 @@ func (b *broker) start(ctx context.Context) error {
 	}
 	b.server = server
 	go b.layout.isolate(ctx, b.log) // not earlier, because recovery uses every CPU
+	go b.layout.keepPinned(ctx, b.log)
 	if err := b.security.serve(ctx, server, node.Views); err != nil {
 		return err
 	}

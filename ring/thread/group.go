@@ -40,8 +40,22 @@ func (g *Group) Place(cpus []int) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.cpus = cpus
+	return g.apply()
+}
+
+// Restore repeats the last Place, after something else has changed the threads' CPUs.
+func (g *Group) Restore() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.cpus == nil {
+		return nil
+	}
+	return g.apply()
+}
+
+func (g *Group) apply() error {
 	for _, id := range g.threads {
-		if err := place(id, cpus); err != nil {
+		if err := place(id, g.cpus); err != nil {
 			return err
 		}
 	}

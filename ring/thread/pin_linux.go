@@ -2,6 +2,7 @@ package thread
 
 import (
 	"errors"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -10,8 +11,45 @@ import (
 // CanPin is true if this platform supports Pin.
 const CanPin = true
 
-// Pin restricts the calling thread, which must be locked to its goroutine, to one CPU.
-func Pin(cpu int) error { return unix.SchedSetaffinity(0, cpuSet(cpu)) }
+// Pin restricts the calling thread, which must be locked to its goroutine, to one CPU. Repin restores that.
+func Pin(cpu int) error {
+	if err := unix.SchedSetaffinity(0, cpuSet(cpu)); err != nil {
+		return err
+	}
+	pinned.Lock()
+	defer pinned.Unlock()
+	pinned.cpus[currentID()] = cpu
+	return nil
+}
+
+// pinned holds the CPU of each pinned thread, by thread ID.
+var pinned = struct {
+	sync.Mutex
+	cpus map[int]int
+}{cpus: map[int]int{}}
+
+// Repin pins the threads again whose affinity was widened. Linux before 6.2 does that to every thread when a cpuset
+// changes, or when the controller is enabled. A thread that may no longer use its CPU at all was moved on purpose, so it
+// only counts as displaced.
+//
+// Repin also forgets threads that have ended. Call it every few seconds, before the kernel can reuse their IDs.
+func Repin() (repinned, displaced int) {
+	pinned.Lock()
+	defer pinned.Unlock()
+	for id, cpu := range pinned.cpus {
+		var set unix.CPUSet
+		switch {
+		case unix.Tgkill(unix.Getpid(), id, 0) != nil || unix.SchedGetaffinity(id, &set) != nil:
+			delete(pinned.cpus, id)
+		case set == *cpuSet(cpu):
+		case set.IsSet(cpu) && unix.SchedSetaffinity(id, cpuSet(cpu)) == nil:
+			repinned++
+		default:
+			displaced++
+		}
+	}
+	return repinned, displaced
+}
 
 func cpuSet(cpus ...int) *unix.CPUSet {
 	var set unix.CPUSet

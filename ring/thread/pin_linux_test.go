@@ -1,6 +1,7 @@
 package thread
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -66,5 +67,43 @@ func TestAnOwnedThreadHasShortSlices(t *testing.T) {
 	Own(Shard, 0)
 	if got, err := unix.SchedGetAttr(0, 0); err != nil || got.Runtime != sliceNanos || got.Nice != before.Nice {
 		t.Errorf("got %+v (%v), want a slice of %d ns and the same priority", got, err, sliceNanos)
+	}
+}
+
+func TestThreadsGetTheirCPUsBackAfterAReset(t *testing.T) {
+	all := cpusOf(t, 0)
+	if len(all) < 2 {
+		t.Skip("needs two CPUs")
+	}
+	var g Group
+	started := make(chan int)
+	go func() {
+		g.Join()
+		if err := Pin(all[1]); err != nil {
+			t.Error(err)
+		}
+		started <- currentID()
+		<-t.Context().Done()
+	}()
+	id := <-started
+	for _, c := range []struct {
+		set, want           []int
+		repinned, displaced int
+	}{
+		{all[1:2], all[1:2], 0, 0},
+		{all, all[1:2], 1, 0},
+		{all[:1], all[:1], 0, 1},
+		{all, all[1:2], 1, 0},
+	} {
+		if err := place(id, c.set); err != nil {
+			t.Fatal(err)
+		}
+		repinned, displaced := Repin()
+		if got := cpusOf(t, id); !slices.Equal(got, c.want) || repinned != c.repinned || displaced != c.displaced {
+			t.Errorf("%+v: the thread runs on %v, with %d repinned and %d displaced", c, got, repinned, displaced)
+		}
+	}
+	if err := errors.Join(g.Place(all[:1]), place(id, all), g.Restore()); err != nil || !slices.Equal(cpusOf(t, id), all[:1]) {
+		t.Errorf("the restored group runs on %v (%v), want %v", cpusOf(t, id), err, all[:1])
 	}
 }

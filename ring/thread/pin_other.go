@@ -13,6 +13,9 @@ const CanPin = false
 // Pin fails where threads cannot be pinned.
 func Pin(int) error { return errors.ErrUnsupported }
 
+// Repin does nothing where threads cannot be pinned.
+func Repin() (repinned, displaced int) { return 0, 0 }
+
 func currentID() int { return 0 }
 
 func place(int, []int) error { return errors.ErrUnsupported }
