@@ -182,7 +182,7 @@ func TestAdvice(t *testing.T) {
 		{"server", withFile(status, "Cpus_allowed_list:\t5\n"), "cpus", Warning, "at least 2 CPUs"},
 		{"container", nil, "cpu-quota", Warning, "1.5 CPUs"},
 		{"server", withFile(cgroup+"cpu.max", "25000 50000\n"), "cpu-quota", Warning, "0.5 CPUs"},
-		{"server", withFile(cgroup+"cpu.max", "400000 100000\n"), "cpu-quota", OK, "not pinned"},
+		{"server", withFile(cgroup+"cpu.max", "400000 100000\n"), "cpu-quota", OK, "covers all allowed CPUs "},
 
 		{"container", nil, "memory", OK, "1.0 GiB of 2.0 GiB"},
 		{"container", func(h *host) { h.config.Memory.Limit = 2 * core.GiB }, "memory", Warning,

@@ -48,7 +48,7 @@ func (h *host) checkCPUQuota() Check {
 	}
 	detail := fmt.Sprintf("%g CPUs", math.Round(quota*100)/100)
 	if cpus := len(h.allowedCPUs()); cpus > 0 && quota >= float64(cpus) {
-		return ok(detail + ", which covers all allowed CPUs; threads are not pinned")
+		return ok(detail + ", which covers all allowed CPUs")
 	}
 	return warning(detail+"; the kernel pauses the broker whenever it uses up this quota",
 		"Remove the CPU limit, or assign whole CPUs (docker --cpuset-cpus, Kubernetes' static CPU policy).")
