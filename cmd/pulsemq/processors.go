@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
 	"runtime"
@@ -16,6 +17,7 @@ import (
 type layout struct {
 	// These hold the CPU of each thread, or nil if the kernel decides.
 	shards, reactors, links []int
+	unpinned                string        // why no thread is pinned, or ""
 	allowed                 []int         // all CPUs of the process
 	spare                   []int         // the remaining CPUs, if threads are pinned
 	workers                 *thread.Group // the worker pool, if there are spare CPUs for it
@@ -30,14 +32,25 @@ func layOutThreads(c *core.Config, log *slog.Logger) layout {
 	runtime.GOMAXPROCS(max(cpus, maxProcs(c, cpus)))
 	l := planLayout(c, config.ReadTopology(os.DirFS("/"), allowed), quota)
 	if !thread.CanPin {
-		l = layout{ample: l.ample}
+		l = layout{ample: l.ample, unpinned: "this platform doesn't support it"}
 	}
 	l.allowed = allowed
+	l.report(log)
 	if c.Broker.OptimizeFor == core.OptimizeLatency && l.reactors == nil {
 		log.Warn("broker.optimize-for=latency cannot keep threads spinning, because they are not pinned: that needs broker.pin-threads, no CPU quota below the number of CPUs, and a CPU for each shard and reactor",
 			"pin_threads", c.Broker.PinThreads, "cpu_quota", quota, "cpus", len(allowed))
 	}
 	return l
+}
+
+// report logs where the threads are pinned, or why they aren't.
+func (l layout) report(log *slog.Logger) {
+	if l.unpinned != "" {
+		log.Info("threads are not pinned to CPUs", "reason", l.unpinned)
+		return
+	}
+	log.Info("threads are pinned to CPUs", "shard_cpus", fmt.Sprint(l.shards), "reactor_cpus", fmt.Sprint(l.reactors),
+		"replication_cpus", fmt.Sprint(l.links), "spare_cpus", fmt.Sprint(l.spare))
 }
 
 // planLayout pins threads if each can have its own CPU. Only pinned threads spin.
@@ -48,8 +61,14 @@ func planLayout(c *core.Config, topology config.Topology, quota bool) layout {
 	b := &c.Broker
 	free := topology.CPUs() - b.Shards - b.Reactors
 	ample := !quota && free > c.LinkThreads()
-	if !b.PinThreads || quota || free < 0 {
-		return layout{ample: ample}
+	switch {
+	case !b.PinThreads:
+		return layout{ample: ample, unpinned: "broker.pin-threads is false"}
+	case quota:
+		return layout{unpinned: "the CPU quota covers only some of the allowed CPUs"}
+	case free < 0:
+		return layout{unpinned: fmt.Sprintf("broker.shards and broker.reactors add up to %d, which exceeds the CPU count of %d",
+			b.Shards+b.Reactors, topology.CPUs())}
 	}
 	links := c.LinkThreads()
 	if free -= links; free < 0 {

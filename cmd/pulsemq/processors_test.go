@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -145,6 +146,29 @@ func TestTLSDoublesTheCoresForReplication(t *testing.T) {
 		}
 		if errs != nil || len(cores) != want || len(l.spare) != 3 {
 			t.Errorf("%s replication threads: got the layout %+v (%v), want %d cores for them and 3 spare CPUs", threads, l, errs, want)
+		}
+	}
+}
+
+func TestLogSaysWhetherThreadsArePinned(t *testing.T) {
+	for _, c := range []struct {
+		key, value string
+		quota      bool
+		want       string
+	}{
+		{"broker.shards", "2", false, `are pinned to CPUs" shard_cpus="[3 2]" reactor_cpus="[1 0]"`},
+		{"broker.shards", "8", false, "add up to 9, which exceeds the CPU count of 4"},
+		{"broker.shards", "2", true, `are not pinned to CPUs" reason="the CPU quota`},
+		{"broker.pin-threads", "false", false, "broker.pin-threads is false"},
+	} {
+		cfg, errs := core.ParseConfig([]core.Setting{{Key: c.key, Value: c.value}}, core.Machine{CPUs: 4, MemoryBytes: 128 * core.GiB})
+		if errs != nil {
+			t.Fatal(errs)
+		}
+		var logged strings.Builder
+		l := planLayout(&cfg, config.ReadTopology(fstest.MapFS{}, []int{0, 1, 2, 3}), c.quota)
+		if l.report(slog.New(slog.NewTextHandler(&logged, nil))); !strings.Contains(logged.String(), c.want) {
+			t.Errorf("%+v: the log says %s", c, &logged)
 		}
 	}
 }

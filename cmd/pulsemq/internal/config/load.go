@@ -27,6 +27,7 @@ type Loaded struct {
 	Settings []core.Setting // in rising precedence
 
 	newShards int // the shard count that a new data directory would get
+	cpus      int
 }
 
 // List describes every key with its effective value and source.
@@ -56,7 +57,7 @@ func Load(s Sources, machine core.Machine) (*Loaded, core.ConfigErrors) {
 
 	var wrong core.ConfigErrors
 	l.Config, wrong = core.ParseConfig(l.Settings, machine)
-	l.newShards = l.Config.Broker.Shards
+	l.newShards, l.cpus = l.Config.Broker.Shards, machine.CPUs
 	if machine.StoredShards = storedShards(l.Config.Storage.DataDir); machine.StoredShards > 0 {
 		l.Config, wrong = core.ParseConfig(l.Settings, machine)
 	}

@@ -26,10 +26,14 @@ func storedShards(path string) int {
 	return len(layout.Journals)
 }
 
-// LogKeptShards tells the operator if broker.shards=auto would give a new data directory more shards.
+// LogKeptShards tells the operator if broker.shards=auto would give a new data directory more shards, or
+// if the machine has too few CPUs for the directory's count.
 func (l *Loaded) LogKeptShards(log *slog.Logger) {
 	if l.Config.Broker.Shards < l.newShards {
 		log.Info("the data directory keeps its shard count, although this machine can run more; set broker.shards to raise it",
 			"shards", l.Config.Broker.Shards, "suggested", l.newShards)
+	} else if b := &l.Config.Broker; b.Shards > l.newShards && b.Shards+b.Reactors > l.cpus {
+		log.Warn("the data directory keeps its shard count, although this machine has too few CPUs for it; set broker.shards to lower it",
+			"shards", b.Shards, "suggested", l.newShards, "cpus", l.cpus)
 	}
 }
