@@ -26,6 +26,7 @@ type loop struct {
 	singleClient bool        // the last event was small and on the same socket as the one before
 	waited       bool        // the loop has waited for the next event, which is likely to come alone
 	cpu          int         // CPU to pin to, or -1 for any
+	sharesCPU    bool        // see ServerOptions
 	optimizeFor  core.OptimizeFor
 	ampleCPU     bool // see ServerOptions
 
@@ -62,7 +63,7 @@ const (
 // spin returns how long the loop may poll for the next event before it sleeps.
 func (l *loop) spin() time.Duration {
 	switch {
-	case l.cpu < 0 || l.optimizeFor == core.OptimizeCPU:
+	case l.cpu < 0 || l.sharesCPU || l.optimizeFor == core.OptimizeCPU:
 		return 0
 	case l.optimizeFor == core.OptimizeLatency:
 		return wake.SpinForever

@@ -75,6 +75,9 @@ func TestOnlyPinnedReactorsSpin(t *testing.T) {
 		core.OptimizeBalanced: spinAfterResponse, core.OptimizeLatency: wake.SpinForever,
 		core.OptimizeCPU: 0,
 	} {
+		if shared := (&loop{cpu: 1, sharesCPU: true, optimizeFor: mode}); shared.spin() != 0 {
+			t.Errorf("%v: a reactor that shares its CPU spins for %v", mode, shared.spin())
+		}
 		pinned, unpinned := &loop{cpu: 1, optimizeFor: mode}, &loop{cpu: -1, optimizeFor: mode}
 		if pinned.spin() != want || unpinned.spin() != 0 {
 			t.Errorf("mode %d: spins for %v if pinned and %v if not, want %v and 0", mode,

@@ -67,6 +67,8 @@ type ServerOptions struct {
 	Log   *slog.Logger
 	// CPUs holds the CPU for each reactor. If nil, the kernel chooses.
 	CPUs []int
+	// SharedCPUs is set if other event loops are pinned to the same CPUs. Reactors then never spin.
+	SharedCPUs bool
 	// AmpleCPU is set if the broker has CPU time to spare. Reactors then keep reading during a commit.
 	AmpleCPU bool
 	// Security is nil for plaintext listeners without authentication.
@@ -118,7 +120,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 			l.factories = append(l.factories, byProtocol[listener.Protocol])
 		}
 		if i < len(o.CPUs) {
-			l.cpu = o.CPUs[i]
+			l.cpu, l.sharesCPU = o.CPUs[i], o.SharedCPUs
 		}
 		w.AllowInline(l.turnInline)
 		l.timer = time.AfterFunc(time.Hour, w.Kick)

@@ -195,7 +195,7 @@ func (b *broker) start(ctx context.Context) error {
 		Security:  &b.security.Security,
 		Memory:    b.memory.pool,
 		Links:     node.Links, Views: node.Views, Clock: b.clock, Log: b.log,
-		CPUs: b.layout.reactors, AmpleCPU: b.layout.ample,
+		CPUs: b.layout.reactors, SharedCPUs: b.layout.shared, AmpleCPU: b.layout.ample,
 	})
 	if err != nil {
 		return err

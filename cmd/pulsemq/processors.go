@@ -23,6 +23,7 @@ type layout struct {
 	workers                 *thread.Group // the worker pool, if there are spare CPUs for it
 	spin                    loop.Spin
 	ample                   bool // there is no quota, and there are more CPUs than event loops
+	shared                  bool // some event loops are pinned to the same CPU
 }
 
 // layOutThreads plans the layout for this host, and raises GOMAXPROCS to fit it.
@@ -31,12 +32,15 @@ func layOutThreads(c *core.Config, log *slog.Logger) layout {
 	cpus := runtime.GOMAXPROCS(0) // unlike len(allowed), this reflects a quota
 	runtime.GOMAXPROCS(max(cpus, maxProcs(c, cpus)))
 	l := planLayout(c, config.ReadTopology(os.DirFS("/"), allowed), quota)
+	isolated := config.IsolatedCPUs(os.DirFS("/"), allowed)
+	l, runtimeCPUs := l.forIsolatedCPUs(c, allowed, isolated, quota)
 	if !thread.CanPin {
 		l = layout{ample: l.ample, unpinned: "this platform doesn't support it"}
 	}
 	l.allowed = allowed
 	l.report(log)
-	if c.Broker.OptimizeFor == core.OptimizeLatency && l.reactors == nil {
+	l.placeRuntime(runtimeCPUs, isolated, log)
+	if c.Broker.OptimizeFor == core.OptimizeLatency && (l.reactors == nil || l.shared) {
 		log.Warn("broker.optimize-for=latency cannot keep threads spinning, because they are not pinned: that needs broker.pin-threads, no CPU quota below the number of CPUs, and a CPU for each shard and reactor",
 			"pin_threads", c.Broker.PinThreads, "cpu_quota", quota, "cpus", len(allowed))
 	}

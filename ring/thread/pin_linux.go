@@ -2,6 +2,8 @@ package thread
 
 import (
 	"errors"
+	"os"
+	"strconv"
 	"sync"
 	"time"
 
@@ -49,6 +51,26 @@ func Repin() (repinned, displaced int) {
 		}
 	}
 	return repinned, displaced
+}
+
+// PlaceAll restricts every thread of the process to some CPUs. Later threads inherit them.
+func PlaceAll(cpus []int) error {
+	placed := map[string]bool{}
+	for count := -1; count < len(placed); { // a thread may start another one before it is placed
+		count = len(placed)
+		threads, err := os.ReadDir("/proc/self/task")
+		if err != nil {
+			return err
+		}
+		for _, t := range threads {
+			id, _ := strconv.Atoi(t.Name())
+			if err := place(id, cpus); err != nil && !errors.Is(err, unix.ESRCH) {
+				return err
+			}
+			placed[t.Name()] = true
+		}
+	}
+	return nil
 }
 
 func cpuSet(cpus ...int) *unix.CPUSet {

@@ -107,3 +107,22 @@ func TestThreadsGetTheirCPUsBackAfterAReset(t *testing.T) {
 		t.Errorf("the restored group runs on %v (%v), want %v", cpusOf(t, id), err, all[:1])
 	}
 }
+
+func TestPlaceAllMovesEveryThread(t *testing.T) {
+	all := cpusOf(t, 0)
+	if len(all) < 2 {
+		t.Skip("needs two CPUs")
+	}
+	started := make(chan int)
+	go func() {
+		Own(Shard, 0)
+		started <- currentID()
+		<-t.Context().Done()
+	}()
+	other := <-started
+	for _, cpus := range [][]int{all[:1], all} {
+		if err := PlaceAll(cpus); err != nil || !slices.Equal(cpusOf(t, other), cpus) || !slices.Equal(cpusOf(t, 0), cpus) {
+			t.Errorf("threads run on %v and %v (%v), want %v", cpusOf(t, other), cpusOf(t, 0), err, cpus)
+		}
+	}
+}

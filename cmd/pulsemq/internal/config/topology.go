@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -130,4 +131,11 @@ func placeOnCores(cores [][]int, threads []int) [][]int {
 		skipped = append(skipped, siblings...)
 	}
 	return placed
+}
+
+// IsolatedCPUs returns those of the given CPUs that the kernel parameter isolcpus excludes from load balancing. The kernel
+// never moves a thread to or from such a CPU. root holds /sys.
+func IsolatedCPUs(root fs.FS, cpus []int) []int {
+	text, _ := fs.ReadFile(root, "sys/devices/system/cpu/isolated")
+	return slices.DeleteFunc(ParseList(string(text)), func(cpu int) bool { return !slices.Contains(cpus, cpu) })
 }

@@ -180,6 +180,8 @@ func TestAdvice(t *testing.T) {
 		{"server", withFile(status, "Cpus_allowed_list:\t0-2,4\n"), "cpus", Warning, "2 NUMA nodes"},
 		{"server", withFile(status, "Cpus_allowed_list:\t0,4\n"), "cpus", Warning, "at most 2"},
 		{"server", withFile(status, "Cpus_allowed_list:\t5\n"), "cpus", Warning, "at least 2 CPUs"},
+		{"server", withFile("sys/devices/system/cpu/isolated", "0-7\n"), "cpus", Warning, "a CPU that is not isolated"},
+		{"server", withFile("sys/devices/system/cpu/isolated", "1-7\n"), "cpus", OK, "isolcpus has 3 of the CPUs"},
 		{"container", nil, "cpu-quota", Warning, "1.5 CPUs"},
 		{"server", withFile(cgroup+"cpu.max", "25000 50000\n"), "cpu-quota", Warning, "0.5 CPUs"},
 		{"server", withFile(cgroup+"cpu.max", "400000 100000\n"), "cpu-quota", OK, "covers all allowed CPUs "},

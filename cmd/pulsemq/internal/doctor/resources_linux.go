@@ -24,9 +24,16 @@ func (h *host) checkCPUs() Check {
 	detail := fmt.Sprintf("%s on %s and %s, for %s and %s", words.Counted(len(cpus), "CPU"),
 		words.Counted(topology.Cores(), "core"), words.Counted(len(topology), "NUMA node"), words.Counted(b.Shards, "shard"),
 		words.Counted(b.Reactors, "reactor"))
+	isolated := len(config.IsolatedCPUs(h.root, cpus))
+	if isolated > 0 {
+		detail += fmt.Sprintf("; isolcpus has %d of the CPUs", isolated)
+	}
 	switch threads := b.Shards + b.Reactors; {
 	case len(cpus) == 1:
 		return warning(detail, "Give the broker at least 2 CPUs.")
+	case isolated == len(cpus) || isolated > 0 && !b.PinThreads:
+		return warning(detail,
+			"The kernel doesn't balance isolated CPUs, so unpinned threads may all share one. Allow the broker a CPU that is not isolated, and keep broker.pin-threads on.")
 	case threads > len(cpus):
 		return warning(detail, fmt.Sprintf(
 			"Lower broker.shards and broker.reactors to a total of at most %d.", len(cpus)))
