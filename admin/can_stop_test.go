@@ -93,6 +93,17 @@ func TestReadyzSaysWhatTheNodeWaitsFor(t *testing.T) {
 	}
 }
 
+func TestReadyzFailsWhileADriveIsUnreadable(t *testing.T) {
+	for problem, want := range map[string]int{"": http.StatusOK, "the drive is gone": http.StatusServiceUnavailable} {
+		health, w := NewHealth(), httptest.NewRecorder()
+		health.Serve(func() int { return 0 })
+		health.WatchDrives(func() string { return problem })
+		if health.serveReady(w, nil); w.Code != want || !strings.Contains(w.Body.String(), problem) {
+			t.Errorf("got %d %s, want %d with the reason %q", w.Code, w.Body, want, problem)
+		}
+	}
+}
+
 // deadlineRecorder is a response writer that supports write deadlines.
 type deadlineRecorder struct {
 	*httptest.ResponseRecorder

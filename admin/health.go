@@ -15,7 +15,7 @@ type Progress struct {
 	Stage           string `json:"stage"`
 	PartitionsDone  int    `json:"partitions_done"`
 	PartitionsTotal int    `json:"partitions_total"`
-	// Reason says why a cluster node is not ready.
+	// Reason says why a cluster node, or a broker with an unreadable drive, is not ready.
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -34,6 +34,7 @@ type Health struct {
 	// partitions returns the partition count. It is nil until the broker is ready.
 	partitions atomic.Pointer[func() int]
 	stale      atomic.Pointer[func() string]
+	drives     atomic.Pointer[func() string]
 	stopping   atomic.Bool
 }
 
@@ -67,6 +68,9 @@ func (h *Health) Serve(partitions func() int) {
 // its cluster. It does not affect liveness, because a restart would not help.
 func (h *Health) WatchCluster(stale func() string) { h.stale.Store(&stale) }
 
+// WatchDrives makes /readyz fail while problem says that a drive cannot be read. It does not affect liveness either.
+func (h *Health) WatchDrives(problem func() string) { h.drives.Store(&problem) }
+
 // Stop marks the start of shutdown, so that clients are routed to another broker before this one
 // rejects them.
 func (h *Health) Stop() { h.stopping.Store(true) }
@@ -99,6 +103,11 @@ func (h *Health) serveAlive(w http.ResponseWriter, _ *http.Request) {
 
 func (h *Health) serveReady(w http.ResponseWriter, _ *http.Request) {
 	p := h.Progress()
+	if problem := h.drives.Load(); p.Ready && problem != nil {
+		if p.Reason = (*problem)(); p.Reason != "" {
+			p.Ready, p.Stage = false, "disk-unreadable"
+		}
+	}
 	if stale := h.stale.Load(); p.Ready && stale != nil {
 		if p.Reason = (*stale)(); p.Reason != "" {
 			p.Ready, p.Stage = false, "out-of-touch"

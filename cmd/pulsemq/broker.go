@@ -35,6 +35,7 @@ type broker struct {
 	memory    brokerMemory
 	layout    layout
 	dir       *disk.Dir
+	drives    *driveProbe
 	bucket    *bucket.Driver        // nil on a cluster node without remote.url
 	scheduler *background.Scheduler // nil without a bucket
 	progress  *startProgress
@@ -181,6 +182,9 @@ func (b *broker) start(ctx context.Context) error {
 		return err
 	}
 	health.WatchCluster(node.Views.Stale)
+	b.drives = &driveProbe{data: b.dir.FS(), journal: b.dir.JournalFS(), log: b.log}
+	health.WatchDrives(b.drives.problem)
+	go b.drives.run(ctx)
 	// Journal replay kept up to a tail cache's worth of data on the heap, which would double before
 	// the next garbage collection.
 	debug.FreeOSMemory()
@@ -281,7 +285,7 @@ func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 	var shards []admin.ShardSource
 	for i := range b.config.Broker.Shards {
 		shards = append(shards, &shardSamples{node: b.node, shard: i, choice: b.dir.Choice(),
-			clock: b.clock, wait: wait, scrub: b.config.Storage.ScrubInterval})
+			drives: b.drives, clock: b.clock, wait: wait, scrub: b.config.Storage.ScrubInterval})
 	}
 	return admin.NewMetrics(admin.MetricsOptions{
 		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample, Remote: b.remoteSample,

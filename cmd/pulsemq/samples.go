@@ -42,6 +42,7 @@ type shardSamples struct {
 	node   snapshotSource
 	shard  int
 	choice disk.Choice
+	drives *driveProbe
 	clock  core.Clock
 	wait   time.Duration
 	scrub  time.Duration                  // storage.scrub-interval
@@ -83,6 +84,11 @@ func (s *shardSamples) newest() *shard.Snapshot {
 // ShardSample returns the newest counters. awaitFirstSnapshots must have succeeded.
 func (s *shardSamples) ShardSample() *admin.ShardSample {
 	snapshot := s.newest()
+	if s.drives.problem() != "" {
+		failing := *snapshot // other readers share the original
+		failing.Store.ReadsFailing = true
+		snapshot = &failing
+	}
 	return &admin.ShardSample{Snapshot: snapshot, Uring: s.choice.Driver == core.DiskUring,
 		UringRefused: s.choice.Unavailable != nil && runtime.GOOS == "linux",
 		ScrubLate:    snapshot.ScrubAgeNanos/2 > int64(s.scrub)}

@@ -70,6 +70,14 @@ func (f *Dir) UseJournalDir(path, subdir string) error {
 	return f.closeJournalDirs(path)
 }
 
+// JournalFS returns the journal directory that UseJournalDir has chosen, or nil if that is the data directory.
+func (f *Dir) JournalFS() core.FS {
+	for _, dir := range f.journalDirs {
+		return dir.FS()
+	}
+	return nil
+}
+
 // JournalDirectErr returns the reason a separate journal directory uses the page cache, or nil.
 func (f *Dir) JournalDirectErr() (err error) {
 	for _, dir := range f.journalDirs {
