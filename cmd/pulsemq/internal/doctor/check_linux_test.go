@@ -12,6 +12,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 // testHost returns a host with a fast disk, 2 shards, 2 reactors, and the /proc and /sys of a file
@@ -117,6 +118,9 @@ func TestAdvice(t *testing.T) {
 		{"server", func(h *host) { h.disk.free = 100 * core.MiB }, "data-dir", Failed, "min-free"},
 		{"server", func(h *host) { h.disk.free, h.disk.exists = core.GiB, false }, "data-dir",
 			Warning, "Provide 4.0 GiB"},
+		{"server", func(h *host) { h.disk.free, h.disk.journals = core.GiB, 512*core.MiB }, "data-dir",
+			Warning, "Provide 3.5 GiB"},
+		{"server", func(h *host) { h.disk.free, h.disk.journals = core.GiB, core.GiB }, "data-dir", OK, "1.0 GiB free"},
 		{"server", func(h *host) { h.config.Storage.DataDir = "a\x1b[2J" }, "data-dir", OK,
 			`"a\x1b[2J"`},
 
@@ -225,5 +229,16 @@ func TestMountWarningDoesNotHideASharedDrive(t *testing.T) {
 		if got.Status != Warning || !strings.Contains(got.Detail+" "+got.Advice, want) {
 			t.Errorf("want a warning with %q, got %+v", want, got)
 		}
+	}
+}
+
+func TestJournalBytesCountsOnlyJournals(t *testing.T) {
+	dir := fstest.MapFS{
+		format.JournalPath(2, 0, 1): {Data: make([]byte, 3)},
+		format.JournalPath(2, 1, 1): {Data: make([]byte, 4)},
+		"topics/a/b":                {Data: make([]byte, 100)},
+	}
+	if got := journalBytes(dir); got != 7 {
+		t.Errorf("got %d bytes, want 7", got)
 	}
 }

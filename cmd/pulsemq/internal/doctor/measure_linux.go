@@ -36,13 +36,14 @@ const (
 
 // disk holds the facts about the data directory or the journal directory.
 type disk struct {
-	dir    string // the directory, or its closest existing parent, without symbolic links
-	exists bool
-	device string // major:minor of its file system
-	free   core.Size
-	err    error      // why the directory is unusable
-	direct error      // why O_DIRECT was rejected
-	speed  *DiskSpeed // nil after an error, or if there is too little free space
+	dir      string // the directory, or its closest existing parent, without symbolic links
+	exists   bool
+	device   string // major:minor of its file system
+	free     core.Size
+	journals core.Size  // the size of the journals that it already has
+	err      error      // why the directory is unusable
+	direct   error      // why O_DIRECT was rejected
+	speed    *DiskSpeed // nil after an error, or if there is too little free space
 }
 
 // inspectDisk measures the file system of the data directory, which need not exist yet. It creates
@@ -53,6 +54,9 @@ func inspectDisk(dataDir string, minFree core.Size) (d disk) {
 	}
 	done := make(chan disk, 1)
 	go func(d disk) {
+		if d.exists {
+			d.journals = journalBytes(os.DirFS(d.dir))
+		}
 		d.err = d.measure(minFree)
 		done <- d
 	}(d)
@@ -62,6 +66,17 @@ func inspectDisk(dataDir string, minFree core.Size) (d disk) {
 		d.err = fmt.Errorf("test writes did not finish within %v", hangTime)
 	}
 	return d
+}
+
+// journalBytes returns the size of the journal files in a directory.
+func journalBytes(dir fs.FS) (bytes core.Size) {
+	names, _ := fs.Glob(dir, "layout-*/*/*") // the pattern is valid
+	for _, name := range names {
+		if info, err := fs.Stat(dir, name); err == nil {
+			bytes += core.Size(info.Size())
+		}
+	}
+	return bytes
 }
 
 // closestDir resolves a path, or its closest parent if the path does not exist.

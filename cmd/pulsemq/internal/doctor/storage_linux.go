@@ -18,7 +18,7 @@ const (
 	fsyncSlowMillis   = 2
 	writeSlowMBPerSec = 200
 
-	// New journals shrink to a quarter of the free space.
+	// Journals grow to at most a quarter of the space that is free or already theirs.
 	journalShare = 4
 )
 
@@ -61,10 +61,10 @@ func (h *host) checkDataDir() Check {
 	case d.free <= storage.MinFree:
 		return failed(detail, fmt.Sprintf(
 			"Free up space. The broker rejects writes below storage.min-free (%v).", storage.MinFree))
-	case !d.exists && h.journal == nil && d.free/journalShare < journals:
+	case h.journal == nil && d.journals < journals && (d.free+d.journals)/journalShare < journals:
 		return warning(detail, fmt.Sprintf(
 			"Provide %s of free space. Otherwise, the journals will be smaller than storage.journal-size.",
-			size(journalShare*journals)))
+			size(journalShare*journals-d.journals)))
 	}
 	return ok(detail)
 }
