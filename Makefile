@@ -241,13 +241,16 @@ chaos: build ## Inject faults into a real broker: make chaos SCENARIO=full-disk,
 CRASHES ?= 20
 # Set ACCEL=tcg if the guest hangs under nested virtualization.
 ACCEL ?= kvm:tcg
+# GUEST=large has 16 CPUs, two NUMA nodes, XFS and Debian's stock kernel.
+GUEST ?= small
+GUEST_KERNEL = $(if $(filter large,$(GUEST)),amd64,cloud-amd64)
 
 .PHONY: machine-crash
-machine-crash: ## Kill a QEMU machine under load, and verify every message; needs root: make machine-crash CRASHES=4
-	@"$(ROOT)/tools/chaos/guest/build" "$(ROOT)/bin/guest"
+machine-crash: ## Kill a QEMU machine under load, and verify every message; needs root: make machine-crash GUEST=large CRASHES=4
+	@"$(ROOT)/tools/chaos/guest/build" "$(ROOT)/bin/guest/$(GUEST_KERNEL)" $(GUEST_KERNEL)
 	@cd "$(ROOT)/tools/chaos/forgetful" && go build -o "$(ROOT)/bin/forgetful" .
 	@cd "$(ROOT)" && go build -o bin/chaos ./tools/chaos && unshare --net sh -c 'ip link set lo up && \
-		exec bin/chaos -scenario machine -accel $(ACCEL) -guest bin/guest -forgetful bin/forgetful -rounds $(CRASHES) -seed $(SEED)'
+		exec bin/chaos -scenario machine -accel $(ACCEL) -host $(GUEST) -guest bin/guest/$(GUEST_KERNEL) -forgetful bin/forgetful -rounds $(CRASHES) -seed $(SEED)'
 
 .PHONY: mutants
 mutants: ## Remove safety rules one at a time and expect their tests to fail: make mutants ONLY=journal

@@ -33,6 +33,7 @@ jobs:
           - {target: systemd-check, conda: true, packages: mmdebstrap debian-archive-keyring}
           - {target: kubernetes-check, conda: true, packages: mmdebstrap debian-archive-keyring}
           - {target: machine-crash, packages: mmdebstrap debian-archive-keyring qemu-system-x86 cpio}
+          - {target: machine-crash GUEST=large, packages: mmdebstrap debian-archive-keyring qemu-system-x86 cpio xfsprogs}
           - {target: endurance}
           - {target: test-arm, packages: qemu-user}
           - {target: release release-check, conda: true, packages: mmdebstrap debian-archive-keyring doxygen}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -18,12 +17,9 @@ import (
 )
 
 var machineCrash = scenario{
-	name: "machine", what: "a virtual machine with 8 CPUs and ext4 on an NVMe drive is killed under load",
+	name: "machine", what: "a virtual machine with an NVMe drive is killed under load",
 	lack: lackGuest, run: runMachineCrash,
 }
-
-// guestCPUs gives the broker four shards and three reactors.
-const guestCPUs = 8
 
 // bootWait bounds a boot and the broker's recovery, without hardware virtualization.
 const bootWait = 5 * time.Minute
@@ -43,6 +39,7 @@ type virtualMachine struct {
 	*env
 	*process.Process // QEMU
 
+	host    guestHost
 	disk    *forgetfulDisk
 	address string
 }
@@ -80,7 +77,11 @@ func (p crashPlan) String() string {
 }
 
 func runMachineCrash(ctx context.Context, s *env) (err error) {
-	m := &virtualMachine{env: s}
+	host, known := guestHosts[s.guestHost]
+	if !known {
+		return fmt.Errorf("-host %q: must be small or large", s.guestHost)
+	}
+	m := &virtualMachine{env: s, host: host}
 	if m.address, err = process.FreeAddress(); err != nil {
 		return err
 	}
@@ -93,15 +94,20 @@ func runMachineCrash(ctx context.Context, s *env) (err error) {
 		}
 		err = errors.Join(err, m.disk.unmount())
 	}()
-	if out, err := exec.Command("mkfs.ext4", "-q", m.image(), "2G").CombinedOutput(); err != nil {
-		return fmt.Errorf("mkfs.ext4: %w: %s", err, out)
-	}
-	if err := m.boot(planCrash(0).driver, guestCPUs); err != nil {
+	if err := host.format(m.image()); err != nil {
 		return err
 	}
+	if err := m.boot(planCrash(0).driver, host.cpus); err != nil {
+		return err
+	}
+	described, err := host.check(m.Logged())
+	if err != nil {
+		return err
+	}
+	m.say("%s", described)
 	// Check this first, because a broker under load may let its unpinned threads use every CPU.
 	if err := process.Poll(ctx, bootWait, func() error {
-		err := checkPlacement(m.Logged())
+		err := host.checkPlacement(m.Logged())
 		return process.Want(err == nil, "%v", err)
 	}); err != nil {
 		return err
@@ -150,7 +156,7 @@ func (m *virtualMachine) round(ctx context.Context, w *workload, number int) err
 		return err
 	}
 	// Only the first boot checks the thread layout. Later ones are much faster if they fit on the host.
-	if err := m.boot(planCrash(number+1).driver, min(guestCPUs, max(runtime.NumCPU(), 2))); err != nil {
+	if err := m.boot(planCrash(number+1).driver, min(m.host.cpus, max(runtime.NumCPU(), 2))); err != nil {
 		return err
 	}
 	if !strings.Contains(m.Logged(), "recovered after an end that was not clean") {
@@ -199,17 +205,17 @@ func (m *virtualMachine) crash(plan crashPlan) error {
 func (m *virtualMachine) boot(driver string, cpus int) error {
 	_, port, _ := net.SplitHostPort(m.address)
 	arguments := process.Set("storage.data-dir=/data/pulsemq", "network.host=0.0.0.0", "network.port="+port,
-		"network.advertised-host=127.0.0.1", "security.login=none", "storage.disk="+driver, "broker.shards=4",
+		"network.advertised-host=127.0.0.1", "security.login=none", "storage.disk="+driver, "broker.shards="+strconv.Itoa(m.host.shards),
 		"storage.journal-size=16MiB", "storage.journal-file-size=4MiB", "storage.flush-bytes=64KiB",
 		"storage.min-free=16MiB", "storage.retention-interval=1s", "storage.compaction-interval=1s")
-	qemu, err := process.Launch("qemu-system-x86_64", filepath.Join(m.dir, "machine.log"),
-		"-machine", "accel="+m.accel, "-cpu", "max", "-smp", strconv.Itoa(cpus), "-m", "2G",
+	qemu, err := process.Launch("qemu-system-x86_64", filepath.Join(m.dir, "machine.log"), append(m.host.qemuFlags(cpus),
+		"-machine", "accel="+m.accel, "-cpu", "max",
 		"-nodefaults", "-no-reboot", "-display", "none", "-serial", "file:/dev/stderr",
 		"-kernel", filepath.Join(m.guest, "vmlinuz"), "-initrd", filepath.Join(m.guest, "initramfs"),
 		"-append", "console=ttyS0 quiet panic=-1 -- "+strings.Join(arguments, " "),
 		"-drive", "if=none,id=drive,format=raw,cache=writeback,file="+m.image(),
 		"-device", "nvme,drive=drive,serial=1",
-		"-nic", "user,model=virtio-net-pci,restrict=on,hostfwd=tcp:"+m.address+"-:"+port)
+		"-nic", "user,model=virtio-net-pci,restrict=on,hostfwd=tcp:"+m.address+"-:"+port)...)
 	if err != nil {
 		return err
 	}

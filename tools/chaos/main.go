@@ -27,6 +27,8 @@ func main() {
 		"the `program` of tools/chaos/forgetful, for scenarios on its disk; they need root and /dev/fuse")
 	flag.StringVar(&on.accel, "accel", "kvm:tcg", "QEMU's `accelerators`, in order of preference; use tcg if nested virtualization hangs")
 	flag.StringVar(&on.guest, "guest", "", "`directory` that tools/chaos/guest/build filled, for the scenario machine")
+	flag.StringVar(&on.guestHost, "host", "small",
+		"the `kind` of virtual machine: small (8 CPUs, ext4) or large (16 CPUs, two NUMA nodes, XFS)")
 	flag.StringVar(&names, "scenario", "", "`list` of scenarios; all by default: "+scenarioNames())
 	flag.StringVar(&faults, "faults", "",
 		"`list` of faults that rounds choose from: kill, term, pause, and power with -forgetful; kill,kill,term,pause by default")

@@ -31,6 +31,7 @@ type env struct {
 	forgetful string // the program of the disk that forgets; empty where there is none
 	accel     string // QEMU's accelerators, separated by colons
 	guest     string // the directory that guest/build filled; empty if there is none
+	guestHost string // a key of guestHosts
 	dir       string // of this scenario alone
 	seed      uint64
 	long      bool     // the long form: everything as large as the faults list has it
