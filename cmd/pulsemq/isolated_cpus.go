@@ -34,10 +34,23 @@ func (l layout) forIsolatedCPUs(c *core.Config, allowed, isolated []int, quota b
 	if l.shards == nil {
 		l = shareCPUs(c, allowed)
 	}
+	l.preferIsolated(isolated)
 	if len(isolated) == len(allowed) {
 		return l, l.spare
 	}
 	return l, slices.DeleteFunc(slices.Clone(allowed), func(cpu int) bool { return slices.Contains(isolated, cpu) })
+}
+
+// preferIsolated moves event loops from balanced CPUs to spare isolated ones, which leaves the former to other threads.
+func (l *layout) preferIsolated(isolated []int) {
+	isIsolated := func(cpu int) bool { return slices.Contains(isolated, cpu) }
+	for _, cpus := range [][]int{l.shards, l.reactors, l.links} {
+		for i, cpu := range cpus {
+			if free := slices.IndexFunc(l.spare, isIsolated); free >= 0 && !isIsolated(cpu) {
+				cpus[i], l.spare[free] = l.spare[free], cpu
+			}
+		}
+	}
 }
 
 // placeRuntime moves the Go runtime's threads to some CPUs, unless those are nil. It must run before any thread is pinned.

@@ -21,6 +21,7 @@ func TestLayoutOnIsolatedCPUs(t *testing.T) {
 		{"0-1", "6", "true", "[] [] [] false"},
 		{"2-7", "2", "true", "[5 4] [3] [2] false"},
 		{"4-7", "2", "true", "[5 4] [3] [2 3] false"},
+		{"2-4", "2", "true", "[2 4] [3] [5] false"},
 		{"2-7", "6", "true", "[5 4 3 2 5 4] [3] [] true"},
 		{"3-7", "6", "true", "[5 4 3 2 5 4] [3] [2] true"},
 		{"3-7", "2", "false", "[] [] [] false"},
