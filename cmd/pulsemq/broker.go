@@ -35,6 +35,7 @@ type broker struct {
 	memory    brokerMemory
 	layout    layout
 	dir       *disk.Dir
+	drives    *driveProbe
 	bucket    *bucket.Driver        // nil on a cluster node without remote.url
 	scheduler *background.Scheduler // nil without a bucket
 	progress  *startProgress
@@ -155,7 +156,7 @@ func (b *broker) start(ctx context.Context) error {
 		Log: b.log, Lost: b.operators.losses.Add, CPUs: b.layout.shards, SpareCPUs: b.layout.spare, Spin: b.layout.spin,
 		Workers: b.layout.workers, Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,
 		Cluster: cluster, Memory: b.memory.pool, StateMemory: b.memory.state,
-		DecompressBudget: b.memory.pool.Shared(memory.Decompression), Prefault: true,
+		DecompressBudget: b.memory.pool.Shared(memory.Decompression), Prefault: true, AllowedCPUs: b.layout.allowed,
 	}
 	if b.bucket != nil {
 		options.Bucket, options.Scheduler = b.bucket, b.scheduler
@@ -181,6 +182,9 @@ func (b *broker) start(ctx context.Context) error {
 		return err
 	}
 	health.WatchCluster(node.Views.Stale)
+	b.drives = &driveProbe{data: b.dir.FS(), journal: b.dir.JournalFS(), log: b.log}
+	health.WatchDrives(b.drives.problem)
+	go b.drives.run(ctx)
 	// Journal replay kept up to a tail cache's worth of data on the heap, which would double before
 	// the next garbage collection.
 	debug.FreeOSMemory()
@@ -195,7 +199,7 @@ func (b *broker) start(ctx context.Context) error {
 		Security:  &b.security.Security,
 		Memory:    b.memory.pool,
 		Links:     node.Links, Views: node.Views, Clock: b.clock, Log: b.log,
-		CPUs: b.layout.reactors, AmpleCPU: b.layout.ample,
+		CPUs: b.layout.reactors, SharedCPUs: b.layout.shared, AmpleCPU: b.layout.ample,
 	})
 	if err != nil {
 		return err
@@ -205,6 +209,7 @@ func (b *broker) start(ctx context.Context) error {
 	}
 	b.server = server
 	go b.layout.isolate(ctx, b.log) // not earlier, because recovery uses every CPU
+	go b.layout.keepPinned(ctx, b.log)
 	if err := b.security.serve(ctx, server, node.Views); err != nil {
 		return err
 	}
@@ -280,7 +285,7 @@ func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 	var shards []admin.ShardSource
 	for i := range b.config.Broker.Shards {
 		shards = append(shards, &shardSamples{node: b.node, shard: i, choice: b.dir.Choice(),
-			clock: b.clock, wait: wait, scrub: b.config.Storage.ScrubInterval})
+			drives: b.drives, clock: b.clock, wait: wait, scrub: b.config.Storage.ScrubInterval})
 	}
 	return admin.NewMetrics(admin.MetricsOptions{
 		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample, Remote: b.remoteSample,

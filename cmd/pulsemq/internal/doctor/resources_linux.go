@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -25,9 +24,16 @@ func (h *host) checkCPUs() Check {
 	detail := fmt.Sprintf("%s on %s and %s, for %s and %s", words.Counted(len(cpus), "CPU"),
 		words.Counted(topology.Cores(), "core"), words.Counted(len(topology), "NUMA node"), words.Counted(b.Shards, "shard"),
 		words.Counted(b.Reactors, "reactor"))
+	isolated := len(config.IsolatedCPUs(h.root, cpus))
+	if isolated > 0 {
+		detail += fmt.Sprintf("; isolcpus has %d of the CPUs", isolated)
+	}
 	switch threads := b.Shards + b.Reactors; {
 	case len(cpus) == 1:
 		return warning(detail, "Give the broker at least 2 CPUs.")
+	case isolated == len(cpus) || isolated > 0 && !b.PinThreads:
+		return warning(detail,
+			"The kernel doesn't balance isolated CPUs, so unpinned threads may all share one. Allow the broker a CPU that is not isolated, and keep broker.pin-threads on.")
 	case threads > len(cpus):
 		return warning(detail, fmt.Sprintf(
 			"Lower broker.shards and broker.reactors to a total of at most %d.", len(cpus)))
@@ -38,20 +44,8 @@ func (h *host) checkCPUs() Check {
 	return ok(detail)
 }
 
-// allowedCPUs parses the process's affinity list, such as 0-3,8.
-func (h *host) allowedCPUs() (cpus []int) {
-	for item := range strings.SplitSeq(h.field("proc/self/status", "Cpus_allowed_list:"), ",") {
-		from, to, _ := strings.Cut(item, "-")
-		first, firstErr := strconv.Atoi(from)
-		last, lastErr := strconv.Atoi(cmp.Or(to, from))
-		if firstErr != nil || lastErr != nil {
-			return nil
-		}
-		for cpu := first; cpu <= last; cpu++ {
-			cpus = append(cpus, cpu)
-		}
-	}
-	return cpus
+func (h *host) allowedCPUs() []int {
+	return config.ParseList(h.field("proc/self/status", "Cpus_allowed_list:"))
 }
 
 func (h *host) checkCPUQuota() Check {
@@ -61,7 +55,7 @@ func (h *host) checkCPUQuota() Check {
 	}
 	detail := fmt.Sprintf("%g CPUs", math.Round(quota*100)/100)
 	if cpus := len(h.allowedCPUs()); cpus > 0 && quota >= float64(cpus) {
-		return ok(detail + ", which covers all allowed CPUs; threads are not pinned")
+		return ok(detail + ", which covers all allowed CPUs")
 	}
 	return warning(detail+"; the kernel pauses the broker whenever it uses up this quota",
 		"Remove the CPU limit, or assign whole CPUs (docker --cpuset-cpus, Kubernetes' static CPU policy).")
