@@ -287,16 +287,22 @@ func (n *Node) connect() error {
 	return err
 }
 
-// afterRecovery runs between journal replay and opening the partitions. It returns the metadata,
-// decides each partition's shard, and quarantines partitions that the metadata does not know.
-func (n *Node) afterRecovery() (*cluster.Metadata, error) {
-	home := n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine
-	metadata := home.Metadata().State().Clone()
+// recoveredMetadata returns a copy of the metadata that the shards' threads can read concurrently.
+func (n *Node) recoveredMetadata() *cluster.Metadata {
+	metadata := n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine.Metadata().State().Clone()
 	for _, configErr := range metadata.ConfigErrors() {
 		n.options.Log.Warn("ignoring a stored topic setting that is no longer valid",
 			"fault", configErr.Error())
 	}
 	metadata.View() // build the view now, before the shards' threads share it
+	return metadata
+}
+
+// afterRecovery runs between journal replay and opening the partitions. It returns the metadata,
+// decides each partition's shard, and quarantines partitions that the metadata does not know.
+func (n *Node) afterRecovery() (*cluster.Metadata, error) {
+	home := n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine
+	metadata := n.recoveredMetadata()
 	stores := make([]*segment.Store, len(n.loops))
 	for i, l := range n.loops {
 		stores[i] = l.machine.Store

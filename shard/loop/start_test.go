@@ -269,10 +269,7 @@ func TestThreadsShareTheRecoveredMetadata(t *testing.T) {
 	}
 	// Apply a command as startup does, which leaves the metadata without a cached view.
 	node.loops[0].machine.Metadata().State().Apply(&cluster.ProducerReserve{})
-	metadata, err := node.afterRecovery()
-	if err != nil {
-		t.Fatal(err)
-	}
+	metadata := node.recoveredMetadata()
 	content := func() string {
 		return string(unsafe.Slice((*byte)(unsafe.Pointer(metadata)), unsafe.Sizeof(*metadata)))
 	}
