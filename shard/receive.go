@@ -81,6 +81,9 @@ func (m *Machine) receiveForPartition(r *mail.Request) {
 
 // Message handles a request or response from another shard, which may be duplicated or late.
 func (m *Machine) Message(r *mail.Message) {
+	if r.Kind == mail.MessageStartPartition { // the old shard has sent it after the partition's last RPC
+		m.SkipRPCIDs(r.RequestID)
+	}
 	switch r.Kind {
 	case mail.MessageResponse:
 		m.OnResponse(r)

@@ -140,6 +140,10 @@ func (s *Shard) IndexesOffsets() bool {
 // there is.
 func (s *Shard) CanSendRPC() bool { return len(s.messages.rpcs) < pendingRPCsMax }
 
+// SkipRPCIDs makes the IDs of later RPCs higher than another shard's ID. Receivers such as a queue group's limiter
+// order a partition's requests by their IDs, so those must keep rising when the partition changes shards.
+func (s *Shard) SkipRPCIDs(id uint64) { s.messages.lastID = max(s.messages.lastID, id) }
+
 // PendingRPCs returns the number of pending RPCs.
 func (s *Shard) PendingRPCs() int { return len(s.messages.rpcs) }
 

@@ -189,7 +189,7 @@ func (n *Node) Service() *metadata.Service { return n.Metadata().Metadata() }
 
 // Owner is the shard of a partition.
 func (n *Node) Owner(id core.PartitionID) *shard.Machine {
-	return n.Machines[core.ShardOf(id, len(n.Machines))]
+	return n.Machines[n.Machines[0].LocalAddress(id).Shard]
 }
 
 // Turn runs one turn of every machine, and reports whether any made progress.
