@@ -54,11 +54,15 @@ type broker struct {
 }
 
 func newBroker(t *testing.T, remoteOptions func(*port.RemoteOptions), settings ...string) *broker {
+	return newBrokerWithShards(t, 1, remoteOptions, settings...)
+}
+
+func newBrokerWithShards(t *testing.T, shards int, remoteOptions func(*port.RemoteOptions), settings ...string) *broker {
 	b := &broker{t: t, written: map[string][]byte{}, options: func(o *port.Options) {
 		o.Remote.CheckInterval = 1000 * time.Hour // the bucket stays usable when the clock jumps
 		remoteOptions(&o.Remote)
 	}}
-	b.Node = shardtest.New(t, 1, b.options)
+	b.Node = shardtest.New(t, shards, b.options)
 	b.cluster, b.Bucket.Started = b.View.ClusterID(), b.started
 	b.Bucket.Fail = func(op *core.BucketOp) error {
 		if b.check(); b.fail == nil || !b.owns(op.Key) {

@@ -109,6 +109,13 @@ func (p *Part) Stop(*proto.Error) {
 	}
 }
 
+// CanMove implements port.Mobile. The new shard would forget an operator's request, although the leader epoch
+// stays the same. It would also distrust the restore points of a partition that has just been resumed.
+func (p *Part) CanMove() bool {
+	fenced := p.Manifest != nil && p.Manifest.Fenced
+	return !fenced && !p.resuming && p.flushIndex == 0 && !p.verified.requested && !p.verified.restart
+}
+
 // LogAdvanced schedules a step, because there may be more to upload.
 func (p *Part) LogAdvanced() {
 	if p.mode != modeIdle {
