@@ -2,6 +2,7 @@ package shard
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -31,8 +32,10 @@ func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging
 	found := make(mail.Lagging)
 	f := m.NewFanout(func(response *mail.Message) {
 		for b := response.Body; len(b) >= laggingEntryBytes; b = b[laggingEntryBytes:] {
-			id := core.PartitionID(binary.BigEndian.Uint64(b))
-			found[id] = append(found[id], core.NodeID(binary.BigEndian.Uint32(b[8:])))
+			id, node := core.PartitionID(binary.BigEndian.Uint64(b)), core.NodeID(binary.BigEndian.Uint32(b[8:]))
+			if !slices.Contains(found[id], node) {
+				found[id] = append(found[id], node)
+			}
 		}
 	})
 	for _, to := range m.Addresses(m.Ports.View()) {
@@ -45,6 +48,10 @@ func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging
 
 // listLagging answers mail.MessageListLagging.
 func (m *Machine) listLagging(msg *mail.Message) {
+	query, accepted := m.AcceptQuery(msg)
+	if !accepted {
+		return
+	}
 	var body []byte
 	for _, r := range m.replicas.bySlot {
 		if r == nil || r.serving == nil {
@@ -57,7 +64,7 @@ func (m *Machine) listLagging(msg *mail.Message) {
 			}
 		}
 	}
-	m.RespondToRPC(msg.From, msg.RequestID, mail.Message{Body: body})
+	m.RespondToQuery(query, mail.Message{Body: body})
 }
 
 // describeReplicas responds with the lag of each of a partition's followers. A corrupt follower is not

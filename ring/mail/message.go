@@ -217,6 +217,9 @@ type Message struct {
 	Records uint32
 
 	Code proto.Code
+	// MapVersion is ShardMap.ResponseVersion at the time when a shard looked at all of its partitions to respond. It is 0
+	// in all other messages, and below core.LevelProgress.
+	MapVersion uint64
 
 	// Body is the payload of MessageConsensus and MessageNodeStart. For any message to or from
 	// another node, it is the encoding from AppendBody.

@@ -12,13 +12,16 @@ import (
 // MessageBodyBytesMax bounds the body of a message between nodes.
 const MessageBodyBytesMax = core.BatchBytesMax + 16
 
+// codeHasMapVersion is a flag in the encoding of a response's code. It needs core.LevelProgress.
+const codeHasMapVersion = 1 << 15
+
 // ErrMessage reports a malformed message body.
 var ErrMessage = errors.New("malformed message between shards")
 
 // AppendBody appends the encoding of a message, except for its kind and addresses, which the
 // connection between the nodes carries. All integers are big-endian.
 //
-//	ANSWER               request u64 | code u16 | records u32 | owner i64 | time i64 | body
+//	ANSWER               request u64 | code u16 | records u32 | owner i64 | time i64 [| map version u64] | body
 //	FIND_OFFSETS         request u64 | group [| 0 u8 | epoch u64]
 //	DELETE_OFFSETS       request u64 | owner i64 | group [| 0 u8 | epoch u64]
 //	FIND_GROUP           request u64 | partition u64 | group
@@ -55,15 +58,13 @@ var ErrMessage = errors.New("malformed message between shards")
 //	MEMORY               request u64 (0) | body
 //
 // Group and batch extend to the end of the body. In FIND_GROUP and in the messages with an epoch, a
-// zero byte and a TopicFilter may precede the group.
+// zero byte and a TopicFilter may precede the group. A response has a map version if its code has the bit
+// codeHasMapVersion.
 func (m *Message) AppendBody(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, m.RequestID)
 	switch m.Kind {
 	case MessageResponse:
-		b = binary.BigEndian.AppendUint16(b, uint16(m.Code))
-		b = binary.BigEndian.AppendUint32(b, m.Records)
-		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
-		return append(binary.BigEndian.AppendUint64(b, uint64(m.Time)), m.Body...)
+		return m.appendResponse(b)
 	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
 		MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageCheckFilter, MessageFindSubscriber,
 		MessageOffsetReset, MessageTakeover:
@@ -95,6 +96,21 @@ func (m *Message) AppendBody(b []byte) []byte {
 	}
 	core.Assert(false, "messages that apply a metadata change must not leave the node")
 	return nil
+}
+
+func (m *Message) appendResponse(b []byte) []byte {
+	code := uint16(m.Code)
+	if m.MapVersion != 0 {
+		code |= codeHasMapVersion
+	}
+	b = binary.BigEndian.AppendUint16(b, code)
+	b = binary.BigEndian.AppendUint32(b, m.Records)
+	b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.Time))
+	if m.MapVersion != 0 {
+		b = binary.BigEndian.AppendUint64(b, m.MapVersion)
+	}
+	return append(b, m.Body...)
 }
 
 func (m *Message) appendTopicsAndGroup(b []byte) []byte {
@@ -136,8 +152,13 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	m.RequestID = r.U64()
 	switch kind {
 	case MessageResponse:
-		m.Code, m.Records = proto.Code(r.U16()), r.U32()
+		code := r.U16()
+		m.Code, m.Records = proto.Code(code&^codeHasMapVersion), r.U32()
 		m.Owner, m.Time = int64(r.U64()), int64(r.U64())
+		if code&codeHasMapVersion != 0 {
+			m.MapVersion = r.U64()
+			r.Require(m.MapVersion != 0)
+		}
 		if len(r.Rest) > 0 {
 			m.Body = r.Rest
 		}

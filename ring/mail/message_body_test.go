@@ -41,6 +41,8 @@ func vectors(t testing.TB) []struct {
 	}{
 		{Message{Kind: MessageResponse, RequestID: 0x0102030405060708, Code: proto.CodeUnknownGroup,
 			Records: 3, Owner: -1, Time: 1000}, "0102030405060708006e00000003ffffffffffffffff00000000000003e8"},
+		{Message{Kind: MessageResponse, RequestID: 1, Code: proto.CodeUnknownGroup, MapVersion: 6, Body: []byte{9}},
+			"0000000000000001806e0000000000000000000000000000000000000000000000000000000609"},
 		{Message{Kind: MessageFindOffsets, RequestID: 1, Group: "orders"},
 			"00000000000000016f7264657273"},
 		{Message{Kind: MessageDeleteOffsets, RequestID: 2, Group: "orders", Owner: 17},

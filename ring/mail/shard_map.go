@@ -19,6 +19,7 @@ type ShardMap struct {
 
 	moving   atomic.Bool
 	version  atomic.Uint64
+	base     atomic.Uint64 // see ResponseVersion
 	reactors atomic.Int32
 }
 
@@ -103,6 +104,14 @@ func (m *ShardMap) EndMove() { m.moving.Store(false) }
 // Version counts the times that a partition has left or reached a shard since startup. It is odd while a
 // partition is on neither of its shards.
 func (m *ShardMap) Version() uint64 { return m.version.Load() }
+
+// ResponseVersion returns a number that identifies the current placement, also across restarts, or false while a
+// partition is in transit. It counts from the wall clock of the first call, in nanoseconds.
+func (m *ShardMap) ResponseVersion(wall int64) (version uint64, settled bool) {
+	m.base.CompareAndSwap(0, uint64(wall))
+	version = m.Version()
+	return m.base.Load() + version, version%2 == 0
+}
 
 // NextVersion is called before a partition leaves its shard, and after it has reached the next one.
 func (m *ShardMap) NextVersion() { m.version.Add(1) }

@@ -46,6 +46,7 @@ type deletion struct {
 	timer       port.Timer   // in a cluster, resends after leader changes
 	rpcs        []port.RPC   // one for each shard
 	outstanding int          // responses outstanding
+	coverage    port.Coverage
 	deadline    int64        // of the first step; monotonic
 	deleting    bool         // the second step
 	owner       int64        // the highest epoch that owns a partition
@@ -127,7 +128,7 @@ func (d *deletion) broadcast(message mail.Message) {
 		m.Wheel.Arm(&d.timer, d, m.Now+deletionCheckInterval)
 	}
 	message.Body = d.group.usedTopics.Body()
-	d.message = message
+	d.message, d.coverage = message, port.Coverage{}
 	shards := d.coordinator.groups.shardsToAsk(view, d.group.usedTopics)
 	d.rpcs, d.outstanding = make([]port.RPC, len(shards)), len(shards)
 	for i, to := range shards {
@@ -192,10 +193,14 @@ func (d *deletion) OnResponse(response *mail.Message) {
 			d.busy = progress.ErrDeadLettering
 		}
 	}
+	d.coverage.Add(response)
 	if d.outstanding--; d.outstanding > 0 {
 		return
 	}
-	m.Wheel.Disarm(&d.timer)
+	if m.Wheel.Disarm(&d.timer); !d.coverage.Complete() {
+		d.broadcast(d.message)
+		return
+	}
 	expiring := d.request == nil && !d.deleting
 	kept := expiring && d.latest != 0 && m.SteadyOf(d.latest) > d.before
 	needed := expiring && d.needed

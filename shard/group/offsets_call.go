@@ -35,6 +35,7 @@ type offsetsCall struct {
 	outstanding int                       // responses outstanding
 	next        int                       // next index in body.Offsets to query
 	listing     bool                      // shards are being queried
+	coverage    port.Coverage             // of their responses
 	found       map[core.PartitionID]bool // the partitions that may have an offset; nil for all
 	queried     bool                      // the call only waits for the index to be durable
 }
@@ -216,6 +217,7 @@ func (q *offsetRPC) OnResponse(response *mail.Message) {
 	c, o := q.call, q.offset
 	switch {
 	case o == nil:
+		c.coverage.Add(response)
 		for ids := response.Body; len(ids) >= 8; ids = ids[8:] {
 			c.found[core.PartitionID(binary.BigEndian.Uint64(ids))] = true
 		}
@@ -232,7 +234,10 @@ func (q *offsetRPC) OnResponse(response *mail.Message) {
 	if o != nil {
 		q.updateIndex()
 	}
-	c.outstanding--
+	if c.outstanding--; o == nil && c.outstanding == 0 && !c.coverage.Complete() {
+		c.coverage = port.Coverage{}
+		c.askShards()
+	}
 	c.advance()
 }
 

@@ -8,13 +8,22 @@ import (
 
 // Fanout sends RPCs to several shards, and waits for their responses until a deadline. It is used once. The caller
 // checks CanSendRPC, and bounds the number of its fan-outs.
+//
+// If the responses to a ShardQuery may have missed a moving partition, all RPCs are sent again. onResponse can
+// therefore see a partition more than once.
 type Fanout struct {
 	shard       *Shard
 	onResponse  func(*mail.Message)
 	done        func(complete bool)
-	rpcs        []*RPC
+	rpcs        []*fanoutRPC
+	coverage    Coverage
 	outstanding int
 	timer       Timer // armed while Await waits
+}
+
+type fanoutRPC struct {
+	RPC
+	request mail.Message
 }
 
 // NewFanout returns a fan-out that passes each response to onResponse, unless that is nil.
@@ -24,10 +33,10 @@ func (s *Shard) NewFanout(onResponse func(*mail.Message)) *Fanout {
 
 // Send adds an RPC. See Shard.SendRPC.
 func (f *Fanout) Send(m *mail.Message) {
-	q := new(RPC)
+	q := &fanoutRPC{request: *m}
 	f.rpcs = append(f.rpcs, q)
 	f.outstanding++
-	f.shard.SendRPC(q, f, m)
+	f.shard.SendRPC(&q.RPC, f, m)
 }
 
 // Await calls done after the last response or the timeout, or immediately if no response is outstanding.
@@ -52,11 +61,23 @@ func (f *Fanout) Cancel() {
 
 // OnResponse implements RPCHandler.
 func (f *Fanout) OnResponse(response *mail.Message) {
+	f.coverage.Add(response)
 	if f.outstanding--; f.onResponse != nil {
 		f.onResponse(response)
 	}
-	if f.outstanding == 0 && f.timer.Armed {
+	switch {
+	case f.outstanding > 0 || !f.timer.Armed:
+	case f.coverage.Complete():
 		f.Expire()
+	default:
+		f.repeat()
+	}
+}
+
+func (f *Fanout) repeat() {
+	f.coverage, f.outstanding = Coverage{}, len(f.rpcs)
+	for _, q := range f.rpcs {
+		f.shard.SendRPC(&q.RPC, f, &q.request)
 	}
 }
 

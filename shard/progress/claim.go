@@ -1,6 +1,8 @@
 package progress
 
 import (
+	"time"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -20,6 +22,10 @@ const (
 	// claimsMax limits the claims that are waiting for a claimCheck. At the limit, requests to take
 	// over a partition are rejected.
 	claimsMax = 16_384
+
+	// nodeDeletionTimeout is how long deleteOnAllShards waits. A shard never responds if it has lost a leadership
+	// meanwhile, so the claim is then checked again.
+	nodeDeletionTimeout = 5 * time.Second
 )
 
 // claim records that a group took ownership of partitions on this shard, and under which epoch.
@@ -28,6 +34,8 @@ type claim struct {
 	epoch  int64
 	topics mail.TopicFilter
 	native bool // a native client may now commit
+	// mapVersion is that of the node's shard map before the takeovers. If it has changed, they may be on other shards.
+	mapVersion uint64
 }
 
 // claimCheck asks whether the group of a claim exists.
@@ -52,7 +60,14 @@ func (m *Shard) claimed(e *offsetstate.Entry, topic string, native bool) {
 		last.native = last.native || native
 		return
 	}
-	m.claims.Push(claim{e.Group, e.Epoch, topics, native})
+	m.claims.Push(claim{e.Group, e.Epoch, topics, native, m.mapVersion()})
+}
+
+func (m *Shard) mapVersion() uint64 {
+	if m.Ports.Shards == nil {
+		return 0
+	}
+	return m.Ports.Shards.Version()
 }
 
 // reportOnly is the epoch of a claim that deletes nothing if the group is unknown.
@@ -104,13 +119,33 @@ func (m *Shard) coordinatorOf(group string) (core.PartitionID, bool) {
 }
 
 // OnResponse handles the coordinator's response. If the group does not exist, it deletes the group's
-// state from this shard's partitions.
+// state from the partitions that it has claimed.
 func (c *claimCheck) OnResponse(response *mail.Message) {
 	m, of := c.shard, c.claim
 	*c = claimCheck{}
 	claimChecks.Put(m.Shard, c)
 	m.checking--
-	if response.Code == proto.CodeUnknownGroup && of.epoch != reportOnly {
-		m.deleteOffsets(of.group, of.epoch, &offsetDeletion{shard: m})
+	switch {
+	case response.Code != proto.CodeUnknownGroup || of.epoch == reportOnly:
+	case of.mapVersion == m.mapVersion():
+		d := &offsetDeletion{shard: m, claim: of}
+		d.begin()
+	default:
+		m.deleteOnAllShards(of)
 	}
+}
+
+// deleteOnAllShards deletes a group's state from all partitions that this node leads.
+func (m *Shard) deleteOnAllShards(of claim) {
+	f := m.NewFanout(nil)
+	for shard := range core.ShardID(m.Options.Shards) {
+		f.Send(&mail.Message{Kind: mail.MessageDeleteOffsets, To: mail.Address{Node: m.Options.Rules.Node, Shard: shard},
+			Group: of.group, Owner: of.epoch, Epoch: m.Ports.View().Epoch(), Body: of.topics.Body()})
+	}
+	m.checking++
+	f.Await(nodeDeletionTimeout, func(complete bool) {
+		if m.checking--; !complete {
+			m.claims.Push(of)
+		}
+	})
 }

@@ -13,6 +13,10 @@ import (
 // response has the code TRANSACTION_BUSY if the group has intents, and that of ErrDeadLettering if it has
 // jobs that are being dead-lettered.
 func (m *Shard) FindOffsets(r *mail.Message) {
+	query, accepted := m.AcceptQuery(r)
+	if !accepted {
+		return
+	}
 	response := mail.Message{Owner: -1}
 	for _, cs := range m.logs {
 		s, ok := cs.Table.Get(r.Group)
@@ -33,7 +37,7 @@ func (m *Shard) FindOffsets(r *mail.Message) {
 			response.Code = ErrDeadLettering.Code
 		}
 	}
-	m.RespondToRPC(r.From, r.RequestID, response)
+	m.RespondToQuery(query, response)
 }
 
 // needsProgress reports whether a queue group's state must be kept. Without that state, finished
@@ -56,30 +60,36 @@ type offsetDeletion struct {
 	outstanding int
 	lost        bool // an entry did not reach the disk
 
-	caller port.Caller // zero if no response is expected
+	query port.ShardQuery // zero if no response is expected
+	claim claim           // the group, and the highest owner epoch whose state is deleted
 }
 
 // DeleteOffsets deletes a group's offsets from this shard's partitions.
 func (m *Shard) DeleteOffsets(r *mail.Message) {
-	if slices.ContainsFunc(m.deletions, func(d *offsetDeletion) bool { return d.caller == port.CallerOf(r) }) {
+	if slices.ContainsFunc(m.deletions, func(d *offsetDeletion) bool { return d.query.Caller == port.CallerOf(r) }) {
 		return // a retry; the response follows when the deletion is durable
 	}
-	d := &offsetDeletion{shard: m, caller: port.CallerOf(r)}
+	query, accepted := m.AcceptQuery(r)
+	if !accepted {
+		return
+	}
+	d := &offsetDeletion{shard: m, query: query, claim: claim{group: r.Group, epoch: r.Owner}}
 	m.deletions = append(m.deletions, d)
-	m.deleteOffsets(r.Group, r.Owner, d)
+	d.begin()
 }
 
-// deleteOffsets writes the deletion entries, skipping partitions owned at a higher epoch.
-func (m *Shard) deleteOffsets(group string, owner int64, d *offsetDeletion) {
+// begin writes the deletion entries, skipping partitions owned at a higher epoch.
+func (d *offsetDeletion) begin() {
 	d.outstanding = 1
-	for _, cs := range m.logs {
-		d.deleteIn(cs, claim{group: group, epoch: owner})
+	for _, cs := range d.shard.logs {
+		d.deleteIn(cs)
 	}
 	d.done()
 }
 
 // deleteIn deletes a group's state in one partition, once that loses nothing.
-func (d *offsetDeletion) deleteIn(cs *Log, of claim) {
+func (d *offsetDeletion) deleteIn(cs *Log) {
+	of := &d.claim
 	if _, ok := cs.Table.Get(of.group); !ok || cs.Retired || cs.hasNewerOwner(of.group, of.epoch) {
 		return
 	}
@@ -88,15 +98,12 @@ func (d *offsetDeletion) deleteIn(cs *Log, of claim) {
 		return
 	}
 	cs.delayChange(of.group, nil, func(err *proto.Error) {
-		if err == nil {
-			d.deleteIn(cs, of)
-			d.done()
+		if err != nil {
+			d.Failed(nil, err)
 			return
 		}
-		if (err == errIntentsOpen || err == ErrDeadLettering) && d.caller.RequestID == 0 { // no coordinator will ask again
-			d.shard.claims.Push(of)
-		}
-		d.Failed(nil, err)
+		d.deleteIn(cs)
+		d.done()
 	})
 }
 
@@ -105,6 +112,10 @@ func (d *offsetDeletion) Written(*Write, offsetstate.Outcome) { d.done() }
 
 // Failed also marks one partition as done. Either the partition was deleted or the entry was lost.
 func (d *offsetDeletion) Failed(_ *Write, err *proto.Error) {
+	temporary := err == errIntentsOpen || err == ErrDeadLettering || err == mail.ErrMoved
+	if temporary && d.query.RequestID == 0 { // no coordinator will ask again
+		d.shard.claims.Push(d.claim)
+	}
 	d.lost = d.lost || err.Code != proto.CodeUnknownTopic
 	d.done()
 }
@@ -112,13 +123,13 @@ func (d *offsetDeletion) Failed(_ *Write, err *proto.Error) {
 // done marks one partition as done, and responds to the coordinator after the last. If any entry
 // was lost, it does not respond, and the coordinator retries.
 func (d *offsetDeletion) done() {
-	if d.outstanding--; d.outstanding > 0 || d.caller.RequestID == 0 {
+	if d.outstanding--; d.outstanding > 0 || d.query.RequestID == 0 {
 		return
 	}
 	m := d.shard
 	m.deletions = slices.DeleteFunc(m.deletions, func(o *offsetDeletion) bool { return o == d })
 	if !d.lost {
-		m.RespondToRPC(d.caller.From, d.caller.RequestID, mail.Message{})
+		m.RespondToQuery(d.query, mail.Message{})
 	}
 }
 

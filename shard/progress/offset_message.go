@@ -45,6 +45,10 @@ func ParseOffset(b []byte) (offset int64, lastEpoch int32, metadata string, code
 // ListOffsets responds with this shard's partitions in which a group has a committed or
 // staged offset. It adds the partitions that could not be opened, so that the request for their offsets fails.
 func (m *Shard) ListOffsets(r *mail.Message, unopened []core.PartitionID) {
+	query, accepted := m.AcceptQuery(r)
+	if !accepted {
+		return
+	}
 	var ids []byte
 	for _, id := range unopened {
 		ids = binary.BigEndian.AppendUint64(ids, uint64(id))
@@ -54,7 +58,7 @@ func (m *Shard) ListOffsets(r *mail.Message, unopened []core.PartitionID) {
 			ids = binary.BigEndian.AppendUint64(ids, uint64(cs.ID))
 		}
 	}
-	m.RespondToRPC(r.From, r.RequestID, mail.Message{Body: ids})
+	m.RespondToQuery(query, mail.Message{Body: ids})
 }
 
 // GetOffset responds with a group's committed offset.

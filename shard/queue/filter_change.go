@@ -91,6 +91,10 @@ func (q *queueGroup) changedFilters() window.Filters {
 
 // CheckFilter handles mail.MessageCheckFilter.
 func (m *Shard) CheckFilter(r *mail.Message) {
+	query, accepted := m.AcceptQuery(r)
+	if !accepted {
+		return
+	}
 	var response mail.Message
 	for _, p := range m.partitions {
 		q := p.byName[r.Group]
@@ -104,7 +108,7 @@ func (m *Shard) CheckFilter(r *mail.Message) {
 			break
 		}
 	}
-	m.RespondToRPC(r.From, r.RequestID, response)
+	m.RespondToQuery(query, response)
 }
 
 func (q *queueGroup) filtersOverflow(text string) bool {
