@@ -115,9 +115,18 @@ func (s *Store) Claim(d *DetachedLog, done func()) {
 
 // Release voids this journal's records of a log that it has detached, and calls done once that is durable. The
 // new store's claim must be durable.
+//
+// Nothing waits for a second copy of the release. Without it, a corrupt release at the end of an idle journal would
+// look like an unfinished write, and the outdated records before it could win at the next startup.
 func (s *Store) Release(d *DetachedLog, done func()) {
 	d.leaving.state = logDropped
-	s.logs.checkpoint(checkpointWrite{log: d.leaving, flags: format.CheckpointReleased, done: done})
+	release := checkpointWrite{log: d.leaving, flags: format.CheckpointReleased}
+	first := release
+	first.done = func() {
+		s.logs.checkpoint(release)
+		done()
+	}
+	s.logs.checkpoint(first)
 }
 
 // Attach adds a log that this store has claimed and its old store has released. The owner must have the state
@@ -132,6 +141,7 @@ func (s *Store) Attach(d *DetachedLog, owner LogOwner) *Log {
 	s.logs.byID[l.id.Partition] = l
 	s.scrubber.add(l.id.Partition)
 	s.logs.activate(l)
+	s.logs.markLater(l) // otherwise a corrupt claim could look like an unfinished write
 	return l
 }
 

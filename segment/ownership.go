@@ -40,11 +40,12 @@ func FindOwners(stores []*Store) (*Owners, error) {
 	return o, nil
 }
 
-// releaseNow is the startup version of Release.
+// releaseNow is the startup version of Release, and also writes the release twice.
 func (s *Store) releaseNow(id core.PartitionID) error {
 	delete(s.replay.Partitions, id)
 	release := format.Checkpoint{Partition: id, Flags: format.CheckpointReleased}
-	return s.journal.writeNow(release.Frame())
+	write := func() error { return s.journal.writeNow(release.Frame()) }
+	return runSteps(write, write)
 }
 
 // Required returns the shard that must open a partition of which no journal has records, or false if any shard

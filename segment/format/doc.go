@@ -24,6 +24,13 @@
 // The journal has write marks too, without a seal. They record the durable point after a log's last
 // write. Releases before 0.6 ignore them.
 //
+// A checkpoint frame in the journal has one 80-byte entry per partition (see CheckpointEntryBytes). When a
+// partition moves to another shard, that shard's journal claims it with an ordinary entry. The old journal then
+// gets a release, which voids all of its earlier records of the partition. A release has the flag
+// CheckpointReleased (0x40), and needs feature level 13.
+//
+//	release [partition ID 8|zeros 8|flags 1|zeros 63]
+//
 // Index and state files consist of a file header with the segment's IDs and salt, a body, and one
 // checksum over both. See index_file.go and state_file.go for the bodies.
 //

@@ -173,6 +173,35 @@ func vectorJournal() *formattest.JournalWriter {
 	return w
 }
 
+// vectorMove is a journal that claims a replicated log, and releases it again.
+func vectorMove() *formattest.JournalWriter {
+	w := formattest.NewJournalWriter(formattest.JournalHeader(3), 40)
+	w.Frames(39, vectorClaim.Frame())
+	w.Frames(40, vectorRelease.Frame())
+	return w
+}
+
+var (
+	vectorClaim = format.Checkpoint{Partition: 17, Term: 2, Vote: 3, Flags: format.CheckpointReplicated, Commit: 9,
+		Generation: 2, GenerationStart: 7, LogStart: 480,
+		Sealed: format.SealedPoint{Segment: 4, Position: 8192, Index: 9, NextOffset: 500}, Durable: 9}
+	vectorRelease = format.Checkpoint{Partition: 17, Flags: format.CheckpointReleased}
+)
+
+// checkMoveVector decodes the checkpoint in each of the journal's two groups.
+func checkMoveVector(t *testing.T, journal []byte) {
+	for i, want := range []format.Checkpoint{vectorClaim, vectorRelease} {
+		var got []format.Checkpoint
+		_, payload, err := format.ParseFrame(journal[format.FileHeaderBytes+i*core.DiskAlignment+format.GroupHeaderBytes:])
+		if err == nil {
+			err = format.ParseCheckpoints(payload, func(c *format.Checkpoint) { got = append(got, *c) })
+		}
+		if err != nil || len(got) != 1 || got[0] != want {
+			t.Errorf("group %d of the move has %+v and the error %v, want %+v", i, got, err, want)
+		}
+	}
+}
+
 func vectorState() (format.FileHeader, format.State) {
 	h := formattest.SegmentHeader(4, 100, 50)
 	return h, format.State{Index: 53, Term: 2, Generation: 3, Segment: 4, Position: 12288,
@@ -206,6 +235,7 @@ func TestVectors(t *testing.T) {
 		"index":             format.AppendIndexFile(nil, &indexHeader, index),
 		"state":             format.AppendStateFile(nil, &stateHeader, &state),
 		"journal":           journal.Bytes,
+		"journal-move":      vectorMove().Bytes,
 		"segment-markers":   marked.Bytes,
 		"index-markers":     format.AppendIndexFile(nil, &marked.Header, markedIndex),
 	} {
@@ -243,6 +273,7 @@ func TestVectors(t *testing.T) {
 		h.Salt != indexHeader.Salt || !reflect.DeepEqual(x, index) {
 		t.Error("index:", err, x)
 	}
+	checkMoveVector(t, read["journal-move"])
 	checkMarkerVectors(t, read["segment-markers"], read["index-markers"])
 	if _, s, err := format.ParseStateFile(read["state"]); err != nil ||
 		!reflect.DeepEqual(*s, state) {

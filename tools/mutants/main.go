@@ -40,7 +40,8 @@ type mutant struct {
 var areas = map[string][]mutant{
 	"acknowledgment": acknowledgment, "recovery": recovery, "replication": replication,
 	"cluster": cluster, "queues": queues, "transactions": transactions, "tiering": tiering,
-	"restore": restore, "mirroring": mirroring, "pressure": pressure, "regressions": regressions,
+	"restore": restore, "mirroring": mirroring, "pressure": pressure, "moves": moves,
+	"regressions": regressions,
 }
 
 // allMutants returns the mutants of every area.
