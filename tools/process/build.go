@@ -24,13 +24,14 @@ var Programs = sync.OnceValues(func() (string, error) {
 	if program := os.Getenv("PULSEMQ_BIN"); program != "" {
 		return filepath.Abs(filepath.Dir(program))
 	}
-	root, err := goCommand("", "list", "-m", "-f", "{{.Dir}}", module)
-	if err != nil {
-		return "", err
-	}
-	dir := filepath.Join(root, "bin", "test")
-	return dir, build(root, dir)
+	return build("test", "./cmd/...")
 })
+
+// ShufflingPrograms builds pulsectl, and a pulsemq that keeps moving its partitions between shards. It returns their
+// directory.
+func ShufflingPrograms() (string, error) {
+	return build("test-shuffle", "-tags=pulsemq_shuffle", "./cmd/pulsemq", "./cmd/pulsectl")
+}
 
 // Broker returns the path of the pulsemq program; see Programs.
 func Broker() (string, error) {
@@ -41,7 +42,17 @@ func Broker() (string, error) {
 	return filepath.Join(dir, "pulsemq"), err
 }
 
-func build(root, dir string) error {
+// build runs go build with some arguments, and returns the directory under bin that has the programs.
+func build(name string, arguments ...string) (string, error) {
+	root, err := goCommand("", "list", "-m", "-f", "{{.Dir}}", module)
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(root, "bin", name)
+	return dir, buildInto(root, dir, arguments)
+}
+
+func buildInto(root, dir string, arguments []string) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}
@@ -54,8 +65,8 @@ func build(root, dir string) error {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return fmt.Errorf("lock %s: %w", lock.Name(), err)
 	}
-	if _, err := goCommand(root, "build", "-trimpath", "-o", dir+string(os.PathSeparator),
-		"./cmd/..."); err != nil {
+	arguments = append([]string{"build", "-trimpath", "-o", dir + string(os.PathSeparator)}, arguments...)
+	if _, err := goCommand(root, arguments...); err != nil {
 		return err
 	}
 	return touchSources(root)

@@ -45,6 +45,9 @@ type application struct {
 	effective []string // those that had something to act on
 	failure   *failure
 	verified  bool
+
+	// These count the moves of the main topic's partitions between shards.
+	moves, movesInTransaction int
 }
 
 func newApplication(h history, number int) *application {

@@ -65,6 +65,7 @@ func (b *batch) run(r *route) {
 	recovered := r.recover(b)
 	b.each(recovered, func(a *application) { a.verify(r.keepsOffsets) })
 	b.checkAlerts(recovered, false)
+	b.awaitMove(recovered)
 	if b.clustered {
 		b.eachWithEvents(recovered, (*application).prepareOutage)
 		b.beginOutage(recovered)
@@ -72,6 +73,9 @@ func (b *batch) run(r *route) {
 	check(b.ctx.Err())
 	for _, a := range b.applications {
 		a.verified = a.failure == nil
+		for _, n := range b.brokers {
+			a.moves += n.moves(a.name)
+		}
 	}
 }
 
@@ -112,6 +116,7 @@ func (b *batch) play(n *broker, phases ...int) {
 	})
 	if phases[len(phases)-1] > 0 {
 		b.checkAlerts(n, false)
+		b.awaitMove(n)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -19,7 +20,10 @@ import (
 
 const (
 	shards = 3
-	nodes  = 3 // in a cluster
+	// shardsAfterChange replaces shards at the end of the route restart.
+	shardsAfterChange = 2
+
+	nodes = 3 // in a cluster
 
 	// backgroundInterval is how often a broker runs retention and compaction.
 	backgroundInterval = 250 * time.Millisecond
@@ -33,6 +37,7 @@ type broker struct {
 	level10 bool   // it runs release 0.5, or is still at its feature level
 	gate    *gate  // nil unless it is backed up
 
+	shuffles      atomic.Bool // it keeps moving partitions between shards
 	creatingGroup sync.Mutex
 
 	ctx    context.Context // ends when the broker is killed
@@ -58,6 +63,7 @@ func (b *batch) newBroker(name string, settings ...string) *broker {
 		}
 	}
 	n.install(b.programs)
+	n.shuffles.Store(b.shuffle)
 	b.brokers = append(b.brokers, n)
 	return n
 }

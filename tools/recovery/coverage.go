@@ -68,6 +68,8 @@ var clusterHistories = []string{
 	"cluster pinned send:0 kafka-commit:0 expire:0 reset:0 / expire:0 /",
 	"cluster offline-commits send:0 resume:0 reset:0 / stay:0 /",
 	"cluster pinned offline-commits send:0 reassign:1 stay:0 expire:0 / kafka-commit:0 reset:0 resume:0 reassign:2 /",
+	"cluster partitions tiering send:0 transaction:0 work:0 transaction:1 / transaction:2 work:1 transaction:3 /",
+	"cluster compact send:0 transaction:4 send:1 work:0 / transaction:5 send:2 work:1 /",
 }
 
 // coveringHistories returns a fixed, short list of histories that has every pair on every route. Clusters cost more,
@@ -116,13 +118,15 @@ func cover(missing pairs, choices []history) (chosen []history) {
 func printCoverage(results []*application) {
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	defer w.Flush()
-	fmt.Fprintln(w, "ROUTE\tHISTORIES\tPASSED\tPAIRS\tEFFECTIVE PAIRS")
+	fmt.Fprintln(w, "ROUTE\tHISTORIES\tPASSED\tPAIRS\tEFFECTIVE PAIRS\tMOVES\tIN TRANSACTIONS")
 	for _, r := range routes {
 		histories, passed, covered, effective := 0, 0, pairs{}, pairs{}
+		moves, movesInTransaction := 0, 0
 		for _, a := range results {
 			if a.route != r.name {
 				continue
 			}
+			moves, movesInTransaction = moves+a.moves, movesInTransaction+a.movesInTransaction
 			if histories++; a.verified {
 				passed++
 				maps.Copy(covered, pairsOf(slices.Concat(a.features, a.played)))
@@ -130,7 +134,8 @@ func printCoverage(results []*application) {
 			}
 		}
 		if histories > 0 {
-			fmt.Fprintf(w, "%s\t%d\t%d\t%d of %d\t%d\n", r.name, histories, passed, len(covered), len(possiblePairs()), len(effective))
+			fmt.Fprintf(w, "%s\t%d\t%d\t%d of %d\t%d\t%d\t%d\n", r.name, histories, passed, len(covered), len(possiblePairs()),
+				len(effective), moves, movesInTransaction)
 		}
 	}
 }

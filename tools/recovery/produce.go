@@ -136,17 +136,22 @@ func (a *application) transact(r *rand.Rand) bool {
 		}
 		return sum
 	}
-	before := written()
+	before, awaitsMove := written(), r.IntN(2) == 0
 	err := a.client.Transact(a.ctx, func(tx *pulsemq.Tx) error {
 		for _, m := range messages {
 			if err := tx.Send(a.encode(m)); err != nil {
 				return err
 			}
 		}
+		if awaitsMove || !commits {
+			a.linger(func() bool { return written() > before })
+		}
+		if awaitsMove {
+			a.lingerForMove()
+		}
 		if commits {
 			return nil
 		}
-		a.linger(func() bool { return written() > before })
 		return errAbort
 	})
 	if !errors.Is(err, errAbort) {

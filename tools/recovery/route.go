@@ -37,6 +37,7 @@ func routeNamed(name string) *route {
 
 // restart stops the broker cleanly, and later kills it. Only the interrupted steps may be lost. One node of a
 // cluster is down before and after each restart, so the others must recover its partitions' offsets alone.
+// After a second kill, the nodes start with fewer shards.
 func (b *batch) restart() *broker {
 	n := b.start(b.newBroker("source"))
 	b.play(n, 0)
@@ -44,10 +45,9 @@ func (b *batch) restart() *broker {
 	b.play(n, 1)
 	b.interrupt(n, n.kill)
 	b.outage(b.start(n, n.survivors()...), func() {
-		if b.clustered {
-			n.kill()
-			b.start(n, n.survivors()...)
-		}
+		n.kill()
+		changeShards(n.survivors(), shardsAfterChange)
+		b.start(n, n.survivors()...)
 	})
 	return n
 }
@@ -60,6 +60,7 @@ func (b *batch) upgrade(release string) *broker {
 	n := b.newBroker("source")
 	n.install(b.earlier[release])
 	n.release, n.level10 = release, release == release05
+	n.shuffles.Store(false) // until the upgrade is finalized
 	b.play(b.start(n), 0)
 	n.install(b.programs)
 	if n.level10 { // it can't commit to offline partitions
@@ -72,7 +73,13 @@ func (b *batch) upgrade(release string) *broker {
 	}
 	n.release = ""
 	b.play(n, 1)
-	b.interrupt(n, func() { succeed("finalize", b.pulsectl(n.address(), "upgrade finalize --execute")) })
+	b.interrupt(n, func() {
+		if moves := n.moves(""); moves > 0 {
+			fail("early move", "%d partitions have moved between shards before the upgrade was finalized", moves)
+		}
+		succeed("finalize", b.pulsectl(n.address(), "upgrade finalize --execute"))
+		n.shuffles.Store(b.shuffle)
+	})
 	n.level10 = false
 	return n
 }

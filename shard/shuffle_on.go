@@ -1,0 +1,5 @@
+//go:build pulsemq_shuffle
+
+package shard
+
+const shuffling = true
