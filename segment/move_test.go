@@ -1,8 +1,10 @@
 package segment
 
 import (
+	"runtime"
 	"slices"
 	"testing"
+	"weak"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -108,6 +110,20 @@ func TestALogThatIsDroppedAfterAMoveStaysDropped(t *testing.T) {
 				t.Errorf("shard %d still finds data of the partition", i)
 			}
 		}
+	})
+}
+
+func TestTheOldStoreDoesNotKeepAMovedLogInMemory(t *testing.T) {
+	forEachKindOfLog(t, func(t *testing.T, n *movingNode) {
+		n.moveTo(1, nil)
+		n.idle()
+		old, moved := n.shards[0].store, weak.Make(n.owner().log)
+		n.must(n.owner().driver.Close())
+		n.shards = nil
+		if runtime.GC(); moved.Value() != nil {
+			t.Error("the log is still in memory without its new store")
+		}
+		runtime.KeepAlive(old)
 	})
 }
 

@@ -42,6 +42,34 @@ func TestACorruptReleaseDoesNotBringBackAnOldPromise(t *testing.T) {
 	})
 }
 
+func TestTheNewerJournalWinsIfBothCopiesOfAReleaseAreLost(t *testing.T) {
+	for name, change := range map[string]func(*movingNode){
+		"a promise": (*movingNode).promise,
+		"a write":   func(n *movingNode) { n.write(1, 100) },
+		"a drop": func(n *movingNode) {
+			n.owner().store.DropLog(n.owner().log, nil)
+			n.want = movedLog{}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newMovingNode(t, true)
+			n.moveTo(1, nil)
+			first := n.corruptLastGroup(0)
+			n.shards[0].settle()
+			second := n.corruptLastGroup(0)
+			change(n)
+			n.owner().settle()
+			n.fs = second(first(n.fs.Crash(1, dropAll)))
+			if got := n.journals(); len(got) != 2 {
+				t.Fatalf("the journals of the shards %v have the partition, want both", got)
+			}
+			if c := n.restartOn(n.fs); c.at != 1 {
+				t.Errorf("the log is back on shard %d", c.at)
+			}
+		})
+	}
+}
+
 // moveAndFindClaim moves the log to shard 1, and returns a function that destroys the claim.
 func (n *movingNode) moveAndFindClaim() (corrupt func(*mem.FS) *mem.FS) {
 	n.moveTo(1, func(step string) {
