@@ -173,9 +173,13 @@ func (s *Store) removeCopies() {
 		if p := s.replay.Partitions[id]; err != nil || p != nil && p.OpenFailed || !s.owns(id) {
 			continue
 		}
-		if err := removeDir(s.ports.FS, format.CopyDir(id)); err != nil {
-			s.log.Warn("cannot remove an unfinished replica copy", "folder", format.CopyDir(id),
-				"error", err)
-		}
+		s.removeCopy(id)
+	}
+}
+
+func (s *Store) removeCopy(id core.PartitionID) {
+	if err := removeDir(s.ports.FS, format.CopyDir(id)); err != nil {
+		s.log.Warn("cannot remove an unfinished replica copy", "folder", format.CopyDir(id),
+			"error", err)
 	}
 }

@@ -59,8 +59,7 @@ func (s *Store) OpenLogWithoutFiles(id LogIdentity, o LogOptions, owner LogOwner
 	}
 	s.log.Error("quarantined the files of a log that cannot be opened", "log", id.String(), "to", to)
 	s.replay.Partitions[id.Partition].OpenFailed = false
-	s.failedToOpen = slices.DeleteFunc(s.failedToOpen,
-		func(other *LogIdentity) bool { return *other == id })
+	s.forgetFailure(id)
 	return s.OpenLog(id, o, owner)
 }
 
@@ -160,7 +159,7 @@ func (s *Store) finishOpen(q *LogRequest, err error) {
 }
 
 // retryOpen releases the resources of a log that failed to open, and reports whether it has scanned
-// the log again. If not, the log stays closed.
+// the log again. If not, the log stays closed until Reopen succeeds.
 func (s *Store) retryOpen(q *LogRequest, err error) bool {
 	s.abandonLog(q.recovery.log)
 	found := q.recovery.journal

@@ -17,8 +17,8 @@ import (
 )
 
 // If startup cannot open a known partition, it sets that partition's journal data aside in a file
-// in held/ before recycling can drop it. The next startup that opens the partition restores the
-// data. Other partitions are served meanwhile.
+// in held/ before recycling can drop it. Reopen or a later startup restores the data. Other partitions
+// are served meanwhile.
 //
 //	held/partition-<id>-<number>.frames
 //	    file header | generation records | checkpoint | frames, all as in the journal |
@@ -248,10 +248,14 @@ func (s *Store) hold(id *LogIdentity) error {
 		return err
 	}
 	if *id != (LogIdentity{Partition: id.Partition}) { // MarkUnopenedFailed's caller logs the reason
-		s.log.Error("cannot open a partition, so its journal data was saved to a file; the first startup that can open the partition will restore the data",
+		s.log.Error("cannot open a partition, so its journal data was saved to a file; the data will be restored when the partition opens",
 			"partition", id.String(), "file", name, "frames", len(p.Frames))
 	}
-	return s.releaseQuarantined(id.Partition)
+	written := &quarantinedFile{number: number, path: name}
+	s.replay.quarantined[id.Partition] = append(list, written)
+	err := s.releaseQuarantined(id.Partition)
+	written.read = true
+	return err
 }
 
 // writeQuarantined writes and fsyncs a file under a temporary name, then renames it.
@@ -327,7 +331,7 @@ func (r *recovery) flushQuarantined() error {
 // frames.
 func (s *Store) removeRestoredQuarantined(l *Log) {
 	list := s.replay.quarantined[l.id.Partition]
-	if len(list) == 0 {
+	if len(list) == 0 || s.replay.keepsHeld {
 		return
 	}
 	if l.chunks.len() > 0 {

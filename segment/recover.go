@@ -81,6 +81,7 @@ type recovery struct {
 	dirMissing       bool            // the log's directory was removed, or not created yet
 	lossAccepted     bool            // the log's directory has the file LostStateName
 	hasStates        bool            // the log's directory has state files
+	stateErr         error           // a disk error that kept a state file from being read
 
 	frames        []recoveredFrame
 	holes         []format.Hole
@@ -113,6 +114,8 @@ func (r *recovery) findState() error {
 	switch {
 	case err != nil && !errors.Is(err, format.ErrStateUnusable):
 		return err
+	case state == nil && !whole && r.stateErr != nil:
+		return fmt.Errorf("%w: %w", ErrStateMissing, r.stateErr)
 	case state == nil && !whole:
 		return ErrStateMissing
 	case state == nil:
@@ -142,6 +145,9 @@ func (r *recovery) loadState() (*format.State, error) {
 	want := s.newSegment(l, 0, 0, 0, 0).header
 	state, bad, err := format.LatestValidState(s.ports.FS, l.id.dir(), &want, r.usable)
 	for _, c := range bad {
+		if isFileError(c.Err) {
+			r.stateErr = c.Err
+		}
 		s.log.Warn("a state file is corrupt; using an older one and the log instead", "log",
 			l.id.String(), "file", c.Name, "error", c.Err)
 	}

@@ -154,7 +154,9 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 	}
 	if len(b) < format.FileHeaderBytes+2*format.FrameHeaderBytes ||
 		format.AllZero(b[format.FileHeaderBytes:format.FileHeaderBytes+2*format.FrameHeaderBytes]) {
-		if !zerosAfterHeader(f, size) {
+		if zeros, readErr := zerosAfterHeader(f, size); readErr != nil {
+			return false, fmt.Errorf("%s: %w: %w", g.path, format.ErrUnreadable, readErr)
+		} else if !zeros {
 			return false, fmt.Errorf("cannot recover segment %s: its header and first write are both corrupt, so the offsets of the remaining data are unknown: %w",
 				g.path, err)
 		}
@@ -218,15 +220,17 @@ func (r *recovery) copiedHeader(g *segment) (format.FileHeader, bool) {
 	return format.FileHeader{}, false
 }
 
-// zerosAfterHeader reports whether a segment file has only zeros after its header. An unreadable
-// block counts as data.
-func zerosAfterHeader(f core.File, size int64) bool {
+// zerosAfterHeader reports whether a segment file has only zeros after its header.
+func zerosAfterHeader(f core.File, size int64) (bool, error) {
 	var w format.ScanWindow
 	w.Reset(f, size)
 	for at := int64(format.FileHeaderBytes); at < size; at += format.ScanWindowBytes {
 		if !format.AllZero(w.View(at, format.ScanWindowBytes)) {
-			return false
+			return false, nil
 		}
 	}
-	return w.Unreadable == 0
+	if w.Unreadable > 0 {
+		return false, w.Err
+	}
+	return true, nil
 }

@@ -26,6 +26,8 @@ func (r *recovery) checkLostState() error {
 		return s.ports.FS.Remove(name)
 	case !lost:
 		return nil
+	case !r.lossAccepted && r.stateErr != nil: // the file may be intact
+		return fmt.Errorf("%w: %w", errCompactedStateMissing, r.stateErr)
 	case !r.lossAccepted && (l.replica == nil || l.options.OnlyReplica):
 		return fmt.Errorf("%w: restore the partition's .state files from a backup; or, to continue without its groups' offsets and job states, create the empty file %s in the data directory",
 			errCompactedStateMissing, name)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -46,6 +47,18 @@ func TestCompactedLogWithoutItsStateOpensOnlyOnceTheLossIsAccepted(t *testing.T)
 		x.checkAll()
 		x.roll(3)
 		x.reboot(true, func() {})
+	}
+}
+
+func TestUnreadableStateFilesAreNotLost(t *testing.T) {
+	x := newTransactionLog(t, 1, compactedSegments)
+	x.spreadRuns()
+	x.compact()
+	x.kill(1)
+	x.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: "*" + format.StateExtension, Count: -1})
+	q := []LogRequest{{Identity: fixtureIdentity(replicaID), Options: x.logOptions(), Owner: x}}
+	if x.store.OpenLogs(q); !errors.Is(q[0].Err, errCompactedStateMissing) || !q[0].Unopened().Temporary() {
+		t.Fatalf("opening the log returned %v, want a missing state that is retried", q[0].Err)
 	}
 }
 

@@ -144,7 +144,7 @@ func (r *recovery) journaled(i int) bool {
 func (r *recovery) checkEndReadable(expected core.Index) error {
 	if n := len(r.frames); r.unreadableErr != nil && (expected < r.unreadableTo ||
 		n > 0 && r.frames[n-1].Index >= expected && expected > r.durable) {
-		return fmt.Errorf("the end of the log may hold acknowledged messages and cannot be read; restart the broker, and if that does not help, copy the data directory to a healthy disk: %w",
+		return fmt.Errorf("the end of the log may hold acknowledged messages and cannot be read; the broker keeps trying, but if the error persists, copy the data directory to a healthy disk: %w",
 			r.unreadableErr)
 	}
 	return nil

@@ -10,6 +10,8 @@ import (
 
 // This file loads a recovered log's journal-only frames and sets its final offsets and indexes.
 
+var errRecoveryMemory = errors.New("not enough memory to recover a log entry from the journal")
+
 // loadTail reads the frames that exist only in the journal into memory. Like newly appended frames,
 // they are written to the segment later, or immediately if they exceed Options.FlushBytes.
 func (r *recovery) loadTail() error {
@@ -50,8 +52,7 @@ func (r *recovery) loadTail() error {
 				return err
 			}
 			if c = s.tails.chunk(l, len(raw)); c == nil {
-				return fmt.Errorf("not enough memory to recover %d bytes from the journal",
-					len(raw))
+				return fmt.Errorf("%w (%d bytes)", errRecoveryMemory, len(raw))
 			}
 		}
 		at := c.used

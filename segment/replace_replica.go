@@ -115,7 +115,7 @@ func checkRoomForReplacement(files core.FS, dir string) error {
 
 // CreateReplacement creates an empty, suspect log in place of one that QuarantineReplica has moved.
 func (s *Store) CreateReplacement(c *CorruptReplica, o LogOptions, owner LogOwner) *Log {
-	s.failedToOpen = slices.DeleteFunc(s.failedToOpen, func(id *LogIdentity) bool { return *id == c.id })
+	s.forgetFailure(c.id)
 	s.stats.Corruptions++
 	l := s.CreateLog(c.id, o, owner)
 	s.applySuspectMarker(l)

@@ -21,6 +21,9 @@ func (s *Store) Start() {
 	s.endDiscards()
 	s.removeCopies()
 	s.replay.source.Close()
+	if len(s.failedToOpen) > 0 {
+		s.reopening = s.keptForReopening()
+	}
 	s.replay = nil
 	s.journal.start()
 	s.scrubber.resume()

@@ -18,6 +18,7 @@ type startup struct {
 	scanners    scannerPool                             // for logs that are opened concurrently
 
 	suspectAll bool
+	keepsHeld  bool                      // opening a log leaves its files in held/, for Adopt to remove
 	marked     map[core.PartitionID]bool // replicas that have a suspect marker
 	discards   map[core.PartitionID]bool // replicas that an operator wants to discard
 }

@@ -31,6 +31,7 @@ type Store struct {
 	probe        readProbe
 
 	replay       *startup // until Start
+	reopening    *startup // from Start on, if a log could not be opened; see keptForReopening
 	closedAt     int64    // monotonic, when Flush last closed all open frames
 	activeNext   int      // where Tick resumes in the active logs
 	visitedAt    int64    // monotonic; Tick has made the visits that were due until then

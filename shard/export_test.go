@@ -103,3 +103,9 @@ func (x *Machine) AddVoter(id core.PartitionID, node core.NodeID) {
 func (x *Machine) StateRoom(id core.PartitionID, kind ledger.StateKind) int {
 	return x.partitions[id].StateRoom(kind, ledger.NewState)
 }
+
+// ReplacementOfFirstUnopened returns a function that acts like a leader's permission to replace the replica.
+func (x *Machine) ReplacementOfFirstUnopened() func() {
+	u := *x.replicas.reopener.waiting.Front()
+	return func() { u.replace(u.replica.assignment.Leader, u.replica.assignment.Epoch) }
+}

@@ -25,8 +25,8 @@ func New(store *segment.Store, ports port.Ports, options port.Options) *Machine 
 }
 
 // Open recovers partitions concurrently, and calls failed for each one that cannot serve. Such a
-// partition returns PARTITION_UNAVAILABLE, and the others are unaffected. A corrupt replica starts
-// over later, if its leader allows that. Open blocks.
+// partition returns PARTITION_UNAVAILABLE, and the others are unaffected. It is retried if the cause is a disk
+// error, and a corrupt replica starts over if its leader allows that. Open blocks.
 func (m *Machine) Open(placements []Placement, failed func(error)) {
 	replicas, logs := make([]*localReplica, len(placements)), make([]segment.LogRequest, len(placements))
 	for i, at := range placements {
@@ -40,18 +40,22 @@ func (m *Machine) Open(placements []Placement, failed func(error)) {
 	m.census.opening = false
 	for i, r := range replicas {
 		p := r.applied
-		if logs[i].Corrupt != nil {
-			r.awaitReplacement(logs[i].Corrupt)
+		if logs[i].Err != nil {
+			m.replicas.reopener.add(&unopenedReplica{replica: r, log: logs[i].Unopened()})
 		}
 		if err := cmp.Or(logs[i].Err, p.replayErr); err != nil {
 			p.Unavailable, m.replicas.unopened = err, append(m.replicas.unopened, p.ID)
-			failed(fmt.Errorf("cannot open partition %d of topic %s (id %d): %w", p.Number,
-				p.Topic.Name, p.ID, err))
+			failed(p.openError(err))
 			continue
 		}
 		p.recovered(logs[i].Log)
 		r.begin(logs[i].Log, logs[i].Owner)
 	}
+}
+
+// openError adds the partition's name to the reason why it cannot be opened.
+func (s *partitionState) openError(err error) error {
+	return fmt.Errorf("cannot open partition %d of topic %s (id %d): %w", s.Number, s.Topic.Name, s.ID, err)
 }
 
 // Serve ends startup, after all of this shard's partitions have been opened. Before it starts the
@@ -67,6 +71,7 @@ func (m *Machine) Serve(known func(core.PartitionID) bool) error {
 	}
 	m.Store.Start()
 	m.EndDowntime()
+	m.replicas.reopener.scheduleRound()
 	if m.clustered() {
 		m.replicas.start()
 	}

@@ -14,7 +14,7 @@ import (
 // This file drives a shard's replicas from metadata changes, turns, ticks and replicator events.
 
 func newReplicas(m *Machine) *replicas {
-	s := &replicas{machine: m, byID: make(map[core.PartitionID]*localReplica)}
+	s := &replicas{machine: m, byID: make(map[core.PartitionID]*localReplica), reopener: reopener{machine: m}}
 	if !m.clustered() {
 		return s
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// replicas holds a shard's replicas. On a single broker it uses only byID and sorted.
+// replicas holds a shard's replicas. On a single broker it uses only byID, sorted, unopened and reopener.
 type replicas struct {
 	machine    *Machine
 	replicator *replica.Replicator // nil on a single broker
@@ -22,12 +22,13 @@ type replicas struct {
 	toAdvance    core.Queue[*localReplica] // to be advanced in this turn
 	transferring []*localReplica           // waiting for their transferees' acks; checked every turn
 	watched      []*localReplica           // checked every tick
-	unopened     []core.PartitionID        // could not be opened at startup
+	unopened     []core.PartitionID        // could not be opened so far
 	dropping     int                       // removed replicas whose files still exist
 	parked       int                       // parked requests, across all replicas
 	reports      []byte                    // this turn's reports to the controller
 	held         heldStreams
 	refills      refills
+	reopener     reopener
 	usage        usageReporter
 	timer        port.Timer
 	health       healthSampler

@@ -80,7 +80,7 @@ var Table = []*Alert{down, {
 	Summary: "Topic %s has unavailable partitions",
 	Meaning: "the broker could not open a partition",
 	Check:   "`pulsectl topic describe TOPIC` shows the topic's partitions. The node's log says why the partition could not be opened.",
-	Next:    "Find the cause in the node's log, fix it, and restart the node.",
+	Next:    "Find the cause in the node's log and fix it. The broker retries after a disk error, but other causes need a restart.",
 	when:    positive("pulsemq_topic_partitions_unavailable"),
 }, {
 	Name: "NoLeader", Severity: Act, Scope: Node, Page: "operations/cluster.md",

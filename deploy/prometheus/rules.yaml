@@ -51,7 +51,7 @@ groups:
           severity: critical
         annotations:
           summary: "Topic {{ $labels.topic }} has unavailable partitions"
-          description: "The broker could not open a partition. Find the cause in the node's log, fix it, and restart the node."
+          description: "The broker could not open a partition. Find the cause in the node's log and fix it. The broker retries after a disk error, but other causes need a restart."
       - alert: PulseMQNoLeader
         expr: |
           sum by (job, instance) (min_over_time(pulsemq_leaderless_partitions[1m]) and pulsemq_leaderless_partitions offset 1m) > 0

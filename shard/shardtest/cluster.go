@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -41,7 +42,7 @@ func (n *Node) addCluster(ports *port.Ports, options *port.Options, members *mai
 		Limits: replica.Limits{SuspectTimeout: core.DurationUnlimited, CopyRate: int64(core.SizeUnlimited)}}
 }
 
-// awaitCluster advances the clock until the node is registered and leads all its partitions. A node
+// awaitCluster advances the clock until the node is registered and leads all its open partitions. A node
 // ignores the order to bootstrap if it already belongs to a cluster.
 func (n *Node) awaitCluster() {
 	n.Metadata().Message(&mail.Message{Kind: mail.MessageBootstrap})
@@ -56,7 +57,9 @@ func (n *Node) awaitCluster() {
 
 func (n *Node) leadsAll() bool {
 	for _, m := range n.Machines {
-		if s := m.Snapshot(); s.Leaders < s.Replicas {
+		s := m.Snapshot()
+		unopened := slices.DeleteFunc(s.Partitions, func(p shard.PartitionSnapshot) bool { return !p.Unavailable })
+		if s.Leaders+len(unopened) < s.Replicas {
 			return false
 		}
 	}

@@ -41,6 +41,7 @@ var areas = map[string][]mutant{
 	"acknowledgment": acknowledgment, "recovery": recovery, "replication": replication,
 	"cluster": cluster, "queues": queues, "transactions": transactions, "tiering": tiering,
 	"restore": restore, "mirroring": mirroring, "pressure": pressure, "regressions": regressions,
+	"reopening": reopening,
 }
 
 // allMutants returns the mutants of every area.

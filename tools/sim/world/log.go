@@ -7,7 +7,7 @@ import (
 )
 
 // UnreadablePartition is logged at startup for a partition whose files cannot be read. The node serves
-// its other partitions, and a restart or a replacement recovers this one.
+// its other partitions, and a retry, a restart or a replacement recovers this one.
 const UnreadablePartition = "a partition cannot serve"
 
 // ReplacedReplica is logged when such a partition's replica starts over.

@@ -1,0 +1,96 @@
+package main
+
+// reopening holds the rules for opening a partition that startup could not open.
+var reopening = []mutant{
+	{
+		Name:  "reopen-keeps-held-files",
+		Rule:  "A reopened log keeps its files in held/ until the journal has its checkpoint.",
+		Find:  "\t\tkeepsHeld:   true,\n",
+		Put:   "",
+		Tests: []string{"TestReopeningSurvivesAFailureAtEveryStep"},
+	},
+	{
+		Name:  "reopen-checkpoint-first",
+		Rule:  "A reopened log joins its store only once its checkpoint is durable.",
+		Find:  "\ts.Claim(r.detached, func() {\n",
+		Put:   "\ts.removeHeld(r.held)\n\ts.Claim(r.detached, func() {\n",
+		Tests: []string{"TestReopeningAReplicaSurvivesAPowerCutInEveryTurn"},
+	},
+	{
+		Name:  "reopen-flushes-everything",
+		Rule:  "A log is not reopened while some of its frames are only in held/.",
+		Find:  "\tl := q.Log\n\tif l.chunks.len() > 0 {\n",
+		Put:   "\tl := q.Log\n\tif s.tails.freeChunks(l); false {\n",
+		Tests: []string{"TestReopeningWaitsForRoomOnTheDisk"},
+	},
+	{
+		Name:  "reopen-waits-for-pinned-journal",
+		Rule:  "A log is not reopened while held/ lacks its journal data.",
+		Find:  "return !s.journal.pinned && !s.stopping }",
+		Put:   "return !s.stopping }",
+		Tests: []string{"TestReopeningWaitsForRoomOnTheDisk"},
+	},
+	{
+		Name:  "reopen-is-unclean",
+		Rule:  "A reopened log is recovered as after a crash.",
+		Find:  "&replay.Journal{Boot: kept.Boot, ",
+		Put:   "&replay.Journal{Clean: true, Boot: kept.Boot, ",
+		Tests: []string{"TestAReopenedLogServesAndStopsCleanly"},
+	},
+	{
+		Name:  "reopen-keeps-journal-corruption",
+		Rule:  "A reopened replica is suspect if startup found the journal corrupt.",
+		Find:  "Corruptions: kept.Corruptions,",
+		Put:   "",
+		Tests: []string{"TestAReopenedReplicaIsSuspectIfStartupWouldHaveMadeItSo"},
+	},
+	{
+		Name:  "reopen-keeps-suspect-all",
+		Rule:  "A reopened replica is suspect if the node has recovered its metadata.",
+		Find:  "\t\tsuspectAll:  kept.suspectAll,\n",
+		Put:   "",
+		Tests: []string{"TestAReopenedReplicaIsSuspectIfStartupWouldHaveMadeItSo"},
+	},
+	{
+		Name:  "reopen-finds-suspect-marker",
+		Rule:  "A replica that is reopened after a failed replacement is suspect.",
+		Find:  "\tif !marked {\n\t\treturn err\n",
+		Put:   "\tif !marked || true {\n\t\treturn err\n",
+		Tests: []string{"TestASuspectMarkerAppliesToAReopenedReplica"},
+	},
+	{
+		Name:  "reopen-not-during-shutdown",
+		Rule:  "No log joins a store that is shutting down.",
+		Find:  "\t\tif !s.stopping {\n\t\t\tdone(s.attachRecovered(r))",
+		Put:   "\t\tif true {\n\t\t\tdone(s.attachRecovered(r))",
+		Tests: []string{"TestAShutdownDuringAReopeningIsNotClean"},
+	},
+	{
+		Name:  "reopen-excludes-replacement",
+		Rule:  "A replica is not replaced while it is being reopened.",
+		Find:  "\tu.busy = true\n\tm.Store.Reopen(",
+		Put:   "\tm.Store.Reopen(",
+		Tests: []string{"TestAReplicaIsNotReplacedWhileItIsBeingReopened"},
+	},
+	{
+		Name:  "replacement-excludes-reopen",
+		Rule:  "A replica is not reopened while it is being replaced.",
+		Find:  "\t\tcase u.busy:\n\t\t\to.waiting.Push(u)\n",
+		Put:   "",
+		Tests: []string{"TestAReplicaIsNotReopenedWhileItIsBeingReplaced"},
+	},
+	{
+		Name:  "reopen-after-deletion",
+		Rule:  "A partition that is deleted while it is being reopened does not come back.",
+		Find:  "\tif r.removed {\n\t\tm.Store.DropLog(log, nil)\n",
+		Put:   "\tif false {\n\t\tm.Store.DropLog(log, nil)\n",
+		Tests: []string{"TestATopicCanBeDeletedAtAnyStepOfAReopening"},
+	},
+	{
+		Name:  "unreadable-state-is-not-lost",
+		Rule:  "A compacted log whose state files can't be read is not opened without their state.",
+		Find:  "\tcase !r.lossAccepted && r.stateErr != nil:",
+		Put:   "\tcase false:",
+		Tests: []string{"TestUnreadableStateFilesAreNotLost"},
+	},
+}
