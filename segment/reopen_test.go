@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"log/slog"
+	"path"
 	"strings"
 	"syscall"
 	"testing"
@@ -284,6 +285,10 @@ func TestAttemptsToReopenRepeatNoLogLine(t *testing.T) {
 	heard := &surface{}
 	r, u, o, _ := unopenedFixture(t, slog.New(heard))
 	heard.text.Reset()
+	state := path.Join(fixtureIdentity(17).dir(), format.SegmentName(0, 1)+format.StateExtension)
+	if err := format.WriteFile(r.fs, state, []byte("corrupt"), true); err != nil {
+		t.Fatal(err)
+	}
 	r.fs.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*", Count: -1})
 	var first string
 	for attempt := range 3 {
@@ -294,7 +299,7 @@ func TestAttemptsToReopenRepeatNoLogLine(t *testing.T) {
 			first = heard.text.String()
 		}
 	}
-	if all := heard.text.String(); !strings.Contains(first, "cannot write journal data") || all != first {
+	if all := heard.text.String(); !strings.Contains(first, "a state file is corrupt") || all != first {
 		t.Fatalf("the first attempt logged:\n%s\nall three logged:\n%s", first, all)
 	}
 }
