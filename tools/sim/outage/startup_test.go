@@ -33,22 +33,28 @@ func TestWorkResumesAfterAStartupDuringAnOutage(t *testing.T) {
 	}
 }
 
-// startDuringFault restarts nodes, and lets the pause between their attempts grow to its maximum. The fault spares
-// the metadata, without which a node doesn't start at all.
+// failTopics applies the fault to the topics that have files on a node. It spares the metadata, without which a node
+// doesn't start at all.
+func (s *scene) failTopics(n *world.Node) {
+	topics, err := n.Files.List(format.TopicsDir)
+	if err != nil {
+		s.Fail("cannot list the topics of %v: %v", n, err)
+	}
+	for _, topic := range topics {
+		if dir := path.Join(format.TopicsDir, topic.Name); dir != path.Dir(format.PartitionDir(core.TopicID{}, 0)) {
+			n.Files.Inject(&mem.Fault{Kind: s.disk, Path: dir + "*", Err: s.err, Count: -1})
+		}
+	}
+}
+
+// startDuringFault restarts nodes, and lets the pause between their attempts grow to its maximum.
 func (s *scene) startDuringFault(nodes []*world.Node) {
 	s.Sleep(5e9)
-	var patterns []string
-	nodes[0].View.TopicsAfter("", func(t *core.Topic) bool {
-		patterns = append(patterns, path.Dir(format.PartitionDir(t.ID, 0))+"*")
-		return true
-	})
 	s.Plan.DiskFaults = true
 	starting, unopened := make(map[*world.Node]bool), make(map[*world.Node]bool)
 	s.OnStart = append(s.OnStart, func(n *world.Node, _ *loop.StepOptions) {
 		if starting[n] {
-			for _, pattern := range patterns {
-				n.Files.Inject(&mem.Fault{Kind: s.disk, Path: pattern, Err: s.err, Count: -1})
-			}
+			s.failTopics(n)
 		}
 	})
 	s.OnLog = append(s.OnLog, func(n *world.Node, r slog.Record) {
