@@ -26,6 +26,9 @@ func (m *Machine) dispatch(p *partition, r *mail.Request) *proto.Error {
 	if t := transactionOf(r); t != nil && p.kind == kindData && m.intents.AwaitOwner(r, t) {
 		return nil
 	}
+	if r.Kind != mail.RequestFetch { // a fetch counts once it has records
+		p.CountWork(port.OperationWork)
+	}
 	outer := m.Ledger.ActFor(r.Principal)
 	err := p.receive(r)
 	m.Ledger.ActFor(outer)

@@ -20,6 +20,7 @@ func New(store *segment.Store, ports port.Ports, options port.Options) *Machine 
 	m.services.init(&m.Shard, m.receiveForPartition, m.dispatchDelayed)
 	m.register()
 	m.counts.init()
+	m.meter = loadMeter{machine: m, sampledAt: m.Now}
 	m.replicas = newReplicas(m)
 	return m
 }

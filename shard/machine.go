@@ -15,10 +15,13 @@ import (
 type Machine struct {
 	port.Shard
 	Store *segment.Store
+	// BusyNanos is the time that all turns have taken. The loop adds to it.
+	BusyNanos int64
 
 	storeTickedAt int64 // monotonic, when the store was last ticked
 	requests      int   // since the last Tick
 	census        census
+	meter         loadMeter
 
 	partitions map[core.PartitionID]*partition // the serving copies
 	replicas   *replicas

@@ -5,6 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/balance"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
 )
@@ -21,6 +22,7 @@ type parcel struct {
 	queues      *queue.Moved      // nil unless it served queue groups
 	serving     bool
 	stats       port.PartitionStats
+	load        replicaLoad
 	role        replicaRole
 
 	arrival arrivalStage // only the new shard uses it
@@ -43,8 +45,9 @@ func (p *parcel) id() core.PartitionID { return p.topic.Partitions[p.number].ID 
 // pack takes a drained replica whose log has settled off its shard.
 func (r *localReplica) pack() *parcel {
 	s, m, applied := r.replicas, r.machine(), r.applied
+	r.collectWork(balance.PeriodAt(m.Now))
 	p := &parcel{topic: applied.Topic, number: applied.Number, metadataEpoch: m.metadataEpoch,
-		state: applied.AppendState(nil), serving: r.serving != nil,
+		state: applied.AppendState(nil), serving: r.serving != nil, load: r.load,
 		role: replicaRole{r.assignment, r.resigned, r.epochEstablished, r.receivedTransaction, r.drainedEpoch,
 			r.proposedEpoch, r.epochMin, r.corruptTransferAt, r.takeoverUntil, r.missingOffer, r.traffic}}
 	if r.serving != nil {
@@ -76,7 +79,7 @@ func (s *replicas) unpack(p *parcel) {
 	r.assignment, r.resigned, r.epochEstablished = role.assignment, role.resigned, role.epochEstablished
 	r.receivedTransaction, r.drainedEpoch, r.proposedEpoch = role.receivedTransaction, role.drainedEpoch, role.proposedEpoch
 	r.epochMin, r.corruptTransferAt, r.takeoverUntil = role.epochMin, role.corruptTransferAt, role.takeoverDeadline
-	r.missingOffer, r.traffic = role.missingOffer, role.traffic
+	r.missingOffer, r.traffic, r.load = role.missingOffer, role.traffic, p.load
 	core.Assert(r.Restore(p.state) == nil, "a state that was just encoded must be readable")
 
 	owner := r.newLogOwner()

@@ -21,6 +21,7 @@ type localReplica struct {
 	applied  *partitionState // the committed state; handles no requests
 	serving  *partition
 	count    replicaCount
+	load     replicaLoad
 
 	// The remaining fields are used only in a cluster.
 	log              *replica.Replicated // nil while it recovers, and when it could not be opened
@@ -227,6 +228,7 @@ func (r *localReplica) Excerpt(b []byte, h *format.FrameHeader, payload []byte) 
 // Replay applies a committed frame.
 func (r *localReplica) Replay(h *format.FrameHeader, excerpt []byte) {
 	r.applied.Replay(h, excerpt)
+	r.countEntry(h)
 	if h.Kind == format.FrameManifest {
 		r.shareManifest()
 	}

@@ -47,6 +47,11 @@ type Snapshot struct {
 	Store      segment.Stats
 	Partitions []PartitionSnapshot // in the order of ids
 
+	// Load is the share of the recent seconds in which the shard was working, from 0 to 1. It includes turns that
+	// other threads ran, and excludes spinning.
+	Load    float64
+	Busiest []PartitionLoad // at most five, busiest first
+
 	Groups             int             `metric:"pulsemq_groups Consumer groups that the shard coordinates."`
 	GroupMembers       int             `metric:"pulsemq_group_members Consumers in the groups that the shard coordinates."`
 	GroupsRebalancing  int             `metric:"pulsemq_groups_moving Consumer groups that are rebalancing."`
@@ -93,8 +98,9 @@ func (m *Machine) BeginSnapshot() *SnapshotBuilder {
 		Stats: m.Stats.Copy(), Counts: m.counts, Counters: m.groups.Counts,
 		CommitCounts: m.progress.Counts,
 		DeadLetters:  m.queues.DeadLetters, Queue: m.queues.Counts, Shard: m.Options.Shard,
-		Totals:        m.schedules.Counts,
-		TakenAt:       m.Now,
+		Totals:  m.schedules.Counts,
+		TakenAt: m.Now,
+		Load:    m.meter.load, BusyNanos: m.BusyNanos,
 		Store:         m.Store.Stats(),
 		MemoryPending: m.Memory.Pending, MemoryResponses: m.Memory.Responses,
 		MemoryLimit: m.Options.MemoryBytes,
@@ -122,7 +128,12 @@ func (m *Machine) BeginSnapshot() *SnapshotBuilder {
 func (b *SnapshotBuilder) Continue(slice port.TimeSlice) *Snapshot {
 	m, s := b.machine, b.snapshot
 	if !b.walked {
-		if b.walked = m.replicas.walk(&b.next, slice, func(r *localReplica) bool { b.addReplica(r); return true }); !b.walked {
+		b.walked = m.replicas.walk(&b.next, slice, func(r *localReplica) bool {
+			b.addReplica(r)
+			s.addLoad(r)
+			return true
+		})
+		if !b.walked {
 			return nil
 		}
 		m.progress.BeginLags()

@@ -24,6 +24,7 @@ func (m *Machine) Tick() {
 	}
 	m.requests = 0
 	m.tickMemory()
+	m.meter.tick()
 }
 
 // Flush ends a turn: it completes requests whose logs have advanced, runs reads, submits appends to
@@ -69,7 +70,7 @@ func (m *Machine) Busy() bool {
 			return true
 		}
 	}
-	return m.census.busy() || m.reads.Busy() || m.CanResumeReader() || m.HasUnfinishedSlices() ||
+	return m.census.busy() || m.meter.walking || m.reads.Busy() || m.CanResumeReader() || m.HasUnfinishedSlices() ||
 		m.advanced.Len() > 0 || m.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() ||
 		m.HasPendingMessages() || m.HasPendingResponses() || m.clustered() && m.replicas.busy()
 }

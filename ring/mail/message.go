@@ -222,6 +222,6 @@ type Message struct {
 	// another node, it is the encoding from AppendBody.
 	Body []byte
 
-	// Parcel is a moving partition. It never leaves the node.
+	// Parcel is a moving partition, or a list of partitions' work. It never leaves the node.
 	Parcel any
 }

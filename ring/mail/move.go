@@ -26,6 +26,11 @@ const (
 	// MessageStartPartition tells the new shard that the old shard's journal has released the partition in
 	// Parcel. The response follows once the new shard serves it.
 	MessageStartPartition
+	// MessageShardBusy tells the shard that balances the node that the sender has had work for a while. It has no
+	// response.
+	MessageShardBusy
+	// MessageListWork asks a shard for its partitions' work before the period Epoch. The response has it in Parcel.
+	MessageListWork
 )
 
 // Subject returns the partition whose shard must get a message, or 0 if the message is for a shard itself.

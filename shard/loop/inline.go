@@ -45,7 +45,7 @@ func (l *Loop) turnInline() bool {
 	_, err := l.turn() // the shard's next turn gets the same error
 	l.disk.inline = false
 	now := l.clock.Monotonic()
-	l.busy += now - l.machine.Now
+	l.machine.BusyNanos += now - l.machine.Now
 	return err == nil && l.disk.chains.Len() == 0 && !l.machine.Busy() && !l.hasInput() &&
 		l.parkTimeout() >= l.wakesAt-now-inlineSlack
 }

@@ -90,14 +90,13 @@ type Loop struct {
 	nextSnapshot      *shard.SnapshotBuilder // nil unless one is being taken
 	snapshotAt        int64
 	snapshotUrgent    atomic.Bool // the snapshot is needed now, regardless of snapshotInterval
-	busy              int64       // nanoseconds
 }
 
 // run takes turns until the shard has stopped. An error is fatal for the process.
 func (l *Loop) run() error {
 	for {
 		idle, ended, err := l.step()
-		l.busy += l.clock.Monotonic() - l.machine.Now // machine.Now is the turn's start time
+		l.machine.BusyNanos += l.clock.Monotonic() - l.machine.Now // machine.Now is the turn's start time
 		if err != nil || ended {
 			return err
 		}
@@ -387,7 +386,6 @@ func (l *Loop) publishSnapshot() {
 		l.nextSnapshot = nil
 		l.snapshotRequested.Store(false)
 		l.snapshotUrgent.Store(false)
-		snapshot.BusyNanos = l.busy
 		l.snapshot.Store(snapshot)
 	}
 }

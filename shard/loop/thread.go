@@ -209,6 +209,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 	c := n.options.Config
 	o := port.Options{
 		Shard: id, Shards: c.Broker.Shards, Reactors: c.Broker.Reactors, MemoryBytes: n.budget.Hold,
+		BalanceShards:  c.Broker.BalanceShards,
 		ScheduleBytes:  n.budget.schedule,
 		PartitionBytes: int64(c.Producer.PartitionMax),
 		FetchBytesMax:  int(c.Consumer.MaxFetchBytes), FetchRecordsMax: c.Consumer.MaxFetchMessages,

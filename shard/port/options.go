@@ -18,6 +18,8 @@ type Options struct {
 	Shard    core.ShardID
 	Shards   int // of this node
 	Reactors int
+	// BalanceShards makes the node move partitions between its shards to even out their work.
+	BalanceShards bool
 
 	// MemoryBytes limits the payload that the shard holds: unacknowledged batches, and responses
 	// not yet written to their sockets. One partition or connection can use at most an eighth.

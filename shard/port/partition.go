@@ -46,6 +46,8 @@ type Partition struct {
 	// PendingBytes is the size of the batches that are not acknowledged yet. AppendedBytes counts all
 	// batches since startup, and tells waiting fetches how much has arrived.
 	PendingBytes, AppendedBytes int64
+	// Work is what CountWork has counted since the shard last measured its load.
+	Work int64
 
 	readBytes int   // in the current turn
 	readTurn  int64 // the turn that readBytes counts

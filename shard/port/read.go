@@ -184,4 +184,7 @@ func (p *Partition) CountRead(r *segment.Read) {
 	p.Stats.BytesOut += int64(r.Bytes)
 	p.Shard.Stats.MessagesOut += int64(r.Records - r.Filtered)
 	p.Shard.Stats.BytesOut += int64(r.Bytes)
+	if r.Bytes > 0 { // idle consumers keep reading
+		p.CountWork(OperationWork + int64(r.Bytes))
+	}
 }

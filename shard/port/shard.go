@@ -40,6 +40,7 @@ type Shard struct {
 	Overfull bool
 	Cold     ColdReader
 	Stats    Stats
+	Work     int64 // the sum of the partitions' Work
 	Stopping bool
 	// InTransit is the partition that has left this shard or is about to reach it, and that no shard serves. It is
 	// usually 0.

@@ -228,6 +228,7 @@ func (g *grant) push() {
 	p.Stats.BytesOut += int64(g.batches.Bytes)
 	m.Stats.MessagesOut += records
 	m.Stats.BytesOut += int64(g.batches.Bytes)
+	p.CountWork(port.OperationWork + records*port.JobWork + int64(g.batches.Bytes))
 	g.leased.Topic, g.leased.Number, g.leased.TimeoutMillis = p.Topic.ID, p.Number,
 		uint32(timeout/1e6)
 	more := l.Credit == 0 && !l.announced && q.claimable()
