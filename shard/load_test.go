@@ -12,7 +12,7 @@ func TestBusyTimeIsDividedAmongPartitionsByTheirWork(t *testing.T) {
 	n := shardtest.New(t, 1)
 	partitions, m := n.Create("t", 8).Partitions, n.Machines[0]
 	n.SlowCPU() // each sample takes several turns
-	producer := int64(0)
+	producer := 0
 	for range 40 {
 		for number, p := range partitions {
 			for range number {
