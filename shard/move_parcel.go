@@ -21,6 +21,7 @@ type parcel struct {
 	replication *replica.Detached // nil on a single broker
 	queues      *queue.Moved      // nil unless it served queue groups
 	serving     bool
+	handover    port.HandoverPosition
 	stats       port.PartitionStats
 	load        replicaLoad
 	role        replicaRole
@@ -54,6 +55,7 @@ func (r *localReplica) pack() *parcel {
 		if queues := existing[*queue.Partition](&r.serving.partitionState); queues != nil {
 			p.queues = queues.Detach()
 		}
+		p.handover = r.serving.Handover
 		r.stopServing(mail.ErrMoved)
 	}
 	if reads := r.followerReads; reads != nil {
@@ -94,6 +96,7 @@ func (s *replicas) unpack(p *parcel) {
 	}
 	if p.serving {
 		r.resumeServing(p.queues)
+		r.serving.Handover = p.handover
 	}
 }
 
