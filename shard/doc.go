@@ -53,6 +53,11 @@
 // The replica*.go files also give a replica its role and decide whether it serves. Start with
 // replica.go.
 //
+// # Among a node's shards
+//
+// Each shard measures its load (load.go). One of them decides which partitions to move (balancer.go and
+// package balance), and move.go moves them.
+//
 // # Bounds
 //
 // Every queue has a limit in limits.go, beyond which a request gets OVERLOADED with a backoff time.

@@ -20,7 +20,7 @@ func New(store *segment.Store, ports port.Ports, options port.Options) *Machine 
 	m.services.init(&m.Shard, m.receiveForPartition, m.dispatchDelayed)
 	m.register()
 	m.counts.init()
-	m.meter = loadMeter{machine: m, sampledAt: m.Now}
+	m.meter = loadMeter{machine: m, sampledAt: m.loadTime()}
 	m.replicas = newReplicas(m)
 	return m
 }

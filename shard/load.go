@@ -42,7 +42,8 @@ type replicaLoad struct {
 type loadMeter struct {
 	machine   *Machine
 	load      float64
-	sampledAt int64 // monotonic
+	work      balance.History
+	sampledAt int64 // see Machine.loadTime
 	busyNanos int64 // Machine.BusyNanos at that time
 	loaded    bool  // a replica may have a share
 
@@ -54,26 +55,44 @@ type loadMeter struct {
 	loadPerWork float64
 }
 
+// loadTime returns the monotonic time of this turn, which a simulation may have sped up.
+func (m *Machine) loadTime() int64 { return m.Now * m.Options.LoadSpeedup }
+
+// operations converts work to the unit of package balance. A speedup leaves the rates as they are.
+func (m *Machine) operations(work int64) float32 {
+	return float32(work*m.Options.LoadSpeedup) / port.OperationWork
+}
+
 // tick begins a sample if one is due, or continues the current one.
 func (l *loadMeter) tick() {
 	m := l.machine
-	if !l.walking && m.Now/sampleInterval != l.sampledAt/sampleInterval {
+	if !l.walking && m.loadTime()/sampleInterval != l.sampledAt/sampleInterval {
 		l.sample()
 	}
 	if l.walking {
-		l.walking = !m.replicas.walk(&l.next, m.BeginSlice(port.BackgroundSlice), l.visit)
+		l.finish(m.BeginSlice(port.BackgroundSlice))
 	}
+}
+
+// finish continues the current sample, if there is one, and reports whether all replicas have had their part.
+func (l *loadMeter) finish(slice port.TimeSlice) bool {
+	l.walking = l.walking && !l.machine.replicas.walk(&l.next, slice, l.visit)
+	return !l.walking
 }
 
 func (l *loadMeter) sample() {
 	m := l.machine
-	elapsed := float64(m.Now - l.sampledAt)
+	elapsed := float64(m.loadTime() - l.sampledAt)
 	load := min(1, float64(m.BusyNanos-l.busyNanos)/elapsed)
 	l.weight = min(1, elapsed/float64(loadWindow))
 	l.load += l.weight * (load - l.load)
 	l.period, l.loadPerWork = balance.PeriodAt(l.sampledAt), load/float64(max(1, m.Work))
 	l.walking, l.next, l.loaded = m.Work > 0 || l.loaded, 0, false
-	l.sampledAt, l.busyNanos, m.Work = m.Now, m.BusyNanos, 0
+	l.work.Add(l.period, m.operations(m.Work))
+	if period := balance.PeriodAt(m.loadTime()); period != l.period {
+		m.balancer.periodEnded(l.work.Before(period))
+	}
+	l.sampledAt, l.busyNanos, m.Work = m.loadTime(), m.BusyNanos, 0
 }
 
 func (l *loadMeter) visit(r *localReplica) bool {
@@ -99,7 +118,7 @@ func (r *localReplica) collectWork(period int32) (work int64) {
 		}
 	}
 	if work > 0 {
-		r.load.work.Add(period, float32(work)/port.OperationWork)
+		r.load.work.Add(period, r.machine().operations(work))
 	}
 	return work
 }

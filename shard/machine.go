@@ -37,6 +37,7 @@ type Machine struct {
 	reads    read.Shard
 	surveyor surveyor
 	mover    mover
+	balancer balancer
 	services
 	registry registry
 

@@ -46,7 +46,7 @@ func (p *parcel) id() core.PartitionID { return p.topic.Partitions[p.number].ID 
 // pack takes a drained replica whose log has settled off its shard.
 func (r *localReplica) pack() *parcel {
 	s, m, applied := r.replicas, r.machine(), r.applied
-	r.collectWork(balance.PeriodAt(m.Now))
+	r.collectWork(balance.PeriodAt(m.loadTime()))
 	p := &parcel{topic: applied.Topic, number: applied.Number, metadataEpoch: m.metadataEpoch,
 		state: applied.AppendState(nil), serving: r.serving != nil, load: r.load,
 		role: replicaRole{r.assignment, r.resigned, r.epochEstablished, r.receivedTransaction, r.drainedEpoch,

@@ -218,6 +218,8 @@ func (m *Machine) partTypes() []partType {
 		service:  port.Service{Turn: port.Turn{port.LateAppends: m.remote.Run}, Busy: m.remote.Busy},
 	}, {
 		service: m.moveService(),
+	}, {
+		service: m.balanceService(),
 	}}
 }
 

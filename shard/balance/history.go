@@ -24,11 +24,21 @@ type Work struct {
 	Long   float32          // the long average
 }
 
-func (w *Work) add(other *Work, sign float32) {
+func (w *Work) add(other *Work, factor float32) {
 	for i := range w.Recent {
-		w.Recent[i] += sign * other.Recent[i]
+		w.Recent[i] += factor * other.Recent[i]
 	}
-	w.Long += sign * other.Long
+	w.Long += factor * other.Long
+}
+
+// within reports whether the work is at most limit, in each period and in the long average.
+func (w *Work) within(limit *Work) bool {
+	for i, rate := range w.Recent {
+		if rate > limit.Recent[i] {
+			return false
+		}
+	}
+	return w.Long <= limit.Long
 }
 
 // mean returns the average of the recent periods.

@@ -66,6 +66,8 @@ type Options struct {
 	AbortedRangesMax int
 	// TransactionEpochMax replaces core.TransactionEpochMax, unless it is 0. Only tests set it.
 	TransactionEpochMax int16
+	// LoadSpeedup makes time pass that much faster for measuring and balancing the load. Only simulations set it.
+	LoadSpeedup int64
 	// Pressure is nil, except in simulations.
 	Pressure *Pressure
 	// Remote configures tiered storage.
@@ -118,6 +120,7 @@ const (
 
 func (o Options) withDefaults() Options {
 	o.Shards = cmp.Or(o.Shards, 1)
+	o.LoadSpeedup = cmp.Or(o.LoadSpeedup, 1)
 	o.MemoryBytes = cmp.Or(o.MemoryBytes, 256<<20)
 	o.ScheduleBytes = cmp.Or(o.ScheduleBytes, 4<<20)
 	o.FetchBytesMax = cmp.Or(o.FetchBytesMax, 64<<20)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/tools/sim/client"
 	"github.com/pulsemq/pulsemq/tools/sim/fault"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/attributes"
@@ -20,6 +21,9 @@ import (
 	"github.com/pulsemq/pulsemq/tools/sim/workload/transactions"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
+
+// loadSpeedup lets nodes balance their shards within a second, because a run's faults last only a few.
+const loadSpeedup = 40
 
 // workload is a set of clients and their checkers. Each method returns when its phase is over.
 type workload interface {
@@ -119,6 +123,9 @@ func runWorld(w *world.World, o options) {
 	defer w.AbandonProcesses()
 	if o.faultyMessages {
 		w.DisturbMessages()
+	}
+	if o.faults == nil {
+		w.OnShard = append(w.OnShard, func(o *port.Options) { o.LoadSpeedup = loadSpeedup })
 	}
 	f := fault.NewInjector(client.NewCluster(w), o.faults)
 	workloads := newWorkloads(f, chooseWorkloads(w, o))
