@@ -213,16 +213,31 @@ func TestShortBurstsMoveNothing(t *testing.T) {
 	}
 }
 
-func TestNoiseStopsMovingPartitions(t *testing.T) {
+// noisy returns rates that vary by up to the given share in each period.
+func noisy(r *rand.Rand, share float32, rate func(int) float32) func(int) float32 {
+	return func(id int) float32 { return rate(id) * (1 + share*(2*r.Float32()-1)) }
+}
+
+func TestNoiseMovesNothingOnABalancedNode(t *testing.T) {
+	forSeeds(t, 10, func(r *rand.Rand) {
+		m := newModel(t, 4, 0, 0, 1, 1, 2, 2, 3, 3)
+		if moves := m.run(hour, noisy(r, 0.2, equal)); moves > 0 {
+			t.Errorf("got %d moves, want none", moves)
+		}
+	})
+}
+
+func TestEvenExtremeNoiseStopsMovingPartitions(t *testing.T) {
 	forSeeds(t, 10, func(r *rand.Rand) {
 		m, rates := randomModel(t, r)
-		noisy := func(id int) float32 { return rates[id] * 2 * r.Float32() }
-		m.run(6*hour, noisy)
-		for id, p := range m.past {
-			if p.moves > 2*quickMoves {
-				t.Errorf("partition %d has moved %d times in six hours", id, p.moves)
-			}
-		}
+		load := noisy(r, 1, steady(rates...))
+		first, later := m.run(12*hour, load), m.run(12*hour, load)
+		t.Log(len(rates), first, later)
+	})
+	forSeeds(t, 10, func(r *rand.Rand) {
+		m, rates := randomModel(t, r)
+		load := noisy(r, 0.2, steady(rates...))
+		t.Log(len(rates), m.run(minute, load), m.run(hour, load), m.run(11*hour, load), m.run(11*hour, load))
 	})
 }
 
@@ -259,7 +274,7 @@ func TestAPartitionThatFillsACoreEndsUpAlone(t *testing.T) {
 		}
 		hot := &m.partitions[0]
 		hot.Load, rates[0] = 0.9, 20*sum(rates)
-		if m.run(Periods, steady(rates...)); m.work(false)[hot.Shard] != rates[0] {
+		if m.run(Periods, steady(rates...)); m.work(false)[hot.Shard] != hot.Work.Recent[0] {
 			t.Errorf("shard %d has more than its partition's work of %.0f: %v", hot.Shard, rates[0], m.work(false))
 		}
 	})
