@@ -18,7 +18,7 @@ func TestShardsCompareTheirWorkOnlyIfTheNodeMayBalance(t *testing.T) {
 		rounds         int
 	}{
 		"a busy node":     {true, core.LevelProgress, 40, 2},
-		"an idle node":    {true, core.LevelProgress, 10, 0},
+		"an idle node":    {true, core.LevelProgress, 2, 0},
 		"the setting off": {false, core.LevelProgress, 40, 0},
 		"an older level":  {true, core.LevelProgress - 1, 40, 0},
 	} {

@@ -26,7 +26,8 @@ func (m *Machine) dispatch(p *partition, r *mail.Request) *proto.Error {
 	if t := transactionOf(r); t != nil && p.kind == kindData && m.intents.AwaitOwner(r, t) {
 		return nil
 	}
-	if r.Kind != mail.RequestFetch { // a fetch counts once it has records
+	// Idle consumers keep sending these. They count once they get records or cause a log entry.
+	if r.Kind != mail.RequestFetch && r.Kind != mail.RequestLease && r.Kind != mail.RequestGroup {
 		p.CountWork(port.OperationWork)
 	}
 	outer := m.Ledger.ActFor(r.Principal)

@@ -11,8 +11,9 @@ import (
 const (
 	// gainMin is the share of its work that a shard must lose. A smaller gain isn't worth holding requests for.
 	gainMin = 0.1
-	// idleRate is the number of operations per second below which a shard is idle. That is about 25 small sends.
-	idleRate = 50
+	// idleRate is the number of operations per second below which a shard is idle. With fewer than 100 in a period,
+	// chance alone would make shards differ by more than gainMin.
+	idleRate = 10
 	// fullLoad is the load at which a partition counts as filling a core. It is below 1, because the other
 	// partitions of a saturated shard take some of the core.
 	fullLoad = 0.75

@@ -188,7 +188,7 @@ func TestNothingMovesWithoutAGoodReason(t *testing.T) {
 		placement []int
 		rates     []float32
 	}{
-		"an idle node":      {2, []int{0, 0}, []float32{20, 20}},
+		"an idle node":      {2, []int{0, 0}, []float32{4, 4}},
 		"a small gain":      {2, []int{0, 0}, []float32{1000, 50}},
 		"an odd number":     {2, []int{0, 0, 1}, []float32{1000, 1000, 1000}},
 		"below the average": {3, []int{0, 1, 1}, []float32{9000, 100, 100}},
