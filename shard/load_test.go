@@ -11,7 +11,6 @@ import (
 func TestBusyTimeIsDividedAmongPartitionsByTheirWork(t *testing.T) {
 	n := shardtest.New(t, 1)
 	partitions, m := n.Create("t", 8).Partitions, n.Machines[0]
-	n.SlowCPU() // each sample takes several turns
 	producer := 0
 	for range 40 {
 		for number, p := range partitions {
@@ -36,6 +35,11 @@ func TestBusyTimeIsDividedAmongPartitionsByTheirWork(t *testing.T) {
 		}
 	}
 
+	n.SlowCPU()
+	n.Clock.Advance(time.Second)
+	if n.Turn(); m.Snapshot().Busiest[0] != s.Busiest[0] {
+		t.Error("a sample reached the last replica in its first slice")
+	}
 	for range 60 {
 		n.Clock.Advance(time.Second)
 		n.RunUntilIdle()

@@ -228,16 +228,13 @@ func TestNoiseMovesNothingOnABalancedNode(t *testing.T) {
 }
 
 func TestEvenExtremeNoiseStopsMovingPartitions(t *testing.T) {
-	forSeeds(t, 10, func(r *rand.Rand) {
+	forSeeds(t, 5, func(r *rand.Rand) {
 		m, rates := randomModel(t, r)
 		load := noisy(r, 1, steady(rates...))
-		first, later := m.run(12*hour, load), m.run(12*hour, load)
-		t.Log(len(rates), first, later)
-	})
-	forSeeds(t, 10, func(r *rand.Rand) {
-		m, rates := randomModel(t, r)
-		load := noisy(r, 0.2, steady(rates...))
-		t.Log(len(rates), m.run(minute, load), m.run(hour, load), m.run(11*hour, load), m.run(11*hour, load))
+		first, later := m.run(12*hour, load), m.run(4*hour, load)
+		if first > (quickMoves+1)*len(rates) || later > 0 {
+			t.Errorf("%d partitions made %d moves and then %d more, want a few each and then none", len(rates), first, later)
+		}
 	})
 }
 

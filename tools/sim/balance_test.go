@@ -27,7 +27,10 @@ func withSkewedLoad(t *testing.T, nodes int, balance bool, test func(*skewedScen
 	c.OnStart = append(c.OnStart, func(n *world.Node, o *loop.StepOptions) {
 		n.Config.Broker.BalanceShards, o.NoPoison = balance, true
 	})
-	c.Plan.Shards, c.Plan.DiskLatencyMax, c.Plan.JobDelayMax, c.Network.DelayMax = skewedShards, 500e3, 5e6, 500e3
+	c.Plan.DiskLatencyMax, c.Plan.JobDelayMax, c.Network.DelayMax = 500e3, 5e6, 500e3
+	for _, n := range c.Nodes {
+		n.Shards = skewedShards
+	}
 	c.StartNodes()
 
 	s := new(skewedScene)
