@@ -195,6 +195,9 @@ type PartitionDescription struct {
 	// The high watermark including the records that wait for an open transaction. Absent if there are none. (Tag 1;
 	// omitted if 0.)
 	ActualHighWatermark int64
+	// The shard of the leader that has the partition. Absent on error, and from brokers before release 0.8. (Tag 2;
+	// omitted if nil.)
+	Shard *PartitionShard
 }
 
 // size is the number of bytes that append writes.
@@ -208,6 +211,9 @@ func (m *PartitionDescription) size() int {
 	}
 	if m.ActualHighWatermark != 0 {
 		n += sizeTag(1, 8)
+	}
+	if m.Shard != nil {
+		n += sizeTag(2, m.Shard.size())
 	}
 	return n
 }
@@ -234,6 +240,10 @@ func (m *PartitionDescription) append(b []byte) []byte {
 		b = appendTag(b, countAt, 1, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.ActualHighWatermark))
 	}
+	if m.Shard != nil {
+		b = appendTag(b, countAt, 2, m.Shard.size())
+		b = m.Shard.append(b)
+	}
 	return b
 }
 
@@ -255,6 +265,7 @@ func (m *PartitionDescription) decode(r *reader) {
 	m.SizeBytes = r.u64("partition_description.size_bytes")
 	m.Storage = nil
 	m.ActualHighWatermark = 0
+	m.Shard = nil
 	tags := r.tags("partition_description")
 	for tags.next(r) {
 		switch tags.tag {
@@ -263,10 +274,42 @@ func (m *PartitionDescription) decode(r *reader) {
 			m.Storage.decode(r)
 		case 1:
 			m.ActualHighWatermark = int64(r.u64("partition_description.actual_high_watermark"))
+		case 2:
+			m.Shard = new(PartitionShard)
+			m.Shard.decode(r)
 		default:
 			tags.skip(r)
 		}
 	}
+}
+
+// PartitionShard is the broker thread that serves a partition. It can change at any time, and clients don't need
+// it to route requests.
+type PartitionShard struct {
+	// The shard's number on the leader, starting at 0.
+	Number uint16
+	// The share of the shard's time that this partition has recently used, from 0 to 1,000.
+	PartitionLoadPermille uint16
+}
+
+// size is the number of bytes that append writes.
+func (m *PartitionShard) size() int {
+	n := 5 // fixed fields and the count of tags
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *PartitionShard) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint16(b, uint16(m.Number))
+	b = binary.BigEndian.AppendUint16(b, uint16(m.PartitionLoadPermille))
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *PartitionShard) decode(r *reader) {
+	m.Number = r.u16("partition_shard.number")
+	m.PartitionLoadPermille = r.u16("partition_shard.partition_load_permille")
+	r.skipTags("partition_shard")
 }
 
 // PartitionStorage is the integrity of a partition's stored records, as known to its leader.

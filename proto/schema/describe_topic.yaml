@@ -41,6 +41,12 @@ structs:
     tagged:
       - {tag: 0, name: storage, type: partition_storage, doc: 'The integrity of the stored records.'}
       - {tag: 1, name: actual_high_watermark, type: i64, doc: 'The high watermark including the records that wait for an open transaction. Absent if there are none.'}
+      - {tag: 2, name: shard, type: partition_shard, doc: 'The shard of the leader that has the partition. Absent on error, and from brokers before release 0.8.'}
+  - name: partition_shard
+    doc: The broker thread that serves a partition. It can change at any time, and clients don't need it to route requests.
+    fields:
+      - {name: number, type: u16, doc: 'The shard''s number on the leader, starting at 0.'}
+      - {name: partition_load_permille, type: u16, doc: 'The share of the shard''s time that this partition has recently used, from 0 to 1,000.'}
   - name: partition_storage
     doc: The integrity of a partition's stored records, as known to its leader.
     fields:

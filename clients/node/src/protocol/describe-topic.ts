@@ -100,6 +100,11 @@ export interface PartitionDescription {
    * are none.
    */
   actualHighWatermark?: bigint;
+  /**
+   * The shard of the leader that has the partition. Absent on error, and from brokers before
+   * release 0.8.
+   */
+  shard?: PartitionShard;
 }
 
 export function readPartitionDescription(r: Reader): PartitionDescription {
@@ -120,6 +125,9 @@ export function readPartitionDescription(r: Reader): PartitionDescription {
         return true;
       case 1:
         m.actualHighWatermark = r.i64('partition_description.actual_high_watermark');
+        return true;
+      case 2:
+        m.shard = readPartitionShard(r);
         return true;
       default:
         return false;
@@ -152,7 +160,39 @@ export function writePartitionDescription(w: Writer, m: PartitionDescription): v
       t.i64(actualHighWatermark);
     });
   }
+  const shard = m.shard;
+  if (shard !== undefined) {
+    tags.add(2, (t) => {
+      writePartitionShard(t, shard);
+    });
+  }
   w.tags(tags);
+}
+
+/**
+ * The broker thread that serves a partition. It can change at any time, and clients don't need
+ * it to route requests.
+ */
+export interface PartitionShard {
+  /** The shard's number on the leader, starting at 0. */
+  number: number;
+  /** The share of the shard's time that this partition has recently used, from 0 to 1,000. */
+  partitionLoadPermille: number;
+}
+
+export function readPartitionShard(r: Reader): PartitionShard {
+  const m: PartitionShard = {
+    number: r.u16('partition_shard.number'),
+    partitionLoadPermille: r.u16('partition_shard.partition_load_permille'),
+  };
+  r.skipTags('partition_shard');
+  return m;
+}
+
+export function writePartitionShard(w: Writer, m: PartitionShard): void {
+  w.u16(m.number);
+  w.u16(m.partitionLoadPermille);
+  w.noTags();
 }
 
 /** The integrity of a partition's stored records, as known to its leader. */

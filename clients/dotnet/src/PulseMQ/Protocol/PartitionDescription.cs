@@ -45,6 +45,12 @@ public sealed record PartitionDescription : IStructure<PartitionDescription>
     /// </summary>
     public long ActualHighWatermark { get; set; }
 
+    /// <summary>
+    /// The shard of the leader that has the partition. Absent on error, and from brokers before
+    /// release 0.8.
+    /// </summary>
+    public PartitionShard? Shard { get; set; }
+
     /// <inheritdoc/>
     public static PartitionDescription Read(Reader r)
     {
@@ -68,6 +74,9 @@ public sealed record PartitionDescription : IStructure<PartitionDescription>
                     break;
                 case 1:
                     m.ActualHighWatermark = r.I64("partition_description.actual_high_watermark");
+                    break;
+                case 2:
+                    m.Shard = PartitionShard.Read(r);
                     break;
                 default:
                     r.Skip();
@@ -96,6 +105,10 @@ public sealed record PartitionDescription : IStructure<PartitionDescription>
         if (ActualHighWatermark != 0)
         {
             tags.Add(1, t => t.I64(ActualHighWatermark));
+        }
+        if (Shard is { } shard)
+        {
+            tags.Add(2, t => shard.Write(t));
         }
         w.Tags(tags);
     }

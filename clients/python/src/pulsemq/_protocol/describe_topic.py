@@ -12,8 +12,9 @@ _L2 = Struct(">Ii")
 _L3 = Struct(">I")
 _L4 = Struct(">qqqQ")
 _L5 = Struct(">q")
-_L6 = Struct(">QI")
-_L7 = Struct(">B")
+_L6 = Struct(">HH")
+_L7 = Struct(">QI")
+_L8 = Struct(">B")
 
 
 class ConfigSource:
@@ -143,6 +144,8 @@ class PartitionDescription(Structure):
     storage: The integrity of the stored records.
     actual_high_watermark: The high watermark including the records that wait for an
         open transaction. Absent if there are none.
+    shard: The shard of the leader that has the partition. Absent on error, and from
+        brokers before release 0.8.
     """
 
     __slots__ = (
@@ -156,6 +159,7 @@ class PartitionDescription(Structure):
         "size_bytes",
         "storage",
         "actual_high_watermark",
+        "shard",
     )
 
     def __init__(
@@ -170,6 +174,7 @@ class PartitionDescription(Structure):
         size_bytes: int,
         storage: PartitionStorage | None = None,
         actual_high_watermark: int = 0,
+        shard: PartitionShard | None = None,
     ) -> None:
         self.error = error
         self.leader = leader
@@ -181,6 +186,7 @@ class PartitionDescription(Structure):
         self.size_bytes = size_bytes
         self.storage = storage
         self.actual_high_watermark = actual_high_watermark
+        self.shard = shard
 
     @classmethod
     def read(cls, r: Reader) -> PartitionDescription:
@@ -190,11 +196,14 @@ class PartitionDescription(Structure):
         log_start_offset, high_watermark, log_end_offset, size_bytes = r.unpack(_L4, "partition_description.log_start_offset")
         storage: PartitionStorage | None = None
         actual_high_watermark: int = 0
+        shard: PartitionShard | None = None
         for tag in r.tags("partition_description"):
             if tag == 0:
                 storage = PartitionStorage.read(r)
             elif tag == 1:
                 actual_high_watermark = r.one(_L5, "partition_description.actual_high_watermark")
+            elif tag == 2:
+                shard = PartitionShard.read(r)
             else:
                 r.skip_value()
         return cls(
@@ -208,6 +217,7 @@ class PartitionDescription(Structure):
             size_bytes,
             storage,
             actual_high_watermark,
+            shard,
         )
 
     def write(self, b: bytearray) -> None:
@@ -231,7 +241,44 @@ class PartitionDescription(Structure):
             value = bytearray()
             value += _L5.pack(self.actual_high_watermark)
             tags.add(1, value)
+        if self.shard is not None:
+            value = bytearray()
+            self.shard.write(value)
+            tags.add(2, value)
         tags.end(b)
+
+
+class PartitionShard(Structure):
+    """The broker thread that serves a partition. It can change at any time, and clients don't
+    need it to route requests.
+
+    number: The shard's number on the leader, starting at 0.
+    partition_load_permille: The share of the shard's time that this partition has
+        recently used, from 0 to 1,000.
+    """
+
+    __slots__ = (
+        "number",
+        "partition_load_permille",
+    )
+
+    def __init__(
+        self,
+        number: int,
+        partition_load_permille: int,
+    ) -> None:
+        self.number = number
+        self.partition_load_permille = partition_load_permille
+
+    @classmethod
+    def read(cls, r: Reader) -> PartitionShard:
+        number, partition_load_permille = r.unpack(_L6, "partition_shard.number")
+        r.skip_tags("partition_shard")
+        return cls(number, partition_load_permille)
+
+    def write(self, b: bytearray) -> None:
+        b += _L6.pack(self.number, self.partition_load_permille)
+        b.append(0)
 
 
 class PartitionStorage(Structure):
@@ -277,7 +324,7 @@ class PartitionStorage(Structure):
     def read(cls, r: Reader) -> PartitionStorage:
         verified_ms = r.one(_L5, "partition_storage.verified_ms")
         verifying = r.bool("partition_storage.verifying")
-        sealed_bytes, damages_total = r.unpack(_L6, "partition_storage.sealed_bytes")
+        sealed_bytes, damages_total = r.unpack(_L7, "partition_storage.sealed_bytes")
         damages = [StoredDamage.read(r) for _ in range(r.count("partition_storage.damages", 28))]
         followers: list[FollowerScrub] | None = None
         for tag in r.tags("partition_storage"):
@@ -297,7 +344,7 @@ class PartitionStorage(Structure):
     def write(self, b: bytearray) -> None:
         b += _L5.pack(self.verified_ms)
         b.append(self.verifying)
-        b += _L6.pack(self.sealed_bytes, self.damages_total)
+        b += _L7.pack(self.sealed_bytes, self.damages_total)
         put_uvarint(b, len(self.damages))
         for a_damages in self.damages:
             a_damages.write(b)
@@ -431,7 +478,7 @@ class TopicConfigEntry(Structure):
     def read(cls, r: Reader) -> TopicConfigEntry:
         key = r.text("topic_config_entry.key")
         value = r.text("topic_config_entry.value")
-        source = r.one(_L7, "topic_config_entry.source")
+        source = r.one(_L8, "topic_config_entry.source")
         doc = r.text("topic_config_entry.doc")
         r.skip_tags("topic_config_entry")
         return cls(
@@ -444,6 +491,6 @@ class TopicConfigEntry(Structure):
     def write(self, b: bytearray) -> None:
         put_bytes(b, self.key.encode())
         put_bytes(b, self.value.encode())
-        b += _L7.pack(self.source)
+        b += _L8.pack(self.source)
         put_bytes(b, self.doc.encode())
         b.append(0)

@@ -122,6 +122,9 @@ pub struct PartitionDescription {
     /// The high watermark including the records that wait for an open transaction. Absent if
     /// there are none.
     pub actual_high_watermark: i64,
+    /// The shard of the leader that has the partition. Absent on error, and from brokers before
+    /// release 0.8.
+    pub shard: Option<PartitionShard>,
 }
 
 impl Structure for PartitionDescription {
@@ -141,6 +144,7 @@ impl Structure for PartitionDescription {
             match tag {
                 0 => m.storage = Some(PartitionStorage::read(r)?),
                 1 => m.actual_high_watermark = r.i64("partition_description.actual_high_watermark")?,
+                2 => m.shard = Some(PartitionShard::read(r)?),
                 _ => r.skip(),
             }
             Ok(())
@@ -164,7 +168,37 @@ impl Structure for PartitionDescription {
         if self.actual_high_watermark != i64::default() {
             tags.add(1, |b| b.put_number(self.actual_high_watermark));
         }
+        if let Some(x) = &self.shard {
+            tags.add(2, |b| x.write(b));
+        }
         b.put_tags(&tags);
+    }
+}
+
+/// The broker thread that serves a partition. It can change at any time, and clients don't need
+/// it to route requests.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PartitionShard {
+    /// The shard's number on the leader, starting at 0.
+    pub number: u16,
+    /// The share of the shard's time that this partition has recently used, from 0 to 1,000.
+    pub partition_load_permille: u16,
+}
+
+impl Structure for PartitionShard {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            number: r.u16("partition_shard.number")?,
+            partition_load_permille: r.u16("partition_shard.partition_load_permille")?,
+        };
+        r.skip_tags("partition_shard")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_number(self.number);
+        b.put_number(self.partition_load_permille);
+        b.put_no_tags();
     }
 }
 

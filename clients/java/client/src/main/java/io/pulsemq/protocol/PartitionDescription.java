@@ -22,6 +22,8 @@ import java.util.List;
  * @param storage The integrity of the stored records.
  * @param actualHighWatermark The high watermark including the records that wait for an open
  *     transaction. Absent if there are none.
+ * @param shard The shard of the leader that has the partition. Absent on error, and from
+ *     brokers before release 0.8.
  */
 public record PartitionDescription(
     Failure error,
@@ -33,7 +35,8 @@ public record PartitionDescription(
     long logEndOffset,
     long sizeBytes,
     PartitionStorage storage,
-    long actualHighWatermark) {
+    long actualHighWatermark,
+    PartitionShard shard) {
   /** Omits the tagged fields. */
   public PartitionDescription(
       Failure error,
@@ -44,7 +47,7 @@ public record PartitionDescription(
       long highWatermark,
       long logEndOffset,
       long sizeBytes) {
-    this(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, null, 0);
+    this(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, null, 0, null);
   }
 
   /** Omits the tagged fields after {@code storage}. */
@@ -58,17 +61,37 @@ public record PartitionDescription(
       long logEndOffset,
       long sizeBytes,
       PartitionStorage storage) {
-    this(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage, 0);
+    this(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage, 0, null);
+  }
+
+  /** Omits the tagged fields after {@code actualHighWatermark}. */
+  public PartitionDescription(
+      Failure error,
+      long leader,
+      int leaderEpoch,
+      List<Long> replicas,
+      long logStartOffset,
+      long highWatermark,
+      long logEndOffset,
+      long sizeBytes,
+      PartitionStorage storage,
+      long actualHighWatermark) {
+    this(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage, actualHighWatermark, null);
   }
 
   /** Returns a copy with this tagged field set. */
   public PartitionDescription withStorage(PartitionStorage storage) {
-    return new PartitionDescription(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage, actualHighWatermark);
+    return new PartitionDescription(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage, actualHighWatermark, shard);
   }
 
   /** Returns a copy with this tagged field set. */
   public PartitionDescription withActualHighWatermark(long actualHighWatermark) {
-    return new PartitionDescription(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage, actualHighWatermark);
+    return new PartitionDescription(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage, actualHighWatermark, shard);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public PartitionDescription withShard(PartitionShard shard) {
+    return new PartitionDescription(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage, actualHighWatermark, shard);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -83,14 +106,16 @@ public record PartitionDescription(
     long sizeBytes = r.u64("partition_description.size_bytes");
     PartitionStorage storage = null;
     long actualHighWatermark = 0;
+    PartitionShard shard = null;
     for (Reader.TaggedFields tags = r.tags("partition_description"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> storage = PartitionStorage.read(r);
         case 1 -> actualHighWatermark = r.i64("partition_description.actual_high_watermark");
+        case 2 -> shard = PartitionShard.read(r);
         default -> tags.skip();
       }
     }
-    return new PartitionDescription(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage, actualHighWatermark);
+    return new PartitionDescription(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage, actualHighWatermark, shard);
   }
 
   /** Writes the structure. */
@@ -109,6 +134,9 @@ public record PartitionDescription(
     }
     if (actualHighWatermark != 0) {
       tags.add(1, t -> t.i64(actualHighWatermark));
+    }
+    if (shard != null) {
+      tags.add(2, t -> shard.write(t));
     }
     w.tags(tags);
   }
