@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"math"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -12,8 +13,8 @@ import (
 // total count is reported separately.
 const describedCorruptRangesMax = 100
 
-// describe responds with a partition's offsets, size and corrupt ranges. RequestVerify first starts
-// a scrub. A partition that cannot serve responds with the reason.
+// describe responds with a partition's offsets, size, corrupt ranges, shard and load. RequestVerify first
+// starts a scrub. A partition that cannot serve responds with the reason.
 func (p *partition) describe(r *mail.Request) {
 	m := p.machine
 	if r.Kind == mail.RequestVerify {
@@ -24,8 +25,18 @@ func (p *partition) describe(r *mail.Request) {
 	storage.Verifying = p.local.followersScrubbing() || storage.Verifying
 	storage.Followers = p.local.followerResults()
 	a := p.NewResponse(mail.ResponseDescribe, r.Conn, r.ID, r.Received)
-	a.SizeBytes, a.Body = p.Log.SizeBytes(), storage
+	a.SizeBytes = p.Log.SizeBytes()
+	a.Body = &proto.PartitionDescription{Storage: storage, Shard: p.describeShard()} // the reactor adds the rest
 	m.Send(r.Reactor)
+}
+
+// describeShard returns this shard's number, and the load that the partition puts on it.
+func (p *partition) describeShard() *proto.PartitionShard {
+	s := &proto.PartitionShard{Number: uint16(p.machine.Options.Shard)}
+	if local := p.machine.replicas.byID[p.ID]; local != nil {
+		s.PartitionLoadPermille = uint16(math.Round(1000 * local.Load()))
+	}
+	return s
 }
 
 // describeReplicaSize responds with the bytes that a replica stores on this node. It needs no leader or

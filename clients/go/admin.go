@@ -205,8 +205,15 @@ func describePartition(number int, p *proto.PartitionDescription) PartitionDescr
 		LogStartOffset: p.LogStartOffset, HighWatermark: p.HighWatermark,
 		ActualHighWatermark: cmp.Or(p.ActualHighWatermark, p.HighWatermark),
 		LogEndOffset:        p.LogEndOffset, SizeBytes: p.SizeBytes,
-		Storage: describeStorage(p.Storage), Err: p.Error.Err(),
+		Storage: describeStorage(p.Storage), Shard: describeShard(p.Shard), Err: p.Error.Err(),
 	}
+}
+
+func describeShard(s *proto.PartitionShard) *PartitionShard {
+	if s == nil {
+		return nil
+	}
+	return &PartitionShard{Number: int(s.Number), PartitionLoad: float64(s.PartitionLoadPermille) / 1000}
 }
 
 func describeStorage(s *proto.PartitionStorage) *PartitionStorage {

@@ -70,7 +70,16 @@ type PartitionDescription struct {
 	LogEndOffset        int64 // the next offset to be assigned
 	SizeBytes           uint64
 	Storage             *PartitionStorage // nil if the broker does not report it
+	Shard               *PartitionShard   // nil if the broker does not report it
 	Err                 error
+}
+
+// PartitionShard is the thread that serves a partition on its leader. A broker can move the partition to
+// another shard at any time.
+type PartitionShard struct {
+	Number int // starts at 0 on each broker
+	// PartitionLoad is the fraction of the shard's time that the partition has recently used, from 0 to 1.
+	PartitionLoad float64
 }
 
 // PartitionStorage describes the integrity of a partition's stored data.

@@ -70,9 +70,12 @@ func (d *describeParts) onResponse(i int, a *mail.Response) {
 		HighWatermark:  int64(a.HighWatermark),
 		LogEndOffset:   int64(a.LogEndOffset),
 		SizeBytes:      uint64(max(0, a.SizeBytes)),
-		Storage:        d.storage(a),
 
 		ActualHighWatermark: actualHighWatermark(a),
+	}
+	if described, ok := a.Body.(*proto.PartitionDescription); ok {
+		p := &d.response.Partitions[i]
+		p.Storage, p.Shard = d.trimmed(described.Storage), described.Shard
 	}
 }
 
@@ -85,12 +88,8 @@ func actualHighWatermark(a *mail.Response) int64 {
 	return int64(a.HighWatermark + a.Blocked)
 }
 
-// storage returns the leader's storage details for a partition, trimmed to the response's limit.
-func (d *describeParts) storage(a *mail.Response) *proto.PartitionStorage {
-	s, _ := a.Body.(*proto.PartitionStorage)
-	if s == nil {
-		return nil
-	}
+// trimmed returns the leader's storage details for a partition, trimmed to the response's limit.
+func (d *describeParts) trimmed(s *proto.PartitionStorage) *proto.PartitionStorage {
 	s.Damages = s.Damages[:min(len(s.Damages), corruptRangesMax-d.corruptRanges)]
 	d.corruptRanges += len(s.Damages)
 	return s

@@ -29,8 +29,8 @@ func (v *verifyParts) failed(i int, e *proto.Error) {
 }
 
 func (v *verifyParts) onResponse(i int, a *mail.Response) {
-	if s, ok := a.Body.(*proto.PartitionStorage); ok {
-		v.response.Partitions[i].SealedBytes = s.SealedBytes
+	if described, ok := a.Body.(*proto.PartitionDescription); ok {
+		v.response.Partitions[i].SealedBytes = described.Storage.SealedBytes
 	}
 }
 

@@ -18,7 +18,7 @@ const (
 	// ResponseDeliver pushes batches, or an error that ends this partition's subscription.
 	ResponseDeliver
 	ResponseListOffset
-	// ResponseDescribe answers RequestDescribe and RequestVerify; Body is a *proto.PartitionStorage.
+	// ResponseDescribe answers RequestDescribe and RequestVerify; Body is a *proto.PartitionDescription.
 	ResponseDescribe
 	ResponseTrim
 	// ResponseAdmin carries a *proto.XxxResponse in Body.
