@@ -177,6 +177,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 		p.declared(&s.Transactions, ofProcess, at)
 		p.declared(&s.Remote, ofProcess, at)
 		p.declared(&s.Cold, ofProcess, at)
+		m.load(p, s.Snapshot, at)
 		ring, write, sync, total = append(ring, s.Ring.Histogram), append(write, s.Write.Histogram),
 			append(sync, s.Sync.Histogram), append(total, s.Total.Histogram)
 		partitions = slices.Grow(partitions, len(s.Partitions))

@@ -26,6 +26,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 		Fetch: netio.NewLatency(), Other: netio.NewLatency()}}, Node: fixedNode, PerTopic: true, Shards: []ShardSource{
 		shardOf(func(s *shard.Snapshot) {
 			s.Partitions = samplePartitions(1, 1, func(int) string { return "t" })
+			s.Busiest = []shard.PartitionLoad{{Topic: "t", Load: 1}}
 			s.Scheduled = []schedule.Stats{{Topic: "t"}}
 			s.RemotePartitions = []shard.RemoteStats{{Topic: "t"}}
 			s.Members = []group.Members{{Group: "g", Members: 1}}

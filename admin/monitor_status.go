@@ -71,7 +71,7 @@ func (m *Monitor) broker() report.Broker {
 		AtRiskBytes:      int64(m.last("at_risk_bytes", "")),
 		Uring:            m.last("disk_io_uring", "") > 0,
 		Stages:           []report.Stage{},
-		Threads:          []report.Thread{},
+		Threads:          m.threads(),
 	}
 	b.DiskSecondsLeft, b.DiskNoForecast = diskForecast(m.history)
 	for _, name := range stages {
@@ -81,14 +81,23 @@ func (m *Monitor) broker() report.Broker {
 				report.Stage{Name: name, P50: at("0.5"), P99: at("0.99"), P999: at("0.999")})
 		}
 	}
-	for _, kind := range []string{"shard", "reactor"} {
-		metric := kind + "_busy_seconds_total"
-		for i := range len(m.history.Subjects("pulsemq_" + metric)) {
-			b.Threads = append(b.Threads, report.Thread{Name: fmt.Sprint(kind, " ", i),
-				Busy: min(1, m.rate(metric, strconv.Itoa(i), rateWindow))})
-		}
-	}
 	return b
+}
+
+// threads lists the shards, and then the reactors. A shard's load covers the same time as its partitions' loads.
+func (m *Monitor) threads() []report.Thread {
+	threads := []report.Thread{}
+	for i := range len(m.history.Subjects("pulsemq_shard_load")) {
+		number := strconv.Itoa(i)
+		threads = append(threads, report.Thread{Name: "shard " + number, Busy: m.last("shard_load", number),
+			Busiest: m.page.busiest[number]})
+	}
+	for i := range len(m.history.Subjects("pulsemq_reactor_busy_seconds_total")) {
+		number := strconv.Itoa(i)
+		threads = append(threads, report.Thread{Name: "reactor " + number,
+			Busy: min(1, m.rate("reactor_busy_seconds_total", number, rateWindow))})
+	}
+	return threads
 }
 
 // diskForecast returns the seconds until the disk is full, or the reason there is no estimate.

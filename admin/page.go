@@ -41,6 +41,8 @@ type page struct {
 	texts      texts
 	// unauthorized is set only when sampling too. See report.Status.Unauthorized.
 	unauthorized map[string]report.Schedule
+	// busiest is set only when sampling too. It holds each shard's busiest partitions.
+	busiest map[string][]report.PartitionLoad
 
 	failedReads []report.FailedRead // of all reactors
 }
@@ -82,6 +84,7 @@ func (p *page) beginSample() {
 	p.values = make(map[history.Key]float64, len(p.values)) // the history keeps the last one
 	p.readers, p.desertions = map[progress.Reader]int64{}, map[string]uint64{}
 	p.blockers, p.unauthorized, p.failedReads = map[string]string{}, map[string]report.Schedule{}, nil
+	p.busiest = map[string][]report.PartitionLoad{}
 }
 
 // family returns the named family, creating it if needed.
@@ -135,7 +138,7 @@ func (f *family) collect(suffix string, value float64, labels []label) {
 	subject := t.scratch
 	for _, l := range labels {
 		switch {
-		case l.name == "shard" && f.name != "pulsemq_shard_busy_seconds_total":
+		case l.name == "shard" && f.name != "pulsemq_shard_busy_seconds_total" && f.name != "pulsemq_shard_load":
 		case len(subject) == 0:
 			subject = append(subject, l.value...)
 		default:

@@ -54,6 +54,7 @@ type Alert struct {
 	Next     string // what to do; commands in backticks, %s as in Summary
 	Page     string // relative to docs/
 	Loss     *Loss  // set if the alert fires until it is acknowledged
+	PerShard bool   // set if a node's alert fires when the condition holds for any one of its shards
 
 	when   []condition            // all must be true; the first is never true for 0
 	detail func([]float64) string // formats the conditions' values; nil uses Meaning
@@ -191,13 +192,16 @@ func (a *Alert) PromQL() string {
 	if a.Scope != Cluster {
 		by += ", " + a.Label()
 	}
+	if a.PerShard {
+		by += ", shard"
+	}
 	var parts []string
 	for i, c := range a.when {
 		if c.operator == shown {
 			continue
 		}
 		combine := "sum"
-		if report.IsAge(c.key().Metric) {
+		if report.UsesMaximum(c.key().Metric) {
 			combine = "max"
 		}
 		if a.Scope == Group && i == 0 {

@@ -129,7 +129,7 @@ func Measure(h *history.Store) report.Signals {
 					continue
 				}
 				value := c.measure(h, history.Key{Metric: key.Metric, Subject: subject})
-				if a.Scope == Node || a.Scope == Cluster {
+				if a.Scope == Node && !a.PerShard || a.Scope == Cluster {
 					subject = ""
 				}
 				if value != 0 {

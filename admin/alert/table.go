@@ -507,7 +507,7 @@ var Table = []*Alert{down, {
 	when:    []condition{overloaded},
 	detail:  counted("%s rejected with OVERLOADED in the last 5 min"),
 	cause:   unsentResponses,
-}, {
+}, shardSaturated, {
 	Name: "SeedsIncomplete", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
 	Summary: "Node %s has no other node in cluster.seeds",
 	Meaning: "if this node lost its disk, it could start a second cluster and acknowledge messages that the real cluster never gets",

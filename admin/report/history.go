@@ -25,13 +25,15 @@ type Series struct {
 	Values      []float32 `json:"values" doc:"The values, oldest first. A new series has fewer than requested. Counters are reported as rates per second."`
 }
 
-// IsAge reports whether a metric is combined across shards or brokers by taking the maximum instead
-// of the sum.
-func IsAge(metric string) bool { return strings.HasSuffix(metric, "_seconds") }
+// UsesMaximum reports whether a metric is combined across shards or brokers by taking the maximum
+// instead of the sum. That applies to ages and loads.
+func UsesMaximum(metric string) bool {
+	return strings.HasSuffix(metric, "_seconds") || strings.HasSuffix(metric, "_load")
+}
 
 // Combine merges a metric's values from two shards or brokers.
 func Combine[F float32 | float64](metric string, a, b F) F {
-	if IsAge(metric) {
+	if UsesMaximum(metric) {
 		return max(a, b)
 	}
 	return a + b

@@ -44,7 +44,7 @@ type Schedule struct {
 	Creator string `json:"creator"`
 }
 
-// Signals are the values that alerts evaluate, by PromQL expression and then by topic, group or "".
+// Signals are the values that alerts evaluate, by PromQL expression and then by topic, group, shard or "".
 type Signals map[string]map[string]float64
 
 // Traffic holds per-second rates over the last ten seconds.
@@ -101,12 +101,6 @@ type Stage struct {
 	P50  float64 `json:"p50"`
 	P99  float64 `json:"p99"`
 	P999 float64 `json:"p999"`
-}
-
-// Thread is a shard or a reactor.
-type Thread struct {
-	Name string  `json:"name"`
-	Busy float64 `json:"busy" doc:"The fraction of time that the thread was busy, from 0 to 1."`
 }
 
 // TopicActivity is a topic's traffic and size.

@@ -65,3 +65,6 @@ func Counted[N ~int | ~int64 | ~uint16 | ~uint32 | ~uint64](n N, noun string) st
 	}
 	return fmt.Sprintf("%d %ss", n, noun)
 }
+
+// Percent formats a fraction as a whole percentage, such as "81%".
+func Percent(fraction float64) string { return fmt.Sprintf("%.0f%%", 100*fraction) }

@@ -450,6 +450,14 @@ groups:
         annotations:
           summary: "Node {{ $labels.instance }} is overloaded"
           description: "Clients got OVERLOADED errors in the last 5 minutes. Find out whether disk, CPU or memory is the bottleneck. Then add capacity or reduce the load."
+      - alert: PulseMQShardSaturated
+        expr: |
+          max by (job, instance, shard) (min_over_time(pulsemq_shard_load[5m]) and pulsemq_shard_load offset 5m) > 0.9
+        labels:
+          severity: warning
+        annotations:
+          summary: "A shard on node {{ $labels.instance }} is saturated"
+          description: "A shard has been more than 90% busy for 5 minutes. This is shard {{ $labels.shard }}. {{ with printf \"topk(1, pulsemq_shard_partition_load{job=%q,instance=%q,shard=%q})\" $labels.job $labels.instance $labels.shard | query }}Its busiest partition is {{ . | first | label \"topic\" }}/{{ . | first | label \"partition\" }}. {{ end }}A partition can use at most one core. If one partition fills the shard, add partitions to its topic, or look for a hot key with `pulsectl topic keys TOPIC`. Otherwise, add shards and CPUs, or nodes. The node balances its shards by itself, unless broker.balance-shards is off or feature level 13 is not finalized."
       - alert: PulseMQSeedsIncomplete
         expr: |
           sum by (job, instance) (pulsemq_seeds_incomplete) > 0

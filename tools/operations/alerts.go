@@ -10,11 +10,21 @@ import (
 // severities are the words that Alertmanager's routes usually know.
 var severities = map[alert.Severity]string{alert.Act: "critical", alert.Watch: "warning"}
 
+// shardDescription names the shard of an alert, and looks up its busiest partition. As a label, the partition
+// would start a new alert whenever another one became the busiest.
+const shardDescription = `This is shard {{ $labels.shard }}. ` +
+	`{{ with printf "topk(1, pulsemq_shard_partition_load{job=%q,instance=%q,shard=%q})" $labels.job $labels.instance $labels.shard | query }}` +
+	`Its busiest partition is {{ . | first | label "topic" }}/{{ . | first | label "partition" }}. {{ end }}`
+
 func rules() []byte {
 	b := fmt.Appendf(nil, "# %s\n# One job of Prometheus is one cluster.\n"+
 		"groups:\n  - name: pulsemq\n    rules:\n", notice)
 	for _, a := range alert.Table {
 		subject := "{{ $labels." + a.Label() + " }}"
+		meaning := sentence(a.Meaning) + " "
+		if a.PerShard {
+			meaning += shardDescription
+		}
 		b = fmt.Appendf(b, `      - alert: PulseMQ%s
         expr: |
           %s
@@ -25,7 +35,7 @@ func rules() []byte {
           description: %q
 `, a.Name, strings.ReplaceAll(a.PromQL(), "\n", "\n          "), severities[a.Severity],
 			a.SummaryOf(subject),
-			sentence(a.Meaning)+" "+a.NextOf(subject))
+			meaning+a.NextOf(subject))
 	}
 	return b
 }

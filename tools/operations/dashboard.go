@@ -91,6 +91,8 @@ var panels = []panel{
 		{"failed", rateBy("job", "remote_read_failures_total{NODES}")}}},
 	{"Bucket latency (mean)", "s", []query{{"{{operation}}", rateBy("operation", "remote_request_seconds_total{NODES}") +
 		" / " + rateBy("operation", "remote_requests_total{NODES}")}}},
+	{"Busiest partitions", "percentunit", []query{{"{{topic}}/{{partition}} on {{instance}} shard {{shard}}",
+		"topk(20, pulsemq_shard_partition_load{TOPICS})"}}},
 }
 
 const nodes = `job=~"$job",instance=~"$instance"`

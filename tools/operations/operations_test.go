@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -131,6 +132,10 @@ var scenarios = map[string][]series{
 	"GroupAtLimit":         {steady("group_limit_reached", "group=g", 2)},
 	"TopicMissing":         {steady("topic_missing", "topic=t", 1)},
 
+	"ShardSaturated":                         {steady("shard_load", "shard=0", 0.2), steady("shard_load", "shard=1", 0.95)},
+	"loads are not added up":                 {steady("shard_load", "shard=0", 0.6), steady("shard_load", "shard=1", 0.6)},
+	"a shard has only just become saturated": {{1, "shard_load", "shard=0", 0.49, 0.001, samples}},
+
 	"ScheduleUnauthorized": {steady("schedules_unauthorized", "topic=t", 1)},
 	"GroupStopped":         append(group("g", 1, 90, 0), steady("group_stopped_seconds", "group=g", 90)),
 	"GroupNotReading":      append(group("g", 1, 400, 0), steady("group_stalled_seconds", "group=g", 400)),
@@ -226,6 +231,27 @@ func TestPrometheusRulesFireLikeBuiltInAlerts(t *testing.T) {
 	file, _ := filepath.Abs(root + "deploy/prometheus/rules.yaml")
 	promtool(t, "test", object{"rule_files": []string{file}, "evaluation_interval": "10m",
 		"tests": tests})
+}
+
+func TestPrometheusNamesASaturatedShardAndItsBusiestPartition(t *testing.T) {
+	var input []object
+	for labels, load := range map[string]float64{
+		`shard_load{shard="0"`: 0.8,
+		`shard_load{shard="1"`: 0.95,
+		`shard_partition_load{shard="0",topic="visits",partition="0"`: 0.8,
+		`shard_partition_load{shard="1",topic="emails",partition="0"`: 0.2,
+		`shard_partition_load{shard="1",topic="orders",partition="3"`: 0.7,
+	} {
+		input = append(input, object{"series": "pulsemq_" + labels + `,job="mq",instance="2"}`, "values": fmt.Sprintf("%g+0x10", load)})
+	}
+	a := alert.Table[slices.IndexFunc(alert.Table, func(a *alert.Alert) bool { return a.Name == "ShardSaturated" })]
+	want := object{
+		"exp_labels": object{"job": "mq", "instance": "2", "shard": "1", "severity": "warning"},
+		"exp_annotations": object{"summary": a.SummaryOf("2"),
+			"description": sentence(a.Meaning) + " This is shard 1. Its busiest partition is orders/3. " + a.Next}}
+	file, _ := filepath.Abs(root + "deploy/prometheus/rules.yaml")
+	promtool(t, "test", object{"rule_files": []string{file}, "tests": []object{{"interval": "1m", "input_series": input,
+		"alert_rule_test": []object{{"eval_time": "10m", "alertname": "PulseMQShardSaturated", "exp_alerts": []object{want}}}}}})
 }
 
 func TestPrometheusReadsTheDashboardsQueries(t *testing.T) {
