@@ -43,6 +43,8 @@ type Partition struct {
 	Verifying   bool      `json:"verifying,omitempty"`
 	Corruptions []Damage  `json:"damages,omitempty"`
 	Error       string    `json:"error,omitempty" doc:"Why the partition is unavailable."`
+	Shard       *int      `json:"shard,omitempty" doc:"The shard of the leader that has the partition. Absent if the partition is unavailable, or its leader is older than 0.8."`
+	Load        *float64  `json:"load,omitempty" doc:"The fraction of its shard's time that the partition has recently used, from 0 to 1. Absent if shard is."`
 }
 
 // Damage is a range of corrupt records.
@@ -133,6 +135,9 @@ func getTopic(ctx context.Context, c *caller, in *TopicPath) (Topic, error) {
 		one := Partition{Partition: p.Number, Leader: p.Leader, Replicas: p.Replicas,
 			Start: p.LogStartOffset, End: p.HighWatermark, SizeBytes: p.SizeBytes,
 			Error: textOf(p.Err)}
+		if s := p.Shard; s != nil {
+			one.Shard, one.Load = &s.Number, &s.PartitionLoad
+		}
 		if s := p.Storage; s != nil {
 			one.Verified, one.Verifying = s.VerifiedSince.UTC(), s.Verifying
 			for _, corruption := range s.Damages {

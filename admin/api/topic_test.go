@@ -37,6 +37,7 @@ func TestTopicLifecycle(t *testing.T) {
 	u.expect("DELETE /topics/a", `200 {"records":1,"executed":false}`)
 	u.expect("DELETE /topics/a?exectue=true", "422")
 	u.expect("GET /topics/a", `200 .*"start":2,"end":3.*"retention.ms","value":"2h","own":true`)
+	u.expect("GET /topics/a", `200 .*"partition":1,[^}]*"shard":\d+,"load":[\d.]+}`)
 	u.expect("DELETE /topics/a?execute=true", "200")
 	u.expect("GET /topics/a", `404 .*"code":"UNKNOWN_TOPIC"`)
 }

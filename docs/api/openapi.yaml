@@ -2351,6 +2351,10 @@ components:
           format: int32
           minimum: 0
           type: integer
+        load:
+          description: The fraction of its shard's time that the partition has recently used, from 0 to 1. Absent if shard is.
+          format: double
+          type: number
         partition:
           format: int32
           minimum: 0
@@ -2361,6 +2365,10 @@ components:
             minimum: 0
             type: integer
           type: array
+        shard:
+          description: The shard of the leader that has the partition. Absent if the partition is unavailable, or its leader is older than 0.8.
+          format: int64
+          type: integer
         size_bytes:
           format: int64
           minimum: 0
@@ -2380,6 +2388,27 @@ components:
         - start
         - end
         - size_bytes
+      type: object
+    PartitionLoad:
+      additionalProperties: false
+      properties:
+        follower:
+          description: True if this node doesn't lead the partition.
+          type: boolean
+        load:
+          description: The fraction of the shard's time that the partition used, from 0 to 1.
+          format: double
+          type: number
+        partition:
+          format: int32
+          minimum: 0
+          type: integer
+        topic:
+          type: string
+      required:
+        - topic
+        - partition
+        - load
       type: object
     PlannedMove:
       additionalProperties: false
@@ -3698,6 +3727,11 @@ components:
     Thread:
       additionalProperties: false
       properties:
+        busiest_partitions:
+          description: Up to five partitions of a shard, busiest first. Partitions that use less than 1% of its time are left out.
+          items:
+            $ref: "#/components/schemas/PartitionLoad"
+          type: array
         busy:
           description: The fraction of time that the thread was busy, from 0 to 1.
           format: double

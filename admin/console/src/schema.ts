@@ -756,12 +756,21 @@ export interface Partition {
   end: number;
   error?: string;
   leader: number;
+  load?: number;
   partition: number;
   replicas?: number[];
+  shard?: number;
   size_bytes: number;
   start: number;
   verified?: string;
   verifying?: boolean;
+}
+
+export interface PartitionLoad {
+  follower?: boolean;
+  load: number;
+  partition: number;
+  topic: string;
 }
 
 export interface PlannedMove {
@@ -1155,6 +1164,7 @@ export interface Stored {
 }
 
 export interface Thread {
+  busiest_partitions?: PartitionLoad[];
   busy: number;
   name: string;
 }

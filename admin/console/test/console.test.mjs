@@ -164,6 +164,41 @@ test("the Latency page does not blame the disk for a slow fsync stage", async (t
   await see("CPU is the likely bottleneck: shard 0 is 90% busy.");
 });
 
+test("shards show their load and busiest partitions, with names as text", async (t) => {
+  const broker = await startBroker("broker.shards=2");
+  broker.ctl("topic create orders --partitions 2");
+  const { page, go, see, accessible } = await open(t, broker.url);
+  await go("topics/orders");
+  for (const shard of [0, 1]) await see(new RegExp(`^shard ${shard} · \\d+% load$`));
+
+  const overview = await (await fetch(`${broker.url}api/v1/overview`)).json();
+  const [node] = overview.brokers;
+  node.stages = [{ name: "produce", p50: 0.1, p99: 0.2, p999: 0.3 }];
+  Object.assign(node.threads[1], {
+    busy: 0.95,
+    busiest_partitions: [
+      { topic: "orders", partition: 1, load: 0.8 },
+      { topic: "<b id=injected>", partition: 0, follower: true, load: 0.1 },
+      { topic: "__groups", partition: 7, load: 0.05 },
+    ],
+  });
+  await page.route(/api\/v1\/overview/, (route) => route.fulfill({ json: overview }));
+  await go("latency");
+  await see("shard 1 is 95% busy. Its busiest partition is orders/1.");
+  await go("nodes");
+  await see("Is it safe to restart?");
+  const row = page.getByRole("row", {
+    name: "shard 1 95% orders/1 80%, <b id=injected>/0 follower 10%, __groups/7 5%",
+  });
+  await row.waitFor();
+  assert.equal(await row.getByRole("link").count(), 2);
+  assert.equal(await page.locator("#injected").count(), 0);
+  await accessible();
+  await assertFitsPhone(page);
+  await row.getByRole("link", { name: "orders/1" }).click();
+  await see("Messages by partition");
+});
+
 test("the Latency page names the causes of slow requests", async (t) => {
   const broker = await startBroker();
   const { page, go, see, accessible } = await open(t, broker.url);

@@ -1,9 +1,9 @@
 import { html, svg, type TemplateResult } from "lit-html";
 import { call, ifAllowed, past } from "../api";
 import { bar, heatMap, spanChoice } from "../chart";
-import { columns, heading, section, table } from "../parts";
-import type { Broker, Stage, Thread } from "../schema";
-import { overview, type Page, state } from "../state";
+import { type Column, columns, heading, section, table } from "../parts";
+import type { Broker, PartitionLoad, Stage, Thread } from "../schema";
+import { href, overview, type Page, state } from "../state";
 import { descending, percent, seconds } from "../words";
 import { slowRequestSection } from "./slow-requests";
 
@@ -72,15 +72,28 @@ export function stageSection(stages: Stage[]): TemplateResult {
   );
 }
 
+/** Internal topics have no page. */
+function partitionLoad(p: PartitionLoad): TemplateResult {
+  const name = `${p.topic}/${p.partition}`;
+  const linked = p.topic.startsWith("__")
+    ? name
+    : html`<a href=${href(["topics", p.topic])}>${name}</a>`;
+  return html`${linked}${p.follower ? html`&nbsp;<small>follower</small>` : ""}&nbsp;${percent(p.load)}`;
+}
+
 export function threadSection(threads: Thread[]): TemplateResult {
+  const all: Column<Thread>[] = [
+    ["Thread", (t) => t.name],
+    ["Busy", (t) => percent(t.busy), "number"],
+    ["(Share)", (t) => bar(t.busy, "in")],
+  ];
+  const busiest = (t: Thread): unknown =>
+    html`<span>${t.busiest_partitions?.map((p, i) => html`${i ? ", " : ""}${partitionLoad(p)}`)}</span>`;
+  if (threads.some((t) => t.busiest_partitions)) all.push(["Busiest partitions", busiest, "prose"]);
   return section(
     "Thread utilization",
     "Last 10 s",
-    table(threads, (t) => t.name, "", [
-      ["Thread", (t) => t.name],
-      ["Busy", (t) => percent(t.busy), "number"],
-      ["(Share)", (t) => bar(t.busy, "in")],
-    ]),
+    table(threads, (t) => t.name, "", all),
   );
 }
 
@@ -91,7 +104,11 @@ function diagnosis(stages: Stage[], threads: Thread[]): string {
   );
   if (!produce) return "";
   const busy = threads.find((t) => t.busy > 0.85);
-  if (busy) return `CPU is the likely bottleneck: ${busy.name} is ${percent(busy.busy)} busy.`;
+  if (busy) {
+    const [p] = busy.busiest_partitions ?? [];
+    const partition = p ? ` Its busiest partition is ${p.topic}/${p.partition}.` : "";
+    return `CPU is the likely bottleneck: ${busy.name} is ${percent(busy.busy)} busy.${partition}`;
+  }
   if (ring && ring.p50 > produce.p50 / 2)
     return "Requests spend most of their time waiting for their shard.";
   if (sync && sync.p50 > produce.p50 / 2) {
