@@ -24,11 +24,12 @@ func newTop(s *session) *cobra.Command {
 	var subject topSubject
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Show live traffic, alerts, topics, groups and clients",
+		Short: "Show live traffic, alerts, topics, groups, shards and clients",
 		Long: `Shows a live view of the cluster.
 
 Keys:
   t, g, c   show topics, groups or clients
+  h         show each shard's load and busiest partitions
   j, k      select a row
   Enter     show details (Esc goes back)
   s         change the sort order
@@ -137,7 +138,7 @@ type topModel struct {
 	picture        topPicture
 	width, height  int
 	colour         bool
-	list           string // "t", "g" or "c"; "": topics and groups
+	list           string // "t", "g", "h" or "c"; "": topics, groups and shards
 	order          int    // index into topOrders
 	filter         string
 	typing, paused bool
@@ -197,7 +198,7 @@ func (m *topModel) press(key, text string) tea.Cmd {
 		return func() tea.Msg { return m.take(of).detail }
 	case key == "/":
 		m.typing, m.subject = true, topSubject{}
-	case key == "t", key == "g", key == "c":
+	case key == "t", key == "g", key == "h", key == "c":
 		m.list, m.subject = key, topSubject{}
 	case key == "s":
 		m.order = (m.order + 1) % len(topOrders)
@@ -214,7 +215,7 @@ func (m *topModel) moveCursor(by int) {
 }
 
 func (m *topModel) View() tea.View {
-	keys := "t topics  g groups  c clients  j/k select  Enter details  s sort: " + topOrders[m.order] +
+	keys := "t topics  g groups  h shards  c clients  j/k select  Enter details  s sort: " + topOrders[m.order] +
 		"  p pause  q quit  / " + m.filter
 	if m.subject != (topSubject{}) {
 		keys = "Esc back  p pause  q quit"

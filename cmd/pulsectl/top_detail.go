@@ -64,6 +64,12 @@ func topicDetail(ctx context.Context, a *pulsemq.Admin, topic string) ([]topTabl
 		partitions.add(p.Number, p.Leader, p.HighWatermark-p.LogStartOffset,
 			words.Bytes(float64(p.SizeBytes)))
 	}
+	if reportsShards(d.Partitions) {
+		partitions.header = append(partitions.header, shardColumns...)
+		for i, p := range d.Partitions {
+			partitions.rows[i] = append(partitions.rows[i], shardCells(p.Shard)...)
+		}
+	}
 	list, err := operate.ListConnections(ctx, a,
 		report.ConnectionQuery{Topic: topic, Limit: report.ConnectionsMax})
 	writers := topTable{header: []string{"PRODUCER", "USER", "ADDRESS", "IN/S, ALL TOPICS"}}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/alert"
+	"github.com/pulsemq/pulsemq/admin/operate"
 	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/admin/words"
 )
@@ -64,11 +65,15 @@ func (m *topModel) lines() []string {
 		return append(lines, m.topics(room)...)
 	case "g":
 		return append(lines, m.groups(room)...)
+	case "h":
+		return append(lines, m.shards(room)...)
 	case "c":
 		return append(lines, m.clients(room)...)
 	}
-	topics := m.topics(room / 2)
-	return slices.Concat(lines, topics, m.groups(room-len(topics)))
+	reserved := len(m.shards(room / 4))
+	topics := m.topics((room - reserved) / 2)
+	groups := m.groups(room - reserved - len(topics))
+	return slices.Concat(lines, topics, groups, m.shards(room-len(topics)-len(groups)))
 }
 
 func (m *topModel) vitalSigns() []string {
@@ -189,6 +194,20 @@ func (m *topModel) groups(room int) []string {
 		func(i int) topSubject { return topSubject{group: list[i].Name} })
 }
 
+// shards lists the busiest shards first. Its rows have no details, so they can't be selected.
+func (m *topModel) shards(room int) []string {
+	if room < tableLinesMin {
+		return nil
+	}
+	table := shardTable(ordered(operate.Shards(m.picture.Brokers), m.order, func(s operate.Shard) [3]float64 {
+		load := math.Round(100 * s.Load) // as shown, so that idle shards keep their order
+		return [3]float64{load, load}
+	}))
+	table.rows = slices.DeleteFunc(table.rows, func(row []string) bool { return !m.matches(row) })
+	lines, _ := m.table(room, table)
+	return lines
+}
+
 func (m *topModel) clients(room int) []string {
 	list := m.picture.clients.Items
 	return m.choices(room, topTable{connectionColumns, connectionRows(list)},
@@ -251,7 +270,7 @@ func pending(g report.GroupActivity) int64 {
 func (m *topModel) choices(room int, all topTable, subject func(row int) topSubject) []string {
 	t, subjects := topTable{header: all.header}, []topSubject{}
 	for i, row := range all.rows {
-		if strings.Contains(strings.Join(row, " "), m.filter) {
+		if m.matches(row) {
 			t.rows, subjects = append(t.rows, row), append(subjects, subject(i))
 		}
 	}
@@ -263,10 +282,17 @@ func (m *topModel) choices(room int, all topTable, subject func(row int) topSubj
 	return lines
 }
 
+func (m *topModel) matches(row []string) bool {
+	return strings.Contains(strings.Join(row, " "), m.filter)
+}
+
+// tableLinesMin covers a table's header, one row and a blank line.
+const tableLinesMin = 3
+
 // table draws a table within a line limit that includes a trailing blank line.
 func (m *topModel) table(room int, t topTable) (lines []string, shown int) {
 	rows, shown := t.rows, len(t.rows)
-	if fit := max(room-3, 0); shown > fit+1 {
+	if fit := max(room-tableLinesMin, 0); shown > fit+1 {
 		rows, shown = append(rows[:fit:fit], []string{fmt.Sprintf("and %d more", shown-fit)}), fit
 	}
 	var text strings.Builder

@@ -21,6 +21,7 @@ type topicDescription struct {
 	Replicas   int                    `json:"replicas"`
 	Partitions []partitionDescription `json:"partitions"`
 	Config     []configEntry          `json:"config"`
+	Shards     []operate.Shard        `json:"shards,omitempty"`
 }
 
 type partitionDescription struct {
@@ -36,6 +37,10 @@ type partitionDescription struct {
 	Error          string       `json:"error,omitempty"`
 
 	Remote *operate.RemotePartition `json:"remote,omitempty"` // only if the topic uses the bucket
+
+	// These are absent if the leader doesn't report them.
+	Shard *int     `json:"shard,omitempty"`
+	Load  *float64 `json:"load,omitempty"`
 }
 
 type configEntry struct {
@@ -53,7 +58,11 @@ func newTopicDescribe(s *session) *cobra.Command {
 SOURCE says whether a value is set on the topic or is the broker's default.
 
 BYTES is the size on the leader's disk. For a tiered topic, messages before LOCAL START are
-only in the bucket, and REMOTE BYTES is the size there.`,
+only in the bucket, and REMOTE BYTES is the size there.
+
+SHARD is the leader's thread that has the partition, and LOAD is the share of that thread's
+time that the partition uses. With the operate permission, you also see each of those
+shards' total load and busiest partitions.`,
 		Example: `  pulsectl topic describe orders --explain
   pulsectl topic describe orders -o json`,
 		Args:              oneArgument("NAME"),
@@ -65,10 +74,11 @@ only in the bucket, and REMOTE BYTES is the size there.`,
 					return err
 				}
 				remote := operate.RemotePartitions(ctx, a, d.Name, d.Partitions)
+				shards := operate.LeadingShards(ctx, a, d.Partitions)
 				if s.output == outputJSON {
-					return printJSON(s, descriptionJSON(&d, remote))
+					return printJSON(s, descriptionJSON(&d, remote, shards))
 				}
-				return s.printDescription(&d, remote, explain)
+				return s.printDescription(&d, remote, shards, explain)
 			})
 		},
 	}
@@ -76,10 +86,10 @@ only in the bucket, and REMOTE BYTES is the size there.`,
 	return cmd
 }
 
-func descriptionJSON(d *pulsemq.TopicDescription, remote []operate.RemotePartition) topicDescription {
+func descriptionJSON(d *pulsemq.TopicDescription, remote []operate.RemotePartition, shards []operate.Shard) topicDescription {
 	out := topicDescription{
 		Topic: d.Name, ID: d.ID.String(), Replicas: int(d.Replicas),
-		Partitions: []partitionDescription{}, Config: []configEntry{},
+		Partitions: []partitionDescription{}, Config: []configEntry{}, Shards: shards,
 	}
 	lost := map[uint32][]corruption{}
 	for _, one := range corruptionsOf(d) {
@@ -94,6 +104,9 @@ func descriptionJSON(d *pulsemq.TopicDescription, remote []operate.RemotePartiti
 		if p.Err != nil {
 			one.Error = p.Err.Error()
 		}
+		if p.Shard != nil {
+			one.Shard, one.Load = &p.Shard.Number, &p.Shard.PartitionLoad
+		}
 		one.Corruptions = lost[p.Number]
 		if int(p.Number) < len(remote) {
 			one.Remote = &remote[p.Number]
@@ -107,9 +120,48 @@ func descriptionJSON(d *pulsemq.TopicDescription, remote []operate.RemotePartiti
 }
 
 func (s *session) printDescription(d *pulsemq.TopicDescription, remote []operate.RemotePartition,
-	explain bool) error {
+	shards []operate.Shard, explain bool) error {
 	fmt.Fprintf(s.out, "topic %s, id %s, %s, %s\n\n", d.Name, d.ID,
 		counted(len(d.Partitions), "partition"), counted(d.Replicas, "replica"))
+	if err := s.printPartitionTable(d, remote); err != nil {
+		return err
+	}
+	fmt.Fprintln(s.out)
+	if found := corruptionsOf(d); len(found) > 0 {
+		fmt.Fprintln(s.out,
+			"CORRUPT: reading these offsets returns CORRUPT_RECORD. All other offsets are readable.")
+		if err := s.printCorruptions(found); err != nil {
+			return err
+		}
+		fmt.Fprintln(s.out)
+	}
+	if len(shards) > 0 {
+		table := shardTable(shards)
+		if err := s.table(table.header, table.rows); err != nil {
+			return err
+		}
+		fmt.Fprintln(s.out)
+	}
+	var rows [][]string
+	for _, c := range d.Config {
+		row := []string{c.Key, c.Value, c.Source.String()}
+		if c.Key == proto.TopicConfigMirrorSourceAges && len(c.Value) > 32 { // kilobytes would widen every row
+			row[1] = fmt.Sprintf("%.29s...", c.Value)
+		}
+		if explain {
+			doc, _, _ := strings.Cut(c.Doc, "\n")
+			row = append(row, strings.ReplaceAll(doc, "`", ""))
+		}
+		rows = append(rows, row)
+	}
+	header := []string{"SETTING", "VALUE", "SOURCE"}
+	if explain {
+		header = append(header, "DESCRIPTION")
+	}
+	return s.table(header, rows)
+}
+
+func (s *session) printPartitionTable(d *pulsemq.TopicDescription, remote []operate.RemotePartition) error {
 	rows := make([][]string, 0, len(d.Partitions))
 	header := []string{"PARTITION", "LEADER", "EPOCH", "LOG START", "HIGH WATERMARK", "LOG END",
 		"BYTES"}
@@ -120,6 +172,10 @@ func (s *session) printDescription(d *pulsemq.TopicDescription, remote []operate
 	}
 	if remote != nil {
 		header = append(header, "LOCAL START", "REMOTE BYTES")
+	}
+	withShards := reportsShards(d.Partitions)
+	if withShards {
+		header = append(header, shardColumns...)
 	}
 	for _, p := range d.Partitions {
 		row := []string{
@@ -134,39 +190,16 @@ func (s *session) printDescription(d *pulsemq.TopicDescription, remote []operate
 		}
 		if int(p.Number) < len(remote) {
 			row = append(row, offsetCell(remote[p.Number].LocalStart), strconv.FormatUint(remote[p.Number].RemoteBytes, 10))
+		} else if remote != nil {
+			row = append(row, "-", "-")
+		}
+		if withShards {
+			row = append(row, shardCells(p.Shard)...)
 		}
 		if p.Err != nil {
 			row = append(row, p.Err.Error())
 		}
 		rows = append(rows, row)
-	}
-	if err := s.table(header, rows); err != nil {
-		return err
-	}
-	fmt.Fprintln(s.out)
-	if found := corruptionsOf(d); len(found) > 0 {
-		fmt.Fprintln(s.out,
-			"CORRUPT: reading these offsets returns CORRUPT_RECORD. All other offsets are readable.")
-		if err := s.printCorruptions(found); err != nil {
-			return err
-		}
-		fmt.Fprintln(s.out)
-	}
-	rows = rows[:0]
-	for _, c := range d.Config {
-		row := []string{c.Key, c.Value, c.Source.String()}
-		if c.Key == proto.TopicConfigMirrorSourceAges && len(c.Value) > 32 { // kilobytes would widen every row
-			row[1] = fmt.Sprintf("%.29s...", c.Value)
-		}
-		if explain {
-			doc, _, _ := strings.Cut(c.Doc, "\n")
-			row = append(row, strings.ReplaceAll(doc, "`", ""))
-		}
-		rows = append(rows, row)
-	}
-	header = []string{"SETTING", "VALUE", "SOURCE"}
-	if explain {
-		header = append(header, "DESCRIPTION")
 	}
 	return s.table(header, rows)
 }
