@@ -13,7 +13,7 @@ import (
 
 // The brokers are built to keep moving their partitions between shards (shard/shuffle.go). This file checks that they do.
 
-// moveMessage is followed by the topic's name in a broker's log.
+// moveMessage is what a broker logs after a move, along with the topic's name.
 const moveMessage = `moved a partition to another shard`
 
 // moves returns how often the broker's nodes have moved a partition of a topic, or of any topic if that is "".
@@ -21,7 +21,7 @@ func (n *broker) moves(topic string) (count int) {
 	for _, node := range n.Nodes {
 		log, _ := os.ReadFile(node.Log) // a node that never started has none
 		for line := range bytes.Lines(log) {
-			if bytes.Contains(line, []byte(moveMessage)) && (topic == "" || bytes.Contains(line, []byte(" topic="+topic+" "))) {
+			if bytes.Contains(line, []byte(moveMessage)) && (topic == "" || bytes.Contains(line, []byte(`"topic":"`+topic+`"`))) {
 				count++
 			}
 		}
