@@ -13,8 +13,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// movingID is the partition that moves. Its default shard is 0 of two, and 1 of three.
-const movingID = replicaID
+// movingID is the partition that moves. Its default shard is 0 of two.
+const movingID core.PartitionID = 17
 
 // movingNode has several stores on one disk, and one log that moves between them.
 type movingNode struct {
@@ -52,6 +52,9 @@ func newMovingNode(t *testing.T, replicated bool) *movingNode {
 	n.options = storeFixtureOptions{dataDir: smallDir(2), slabs: core.HeapSlabs{}, log: LogOptions{
 		Durability: core.DurabilitySync, RetentionNanos: -1, RetentionBytes: -1}}
 	n.options.store.FreeBytesLow, n.options.store.FreeBytesHigh = 1, 2
+	if core.ShardOf(movingID, 2) != 0 {
+		t.Fatal("the log must start on its default shard, so that no test finds it on shard 1 by default")
+	}
 	n.openStores()
 	n.startStores()
 	r := n.owner()

@@ -35,9 +35,12 @@ func TestACorruptReleaseDoesNotBringBackAnOldPromise(t *testing.T) {
 		n.promise()
 		n.idle()
 		for _, corrupt := range append(corruptions, n.corruptLastGroup(0)) {
-			if c := n.restartOn(corrupt(n.fs.Crash(1, dropAll))); c.at != 1 {
-				t.Errorf("the log is back on shard %d", c.at)
+			c := *n
+			c.fs = corrupt(n.fs.Crash(1, dropAll))
+			if got := c.journals(); !slices.Equal(got, []int{1}) {
+				t.Errorf("the journals of the shards %v have the partition, want only that of shard 1", got)
 			}
+			c.restartOn(c.fs)
 		}
 	})
 }

@@ -25,9 +25,9 @@ var moves = []mutant{
 	},
 	{
 		Name:  "move-claim-survives-recycling",
-		Rule:  "The new journal keeps restating the checkpoint of a log that it has claimed, even if the log stays idle.",
-		Find:  "	d.arriving.replaceInJournal(l)\n",
-		Put:   "	d.arriving.leaveJournal()\n",
+		Rule:  "The new journal keeps restating the checkpoint of a log that it has claimed, until the log arrives.",
+		Find:  "	d.arriving = d.newStandIn()\n",
+		Put:   "	d.arriving = d.newStandIn()\n	d.arriving.state = logDropped\n",
 		Tests: []string{"TestAMoveSurvivesRecyclingBetweenItsSteps"},
 	},
 	{
