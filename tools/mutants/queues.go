@@ -19,7 +19,7 @@ var queues = []mutant{
 	{
 		Name:  "queue-handover",
 		Rule:  "A leader that moves as planned hands its leases and rate limits to the next one.",
-		Find:  "if p := r.serving; p.Draining {",
+		Find:  "if p := r.serving; p.Draining && !p.Leaving {",
 		Put:   "if p := r.serving; false {",
 		Tests: []string{"TestPlannedTransfers"},
 	},
