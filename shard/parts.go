@@ -220,6 +220,8 @@ func (m *Machine) partTypes() []partType {
 		service: m.moveService(),
 	}, {
 		service: m.balanceService(),
+	}, {
+		service: m.shuffleService(),
 	}}
 }
 

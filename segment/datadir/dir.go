@@ -25,6 +25,8 @@ type Options struct {
 	Shards int
 	// JournalBytes is the size of one shard's journal. JournalFileBytes is the size of each file.
 	JournalBytes, JournalFileBytes int64
+	// FreeBytesMin is storage.min-free. Journals in the data directory never grow into it.
+	FreeBytesMin int64
 	// JournalDir is the absolute path of the directory for the journal, or "" for the data directory.
 	JournalDir string
 	// OpenJournalDir opens a journal directory. It may be called repeatedly for the same path. If it
@@ -35,6 +37,8 @@ type Options struct {
 	// Rand generates the identity and the salts. If it is nil, crypto/rand is used.
 	Rand io.Reader
 	Log  *slog.Logger
+
+	keepJournalSize bool // set after the journals have failed to grow
 }
 
 const (
@@ -82,7 +86,7 @@ type Dir struct {
 // Shards is the number of shards of the layout.
 func (d *Dir) Shards() int { return d.shards }
 
-// Layout numbers the shard layout; it rises when the number of shards changes or the journal moves.
+// Layout numbers the shard layout; it rises when the number of shards changes, or the journal moves or grows.
 func (d *Dir) Layout() uint32 { return d.layout }
 
 // Journal returns the location of a shard's journal.
@@ -94,8 +98,8 @@ func (d *Dir) Journal(shard core.ShardID) *replay.Location {
 }
 
 // Open opens a data directory, creating it at the first startup, and moves the journals if the
-// number of shards or the journal directory changed. It blocks. If a crash interrupts a step, the
-// next startup repeats or finishes it.
+// number of shards or the journal directory changed, or if they must grow. It blocks. If a crash
+// interrupts a step, the next startup repeats or finishes it.
 func Open(files core.FS, o Options) (*Dir, error) {
 	if err := checkRestoreFinished(files); err != nil {
 		return nil, err
@@ -163,7 +167,15 @@ func open(files core.FS, o Options) (*Dir, error) {
 			return nil, fmt.Errorf("cannot change from %d shards to %d: %w", d.shards, o.Shards,
 				err)
 		}
+	} else if !o.keepJournalSize {
+		if err := d.growJournals(&o); err != nil {
+			// Opening the directory again cleans up, as it does after a crash.
+			d.log.Warn("cannot grow the journals to storage.journal-size; will retry at the next startup", "error", err)
+			o.keepJournalSize = true
+			return open(files, o)
+		}
 	}
+	d.JournalFiles = d.intendedFiles(&o)
 	if err := d.RenewJournalToken(false); err != nil {
 		return nil, err
 	}
@@ -198,14 +210,6 @@ func (o *Options) applyDefaults() error {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	return nil
-}
-
-// journalFiles lists the files of a new journal: as many as are configured, and at least countMin.
-func (o *Options) journalFiles(countMin int64) (files []format.JournalFile) {
-	for n := range max(o.JournalBytes/o.JournalFileBytes, countMin) {
-		files = append(files, format.JournalFile{Number: uint32(n + 1), Bytes: o.JournalFileBytes})
-	}
-	return files
 }
 
 // checkUnused prevents a data directory that lost files in meta/ from being mistaken for a new one.
@@ -261,14 +265,11 @@ func (d *Dir) create(identity bool, o *Options) error {
 	if err := d.claimJournalDir(o); err != nil {
 		return err
 	}
-	if err := d.fitJournalToDisk(o); err != nil {
+	journals, err := d.planJournals(o, make([]int64, o.Shards))
+	if err != nil {
 		return err
 	}
-	d.shards, d.layout = o.Shards, 1
-	d.journals = make([][]format.JournalFile, o.Shards)
-	for shard := range d.journals {
-		d.journals[shard] = o.journalFiles(0)
-	}
+	d.shards, d.layout, d.journals = o.Shards, 1, journals
 	if err := d.createJournals(d.layout, d.journals); err != nil {
 		return err
 	}
@@ -276,29 +277,6 @@ func (d *Dir) create(identity bool, o *Options) error {
 		return err
 	}
 	return format.MakeTopDir(d.fs, format.TopicsDir)
-}
-
-// journalDiskShare limits new journals to 1/journalDiskShare of the free disk space.
-const journalDiskShare = 4
-
-// fitJournalToDisk makes new journals smaller than requested on a small disk, to leave room for
-// records. The number of files stays the same, so later startups find as many as they expect.
-func (d *Dir) fitJournalToDisk(o *Options) error {
-	_, free, err := d.journalFS.Space()
-	if err != nil {
-		return err
-	}
-	files := o.JournalBytes / o.JournalFileBytes
-	limit := free / journalDiskShare / int64(o.Shards) / files &^ (core.DiskAlignment - 1)
-	if limit >= o.JournalFileBytes {
-		return nil
-	}
-	o.JournalFileBytes = max(limit, JournalFileBytesMin)
-	requested := o.JournalBytes
-	o.JournalBytes = files * o.JournalFileBytes
-	d.log.Warn("the disk is too small for storage.journal-size; using a smaller journal for each shard",
-		"asked", requested, "bytes", o.JournalBytes, "shards", o.Shards, "free", free)
-	return nil
 }
 
 // createJournals durably creates a layout's directories and files. Each shard's first file is

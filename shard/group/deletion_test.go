@@ -62,8 +62,11 @@ func TestADeletionTimesOutWhileANodeIsDown(t *testing.T) {
 	n.blockedDeletion(mail.MessageFindOffsets)
 	n.pass(6 * time.Second)
 	expect(t, "responses while all nodes are up", len(n.Responses()), 0)
-	n.Machines[0].Ports.Members.SetUnreachable([]core.NodeID{n.View.Brokers()[0].ID})
-	n.pass(time.Second)
+	for range 100 { // each of the metadata's ticks marks the node as reachable again
+		n.Machines[0].Ports.Members.SetUnreachable([]core.NodeID{n.View.Brokers()[0].ID})
+		n.Clock.Advance(10 * time.Millisecond)
+		n.RunUntilIdle()
+	}
 	n.Machines[0].Ports.Members.SetUnreachable(nil)
 	got := n.Responses()
 	if len(got) != 1 {

@@ -47,6 +47,10 @@ const (
 	// leases, so that most work in flight is not done twice.
 	failoverGrace = time.Second
 
+	// finalAttemptGrace replaces failoverGrace and the backoff for a job on its final attempt, after a restart or a
+	// failover. Its worker may still be running it, and clients may need this long to resume (guarantee C8).
+	finalAttemptGrace = 30 * time.Second
+
 	// stallDuration is how long a group waits when a read could not begin.
 	stallDuration = 20 * time.Millisecond
 )
@@ -94,6 +98,9 @@ type queueGroup struct {
 	ready     push.RoundRobin[*consumer] // consumers that are waiting for records
 	holders   uint32                     // the last holder ID issued
 	idleSince int64                      // when a consumer last ended, or the group was loaded; monotonic
+
+	readBackoff time.Duration // after the latest disk error
+	readRetryAt int64         // when that backoff ends; monotonic
 
 	resets    int  // how often its windows have been reset or deleted
 	archiving bool // ops in flight change its spans
@@ -279,10 +286,10 @@ func (q *queueGroup) nextDue() int64 {
 	return at
 }
 
-// stall pauses the group for stallDuration.
+// stall pauses the group for stallDuration, or until the backoff after a disk error ends.
 func (q *queueGroup) stall() {
 	m := q.shard()
 	q.stalled = true
-	q.due = m.Now + int64(stallDuration)
+	q.due = max(m.Now+int64(stallDuration), q.readRetryAt)
 	m.Wheel.Arm(&q.timer, q, q.due)
 }

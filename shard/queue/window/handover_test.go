@@ -14,7 +14,7 @@ const second = int64(time.Second)
 func recoveredWindow(records int64) *Window {
 	w := New(0, 1)
 	w.Apply(&Op{Kind: Lease, Next: records, Attempts: 1}, 0)
-	w.Recover(0, 0, func(uint16) int64 { return second })
+	w.Recover(0, 0, 0, 0, func(uint16) int64 { return second })
 	return w
 }
 
@@ -116,4 +116,17 @@ func TestKeysKeepTheirWaits(t *testing.T) {
 			t.Errorf("rescan %v: claimed %v jobs after 0, 59 and 60 seconds, want [1 0 1]", rescan, got)
 		}
 	}
+}
+
+// With queue.attempts=relaxed, the log doesn't have the attempts of a job that is waiting for its next one.
+func TestAReadyJobKeepsItsAttemptsInANewWindow(t *testing.T) {
+	old := recoveredWindow(1)
+	old.Expire(second, 0, 0, noRest, onTime)
+	w := New(0, 1)
+	w.AdoptHeld(old.HeldJobs(), 1)
+	w.Expire(2*second, 0, 0, noRest, onTime)
+	if attempts := w.LeastAttempts(&ClaimLimits{Records: 1, End: 1, WindowMax: 1}); attempts != 1 || w.Ready() != 1 {
+		t.Errorf("%d jobs are ready, with %d attempts, want one job with one attempt", w.Ready(), attempts)
+	}
+	w.check(t)
 }
