@@ -25,13 +25,20 @@ type balancer struct {
 	listing bool // it is responding to a mail.MessageListWork
 
 	// Only balancingShard uses the other fields. A worker owns the last three while it makes a plan.
-	active     bool  // a round is running, or waits for the timer
-	period     int32 // in which the last round began
-	beganAt    int64 // see Machine.loadTime
-	timer      port.Timer
-	attempts   balance.Attempts
+	active   bool  // a round is running, or waits for the timer
+	period   int32 // in which the last round began
+	beganAt  int64 // see Machine.loadTime
+	timer    port.Timer
+	attempts balance.Attempts
+	lists    []workList     // by shard
+	moves    []balance.Move // the rest of the plan
+}
+
+// workList is the Parcel of a mail.MessageListWork. The receiver fills it once, and the sender reads it after the
+// response.
+type workList struct {
 	partitions []balance.Partition
-	moves      []balance.Move // the rest of the plan
+	complete   bool // only the receiver uses it
 }
 
 func (m *Machine) balanceService() port.Service {
@@ -57,24 +64,28 @@ func (b *balancer) address(shard core.ShardID) mail.Address {
 
 // listWork handles mail.MessageListWork.
 func (b *balancer) listWork(msg *mail.Message) {
+	m, caller, period, list := b.machine, port.CallerOf(msg), int32(msg.Epoch), msg.Parcel.(*workList)
+	if list.complete {
+		m.RespondToRPC(caller.From, caller.RequestID, mail.Message{})
+		return
+	}
 	if b.listing {
 		return // the sender repeats its request until it has a response
 	}
 	b.listing = true
-	m, caller, period := b.machine, port.CallerOf(msg), int32(msg.Epoch)
-	var list []balance.Partition
 	var next core.PartitionID
 	visit := func(r *localReplica) bool {
 		if work := r.load.work.Before(period); work != (balance.Work{}) {
-			list = append(list, balance.Partition{ID: r.applied.ID, Shard: m.Options.Shard, Leader: r.serving != nil,
-				Movable: r.canMove(), Load: r.load.share, Work: work})
+			list.partitions = append(list.partitions, balance.Partition{ID: r.applied.ID, Shard: m.Options.Shard,
+				Leader: r.serving != nil, Movable: r.canMove(), Load: r.load.share, Work: work})
 		}
 		return true
 	}
 	m.RunInSlices(func() (more bool) {
 		slice := m.BeginSlice(port.BackgroundSlice)
 		if b.listing = !m.meter.finish(slice) || !m.replicas.walk(&next, slice, visit); !b.listing {
-			m.RespondToRPC(caller.From, caller.RequestID, mail.Message{Parcel: list})
+			list.complete = true
+			m.RespondToRPC(caller.From, caller.RequestID, mail.Message{})
 		}
 		return b.listing
 	})
@@ -96,28 +107,32 @@ func (b *balancer) beginRound() {
 		return
 	}
 	b.period, b.beganAt = balance.PeriodAt(m.loadTime()), m.loadTime()
-	lists := m.NewFanout(func(response *mail.Message) {
-		b.partitions = append(b.partitions, response.Parcel.([]balance.Partition)...)
-	})
-	for shard := range m.Options.Shards {
-		lists.Send(&mail.Message{Kind: mail.MessageListWork, To: b.address(core.ShardID(shard)), Epoch: uint64(b.period)})
+	b.lists = make([]workList, m.Options.Shards)
+	requests := m.NewFanout(nil)
+	for shard := range b.lists {
+		requests.Send(&mail.Message{Kind: mail.MessageListWork, To: b.address(core.ShardID(shard)), Epoch: uint64(b.period),
+			Parcel: &b.lists[shard]})
 	}
-	lists.Await(time.Duration(balance.Period), func(complete bool) {
+	requests.Await(time.Duration(balance.Period), func(complete bool) {
 		if !complete || m.Stopping || !m.Ports.Workers.Submit(b) {
-			b.active, b.partitions = false, nil // the next period tries again
+			b.active, b.lists = false, nil // the next period tries again
 		}
 	})
 }
 
 // Run makes a plan on a worker.
 func (b *balancer) Run() {
+	var partitions []balance.Partition
+	for i := range b.lists {
+		partitions = append(partitions, b.lists[i].partitions...)
+	}
 	b.attempts.Forget(b.beganAt)
-	b.moves = balance.Plan(b.machine.Options.Shards, b.partitions, b.attempts, b.beganAt)
+	b.moves = balance.Plan(b.machine.Options.Shards, partitions, b.attempts, b.beganAt)
 }
 
 // Done starts the plan, if there is one.
 func (b *balancer) Done() {
-	if b.partitions, b.active = nil, len(b.moves) > 0; b.active {
+	if b.lists, b.active = nil, len(b.moves) > 0; b.active {
 		b.moveNext()
 	}
 }

@@ -31,7 +31,7 @@ const (
 	// MessageShardBusy tells the shard that balances the node that the sender has had work for a while. It has no
 	// response.
 	MessageShardBusy
-	// MessageListWork asks a shard for its partitions' work before the period Epoch. The response has it in Parcel.
+	// MessageListWork asks a shard to list in Parcel its partitions' work before the period Epoch.
 	MessageListWork
 )
 
