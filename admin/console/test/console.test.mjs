@@ -169,7 +169,7 @@ test("shards show their load and busiest partitions, with names as text", async 
   broker.ctl("topic create orders --partitions 2");
   const { page, go, see, accessible } = await open(t, broker.url);
   await go("topics/orders");
-  for (const shard of [0, 1]) await see(new RegExp(`^shard ${shard} · \\d+% load$`));
+  for (const shard of [0, 1]) await see(new RegExp(`^\\d+% of shard ${shard}$`));
 
   const overview = await (await fetch(`${broker.url}api/v1/overview`)).json();
   const [node] = overview.brokers;
@@ -195,7 +195,7 @@ test("shards show their load and busiest partitions, with names as text", async 
   assert.equal(await page.locator("#injected").count(), 0);
   await accessible();
   await assertFitsPhone(page);
-  await row.getByRole("link", { name: "orders/1" }).click();
+  await page.getByRole("link", { name: "orders/1" }).click();
   await see("Messages by partition");
 });
 

@@ -92,7 +92,7 @@ export function threadSection(threads: Thread[]): TemplateResult {
   if (threads.some((t) => t.busiest_partitions)) all.push(["Busiest partitions", busiest, "prose"]);
   return section(
     "Thread utilization",
-    "Last 10 s",
+    "Last few seconds",
     table(threads, (t) => t.name, "", all),
   );
 }

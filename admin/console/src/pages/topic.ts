@@ -64,7 +64,7 @@ function cells(t: Topic): TemplateResult {
       <b>${p.partition} <small>${several && p.leader ? `on node ${p.leader}` : ""}</small></b>
       ${p.error ? flagged("act", "unavailable") : exact(p.end - p.start)}
       ${p.damages ? flagged("act", "corrupt") : bar((p.end - p.start) / most, "in")}
-      ${p.shard === undefined ? nothing : html`<small>shard ${p.shard} · ${Math.round((p.load ?? 0) * 100)}% load</small>`}</a>`;
+      ${p.shard === undefined ? nothing : html`<small>${Math.round((p.load ?? 0) * 100)}% of shard ${p.shard}</small>`}</a>`;
   const note =
     t.partitions.length > rowsMax
       ? `Showing the first ${rowsMax}`
