@@ -41,6 +41,8 @@ type Options struct {
 	CPUs []int
 	// SpareCPUs are the CPUs that have no pinned thread. It is empty if nothing is pinned.
 	SpareCPUs []int
+	// AllowedCPUs are all the CPUs that the process may use. It may be nil.
+	AllowedCPUs []int
 	// Workers is the group that the threads of the worker pool join. If it is nil, they run anywhere.
 	Workers *thread.Group
 	// Spin says how idle shards wait for work.
@@ -285,16 +287,22 @@ func (n *Node) connect() error {
 	return err
 }
 
-// afterRecovery runs between journal replay and opening the partitions. It returns the metadata,
-// decides each partition's shard, and quarantines partitions that the metadata does not know.
-func (n *Node) afterRecovery() (*cluster.Metadata, error) {
-	home := n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine
-	metadata := home.Metadata().State().Clone()
+// recoveredMetadata returns a copy of the metadata that the shards' threads can read concurrently.
+func (n *Node) recoveredMetadata() *cluster.Metadata {
+	metadata := n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine.Metadata().State().Clone()
 	for _, configErr := range metadata.ConfigErrors() {
 		n.options.Log.Warn("ignoring a stored topic setting that is no longer valid",
 			"fault", configErr.Error())
 	}
 	metadata.View() // build the view now, before the shards' threads share it
+	return metadata
+}
+
+// afterRecovery runs between journal replay and opening the partitions. It returns the metadata,
+// decides each partition's shard, and quarantines partitions that the metadata does not know.
+func (n *Node) afterRecovery() (*cluster.Metadata, error) {
+	home := n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine
+	metadata := n.recoveredMetadata()
 	stores := make([]*segment.Store, len(n.loops))
 	for i, l := range n.loops {
 		stores[i] = l.machine.Store

@@ -169,19 +169,22 @@ func (w *Window) isDead(i slot) bool {
 // is leased to the same holder again.
 func (w *Window) InheritLeases(old *Window, end int64) { w.AdoptHeld(old.HeldJobs(), end) }
 
-// HeldJob is a lease or a backoff.
+// HeldJob is a lease, a backoff, or a job that is ready for another attempt.
 type HeldJob struct {
 	offset   int64
 	until    int64 // monotonic
 	tag      uint32
 	attempts uint16
+	ready    bool
 }
 
-// HeldJobs lists the leases and backoffs for a window that will replace w in the same process.
+// HeldJobs lists the delivered, unfinished jobs for a window that will replace w in the same process.
 func (w *Window) HeldJobs() (list []HeldJob) {
 	for i := w.low; i < w.high; i++ {
-		if r := w.at(i); r.mark == leased || r.mark == settling || r.mark == backingOff {
-			list = append(list, HeldJob{offset: w.offsetOf(i), until: r.at, tag: r.tag, attempts: r.attempts})
+		r := w.peek(i)
+		ready := r.mark == free && r.state == Available && r.attempts > 0
+		if ready || r.mark == leased || r.mark == settling || r.mark == backingOff {
+			list = append(list, HeldJob{offset: r.offset, until: r.at, tag: r.tag, attempts: r.attempts, ready: ready})
 		}
 	}
 	return list
@@ -195,7 +198,7 @@ func (w *Window) AdoptHeld(list []HeldJob, end int64) {
 		}
 		// Apply the attempt count here, because with queue.attempts=relaxed it is not in the log.
 		w.Apply(&Op{Kind: Lease, Base: was.offset, Next: was.offset + 1, Attempts: was.attempts}, 0)
-		if at, to := w.slots(was.offset, was.offset+1); at < to && w.isLeasedTo(at, NoHolder, was.attempts) {
+		if at, to := w.slots(was.offset, was.offset+1); !was.ready && at < to && w.isLeasedTo(at, NoHolder, was.attempts) {
 			r, m := w.at(at), leased
 			if r.at, r.tag = was.until, was.tag; r.tag == NoHolder || r.tag == recovered {
 				m = backingOff
@@ -344,8 +347,9 @@ func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax ui
 }
 
 // Recover prepares a window for a new leader. Records whose last delivery has no outcome back off first,
-// as if their worker had disconnected. If the clock has gone back, the next Expire checks every delay.
-func (w *Window) Recover(now, wall int64, backoff BackoffFunc) {
+// as if their worker had disconnected. Those with no attempts left wait for their worker for the grace period.
+// If the clock has gone back, the next Expire checks every delay.
+func (w *Window) Recover(now, wall int64, attemptsMax uint16, grace int64, backoff BackoffFunc) {
 	for i, left := w.high-1, w.byState[Available]; left > 0; i-- { // most of them are among the newest
 		r := w.peek(i)
 		if r.state != Available {
@@ -353,7 +357,11 @@ func (w *Window) Recover(now, wall int64, backoff BackoffFunc) {
 		}
 		if left--; r.mark == free && r.attempts > 0 {
 			r = w.at(i)
-			if w.backOff(i, r, now, backoff(r.attempts)); r.mark == backingOff {
+			wait := backoff(r.attempts)
+			if w.exhausted(i, attemptsMax) {
+				wait = max(wait, grace)
+			}
+			if w.backOff(i, r, now, wait); r.mark == backingOff {
 				r.tag = recovered
 			}
 		}
