@@ -30,7 +30,8 @@ var unscheduled = map[string]string{
 		recovery.scanSegment recovery.syncAccepted recovery.syncHeader recovery.truncate
 		Store.OpenLogWithoutFiles Store.createSegmentFileNow Store.createSegmentNow Store.flushNow Store.syncFile
 		Store.truncateNow Store.Quarantine Store.encodeQuarantined Store.quarantineReplica Store.readQuarantined
-		Store.releaseQuarantined Store.saveHeld Store.writeQuarantined`,
+		Store.releaseQuarantined Store.saveHeld Store.writeQuarantined
+		Store.findInterruptedReplacement Store.newScratchStore Store.recoverAlone Store.removeCopy`,
 }
 
 var (
