@@ -76,6 +76,9 @@ func (s *Store) truncateToDurable(l *Log) {
 	l.truncateTrims(next)
 	l.retention.expiry = expiryPoint{}
 	s.tails.truncate(l, next)
+	if l.placed >= next {
+		s.journal.truncate(l, l.durableIndex)
+	}
 	l.index, l.end = l.durableIndex, l.durable
 	l.writtenIndex, l.written = l.durableIndex, l.durable
 	l.placed, l.largeBytes, l.placeSync = min(l.placed, l.index), 0, false
@@ -90,7 +93,6 @@ func (s *Store) truncateToDurable(l *Log) {
 	if l.replica != nil {
 		l.replica.epochStart = min(l.replica.epochStart, l.index)
 		l.term = l.lastTerm()
-		s.journal.truncate(l, l.index)
 	}
 }
 

@@ -75,3 +75,36 @@ func TestRecyclingWaitsForSegmentWritesInFlight(t *testing.T) {
 	r.fs.ClearFaults()
 	r.until("the recycling", func() bool { return r.store.Stats().JournalRecycles > recycles })
 }
+
+// A small frame reaches the journal while the large one before it is on its way to the segment. That write fails, so
+// both are discarded. Recycling must not wait for the small one, or the journal fills up and stops every log.
+func TestRecyclingDoesNotWaitForDiscardedFrames(t *testing.T) {
+	r := newFixture(t, nil)
+	owners := r.serve(1, 2)
+	o, busy := owners[0], owners[1]
+	o.append(1, 100<<10)
+	r.settle() // create the segment, so that large batches bypass the journal
+	r.fs.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*.log", Action: mem.FaultDelay, Delay: 50})
+	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*.log"})
+	o.append(1, 100<<10)
+	r.turn()
+	for range 5 {
+		o.append(1, 100)
+		r.turn()
+	}
+	r.until("the rollback", func() bool { return len(o.rolled) == 1 })
+	r.tick(2e9) // wait out the failure backoff
+
+	// These frames reuse some of the discarded indexes, and are too large to be copied forward.
+	o.append(1, copyForwardBytesMax*2/3)
+	o.append(1, copyForwardBytesMax*2/3)
+	for i := 0; r.store.Stats().JournalRecycles == 0; i++ {
+		if i > 20_000 {
+			t.Fatalf("the journal is not recycled; it waits for %+v", r.store.journal.recycler.waiting)
+		}
+		if busy.log.unsynced < directBytesMin/2 { // a backlog would bypass the journal
+			_ = busy.tryAppend(1, 50<<10, core.DurabilitySync)
+		}
+		r.turn()
+	}
+}
