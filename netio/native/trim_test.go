@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/netio/netiotest"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // trimTwice lets the sessions free the memory of a burst. They keep it through the first trim.
@@ -101,7 +102,7 @@ func TestSessionWithALongPollFreesTheMemoryOfABurst(t *testing.T) {
 		for id := range uint64(200) {
 			s.inFlight.add(2 + id)
 			s.scatter(2+id, 0, nil)
-			s.delayed.Push(delayedFetch{})
+			s.delayed.Push(mail.Request{})
 		}
 		for token, sc := range s.scatters {
 			delete(s.scatters, token)
