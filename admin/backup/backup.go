@@ -45,6 +45,18 @@ func within[T any](ctx context.Context, j *Job, step func(context.Context) (T, e
 	return step(ctx)
 }
 
+// retryWithin is like within, but repeats the step after a retriable error. A full disk needs an operator.
+func retryWithin[T any](ctx context.Context, j *Job, step func(context.Context) (T, error)) (T, error) {
+	return within(ctx, j, func(ctx context.Context) (T, error) {
+		for ; ; time.Sleep(pollTime) {
+			result, err := step(ctx)
+			if !pulsemq.Retriable(err) || errors.Is(err, pulsemq.ErrStorageFull) || ctx.Err() != nil {
+				return result, err
+			}
+		}
+	})
+}
+
 // Backup adds missing records to the directory, up to the current end of each partition. On error, it
 // returns the topics that were completed.
 func (j *Job) Backup(ctx context.Context) ([]Summary, error) {

@@ -155,7 +155,7 @@ func (j *Job) cutReader(ctx context.Context) func(*cut, int64) ([]byte, error) {
 
 // readBatches returns some of a partition's batches from an offset on, or none if the rest is unreadable.
 func (j *Job) readBatches(ctx context.Context, c *cut, offset int64) ([]byte, error) {
-	batches, err := within(ctx, j, func(ctx context.Context) ([]byte, error) {
+	batches, err := retryWithin(ctx, j, func(ctx context.Context) ([]byte, error) {
 		return j.Client.Admin().ReadBatches(ctx, c.topic, c.number, offset)
 	})
 	if errors.Is(err, pulsemq.ErrOffsetOutOfRange) || errors.Is(err, pulsemq.ErrCorruptRecord) {

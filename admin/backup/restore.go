@@ -358,13 +358,8 @@ func (j *Job) restoreBatch(ctx context.Context, t *Topic, number uint32, b proto
 
 // appendBatch retries until a batch is stored. If that stores it twice, the returned offset reveals it.
 func (j *Job) appendBatch(ctx context.Context, topic string, number uint32, b proto.Batch) (int64, error) {
-	return within(ctx, j, func(ctx context.Context) (int64, error) {
-		for ; ; time.Sleep(pollTime) {
-			base, err := j.Client.Admin().AppendBatch(ctx, topic, number, b)
-			if !pulsemq.Retriable(err) || errors.Is(err, pulsemq.ErrStorageFull) || ctx.Err() != nil {
-				return base, err
-			}
-		}
+	return retryWithin(ctx, j, func(ctx context.Context) (int64, error) {
+		return j.Client.Admin().AppendBatch(ctx, topic, number, b)
 	})
 }
 
