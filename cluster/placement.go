@@ -63,21 +63,25 @@ func (m *Metadata) place(partitions int, topic *core.Topic, rules Rules) (Placem
 		return nil, nil
 	}
 	config, _ := core.ParseTopicConfig(topic.Overrides, m.Defaults()) // a planned topic has no Config yet
-	return m.Place(partitions, m.DesiredReplicas(topic), config.LeaderRacks, rules.Conditions())
+	return m.Place(partitions, m.DesiredReplicas(topic), &config, rules.Conditions())
 }
 
 // Place chooses nodes for new partitions: least loaded first, and one replica per rack where
-// possible. The leader is the node that leads the fewest of the new partitions, and then the fewest
-// overall. With fewer nodes than replicas, each node gets one. The leader is in one of leaderRacks if possible.
+// possible. The leader is the node that leads the fewest of the new partitions, then the fewest of
+// other queues if the topic is one, and then the fewest overall. With fewer nodes than replicas, each node gets one. The leader
+// is in one of the topic's leader racks if possible.
 //
 // From core.LevelSafeguards on, a shardPlacer also spreads the partitions over each node's shards.
 //
 // Nodes that are full, down or draining get only the replicas that other nodes cannot accept. That is
 // better than omitting a replica: a partition with three replicas tolerates the loss of one, and a
 // partition with two does not.
-func (m *Metadata) Place(partitions, replicas int, leaderRacks string, c Conditions) (Placement, *proto.Error) {
+func (m *Metadata) Place(partitions, replicas int, config *core.TopicConfig, c Conditions) (Placement, *proto.Error) {
 	p, shards := m.planner(c), m.newShardPlacer()
-	p.leaderRacks = leaderRacks
+	p.leaderRacks = config.LeaderRacks
+	if config.Queue.DeadLetterTopic != "" {
+		p.countQueueLeaders()
+	}
 	p.reserveRunning()
 	p.markCrowded()
 	p.countProposed()
@@ -111,6 +115,19 @@ func (m *Metadata) Place(partitions, replicas int, leaderRacks string, c Conditi
 		placed[i] = Replicas{Leader: p.nodes[leader].ID, Voters: p.ids(chosen)}
 	}
 	return shards.arrange(placed), nil
+}
+
+// countQueueLeaders counts the recent partitions of topics that have a dead-letter topic. Most dead-letter topics are idle,
+// so nodes that lead equally many partitions can still lead unequally many queues.
+func (p *planner) countQueueLeaders() {
+	end := p.m.ids.at(p.m.featureLevel).next
+	for id := max(end-recentPartitions, core.PartitionIDStriped); id < end; id++ {
+		if topic, number, state := p.m.Partition(id); state == PartitionLive && topic.Config.Queue.DeadLetterTopic != "" {
+			if at, known := p.m.nodeAt(topic.Partitions[number].Leader); known {
+				p.nodes[at].queueLeaders++
+			}
+		}
+	}
 }
 
 // countProposed keeps topics that are created at the same time from all choosing the same nodes. A proposal
@@ -162,7 +179,7 @@ func (p *planner) firstLeader(chosen, leads []int) int {
 	}
 	return slices.MinFunc(chosen, func(a, b int) int {
 		return cmp.Or(rank(a)-rank(b), p.preference(p.leaderRacks, b)-p.preference(p.leaderRacks, a),
-			leads[a]-leads[b], p.nodes[a].Leaders-p.nodes[b].Leaders,
+			leads[a]-leads[b], p.nodes[a].queueLeaders-p.nodes[b].queueLeaders, p.nodes[a].Leaders-p.nodes[b].Leaders,
 			slices.Index(p.order, a)-slices.Index(p.order, b))
 	})
 }

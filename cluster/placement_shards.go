@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// recentPartitions is how many of the newest partitions a shardPlacer counts. Counting all of them
+// recentPartitions is how many of the newest partitions a placement counts. Counting all of them
 // would make creating a topic slow in a large cluster.
 const recentPartitions = 2048
 

@@ -28,7 +28,7 @@ func TestPlacement(t *testing.T) {
 		replicas := rapid.IntRange(1, 5).Draw(t, "wished")
 		partitions := rapid.IntRange(1, 30).Draw(t, "partitions")
 		load := slices.Clone(m.nodes)
-		placed, err := m.Place(partitions, replicas, "", Rules{}.Conditions())
+		placed, err := m.Place(partitions, replicas, &core.TopicConfig{}, Rules{}.Conditions())
 		for i := range partitions {
 			var free []*Node
 			racks := map[string]bool{}
@@ -46,7 +46,7 @@ func TestPlacement(t *testing.T) {
 			}
 			if err != nil {
 				if err.Limit > uint64(i) { // Place ran out of room only at a later partition
-					placed, _ = m.Place(int(err.Limit), replicas, "", Rules{}.Conditions())
+					placed, _ = m.Place(int(err.Limit), replicas, &core.TopicConfig{}, Rules{}.Conditions())
 				} else {
 					t.Fatalf("room for partition %d, and the answer is %v", i, err)
 				}

@@ -63,6 +63,8 @@ type candidate struct {
 	added    int  // replicas of the new partitions
 	proposed int  // replicas in Conditions.Proposed
 	crowded  bool // it has much more load than the others, or little disk space
+
+	queueLeaders int // see countQueueLeaders
 }
 
 func (m *Metadata) planner(c Conditions) *planner {

@@ -161,3 +161,28 @@ func TestPlacementIgnoresShardsBeforeFinalizing(t *testing.T) {
 		}
 	}
 }
+
+// Each queue is created after its dead-letter topic, which stays idle.
+func TestNodesLeadEquallyManyQueues(t *testing.T) {
+	for nodes := 2; nodes <= 5; nodes++ {
+		m, queues := newShardedCluster(t, nodes, 4), map[core.NodeID]int{}
+		for i := range 8 * nodes {
+			deadLetters := createPlaced(t, m, fmt.Sprint("dead", i), byte(2*i+1), 1, uint16(nodes))
+			command, err := m.PlanCreate(&proto.CreateTopicRequest{Name: fmt.Sprint("queue", i), Partitions: 1, Replicas: uint16(nodes),
+				Configs: []proto.TopicConfig{{Key: "dead.letter.topic", Value: deadLetters.Name}}}, topicID(byte(2*i+2)), testRules)
+			if err != nil {
+				t.Fatal(err)
+			}
+			change, err := m.Apply(command)
+			if err != nil {
+				t.Fatal(err)
+			}
+			queues[change.Topic.Partitions[0].Leader]++
+		}
+		for _, n := range m.Nodes() {
+			if queues[n.ID] != 8 || n.Leaders < 15 || n.Leaders > 17 {
+				t.Errorf("node %d of %d leads %d queues and %d partitions, want 8 and about 16", n.ID, nodes, queues[n.ID], n.Leaders)
+			}
+		}
+	}
+}
