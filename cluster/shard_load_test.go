@@ -162,14 +162,16 @@ func TestPlacementIgnoresShardsBeforeFinalizing(t *testing.T) {
 	}
 }
 
-// Each queue is created after its dead-letter topic, which stays idle.
+// Each queue is created after a retry topic and its dead-letter topic, which stay idle.
 func TestNodesLeadEquallyManyQueues(t *testing.T) {
 	for nodes := 2; nodes <= 5; nodes++ {
 		m, queues := newShardedCluster(t, nodes, 4), map[core.NodeID]int{}
+		m.featureLevel = core.LevelProgress
 		for i := range 8 * nodes {
-			deadLetters := createPlaced(t, m, fmt.Sprint("dead", i), byte(2*i+1), 1, uint16(nodes))
+			createPlaced(t, m, fmt.Sprint("retry", i), byte(3*i+1), 1, uint16(nodes))
+			deadLetters := createPlaced(t, m, fmt.Sprint("dead", i), byte(3*i+2), 1, uint16(nodes))
 			command, err := m.PlanCreate(&proto.CreateTopicRequest{Name: fmt.Sprint("queue", i), Partitions: 1, Replicas: uint16(nodes),
-				Configs: []proto.TopicConfig{{Key: "dead.letter.topic", Value: deadLetters.Name}}}, topicID(byte(2*i+2)), testRules)
+				Configs: []proto.TopicConfig{{Key: "dead.letter.topic", Value: deadLetters.Name}}}, topicID(byte(3*i+3)), testRules)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -180,8 +182,8 @@ func TestNodesLeadEquallyManyQueues(t *testing.T) {
 			queues[change.Topic.Partitions[0].Leader]++
 		}
 		for _, n := range m.Nodes() {
-			if queues[n.ID] != 8 || n.Leaders < 15 || n.Leaders > 17 {
-				t.Errorf("node %d of %d leads %d queues and %d partitions, want 8 and about 16", n.ID, nodes, queues[n.ID], n.Leaders)
+			if queues[n.ID] != 8 || n.Leaders < 23 || n.Leaders > 25 {
+				t.Errorf("node %d of %d leads %d queues and %d partitions, want 8 and about 24", n.ID, nodes, queues[n.ID], n.Leaders)
 			}
 		}
 	}
