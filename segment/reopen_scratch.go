@@ -17,13 +17,15 @@ import (
 // Recovery blocks and changes its store. A worker therefore runs it in a scratch store, which has one log, is
 // never started, and shares no mutable state with the shard.
 
-// keptForReopening returns the part of startup's findings that the files in held/ lack, along with their names.
+// keptForReopening returns the part of startup's findings that the files in held/ lack, along with their names. It also
+// keeps the generations, because a failed replacement can take those files away while the journal still has them.
 func (s *Store) keptForReopening() *startup {
 	r := s.replay
 	kept := &startup{quarantined: r.quarantined, suspectAll: r.suspectAll, Journal: &replay.Journal{
 		Partitions: make(map[core.PartitionID]*replay.Partition), Boot: r.Boot, Corruptions: r.Corruptions}}
 	for _, id := range s.failedToOpen {
-		kept.Partitions[id.Partition] = &replay.Partition{Mark: r.Partitions[id.Partition].Mark}
+		p := r.Partitions[id.Partition]
+		kept.Partitions[id.Partition] = &replay.Partition{Mark: p.Mark, Generations: p.Generations}
 	}
 	return kept
 }
@@ -39,13 +41,14 @@ func (s *Store) newScratchStore(id core.PartitionID, log *slog.Logger) *Store {
 	scratch.journal = new(journal)
 
 	kept := s.reopening
+	p := kept.Partitions[id]
 	var held []*quarantinedFile
 	for _, f := range kept.quarantined[id] {
 		held = append(held, &quarantinedFile{number: f.number, path: f.path})
 	}
 	scratch.replay = &startup{
 		Journal: &replay.Journal{Boot: kept.Boot, Corruptions: kept.Corruptions,
-			Partitions: map[core.PartitionID]*replay.Partition{id: {Mark: kept.Partitions[id].Mark}}},
+			Partitions: map[core.PartitionID]*replay.Partition{id: {Mark: p.Mark, Generations: slices.Clone(p.Generations)}}},
 		quarantined: map[core.PartitionID][]*quarantinedFile{id: held},
 		source:      replay.Source{Location: s.dataDir.Journal(s.shard)},
 		suspectAll:  kept.suspectAll,

@@ -215,6 +215,29 @@ func TestAReplicaCanBeReopenedAfterAFailedReplacement(t *testing.T) {
 	}
 }
 
+// The journal still has the old generation, and a restart would discard the frames of a lower one.
+func TestReopeningAfterAFailedReplacementKeepsTheGeneration(t *testing.T) {
+	r := newReplica(t, nil)
+	r.lead(1)
+	r.write(2, 70<<10)
+	r.commitAll()
+	for range 4 { // each restart raises the generation
+		r.restart()
+	}
+	r.recycle(8)
+	generation := r.log.Generation()
+	r.crash(1, dropAll)
+	r.filler = r.open(fillerID)
+	u := r.startWithout(replicaID, r.logOptions(), r)
+	r.until("saving the journal data", func() bool { r.tick(1e9); return r.store.CanReopen() })
+	if _, err := r.store.quarantineReplica(u.id, 1); err != nil {
+		t.Fatal(err)
+	}
+	if got := r.reopenLog(u, r).Generation(); got <= generation {
+		t.Errorf("got generation %d, want more than %d", got, generation)
+	}
+}
+
 // An interrupted replacement may leave a directory that looks complete, because the journal knows nothing else.
 func TestASuspectMarkerAppliesToAReopenedReplica(t *testing.T) {
 	r, u := unopenedReplica(t, nil)
