@@ -32,6 +32,9 @@ func (s *Store) CanMove(l *Log) bool {
 	if r := l.replica; r != nil && (r.copy != nil || r.paused || r.predecessor != nil || r.suspect || r.setAside) {
 		return false
 	}
+	if slices.ContainsFunc(l.segments, func(g *segment) bool { return len(g.suspectHoles) > 0 }) {
+		return false // only this store checks those holes
+	}
 	return s.CanClaim() && l.state == logServing && l.writing.retryAt == 0 && len(l.corruptRanges) == 0 && !l.stateLost
 }
 

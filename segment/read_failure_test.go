@@ -225,3 +225,16 @@ func TestAFailedOpenCountsAsAFailedWrite(t *testing.T) {
 		t.Errorf("%d opens failed and %d failures were counted, want 1 of each", fault.Hits(), r.store.stats.Failures)
 	}
 }
+
+// The check of a hole belongs to its store, and no read on another shard would start a new one.
+func TestALogStaysOnItsShardWhileAHoleIsBeingChecked(t *testing.T) {
+	r, o, g, _ := coldFixture(t)
+	r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: g.path, Count: -1, Start: 2 * core.DiskAlignment, End: 2*core.DiskAlignment + 512})
+	if err := o.retryReads(5); len(g.suspectHoles) == 0 || r.store.CanMove(o.log) {
+		t.Fatalf("the log can move: %t, with the holes %v after %v", r.store.CanMove(o.log), g.suspectHoles, err)
+	}
+	r.fs.ClearFaults()
+	if err := o.retryReads(5); err != nil || !r.store.CanMove(o.log) {
+		t.Errorf("the log can move: %t, after its sector has recovered and a read returned %v", r.store.CanMove(o.log), err)
+	}
+}
