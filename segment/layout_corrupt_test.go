@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
@@ -64,5 +65,47 @@ func moveCorruption(t *testing.T, at int64, starts []int) {
 		}
 		o.history = history
 		o.check(corrupted.Next())
+	}
+}
+
+// The corrupt write may have had a replica's promise, or entries that it has acknowledged.
+func TestACopyOfACorruptJournalLeavesItsReplicasSuspect(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*datadir.Options)
+		layout uint32
+	}{
+		"more shards":      {func(o *datadir.Options) { o.Shards = 2 }, 2},
+		"a larger journal": {func(o *datadir.Options) { o.JournalBytes *= 2 }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newReplica(t, nil)
+			r.lead(1)
+			r.write(3, 10)
+			r.commitAll()
+			for range 5 {
+				r.filler.append(1, 300)
+				r.settle()
+			}
+			found, err := replay.Read(r.dataDir.Journal(0), 0, r.store.log)
+			if err != nil {
+				t.Fatal(err)
+			}
+			frames := found.Partitions[fillerID].Frames
+			f := frames[len(frames)-3]
+			r.patch(format.JournalPath(r.dataDir.Layout(), 0, f.File), f.Position+40,
+				[]byte{0xA5, 0x5A, 0xC3, 0x3C, 0x99, 0x66, 0xF0, 0x0F})
+			r.kill(1)
+
+			c.change(&r.options.dataDir)
+			r.options.shard = core.ShardOf(replicaID, r.options.dataDir.Shards)
+			r.start()
+			l, err := r.store.OpenLog(fixtureIdentity(replicaID), r.logOptions(), r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !l.Suspect() || r.dataDir.Layout() != c.layout {
+				t.Errorf("suspect is %t in layout %d, want a suspect replica in layout %d", l.Suspect(), r.dataDir.Layout(), c.layout)
+			}
+		})
 	}
 }

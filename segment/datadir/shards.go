@@ -41,6 +41,9 @@ func (d *Dir) changeLayout(o *Options) error {
 					d.shards, f.Unreadable)
 			}
 		}
+		if r.Corruptions > 0 && d.shards == o.Shards && d.journalDir.Path == o.JournalDir {
+			return fmt.Errorf("the journal of shard %d is corrupt, and a copy would hide that", shard)
+		}
 		clean = clean && r.Clean
 		sources = append(sources, r)
 	}

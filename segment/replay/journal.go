@@ -597,7 +597,12 @@ func (p *Partition) Merge(c *format.Checkpoint) {
 // used when those frames move from a corrupt journal to a new journal or to a file in held/. The
 // new file shows no corruption, so without this checkpoint a gap before the frames would look like
 // an unfinished write instead of lost data, and the log would be truncated there.
+//
+// A replica also stays suspect, because the corrupt writes may have had its promise or its last entries.
 func (p *Partition) KeepSynced(id core.PartitionID) {
+	if p.Checkpoint.Vote != 0 {
+		p.Checkpoint.Flags |= format.CheckpointSuspect
+	}
 	p.Checkpoint.Durable = p.ValidUpTo(p.Checkpoint.Durable, p.Checkpoint.Generation)
 	for i := range p.Frames {
 		if f := &p.Frames[i]; f.Synced && !p.Discarded(f.Index, f.Generation) &&
