@@ -91,7 +91,7 @@ func topicFaults(kinds ...core.DiskOpKind) []fault {
 	return slices.DeleteFunc(faults(), func(f fault) bool { return f.path == "" || !slices.Contains(kinds, f.disk) })
 }
 
-// A partition that fails to open stays closed until the next restart (ADR 6).
+// The nodes also restart after the outage, so startup must recover what the earlier ones could not open.
 func TestRestartsDuringAnOutageLoseNothing(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		for _, f := range topicFaults(core.DiskRead, core.DiskWrite, core.DiskSync) {
