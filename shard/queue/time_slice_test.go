@@ -73,6 +73,8 @@ func TestSubscriptionEndsInTimeSlices(t *testing.T) {
 				other.Lease(-1)
 				shardtest.WantRecords(t, "the next worker", append(other.Credit(1), other.Wait(time.Second)...),
 					shardtest.Records(c.attempt, 0, 1))
+				// The loop takes longer than a lease, which would otherwise expire during another worker's request.
+				other.MustSettle(proto.SettledRange{BaseOffset: 0, NextOffset: 1, Attempt: c.attempt, Outcome: proto.SettlementAck})
 			}
 		})
 	}
