@@ -29,7 +29,8 @@ type Machine struct {
 	metadataEpoch uint64
 	metadata      *metadata.Service // nil unless this shard owns the metadata partition
 
-	advanced core.Queue[*partition] // partitions whose log has advanced in this turn
+	advanced  core.Queue[*partition] // partitions whose log has advanced in this turn
+	postponed core.Queue[*partition] // partitions that advance again in the next turn
 	// Partitions whose next check did not fit in the worker queue.
 	awaitingWorker core.Queue[*inspector]
 	delaying       core.Queue[*delayer] // partitions with delayed batches

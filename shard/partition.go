@@ -17,8 +17,9 @@ import (
 // Invariant: log.StartOffset <= HighWatermark() <= log.EndOffset.
 type partition struct {
 	partitionState
-	local         *localReplica // the replica that it serves for; nil on a single broker
-	advanceQueued bool          // in machine.advanced
+	local            *localReplica // the replica that it serves for; nil on a single broker
+	advanceQueued    bool          // in machine.advanced
+	advancePostponed bool          // in machine.postponed
 
 	// The write path, in order. Each stage knows only the stages after it.
 	inspector inspector
@@ -85,10 +86,32 @@ func (p *partition) Advanced(*segment.Log) {
 	}
 }
 
+// advanceCommits notifies the waiters of committed frames for one time slice, and leaves the rest for the next turn. One
+// fsync can commit the frames of many turns.
+func (p *partition) advanceCommits() {
+	if !p.Commits.Step(&p.Replica) {
+		return
+	}
+	for slice := p.machine.BeginSlice(port.ForegroundSlice); p.Commits.Step(&p.Replica); {
+		if slice.Over() {
+			p.advanceLater()
+			return
+		}
+	}
+}
+
+// advanceLater is like Advanced, but for the next turn.
+func (p *partition) advanceLater() {
+	if !p.advancePostponed {
+		p.advancePostponed = true
+		p.machine.postponed.Push(p)
+	}
+}
+
 // advance continues the work that waited for a commit, and wakes waiting readers.
 func (p *partition) advance() {
 	p.acker.releaseAcks()
-	p.Commits.Advance(&p.Replica)
+	p.advanceCommits()
 	p.AdvanceConfirmations()
 	p.readers.Wake()
 	for _, part := range p.parts {

@@ -31,6 +31,11 @@ func (m *Machine) Tick() {
 // the disk and sends responses.
 func (m *Machine) Flush() {
 	m.BeginTurn()
+	for m.postponed.Len() > 0 {
+		p := m.postponed.Pop()
+		p.advancePostponed = false
+		p.Advanced(p.Log)
+	}
 	m.advance()
 	m.ContinueSlices()
 	m.runReads()
@@ -71,7 +76,7 @@ func (m *Machine) Busy() bool {
 		}
 	}
 	return m.census.busy() || m.meter.walking || m.reads.Busy() || m.CanResumeReader() || m.HasUnfinishedSlices() ||
-		m.advanced.Len() > 0 || m.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() ||
+		m.advanced.Len()+m.postponed.Len() > 0 || m.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() ||
 		m.HasPendingMessages() || m.HasPendingResponses() || m.clustered() && m.replicas.busy()
 }
 

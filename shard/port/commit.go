@@ -54,10 +54,21 @@ func (q *CommitQueue) All(yield func(CommitWaiter) bool) {
 
 // Advance notifies the waiters whose log entries have reached the CommitLevel that they wait for.
 func (q *CommitQueue) Advance(r *replica.Replica) {
-	for q.waiting.Len() > 0 && q.waiting.Front().reached(r) {
+	for q.Step(r) {
+	}
+}
+
+// Step is like Advance, but notifies at most one waiter. It reports whether the next one can continue too.
+func (q *CommitQueue) Step(r *replica.Replica) (more bool) {
+	if q.due(r) {
 		q.waiting.Pop().waiter.Committed()
 		q.waiting.Shrink()
 	}
+	return q.due(r)
+}
+
+func (q *CommitQueue) due(r *replica.Replica) bool {
+	return q.waiting.Len() > 0 && q.waiting.Front().reached(r)
 }
 
 func (c *pendingCommit) reached(r *replica.Replica) bool {
