@@ -236,6 +236,9 @@ func TestFullDisk(t *testing.T) {
 			t.Errorf("a topic created on a full disk: %+v", a.Err)
 		}
 	}
+	// The broker's first group must be able to start, because its work is what frees a queue's space.
+	n.Groups()
+	n.Join("first", "member", "", "t")
 	if a := n.Admin(&proto.AlterTopicRequest{Name: "t",
 		Set: []proto.TopicConfig{{Key: "retention.bytes", Value: "1MiB"}}}); a.Err != nil {
 		t.Errorf("retention lowered on a full disk: %v", a.Err)

@@ -31,9 +31,12 @@ func (l localLog) propose(c *change) *proto.Error {
 
 // allowedOnFullDisk reports whether a command is accepted while the disk is full. Deleting a topic or
 // lowering its retention frees space, and revoking a permission or pausing a group must always
-// work. Offloading frees space too, and it needs the bucket's mode.
+// work. Offloading frees space too, and it needs the bucket's mode. The first consumer group creates
+// the coordinators' topic, and may be the one that has to work off the backlog.
 func allowedOnFullDisk(command cluster.Command) bool {
-	switch command.(type) {
+	switch command := command.(type) {
+	case *cluster.TopicCreate:
+		return core.IsCoordinatorTopic(command.Name)
 	case *cluster.AccessAlter, *cluster.TopicDelete, *cluster.TopicAlter, *cluster.QueueAlter,
 		*cluster.RemoteSet:
 		return true
