@@ -45,11 +45,11 @@ func TestDescribeOmitsShardsThatAnOlderBrokerDoesNotReport(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		var out strings.Builder
-		if err := (&session{out: &out}).printPartitionTable(d, nil); err != nil || !regexp.MustCompile(want).MatchString(out.String()) {
+		if err := (&session{out: &out}).printDescription(d, nil, nil, false); err != nil || !regexp.MustCompile(want).MatchString(out.String()) {
 			t.Errorf("got %q and error %v, want %q", out.String(), err, want)
 		}
 	}
-	expect(`BYTES\n(0 +){6}0\n(0 +){6}0\n$`)
+	expect(`BYTES\n(0 +){6}0\n(0 +){6}0\n\nSETTING`)
 	d.Partitions[1].Shard = &pulsemq.PartitionShard{Number: 5, PartitionLoad: 0.42} // during a rolling upgrade
-	expect(`BYTES +SHARD +LOAD\n(0 +){7}- +-\n(0 +){7}5 +42%\n$`)
+	expect(`BYTES\n(0 +){6}0\n(0 +){6}0\n\nSHARD +PARTITION +LOAD\nshard 5 on node 0 +0 +42%\n\nSETTING`)
 }

@@ -21,7 +21,9 @@ type topicDescription struct {
 	Replicas   int                    `json:"replicas"`
 	Partitions []partitionDescription `json:"partitions"`
 	Config     []configEntry          `json:"config"`
-	Shards     []operate.Shard        `json:"shards,omitempty"`
+
+	PartitionShards []partitionShard `json:"partition_shards,omitempty"`
+	Shards          []operate.Shard  `json:"shards,omitempty"`
 }
 
 type partitionDescription struct {
@@ -37,10 +39,6 @@ type partitionDescription struct {
 	Error          string       `json:"error,omitempty"`
 
 	Remote *operate.RemotePartition `json:"remote,omitempty"` // only if the topic uses the bucket
-
-	// These are absent if the leader doesn't report them.
-	Shard *int     `json:"shard,omitempty"`
-	Load  *float64 `json:"load,omitempty"`
 }
 
 type configEntry struct {
@@ -60,9 +58,9 @@ SOURCE says whether a value is set on the topic or is the broker's default.
 BYTES is the size on the leader's disk. For a tiered topic, messages before LOCAL START are
 only in the bucket, and REMOTE BYTES is the size there.
 
-SHARD is the leader's thread that has the partition, and LOAD is the share of that thread's
-time that the partition uses. With the operate permission, you also see each of those
-shards' total load and busiest partitions.`,
+The second table shows which of a leader's shards (threads) has each partition, and the share
+of that shard's time that the partition uses. With the operate permission, you also see each
+of those shards' total load and busiest partitions.`,
 		Example: `  pulsectl topic describe orders --explain
   pulsectl topic describe orders -o json`,
 		Args:              oneArgument("NAME"),
@@ -89,7 +87,8 @@ shards' total load and busiest partitions.`,
 func descriptionJSON(d *pulsemq.TopicDescription, remote []operate.RemotePartition, shards []operate.Shard) topicDescription {
 	out := topicDescription{
 		Topic: d.Name, ID: d.ID.String(), Replicas: int(d.Replicas),
-		Partitions: []partitionDescription{}, Config: []configEntry{}, Shards: shards,
+		Partitions: []partitionDescription{}, Config: []configEntry{},
+		PartitionShards: partitionShards(d.Partitions), Shards: shards,
 	}
 	lost := map[uint32][]corruption{}
 	for _, one := range corruptionsOf(d) {
@@ -103,9 +102,6 @@ func descriptionJSON(d *pulsemq.TopicDescription, remote []operate.RemotePartiti
 		}
 		if p.Err != nil {
 			one.Error = p.Err.Error()
-		}
-		if p.Shard != nil {
-			one.Shard, one.Load = &p.Shard.Number, &p.Shard.PartitionLoad
 		}
 		one.Corruptions = lost[p.Number]
 		if int(p.Number) < len(remote) {
@@ -135,8 +131,10 @@ func (s *session) printDescription(d *pulsemq.TopicDescription, remote []operate
 		}
 		fmt.Fprintln(s.out)
 	}
-	if len(shards) > 0 {
-		table := shardTable(shards)
+	for _, table := range []topTable{partitionShardTable(partitionShards(d.Partitions)), shardTable(shards)} {
+		if len(table.rows) == 0 {
+			continue
+		}
 		if err := s.table(table.header, table.rows); err != nil {
 			return err
 		}
@@ -173,10 +171,6 @@ func (s *session) printPartitionTable(d *pulsemq.TopicDescription, remote []oper
 	if remote != nil {
 		header = append(header, "LOCAL START", "REMOTE BYTES")
 	}
-	withShards := reportsShards(d.Partitions)
-	if withShards {
-		header = append(header, shardColumns...)
-	}
 	for _, p := range d.Partitions {
 		row := []string{
 			strconv.FormatUint(uint64(p.Number), 10), strconv.FormatUint(uint64(p.Leader), 10),
@@ -190,11 +184,6 @@ func (s *session) printPartitionTable(d *pulsemq.TopicDescription, remote []oper
 		}
 		if int(p.Number) < len(remote) {
 			row = append(row, offsetCell(remote[p.Number].LocalStart), strconv.FormatUint(remote[p.Number].RemoteBytes, 10))
-		} else if remote != nil {
-			row = append(row, "-", "-")
-		}
-		if withShards {
-			row = append(row, shardCells(p.Shard)...)
 		}
 		if p.Err != nil {
 			row = append(row, p.Err.Error())
