@@ -113,12 +113,15 @@ func (t *trial) checkLag() {
 func (t *trial) lag() (lag int64) {
 	offsets, err := t.admin.GroupOffsets(context.Background(), t.topic)
 	t.must("read the group's offsets", err)
-	if len(offsets) != t.partitions {
+	if len(offsets) != t.partitions && !t.Reference { // a Kafka group has a partition only after its first commit
 		t.fatal("the group has %d partitions, want %d", len(offsets), t.partitions)
+	}
+	for _, end := range t.ends {
+		lag += end
 	}
 	for _, o := range offsets {
 		t.must("read the group's offset", o.Err)
-		lag += t.ends[o.Partition] - max(o.Committed, 0)
+		lag -= max(o.Committed, 0)
 	}
 	return lag
 }
