@@ -83,7 +83,7 @@ func TestRestartDiscardsTruncatedJournalWrites(t *testing.T) {
 
 // Durable frames missing from the very end of a file are corruption too. Zeros or a short file are
 // not a torn tail if the frames are recorded as durable, and the next append goes after them.
-func TestDurablePointMissingEnd(t *testing.T) {
+func TestDurableFramesMissingFromAFilesEndAreCorruption(t *testing.T) {
 	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 10)

@@ -313,7 +313,7 @@ func TestResponsesEscapeControlCharacters(t *testing.T) {
 	}
 }
 
-func TestAFullTableOfSessionsEndsOneOfTheBusiestPrincipal(t *testing.T) {
+func TestSessionLimitSparesAUserWithOneSession(t *testing.T) {
 	var s sessions
 	signIn := func(name string) {
 		s.begin(exchange{httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil)},

@@ -17,8 +17,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// startSecure starts a broker with TLS and all three logins, and gives the variables that the
-// README lists. The user app, the certificate and the token may do everything, guest nothing.
+// startSecure starts a broker with TLS that accepts passwords, client certificates and tokens. It
+// returns the scenario variables that the README lists. The user "app", its certificate and its token
+// have all permissions, and the user "guest" has none.
 func (k *kit) startSecure() (line.Fields, error) {
 	dir := filepath.Join(k.dir, "tls")
 	authority, err := certgen.OpenCA(dir)

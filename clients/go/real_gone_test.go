@@ -149,9 +149,9 @@ func TestSystemBrokerIsUnreachable(t *testing.T) {
 	}
 }
 
-// TestRealBrokerMoves restarts the broker on other ports, while clients know it by a name that
-// follows.
-func TestRealBrokerMoves(t *testing.T) {
+// The broker restarts on other ports. Clients connect to it by a host name, which always leads to
+// its current address.
+func TestRealBrokerIsReachedAfterItsAddressChanges(t *testing.T) {
 	b := processtest.NewNode(t, "network.advertised-host=broker.test", "network.advertised-port=9090")
 	b.Clients = "127.0.0.1:0"
 	b.Start()

@@ -56,7 +56,7 @@ func TestOptionalAuthenticationIsReported(t *testing.T) {
 	}
 }
 
-func TestPasswordsAreNotInvitedOverPlaintext(t *testing.T) {
+func TestSASLPlainIsOfferedOnlyOverTLS(t *testing.T) {
 	b := brokerWithTLS(t, "network.host=0.0.0.0 tls.mode=optional listeners.a.port=1 listeners.a.tls=off")
 	b.memory.plan = core.PlanMemory(b.config)
 	for _, l := range b.listeners() {

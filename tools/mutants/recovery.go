@@ -37,7 +37,7 @@ var recovery = []mutant{
 		Rule:  "Frames that were durable and are missing at the end of a log are damage, and the next append goes after them.",
 		Find:  "	if expected <= r.durable {\n",
 		Put:   "	if false {\n",
-		Tests: []string{"TestDurablePointMissingEnd"},
+		Tests: []string{"TestDurableFramesMissingFromAFilesEndAreCorruption"},
 	},
 	{
 		Name:  "durable-point-write-mark",

@@ -2,7 +2,7 @@
 
 package main
 
-// The requests of the kernel that change names.
+// This file handles the FUSE requests that create, link, rename and remove directory entries.
 
 import (
 	"syscall"

@@ -109,7 +109,9 @@ func (p *progress) holds(f try, owner, offset int64) bool {
 	})
 }
 
-// observe checks a response about the group's progress against the guarantees at request time.
+// observe checks the committed offset and owner epoch in a FETCH_OFFSETS result. They must reflect
+// everything that had been acknowledged when the request was sent, which is recorded in then. If took
+// is set, the request also took over the partition.
 func (p *progress) observe(r *proto.FetchOffsetsResult, then groupGuarantees, took bool) {
 	w := p.group.world
 	w.Note("committed", int64(p.group.number), p.log.Key(), r.Committed, r.OwnerEpoch)
