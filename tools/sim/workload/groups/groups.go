@@ -406,6 +406,7 @@ func (c *consumerGroup) seek(force bool) {
 					asked = append(asked, p)
 					p.tries(try{response.Epoch, to})
 					p.seeks = append(p.seeks, try{response.Epoch, to})
+					p.resets = append(p.resets, try{response.Epoch, to})
 					p.excuse(0, to)
 				}
 			}

@@ -18,6 +18,7 @@ type progress struct {
 	attempts map[try]int // how often each may have taken effect
 	highest  int64       // the highest epoch ever sent
 	seeks    []try
+	resets   []try // the seeks that may have been to the log start
 	facts    []fact
 	owner    int64 // the highest epoch durably confirmed as owner
 
@@ -132,7 +133,10 @@ func (p *progress) observe(r *proto.FetchOffsetsResult, then groupGuarantees, to
 	if r.Committed > r.HighWatermark && then.syncedFrom >= p.log.Topic.RaisedAt {
 		p.fail("%d is committed, above the high watermark %d", r.Committed, r.HighWatermark)
 	}
-	if r.Committed >= 0 && !p.tried(r.OwnerEpoch, r.Committed) {
+	p.resets = slices.DeleteFunc(p.resets, func(s try) bool {
+		return s.epoch <= r.OwnerEpoch && s.offset > r.LogStartOffset
+	})
+	if r.Committed >= 0 && !p.tried(r.OwnerEpoch, r.Committed) && !p.followsLogStart(r) {
 		p.fail("%d is committed, of owner %d, and no member has tried that with success",
 			r.Committed, r.OwnerEpoch)
 	}
@@ -150,6 +154,13 @@ func (p *progress) tried(owner, offset int64) bool {
 		}
 	}
 	return false
+}
+
+// followsLogStart reports whether a reset to the earliest offset explains a response. Such a group stays at
+// the log start until its next commit (C7).
+func (p *progress) followsLogStart(r *proto.FetchOffsetsResult) bool {
+	return r.Committed == r.LogStartOffset && r.Metadata == "" && // a member's commit has metadata
+		slices.ContainsFunc(p.resets, func(s try) bool { return p.attempts[s] > 0 && s.epoch <= r.OwnerEpoch })
 }
 
 // give records that the partition was assigned to a member, in response to a request sent at sent.
