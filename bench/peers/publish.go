@@ -78,7 +78,7 @@ func publish(root, dir string) error {
 			}
 			documents[file] = string(text)
 		}
-		content := b.render(r)
+		content := strings.TrimSpace(b.render(r))
 		if r.err != nil {
 			return r.err
 		}

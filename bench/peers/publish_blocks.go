@@ -17,7 +17,6 @@ var blocks = []struct {
 	render     func(*results) string
 }{
 	{readme, "figures", "table peers", headlineBlock},
-	{performance, "figures", "table peers", headlineBlock},
 	{performance, "setup", "table peers", setupBlock},
 	{performance, "sdk", "table peers", sdkBlock},
 	{performance, "broker", "table peers", brokerBlock},
@@ -66,7 +65,7 @@ func setupBlock(r *results) string {
 		"- **Disk driver:** %s\n- **Versions:** %s\n- **Runs:** %d per workload, %g s each, on %s.%s",
 		env.CPUModel, env.Cores, float64(env.Memory)/(1<<30), env.Kernel, env.FileSystem, r.diskDriver(),
 		strings.Join(versions, ", "), r.table.Runs, r.table.Duration,
-		env.Time.Format("January 2, 2006"), report.StealNote(env, r.peers.Environment))
+		env.Time.Format("January 2, 2006"), report.StealNote(r.coveredBySetup()...))
 }
 
 func sdkBlock(r *results) string {
@@ -130,7 +129,7 @@ func hopsBlock(r *results) string {
 		rows = append(rows, cells)
 	}
 	return table(header, rows...) + fmt.Sprintf("\n\nVersions: %s. Runs: %d, of %g s each.\n%s",
-		strings.Join(c.Rows[0].Notes, ", "), c.Runs, c.Duration, measuredOn(c.Environment))
+		strings.Join(c.Rows[0].Notes, ", "), c.Runs, c.Duration, r.measuredApart(c.Environment))
 }
 
 // ladderBlock leaves out a step that wasn't sustained, because its latency only measures the backlog.
@@ -144,7 +143,7 @@ func ladderBlock(r *results) string {
 		}
 	}
 	return table(row{"Messages/s", "Per request", "p50 (ms)", "p95 (ms)", "p99 (ms)", "p99.9 (ms)", "No-op server, p99.9",
-		"Disk alone, p99.9", "Broker CPU (cores)"}, rows...) + "\n\n" + measuredOn(r.ladder.Environment)
+		"Disk alone, p99.9", "Broker CPU (cores)"}, rows...) + "\n\n" + r.measuredApart(r.ladder.Environment)
 }
 
 func loadsBlock(r *results) string {
@@ -159,7 +158,7 @@ func loadsBlock(r *results) string {
 		row{"Workload", "Messages/s", "p50 (ms)", "p99 (ms)"},
 		load("Raw batches of 100 on 128 partitions, until the ack", "million", "rate", 1e6),
 		load("100 producers and 100 consumers with three replicas, end to end", "cluster-clients", "end to end", 10_000),
-	) + "\n\n" + measuredOn(r.loads.Environment)
+	) + "\n\n" + r.measuredApart(r.loads.Environment)
 }
 
 // soakBlock summarizes the steps of each half of the run.
@@ -182,7 +181,7 @@ func soakBlock(r *results) string {
 	}
 	title := fmt.Sprintf("%d steps of %g s at %s messages/s", len(steps), steps[0].Seconds, number(steps[0].Offered))
 	return table(row{title, "p50 (ms)", "p99 (ms)", "Memory (MB)"},
-		half("First half", steps[:len(steps)/2]), half("Second half", steps[len(steps)/2:])) + "\n\n" + measuredOn(r.soak.Environment)
+		half("First half", steps[:len(steps)/2]), half("Second half", steps[len(steps)/2:])) + "\n\n" + r.measuredApart(r.soak.Environment)
 }
 
 func replicationBlock(r *results) string {
@@ -236,7 +235,7 @@ func languagesBlock(r *results) string {
 		}
 	}
 	return table(row{"Language", "Client", "Producer, messages/s", "Consumer, messages/s", "Worker, jobs/s"}, rows...) +
-		fmt.Sprintf("\n\nRuns per client: %d. %s", r.sdks.Runs, measuredOn(r.sdks.Environment))
+		fmt.Sprintf("\n\nRuns per client: %d. %s", r.sdks.Runs, r.measuredApart(r.sdks.Environment))
 }
 
 func rabbitMQBlock(r *results) string {
@@ -251,7 +250,7 @@ func rabbitMQBlock(r *results) string {
 	version := strings.Join(c.Row(queueRow(1, queueLive)).Notes, "")
 	return table(row{"Nodes", "Workload", namePulseMQ, version}, rows...) +
 		fmt.Sprintf("\n\nThe backlog of %s is filled and drained once. Runs of the other workloads: %d, of %g s each.\n%s",
-			c.Row(queueRow(1, queueDrain)).Workload, c.Runs, c.Duration, measuredOn(c.Environment))
+			c.Row(queueRow(1, queueDrain)).Workload, c.Runs, c.Duration, r.measuredApart(c.Environment))
 }
 
 func simulatedBlock(r *results) string {
@@ -284,7 +283,37 @@ func transactionsBlock(r *results) string {
 		}
 	}
 	return table(row{"Client and workload", "PulseMQ (ms)", "Kafka with fsync (ms)", "Kafka without (ms)"}, rows...) +
-		fmt.Sprintf("\n\n%s Runs: %d.\n%s", strings.Join(c.Row(diskAlone).Notes, " "), c.Runs, measuredOn(c.Environment))
+		fmt.Sprintf("\n\n%s Runs: %d.\n%s", strings.Join(c.Row(diskAlone).Notes, " "), c.Runs, r.measuredApart(c.Environment))
+}
+
+// setupCovers reports whether the page's setup block describes a report's date, build and machine.
+func (r *results) setupCovers(env report.Environment) bool {
+	describe := func(e report.Environment) string {
+		e.Steal = nil
+		return measuredOn(e)
+	}
+	return len(r.table.Rows) > 0 && len(r.peers.Rows) > 0 && describe(env) == describe(r.table.Environment)
+}
+
+// coveredBySetup returns the environments whose discarded runs the setup block counts.
+func (r *results) coveredBySetup() []report.Environment {
+	covered := []report.Environment{r.table.Environment, r.peers.Environment}
+	for _, env := range []report.Environment{r.loads.Environment, r.sdks.Environment, r.wide.Environment,
+		r.rabbitMQ.Environment, r.hops.Environment, r.services.Environment, r.drivers.Environment, r.restart.Environment,
+		r.replicas.Environment, r.transactions.Environment, r.ladder.Environment, r.soak.Environment} {
+		if r.setupCovers(env) {
+			covered = append(covered, env)
+		}
+	}
+	return covered
+}
+
+// measuredApart is like measuredOn, but returns "" if the setup block already says the same.
+func (r *results) measuredApart(env report.Environment) string {
+	if r.setupCovers(env) {
+		return ""
+	}
+	return measuredOn(env)
 }
 
 // measuredOn names the build and machine of a section that can be published separately from the setup.

@@ -10,8 +10,8 @@ import (
 // saturatedShare is the share of the machine's CPU time above which latency mostly measures the wait for a core.
 const saturatedShare = 0.8
 
-// headlineBlock shows each figure next to a limit from the same section of bench/publish. It leaves
-// out the latency of a load that the machine did not sustain.
+// headlineBlock shows a figure next to its baseline from the same section of bench/publish, if it has
+// one. It leaves out the latency of a load that the machine did not sustain.
 func headlineBlock(r *results) string {
 	if len(r.table.Row("queue").Warmup) == 0 {
 		r.err = errors.Join(r.err, errors.New("table.json has no warmup, so it doesn't show the steady state; set WARMUP above 0"))
@@ -28,17 +28,17 @@ func headlineBlock(r *results) string {
 	}
 	disk := r.rate("clients", "disk")
 	bandwidth := fmt.Sprintf("Disk bandwidth: %s (%s MB/s)", rate(disk), number(disk.Median*(recordBytes+recordOverhead)/1e6))
-	rows = append(rows, row{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync")), bandwidth},
-		row{"Go SDK, 32 workers draining a queue", rate(r.figure("queue", "catching up")),
-			"Disk bandwidth for new jobs: " + rate(disk)}) // it limits a queue's sustained rate, but not the draining itself
+	rows = append(rows,
+		row{"Peak with prebuilt batches of 1,000, 128 partitions", rate(r.figure("batch-sync", "broker")), bandwidth},
+		row{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync")), ""},
+		row{"Go SDK, 32 workers draining a queue", rate(r.figure("queue", "catching up")), ""})
 	text := fmt.Sprintf("The table shows the steady state: medians of %d short runs after a warmup. PulseMQ uses %s,\n"+
 		"and shares %d cores (%s) with its clients.", r.table.Runs, r.diskDriver(), env.Cores, env.CPUModel)
 	if len(r.services.Rows) > 0 {
 		rows = append(rows, servicesHeadline(r))
 		text += "\nOnly the last row is replicated. The minimal broker is a test program that just replicates, fsyncs and delivers."
 	}
-	return table(row{"256-byte messages, fsync before every ack", namePulseMQ, "This machine's limit"}, rows...) + "\n\n" + text +
-		report.StealNote(env, r.peers.Environment, r.drivers.Environment, r.services.Environment)
+	return table(row{"256-byte messages, fsync before every ack", namePulseMQ, "For comparison"}, rows...) + "\n\n" + text
 }
 
 // servicesHeadline shows the CPU time instead of the latency if the load saturated the machine.

@@ -27,7 +27,7 @@ func servicesBlock(r *results) string {
 		}
 		rows = append(rows, row{path.name, p50, p99, cell(figureBrokerCPU), fmt.Sprintf("%.0f%%", 100*r.servicesBusy(path.name))})
 	}
-	return section(c, fmt.Sprintf(servicesText, c.Row(rowOffered).Workload, number(r.figureOf(c, rowOffered, figureRate).Median)),
+	return r.section(c, fmt.Sprintf(servicesText, c.Row(rowOffered).Workload, number(r.figureOf(c, rowOffered, figureRate).Median)),
 		table(row{"Broker and client", "p50 (ms)", "p99 (ms)", "Brokers' CPU per message (µs)", "CPU use, with clients"}, rows...))
 }
 
@@ -60,7 +60,7 @@ func driversBlock(r *results) string {
 		return cells
 	}
 	text := fmt.Sprintf(driversText, number(r.figureOf(c, rowOffered, figureRate).Median), c.Row(rowCold).Workload)
-	return section(c, text, table(
+	return r.section(c, text, table(
 		row{"", "io_uring (`uring`)", "Worker threads (`posix`), as in a default container"},
 		line("Cold, p50 (ms)", rowCold+", p50"),
 		line("Cold, p99 (ms)", rowCold+", p99"),
@@ -88,14 +88,13 @@ func restartBlock(r *results) string {
 		cell := func(what string) string { return spread(r.figureOf(c, path.name, what)) }
 		rows = append(rows, row{path.name, cell(figureLongest), cell("p99"), cell(figureRepeats)})
 	}
-	return section(c, fmt.Sprintf(restartText, c.Row(restartPaths[0].name).Workload),
+	return r.section(c, fmt.Sprintf(restartText, c.Row(restartPaths[0].name).Workload),
 		table(row{"Broker and client", "Longest delay (ms)", "p99 (ms)", "Repeated deliveries"}, rows...))
 }
 
 const replicasText = `### Kafka with three replicas
 
-Both brokers have three nodes, 12 partitions and the same client, franz-go. The peak is that of one producer. Latency runs
-from a send to its consumer, at %s.
+Both brokers have three nodes, 12 partitions and the same client, franz-go. The peak is that of one producer.
 
 All three configurations survive the loss of one node. Without fsync, Kafka can lose acknowledged messages if all nodes
 lose power together. The nodes share one disk and the same cores, so expect different ratios on separate machines.`
@@ -105,14 +104,15 @@ func replicasBlock(r *results) string {
 	var rows []row
 	for _, side := range slices.Concat(ourReplicas, kafkaReplicas) {
 		cell := func(what string) string { return spread(r.figureOf(c, side.name, what)) }
-		rows = append(rows, row{side.name, side.ackMeans, cell(figureRate), cell("p50"), cell("p99")})
+		rows = append(rows, row{side.name, side.ackMeans, cell(figureRate)})
 	}
-	return section(c, fmt.Sprintf(replicasText, c.Row(namePulseMQ).Workload),
-		table(row{"Broker", "An acknowledged message is", "Peak messages/s", "p50 (ms)", "p99 (ms)"}, rows...))
+	latency := fmt.Sprintf("\n\nPulseMQ's latency from a send to its consumer has a p50 of %s ms and a p99 of %s ms,\nat %s.",
+		spread(r.figureOf(c, namePulseMQ, "p50")), spread(r.figureOf(c, namePulseMQ, "p99")), c.Row(namePulseMQ).Workload)
+	return r.section(c, replicasText, table(row{"Broker", "An acknowledged message is", "Peak messages/s"}, rows...)+latency)
 }
 
 // section joins a text, its table and the circumstances of the runs.
-func section(c *report.Comparison, text, table string) string {
+func (r *results) section(c *report.Comparison, text, table string) string {
 	var versions []string
 	for _, row := range c.Rows {
 		versions = append(versions, row.Notes...)
@@ -121,5 +121,5 @@ func section(c *report.Comparison, text, table string) string {
 	if c.Duration > 0 {
 		runs += fmt.Sprintf(", of %g s each", c.Duration)
 	}
-	return text + "\n\n" + table + "\n\n" + strings.Join(append(slices.Compact(versions), runs, measuredOn(c.Environment)), ". ")
+	return text + "\n\n" + table + "\n\n" + strings.Join(append(slices.Compact(versions), runs, r.measuredApart(c.Environment)), ". ")
 }

@@ -90,7 +90,7 @@ func TestHeadlineShowsOnlyTheSteadyState(t *testing.T) {
 	check(t, report.WriteFile(filepath.Join(dir, "drivers.json"), c.WriteJSON))
 	check(t, publish(root, dir))
 	wantIn(t, read(t, root, readme), "steady state", "uses io_uring",
-		"| 1,000 messages/s in prebuilt batches, 128 partitions | p50 2 ms, p99 4 ms | One write and fsync: p50 0.5 ms |\n| Go SDK")
+		"| 1,000 messages/s in prebuilt batches, 128 partitions | p50 2 ms, p99 4 ms | One write and fsync: p50 0.5 ms |\n| Peak")
 	wantIn(t, read(t, root, performance), "**Disk driver:** io_uring", "| 0.2 of 1,000,000 | fell behind |",
 		"| Cold, p99 (ms) | 40 | 20 |", "| Warm, p99 (ms) | 4 | fell behind |")
 }
@@ -113,11 +113,9 @@ func TestHeadlineHasLimitsAndNoLatencyOfASaturatedMachine(t *testing.T) {
 		root, dir := copyDocuments(t), writeResults(t, "nothing")
 		check(t, report.WriteFile(filepath.Join(dir, "services.json"), c.WriteJSON))
 		check(t, publish(root, dir))
-		for _, name := range []string{readme, performance} {
-			wantIn(t, read(t, root, name), run.want, "2 discarded, 1 kept", "| One write and fsync: p50 0.2 ms |",
-				"| 1,230,000 messages/s | Disk bandwidth: 2,000,000 messages/s (528 MB/s) |",
-				"| Disk bandwidth for new jobs: 2,000,000 messages/s |")
-		}
+		wantIn(t, read(t, root, readme), run.want, "| One write and fsync: p50 0.2 ms |", "| 1,230,000 messages/s |  |",
+			"128 partitions | 0.2 messages/s | Disk bandwidth: 2,000,000 messages/s (528 MB/s) |")
+		wantIn(t, read(t, root, performance), "2 discarded, 1 kept")
 	}
 }
 
@@ -139,7 +137,7 @@ func TestSectionsAppearWithTheirResults(t *testing.T) {
 	}
 	for name, want := range map[string][]string{
 		"restart":      {"### During a rolling restart", "| Kafka, franz-go | 0 | 3 | 4 |"},
-		"replicas":     {"### Kafka with three replicas", "| PulseMQ | On disk on at least two nodes | 1 | 2 | 3 |"},
+		"replicas":     {"### Kafka with three replicas", "| PulseMQ | On disk on at least two nodes | 1 |\n", "p50 of 2 ms and a p99 of 3 ms"},
 		"simulated":    {"Simulated p99", "| 5,000 |  |", "| 1,500,000 | 2 |", "| 2,000,000 | 0.5 |"},
 		"transactions": {"| Java, transaction |  |  | 7 |"},
 	} {

@@ -105,5 +105,5 @@ func wideBlock(r *results) string {
 	}
 	return table(row{"Language", "Client", "Keyed messages/s, 128 partitions", "1,000 partitions",
 		"Time to the consumer (ms), 128 partitions", "1,000 partitions"}, rows...) +
-		fmt.Sprintf("\n\nRuns per client: %d. %s", r.wide.Runs, measuredOn(r.wide.Environment))
+		fmt.Sprintf("\n\nRuns per client: %d. %s", r.wide.Runs, r.measuredApart(r.wide.Environment))
 }
