@@ -17,7 +17,7 @@ import (
 const (
 	// unsentStallMax is how long a client may go without reading before it can be disconnected. It
 	// applies while unread responses use more than half of their memory budget, and while readers wait for
-	// a shard's memory.
+	// a shard's memory. A shutdown waits no longer for such a client either.
 	unsentStallMax = int64(5 * time.Second)
 
 	// queuedResponseBytesMax is the size of a connection's queued responses, excluding record

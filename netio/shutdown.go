@@ -40,11 +40,15 @@ func (r *Reactor) setPhase(phase Phase) {
 	r.Flush()
 }
 
-// Drained reports whether no request is in flight and no response is waiting to be sent.
+// Drained reports whether no request is in flight and no response is waiting to be sent. It ignores
+// clients that have stopped reading, because one frozen consumer would prolong the outage for all others.
 func (r *Reactor) Drained() bool {
 	for i := range r.slots {
-		if c := r.slots[i].conn; c != nil && c.state == connOpen &&
-			(c.session.Busy() || !c.out.empty() || c.socket.Buffered() > 0) {
+		c := r.slots[i].conn
+		if c == nil || c.state != connOpen || c.blocked && r.uptime-c.out.stuckSince >= unsentStallMax {
+			continue
+		}
+		if c.session.Busy() || !c.out.empty() || c.socket.Buffered() > 0 {
 			return false
 		}
 	}

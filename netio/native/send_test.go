@@ -440,6 +440,33 @@ func TestDrain(t *testing.T) {
 	b.wantEnd(late, c2, 1, proto.CodeShuttingDown)
 }
 
+func TestDrainWaitsForASlowConsumerButNotForAFrozenOne(t *testing.T) {
+	b := newBench(t, benchOptions{})
+	s, c := b.connect()
+	b.fill(1, 700<<10)
+	c.room = 0
+	b.receive(s, proto.AppendFrame(nil, 10, fetch(0, 0)))
+	b.run()
+	b.reactor.Drain()
+	passSecond := func() {
+		b.clock.now.Add(1e9)
+		b.reactor.Tick()
+	}
+	for range 10 {
+		c.room = 1
+		c.take()
+		if passSecond(); b.reactor.Drained() {
+			t.Fatal("drained while the consumer is reading its response")
+		}
+	}
+	for range 6 {
+		passSecond()
+	}
+	if !b.reactor.Drained() {
+		t.Error("the shutdown waits for a consumer that has stopped reading")
+	}
+}
+
 // A group member always has a HEARTBEAT waiting. It does not delay a shutdown or count toward
 // latency.
 func TestDrainWithHeartbeat(t *testing.T) {
