@@ -31,7 +31,8 @@ const (
 	CodeTimedOut Code = 10
 	// The broker is shutting down. Connect to another broker, or retry this one later.
 	CodeShuttingDown Code = 11
-	// The request has an invalid field. The text names the field and the allowed values.
+	// The request has an invalid field. The text names the field and the allowed values. For a replay that doesn't
+	// fit in its queue, the limit is retention.bytes.
 	CodeInvalidRequest Code = 12
 	// The broker has reached its connection limit. The limit is a number of connections. The connection is closed.
 	CodeTooManyConnections Code = 13

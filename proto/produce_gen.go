@@ -87,6 +87,9 @@ type ProduceRequest struct {
 	// The transaction that the batch belongs to. The batch has the same producer ID and epoch, and acks must be 1.
 	// (Tag 0; omitted if nil.)
 	Transaction *TransactionRef
+	// Marks a batch in a transaction as a replay of dead letters. Brokers before 0.8 ignore it. (Tag 1; omitted if
+	// nil.)
+	Replay *ReplayChecks
 	// Exactly one record batch. After decoding, it aliases the input.
 	Batch []byte
 }
@@ -96,6 +99,9 @@ func (m *ProduceRequest) size() int {
 	n := 30 // fixed fields and the count of tags
 	if m.Transaction != nil {
 		n += sizeTag(0, m.Transaction.size())
+	}
+	if m.Replay != nil {
+		n += sizeTag(1, m.Replay.size())
 	}
 	return n
 }
@@ -112,6 +118,10 @@ func (m *ProduceRequest) append(b []byte) []byte {
 		b = appendTag(b, countAt, 0, m.Transaction.size())
 		b = m.Transaction.append(b)
 	}
+	if m.Replay != nil {
+		b = appendTag(b, countAt, 1, m.Replay.size())
+		b = m.Replay.append(b)
+	}
 	return b
 }
 
@@ -123,12 +133,16 @@ func (m *ProduceRequest) decode(r *reader) {
 	m.Acks = Acks(r.u8("produce_request.acks"))
 	m.TimeoutMs = r.u32("produce_request.timeout_ms")
 	m.Transaction = nil
+	m.Replay = nil
 	tags := r.tags("produce_request")
 	for tags.next(r) {
 		switch tags.tag {
 		case 0:
 			m.Transaction = new(TransactionRef)
 			m.Transaction.decode(r)
+		case 1:
+			m.Replay = new(ReplayChecks)
+			m.Replay.decode(r)
 		default:
 			tags.skip(r)
 		}
@@ -250,6 +264,35 @@ func (m *ProduceResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("PRODUCE response")
+}
+
+// ReplayChecks says how the broker checks a replay of dead letters.
+type ReplayChecks struct {
+	// Store the batch even if retention or compaction may then delete other messages.
+	Force bool
+	// In a compacted topic, the offset from which the broker looks for the batch's keys. Use 0, unless the client
+	// has checked the earlier messages.
+	KeysFrom int64
+}
+
+// size is the number of bytes that append writes.
+func (m *ReplayChecks) size() int {
+	n := 10 // fixed fields and the count of tags
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *ReplayChecks) append(b []byte) []byte {
+	b = appendBool(b, m.Force)
+	b = binary.BigEndian.AppendUint64(b, uint64(m.KeysFrom))
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *ReplayChecks) decode(r *reader) {
+	m.Force = r.bool("replay_checks.force")
+	m.KeysFrom = int64(r.u64("replay_checks.keys_from"))
+	r.skipTags("replay_checks")
 }
 
 // DroppedRecords lists the duplicates in a batch.

@@ -13,7 +13,7 @@ errors:
   - {name: OVERLOADED, number: 9, retriable: true, text: 'the broker is overloaded', details: [wait_ms], doc: 'The request had no effect. Retry after the wait.'}
   - {name: TIMED_OUT, number: 10, retriable: true, text: 'the request timed out', doc: 'It may still take effect. An idempotent producer can safely resend.'}
   - {name: SHUTTING_DOWN, number: 11, retriable: true, text: 'the broker is shutting down', doc: 'Connect to another broker, or retry this one later.'}
-  - {name: INVALID_REQUEST, number: 12, retriable: false, text: 'the request has an invalid field', doc: 'The text names the field and the allowed values.'}
+  - {name: INVALID_REQUEST, number: 12, retriable: false, text: 'the request has an invalid field', details: [limit], doc: 'The text names the field and the allowed values. For a replay that doesn''t fit in its queue, the limit is retention.bytes.'}
   - {name: TOO_MANY_CONNECTIONS, number: 13, retriable: true, text: 'the broker has reached its connection limit', details: [limit], doc: 'The limit is a number of connections. The connection is closed.'}
   - {name: TOO_MANY_SUBSCRIPTIONS, number: 14, retriable: false, text: 'the connection has too many subscriptions or subscribed partitions', details: [limit], doc: 'The limit is the number allowed.'}
   - {name: CONNECTION_IDLE, number: 15, retriable: true, text: 'the connection was idle for too long', doc: 'The connection is closed.'}

@@ -11,6 +11,12 @@ doc: |-
   batch is rejected, its later batches are also rejected, with OUT_OF_ORDER_SEQUENCE, which preserves the order. Without
   a producer ID, the later batches are stored, so a retried batch ends up after them. A producer that has no ID and
   needs ordering must keep only one request in flight per partition.
+
+  A batch in a transaction is a replay of dead letters if it has attributes and the header `mq-group` but not `mq-topic`,
+  or if the request has the field `replay`. The broker rejects a replay with INVALID_REQUEST if it would bring unfinished
+  jobs close to retention.bytes. Only then is the error's limit set, to that size. In a compacted topic, the broker also
+  rejects a replay that would replace a newer value or an unfinished job. It reads the partition to check that, so a
+  transaction must have only one replayed batch in flight per partition.
 enums:
   - name: acks
     type: u8
@@ -35,6 +41,7 @@ request:
     - {name: timeout_ms, type: u32, doc: 'Milliseconds to wait for durability. 0 means 30 seconds. The batch may still be stored after TIMED_OUT.'}
   tagged:
     - {tag: 0, name: transaction, type: transaction_ref, doc: 'The transaction that the batch belongs to. The batch has the same producer ID and epoch, and acks must be 1.'}
+    - {tag: 1, name: replay, type: replay_checks, doc: 'Marks a batch in a transaction as a replay of dead letters. Brokers before 0.8 ignore it.'}
   bulk: {name: batch, doc: 'Exactly one record batch.'}
 response:
   doc: Reports where the batch was stored.
@@ -47,6 +54,11 @@ response:
   tagged:
     - {tag: 0, name: dropped, type: dropped_records, doc: 'Records that were dropped because of duplicate IDs. Their offsets remain as gaps. Absent if there are none.'}
 structs:
+  - name: replay_checks
+    doc: Says how the broker checks a replay of dead letters.
+    fields:
+      - {name: force, type: bool, doc: 'Store the batch even if retention or compaction may then delete other messages.'}
+      - {name: keys_from, type: i64, doc: 'In a compacted topic, the offset from which the broker looks for the batch''s keys. Use 0, unless the client has checked the earlier messages.'}
   - name: dropped_records
     doc: Lists the duplicates in a batch.
     fields:

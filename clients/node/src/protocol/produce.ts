@@ -46,6 +46,8 @@ export interface ProduceRequest {
    * acks must be 1.
    */
   transaction?: TransactionRef;
+  /** Marks a batch in a transaction as a replay of dead letters. Brokers before 0.8 ignore it. */
+  replay?: ReplayChecks;
   /** Exactly one record batch. */
   batch: Uint8Array;
 }
@@ -63,6 +65,9 @@ export function readProduceRequest(r: Reader): ProduceRequest {
     switch (tag) {
       case 0:
         m.transaction = readTransactionRef(r);
+        return true;
+      case 1:
+        m.replay = readReplayChecks(r);
         return true;
       default:
         return false;
@@ -83,6 +88,12 @@ export function writeProduceRequest(w: Writer, m: ProduceRequest): void {
   if (transaction !== undefined) {
     tags.add(0, (t) => {
       writeTransactionRef(t, transaction);
+    });
+  }
+  const replay = m.replay;
+  if (replay !== undefined) {
+    tags.add(1, (t) => {
+      writeReplayChecks(t, replay);
     });
   }
   w.tags(tags);
@@ -145,6 +156,32 @@ export function writeProduceResponse(w: Writer, m: ProduceResponse): void {
     });
   }
   w.tags(tags);
+}
+
+/** Says how the broker checks a replay of dead letters. */
+export interface ReplayChecks {
+  /** Store the batch even if retention or compaction may then delete other messages. */
+  force: boolean;
+  /**
+   * In a compacted topic, the offset from which the broker looks for the batch's keys. Use 0,
+   * unless the client has checked the earlier messages.
+   */
+  keysFrom: bigint;
+}
+
+export function readReplayChecks(r: Reader): ReplayChecks {
+  const m: ReplayChecks = {
+    force: r.bool('replay_checks.force'),
+    keysFrom: r.i64('replay_checks.keys_from'),
+  };
+  r.skipTags('replay_checks');
+  return m;
+}
+
+export function writeReplayChecks(w: Writer, m: ReplayChecks): void {
+  w.bool(m.force);
+  w.i64(m.keysFrom);
+  w.noTags();
 }
 
 /** Lists the duplicates in a batch. */

@@ -151,7 +151,10 @@ export const codes = {
   TIMED_OUT: { number: 10, retriable: true, text: "the request timed out" },
   /** Connect to another broker, or retry this one later. */
   SHUTTING_DOWN: { number: 11, retriable: true, text: "the broker is shutting down" },
-  /** The text names the field and the allowed values. */
+  /**
+   * The text names the field and the allowed values. For a replay that doesn't fit in its queue,
+   * the limit is retention.bytes.
+   */
   INVALID_REQUEST: { number: 12, retriable: false, text: "the request has an invalid field" },
   /** The limit is a number of connections. The connection is closed. */
   TOO_MANY_CONNECTIONS: { number: 13, retriable: true, text: "the broker has reached its connection limit" },

@@ -34,6 +34,11 @@ public sealed record ProduceRequest : IMessage<ProduceRequest>
     /// </summary>
     public TransactionRef? Transaction { get; set; }
 
+    /// <summary>
+    /// Marks a batch in a transaction as a replay of dead letters. Brokers before 0.8 ignore it.
+    /// </summary>
+    public ReplayChecks? Replay { get; set; }
+
     /// <summary>Exactly one record batch.</summary>
     public ReadOnlyMemory<byte> Batch { get; set; }
 
@@ -64,6 +69,9 @@ public sealed record ProduceRequest : IMessage<ProduceRequest>
                 case 0:
                     m.Transaction = TransactionRef.Read(r);
                     break;
+                case 1:
+                    m.Replay = ReplayChecks.Read(r);
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -85,6 +93,10 @@ public sealed record ProduceRequest : IMessage<ProduceRequest>
         if (Transaction is { } transaction)
         {
             tags.Add(0, t => transaction.Write(t));
+        }
+        if (Replay is { } replay)
+        {
+            tags.Add(1, t => replay.Write(t));
         }
         w.Tags(tags);
         w.Rest(Batch);

@@ -68,7 +68,8 @@ public enum Code : ushort
     ShuttingDown = 11,
 
     /// <summary>
-    /// The request has an invalid field. The text names the field and the allowed values.
+    /// The request has an invalid field. The text names the field and the allowed values. For a
+    /// replay that doesn't fit in its queue, the limit is retention.bytes.
     /// </summary>
     InvalidRequest = 12,
 

@@ -8,7 +8,8 @@ from pulsemq._wire import Data, Message, Reader, Structure, TagWriter, put_uvari
 
 _L0 = Struct(">16sIiBI")
 _L1 = Struct(">qqqB")
-_L2 = Struct(">Iq")
+_L2 = Struct(">q")
+_L3 = Struct(">Iq")
 
 
 class Acks:
@@ -49,6 +50,8 @@ class ProduceRequest(Message):
         still be stored after TIMED_OUT.
     transaction: The transaction that the batch belongs to. The batch has the same
         producer ID and epoch, and acks must be 1.
+    replay: Marks a batch in a transaction as a replay of dead letters. Brokers before
+        0.8 ignore it.
     batch: Exactly one record batch.
     """
 
@@ -59,6 +62,7 @@ class ProduceRequest(Message):
         "acks",
         "timeout_ms",
         "transaction",
+        "replay",
         "batch",
     )
     COMMAND = 10
@@ -73,6 +77,7 @@ class ProduceRequest(Message):
         acks: int,
         timeout_ms: int,
         transaction: TransactionRef | None = None,
+        replay: ReplayChecks | None = None,
         batch: Data = b"",
     ) -> None:
         self.topic_id = topic_id
@@ -81,15 +86,19 @@ class ProduceRequest(Message):
         self.acks = acks
         self.timeout_ms = timeout_ms
         self.transaction = transaction
+        self.replay = replay
         self.batch = batch
 
     @classmethod
     def read(cls, r: Reader) -> ProduceRequest:
         topic_id, partition, leader_epoch, acks, timeout_ms = r.unpack(_L0, "produce_request.topic_id")
         transaction: TransactionRef | None = None
+        replay: ReplayChecks | None = None
         for tag in r.tags("produce_request"):
             if tag == 0:
                 transaction = TransactionRef.read(r)
+            elif tag == 1:
+                replay = ReplayChecks.read(r)
             else:
                 r.skip_value()
         batch = r.rest()
@@ -100,6 +109,7 @@ class ProduceRequest(Message):
             acks,
             timeout_ms,
             transaction,
+            replay,
             batch,
         )
 
@@ -116,6 +126,10 @@ class ProduceRequest(Message):
             value = bytearray()
             self.transaction.write(value)
             tags.add(0, value)
+        if self.replay is not None:
+            value = bytearray()
+            self.replay.write(value)
+            tags.add(1, value)
         tags.end(b)
         b += self.batch
 
@@ -198,6 +212,41 @@ class ProduceResponse(Message):
         tags.end(b)
 
 
+class ReplayChecks(Structure):
+    """Says how the broker checks a replay of dead letters.
+
+    force: Store the batch even if retention or compaction may then delete other
+        messages.
+    keys_from: In a compacted topic, the offset from which the broker looks for the
+        batch's keys. Use 0, unless the client has checked the earlier messages.
+    """
+
+    __slots__ = (
+        "force",
+        "keys_from",
+    )
+
+    def __init__(
+        self,
+        force: bool,
+        keys_from: int,
+    ) -> None:
+        self.force = force
+        self.keys_from = keys_from
+
+    @classmethod
+    def read(cls, r: Reader) -> ReplayChecks:
+        force = r.bool("replay_checks.force")
+        keys_from = r.one(_L2, "replay_checks.keys_from")
+        r.skip_tags("replay_checks")
+        return cls(force, keys_from)
+
+    def write(self, b: bytearray) -> None:
+        b.append(self.force)
+        b += _L2.pack(self.keys_from)
+        b.append(0)
+
+
 class DroppedRecords(Structure):
     """Lists the duplicates in a batch.
 
@@ -249,10 +298,10 @@ class DuplicateRecord(Structure):
 
     @classmethod
     def read(cls, r: Reader) -> DuplicateRecord:
-        position, offset = r.unpack(_L2, "duplicate_record.position")
+        position, offset = r.unpack(_L3, "duplicate_record.position")
         r.skip_tags("duplicate_record")
         return cls(position, offset)
 
     def write(self, b: bytearray) -> None:
-        b += _L2.pack(self.position, self.offset)
+        b += _L3.pack(self.position, self.offset)
         b.append(0)

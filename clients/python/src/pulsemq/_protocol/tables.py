@@ -153,7 +153,8 @@ class Code:
     SHUTTING_DOWN: The broker is shutting down. Connect to another broker, or retry this
         one later.
     INVALID_REQUEST: The request has an invalid field. The text names the field and the
-        allowed values.
+        allowed values. For a replay that doesn't fit in its queue, the limit is
+        retention.bytes.
     TOO_MANY_CONNECTIONS: The broker has reached its connection limit. The limit is a
         number of connections. The connection is closed.
     TOO_MANY_SUBSCRIPTIONS: The connection has too many subscriptions or subscribed

@@ -49,6 +49,8 @@ pub struct ProduceRequest {
     /// The transaction that the batch belongs to. The batch has the same producer ID and epoch,
     /// and acks must be 1.
     pub transaction: Option<TransactionRef>,
+    /// Marks a batch in a transaction as a replay of dead letters. Brokers before 0.8 ignore it.
+    pub replay: Option<ReplayChecks>,
     /// Exactly one record batch.
     pub batch: Bytes,
 }
@@ -66,6 +68,7 @@ impl Structure for ProduceRequest {
         r.tags("produce_request", |tag, r| {
             match tag {
                 0 => m.transaction = Some(TransactionRef::read(r)?),
+                1 => m.replay = Some(ReplayChecks::read(r)?),
                 _ => r.skip(),
             }
             Ok(())
@@ -83,6 +86,9 @@ impl Structure for ProduceRequest {
         let mut tags = Tags::default();
         if let Some(x) = &self.transaction {
             tags.add(0, |b| x.write(b));
+        }
+        if let Some(x) = &self.replay {
+            tags.add(1, |b| x.write(b));
         }
         b.put_tags(&tags);
         b.extend_from_slice(&self.batch);
@@ -156,6 +162,33 @@ impl Message for ProduceResponse {
     const COMMAND: u8 = 10;
     const VERSION: u8 = 1;
     const ANSWER: bool = true;
+}
+
+/// Says how the broker checks a replay of dead letters.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReplayChecks {
+    /// Store the batch even if retention or compaction may then delete other messages.
+    pub force: bool,
+    /// In a compacted topic, the offset from which the broker looks for the batch's keys. Use 0,
+    /// unless the client has checked the earlier messages.
+    pub keys_from: i64,
+}
+
+impl Structure for ReplayChecks {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            force: r.bool("replay_checks.force")?,
+            keys_from: r.i64("replay_checks.keys_from")?,
+        };
+        r.skip_tags("replay_checks")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_number(u8::from(self.force));
+        b.put_number(self.keys_from);
+        b.put_no_tags();
+    }
 }
 
 /// Lists the duplicates in a batch.

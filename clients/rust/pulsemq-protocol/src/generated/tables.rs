@@ -113,7 +113,8 @@ impl Code {
     pub const TIMED_OUT: Self = Self(10);
     /// The broker is shutting down. Connect to another broker, or retry this one later.
     pub const SHUTTING_DOWN: Self = Self(11);
-    /// The request has an invalid field. The text names the field and the allowed values.
+    /// The request has an invalid field. The text names the field and the allowed values. For a
+    /// replay that doesn't fit in its queue, the limit is retention.bytes.
     pub const INVALID_REQUEST: Self = Self(12);
     /// The broker has reached its connection limit. The limit is a number of connections. The
     /// connection is closed.

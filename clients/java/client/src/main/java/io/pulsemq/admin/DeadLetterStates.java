@@ -19,6 +19,7 @@ import io.pulsemq.protocol.DescribeDeadLettersRequest;
 import io.pulsemq.protocol.DescribeDeadLettersResponse;
 import io.pulsemq.protocol.MarkDeadLettersRequest;
 import io.pulsemq.protocol.MarkDeadLettersResponse;
+import io.pulsemq.protocol.ReplayChecks;
 import io.pulsemq.protocol.TransactionRef;
 import java.time.Duration;
 import java.util.Collection;
@@ -106,7 +107,7 @@ final class DeadLetterStates {
 
   private long transact(SortedMap<Long, ProducerRecord> messages, boolean again) {
     TransactionNames.Name name = cluster.transactionNames().take(Duration.ZERO);
-    var batches = new TransactionBatches(cluster);
+    var batches = new TransactionBatches(cluster, new ReplayChecks(false, 0));
     Runnable flush = () -> TransactionWrite.sendAll(cluster, batches.writes(name.ref()));
     long sent = 0;
     try {

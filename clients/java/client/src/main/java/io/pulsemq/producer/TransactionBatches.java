@@ -19,6 +19,7 @@ import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.ProduceRequest;
 import io.pulsemq.protocol.ProduceResponse;
+import io.pulsemq.protocol.ReplayChecks;
 import io.pulsemq.protocol.TransactionRef;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
@@ -48,6 +49,7 @@ public final class TransactionBatches {
   private static final int BUFFER_BYTES_MAX = 4 << 20;
 
   private final Cluster cluster;
+  private final @Nullable ReplayChecks replay;
   private final Map<Partition, Batch> batches = new HashMap<>();
 
   /** For each topic, the partition of the messages without a key. */
@@ -71,7 +73,13 @@ public final class TransactionBatches {
 
   /** Creates an empty buffer. */
   public TransactionBatches(Cluster cluster) {
+    this(cluster, null);
+  }
+
+  /** Creates an empty buffer for a replay of dead letters, unless {@code replay} is null. */
+  public TransactionBatches(Cluster cluster, @Nullable ReplayChecks replay) {
     this.cluster = cluster;
+    this.replay = replay;
   }
 
   /** Returns whether no message is buffered. */
@@ -235,7 +243,7 @@ public final class TransactionBatches {
       int number = partition.number();
       var request =
           new ProduceRequest(
-              route.topicId(), number, Cluster.NO_EPOCH, Acks.DURABLE, timeout, ref, batch);
+              route.topicId(), number, Cluster.NO_EPOCH, Acks.DURABLE, timeout, ref, replay, batch);
       return route
           .connection()
           .call(new Call<>(Command.PRODUCE, request::write, ProduceResponse::read, timeout));

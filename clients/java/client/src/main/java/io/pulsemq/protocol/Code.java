@@ -42,7 +42,10 @@ public enum Code {
   /** Connect to another broker, or retry this one later. */
   SHUTTING_DOWN(11, true, "the broker is shutting down"),
 
-  /** The text names the field and the allowed values. */
+  /**
+   * The text names the field and the allowed values. For a replay that doesn't fit in its queue,
+   * the limit is retention.bytes.
+   */
   INVALID_REQUEST(12, false, "the request has an invalid field"),
 
   /** The limit is a number of connections. The connection is closed. */

@@ -20,6 +20,8 @@ import java.util.UUID;
  *     still be stored after TIMED_OUT.
  * @param transaction The transaction that the batch belongs to. The batch has the same
  *     producer ID and epoch, and acks must be 1.
+ * @param replay Marks a batch in a transaction as a replay of dead letters. Brokers before
+ *     0.8 ignore it.
  * @param batch Exactly one record batch.
  */
 public record ProduceRequest(
@@ -29,6 +31,7 @@ public record ProduceRequest(
     int acks,
     long timeoutMs,
     TransactionRef transaction,
+    ReplayChecks replay,
     ByteBuffer batch) {
   /** Omits the tagged fields. */
   public ProduceRequest(
@@ -38,12 +41,29 @@ public record ProduceRequest(
       int acks,
       long timeoutMs,
       ByteBuffer batch) {
-    this(topicId, partition, leaderEpoch, acks, timeoutMs, null, batch);
+    this(topicId, partition, leaderEpoch, acks, timeoutMs, null, null, batch);
+  }
+
+  /** Omits the tagged fields after {@code transaction}. */
+  public ProduceRequest(
+      UUID topicId,
+      long partition,
+      int leaderEpoch,
+      int acks,
+      long timeoutMs,
+      TransactionRef transaction,
+      ByteBuffer batch) {
+    this(topicId, partition, leaderEpoch, acks, timeoutMs, transaction, null, batch);
   }
 
   /** Returns a copy with this tagged field set. */
   public ProduceRequest withTransaction(TransactionRef transaction) {
-    return new ProduceRequest(topicId, partition, leaderEpoch, acks, timeoutMs, transaction, batch);
+    return new ProduceRequest(topicId, partition, leaderEpoch, acks, timeoutMs, transaction, replay, batch);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public ProduceRequest withReplay(ReplayChecks replay) {
+    return new ProduceRequest(topicId, partition, leaderEpoch, acks, timeoutMs, transaction, replay, batch);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -54,13 +74,15 @@ public record ProduceRequest(
     int acks = r.u8("produce_request.acks");
     long timeoutMs = r.u32("produce_request.timeout_ms");
     TransactionRef transaction = null;
+    ReplayChecks replay = null;
     for (Reader.TaggedFields tags = r.tags("produce_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> transaction = TransactionRef.read(r);
+        case 1 -> replay = ReplayChecks.read(r);
         default -> tags.skip();
       }
     }
-    return new ProduceRequest(topicId, partition, leaderEpoch, acks, timeoutMs, transaction, r.rest());
+    return new ProduceRequest(topicId, partition, leaderEpoch, acks, timeoutMs, transaction, replay, r.rest());
   }
 
   /** Writes the structure. */
@@ -73,6 +95,9 @@ public record ProduceRequest(
     Tags tags = new Tags();
     if (transaction != null) {
       tags.add(0, t -> transaction.write(t));
+    }
+    if (replay != null) {
+      tags.add(1, t -> replay.write(t));
     }
     w.tags(tags);
     w.rest(batch);
