@@ -37,6 +37,8 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	if b.Duplicate {
 		p.acker.counts.Duplicates++
 		r.Slab.Release()
+	} else if b.Source == port.FromTransaction && p.divertsReplay(r, batch) {
+		return nil
 	} else if err := p.admit(batch, b); err != nil {
 		return err
 	} else if err := p.store(batch, p.entry(r, b), b); err != nil {

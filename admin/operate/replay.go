@@ -263,7 +263,7 @@ func (r *Replay) finishRound(ctx context.Context, s *DeadLetterStates) (err erro
 			letters, rest, err = r.admit(ctx, s, letters)
 		}
 		if len(letters) > 0 {
-			err = r.apply(ctx, s, letters)
+			err = r.send(ctx, s, letters)
 		}
 	}
 	return err
@@ -271,10 +271,10 @@ func (r *Replay) finishRound(ctx context.Context, s *DeadLetterStates) (err erro
 
 // apply sends or discards some letters. It ignores cancellation, so that the outcome is known.
 func (r *Replay) apply(ctx context.Context, s *DeadLetterStates, letters []roundLetter) (err error) {
-	messages := map[int64]*pulsemq.Message{}
+	messages, repeats := map[int64]*pulsemq.Message{}, int64(0)
 	for _, l := range letters {
 		if messages[l.offset] = l.message; l.repeat {
-			r.done.Repeats++
+			repeats++
 		}
 	}
 	o, offsets := &r.options, slices.Sorted(maps.Keys(messages))
@@ -285,7 +285,8 @@ func (r *Replay) apply(ctx context.Context, s *DeadLetterStates, letters []round
 		return r.discard(ctx, s, offsets)
 	case !o.Execute:
 	case s.canMark:
-		offsets, err = r.client.Admin().ReplayDeadLettersAs(ctx, o.Topic, s.partition, messages, o.Again)
+		offsets, err = r.client.Admin().ReplayDeadLettersWith(ctx, o.Topic, s.partition, messages,
+			pulsemq.ReplayOptions{Again: o.Again, Force: o.Force, KeysFrom: r.keysCheckedUntil})
 	default:
 		err = r.sendAndCommit(ctx, s, letters)
 	}
@@ -293,6 +294,7 @@ func (r *Replay) apply(ctx context.Context, s *DeadLetterStates, letters []round
 		return err
 	}
 	r.done.Records += int64(len(offsets))
+	r.done.Repeats += repeats
 	r.done.Before += int64(len(letters) - len(offsets)) // another replay was faster
 	for _, offset := range offsets {
 		r.destinations[messages[offset].Topic].records++

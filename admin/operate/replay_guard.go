@@ -23,8 +23,9 @@ const anyGroup = "*"
 // forceHint follows the reason why a check has stopped a message.
 const forceHint = ` (dlq replay --force, or "force" in the replay API, skips this check at the risk of deleting messages)`
 
-// partitionGuard keeps a replay from deleting other messages in one partition of its destination. The broker checks
-// that for archived jobs, but it treats a replay like any other write (ADR 21).
+// partitionGuard keeps a replay from deleting other messages in one partition of its destination. From release 0.8 on,
+// the broker checks that too. The guard is for dry runs and older brokers, and for waiting on workers without an open
+// transaction (ADR 21).
 type partitionGuard struct {
 	replay *Replay
 	to     *destination

@@ -122,6 +122,14 @@ func (g *partitionGuard) updateKeys(ctx context.Context) (err error) {
 	return err
 }
 
+// keysCheckedUntil returns the offset from which the broker has to check a partition's keys.
+func (r *Replay) keysCheckedUntil(topic string, partition uint32) int64 {
+	if g := r.destinations[topic].guards[partition]; g != nil && !g.keys.denied {
+		return g.keys.next
+	}
+	return 0
+}
+
 // claimKey records a letter as its key's newest value, or returns why it must not become that.
 func (g *partitionGuard) claimKey(ctx context.Context, l *roundLetter) (objection string, _ error) {
 	m, k := l.message, &g.keys

@@ -34,6 +34,7 @@ type partitionRoom struct {
 	slowest    groupProgress // the group that has that job; its name is empty if there is no queue group
 	abandoned  []string      // groups that the backlog leaves out; see dropAbandoned
 	full       bool          // it admits no more messages, so that they stay in order
+	rejection  string        // the broker's reason, if the broker has found it full
 	hadWorkers bool          // the slowest group had workers at some measurement, so they may only be restarting
 }
 
@@ -86,12 +87,15 @@ func (g *partitionGuard) mustMeasure(m *pulsemq.Message) bool {
 // checkRoom returns why a message doesn't fit, or "". It waits while workers are busy with the backlog.
 func (g *partitionGuard) checkRoom(ctx context.Context, m *pulsemq.Message) (objection string, err error) {
 	o, room := &g.replay.options, &g.room
+	if room.rejection != "" {
+		return room.rejection, nil
+	}
 	if g.mustMeasure(m) {
 		err = g.measure(ctx, m)
 	}
 	var watch stallWatch
 	for err == nil && !room.full && g.to.sizeLimit > 0 && !g.fits(m) {
-		room.full = o.noWait || room.slowest.hidden || !room.hadWorkers || watch.stalled(room.slowest, time.Now(), o.Timeout)
+		room.full = g.stopsWaiting(&watch)
 		if room.full || !o.Execute {
 			break
 		}
@@ -114,6 +118,12 @@ func (g *partitionGuard) checkRoom(ctx context.Context, m *pulsemq.Message) (obj
 	}
 	return fmt.Sprintf("would bring topic %s close to retention.bytes, which deletes unfinished jobs; try again when the workers of group %q have caught up, or raise that limit",
 		g.topic, group), err
+}
+
+// stopsWaiting reports whether the last measurement gives no reason to wait for room.
+func (g *partitionGuard) stopsWaiting(watch *stallWatch) bool {
+	o, room := &g.replay.options, &g.room
+	return o.noWait || room.slowest.hidden || !room.hadWorkers || watch.stalled(room.slowest, time.Now(), o.Timeout)
 }
 
 // countWorkers updates the slowest group's member count, because the list of groups is read only once.

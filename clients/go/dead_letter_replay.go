@@ -17,7 +17,8 @@ import (
 // state. The broker must be at feature level 9.
 //
 // It fails if neither the message's original topic nor its group uses this dead-letter topic, or if the group
-// no longer consumes that topic.
+// no longer consumes that topic. From release 0.8 on, the broker returns [ErrInvalidRequest] if the message could make
+// retention.bytes delete unfinished jobs, or would replace a newer value in a compacted topic. It then stays waiting.
 func (a *Admin) ReplayDeadLetter(ctx context.Context, topic string, partition uint32, offset int64,
 	again bool) (bool, error) {
 	r, err := a.readRecord(ctx, topic, partition, offset)
@@ -70,8 +71,40 @@ func (a *Admin) requireGroup(ctx context.Context, group, topic string) error {
 // returns the offsets that it has sent, in order.
 func (a *Admin) ReplayDeadLettersAs(ctx context.Context, topic string, partition uint32,
 	messages map[int64]*Message, again bool) (sent []int64, err error) {
+	return a.ReplayDeadLettersWith(ctx, topic, partition, messages, ReplayOptions{Again: again})
+}
+
+// ReplayOptions configures [Admin.ReplayDeadLettersWith].
+type ReplayOptions struct {
+	// Again also sends the messages that are not waiting.
+	Again bool
+
+	// Force skips the broker's checks, so the replay can delete unfinished jobs and replace newer values.
+	Force bool
+
+	// KeysFrom returns the offset up to which the caller has checked a compacted partition for newer values. The
+	// broker checks the rest. If KeysFrom is nil, the broker reads the whole partition for each batch.
+	KeysFrom func(topic string, partition uint32) int64
+}
+
+// checks returns the field that marks a batch as a replay, or nil if o is nil.
+func (o *ReplayOptions) checks(key partKey) *proto.ReplayChecks {
+	if o == nil {
+		return nil
+	}
+	checks := &proto.ReplayChecks{Force: o.Force}
+	if o.KeysFrom != nil {
+		checks.KeysFrom = o.KeysFrom(key.topic, key.number)
+	}
+	return checks
+}
+
+// ReplayDeadLettersWith is like [Admin.ReplayDeadLettersAs], with options. If the broker rejects one of the
+// messages, none of them is sent.
+func (a *Admin) ReplayDeadLettersWith(ctx context.Context, topic string, partition uint32,
+	messages map[int64]*Message, options ReplayOptions) (sent []int64, err error) {
 	c, offsets := a.client, slices.Sorted(maps.Keys(messages))
-	request := proto.MarkDeadLettersRequest{Partition: partition, Again: again}
+	request := proto.MarkDeadLettersRequest{Partition: partition, Again: options.Again}
 	for _, offset := range offsets {
 		if last := len(request.Ranges) - 1; last >= 0 && request.Ranges[last].NextOffset == offset {
 			request.Ranges[last].NextOffset++
@@ -85,7 +118,7 @@ func (a *Admin) ReplayDeadLettersAs(ctx context.Context, topic string, partition
 			return err
 		}
 		// The messages must not be written again under a new name, which would not have the marks.
-		tx.flushed, request.Transaction = true, new(tx.name.ref)
+		tx.flushed, tx.replay, request.Transaction = true, &options, new(tx.name.ref)
 		marked, err := c.markDeadLetters(ctx, topic, request)
 		for _, offset := range offsets {
 			if err == nil && stateIn(marked, offset) != DeadLetterWaiting {

@@ -47,7 +47,8 @@ func TxTimeout(d time.Duration) TxOption {
 type Tx struct {
 	client  *Client
 	ctx     context.Context
-	timeout time.Duration // 0 for the broker's default
+	timeout time.Duration  // 0 for the broker's default
+	replay  *ReplayOptions // nil unless it replays dead letters
 
 	mu   sync.Mutex
 	done bool

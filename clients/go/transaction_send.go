@@ -25,6 +25,7 @@ type txPartition struct {
 	key      partKey
 	batch    *batch // the buffered messages, or nil
 	sequence int32  // of the first buffered message
+	replay   *proto.ReplayChecks
 }
 
 // Send adds a message to the transaction. It copies the message, and partitions it as
@@ -136,7 +137,7 @@ func (tx *Tx) partition(m *Message) (*txPartition, error) {
 		tx.partitions = map[partKey]*txPartition{}
 	}
 	if tx.partitions[key] == nil {
-		tx.partitions[key] = &txPartition{key: key}
+		tx.partitions[key] = &txPartition{key: key, replay: tx.replay.checks(key)}
 	}
 	return tx.partitions[key], nil
 }
@@ -182,7 +183,7 @@ func (p *txPartition) produce(ctx context.Context, c *Client, ref *proto.Transac
 		response, err := conn.Call[proto.ProduceResponse](ctx, live, &proto.ProduceRequest{
 			TopicID: t.ID, Partition: p.key.number, LeaderEpoch: t.Partitions[p.key.number].LeaderEpoch,
 			Acks: proto.AcksDurable, TimeoutMs: millis(c.config.requestTimeout), Transaction: ref,
-			Batch: b.wire})
+			Replay: p.replay, Batch: b.wire})
 		if err == nil {
 			b.result.Offset, b.result.Durability = response.BaseOffset, response.Durability
 		}

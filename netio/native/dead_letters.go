@@ -1,6 +1,8 @@
 package native
 
 import (
+	"strings"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -47,4 +49,21 @@ func (s *session) sendDeadLetters(id uint64, topics scope, topic [16]byte, numbe
 		return e
 	}
 	return s.forward(id, &mail.Request{Kind: mail.RequestGroupOffset, Partition: partition.ID, LeaderEpoch: -1, Body: body}, nil)
+}
+
+// replayOf returns the checks for a transaction's batch, in case it is a replay.
+func (s *session) replayOf(checks *proto.ReplayChecks) mail.Replay {
+	if checks == nil {
+		return mail.Replay{Force: checksOwnReplays(s.conn.Client.Name, s.conn.Client.Version)}
+	}
+	return mail.Replay{Marked: true, Force: checks.Force, KeysFrom: core.Offset(checks.KeysFrom)}
+}
+
+// checksOwnReplays reports whether a client that doesn't mark its replays is pulsectl or the HTTP API of release 0.6
+// or 0.7. They check a replay themselves, and can't tell the broker that it is forced. That API sends no version.
+func checksOwnReplays(name, version string) bool {
+	if name == "pulsectl" {
+		return strings.HasPrefix(version, "0.6.") || strings.HasPrefix(version, "0.7.")
+	}
+	return name == core.APIClient || strings.HasPrefix(name, core.APIClientPrefix)
 }

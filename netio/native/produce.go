@@ -105,6 +105,7 @@ func (s *session) destination(to *netio.Destination, head *proto.ProduceRequest)
 		if to.Transaction, e = s.transactionOf(head.Transaction); e != nil {
 			return e
 		}
+		to.Transaction.Replay = s.replayOf(head.Replay)
 	}
 	to.Topic, to.Partition = topic, partition
 	to.Request = s.in.header.RequestID

@@ -17,6 +17,14 @@ type CreateTransactionsTopic struct{}
 type Transaction struct {
 	ID       string // the transactional ID, which the client is allowed to use
 	Producer core.Producer
+	Replay   Replay // only for a RequestProduce
+}
+
+// Replay says how a partition checks a batch that replays dead letters. See proto.ReplayChecks.
+type Replay struct {
+	Marked   bool // the batch is a replay, whatever its headers are
+	Force    bool
+	KeysFrom core.Offset
 }
 
 // TransactionOp is the operation that a TransactionCommand requests.

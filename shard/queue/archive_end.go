@@ -158,30 +158,6 @@ func (t *archiveEnd) endPage(page *archivePage, batch proto.Batch, at int64) {
 	}
 }
 
-// checkRequeueRoom returns an error if a batch would bring an unfinished job close to being deleted by
-// retention.bytes. It leaves a quarter of that size for producers. A topic that rejects producers has its own check.
-func (p *Partition) checkRequeueRoom(bytes int) *proto.Error {
-	c := &p.Topic.Config
-	if c.RetentionBytes == core.SizeUnlimited || c.Cleanup == core.CleanupCompact || c.RejectsProducers() {
-		return nil
-	}
-	group, oldest := "", p.Replica.LogEndOffset()
-	for _, q := range p.list {
-		for _, v := range q.levels {
-			if start := max(core.Offset(v.window.Start()), p.Replica.LogStartOffset()); start < oldest {
-				group, oldest = q.name, start
-			}
-		}
-	}
-	if group == "" || p.Replica.TotalBytesFrom(oldest)+int64(bytes) <= int64(c.RetentionBytes)/4*3 {
-		return nil
-	}
-	err := proto.CodeStorageFull.Errorf("the requeue has stopped, because retention.bytes (%v) could delete unfinished jobs in partition %d of topic %s; the remaining jobs are still dead: requeue them when the workers of group %s have caught up, or raise retention.bytes",
-		c.RetentionBytes, p.Number, p.Topic.Name, core.Quote(group))
-	err.Limit = uint64(c.RetentionBytes)
-	return err
-}
-
 // skippedError reports the jobs that were not requeued because of their keys. It returns nil if there are none.
 func (t *archiveEnd) skippedError() *proto.Error {
 	if t.skipped.Jobs == 0 {

@@ -18,6 +18,7 @@ import (
 //	archive_move.go    moves jobs from a window to the archive
 //	archive_end.go     requeues and discards archived jobs
 //	archive_keys.go    keeps a requeue from replacing newer values in a compacted topic
+//	key_scan.go        reads the log for that check, and for the one in replay.go
 //	archive_list.go    lists and finds them
 //	archive_copy.go    copies them to and from other clusters
 //	archive_space.go   frees the space between the remaining jobs
@@ -114,7 +115,7 @@ func (q *queueGroup) forgetArchived() {
 	}
 }
 
-// add queues a task.
+// add queues a task. The group is nil if the task is for the whole partition.
 func (a *archiver) add(q *queueGroup, run func(), done func(*proto.Error)) {
 	switch {
 	case a.stopped != nil:
@@ -122,7 +123,11 @@ func (a *archiver) add(q *queueGroup, run func(), done func(*proto.Error)) {
 	case len(a.tasks) == archiveTasksMax:
 		done(errArchiveBusy)
 	default:
-		a.tasks = append(a.tasks, archiveTask{q, q.resets, run, done})
+		task := archiveTask{queue: q, run: run, done: done}
+		if q != nil {
+			task.resets = q.resets
+		}
+		a.tasks = append(a.tasks, task)
 		a.advance()
 	}
 }

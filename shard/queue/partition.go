@@ -30,7 +30,8 @@ type Partition struct {
 	registered bool          // in Shard.partitions
 	awaitsView bool          // Start is postponed until there is metadata
 	starter    groupStarter
-	archiver   *archiver // nil until there are dead jobs
+	archiver   *archiver // nil until there are dead jobs, or a replay's keys are checked
+	replayed   replayedBacklog
 
 	notedMemory int // the sum for its groups
 

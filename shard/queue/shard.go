@@ -30,7 +30,7 @@ type Shard struct {
 	jobs      int // unfinished jobs in all windows
 	archivers int // those that are running a task
 
-	keyChecks []*keyCheck // those that continue in the next RunSenders; at most one for each archiver
+	keyScans []*keyScan // those that continue in the next RunSenders; at most one for each archiver
 
 	warningsUntil int64 // when warnIfNoBackoff may log a full burst again; monotonic
 
@@ -46,7 +46,7 @@ type DeadLetters struct {
 
 // RunSenders runs the work that sends messages to partitions.
 func (m *Shard) RunSenders() {
-	m.runKeyChecks()
+	m.runKeyScans()
 	m.RunDeadLetterWriters()
 }
 

@@ -3,10 +3,12 @@ package main
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -113,7 +115,7 @@ func (a *application) deadLetters(g *group) (waiting []deadLetter) {
 	return waiting
 }
 
-// replay sends one dead letter back to its group. That is an ordinary write to the topic.
+// replay sends one dead letter back to its group.
 func (a *application) replay(g *group, r *rand.Rand) bool {
 	waiting := a.deadLetters(g)
 	if len(waiting) == 0 {
@@ -129,7 +131,19 @@ func (a *application) replay(g *group, r *rand.Rand) bool {
 		a.facts.get("key " + m.key).set(m.tableValue())
 	}
 	letter.job.set(ready)
-	must(a.admin.ReplayDeadLetter(a.ctx, letter.topic, 0, letter.offset, false))
+	_, err := a.admin.ReplayDeadLetter(a.ctx, letter.topic, 0, letter.offset, false)
+	if errors.Is(err, pulsemq.ErrInvalidRequest) && (a.compacts || a.nearLimit()) {
+		err = a.forceReplay(letter)
+	}
+	check(err)
 	a.awaitVisible()
 	return true
+}
+
+// forceReplay sends a dead letter that the broker has rejected, because it can delete other messages.
+func (a *application) forceReplay(letter deadLetter) error {
+	only := must(operate.NewDeadLetterFilter("message", fmt.Sprintf("0@%d", letter.offset)))
+	_, err := must(operate.NewReplay(a.ctx, a.client, operate.ReplayOptions{Topic: letter.topic, Execute: true, Force: true,
+		Filters: []operate.DeadLetterFilter{only}, Timeout: time.Minute})).Run(a.ctx)
+	return err
 }

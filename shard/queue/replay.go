@@ -1,0 +1,122 @@
+package queue
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// NeedsReplayChecks reports whether a transaction's batch replays dead letters to a topic in which that can delete
+// other messages.
+func NeedsReplayChecks(c *core.TopicConfig, batch proto.Batch, replay mail.Replay) bool {
+	return !replay.Force && (c.Cleanup.Compacts() || deletesJobsBySize(c)) && (replay.Marked || hasReplayHeaders(batch))
+}
+
+// hasReplayHeaders recognizes the replays of the SDKs. A dead letter also names a group, but it names its topic too.
+func hasReplayHeaders(batch proto.Batch) (found bool) {
+	if !batch.HasAttributes() {
+		return false
+	}
+	for name := range proto.AllHeaders(batch.Records()) {
+		switch string(name) {
+		case proto.HeaderTopic:
+			return false
+		case proto.HeaderGroup:
+			found = true
+		}
+	}
+	return found
+}
+
+// replayKeyCheck is a task that keeps a replayed batch from replacing a newer value or an unfinished job in a
+// compacted topic (ADR 21).
+type replayKeyCheck struct {
+	keyScan
+	claims   []keyClaim
+	from     core.Offset
+	deadline int64 // monotonic; it is before the default timeout of the replay's transaction
+}
+
+// keyClaim is a replayed message, which would become its key's value.
+type keyClaim struct {
+	key uint64
+	keyValue
+}
+
+// CheckReplayKeys reads the log to check a replayed batch. If done gets no error, it must append the batch before it
+// returns, so that no producer comes first.
+func (p *Partition) CheckReplayKeys(batch proto.Batch, replay mail.Replay, done func(*proto.Error)) {
+	c := &replayKeyCheck{from: max(replay.KeysFrom, p.Replica.LogStartOffset()), deadline: p.shard.Now + int64(archiveCallTimeout)}
+	c.init(p.archive(), c)
+	c.next = c.from
+	records := &p.shard.Records
+	err := records.Reset(batch, core.DecompressedBytesMax)
+	for err == nil && records.Next() {
+		r := records.Record()
+		if claim := (keyClaim{fieldHash(r.Key), valueOf(batch, r)}); replay.Marked || claim.source == valueReplayed {
+			c.claims, c.values[claim.key] = append(c.claims, claim), keyValue{}
+		}
+	}
+	if err != nil {
+		done(proto.AsError(err))
+		return
+	}
+	c.archiver.add(nil, c.begin, done)
+}
+
+func (c *replayKeyCheck) overdue() *proto.Error {
+	switch p := c.partition; {
+	case p.shard.Now <= c.deadline:
+		return nil
+	case c.from < c.next && c.next < c.target: // another attempt would get no further
+		return proto.CodeInvalidRequest.Errorf("the replay was rejected, because partition %d of the compacted topic %s is too large to check for newer values within %v: use pulsectl dlq replay with the consume permission on that topic",
+			p.Number, p.Topic.Name, archiveCallTimeout)
+	default:
+		return proto.CodePartitionUnavailable.Errorf("partition %d of the compacted topic %s is too busy to check a replay for newer values: try again, or pause its producers",
+			p.Number, p.Topic.Name)
+	}
+}
+
+func (c *replayKeyCheck) caughtUp() {
+	var err *proto.Error
+	for i := 0; i < len(c.claims) && err == nil; i++ {
+		claim := &c.claims[i]
+		err = c.check(c.values[claim.key], claim.keyValue)
+		claim.offset = int64(c.next) + int64(i)
+		c.values[claim.key] = claim.keyValue
+	}
+	c.archiver.finish(err)
+}
+
+// check returns an error if a replayed message must not replace a key's newest value.
+func (c *replayKeyCheck) check(old, next keyValue) *proto.Error {
+	if old.source == valueNone {
+		return nil
+	}
+	p := c.partition
+	// One transaction may replay several jobs with the same key, in their order.
+	own := old.producer == next.producer && old.offset >= int64(p.StableOffset()) && old.timestamp <= next.timestamp
+	// In the job's own topic, any ordinary message that has outlived the job is newer. A message that names no group
+	// may come from another topic.
+	older := own || old.timestamp < next.timestamp && (old.source == valueReplayed || next.group == 0)
+	if old.hash != next.hash && !older {
+		return proto.CodeInvalidRequest.Errorf("the replay was rejected, because it would replace a newer value at offset %d in partition %d of the compacted topic %s: discard the dead letter, or replay it to another topic",
+			old.offset, p.Number, p.Topic.Name)
+	}
+	displaced := slices.IndexFunc(p.list, func(q *queueGroup) bool {
+		getsCopy := (own || old.hash == next.hash) && next.isFor(q)
+		return old.isFor(q) && q.mayNeed(old.offset) && !getsCopy
+	})
+	if displaced < 0 {
+		return nil
+	}
+	return proto.CodeInvalidRequest.Errorf("the replay was rejected, because it would replace the unfinished job at offset %d in partition %d of the compacted topic %s: try again when group %s has finished that job",
+		old.offset, p.Number, p.Topic.Name, core.Quote(p.list[displaced].name))
+}
+
+// isFor reports whether a group may run the message.
+func (v keyValue) isFor(q *queueGroup) bool {
+	return v.group == 0 || v.group == keyHash([]byte(q.name))
+}
