@@ -155,6 +155,25 @@ class WorkQueueTest {
   }
 
   @Test
+  void aReplayStopsAtAJobThatWouldReplaceANewerValue() {
+    admin.alterTopic(topic, Map.of("cleanup.policy", "compact"));
+    QueueConsumer worker = client.queueConsumer(topic, topic);
+    var letters = client.consumer(dead, Position.EARLIEST).iterator();
+    for (byte key = 0; key < 2; key++) {
+      producer.send(ProducerRecord.of(topic, new byte[] {1}).withKey(new byte[] {key})).join();
+      next(worker).reject("broken").join();
+      letters.next();
+    }
+    producer.send(ProducerRecord.of(topic, new byte[] {2}).withKey(new byte[] {1})).join();
+    assertThatThrownBy(() -> admin.replayDeadLetters(dead))
+        .hasMessageContainingAll("message at offset 1", "newer value");
+    assertThatThrownBy(() -> admin.replayDeadLettersToAllGroups(dead))
+        .hasMessageContainingAll("message at offset 1", "newer value");
+    assertThat(admin.discardDeadLetter(new Partition(dead, 0), 0)).isFalse();
+    assertThat(admin.discardDeadLetter(new Partition(dead, 0), 1)).isTrue();
+  }
+
+  @Test
   void aJobAtTheSizeLimitIsReplayed() {
     byte[] largest = new byte[(1 << 20) - 76]; // The rest is the batch's overhead.
     producer.send(largest).join();

@@ -496,7 +496,7 @@ public class Admin {
    * Consumer groups receive it again, and so does every queue group below feature level 5.
    *
    * @throws MqException at the first message whose original topic does not use this dead-letter
-   *     topic
+   *     topic, or that could delete other messages in a full or compacted topic
    */
   public long replayDeadLetters(String topic) {
     return new DeadLetterReplay(cluster, this, topic, false).replayAll();

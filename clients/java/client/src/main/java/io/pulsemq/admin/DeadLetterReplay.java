@@ -32,7 +32,10 @@ import java.util.TreeMap;
  */
 final class DeadLetterReplay {
   private static final int ROUND_RECORDS_MAX = 500;
-  private static final int ROUND_BYTES_MAX = 2 << 20;
+
+  /** About one batch, because the stored part of a rejected round takes room in the queue. */
+  private static final int ROUND_BYTES_MAX = 128 << 10;
+
   private static final int GROUP_TOPIC_CHARS_MAX = 150;
 
   private final Cluster cluster;
@@ -100,12 +103,32 @@ final class DeadLetterReplay {
         if (!canMark) {
           sent += sendAndCommit(round.values(), partition, next);
         } else if (!round.isEmpty()) {
-          sent += states.replay(round, false);
+          sent += replayRound(states, partition, round);
         }
         if (rejection != null) {
           throw rejection;
         }
       }
+    }
+    return sent;
+  }
+
+  /** If the broker rejects a round, this sends the messages before the one that it rejects. */
+  private static long replayRound(
+      DeadLetterStates states, Partition partition, SortedMap<Long, ProducerRecord> round) {
+    try {
+      return states.replay(round, false);
+    } catch (MqException e) {
+      if (e.code() != Code.INVALID_REQUEST) {
+        throw e;
+      } else if (round.size() == 1) {
+        throw new MqException(
+            "cannot replay the message at offset " + round.firstKey() + " of " + partition, e);
+      }
+    }
+    long sent = 0;
+    for (long offset : round.keySet()) {
+      sent += replayRound(states, partition, round.subMap(offset, offset + 1));
     }
     return sent;
   }
