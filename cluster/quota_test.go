@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Release 0.2 cannot read the new quotas, so they must not be written before the upgrade is final.
+// Earlier releases cannot read newer quotas, so they must not be written before the upgrade is final.
 func TestNewQuotasNeedTheirFeatureLevel(t *testing.T) {
 	for _, test := range []struct {
 		principal string
@@ -17,12 +17,22 @@ func TestNewQuotasNeedTheirFeatureLevel(t *testing.T) {
 	}{{"cert:a", proto.AccessQuota{Connections: 1}, core.LevelCluster},
 		{"cert:a", proto.AccessQuota{Groups: 1}, core.LevelSafeguards},
 		{"cert:a", proto.AccessQuota{TransactionalIDs: 1}, core.LevelJobs},
+		{"role:a", proto.AccessQuota{Connections: 1}, core.LevelProgress},
+		{"group:a", proto.AccessQuota{}, core.LevelProgress},
 		{access.Default, proto.AccessQuota{Connections: 1}, core.LevelSafeguards}} {
 		command := &AccessAlter{access.Alteration{Changes: []proto.AccessChange{
 			{Op: proto.AccessOpSetQuota, Principal: test.principal, Quota: &test.quota}}}}
 		if got := levelOf(command); got != test.want {
 			t.Errorf("%+v needs %v", test, got)
 		}
+	}
+}
+
+func TestAnACLDoesNotLowerTheLevelOfALaterChange(t *testing.T) {
+	command := &AccessAlter{access.Alteration{Changes: []proto.AccessChange{
+		{Op: proto.AccessOpAddACL}, {Op: proto.AccessOpSetFetchQuota, Principal: "group:a"}}}}
+	if got := levelOf(command); got != core.LevelProgress {
+		t.Errorf("got %v, want %v", got, core.LevelProgress)
 	}
 }
 

@@ -54,7 +54,7 @@ func (p *Principal) authorizationOf(g *authState, id *access.Identity) *authoriz
 	if id.Via != viaSocket {
 		a.permissions = g.policy.Permissions(id).WithDeadLetters(g.deadLetters)
 	}
-	a.creation = creationQuota(p.Name, g.policy.QuotaOf(p.Name, a.permissions), a.permissions)
+	a.creation = creationQuota(p.Name, g.policy.QuotaOf(id, a.permissions), a.permissions)
 	p.authorizations[key] = a
 	return a
 }

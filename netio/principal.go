@@ -48,7 +48,7 @@ func (p *Principal) applyPolicy(g *authState) {
 	}
 	p.version, p.authorizations = g.version, make(map[string]*authorization)
 	next := p.authorizationOf(g, p.identity).permissions
-	p.permissions, p.quota = next, g.policy.QuotaOf(p.Name, next)
+	p.permissions, p.quota = next, g.policy.QuotaOf(p.identity, next)
 	for o, permissions := range p.used {
 		p.used[o] = permissions & next.On(o.resource, o.name)
 	}

@@ -220,6 +220,33 @@ func TestQuotas(t *testing.T) {
 	}
 }
 
+func TestAGroupsQuotaAppliesToEachMember(t *testing.T) {
+	g := newGuardedFixture(proto.AccessQuota{})
+	setQuota := func(q proto.AccessQuota) {
+		policy, _ := access.NewPolicy([]access.Entry{{Name: "group:shop", Quota: q}})
+		g.views.Publish(policyView{policy: policy})
+		g.pass(time.Second)
+	}
+	connect := func(name string) (*Conn, proto.Code) {
+		c, session, _ := g.connect(false)
+		c.login.transport.identity = &access.Identity{Name: name, Groups: []string{"group:shop"}}
+		c.checkAccess()
+		return c, session.ended
+	}
+	setQuota(proto.AccessQuota{Connections: 1})
+	first, _ := connect("token:a")
+	if _, ended := connect("token:a"); ended != proto.CodeTooManyConnections {
+		t.Errorf("a member's second connection: got %v, want %v", ended, proto.CodeTooManyConnections)
+	}
+	if _, ended := connect("token:b"); ended != proto.CodeNone {
+		t.Errorf("another member's first connection ended with %v", ended)
+	}
+	setQuota(proto.AccessQuota{FetchBytes: 2048})
+	if got := first.FetchQuota(); got != 2048 {
+		t.Errorf("after a change, an open connection has the fetch quota %d, want 2048", got)
+	}
+}
+
 func TestPermissionCheckAllocatesNothing(t *testing.T) {
 	g := newGuardedFixture(proto.AccessQuota{}, proto.RightProduce)
 	c, _, _ := g.connect(true)

@@ -34,7 +34,8 @@ const (
 	// Unassigns a role.
 	AccessOpUnassign AccessOp = 9
 	// Replaces the quota, but keeps its transactional_ids if that field is 0, so that older clients don't erase it.
-	// To set the default quota, use the principal name `default` (feature level 5).
+	// To set the default quota, use the principal name `default` (feature level 5). A quota on a role or group needs
+	// feature level 13.
 	AccessOpSetQuota AccessOp = 10
 	// Sets a user's password for one SCRAM mechanism. If an old password is still valid because of keep_old_ms, it
 	// is revoked. To remove a mechanism, send a verifier with only `mechanism` set. Needs feature level 5.
@@ -839,8 +840,8 @@ func (m *AccessVerifier) decode(r *reader) {
 	r.skipTags("access_verifier")
 }
 
-// AccessQuota is the limits of a principal. A field that is 0 takes its value from the default quota. If that is
-// also 0, there is no limit. The default quota does not apply to principals with the `secure` permission.
+// AccessQuota is the limits of a principal. A field that is 0 takes the highest value among its roles and
+// groups, or else the default quota's, unless it has the `secure` permission. If all are 0, there is no limit.
 type AccessQuota struct {
 	// Batch bytes produced per second on each broker. At least 1,024.
 	ProduceBytes uint64

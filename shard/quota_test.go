@@ -168,7 +168,7 @@ func TestDefaultQuotaIsOnlyAQuota(t *testing.T) {
 		t.Fatal(err)
 	}
 	shardtest.PowerLoss(n)
-	if got := access.Of(n.View).QuotaOf("cert:a", new(access.Permissions)); got != quota {
+	if got := access.Of(n.View).QuotaOf(&access.Identity{Name: "cert:a"}, new(access.Permissions)); got != quota {
 		t.Errorf("after a restart, the quota is %+v, want %+v", got, quota)
 	}
 }

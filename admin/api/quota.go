@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Quota has a principal's limits. For a limit that is absent or 0, the default quota applies.
+// Quota has a principal's limits. A limit that is absent or 0 comes from its roles and groups, or from the default quota.
 type Quota struct {
 	ProduceBytes uint64 `json:"produce_bytes,omitempty" doc:"Bytes produced per second on each node."`
 	FetchBytes   uint64 `json:"fetch_bytes,omitempty" doc:"Bytes consumed per second on each node."`
@@ -56,7 +56,7 @@ func listQuotas(ctx context.Context, c *caller, _ *struct{}) (List[PrincipalQuot
 }
 
 func setQuota(ctx context.Context, c *caller, in *struct {
-	Principal string `path:"principal" doc:"The name with its prefix (user:, cert: or token:), or default."`
+	Principal string `path:"principal" doc:"The name with its prefix (user:, cert:, token:, role: or group:), or default."`
 	Body      Quota
 }) (*struct{}, error) {
 	q := in.Body

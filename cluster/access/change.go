@@ -44,8 +44,11 @@ type Alteration struct {
 func (a *Alteration) Level() core.Level {
 	level := core.LevelCluster
 	for _, c := range a.Changes {
+		if setsQuota(c.Op) && HasMembers(c.Principal) { // release 0.7 would reject the change
+			level = max(level, core.LevelProgress)
+		}
 		if changesACL(&c) || c.ACL != nil || SetsRate(c.Op) {
-			return core.LevelOperations
+			level = max(level, core.LevelOperations)
 		}
 		if c.Op == proto.AccessOpSetTransactionQuota || c.Quota != nil && c.Quota.TransactionalIDs != 0 {
 			level = max(level, core.LevelJobs)
@@ -167,14 +170,13 @@ func (d *draft) allowed(c *proto.AccessChange) *proto.Error {
 		return proto.CodeInvalidName.Errorf("%s", problem)
 	}
 	exists, create := d.Entry(name) != nil, c.Op == proto.AccessOpCreate
-	quota := c.Op == proto.AccessOpSetQuota || c.Op == proto.AccessOpSetTransactionQuota || SetsRate(c.Op)
 	switch {
 	case !c.Op.Valid():
 		return invalid("unknown operation %d", uint8(c.Op))
 	case BuiltIn(name):
 		return invalid("%s is built in and cannot be changed; create another role", name)
 	case name == Default:
-		if !quota && c.Op != proto.AccessOpDelete {
+		if !setsQuota(c.Op) && c.Op != proto.AccessOpDelete {
 			return invalid("%s is the name of the default quota, not a principal: you can only set or delete that quota", Default)
 		}
 	case create && !MustBeCreated(name):
@@ -184,7 +186,7 @@ func (d *draft) allowed(c *proto.AccessChange) *proto.Error {
 	case c.Op == proto.AccessOpDelete && len(d.acls.of(name)) > 0:
 	case !create && !exists && (MustBeCreated(name) || c.Op == proto.AccessOpDelete):
 		return invalid("%s does not exist", name)
-	case !canAuthenticate(Kind(name)) && (c.Op == proto.AccessOpDisable || quota):
+	case !canAuthenticate(Kind(name)) && c.Op == proto.AccessOpDisable:
 		return invalid("%v applies to users, certificates and tokens, not to %s", c.Op, name)
 	}
 	return nil
@@ -313,6 +315,10 @@ func (d *draft) changeRole(e *Entry, c *proto.AccessChange) *proto.Error {
 // SetsRate reports whether an operation sets one of a quota's byte rates.
 func SetsRate(op proto.AccessOp) bool {
 	return op == proto.AccessOpSetProduceQuota || op == proto.AccessOpSetFetchQuota
+}
+
+func setsQuota(op proto.AccessOp) bool {
+	return op == proto.AccessOpSetQuota || op == proto.AccessOpSetTransactionQuota || SetsRate(op)
 }
 
 func setQuota(e *Entry, op proto.AccessOp, q *proto.AccessQuota) *proto.Error {

@@ -55,5 +55,8 @@ func notInName(c rune) bool {
 		strings.ContainsRune("._-@", c))
 }
 
+// HasMembers reports whether a principal is a role or a group.
+func HasMembers(principal string) bool { return Kind(principal) == Role || Kind(principal) == Group }
+
 // canAuthenticate reports whether a connection can authenticate as a principal of this kind.
 func canAuthenticate(kind string) bool { return kind == User || kind == Cert || kind == Token }

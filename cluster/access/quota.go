@@ -10,26 +10,52 @@ import (
 // Default is the name of the entry that has the default quota. Nobody can authenticate as it.
 const Default = "default"
 
-// QuotaOf returns the limits that apply to a principal with the given permissions. Any limit that
-// the principal's own quota doesn't set comes from the default quota. Administrators are exempt
-// from the default quota, so that it can never keep them from changing it.
-func (p *Policy) QuotaOf(name string, permissions *Permissions) (q proto.AccessQuota) {
-	if e := p.Entry(name); e != nil {
-		q = e.Quota
+// QuotaOf returns the limits that apply to an identity with the given permissions. Each limit comes
+// from the principal's own quota, or else from its roles and groups, or else from the default quota.
+// Administrators have only their own quota, so that the others can never keep them from changing a quota.
+func (p *Policy) QuotaOf(id *Identity, permissions *Permissions) proto.AccessQuota {
+	own := p.ownQuota(id.Name)
+	if permissions.IsAdmin() {
+		return own
 	}
-	e := p.Entry(Default)
-	if e == nil || permissions.IsAdmin() {
-		return q
-	}
-	return proto.AccessQuota{
-		ProduceBytes: cmp.Or(q.ProduceBytes, e.Quota.ProduceBytes),
-		FetchBytes:   cmp.Or(q.FetchBytes, e.Quota.FetchBytes),
-		Connections:  cmp.Or(q.Connections, e.Quota.Connections),
-		Topics:       cmp.Or(q.Topics, e.Quota.Topics),
-		Partitions:   cmp.Or(q.Partitions, e.Quota.Partitions),
-		Groups:       cmp.Or(q.Groups, e.Quota.Groups),
+	return fillQuota(fillQuota(own, p.MemberQuota(id)), p.ownQuota(Default))
+}
 
-		TransactionalIDs: cmp.Or(q.TransactionalIDs, e.Quota.TransactionalIDs),
+// MemberQuota returns the highest value of each limit among an identity's roles and groups.
+func (p *Policy) MemberQuota(id *Identity) (q proto.AccessQuota) {
+	for _, e := range p.Sources(id) {
+		if e.Name == id.Name {
+			continue
+		}
+		q.ProduceBytes = max(q.ProduceBytes, e.Quota.ProduceBytes)
+		q.FetchBytes = max(q.FetchBytes, e.Quota.FetchBytes)
+		q.Connections = max(q.Connections, e.Quota.Connections)
+		q.Topics = max(q.Topics, e.Quota.Topics)
+		q.Partitions = max(q.Partitions, e.Quota.Partitions)
+		q.Groups = max(q.Groups, e.Quota.Groups)
+		q.TransactionalIDs = max(q.TransactionalIDs, e.Quota.TransactionalIDs)
+	}
+	return q
+}
+
+func (p *Policy) ownQuota(name string) proto.AccessQuota {
+	if e := p.Entry(name); e != nil {
+		return e.Quota
+	}
+	return proto.AccessQuota{}
+}
+
+// fillQuota returns q with the limits that it lacks taken from fallback.
+func fillQuota(q, fallback proto.AccessQuota) proto.AccessQuota {
+	return proto.AccessQuota{
+		ProduceBytes: cmp.Or(q.ProduceBytes, fallback.ProduceBytes),
+		FetchBytes:   cmp.Or(q.FetchBytes, fallback.FetchBytes),
+		Connections:  cmp.Or(q.Connections, fallback.Connections),
+		Topics:       cmp.Or(q.Topics, fallback.Topics),
+		Partitions:   cmp.Or(q.Partitions, fallback.Partitions),
+		Groups:       cmp.Or(q.Groups, fallback.Groups),
+
+		TransactionalIDs: cmp.Or(q.TransactionalIDs, fallback.TransactionalIDs),
 	}
 }
 

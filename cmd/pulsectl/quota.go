@@ -74,7 +74,28 @@ func defaultsFor(p *access.Policy, name string) quotaText {
 	if name == access.Default {
 		return quotaText{}
 	}
-	return quotaTextOf(p.QuotaOf("", p.Permissions(&access.Identity{Name: name})))
+	return quotaTextOf(p.QuotaOf(new(access.Identity), p.Permissions(&access.Identity{Name: name})))
+}
+
+// roleLimitsFor returns the limits that a principal's roles can supply. A token's groups are known only
+// when it authenticates.
+func roleLimitsFor(p *access.Policy, name string) quotaText {
+	id := &access.Identity{Name: name}
+	if p.Permissions(id).IsAdmin() {
+		return quotaText{}
+	}
+	return quotaTextOf(p.MemberQuota(id))
+}
+
+// checkRoleLimits rejects "unlimited" for a limit that a role would then provide.
+func checkRoleLimits(wanted, ofRoles quotaText) error {
+	for i, limit := range ofRoles.values() {
+		if wanted.values()[i] == noQuota && limit != "" {
+			return fmt.Errorf("%s cannot be %s, because one of the principal's roles limits it to %s: specify a higher limit instead, or %q to use the role's limit",
+				quotaNames[i], noQuota, limit, defaultQuota)
+		}
+	}
+	return nil
 }
 
 // checkUnlimited rejects "unlimited" for a limit that the default quota would then provide.
@@ -129,9 +150,11 @@ func newQuotaSet(s *session) *cobra.Command {
 		Long: `Limits on rates and connections apply per broker. Limits on topics, partitions, groups
 and transactional IDs are cluster-wide. To remove a limit, set it to unlimited or default.
 
-Any limit that you don't set comes from the default quota. Administrators are exempt
-from the default quota.`,
+The quota of a role or group applies to each member separately. A limit that a principal
+doesn't set is the highest among its roles and groups, or else comes from the default
+quota. Administrators have only their own quota.`,
 		Example: `  pulsectl quota set billing --produce 10MB --fetch 50MB --connections 20
+  pulsectl quota set group:billing --produce 10MB
   pulsectl quota set --default --connections 100 --topics 50 --partitions 500`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if !isDefault {
@@ -153,7 +176,9 @@ from the default quota.`,
 			}
 			has := cmp.Or(p.Entry(name), new(access.Entry)).Quota
 			quota := has
-			if err := cmp.Or(text.applyTo(&quota), text.checkUnlimited(defaultsFor(p, name))); err != nil {
+			err = cmp.Or(text.applyTo(&quota), checkRoleLimits(text, roleLimitsFor(p, name)),
+				text.checkUnlimited(defaultsFor(p, name)))
+			if err != nil {
 				return usageError{err}
 			}
 			err = s.alterAccess(cmd.Context(), access.QuotaChanges(name, has, quota)...)
@@ -200,8 +225,11 @@ func newQuotaList(s *session) *cobra.Command {
 				"PARTITIONS", "GROUPS", "TRANSACTIONAL IDS"},
 				func(l line) []string {
 					row, defaults := []string{l.Name}, defaultsFor(p, l.Name).values()
+					ofRoles := roleLimitsFor(p, l.Name).values()
 					for i, limit := range l.values() {
-						if limit == "" && defaults[i] != "" {
+						if limit == "" && ofRoles[i] != "" {
+							limit = "role"
+						} else if limit == "" && defaults[i] != "" {
 							limit = defaultQuota
 						}
 						row = append(row, cmp.Or(limit, noQuota))

@@ -5766,12 +5766,12 @@ paths:
     put:
       operationId: setQuota
       parameters:
-        - description: "The name with its prefix (user:, cert: or token:), or default."
+        - description: "The name with its prefix (user:, cert:, token:, role: or group:), or default."
           in: path
           name: principal
           required: true
           schema:
-            description: "The name with its prefix (user:, cert: or token:), or default."
+            description: "The name with its prefix (user:, cert:, token:, role: or group:), or default."
             type: string
       requestBody:
         content:

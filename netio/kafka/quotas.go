@@ -67,6 +67,9 @@ func (s *session) describeQuotas(m *kmsg.DescribeClientQuotasRequest) {
 	}
 	response.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // clients expect null only with an error
 	for _, entry := range s.policy().Entries() {
+		if access.HasMembers(entry.Name) { // Kafka has no entity type for a role or a group
+			continue
+		}
 		if rates := ratesOf(&entry.Quota); rates != nil && matchesQuotaFilter(m, entry.Name) {
 			response.Entries = append(response.Entries, kmsg.DescribeClientQuotasResponseEntry{
 				Entity: []kmsg.DescribeClientQuotasResponseEntryEntity{

@@ -23,7 +23,7 @@ enums:
       - {name: revoke, value: 7, doc: 'Removes the exact grant and equivalent ACLs.'}
       - {name: assign, value: 8, doc: 'Assigns a role.'}
       - {name: unassign, value: 9, doc: 'Unassigns a role.'}
-      - {name: set_quota, value: 10, doc: 'Replaces the quota, but keeps its transactional_ids if that field is 0, so that older clients don''t erase it. To set the default quota, use the principal name `default` (feature level 5).'}
+      - {name: set_quota, value: 10, doc: 'Replaces the quota, but keeps its transactional_ids if that field is 0, so that older clients don''t erase it. To set the default quota, use the principal name `default` (feature level 5). A quota on a role or group needs feature level 13.'}
       - {name: set_verifier, value: 11, doc: 'Sets a user''s password for one SCRAM mechanism. If an old password is still valid because of keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only `mechanism` set. Needs feature level 5.'}
       - {name: set_transaction_quota, value: 12, doc: 'Sets only the quota''s transactional_ids. 0 removes that limit. Needs feature level 9.'}
       - {name: add_acl, value: 13, doc: 'Stores an ACL if it does not exist. The change''s principal must be empty, because the ACL has its own. Needs feature level 10.'}
@@ -144,7 +144,7 @@ structs:
       - {name: stored_key, type: bytes, doc: 'As long as the mechanism''s hash. Empty in responses.'}
       - {name: server_key, type: bytes, doc: 'As long as the mechanism''s hash. Empty in responses.'}
   - name: access_quota
-    doc: The limits of a principal. A field that is 0 takes its value from the default quota. If that is also 0, there is no limit. The default quota does not apply to principals with the `secure` permission.
+    doc: The limits of a principal. A field that is 0 takes the highest value among its roles and groups, or else the default quota's, unless it has the `secure` permission. If all are 0, there is no limit.
     fields:
       - {name: produce_bytes, type: u64, doc: 'Batch bytes produced per second on each broker. At least 1,024.'}
       - {name: fetch_bytes, type: u64, doc: 'Batch bytes consumed per second on each broker. At least 1,024.'}

@@ -81,6 +81,7 @@ func TestQuotaRequests(t *testing.T) {
 	for _, name := range []*string{nil, new("default"), new("cert:shop")} {
 		alter(quotaRequest("user", name, produce(8192)), "")
 	}
+	s.pulsectl("", "quota", "set", "group:shop", "--produce", "1MiB") // it is never listed
 	s.restart()
 	expect("app consumer_byte_rate=4096, app producer_byte_rate=2048", quotaFilter{EntityType: "user", Match: app})
 	expect("<default> producer_byte_rate=8192", quotaFilter{EntityType: "user", MatchType: kmsg.QuotasMatchTypeDefault})

@@ -32,7 +32,7 @@ export const AccessOp = {
   /**
    * Replaces the quota, but keeps its transactional_ids if that field is 0, so that older
    * clients don't erase it. To set the default quota, use the principal name `default` (feature
-   * level 5).
+   * level 5). A quota on a role or group needs feature level 13.
    */
   setQuota: 10,
   /**
@@ -541,9 +541,9 @@ export function writeAccessVerifier(w: Writer, m: AccessVerifier): void {
 }
 
 /**
- * The limits of a principal. A field that is 0 takes its value from the default quota. If that
- * is also 0, there is no limit. The default quota does not apply to principals with the `secure`
- * permission.
+ * The limits of a principal. A field that is 0 takes the highest value among its roles and
+ * groups, or else the default quota's, unless it has the `secure` permission. If all are 0,
+ * there is no limit.
  */
 export interface AccessQuota {
   /** Batch bytes produced per second on each broker. At least 1,024. */

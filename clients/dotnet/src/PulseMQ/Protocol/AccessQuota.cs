@@ -5,9 +5,9 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// The limits of a principal. A field that is 0 takes its value from the default quota. If that
-/// is also 0, there is no limit. The default quota does not apply to principals with the `secure`
-/// permission.
+/// The limits of a principal. A field that is 0 takes the highest value among its roles and
+/// groups, or else the default quota's, unless it has the `secure` permission. If all are 0,
+/// there is no limit.
 /// </summary>
 public sealed record AccessQuota : IStructure<AccessQuota>
 {

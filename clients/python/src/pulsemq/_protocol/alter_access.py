@@ -30,7 +30,7 @@ class AccessOp:
     UNASSIGN: Unassigns a role.
     SET_QUOTA: Replaces the quota, but keeps its transactional_ids if that field is 0,
         so that older clients don't erase it. To set the default quota, use the principal
-        name `default` (feature level 5).
+        name `default` (feature level 5). A quota on a role or group needs feature level 13.
     SET_VERIFIER: Sets a user's password for one SCRAM mechanism. If an old password is
         still valid because of keep_old_ms, it is revoked. To remove a mechanism, send a
         verifier with only `mechanism` set. Needs feature level 5.
@@ -667,9 +667,9 @@ class AccessVerifier(Structure):
 
 
 class AccessQuota(Structure):
-    """The limits of a principal. A field that is 0 takes its value from the default quota. If
-    that is also 0, there is no limit. The default quota does not apply to principals with
-    the `secure` permission.
+    """The limits of a principal. A field that is 0 takes the highest value among its roles and
+    groups, or else the default quota's, unless it has the `secure` permission. If all are
+    0, there is no limit.
 
     produce_bytes: Batch bytes produced per second on each broker. At least 1,024.
     fetch_bytes: Batch bytes consumed per second on each broker. At least 1,024.

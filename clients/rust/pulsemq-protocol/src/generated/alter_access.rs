@@ -35,7 +35,7 @@ impl AccessOp {
     pub const UNASSIGN: Self = Self(9);
     /// Replaces the quota, but keeps its transactional_ids if that field is 0, so that older
     /// clients don't erase it. To set the default quota, use the principal name `default`
-    /// (feature level 5).
+    /// (feature level 5). A quota on a role or group needs feature level 13.
     pub const SET_QUOTA: Self = Self(10);
     /// Sets a user's password for one SCRAM mechanism. If an old password is still valid because
     /// of keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only
@@ -504,9 +504,9 @@ impl Structure for AccessVerifier {
     }
 }
 
-/// The limits of a principal. A field that is 0 takes its value from the default quota. If that
-/// is also 0, there is no limit. The default quota does not apply to principals with the `secure`
-/// permission.
+/// The limits of a principal. A field that is 0 takes the highest value among its roles and
+/// groups, or else the default quota's, unless it has the `secure` permission. If all are 0,
+/// there is no limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessQuota {
     /// Batch bytes produced per second on each broker. At least 1,024.

@@ -46,7 +46,7 @@ public final class AccessOp {
   /**
    * Replaces the quota, but keeps its transactional_ids if that field is 0, so that older
    * clients don't erase it. To set the default quota, use the principal name `default` (feature
-   * level 5).
+   * level 5). A quota on a role or group needs feature level 13.
    */
   public static final int SET_QUOTA = 10;
 

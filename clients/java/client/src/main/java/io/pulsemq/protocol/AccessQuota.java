@@ -6,9 +6,9 @@ import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
- * The limits of a principal. A field that is 0 takes its value from the default quota. If that
- * is also 0, there is no limit. The default quota does not apply to principals with the `secure`
- * permission.
+ * The limits of a principal. A field that is 0 takes the highest value among its roles and
+ * groups, or else the default quota's, unless it has the `secure` permission. If all are 0,
+ * there is no limit.
  *
  * @param produceBytes Batch bytes produced per second on each broker. At least 1,024.
  * @param fetchBytes Batch bytes consumed per second on each broker. At least 1,024.
