@@ -268,7 +268,7 @@ var securityKeys = []Key{
 		"File with the client secret for oidc.console-client-id. It is reread each time it is used. `auto` is for a public client, which has no secret.",
 		func(c *Config) any { return &c.OIDC.ConsoleSecretFile }},
 	{"oidc.console-scopes", "auto", textOrAuto("list of scopes", textProblem),
-		"Scopes that the console requests in addition to openid, separated by spaces or commas. `auto` requests profile, email, groups and offline_access if the issuer advertises them.",
+		"Scopes that the console requests in addition to openid, separated by spaces or commas. `auto` requests profile, email, groups and offline_access if the issuer advertises them. It omits offline_access for Keycloak, which renews tokens without it.",
 		func(c *Config) any { return &c.OIDC.ConsoleScopes }},
 	{"oidc.console-token", "id", choiceOf("id", "access"),
 		"Whether the console authenticates with the user's ID token or access token after single sign-on. An access token must be a JWT.",

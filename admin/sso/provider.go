@@ -39,6 +39,9 @@ const (
 	retryPause = time.Second
 	// exchangesMax limits concurrent code exchanges, which anyone can trigger.
 	exchangesMax = 32
+
+	// keycloakTokenPath is how the URL of every Keycloak realm's token endpoint ends.
+	keycloakTokenPath = "/protocol/openid-connect/token"
 )
 
 // ErrUnavailable means that the provider could not be reached, so the caller can retry. The cause
@@ -193,12 +196,22 @@ func (p *Provider) config(redirectURI string) (*oauth2.Config, error) {
 
 func (p *Provider) scopes(d *discovery) []string {
 	wanted := strings.Fields(strings.ReplaceAll(p.oidc.ConsoleScopes, ",", " "))
-	if len(wanted) == 0 { // providers reject scopes that they don't know
-		wanted = slices.DeleteFunc([]string{"profile", "email", "groups", "offline_access"},
-			func(scope string) bool { return !slices.Contains(d.Scopes, scope) })
+	if len(wanted) == 0 {
+		wanted = d.defaultScopes()
 	}
 	return append([]string{"openid"},
 		slices.DeleteFunc(wanted, func(scope string) bool { return scope == "openid" })...)
+}
+
+// defaultScopes returns only scopes that the provider advertises, because providers reject others.
+func (d *discovery) defaultScopes() []string {
+	scopes := []string{"profile", "email", "groups"}
+	// Many providers issue a refresh token only for offline_access. Keycloak issues one without that
+	// scope, and fails the sign-in if the scope is requested for a user who lacks the role of that name.
+	if !strings.HasSuffix(d.TokenURL, keycloakTokenPath) {
+		scopes = append(scopes, "offline_access")
+	}
+	return slices.DeleteFunc(scopes, func(scope string) bool { return !slices.Contains(d.Scopes, scope) })
 }
 
 // discover returns the provider's endpoints. It keeps the last known ones if a fetch fails.

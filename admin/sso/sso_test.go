@@ -109,6 +109,21 @@ func TestSignInsThatMustFail(t *testing.T) {
 	}
 }
 
+func TestOfflineAccessIsNotRequestedFromKeycloak(t *testing.T) {
+	const keycloak = "https://id.test/realms/main/protocol/openid-connect/token"
+	for _, test := range []struct{ tokenURL, setting, want string }{
+		{"https://id.test/oauth2/v2.0/token", "", "openid email offline_access"},
+		{keycloak, "", "openid email"},
+		{keycloak, "offline_access", "openid offline_access"},
+	} {
+		p := &Provider{oidc: core.OIDCConfig{ConsoleScopes: test.setting}}
+		scopes := p.scopes(&discovery{TokenURL: test.tokenURL, Scopes: []string{"email", "offline_access"}})
+		if got := strings.Join(scopes, " "); got != test.want {
+			t.Errorf("%+v: got the scopes %q", test, got)
+		}
+	}
+}
+
 func TestRenewal(t *testing.T) {
 	f := newFixture(t)
 	s, err := f.signIn(t)
