@@ -53,34 +53,17 @@ func ClientUser(name, secret string) ClientOption {
 // ClientUserFunc is like [ClientUser], but calls secret to get the password each time the client
 // authenticates. secret may be called from any goroutine.
 func ClientUserFunc(name string, secret func(context.Context) (string, error)) ClientOption {
-	login := sasl.Secret(name, interruptible("password", secret))
+	login := sasl.Secret(name, conn.Interruptible("password", secret))
 	return func(c *clientConfig) { c.security.login, c.security.renewable = login, true }
 }
 
 // ClientToken authenticates with a bearer token from the brokers' OpenID Connect issuer. token is
-// called for each connection and again after 80% of a token's lifetime, from any goroutine. Use
-// TLS, because anyone who intercepts a token can use it.
+// called for each connection and again after 80% of a token's lifetime, from any goroutine. It
+// should cache the token, because a client has several connections to each broker. Use TLS, because
+// anyone who intercepts a token can use it.
 func ClientToken(token func(context.Context) (string, error)) ClientOption {
-	login := sasl.Token(interruptible("token", token))
+	login := sasl.Token(conn.Interruptible("token", token))
 	return func(c *clientConfig) { c.security.login, c.security.renewable = login, true }
-}
-
-// interruptible stops waiting for a credential when the context ends, even if get ignores the context.
-// Otherwise, one call that hangs would block all later attempts to connect.
-func interruptible(kind string, get func(context.Context) (string, error)) func(context.Context) (string, error) {
-	return func(ctx context.Context) (string, error) {
-		var text string
-		var err error
-		returned := make(chan struct{})
-		go func() {
-			defer close(returned)
-			text, err = get(ctx)
-		}()
-		if waitFor(ctx, returned) != nil {
-			return "", fmt.Errorf("the %s function did not return in time: %w", kind, ctx.Err())
-		}
-		return text, err
-	}
 }
 
 // FromFile returns a function for [ClientUserFunc] or [ClientToken] that reads the password or

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/clients/go/internal/fakebroker"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -168,7 +169,7 @@ func TestAFailedLookupDoesNotMakeAGroupReadOldMessages(t *testing.T) {
 
 func TestATokenFunctionThatHangsIsAbandoned(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	_, err := interruptible("token", func(context.Context) (string, error) {
+	_, err := conn.Interruptible("token", func(context.Context) (string, error) {
 		cancel()
 		<-t.Context().Done()
 		return "", nil

@@ -43,6 +43,8 @@ type attempt struct {
 	done chan struct{}
 	wake context.CancelFunc // ends its back-off
 	outcome
+
+	credential conn.CredentialWait
 }
 
 // outcome is the result of a dial.
@@ -102,6 +104,9 @@ func (l *Link) get(ctx context.Context, moved <-chan struct{}) (*conn.Conn, erro
 	case <-moved:
 		return nil, errMoved
 	case <-ctx.Done():
+		if err := a.credential.Err(); err != nil && lastErr == nil {
+			lastErr = &unreachableError{node: l.node, cause: err}
+		}
 		if lastErr != nil {
 			return nil, gaveUp(ctx.Err(), lastErr)
 		}
@@ -162,7 +167,7 @@ func (l *Link) try(ctx context.Context, a *attempt) {
 	_ = sleep(resting, wait)
 	err := ctx.Err()
 	if err == nil {
-		if c, err = l.dial(ctx); err != nil {
+		if c, err = l.dial(a.credential.Track(ctx)); err != nil {
 			l.cluster.Suspect(l.node)
 		}
 	}

@@ -27,7 +27,7 @@ func (e *unreachableError) Unwrap() []error { return []error{ErrUnreachable, e.c
 
 func (e *unreachableError) Error() string {
 	switch {
-	case conn.IsRejected(e.cause):
+	case affectsEveryNode(e.cause):
 		return fmt.Sprintf("pulsemq: %v", e.cause)
 	case e.node == 0:
 		return fmt.Sprintf("%v: %v", ErrUnreachable, e.cause)
@@ -40,6 +40,12 @@ func (e *unreachableError) Error() string {
 	return fmt.Sprintf("pulsemq: node %d is unreachable (%v)", e.node, e.cause)
 }
 
+// affectsEveryNode reports whether credentials or certificates were rejected, or could not be obtained.
+func affectsEveryNode(err error) bool {
+	_, noCredential := errors.AsType[*conn.CredentialError](err)
+	return noCredential || conn.IsRejected(err)
+}
+
 // unreachable returns the error for a failed attempt to connect to the link's node.
 func (l *Link) unreachable(cause error) error {
 	_, responded, err := l.cluster.addresses(l.node)
@@ -48,15 +54,15 @@ func (l *Link) unreachable(cause error) error {
 		unproven: err == nil && responded == "" && !refused && !errors.As(cause, &x509.UnknownAuthorityError{})}
 }
 
-// allFailed combines the errors of several links. Its text states each cause once. Rejected
-// credentials or certificates are stated alone, because every node would reject them.
+// allFailed combines the errors of several links. Its text states each cause once. A cause that
+// affects every node is stated alone.
 func allFailed(errs []error) error {
 	if len(errs) == 0 {
 		return nil
 	}
 	var causes []string
 	for _, err := range errs {
-		if conn.IsRejected(err) {
+		if affectsEveryNode(err) {
 			return conn.Reword(err.Error(), errs...)
 		}
 		if u, ok := errors.AsType[*unreachableError](err); ok {
