@@ -17,7 +17,7 @@ from pulsemq import _address
 from pulsemq._address import Address
 from pulsemq._backoff import retry, wakeups
 from pulsemq._connection import Connection, M
-from pulsemq._dialer import Dialer, Role, Settings, was_refused
+from pulsemq._dialer import Dialer, Role, Settings, is_token_failure, was_refused
 from pulsemq._partitioner import partition_for
 from pulsemq._protocol.hello import Limits
 from pulsemq._protocol.list_offsets import (
@@ -76,6 +76,8 @@ class Topic:
 
 
 def _node_failure(node: int, failure: Unreachable, *, reached_before: bool) -> Unreachable:
+    if is_token_failure(failure):
+        return failure
     if not reached_before:
         return Unreachable(
             f"node {node} is down ({failure}) or advertises the wrong address; check its "
@@ -137,8 +139,10 @@ class Cluster:
             try:
                 return await attempt
             except Unreachable as e:
-                failures.append(str(e))
-        raise Unreachable("no broker could be reached: " + "; ".join(sorted(failures)))
+                failures.append(e)
+        if failure := next(filter(is_token_failure, failures), None):
+            raise failure
+        raise Unreachable("no broker could be reached: " + "; ".join(sorted(map(str, failures))))
 
     async def node(self, role: Role, node: int) -> Connection:
         self.check()

@@ -80,6 +80,7 @@ class Connection(asyncio.BufferedProtocol):
         self.last_id = 0
         self.failure: Error | None = None
         self.renewal: asyncio.Task[None] | None = None  # renews the token
+        self.awaiting_token = False  # the callback has not returned the first token
         self.on_end: Callable[[], None] = lambda: None
         # Who takes the pushes of a subscription, and at last why the connection has ended.
         self.listeners: dict[int, Callable[[bytes | Error], None]] = {}

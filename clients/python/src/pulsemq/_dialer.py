@@ -59,12 +59,19 @@ def was_refused(e: BaseException | None) -> bool:
     return isinstance(e, ConnectionRefusedError) or f"[Errno {errno.ECONNREFUSED}]" in str(e)
 
 
+def is_token_failure(e: BaseException) -> bool:
+    """Return whether the token callback caused an error, so that no broker is at fault."""
+    return str(e).startswith(_login.TOKEN_CALLBACK)
+
+
 def _describe(e: Exception, peer: str) -> str:
     """Describe a failed connection attempt, with the cause first."""
     if was_refused(e):
         return f"connection refused at {peer}"
+    if is_token_failure(e):
+        return str(e)
     if _login.TOKEN_TIMEOUT in getattr(e.__context__, "__notes__", ()):
-        return f"{_login.TOKEN_TIMEOUT} (connecting to {peer})"
+        return _login.TOKEN_TIMEOUT
     if isinstance(e, TimeoutError):
         return f"connection timed out at {peer}"
     if isinstance(e, socket.gaierror):
@@ -79,6 +86,7 @@ class Dialer:
         """on_lost is called with the node of each connection that ends."""
         self._settings, self._on_lost = settings, on_lost
         self._links: dict[tuple[Role, Address], _Link] = {}
+        self._last_login: Connection | None = None  # the last connection that needed a token
         self.answered: dict[int, Address] = {}  # where each node was found last
         self.closed = False
         self.keepalive_fixed = False  # the application has chosen it
@@ -124,6 +132,11 @@ class Dialer:
             link = self._links[role, address]
             link.rejection, link.retry_at = reason, monotonic() + link.backoff.next()
             live.end(Disconnected(reason))
+
+    @property
+    def awaiting_token(self) -> bool:
+        """Whether the last attempt that called the token callback is still without a token."""
+        return self._last_login is not None and self._last_login.awaiting_token
 
     async def connect(self, role: Role, address: Address) -> Connection:
         """Give the connection. After a failure, and until its back-off is over, raise that."""
@@ -174,7 +187,8 @@ class Dialer:
             if live.hello.mechanisms and s.credentials:
                 await _login.with_secret(live, *s.credentials)
             elif live.hello.mechanisms and s.token:
-                await _login.with_token(live, s.token)
+                self._last_login = live
+                await _login.with_token(live, s.token, s.connect_timeout, s.request_timeout)
             if self.closed:
                 raise Closed("the client is closed")
         except BaseException:

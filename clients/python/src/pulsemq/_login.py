@@ -10,6 +10,7 @@ import re
 import secrets
 from asyncio import CancelledError
 from base64 import b64decode, b64encode
+from time import monotonic
 
 from pulsemq._connection import Connection
 from pulsemq._protocol.auth import AuthRequest, AuthResponse
@@ -17,8 +18,8 @@ from pulsemq._tasks import log, spawn
 from pulsemq.errors import Code, Error, Refused, Unreachable
 from pulsemq.options import Token
 
-# The note on a cancellation that interrupts the token function.
-TOKEN_TIMEOUT = "the token callback did not return in time"
+TOKEN_CALLBACK = "the token callback"  # starts the text of each error that the callback causes
+TOKEN_TIMEOUT = f"{TOKEN_CALLBACK} did not return in time"
 
 _WRONG_PASSWORD = "wrong user name or password"
 _WRONG_TOKEN = "the broker rejected the token; its audit log has the reason"
@@ -69,36 +70,52 @@ async def with_secret(live: Connection, user: str, secret: str) -> None:
         raise Refused.of(Code.UNAUTHENTICATED, "the broker's SCRAM signature is invalid")
 
 
-async def with_token(live: Connection, token: Token) -> None:
+async def with_token(
+    live: Connection, token: Token, connect_timeout: float, renewal_timeout: float
+) -> None:
     """Authenticate, and keep renewing a token that comes from a callback."""
-    lifetime = await _present(live, token)
+    live.awaiting_token, began = True, monotonic()
+    encoded = await _obtain(token)
+    if monotonic() - began >= connect_timeout:  # the callback blocked the event loop
+        raise Unreachable(TOKEN_TIMEOUT)
+    live.awaiting_token = False
+    lifetime = await _present(live, encoded)
     if lifetime and callable(token):
-        live.renewal = spawn(_renew(live, token, lifetime))
+        live.renewal = spawn(_renew(live, token, lifetime, renewal_timeout))
 
 
-async def _renew(live: Connection, token: Token, lifetime: float) -> None:
+async def _renew(live: Connection, token: Token, lifetime: float, timeout: float) -> None:
     """Present a new token at 80% of each lifetime, until the connection cancels this task."""
     while lifetime and not live.failure:
         await asyncio.sleep(max(lifetime * 0.8, _RENEWAL_INTERVAL_MIN))
+        left = lifetime * 0.2  # of the old token's lifetime
         try:
-            lifetime = await _present(live, token)
+            async with asyncio.timeout(timeout):
+                encoded = await _obtain(token)
+            lifetime = await _present(live, encoded)
+        except TimeoutError:
+            log.warning("%s; cannot renew the token", TOKEN_TIMEOUT)
+            lifetime = max(left - timeout, _RENEWAL_INTERVAL_MIN)
         except Error as e:
             log.warning("%s; cannot renew the token", e)
             if not e.temporary:
                 return
-            lifetime *= 0.2  # the part of the old token's lifetime that is left
+            lifetime = left
 
 
-async def _present(live: Connection, token: Token) -> float:
-    """Send a token and return its remaining lifetime in seconds, or 0 if it has no limit."""
+async def _obtain(token: Token) -> bytes:
     try:
         given = token if isinstance(token, str) else token()
         text = await given if inspect.isawaitable(given) else given
-        encoded = text.encode()
+        return text.encode()
     except CancelledError as e:
         e.add_note(TOKEN_TIMEOUT)
         raise
     except Exception as e:  # its issuer may be back at the next attempt
-        raise Unreachable(f"the token callback failed: {e}") from e
-    accepted = await _step(live, AuthRequest("BEARER", encoded), _WRONG_TOKEN)
+        raise Unreachable(f"{TOKEN_CALLBACK} failed: {e}") from e
+
+
+async def _present(live: Connection, token: bytes) -> float:
+    """Send a token and return its remaining lifetime in seconds, or 0 if it has no limit."""
+    accepted = await _step(live, AuthRequest("BEARER", token), _WRONG_TOKEN)
     return (accepted.lifetime_ms or 0) / 1000

@@ -10,12 +10,14 @@ from typing import Any, TypeVar, Unpack, overload
 from pulsemq import _address, _failover
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster
-from pulsemq._dialer import Settings
+from pulsemq._dialer import Settings, is_token_failure
+from pulsemq._login import TOKEN_TIMEOUT
 from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
 from pulsemq._tasks import Closing, log, spawn
 from pulsemq._transaction_names import Names
 from pulsemq.admin import Admin
 from pulsemq.consumer import Consumer
+from pulsemq.errors import Unreachable
 from pulsemq.group import GroupConsumer
 from pulsemq.options import (
     ConnectOptions,
@@ -162,7 +164,9 @@ async def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:
     brokers_alone = MetadataRequest(TopicSelection.NAMES, [], [], b"", 0)
     try:
         await retry(lambda: cluster.metadata(brokers_alone), s.timeout, brokers)
-    except BaseException:
+    except BaseException as e:
         cluster.dialer.close()
+        if isinstance(e, Unreachable) and cluster.dialer.awaiting_token and not is_token_failure(e):
+            raise Unreachable(TOKEN_TIMEOUT) from None  # the first attempt has not ended yet
         raise
     return Client(cluster)
