@@ -9,6 +9,7 @@ import { checkOptions } from './known-options.js';
 import { parseBrokers } from './net/address.js';
 import { Cluster } from './net/cluster.js';
 import { watchLeaders } from './net/failover.js';
+import { tokenFailure, tokenTimeout } from './net/login.js';
 import type {
   ConnectOptions,
   ConsumerOptions,
@@ -154,8 +155,12 @@ export async function connect(brokers: string, options: ConnectOptions = {}): Pr
   try {
     await retry(() => cluster.metadata({}), settings.timeout, settings.signal);
   } catch (e) {
+    // If the timeout comes during the first attempt, the error has no cause yet.
+    const timedOut = e instanceof PulseError && e.code === 'UNREACHABLE';
+    const blameToken =
+      timedOut && cluster.dialer.awaitingToken && !e.message.includes(tokenFailure);
     cluster.dialer.close();
-    throw e;
+    throw blameToken ? new PulseError('UNREACHABLE', tokenTimeout(settings.timeout)) : e;
   }
   void watchLeaders(cluster);
   return new Client(cluster);

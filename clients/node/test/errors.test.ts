@@ -40,9 +40,11 @@ void test('rejected credentials are named', async () => {
     hello: { mechanisms: ['SCRAM-SHA-256', 'BEARER'] },
     ask: () => Promise.reject(new PulseError('UNAUTHENTICATED', 'no reason given')),
   } as unknown as Connection;
-  await assert.rejects(logIn(live, { credentials: { user: 'ops', secret: 'mistyped' } }), {
+  const [credentials, requestTimeout] = [{ user: 'ops', secret: 'mistyped' }, 30_000];
+  await assert.rejects(logIn(live, { credentials, requestTimeout }), {
     code: 'UNAUTHENTICATED',
     message: 'UNAUTHENTICATED: wrong user name or password',
   });
-  await assert.rejects(logIn(live, { token: 'expired' }), /the broker rejected the token/);
+  const expired = logIn(live, { token: 'expired', requestTimeout });
+  await assert.rejects(expired, /the broker rejected the token/);
 });

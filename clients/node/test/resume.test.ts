@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 
+import { connect } from '../src/client.js';
 import { PulseError } from '../src/errors.js';
 import { Settlement } from '../src/protocol/settle.js';
 import { calls, codes } from '../src/protocol/tables.js';
@@ -167,3 +168,13 @@ for (const [name, [faulty, logged]] of Object.entries(tokenFaults)) {
     assert.match(log.at(-1) ?? '', /works again/);
   });
 }
+
+void test('connect names a token function that outlasts its timeout', async (t) => {
+  const [nodes] = await start(t, 1);
+  const { hello } = await nodes.cluster.any();
+  nodes.on(calls.hello, () => ({ ...hello, mechanisms: ['BEARER'] }));
+  const connecting = connect('127.0.0.1:1', { token: () => new Promise(ignore), timeout: 100 });
+  await assert.rejects(nodes.finish(connecting), {
+    message: 'UNREACHABLE: the token function failed: no response within 100 ms',
+  });
+});

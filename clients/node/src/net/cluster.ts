@@ -19,7 +19,8 @@ import { warn } from '../thrown.js';
 import { ignore, Latch, retry, wakeups } from '../waiting.js';
 import { type Address, parseAddress, show } from './address.js';
 import type { Call, Connection } from './connection.js';
-import { Dialer, type Role, type Settings, tokenFailure } from './dialer.js';
+import { Dialer, type Role, type Settings } from './dialer.js';
+import { tokenFailure } from './login.js';
 
 /**
  * For this many milliseconds after a leader moves, metadata with a lower epoch is ignored as

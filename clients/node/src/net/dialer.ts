@@ -12,7 +12,7 @@ import { Backoff, limited, race } from '../waiting.js';
 import { type Address, show } from './address.js';
 import { Connection } from './connection.js';
 import { Keepalive } from './keepalive.js';
-import { logIn } from './login.js';
+import { logIn, tokenFailure } from './login.js';
 
 /** A fetched megabyte must not stand before acknowledgements, nor a batch before a heartbeat. */
 const roles = ['produce', 'consume', 'coordinate'] as const;
@@ -35,8 +35,6 @@ interface Link {
 }
 
 const linkKey = (role: Role, { host, port }: Address): string => `${role} ${host} ${port}`;
-
-export const tokenFailure = 'the token function failed';
 
 /** Describes a failed connection attempt, with the cause first. */
 function describe(error: PulseError, peer: string): string {
@@ -89,6 +87,11 @@ export class Dialer {
   isDown(role: Role, node: number): boolean {
     const address = this.answered.get(node);
     return !!address && !!this.links.get(linkKey(role, address))?.down;
+  }
+
+  /** Whether a running connection attempt is waiting for the token function. */
+  get awaitingToken(): boolean {
+    return [...this.links.values()].some(({ live }) => live?.awaitingToken && !live.failure);
   }
 
   isConnected(role: Role, address: Address): boolean {

@@ -12,10 +12,15 @@ import type { Connection } from './connection.js';
 /** Sends one AUTH and gives the data of its answer. */
 type Step = (mechanism: string, data: string) => Promise<string>;
 
+type LoginOptions = ConnectOptions & { requestTimeout: number };
+
+export const tokenFailure = 'the token function failed';
+export const tokenTimeout = (ms: number): string => `${tokenFailure}: no response within ${ms} ms`;
+
 const renewalDelayMin = 1000; // a callback may return a cached token that is about to expire
 const timerDelayMax = 2 ** 31 - 1;
 
-export async function logIn(live: Connection, options: ConnectOptions): Promise<void> {
+export async function logIn(live: Connection, options: LoginOptions): Promise<void> {
   if (!live.hello.mechanisms?.length) return;
   const { credentials, token } = options;
   let lifetimeMs = 0;
@@ -49,17 +54,37 @@ async function getToken(live: Connection, source: () => string | Promise<string>
 }
 
 /** Presents a new token at 80% of the lifetime, because expiry would close the connection. */
-function scheduleRenewal(live: Connection, options: ConnectOptions, lifetimeMs: number): void {
+function scheduleRenewal(live: Connection, options: LoginOptions, lifetimeMs: number): void {
   if (live.failure) return;
   const delay = Math.min(Math.max(lifetimeMs * 0.8, renewalDelayMin), timerDelayMax);
-  live.renewal = setTimeout(() => {
-    logIn(live, options).catch((e: unknown) => {
-      if (live.failure) return;
-      const rejected = e instanceof PulseError && e.code === 'UNAUTHENTICATED';
-      if (!rejected) scheduleRenewal(live, options, lifetimeMs - delay);
-      options.onError?.(new Error(`${messageOf(e)}; cannot renew the token`, { cause: e }));
-    });
-  }, delay).unref();
+  setRenewalTimer(live, delay, () => {
+    renew(live, options, lifetimeMs - delay);
+  });
+}
+
+/** Makes one attempt, and schedules another if it fails. A token that comes late is still used. */
+function renew(live: Connection, options: LoginOptions, leftMs: number): void {
+  const timeout = Math.min(options.requestTimeout, timerDelayMax);
+  let failed = false;
+  const fail = (e: unknown, waitedMs: number): void => {
+    if (live.failure || failed) return;
+    failed = true;
+    const rejected = e instanceof PulseError && e.code === 'UNAUTHENTICATED';
+    if (!rejected) scheduleRenewal(live, options, leftMs - waitedMs);
+    options.onError?.(new Error(`${messageOf(e)}; cannot renew the token`, { cause: e }));
+  };
+  setRenewalTimer(live, timeout, () => {
+    if (live.awaitingToken) fail(new Error(tokenTimeout(timeout)), timeout);
+  });
+  logIn(live, options).catch((e: unknown) => {
+    fail(e, 0);
+  });
+}
+
+/** Replaces the connection's timer, so that only one renewal is ever scheduled. */
+function setRenewalTimer(live: Connection, ms: number, fire: () => void): void {
+  clearTimeout(live.renewal);
+  live.renewal = setTimeout(fire, ms).unref();
 }
 
 const hmac = (key: Buffer, text: string): Buffer => createHmac('sha256', key).update(text).digest();
