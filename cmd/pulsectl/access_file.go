@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
+	"github.com/pulsemq/pulsemq/admin/spec"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -29,17 +29,12 @@ type declaration struct {
 	ACLs []operate.ACLRule `yaml:"acls,omitempty" json:"acls,omitempty"`
 }
 
-// accessFile is the content of an access file, by principal.
-type accessFile struct {
-	entries map[string]*access.Entry
-	acls    map[string][]access.ACL
-}
-
-func (f *accessFile) add(name string, d declaration) (err error) {
+func (d declaration) addTo(f *spec.Access, name string) (err error) {
 	if d.ACLs != nil {
-		f.acls[name] = make([]access.ACL, len(d.ACLs))
+		f.AllDenies = true
+		f.ACLs[name] = make([]access.ACL, len(d.ACLs))
 		for i, rule := range d.ACLs {
-			if f.acls[name][i], err = parseACL(operate.ACL{Principal: name, ACLRule: rule}); err != nil {
+			if f.ACLs[name][i], err = parseACL(operate.ACL{Principal: name, ACLRule: rule}); err != nil {
 				return fmt.Errorf("ACL %d: %w", i+1, err)
 			}
 		}
@@ -48,7 +43,7 @@ func (f *accessFile) add(name string, d declaration) (err error) {
 			return nil
 		}
 	}
-	f.entries[name], err = d.entry(name)
+	f.Principals[name], err = d.entry(name)
 	return err
 }
 
@@ -132,7 +127,7 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			changes := wanted.plan(p, prune)
+			changes := wanted.Changes(p, spec.AccessOptions{Prune: prune, Enable: true})
 			for _, c := range changes {
 				if c.Op != proto.AccessOpAddACL {
 					continue
@@ -159,7 +154,7 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 	return cmd
 }
 
-func readDeclarations(path string) (*accessFile, error) {
+func readDeclarations(path string) (*spec.Access, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -174,11 +169,11 @@ func readDeclarations(path string) (*accessFile, error) {
 	if len(all) == 0 || in.Decode(new(any)) != io.EOF { // --prune would delete unread entries
 		return nil, errors.New("the file must contain a single YAML document with at least one principal")
 	}
-	wanted := &accessFile{map[string]*access.Entry{}, map[string][]access.ACL{}}
+	wanted := &spec.Access{Principals: map[string]*access.Entry{}, ACLs: map[string][]access.ACL{}}
 	var defaults proto.AccessQuota
 	_ = all[access.Default].Quota.applyTo(&defaults) // the loop reports errors
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		err = wanted.add(name, all[name])
+		err = all[name].addTo(wanted, name)
 		if err == nil && name != access.Default {
 			err = all[name].Quota.checkUnlimited(quotaTextOf(defaults))
 		}
@@ -187,67 +182,4 @@ func readDeclarations(path string) (*accessFile, error) {
 		}
 	}
 	return wanted, nil
-}
-
-// plan lists the changes that make a policy match the file.
-func (f *accessFile) plan(p *access.Policy, prune bool) []proto.AccessChange {
-	// Deleting a principal also deletes its allows, so those in the file must be added again.
-	remaining := slices.DeleteFunc(slices.Clone(p.ACLs()), func(acl access.ACL) bool {
-		name := access.PrincipalOf(acl.Principal)
-		return prune && !acl.Deny && p.Entry(name) != nil && f.entries[name] == nil && !access.BuiltIn(name)
-	})
-	narrowing, widening := f.planACLs(remaining, prune)
-	return p.KeepingACLs(slices.Concat(narrowing, planAccess(p, f.entries, prune), widening))
-}
-
-// planAccess lists the changes needed to reach the desired state. Roles are created before they are
-// assigned.
-func planAccess(p *access.Policy, wanted map[string]*access.Entry,
-	prune bool) []proto.AccessChange {
-	var first, rest []proto.AccessChange
-	for _, name := range slices.Sorted(maps.Keys(wanted)) {
-		has := p.Entry(name)
-		if has == nil && access.MustBeCreated(name) {
-			first = append(first, proto.AccessChange{Op: proto.AccessOpCreate, Principal: name})
-		}
-		rest = append(rest, planPrincipal(cmp.Or(has, new(access.Entry)), wanted[name])...)
-	}
-	for _, e := range p.Entries() {
-		if prune && wanted[e.Name] == nil && !access.BuiltIn(e.Name) {
-			rest = append(rest, proto.AccessChange{Op: proto.AccessOpDelete, Principal: e.Name})
-		}
-	}
-	return append(first, rest...)
-}
-
-func planPrincipal(has, wanted *access.Entry) (changes []proto.AccessChange) {
-	add := func(c proto.AccessChange) {
-		c.Principal = wanted.Name
-		changes = append(changes, c)
-	}
-	onlyIn := func(a, b *access.Entry, ofGrant, ofRole proto.AccessOp) {
-		for _, g := range a.Grants {
-			if access.IndexOfGrant(b.Grants, &g) < 0 {
-				add(proto.AccessChange{Op: ofGrant, Grant: &g})
-			}
-		}
-		for _, role := range a.Roles {
-			if !slices.Contains(b.Roles, role) {
-				add(proto.AccessChange{Op: ofRole, Role: role})
-			}
-		}
-	}
-	onlyIn(has, wanted, proto.AccessOpRevoke, proto.AccessOpUnassign)
-	onlyIn(wanted, has, proto.AccessOpGrant, proto.AccessOpAssign)
-	if has.Quota != wanted.Quota {
-		for _, c := range access.QuotaChanges(wanted.Name, has.Quota, wanted.Quota) {
-			add(c)
-		}
-	}
-	if wanted.Disabled && !has.Disabled {
-		add(proto.AccessChange{Op: proto.AccessOpDisable})
-	} else if has.Disabled && !wanted.Disabled {
-		add(proto.AccessChange{Op: proto.AccessOpEnable})
-	}
-	return changes
 }

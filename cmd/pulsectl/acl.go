@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -108,38 +107,4 @@ func parseACL(given operate.ACL) (access.ACL, error) {
 		err = errors.New(problem)
 	}
 	return acl, err
-}
-
-// planACLs lists the changes that give the file's principals exactly its ACLs. With prune, other
-// principals lose theirs. Because a file may predate a deny, it removes one only if it lists ACLs for
-// that principal, or with prune for any principal.
-//
-// A long plan is not atomic, so the changes that narrow access are separate from those that widen it.
-func (f *accessFile) planACLs(stored []access.ACL, prune bool) (narrowing, widening []proto.AccessChange) {
-	add := func(op proto.AccessOp, acl access.ACL) {
-		if c := (proto.AccessChange{Op: op, ACL: &acl}); acl.Deny == (op == proto.AccessOpAddACL) {
-			narrowing = append(narrowing, c)
-		} else {
-			widening = append(widening, c)
-		}
-	}
-	var all []access.ACL
-	for _, acls := range f.acls {
-		all = append(all, acls...)
-	}
-	slices.SortFunc(all, access.CompareACLs)
-	all = slices.Compact(all)
-	for _, acl := range all {
-		if _, exists := slices.BinarySearchFunc(stored, acl, access.CompareACLs); !exists {
-			add(proto.AccessOpAddACL, acl)
-		}
-	}
-	for _, acl := range stored {
-		listed := f.acls[acl.Principal] != nil || !acl.Deny && f.entries[access.PrincipalOf(acl.Principal)] != nil
-		_, kept := slices.BinarySearchFunc(all, acl, access.CompareACLs)
-		if !kept && (listed || prune && (len(f.acls) > 0 || !acl.Deny)) {
-			add(proto.AccessOpRemoveACL, acl)
-		}
-	}
-	return narrowing, widening
 }

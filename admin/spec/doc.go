@@ -1,0 +1,2 @@
+// Package spec describes the wanted state of a cluster, and compares it with the actual state.
+package spec
