@@ -1,2 +1,5 @@
 // Package spec describes the wanted state of a cluster, and compares it with the actual state.
+//
+// Cluster has the topics, cron schedules and queue groups. Target.Plan turns their differences into
+// changes. Access does the same for principals, and a mirror uses it too.
 package spec

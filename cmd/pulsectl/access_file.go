@@ -59,6 +59,22 @@ func declare(e *access.Entry) declaration {
 	return d
 }
 
+// declareAll returns a policy's principals and ACLs, except for the built-in roles.
+func declareAll(p *access.Policy) map[string]declaration {
+	all := map[string]declaration{}
+	for _, e := range p.Entries() {
+		if !access.BuiltIn(e.Name) {
+			all[e.Name] = declare(e)
+		}
+	}
+	for _, acl := range p.ACLs() {
+		d := all[acl.Principal]
+		d.ACLs = append(d.ACLs, operate.ACLOf(acl).ACLRule)
+		all[acl.Principal] = d
+	}
+	return all
+}
+
 func (d declaration) entry(name string) (e *access.Entry, err error) {
 	if problem := access.NameProblem(name); problem != "" {
 		return nil, errors.New(problem)
@@ -88,17 +104,7 @@ func newAccessExport(s *session) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			all := map[string]declaration{}
-			for _, e := range p.Entries() {
-				if !access.BuiltIn(e.Name) {
-					all[e.Name] = declare(e)
-				}
-			}
-			for _, acl := range p.ACLs() {
-				d := all[acl.Principal]
-				d.ACLs = append(d.ACLs, operate.ACLOf(acl).ACLRule)
-				all[acl.Principal] = d
-			}
+			all := declareAll(p)
 			if s.output == outputJSON {
 				return printJSON(s, all)
 			}
@@ -112,7 +118,7 @@ func newAccessExport(s *session) *cobra.Command {
 // newAccessApply builds the apply command, or the diff command, which only previews the changes.
 func newAccessApply(s *session, verb string) *cobra.Command {
 	var file string
-	var prune bool
+	var options spec.AccessOptions
 	cmd := &cobra.Command{
 		Use:     verb,
 		Short:   "Apply principals from a YAML file (set new users' passwords with user rotate)",
@@ -127,19 +133,17 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			changes := wanted.Changes(p, spec.AccessOptions{Prune: prune, Enable: true})
-			for _, c := range changes {
-				if c.Op != proto.AccessOpAddACL {
-					continue
-				}
-				if err := operate.CheckACLMatches(*c.ACL); err != nil { // an export can contain such an ACL
-					fmt.Fprintf(s.err, "warning: %v\n", err)
-				}
+			changes := wanted.Changes(p, options)
+			s.warnOfUnmatchedACLs(changes)
+			var lockouts []string
+			if !options.Enable {
+				lockouts = wanted.Lockouts(p, options.Prune)
 			}
+			s.warnOfLockouts(lockouts)
 			if verb == "apply" {
 				return s.alterAccess(cmd.Context(), changes...)
 			}
-			if err := s.printChanges(changes); err != nil || len(changes) == 0 {
+			if err := s.printChanges(changes); err != nil || len(changes)+len(lockouts) == 0 {
 				return err
 			}
 			return fmt.Errorf("the cluster differs from %s", file)
@@ -150,8 +154,27 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "YAML `file` in the format that export prints")
 	_ = cmd.MarkFlagRequired("file")
-	cmd.Flags().BoolVar(&prune, "prune", false, "delete principals and ACLs that are not in the file")
+	cmd.Flags().BoolVar(&options.Prune, "prune", false, "delete principals and ACLs that are not in the file")
+	cmd.Flags().BoolVar(&options.Enable, enableFlag, false, enableUsage)
 	return cmd
+}
+
+func (s *session) warnOfUnmatchedACLs(changes []proto.AccessChange) {
+	for _, c := range changes {
+		if c.Op != proto.AccessOpAddACL {
+			continue
+		}
+		if err := operate.CheckACLMatches(*c.ACL); err != nil { // an export can contain such an ACL
+			fmt.Fprintf(s.err, "warning: %v\n", err)
+		}
+	}
+}
+
+func (s *session) warnOfLockouts(names []string) {
+	for _, name := range names {
+		fmt.Fprintf(s.err, "warning: %s stays disabled; list it with disabled: true, or lift the lockout with --%s\n",
+			printable(name), enableFlag)
+	}
 }
 
 func readDeclarations(path string) (*spec.Access, error) {
@@ -169,17 +192,25 @@ func readDeclarations(path string) (*spec.Access, error) {
 	if len(all) == 0 || in.Decode(new(any)) != io.EOF { // --prune would delete unread entries
 		return nil, errors.New("the file must contain a single YAML document with at least one principal")
 	}
-	wanted := &spec.Access{Principals: map[string]*access.Entry{}, ACLs: map[string][]access.ACL{}}
-	var defaults proto.AccessQuota
-	_ = all[access.Default].Quota.applyTo(&defaults) // the loop reports errors
+	wanted := newWantedAccess()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		err = all[name].addTo(wanted, name)
-		if err == nil && name != access.Default {
-			err = all[name].Quota.checkUnlimited(quotaTextOf(defaults))
-		}
-		if err != nil {
+		if err := addDeclaration(wanted, all, name); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	return wanted, nil
+}
+
+func newWantedAccess() *spec.Access {
+	return &spec.Access{Principals: map[string]*access.Entry{}, ACLs: map[string][]access.ACL{}}
+}
+
+// addDeclaration adds one of a file's principals to wanted.
+func addDeclaration(wanted *spec.Access, all map[string]declaration, name string) error {
+	if err := all[name].addTo(wanted, name); err != nil || name == access.Default {
+		return err
+	}
+	var defaults proto.AccessQuota
+	_ = all[access.Default].Quota.applyTo(&defaults) // adding the default quota reports the errors
+	return all[name].Quota.checkUnlimited(quotaTextOf(defaults))
 }

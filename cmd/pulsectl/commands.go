@@ -19,6 +19,7 @@ func addCommands(root *cobra.Command, s *session) {
 	section("Messages", newProduce(s), newConsume(s), newRequest(s), newScheduled(s), newCron(s))
 	section("Topics and groups", newTopic(s), newGroup(s), newTransaction(s))
 	section("Queues", newQueue(s), newDLQ(s))
+	section("Configuration as code", newExport(s), newDiff(s), newApply(s))
 	section("Cluster", newCluster(s), newUpgrade(s))
 	section("Monitoring", newHealth(s), newTop(s), newEvents(s), newConnections(s), newWebConsole(s))
 	section("Backup and storage", newBackup(s), newRestore(s), newRemote(s), newMirror(s), newScrub(s), newDebug(s))

@@ -93,20 +93,25 @@ func (s *session) alterAccess(ctx context.Context, changes ...proto.AccessChange
 
 func (s *session) printChanges(changes []proto.AccessChange) (err error) {
 	for i := 0; i < len(changes) && err == nil; i++ {
-		name, text := changes[i].Principal, access.ChangeText(&changes[i])
-		if acl := changes[i].ACL; acl != nil {
-			name = acl.Principal
-		}
+		name, text := describeAccessChange(&changes[i])
 		if s.output == outputJSON {
-			err = printJSON(s, map[string]string{"principal": name, "change": text})
+			err = printJSON(s, map[string]string{"principal": name, "change": access.ChangeText(&changes[i])})
 		} else {
-			if c := &changes[i]; c.Op == proto.AccessOpSetQuota && c.Quota != nil {
-				text = fmt.Sprintf("%v %s", c.Op, quotaTextOf(*c.Quota).summary())
-			}
 			_, err = fmt.Fprintf(s.out, "%s: %s\n", name, text)
 		}
 	}
 	return err
+}
+
+// describeAccessChange returns the principal that a change is about, and the change in words.
+func describeAccessChange(c *proto.AccessChange) (name, text string) {
+	switch {
+	case c.ACL != nil:
+		return c.ACL.Principal, access.ChangeText(c)
+	case c.Op == proto.AccessOpSetQuota && c.Quota != nil:
+		return c.Principal, fmt.Sprintf("%v %s", c.Op, quotaTextOf(*c.Quota).summary())
+	}
+	return c.Principal, access.ChangeText(c)
 }
 
 // newPrincipalChange builds a command that takes only a name.

@@ -30,6 +30,7 @@ Messages are ordered within each partition.`,
 func newTopicCreate(s *session) *cobra.Command {
 	var spec pulsemq.TopicSpec
 	var config []string
+	var ifNotExists bool
 	cmd := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create a topic",
@@ -55,6 +56,12 @@ A-Z, a-z, 0-9, period, underscore and hyphen.
 			}
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 				created, err := a.CreateTopic(ctx, spec)
+				// A caller without the permission to create the topic may still see that it exists.
+				if ifNotExists && (errors.Is(err, pulsemq.ErrTopicExists) || errors.Is(err, pulsemq.ErrNotAllowed)) {
+					if d, describeErr := a.DescribeTopic(ctx, spec.Name); describeErr == nil {
+						return s.printExistingTopic(&d)
+					}
+				}
 				if err != nil {
 					return explainCreateError(err, spec)
 				}
@@ -81,8 +88,19 @@ A-Z, a-z, 0-9, period, underscore and hyphen.
 		"replication factor: the number of copies of each partition (default: set by the broker)")
 	flags.StringArrayVar(&config, "config", nil, "topic setting, as KEY=VALUE (repeatable)")
 	flags.BoolVar(&spec.ValidateOnly, "dry-run", false, "validate the request without creating the topic")
+	flags.BoolVar(&ifNotExists, "if-not-exists", false, "succeed if the topic already exists, and leave it unchanged")
 	_ = cmd.RegisterFlagCompletionFunc("config", completeSetting)
 	return cmd
+}
+
+func (s *session) printExistingTopic(d *pulsemq.TopicDescription) error {
+	if s.output == outputJSON {
+		return printJSON(s, topicSummary{Topic: d.Name, ID: d.ID.String(), Partitions: len(d.Partitions),
+			Replicas: int(d.Replicas), Existed: true})
+	}
+	_, err := fmt.Fprintf(s.out, "topic %s already exists and was not changed: %s, %s\n", d.Name,
+		counted(len(d.Partitions), "partition"), counted(d.Replicas, "replica"))
+	return err
 }
 
 // topicSummary is a topic in JSON output.
@@ -91,6 +109,7 @@ type topicSummary struct {
 	ID         string `json:"id,omitempty"`
 	Partitions int    `json:"partitions"`
 	Replicas   int    `json:"replicas"`
+	Existed    bool   `json:"existed,omitempty"`
 	topicSize
 }
 

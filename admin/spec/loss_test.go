@@ -1,0 +1,103 @@
+package spec
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+func settingsOf(text string) map[string]string {
+	settings := map[string]string{}
+	for _, pair := range strings.Fields(text) {
+		key, value, _ := strings.Cut(pair, "=")
+		settings[key] = value
+	}
+	return settings
+}
+
+// topicWith describes a topic as a broker does that keeps messages for a week.
+func topicWith(t *testing.T, own string) topicState {
+	defaults := core.DefaultConfig(core.Machine{CPUs: 1, MemoryBytes: core.GiB})
+	defaults.Retention.Time = 7 * 24 * time.Hour
+	config, errs := core.ParseTopicConfig(settingsOf(own), defaults.TopicDefaults())
+	if errs != nil {
+		t.Fatal(errs)
+	}
+	topic := topicState{partitions: 1, replicas: 3, own: settingsOf(own), effective: map[string]string{}}
+	for _, s := range config.List(nil) {
+		topic.effective[s.Name] = s.Value
+	}
+	return topic
+}
+
+func TestChangesThatCanLoseData(t *testing.T) {
+	for _, c := range []struct {
+		own, wanted string
+		loses       bool
+	}{
+		{"", "retention.ms=1d", true},
+		{"", "retention.ms=30d", false},
+		{"retention.ms=30d", "", true},
+		{"retention.ms=1d", "", false},
+		{"retention.ms=unlimited", "retention.ms=365d", true},
+		{"", "retention.bytes=1GiB", true},
+		{"retention.bytes=1GiB", "", false},
+		{"", "message.ttl.ms=1h", true},
+		{"message.ttl.ms=1h", "", false},
+		{"", "retention.unfinished=delete", true},
+		{"retention.unfinished=reject-producers", "", true},
+		{"retention.unfinished=delete", "", false},
+		{"", "retention.unfinished=reject-producers", false},
+		{"queue.expired=dead-letter", "", true},
+		{"", "queue.expired=dead-letter", false},
+		{"", "cleanup.policy=compact", true},
+		{"cleanup.policy=compact", "", true},
+		{"cleanup.policy=compact", "cleanup.policy=compact,delete", true},
+		{"cleanup.policy=compact,delete", "cleanup.policy=compact", false},
+		{"cleanup.policy=compact min.compaction.lag.ms=1h", "cleanup.policy=compact", true},
+		{"cleanup.policy=compact", "cleanup.policy=compact max.compaction.lag.ms=1h", true},
+		{"cleanup.policy=compact", "cleanup.policy=compact delete.retention.ms=1h", true},
+		{"", "delete.retention.ms=1h", false},
+		{"remote.storage.enable=true", "", true},
+		{"remote.storage.enable=true", "remote.storage.enable=true remote.log.copy.disable=true", true},
+		{"", "remote.storage.enable=true local.retention.ms=1h", false},
+		{"durability=sync", "durability=none", true},
+		{"durability=none", "durability=sync", false},
+	} {
+		actual := &state{topics: map[string]topicState{"a": topicWith(t, c.own)}, defaults: topicWith(t, "").effective}
+		plan := newPlanner(Cluster{Topics: map[string]Topic{"a": {Config: settingsOf(c.wanted)}}}, Options{}).plan(actual)
+		if len(plan.Problems) > 0 || len(plan.Changes) != 1 || (plan.Changes[0].Loss != "") != c.loses {
+			t.Errorf("from %q to %q, the plan is %+v, want one change that loses data: %v", c.own, c.wanted, plan, c.loses)
+		}
+	}
+}
+
+func TestAnUnknownDefaultMayLoseData(t *testing.T) {
+	actual := &state{topics: map[string]topicState{"a": topicWith(t, "retention.ms=1d")}}
+	plan := newPlanner(Cluster{Topics: map[string]Topic{"a": {}}}, Options{}).plan(actual)
+	if len(plan.Changes) != 1 || !strings.Contains(plan.Changes[0].Loss, "the broker's default") {
+		t.Errorf("the plan is %+v, want one change that warns of the default", plan)
+	}
+}
+
+func TestOnlyFewerReplicasLoseData(t *testing.T) {
+	for replicas, loses := range map[uint16]bool{1: true, 5: false} {
+		actual := &state{topics: map[string]topicState{"a": topicWith(t, "")}}
+		plan := newPlanner(Cluster{Topics: map[string]Topic{"a": {Replicas: &replicas}}}, Options{}).plan(actual)
+		if len(plan.Changes) != 1 || (plan.Changes[0].Loss != "") != loses {
+			t.Errorf("from 3 to %d replicas, the plan is %+v, want one change that loses data: %v", replicas, plan, loses)
+		}
+	}
+}
+
+// The broker tiers a tiered topic's dead-letter topic by giving it an override.
+func TestTieringOfADeadLetterTopicIsNotDrift(t *testing.T) {
+	const own = "remote.storage.enable=true dead.letter.topic=dead"
+	actual := &state{topics: map[string]topicState{"a": topicWith(t, own), "dead": topicWith(t, "remote.storage.enable=true")}}
+	plan := newPlanner(Cluster{Topics: map[string]Topic{"a": {Config: settingsOf(own)}, "dead": {}}}, Options{}).plan(actual)
+	if len(plan.Changes)+len(plan.Problems) > 0 {
+		t.Errorf("the plan is %+v, want an empty one", plan)
+	}
+}

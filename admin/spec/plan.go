@@ -1,0 +1,184 @@
+package spec
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Options say how a cluster is compared with its wanted state.
+type Options struct {
+	// Prune deletes the topics and schedules that are not wanted, and resets the settings of such groups.
+	Prune bool
+	// Standby prepares the cluster for a mirror, which has to create the topics itself.
+	Standby bool
+	// Mirrored reports whether a mirror copies a topic setting from its source.
+	Mirrored func(key string) bool
+}
+
+// The kinds of things that a Change is about.
+const (
+	KindTopic     = "topic"
+	KindGroup     = "group"
+	KindPrincipal = "principal"
+)
+
+// Change is one step of a Plan.
+type Change struct {
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	Text string `json:"change"`
+	// Loss says how the change can lose messages or jobs. It is empty if the change is safe.
+	Loss string `json:"data_loss,omitempty"`
+
+	at       path
+	validate request // nil if the broker can't validate the change in advance
+	send     request
+}
+
+type request func(context.Context, *pulsemq.Admin) error
+
+// Path returns the keys that lead to the change's cause in the file.
+func (c *Change) Path() []string { return c.at }
+
+// Plan is the difference between a cluster and its wanted state.
+type Plan struct {
+	Changes  []Change  // in the order in which to apply them
+	Problems []Problem // if there are any, the changes must not be applied
+	Notes    []string  // the parts of the wanted state that are left to a mirror
+}
+
+// planner makes a Plan without any I/O.
+type planner struct {
+	Options
+	wanted Cluster // expanded
+	actual *state
+
+	prunesTopics, prunesGroups bool
+	standby                    bool            // a mirror fills the cluster, or is going to
+	changing                   map[string]bool // the topics that the changes so far create or alter
+
+	changes  []Change
+	problems problems
+	notes    []string
+}
+
+func (p *planner) add(c Change) { p.changes = append(p.changes, c) }
+
+func newPlanner(c Cluster, o Options) *planner {
+	p := &planner{Options: o, changing: map[string]bool{},
+		prunesTopics: o.Prune && (c.Topics != nil || c.Queues != nil),
+		prunesGroups: o.Prune && (c.Groups != nil || c.Queues != nil)}
+	p.wanted = c.expand(&p.problems)
+	return p
+}
+
+// Plan compares the cluster with a wanted state, and has the broker validate the changes. It changes nothing.
+func (t Target) Plan(ctx context.Context, wanted Cluster, o Options) (*Plan, error) {
+	p := newPlanner(wanted, o)
+	actual, err := t.read(ctx, p.scope())
+	if err != nil {
+		return nil, err
+	}
+	plan := p.plan(actual)
+	if len(plan.Problems) > 0 { // the broker would repeat them
+		return plan, nil
+	}
+	_, errs := operate.InParallel(plan.Changes, func(c Change) (any, error) { return nil, t.send(ctx, c.validate) })
+	for i, err := range errs {
+		if err == nil {
+			continue
+		}
+		c := &plan.Changes[i]
+		if _, rejected := proto.CodeOf(err); rejected && !pulsemq.Retriable(err) {
+			plan.Problems = append(plan.Problems, Problem{c.at, err.Error()})
+		} else {
+			return nil, fmt.Errorf("validate the change of %s %s: %w", c.Kind, c.Name, err)
+		}
+	}
+	return plan, nil
+}
+
+// Apply makes one change of a plan.
+func (t Target) Apply(ctx context.Context, c *Change) error { return t.send(ctx, c.send) }
+
+func (t Target) send(ctx context.Context, r request) error {
+	if r == nil {
+		return nil
+	}
+	_, err := within(ctx, t, func(ctx context.Context) (any, error) { return nil, r(ctx, t.Admin) })
+	return err
+}
+
+func (p *planner) scope() scope {
+	impliesGroups := false
+	for _, g := range p.wanted.Groups {
+		impliesGroups = impliesGroups || g.implied
+	}
+	return scope{
+		schedules: func(name string) bool {
+			t, wanted := p.wanted.Topics[name]
+			return len(t.Schedules) > 0 || wanted && (p.Prune || p.Standby)
+		},
+		group: func(name string) bool {
+			_, wanted := p.wanted.Groups[name]
+			return wanted || impliesGroups || p.Prune || p.Standby
+		},
+	}
+}
+
+// plan orders the changes so that a dead-letter topic exists before its first use, and a group starts,
+// with its settings, before a schedule can produce a job. Deletions come last.
+func (p *planner) plan(actual *state) *Plan {
+	p.actual, p.standby = actual, p.Standby
+	for name := range p.wanted.Topics {
+		p.standby = p.standby || actual.topics[name].isMirror()
+	}
+	topics := deadLettersFirst(sortedKeys(p.wanted.Topics),
+		func(name string) string { return p.wanted.Topics[name].Config[keyDeadLetter] })
+	for _, name := range topics {
+		p.planTopic(name)
+	}
+	p.planGroups()
+	for _, name := range topics {
+		before := len(p.changes)
+		if p.planSchedules(name); p.leftToMirror(name) {
+			p.changes = p.changes[:before] // the schedules were only checked
+		}
+	}
+	p.planDeletions()
+	if p.standby {
+		p.notes = append(p.notes, "this cluster is a standby, so creating topics is left to its mirror, along with their groups, schedules and copied settings")
+	}
+	return &Plan{p.changes, p.problems, p.notes}
+}
+
+// leftToMirror reports whether a topic is a mirror, or will be one.
+func (p *planner) leftToMirror(name string) bool {
+	t, exists := p.actual.topics[name]
+	_, wanted := p.wanted.Topics[name]
+	return t.isMirror() || p.standby && !exists || p.Standby && wanted
+}
+
+// deadLettersFirst orders topics so that each follows its dead-letter topic, if that is among them.
+func deadLettersFirst(names []string, deadLetterTopic func(string) string) (ordered []string) {
+	pending := map[string]bool{}
+	for _, name := range names {
+		pending[name] = true
+	}
+	var visit func(string)
+	visit = func(name string) {
+		if pending[name] {
+			pending[name] = false
+			visit(deadLetterTopic(name))
+			ordered = append(ordered, name)
+		}
+	}
+	for _, name := range names {
+		visit(name)
+	}
+	return ordered
+}

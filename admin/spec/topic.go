@@ -1,0 +1,150 @@
+package spec
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/admin/words"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const (
+	keyTiered          = "remote.storage.enable"
+	keyUploadsDisabled = "remote.log.copy.disable"
+)
+
+func (p *planner) planTopic(name string) {
+	t := p.wanted.Topics[name]
+	if problem := core.TopicNameProblem(name); problem != "" {
+		p.problems.add(t.path, "%s", problem)
+	}
+	if n := t.Partitions; n != nil && (*n == 0 || *n > core.PartitionsPerTopicMax) {
+		p.problems.add(t.path.to("partitions"), "partitions %d: must be 1 to %d", *n, core.PartitionsPerTopicMax)
+	}
+	if n := t.Replicas; n != nil && (*n == 0 || *n > core.ReplicasMax) {
+		p.problems.add(t.path.to("replicas"), "replicas %d: must be 1 to %d", *n, core.ReplicasMax)
+	}
+	settings := p.topicSettings(t)
+	p.checkDeadLetterTopic(t.path, name, settings[keyDeadLetter])
+	switch actual, exists := p.actual.topics[name]; {
+	case p.leftToMirror(name) && !actual.isMirror():
+	case exists:
+		p.alterTopic(name, settings)
+		p.changeReplicas(name)
+	default:
+		p.createTopic(name, settings)
+	}
+}
+
+func (p *planner) createTopic(name string, settings map[string]string) {
+	t, change := p.wanted.Topics[name], settingsChange{set: settings}
+	create := func(c settingsChange, validateOnly bool) request {
+		return func(ctx context.Context, a *pulsemq.Admin) error {
+			_, err := a.CreateTopic(ctx, pulsemq.TopicSpec{Name: name, Partitions: valueOf(t.Partitions),
+				Replicas: valueOf(t.Replicas), Config: c.set, ValidateOnly: validateOnly})
+			return err
+		}
+	}
+	text := "create"
+	if t.Partitions != nil {
+		text += " with " + words.Counted(int(*t.Partitions), "partition")
+	}
+	if t.Replicas != nil {
+		text += fmt.Sprintf(", replication factor %d", *t.Replicas)
+	}
+	p.add(Change{Kind: KindTopic, Name: name, Text: strings.Join(append([]string{text}, change.describe(nil)...), ", "),
+		at: t.path, validate: create(p.validatable(change), true), send: create(change, false)})
+	p.changing[name] = true
+}
+
+func (p *planner) alterTopic(name string, settings map[string]string) {
+	t, actual := p.wanted.Topics[name], p.actual.topics[name]
+	change := compareSettings(settings, actual.own, core.TopicKeyNames())
+	change.unset = slices.DeleteFunc(change.unset, func(key string) bool { return p.setAutomatically(name, key) })
+	if actual.isMirror() {
+		change = change.without(p.Mirrored)
+	}
+	parts, loss := change.describe(actual.own), p.actual.lossOf(actual, change)
+	var partitions uint32
+	if n := valueOf(t.Partitions); n != 0 && n < actual.partitions && !actual.isMirror() {
+		p.problems.add(t.path.to("partitions"), "topic %s has %d partitions and cannot shrink to %d: raise partitions in the file",
+			name, actual.partitions, n)
+	} else if p.grows(name) {
+		partitions = n
+		parts = slices.Insert(parts, 0, fmt.Sprintf("grow from %d to %d partitions", actual.partitions, n))
+		if window, given := settings[proto.TopicConfigDedupWindowMs]; given { // the broker asks for this confirmation
+			change.set[proto.TopicConfigDedupWindowMs] = window
+			parts[0] += " (a message that is resent within dedup.window.ms may be stored twice)"
+		}
+	}
+	if len(parts) == 0 {
+		return
+	}
+	alter := func(c settingsChange, validateOnly bool) request {
+		return func(ctx context.Context, a *pulsemq.Admin) error {
+			_, err := a.AlterTopic(ctx, name, pulsemq.TopicChange{Set: c.set, Unset: c.unset, Partitions: partitions,
+				ValidateOnly: validateOnly})
+			return err
+		}
+	}
+	p.add(Change{Kind: KindTopic, Name: name, Text: strings.Join(parts, ", "), Loss: loss,
+		at: t.path, validate: alter(p.validatable(change), true), send: alter(change, false)})
+	p.changing[name] = true
+}
+
+// setAutomatically reports whether an override that the file lacks is not drift. The broker tiers the
+// dead-letter topic of a tiered topic, and a mirror turns its source's defaults into overrides.
+func (p *planner) setAutomatically(name, key string) bool {
+	actual := p.actual.topics[name]
+	if key == keyTiered && actual.own[key] == "true" && p.isDeadLetterTopic(name) {
+		return true
+	}
+	value, known := p.actual.defaultOf(key)
+	return actual.promoted && p.Mirrored(key) && (!known || value == actual.own[key])
+}
+
+// grows reports whether the plan adds partitions to an existing topic. A mirror follows its source instead.
+func (p *planner) grows(name string) bool {
+	actual, exists := p.actual.topics[name]
+	return exists && !actual.isMirror() && valueOf(p.wanted.Topics[name].Partitions) > actual.partitions
+}
+
+func (p *planner) isDeadLetterTopic(name string) bool {
+	for _, t := range p.actual.topics {
+		if t.own[keyDeadLetter] == name {
+			return true
+		}
+	}
+	for _, g := range p.actual.groups {
+		if g.own[keyDeadLetter] == name {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *planner) changeReplicas(name string) {
+	t, has := p.wanted.Topics[name], p.actual.topics[name].replicas
+	if t.Replicas == nil || *t.Replicas == has {
+		return
+	}
+	change := pulsemq.SetReplicas(name, *t.Replicas)
+	c := Change{Kind: KindTopic, Name: name, at: t.path.to("replicas"),
+		Text: fmt.Sprintf("change the replication factor from %d to %d", has, *t.Replicas),
+		validate: func(ctx context.Context, a *pulsemq.Admin) error {
+			_, err := a.PlanCluster(ctx, change)
+			return err
+		},
+		send: func(ctx context.Context, a *pulsemq.Admin) error {
+			_, err := a.AlterCluster(ctx, change)
+			return err
+		}}
+	if *t.Replicas < has {
+		c.Loss = "it deletes copies of the messages"
+	}
+	p.add(c)
+}

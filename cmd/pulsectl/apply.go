@@ -1,0 +1,167 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/mirror"
+	"github.com/pulsemq/pulsemq/admin/spec"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// applyFlags are the same for diff and apply, so that a pipeline can preview exactly what it runs.
+type applyFlags struct {
+	file                              string
+	prune, standby, allowLoss, enable bool
+}
+
+const (
+	allowLossFlag = "allow-data-loss"
+	enableFlag    = "enable-principals"
+	enableUsage   = "enable the disabled principals that the file doesn't list as disabled"
+)
+
+func (f *applyFlags) register(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVarP(&f.file, "file", "f", "", "YAML `file` in the format that export prints, or - for standard input")
+	_ = cmd.MarkFlagRequired("file")
+	flags.BoolVar(&f.prune, "prune", false, "remove the topics, schedules, group settings, principals and ACLs that the file's sections don't list")
+	flags.BoolVar(&f.standby, "standby", false, "leave topics, groups and schedules to a mirror, and delete the empty topics in its way")
+	flags.BoolVar(&f.allowLoss, allowLossFlag, false, "allow changes that can lose messages or jobs, such as a shorter retention")
+	flags.BoolVar(&f.enable, enableFlag, false, enableUsage)
+}
+
+// filePlan is the difference between a cluster and a file.
+type filePlan struct {
+	file   *clusterFile
+	target spec.Target
+	*spec.Plan
+	access accessPlan
+}
+
+func newDiff(s *session) *cobra.Command {
+	return s.withPlan(&cobra.Command{
+		Use:     "diff",
+		Short:   "Show what apply would change, and exit with 3 if the cluster differs from the file",
+		Example: "  pulsectl diff -f cluster.yaml --prune",
+	}, s.diff)
+}
+
+func newApply(s *session) *cobra.Command {
+	return s.withPlan(&cobra.Command{
+		Use:   "apply",
+		Short: "Make topics, queues, schedules and permissions match a YAML file",
+		Long: `Checks the whole file, and then makes the changes that pulsectl diff shows. A setting
+that the file leaves out of a topic or group returns to its default.
+
+If a change can lose messages or jobs, nothing is changed without --` + allowLossFlag + `.
+A disabled principal stays disabled without --` + enableFlag + `.
+
+The file has no passwords. Give each new user one with pulsectl user rotate.`,
+		Example: `  pulsectl apply -f cluster.yaml
+  pulsectl --profile standby apply -f cluster.yaml --standby`,
+	}, s.apply)
+}
+
+// withPlan completes a command that checks a file and compares it with the cluster.
+func (s *session) withPlan(cmd *cobra.Command, run func(context.Context, *filePlan, *applyFlags) error) *cobra.Command {
+	var flags applyFlags
+	flags.register(cmd)
+	cmd.Args = noArgument
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		file, err := s.readClusterFile(flags.file)
+		if err != nil {
+			return err
+		}
+		client, err := s.connect(cmd.Context())
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		plan, err := s.planFile(cmd.Context(), client.Admin(), file, &flags)
+		if err != nil {
+			return err
+		}
+		for _, note := range plan.Notes {
+			fmt.Fprintln(s.err, "note:", note)
+		}
+		return run(cmd.Context(), plan, &flags)
+	}
+	return cmd
+}
+
+func (s *session) planFile(ctx context.Context, a *pulsemq.Admin, file *clusterFile, flags *applyFlags) (_ *filePlan, err error) {
+	p := &filePlan{file: file, target: spec.Target{Admin: a, Timeout: s.timeout}, Plan: new(spec.Plan)}
+	if file.Topics != nil || file.Queues != nil || file.Groups != nil {
+		p.Plan, err = p.target.Plan(ctx, file.Cluster,
+			spec.Options{Prune: flags.prune, Standby: flags.standby, Mirrored: mirror.CopiesSetting})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if file.Access != nil {
+		policy, err := s.wholePolicy(ctx)
+		if err != nil {
+			return nil, err
+		}
+		p.access = planFileAccess(file.Access, policy, spec.AccessOptions{Prune: flags.prune, Enable: flags.enable})
+	}
+	return p, s.reportProblems(file, append(p.Problems, p.access.problems...))
+}
+
+func (s *session) diff(_ context.Context, p *filePlan, _ *applyFlags) error {
+	changes := append(p.Changes, describeAccessChanges(p.access.changes)...)
+	for _, name := range p.access.lockouts {
+		changes = append(changes, spec.Change{Kind: spec.KindPrincipal, Name: name,
+			Text: "stays disabled, although the file doesn't disable it (see --" + enableFlag + ")"})
+	}
+	if err := s.printPlanned(changes...); err != nil || len(changes) == 0 {
+		return err
+	}
+	return errFindings
+}
+
+// apply changes access last, because that can end the caller's own permissions.
+func (s *session) apply(ctx context.Context, p *filePlan, flags *applyFlags) error {
+	var losses []spec.Problem
+	for _, c := range p.Changes {
+		if c.Loss != "" && !flags.allowLoss {
+			losses = append(losses, spec.Problem{Path: c.Path(),
+				Text: fmt.Sprintf("%s %s can lose data: %s; to allow that, add --%s", c.Kind, c.Name, c.Loss, allowLossFlag)})
+		}
+	}
+	if err := s.reportProblems(p.file, losses); err != nil {
+		return err
+	}
+	for _, c := range p.Changes {
+		if err := p.target.Apply(ctx, &c); err != nil {
+			return fmt.Errorf("%s: %s %s: %w; apply the file again to make the remaining changes",
+				p.file.position(p.file.lines.Of(c.Path()...)), c.Kind, printable(c.Name), err)
+		}
+		if err := s.printPlanned(c); err != nil {
+			return err
+		}
+	}
+	return s.applyAccess(ctx, p.target.Admin, &p.access)
+}
+
+func (s *session) printPlanned(changes ...spec.Change) (err error) {
+	if s.output == outputJSON {
+		return printJSON(s, changes...)
+	}
+	for _, c := range changes {
+		line := c.Name + ": " + c.Text
+		if c.Kind != spec.KindPrincipal { // a principal's name includes its kind
+			line = c.Kind + " " + line
+		}
+		if c.Loss != "" {
+			line += " [can lose data: " + c.Loss + "]"
+		}
+		_, failure := fmt.Fprintln(s.out, printable(line))
+		err = errors.Join(err, failure)
+	}
+	return err
+}

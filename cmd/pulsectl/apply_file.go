@@ -1,0 +1,104 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/spec"
+	"github.com/pulsemq/pulsemq/admin/spec/yamlfile"
+)
+
+// clusterFile is the file that export writes, and that diff and apply read.
+type clusterFile struct {
+	spec.Cluster
+	Access map[string]declaration `json:"access,omitempty"`
+
+	name  string
+	lines yamlfile.Lines
+}
+
+func (s *session) readClusterFile(name string) (*clusterFile, error) {
+	f := &clusterFile{name: name}
+	read := func() ([]byte, error) { return os.ReadFile(name) }
+	if name == "-" {
+		f.name, read = "stdin", func() ([]byte, error) { return io.ReadAll(s.in) }
+	}
+	data, err := read()
+	if err != nil {
+		return nil, err
+	}
+	var errs []yamlfile.Error
+	f.lines, errs = yamlfile.Decode(data, f)
+	return f, s.reportErrors(f, errs)
+}
+
+// position names a line as compilers do, so that editors and CI systems can link to it.
+func (f *clusterFile) position(line int) string {
+	if line == 0 {
+		return f.name
+	}
+	return fmt.Sprintf("%s:%d", f.name, line)
+}
+
+func (s *session) reportProblems(f *clusterFile, problems []spec.Problem) error {
+	var errs []yamlfile.Error
+	for _, p := range problems {
+		errs = append(errs, yamlfile.Error{Line: f.lines.Of(p.Path...), Text: p.Text})
+	}
+	return s.reportErrors(f, errs)
+}
+
+// reportErrors prints a file's errors by line. It returns nil if there are none.
+func (s *session) reportErrors(f *clusterFile, errs []yamlfile.Error) error {
+	if len(errs) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(errs, func(a, b yamlfile.Error) int { return cmp.Compare(a.Line, b.Line) })
+	errs = slices.Compact(errs) // an anchor repeats its errors wherever it is used
+	for _, e := range errs {
+		fmt.Fprintf(s.err, "%s: %s\n", f.position(e.Line), printable(strings.ReplaceAll(e.Text, "pulsemq: ", "")))
+	}
+	return fmt.Errorf("%s has %s; nothing was changed", f.name, counted(len(errs), "problem"))
+}
+
+func newExport(s *session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "export",
+		Short: "Print topics, queues, schedules and permissions as a YAML file for apply",
+		Long: `Prints the cluster's topics, cron schedules, queue groups, principals, permissions and
+quotas, sorted by name. It leaves out defaults, internal topics and passwords.`,
+		Example: "  pulsectl export > cluster.yaml",
+		Args:    noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			reported, policy, err := s.describeAccess(cmd.Context())
+			if err != nil {
+				return err
+			}
+			var f clusterFile
+			if reported.Complete {
+				f.Access = declareAll(policy)
+			} else {
+				fmt.Fprintf(s.err, "warning: the export has no access section, and only the topics and groups that you may see: %v\n",
+					lacksSecure(reported))
+			}
+			client, err := s.connect(cmd.Context())
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			if f.Cluster, err = (spec.Target{Admin: client.Admin(), Timeout: s.timeout}).Export(cmd.Context()); err != nil {
+				return err
+			}
+			if s.output == outputJSON {
+				return printJSON(s, f)
+			}
+			return yamlfile.Encode(s.out, f)
+		},
+	}
+}
