@@ -13,7 +13,7 @@ import (
 type Options struct {
 	// Prune deletes the topics and schedules that are not wanted, and resets the settings of such groups.
 	Prune bool
-	// Standby prepares the cluster for a mirror, which has to create the topics itself.
+	// Standby leaves the topics, groups and schedules to a mirror that has yet to start.
 	Standby bool
 	// Mirrored reports whether a mirror copies a topic setting from its source.
 	Mirrored func(key string) bool
@@ -121,11 +121,11 @@ func (p *planner) scope() scope {
 	return scope{
 		schedules: func(name string) bool {
 			t, wanted := p.wanted.Topics[name]
-			return len(t.Schedules) > 0 || wanted && (p.Prune || p.Standby)
+			return len(t.Schedules) > 0 || wanted && p.Prune
 		},
 		group: func(name string) bool {
 			_, wanted := p.wanted.Groups[name]
-			return wanted || impliesGroups || p.Prune || p.Standby
+			return wanted || impliesGroups || p.Prune
 		},
 	}
 }

@@ -36,7 +36,6 @@ type topicState struct {
 	own        map[string]string // the topic's overrides, except those that belong to mirroring
 	schedules  map[string]pulsemq.Schedule
 	promoted   bool // it was a mirror
-	unused     bool // it has never had a message, and has no delayed ones
 }
 
 func (t topicState) isMirror() bool { return t.effective[proto.TopicConfigMirror] == "true" }
@@ -123,8 +122,6 @@ func readTopic(ctx context.Context, a *pulsemq.Admin, name string, withSchedules
 	for _, s := range scheduled.Schedules {
 		t.schedules[s.Name] = s
 	}
-	t.unused = scheduled.Waiting == 0 && !slices.ContainsFunc(d.Partitions,
-		func(p pulsemq.PartitionDescription) bool { return p.Err != nil || p.LogEndOffset > 0 })
 	return t, err
 }
 

@@ -31,6 +31,8 @@ func (p *planner) planTopic(name string) {
 	settings := p.topicSettings(t)
 	p.checkDeadLetterTopic(t.path, name, settings[keyDeadLetter])
 	switch actual, exists := p.actual.topics[name]; {
+	case p.Standby && actual.promoted:
+		p.problems.add(t.path, "topic %s has been promoted, so this cluster is no longer a standby: remove --standby", name)
 	case p.leftToMirror(name) && !actual.isMirror():
 	case exists:
 		p.alterTopic(name, settings)

@@ -29,7 +29,7 @@ func (f *applyFlags) register(cmd *cobra.Command) {
 	flags.StringVarP(&f.file, "file", "f", "", "YAML `file` in the format that export prints, or - for standard input")
 	_ = cmd.MarkFlagRequired("file")
 	flags.BoolVar(&f.prune, "prune", false, "remove the topics, schedules, group settings, principals and ACLs that the file's sections don't list")
-	flags.BoolVar(&f.standby, "standby", false, "leave topics, groups and schedules to a mirror, and delete the empty topics in its way")
+	flags.BoolVar(&f.standby, "standby", false, "leave topics, groups and schedules to a mirror")
 	flags.BoolVar(&f.allowLoss, allowLossFlag, false, "allow changes that can lose messages or jobs, such as a shorter retention")
 	flags.BoolVar(&f.enable, enableFlag, false, enableUsage)
 }

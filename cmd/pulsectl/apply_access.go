@@ -43,7 +43,11 @@ func planFileAccess(all map[string]declaration, actual *access.Policy, o spec.Ac
 	if p.changes = wanted.Changes(actual, o); !o.Enable {
 		p.lockouts = wanted.Lockouts(actual, o.Prune)
 	}
-	p.rehearse(actual)
+	if after := p.rehearse(actual); after != nil {
+		for name, d := range all {
+			p.addProblem(checkRoleLimits(d.Quota, roleLimitsFor(after, name)), name, "quota")
+		}
+	}
 	return p
 }
 
@@ -69,22 +73,24 @@ func (p *accessPlan) checkLists(all map[string]declaration, name string, actual 
 }
 
 // rehearse applies the changes to a copy of the policy, because the broker has no dry run for them.
-func (p *accessPlan) rehearse(actual *access.Policy) {
+// It returns nil if a change is rejected.
+func (p *accessPlan) rehearse(actual *access.Policy) *access.Policy {
 	if len(p.changes) == 0 {
-		return
+		return actual
 	}
 	policy := afterFirstUser(actual)
 	for _, some := range pulsemq.SplitAccessChanges(p.changes) {
 		next, err := policy.Apply(&access.Alteration{Changes: some})
 		if err != nil {
 			p.addProblem(err, rejectedPrincipal(policy, some))
-			return
+			return nil
 		}
 		policy = next
 	}
 	if hasUsers(policy) && !hasUsers(actual) && !policy.HasAdministrator() || actual.Manageable() && !policy.Manageable() {
 		p.addProblem(errors.New("the cluster would have no administrator: give a principal roles: [admin]"))
 	}
+	return policy
 }
 
 func hasUsers(p *access.Policy) bool {

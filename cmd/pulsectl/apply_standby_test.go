@@ -25,7 +25,7 @@ groups:
     config: {order: key, dead.letter.topic: billing.dead}
 `
 
-// Two brokers are built from one file. One then becomes the other's standby, and is promoted.
+// One file is applied to a broker and to its standby, before and after the mirror starts and after the promotion.
 func TestOneFileServesAPrimaryAndItsStandby(t *testing.T) {
 	primary, standby := processtest.Start(t, "kafka.port=0"), processtest.Start(t)
 	file := filepath.Join(t.TempDir(), "cluster.yaml")
@@ -37,13 +37,9 @@ func TestOneFileServesAPrimaryAndItsStandby(t *testing.T) {
 		}
 	}
 	expect(primary, "apply", exitOK, "topic orders: create")
-	expect(standby, "apply", exitOK, "topic orders: create")
 	primary.Ctl.Run("produce emails", "welcome\n")
 
-	expect(primary, "apply --standby", exitFailure, "topic emails has had messages")
-	expect(primary, "diff --prune", exitOK, "")
-	expect(standby, "apply --standby", exitOK, "topic orders: delete the empty topic")
-	expect(standby, "diff --standby", exitOK, "")
+	expect(standby, "apply --standby", exitOK, "left to its mirror")
 
 	from := " --scheduled --from kafka://" + primary.Kafka
 	mirror := standby.Ctl.Command(strings.Fields("mirror run" + from)...)

@@ -93,6 +93,8 @@ func explainSyntax(lines []string, err error) *Error {
 	switch line := lines[last-1]; {
 	case tabIndent.MatchString(line):
 		text += "; indent with spaces instead of tabs"
+	case strings.Contains(line+lines[max(last-2, 0)], "\u00a0"):
+		text += "; replace the no-break space on this line or the one before with a space"
 	case needsQuotes.MatchString(line):
 		text += "; put a value that starts with *, @ or % in quotes"
 	}

@@ -104,6 +104,7 @@ func TestErrorsHaveTheirLine(t *testing.T) {
 		{"items:\n  a:\n    count: 1\n  b:\n    count: 1\n   enabled: true\n  c:\n", 6, "invalid YAML"},
 		{"items:\n  a:\n  b: *missing\n  c:\n", 3, "unknown anchor"},
 		{"items:\n  a:\n    set:\n      cron: */5 * * * *\n  b:\n", 4, "in quotes"},
+		{"items:\n  a:\n    count:\u00a01\n    enabled: true\n", 4, "no-break space"},
 		{"items:\n  a:\n  b:\n  'a':\n", 4, `"a" is already on line 2`},
 		{"items:\n  a:\n---\nitems:\n  b:\n", 4, "a second document"},
 		{"items:\n  a:\n    cuont: 1\n", 3, `unknown key "cuont"; the keys here are count, enabled, names, set`},
