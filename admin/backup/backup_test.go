@@ -417,3 +417,32 @@ func TestDryRunNamesTheDeadLetterTopicThatARestoreNeeds(t *testing.T) {
 		t.Errorf("got %+v, want a warning", done)
 	}
 }
+
+func TestRestoreReportsAGroupThatItMovesForward(t *testing.T) {
+	source, dir := startBroker(t), t.TempDir()
+	source.create("t")
+	trim := func(offset int64) {
+		_, err := source.DeleteRecords(source.ctx, "t", 0, offset)
+		must(t, err)
+	}
+	source.produce("t", "a=0", "b=1", "c=2", "d=3")
+	commit := func(group string, offset int64) {
+		must(t, source.SeekGroup(source.ctx, group, "t", map[uint32]int64{0: offset}, false))
+	}
+	commit("before", 1)
+	commit("current", 3)
+	trim(3)
+	source.backUp(dir)
+	source.produce("t", "e=4", "f=5", "g=6")
+	commit("between", 5)
+	trim(6)
+	source.backUp(dir)
+	destination := startBroker(t)
+	done, err := destination.job(dir).Restore(destination.ctx)
+	must(t, err)
+	const want = `group "before" skips 2 offsets in partition 0 that the backup doesn't have; ` +
+		`group "between" skips 1 offset in partition 0 that the backup doesn't have`
+	if done[0].Warning != want {
+		t.Errorf("got the warning %q, want %q", done[0].Warning, want)
+	}
+}

@@ -58,7 +58,10 @@ func (j *Job) copyTopic(ctx context.Context, m *Manifest, s *snapshot, d *pulsem
 		if err != nil {
 			return nil, Summary{}, fmt.Errorf("partition %d: %w", i, err)
 		}
-		missed += c.missed
+		if !resumed { // the run's lost offsets begin at 0
+			file.Lost = nil
+		}
+		missed, file.Lost = missed+c.missed, slices.Concat(file.Lost, c.lost)
 	}
 	if t.Groups = s.groups[d.ID]; s.outdated { // a group's output may be in a skipped topic
 		t.Groups, t.Archived = earlier.Groups, earlier.Archived

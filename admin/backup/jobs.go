@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/pulsemq/pulsemq/admin/jobstate"
+	"github.com/pulsemq/pulsemq/admin/words"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -67,6 +68,19 @@ func (r renumbering) translate(offset int64) int64 {
 	i := sort.Search(len(r), func(i int) bool { return r[i].Base >= offset })
 	i = max(0, i-1)
 	return r[i].to + min(offset, r[i].Next) - r[i].Base
+}
+
+// warnOfSkipped warns if a restore moves a group forward, because the backup lacks the messages at its offset.
+func (t *Topic) warnOfSkipped(group string, number uint32, offset int64) {
+	next := offset
+	for _, lost := range t.Partitions[number].Lost {
+		if lost.Base <= next {
+			next = max(next, lost.Next)
+		}
+	}
+	if next > offset {
+		t.warn("group %q skips %s in partition %d that the backup doesn't have", group, words.Counted(next-offset, "offset"), number)
+	}
 }
 
 // prepareImport drops the states of a new topic's jobs if the cluster can't import them.

@@ -88,6 +88,9 @@ type Partition struct {
 
 	DeadLetters []DeadLetters `json:"dead_letters,omitempty"` // in offset order
 
+	// Lost has the offsets that were deleted or corrupt before a run could copy them, in offset order.
+	Lost Ranges `json:"lost,omitempty"`
+
 	// LeftOut has the batches of transactions that may be incomplete. They are in the file and count in
 	// Records, but are restored only after the next run has added the rest.
 	LeftOut        Ranges `json:"left_out,omitempty"`

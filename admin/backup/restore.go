@@ -323,6 +323,7 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 	}
 	for _, g := range t.Groups {
 		if offset, has := g.Committed[number]; has {
+			t.warnOfSkipped(g.Name, number, offset)
 			g.Committed[number] = moved.translate(offset)
 		}
 		if s := g.states[number]; s != nil {
