@@ -379,5 +379,6 @@ func (c *Config) TopicDefaults() TopicConfig {
 		Queue:               queueDefaults(c.Topics.QueueBackoff),
 		Message:             MessageConfig{TTL: DurationUnlimited, DedupWindow: 2 * time.Minute},
 		Remote:              c.Remote.Topics,
+		MirrorState:         MirrorState{LagMax: DurationUnlimited},
 	}
 }

@@ -251,7 +251,7 @@ var topicKeys = []TopicKey{
 		"Why the mirror's messages may differ from its source's. pulsectl mirror sets it, and doesn't promote the topic until you remove it.",
 		func(c *TopicConfig) any { return &c.MirrorState.Divergence }},
 	{"mirror.caught.up", "", mirrorTextDomain("time"),
-		"A time up to which the mirror has all of its source's messages. pulsectl mirror sets it, to detect missed tombstones after a restart.",
+		"A time up to which the mirror has all of its source's messages. pulsectl mirror sets it, to detect a stale copy and missed tombstones.",
 		func(c *TopicConfig) any { return &c.MirrorState.CaughtUp }},
 	{"mirror.promoted.offsets", "", mirrorTextDomain("list of offsets"),
 		"The partitions' end offsets when the mirror was promoted. pulsectl mirror sets it, to detect later writes to the source.",
@@ -259,6 +259,12 @@ var topicKeys = []TopicKey{
 	{"mirror.source.ages", "", boundedTextDomain("list of times and offsets", SourceAgesBytesMax),
 		"When the mirror's source stored the copied messages, so that retention.ms counts from then. pulsectl mirror sets it. Without it, retention.ms counts from when they were copied.",
 		func(c *TopicConfig) any { return &c.MirrorState.SourceAges }},
+	{"mirror.held.groups", "", boundedTextDomain("list of groups", HeldGroupsBytesMax),
+		"Comma-separated groups that get no messages from the mirror until it is promoted. pulsectl mirror run sets it.",
+		func(c *TopicConfig) any { return &c.MirrorState.HeldGroups }},
+	{"mirror.max.lag.ms", "", inMillis(orUnlimited(durationRange(time.Second, tenYears))),
+		"The alert MirrorProblem is raised if the mirror has not been caught up for this long. pulsectl mirror run sets it to 10m, unless the topic has its own value.",
+		func(c *TopicConfig) any { return &c.MirrorState.LagMax }},
 }
 
 func compactionTimeDomain(least time.Duration) Domain {

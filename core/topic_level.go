@@ -40,6 +40,8 @@ var topicKeyLevels = map[string]Level{
 	"mirror.caught.up":        LevelJobs,
 	"mirror.promoted.offsets": LevelJobs,
 	"mirror.source.ages":      LevelOperations,
+	"mirror.held.groups":      LevelProgress,
+	"mirror.max.lag.ms":       LevelProgress,
 }
 
 // TopicKeyLevel is the lowest level at which a topic may set a key.

@@ -2,15 +2,16 @@ package core
 
 import (
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 )
 
-// mirrorTextBytesMax limits each text in MirrorState, except SourceAges.
+// mirrorTextBytesMax limits each text in MirrorState, except SourceAges and HeldGroups.
 const mirrorTextBytesMax = 4 << 10
 
-// MirrorState is what pulsectl mirror stores in a topic's settings. The broker only raises an alert
-// for Problem and Divergence, and applies SourceAges to retention. See ADR 25.
+// MirrorState is what pulsectl mirror stores in a topic's settings. The broker raises an alert
+// if it needs attention, applies SourceAges to retention, and makes HeldGroups wait. See ADR 25.
 type MirrorState struct {
 	Source          string // the ID of the topic that it copies, or ""
 	KeepHistory     bool
@@ -21,10 +22,23 @@ type MirrorState struct {
 	CaughtUp        string
 	PromotedOffsets string
 	SourceAges      string // see mirror_ages.go
+	HeldGroups      string // see mirror_hold.go
+	LagMax          time.Duration
 }
 
-// NeedsAttention reports whether the mirror has recorded something for an operator.
-func (s *MirrorState) NeedsAttention() bool { return s.Problem != "" || s.Divergence != "" }
+// MirrorNeedsAttention reports whether the topic's mirror has recorded something for an operator, or has not been
+// caught up for too long.
+func (c *TopicConfig) MirrorNeedsAttention(wallMillis int64) bool {
+	s := &c.MirrorState
+	if s.Problem != "" || s.Divergence != "" {
+		return true
+	}
+	if !c.Mirror || s.LagMax == DurationUnlimited || s.CaughtUp == "" {
+		return false
+	}
+	caughtUp, err := time.Parse(time.RFC3339Nano, s.CaughtUp)
+	return err == nil && wallMillis-caughtUp.UnixMilli() > s.LagMax.Milliseconds()
+}
 
 // IsMirrorSetting reports whether a topic setting belongs to mirroring.
 func IsMirrorSetting(name string) bool { return name == "mirror" || strings.HasPrefix(name, "mirror.") }

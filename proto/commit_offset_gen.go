@@ -156,7 +156,8 @@ type CommitOffsetItem struct {
 	// owner's epoch, and a seek needs a higher one. Any other epoch returns STALE_EPOCH.
 	OwnerEpoch int64
 	// Offset of the next record to read. An offset below the log start offset or above the actual high watermark
-	// returns OFFSET_OUT_OF_RANGE. An offset inside an open transaction is valid.
+	// returns OFFSET_OUT_OF_RANGE. An offset inside an open transaction is valid. In a mirror topic, a consumer
+	// group's seek with a last epoch may be below the log start offset.
 	Offset int64
 	// Leader epoch of the last record read, or -1 if unknown. A consumer that resumes here passes it to FETCH or
 	// SUBSCRIBE.

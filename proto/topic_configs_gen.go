@@ -108,4 +108,10 @@ const (
 	// separated by spaces. Each says that a mirror's source had stored the partitions' records below those offsets
 	// by that Unix time. Before the promotion, the first field is `pending`.
 	TopicConfigMirrorSourceAges = "mirror.source.ages"
+	// Comma-separated groups that get no records until a mirror is promoted. In a name, `%25`, `%2C` and `%20` stand
+	// for a percent sign, a comma and a space. A queue group's LEASE and a consumer group's JOIN_GROUP return
+	// PARTITION_UNAVAILABLE.
+	TopicConfigMirrorHeldGroups = "mirror.held.groups"
+	// How old `mirror.caught.up` may be before the broker raises an alert.
+	TopicConfigMirrorMaxLagMs = "mirror.max.lag.ms"
 )

@@ -30,7 +30,7 @@ func (b *SnapshotBuilder) addReplica(r *localReplica) {
 		state = &r.serving.partitionState
 		b.addServing(r.serving)
 	}
-	p := state.stats()
+	p := state.stats(m.WallMillis())
 	if r.serving != nil && state.Log != nil {
 		_, p.Blocked = state.Watermarks()
 	}

@@ -25,7 +25,7 @@ type PartitionSnapshot struct {
 	IDs            int   `topic:"pulsemq_topic_message_ids Message IDs tracked for deduplication, summed over partitions."`
 	CorruptRanges  int   `topic:"pulsemq_topic_damages Corrupt offset ranges, by topic."`
 	Unavailable    bool  `topic:"pulsemq_topic_partitions_unavailable Partitions that are unavailable, by topic."`
-	MirrorProblem  bool  `topic:"pulsemq_topic_mirror_problem_partitions Partitions of a topic whose mirror has recorded a problem or a divergence."`
+	MirrorProblem  bool  `topic:"pulsemq_topic_mirror_problem_partitions Partitions of a topic whose mirror is stale, or has recorded a problem or a divergence."`
 	AwaitsWorkers  bool  `topic:"pulsemq_topic_partitions_without_queue_group Partitions of a queue that have messages but no queue group, so that retention deletes none."`
 	Follower       bool  `topic:"pulsemq_topic_followers Partitions for which this node holds a replica but is not the serving leader."`
 	NoFailover     bool  `topic:"pulsemq_topic_partitions_without_failover Partitions led by this node whose replication factor is below 3, although the cluster has three or more nodes. 0 if replication.factor is set to 1 or 2."`
@@ -173,9 +173,9 @@ func (b *SnapshotBuilder) addServing(p *partition) {
 	s.PartStats.add(p)
 }
 
-func (p *partitionState) stats() PartitionSnapshot {
+func (p *partitionState) stats(wallMillis int64) PartitionSnapshot {
 	s := PartitionSnapshot{PartitionStats: p.Stats, Topic: p.Topic.Name, Number: p.Number,
-		Producers: p.producers.Len(), IDs: p.ids.Len(), MirrorProblem: p.Topic.Config.MirrorState.NeedsAttention()}
+		Producers: p.producers.Len(), IDs: p.ids.Len(), MirrorProblem: p.Topic.Config.MirrorNeedsAttention(wallMillis)}
 	if p.Log == nil {
 		s.Unavailable = true
 		return s

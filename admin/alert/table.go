@@ -253,9 +253,9 @@ var Table = []*Alert{down, {
 }, {
 	Name: "MirrorProblem", Severity: Act, Scope: Topic, Page: "operations/mirroring.md",
 	Summary: "The mirror of topic %s needs attention",
-	Meaning: "the copy is not following its source, or may differ from it",
-	Check:   "`pulsectl mirror status` shows the problem, and `pulsectl topic describe TOPIC` shows it in the settings mirror.problem and mirror.divergence. A problem that has no topic here, such as a topic that the mirror can't read, is recorded on the first mirrored topic.",
-	Next:    "Read the settings mirror.problem and mirror.divergence with `pulsectl topic describe %s`, and fix the cause before you promote the topic.",
+	Meaning: "the copy is not following its source, is stale, or may differ from its source",
+	Check:   "`pulsectl mirror status` shows the problem, and `pulsectl topic describe TOPIC` shows it in the settings mirror.problem and mirror.divergence. A problem that has no topic here, such as a topic that the mirror can't read, is recorded on the first mirrored topic. If both settings are empty, mirror.caught.up is older than mirror.max.lag.ms, so the mirror is not running or not keeping up.",
+	Next:    "Read the settings mirror.problem and mirror.divergence with `pulsectl topic describe %s`, and fix the cause before you promote the topic. If both are empty, check that `pulsectl mirror run` is running and keeping up.",
 	when:    positive("pulsemq_topic_mirror_problem_partitions"),
 }, {
 	Name: "RemotePartitionFenced", Severity: Act, Scope: Topic, Page: "operations/tiered-storage.md",

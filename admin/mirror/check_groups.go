@@ -17,6 +17,7 @@ const describeGroup = "Describe on the source's group"
 func (c *check) checkConsumers(ctx context.Context) {
 	groups, err := c.readGroups(ctx, false)
 	c.failed(err, "group", "", "list all groups", "Describe on the source's groups")
+	c.checkGroupsInUse(ctx, groups)
 	eachInParallel(parallelMax, groups, func(g *sourceGroup) {
 		c.failed(g.err, "group", g.name, "read the group's offsets", describeGroup)
 		if c.compareGroup(g); !c.source.isPulseMQ.Load() { // another PulseMQ has the same limits

@@ -114,7 +114,7 @@ type GroupResult struct {
 	Partitions int `json:"partitions"`
 	// Ahead counts the offsets that were kept because the destination's is higher.
 	Ahead int `json:"ahead"`
-	// InUse is set if offsets were not copied because the group has members at the destination.
+	// InUse is set if offsets were not copied because the group is in use at the destination.
 	InUse bool `json:"in_use"`
 	// Reset counts the provisional offsets that a forced promotion resets.
 	Reset int `json:"reset,omitempty"`
@@ -169,7 +169,9 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		if current[g.name] = copied; err != nil || g.err != nil {
 			current[g.name] = previous[g.name]
 		}
-		if result.InUse = errors.Is(err, pulsemq.ErrGroupNotEmpty); result.InUse || errors.Is(err, errSuperseded) {
+		if result.InUse = errors.Is(err, pulsemq.ErrGroupNotEmpty); result.InUse && m.mode == modeRun {
+			err = errInUse
+		} else if result.InUse || errors.Is(err, errSuperseded) {
 			err = nil
 		}
 		if result.Partitions > 0 {
@@ -198,8 +200,7 @@ func (m *Mirror) mirroredCommits(g *sourceGroup, c *checkpoint) map[partitionKey
 	for key, committed := range g.commits {
 		mark, known := c.watermarks[key]
 		if p := m.runningPartition(key); known && p != nil {
-			// Kafka accepts any offset, but PulseMQ accepts only those within the log.
-			committed.offset = max(min(committed.offset, mark), p.start)
+			committed.offset = min(committed.offset, mark) // Kafka accepts offsets beyond the log's end
 			if len(committed.metadata) > metadataBytesMax || !utf8.ValidString(committed.metadata) {
 				committed.metadata = ""
 			}
@@ -244,7 +245,7 @@ func (m *Mirror) confirmOnce(ctx context.Context) confirmer {
 //
 // A promotion, another mirror or a new consumer may write newer offsets at any time. The write fails with
 // ErrStaleEpoch if that has happened since the read. It can't detect the commits of a consumer that had
-// joined before, so the group must have no members then.
+// joined before, so the group must be idle then.
 func (m *Mirror) copyGroup(ctx context.Context, c *checkpoint, g *sourceGroup, commits, previous map[partitionKey]commit,
 	confirm confirmer) (ahead int, err error) {
 	ctx, cancel := m.request(ctx)
@@ -265,10 +266,14 @@ func (m *Mirror) copyGroup(ctx context.Context, c *checkpoint, g *sourceGroup, c
 	started, lowered := map[string]bool{}, map[partitionKey]int64{}
 	for _, o := range offsets {
 		key := partitionKey{o.Topic, int32(o.Partition)}
-		next := c.merge(&o, commits[key], previous[key].offset)
-		renew := !g.queue && len(before.Members) == 0 && o.Committed == commits[key].offset && m.renewal.isDue(&o)
+		source := commits[key]
+		if g.queue {
+			source.offset = m.skipDeleted(g.name, &o, source.offset)
+		}
+		next := c.merge(&o, source, previous[key].offset)
+		renew := !g.queue && len(before.Members) == 0 && o.Committed == source.offset && m.renewal.isDue(&o)
 		if next == (commit{o.Committed, o.Metadata}) && !renew {
-			if o.Committed > commits[key].offset {
+			if o.Committed > source.offset {
 				ahead++
 			}
 			continue
@@ -276,7 +281,7 @@ func (m *Mirror) copyGroup(ctx context.Context, c *checkpoint, g *sourceGroup, c
 		if _, err := confirm(key.topic); err != nil {
 			return 0, err
 		}
-		if len(before.Members) > 0 {
+		if !m.isIdle(&before, key.topic) {
 			return 0, pulsemq.ErrGroupNotEmpty
 		}
 		if g.queue && o.Committed < 0 && o.OwnerEpoch < 0 && !started[key.topic] {
@@ -298,7 +303,7 @@ func (m *Mirror) copyGroup(ctx context.Context, c *checkpoint, g *sourceGroup, c
 	if err := m.confirmLowered(ctx, g, lowered); err != nil {
 		return 0, err
 	}
-	err = m.admin.ReplaceGroupOffsets(ctx, g.name, changes)
+	err = m.storeOffsets(ctx, g.name, changes)
 	if errors.Is(err, pulsemq.ErrOffsetOutOfRange) { // the destination's retention has moved its log start
 		for _, change := range changes {
 			m.repositionSoon(partitionKey{change.Topic, int32(change.Partition)})

@@ -253,6 +253,8 @@ func TestQueueGroupStaysAQueueGroup(t *testing.T) {
 	if must(t, m.source.readShareOffsets(source.ctx, shared, nil)); shared.commits[partitionKey{"jobs", 0}].offset != 2 {
 		t.Errorf("read as a share group, it has the offsets %v, want 2", shared.commits)
 	}
+	m.stop()
+	destination.force()
 	worker, err := destination.client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"))
 	must(t, err)
 	defer worker.Close(destination.ctx)
@@ -261,6 +263,10 @@ func TestQueueGroupStaysAQueueGroup(t *testing.T) {
 		t.Errorf("a worker got the job at offset %d, want the unfinished one at 2", job.Offset)
 	}
 
+	// The topic is a mirror again, but doesn't hold the group.
+	destination.alter("jobs", pulsemq.TopicChange{Set: map[string]string{keyMirror: "true"}})
+	m = newMirror(source, destination, Options{})
+	must(t, m.findTopics(source.ctx))
 	must(t, source.admin.AlterQueue(source.ctx, "workers", pulsemq.QueueChange{Set: map[string]string{"max.rate": "1/m"}}))
 	must(t, m.copyQueueSettings(source.ctx, "workers", shared.commits, m.confirmOnce(source.ctx)))
 	if got, err := destination.admin.QueueConfig(destination.ctx, "workers"); err != nil || !slices.Equal(got, want) {

@@ -198,7 +198,7 @@ func (w *jobWriter) sourceOf(p *partition) jobstate.Partition {
 	return (&stateReader{Mirror: w.Mirror}).atSource(w.locate(p))
 }
 
-// checkIdle fails if the topic has been promoted, or if the group has members at the destination.
+// checkIdle fails if the topic has been promoted, or if the group is in use at the destination.
 func (w *jobWriter) checkIdle(ctx context.Context, topic string) error {
 	if _, err := w.confirm(topic); err != nil {
 		return err
@@ -210,7 +210,7 @@ func (w *jobWriter) checkIdle(ctx context.Context, topic string) error {
 	switch d, err := w.admin.DescribeGroup(ctx, w.group); {
 	case errors.Is(err, pulsemq.ErrUnknownGroup):
 		return nil
-	case err == nil && len(d.Members) > 0:
+	case err == nil && !w.isIdle(&d, topic):
 		return pulsemq.ErrGroupNotEmpty
 	default:
 		return err
@@ -237,6 +237,7 @@ func (w *jobWriter) reset(ctx context.Context, p *partition, o pulsemq.GroupOffs
 	if err != nil {
 		return err
 	}
+	w.skipDeleted(w.group, &o, now.Start()) // the source may have finished the jobs since the checkpoint
 	o.Committed, o.Metadata = max(want.Start(), o.LogStartOffset), originOf(want.State)
-	return w.admin.ReplaceGroupOffsets(ctx, w.group, []pulsemq.GroupOffset{o})
+	return w.replaceOffsets(ctx, w.group, []pulsemq.GroupOffset{o})
 }

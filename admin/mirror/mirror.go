@@ -52,6 +52,10 @@ type Mirror struct {
 	writers, positioners chan struct{} // semaphores
 	buffered             atomic.Int64  // bytes that have been fetched but not written
 	cannotStore          atomic.Bool   // store has returned errCannotStore since the last check of all topics
+	belowLevel13         atomic.Bool   // the destination has rejected a setting of that level since then
+
+	warnOfLevel sync.Once
+	survey      func() *survey // reads the groups once for all the topics that updateTopics creates
 
 	warnOfACLs, warnOfRelease, warnOfSelection sync.Once
 	compressed                                 sync.Map // the topics that warnOfCompression has logged
@@ -141,6 +145,7 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 	if all {
 		m.checkGroups, m.namePartitions, m.standby.checked = true, false, false
 		m.cannotStore.Store(false)
+		m.belowLevel13.Store(false)
 	}
 	m.planRenewal(ctx)
 	m.heldRounds++
@@ -158,6 +163,7 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 		var err error
 		c.groups, err = m.readGroups(ctx, false)
 		c.partial = !report("cannot read the groups' offsets; retrying", err)
+		report("cannot keep a group from running at the destination; retrying", m.holdGroups(ctx, c))
 	}
 	updateErr := m.updateTopics(ctx, all)
 	updated := report("cannot update the topics; retrying", updateErr)

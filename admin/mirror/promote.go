@@ -212,6 +212,8 @@ func (m *Mirror) Force(ctx context.Context, execute bool) (*Promotion, error) {
 			Problem: cmp.Or(stored.divergence, strings.TrimPrefix(stored.problem, stoppedPrefix))}
 	}
 	if execute && len(p.Topics) > 0 {
+		// Held consumers start as soon as their topic is promoted. If this fails, the next call reports it.
+		_ = m.resetProvisional(ctx, p, true)
 		if err := p.execute(ctx, m); err != nil {
 			return p, err
 		}
@@ -250,7 +252,7 @@ func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
 	if ages := promotedAges(&d); ages != "" {
 		change.Set[keyAges] = ages
 	}
-	for _, key := range []string{keyKeepHistory, keyOwnSettings, keyAges, keyProblem, keyDivergence, keyCaughtUp} {
+	for _, key := range []string{keyKeepHistory, keyOwnSettings, keyAges, keyProblem, keyDivergence, keyCaughtUp, keyHeld, keyLagMax} {
 		if setting(&d, key).Source == pulsemq.ConfigSourceTopic && change.Set[key] == "" {
 			change.Unset = append(change.Unset, key)
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -86,7 +87,7 @@ func (m *Mirror) resetProvisional(ctx context.Context, p *Promotion, execute boo
 		mu.Lock()
 		defer mu.Unlock()
 		if result.Partitions = result.Reset; result.Reset > 0 {
-			p.Groups = append(p.Groups, result)
+			p.Groups = append(slices.DeleteFunc(p.Groups, func(earlier GroupResult) bool { return earlier.Group == group }), result)
 		}
 		return nil
 	})
@@ -117,14 +118,16 @@ func (m *Mirror) resetGroup(ctx context.Context, group string, topics map[string
 	var changes []pulsemq.GroupOffset
 	for _, o := range offsets {
 		if stored, safe := parseStored(&o); topics[o.Topic] && safe < stored.offset {
-			o.Committed, o.Metadata = max(safe, o.LogStartOffset), ""
+			if o.Committed, o.Metadata = safe, ""; safe < 0 {
+				o.Committed = o.LogStartOffset
+			}
 			changes = append(changes, o)
 		}
 	}
 	if execute && len(changes) > 0 {
 		writing, cancel := m.request(ctx)
 		defer cancel()
-		failure = cmp.Or(m.admin.ReplaceGroupOffsets(writing, group, changes), failure)
+		failure = cmp.Or(m.storeOffsets(writing, group, changes), failure)
 	}
 	return len(changes), failure
 }

@@ -132,14 +132,14 @@ func (m *Mirror) alterQueue(ctx context.Context, group string, set map[string]st
 	return m.admin.AlterQueue(ctx, group, pulsemq.QueueChange{Set: set})
 }
 
-// mayChange reports whether a group has no members at the destination, and its topics are still mirrors.
+// mayChange reports whether a group is idle at the destination, and its topics are still mirrors.
 // If not, copyGroup reports the reason.
 func (m *Mirror) mayChange(ctx context.Context, group string, commits map[partitionKey]commit, confirm confirmer) bool {
+	d, err := m.admin.DescribeGroup(ctx, group)
 	for key := range commits {
-		if _, err := confirm(key.topic); err != nil {
+		if _, err := confirm(key.topic); err != nil || !m.isIdle(&d, key.topic) {
 			return false
 		}
 	}
-	d, err := m.admin.DescribeGroup(ctx, group)
-	return err == nil && len(d.Members) == 0 || errors.Is(err, pulsemq.ErrUnknownGroup)
+	return err == nil || errors.Is(err, pulsemq.ErrUnknownGroup)
 }

@@ -22,7 +22,7 @@ type renewal struct {
 }
 
 func (r *renewal) isDue(o *pulsemq.GroupOffset) bool {
-	return r.period > 0 && o.Committed >= o.LogStartOffset && time.Since(o.CommittedAt) >= r.period
+	return r.period > 0 && o.Committed >= 0 && time.Since(o.CommittedAt) >= r.period
 }
 
 // planRenewal makes the next checkpoint check all groups, once in each period.

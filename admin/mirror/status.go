@@ -77,6 +77,8 @@ func (m *Mirror) Status() ([]TopicStatus, Totals) {
 		if problem, stopped := strings.CutPrefix(t.stored.problem, stoppedPrefix); m.mode == modeInspect {
 			if s.Problem = cmp.Or(s.Problem, problem); stopped && s.State == StateMirroring {
 				s.State, s.Problem = StateStopped, problem
+			} else if s.State == StateMirroring {
+				s.Problem = cmp.Or(s.Problem, t.stored.staleness())
 			}
 		}
 		if text := t.divergence(); text != "" && s.Problem == "" {
@@ -125,6 +127,7 @@ func (m *Mirror) Inspect(ctx context.Context) ([]TopicStatus, error) {
 	}
 	m.findLateWrites(ctx)
 	statuses, _ := m.Status()
+	m.addGroupsInUse(ctx, statuses)
 	return statuses, nil
 }
 

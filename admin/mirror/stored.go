@@ -36,8 +36,11 @@ type stored struct {
 	own         []string // the settings that are not copied
 	selection   string   // see storeSelection
 
+	held []string // see held.go
+
 	problem, divergence string
-	caughtUp            time.Time // zero if unknown
+	caughtUp            time.Time     // zero if unknown
+	lagMax              time.Duration // 0 if the topic has no limit of its own
 
 	agesPending bool // a promotion would put the ages into effect
 	hasAges     bool
@@ -50,7 +53,7 @@ type stored struct {
 func storedIn(d *pulsemq.TopicDescription) stored {
 	keep := setting(d, keyKeepHistory)
 	return stored{hasChoices: keep.Source == pulsemq.ConfigSourceTopic, keepHistory: keep.Value == "true",
-		own:     ownSettings(d),
+		own: ownSettings(d), held: heldIn(d), lagMax: lagMaxOf(d),
 		problem: setting(d, keyProblem).Value, divergence: setting(d, keyDivergence).Value,
 		caughtUp: parseTime(setting(d, keyCaughtUp).Value), selection: setting(d, keySelection).Value,
 		agesPending: strings.HasPrefix(setting(d, keyAges).Value, core.SourceAgesPending),
@@ -93,6 +96,28 @@ func (m *Mirror) store(ctx context.Context, topic string, values map[string]stri
 		return errCannotStore
 	}
 	return err
+}
+
+// storeAtLevel13 sets values that need feature level 13. It returns false without an error if the level is lower.
+func (m *Mirror) storeAtLevel13(ctx context.Context, topic string, values map[string]string) (stored bool, _ error) {
+	if m.belowLevel13.Load() {
+		return false, nil
+	}
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	_, err := m.admin.AlterTopic(ctx, topic, pulsemq.TopicChange{Set: values})
+	if errors.Is(err, pulsemq.ErrInvalidConfig) {
+		m.noteLowLevel()
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func (m *Mirror) noteLowLevel() {
+	m.belowLevel13.Store(true)
+	m.warnOfLevel.Do(func() {
+		m.options.Log.Warn("the destination needs release 0.8 and pulsectl upgrade finalize to hold back copied groups and to report a stale mirror, so start its consumers only after the promotion")
+	})
 }
 
 // storeChoices adds this run's flags to a topic's choices. A flag that is left out changes nothing,

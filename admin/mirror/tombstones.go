@@ -55,7 +55,7 @@ func (g *progress) advance(to time.Time) {
 	}
 }
 
-// caughtUpToStore returns when all of a compacted topic's partitions were caught up, and whether that
+// caughtUpToStore returns when all of a topic's partitions were caught up, and whether that
 // is enough later than the stored time to be worth a write. The caller holds Mirror.mu.
 func (t *topic) caughtUpToStore(stepMin time.Duration) (at time.Time, due bool) {
 	for i, p := range t.partitions {
@@ -63,7 +63,7 @@ func (t *topic) caughtUpToStore(stepMin time.Duration) (at time.Time, due bool) 
 			at = p.progress.caughtUp
 		}
 	}
-	return at, t.tombstones != forever && at.Sub(t.stored.caughtUp) > max(t.tombstones/10, stepMin)
+	return at, !at.IsZero() && at.Sub(t.stored.caughtUp) > min(max(t.tombstones/10, stepMin), t.stored.renewalStep())
 }
 
 // checkTombstones records a divergence if a response may lack a tombstone. data is the response, which

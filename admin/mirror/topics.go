@@ -75,6 +75,7 @@ func (m *Mirror) updateTopics(ctx context.Context, all bool) error {
 	if err != nil {
 		return err
 	}
+	m.survey = sync.OnceValue(func() *survey { return m.readSurvey(ctx) })
 	listed := map[string]bool{}
 	for _, s := range sources {
 		listed[s.name] = true
@@ -221,7 +222,7 @@ func (m *Mirror) createTopic(ctx context.Context, t *topic, partitions int) (pul
 	if err != nil {
 		return pulsemq.TopicDescription{}, err
 	}
-	err = m.createWithAges(ctx, m.topicSpec(t, source, partitions))
+	err = m.createHolding(ctx, m.topicSpec(t, source, partitions))
 	if err != nil && !errors.Is(err, pulsemq.ErrTopicExists) { // another mirror may have been first
 		return pulsemq.TopicDescription{}, fmt.Errorf("cannot create the topic at the destination: %w", err)
 	}
@@ -254,7 +255,7 @@ func (m *Mirror) updateTopic(ctx context.Context, t *topic, s sourceTopic, d *pu
 		}
 	}
 	if m.mode == modeRun {
-		if err := cmp.Or(m.storeChoices(ctx, d, &t.stored), m.storeSelection(ctx, d)); err != nil {
+		if err := cmp.Or(m.storeChoices(ctx, d, &t.stored), m.storeSelection(ctx, d), m.storeLagMax(ctx, d.Name, &t.stored)); err != nil {
 			return fmt.Errorf("cannot store the mirror's flags with the topic: %w", err)
 		}
 	}
@@ -370,7 +371,7 @@ func (m *Mirror) confirmMirror(ctx context.Context, t *topic) ([]pulsemq.Partiti
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	t.stored.keepHistory = m.options.KeepHistory || storedIn(&d).keepHistory
+	t.stored.keepHistory, t.stored.held = m.options.KeepHistory || storedIn(&d).keepHistory, heldIn(&d)
 	return d.Partitions, nil
 }
 

@@ -160,6 +160,16 @@ func (a *Admin) readOffsetsFrom(ctx context.Context, leader uint32, group string
 // so the offset of a consumer that commits and leaves in between can be set back. Unlike with
 // [Admin.SeekGroup], an offset at the log start is not a reset, and doesn't follow retention.
 func (a *Admin) ReplaceGroupOffsets(ctx context.Context, group string, offsets []GroupOffset) error {
+	return a.seek(ctx, group, replacements(offsets), false)
+}
+
+// ForceGroupOffsets is like [Admin.ReplaceGroupOffsets], but first removes the group's members. They rejoin by
+// themselves.
+func (a *Admin) ForceGroupOffsets(ctx context.Context, group string, offsets []GroupOffset) error {
+	return a.seek(ctx, group, replacements(offsets), true)
+}
+
+func replacements(offsets []GroupOffset) []commit {
 	commits := make([]commit, len(offsets))
 	for i, o := range offsets {
 		// A seek needs a higher epoch than the partition has, and each of those events raises that epoch.
@@ -167,7 +177,7 @@ func (a *Admin) ReplaceGroupOffsets(ctx context.Context, group string, offsets [
 		commits[i] = commit{key: partKey{o.Topic, o.Partition}, owner: o.OwnerEpoch + 1, offset: o.Committed,
 			epoch: 0, metadata: o.Metadata}
 	}
-	return a.seek(ctx, group, commits, false)
+	return commits
 }
 
 // CallLeader sends a request of the native protocol to a partition's leader, and decodes its response. The

@@ -147,6 +147,8 @@ func (s *session) printDescription(d *pulsemq.TopicDescription, remote []operate
 		row := []string{c.Key, c.Value, c.Source.String()}
 		if c.Key == proto.TopicConfigMirrorSourceAges && len(c.Value) > 32 { // kilobytes would widen every row
 			row[1] = fmt.Sprintf("%.29s...", c.Value)
+		} else if c.Key == proto.TopicConfigMirrorHeldGroups && len(c.Value) > 80 {
+			row[1] = fmt.Sprintf("%.77s...", c.Value)
 		}
 		if explain {
 			doc, _, _ := strings.Cut(c.Doc, "\n")

@@ -22,7 +22,7 @@ func (s *session) admin(id uint64, m proto.Message) *proto.Error {
 		c = &change{message: "a topic was created", attrs: topicAttrs(m.Name, m.Partitions, m.Configs, nil)}
 	case *proto.AlterTopicRequest:
 		timeoutMs, dryRun = m.TimeoutMs, m.ValidateOnly
-		c = &change{message: "a topic was altered",
+		c = &change{message: "a topic was altered", routine: renewsMirror(m),
 			attrs: topicAttrs(s.topicText(m.Name, m.TopicID), m.Partitions, m.Set, m.Unset)}
 	case *proto.AlterQueueRequest:
 		timeoutMs, dryRun = m.TimeoutMs, m.ValidateOnly
@@ -66,4 +66,9 @@ func (s *session) deleteRecords(id uint64, m *proto.DeleteRecordsRequest) *proto
 	}
 	return s.forward(id, &request, &change{message: "records were deleted", routine: topic.Config.Mirror,
 		attrs: []any{"topic", topic.Name, "partition", m.Partition, "before_offset", m.BeforeOffset}})
+}
+
+// renewsMirror reports whether a request only stores when a mirror was last caught up.
+func renewsMirror(m *proto.AlterTopicRequest) bool {
+	return m.Partitions == 0 && len(m.Unset) == 0 && len(m.Set) == 1 && m.Set[0].Key == proto.TopicConfigMirrorCaughtUp
 }

@@ -54,6 +54,9 @@ func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 		}
 	}
 	g.addPatterns(found, catalog, patterns)
+	if g.Kind == Stream { // see held.go
+		maps.DeleteFunc(found, func(_ string, t *core.Topic) bool { return t.Config.HoldsGroup(g.Name) })
+	}
 	names := slices.Sorted(maps.Keys(found))
 	old := make(map[core.TopicID]*Topic, len(g.Topics))
 	for _, t := range g.Topics {

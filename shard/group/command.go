@@ -171,6 +171,11 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 			return err
 		}
 	}
+	if Kind(b.Kind) == Stream {
+		if err := c.checkHeld(b.Group, b.Topics, b.Pattern, command.View); err != nil {
+			return err
+		}
+	}
 	e, err := c.groupToJoin(b.Group, Kind(b.Kind), b.MemberID, b.InstanceID)
 	if err != nil {
 		return err

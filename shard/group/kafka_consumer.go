@@ -82,12 +82,15 @@ func (c *Coordinator) heartbeatConsumer(r *mail.Request, b *kmsg.ConsumerGroupHe
 	}
 	e := c.ByName[b.Group]
 	if b.MemberEpoch == joinEpoch {
-		if kind == Queue {
-			if err := c.checkListed(b.Group, b.SubscribedTopicNames, command.View); err != nil {
-				return err
-			}
-		}
 		var err *proto.Error
+		if kind == Queue {
+			err = c.checkListed(b.Group, b.SubscribedTopicNames, command.View)
+		} else {
+			err = c.checkHeld(b.Group, b.SubscribedTopicNames, textOf(b.SubscribedTopicRegex), command.View)
+		}
+		if err != nil {
+			return err
+		}
 		if e, err = c.groupToJoin(b.Group, kind, b.MemberID, textOf(b.InstanceID)); err != nil {
 			return err
 		}

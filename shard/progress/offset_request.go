@@ -40,8 +40,7 @@ func (cs *Log) receive(request mail.Request, reported bool) {
 		e.Kind = offsetstate.Seek
 		cs.markReset(&e)
 	}
-	if e.Kind != offsetstate.Own && (core.Offset(c.Offset) < cs.Replica.LogStartOffset() ||
-		core.Offset(c.Offset) > cs.HighWatermark()) {
+	if e.Kind != offsetstate.Own && (core.Offset(c.Offset) < cs.lowestOffset(c) || core.Offset(c.Offset) > cs.HighWatermark()) {
 		m.Reject(r, cs.OutOfRange(core.Offset(c.Offset)))
 		return
 	}
@@ -112,6 +111,15 @@ func (cs *Log) receive(request mail.Request, reported bool) {
 	w.Waiter = w
 	m.StartTimeout(&w.RequestTimeout, r)
 	cs.Write(&w.Write)
+}
+
+// lowestOffset returns the lowest offset that a request may store. A mirror copies a consumer group's offset even if
+// retention has passed it, so that the group's consumers learn what they have missed. A reset has no last epoch.
+func (cs *Log) lowestOffset(c *mail.CommittedOffset) core.Offset {
+	if c.Op == mail.OffsetSeek && c.LastEpoch >= 0 && cs.Topic.Config.Mirror && cs.Table.Window(c.Group) == nil {
+		return 0
+	}
+	return cs.Replica.LogStartOffset()
 }
 
 // end is called when the write has a result. It reports whether the client is still waiting.

@@ -55,3 +55,34 @@ func TestAStandbyReportsLostJobsOnlyOnceItsWorkersRunJobs(t *testing.T) {
 		t.Errorf("with a worker that has a job: %+v", g)
 	}
 }
+
+func TestAHeldGroupGetsNoJobsUntilThePromotion(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 10)
+	alterTopic(n, proto.TopicConfigMirror, "true")
+	alterTopic(n, proto.TopicConfigMirrorHeldGroups, "other,g")
+	w := n.Worker(id, 1)
+	for range 2 { // the first request starts the group
+		shardtest.WantCode(t, w.TryLease(1, 10), proto.CodePartitionUnavailable)
+	}
+	if got := w.Credit(10); len(got) > 0 {
+		t.Fatalf("a held group got the jobs %v", got)
+	}
+	alterTopic(n, proto.TopicConfigMirror, "false")
+	w.Lease(10)
+	w.Credit(10)
+	w.WantState(0, 10, 0, 10, 0, 0) // it started at the oldest job, whatever its worker asked for
+}
+
+func TestAWorkerStopsWhenAMirrorBeginsToHoldItsGroup(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 10)
+	alterTopic(n, proto.TopicConfigMirror, "true")
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	if got := w.Credit(1); len(got) == 0 {
+		t.Fatal("a group that is not held got no job")
+	}
+	alterTopic(n, proto.TopicConfigMirrorHeldGroups, "g")
+	if got := w.Credit(9); len(got) > 0 {
+		t.Errorf("a held group got the jobs %v", got)
+	}
+}

@@ -86,6 +86,11 @@ func (l *leaseSubscription) consumerOf(p *Partition) *consumer {
 func (p *Partition) Lease(r *mail.Request) {
 	m, b := p.shard, r.Body.(*mail.Lease)
 	err := p.checkListed(b.Group)
+	if held := p.checkHeld(b.Group); held != nil && p.Offsets.Table.Window(b.Group) != nil {
+		err = held
+	} else if held != nil {
+		b.Start = p.Replica.LogStartOffset() // a mirror leaves a group alone if it is ahead of the source
+	}
 	if err == nil {
 		err = p.leasable(b)
 	}
@@ -190,8 +195,11 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 
 // groupBegun starts the consumer once the group's first entry is durable, or ends it if that entry was lost.
 func (s *consumer) groupBegun(pending *port.RequestTimeout, outcome offsetstate.Outcome, err *proto.Error) {
-	switch q := s.queue; {
+	q := s.queue
+	switch held := q.partition.checkHeld(q.name); {
 	case !pending.Finish(err): // the request has timed out or failed
+	case held != nil:
+		q.shard().Reject(&pending.Request, held)
 	case outcome == offsetstate.Stale:
 		q.shard().Reject(&pending.Request, progress.StaleOwner(q.name, q.partition.Partition, s.owner, q.header().Owner))
 	default:

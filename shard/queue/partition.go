@@ -115,6 +115,7 @@ func (p *Partition) Message(r *mail.Message) {
 // dead-letter topic, a larger window or a higher attempt limit may have unblocked.
 func (p *Partition) Configured() {
 	for _, q := range p.list {
+		q.stopIfHeld()
 		q.retryDeadLetters()
 		q.syncFilters() // a mirror may have been promoted
 	}

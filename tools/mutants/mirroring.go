@@ -10,6 +10,13 @@ var mirroring = []mutant{
 		Tests: []string{"TestAStandbyDeliversNothingUntilItIsPromoted"},
 	},
 	{
+		Name:  "standby-leases-nothing",
+		Rule:  "A queue group that a mirror copies gets no jobs before the promotion.",
+		Find:  "if !p.Topic.Config.HoldsGroup(group) {",
+		Put:   "if true {",
+		Tests: []string{"TestAHeldGroupGetsNoJobsUntilThePromotion"},
+	},
+	{
 		Name:  "mirror-only-at-log-end",
 		Rule:  "A mirrored batch is stored only at its own base offset.",
 		Find:  "!b.Duplicate && b.Base != end {",

@@ -19,6 +19,8 @@ var (
 		"mirror":                  mirrorState,
 		"mirror.source.id":        mirrorState,
 		"mirror.source.ages":      mirrorState,
+		"mirror.held.groups":      mirrorState,
+		"mirror.max.lag.ms":       mirrorState,
 		"mirror.selection":        mirrorState,
 		"mirror.problem":          mirrorState,
 		"mirror.divergence":       mirrorState,

@@ -23,7 +23,8 @@ public sealed record CommitOffsetItem : IStructure<CommitOffsetItem>
     /// <summary>
     /// Offset of the next record to read. An offset below the log start offset or above the
     /// actual high watermark returns OFFSET_OUT_OF_RANGE. An offset inside an open transaction is
-    /// valid.
+    /// valid. In a mirror topic, a consumer group's seek with a last epoch may be below the log
+    /// start offset.
     /// </summary>
     public required long Offset { get; init; }
 

@@ -102,7 +102,8 @@ pub struct CommitOffsetItem {
     pub owner_epoch: i64,
     /// Offset of the next record to read. An offset below the log start offset or above the
     /// actual high watermark returns OFFSET_OUT_OF_RANGE. An offset inside an open transaction is
-    /// valid.
+    /// valid. In a mirror topic, a consumer group's seek with a last epoch may be below the log
+    /// start offset.
     pub offset: i64,
     /// Leader epoch of the last record read, or -1 if unknown. A consumer that resumes here
     /// passes it to FETCH or SUBSCRIBE.

@@ -1,0 +1,259 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// The destination gives no messages to the groups in a topic's setting mirror.held.groups. A new topic holds all of
+// its groups from the start. A queue group stays held until the promotion. A consumer group is released once it has
+// no consumers at the source and its offsets have been copied, so that it can move ahead of its topic.
+
+const keyHeld = proto.TopicConfigMirrorHeldGroups
+
+// survey has the groups of both clusters.
+type survey struct {
+	source  map[string]*sourceGroup
+	byTopic map[string][]*sourceGroup // the source's groups that have offsets in a topic
+	here    map[string]pulsemq.GroupListing
+	partial bool // some groups or offsets may be missing
+}
+
+// newSurvey adds the destination's groups to those of the source.
+func (m *Mirror) newSurvey(ctx context.Context, groups []*sourceGroup, partial bool) *survey {
+	s := &survey{source: map[string]*sourceGroup{}, byTopic: map[string][]*sourceGroup{},
+		here: map[string]pulsemq.GroupListing{}, partial: partial}
+	for _, g := range groups {
+		if core.GroupNameProblem(g.name) != "" {
+			continue
+		}
+		s.source[g.name] = g
+		for key := range g.commits {
+			if readers := s.byTopic[key.topic]; len(readers) == 0 || readers[len(readers)-1] != g {
+				s.byTopic[key.topic] = append(readers, g)
+			}
+		}
+	}
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	for g, err := range m.admin.ListGroups(ctx) {
+		if err != nil {
+			s.partial = true
+			break
+		}
+		s.here[g.Group] = g
+	}
+	return s
+}
+
+// readSurvey reads the groups of both clusters. The rounds report it if that fails.
+func (m *Mirror) readSurvey(ctx context.Context) *survey {
+	request, cancel := m.request(ctx)
+	defer cancel()
+	groups, err := m.source.groups(request, m.options.Groups)
+	m.source.readCommits(request, groups, false, nil)
+	return m.newSurvey(ctx, groups, err != nil)
+}
+
+// hasMembers reports whether the source has listed a group as active.
+func (g *sourceGroup) hasMembers() bool {
+	return g.state != "" && g.state != "Empty" && g.state != "Dead"
+}
+
+// runsAtSource reports whether a group must get no messages at the destination.
+func (g *sourceGroup) runsAtSource() bool { return g.queue || g.hasMembers() }
+
+// createHolding creates a topic that holds its groups from the start, if the destination's feature level allows that.
+func (m *Mirror) createHolding(ctx context.Context, spec pulsemq.TopicSpec) error {
+	if held := m.survey().heldAtFirst(spec.Name); held != "" && !m.belowLevel13.Load() {
+		holding := spec
+		holding.Config = maps.Clone(spec.Config)
+		holding.Config[keyHeld] = held
+		if err := m.createWithAges(ctx, holding); !errors.Is(err, pulsemq.ErrInvalidConfig) {
+			return err
+		}
+	}
+	return m.createWithAges(ctx, spec)
+}
+
+// heldAtFirst returns the setting for a new topic. A group that has consumers in both clusters is included even
+// without offsets, because they may all be waiting for the topic's first message.
+func (s *survey) heldAtFirst(topic string) string {
+	held := map[string]bool{}
+	for _, g := range s.byTopic[topic] {
+		held[g.name] = true
+	}
+	for name, g := range s.source {
+		if g.hasMembers() && s.here[name].Members > 0 {
+			held[name] = true
+		}
+	}
+	text, _ := core.FormatHeldGroups(s.ranked(held))
+	return text
+}
+
+// ranked sorts groups by their need to be held, because the setting may have no room for all.
+func (s *survey) ranked(groups map[string]bool) []string {
+	rank := func(name string) int {
+		switch g := s.source[name]; {
+		case g != nil && g.queue:
+			return 0
+		case g != nil && g.hasMembers():
+			return 1
+		}
+		return 2
+	}
+	return slices.SortedFunc(maps.Keys(groups), func(a, b string) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a, b)) })
+}
+
+// holdGroups updates the topics' held groups, and removes the consumers that had joined one before it was held.
+// The topics must be older than the checkpoint, so that it has all of their offsets.
+func (m *Mirror) holdGroups(ctx context.Context, c *checkpoint) error {
+	s := m.newSurvey(ctx, c.groups, c.partial || m.namePartitions)
+	topics := m.mirroringTopics()
+	err := inParallel(parallelMax, topics, func(t *topic) error { return m.storeHeld(ctx, t, s) })
+	joined := map[string]bool{}
+	for _, t := range topics {
+		for _, group := range m.heldBy(t.name) {
+			if g := s.here[group]; g.Members > 0 && g.Kind != pulsemq.GroupQueue && !joined[group] {
+				joined[group] = true
+				if failure := m.replaceHeldOffsets(ctx, group, []string{t.name}, nil); !errors.Is(failure, pulsemq.ErrGroupNotEmpty) {
+					err = cmp.Or(err, failure)
+				}
+			}
+		}
+	}
+	return cmp.Or(err, m.eachGroupInUse(ctx, s, topics, func(_, group string) error { return inUseError(group) }))
+}
+
+func (m *Mirror) mirroringTopics() []*topic {
+	return slices.DeleteFunc(m.sortedTopics(), func(t *topic) bool { return !m.isMirroring(t) })
+}
+
+// storeHeld brings a topic's held groups up to date.
+func (m *Mirror) storeHeld(ctx context.Context, t *topic, s *survey) error {
+	if _, changed := m.groupsToHold(t.name, s); !changed || m.belowLevel13.Load() {
+		return nil
+	}
+	if _, err := m.confirmMirror(ctx, t); err != nil { // another mirror may have added its own groups
+		return err
+	}
+	text, _ := m.groupsToHold(t.name, s)
+	if stored, err := m.storeAtLevel13(ctx, t.name, map[string]string{keyHeld: text}); !stored {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t.stored.held = core.ParseHeldGroups(text)
+	return nil
+}
+
+// groupsToHold returns the setting that a topic should have, and whether it differs from the stored one.
+func (m *Mirror) groupsToHold(topic string, s *survey) (text string, changed bool) {
+	stored, held := m.heldBy(topic), map[string]bool{}
+	for _, group := range stored {
+		if !m.mayRelease(topic, group, s) {
+			held[group] = true
+		}
+	}
+	for _, g := range s.byTopic[topic] {
+		if g.runsAtSource() {
+			held[g.name] = true
+		}
+	}
+	groups := s.ranked(held)
+	text, count := core.FormatHeldGroups(groups)
+	return text, !slices.Equal(slices.Sorted(slices.Values(groups[:count])), slices.Sorted(slices.Values(stored)))
+}
+
+// mayRelease reports whether a held group may start at the destination.
+func (m *Mirror) mayRelease(topic, group string, s *survey) bool {
+	g := s.source[group]
+	switch {
+	case s.partial || !m.options.Groups.Has(group):
+		return false
+	case g == nil:
+		here, exists := s.here[group]
+		return !exists || here.Kind != pulsemq.GroupQueue
+	case g.runsAtSource() || g.err != nil || m.hasProvisional:
+		return false
+	}
+	for key, committed := range g.commits {
+		if copied, has := m.copied[group][key]; key.topic == topic && (!has || copied.offset < committed.offset) {
+			return false
+		}
+	}
+	return true
+}
+
+// heldBy returns the groups that a topic holds.
+func (m *Mirror) heldBy(topic string) []string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if t := m.topics[topic]; t != nil {
+		return t.stored.held
+	}
+	return nil
+}
+
+// isIdle reports whether a group does no work in a topic at the destination, and the mirror may remove its members.
+// That is so if it has none, or if they only wait for a promotion.
+func (m *Mirror) isIdle(d *pulsemq.GroupDescription, topic string) bool {
+	mayRead := func(topic string) bool { return !slices.Contains(m.heldBy(topic), d.Group) }
+	for _, member := range d.Members {
+		if slices.ContainsFunc(member.Partitions, func(p pulsemq.GroupPlace) bool { return mayRead(p.Topic) }) {
+			return false
+		}
+	}
+	return len(d.Members) == 0 || !mayRead(topic)
+}
+
+// replaceOffsets writes a group's offsets, unless the group is in use at the destination.
+func (m *Mirror) replaceOffsets(ctx context.Context, group string, offsets []pulsemq.GroupOffset) error {
+	err := m.admin.ReplaceGroupOffsets(ctx, group, offsets)
+	if !errors.Is(err, pulsemq.ErrGroupNotEmpty) {
+		return err
+	}
+	topics := map[string]bool{}
+	for _, o := range offsets {
+		topics[o.Topic] = true
+	}
+	return m.replaceHeldOffsets(ctx, group, slices.Sorted(maps.Keys(topics)), offsets)
+}
+
+// replaceHeldOffsets removes a group's members, which rejoin by themselves, and writes its offsets. It fails with
+// ErrGroupNotEmpty unless the topics hold the group. It describes them again, because a promotion ends a hold.
+func (m *Mirror) replaceHeldOffsets(ctx context.Context, group string, topics []string, offsets []pulsemq.GroupOffset) error {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	d, err := m.admin.DescribeGroup(ctx, group)
+	if err != nil {
+		return err
+	}
+	for _, topic := range topics {
+		if !m.isIdle(&d, topic) {
+			return pulsemq.ErrGroupNotEmpty
+		}
+		if now, err := m.admin.DescribeTopic(ctx, topic); err != nil {
+			return err
+		} else if !slices.Contains(heldIn(&now), group) {
+			return pulsemq.ErrGroupNotEmpty
+		}
+	}
+	return m.admin.ForceGroupOffsets(ctx, group, offsets)
+}
+
+// heldIn returns the groups that a described topic holds.
+func heldIn(d *pulsemq.TopicDescription) []string {
+	if stateOf(d) != StateMirroring {
+		return nil
+	}
+	return core.ParseHeldGroups(setting(d, keyHeld).Value)
+}

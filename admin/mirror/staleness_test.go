@@ -1,0 +1,29 @@
+package mirror
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
+)
+
+func TestAStandbyRaisesAnAlertWhileItsMirrorIsNotRunning(t *testing.T) {
+	standby := processtest.Start(t)
+	source, destination := startFixture(t), connect(t, standby)
+	source.create("t", 1)
+	m := runMirror(source, destination, Options{})
+	destination.awaitBounds("t", "0-0")
+	destination.awaitSetting("t", keyLagMax, "10m")
+	m.stop()
+	standby.AwaitMetric(0, "pulsemq_topic_mirror_problem_partitions", `topic="t"`)
+
+	destination.alter("t", pulsemq.TopicChange{Set: map[string]string{keyCaughtUp: timeText(time.Now().Add(-time.Hour))}})
+	standby.AwaitMetric(1, "pulsemq_topic_mirror_problem_partitions", `topic="t"`)
+	if topics, err := newMirror(source, destination, Options{}).Inspect(source.ctx); err != nil || !strings.Contains(topics[0].Problem, "last caught up") {
+		t.Errorf("want the status to report a stale copy, got %+v and %v", topics, err)
+	}
+	runMirror(source, destination, Options{})
+	standby.AwaitMetric(0, "pulsemq_topic_mirror_problem_partitions", `topic="t"`)
+}
