@@ -2,6 +2,7 @@ package remote_test
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -96,5 +97,41 @@ func TestAScheduleTopicIsUploadedWithItsTargetAndNeverOffloaded(t *testing.T) {
 	b.wait(2 * sweepInterval)
 	if len(b.dataKeys())+len(b.pointKeys()) > 0 {
 		t.Errorf("the bucket still has %v and %v", b.dataKeys(), b.pointKeys())
+	}
+}
+
+func TestAFenceOfTheGroupsTopicSurvivesARestart(t *testing.T) {
+	b := newBroker(t, small)
+	b.Groups()
+	b.Join("billing", "m1", "", "t")
+	b.id, b.corrupted = b.GroupRequest("billing", nil).Partition, true
+	b.wait(pointInterval)
+	foreign := b.plantPoint(0, 10)
+	b.restart()
+	for i := range 20 { // the log grows past the foreign restore point
+		b.Join("billing", fmt.Sprint("member", i), "", "t")
+	}
+	before := b.pointKeys()
+	for _, change := range []func(){func() {}, b.restart, b.crash} {
+		change()
+		b.wait(pointInterval)
+		b.wait(sweepInterval)
+		if s := b.status(); s.FencedBy != foreign || !slices.Equal(b.pointKeys(), before) {
+			t.Fatalf("want a fence by %s, but the bucket has %v instead of %v, and the status is %+v", foreign, b.pointKeys(), before, s)
+		}
+	}
+
+	b.must(b.parts().Remote.Resume())
+	for _, change := range []func(){func() {}, b.restart} {
+		change()
+		b.wait(pointInterval)
+		b.wantStored(false, foreign)
+		key := slices.Max(b.pointKeys())
+		name, _ := object.ParsePointKey(b.cluster, b.id, key)
+		stored, _ := b.Bucket.Store.Object(key)
+		r, err := point.NewReader(b.View.TopicByName(core.GroupsTopic), b.id, name, stored)
+		if s := b.status(); err != nil || s.Fenced || s.UnprotectedNanos != 0 || !bytes.Contains(r.State().Owner, []byte("billing")) {
+			t.Fatalf("after a resume, reading the restore point gives %v, and the status is %+v", err, s)
+		}
 	}
 }

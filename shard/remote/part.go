@@ -157,7 +157,7 @@ func (p *Part) wantedMode() mode {
 	switch {
 	case p.Tiered():
 		return modeUpload
-	case p.Manifest == nil && p.manifestIndex == 0, p.Shard.Ports.View() == nil:
+	case p.Manifest == nil && p.manifestIndex == 0, p.isGroups(), p.Shard.Ports.View() == nil:
 		return modeIdle
 	}
 	return modeCleanUp
@@ -189,7 +189,7 @@ func (p *Part) markChanged(index core.Index) {
 }
 
 // isGroups reports whether this is a partition of the groups topic. It has no records, so it needs
-// restore points but no manifest.
+// restore points, but a manifest only to store a fence.
 func (p *Part) isGroups() bool { return p.Topic.Name == core.GroupsTopic }
 
 func (p *Part) isSchedule() bool {
