@@ -215,7 +215,7 @@ groups:
           severity: critical
         annotations:
           summary: "The mirror of topic {{ $labels.topic }} needs attention"
-          description: "The copy is not following its source, or may differ from it. Read the settings mirror.problem and mirror.divergence with `pulsectl topic describe {{ $labels.topic }}`, and fix the cause before you promote the topic."
+          description: "The copy is not following its source, is stale, or may differ from its source. Read the settings mirror.problem and mirror.divergence with `pulsectl topic describe {{ $labels.topic }}`, and fix the cause before you promote the topic. If both are empty, check that `pulsectl mirror run` is running and keeping up."
       - alert: PulseMQRemotePartitionFenced
         expr: |
           sum by (job, topic) (pulsemq_topic_remote_fenced_partitions) > 0
