@@ -81,8 +81,10 @@ func TestAWorkerStopsWhenAMirrorBeginsToHoldItsGroup(t *testing.T) {
 	if got := w.Credit(1); len(got) == 0 {
 		t.Fatal("a group that is not held got no job")
 	}
-	alterTopic(n, proto.TopicConfigMirrorHeldGroups, "g")
-	if got := w.Credit(9); len(got) > 0 {
-		t.Errorf("a held group got the jobs %v", got)
+	n.Send(&mail.Request{Kind: mail.RequestAdmin, Body: &proto.AlterTopicRequest{Name: "jobs",
+		Set: []proto.TopicConfig{{Key: proto.TopicConfigMirrorHeldGroups, Value: "g"}}}})
+	w.RunUntilIdle()
+	if got := w.Credit(9); len(got) > 0 || len(w.Errors) != 1 || w.Errors[0].Code != proto.CodePartitionUnavailable {
+		t.Errorf("a held group got the jobs %v and the errors %v, want only PARTITION_UNAVAILABLE", got, w.Errors)
 	}
 }
