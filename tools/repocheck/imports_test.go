@@ -154,7 +154,7 @@ var dirRules = []dirRule{
 		"admin/alert", "admin/report", "admin/words"}, nil},
 	{"admin/jobstate", []string{"proto", "clients/go"}, nil},
 	{"admin/jobarchive", []string{"core", "proto", "clients/go", "admin/jobstate", "shard/queue/deadletter"}, nil},
-	{"admin/backup", []string{"core", "proto", "clients/go", "admin/jobstate", "admin/jobarchive", "admin/operate",
+	{"admin/backup", []string{"core", "proto", "clients/go", "admin/jobstate", "admin/jobarchive", "admin/operate", "admin/words",
 		"cluster/access", "shard/queue/deadletter"}, nil},
 	{"admin/mirror", []string{"core", "proto", "clients/go", "admin/jobstate", "admin/jobarchive", "admin/report", "admin/words",
 		"cluster/access"}, []string{"github.com/twmb/franz-go"}},
