@@ -1,7 +1,7 @@
 package proto
 
-// KafkaExportTag is the tagged field of Kafka's ListOffsets in which a mirror sends EXPORT_JOBS,
-// EXPORT_SCHEDULED or DESCRIBE_DEAD_LETTERS to the Kafka port. Its value is the command's number in one byte,
+// KafkaExportTag is the tagged field of Kafka's ListOffsets in which a mirror sends a native request, such as
+// EXPORT_JOBS or DESCRIBE_ACCESS, to the Kafka port. Its value is the command's number in one byte,
 // and then the payload. The response has the same field, with the result or an ERROR. Kafka and releases
 // before 0.5 ignore the field.
 const KafkaExportTag = 0x504d

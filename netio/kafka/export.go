@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// A mirror connects only to the Kafka port, and Kafka's protocol can't describe a queue's state. So a
-// ListOffsets request may carry one of three native requests in the tagged field proto.KafkaExportTag.
+// A mirror connects only to the Kafka port, and Kafka's protocol can't describe a queue's state or export
+// a password. So a ListOffsets request may carry one of a few native requests in the tagged field proto.KafkaExportTag.
 
 // exportOf returns the native request in a Kafka request, or nil.
 func exportOf(m kmsg.Request) (encoded []byte) {
@@ -24,15 +24,30 @@ func exportOf(m kmsg.Request) (encoded []byte) {
 
 func (s *session) export(encoded []byte) {
 	p, response := &plan{session: s}, kmsg.NewPtrListOffsetsResponse()
-	done := func(a *mail.Response, e *proto.Error) {
-		var m proto.Message = e
-		if e == nil {
-			m = a.Body.(proto.Message)
+	set := func(m proto.Message, e *proto.Error) {
+		if e != nil {
+			m = e
 		}
 		response.UnknownTags.Set(proto.KafkaExportTag, m.AppendTo([]byte{byte(m.Command())}))
 	}
-	if e := p.addExport(proto.Command(encoded[0]), encoded[1:], done); e != nil {
-		done(nil, e)
+	done := func(a *mail.Response, e *proto.Error) {
+		if e != nil {
+			set(nil, e)
+		} else {
+			set(a.Body.(proto.Message), nil)
+		}
+	}
+	switch command, payload := proto.Command(encoded[0]), encoded[1:]; command {
+	case proto.CommandMetadata:
+		set(s.exportEpoch())
+	case proto.CommandDescribeAccess:
+		set(s.exportAccess(payload))
+	case proto.CommandDescribeBroker:
+		set(s.exportSettings(payload))
+	default:
+		if e := p.addExport(command, payload, done); e != nil {
+			set(nil, e)
+		}
 	}
 	p.respond(response)
 }

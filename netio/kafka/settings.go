@@ -44,6 +44,8 @@ type Settings struct {
 	// DataDir and BrokerConfigs are reported to admin tools.
 	DataDir       string
 	BrokerConfigs []describedConfig
+	// Report is the settings report of DESCRIBE_BROKER, for pulsectl mirror check.
+	Report []byte
 
 	// FollowerFetching sends consumers to a replica in their rack.
 	FollowerFetching bool
@@ -88,6 +90,7 @@ func NewSettings(c *core.Config) Settings {
 		InitialRebalanceDelay: int64(c.Kafka.InitialRebalanceDelay),
 		DataDir:               c.Storage.DataDir,
 		BrokerConfigs:         brokerConfigs(c),
+		Report:                settingsReport(c),
 		FetchBytesMax: min(max(lent, connectionBytesMin), responseBytesMax,
 			int(c.Consumer.MaxFetchBytes)),
 		FollowerFetching: c.Kafka.FollowerFetching,

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -47,63 +46,19 @@ func (s *session) locksOut(a *access.Alteration) bool {
 
 // describeAccess responds from the current policy.
 func (s *session) describeAccess(id uint64, m *proto.DescribeAccessRequest) *proto.Error {
-	caller, policy := s.conn.Identity(), s.reactor.Policy()
-	response := &proto.DescribeAccessResponse{Caller: caller.Name, CallerGroups: caller.Groups,
-		Complete: s.conn.May(proto.ResourceCluster, "", proto.RightSecure)}
-	entries := policy.Entries()
-	if !response.Complete {
-		entries = policy.Sources(caller)
+	policy := s.reactor.Policy()
+	response, e := s.conn.DescribeAccess(policy, m)
+	if e != nil {
+		return e
 	}
-	response.Principals, response.More = access.Page(entries, m.After)
-	if m.WithACLs && !response.More {
-		s.addACLPage(response, m.AfterACL)
+	if m.WithVerifiers && !m.WithACLs && m.After == "" && len(policy.ACLs()) > 0 {
+		s.reactor.log.Warn("a backup of users omits the cluster's ACLs: use pulsectl of release 0.5 or later",
+			"remote", s.conn.Remote())
 	}
-	if m.WithVerifiers {
-		if e := s.conn.Allow(proto.ResourceCluster, "", proto.RightSecure); e != nil {
-			return e
-		}
-		if !m.WithACLs && policy.HasDenies() {
-			return proto.CodeInvalidRequest.Errorf(
-				"this backup of users would omit the cluster's deny ACLs: use pulsectl or an SDK of release 0.5 or later")
-		}
-		if !m.WithACLs && m.After == "" && len(policy.ACLs()) > 0 {
-			s.reactor.log.Warn("a backup of users omits the cluster's ACLs: use pulsectl of release 0.5 or later",
-				"remote", s.conn.Remote())
-		}
-		for i := range response.Principals {
-			p := &response.Principals[i]
-			p.Secrets = policy.Entry(p.Name).Secrets
-		}
-		s.conn.Audit(core.AuditAccess, core.AuditOK, "cluster", "read password verifiers")
-	} else if s.predatesTransactions {
+	if !m.WithVerifiers && s.predatesTransactions {
 		hideTransactionGrants(response.Principals)
 	}
 	return s.respond(id, response)
-}
-
-// aclPageBytes is the size at which a page of ACLs is full.
-const aclPageBytes = 128 << 10
-
-// addACLPage adds the next ACLs that the caller may see to a response. after is nil for the first page.
-func (s *session) addACLPage(response *proto.DescribeAccessResponse, after *access.ACL) {
-	caller, policy := s.conn.Identity(), s.reactor.Policy()
-	acls := policy.ACLs()
-	if !s.conn.May(proto.ResourceCluster, "", access.ListACLs) {
-		acls = policy.ACLsOf(caller)
-		response.OnlyOwnACLs = true
-	}
-	if after != nil {
-		first, found := slices.BinarySearchFunc(acls, *after, access.CompareACLs)
-		if found {
-			first++
-		}
-		acls = acls[first:]
-	}
-	count := 0
-	for room := aclPageBytes; room > 0 && count < len(acls); count++ {
-		room -= (&proto.DescribeAccessResponse{ACLs: acls[count : count+1]}).Size()
-	}
-	response.ACLs, response.More, response.CallerSubject = acls[:count], count < len(acls), caller.Subject
 }
 
 // hideTransactionGrants removes the grants on transactional IDs from a page. Release 0.2's pulsectl
