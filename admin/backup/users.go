@@ -45,6 +45,8 @@ type UsersSummary struct {
 	ACLs int `json:"acls,omitempty"` // backed up, verified or restored by this run
 	// SkippedACLs are the allow ACLs that were not restored, because their principals are in Kept.
 	SkippedACLs []string `json:"skipped_acls,omitempty"`
+	// Differing lists the principals that still differ from the backup after a restore, except the caller.
+	Differing []string `json:"differing,omitempty"`
 }
 
 // BackUpUsers replaces the backup's users, roles, grants, ACLs and quotas with the cluster's.
@@ -112,20 +114,15 @@ func (j *Job) RestoreUsers(ctx context.Context) (UsersSummary, error) {
 	if err != nil {
 		return s, err
 	}
-	existing, err := within(ctx, j, j.Client.Admin().DescribeAccessWithACLs)
+	existing, err := j.existingUsers(ctx)
 	if err != nil {
 		return s, err
-	}
-	if !existing.Complete {
-		return s, pulsemq.ErrNotAllowed.Errorf(
-			"%s does not have the secure permission on the cluster: authenticate as an administrator, or connect through admin.sock",
-			existing.Caller)
 	}
 	exists := map[string]bool{}
 	for _, p := range existing.Principals {
 		exists[p.Name] = true
 	}
-	principals := slices.DeleteFunc(stored.Principals, func(p pulsemq.Principal) bool {
+	principals := slices.DeleteFunc(slices.Clone(stored.Principals), func(p pulsemq.Principal) bool {
 		if exists[p.Name] {
 			s.Kept = append(s.Kept, p.Name)
 		}
@@ -135,21 +132,44 @@ func (j *Job) RestoreUsers(ctx context.Context) (UsersSummary, error) {
 	acls, skipped := planACLs(stored.ACLs, existing.ACLs, s.Kept)
 	s.ACLs, s.SkippedACLs = len(acls), skipped
 	batches := append(pulsemq.SplitAccessChanges(acls), planUsers(principals, time.Now())...)
-	if err := checkLevel(batches, func() (core.Level, error) {
-		c, err := within(ctx, j, j.Client.Admin().DescribeCluster)
-		return core.Level(c.Level), err
-	}); err != nil {
+	if err := j.checkUsersLevel(ctx, batches); err != nil {
 		return s, err
 	}
 	for _, changes := range batches {
-		if _, err := within(ctx, j, func(ctx context.Context) (any, error) {
-			return nil, j.Client.Admin().AlterAccess(ctx, changes...)
-		}); err != nil {
+		if err := j.alterAccess(ctx, changes); err != nil {
 			return s, fmt.Errorf("not all users were restored (run the restore again): %w", err)
 		}
 	}
-	s.Copied = len(principals)
+	s.Copied, s.Differing = len(principals), differing(stored, existing)
 	return s, nil
+}
+
+// existingUsers returns all of the cluster's principals, with their password verifiers.
+func (j *Job) existingUsers(ctx context.Context) (*pulsemq.Access, error) {
+	caller, err := within(ctx, j, j.Client.Admin().DescribeAccess)
+	if err != nil {
+		return nil, err
+	}
+	if !caller.Complete {
+		return nil, pulsemq.ErrNotAllowed.Errorf(
+			"%s does not have the secure permission on the cluster: authenticate as an administrator, or connect through admin.sock",
+			caller.Caller)
+	}
+	return within(ctx, j, j.Client.Admin().DescribeAccessWithVerifiers)
+}
+
+func (j *Job) alterAccess(ctx context.Context, changes []pulsemq.AccessChange) error {
+	_, err := within(ctx, j, func(ctx context.Context) (any, error) {
+		return nil, j.Client.Admin().AlterAccess(ctx, changes...)
+	})
+	return err
+}
+
+func (j *Job) checkUsersLevel(ctx context.Context, batches [][]pulsemq.AccessChange) error {
+	return checkLevel(batches, func() (core.Level, error) {
+		c, err := within(ctx, j, j.Client.Admin().DescribeCluster)
+		return core.Level(c.Level), err
+	})
 }
 
 // checkLevel returns an error unless the cluster can store all changes. A broker below

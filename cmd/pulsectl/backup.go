@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,6 +48,7 @@ offsets that were corrupt, or were deleted between two backups.`,
 
 func newRestore(s *session) *cobra.Command {
 	var dryRun bool
+	var match usersMatch
 	var users usersChoice
 	cmd := &cobra.Command{
 		Use:   "restore DIR [TOPIC...]",
@@ -55,8 +57,12 @@ func newRestore(s *session) *cobra.Command {
 and committed offsets. Messages keep their partition, order, timestamp, key and headers.
 Offsets are renumbered from 0.
 
-A restore never changes an existing topic or user. Stop the topics' producers and consumers
-first.`,
+A restore never changes an existing topic. Stop the topics' producers and consumers first.
+
+Existing users are not changed either, unless you add --match-users. The users, passwords,
+roles, permissions and quotas then match the backup, and all others are deleted. That never
+changes your own user or an administrator. The exit code is 3 if an administrator differs
+from the backup and is not named with --keep-user.`,
 		Example: "  pulsectl restore /backups/monday --dry-run\n  pulsectl restore /backups/monday orders",
 		Args:    dirArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -64,18 +70,24 @@ first.`,
 			if err := users.check(&job); err != nil {
 				return err
 			}
+			if err := match.check(users); err != nil {
+				return err
+			}
 			if dryRun {
 				return s.verifyBackup(cmd.Context(), &job, users)
 			}
+			var findings error
 			if users.wanted() {
-				if err := s.copyUsers(cmd.Context(), &job, "Restored", job.RestoreUsers); err != nil || users.only {
-					return err
+				findings = s.restoreUsers(cmd.Context(), &job, match)
+				if users.only || findings != nil && findings != errFindings {
+					return findings
 				}
 			}
-			return s.copyTopics(cmd.Context(), &job, job.Restore)
+			return cmp.Or(s.copyTopics(cmd.Context(), &job, job.Restore), findings)
 		},
 	}
 	users.declare(cmd, "restore")
+	match.declare(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "verify the backup's checksums without restoring it (needs no broker)")
 	return cmd
 }

@@ -61,5 +61,9 @@ func (s *session) printUsers(verb string, count int, done backup.UsersSummary) e
 		_, err = fmt.Fprintf(s.out, "These already exist and were not changed: %s\n",
 			printable(strings.Join(done.Kept, ", ")))
 	}
+	if len(done.Differing) > 0 {
+		fmt.Fprintf(s.err, "warning: the passwords, permissions or other settings of these principals differ from the backup: %s. To make them match, add --match-users\n",
+			printable(strings.Join(done.Differing, ", ")))
+	}
 	return err
 }

@@ -155,7 +155,7 @@ var dirRules = []dirRule{
 	{"admin/jobstate", []string{"proto", "clients/go"}, nil},
 	{"admin/jobarchive", []string{"core", "proto", "clients/go", "admin/jobstate", "shard/queue/deadletter"}, nil},
 	{"admin/backup", []string{"core", "proto", "clients/go", "admin/jobstate", "admin/jobarchive", "admin/operate",
-		"cluster/access", "shard/queue/deadletter"}, nil},
+		"admin/spec", "cluster/access", "shard/queue/deadletter"}, nil},
 	{"admin/mirror", []string{"core", "proto", "clients/go", "admin/jobstate", "admin/jobarchive", "admin/report", "admin/words",
 		"admin/spec", "cluster/access"}, []string{"github.com/twmb/franz-go"}},
 	{"admin/spec", []string{"core", "proto", "cluster/access"}, nil},
