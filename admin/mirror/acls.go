@@ -130,7 +130,7 @@ func (m *Mirror) requireKafka(ctx context.Context) error {
 		return fmt.Errorf("cannot confirm that the source is Kafka, which needs DescribeConfigs on one of its topics: %w", err)
 	}
 	if m.source.isPulseMQ.Load() {
-		return errors.New("the source is PulseMQ; copy its permissions with pulsectl backup --users-only and pulsectl restore --users-only")
+		return errors.New("the source is PulseMQ; copy its permissions with pulsectl mirror run --users, or with pulsectl backup --users-only and pulsectl restore --users-only")
 	}
 	return nil
 }

@@ -44,6 +44,7 @@ type check struct {
 	found    map[[3]string]*Difference
 	replicas map[string]int // by topic: the replicas that it has or would get
 	tiered   map[string]bool
+	mirrors  map[string]*pulsemq.TopicDescription // the selected topics that are already being mirrored
 }
 
 // Check lists what would behave differently at the destination, most severe first. It changes neither cluster.
@@ -65,12 +66,17 @@ func (m *Mirror) Check(ctx context.Context) ([]Difference, error) {
 	})
 	c.checkSizes(ctx, topics)
 	c.checkConsumers(ctx)
+	if c.source.isPulseMQ.Load() {
+		c.checkStandbyTopics(ctx, topics)
+		c.checkStandbySettings(ctx)
+	}
 	c.checkAccess(ctx)
 	return c.differences(), ctx.Err()
 }
 
 func newCheck(m *Mirror) *check {
-	return &check{Mirror: m, found: map[[3]string]*Difference{}, replicas: map[string]int{}, tiered: map[string]bool{}}
+	return &check{Mirror: m, found: map[[3]string]*Difference{}, replicas: map[string]int{}, tiered: map[string]bool{},
+		mirrors: map[string]*pulsemq.TopicDescription{}}
 }
 
 func (c *check) differences() (all []Difference) {

@@ -21,8 +21,7 @@ const describeCluster = "Describe on the source's cluster"
 // checkAccess compares ACLs, users and quotas.
 func (c *check) checkAccess(ctx context.Context) {
 	if c.source.isPulseMQ.Load() { // its ACLs would lack the roles
-		c.add(Warning, "user", "", "Users, permissions and quotas of a PulseMQ source are not compared or mirrored.",
-			"Copy them with pulsectl backup --users-only and pulsectl restore --users-only.")
+		c.checkStandbyUsers(ctx)
 		return
 	}
 	acls, err := within(ctx, c.Mirror, c.source.acls)

@@ -22,6 +22,8 @@ func (c *check) checkConsumers(ctx context.Context) {
 		if c.compareGroup(g); !c.source.isPulseMQ.Load() { // another PulseMQ has the same limits
 			c.failed(c.checkMembers(ctx, g), "group", g.name, "describe the group's consumers", describeGroup)
 			c.checkGroupSettings(ctx, g)
+		} else {
+			c.checkStandbyGroup(ctx, g)
 		}
 	})
 }

@@ -121,7 +121,7 @@ func TestCheckChangesNothing(t *testing.T) {
 	before := topics()
 	found, err := newMirror(source, destination, Options{Topics: Select(nil, []string{"excluded"})}).Check(source.ctx)
 	must(t, err)
-	wantDifferences(t, found, "critical topic [taken]", "topics.auto-create=false", "[logs traces] compression.type", "backup --users")
+	wantDifferences(t, found, "critical topic [taken]", "topics.auto-create=false", "[logs traces] compression.type")
 	if after := topics(); after != before {
 		t.Errorf("the topics were %s, and are now %s", before, after)
 	}
@@ -132,7 +132,7 @@ func TestCheckReportsAPatternThatSelectsNothing(t *testing.T) {
 	source.create("orders", 1)
 	found, err := newMirror(source, destination, Options{Topics: Select([]string{"odrers*"}, nil)}).Check(source.ctx)
 	must(t, err)
-	wantDifferences(t, found, "unchecked topic [odrers*]", "backup --users")
+	wantDifferences(t, found, "unchecked topic [odrers*]")
 }
 
 func TestCheckComparesTheDefaultRetention(t *testing.T) {

@@ -19,5 +19,8 @@
 // partition has reached those watermarks, so no input counts as consumed while its output is missing.
 // If that takes long, they are copied as provisional offsets in the meantime (provisional.go).
 //
+// Users and permissions are copied independently of the rounds (users.go), so that a stalled topic can't delay a
+// revocation.
+//
 // Several mirrors share a topic's stored problem. If only one of them has a problem, the others keep clearing it.
 package mirror

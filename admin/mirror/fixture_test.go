@@ -251,8 +251,11 @@ func newMirror(from, to *fixture, o Options) *testMirror {
 }
 
 func runMirror(from, to *fixture, o Options) *testMirror {
-	m := newMirror(from, to, o)
-	ctx, cancel := context.WithCancel(from.ctx)
+	return newMirror(from, to, o).run(from.ctx)
+}
+
+func (m *testMirror) run(ctx context.Context) *testMirror {
+	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan error, 1)
 	go func() { done <- m.Run(ctx) }()
 	m.stop = sync.OnceFunc(func() {

@@ -57,6 +57,7 @@ type Mirror struct {
 	compressed                                 sync.Map // the topics that warnOfCompression has logged
 
 	standby standby
+	users   usersCopy
 
 	// Only the goroutine that runs the rounds uses these.
 	pending *checkpoint                        // waits for the partitions to reach its watermarks
@@ -80,6 +81,7 @@ type Mirror struct {
 	hidden   hidden
 	// Why the last round, and the last attempt to write offsets, failed.
 	roundErr, offsetsErr error
+	usersErr             error // why users and permissions may differ from the source's
 
 	served   int64 // counts the parts of responses that had data
 	totals   Totals
@@ -108,6 +110,9 @@ func (m *Mirror) Run(ctx context.Context) error {
 	}
 	defer m.goroutines.Wait()
 	m.goroutines.Go(func() { m.followAges(ctx) })
+	if m.options.Users {
+		m.goroutines.Go(func() { m.followUsers(ctx) })
+	}
 	for n := 0; ctx.Err() == nil; n++ {
 		m.round(ctx, n%checkRounds == 0)
 		core.Sleep(ctx, m.options.Interval)

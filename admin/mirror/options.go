@@ -27,6 +27,10 @@ type Options struct {
 	// Scheduled copies a PulseMQ source's delayed messages and cron schedules. A topic that already has a copy
 	// of them is kept up to date anyway.
 	Scheduled bool
+	// Users makes the destination's users, passwords, roles, permissions and quotas match a PulseMQ source's.
+	Users bool
+	// KeepUsers names the destination's own principals, such as user:ops, which Users leaves as they are.
+	KeepUsers []string
 
 	// Interval is the time between two rounds.
 	Interval time.Duration
@@ -77,6 +81,9 @@ func (s Selection) Has(name string) bool {
 	return (s.include == nil || s.include.MatchString(name)) &&
 		(s.exclude == nil || !s.exclude.MatchString(name))
 }
+
+// excludes reports whether a name is left out explicitly.
+func (s Selection) excludes(name string) bool { return s.exclude != nil && s.exclude.MatchString(name) }
 
 // isInternal reports whether a selected topic probably belongs to the source's operator, as
 // __amazon_msk_canary does. Only a pattern that also begins with __ asks for such a topic.

@@ -161,9 +161,13 @@ func (m *Mirror) awaitCutover(ctx context.Context, o PromoteOptions) (*Promotion
 		c, obstacles, failure := m.findObstacles(ctx, o, watch, false)
 		if failure == nil && len(obstacles) == 0 {
 			m.storeAges(ctx)
+			usersErr := m.copyUsersLast(ctx)
+			if lasting(usersErr) {
+				return nil, nil, fmt.Errorf("%w. Nothing was promoted", usersErr)
+			}
 			// The source's settings may have changed during the wait, or a running mirror may have
 			// stored a divergence. That check takes time, so the source is then read once more.
-			if failure = m.updateTopics(ctx, true); failure == nil {
+			if failure = cmp.Or(usersErr, m.updateTopics(ctx, true)); failure == nil {
 				c, obstacles, failure = m.findObstacles(ctx, o, watch, true)
 			}
 		}

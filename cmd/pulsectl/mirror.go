@@ -25,7 +25,7 @@ type mirrorFlags struct {
 	login                  credentials.Flags
 	topics, excludedTopics []string
 	groups, excludedGroups []string
-	config                 []string
+	config, keptUsers      []string
 	options                mirror.Options
 }
 
@@ -59,6 +59,19 @@ func (f *mirrorFlags) registerNewTopics(cmd *cobra.Command) {
 func (f *mirrorFlags) registerScheduled(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.options.Scheduled, "scheduled", false,
 		"also copy a PulseMQ source's delayed messages and cron schedules")
+}
+
+// registerUsers adds the flags of the commands that copy users.
+func (f *mirrorFlags) registerUsers(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.options.Users, "users", false,
+		"make the users, passwords, roles, permissions and quotas match a PulseMQ source's (needs the secure permission in both clusters)")
+	declareKeptUsers(cmd, &f.keptUsers)
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if len(f.keptUsers) > 0 && !f.options.Users {
+			return usagef("--keep-user needs --users")
+		}
+		return nil
+	}
 }
 
 // registerGroups adds the flags of the commands that copy offsets.
@@ -105,6 +118,12 @@ func (s *session) withMirror(ctx context.Context, f *mirrorFlags, useSource bool
 	}
 	if slices.Contains(f.topics, "") || slices.Contains(f.groups, "") {
 		return usagef("--topic and --group need a name or a pattern, but one is empty")
+	}
+	if f.options.KeepUsers, err = keptUsers(f.keptUsers); err != nil {
+		return err
+	}
+	if f.options.Users && !useSource {
+		return usagef("--users needs the source, so it cannot be used with --force")
 	}
 	var source *mirror.Source
 	if useSource {

@@ -17,11 +17,15 @@ func newMirrorCheck(s *session) *cobra.Command {
 	var f mirrorFlags
 	cmd := &cobra.Command{
 		Use:   "check --from kafka://HOST:PORT",
-		Short: "List what would behave differently after a migration",
+		Short: "List what would behave differently after a migration or a failover",
 		Long: `Compares the source's settings, topics, sizes, groups, users, ACLs and quotas with this
 cluster, and says what to do about each difference. It changes nothing. Give it the same
-topics, groups, --config and --replicas as pulsectl mirror run. Run it while the consumers
-are connected.
+topics, groups, --config, --replicas, --scheduled and --keep-user as pulsectl mirror run. Run
+it while the consumers are connected.
+
+For a PulseMQ source, it also compares passwords, lockouts, roles, queue groups' settings, cron
+schedules, listeners and the identity provider. That needs the secure and operate permissions
+in both clusters.
 
 A difference is critical or a warning. Anything that could not be read is listed as
 unchecked. The exit code is 3 if something is critical or unchecked.`,
@@ -43,6 +47,8 @@ unchecked. The exit code is 3 if something is critical or unchecked.`,
 	f.register(cmd)
 	f.registerGroupSelection(cmd)
 	f.registerNewTopics(cmd)
+	f.registerScheduled(cmd)
+	declareKeptUsers(cmd, &f.keptUsers)
 	return cmd
 }
 

@@ -69,6 +69,7 @@ whose output was completely copied.`,
 	f.register(cmd)
 	f.registerGroups(cmd)
 	f.registerScheduled(cmd)
+	f.registerUsers(cmd)
 	flags := cmd.Flags()
 	flags.DurationVar(&o.Quiet, "quiet-period", 5*time.Second, "how long the source must receive no messages")
 	flags.DurationVar(&o.Wait, "wait", 5*time.Minute, "how long to wait before giving up")

@@ -32,6 +32,11 @@ The command creates the topics, and picks up new topics, partitions and settings
 mirror can write to these topics until you run pulsectl mirror promote. A topic that
 already exists here as an ordinary topic is left alone.
 
+With --users, it also follows the source's users, passwords, roles, permissions and quotas
+until the first topic is promoted. It deletes those that the source doesn't have. It never
+changes the user that it runs as, or an administrator that it hasn't copied. Name this
+cluster's own users with --keep-user.
+
 You can restart the command at any time, and run several at once. The topics remember
 --keep-history and --config, so leaving out one of these flags later changes nothing.`,
 		Example: `  pulsectl mirror run --from kafka://kafka-1:9092
@@ -47,6 +52,7 @@ You can restart the command at any time, and run several at once. The topics rem
 	f.register(cmd)
 	f.registerGroups(cmd)
 	f.registerScheduled(cmd)
+	f.registerUsers(cmd)
 	f.registerNewTopics(cmd)
 	flags := cmd.Flags()
 	flags.BoolVar(&f.options.KeepHistory, "keep-history", false,
