@@ -44,7 +44,7 @@ type check struct {
 	found    map[[3]string]*Difference
 	replicas map[string]int // by topic: the replicas that it has or would get
 	tiered   map[string]bool
-	mirrors  map[string]*pulsemq.TopicDescription // the selected topics that are already being mirrored
+	mirrors  map[string]bool // the topics that are already being mirrored from PulseMQ
 }
 
 // Check lists what would behave differently at the destination, most severe first. It changes neither cluster.
@@ -65,18 +65,18 @@ func (m *Mirror) Check(ctx context.Context) ([]Difference, error) {
 		c.compareTopic(ctx, t)
 	})
 	c.checkSizes(ctx, topics)
-	c.checkConsumers(ctx)
 	if c.source.isPulseMQ.Load() {
 		c.checkStandbyTopics(ctx, topics)
 		c.checkStandbySettings(ctx)
 	}
+	c.checkConsumers(ctx)
 	c.checkAccess(ctx)
 	return c.differences(), ctx.Err()
 }
 
 func newCheck(m *Mirror) *check {
 	return &check{Mirror: m, found: map[[3]string]*Difference{}, replicas: map[string]int{}, tiered: map[string]bool{},
-		mirrors: map[string]*pulsemq.TopicDescription{}}
+		mirrors: map[string]bool{}}
 }
 
 func (c *check) differences() (all []Difference) {

@@ -24,12 +24,7 @@ func (c *check) checkStandbyTopics(ctx context.Context, selected []sourceTopic) 
 	topics := slices.DeleteFunc(slices.Clone(selected), func(t sourceTopic) bool {
 		return t.err != nil || c.options.Topics.isInternal(t.name)
 	})
-	eachInParallel(parallelMax, topics, func(t sourceTopic) {
-		if d := c.mirrors[t.name]; d != nil {
-			settings, _ := c.readSettings(ctx, kmsg.ConfigResourceTypeTopic, t.name) // compareTopic reports a failure
-			c.compareMirror(t, settings, d)
-		}
-	})
+	eachInParallel(parallelMax, topics, func(t sourceTopic) { c.checkMirror(ctx, t) })
 	c.checkScheduled(ctx, topics)
 	if len(c.mirrors) > 0 { // otherwise the mirror has not been started
 		c.checkTopicNames(ctx, selected)
@@ -62,6 +57,21 @@ func (c *check) checkTopicNames(ctx context.Context, topics []sourceTopic) {
 			c.add(Warning, "topic", name, "Only the destination has the mirrored topic.", "If it was deleted at the source on purpose, delete it here too.")
 		}
 	})
+}
+
+// checkMirror compares a topic with its mirror, if it has one. compareTopic reports what can't be read.
+func (c *check) checkMirror(ctx context.Context, t sourceTopic) {
+	ctx, cancel := c.request(ctx)
+	defer cancel()
+	d, err := c.admin.DescribeTopic(ctx, t.name)
+	if id := storedIn(&d).sourceID; err != nil || stateOf(&d) != StateMirroring || id != "" && id != t.id.String() {
+		return
+	}
+	c.results.Lock()
+	c.mirrors[t.name] = true
+	c.results.Unlock()
+	settings, _ := c.readSettings(ctx, kmsg.ConfigResourceTypeTopic, t.name)
+	c.compareMirror(t, settings, &d)
 }
 
 func (c *check) compareMirror(t sourceTopic, settings sourceSettings, d *pulsemq.TopicDescription) {
@@ -115,7 +125,7 @@ func orEmpty(value string) string {
 func (c *check) checkStandbyGroup(ctx context.Context, g *sourceGroup) {
 	topics := map[string]bool{}
 	for key := range g.commits {
-		if c.mirrors[key.topic] != nil {
+		if c.mirrors[key.topic] {
 			topics[key.topic] = true
 		}
 	}
@@ -190,7 +200,7 @@ func (c *check) compareScheduled(ctx context.Context, t *topic, at location) err
 		}
 	}
 	delayed := len(pending.Positions) > 0 || pending.More
-	if c.mirrors[t.name] == nil {
+	if !c.mirrors[t.name] {
 		if !c.options.Scheduled && (delayed || len(source.Schedules) > 0) {
 			c.add(Warning, "topic", t.name, "The topic's delayed messages and cron schedules would stay at the source.", advice)
 		}

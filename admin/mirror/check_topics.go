@@ -64,10 +64,6 @@ func (c *check) tryTopic(ctx context.Context, t sourceTopic, source map[string]s
 		if stateOf(&d) == StateSkipped || id != "" && id != t.id.String() {
 			c.add(Critical, "topic", t.name, "The destination already has another topic with this name.",
 				"Delete that topic, or use --exclude-topic.")
-		} else if stateOf(&d) == StateMirroring {
-			c.results.Lock()
-			c.mirrors[t.name] = &d
-			c.results.Unlock()
 		}
 		return int(d.Replicas), settingsOf(&d)
 	}

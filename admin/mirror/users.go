@@ -34,7 +34,9 @@ type usersCopy struct {
 // the destination, as often as the rounds check all topics.
 func (m *Mirror) followUsers(ctx context.Context) {
 	for n := 0; ; n++ {
-		err := m.updateUsers(ctx, n%checkRounds == 0)
+		// The first rounds may still be setting up the topics that confirmStandby needs.
+		starting := n < quietRounds && !m.users.confirmed
+		err := m.updateUsers(ctx, starting || n%checkRounds == 0)
 		if ctx.Err() != nil {
 			return
 		}
@@ -47,7 +49,7 @@ func (m *Mirror) followUsers(ctx context.Context) {
 			m.options.Log.Info("a topic has been promoted, so users and permissions are no longer copied", "topic", promoted.topic)
 			return
 		}
-		if starting := n < quietRounds && errors.Is(err, errNoMirrorYet); err != nil && !starting {
+		if err != nil && !starting {
 			m.warn("cannot copy all users and permissions; retrying", err)
 		}
 		core.Sleep(ctx, m.options.Interval)
@@ -71,6 +73,9 @@ func (m *Mirror) copyUsersLast(ctx context.Context) error {
 // updateUsers copies the users if the source has changed, or if all is set. It changes nothing unless it has just
 // heard from the source.
 func (m *Mirror) updateUsers(ctx context.Context, all bool) error {
+	if err := m.knownPromotion(); err != nil {
+		return err
+	}
 	u := &m.users
 	version, err := m.readVersion(ctx, u.version)
 	if err != nil {

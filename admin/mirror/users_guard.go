@@ -28,6 +28,18 @@ func (e promotedError) Error() string {
 		core.Quote(e.topic))
 }
 
+// knownPromotion returns a promotedError if the rounds have seen a promoted topic.
+func (m *Mirror) knownPromotion() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, t := range m.topics {
+		if t.state == StatePromoted {
+			return promotedError{t.name}
+		}
+	}
+	return nil
+}
+
 // destinationTopics describes the topics that are not excluded, even if they are not selected. It fails with a
 // promotedError if one of them has been promoted.
 func (m *Mirror) destinationTopics(ctx context.Context) (map[string]*pulsemq.TopicDescription, error) {

@@ -152,11 +152,16 @@ func TestUsersFollowTheSourceUntilThePromotion(t *testing.T) {
 		}
 	}
 
+	unaware := usersMirror(source, destination, "ops", Options{})
+	must(t, unaware.updateUsers(source.ctx, true))
 	_, err = newMirror(source.fixture, destination.fixture, Options{}).Force(source.ctx, true)
 	must(t, err)
 	before := destination.users()
-	source.alter(pulsemq.AccessChange{Op: proto.AccessOpDelete, Principal: "user:shop"})
 	m.awaitLogged("users and permissions are no longer copied")
+	source.alter(pulsemq.AccessChange{Op: proto.AccessOpDelete, Principal: "user:shop"})
+	if err := unaware.updateUsers(source.ctx, true); !errors.As(err, &promotedError{}) {
+		t.Errorf("a mirror that has not seen the promotion got %v, want it to stop", err)
+	}
 	source.create("new", 1) // a restarted mirror has something to copy
 	usersMirror(source, destination, "ops", Options{}).run(source.ctx).awaitLogged("users and permissions are no longer copied")
 	if after := destination.users(); after != before {
