@@ -131,7 +131,11 @@ func (m *Mirror) copyUsers(ctx context.Context) error {
 		u.copied = slices.Compact(slices.Sorted(slices.Values(slices.Concat(u.copied, plan.Copied))))
 		return err
 	}
-	if u.copied = plan.Copied; len(plan.Held) > 0 {
+	if u.copied = plan.Copied; len(plan.Withheld) > 0 {
+		return permanent{fmt.Errorf("these roles were not assigned, because they belong to the destination and differ from the source's: %s; make each role the same in both clusters, or use another name in one",
+			strings.Join(plan.Withheld, ", "))}
+	}
+	if len(plan.Held) > 0 {
 		return permanent{fmt.Errorf("these administrators or their roles differ, and could be the destination's own: %s; name each with --keep-user, or delete it at the destination",
 			strings.Join(plan.Held, ", "))}
 	}

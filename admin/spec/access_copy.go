@@ -34,6 +34,9 @@ type AccessPlan struct {
 	// Held lists the other administrators and their roles that differ, and that Changes leaves as they are.
 	// A revocation may be missing there, so an operator must be told.
 	Held []string
+	// Withheld lists the assignments that Changes leaves out, as "PRINCIPAL: ROLE". Their roles keep the
+	// destination's permissions, and are in Held.
+	Withheld []string
 	// Copied lists the administrators that match the source after the changes.
 	Copied []string
 
@@ -62,6 +65,7 @@ func (c AccessCopy) Plan(now time.Time) (*AccessPlan, error) {
 	differing := ChangedPrincipals(wanted.changesWithPasswords(c.To, now))
 	own, protected := c.protected(differing)
 	wanted.keep(c.To, protected)
+	withheld, withheldRoles := wanted.withhold(c.To, func(role string) bool { return protected[role] && slices.Contains(differing, role) })
 	result, err := wanted.policy()
 	if err == nil {
 		err = c.checkLockout(result, protected)
@@ -69,9 +73,9 @@ func (c AccessCopy) Plan(now time.Time) (*AccessPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan := &AccessPlan{Changes: wanted.changesWithPasswords(c.To, now), to: c.To}
+	plan := &AccessPlan{Changes: wanted.changesWithPasswords(c.To, now), Withheld: withheld, to: c.To}
 	for _, name := range differing {
-		if own[name] {
+		if own[name] && !withheldRoles[name] {
 			plan.Kept = append(plan.Kept, name)
 		} else if protected[name] {
 			plan.Held = append(plan.Held, name)
@@ -158,6 +162,26 @@ func (a Access) keep(actual *access.Policy, names map[string]bool) {
 			a.ACLs[name] = acls
 		}
 	}
+}
+
+// withhold removes the new assignments of some roles from the wanted state, and returns them and their roles.
+// Enabling a principal counts as assigning its roles.
+func (a Access) withhold(actual *access.Policy, applies func(role string) bool) (assignments []string, roles map[string]bool) {
+	roles = map[string]bool{}
+	for name, e := range a.Principals {
+		has, wanted := actual.Entry(name), *e
+		wanted.Roles = slices.DeleteFunc(slices.Clone(e.Roles), func(role string) bool {
+			isNew := has == nil || !slices.Contains(has.Roles, role) || has.Disabled && !e.Disabled
+			if !isNew || !applies(role) {
+				return false
+			}
+			assignments, roles[role] = append(assignments, name+": "+role), true
+			return true
+		})
+		a.Principals[name] = &wanted
+	}
+	slices.Sort(assignments)
+	return assignments, roles
 }
 
 func (a Access) policy() (*access.Policy, error) {

@@ -198,3 +198,22 @@ func TestRevocationsGiveNoAccess(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestACopyDoesNotAssignAProtectedRoleThatDiffers(t *testing.T) {
+	both := []string{"role:site create", "role:same create", "user:old create", "user:back create", "user:back assign role:site"}
+	from := policyWithOps(t, append(both, "role:site grant see on topic:a", "user:old assign role:site",
+		"user:new create", "user:new assign role:site", "user:new assign role:same")...)
+	to := policyWithOps(t, append(both, "role:site grant secure on cluster", "user:back disable",
+		"user:mirror create", "user:mirror assign role:site", "user:mirror assign role:same")...)
+	for _, keep := range [][]string{nil, {"role:site"}} {
+		plan := mustPlan(t, AccessCopy{From: from, To: to, Caller: access.Identity{Name: "user:mirror"}, Keep: keep})
+		result := changedPolicy(t, to, plan.Changes)
+		if got := fmt.Sprint(Administrators(result), result.Entry("user:new").Roles); got != "[user:mirror user:ops] [role:same]" {
+			t.Errorf("keeping %v: got the administrators and the new user's roles %s", keep, got)
+		}
+		const want = "[role:site] [user:back: role:site user:new: role:site user:old: role:site]"
+		if got := fmt.Sprint(plan.Held, plan.Withheld); got != want {
+			t.Errorf("keeping %v: the plan reports %s, want %s", keep, got, want)
+		}
+	}
+}
