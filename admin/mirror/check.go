@@ -107,11 +107,29 @@ func (c *check) add(severity Severity, kind, name, text, advice string) {
 
 // failed reports whether err is set, and then records the action as unchecked. The action needs a permission.
 func (c *check) failed(err error, kind, name, action, permission string) bool {
+	return c.failedAs(Unchecked, err, kind, name, action, permission)
+}
+
+// standbyFailed is like failed for the comparisons of a standby with its source.
+func (c *check) standbyFailed(err error, kind, name, action, permission string) bool {
+	return c.failedAs(c.unavailable(), err, kind, name, action, permission)
+}
+
+// unavailable is the severity of a standby's comparison that needs another permission or a later release.
+// Release 0.7 didn't make these comparisons, so they change the exit code only with Options.Users.
+func (c *check) unavailable() Severity {
+	if c.options.Users {
+		return Unchecked
+	}
+	return Warning
+}
+
+func (c *check) failedAs(ifDenied Severity, err error, kind, name, action, permission string) bool {
 	switch {
 	case err == nil:
 	case errors.Is(err, pulsemq.ErrNotAllowed), errors.Is(err, kerr.ClusterAuthorizationFailed),
 		errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.GroupAuthorizationFailed):
-		c.add(Unchecked, kind, name, "This user may not "+action+".", "Grant it "+permission+".")
+		c.add(ifDenied, kind, name, "This user may not "+action+".", "Grant it "+permission+".")
 	default:
 		c.add(Unchecked, kind, name, fmt.Sprintf("Cannot %s: %s", action, errorText(err)), "Try again, or compare this by hand.")
 	}

@@ -34,7 +34,7 @@ func (c *check) checkStandbyTopics(ctx context.Context, selected []sourceTopic) 
 // checkTopicNames finds the selected topics that only one of the clusters has.
 func (c *check) checkTopicNames(ctx context.Context, topics []sourceTopic) {
 	listed, err := within(ctx, c.Mirror, c.admin.ListTopics)
-	if c.failed(err, "topic", "", "list the destination's topics", "operate on the destination") {
+	if c.standbyFailed(err, "topic", "", "list the destination's topics", "operate on the destination") {
 		return
 	}
 	onlyHere := map[string]bool{}
@@ -133,12 +133,12 @@ func (c *check) checkStandbyGroup(ctx context.Context, g *sourceGroup) {
 		offsets, err := within(ctx, c.Mirror, func(ctx context.Context) ([]pulsemq.GroupOffset, error) {
 			return c.admin.GroupOffsetsIn(ctx, g.name, topic)
 		})
-		if !c.failed(err, "group", g.name, "read the group's offsets at the destination", "see on the destination's group") && len(offsets) == 0 {
+		if !c.standbyFailed(err, "group", g.name, "read the group's offsets at the destination", "see on the destination's group") && len(offsets) == 0 {
 			c.add(Critical, "group", g.name, "The group has no offsets here in topic "+topic+".", mirrorAdvice)
 		}
 	}
 	if g.queue && len(topics) > 0 {
-		c.failed(c.checkQueueSettings(ctx, g.name), "group", g.name, "compare the queue group's settings", "see on the group in both clusters")
+		c.standbyFailed(c.checkQueueSettings(ctx, g.name), "group", g.name, "compare the queue group's settings", "see on the group in both clusters")
 	}
 }
 
@@ -155,6 +155,11 @@ func (c *check) checkQueueSettings(ctx context.Context, group string) error {
 		return err
 	}
 	for key, value := range changedQueueSettings(source, stored) {
+		if key == keyPaused {
+			c.add(Warning, "group", group, fmt.Sprintf("%s=%s: The queue group has another value here.", key, value),
+				"A pause is copied only after pulsectl mirror demote. If you need it, set it with pulsectl queue alter.")
+			continue
+		}
 		c.add(Critical, "group", group, fmt.Sprintf("%s=%s: The queue group has another value here.", key, orEmpty(value)),
 			"Run the mirror, or set it with pulsectl queue alter.")
 	}
@@ -171,10 +176,10 @@ func (c *check) checkScheduled(ctx context.Context, sources []sourceTopic) {
 	locations, err := within(ctx, c.Mirror, func(ctx context.Context) (map[string]location, error) {
 		return c.source.scheduleTopics(ctx, topics)
 	})
-	c.failed(err, "topic", "", action, permission)
+	c.standbyFailed(err, "topic", "", action, permission)
 	eachInParallel(parallelMax, topics, func(t *topic) {
 		if at, found := locations[t.name]; found {
-			c.failed(unlessOld(c.compareScheduled(ctx, t, at)), "topic", t.name, action, permission)
+			c.standbyFailed(unlessOld(c.compareScheduled(ctx, t, at)), "topic", t.name, action, permission)
 		}
 	})
 }

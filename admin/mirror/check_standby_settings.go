@@ -43,7 +43,7 @@ func (c *check) checkStandbySettings(ctx context.Context) {
 		err = json.Unmarshal(response.Document, &settings)
 	}
 	if errors.Is(err, errCannotDescribe) || c.here.settings == nil || // these have been reported
-		c.failed(err, "cluster", "", "read the source's limits, listeners and identity provider", "operate on the source") {
+		c.standbyFailed(err, "cluster", "", "read the source's limits, listeners and identity provider", "operate on the source") {
 		return
 	}
 	source := map[string]string{}

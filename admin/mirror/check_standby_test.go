@@ -54,14 +54,23 @@ func TestCheckComparesAStandbyWithItsSource(t *testing.T) {
 	must(t, err)
 	source.create("new", 1)
 	schedule("new", "other", "0 9 29 2 *")
-	check("ops", "critical group [newcomers]", "[workers] filter=", "[workers] paused=true", "critical quota [user:shop]",
+	check("ops", "critical group [newcomers]", "[workers] filter=", "critical quota [user:shop]",
 		"[jobs: changed]", "[jobs] The destination lacks the topic's delayed", "[new] The destination lacks the topic.", "count is 2 at the source and 1 here",
 		"[user:intern] Only", "[user:viewer] The destination lacks", "[user:shop] The password differs", "[user:leaver: role:viewer]", "[user:leaver] The principal is disabled",
-		wait, mode, "[gone] Only the destination", "[new] The topic's delayed", "[jobs] durability", "[jobs] queue.max.deliveries=9", "[user:ops]")
+		wait, mode, "warning group [workers] paused=true", "[gone] Only the destination", "[new] The topic's delayed", "[jobs] durability", "[jobs] queue.max.deliveries=9", "[user:ops]")
 
 	c := newCheck(usersMirror(source, destination, "viewer", Options{}).Mirror)
 	c.checkStandbyUsers(source.ctx)
 	wantDifferences(t, c.differences(), "unchecked user [] This user may not read the source's users")
+
+	c = newCheck(usersMirror(source, destination, "viewer", Options{}).Mirror)
+	c.options.Users = false
+	source.alter(pulsemq.AccessChange{Op: proto.AccessOpUnassign, Principal: "user:viewer", Role: "role:viewer"})
+	c.readDestination(source.ctx)
+	c.checkStandbySettings(source.ctx)
+	c.checkStandbyUsers(source.ctx)
+	wantDifferences(t, c.differences(), "warning cluster [] This user may not read the source's limits",
+		"warning user [] This user may not read the source's users")
 }
 
 func TestCheckComparesListenersAndIdentityProviders(t *testing.T) {

@@ -20,16 +20,16 @@ func (c *check) checkStandbyUsers(ctx context.Context) {
 		source, err = c.readUsers(ctx, version.broker)
 	}
 	if errors.Is(err, errCannotDescribe) {
-		c.add(Warning, "user", "", "Users, permissions, quotas and most broker settings of a source before release 0.8 are not compared.",
+		c.add(c.unavailable(), "user", "", "Users, permissions, quotas and most broker settings of a source before release 0.8 are not compared.",
 			"Upgrade the source. Until then, copy its users with pulsectl backup --users-only and pulsectl restore --users-only --match-users.")
 		return
 	}
 	sourceOpen := errors.Is(err, errOpenSource)
-	if !sourceOpen && c.failed(err, "user", "", "read the source's users", "secure on the source") {
+	if !sourceOpen && c.standbyFailed(err, "user", "", "read the source's users", "secure on the source") {
 		return
 	}
 	here, err := within(ctx, c.Mirror, c.admin.DescribeAccess)
-	if c.failed(err, "user", "", "read the destination's users", "secure on the destination") {
+	if c.standbyFailed(err, "user", "", "read the destination's users", "secure on the destination") {
 		return
 	}
 	anonymous := here.Caller == access.Anonymous
@@ -37,7 +37,7 @@ func (c *check) checkStandbyUsers(ctx context.Context) {
 		return
 	}
 	comparison, err := c.usersComparison(ctx, source)
-	if !c.failed(err, "user", "", "read the destination's users", "secure on the destination") {
+	if !c.standbyFailed(err, "user", "", "read the destination's users", "secure on the destination") {
 		c.compareUsers(comparison)
 	}
 }
@@ -55,6 +55,10 @@ func (c *check) compareUsers(comparison spec.AccessCopy) {
 	for _, name := range plan.Held {
 		c.add(Critical, "user", name, "The administrator or its role differs, and the mirror won't change it.",
 			"If it is the destination's own, name it with --keep-user. Otherwise, delete it here, so that it is copied again.")
+	}
+	for _, assignment := range plan.Withheld {
+		c.add(Critical, "user", assignment, "The mirror won't assign the role, because it belongs to the destination and differs from the source's.",
+			"Make the role the same in both clusters, or use another name in one.")
 	}
 	missing := map[string]bool{}
 	for _, change := range plan.Changes {

@@ -83,5 +83,5 @@ func (c *check) checkGroupsInUse(ctx context.Context, groups []*sourceGroup) {
 			"Stop them until the promotion, or use --exclude-group.")
 		return nil
 	})
-	c.failed(err, "group", "", "describe the destination's groups", "see on them")
+	c.standbyFailed(err, "group", "", "describe the destination's groups", "see on them")
 }
