@@ -72,7 +72,7 @@ func (g *sourceGroup) runsAtSource() bool { return g.queue || g.hasMembers() }
 
 // createHolding creates a topic that holds its groups from the start, if the destination's feature level allows that.
 func (m *Mirror) createHolding(ctx context.Context, spec pulsemq.TopicSpec) error {
-	if held := m.survey().heldAtFirst(spec.Name); held != "" && !m.belowLevel13.Load() {
+	if held := m.heldAtFirst(spec.Name); held != "" && !m.belowLevel13.Load() {
 		holding := spec
 		holding.Config = maps.Clone(spec.Config)
 		holding.Config[keyHeld] = held
@@ -85,18 +85,89 @@ func (m *Mirror) createHolding(ctx context.Context, spec pulsemq.TopicSpec) erro
 
 // heldAtFirst returns the setting for a new topic. A group that has consumers in both clusters is included even
 // without offsets, because they may all be waiting for the topic's first message.
-func (s *survey) heldAtFirst(topic string) string {
-	held := map[string]bool{}
+func (m *Mirror) heldAtFirst(topic string) string {
+	s, held := m.survey(), map[string]bool{}
 	for _, g := range s.byTopic[topic] {
 		held[g.name] = true
 	}
 	for name, g := range s.source {
-		if g.hasMembers() && s.here[name].Members > 0 {
+		if g.hasMembers() && (s.here[name].Members > 0 || s.partial) {
 			held[name] = true
 		}
 	}
-	text, _ := core.FormatHeldGroups(s.ranked(held))
+	doubtful := slices.DeleteFunc(m.doubtfulGroups(s), func(name string) bool { return held[name] })
+	text, _ := core.FormatHeldGroups(append(s.ranked(held), doubtful...))
 	return text
+}
+
+// doubtfulGroups returns the groups that may be reading any topic at the source. Those are the ones whose offsets
+// can't be read and, if a listing is incomplete, the ones that only the destination has listed.
+func (m *Mirror) doubtfulGroups(s *survey) []string {
+	doubtful := map[string]bool{}
+	for name, g := range s.source {
+		if g.err != nil {
+			doubtful[name] = true
+		}
+	}
+	for name := range s.here {
+		if s.partial && s.source[name] == nil && m.options.Groups.Has(name) {
+			doubtful[name] = true
+		}
+	}
+	return s.ranked(doubtful)
+}
+
+// holdBeforeCopying adds the groups that the source holds to a mirror's. If this process isn't copying the topic yet,
+// it also adds those that may be running at the source. It leaves out the others, which may have moved here.
+func (m *Mirror) holdBeforeCopying(ctx context.Context, t *topic, d *pulsemq.TopicDescription) error {
+	groups := m.selectedGroups(t.role.waiting)
+	if !m.isCopying(t) && !m.belowLevel13.Load() {
+		s := m.survey()
+		for _, g := range s.byTopic[t.name] {
+			groups = append(groups, g.name)
+		}
+		if len(t.stored.held) == 0 { // otherwise an outage at each restart could stop the destination's own groups
+			groups = append(groups, m.doubtfulGroups(s)...)
+		}
+		groups = slices.DeleteFunc(groups, func(name string) bool {
+			g := s.source[name]
+			return g != nil && !g.runsAtSource() && !slices.Contains(t.role.waiting, name)
+		})
+	}
+	text := alsoHolding(d, groups)
+	held := core.ParseHeldGroups(text)
+	if slices.Equal(held, t.stored.held) {
+		return nil
+	}
+	stored, err := m.storeAtLevel13(ctx, t.name, map[string]string{keyHeld: text})
+	if stored {
+		t.stored.held = held
+	}
+	return err
+}
+
+func (m *Mirror) selectedGroups(groups []string) []string {
+	return slices.DeleteFunc(slices.Clone(groups), func(name string) bool { return !m.options.Groups.Has(name) })
+}
+
+// isCopying reports whether this process already mirrors a topic that is being checked.
+func (m *Mirror) isCopying(t *topic) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	old := m.topics[t.name]
+	return old != nil && old.id == t.id && old.state == StateMirroring
+}
+
+// prepareSurvey reads the groups before the check of a topic that is new or has failed. While a partition is offline,
+// that can take as long as the check's own timeout.
+func (m *Mirror) prepareSurvey(name string) {
+	m.mu.Lock()
+	t := m.topics[name]
+	needed := t == nil || t.state == StateUnreadable || t.failure != nil
+	m.mu.Unlock()
+	if needed && m.mode == modeRun {
+		m.survey()
+	}
 }
 
 // ranked sorts groups by their need to be held, because the setting may have no room for all.
@@ -139,13 +210,25 @@ func (m *Mirror) mirroringTopics() []*topic {
 
 // storeHeld brings a topic's held groups up to date.
 func (m *Mirror) storeHeld(ctx context.Context, t *topic, s *survey) error {
-	if _, changed := m.groupsToHold(t.name, s); !changed || m.belowLevel13.Load() {
+	if _, changed := m.groupsToHold(t.name, s, m.roleOf(t.name).waiting); !changed || m.belowLevel13.Load() {
 		return nil
 	}
 	if _, err := m.confirmMirror(ctx, t); err != nil { // another mirror may have added its own groups
 		return err
 	}
-	text, _ := m.groupsToHold(t.name, s)
+	// The source may hold other groups than at the topic's last check.
+	source, err := within(ctx, m, func(ctx context.Context) (map[string]string, error) { return m.source.settings(ctx, t.name) })
+	waiting := roleIn(source, t.sourceID, t.id).waiting
+	if err != nil && !lasting(err) {
+		waiting = m.heldBy(t.name)
+	}
+	if !slices.Equal(waiting, m.roleOf(t.name).waiting) {
+		t.stale.Store(true)
+	}
+	text, changed := m.groupsToHold(t.name, s, waiting)
+	if !changed {
+		return nil
+	}
 	if stored, err := m.storeAtLevel13(ctx, t.name, map[string]string{keyHeld: text}); !stored {
 		return err
 	}
@@ -155,9 +238,13 @@ func (m *Mirror) storeHeld(ctx context.Context, t *topic, s *survey) error {
 	return nil
 }
 
-// groupsToHold returns the setting that a topic should have, and whether it differs from the stored one.
-func (m *Mirror) groupsToHold(topic string, s *survey) (text string, changed bool) {
+// groupsToHold returns the setting that a topic should have, and whether it differs from the stored one. waiting
+// lists the groups that the source holds.
+func (m *Mirror) groupsToHold(topic string, s *survey, waiting []string) (text string, changed bool) {
 	stored, held := m.heldBy(topic), map[string]bool{}
+	for _, group := range m.selectedGroups(waiting) {
+		held[group] = true
+	}
 	for _, group := range stored {
 		if !m.mayRelease(topic, group, s) {
 			held[group] = true
