@@ -187,7 +187,7 @@ func (x *execution) installPartitions(ctx context.Context, state *cluster.Metada
 			topics = append(topics, newTopic(t))
 		}
 	}
-	x.Warnings, x.expiredAges = slices.Clone(x.Snapshot.Warnings), map[core.TopicID]time.Duration{}
+	x.Warnings, x.expiredAges = slices.Concat(x.Snapshot.Warnings, x.rackWarnings()), map[core.TopicID]time.Duration{}
 	var mu sync.Mutex
 	done := 0
 	err := x.eachPartition(ctx, topics, func(ctx context.Context, t *Topic, number int) error {

@@ -35,7 +35,8 @@ func newRemoteRestore(sources *config.Sources) *cobra.Command {
 		Short: "Restore a lost cluster or broker from the bucket",
 		Long: `Fills an empty data directory with a cluster's topics, users and groups from the bucket.
 Each partition comes back as it was at its newest restore point. Topics that were not
-tiered come back empty. "pulsemq remote list" shows the IDs of the clusters.
+tiered come back with only their settings and cron schedules. "pulsemq remote list" shows
+the IDs of the clusters.
 
 If a restore point or a metadata snapshot is corrupt, the restore uses an older one, and
 takes the later messages from their objects. It lists what it has done under "Warnings".

@@ -56,13 +56,13 @@ func (s *session) stepManifest() {
 // Offloaded records must stay in the manifest whatever the policy is.
 func (s *session) startDraft() {
 	m := &s.manifest
-	if m.draft = s.Manifest.Clone(); s.mode != modeUpload || s.isGroups() {
+	if m.draft = s.Manifest.Clone(); s.mode == modeCleanUp || s.isGroups() {
 		m.dirty = m.draft.AwaitedIndex != 0
 		m.draft.AwaitedIndex, m.draft.AwaitedSince = 0, 0
 		return
 	}
 	offloads := !s.isSchedule() && !s.Topic.Config.Cleanup.Compacts()
-	if m.draft.Offloads != offloads && !s.hasOffloaded() {
+	if s.mode == modeCron || m.draft.Offloads != offloads && !s.hasOffloaded() {
 		m.draft = &object.Manifest{Offloads: offloads}
 	}
 	if m.draft.Offloads && !offloads {

@@ -15,6 +15,10 @@ type Host interface {
 	// PointState returns the committed state for a restore point, without the manifest and without
 	// any open or aborted transactions.
 	PointState() []byte
+	// HasCronSchedules reports whether the committed state of a schedule topic has a cron schedule.
+	HasCronSchedules() bool
+	// CronState is like PointState, but has only those cron schedules.
+	CronState() []byte
 	// ArchivedRange returns the offsets in the partition's archive between which the committed state has dead
 	// jobs. Without any, it returns math.MaxInt64 and 0.
 	ArchivedRange() (from, to int64)
@@ -65,6 +69,7 @@ const (
 	modeIdle    mode = iota // the partition has never been tiered
 	modeUpload              // it is tiered
 	modeCleanUp             // tiering has been turned off
+	modeCron                // it has the cron schedules of a topic that is not tiered (cron.go)
 )
 
 // NewPart returns the part of a partition without a manifest.
@@ -118,7 +123,7 @@ func (p *Part) CanMove() bool {
 
 // LogAdvanced schedules a step, because there may be more to upload.
 func (p *Part) LogAdvanced() {
-	if p.mode != modeIdle {
+	if p.mode != modeIdle || p.uploadsOnlyCron() {
 		p.wake()
 	}
 }
@@ -157,6 +162,8 @@ func (p *Part) wantedMode() mode {
 	switch {
 	case p.Tiered():
 		return modeUpload
+	case p.uploadsOnlyCron():
+		return modeCron
 	case p.Manifest == nil && p.manifestIndex == 0, p.isGroups(), p.Shard.Ports.View() == nil:
 		return modeIdle
 	}

@@ -107,7 +107,11 @@ func (s *session) stepPoint() {
 		return
 	}
 	p.sealed, p.logStart, p.manifest, p.rewrites = true, p.state.LogStart, s.Manifest, s.rewrites.started
-	s.export(&segment.Export{From: s.uploadFrom(), Limit: p.state.NextOffset, BytesMax: tailBytes,
+	from := s.uploadFrom()
+	if s.mode == modeCron { // the sweep must not go by the state's log start, which tiering would lower again
+		from, p.logStart = p.state.NextOffset, s.Replica.LogStartOffset()
+	}
+	s.export(&segment.Export{From: from, Limit: p.state.NextOffset, BytesMax: tailBytes,
 		Sink: &pointBuilder{session: s, point: p, topic: s.Topic.ID, partition: s.ID, stamp: s.Shard.Stamp,
 			bufferBytes: tailBytes}})
 }
@@ -127,7 +131,11 @@ func (s *session) saveState() {
 		return
 	}
 	state := s.Replica.AppliedState()
-	state.Owner = s.host.PointState()
+	if s.mode == modeCron {
+		state.Owner, state.LogStart = s.host.CronState(), state.NextOffset
+	} else {
+		state.Owner = s.host.PointState()
+	}
 	q.next = &nextPoint{state: state, changedSince: s.changedSince,
 		stateBytes: int64(cap(state.Owner) + len(state.Epochs.Starts)*format.EpochStartBytes),
 		storedPoint: storedPoint{wall: s.Shard.WallMillis(), logEnd: state.NextOffset,
@@ -167,7 +175,7 @@ func (s *session) followLogStart() {
 // pointNeedsObject reports whether the waiting restore point would carry too many records.
 func (s *session) pointNeedsObject() bool {
 	p := s.points.waiting()
-	if p == nil {
+	if p == nil || s.mode == modeCron {
 		return false
 	}
 	waiting := s.waitingBytes(s.uploadLimit())

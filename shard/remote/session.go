@@ -56,7 +56,7 @@ func newSession(p *Part) *session {
 	if p.resuming {
 		s.sweeps.startedAt = p.Shard.Now
 	}
-	if p.lastError = nil; p.mode == modeUpload && p.changedIndex > 0 {
+	if p.lastError = nil; p.mode != modeCleanUp && p.changedIndex > 0 {
 		p.changedSince = min(p.changedSince, p.Shard.Now)
 	}
 	s.checkFirst()
@@ -74,6 +74,8 @@ func (s *session) step() {
 	s.wakeAt = never
 	if s.mode == modeCleanUp {
 		s.stepManifest()
+	} else if s.checked && s.mode == modeCron {
+		s.stepCron()
 	} else if s.checked {
 		s.followLogStart()
 		if s.stepManifest(); s.manifest.announced() {

@@ -12,7 +12,7 @@ var errFenced = errors.New("the partition is fenced")
 
 // Status is a leader's view of its partition in the bucket. Times are in Unix milliseconds.
 type Status struct {
-	Uploading bool // the partition is tiered
+	Uploading bool // the partition needs restore points
 	Rewriting bool // its whole log is being uploaded again
 	// Index is the newest entry that a restore point has to cover. PointIndex is that of this leader's
 	// newest restore point, and PointTime is when its state was saved. Both are 0 before the first.
@@ -92,7 +92,7 @@ func (p *Part) missingObjects() int {
 // Status returns the status of a serving partition.
 func (p *Part) Status() Status {
 	v := &p.verified
-	status := Status{Uploading: p.Tiered(), Fenced: p.fencedBy != "", FencedBy: p.fencedBy,
+	status := Status{Uploading: p.uploads(), Fenced: p.fencedBy != "", FencedBy: p.fencedBy,
 		Verifying: v.requested || v.running, VerifiedTime: v.time, VerifyErr: v.err, LastErr: p.lastError}
 	if status.MissingObjects = p.missingObjects(); status.MissingObjects > 0 {
 		status.MissingKey = v.missing.firstKey
@@ -102,7 +102,7 @@ func (p *Part) Status() Status {
 	}
 	p.noteChange()
 	status.Index, status.PointIntervalNanos = p.changedIndex, p.pointInterval()
-	if !p.isGroups() {
+	if p.Tiered() && !p.isGroups() {
 		status.PendingBytes = p.pendingBytes()
 	}
 	since := p.changedSince
@@ -141,7 +141,7 @@ func (p *Part) pendingBytes() int64 {
 // Flush starts a restore point now, unless the newest one is current. It has finished when
 // Status.PointIndex reaches the Status.Index of this moment.
 func (p *Part) Flush() *proto.Error {
-	if !p.Tiered() {
+	if !p.uploads() {
 		return p.reject("is not tiered: set remote.storage.enable=true")
 	}
 	if p.fencedBy != "" {

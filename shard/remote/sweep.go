@@ -278,7 +278,7 @@ func (w *sweep) listInherited() {
 // A key after the remote end may be an upload in flight, unless tiering is turned off.
 func (w *sweep) isOrphan(name object.Name) bool {
 	return w.full && w.err == nil && w.basis != nil && name.Epoch <= w.epoch &&
-		(name.Next <= w.basis.Next || w.mode == modeCleanUp)
+		(name.Next <= w.basis.Next || w.mode != modeUpload)
 }
 
 // finish reports the objects that a full sweep has not found.

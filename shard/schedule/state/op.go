@@ -24,12 +24,13 @@ const (
 	opStageIndex // it needs core.LevelJobs
 	opCopy       // it needs core.LevelOperations
 	opStageLane  // it needs core.LevelRecovery
+	opDrop       // it needs core.LevelProgress
 )
 
 // opNumbers is the count of numeric fields in each kind of op.
 var opNumbers = [...]int{opBlock: 6, opConsume: 3, opSorted: 3, opReleased: 3, opStage: 4,
 	opDelivered: 1, opSequence: 1, opCancel: 2, opForget: 1, opSet: 0, opRecur: 2, opStageIndex: 6, opCopy: 4,
-	opStageLane: 7}
+	opStageLane: 7, opDrop: 1}
 
 // Lane is a series of batches that a partition receives in order. Recurring messages have their own lane,
 // so that they can overtake delayed messages that are waiting for deduplication memory (ADR 22).
@@ -112,6 +113,9 @@ func (o *Ops) CancelOne(offset core.Offset) { o.add(opCancel, "", int64(offset)+
 
 // Forget drops the oldest cancellations.
 func (o *Ops) Forget(count int) { o.add(opForget, "", int64(count)) }
+
+// Drop removes all messages, including those in the outbox. end is the end of the log.
+func (o *Ops) Drop(end core.Offset) { o.add(opDrop, "", int64(end)) }
 
 // Set adds, replaces or removes a recurring schedule.
 func (o *Ops) Set(s proto.RecurringSchedule, remove bool) {

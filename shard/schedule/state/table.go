@@ -93,12 +93,22 @@ func (t *Table) apply(x *op) error {
 		return t.set(x.text)
 	case opCopy:
 		return t.setCopy(x)
+	case opDrop:
+		*t = t.WithoutMessages(offset(0))
 	case opRecur:
 		if s := t.Schedule(string(x.text)); s != nil && s.Message.DueMs == n[0] {
 			s.Message.DueMs = n[1]
 		}
 	}
 	return nil
+}
+
+// WithoutMessages returns a table that has only the recurring schedules, for a log that ends at an offset. It keeps
+// the sequence, because the topic's partitions would drop messages with earlier numbers as duplicates. A standby
+// starts its copy over.
+func (t *Table) WithoutMessages(end core.Offset) Table {
+	return Table{Sorted: Frontier{{Below: end, UpTo: End}}, Sequence: t.Sequence, Schedules: t.Schedules,
+		Copy: Copy{Source: t.Copy.Source}}
 }
 
 func (t *Table) searchOutbox(offset core.Offset) (int, bool) {
