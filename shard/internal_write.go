@@ -62,7 +62,9 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 		p.Advanced(p.Log)
 		return nil
 	}
-	if p.Topic.Config.Mirror { // the sender retries until the topic is promoted
+	// A demoted topic still accepts the dead letters and scheduled messages that were on their way.
+	finishing := port.Demoted(p.Topic) && r.Kind != mail.MessageRequeue
+	if p.Topic.Config.Mirror && !finishing { // the sender retries until the topic is promoted
 		return port.MirrorTopic(p.Topic)
 	}
 	if r.Kind == mail.MessageRequeue && r.Owner >= 0 && r.Owner != int64(p.Replica.LogEndOffset()) {

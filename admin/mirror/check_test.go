@@ -115,6 +115,7 @@ func TestCheckChangesNothing(t *testing.T) {
 	source.create("taken", 1)
 	source.commit("g", "taken", 0)
 	destination.create("taken", 1)
+	destination.produce("taken", 0, "ours")
 	topics := func() string {
 		return fmt.Sprint(source.admin.ListTopics(source.ctx)) + fmt.Sprint(destination.admin.ListTopics(source.ctx))
 	}

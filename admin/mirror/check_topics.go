@@ -60,8 +60,13 @@ func (c *check) tryTopic(ctx context.Context, t sourceTopic, source map[string]s
 	replicas, settings = t.replicas, map[string]string{keyTiered: c.here.settings[keyTiered]}
 	d, err := c.admin.DescribeTopic(ctx, t.name)
 	if err == nil {
-		id := storedIn(&d).sourceID
-		if stateOf(&d) == StateSkipped || id != "" && id != t.id.String() {
+		id, mayTakeOver := storedIn(&d).sourceID, stateOf(&d) == StateSkipped || isDemoted(&d)
+		if mayTakeOver {
+			err = c.checkTakeover(ctx, t, &d)
+		}
+		if err != nil && !errors.Is(err, errOrdinary) {
+			c.add(Critical, "topic", t.name, "The mirror can't continue the destination's topic: "+errorText(err), "Fix that, or use --exclude-topic.")
+		} else if err != nil || !mayTakeOver && id != "" && id != t.id.String() {
 			c.add(Critical, "topic", t.name, "The destination already has another topic with this name.",
 				"Delete that topic, or use --exclude-topic.")
 		}

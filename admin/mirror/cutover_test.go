@@ -39,6 +39,7 @@ func TestPromotionFailsWhileASelectedTopicIsNotCopied(t *testing.T) {
 	source, destination := startMirrored(t)
 	for cluster, remedy := range []string{"mirror run", "ordinary topic"} {
 		[]*fixture{source, destination}[cluster].create("other", 1)
+		[]*fixture{source, destination}[cluster].produce("other", 0, "message")
 		_, err := newMirror(source, destination, Options{}).Promote(source.ctx, promptly(nil))
 		if err == nil || !strings.Contains(err.Error(), remedy) || destination.setting("t", keyMirror) != "true" {
 			t.Fatalf("got %v, want an error with %q and no promotion", err, remedy)

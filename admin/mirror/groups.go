@@ -150,7 +150,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		withJobs := m.takeJobs(ctx, c, g, commits)
 		if len(commits) > 0 && (all || !maps.Equal(copied, previous[g.name])) {
 			for range copyAttemptsMax {
-				result.Ahead, err = m.copyGroup(ctx, c, g, commits, previous[g.name], confirm)
+				result.Ahead, err = m.copyGroup(ctx, c, g, commits, m.lastCopied(g, previous[g.name]), confirm)
 				if !errors.Is(err, pulsemq.ErrStaleEpoch) {
 					break
 				}
@@ -158,7 +158,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		}
 		if err == nil && !c.provisional {
 			var ahead int
-			ahead, err = m.copyJobs(ctx, c, g, withJobs, previous[g.name], confirm)
+			ahead, err = m.copyJobs(ctx, c, g, withJobs, m.lastCopied(g, previous[g.name]), confirm)
 			result.Ahead += ahead
 		} else if err == nil {
 			err = m.copyArchives(ctx, g, withJobs)

@@ -182,6 +182,8 @@ func (m *Mirror) mayRelease(topic, group string, s *survey) bool {
 	case g == nil:
 		here, exists := s.here[group]
 		return !exists || here.Kind != pulsemq.GroupQueue
+	case m.roleOf(topic).returning || m.roleOf(topic).demoted: // its consumers are only moving between the sites
+		return false
 	case g.runsAtSource() || g.err != nil || m.hasProvisional:
 		return false
 	}

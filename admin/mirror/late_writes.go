@@ -56,6 +56,11 @@ func (m *Mirror) findLateWrites(ctx context.Context) {
 	for _, t := range promoted {
 		m.mu.Lock()
 		complete, found := t.compareEnds(marks)
+		m.mu.Unlock()
+		if found != nil && m.isFollowed(ctx, t) {
+			complete, found = true, nil
+		}
+		m.mu.Lock()
 		isNew := found != nil && t.lateWrites == nil
 		if complete || found != nil {
 			t.lateWrites, t.lateWritesChecked = found, true
@@ -65,6 +70,21 @@ func (m *Mirror) findLateWrites(ctx context.Context) {
 			m.options.Log.Error("the source has messages that a promoted topic lacks", "topic", t.name, "error", found)
 		}
 	}
+}
+
+// isFollowed reports whether the source has become a mirror of a promoted topic, so that it grows with the topic.
+func (m *Mirror) isFollowed(ctx context.Context, t *topic) bool {
+	m.mu.Lock()
+	followed := t.followed
+	m.mu.Unlock()
+	if followed {
+		return true
+	}
+	source, _ := m.source.settings(ctx, t.name) // after an error, the late writes are reported
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t.followed = isMirrorOf(source, t.id)
+	return t.followed
 }
 
 // compareEnds returns an error if the source has grown since the promotion, and reports whether all

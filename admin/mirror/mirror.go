@@ -38,8 +38,8 @@ const (
 	modeRun
 )
 
-// Mirror copies from one source to one destination. Call one of Check, CopyACLs, Run, Inspect, Plan and
-// Promote, once.
+// Mirror copies from one source to one destination. Call one of Check, CopyACLs, Run, Inspect, Plan,
+// Promote and Demote, once.
 type Mirror struct {
 	source  *Source
 	admin   *pulsemq.Admin

@@ -75,6 +75,7 @@ func TestTopicsPartitionsAndSettingsFollowTheSource(t *testing.T) {
 	source.create("shop.taken", 1)
 	source.produce("shop.taken", 0, "theirs")
 	destination.create("shop.taken", 1)
+	destination.produce("shop.taken", 0, "ours")
 	source.create("shop.tmp", 1)
 	source.create("other", 1)
 	m := runMirror(source, destination, Options{Topics: Select([]string{"shop.*"}, []string{"*.tmp"}),
@@ -102,7 +103,7 @@ func TestTopicsPartitionsAndSettingsFollowTheSource(t *testing.T) {
 		t.Error("the mirror keeps changing settings that are already equal")
 	}
 
-	destination.awaitBounds("shop.taken", "0-0")
+	destination.awaitBounds("shop.taken", "0-1")
 	if topics, err := destination.admin.ListTopics(destination.ctx); err != nil || len(topics) != 3 {
 		t.Errorf("want only the three selected topics, got %v and %v", topics, err)
 	}

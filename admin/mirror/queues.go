@@ -48,11 +48,9 @@ func (s *Source) readShareOffsets(ctx context.Context, g *sourceGroup, topics []
 }
 
 // queueSettings returns a queue group's effective settings, or none if the source is older than release 0.4.
-// A pause is left out, because it is often part of a cutover.
 func (s *Source) queueSettings(ctx context.Context, group string) (map[string]string, error) {
-	names := slices.DeleteFunc(core.QueueGroupKeyNames(), func(name string) bool { return name == "paused" })
 	return s.describeConfigs(ctx, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig,
-		ResourceName: group, ConfigNames: names})
+		ResourceName: group, ConfigNames: core.QueueGroupKeyNames()})
 }
 
 // copyQueueSettings gives a queue group the settings that it has at the source.
@@ -64,6 +62,10 @@ func (m *Mirror) copyQueueSettings(ctx context.Context, group string, commits ma
 		return fmt.Errorf("cannot read its settings at the source: %w", err)
 	}
 	m.noteDeadLetterTopic(source[keyDeadLetter])
+	if m.mode == modePromote && source["paused"] == "true" {
+		m.warn("a queue group is paused at the source, so it stays paused here",
+			fmt.Errorf("to run its jobs, run pulsectl queue resume %s", core.Quote(group)), "group", group)
+	}
 	stored, err := m.admin.QueueConfig(ctx, group)
 	if err != nil {
 		return fmt.Errorf("cannot copy its settings: %w", err)

@@ -85,10 +85,11 @@ func (r *stateReader) copyScheduled(ctx context.Context, topics []*topic) error 
 }
 
 // wantsScheduled reports whether a topic's scheduled messages are copied. A copy that has begun must continue, or
-// it would deliver messages that the source has since delivered or canceled.
+// it would deliver messages that the source has since delivered or canceled. So would a topic that has its own from
+// before a demotion. A demoted source's messages must be copied, because it no longer delivers them.
 func (m *Mirror) wantsScheduled(ctx context.Context, t *topic) (bool, error) {
 	s := &t.scheduled
-	if s.wanted = s.wanted || m.options.Scheduled; s.wanted || s.checked {
+	if s.wanted = s.wanted || m.options.Scheduled || m.roleOf(t.name).demoted; s.wanted || s.checked {
 		return s.wanted, nil
 	}
 	request, cancel := m.request(ctx)
@@ -101,7 +102,7 @@ func (m *Mirror) wantsScheduled(ctx context.Context, t *topic) (bool, error) {
 	if err != nil && !errors.Is(err, pulsemq.ErrUnknownTopic) {
 		return false, err
 	}
-	if s.wanted, s.checked = stored.Copy.BelowOffset > 0 || len(stored.Schedules) > 0, true; !s.wanted {
+	if s.wanted, s.checked = stored.EndOffset > 0 || stored.Copy.BelowOffset > 0 || len(stored.Schedules) > 0, true; !s.wanted {
 		s.warning.Do(func() {
 			m.options.Log.Warn("the topic's delayed messages and cron schedules stay at the source; to copy them, add --scheduled",
 				"topic", t.name)

@@ -19,6 +19,7 @@ func (m *Mirror) copySettings(ctx context.Context, t *topic, d *pulsemq.TopicDes
 		return err
 	}
 	t.tombstones = tombstoneRetention(source)
+	t.role = roleIn(source, t.sourceID, d.ID)
 	m.warnOfCompression(t.name, source["compression.type"])
 	m.noteDeadLetterTopic(source[keyDeadLetter])
 	if m.mode != modeRun && !t.stored.hasChoices {
@@ -26,7 +27,8 @@ func (m *Mirror) copySettings(ctx context.Context, t *topic, d *pulsemq.TopicDes
 	}
 	wanted, current := m.settingsFor(t, source), settingsOf(d)
 	dropUnknownDefaults(wanted, current)
-	if m.options.Config[keyAhead] == "" && limitOf(keyAhead, wanted[keyAhead]) <= limitOf(keyAhead, current[keyAhead]) {
+	// A planned switch also lowers the limit, or the failback would bring back the standby's higher one.
+	if !t.role.demoted && m.options.Config[keyAhead] == "" && limitOf(keyAhead, wanted[keyAhead]) <= limitOf(keyAhead, current[keyAhead]) {
 		delete(wanted, keyAhead) // the destination already accepts whatever the source does
 	}
 	var skipped error

@@ -54,6 +54,9 @@ type checked struct {
 	skipped    error         // why some of the source's settings are not in effect
 	awaited    string        // a dead-letter topic that the destination doesn't have yet
 	tombstones time.Duration // see tombstoneRetention
+
+	role     role
+	followed bool // the source has become a mirror of this promoted topic
 }
 
 // topicError is a failure to check one topic.
@@ -61,10 +64,7 @@ type topicError struct{ error }
 
 func (e topicError) Unwrap() error { return e.error }
 
-var (
-	errOrdinary = errors.New("the destination already has an ordinary topic with this name; delete that topic, or exclude it with --exclude-topic")
-	errDeleted  = errors.New("the source has no such topic, or does not let this user describe it")
-)
+var errDeleted = errors.New("the source has no such topic, or does not let this user describe it")
 
 // updateTopics reads the source's metadata, and checks the topics that have changed, or all if all is
 // set. An error means that some topic may have partitions that are not running yet.
@@ -159,6 +159,7 @@ func (m *Mirror) changed(s sourceTopic) bool {
 	defer m.mu.Unlock()
 	t := m.topics[s.name]
 	return t == nil || t.stale.Swap(false) || t.sourceID != s.id || t.problem == errDeleted || denied(t.problem) ||
+		errors.Is(t.problem, errSourceNotPromoted) ||
 		t.failure != nil || t.state == StateUnreadable || t.skipped != nil && !lasting(t.skipped) ||
 		m.topics[t.awaited] != nil && m.topics[t.awaited].exists() && m.topics[t.awaited].state == StateMirroring ||
 		t.state == StateMirroring && len(t.partitions) < len(s.leaders)
@@ -198,23 +199,31 @@ func (m *Mirror) checkTopic(ctx context.Context, s sourceTopic) error {
 		d, err = m.createTopic(ctx, t, len(s.leaders))
 	}
 	if err == nil {
-		t.id, t.state, t.stored = d.ID, stateOf(&d), storedIn(&d)
-		if t.state == StateMirroring {
-			err = m.updateTopic(ctx, t, s, &d)
-		}
+		err = m.updateDescribed(ctx, t, s, &d)
 	}
 	switch {
 	case err != nil && !lasting(err):
 		return err
 	case err != nil:
 		t.state, t.problem = StateStopped, err
-	case t.state == StateSkipped:
-		t.problem = errOrdinary
 	}
 	if t = m.replace(t); t.state == StateMirroring {
 		m.updatePartitions(t, s, &d, positions)
 	}
 	return nil
+}
+
+// updateDescribed notes in t the state of a topic that the destination has, and updates it if it is a mirror.
+func (m *Mirror) updateDescribed(ctx context.Context, t *topic, s sourceTopic, d *pulsemq.TopicDescription) error {
+	if t.id, t.stored = d.ID, storedIn(d); stateOf(d) == StateSkipped || isDemoted(d) {
+		if isMirror, err := m.checkExisting(ctx, t, s, d); !isMirror {
+			return err
+		}
+	}
+	if t.state, t.stored = stateOf(d), storedIn(d); t.state != StateMirroring {
+		return nil
+	}
+	return m.updateTopic(ctx, t, s, d)
 }
 
 func (m *Mirror) createTopic(ctx context.Context, t *topic, partitions int) (pulsemq.TopicDescription, error) {

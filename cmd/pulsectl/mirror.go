@@ -16,7 +16,7 @@ import (
 
 func newMirror(s *session) *cobra.Command {
 	return parentCommand("mirror", "Copy topics and groups from Kafka or another PulseMQ cluster",
-		newMirrorCheck(s), newMirrorCopyACLs(s), newMirrorRun(s), newMirrorStatus(s), newMirrorPromote(s))
+		newMirrorCheck(s), newMirrorCopyACLs(s), newMirrorRun(s), newMirrorStatus(s), newMirrorPromote(s), newMirrorDemote(s))
 }
 
 // mirrorFlags are the flags that all mirror commands have.
@@ -31,6 +31,10 @@ type mirrorFlags struct {
 
 func (f *mirrorFlags) register(cmd *cobra.Command) {
 	f.registerSource(cmd)
+	f.registerTopics(cmd)
+}
+
+func (f *mirrorFlags) registerTopics(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.topics, "topic", nil, "select only the topics that match this `pattern`, in which * is any text; repeatable")
 	flags.StringArrayVar(&f.excludedTopics, "exclude-topic", nil, "leave out the topics that match this `pattern`; repeatable")

@@ -21,7 +21,8 @@ func newMirrorPromote(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "promote --from kafka://HOST:PORT",
 		Short: "Finish copying, and make the mirrored topics writable",
-		Long: `Cuts over to this cluster. Stop the source's producers and consumers first.
+		Long: `Cuts over to this cluster. Stop the source's producers and consumers first. If the source is
+PulseMQ, also run pulsectl mirror demote there, which stops its jobs and cron schedules.
 
 The command waits until the source receives no more messages, has no open transaction and
 no active group, and is completely copied. It then copies the groups' offsets once more,

@@ -30,7 +30,7 @@ of another PulseMQ cluster.
 
 The command creates the topics, and picks up new topics, partitions and settings. Only a
 mirror can write to these topics until you run pulsectl mirror promote. A topic that
-already exists here as an ordinary topic is left alone.
+already exists here is left alone, unless it has never had a message or has been demoted.
 
 You can restart the command at any time, and run several at once. The topics remember
 --keep-history and --config, so leaving out one of these flags later changes nothing.`,

@@ -231,7 +231,7 @@ func (q *queueGroup) enqueue() {
 func (q *queueGroup) onHold() bool {
 	return q.partition.Draining || q.partition.Retired || q.settings.Paused || q.lacksLevels() || q.awaitsPermits() ||
 		q.backedUp() || q.searching() || q.recoveringLocks() || q.download.holdsAll() ||
-		q.partition.Offsets.ChangeWaits(q.name) || q.importing
+		q.partition.Offsets.ChangeWaits(q.name) || q.importing || port.Demoted(q.partition.Topic)
 }
 
 // claimable reports whether any record can be leased now.

@@ -25,7 +25,7 @@ var errImportBusy = &proto.Error{Code: proto.CodePartitionUnavailable,
 // passive reports whether the group must leave its windows alone, because another cluster decides what
 // happens to its jobs.
 func (q *queueGroup) passive() bool {
-	return q.importing || q.partition.Topic.Config.Mirror && len(q.consumers) == 0
+	return q.importing || q.partition.Topic.Config.Mirror && len(q.consumers) == 0 || port.Demoted(q.partition.Topic)
 }
 
 // runsJobsHere is like !passive, but ignores workers that have had no job. A mirror starts a group with one of those.

@@ -41,11 +41,34 @@ func (im *importer) run(target *core.Topic) {
 }
 
 // checkCancel rejects a cancellation on a standby, where it would also match messages that are imported later.
+// A demoted topic rejects it too, because its messages may have been copied already.
 func (im *importer) checkCancel() *proto.Error {
 	if target := im.target(); im.table.Standby() && target == nil {
 		return errEnded
-	} else if im.table.Standby() && target.Config.Mirror {
+	} else if im.table.Standby() && target.Config.Mirror || target != nil && port.Demoted(target) {
 		return port.MirrorTopic(target)
+	}
+	return nil
+}
+
+// hasOwnMessages reports whether the log is left from before the topic was demoted, and a mirror has continued
+// the topic since. The source's messages then replace this cluster's.
+func (im *importer) hasOwnMessages() bool {
+	target := im.target()
+	return target != nil && target.Config.Mirror && target.Config.MirrorState.Source != "" && !port.Demoted(target) &&
+		!im.table.Standby() && im.Replica.LogEndOffset() > 0 && im.Shard.HasLevel(core.LevelProgress)
+}
+
+// dropOwnMessages makes the table an empty standby. The caller must then replace the engine.
+func (im *importer) dropOwnMessages(source core.TopicID) *proto.Error {
+	if im.Commits.Len() >= requestsMax {
+		return errUnwritten
+	}
+	var ops state.Ops
+	ops.Drop(im.Replica.LogEndOffset())
+	ops.Copy(state.Copy{Source: source})
+	if err := im.appendOps(ops, nil); err != nil {
+		return port.StorageError(err)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -97,5 +98,48 @@ func TestAStandbyRejectsIncompleteBlocks(t *testing.T) {
 	}
 	if got := standby.listed(); !slices.Equal(got, []string{"value"}) {
 		t.Errorf("the standby lists %v, want the message once", got)
+	}
+}
+
+func (n *node) mirrorOf(source core.TopicID) {
+	set := []proto.TopicConfig{{Key: "mirror", Value: "true"}, {Key: "mirror.source.id", Value: source.String()}}
+	if err := n.Admin(&proto.AlterTopicRequest{Name: "t", Set: set}).Err; err != nil {
+		n.T.Fatal(err)
+	}
+}
+
+func TestADemotedTopicReplacesItsMessagesWithTheNewSources(t *testing.T) {
+	for _, crashes := range []bool{false, true} {
+		source, demoted := newNode(t, 4<<10, 1), newNode(t, 4<<10, 1, "retention.ms", "7d")
+		demoted.schedule(record("", "before", after(time.Second)))
+		for i := range 300 { // some are sorted into runs
+			demoted.schedule(record("", fmt.Sprint("stale ", i), after(time.Hour)))
+		}
+		demoted.must(demoted.command(&proto.AlterScheduleRequest{Schedule: proto.RecurringSchedule{Name: "c", Cron: "@daily",
+			Message: proto.ScheduledMessage{Partition: -1, Value: []byte("cron")}}}))
+		demoted.pass(2 * time.Second)
+		demoted.mirrorOf(demoted.topic.ID)
+		demoted.pass(48 * time.Hour)
+		if got := demoted.delivered(); len(got) != 1 || demoted.stats().LateNanos != 0 {
+			t.Fatalf("a demoted topic has the messages %v and %+v, want only the earlier one, and none late", got, demoted.stats())
+		}
+		source.schedule(record("", "copied", after(time.Minute))) // the demoted topic has released the same position
+		shardtest.WantCode(t, demoted.One(demoted.command(demoted.nextPage(source))).Err, proto.CodeInvalidRequest)
+		shardtest.WantCode(t, demoted.One(demoted.command(&proto.CancelScheduledRequest{All: true})).Err, proto.CodeInvalidRequest)
+
+		demoted.mirrorOf(core.TopicID{9})
+		demoted.must(demoted.command(demoted.nextPage(source)))
+		demoted.must(demoted.command(&proto.ImportScheduledRequest{SourceID: sourceID}))
+		if crashes {
+			demoted.crash(1, time.Second)
+		}
+		demoted.setMirror("false")
+		demoted.schedule(record("", "after", after(time.Second)))
+		for range 5 {
+			demoted.pass(time.Second)
+		}
+		if got, want := demoted.delivered(), []string{"before", "copied", "after"}; !slices.Equal(got, want) {
+			t.Errorf("delivered %.200v, want %v", fmt.Sprint(got), want)
+		}
 	}
 }

@@ -66,7 +66,7 @@ func (r *releaser) run(target *core.Topic) {
 		r.consume()
 		return
 	}
-	if !r.mayStage(target) {
+	if target.Config.Mirror || !r.mayStage(target) { // another cluster delivers a demoted topic's messages
 		return
 	}
 	now := r.Shard.WallMillis()

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -71,11 +72,22 @@ func (s *Scheduler) receive(r *mail.Request) *proto.Error {
 	case *proto.ExportScheduledRequest:
 		return s.engine.lister.export(r, body)
 	case *proto.ImportScheduledRequest:
-		return s.engine.importer.receive(r, body)
+		return s.receiveImport(r, body)
 	case *proto.DescribeScheduledRequest:
 		return s.engine.lister.describe(r, body)
 	}
 	return ErrScheduleTopic
+}
+
+func (s *Scheduler) receiveImport(r *mail.Request, body *proto.ImportScheduledRequest) *proto.Error {
+	if body.SourceID != (core.TopicID{}) && s.engine.importer.hasOwnMessages() {
+		if err := s.engine.importer.dropOwnMessages(body.SourceID); err != nil {
+			return err
+		}
+		s.engine.end(errEnded)
+		s.Start()
+	}
+	return s.engine.importer.receive(r, body)
 }
 
 // ErrScheduleTopic rejects requests that only ordinary topics accept.
@@ -105,7 +117,7 @@ func (s *Scheduler) Stats() Stats {
 	}
 	stats.Messages, stats.Bytes = s.engine.lister.waiting()
 	stats.MemoryBytes = s.engine.intake.memtable.bytes + s.engine.blocks.held.bytes
-	if s.Table.Standby() { // its messages are not late
+	if target := s.engine.target(); s.Table.Standby() || target != nil && target.Config.Mirror { // its messages are not late
 		return stats
 	}
 	for _, schedule := range s.Table.Schedules {

@@ -1,0 +1,182 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// A mirror takes over an existing topic if its log is a prefix of the source's. That is so if it has never had a
+// message, or if it was demoted and the source is its promoted copy. The topic keeps the settings that are not copied.
+
+var (
+	errOrdinary = permanent{errors.New("the destination already has an ordinary topic with this name; " +
+		"to fail back to it, run pulsectl mirror demote, and otherwise delete it or exclude it with --exclude-topic")}
+	errSourceNotPromoted = permanent{errors.New("the topic is demoted, and its copy at the source has not been promoted yet; " +
+		"run pulsectl mirror promote there")}
+	errNotTakenOver = permanent{errors.New("the topic is demoted, and no mirror has continued it yet; start pulsectl mirror run")}
+)
+
+// isDemoted reports whether a topic is read-only, and no mirror has continued it yet.
+func isDemoted(d *pulsemq.TopicDescription) bool { return isMirrorOf(settingsOf(d), d.ID) }
+
+// isMirrorOf reports whether a topic with these settings is an unpromoted copy of the topic with an ID. A demoted
+// topic has its own ID there.
+func isMirrorOf(settings map[string]string, id pulsemq.TopicID) bool {
+	return settings[keyMirror] == "true" && settings[keySource] == id.String()
+}
+
+// takeOver makes an ordinary or demoted topic a mirror of its source, and updates its description.
+func (m *Mirror) takeOver(ctx context.Context, s sourceTopic, d *pulsemq.TopicDescription) error {
+	if !isDemoted(d) {
+		if err := m.demote(ctx, d); err != nil {
+			return err
+		}
+		// A producer may have been first.
+		if err := m.checkTakeover(ctx, s, d); err != nil || !isDemoted(d) {
+			return err
+		}
+	}
+	if err := m.holdBeforeTakeover(ctx, d); err != nil {
+		return err
+	}
+	change := pulsemq.TopicChange{Set: map[string]string{keySource: "", keyAges: core.SourceAgesPending}, Unset: []string{keyProblem}}
+	if s.id != (pulsemq.TopicID{}) {
+		change.Set[keySource] = s.id.String()
+	}
+	if err := m.alterAndDescribe(ctx, d, change); err != nil {
+		return err
+	}
+	m.options.Log.Info("continuing an existing topic as a mirror", "topic", d.Name)
+	return nil
+}
+
+// holdBeforeTakeover makes a demoted topic hold the source's groups. It fails while one of their consumers still has
+// a partition, because that consumer would read the first copied messages. The next round tries again.
+func (m *Mirror) holdBeforeTakeover(ctx context.Context, d *pulsemq.TopicDescription) error {
+	if held := alsoHolding(d, core.ParseHeldGroups(m.survey().heldAtFirst(d.Name))); held != setting(d, keyHeld).Value {
+		err := m.alterAndDescribe(ctx, d, pulsemq.TopicChange{Set: map[string]string{keyHeld: held}})
+		if err != nil && !errors.Is(err, pulsemq.ErrInvalidConfig) { // the feature level may be too low to hold groups
+			return err
+		}
+	}
+	for _, group := range heldIn(d) {
+		if g := m.survey().here[group]; g.Members == 0 || g.Kind == pulsemq.GroupQueue {
+			continue
+		}
+		if reading, err := m.assignedTopics(ctx, group); err != nil {
+			return err
+		} else if slices.Contains(reading, d.Name) {
+			return fmt.Errorf("group %s is still reading the topic here; if its consumers use Kafka's classic group protocol, stop them",
+				core.Quote(group))
+		}
+	}
+	return nil
+}
+
+// alterAndDescribe changes a topic, and updates its description.
+func (m *Mirror) alterAndDescribe(ctx context.Context, d *pulsemq.TopicDescription, change pulsemq.TopicChange) error {
+	if _, err := m.admin.AlterTopic(ctx, d.Name, change); err != nil {
+		return err
+	}
+	now, err := m.admin.DescribeTopic(ctx, d.Name)
+	if err == nil {
+		*d = now
+	}
+	return err
+}
+
+// checkTakeover returns why a mirror can't take over an ordinary or demoted topic, or nil.
+func (m *Mirror) checkTakeover(ctx context.Context, s sourceTopic, d *pulsemq.TopicDescription) error {
+	unused, err := m.isUnused(ctx, d)
+	if err != nil {
+		return err
+	}
+	if !isDemoted(d) && (!unused || m.options.Topics.isInternal(d.Name)) {
+		return errOrdinary
+	}
+	source, err := m.source.settings(ctx, d.Name)
+	switch {
+	case err != nil:
+		return err
+	case isMirrorOf(source, d.ID) && isDemoted(d):
+		return errSourceNotPromoted
+	case isMirrorOf(source, d.ID):
+		return errOrdinary
+	case len(d.Partitions) > len(s.leaders):
+		return permanent{fmt.Errorf("the topic has %d partitions here, but only %d at the source; add partitions there, or delete the topic here",
+			len(d.Partitions), len(s.leaders))}
+	case unused:
+		return nil
+	case source[keySource] != d.ID.String():
+		return mustDiscard(d.Name, "the source is not a promoted copy of this demoted topic")
+	}
+	return checkPromotedOffsets(d, source[keyPromoted])
+}
+
+// isUnused reports whether a topic has never had a message, including a delayed one. It may have groups and cron schedules.
+func (m *Mirror) isUnused(ctx context.Context, d *pulsemq.TopicDescription) (bool, error) {
+	if slices.ContainsFunc(d.Partitions, func(p pulsemq.PartitionDescription) bool { return p.Err == nil && p.LogEndOffset > 0 }) {
+		return false, nil
+	}
+	schedule, err := m.admin.DescribeTopic(ctx, proto.ScheduleTopic(d.Name))
+	if err != nil && !errors.Is(err, pulsemq.ErrUnknownTopic) {
+		return false, err
+	}
+	for _, p := range slices.Concat(d.Partitions, schedule.Partitions) {
+		if p.Err != nil || p.LogEndOffset > 0 {
+			return false, p.Err
+		}
+	}
+	return true, nil
+}
+
+// checkPromotedOffsets fails if a demoted topic has messages that its copy lacked at the promotion. If an operator has
+// removed the promoted offsets, the comparison of the logs' tails finds those messages instead.
+func checkPromotedOffsets(d *pulsemq.TopicDescription, promoted string) error {
+	ends := map[partitionKey]int64{}
+	for i, p := range d.Partitions {
+		if p.Err != nil {
+			return p.Err
+		}
+		ends[partitionKey{d.Name, int32(i)}] = p.LogEndOffset
+	}
+	copied := &topic{name: d.Name, leaders: make([]leader, len(d.Partitions)), checked: checked{stored: stored{promoted: promoted}}}
+	if _, err := copied.compareEnds(ends); err != nil {
+		return mustDiscard(d.Name, "this topic may have messages that were not copied before the source was promoted")
+	}
+	return nil
+}
+
+func mustDiscard(topic, reason string) error {
+	return permanent{fmt.Errorf("%s; save the messages that you need, and run pulsectl mirror demote --topic %s --discard --execute",
+		reason, core.Quote(topic))}
+}
+
+// checkExisting decides what happens to an ordinary or demoted topic. It sets the state of one that is not
+// taken over, and reports whether the topic is now a mirror.
+func (m *Mirror) checkExisting(ctx context.Context, t *topic, s sourceTopic, d *pulsemq.TopicDescription) (bool, error) {
+	err := m.checkTakeover(ctx, s, d)
+	if err == nil && m.mode == modeRun {
+		if err = m.takeOver(ctx, s, d); err == nil {
+			return true, nil
+		}
+	}
+	switch {
+	case err != nil && !lasting(err):
+		return false, err
+	case isDemoted(d):
+		t.state, t.problem = StateStopped, cmp.Or(err, error(errNotTakenOver))
+	case err != nil:
+		t.state, t.problem = StateSkipped, err
+	default:
+		t.id, t.state = pulsemq.TopicID{}, StateMissing
+	}
+	return false, nil
+}
