@@ -332,7 +332,7 @@ upgrade-check: ## Upgrade a data directory from each earlier release, roll it ba
 	@cd "$(ROOT)" && $(AS_BUILT) $(GO_TEST) -count=1 -timeout 20m ./tools/upgrade -releases releases.txt
 
 .PHONY: recovery
-recovery: ## Recover generated histories by restart, backup, mirror, bucket and upgrade: make recovery RUNS=1000 SEED=0
+recovery: ## Recover generated histories by restart, backup, mirror, failback, bucket and upgrade: make recovery RUNS=1000 SEED=0
 	@cd "$(ROOT)" && $(AS_BUILT) go run ./tools/recovery $(if $(RUNS),-runs $(RUNS) -seed $(SEED))
 
 .PHONY: compatibility

@@ -76,10 +76,10 @@ var clusterHistories = []string{
 // so they get only clusterHistories.
 func coveringHistories() (chosen []history) {
 	const choices = 600
-	for i, r := range routes {
+	for i, r := range pairRoutes {
 		var all []history
 		for choice := range choices {
-			h := generate(choice*len(routes) + i)
+			h := generate(choice*len(pairRoutes) + i)
 			h.moment -= h.moment % 4 // the waits of different moments don't overlap
 			all = append(all, h)
 		}
@@ -88,7 +88,7 @@ func coveringHistories() (chosen []history) {
 			chosen = append(chosen, must(parseHistory(r.name+":0 "+text)))
 		}
 	}
-	return chosen
+	return append(chosen, failbackHistories()...)
 }
 
 // cover picks histories greedily, and removes their pairs from missing.

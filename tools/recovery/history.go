@@ -30,7 +30,7 @@ func random(seed int) *rand.Rand { return rand.New(rand.NewPCG(uint64(seed), 0x9
 // states that those build up.
 func generate(seed int) history {
 	r := random(seed)
-	h := history{seed: seed, route: routes[seed%len(routes)].name, moment: r.IntN(moments)}
+	h := history{seed: seed, route: pairRoutes[seed%len(pairRoutes)].name, moment: r.IntN(moments)}
 	for _, f := range features {
 		if r.IntN(100) < f.percent && !h.has(f.not) {
 			h.features = append(h.features, f.name)

@@ -14,26 +14,17 @@ import (
 )
 
 // notMirrored matches the settings that the manual doesn't list as copied.
-var notMirrored = regexp.MustCompile(`^setting (paused |durability |(flush|segment|remote|local|compression|producer)\.|message\.timestamp\.ahead)`)
+var notMirrored = regexp.MustCompile(`^setting (durability |(flush|segment|remote|local|compression|producer)\.|message\.timestamp\.ahead)`)
 
 // promoteMirror starts a mirror after the first phase, kills and restarts it during the last one, and then cuts
 // over. Nothing may be lost.
 func (b *batch) promoteMirror() *broker {
 	source, standby := b.start(b.newBroker("source")), b.start(b.newBroker("standby"))
-	from := " --scheduled --from kafka://" + source.Nodes[0].Kafka
-	log := must(os.Create(filepath.Join(b.dir, "mirror.log")))
-	defer log.Close()
 	stop := func() {}
 	defer func() { stop() }()
 	restart := func() {
 		stop()
-		mirror := b.pulsectl(standby.address(), "mirror run"+from)
-		mirror.Stderr = log
-		check(mirror.Start())
-		stop = sync.OnceFunc(func() {
-			mirror.Process.Kill()
-			mirror.Wait()
-		})
+		stop = b.startMirror(source, standby)
 	}
 	b.play(source, 0)
 	restart()
@@ -53,7 +44,31 @@ func (b *batch) promoteMirror() *broker {
 	b.checkAlerts(standby, true)
 	stop()
 	b.each(standby, (*application).preparePromotion)
-	promote := fmt.Sprint("mirror promote --quiet-period 1s --wait ", patience, from)
+	b.promote(source, standby)
+	source.kill()
+	return standby
+}
+
+func mirrorFlags(source *broker) string {
+	return " --scheduled --from kafka://" + source.Nodes[0].Kafka
+}
+
+// startMirror starts pulsectl mirror run, and returns a function that kills it.
+func (b *batch) startMirror(source, standby *broker) (stop func()) {
+	log := must(os.OpenFile(filepath.Join(b.dir, "mirror.log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644))
+	defer log.Close()
+	mirror := b.pulsectl(standby.address(), "mirror run"+mirrorFlags(source))
+	mirror.Stderr = log
+	check(mirror.Start())
+	return sync.OnceFunc(func() {
+		mirror.Process.Kill()
+		mirror.Wait()
+	})
+}
+
+// promote promotes the topics of all histories that have not failed.
+func (b *batch) promote(source, standby *broker) {
+	promote := fmt.Sprint("mirror promote --quiet-period 1s --wait ", patience, mirrorFlags(source))
 	for _, a := range b.applications {
 		if a.failure != nil {
 			promote += " --exclude-topic " + a.name + "*"
@@ -61,8 +76,6 @@ func (b *batch) promoteMirror() *broker {
 	}
 	succeed("dry run", b.pulsectl(standby.address(), promote))
 	succeed("promotion after a passing dry run", b.pulsectl(standby.address(), promote+" --execute"))
-	source.kill()
-	return standby
 }
 
 // awaitMirrorRecovery waits until the alert has cleared that a long outage of the source raises for the events topic.
@@ -115,9 +128,22 @@ func (a *application) awaitAvailableOffsets() {
 	})
 }
 
-// preparePromotion does what the manual asks of an operator. It deletes the topics that the source has deleted,
-// and accepts the mirror's warning about tombstones.
+// preparePromotion tells the model what a new cluster doesn't get from a mirror.
 func (a *application) preparePromotion() {
+	a.acceptDifferences()
+	a.dropPreferences()
+	a.copyReset()
+	a.missRewind()
+	for name, f := range a.facts {
+		if notMirrored.MatchString(name) {
+			f.allow(anything)
+		}
+	}
+}
+
+// acceptDifferences does what the manual asks of an operator. It deletes the topics that the source has deleted,
+// and accepts the mirror's warning about tombstones.
+func (a *application) acceptDifferences() {
 	for _, name := range a.temporaryTopics {
 		if _, exists := a.lookUp(name); exists && a.facts.get("topic "+name).is(absent) {
 			must(a.admin.DeleteTopic(a.ctx, name))
@@ -129,12 +155,9 @@ func (a *application) preparePromotion() {
 	if warned {
 		must(a.admin.AlterTopic(a.ctx, a.name, pulsemq.TopicChange{Unset: []string{"mirror.divergence"}}))
 	}
-	a.dropPreferences()
-	a.copyReset()
-	a.missRewind()
 	for name, f := range a.facts {
 		switch {
-		case notMirrored.MatchString(name), warned && strings.HasPrefix(name, "key ") && f.may(absent):
+		case warned && strings.HasPrefix(name, "key ") && f.may(absent):
 			f.allow(anything)
 		case strings.HasPrefix(name, "group "): // deletions are not copied
 			f.allow(present)

@@ -62,7 +62,7 @@ func TestEverySettingIsCoveredOrExempt(t *testing.T) {
 
 func TestFixedSeedsCoverEveryPairOnEveryRoute(t *testing.T) {
 	histories := coveringHistories()
-	for _, r := range routes {
+	for _, r := range pairRoutes {
 		missing := possiblePairs()
 		for _, h := range histories {
 			if h.route == r.name {
@@ -78,7 +78,7 @@ func TestFixedSeedsCoverEveryPairOnEveryRoute(t *testing.T) {
 
 func TestFixedSeedsRunEveryClusterPartOnEveryRoute(t *testing.T) {
 	histories := coveringHistories()
-	for _, r := range routes {
+	for _, r := range pairRoutes {
 		for _, part := range slices.Concat(clusterParts, sideParts) {
 			if !slices.ContainsFunc(histories, func(h history) bool {
 				return h.route == r.name && h.has("cluster") && slices.Contains(h.sureParts(), part)

@@ -17,7 +17,11 @@ type route struct {
 	recover      func(*batch) *broker
 }
 
-var routes = []route{
+// routes has all routes. The failback costs two recoveries, so it is not among the pairRoutes.
+var routes = append(slices.Clip(pairRoutes), route{failbackRoute, true, (*batch).failBack})
+
+// pairRoutes are the routes whose fixed histories cover every pair of features.
+var pairRoutes = []route{
 	{"restart", true, (*batch).restart},
 	{"backup", false, func(b *batch) *broker { return b.backUp(false) }},
 	{"repeated-backup", false, func(b *batch) *broker { return b.backUp(true) }},
@@ -176,7 +180,12 @@ func (b *batch) restoreBucket() *broker {
 	target := b.newBroker("target")
 	first := target.Nodes[0]
 	restore := append([]string{"remote", "restore", client.ClusterID(), "--retention", "1s", "--data-dir", first.Data}, first.Arguments...)
-	succeed("dry run", b.command("pulsemq", restore...))
+	var report strings.Builder
+	dryRun := b.command("pulsemq", restore...)
+	dryRun.Stdout = &report
+	if succeed("dry run", dryRun); b.clustered && !strings.Contains(report.String(), "prefer-racks "+defaultRacks) {
+		fail("silent loss", "the restore doesn't warn that it drops the preferred racks:\n%s", &report)
+	}
 	succeed("restore after a passing dry run", b.command("pulsemq", append(restore, "--execute")...))
 	b.awaitHealthy(b.start(target))
 	return target
