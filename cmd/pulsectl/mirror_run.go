@@ -30,7 +30,7 @@ of another PulseMQ cluster.
 
 The command creates the topics, and picks up new topics, partitions and settings. Only a
 mirror can write to these topics until you run pulsectl mirror promote. A topic that
-already exists here as an ordinary topic is left alone.
+already exists here is left alone, unless it has never had a message or has been demoted.
 
 With --users, it also follows the source's users, passwords, roles, permissions and quotas
 until the first topic is promoted. It deletes those that the source doesn't have. It never
