@@ -9,11 +9,13 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// role is the part that a topic's source plays in a switch between two sites. It is zero for any other source.
+// role is the part that a topic's source plays in a switch between two sites, or in a chain of mirrors.
+// It is zero for any other source.
 type role struct {
 	demoted   bool     // the source starts no jobs, and delivers no scheduled messages
 	drained   []string // the groups that the demoted source holds
 	returning bool     // the source is a promoted copy of the destination's topic
+	waiting   []string // the groups that the source holds as a mirror of a third cluster, where they are running
 }
 
 // roleIn returns the role of a source with the given settings.
@@ -21,7 +23,11 @@ func roleIn(source map[string]string, sourceID, id pulsemq.TopicID) role {
 	if isMirrorOf(source, sourceID) {
 		return role{demoted: true, drained: core.ParseHeldGroups(source[keyHeld])}
 	}
-	return role{returning: source[keySource] == id.String()}
+	r := role{returning: source[keySource] == id.String()}
+	if source[keyMirror] == "true" {
+		r.waiting = core.ParseHeldGroups(source[keyHeld])
+	}
+	return r
 }
 
 // roleOf returns the role that a topic's source had at its last check.

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestOffsetsAreProvisionalWhileTheirOutputMayBeMissing(t *testing.T) {
@@ -244,9 +243,8 @@ func TestQueueGroupStaysAQueueGroup(t *testing.T) {
 	if g, err := destination.admin.DescribeGroup(destination.ctx, "workers"); err != nil || g.Kind != pulsemq.GroupQueue {
 		t.Errorf("want a queue group, got %+v and %v", g, err)
 	}
-	destination.wantPaused(true)
+	destination.wantPaused(false) // the source is not demoted
 	must(t, source.admin.ResumeQueue(source.ctx, "workers"))
-	processtest.Eventually(t, func() error { return processtest.Want(!destination.isPaused(), "the group is still paused") })
 	want, err := source.admin.QueueConfig(source.ctx, "workers")
 	must(t, err)
 	if got, err := destination.admin.QueueConfig(destination.ctx, "workers"); err != nil || !slices.Equal(got, want) {

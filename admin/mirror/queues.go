@@ -15,6 +15,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
+const keyPaused = "paused"
+
 // readShareOffsets sets the commits of one of Kafka's share groups to its start offsets in the given
 // topics, or in all if there are none.
 func (s *Source) readShareOffsets(ctx context.Context, g *sourceGroup, topics []kmsg.OffsetFetchRequestGroupTopic) error {
@@ -62,7 +64,10 @@ func (m *Mirror) copyQueueSettings(ctx context.Context, group string, commits ma
 		return fmt.Errorf("cannot read its settings at the source: %w", err)
 	}
 	m.noteDeadLetterTopic(source[keyDeadLetter])
-	if m.mode == modePromote && source["paused"] == "true" {
+	if !m.readsDemotedTopic(commits) { // other cutovers use a pause to stop the source's workers
+		delete(source, keyPaused)
+	}
+	if m.mode == modePromote && source[keyPaused] == "true" {
 		m.warn("a queue group is paused at the source, so it stays paused here",
 			fmt.Errorf("to run its jobs, run pulsectl queue resume %s", core.Quote(group)), "group", group)
 	}
@@ -92,6 +97,16 @@ func (m *Mirror) copyQueueSettings(ctx context.Context, group string, commits ma
 		return fmt.Errorf("cannot copy its settings: %w", err)
 	}
 	return nil
+}
+
+// readsDemotedTopic reports whether one of a group's topics has been demoted at the source.
+func (m *Mirror) readsDemotedTopic(commits map[partitionKey]commit) bool {
+	for key := range commits {
+		if m.roleOf(key.topic).demoted {
+			return true
+		}
+	}
+	return false
 }
 
 // skipMissingDeadLetterTopic removes a dead-letter topic that the destination doesn't have from a group's

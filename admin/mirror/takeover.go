@@ -60,7 +60,7 @@ func (m *Mirror) takeOver(ctx context.Context, s sourceTopic, d *pulsemq.TopicDe
 // holdBeforeTakeover makes a demoted topic hold the source's groups. It fails while one of their consumers still has
 // a partition, because that consumer would read the first copied messages. The next round tries again.
 func (m *Mirror) holdBeforeTakeover(ctx context.Context, d *pulsemq.TopicDescription) error {
-	if held := alsoHolding(d, core.ParseHeldGroups(m.survey().heldAtFirst(d.Name))); held != setting(d, keyHeld).Value {
+	if held := alsoHolding(d, core.ParseHeldGroups(m.heldAtFirst(d.Name))); held != setting(d, keyHeld).Value {
 		err := m.alterAndDescribe(ctx, d, pulsemq.TopicChange{Set: map[string]string{keyHeld: held}})
 		if err != nil && !errors.Is(err, pulsemq.ErrInvalidConfig) { // the feature level may be too low to hold groups
 			return err

@@ -183,6 +183,7 @@ func (m *Mirror) updateLeaders(s sourceTopic) {
 // checkTopic creates or updates a topic's mirror, and records its state. It returns only the errors
 // that are worth a retry in the next round.
 func (m *Mirror) checkTopic(ctx context.Context, s sourceTopic) error {
+	m.prepareSurvey(s.name)
 	ctx, cancel := m.request(ctx)
 	defer cancel()
 	t := &topic{name: s.name, sourceID: s.id}
@@ -275,6 +276,11 @@ func (m *Mirror) updateTopic(ctx context.Context, t *topic, s sourceTopic, d *pu
 	// Copying continues with the old settings if the new ones cannot be read or applied.
 	if t.skipped = m.copySettings(ctx, t, d); t.skipped != nil && m.mode == modeRun {
 		m.warn("cannot copy a topic's settings", t.skipped, "topic", s.name)
+	}
+	if m.mode == modeRun {
+		if err := m.holdBeforeCopying(ctx, t, d); err != nil {
+			return fmt.Errorf("cannot keep the source's groups from running at the destination: %w", err)
+		}
 	}
 	return nil
 }
