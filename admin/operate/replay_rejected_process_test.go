@@ -44,7 +44,8 @@ func TestTheBrokerChecksReleasedClientsUnlessTheyCheckTheirOwnReplays(t *testing
 		name, version string
 		checked       bool
 	}{{"pulsemq-python", "0.7.0", true}, {"pulsectl", "0.5.0", true}, {"pulsectl", "0.6.0", false},
-		{"pulsectl", "0.7.0-dev+8f0d86f", false}, {"admin-api", "", false}} {
+		{"pulsectl", "0.7.0-dev+8f0d86f", false}, {"pulsectl", "v0.7.0", false}, {"pulsectl", "v0.5.0", true},
+		{"admin-api", "", false}} {
 		q.send("jobs", "a=2")
 		err := q.replayAsReleasedSDK(pulsemq.ClientName(c.name), pulsemq.ClientVersion(c.version))
 		if c.checked && !errors.Is(err, proto.CodeInvalidRequest) || !c.checked && err != nil {

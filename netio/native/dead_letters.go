@@ -63,6 +63,7 @@ func (s *session) replayOf(checks *proto.ReplayChecks) mail.Replay {
 // or 0.7. They check a replay themselves, and can't tell the broker that it is forced. That API sends no version.
 func checksOwnReplays(name, version string) bool {
 	if name == "pulsectl" {
+		version = strings.TrimPrefix(version, "v") // make build and go install use the tag's name
 		return strings.HasPrefix(version, "0.6.") || strings.HasPrefix(version, "0.7.")
 	}
 	return name == core.APIClient || strings.HasPrefix(name, core.APIClientPrefix)
