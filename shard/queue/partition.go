@@ -33,6 +33,8 @@ type Partition struct {
 	archiver   *archiver // nil until there are dead jobs, or a replay's keys are checked
 	replayed   replayedBacklog
 
+	heldReplays int // batches that wait for CheckReplayKeys
+
 	notedMemory int // the sum for its groups
 
 	forwarders map[port.Caller]bool // whose outcomes are being written

@@ -63,7 +63,11 @@ func (p *Partition) CheckReplayKeys(batch proto.Batch, replay mail.Replay, done 
 		done(proto.AsError(err))
 		return
 	}
-	c.archiver.add(nil, c.begin, done)
+	p.heldReplays++
+	c.archiver.add(nil, c.begin, func(err *proto.Error) {
+		p.heldReplays--
+		done(err)
+	})
 }
 
 func (c *replayKeyCheck) overdue() *proto.Error {

@@ -230,3 +230,23 @@ func TestAReplayFailsIfItsPartitionStopsDuringTheCheck(t *testing.T) {
 		t.Errorf("got %+v, want one error", responses)
 	}
 }
+
+func TestAPartitionDoesNotMoveWhileItChecksAReplay(t *testing.T) {
+	n := shardtest.New(t, 2)
+	id := n.Create("jobs", 1, "cleanup.policy", "compact").Partitions[0].ID
+	shardtest.ProduceN(n, id, 10, 1, 500_000)
+	n.AllowMoves()
+	r, other := newReplayer(n, id), 1-n.Owner(id).Options.Shard
+	r.want("", "a=1")
+	n.Send(new(r.request("b=1")))
+	n.Turn()
+	if n.MovePartition(id, other) {
+		t.Fatal("the move began while the partition held a batch")
+	}
+	if responses := n.Responses(); len(responses) != 1 || responses[0].Err != nil {
+		t.Fatalf("got %+v, want the batch to be stored", responses)
+	}
+	if r.tx.Commit(); !n.MovePartition(id, other) {
+		t.Error("the partition did not move after the check")
+	}
+}

@@ -34,9 +34,9 @@ type movedConsumer struct {
 	lag          int64        // by how much its pushes may still be late; see transit
 }
 
-// CanMove reports whether the groups are free of work that can't continue on another shard.
+// CanMove reports whether the partition is free of work that can't continue on another shard.
 func (p *Partition) CanMove() bool {
-	return !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
+	return p.heldReplays == 0 && !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
 		return q.turn != nil || q.lostAcksDue != 0 || q.importing
 	})
 }
