@@ -101,3 +101,22 @@ async def test_connect_names_a_token_function_that_outlasts_its_timeout(
     with pytest.raises(pulsemq.Unreachable, match=f"^{TOKEN_TIMEOUT}$"):
         await pulsemq.connect("127.0.0.1:1", token=hang, connect_timeout=NEVER)
     token.cancel()
+
+
+async def test_a_token_function_that_failed_is_not_blamed_for_a_later_outage(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    loop, limit = asyncio.get_running_loop(), asyncio.timeout(None)
+    opened = AsyncMock(side_effect=[(None, Mock(greet=AsyncMock())), ConnectionRefusedError()])
+
+    async def wait(_: object, cause: Exception) -> None:
+        if "connection refused" in str(cause):
+            limit.reschedule(loop.time())
+        await asyncio.sleep(0)
+
+    monkeypatch.setattr(loop, "create_connection", opened)
+    monkeypatch.setattr("pulsemq._backoff.asyncio", Mock(timeout=lambda _: limit))
+    monkeypatch.setattr("pulsemq._backoff.Backoff.wait", wait)
+    token = Mock(side_effect=OSError("issuer down"))
+    with pytest.raises(pulsemq.Unreachable, match="connection refused"):
+        await pulsemq.connect("127.0.0.1:1", token=token, connect_timeout=NEVER)

@@ -75,7 +75,11 @@ async def with_token(
 ) -> None:
     """Authenticate, and keep renewing a token that comes from a callback."""
     live.awaiting_token, began = True, monotonic()
-    encoded = await _obtain(token)
+    try:
+        encoded = await _obtain(token)
+    except Unreachable:
+        live.awaiting_token = False
+        raise
     if monotonic() - began >= connect_timeout:  # the callback blocked the event loop
         raise Unreachable(TOKEN_TIMEOUT)
     live.awaiting_token = False
