@@ -70,8 +70,8 @@ func (p *planner) add(c Change) { p.changes = append(p.changes, c) }
 
 func newPlanner(c Cluster, o Options) *planner {
 	p := &planner{Options: o, changing: map[string]bool{},
-		prunesTopics: o.Prune && (c.Topics != nil || c.Queues != nil),
-		prunesGroups: o.Prune && c.Groups != nil}
+		prunesTopics: o.Prune && !o.Standby && (c.Topics != nil || c.Queues != nil),
+		prunesGroups: o.Prune && !o.Standby && c.Groups != nil}
 	p.wanted = c.expand(&p.problems)
 	return p
 }

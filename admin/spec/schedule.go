@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"encoding/binary"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -30,10 +32,12 @@ type Schedule struct {
 	Base64    bool     `json:"base64,omitempty"` // Key, Value and each of Headers are in Base64
 }
 
-// The broker's limits for a schedule. It has no request that only validates one.
+// The broker's limits for a schedule, and for all of a topic's. It has no request that only validates a schedule.
 const (
 	scheduleNameBytesMax = 128
 	scheduleBytesMax     = 64 << 10
+	schedulesMax         = 1_000
+	schedulesBytesMax    = 512 << 10
 )
 
 var catchUps = map[string]pulsemq.CatchUp{"": pulsemq.CatchUpLatest, "latest": pulsemq.CatchUpLatest,
@@ -107,11 +111,25 @@ func (s Schedule) parse(topic, name string, at path, found *problems) pulsemq.Sc
 }
 
 // planSchedules compares a topic's schedules. Applications set schedules too, so only pruning deletes any.
+// Deletions come first, to make room for the new schedules.
 func (p *planner) planSchedules(topic string) {
 	t, stored := p.wanted.Topics[topic], p.actual.topics[topic].schedules
+	after := map[string]pulsemq.Schedule{}
+	maps.Copy(after, stored)
+	for _, name := range sortedKeys(stored) {
+		if _, wanted := t.Schedules[name]; !wanted && p.Prune {
+			delete(after, name)
+			p.add(Change{Kind: KindTopic, Name: topic, Text: "delete schedule " + name, at: t.path,
+				send: func(ctx context.Context, a *pulsemq.Admin) error {
+					_, err := a.DeleteSchedule(ctx, topic, name)
+					return err
+				}})
+		}
+	}
 	for _, name := range sortedKeys(t.Schedules) {
 		at := t.path.to("schedules", name)
 		s := t.Schedules[name].parse(topic, name, at, &p.problems)
+		after[name] = s
 		old, exists := stored[name]
 		if exists && reflect.DeepEqual(scheduleOf(s), scheduleOf(old)) {
 			continue
@@ -133,15 +151,7 @@ func (p *planner) planSchedules(topic string) {
 				return err
 			}})
 	}
-	for _, name := range sortedKeys(stored) {
-		if _, wanted := t.Schedules[name]; !wanted && p.Prune {
-			p.add(Change{Kind: KindTopic, Name: topic, Text: "delete schedule " + name, at: t.path,
-				send: func(ctx context.Context, a *pulsemq.Admin) error {
-					_, err := a.DeleteSchedule(ctx, topic, name)
-					return err
-				}})
-		}
-	}
+	p.checkScheduleTotals(t.path.to("schedules"), after)
 }
 
 // cronField returns the field that is to blame if a schedule's times can't be parsed.
@@ -163,15 +173,46 @@ func (p *planner) checkSchedule(s *pulsemq.Schedule, at path) {
 	if m.Key == nil && config.Cleanup.Compacts() {
 		p.problems.add(at, "schedule %s needs a key, because topic %s is compacted", s.Name, m.Topic)
 	}
-	size := len(m.Key) + len(m.Value)
-	for _, h := range m.Headers {
-		size += len(h.Key) + len(h.Value)
-	}
-	if limit := min(scheduleBytesMax, cmp.Or(int(config.MessageBytesMax), scheduleBytesMax)); size >= limit {
-		p.problems.add(at, "the message of schedule %s is %d bytes, but must be less than %d", s.Name, size, limit)
+	size := deliveredBytes(s)
+	if limit := min(scheduleBytesMax, cmp.Or(int(config.MessageBytesMax), scheduleBytesMax)); size > limit {
+		p.problems.add(at, "the message of schedule %s is %d bytes including its overhead, but the limit is %d", s.Name, size, limit)
 	}
 	partitions := cmp.Or(valueOf(p.wanted.Topics[m.Topic].Partitions), p.actual.topics[m.Topic].partitions, 1)
 	if number, set := m.Partition.Number(); set && number >= partitions {
 		p.problems.add(at.to("partition"), "partition %d: must be 0 to %d; for more, set the topic's partitions", number, partitions-1)
+	}
+}
+
+// deliveredBytes returns the size of a batch with one message of a schedule, which is what the broker limits.
+func deliveredBytes(s *pulsemq.Schedule) int {
+	m := &s.Message
+	r := proto.Record{Key: m.Key, Value: m.Value}
+	addHeader := func(key string, value []byte) {
+		r.Headers = append(r.Headers, proto.Header{Key: []byte(key), Value: value})
+	}
+	for _, h := range m.Headers {
+		addHeader(h.Key, h.Value)
+	}
+	if m.Priority > 0 {
+		addHeader(proto.HeaderPriority, fmt.Append(nil, m.Priority))
+	}
+	addHeader(proto.HeaderSchedule, []byte(s.Name))
+	// BytesWith allows for the longest encoding of the record's length.
+	size := new(proto.BatchBuilder).BytesWith(&r) - binary.MaxVarintLen32
+	return size + len(binary.AppendVarint(nil, int64(size-proto.BatchHeaderBytes)))
+}
+
+// checkScheduleTotals checks the schedules that a topic will have. The broker counts a few more bytes for each.
+func (p *planner) checkScheduleTotals(at path, all map[string]pulsemq.Schedule) {
+	size := 0
+	for name, s := range all {
+		size += len(name) + len(s.Cron) + len(s.Message.Key) + len(s.Message.Value)
+		for _, h := range s.Message.Headers {
+			size += len(h.Key) + len(h.Value)
+		}
+	}
+	if len(all) > schedulesMax || size > schedulesBytesMax {
+		p.problems.add(at, "the topic would have %d schedules totaling %d bytes, but the limits are %d schedules and %d bytes: remove some",
+			len(all), size, schedulesMax, schedulesBytesMax)
 	}
 }

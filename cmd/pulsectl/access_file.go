@@ -125,7 +125,7 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 		Example: "  pulsectl access " + verb + " -f access.yaml",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			wanted, err := readDeclarations(file)
+			all, wanted, err := readDeclarations(file)
 			if err != nil {
 				return fmt.Errorf("%s: %w", file, err)
 			}
@@ -134,6 +134,9 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 				return err
 			}
 			changes := wanted.Changes(p, options)
+			if err := checkDeclaredRoleLimits(all, p, changes); err != nil {
+				return fmt.Errorf("%s: %w", file, err)
+			}
 			s.warnOfUnmatchedACLs(changes)
 			var lockouts []string
 			if !options.Enable {
@@ -159,6 +162,21 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 	return cmd
 }
 
+// checkDeclaredRoleLimits runs checkRoleLimits against the policy that the changes lead to. If the changes
+// are invalid, it leaves the error to the broker.
+func checkDeclaredRoleLimits(all map[string]declaration, actual *access.Policy, changes []proto.AccessChange) error {
+	after := (&accessPlan{changes: changes}).rehearse(actual)
+	if after == nil {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if err := checkRoleLimits(all[name].Quota, roleLimitsFor(after, name)); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
+}
+
 func (s *session) warnOfUnmatchedACLs(changes []proto.AccessChange) {
 	for _, c := range changes {
 		if c.Op != proto.AccessOpAddACL {
@@ -177,28 +195,28 @@ func (s *session) warnOfLockouts(names []string) {
 	}
 }
 
-func readDeclarations(path string) (*spec.Access, error) {
+func readDeclarations(path string) (map[string]declaration, *spec.Access, error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer file.Close()
 	in := yaml.NewDecoder(file)
 	in.KnownFields(true)
 	var all map[string]declaration
 	if err := in.Decode(&all); err != nil && err != io.EOF {
-		return nil, err
+		return nil, nil, err
 	}
 	if len(all) == 0 || in.Decode(new(any)) != io.EOF { // --prune would delete unread entries
-		return nil, errors.New("the file must contain a single YAML document with at least one principal")
+		return nil, nil, errors.New("the file must contain a single YAML document with at least one principal")
 	}
 	wanted := newWantedAccess()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if err := addDeclaration(wanted, all, name); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
+			return nil, nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	return wanted, nil
+	return all, wanted, nil
 }
 
 func newWantedAccess() *spec.Access {

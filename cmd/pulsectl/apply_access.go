@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,8 @@ func planFileAccess(all map[string]declaration, actual *access.Policy, o spec.Ac
 	}
 	if after := p.rehearse(actual); after != nil {
 		for name, d := range all {
-			p.addProblem(checkRoleLimits(d.Quota, roleLimitsFor(after, name)), name, "quota")
+			p.addProblem(cmp.Or(checkRoleLimits(d.Quota, roleLimitsFor(after, name)),
+				d.Quota.checkUnlimited(defaultsFor(after, name))), name, "quota")
 		}
 	}
 	return p
