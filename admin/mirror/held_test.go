@@ -195,7 +195,7 @@ func wantGroupProblem(source, destination *fixture, group string) {
 			inUse = append(inUse, d.Names...)
 		}
 	}
-	if strings.Join(inUse, ",") != group {
+	if strings.Join(slices.Compact(inUse), ",") != group { // its offsets may be reported as missing too
 		t.Errorf("the check found problems with the groups %q, want %q", inUse, group)
 	}
 }
