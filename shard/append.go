@@ -97,7 +97,7 @@ func (p *appender) check(r *mail.Request, batch proto.Batch, b *port.Batch) *pro
 func (p *appender) checkMirrored(r *mail.Request, batch proto.Batch, b *port.Batch) *proto.Error {
 	switch {
 	case !r.Mirrored:
-		return port.MirrorTopic(p.Topic)
+		return p.checkReadOnly(r, batch, b)
 	case !p.Topic.Config.Mirror || p.kind != kindData:
 		return mail.NotMirror(p.Topic)
 	}
@@ -109,6 +109,25 @@ func (p *appender) checkMirrored(r *mail.Request, batch proto.Batch, b *port.Bat
 			b.Base, b.Next()-1, p.Number, p.TopicLabel(), end)
 	}
 	return nil
+}
+
+// checkReadOnly rejects a producer's batch for a mirror topic, unless it is the retry of one that was stored before
+// the topic was demoted. After an error, the application would send that batch again at the other site.
+func (p *appender) checkReadOnly(r *mail.Request, batch proto.Batch, b *port.Batch) *proto.Error {
+	idempotent := batch.ProducerID() != proto.ProducerIDNone && b.Producer < core.DeadLetterProducerMin &&
+		r.Body == nil && !b.Producer.Transactional()
+	if !idempotent || !port.Demoted(p.Topic) || batch.HasAttributes() && producer.CheckAttributes(&p.Shard.Records, batch) != nil {
+		return port.MirrorTopic(p.Topic)
+	}
+	switch verdict, original, err := p.producers.Check(b.BatchHeader, r.AnySequence); {
+	case verdict == producer.Duplicate:
+		b.Source = port.FromProducer
+		b.Duplicate, b.Base, b.Dropped = true, original, p.ids.OriginalDuplicates(batch, original)
+		return nil
+	case err != nil && err.Code == proto.CodeDuplicateSequence:
+		return err
+	}
+	return port.MirrorTopic(p.Topic)
 }
 
 // admit returns an error if there is no room or memory for a batch, or a part rejects it.

@@ -262,3 +262,27 @@ func TestAPromotedMirrorSkipsMessagesThatExpiredAtItsSource(t *testing.T) {
 	trim(11)
 	shardtest.WantCode(t, n.One(n.FetchRequest(id, 0)).Err, proto.CodeOffsetOutOfRange)
 }
+
+func TestADemotedTopicAcknowledgesTheRetryOfAStoredBatch(t *testing.T) {
+	for _, kafka := range []bool{false, true} {
+		n := shardtest.New(t, 1)
+		topic := n.Create("t", 1)
+		id := topic.Partitions[0].ID
+		send := func(sequence int32) mail.Response {
+			r := n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Producer: 7, Sequence: sequence})
+			r.AnySequence = kafka
+			return n.One(r)
+		}
+		send(0)
+		original := send(1)
+		if a := n.Admin(&proto.AlterTopicRequest{Name: "t", Set: []proto.TopicConfig{
+			{Key: "mirror", Value: "true"}, {Key: "mirror.source.id", Value: topic.ID.String()}}}); a.Err != nil {
+			t.Fatal(a.Err)
+		}
+		if a := send(1); a.Err != nil || !a.Duplicate || a.Offset != 1 || a.Body != original.Body {
+			t.Errorf("the retry got %+v, want a duplicate's ack like %+v", a, original)
+		}
+		shardtest.WantCode(t, send(2).Err, proto.CodeInvalidRequest)
+		wantRecordsAt(n, id, 0, 1)
+	}
+}
