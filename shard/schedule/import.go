@@ -225,13 +225,17 @@ func (im *importer) replaceSchedules(ops *state.Ops, wanted []proto.RecurringSch
 			*ops, growth = append(*ops, set...), growth+2*(len(set)-len(stored))
 		}
 	}
+	if growth > 0 {
+		if err := im.reserve(growth); err != nil {
+			return err
+		}
+	}
 	for _, old := range im.table.Schedules {
 		if !kept[old] {
 			ops.Set(proto.RecurringSchedule{Name: old.Name}, true)
+			im.Shard.Ports.Log.Warn("removing a cron schedule that the mirror's source lacks", "topic", target.Name, "schedule", old.Name,
+				"cron", old.Cron, "time_zone", old.TimeZone, "catch_up", old.CatchUp.String(), "partition", old.Message.Partition)
 		}
 	}
-	if growth <= 0 {
-		return nil
-	}
-	return im.reserve(growth)
+	return nil
 }

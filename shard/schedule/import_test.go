@@ -2,7 +2,9 @@ package schedule_test
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -141,5 +143,20 @@ func TestADemotedTopicReplacesItsMessagesWithTheNewSources(t *testing.T) {
 		if got, want := demoted.delivered(), []string{"before", "copied", "after"}; !slices.Equal(got, want) {
 			t.Errorf("delivered %.200v, want %v", fmt.Sprint(got), want)
 		}
+	}
+}
+
+func TestAScheduleThatTheSourceLacksIsLoggedWithoutItsMessage(t *testing.T) {
+	n := newNode(t, 4<<10, 1)
+	n.must(n.command(&proto.AlterScheduleRequest{Schedule: proto.RecurringSchedule{Name: "report", Cron: "@daily", TimeZone: "UTC",
+		Message: proto.ScheduledMessage{Partition: -1, Key: []byte("secret"), Value: []byte("secret")}}}))
+	n.mirrorOf(core.TopicID{9})
+	var log strings.Builder
+	n.Owner(n.id).Ports.Log = slog.New(slog.NewTextHandler(&log, nil))
+	for range 2 {
+		n.must(n.command(&proto.ImportScheduledRequest{SourceID: sourceID}))
+	}
+	if got := log.String(); strings.Count(got, "topic=t schedule=report cron=@daily time_zone=UTC") != 1 || strings.Contains(got, "secret") {
+		t.Errorf("want one line with the schedule and without its message, got %q", got)
 	}
 }
