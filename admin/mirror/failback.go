@@ -1,9 +1,13 @@
 package mirror
 
 import (
+	"cmp"
+	"context"
 	"maps"
 	"math"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
@@ -40,15 +44,62 @@ func (m *Mirror) roleOf(topic string) role {
 	return role{}
 }
 
-// isDrained reports whether a demotion has stopped a group in all of its mirrored topics. Its members can then
-// stay connected to the source during a promotion.
-func (m *Mirror) isDrained(g *sourceGroup, c *checkpoint) bool {
+// isRunning reports whether a group may still process mirrored messages at the source. The members of a group that
+// a demotion has stopped can stay connected. A hold stops workers at once, but consumers must first give up
+// their partitions.
+func (m *Mirror) isRunning(ctx context.Context, g *sourceGroup, c *checkpoint) (bool, error) {
+	if active, err := m.source.active(ctx, g); !active {
+		return false, err
+	}
 	for key := range m.mirroredCommits(g, c) {
 		if !slices.Contains(m.roleOf(key.topic).drained, g.name) {
-			return false
+			return true, nil
 		}
 	}
-	return true
+	if g.queue {
+		return false, nil
+	}
+	return m.hasPartitions(ctx, g, c)
+}
+
+// hasPartitions reports whether a consumer group's members may have a mirrored partition at the source.
+func (m *Mirror) hasPartitions(ctx context.Context, g *sourceGroup, c *checkpoint) (found bool, err error) {
+	note := func(topic string, partitions []int32) {
+		for _, number := range partitions {
+			_, mirrored := c.watermarks[partitionKey{topic, number}]
+			found = found || mirrored
+		}
+	}
+	if g.protocol == "consumer" { // only this request includes the partitions that a member is giving up
+		err = askSource(ctx, m, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{g.name}}, func(r *kmsg.ConsumerGroupDescribeResponse) (code int16) {
+			for _, d := range r.Groups {
+				code = cmp.Or(code, d.ErrorCode)
+				for _, member := range d.Members {
+					for _, t := range member.Assignment.TopicPartitions {
+						note(t.Topic, t.Partitions)
+					}
+				}
+			}
+			return code
+		})
+		return found, err
+	}
+	err = askSource(ctx, m, &kmsg.DescribeGroupsRequest{Groups: []string{g.name}}, func(r *kmsg.DescribeGroupsResponse) (code int16) {
+		for _, d := range r.Groups {
+			code = cmp.Or(code, d.ErrorCode)
+			for _, member := range d.Members {
+				var assigned kmsg.ConsumerMemberAssignment
+				if assigned.ReadFrom(member.MemberAssignment) != nil { // it is unknown during a rebalance
+					found = true
+				}
+				for _, t := range assigned.Topics {
+					note(t.Topic, t.Partitions)
+				}
+			}
+		}
+		return code
+	})
+	return found, err
 }
 
 // lastCopied completes the offsets that this process has last copied for a group. In a failback, a held group's

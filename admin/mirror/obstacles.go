@@ -141,8 +141,8 @@ func (m *Mirror) topicObstacle(t *topic, c *checkpoint, stable map[partitionKey]
 
 func (m *Mirror) groupObstacle(ctx context.Context, g *sourceGroup, c *checkpoint, o PromoteOptions) (Obstacle, bool) {
 	name, active, err := core.Quote(g.name), false, g.err
-	if err == nil && !o.IgnoreActiveGroups && len(m.mirroredCommits(g, c)) > 0 && !m.isDrained(g, c) {
-		active, err = m.source.active(ctx, g)
+	if err == nil && !o.IgnoreActiveGroups && len(m.mirroredCommits(g, c)) > 0 {
+		active, err = m.isRunning(ctx, g, c)
 	}
 	switch {
 	case errors.Is(err, kerr.UnstableOffsetCommit):
