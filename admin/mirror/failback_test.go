@@ -1,6 +1,8 @@
 package mirror
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -205,4 +207,65 @@ func TestFailbackAfterAForcedPromotionDiscardsOnlyWhatDiffers(t *testing.T) {
 	awaitCopy(away, home, "dead", 2)
 	away.switchTo(home)
 	home.wantRun("copied/1")
+}
+
+func TestAPromotionWaitsForAHeldGroupThatStillHasPartitions(t *testing.T) {
+	home, away := startMirrored(t)
+	home.commit("classic", "t", 0)
+	consumer := home.join("classic", "t")
+	interrupted := errors.New("interrupted")
+	ctx, interrupt := context.WithCancelCause(home.ctx)
+	defer interrupt(nil)
+	_, err := newMirror(away, home, Options{}).Demote(ctx, DemoteOptions{Execute: true, Wait: processtest.Patience,
+		Waiting: func([]Obstacle) {
+			if home.setting("t", keyHeld) != "" {
+				interrupt(interrupted)
+			}
+		}})
+	if err == nil || !errors.Is(context.Cause(ctx), interrupted) {
+		t.Fatalf("got %v, want the demotion to wait for the consumer", err)
+	}
+	waited := false
+	_, err = newMirror(home, away, Options{}).Promote(home.ctx, promptly(func(obstacles []Obstacle) {
+		if !waited && has(obstacles, ReasonGroup) {
+			waited = true
+			consumer.LeaveGroup()
+		}
+	}))
+	if must(t, err); !waited {
+		t.Error("the topic was promoted while a consumer had its partition at the source")
+	}
+}
+
+func TestATopicStaysWritableIfAProducerPrecedesTheTakeover(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	s := sourceTopic{name: "t", id: source.create("t", 1), leaders: make([]leader, 1)}
+	destination.create("t", 1)
+	empty, err := destination.admin.AwaitLeaders(destination.ctx, "t")
+	must(t, err)
+	destination.produce("t", 0, "first")
+	m, result := newMirror(source, destination, Options{}), new(topic)
+	m.mode = modeRun
+	_, err = m.checkExisting(destination.ctx, result, s, &empty)
+	if must(t, err); result.state != StateSkipped || !errors.Is(result.problem, errOrdinary) {
+		t.Errorf("the topic is %s with the problem %v, want it to be skipped as an ordinary topic", result.state, result.problem)
+	}
+	destination.produce("t", 0, "second")
+	expectStatus(source, destination, "t", StateSkipped, "ordinary topic")
+}
+
+func TestAnUnusedTopicIsSkippedBelowLevel13(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	s := sourceTopic{name: "t", id: source.create("t", 1), leaders: make([]leader, 1)}
+	destination.create("t", 1)
+	d, err := destination.admin.AwaitLeaders(destination.ctx, "t")
+	must(t, err)
+	m, result := newMirror(source, destination, Options{}), new(topic)
+	m.mode = modeRun
+	m.noteLowLevel()
+	_, err = m.checkExisting(destination.ctx, result, s, &d)
+	if must(t, err); result.state != StateSkipped || !errors.Is(result.problem, errOrdinary) {
+		t.Errorf("the topic is %s with the problem %v, want it to be skipped as an ordinary topic", result.state, result.problem)
+	}
+	destination.produce("t", 0, "still writable")
 }

@@ -35,11 +35,7 @@ func isMirrorOf(settings map[string]string, id pulsemq.TopicID) bool {
 // takeOver makes an ordinary or demoted topic a mirror of its source, and updates its description.
 func (m *Mirror) takeOver(ctx context.Context, s sourceTopic, d *pulsemq.TopicDescription) error {
 	if !isDemoted(d) {
-		if err := m.demote(ctx, d); err != nil {
-			return err
-		}
-		// A producer may have been first.
-		if err := m.checkTakeover(ctx, s, d); err != nil || !isDemoted(d) {
+		if err := m.demoteUnused(ctx, s, d); err != nil || !isDemoted(d) {
 			return err
 		}
 	}
@@ -55,6 +51,30 @@ func (m *Mirror) takeOver(ctx context.Context, s sourceTopic, d *pulsemq.TopicDe
 	}
 	m.options.Log.Info("continuing an existing topic as a mirror", "topic", d.Name)
 	return nil
+}
+
+// demoteUnused demotes an ordinary topic that had no messages. If a producer may have been first, it makes the topic
+// writable again.
+func (m *Mirror) demoteUnused(ctx context.Context, s sourceTopic, d *pulsemq.TopicDescription) error {
+	err := m.demote(ctx, d)
+	if err == nil {
+		if err = m.checkTakeover(ctx, s, d); err == nil {
+			return nil
+		} else if lasting(err) {
+			err = errOrdinary
+		}
+	}
+	ctx, cancel := m.request(context.WithoutCancel(ctx))
+	defer cancel()
+	now, failure := m.admin.DescribeTopic(ctx, d.Name)
+	if failure == nil && isDemoted(&now) { // otherwise the demotion has failed, or another mirror has continued the topic
+		failure = m.alterAndDescribe(ctx, d, pulsemq.TopicChange{Unset: []string{keyMirror, keySource}})
+	}
+	if failure != nil {
+		return fmt.Errorf("the topic was not taken over, but may be read-only: %w; to make it writable, run pulsectl topic alter %s --unset %s --unset %s",
+			failure, core.Quote(d.Name), keyMirror, keySource)
+	}
+	return err
 }
 
 // holdBeforeTakeover makes a demoted topic hold the source's groups. It fails while one of their consumers still has
@@ -101,6 +121,11 @@ func (m *Mirror) checkTakeover(ctx context.Context, s sourceTopic, d *pulsemq.To
 	if !isDemoted(d) && (!unused || m.options.Topics.isInternal(d.Name)) {
 		return errOrdinary
 	}
+	if !isDemoted(d) {
+		if allowed, err := m.mayDemote(ctx); !allowed {
+			return cmp.Or(err, error(errOrdinary))
+		}
+	}
 	source, err := m.source.settings(ctx, d.Name)
 	switch {
 	case err != nil:
@@ -118,6 +143,15 @@ func (m *Mirror) checkTakeover(ctx context.Context, s sourceTopic, d *pulsemq.To
 		return mustDiscard(d.Name, "the source is not a promoted copy of this demoted topic")
 	}
 	return checkPromotedOffsets(d, source[keyPromoted])
+}
+
+// mayDemote reports whether the destination's feature level allows a takeover.
+func (m *Mirror) mayDemote(ctx context.Context) (bool, error) {
+	if m.belowLevel13.Load() {
+		return false, nil
+	}
+	cluster, err := m.admin.DescribeCluster(ctx)
+	return err == nil && core.Level(cluster.Level) >= core.LevelProgress, err
 }
 
 // isUnused reports whether a topic has never had a message, including a delayed one. It may have groups and cron schedules.
