@@ -14,7 +14,7 @@ import (
 )
 
 // notMirrored matches the settings that the manual doesn't list as copied.
-var notMirrored = regexp.MustCompile(`^setting (durability |(flush|segment|remote|local|compression|producer)\.|message\.timestamp\.ahead)`)
+var notMirrored = regexp.MustCompile(`^setting (paused |durability |(flush|segment|remote|local|compression|producer)\.|message\.timestamp\.ahead)`)
 
 // promoteMirror starts a mirror after the first phase, kills and restarts it during the last one, and then cuts
 // over. Nothing may be lost.
