@@ -15,6 +15,7 @@ import (
 // The destination gives no messages to the groups in a topic's setting mirror.held.groups. A new topic holds all of
 // its groups from the start. A queue group stays held until the promotion. A consumer group is released once it has
 // no consumers at the source and its offsets have been copied, so that it can move ahead of its topic.
+// Options.HoldGroups holds more groups, and releases none (held_all.go).
 
 const keyHeld = proto.TopicConfigMirrorHeldGroups
 
@@ -96,7 +97,7 @@ func (m *Mirror) heldAtFirst(topic string) string {
 		}
 	}
 	doubtful := slices.DeleteFunc(m.doubtfulGroups(s), func(name string) bool { return held[name] })
-	text, _ := core.FormatHeldGroups(append(s.ranked(held), doubtful...))
+	text, _ := core.FormatHeldGroups(m.withAllGroups(topic, s, append(s.ranked(held), doubtful...)))
 	return text
 }
 
@@ -133,6 +134,7 @@ func (m *Mirror) holdBeforeCopying(ctx context.Context, t *topic, d *pulsemq.Top
 			g := s.source[name]
 			return g != nil && !g.runsAtSource() && !slices.Contains(t.role.waiting, name)
 		})
+		groups = m.withAllGroups(t.name, s, groups)
 	}
 	text := alsoHolding(d, groups)
 	held := core.ParseHeldGroups(text)
@@ -256,6 +258,9 @@ func (m *Mirror) groupsToHold(topic string, s *survey, waiting []string) (text s
 		}
 	}
 	groups := s.ranked(held)
+	if m.options.HoldGroups { // the stored order says which groups were needed last
+		groups = m.withAllGroups(topic, s, slices.Concat(stored, groups))
+	}
 	text, count := core.FormatHeldGroups(groups)
 	return text, !slices.Equal(slices.Sorted(slices.Values(groups[:count])), slices.Sorted(slices.Values(stored)))
 }
@@ -264,7 +269,7 @@ func (m *Mirror) groupsToHold(topic string, s *survey, waiting []string) (text s
 func (m *Mirror) mayRelease(topic, group string, s *survey) bool {
 	g := s.source[group]
 	switch {
-	case s.partial || !m.options.Groups.Has(group):
+	case m.options.HoldGroups || s.partial || !m.options.Groups.Has(group):
 		return false
 	case g == nil:
 		here, exists := s.here[group]

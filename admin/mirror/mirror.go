@@ -101,10 +101,13 @@ func New(source *Source, admin *pulsemq.Admin, o Options) *Mirror {
 		standby: standby{deadLetterTopics: map[string]bool{}, oldBrokers: map[int32]bool{}}}
 }
 
-// Run mirrors until ctx is done. It fails only if it cannot reach the source at the start. Later
-// problems are logged and retried, and Status reports them.
+// Run mirrors until ctx is done. It fails only at the start, if it cannot reach the source or cannot honor
+// Options.HoldGroups. Later problems are logged and retried, and Status reports them.
 func (m *Mirror) Run(ctx context.Context) error {
 	m.mode = modeRun
+	if err := m.checkHoldGroups(ctx); err != nil && ctx.Err() == nil {
+		return err
+	}
 	topics, err := m.connect(ctx)
 	if err != nil && ctx.Err() == nil {
 		return err
@@ -169,6 +172,8 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 		c.groups, err = m.readGroups(ctx, false)
 		c.partial = !report("cannot read the groups' offsets; retrying", err)
 		report("cannot keep a group from running at the destination; retrying", m.holdGroups(ctx, c))
+	} else if m.options.HoldGroups {
+		report("cannot keep a group from running at the destination; retrying", m.holdNewGroups(ctx))
 	}
 	updateErr := m.updateTopics(ctx, all)
 	updated := report("cannot update the topics; retrying", updateErr)

@@ -27,6 +27,8 @@ type Options struct {
 	// Scheduled copies a PulseMQ source's delayed messages and cron schedules. A topic that already has a copy
 	// of them is kept up to date anyway.
 	Scheduled bool
+	// HoldGroups keeps all selected groups from running at the destination until the promotion. It needs feature level 13.
+	HoldGroups bool
 	// Users makes the destination's users, passwords, roles, permissions and quotas match a PulseMQ source's.
 	Users bool
 	// KeepUsers names the destination's own principals, such as user:ops, which Users leaves as they are.

@@ -37,6 +37,10 @@ until the first topic is promoted. It deletes those that the source doesn't have
 changes the user that it runs as, or an administrator that it hasn't copied. Name this
 cluster's own users with --keep-user.
 
+Use --hold-groups for a standby. The selected groups then get no messages here until the
+promotion. Without it, a consumer group starts here once it has no consumers at the source.
+Give the flag to every mirror, and name this cluster's own groups with --exclude-group.
+
 You can restart the command at any time, and run several at once. The topics remember
 --keep-history and --config, so leaving out one of these flags later changes nothing.`,
 		Example: `  pulsectl mirror run --from kafka://kafka-1:9092
@@ -57,6 +61,8 @@ You can restart the command at any time, and run several at once. The topics rem
 	flags := cmd.Flags()
 	flags.BoolVar(&f.options.KeepHistory, "keep-history", false,
 		"keep the messages that the source deletes, and never shorten the topics' retention")
+	flags.BoolVar(&f.options.HoldGroups, "hold-groups", false,
+		"keep all selected groups from running here until the promotion (needs feature level 13)")
 	flags.StringVar(&metrics, "metrics", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics")
 	return cmd
 }

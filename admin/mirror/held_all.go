@@ -1,0 +1,85 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// With Options.HoldGroups, every topic holds every selected group that the source lists or that has members at the
+// destination, because a new group's topics are unknown until it commits. No group is released. A held consumer can't
+// join, so the destination doesn't show whether it is still waiting. A name is dropped only to make room for another.
+
+// checkHoldGroups fails if Options.HoldGroups is set, but the destination can't hold groups.
+func (m *Mirror) checkHoldGroups(ctx context.Context) error {
+	if !m.options.HoldGroups {
+		return nil
+	}
+	cluster, err := within(ctx, m, m.admin.DescribeCluster)
+	if err != nil {
+		return fmt.Errorf("cannot read the destination's feature level for --hold-groups: %w", err)
+	}
+	return checkLevelToHold(core.Level(cluster.Level))
+}
+
+func checkLevelToHold(level core.Level) error {
+	if level >= core.LevelProgress {
+		return nil
+	}
+	return fmt.Errorf("--hold-groups needs feature level %d, but the destination has level %d; upgrade it, and run pulsectl upgrade finalize",
+		core.LevelProgress, level)
+}
+
+// holdNewGroups updates the held groups in a round that reads no checkpoint.
+func (m *Mirror) holdNewGroups(ctx context.Context) error {
+	groups, err := m.readGroups(ctx, false)
+	return cmp.Or(m.holdGroups(ctx, &checkpoint{groups: groups, partial: err != nil}), err)
+}
+
+// withAllGroups adds the groups of Options.HoldGroups to a topic's, if that option is set. It sorts them by their need
+// to be held, because the setting may have no room for all. Among equals, the given groups keep their order and come
+// first, so that a full setting rarely changes.
+func (m *Mirror) withAllGroups(topic string, s *survey, groups []string) []string {
+	if !m.options.HoldGroups {
+		return groups
+	}
+	const (
+		runningInTopic = iota
+		runningAnywhere
+		idleInTopic
+		idleAnywhere
+		unlisted
+	)
+	ranks := map[string]int{}
+	for name, g := range s.source {
+		if ranks[name] = idleAnywhere; g.hasMembers() {
+			ranks[name] = runningAnywhere
+		}
+	}
+	for name, g := range s.here {
+		if g.Members > 0 && m.options.Groups.Has(name) {
+			ranks[name] = runningAnywhere
+		}
+	}
+	for _, g := range s.byTopic[topic] {
+		if ranks[g.name] = min(ranks[g.name], idleInTopic); g.runsAtSource() {
+			ranks[g.name] = runningInTopic
+		}
+	}
+	var byRank [unlisted + 1][]string
+	added := map[string]bool{}
+	for _, name := range slices.Concat(groups, slices.Sorted(maps.Keys(ranks))) {
+		rank, listed := ranks[name]
+		if !listed {
+			rank = unlisted
+		}
+		if !added[name] {
+			added[name], byRank[rank] = true, append(byRank[rank], name)
+		}
+	}
+	return slices.Concat(byRank[:]...)
+}
