@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,6 +99,8 @@ func (m *Mirror) confirmStandby(ctx context.Context) error {
 			if exists && m.options.Topics.Has(name) {
 				return doubt(name, "is an ordinary topic at the destination")
 			}
+		case isDemoted(d): // it has its own ID as the source's
+			return m.demotedError(name)
 		case !exists || id != "" && id != source.id.String():
 			return doubt(name, "is missing or has been recreated at the source")
 		default:
@@ -119,6 +122,18 @@ func (m *Mirror) confirmStandby(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// demotedError says why the mirror has not continued a demoted topic. It is not permanent, so users are copied
+// as soon as the obstacle is gone.
+func (m *Mirror) demotedError(name string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	obstacle := "if the source lacks the topic or you don't want to mirror it, use --exclude-topic"
+	if t := m.topics[name]; t != nil {
+		obstacle = cmp.Or(errorText(cmp.Or(t.failure, t.problem)), obstacle)
+	}
+	return fmt.Errorf("users are copied once the mirror has continued the demoted topic %s: %s", core.Quote(name), obstacle)
 }
 
 // checkNotEmpty rejects a first copy that deletes principals if the source has only administrators, as a new

@@ -249,3 +249,24 @@ func TestTheWrongSourceChangesNoUsers(t *testing.T) {
 	rebuilt.alter(pulsemq.AccessChange{Op: proto.AccessOpDelete, Principal: "user:other"})
 	refuses(usersMirror(rebuilt, destination, "ops", Options{}), "only administrators")
 }
+
+func TestUsersWaitForAConsumerOfADemotedTopic(t *testing.T) {
+	home, away := startMirrored(t)
+	home.switchTo(away)
+	home.alter("t", pulsemq.TopicChange{Unset: []string{keyHeld}})
+	home.commit("classic", "t", 0)
+	consumer := home.join("classic", "t")
+	away.commit("classic", "t", 0)
+	m := newMirror(away, home, Options{})
+	m.mode = modeRun
+	if err := m.updateTopics(home.ctx, true); err == nil {
+		t.Fatal("the mirror has continued a topic that a consumer is reading")
+	}
+	err := m.confirmStandby(home.ctx)
+	if got := errorText(err); !strings.Contains(got, `group "classic" is still reading`) || strings.Contains(got, "delete") || lasting(err) {
+		t.Errorf("got %v, want a temporary error that names the group and doesn't advise deleting", err)
+	}
+	consumer.Close()
+	must(t, m.updateTopics(home.ctx, true))
+	must(t, m.confirmStandby(home.ctx))
+}
