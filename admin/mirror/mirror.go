@@ -117,6 +117,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 	}
 	defer m.goroutines.Wait()
 	m.goroutines.Go(func() { m.followAges(ctx) })
+	m.goroutines.Go(func() { m.followLimits(ctx) })
 	if m.options.Users {
 		m.goroutines.Go(func() { m.followUsers(ctx) })
 	}

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -19,6 +20,8 @@ const (
 	lagMaxDefault = 10 * time.Minute
 	// renewalsPerLagMax is how often the time is renewed within the limit.
 	renewalsPerLagMax = 4
+	// limitsPerInterval is how many topics have their limit read in each interval.
+	limitsPerInterval = 32
 )
 
 // lagMaxOf returns a topic's own limit, or 0 if it has none.
@@ -50,6 +53,33 @@ func (m *Mirror) storeLagMax(ctx context.Context, topic string, s *stored) error
 		s.lagMax = lagMaxDefault
 	}
 	return err
+}
+
+// followLimits notices a changed limit before the next check of all topics. A lower limit raises the alert until
+// the time is renewed. The rounds don't do this, because describing a topic can wait for an election.
+func (m *Mirror) followLimits(ctx context.Context) {
+	var unread []*topic
+	for ; ctx.Err() == nil; core.Sleep(ctx, m.options.Interval) {
+		if len(unread) == 0 {
+			unread = m.mirroringTopics()
+		}
+		count := min(len(unread), limitsPerInterval)
+		m.readLimits(ctx, unread[:count])
+		unread = slices.Delete(unread, 0, count)
+	}
+}
+
+// readLimits updates the topics' limits. The rounds report a topic that can't be described.
+func (m *Mirror) readLimits(ctx context.Context, topics []*topic) {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	eachInParallel(parallelMax, topics, func(t *topic) {
+		if d, err := m.admin.DescribeTopic(ctx, t.name); err == nil && d.ID == t.id {
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			t.stored.lagMax = lagMaxOf(&d)
+		}
+	})
 }
 
 // staleness returns a problem if the broker would raise its alert, or "".

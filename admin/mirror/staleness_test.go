@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -26,4 +27,27 @@ func TestAStandbyRaisesAnAlertWhileItsMirrorIsNotRunning(t *testing.T) {
 	}
 	runMirror(source, destination, Options{})
 	standby.AwaitMetric(0, "pulsemq_topic_mirror_problem_partitions", `topic="t"`)
+}
+
+func TestALowerLimitRenewsTheTimeWithoutACheckOfAllTopics(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	source.create("t", 1)
+	old := timeText(time.Now().Add(-time.Hour))
+	destination.create("t", 1, keyMirror+"=true", keyCaughtUp+"="+old, keyLagMax+"=1d")
+	m := checkTopics(source, destination)
+	ctx, cancel := context.WithCancel(source.ctx)
+	m.goroutines.Go(func() { m.followLimits(ctx) })
+	defer m.goroutines.Wait()
+	defer cancel()
+	isRenewed := func() bool {
+		_, err := m.readWatermarks(ctx)
+		must(t, err)
+		m.storeFindings(ctx, false)
+		return destination.setting("t", keyCaughtUp) != old
+	}
+	if isRenewed() {
+		t.Fatal("the time was renewed, although it is well within the limit")
+	}
+	destination.alter("t", pulsemq.TopicChange{Set: map[string]string{keyLagMax: "30m"}})
+	processtest.Eventually(t, func() error { return processtest.Want(isRenewed(), "the time has not been renewed") })
 }
