@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pulsemq/pulsemq/admin/words"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -17,6 +18,9 @@ import (
 // promotedOffsetsMax limits the stored offsets. In a larger topic, partition N is added to the offset
 // number N modulo this limit. Any write still raises one of the sums.
 const promotedOffsetsMax = 200
+
+// lateRangesMax limits the partitions that a problem lists, so that its text fits in storedBytesMax.
+const lateRangesMax = 8
 
 // unknownEnd stands for the end of a partition that was unavailable during the promotion.
 const unknownEnd = "?"
@@ -108,20 +112,34 @@ func (t *topic) compareEnds(marks map[partitionKey]int64) (complete bool, _ erro
 		now[i%promotedOffsetsMax] += mark
 		complete = complete && known
 	}
+	var ranges []string
+	total, uncertain := int64(0), false
 	for i, end := range ends {
-		if now[i] <= end {
-			continue
+		switch {
+		case now[i] <= end:
+		case unknown[i]:
+			uncertain = true
+		default:
+			total += now[i] - end
+			ranges = append(ranges, fmt.Sprintf("partition %d (offsets %d to %d)", i, end, now[i]-1))
 		}
-		if unknown[i] {
-			return complete, fmt.Errorf("the source may have messages that were not copied, because a partition here was unavailable during the promotion; compare the topics, and run pulsectl topic alter %s --unset %s",
-				core.Quote(t.name), keyPromoted)
-		}
-		where := fmt.Sprintf(", first in partition %d (offsets %d to %d)", i, end, now[i]-1)
-		if len(t.leaders) > promotedOffsetsMax {
-			where = ""
-		}
-		return complete, fmt.Errorf("the source has messages that were not copied before the promotion%s; stop its producers, send those messages again (except delayed messages and cron runs that --scheduled has copied: cancel those at the source), and run pulsectl topic alter %s --unset %s",
-			where, core.Quote(t.name), keyPromoted)
 	}
-	return complete, nil
+	if total == 0 && uncertain {
+		return complete, fmt.Errorf("the source may have messages that were not copied, because a partition here was unavailable during the promotion; compare the topics, and run pulsectl topic alter %s --unset %s",
+			core.Quote(t.name), keyPromoted)
+	} else if total == 0 {
+		return complete, nil
+	}
+	where := words.Counted(total, "offset")
+	if uncertain || !complete {
+		where = "at least " + where
+	}
+	if more := len(ranges) - lateRangesMax; more > 0 {
+		ranges = append(ranges[:lateRangesMax], fmt.Sprintf("and %d more", more))
+	}
+	if len(t.leaders) <= promotedOffsetsMax { // otherwise the ends are sums
+		where += " in " + strings.Join(ranges, ", ")
+	}
+	return complete, fmt.Errorf("the source has messages that were not copied before the promotion: %s; stop its producers, send those messages again (except delayed messages and cron runs that --scheduled has copied: cancel those at the source), and run pulsectl topic alter %s --unset %s",
+		where, core.Quote(t.name), keyPromoted)
 }

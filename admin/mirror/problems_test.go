@@ -321,3 +321,20 @@ func TestRecordsWithoutATimestampAreCopied(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestLateWritesAreCountedInAllPartitions(t *testing.T) {
+	for promoted, want := range map[string]string{
+		"8,10,7":              ": 5 offsets in partition 0 (offsets 8 to 9), partition 2 (offsets 7 to 9);",
+		"8,?":                 ": at least 2 offsets in partition 0 (offsets 8 to 9);",
+		"9,9,9,9,9,9,9,9,9,9": "partition 7 (offsets 9 to 9), and 2 more;",
+	} {
+		late := &topic{name: "t", checked: checked{stored: stored{promoted: promoted}}}
+		marks := map[partitionKey]int64{}
+		for i := range strings.Split(promoted, ",") {
+			late.leaders, marks[partitionKey{"t", int32(i)}] = append(late.leaders, leader{}), 10
+		}
+		if _, err := late.compareEnds(marks); !strings.Contains(errorText(err), want) {
+			t.Errorf("after a promotion at %s, got %v, want %q", promoted, err, want)
+		}
+	}
+}

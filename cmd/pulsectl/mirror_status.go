@@ -15,7 +15,7 @@ func newMirrorStatus(s *session) *cobra.Command {
 		Use:   "status --from kafka://HOST:PORT",
 		Short: "Show how far each topic is behind its source",
 		Long: `Compares the source's topics with this cluster's, and changes nothing. The lag counts
-offsets. With -o json, the output includes each partition.
+offsets. With -o json, the output includes each partition of the topics that are mirrored.
 
 A topic is mirroring, promoted, missing (not created here yet), excluded (its name begins
 with __), skipped (an ordinary topic here), unreadable or stopped.
