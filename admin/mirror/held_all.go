@@ -3,10 +3,12 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 )
 
@@ -14,24 +16,24 @@ import (
 // destination, because a new group's topics are unknown until it commits. No group is released. A held consumer can't
 // join, so the destination doesn't show whether it is still waiting. A name is dropped only to make room for another.
 
-// checkHoldGroups fails if Options.HoldGroups is set, but the destination can't hold groups.
+var errCannotHold = fmt.Errorf("--hold-groups needs feature level %d at the destination; upgrade it, and run pulsectl upgrade finalize",
+	core.LevelProgress)
+
+// checkHoldGroups fails if Options.HoldGroups is set, but the destination can't hold groups. Reading the feature
+// level needs the operate permission. Without it, Run fails once the destination has rejected a setting of that level.
 func (m *Mirror) checkHoldGroups(ctx context.Context) error {
 	if !m.options.HoldGroups {
 		return nil
 	}
 	cluster, err := within(ctx, m, m.admin.DescribeCluster)
-	if err != nil {
+	switch {
+	case errors.Is(err, pulsemq.ErrNotAllowed):
+	case err != nil:
 		return fmt.Errorf("cannot read the destination's feature level for --hold-groups: %w", err)
+	case core.Level(cluster.Level) < core.LevelProgress:
+		return errCannotHold
 	}
-	return checkLevelToHold(core.Level(cluster.Level))
-}
-
-func checkLevelToHold(level core.Level) error {
-	if level >= core.LevelProgress {
-		return nil
-	}
-	return fmt.Errorf("--hold-groups needs feature level %d, but the destination has level %d; upgrade it, and run pulsectl upgrade finalize",
-		core.LevelProgress, level)
+	return nil
 }
 
 // holdNewGroups updates the held groups in a round that reads no checkpoint.

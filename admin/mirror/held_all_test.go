@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,8 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestHoldGroupsReleasesNoGroupBeforeThePromotion(t *testing.T) {
@@ -80,9 +83,28 @@ func TestAFullSettingKeepsTheGroupsThatMatterAndDoesNotChangeAgain(t *testing.T)
 	}
 }
 
-func TestHoldGroupsNeedsLevel13(t *testing.T) {
-	must(t, checkLevelToHold(core.LevelProgress))
-	if got := errorText(checkLevelToHold(core.LevelProgress - 1)); !strings.Contains(got, "needs feature level 13, but the destination has level 12") {
-		t.Errorf("got the error %q, want one that names both levels", got)
+func TestHoldGroupsNeedsLevel13ButNotTheOperatePermission(t *testing.T) {
+	source, destination := startFixture(t), startSecured(t)
+	source.create("jobs", 1)
+	source.commit("billing", "jobs", 0)
+	destination.addUser("mirror")
+	for _, right := range []proto.Right{proto.RightManage, proto.RightProduce, proto.RightConsume} {
+		destination.alter(pulsemq.AccessChange{Op: proto.AccessOpGrant, Principal: "user:mirror", Grant: &pulsemq.Grant{Right: right, Name: "jobs"}})
+	}
+	m := newMirror(source, destination.fixture, Options{HoldGroups: true})
+	m.admin = processtest.Connect(t, destination.address, pulsemq.ClientUser("mirror", password("mirror"))).Admin()
+	if _, err := m.admin.DescribeCluster(source.ctx); !errors.Is(err, pulsemq.ErrNotAllowed) {
+		t.Fatalf("got %v, want a user that may not read the feature level", err)
+	}
+	done := make(chan error, 1)
+	go func() { done <- m.Run(source.ctx) }()
+	destination.awaitBounds("jobs", "0-0")
+	destination.wantHeld("jobs", "billing")
+	processtest.Eventually(t, func() error {
+		m.noteLowLevel() // as if the destination had rejected a setting; each check of all topics forgets that
+		return processtest.Want(len(done) > 0, "the mirror is still running")
+	})
+	if err := <-done; !strings.Contains(errorText(err), "--hold-groups needs feature level 13") {
+		t.Errorf("got %v, want an error that names the level", err)
 	}
 }

@@ -101,8 +101,8 @@ func New(source *Source, admin *pulsemq.Admin, o Options) *Mirror {
 		standby: standby{deadLetterTopics: map[string]bool{}, oldBrokers: map[int32]bool{}}}
 }
 
-// Run mirrors until ctx is done. It fails only at the start, if it cannot reach the source or cannot honor
-// Options.HoldGroups. Later problems are logged and retried, and Status reports them.
+// Run mirrors until ctx is done. It fails only if it cannot reach the source at the start, or cannot honor
+// Options.HoldGroups. Other problems are logged and retried, and Status reports them.
 func (m *Mirror) Run(ctx context.Context) error {
 	m.mode = modeRun
 	if err := m.checkHoldGroups(ctx); err != nil && ctx.Err() == nil {
@@ -116,6 +116,8 @@ func (m *Mirror) Run(ctx context.Context) error {
 		m.options.Log.Warn("the source has no topic that is selected and that this user may describe; waiting for one")
 	}
 	defer m.goroutines.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	m.goroutines.Go(func() { m.followAges(ctx) })
 	m.goroutines.Go(func() { m.followLimits(ctx) })
 	if m.options.Users {
@@ -123,6 +125,9 @@ func (m *Mirror) Run(ctx context.Context) error {
 	}
 	for n := 0; ctx.Err() == nil; n++ {
 		m.round(ctx, n%checkRounds == 0)
+		if m.options.HoldGroups && m.belowLevel13.Load() {
+			return errCannotHold
+		}
 		core.Sleep(ctx, m.options.Interval)
 	}
 	return nil
