@@ -179,7 +179,7 @@ func (s *partitionState) RetentionHold() core.Offset {
 //
 // There are two exceptions. A data partition that has only producers stores just their section's
 // bytes, which start with version 1. A partition of the groups topic stores just its coordinator's,
-// and so does a partition of the transactions topic.
+// unless it has been fenced (groups_state.go), and so does a partition of the transactions topic.
 const (
 	stateVersion       = 2
 	stateHeaderBytes   = 2
@@ -189,7 +189,7 @@ const (
 // AppendState appends the state of all parts.
 func (s *partitionState) AppendState(b []byte) []byte {
 	if s.kind == kindGroups {
-		return s.parts[0].AppendState(b)
+		return s.parts[0].AppendState(s.appendGroupsManifest(b))
 	}
 	start, sections := len(b), 0
 	b = binary.BigEndian.AppendUint16(b, stateVersion)
@@ -209,7 +209,7 @@ func (s *partitionState) AppendState(b []byte) []byte {
 func (s *partitionState) PointState() []byte {
 	committed := s.machine.replicas.byID[s.ID].applied
 	if s.kind == kindGroups {
-		return committed.AppendState(nil)
+		return committed.parts[0].AppendState(nil)
 	}
 	edited := committed.editedForPoint(s.Replica.AppliedOffset())
 	b := binary.BigEndian.AppendUint16(nil, stateVersion)
@@ -274,8 +274,10 @@ func (s *partitionState) appendSection(b []byte, p hostedPart) []byte {
 // Restore replaces all parts with the output of AppendState.
 func (s *partitionState) Restore(state []byte) error {
 	s.reset()
-	if s.kind == kindGroups || len(state) < stateHeaderBytes ||
-		binary.BigEndian.Uint16(state) != stateVersion {
+	if s.kind == kindGroups {
+		return s.restoreGroups(state)
+	}
+	if len(state) < stateHeaderBytes || binary.BigEndian.Uint16(state) != stateVersion {
 		return s.parts[0].Restore(state)
 	}
 	for rest := state[stateHeaderBytes:]; len(rest) > 0; {

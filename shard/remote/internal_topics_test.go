@@ -133,5 +133,12 @@ func TestAFenceOfTheGroupsTopicSurvivesARestart(t *testing.T) {
 		if s := b.status(); err != nil || s.Fenced || s.UnprotectedNanos != 0 || !bytes.Contains(r.State().Owner, []byte("billing")) {
 			t.Fatalf("after a resume, reading the restore point gives %v, and the status is %+v", err, s)
 		}
+		manifest := b.parts().Remote.Manifest
+		if manifest == nil {
+			t.Fatal("the manifest, which stores the fence, is lost")
+		}
+		if bytes.HasSuffix(r.State().Owner, object.AppendPointManifest(nil, manifest)) {
+			t.Fatal("the restore point has a manifest after the coordinator's state, which makes that state unreadable")
+		}
 	}
 }

@@ -107,6 +107,9 @@ func (s *session) stepPoint() {
 		return
 	}
 	p.sealed, p.logStart, p.manifest, p.rewrites = true, p.state.LogStart, s.Manifest, s.rewrites.started
+	if s.isGroups() { // its restore points have only the coordinator's state, even after a fence
+		p.manifest = nil
+	}
 	from := s.uploadFrom()
 	if s.mode == modeCron { // the sweep must not go by the state's log start, which tiering would lower again
 		from, p.logStart = p.state.NextOffset, s.Replica.LogStartOffset()
