@@ -32,7 +32,7 @@ func (l localLog) propose(c *change) *proto.Error {
 // allowedOnFullDisk reports whether a command is accepted while the disk is full. Deleting a topic or
 // lowering its retention frees space, and revoking a permission or pausing a group must always
 // work. Offloading frees space too, and it needs the bucket's mode. The first consumer group creates
-// the coordinators' topic, and may be the one that has to work off the backlog.
+// the coordinators' topic, and its consumers may be needed to drain the backlog.
 func allowedOnFullDisk(command cluster.Command) bool {
 	switch command := command.(type) {
 	case *cluster.TopicCreate:
