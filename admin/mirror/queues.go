@@ -15,7 +15,11 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-const keyPaused = "paused"
+const (
+	keyPaused        = "paused"
+	keyFilter        = "filter"
+	keyFilterBacklog = "filter.backlog"
+)
 
 // readShareOffsets sets the commits of one of Kafka's share groups to its start offsets in the given
 // topics, or in all if there are none.
@@ -78,6 +82,9 @@ func (m *Mirror) copyQueueSettings(ctx context.Context, group string, commits ma
 	changes := changedQueueSettings(source, stored)
 	if len(changes) == 0 || !m.mayChange(ctx, group, commits, confirm) {
 		return nil
+	}
+	if _, changed := changes[keyFilter]; changed && source[keyFilterBacklog] == "drop" {
+		changes[keyFilterBacklog] = "drop" // a new filter resets this setting, unless the same request repeats it
 	}
 	if m.mode == modePromote {
 		if m.skipMissingDeadLetterTopic(ctx, group, changes); len(changes) == 0 {

@@ -74,3 +74,27 @@ func TestOnlyOverridesAreSentToADestinationThatDoesNotKnowThem(t *testing.T) {
 		t.Errorf("got the changes %v, want %v", got, want)
 	}
 }
+
+func TestEachNewFilterIsCopiedWithItsBacklogSetting(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	m := newMirror(source, destination, Options{})
+	for _, want := range []map[string]string{
+		{"filter": "key=a", "filter.backlog": "drop"},
+		{"filter": "key=b", "filter.backlog": "drop"},
+		{"filter": "key=c", "filter.backlog": "keep"},
+	} {
+		// CreateQueue sends only the settings that differ, as the mirror does.
+		_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "t", Group: "workers", GroupConfig: want, Update: true})
+		must(t, err)
+		must(t, m.copyQueueSettings(source.ctx, "workers", nil, nil))
+		for name, site := range map[string]*fixture{"source": source, "destination": destination} {
+			entries, err := site.admin.QueueConfig(site.ctx, "workers")
+			must(t, err)
+			for _, e := range entries {
+				if value, named := want[e.Key]; named && e.Value != value {
+					t.Errorf("after the change to %v, the %s has %s=%s", want, name, e.Key, e.Value)
+				}
+			}
+		}
+	}
+}

@@ -63,6 +63,10 @@ func (a *Admin) planGroup(ctx context.Context, spec *QueueSpec, group string,
 	if len(changes) == 0 {
 		return nil, nil, nil
 	}
+	if _, changed := changes["filter"]; changed && spec.GroupConfig["filter.backlog"] != "" {
+		// A new filter resets this setting, unless the same request repeats it.
+		changes["filter.backlog"] = spec.GroupConfig["filter.backlog"]
+	}
 	check := QueueChange{Set: maps.Clone(changes), ValidateOnly: true}
 	if _, named := changes[proto.TopicConfigDeadLetterTopic]; named {
 		check.Set[proto.TopicConfigDeadLetterTopic] = "" // the topic may not exist yet
