@@ -15,6 +15,10 @@ type CommitOffsetRequest struct {
 	// The offsets take effect only if this transaction commits. It cannot be combined with `seek`. (Tag 0; omitted
 	// if nil.)
 	Transaction *TransactionRef
+	// Nobody is waiting for the response, so the broker may hold the offsets for up to 5 ms to share the next
+	// write's fsync. It still responds only when they are stored. Ignored in a transaction, with `seek`, and before
+	// release 0.8. (Tag 1; omitted if 0.)
+	Deferrable bool
 }
 
 // size is the number of bytes that append writes.
@@ -27,6 +31,9 @@ func (m *CommitOffsetRequest) size() int {
 	}
 	if m.Transaction != nil {
 		n += sizeTag(0, m.Transaction.size())
+	}
+	if m.Deferrable {
+		n += sizeTag(1, 1)
 	}
 	return n
 }
@@ -44,6 +51,10 @@ func (m *CommitOffsetRequest) append(b []byte) []byte {
 		b = appendTag(b, countAt, 0, m.Transaction.size())
 		b = m.Transaction.append(b)
 	}
+	if m.Deferrable {
+		b = appendTag(b, countAt, 1, 1)
+		b = appendBool(b, m.Deferrable)
+	}
 	return b
 }
 
@@ -59,12 +70,15 @@ func (m *CommitOffsetRequest) decode(r *reader) {
 		}
 	}
 	m.Transaction = nil
+	m.Deferrable = false
 	tags := r.tags("commit_offset_request")
 	for tags.next(r) {
 		switch tags.tag {
 		case 0:
 			m.Transaction = new(TransactionRef)
 			m.Transaction.decode(r)
+		case 1:
+			m.Deferrable = r.bool("commit_offset_request.deferrable")
 		default:
 			tags.skip(r)
 		}

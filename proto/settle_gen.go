@@ -80,6 +80,10 @@ type SettleRequest struct {
 	// The records are held, and are acknowledged only if this transaction commits. If it aborts, they are retried.
 	// Every outcome must be `ack`. (Tag 0; omitted if nil.)
 	Transaction *TransactionRef
+	// Nobody is waiting for the response, so the broker may hold acks for up to 5 ms to share the next write's
+	// fsync. It still responds only when they are durable. Ignored in a transaction, for other outcomes, and before
+	// release 0.8. (Tag 1; omitted if 0.)
+	Deferrable bool
 }
 
 // size is the number of bytes that append writes.
@@ -93,6 +97,9 @@ func (m *SettleRequest) size() int {
 	}
 	if m.Transaction != nil {
 		n += sizeTag(0, m.Transaction.size())
+	}
+	if m.Deferrable {
+		n += sizeTag(1, 1)
 	}
 	return n
 }
@@ -112,6 +119,10 @@ func (m *SettleRequest) append(b []byte) []byte {
 		b = appendTag(b, countAt, 0, m.Transaction.size())
 		b = m.Transaction.append(b)
 	}
+	if m.Deferrable {
+		b = appendTag(b, countAt, 1, 1)
+		b = appendBool(b, m.Deferrable)
+	}
 	return b
 }
 
@@ -129,12 +140,15 @@ func (m *SettleRequest) decode(r *reader) {
 		}
 	}
 	m.Transaction = nil
+	m.Deferrable = false
 	tags := r.tags("settle_request")
 	for tags.next(r) {
 		switch tags.tag {
 		case 0:
 			m.Transaction = new(TransactionRef)
 			m.Transaction.decode(r)
+		case 1:
+			m.Deferrable = r.bool("settle_request.deferrable")
 		default:
 			tags.skip(r)
 		}

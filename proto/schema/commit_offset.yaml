@@ -20,6 +20,7 @@ request:
     - {name: items, type: '[]commit_offset_item', doc: 'One item per partition.'}
   tagged:
     - {tag: 0, name: transaction, type: transaction_ref, doc: 'The offsets take effect only if this transaction commits. It cannot be combined with `seek`.'}
+    - {tag: 1, name: deferrable, type: bool, doc: 'Nobody is waiting for the response, so the broker may hold the offsets for up to 5 ms to share the next write''s fsync. It still responds only when they are stored. Ignored in a transaction, with `seek`, and before release 0.8.'}
 response:
   doc: Reports the committed offsets.
   fields:

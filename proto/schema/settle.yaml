@@ -45,6 +45,7 @@ request:
     - {name: ranges, type: '[]settled_range', doc: '1 to 1024 outcomes in offset order. Ranges must not overlap.'}
   tagged:
     - {tag: 0, name: transaction, type: transaction_ref, doc: 'The records are held, and are acknowledged only if this transaction commits. If it aborts, they are retried. Every outcome must be `ack`.'}
+    - {tag: 1, name: deferrable, type: bool, doc: 'Nobody is waiting for the response, so the broker may hold acks for up to 5 ms to share the next write''s fsync. It still responds only when they are durable. Ignored in a transaction, for other outcomes, and before release 0.8.'}
 response:
   doc: Reports which outcomes took effect.
   fields:

@@ -15,6 +15,12 @@ export interface CommitOffsetRequest {
   items: CommitOffsetItem[];
   /** The offsets take effect only if this transaction commits. It cannot be combined with `seek`. */
   transaction?: TransactionRef;
+  /**
+   * Nobody is waiting for the response, so the broker may hold the offsets for up to 5 ms to
+   * share the next write's fsync. It still responds only when they are stored. Ignored in a
+   * transaction, with `seek`, and before release 0.8.
+   */
+  deferrable?: boolean;
 }
 
 export function readCommitOffsetRequest(r: Reader): CommitOffsetRequest {
@@ -27,6 +33,9 @@ export function readCommitOffsetRequest(r: Reader): CommitOffsetRequest {
     switch (tag) {
       case 0:
         m.transaction = readTransactionRef(r);
+        return true;
+      case 1:
+        m.deferrable = r.bool('commit_offset_request.deferrable');
         return true;
       default:
         return false;
@@ -46,6 +55,12 @@ export function writeCommitOffsetRequest(w: Writer, m: CommitOffsetRequest): voi
   if (transaction !== undefined) {
     tags.add(0, (t) => {
       writeTransactionRef(t, transaction);
+    });
+  }
+  const deferrable = m.deferrable;
+  if (deferrable === true) {
+    tags.add(1, (t) => {
+      t.bool(deferrable);
     });
   }
   w.tags(tags);

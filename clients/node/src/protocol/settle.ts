@@ -52,6 +52,12 @@ export interface SettleRequest {
    * they are retried. Every outcome must be `ack`.
    */
   transaction?: TransactionRef;
+  /**
+   * Nobody is waiting for the response, so the broker may hold acks for up to 5 ms to share the
+   * next write's fsync. It still responds only when they are durable. Ignored in a transaction,
+   * for other outcomes, and before release 0.8.
+   */
+  deferrable?: boolean;
 }
 
 export function readSettleRequest(r: Reader): SettleRequest {
@@ -66,6 +72,9 @@ export function readSettleRequest(r: Reader): SettleRequest {
     switch (tag) {
       case 0:
         m.transaction = readTransactionRef(r);
+        return true;
+      case 1:
+        m.deferrable = r.bool('settle_request.deferrable');
         return true;
       default:
         return false;
@@ -87,6 +96,12 @@ export function writeSettleRequest(w: Writer, m: SettleRequest): void {
   if (transaction !== undefined) {
     tags.add(0, (t) => {
       writeTransactionRef(t, transaction);
+    });
+  }
+  const deferrable = m.deferrable;
+  if (deferrable === true) {
+    tags.add(1, (t) => {
+      t.bool(deferrable);
     });
   }
   w.tags(tags);

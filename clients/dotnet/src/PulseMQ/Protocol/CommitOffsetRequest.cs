@@ -25,6 +25,13 @@ public sealed record CommitOffsetRequest : IMessage<CommitOffsetRequest>
     /// </summary>
     public TransactionRef? Transaction { get; set; }
 
+    /// <summary>
+    /// Nobody is waiting for the response, so the broker may hold the offsets for up to 5 ms to
+    /// share the next write's fsync. It still responds only when they are stored. Ignored in a
+    /// transaction, with `seek`, and before release 0.8.
+    /// </summary>
+    public bool Deferrable { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 23;
 
@@ -50,6 +57,9 @@ public sealed record CommitOffsetRequest : IMessage<CommitOffsetRequest>
                 case 0:
                     m.Transaction = TransactionRef.Read(r);
                     break;
+                case 1:
+                    m.Deferrable = r.Bool("commit_offset_request.deferrable");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -68,6 +78,10 @@ public sealed record CommitOffsetRequest : IMessage<CommitOffsetRequest>
         if (Transaction is { } transaction)
         {
             tags.Add(0, t => transaction.Write(t));
+        }
+        if (Deferrable)
+        {
+            tags.Add(1, t => t.Bool(Deferrable));
         }
         w.Tags(tags);
     }

@@ -30,6 +30,13 @@ public sealed record SettleRequest : IMessage<SettleRequest>
     /// </summary>
     public TransactionRef? Transaction { get; set; }
 
+    /// <summary>
+    /// Nobody is waiting for the response, so the broker may hold acks for up to 5 ms to share
+    /// the next write's fsync. It still responds only when they are durable. Ignored in a
+    /// transaction, for other outcomes, and before release 0.8.
+    /// </summary>
+    public bool Deferrable { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 32;
 
@@ -57,6 +64,9 @@ public sealed record SettleRequest : IMessage<SettleRequest>
                 case 0:
                     m.Transaction = TransactionRef.Read(r);
                     break;
+                case 1:
+                    m.Deferrable = r.Bool("settle_request.deferrable");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -77,6 +87,10 @@ public sealed record SettleRequest : IMessage<SettleRequest>
         if (Transaction is { } transaction)
         {
             tags.Add(0, t => transaction.Write(t));
+        }
+        if (Deferrable)
+        {
+            tags.Add(1, t => t.Bool(Deferrable));
         }
         w.Tags(tags);
     }

@@ -19,6 +19,9 @@ class CommitOffsetRequest(Message):
     items: One item per partition.
     transaction: The offsets take effect only if this transaction commits. It cannot be
         combined with `seek`.
+    deferrable: Nobody is waiting for the response, so the broker may hold the offsets
+        for up to 5 ms to share the next write's fsync. It still responds only when they are
+        stored. Ignored in a transaction, with `seek`, and before release 0.8.
     """
 
     __slots__ = (
@@ -26,6 +29,7 @@ class CommitOffsetRequest(Message):
         "seek",
         "items",
         "transaction",
+        "deferrable",
     )
     COMMAND = 23
     VERSION = 1
@@ -37,11 +41,13 @@ class CommitOffsetRequest(Message):
         seek: bool,
         items: list[CommitOffsetItem],
         transaction: TransactionRef | None = None,
+        deferrable: bool = False,
     ) -> None:
         self.group = group
         self.seek = seek
         self.items = items
         self.transaction = transaction
+        self.deferrable = deferrable
 
     @classmethod
     def read(cls, r: Reader) -> CommitOffsetRequest:
@@ -49,9 +55,12 @@ class CommitOffsetRequest(Message):
         seek = r.bool("commit_offset_request.seek")
         items = [CommitOffsetItem.read(r) for _ in range(r.count("commit_offset_request.items", 42))]
         transaction: TransactionRef | None = None
+        deferrable: bool = False
         for tag in r.tags("commit_offset_request"):
             if tag == 0:
                 transaction = TransactionRef.read(r)
+            elif tag == 1:
+                deferrable = r.bool("commit_offset_request.deferrable")
             else:
                 r.skip_value()
         return cls(
@@ -59,6 +68,7 @@ class CommitOffsetRequest(Message):
             seek,
             items,
             transaction,
+            deferrable,
         )
 
     def write(self, b: bytearray) -> None:
@@ -72,6 +82,10 @@ class CommitOffsetRequest(Message):
             value = bytearray()
             self.transaction.write(value)
             tags.add(0, value)
+        if self.deferrable:
+            value = bytearray()
+            value.append(self.deferrable)
+            tags.add(1, value)
         tags.end(b)
 
 

@@ -52,6 +52,9 @@ class SettleRequest(Message):
     ranges: 1 to 1024 outcomes in offset order. Ranges must not overlap.
     transaction: The records are held, and are acknowledged only if this transaction
         commits. If it aborts, they are retried. Every outcome must be `ack`.
+    deferrable: Nobody is waiting for the response, so the broker may hold acks for up
+        to 5 ms to share the next write's fsync. It still responds only when they are
+        durable. Ignored in a transaction, for other outcomes, and before release 0.8.
     """
 
     __slots__ = (
@@ -61,6 +64,7 @@ class SettleRequest(Message):
         "partition",
         "ranges",
         "transaction",
+        "deferrable",
     )
     COMMAND = 32
     VERSION = 1
@@ -74,6 +78,7 @@ class SettleRequest(Message):
         partition: int,
         ranges: list[SettledRange],
         transaction: TransactionRef | None = None,
+        deferrable: bool = False,
     ) -> None:
         self.group = group
         self.member_id = member_id
@@ -81,6 +86,7 @@ class SettleRequest(Message):
         self.partition = partition
         self.ranges = ranges
         self.transaction = transaction
+        self.deferrable = deferrable
 
     @classmethod
     def read(cls, r: Reader) -> SettleRequest:
@@ -89,9 +95,12 @@ class SettleRequest(Message):
         topic_id, partition = r.unpack(_L0, "settle_request.topic_id")
         ranges = [SettledRange.read(r) for _ in range(r.count("settle_request.ranges", 27))]
         transaction: TransactionRef | None = None
+        deferrable: bool = False
         for tag in r.tags("settle_request"):
             if tag == 0:
                 transaction = TransactionRef.read(r)
+            elif tag == 1:
+                deferrable = r.bool("settle_request.deferrable")
             else:
                 r.skip_value()
         return cls(
@@ -101,6 +110,7 @@ class SettleRequest(Message):
             partition,
             ranges,
             transaction,
+            deferrable,
         )
 
     def write(self, b: bytearray) -> None:
@@ -115,6 +125,10 @@ class SettleRequest(Message):
             value = bytearray()
             self.transaction.write(value)
             tags.add(0, value)
+        if self.deferrable:
+            value = bytearray()
+            value.append(self.deferrable)
+            tags.add(1, value)
         tags.end(b)
 
 

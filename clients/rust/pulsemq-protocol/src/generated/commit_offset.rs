@@ -19,6 +19,10 @@ pub struct CommitOffsetRequest {
     /// The offsets take effect only if this transaction commits. It cannot be combined with
     /// `seek`.
     pub transaction: Option<TransactionRef>,
+    /// Nobody is waiting for the response, so the broker may hold the offsets for up to 5 ms to
+    /// share the next write's fsync. It still responds only when they are stored. Ignored in a
+    /// transaction, with `seek`, and before release 0.8.
+    pub deferrable: bool,
 }
 
 impl Structure for CommitOffsetRequest {
@@ -32,6 +36,7 @@ impl Structure for CommitOffsetRequest {
         r.tags("commit_offset_request", |tag, r| {
             match tag {
                 0 => m.transaction = Some(TransactionRef::read(r)?),
+                1 => m.deferrable = r.bool("commit_offset_request.deferrable")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -46,6 +51,9 @@ impl Structure for CommitOffsetRequest {
         let mut tags = Tags::default();
         if let Some(x) = &self.transaction {
             tags.add(0, |b| x.write(b));
+        }
+        if self.deferrable {
+            tags.add(1, |b| b.put_number(u8::from(self.deferrable)));
         }
         b.put_tags(&tags);
     }

@@ -50,6 +50,10 @@ pub struct SettleRequest {
     /// The records are held, and are acknowledged only if this transaction commits. If it aborts,
     /// they are retried. Every outcome must be `ack`.
     pub transaction: Option<TransactionRef>,
+    /// Nobody is waiting for the response, so the broker may hold acks for up to 5 ms to share
+    /// the next write's fsync. It still responds only when they are durable. Ignored in a
+    /// transaction, for other outcomes, and before release 0.8.
+    pub deferrable: bool,
 }
 
 impl Structure for SettleRequest {
@@ -65,6 +69,7 @@ impl Structure for SettleRequest {
         r.tags("settle_request", |tag, r| {
             match tag {
                 0 => m.transaction = Some(TransactionRef::read(r)?),
+                1 => m.deferrable = r.bool("settle_request.deferrable")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -81,6 +86,9 @@ impl Structure for SettleRequest {
         let mut tags = Tags::default();
         if let Some(x) = &self.transaction {
             tags.add(0, |b| x.write(b));
+        }
+        if self.deferrable {
+            tags.add(1, |b| b.put_number(u8::from(self.deferrable)));
         }
         b.put_tags(&tags);
     }

@@ -15,23 +15,41 @@ import java.util.List;
  * @param items One item per partition.
  * @param transaction The offsets take effect only if this transaction commits. It cannot be
  *     combined with `seek`.
+ * @param deferrable Nobody is waiting for the response, so the broker may hold the offsets
+ *     for up to 5 ms to share the next write's fsync. It still responds only when they are
+ *     stored. Ignored in a transaction, with `seek`, and before release 0.8.
  */
 public record CommitOffsetRequest(
     String group,
     boolean seek,
     List<CommitOffsetItem> items,
-    TransactionRef transaction) {
+    TransactionRef transaction,
+    boolean deferrable) {
   /** Omits the tagged fields. */
   public CommitOffsetRequest(
       String group,
       boolean seek,
       List<CommitOffsetItem> items) {
-    this(group, seek, items, null);
+    this(group, seek, items, null, false);
+  }
+
+  /** Omits the tagged fields after {@code transaction}. */
+  public CommitOffsetRequest(
+      String group,
+      boolean seek,
+      List<CommitOffsetItem> items,
+      TransactionRef transaction) {
+    this(group, seek, items, transaction, false);
   }
 
   /** Returns a copy with this tagged field set. */
   public CommitOffsetRequest withTransaction(TransactionRef transaction) {
-    return new CommitOffsetRequest(group, seek, items, transaction);
+    return new CommitOffsetRequest(group, seek, items, transaction, deferrable);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public CommitOffsetRequest withDeferrable(boolean deferrable) {
+    return new CommitOffsetRequest(group, seek, items, transaction, deferrable);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -40,13 +58,15 @@ public record CommitOffsetRequest(
     boolean seek = r.bool("commit_offset_request.seek");
     List<CommitOffsetItem> items = r.list("commit_offset_request.items", 42, () -> CommitOffsetItem.read(r));
     TransactionRef transaction = null;
+    boolean deferrable = false;
     for (Reader.TaggedFields tags = r.tags("commit_offset_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> transaction = TransactionRef.read(r);
+        case 1 -> deferrable = r.bool("commit_offset_request.deferrable");
         default -> tags.skip();
       }
     }
-    return new CommitOffsetRequest(group, seek, items, transaction);
+    return new CommitOffsetRequest(group, seek, items, transaction, deferrable);
   }
 
   /** Writes the structure. */
@@ -57,6 +77,9 @@ public record CommitOffsetRequest(
     Tags tags = new Tags();
     if (transaction != null) {
       tags.add(0, t -> transaction.write(t));
+    }
+    if (deferrable) {
+      tags.add(1, t -> t.bool(deferrable));
     }
     w.tags(tags);
   }

@@ -18,6 +18,9 @@ import java.util.UUID;
  * @param ranges 1 to 1024 outcomes in offset order. Ranges must not overlap.
  * @param transaction The records are held, and are acknowledged only if this transaction
  *     commits. If it aborts, they are retried. Every outcome must be `ack`.
+ * @param deferrable Nobody is waiting for the response, so the broker may hold acks for up
+ *     to 5 ms to share the next write's fsync. It still responds only when they are durable.
+ *     Ignored in a transaction, for other outcomes, and before release 0.8.
  */
 public record SettleRequest(
     String group,
@@ -25,7 +28,8 @@ public record SettleRequest(
     UUID topicId,
     long partition,
     List<SettledRange> ranges,
-    TransactionRef transaction) {
+    TransactionRef transaction,
+    boolean deferrable) {
   /** Omits the tagged fields. */
   public SettleRequest(
       String group,
@@ -33,12 +37,28 @@ public record SettleRequest(
       UUID topicId,
       long partition,
       List<SettledRange> ranges) {
-    this(group, memberId, topicId, partition, ranges, null);
+    this(group, memberId, topicId, partition, ranges, null, false);
+  }
+
+  /** Omits the tagged fields after {@code transaction}. */
+  public SettleRequest(
+      String group,
+      String memberId,
+      UUID topicId,
+      long partition,
+      List<SettledRange> ranges,
+      TransactionRef transaction) {
+    this(group, memberId, topicId, partition, ranges, transaction, false);
   }
 
   /** Returns a copy with this tagged field set. */
   public SettleRequest withTransaction(TransactionRef transaction) {
-    return new SettleRequest(group, memberId, topicId, partition, ranges, transaction);
+    return new SettleRequest(group, memberId, topicId, partition, ranges, transaction, deferrable);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public SettleRequest withDeferrable(boolean deferrable) {
+    return new SettleRequest(group, memberId, topicId, partition, ranges, transaction, deferrable);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -49,13 +69,15 @@ public record SettleRequest(
     long partition = r.u32("settle_request.partition");
     List<SettledRange> ranges = r.list("settle_request.ranges", 27, () -> SettledRange.read(r));
     TransactionRef transaction = null;
+    boolean deferrable = false;
     for (Reader.TaggedFields tags = r.tags("settle_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> transaction = TransactionRef.read(r);
+        case 1 -> deferrable = r.bool("settle_request.deferrable");
         default -> tags.skip();
       }
     }
-    return new SettleRequest(group, memberId, topicId, partition, ranges, transaction);
+    return new SettleRequest(group, memberId, topicId, partition, ranges, transaction, deferrable);
   }
 
   /** Writes the structure. */
@@ -68,6 +90,9 @@ public record SettleRequest(
     Tags tags = new Tags();
     if (transaction != null) {
       tags.add(0, t -> transaction.write(t));
+    }
+    if (deferrable) {
+      tags.add(1, t -> t.bool(deferrable));
     }
     w.tags(tags);
   }
