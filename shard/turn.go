@@ -83,7 +83,8 @@ func (m *Machine) Busy() bool {
 // ParkTimeout is how long the loop may park, in nanoseconds, at most limit.
 func (m *Machine) ParkTimeout(limit int64) int64 {
 	now := m.Ports.Clock.Monotonic()
-	return min(m.Wheel.Wait(now, limit), max(min(m.Store.FlushDue(), m.queues.FlushDue()), now)-now)
+	due := min(m.Store.FlushDue(), m.queues.FlushDue(), m.progress.FlushDue())
+	return min(m.Wheel.Wait(now, limit), max(due, now)-now)
 }
 
 // Idle reports whether the machine can go without turns for a while: the store is quiet, and no

@@ -69,6 +69,7 @@ func (c *commitParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	return c.scope.offsetRequest(q, item.TopicID, item.Partition, &mail.CommittedOffset{
 		Op: op, Group: c.request.Group, Owner: item.OwnerEpoch, Offset: item.Offset,
 		LastEpoch: item.LastEpoch, Metadata: item.Metadata, Transaction: c.transaction,
+		Deferrable: c.request.Deferrable,
 	})
 }
 

@@ -29,7 +29,7 @@ func (s *session) settleLeases(id uint64, p []byte) *proto.Error {
 		return e
 	}
 	body := s.reactor.settleBodies.get(&m)
-	body.Transaction = transaction
+	body.Transaction, body.Deferrable = transaction, m.Deferrable
 	request := mail.Request{
 		Kind: mail.RequestSettle, ID: id, Partition: partition.ID, LeaderEpoch: -1,
 		Wait: r.settings.RequestTimeout, Received: r.Now(), Body: body,

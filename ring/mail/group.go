@@ -57,6 +57,8 @@ type CommittedOffset struct {
 	Offset    int64
 	LastEpoch int32
 	Metadata  string
+	// Deferrable says that nobody is waiting for an OffsetCommit, so it may wait for another commit.
+	Deferrable bool
 	// Transaction is set for an OffsetCommit or OffsetDeadLetters that is part of a transaction.
 	Transaction *Transaction
 	Message     proto.Message

@@ -50,6 +50,8 @@ type Settle struct {
 	Transaction *Transaction
 	// Forward asks a node that no longer leads the partition to pass the outcomes on to the leader.
 	Forward bool
+	// Deferrable says that nobody is waiting for the outcomes, so acks may wait for another commit.
+	Deferrable bool
 	// Response lets the sender reuse this body. It is optional, and allowed only for acks without Transaction or
 	// Forward. It has a zeroed result for each range. The shard fills those in, and returns the body in its
 	// ResponseSettle. Nothing else returns the body: after an error, such as a timeout, the shard may still use it.

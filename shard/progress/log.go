@@ -69,6 +69,7 @@ type Write struct {
 	Growth       int // maximum growth of the table's snapshot
 	WindowGrowth int // maximum growth of the windows' snapshot
 	Waiter       waiter
+	deferrable   bool // its client is not waiting for it
 
 	// Ops, if set, are the changes to job states that Entry.Queue encodes under Header.
 	Ops    []window.Op
@@ -125,6 +126,7 @@ func (cs *Log) checkRoom(group string, growth int) *proto.Error {
 // Write puts an entry into the turn's frame.
 func (cs *Log) Write(w *Write) {
 	cs.pending = append(cs.pending, w)
+	cs.shard.urgent = cs.shard.urgent || !w.deferrable || cs.Draining
 	cs.Writes++
 	cs.Growth += w.Growth
 	cs.WindowGrowth += w.WindowGrowth
@@ -153,11 +155,15 @@ func (cs *Log) Register() {
 
 // Flush appends the turn's entries, one frame for each partition.
 func (m *Shard) Flush() {
+	if m.deferFlush() {
+		return
+	}
 	m.dirty = slices.DeleteFunc(m.dirty, func(cs *Log) bool {
 		done := cs.Retired || cs.flush()
 		cs.flushScheduled = !done
 		return done
 	})
+	m.urgent = len(m.dirty) > 0
 }
 
 // flush appends one frame, and reports whether nothing is left to append.

@@ -108,7 +108,7 @@ func (cs *Log) receive(request mail.Request, reported bool) {
 	} else if cs.reportReset(r, &w.Entry) {
 		return
 	}
-	w.Waiter = w
+	w.Waiter, w.deferrable = w, c.Deferrable && e.Kind == offsetstate.Commit
 	m.StartTimeout(&w.RequestTimeout, r)
 	cs.Write(&w.Write)
 }

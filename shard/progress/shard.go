@@ -14,6 +14,9 @@ type Shard struct {
 	payload   []byte            // payload of one frame; reused
 	deletions []*offsetDeletion // that coordinators wait for
 
+	deferral port.Deferral
+	urgent   bool // a pending entry must not be deferred
+
 	claims   core.Queue[claim] // to be checked
 	checking int
 

@@ -52,4 +52,6 @@ func (q *queueGroup) hasUrgentOps() bool {
 
 // FlushDue returns the monotonic time at which Flush must write the waiting acks, or math.MaxInt64 if there
 // are none.
-func (m *Shard) FlushDue() int64 { return cmp.Or(m.ackWait.until, math.MaxInt64) }
+func (m *Shard) FlushDue() int64 {
+	return min(cmp.Or(m.ackWait.until, math.MaxInt64), m.deferral.Due())
+}

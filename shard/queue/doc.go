@@ -12,8 +12,9 @@
 //	          checks the   stores the
 //	          leases       outcomes
 //
-// A new job is leased before it is committed, so that it needs only one commit (early_lease.go). Under
-// load, acks share that commit (ack_wait.go). On a slow link, leases expire later (transit.go).
+// A new job is leased before it is committed, so that it needs only one commit (early_lease.go). Acks share
+// that commit under load (ack_wait.go), or if nobody waits for them (ack_deferral.go).
+// On a slow link, leases expire later (transit.go).
 // A single broker writes an ack again if the disk has lost it (lost_ack.go).
 //
 // A consumer is one worker's subscription to one partition. To settle a record is to ack, nack,

@@ -69,9 +69,10 @@ func (q *queueGroup) header() window.Header {
 
 // Flush leases the turn's new jobs, and hands the turn's ops to the partitions' progress logs.
 func (m *Shard) Flush() {
-	acksDue := m.endAckWait(m.leaseNewJobs())
+	newJobs := m.leaseNewJobs()
+	acksDue, deferredDue := m.endAckWait(newJobs), m.endDeferral(newJobs)
 	m.dirty = slices.DeleteFunc(m.dirty, func(p *Partition) bool {
-		if !p.Retired && (p.holdsOps() || !acksDue && p.awaitNextJob()) {
+		if !p.Retired && (p.holdsOps() || p.acksWait(acksDue, deferredDue)) {
 			return false
 		}
 		p.leasedEarly = false

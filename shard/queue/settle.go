@@ -18,6 +18,7 @@ type settlement struct {
 	queue    *queueGroup
 	results  []proto.SettledResult
 	archived []*archiveEnd // tasks that follow the outcomes in the windows
+	worker   *consumer     // the sender, if the request is deferrable
 	// forwarded replaces the request if another node has forwarded the outcomes.
 	forwarded func(*proto.Error)
 }
@@ -84,6 +85,9 @@ func (p *Partition) settleNow(r *mail.Request) {
 	if !written {
 		st.endArchived()
 		return
+	}
+	if b.Deferrable {
+		st.worker = q.members[b.Member]
 	}
 	q.settles = append(q.settles, st)
 	q.markDirty()

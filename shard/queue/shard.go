@@ -15,6 +15,7 @@ type Shard struct {
 	Leasable          push.RunQueue // groups with waiting workers, and possibly records
 	deadLetterWriters deadLetterWriters
 	ackWait           ackWait
+	deferral          port.Deferral // of acks that nobody waits for
 
 	dirty         []*Partition           // that have dirty groups
 	appended      []*Partition           // whose newest jobs have not been offered to their groups
