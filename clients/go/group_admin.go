@@ -347,12 +347,13 @@ func (a *Admin) seek(ctx context.Context, group string, commits []commit, force 
 
 // commit is an offset to commit for one partition.
 type commit struct {
-	key      partKey
-	owner    int64
-	offset   int64
-	epoch    int32
-	metadata string
-	noWait   bool // fail at once if there is no leader
+	key        partKey
+	owner      int64
+	offset     int64
+	epoch      int32
+	metadata   string
+	noWait     bool // fail at once if there is no leader
+	deferrable bool // nobody waits for it, or for the others in its call
 }
 
 // committed is the result of a commit.
@@ -426,7 +427,7 @@ func (c *Client) commitOnce(ctx context.Context, group string, commits []commit,
 	var all sync.WaitGroup
 	for leader, list := range leaders {
 		all.Go(func() {
-			request := &proto.CommitOffsetRequest{Group: group, Seek: seek}
+			request := &proto.CommitOffsetRequest{Group: group, Seek: seek, Deferrable: list[0].deferrable}
 			for _, k := range list {
 				t := cmp.Or(c.cluster.Cached(k.key.topic), &cluster.Topic{})
 				request.Items = append(request.Items,

@@ -216,7 +216,7 @@ func (g *GroupConsumer) autoCommit() {
 	failures := 0
 	for waitFor(g.ctx, ticker.C) == nil {
 		ctx, cancel := context.WithTimeout(g.ctx, max(g.config.commit, 5*time.Second))
-		err := g.commit(ctx, nil)
+		err := g.sendCommits(ctx, g.periodicCommits())
 		cancel()
 		if err == nil {
 			failures = 0
@@ -226,6 +226,17 @@ func (g *GroupConsumer) autoCommit() {
 			g.client.waits.retrying(&wait, activity{verb: "committing", group: g.group}, err, failures > 1)
 		}
 	}
+}
+
+// periodicCommits returns the commits that all partitions need. Nobody waits for them, so the broker may defer them.
+func (g *GroupConsumer) periodicCommits() []commit {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	commits := g.uncommitted(nil)
+	for i := range commits {
+		commits[i].deferrable = true
+	}
+	return commits
 }
 
 // commitStarts commits the start offset of partitions that have no committed offset, unless the

@@ -34,7 +34,7 @@ type leasing struct {
 	// while there are any.
 	resumes  map[readPartition]struct{}
 	held     map[*QueueMessage]struct{} // neither settled nor lost
-	settlers map[proto.TopicPartition]*settler
+	settlers map[settlerKey]*settler
 	// Topic names, including those of partitions that are no longer leased from.
 	names map[proto.TopicPartition]string
 	ids   map[partKey][16]byte
@@ -53,7 +53,7 @@ func newLeasing(q *QueueConsumer, s subscription) *leasing {
 	l := &leasing{
 		subscription: s, consumer: q, member: q.memberID,
 		resumes: map[readPartition]struct{}{}, held: map[*QueueMessage]struct{}{},
-		settlers: map[proto.TopicPartition]*settler{}, names: map[proto.TopicPartition]string{},
+		settlers: map[settlerKey]*settler{}, names: map[proto.TopicPartition]string{},
 		ids: map[partKey][16]byte{},
 	}
 	l.request = l
@@ -228,7 +228,7 @@ func (l *leasing) push(payload []byte) {
 			l.reject(asked{p, p.base().serial}, d.Error)
 		}
 		if d.Error.Code == ErrNotLeader && !l.retired && (!q.closed || l.leaderMoved(tp, d.Error)) {
-			l.leaderChanged(tp, nil, d.Error)
+			l.leaderChanged(tp, d.Error)
 			return
 		}
 		l.loseAll(d.Error, func(m *QueueMessage) bool { return l.partitionOf(m) == tp })

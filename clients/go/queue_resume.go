@@ -24,12 +24,14 @@ func (l *leasing) part(err error) {
 	}
 }
 
-// leaderChanged saves a subscription's state for a partition that its broker no longer leads. sent
-// holds the outcomes that were rejected for that reason. The caller must hold the lock.
-func (l *leasing) leaderChanged(tp proto.TopicPartition, sent []*QueueOutcome, err error) {
+// leaderChanged saves a subscription's state for a partition that its broker no longer leads.
+// The caller must hold the lock.
+func (l *leasing) leaderChanged(tp proto.TopicPartition, err error) {
 	l.setHeldAdrift(func(m *QueueMessage) bool { return l.partitionOf(m) == tp })
-	if t := l.settlers[tp]; t != nil {
-		t.setAdrift(sent, err)
+	for _, deferrable := range []bool{false, true} {
+		if t := l.settlers[settlerKey{tp, deferrable}]; t != nil {
+			t.setAdrift(nil, err)
+		}
 	}
 	switch p := l.consumer.parts[partKey{l.names[tp], tp.Partition}]; {
 	case l.consumer.closed || p == nil && l.leaderMoved(tp, err):

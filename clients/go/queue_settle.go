@@ -17,14 +17,21 @@ const (
 	settleReasonBytesMax = 1024
 )
 
-// settler sends the outcomes for one partition. One SETTLE is in flight at a time, and carries the
+// settlerKey identifies a settler. A partition's deferrable acks have their own, because the broker may hold their
+// request, and no other outcome should wait for that.
+type settlerKey struct {
+	partition  proto.TopicPartition
+	deferrable bool
+}
+
+// settler sends outcomes for one partition. One SETTLE is in flight at a time, and carries the
 // outcomes queued since the previous one. The consumer's lock guards all fields.
 type settler struct {
-	leasing   *leasing
-	partition proto.TopicPartition
-	waiting   []*QueueOutcome
-	sent      []*QueueOutcome
-	failures  int
+	settlerKey
+	leasing  *leasing
+	waiting  []*QueueOutcome
+	sent     []*QueueOutcome
+	failures int
 }
 
 // settle queues an outcome.
@@ -37,10 +44,11 @@ func (l *leasing) settle(tp proto.TopicPartition, s *QueueOutcome) {
 		s.finish(ErrLeaseLost.Errorf("the subscription that leased the job has ended"))
 		return
 	}
-	t := l.settlers[tp]
+	key := settlerKey{tp, s.deferrable()}
+	t := l.settlers[key]
 	if t == nil {
-		t = &settler{leasing: l, partition: tp}
-		l.settlers[tp] = t
+		t = &settler{settlerKey: key, leasing: l}
+		l.settlers[key] = t
 	}
 	if m := s.message; m != nil {
 		switch {
@@ -52,6 +60,13 @@ func (l *leasing) settle(tp proto.TopicPartition, s *QueueOutcome) {
 	}
 	t.waiting = append(t.waiting, s)
 	t.send()
+}
+
+// deferrable reports whether the outcome is an ack that nobody waits for. The ack of a job whose lease was extended
+// is not, so that it stays in order with the extensions.
+func (s *QueueOutcome) deferrable() bool {
+	m := s.message
+	return m != nil && m.autoAcked && s.outcome == proto.SettlementAck && !m.extended && !s.consumer.closed
 }
 
 // outdo removes a message's queued extensions, now that it has an outcome.
@@ -85,7 +100,7 @@ func (t *settler) send() {
 		most = 1
 	}
 	m := &proto.SettleRequest{Group: l.consumer.group, MemberID: l.member, TopicID: t.partition.TopicID,
-		Partition: t.partition.Partition}
+		Partition: t.partition.Partition, Deferrable: t.deferrable && !l.consumer.closed}
 	n := 0
 	// A message may appear in only one range per request, but it can be extended twice, or extended
 	// after another outcome.
@@ -174,7 +189,8 @@ func (t *settler) onResponse(request *proto.SettleRequest, payload []byte, err e
 		return
 	case (errors.Is(err, ErrNotLeader) || errors.Is(err, ErrShuttingDown)) && !l.retired &&
 		(!q.closed || l.leaderMoved(t.partition, err)):
-		l.leaderChanged(t.partition, sent, err)
+		t.setAdrift(sent, err)
+		l.leaderChanged(t.partition, err)
 	case apart: // one outcome caused the rejection; only that one should fail
 		for _, s := range sent {
 			s.alone = true
