@@ -18,7 +18,8 @@ var down = &Alert{
 	Next:    "Read the end of the node's log to find the cause, then start it again. If it is running, check its advertised-host and advertised-port settings.",
 }
 
-// connectionLimit also fires, as a critical alert, if the node rejects the connection that asks for its signals.
+// connectionLimit is normally a warning that is based on a node's metrics. If the node also rejects the
+// health check's own connection, no metrics are available, and the alert is raised as critical.
 var connectionLimit = &Alert{
 	Name: "ConnectionLimit", Severity: Watch, Scope: Node, Page: "operations/troubleshooting.md",
 	Summary: "Node %s is rejecting new connections",

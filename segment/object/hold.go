@@ -11,7 +11,8 @@ import (
 // A hold keeps a cluster from deleting the objects that a restored cluster, the holder, needs. Only the
 // names of its keys matter. See ADR 25.
 
-// HoldMarkerKey returns the key that tells a cluster to look for a holder's hold.
+// HoldMarkerKey returns the key that a restore writes among the original cluster's metadata. The key
+// names the restored cluster (holder), so that the original can look up which objects it must keep.
 func HoldMarkerKey(cluster, holder string) string { return MetadataPrefix(cluster) + "hold-" + holder }
 
 // ParseHoldMarkerKey is like ParseDataKey, for HoldMarkerKey.

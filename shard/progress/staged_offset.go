@@ -80,11 +80,12 @@ func (cs *Log) stageOffset(transactionalID string, e *offsetstate.Entry, respond
 	cs.Stage(transactionalID, fresh, retried, respond)
 }
 
-// findOriginal returns the intent that e repeats, or nil.
+// findOriginal checks whether e is a retry of an offset commit that its transaction has already staged.
+// It returns that staged commit, or nil.
 //
-// A Kafka client's retry has a higher epoch than the original. The original can stand for it only
-// if nothing lies between the two epochs. A delayed commit from between them is therefore reported
-// as overtaken, and must be rejected.
+// A Kafka client's retry has a higher epoch than the original, and is merged into the original. That
+// is correct only if no other commit has an epoch between the two. If e is such a commit and arrives
+// after the retry, overtaken is true, and the caller must reject e.
 func (cs *Log) findOriginal(e *offsetstate.Entry) (original *offsetstate.Entry, overtaken bool) {
 	for in := range cs.Intents(e.Group) {
 		switch {
