@@ -164,7 +164,7 @@ var topicKeys = []TopicKey{
 		"How far a producer's timestamp may be ahead of the broker's clock. A batch with a later timestamp is rejected.",
 		func(c *TopicConfig) any { return &c.TimestampAheadMax }},
 	{"compression.validate", "topics.validate-compressed", Domain{Kind: KindBool},
-		"Decompress compressed batches to validate their records before accepting them. Uncompressed batches are always validated.",
+		"Decompress compressed batches to validate their records before accepting them. Otherwise, a faulty producer can store a batch that consumers can't read. Uncompressed batches and those of compacted topics are always validated.",
 		func(c *TopicConfig) any { return &c.CompressionValidate }},
 	{"producer.overload", "producer.overload", Domain{Kind: KindChoice, Choices: overloads},
 		"What happens to a batch when memory is short: `reject` returns OVERLOADED immediately, `delay` holds the batch until there is room, and `throttle` slows producers down before memory runs out.",
