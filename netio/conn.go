@@ -38,6 +38,7 @@ type Conn struct {
 	halfClosed bool // the write side has been shut down
 	paused     bool // reading is paused
 	dirty      bool // in reactor.dirty
+	flushLast  bool // its client isn't waiting for any of its new output
 	blocked    bool // in reactor.blocked
 	waiting    bool // in reactor.waiting
 

@@ -85,6 +85,14 @@ func (c *Conn) Buffer() []byte {
 	return c.out.control
 }
 
+// SendLast is like Send, for a frame that the client isn't waiting for. Unless the connection has other output, it is
+// written after the event's other connections.
+func (c *Conn) SendLast(b []byte) {
+	last := !c.dirty || c.flushLast
+	c.Send(b)
+	c.flushLast = last
+}
+
 // Send queues the frame that was appended to the result of Buffer.
 func (c *Conn) Send(b []byte) {
 	if c.state != connOpen {
@@ -170,6 +178,7 @@ func (c *Conn) Flooded() bool {
 
 // markDirty schedules a flush at the end of the event.
 func (c *Conn) markDirty() {
+	c.flushLast = false
 	if !c.dirty {
 		c.dirty = true
 		c.reactor.dirty = append(c.reactor.dirty, c)

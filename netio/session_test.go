@@ -280,3 +280,33 @@ func TestOnlyStalledHoldersAreDisconnectedWhenReadersWaitForMemory(t *testing.T)
 		}
 	}
 }
+
+// recordingSocket adds its writes to a list that it shares with other sockets.
+type recordingSocket struct {
+	testSocket
+	writes *[]string
+}
+
+func (s *recordingSocket) Write(p []byte) error {
+	*s.writes = append(*s.writes, string(p))
+	return nil
+}
+
+func TestFramesThatNobodyWaitsForAreWrittenLast(t *testing.T) {
+	r, _, _ := testReactor(1)
+	var writes []string
+	for _, frames := range []string{"aa", "bB", "Cc", "D"} { // clients wait for the capital letters
+		c := r.Open(&recordingSocket{writes: &writes}, echo(""), Address{})
+		for _, frame := range []byte(frames) {
+			if frame >= 'a' {
+				c.SendLast(append(c.Buffer(), frame))
+			} else {
+				c.Send(append(c.Buffer(), frame))
+			}
+		}
+	}
+	r.Flush()
+	if got, want := fmt.Sprint(writes), "[bB Cc D aa]"; got != want {
+		t.Errorf("the writes were %s, want %s", got, want)
+	}
+}

@@ -35,6 +35,10 @@ func (r *Reactor) Flush() (wait int64) {
 	again := false
 	for i := 0; i < len(r.dirty); i++ { // a flush may make others dirty
 		c := r.dirty[i]
+		if c.flushLast {
+			c.flushLast, r.dirty = false, append(r.dirty, c)
+			continue
+		}
 		c.dirty = false
 		c.flush()
 	}

@@ -44,7 +44,11 @@ func (s *session) settleLeases(id uint64, p []byte) *proto.Error {
 func (s *session) respondToSettle(a *mail.Response) {
 	switch body := a.Body.(type) {
 	case *mail.Settle:
-		s.push(a.ID, body.Response)
+		if body.Deferrable && s.conn.Open() { // the job whose commit it shared goes first
+			s.conn.SendLast(proto.AppendFrame(s.conn.Buffer(), a.ID, body.Response))
+		} else {
+			s.push(a.ID, body.Response)
+		}
 		s.reactor.settleBodies.put(body)
 	case *proto.SettleResponse:
 		s.push(a.ID, body)
