@@ -65,7 +65,8 @@ type QueueConsumer struct {
 	arrived   chan struct{} // has an element when one Poll should look for a job
 	timeout   time.Duration // the shortest lease seen; 0 none
 	// Signaled when timeout gets shorter.
-	beats chan struct{}
+	beats         chan struct{}
+	prefetchWatch prefetchWatch
 	// Topics for which the missing dead-letter topic has already been logged.
 	warned   map[string]bool
 	reports  []queueReport
@@ -378,6 +379,7 @@ func (q *QueueConsumer) wakePoll() {
 	if len(q.ready) > 0 && q.polls > 0 {
 		wakeUp(q.arrived)
 	}
+	q.noteWaitingJobs()
 }
 
 // report queues a call to QueueOnError. The caller must hold the lock.

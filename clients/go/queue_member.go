@@ -160,7 +160,7 @@ func (q *QueueConsumer) extend() {
 		if q.timeout > 0 {
 			every = min(max(q.timeout/8, 10*time.Millisecond), time.Second)
 		}
-		if q.prefetching() {
+		if q.watchPrefetch() {
 			every = min(every, paceAhead/2)
 		}
 		if q.extendUnsubscribed(time.Now()) {

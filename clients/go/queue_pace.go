@@ -152,3 +152,27 @@ func (q *QueueConsumer) prefetching() bool {
 	}
 	return q.pace.fixed == 0 && most > q.pace.least
 }
+
+// prefetchWatch saves a worker the frequent calls of rest while each job finds a free handler.
+type prefetchWatch struct {
+	jobsWaited bool // since the last call of watchPrefetch
+	paused     bool // the calls must resume when a job waits
+}
+
+// watchPrefetch reports whether rest may soon have jobs to release. The caller must hold the lock.
+func (q *QueueConsumer) watchPrefetch() bool {
+	prefetching, waited := q.prefetching(), q.prefetchWatch.jobsWaited || len(q.ready) > 0
+	q.prefetchWatch = prefetchWatch{paused: prefetching && !waited}
+	return prefetching && waited
+}
+
+// noteWaitingJobs resumes the calls of rest if a job has to wait for a handler. The caller must hold the lock.
+func (q *QueueConsumer) noteWaitingJobs() {
+	if len(q.ready) <= q.polls {
+		return
+	}
+	if q.prefetchWatch.paused {
+		q.wakeExtend()
+	}
+	q.prefetchWatch = prefetchWatch{jobsWaited: true}
+}

@@ -145,3 +145,22 @@ func TestPrefetchShrinksOnASaturatedLinkAndInAStall(t *testing.T) {
 		t.Errorf("the credit is %d and the prefetch %d after a stall, want 1 and 0", w.credit, w.ahead())
 	}
 }
+
+func TestAWorkerWatchesItsPrefetchOnlyWhileJobsWait(t *testing.T) {
+	q := &QueueConsumer{pace: pace{least: 1, credit: 10}, polls: 1, beats: make(chan struct{}, 1)}
+	for _, jobs := range []int{1, 2, 1} {
+		if q.watchPrefetch() {
+			t.Fatal("an idle worker watches its prefetch")
+		}
+		q.ready = make([]*QueueMessage, jobs)
+		q.wakePoll()
+		q.ready = nil
+		want := jobs > q.polls
+		if woken, watches := len(q.beats) > 0, q.watchPrefetch(); woken != want || watches != want {
+			t.Fatalf("%d jobs for one handler: woken %v, watches %v, want %v", jobs, woken, watches, want)
+		}
+		if want {
+			<-q.beats
+		}
+	}
+}

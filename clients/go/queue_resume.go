@@ -144,6 +144,7 @@ func (l *leasing) resumed(m *QueueMessage, err error) {
 		if m.begun.IsZero() {
 			q.ready = append(q.ready, m)
 			q.some.fire()
+			q.noteWaitingJobs()
 		} else if l.id == 0 { // see follow
 			q.wakeExtend()
 		}
