@@ -212,7 +212,7 @@ func (h *assignment) commit(offset int64) {
 		last = h.lastEpoch
 	}
 	wire := m.conn.Wire
-	m.conn.Request(&proto.CommitOffsetRequest{Group: m.group.name, Items: []proto.CommitOffsetItem{{
+	m.conn.Request(&proto.CommitOffsetRequest{Group: m.group.name, Deferrable: offset%2 == 1, Items: []proto.CommitOffsetItem{{
 		TopicID: h.topic, Partition: h.number, OwnerEpoch: h.epoch, Offset: offset, LastEpoch: last,
 		Metadata: fmt.Sprint(h.epoch),
 	}}}, func(response proto.Message, e *proto.Error) {

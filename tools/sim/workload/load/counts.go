@@ -66,13 +66,14 @@ func (c *loadCounts) amplification() float64 {
 	return float64(c.journalBytes+max(c.segmentBytes, c.appended)) / float64(max(c.appended, 1))
 }
 
-func (c *loadCounts) print(out io.Writer) {
-	sum := func(counts []int64) (n int64) {
-		for _, count := range counts {
-			n += count
-		}
-		return n
+func sum(counts []int64) (n int64) {
+	for _, count := range counts {
+		n += count
 	}
+	return n
+}
+
+func (c *loadCounts) print(out io.Writer) {
 	fmt.Fprintf(out, "%.0f messages/s, mean latency %v, %d errors, write amplification %.2f\n",
 		c.perSecond(c.messages), c.latency().Round(time.Microsecond), c.errors, c.amplification())
 	fmt.Fprintf(out, "busiest shard: %.0f journal groups/s; busiest link: %.0f writes/s\n",

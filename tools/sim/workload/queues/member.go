@@ -461,7 +461,7 @@ func (m *queueMember) settle() {
 		return int(a.job.offset - b.job.offset)
 	})
 	request := &proto.SettleRequest{Group: m.group.name, MemberID: m.id, TopicID: s.log.Topic.ID,
-		Partition: s.log.Number}
+		Partition: s.log.Number, Deferrable: len(mine)%2 == 1} // about half of the requests
 	var outcomes []*settling
 	done := map[*delivery]bool{}
 	last := int64(-1)
