@@ -14,7 +14,7 @@ func (p *appender) divertsReplay(r *mail.Request, batch proto.Batch) bool {
 		return false
 	}
 	queues := p.partBySection(sectionQueues).(*queue.Partition)
-	if p.Topic.Config.Cleanup.Compacts() && replay.KeysFrom < p.Replica.LogEndOffset() {
+	if p.Topic.Config.Cleanup.Compacts() && queues.ReplayKeysFrom(replay) < p.Replica.LogEndOffset() {
 		p.appendAfterKeyCheck(queues, *r)
 		return true
 	}
@@ -33,7 +33,8 @@ func (p *appender) appendAfterKeyCheck(queues *queue.Partition, r mail.Request) 
 			err = p.CheckServable(r.LeaderEpoch)
 		}
 		if err == nil {
-			checked.Replay.KeysFrom, r.Body = p.Replica.LogEndOffset(), &checked
+			checked.Replay.KeysFrom, checked.Replay.Groups = p.Replica.LogEndOffset(), nil // nothing is left to check
+			r.Body = &checked
 			outer := p.Shard.Ledger.ActFor(r.Principal)
 			err = p.appendBatch(&r)
 			p.Shard.Ledger.ActFor(outer)

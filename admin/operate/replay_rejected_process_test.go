@@ -54,6 +54,18 @@ func TestTheBrokerChecksReleasedClientsUnlessTheyCheckTheirOwnReplays(t *testing
 	}
 }
 
+func TestTheBrokerChecksTheGroupsThatPulsectlCannotSee(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.set("cleanup.policy", "compact")
+	q.send("jobs", "a=1")
+	q.work("audit", 0, 1)
+	q.send("jobs", "b=1")
+	q.work("jobs", 2, 0)
+	shop := q.user("consume jobs", "join jobs")
+	shop.Expect("dlq replay jobs.dead --execute", `1 (?s).*unfinished job at offset 1.*may not see.* 1 messages? replayed so far`)
+	shop.Expect("dlq replay jobs.dead --execute --all-groups", `0 (?s).*Replayed 1 `)
+}
+
 // admitAll returns a replay whose guards have admitted all dead letters, and a function that sends them.
 func (q *guardedQueue) admitAll() (r *Replay, send func() error) {
 	r, err := NewReplay(q.ctx, q.client, ReplayOptions{Topic: "jobs.dead", Execute: true, Timeout: processtest.Patience})

@@ -56,7 +56,7 @@ func (s *session) replayOf(checks *proto.ReplayChecks) mail.Replay {
 	if checks == nil {
 		return mail.Replay{Force: checksOwnReplays(s.conn.Client.Name, s.conn.Client.Version)}
 	}
-	return mail.Replay{Marked: true, Force: checks.Force, KeysFrom: core.Offset(checks.KeysFrom)}
+	return mail.Replay{Marked: true, Force: checks.Force, KeysFrom: core.Offset(checks.KeysFrom), Groups: s.conn.Permissions()}
 }
 
 // checksOwnReplays reports whether a client that doesn't mark its replays is pulsectl or the HTTP API of release 0.6

@@ -25,7 +25,15 @@ type Replay struct {
 	Marked   bool // the batch is a replay, whatever its headers are
 	Force    bool
 	KeysFrom core.Offset
+	// Groups has the groups whose jobs the client could check before KeysFrom. If it is nil, those are all groups.
+	Groups GroupAccess
 }
+
+// GroupAccess is a client's permission to see groups. It is immutable and comparable.
+type GroupAccess interface{ SeesGroup(name string) bool }
+
+// Hides reports whether the client may not see a group.
+func (r Replay) Hides(group string) bool { return r.Groups != nil && !r.Groups.SeesGroup(group) }
 
 // TransactionOp is the operation that a TransactionCommand requests.
 type TransactionOp uint8

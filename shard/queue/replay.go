@@ -34,6 +34,7 @@ func hasReplayHeaders(batch proto.Batch) (found bool) {
 // compacted topic (ADR 21).
 type replayKeyCheck struct {
 	keyScan
+	replay   mail.Replay
 	claims   []keyClaim
 	from     core.Offset
 	deadline int64 // monotonic; it is before the default timeout of the replay's transaction
@@ -45,10 +46,22 @@ type keyClaim struct {
 	keyValue
 }
 
+// ReplayKeysFrom returns the offset from which a replay's keys must be checked. The client's own check has missed
+// the jobs of the groups that it may not see.
+func (p *Partition) ReplayKeysFrom(replay mail.Replay) core.Offset {
+	from := replay.KeysFrom
+	for _, q := range p.list {
+		if replay.Hides(q.name) {
+			from = min(from, q.oldestJob())
+		}
+	}
+	return from
+}
+
 // CheckReplayKeys reads the log to check a replayed batch. If done gets no error, it must append the batch before it
 // returns, so that no producer comes first.
 func (p *Partition) CheckReplayKeys(batch proto.Batch, replay mail.Replay, done func(*proto.Error)) {
-	c := &replayKeyCheck{from: max(replay.KeysFrom, p.Replica.LogStartOffset()), deadline: p.shard.Now + int64(archiveCallTimeout)}
+	c := &replayKeyCheck{replay: replay, from: max(p.ReplayKeysFrom(replay), p.Replica.LogStartOffset()), deadline: p.shard.Now + int64(archiveCallTimeout)}
 	c.init(p.archive(), c)
 	c.next = c.from
 	records := &p.shard.Records
@@ -75,7 +88,7 @@ func (c *replayKeyCheck) overdue() *proto.Error {
 	case p.shard.Now <= c.deadline:
 		return nil
 	case c.from < c.next && c.next < c.target: // another attempt would get no further
-		return proto.CodeInvalidRequest.Errorf("the replay was rejected, because partition %d of the compacted topic %s is too large to check for newer values within %v: use pulsectl dlq replay with the consume permission on that topic",
+		return proto.CodeInvalidRequest.Errorf("the replay was rejected, because partition %d of the compacted topic %s is too large to check for newer values within %v: use pulsectl dlq replay with the consume permission on that topic and the see permission on its queue groups",
 			p.Number, p.Topic.Name, archiveCallTimeout)
 	default:
 		return proto.CodePartitionUnavailable.Errorf("partition %d of the compacted topic %s is too busy to check a replay for newer values: try again, or pause its producers",
@@ -105,19 +118,28 @@ func (c *replayKeyCheck) check(old, next keyValue) *proto.Error {
 	// In the job's own topic, any ordinary message that has outlived the job is newer. A message that names no group
 	// may come from another topic.
 	older := own || old.timestamp < next.timestamp && (old.source == valueReplayed || next.group == 0)
-	if old.hash != next.hash && !older {
+	clientChecked := old.offset < int64(c.replay.KeysFrom)
+	if old.hash != next.hash && !older && !clientChecked {
 		return proto.CodeInvalidRequest.Errorf("the replay was rejected, because it would replace a newer value at offset %d in partition %d of the compacted topic %s: discard the dead letter, or replay it to another topic",
 			old.offset, p.Number, p.Topic.Name)
 	}
 	displaced := slices.IndexFunc(p.list, func(q *queueGroup) bool {
+		// The client also checks the group that a message names, even if it may not see that group.
+		if clientChecked && (!c.replay.Hides(q.name) || next.group != 0 && next.isFor(q)) {
+			return false
+		}
 		getsCopy := (own || old.hash == next.hash) && next.isFor(q)
 		return old.isFor(q) && q.mayNeed(old.offset) && !getsCopy
 	})
 	if displaced < 0 {
 		return nil
 	}
-	return proto.CodeInvalidRequest.Errorf("the replay was rejected, because it would replace the unfinished job at offset %d in partition %d of the compacted topic %s: try again when group %s has finished that job",
-		old.offset, p.Number, p.Topic.Name, core.Quote(p.list[displaced].name))
+	group := "a group that you may not see"
+	if name := p.list[displaced].name; !c.replay.Hides(name) {
+		group = "group " + core.Quote(name)
+	}
+	return proto.CodeInvalidRequest.Errorf("the replay was rejected, because it would replace the unfinished job at offset %d in partition %d of the compacted topic %s: try again when %s has finished that job",
+		old.offset, p.Number, p.Topic.Name, group)
 }
 
 // isFor reports whether a group may run the message.

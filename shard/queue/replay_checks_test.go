@@ -161,6 +161,36 @@ func TestAReplayDoesNotReplaceAnotherGroupsJob(t *testing.T) {
 	r.want("", "a=1")
 }
 
+type seesOnly string
+
+func (s seesOnly) SeesGroup(name string) bool { return name == string(s) }
+
+func TestAReplayDoesNotReplaceAHiddenGroupsJob(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "cleanup.policy", "compact")
+	r := newReplayer(n, id)
+	n.One(valuesRequest(n, id, "dead=1 done=1 waiting=1"))
+	failJobs(n, id, 0, 2, 0)
+	r.headers[0].Value = []byte("other")
+	r.checks = mail.Replay{Marked: true, KeysFrom: 3, Groups: seesOnly("other")}
+	r.want("unfinished job at offset 0", "dead=1")
+	r.want("a group that you may not see", "waiting=1")
+	r.want("", "done=2") // the client has decided which value is newer
+	failJobs(n, id, 2, 3)
+	r.want("", "waiting=1")
+}
+
+// Only the client knows that a job is from an earlier round of the same replay.
+func TestAReplayMayReplaceTheJobsThatItsClientHasChecked(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "cleanup.policy", "compact")
+	r := newReplayer(n, id)
+	failJobs(n, id, 0, 0)
+	r.want("", "a=1")
+	r.checks = mail.Replay{Marked: true, KeysFrom: 1, Groups: seesOnly("other")}
+	r.want("", "a=2")
+	r.checks, r.headers = mail.Replay{Marked: true, KeysFrom: 2, Groups: seesOnly("g")}, nil
+	r.want("", "a=3")
+}
+
 func TestAReplayNoticesAValueThatArrivesInAnyTurn(t *testing.T) {
 	outcomes := map[bool]bool{}
 	for arrival := range 12 {
