@@ -117,6 +117,28 @@ func TestADeletionNamesAnOfflinePartition(t *testing.T) {
 	expect(t, "committed", n.committed(), 7)
 }
 
+func TestAGroupRemembersTheTopicOfAResetAfterACrash(t *testing.T) {
+	for turns := range 100 { // until the earliest crash that keeps the reset
+		n := newSplitNode(t)
+		reset := &mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: n.fenceEpoch()}
+		// The crash loses the report that follows the write.
+		n.Intercept = func(m *mail.Message) bool { return m.Kind == mail.MessageFindGroup || m.Kind == mail.MessageTakeover }
+		n.Send(&mail.Request{Kind: mail.RequestGroupOffset, Partition: n.topic.Partitions[0].ID, LeaderEpoch: -1, Body: reset})
+		for range turns {
+			n.Turn()
+		}
+		n.Responses()
+		shardtest.PowerLoss(n.Node)
+		if n.committed() == 0 {
+			shardtest.WantCode(t, n.whileOffline(&proto.DeleteGroupRequest{Group: "g"}, nil).Err, proto.CodePartitionUnavailable)
+			expect(t, "the deletion once the partition is back", n.One(n.GroupRequest("g", &proto.DeleteGroupRequest{Group: "g"})).Err, nil)
+			expect(t, "the offset", n.committed(), -1)
+			return
+		}
+	}
+	t.Fatal("the reset was never stored")
+}
+
 func TestLeavingATopicNamesAnOfflinePartition(t *testing.T) {
 	n := newKafkaNode(t, 2)
 	unused := n.Create("unused", 1)
