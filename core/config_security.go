@@ -29,6 +29,7 @@ type SecurityConfig struct {
 	AdminPort AdminProtection
 
 	MetricsTokenFile string
+	StopSchedules    bool
 }
 
 // OIDCConfig configures which bearer tokens are accepted. Without an issuer, none are.
@@ -230,6 +231,9 @@ var securityKeys = []Key{
 	{"security.metrics-token-file", "auto", fileDomain,
 		"File with a Bearer token for scraping /metrics without a user account. The token grants no other access and must have at least 20 characters. The file is reread for each scrape. `auto` means not set.",
 		func(c *Config) any { return &c.Security.MetricsTokenFile }},
+	{"security.stop-unauthorized-schedules", "false", Domain{Kind: KindBool},
+		"Skip a cron schedule's runs while the principal that last set it is deleted or disabled, or may not produce to the topic. Otherwise, only a deny ACL stops a schedule. Schedules that were set without authentication, over admin.sock or below feature level 10 keep running. Use the same value on all nodes.",
+		func(c *Config) any { return &c.Security.StopSchedules }},
 
 	{"oidc.issuer", "auto", urlDomain,
 		"OpenID Connect issuer whose tokens the broker accepts. It must match the tokens' iss claim. `auto` turns token authentication off.",

@@ -483,7 +483,7 @@ var Table = []*Alert{down, {
 	Name: "ScheduleUnauthorized", Severity: Watch, Scope: Topic, Page: "messages/cron.md",
 	Summary: "The creator of a cron schedule on topic %s has lost access",
 	Meaning: "the principal that set a schedule was deleted or disabled, or no longer has the produce permission on the topic",
-	Check:   "`pulsectl health` names the first such schedule and its creator. The schedule keeps running, unless an ACL denies its creator writing to the topic.",
+	Check:   "`pulsectl health` names the first such schedule and its creator. The schedule keeps running, unless security.stop-unauthorized-schedules is on or an ACL denies its creator writing to the topic.",
 	Next:    "Review the schedules with `pulsectl cron list %s`. To keep one, set it again as a user that has access. Otherwise, remove it with `pulsectl cron delete`.",
 	when:    positive("pulsemq_schedules_unauthorized"),
 	detail:  counted("%s affected"),

@@ -207,6 +207,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		ForwardTime:           n.forwardTime(),
 		NoExtraAttempts:       !c.Topics.ExtraAttempts,
 		PatternsMatchDead:     c.Topics.PatternsMatchDead,
+		StopSchedules:         c.Security.StopSchedules,
 		Remote: port.RemoteOptions{MemoryBytes: max(int64(c.Remote.Memory)/int64(c.Broker.Shards),
 			int64(core.RemoteMemoryPerShardMin)), VerifyInterval: c.Remote.VerifyInterval,
 			SweepInterval: c.Remote.SweepInterval, AdoptCopy: n.options.AdoptCopy, MayBeImage: n.options.MayBeImage},

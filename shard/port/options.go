@@ -60,6 +60,8 @@ type Options struct {
 	NoExtraAttempts bool
 	// PatternsMatchDead lets the patterns of all groups match dead-letter topics.
 	PatternsMatchDead bool
+	// StopSchedules skips the runs of cron schedules whose creators may no longer produce to the topic.
+	StopSchedules bool
 	// StartLevel is the feature level that the data directory had at startup.
 	StartLevel core.Level
 	// AbortedRangesMax is how many aborted ranges a partition keeps in memory. Only tests set it.

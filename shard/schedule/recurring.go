@@ -35,8 +35,8 @@ type recurring struct {
 	// parsed, or if parsing failed.
 	expressions map[*state.Recurring]*cron.Expression
 
-	policy *access.Policy
-	denied map[string]bool // by creator, under policy
+	policy   *access.Policy
+	creators map[string]creatorAccess // under policy
 }
 
 // fire adds a message to the round of delivery for each occurrence that is due.
@@ -51,7 +51,11 @@ func (r *recurring) fire(to *stage, now int64) {
 		if e == nil || fired == firedMax || to.full() {
 			continue
 		}
-		denied := r.isDenied(s)
+		creator := r.accessOf(s)
+		if creator == creatorPending {
+			continue
+		}
+		denied := creator == creatorDenied
 		if s.CatchUp != proto.CatchUpAll || denied {
 			due = e.Latest(due, now)
 		}
@@ -74,27 +78,6 @@ func (r *recurring) nextAfter(millis int64) int64 {
 		}
 	}
 	return next
-}
-
-// isDenied reports whether an ACL denies the schedule's creator writing to the topic.
-func (r *recurring) isDenied(s *state.Recurring) bool {
-	if s.Creator == "" {
-		return false
-	}
-	policy := access.Of(r.Shard.Ports.View())
-	if policy != r.policy || len(r.denied) > schedulesMax {
-		r.policy, r.denied = policy, make(map[string]bool)
-	}
-	denied, known := r.denied[s.Creator]
-	if !known && policy.HasDenies() {
-		topic, _ := proto.ScheduledFor(r.Topic.Name)
-		denied = policy.DeniesCreator(s.Creator, topic)
-		if r.denied[s.Creator] = denied; denied {
-			r.Shard.Ports.Log.Warn("skipping the runs of a cron schedule, because an ACL denies its creator writing to the topic",
-				"topic", topic, "schedule", s.Name)
-		}
-	}
-	return denied
 }
 
 func (r *recurring) expression(s *state.Recurring) *cron.Expression {

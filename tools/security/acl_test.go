@@ -206,14 +206,31 @@ func TestACronScheduleSkipsRunsWhileItsCreatorIsDenied(t *testing.T) {
 	s.expectSkippedRuns(s.client(pulsemq.ClientUser("app", secret)), "deny User:* write on topic:t from 127.0.0.1")
 }
 
+func TestARevocationCanStopACronSchedule(t *testing.T) {
+	t.Parallel()
+	s := prepare(t).start("security.stop-unauthorized-schedules=true")
+	s.topic("t")
+	s.user("app", "manage on topic:t", "produce on topic:t")
+	s.expectNoRunsBetween(s.client(pulsemq.ClientUser("app", secret)),
+		func() { s.change(proto.AccessOpRevoke, "user:app", "produce on topic:t") },
+		func() { s.change(proto.AccessOpGrant, "user:app", "produce on topic:t") })
+}
+
 // expectSkippedRuns checks that a client's cron schedule for the topic t runs only without a deny.
 func (s *fixture) expectSkippedRuns(creator *pulsemq.Client, deny string) {
+	s.expectNoRunsBetween(creator, func() { s.addACLs(deny) }, func() {
+		check(s.ops.Admin().AlterAccess(s.ctx, accesstest.Changes(proto.AccessOpRemoveACL, deny)...))
+	})
+}
+
+// expectNoRunsBetween checks that one change of access stops such a schedule, and another resumes it.
+func (s *fixture) expectNoRunsBetween(creator *pulsemq.Client, deny, allow func()) {
 	set := func(c *pulsemq.Client, name string) {
 		must(c.Admin().SetSchedule(s.ctx, pulsemq.Schedule{Name: name, Cron: "* * * * * *",
 			Message: pulsemq.Message{Topic: "t", Value: []byte(name)}}))
 	}
 	set(creator, "app")
-	s.addACLs(deny)
+	deny()
 	set(s.ops, "ops") // its runs all come after the deny
 	consumer, runs := must(s.ops.NewConsumer()), ""
 	check(consumer.AssignTopic(s.ctx, "t", pulsemq.StartEarliest()))
@@ -227,6 +244,6 @@ func (s *fixture) expectSkippedRuns(creator *pulsemq.Client, deny string) {
 	if await("ops", 3); strings.Contains(runs, "ops app") {
 		s.Fatalf("the schedule ran after the deny:%s", runs)
 	}
-	check(s.ops.Admin().AlterAccess(s.ctx, accesstest.Changes(proto.AccessOpRemoveACL, deny)...))
+	allow()
 	await("ops app", 1)
 }

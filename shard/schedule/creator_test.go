@@ -1,0 +1,88 @@
+package schedule_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+type viewWithPolicy struct {
+	core.View
+	policy *access.Policy
+}
+
+func (v viewWithPolicy) Access() *access.Policy { return v.policy }
+
+var appUser = access.Entry{Name: "user:app",
+	Grants: []access.Grant{{Right: proto.RightProduce, Resource: proto.ResourceTopic, Name: "t"}}}
+
+func (n *node) setUsers(users ...access.Entry) {
+	policy, err := access.NewPolicy(users)
+	if err != nil {
+		n.T.Fatal(err)
+	}
+	n.Owner(n.id).Ports.View = func() core.View { return viewWithPolicy{n.View, policy} }
+}
+
+// newNodeWithAppSchedule returns a node on which appUser has set a schedule that runs every second.
+func newNodeWithAppSchedule(t *testing.T, stop bool) *node {
+	n := newNode(t, 1<<20, 1)
+	n.Owner(n.id).Options.StopSchedules = stop
+	n.setUsers(appUser)
+	n.pass(1500*time.Millisecond - time.Duration(n.Clock.Wall)%time.Second)
+	n.must(n.command(&proto.AlterScheduleRequest{Schedule: proto.RecurringSchedule{Name: "tick", Cron: "* * * * * *",
+		CatchUp: proto.CatchUpAll, Creator: access.Empty.Creator(&access.Identity{Name: appUser.Name})}}))
+	n.wantRunsAfterASecond(1)
+	return n
+}
+
+func (n *node) wantRunsAfterASecond(want int) {
+	n.T.Helper()
+	n.pass(time.Second)
+	if got := len(n.delivered()); got != want {
+		n.T.Fatalf("the schedule has run %d times, want %d", got, want)
+	}
+}
+
+func TestAScheduleSkipsRunsWhileItsCreatorHasNoAccess(t *testing.T) {
+	for name, users := range map[string][]access.Entry{
+		"revoked":  {{Name: appUser.Name}},
+		"disabled": {{Name: appUser.Name, Grants: appUser.Grants, Disabled: true}},
+		"deleted":  nil,
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNodeWithAppSchedule(t, true)
+			n.setUsers(users...)
+			n.wantRunsAfterASecond(1)
+			n.wantRunsAfterASecond(1)
+			n.setUsers(appUser)
+			n.wantRunsAfterASecond(2)
+		})
+	}
+}
+
+func TestAScheduleOutlivesItsCreatorByDefault(t *testing.T) {
+	n := newNodeWithAppSchedule(t, false)
+	n.setUsers()
+	n.wantRunsAfterASecond(2)
+}
+
+func TestARunWaitsForACheckOfItsCreatorsLatestPermissions(t *testing.T) {
+	for _, c := range []struct {
+		before, after []access.Entry
+		runs          int
+	}{{before: []access.Entry{appUser}, runs: 1}, {after: []access.Entry{appUser}, runs: 4}} {
+		n := newNodeWithAppSchedule(t, true)
+		workers := n.Workers[n.Owner(n.id).Options.Shard]
+		workers.Held = true
+		n.setUsers(c.before...)
+		n.pass(time.Second)
+		n.setUsers(c.after...)
+		n.pass(time.Second)
+		workers.Held = false
+		n.wantRunsAfterASecond(c.runs)
+	}
+}
