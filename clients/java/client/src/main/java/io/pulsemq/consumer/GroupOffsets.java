@@ -249,7 +249,8 @@ final class GroupOffsets {
     List<Partition> unreachable =
         offline.stream().filter(each -> !cluster.probeLeader(each, Lane.GROUP)).toList();
     CompletableFuture<Void> singleAttempt =
-        commit(each -> offline.contains(each) && !unreachable.contains(each));
+        commitOnce(
+            each -> offline.contains(each) && !unreachable.contains(each), this::recover, false);
     try {
       commit(each -> !offline.contains(each), deadline);
       deadline.await(singleAttempt);
@@ -295,18 +296,19 @@ final class GroupOffsets {
         };
     Cluster.retry(
         deadline,
-        () -> commitOnce(selected, failed),
+        () -> commitOnce(selected, failed, false),
         failure -> CompletableFuture.allOf(pauses.values().toArray(CompletableFuture<?>[]::new)));
     backoffs.values().forEach(Backoff::reset);
   }
 
-  /** Tries once to commit the selected partitions, with one request for each leader. */
-  CompletableFuture<Void> commit(Predicate<Partition> selected) {
-    return commitOnce(selected, this::recover);
+  /** Tries once to commit all partitions. Nobody waits for that, so the broker may defer it. */
+  CompletableFuture<Void> commitInBackground() {
+    return commitOnce(partition -> true, this::recover, true);
   }
 
+  /** Tries once to commit the selected partitions, with one request for each leader. */
   private CompletableFuture<Void> commitOnce(
-      Predicate<Partition> selected, BiConsumer<Progress, MqException> failed) {
+      Predicate<Partition> selected, BiConsumer<Progress, MqException> failed, boolean deferrable) {
     Map<Object, List<Progress>> byLeader = new HashMap<>();
     synchronized (monitor) {
       for (Progress progress : active()) {
@@ -317,7 +319,7 @@ final class GroupOffsets {
       }
       return CompletableFuture.allOf(
           byLeader.values().stream()
-              .map(due -> send(due, failed))
+              .map(due -> send(due, failed, deferrable))
               .toArray(CompletableFuture<?>[]::new));
     }
   }
@@ -331,7 +333,7 @@ final class GroupOffsets {
   }
 
   private CompletableFuture<Void> send(
-      List<Progress> due, BiConsumer<Progress, MqException> failed) {
+      List<Progress> due, BiConsumer<Progress, MqException> failed, boolean deferrable) {
     List<CommitOffsetItem> items =
         due.stream()
             .map(
@@ -347,7 +349,7 @@ final class GroupOffsets {
     var call =
         new Call<>(
             Command.COMMIT_OFFSET,
-            new CommitOffsetRequest(group, false, items)::write,
+            new CommitOffsetRequest(group, false, items).withDeferrable(deferrable)::write,
             CommitOffsetResponse::read);
     return cluster
         .callLeader(due.get(0).ownership.partition(), Lane.GROUP, call)

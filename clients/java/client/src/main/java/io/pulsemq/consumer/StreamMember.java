@@ -386,7 +386,7 @@ final class StreamMember implements Membership.Listener {
     if (committing.isDone()) {
       committing =
           offsets
-              .commit(partition -> true)
+              .commitInBackground()
               .thenRun(commitWarnings::reset)
               .exceptionally(
                   error -> {

@@ -141,14 +141,19 @@ final class Inbox {
     return message.outcome != null;
   }
 
+  CompletableFuture<Void> settle(QueueMessage message, int outcome, Duration delay, String reason) {
+    return settle(message, outcome, delay, reason, false);
+  }
+
   synchronized CompletableFuture<Void> settle(
-      QueueMessage message, int outcome, Duration delay, String reason) {
+      QueueMessage message, int outcome, Duration delay, String reason, boolean deferrable) {
     if (message.transaction != null) {
       return failedFuture(inTransaction(message));
     }
     if (message.outcome == null) {
       long offset = message.record().offset();
-      settled(message, message.settler.add(offset, message.attempt(), outcome, delay, reason));
+      int attempt = message.attempt();
+      settled(message, message.settler.add(offset, attempt, outcome, delay, reason, deferrable));
     }
     // Applications settle in a finally block, in case they have not chosen an outcome.
     return message.ackedByLoop && outcome != Settlement.ACK
@@ -186,7 +191,8 @@ final class Inbox {
     } else if (message.outcome == null) {
       message.ackedByLoop = reason == null;
       int outcome = reason == null ? Settlement.ACK : Settlement.NACK;
-      settle(message, outcome, Duration.ZERO, Objects.requireNonNullElse(reason, ""));
+      String text = Objects.requireNonNullElse(reason, "");
+      settle(message, outcome, Duration.ZERO, text, message.ackedByLoop);
     }
   }
 

@@ -190,6 +190,7 @@ final class QueueMember implements Membership.Listener {
           unwanted.remove(key);
         }
       }
+      sources.values().forEach(source -> source.settler.stopped = source.wanted == null);
       changed.addAll(sources.values());
       reconcile();
       if (assignment != null) {

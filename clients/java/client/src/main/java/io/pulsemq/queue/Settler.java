@@ -22,6 +22,7 @@ import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.Collection;
 import java.util.Deque;
 import java.util.List;
 import java.util.Map;
@@ -31,6 +32,9 @@ import java.util.stream.Stream;
 
 /**
  * Sends the outcomes of one partition and member id: one SETTLE at a time, with all that gathered.
+ *
+ * <p>A request with only automatic acks is deferrable. The broker may hold it, so any other outcome
+ * is sent in a second request instead of waiting for it.
  */
 final class Settler {
   private static final Logger LOG = System.getLogger(Settler.class.getName());
@@ -40,15 +44,21 @@ final class Settler {
   final Ownership ownership;
   final QueueContext context;
   private final Runnable onIdle;
-  private final Backoff backoff = Backoff.retry();
   private final Deque<Outcome> gathered = new ArrayDeque<>();
-  private List<Outcome> sent = List.of();
+  private final Slot ordinary = new Slot();
+  private final Slot deferred = new Slot();
 
   /** How many outcomes at the head of the queue are sent alone, because one is invalid. */
   private int suspects;
 
-  private boolean busy;
+  /** Whether the gathered outcomes must not be deferred. */
+  private boolean urgent;
+
+  private boolean scheduled;
   private boolean closed;
+
+  /** Whether the worker has stopped leasing from the partition. Its acks are then not deferred. */
+  boolean stopped;
 
   /** While the partition has no subscription, the broker would refuse to extend a lost lease. */
   boolean disconnected;
@@ -59,6 +69,13 @@ final class Settler {
     }
   }
 
+  /** Holds one request. It is busy while that is in flight, and during a backoff. */
+  private static final class Slot {
+    final Backoff backoff = Backoff.retry();
+    List<Outcome> sent = List.of();
+    boolean busy;
+  }
+
   Settler(QueueContext context, String memberId, Ownership ownership, Runnable onIdle) {
     this.context = context;
     this.memberId = memberId;
@@ -67,7 +84,7 @@ final class Settler {
   }
 
   boolean isIdle() {
-    return !busy;
+    return closed || gathered.isEmpty() && !ordinary.busy && !deferred.busy;
   }
 
   boolean hasUnsentExtension() {
@@ -76,6 +93,11 @@ final class Settler {
 
   CompletableFuture<Void> add(
       long offset, long attempt, int outcome, Duration delay, String reason) {
+    return add(offset, attempt, outcome, delay, reason, false);
+  }
+
+  CompletableFuture<Void> add(
+      long offset, long attempt, int outcome, Duration delay, String reason, boolean deferrable) {
     if (closed) {
       return failedFuture(QueueConsumer.closedError());
     }
@@ -84,39 +106,59 @@ final class Settler {
     var result = context.results().newFuture();
     gathered.add(
         new Outcome(range, Deadline.after(context.cluster().settings().requestTimeout()), result));
-    if (!busy) {
-      busy = true;
-      context.loop().execute(this::send);
+    urgent |= !deferrable || stopped;
+    if (!scheduled && isDue()) {
+      scheduled = true;
+      context.loop().execute(this::sendGathered);
     }
     return result;
   }
 
-  private void send() {
-    if (sent.isEmpty()) {
-      // Ranges may not overlap: an outcome behind an extension of its record waits a turn.
-      Map<Long, Outcome> byOffset = new TreeMap<>();
-      // A 0.2 broker rejects a whole request that has a snooze, so snoozes are sent separately.
-      boolean snoozes = !gathered.isEmpty() && gathered.peek().isSnooze();
-      int countMax = suspects > 0 ? 1 : RANGES_MAX;
-      suspects = Math.max(0, suspects - 1);
-      while (!gathered.isEmpty()
-          && gathered.peek().isSnooze() == snoozes
-          && byOffset.size() < countMax
-          && byOffset.putIfAbsent(gathered.peek().range.baseOffset(), gathered.peek()) == null) {
-        gathered.remove();
-      }
-      sent = List.copyOf(byOffset.values());
+  private boolean isDue() {
+    return !gathered.isEmpty() && !ordinary.busy && (urgent || !deferred.busy);
+  }
+
+  private void sendGathered() {
+    scheduled = false;
+    if (isDue()) {
+      Slot slot = urgent || stopped ? ordinary : deferred;
+      slot.sent = take();
+      urgent &= !gathered.isEmpty();
+      send(slot);
+    } else if (isIdle()) {
+      onIdle.run();
     }
-    busy = !sent.isEmpty();
-    if (busy) {
+  }
+
+  private List<Outcome> take() {
+    // Ranges may not overlap: an outcome behind an extension of its record waits a turn.
+    Map<Long, Outcome> byOffset = new TreeMap<>();
+    // A 0.2 broker rejects a whole request that has a snooze, so snoozes are sent separately.
+    boolean snoozes = gathered.element().isSnooze();
+    int countMax = suspects > 0 ? 1 : RANGES_MAX;
+    suspects = Math.max(0, suspects - 1);
+    while (!gathered.isEmpty()
+        && gathered.peek().isSnooze() == snoozes
+        && byOffset.size() < countMax
+        && byOffset.putIfAbsent(gathered.peek().range.baseOffset(), gathered.peek()) == null) {
+      gathered.remove();
+    }
+    return List.copyOf(byOffset.values());
+  }
+
+  /** Sends the slot's outcomes. If it has none left, the gathered outcomes are next. */
+  private void send(Slot slot) {
+    slot.busy = !slot.sent.isEmpty();
+    if (slot.busy) {
       Partition partition = ownership.partition();
       var request =
           new SettleRequest(
-              context.group(),
-              memberId,
-              ownership.topicId(),
-              partition.number(),
-              sent.stream().map(Outcome::range).toList());
+                  context.group(),
+                  memberId,
+                  ownership.topicId(),
+                  partition.number(),
+                  slot.sent.stream().map(Outcome::range).toList())
+              .withDeferrable(slot == deferred);
       context
           .loop()
           .when(
@@ -126,22 +168,22 @@ final class Settler {
                       partition,
                       Lane.CONSUME,
                       new Call<>(Command.SETTLE, request::write, SettleResponse::read)),
-              this::answered,
-              this::failed);
+              answer -> answered(slot, answer),
+              failure -> failed(slot, failure));
     } else {
-      onIdle.run();
+      sendGathered();
     }
   }
 
-  private void answered(SettleResponse answer) {
-    List<Outcome> outcomes = sent;
-    sent = List.of();
-    backoff.reset();
+  private void answered(Slot slot, SettleResponse answer) {
+    List<Outcome> outcomes = slot.sent;
+    slot.sent = List.of();
+    slot.backoff.reset();
     for (int i = 0; i < outcomes.size(); i++) {
       resolve(outcomes.get(i), answer.ranges().get(i));
     }
     complete(outcomes);
-    send();
+    send(slot);
   }
 
   private void resolve(Outcome outcome, SettledResult result) {
@@ -162,16 +204,18 @@ final class Settler {
     context.results().complete(outcomes.stream().map(Outcome::result).toList());
   }
 
-  private void failed(MqException failure) {
+  private void failed(Slot slot, MqException failure) {
+    List<Outcome> sent = slot.sent;
     boolean invalid =
         failure.code() == Code.INVALID_REQUEST || failure.code() == Code.INVALID_TIMEOUT;
     if (invalid && sent.size() > 1) {
-      suspects = sent.size();
+      suspects += sent.size();
+      urgent = true;
       for (int i = sent.size() - 1; i >= 0; i--) {
         gathered.addFirst(sent.get(i));
       }
-      sent = List.of();
-      send();
+      slot.sent = List.of();
+      send(slot);
       return;
     }
     boolean again =
@@ -181,17 +225,17 @@ final class Settler {
             || failure.code() == Code.NOT_LEADER;
     if (!again || sent.stream().allMatch(outcome -> outcome.deadline.passed())) {
       fail(sent, failure);
-      sent = List.of();
+      slot.sent = List.of();
     }
     if (invalid) {
-      send();
+      send(slot);
       return;
     }
     context
         .loop()
         .after(
-            context.cluster().metadata().recover(ownership.partition(), failure, backoff),
-            this::send);
+            context.cluster().metadata().recover(ownership.partition(), failure, slot.backoff),
+            () -> send(slot));
   }
 
   private void fail(List<Outcome> outcomes, MqException failure) {
@@ -209,9 +253,11 @@ final class Settler {
 
   void close() {
     closed = true;
-    busy = false;
-    fail(Stream.concat(sent.stream(), gathered.stream()).toList(), QueueConsumer.closedError());
-    sent = List.of();
+    fail(
+        Stream.of(deferred.sent, ordinary.sent, gathered).flatMap(Collection::stream).toList(),
+        QueueConsumer.closedError());
+    deferred.sent = List.of();
+    ordinary.sent = List.of();
     gathered.clear();
   }
 }
