@@ -15,6 +15,7 @@ from pulsemq._tasks import shared
 from pulsemq._wire import ITEMS_MAX
 
 _Items = dict[tuple[bytes, int], CommitOffsetItem]
+_Route = tuple[Connection, bool]  # deferrable commits have their own request
 
 
 class CommitRequests:
@@ -22,20 +23,23 @@ class CommitRequests:
 
     def __init__(self, group: str) -> None:
         self._group = group
-        self._unsent: dict[Connection, tuple[_Items, asyncio.Task[CommitOffsetResponse]]] = {}
+        self._unsent: dict[_Route, tuple[_Items, asyncio.Task[CommitOffsetResponse]]] = {}
 
-    async def commit(self, live: Connection, item: CommitOffsetItem) -> Failure:
+    async def commit(self, live: Connection, item: CommitOffsetItem, deferrable: bool) -> Failure:
         """Commit one partition's offset, and return the broker's result for it."""
         key = item.topic_id, item.partition
-        items, response = self._unsent.get(live, ({}, None))
+        items, response = self._unsent.get((live, deferrable), ({}, None))
         if not response or key in items or len(items) == ITEMS_MAX:
             items = {}
-            response = shared(self._send(live, items))
-            self._unsent[live] = items, response
+            response = shared(self._send(live, items, deferrable))
+            self._unsent[live, deferrable] = items, response
         index, items[key] = len(items), item
         return (await asyncio.shield(response)).items[index].error
 
-    async def _send(self, live: Connection, items: _Items) -> CommitOffsetResponse:
-        self._unsent.pop(live, None)
+    async def _send(
+        self, live: Connection, items: _Items, deferrable: bool
+    ) -> CommitOffsetResponse:
+        self._unsent.pop((live, deferrable), None)
         request = CommitOffsetRequest(self._group, False, list(items.values()))
+        request.deferrable = deferrable
         return await live.ask(request, CommitOffsetResponse)

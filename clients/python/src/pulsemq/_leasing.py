@@ -206,7 +206,7 @@ class LeasedPartition:
         self._queue._pace.finished(len(run), size, run[0]._arrived_at, monotonic())
         self._queue._grant_soon()
         what = (run[0].attempt, Settlement.ACK, 0, "")
-        self.settler.add(run[0]._row[OFFSET], what, done, len(run))
+        self.settler.add(run[0]._row[OFFSET], what, done, len(run), deferrable=run[0]._passed)
 
     def tick(self, now: float) -> None:
         """See to the leases of which half has passed."""

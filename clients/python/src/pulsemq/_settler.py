@@ -27,34 +27,57 @@ Done = Callable[[Error | None], None]
 
 
 class Settler:
-    """Has one SETTLE unanswered at a time, with all the outcomes that have gathered."""
+    """Keeps one SETTLE in flight, with all the outcomes that have accumulated.
+
+    A request with only automatic acks is deferrable. The broker may hold it, so any other outcome
+    is sent in a second request instead of waiting for it.
+    """
 
     def __init__(
         self, cluster: Cluster, group: str, member: str, place: Place, idle: Signal
     ) -> None:
         self._cluster, self._who, self._place, self._idle = cluster, (group, member), place, idle
         self._waiting: list[tuple[int, int, What, Done]] = []  # starts with [base, next)
-        self.after: asyncio.Future[Any] | None = None  # what has to be answered first
-        self.busy = False
+        self.after: asyncio.Future[Any] | None = None  # the partition's removal, once stopped
+        self._running = False
+        self._deferring = False  # a deferrable request is in flight
+        self._urgent = False  # the waiting outcomes must not be deferred
         self.timeout: float | None = cluster.settings.request_timeout
 
-    def add(self, offset: int, what: What, done: Done, count: int = 1) -> None:
+    @property
+    def busy(self) -> bool:
+        return self._running or self._deferring
+
+    def add(
+        self, offset: int, what: What, done: Done, count: int = 1, deferrable: bool = False
+    ) -> None:
         self._waiting.append((offset, offset + count, what, done))
-        if not self.busy:
-            self.busy = True
+        if not deferrable or self.after:
+            self._urgent = True
+        if not self._running and (self._urgent or not self._deferring):
+            self._running = True
             spawn(self._run())
 
     async def _run(self) -> None:
-        while self._waiting:
+        while self._waiting and (self._urgent or not self._deferring):
             if self.after:
                 await asyncio.wait([self.after])
             ranges, runs = self._take()
-            errors = await self._settle(ranges)
-            for run, error in zip(runs, errors, strict=False):
-                for done in run:
-                    done(error)
-        self.busy = False
+            if self._urgent or self.after:
+                self._urgent = bool(self._waiting)
+                _complete(runs, await self._settle(ranges))
+            else:
+                self._deferring = True
+                spawn(self._defer(ranges, runs))
+        self._running = False
         self._idle.notify()
+
+    async def _defer(self, ranges: list[SettledRange], runs: list[list[Done]]) -> None:
+        _complete(runs, await self._settle(ranges, deferrable=True))
+        self._deferring = False
+        if not self._running:
+            self._running = True
+            await self._run()
 
     def _take(self) -> tuple[list[SettledRange], list[list[Done]]]:
         """Merge adjacent equal outcomes into ranges. A job's second outcome has to wait."""
@@ -74,15 +97,17 @@ class Settler:
                 runs.append([done])
         return ranges, runs
 
-    async def _settle(self, ranges: list[SettledRange]) -> list[Error | None]:
+    async def _settle(
+        self, ranges: list[SettledRange], *, deferrable: bool = False
+    ) -> list[Error | None]:
         try:
-            send = partial(self._send, ranges)
+            send = partial(self._send, ranges, deferrable)
             return await retry(send, self.timeout, retriable=self._cluster.is_outage)
         except Error as e:
             return [e] * len(ranges)
 
-    async def _send(self, ranges: list[SettledRange]) -> list[Error | None]:
-        request = SettleRequest(*self._who, *self._place[1:], ranges)
+    async def _send(self, ranges: list[SettledRange], deferrable: bool) -> list[Error | None]:
+        request = SettleRequest(*self._who, *self._place[1:], ranges, deferrable=deferrable)
         try:
             async with self._cluster.leader("consume", self._place) as live:
                 answer = await live.ask(request, SettleResponse)
@@ -93,3 +118,9 @@ class Settler:
                 return [(await self._settle([one]))[0] for one in ranges]
             return [e] * len(ranges)
         return [Refused(r.error) if r.error.code else None for r in answer.ranges]
+
+
+def _complete(runs: list[list[Done]], errors: list[Error | None]) -> None:
+    for run, error in zip(runs, errors, strict=False):
+        for done in run:
+            done(error)

@@ -271,11 +271,14 @@ class GroupConsumer(Reading):
         self._touched = set(pending)
         return pending
 
-    async def _commit_all(self) -> list[BaseException]:
-        commits = (follow_redirects(partial(self._commit, p)) for p in self._uncommitted())
+    async def _commit_all(self, *, deferrable: bool = False) -> list[BaseException]:
+        commit = partial(self._commit, deferrable=deferrable)
+        commits = (follow_redirects(partial(commit, p)) for p in self._uncommitted())
         return [error for error in await asyncio.gather(*commits, return_exceptions=True) if error]
 
-    async def _commit(self, p: Partition, start: int | None = None) -> None:
+    async def _commit(
+        self, p: Partition, start: int | None = None, *, deferrable: bool = False
+    ) -> None:
         """Commit the processed offset, or else the offset where reading starts."""
         offset, epoch = (p.processed, p.processed_epoch) if start is None else (start, -1)
         if not p.located or offset <= p.committed or (p.acks.blocked and start != p.start):
@@ -283,7 +286,7 @@ class GroupConsumer(Reading):
         item = CommitOffsetItem(*p.place[1:], p.owner_epoch, offset, epoch, "")
         await self._cluster.fail_if_down("consume", p.place)  # waiting would delay the others
         async with self._cluster.leader("consume", p.place) as live:
-            error = await self._commits.commit(live, item)
+            error = await self._commits.commit(live, item, deferrable)
             if error.code == Code.STALE_EPOCH:
                 await self._lose(p)
             if not error.offsets or offset >= error.offsets.earliest:  # else nothing is before it
@@ -295,7 +298,8 @@ class GroupConsumer(Reading):
         seen: set[int | None] = set()  # the codes since all commits last succeeded
         while True:
             await asyncio.sleep(interval)
-            errors = {e.code: e for e in await self._commit_all() if isinstance(e, Error)}
+            failures = await self._commit_all(deferrable=not self._closed)
+            errors = {e.code: e for e in failures if isinstance(e, Error)}
             if not errors:
                 seen.clear()
                 recovery.succeeded()

@@ -184,7 +184,7 @@ class QueueMessage(LazyRecord):
         if reason:
             reason = cut(reason)
         what = (self.attempt, how, round(delay * 1000) if delay else 0, reason)
-        self._source.settler.add(self._row[OFFSET], what, done)
+        self._source.settler.add(self._row[OFFSET], what, done, deferrable=self._passed)
 
     def _ack_automatically(self) -> None:
         self._passed = not (self.settled or self._transaction or self._uncommitted)
