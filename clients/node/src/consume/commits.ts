@@ -16,7 +16,10 @@ export class Commits {
     { items: Item[]; response: Promise<CommitOffsetResponse> }
   >();
 
-  constructor(private readonly group: string) {}
+  constructor(
+    private readonly group: string,
+    private readonly deferrable = false,
+  ) {}
 
   /** Sends a commit together with the others from this turn of the event loop. */
   async send(live: Connection, item: Item): Promise<ItemResult | undefined> {
@@ -25,7 +28,8 @@ export class Commits {
       const items: Item[] = [];
       const response = setImmediate().then(() => {
         this.unsent.delete(live);
-        return live.ask(calls.commitOffset, { group: this.group, seek: false, items });
+        const { group, deferrable } = this;
+        return live.ask(calls.commitOffset, { group, seek: false, items, deferrable });
       });
       this.unsent.set(live, (request = { items, response }));
     }

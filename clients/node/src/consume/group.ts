@@ -400,17 +400,17 @@ export class GroupConsumer extends Reading {
     ]);
   }
 
-  private commitOne(p: Partition): Promise<void> {
-    return followRedirects(() => this.sendCommit(p, p.processed));
+  private commitOne(p: Partition, via = this.commits): Promise<void> {
+    return followRedirects(() => this.sendCommit(p, p.processed, via));
   }
 
-  private async sendCommit(p: Partition, position: Position): Promise<void> {
+  private async sendCommit(p: Partition, position: Position, via = this.commits): Promise<void> {
     const { offset, epoch: lastEpoch } = position;
     if (!p.located || offset <= p.committed || p.acks.blocked) return;
     const commit = { ...p.place, ownerEpoch: p.ownerEpoch, offset, lastEpoch, metadata: '' };
     await this.cluster.failIfDown('consume', p.place); // waiting would delay the others
     await this.cluster.withLeader('consume', p.place, async (live) => {
-      const item = await this.commits.send(live, commit);
+      const item = await via.send(live, commit);
       if (item?.error.code === codes.STALE_EPOCH.number) await this.lose(p);
       // One below the earliest offset counts as committed: nothing is left before it.
       if (offset >= (item?.error.offsets?.earliest ?? 0n)) PulseError.check(item);
@@ -422,9 +422,11 @@ export class GroupConsumer extends Reading {
     // Of these the next assignment tells more.
     const told = new Set<Code>(['STALE_EPOCH', 'UNKNOWN_TOPIC', 'INVALID_PARTITION']);
     const recovery = new Recovery(new FaultLog(), `the commit of group "${this.owner.group}"`);
+    const deferrable = new Commits(this.owner.group, true);
     let failedBefore = false;
     while (!this.closed) {
-      const results = await Promise.allSettled(this.toCommit().map((p) => this.commitOne(p)));
+      const commits = this.toCommit().map((p) => this.commitOne(p, deferrable));
+      const results = await Promise.allSettled(commits);
       const errors = results.flatMap((r) => ('reason' in r ? [PulseError.from(r.reason)] : []));
       if (!errors.length) recovery.worked();
       for (const e of errors) {

@@ -111,7 +111,7 @@ export class QueueConsumer {
       this.leases.running.add(message);
       try {
         yield message;
-        message.settle(Settlement.ack, this.report);
+        message.ackAutomatically(this.report);
       } finally {
         this.leases.running.delete(message);
         message.settle(Settlement.nack, this.report, 0, 'the worker exited its loop');

@@ -128,8 +128,13 @@ export class QueueMessage {
     return optional(answer);
   }
 
+  /** @internal Acks the job when its loop or handler moves on. */
+  ackAutomatically(done: Done): void {
+    this.settle(Settlement.ack, done, 0, '', true);
+  }
+
   /** @internal Does nothing to a message that has an outcome. */
-  settle(outcome: number, done: Done, delayMs = 0, reason = ''): void {
+  settle(outcome: number, done: Done, delayMs = 0, reason = '', automatic = false): void {
     if (this.settled) return;
     if (this.#tx && outcome !== Settlement.extend) {
       this.#passed = true;
@@ -140,7 +145,8 @@ export class QueueMessage {
       reason = this.#failure;
     }
     const what = { attempt: this.attempt, outcome, delayMs, reason: cut(reason) };
-    this.#source.settler.add(this.record.offset, what, done);
+    const deferrable = automatic && outcome === Settlement.ack;
+    this.#source.settler.add(this.record.offset, what, done, deferrable);
     this.settled = outcome !== Settlement.extend;
     if (this.settled) this.#source.forget(this);
   }

@@ -19,16 +19,25 @@ const invalid = new Set(['INVALID_REQUEST', 'INVALID_TIMEOUT']);
 
 export type Done = (error: PulseError | undefined) => void;
 
+type Outcome = Pick<SettledRange, (typeof alike)[number]>;
+
 interface Range extends SettledRange {
   done: Done[];
 }
 
-/** Has one SETTLE unanswered at a time, with all the outcomes that have gathered. */
+/**
+ * Keeps one SETTLE in flight, with all the outcomes that have accumulated.
+ *
+ * A request with only automatic acks is deferrable. The broker may hold it, so any other outcome is
+ * sent in a second request instead of waiting for it.
+ */
 export class Settler {
-  busy = false;
-  /** What has to be answered first. */
+  /** The removal of a stopped partition, which the broker has to confirm first. */
   after: Promise<unknown> | undefined;
   private waiting: Range[] = [];
+  private running = false;
+  private deferring = false; // a deferrable request is in flight
+  private urgent = false; // the waiting outcomes must not be deferred
 
   constructor(
     readonly cluster: Cluster,
@@ -36,30 +45,53 @@ export class Settler {
     private readonly idle: Condition,
   ) {}
 
-  add(offset: bigint, what: Pick<SettledRange, (typeof alike)[number]>, done: Done): void {
+  get busy(): boolean {
+    return this.running || this.deferring;
+  }
+
+  private get due(): boolean {
+    return this.waiting.length > 0 && (this.urgent || !this.deferring);
+  }
+
+  add(offset: bigint, what: Outcome, done: Done, deferrable = false): void {
     const { attempt, outcome, delayMs, reason } = what; // spreading it is much slower
     const [baseOffset, nextOffset] = [offset, offset + 1n];
     this.waiting.push({ baseOffset, nextOffset, attempt, outcome, delayMs, reason, done: [done] });
-    if (!this.busy) void this.run();
+    if (!deferrable || this.after) this.urgent = true;
+    if (!this.running && this.due) void this.run();
   }
 
   private async run(): Promise<void> {
-    this.busy = true;
+    this.running = true;
     await setImmediate();
-    while (this.waiting.length) {
+    while (this.due) {
       await this.after;
-      await this.settle(this.take());
+      const ranges = this.take();
+      if (this.urgent || this.after) {
+        this.urgent = this.waiting.length > 0;
+        await this.settle(ranges);
+      } else {
+        void this.defer(ranges);
+      }
     }
-    this.busy = false;
+    this.running = false;
     this.idle.notify();
   }
 
-  private async settle(ranges: Range[]): Promise<void> {
+  private async defer(ranges: Range[]): Promise<void> {
+    this.deferring = true;
+    await this.settle(ranges, true);
+    this.deferring = false;
+    if (!this.running && this.due) void this.run();
+    else this.idle.notify();
+  }
+
+  private async settle(ranges: Range[], deferrable = false): Promise<void> {
     let errors;
     try {
       const { requestTimeout } = this.cluster.settings;
       const retries = (e: PulseError): boolean => this.cluster.retries(e);
-      errors = await retry(() => this.send(ranges), requestTimeout, undefined, retries);
+      errors = await retry(() => this.send(ranges, deferrable), requestTimeout, undefined, retries);
     } catch (thrown) {
       const e = PulseError.from(thrown);
       if (ranges.length > 1 && invalid.has(e.code)) {
@@ -88,10 +120,10 @@ export class Settler {
     return ranges;
   }
 
-  private async send(ranges: Range[]): Promise<(PulseError | undefined)[]> {
+  private async send(ranges: Range[], deferrable: boolean): Promise<(PulseError | undefined)[]> {
     try {
       const answer = await this.cluster.withLeader('consume', this.who, (live) =>
-        live.ask(calls.settle, { ...this.who, ranges }),
+        live.ask(calls.settle, { ...this.who, ranges, deferrable }),
       );
       return answer.ranges.map(({ error }) => (error.code ? PulseError.refused(error) : undefined));
     } catch (e) {
