@@ -302,7 +302,7 @@ impl Fetcher<'_> {
             clean.then(|| p.commit_item(at(offset)))
         })?;
         let Some(item) = item else { return Ok(false) };
-        let done = send_commit(cluster, group, self.place, item).await.is_ok();
+        let done = send_commit(cluster, group, self.place, item, false).await.is_ok();
         self.partition(|p| p.committed = p.committed.max(done.then_some(offset)))?;
         Ok(done)
     }

@@ -173,7 +173,7 @@ impl GroupConsumer {
             let blocked = ids.iter().any(|id| state.partitions[id].acks.block_commits());
             (state.process_at_hand(), blocked, uncommitted(state, &ids))
         });
-        self.group.send_commits(commits).await?;
+        self.group.send_commits(commits, false).await?;
         if blocked {
             let text = "an offset was not committed, because its transaction is open or failed";
             return Err(ErrorKind::Refused(Code::INVALID_TRANSACTION_STATE).because(text));
@@ -217,10 +217,15 @@ pub(super) async fn send_commit(
     group: &str,
     place: &Place,
     item: CommitOffsetItem,
+    deferrable: bool,
 ) -> Result<()> {
     let offset = item.offset;
-    let request =
-        &CommitOffsetRequest { group: group.into(), items: vec![item], ..Default::default() };
+    let request = &CommitOffsetRequest {
+        group: group.into(),
+        items: vec![item],
+        deferrable,
+        ..Default::default()
+    };
     let send = |live: Arc<Connection>| async move {
         let [result] = exactly(live.ask(request).await?.items)?;
         // One below the earliest offset counts as committed: nothing is left before it.
@@ -342,9 +347,9 @@ impl Group {
     }
 
     async fn give_up(self: &Arc<Self>, gone: &[PartitionId], limit: Duration) {
-        _ = timeout(limit, self.send_commits(self.unstored_starts())).await;
+        _ = timeout(limit, self.send_commits(self.unstored_starts(), false)).await;
         if self.options.commit_interval.is_some()
-            && let Err(e) = retry(limit, || self.commit(gone)).await
+            && let Err(e) = retry(limit, || self.commit(gone, false)).await
         {
             log::warn!("{e}; group {:?} will receive some messages again", self.name);
         }
@@ -358,15 +363,15 @@ impl Group {
         self.forget(gone);
     }
 
-    async fn commit(self: &Arc<Self>, ids: &[PartitionId]) -> Result<()> {
+    async fn commit(self: &Arc<Self>, ids: &[PartitionId], deferrable: bool) -> Result<()> {
         let commits = uncommitted(&self.state().lock(), ids);
-        self.send_commits(commits).await
+        self.send_commits(commits, deferrable).await
     }
 
-    async fn send_commits(self: &Arc<Self>, due: Vec<Commit>) -> Result<()> {
+    async fn send_commits(self: &Arc<Self>, due: Vec<Commit>, deferrable: bool) -> Result<()> {
         let mut commits = JoinSet::new();
         for (id, place, item) in due {
-            commits.spawn(self.clone().commit_one(id, place, item));
+            commits.spawn(self.clone().commit_one(id, place, item, deferrable));
         }
         let mut outcome = Ok(());
         while let Some(done) = commits.join_next().await {
@@ -380,9 +385,10 @@ impl Group {
         id: PartitionId,
         place: Place,
         item: CommitOffsetItem,
+        deferrable: bool,
     ) -> Result<()> {
         let offset = item.offset;
-        let sent = send_commit(&self.reader.0.cluster, &self.name, &place, item);
+        let sent = send_commit(&self.reader.0.cluster, &self.name, &place, item, deferrable);
         sent.await.inspect_err(|e| self.lose_if_stale(id, e))?;
         self.state()
             .lock()
@@ -399,7 +405,7 @@ impl Group {
         loop {
             self.reader.0.starts_due.notified().await;
             let mut backoff = Backoff::RECONNECT;
-            while let Err(e) = self.send_commits(self.unstored_starts()).await {
+            while let Err(e) = self.send_commits(self.unstored_starts(), false).await {
                 outage.retrying(&self.reader.0.cluster, &e, &backoff);
                 backoff.wait(&e).await;
             }
@@ -433,7 +439,7 @@ impl Group {
             sleep(interval).await;
             let ids = self.state().lock().unsettled();
             self.state().lock().expire_loans(&ids, self.options.poll_interval);
-            let Err(e) = self.commit(&ids).await else {
+            let Err(e) = self.commit(&ids, true).await else {
                 outage.end();
                 continue;
             };

@@ -195,7 +195,7 @@ impl Shared {
         _ = timeout_at(work_ends, self.leases.until(worked)).await;
         let busy_settler = || {
             let leases = self.leases.lock();
-            leases.partitions.values().map(|p| &p.settler).find(|s| s.state.lock().busy).cloned()
+            leases.partitions.values().map(|p| &p.settler).find(|s| s.state.lock().busy()).cloned()
         };
         let told = async {
             while let Some(settler) = busy_settler() {

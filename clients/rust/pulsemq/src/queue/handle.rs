@@ -179,7 +179,7 @@ fn source<F: Future + 'static>(outcome: &F::Output) -> Option<&(dyn StdError + '
 /// Settles a job whose handler has ended.
 fn finish(job: &QueueMessage, outcome: Result<(), JobError>) {
     match outcome.err().or_else(|| job.transaction_failure().map(JobError::from)) {
-        None => job.settle(Settlement::ACK, Duration::ZERO, ""),
+        None => job.ack_automatically(),
         Some(JobError::Snooze(delay)) => job.postpone(delay),
         Some(JobError::Reject(reason)) => {
             log::warn!("a job of topic {:?} was rejected: {reason}", job.topic);

@@ -90,7 +90,7 @@ impl Partition {
     }
 
     fn busy(&self) -> bool {
-        !self.held.is_empty() || self.settler.state.lock().busy
+        !self.held.is_empty() || self.settler.state.lock().busy()
     }
 
     /// Releases the chosen jobs that have not started. Call `Leases::prune_ready` afterward.
@@ -322,7 +322,7 @@ impl Leases {
             if let Some(s) = &p.subscription {
                 // Before that is done, what is released would be leased to this member again.
                 let request = LeaseRequest { remove: p.settler.place.as_list(), ..s.request() };
-                p.settler.state.lock().after = Some(s.live.ask(&request));
+                p.settler.stop(s.live.ask(&request));
             }
             p.give_back(|_, _| true);
         }

@@ -118,19 +118,27 @@ impl QueueMessage {
             (lease.length, lease.renewed) = (length, tokio::time::Instant::now());
             lease.expires = lease.renewed + length;
         }
-        self.send(Settlement::EXTEND, length, "")
+        Settling(self.settler.add(self.range(Settlement::EXTEND, length, "")))
     }
 
-    fn send(&self, outcome: Settlement, delay: Duration, reason: &str) -> Settling {
+    fn range(&self, outcome: Settlement, delay: Duration, reason: &str) -> SettledRange {
         let (delay_ms, reason) = (millis(delay), cut(reason, REASON_BYTES_MAX).into());
-        let range = SettledRange { delay_ms, reason, ..range(self.offset, self.attempt, outcome) };
-        Settling(self.settler.add(range))
+        SettledRange { delay_ms, reason, ..range(self.offset, self.attempt, outcome) }
     }
 
     /// Gives the job its outcome. The caller must not give it another.
     pub(super) fn settle(&self, outcome: Settlement, delay: Duration, reason: &str) -> Settling {
+        self.finish(self.range(outcome, delay, reason), false)
+    }
+
+    /// Acks the job of a handler that has returned. Nobody waits for that, so it is deferrable.
+    pub(super) fn ack_automatically(&self) -> Settling {
+        self.finish(self.range(Settlement::ACK, Duration::ZERO, ""), true)
+    }
+
+    fn finish(&self, range: SettledRange, deferrable: bool) -> Settling {
         self.settled.store(true, Ordering::Relaxed);
-        if let Some(result) = self.leave_to_transaction(outcome) {
+        if let Some(result) = self.leave_to_transaction(range.outcome) {
             let (done, answer) = oneshot::channel();
             _ = done.send(result);
             return Settling(answer);
@@ -144,7 +152,7 @@ impl QueueMessage {
         if leases.grant_due(&self.queue.options) {
             self.queue.room.notify_one();
         }
-        self.send(outcome, delay, reason)
+        Settling(self.settler.enqueue(range, deferrable))
     }
 }
 

@@ -25,15 +25,30 @@ const AGAIN: [Code; 6] = [
 
 type Done = oneshot::Sender<Result<()>>;
 
+/// The outcomes of one request.
+struct Outcomes {
+    ranges: Vec<SettledRange>,
+    waiters: Vec<Vec<Done>>,
+    deferrable: bool,
+}
+
 #[derive(Default)]
 pub struct State {
-    pub busy: bool,
+    running: bool,
+    /// A deferrable request is in flight.
+    deferring: bool,
+    /// The waiting outcomes must not be deferred.
+    urgent: bool,
+    stopped: bool,
     /// What has to be answered first.
-    pub after: Option<Answer<LeaseResponse>>,
+    after: Option<Answer<LeaseResponse>>,
     waiting: Vec<(SettledRange, Done)>,
 }
 
-/// Has one SETTLE unanswered at a time, with all the outcomes that have gathered.
+/// Keeps one SETTLE in flight, with all the outcomes that have accumulated.
+///
+/// A request with only automatic acks is deferrable. The broker may hold it, so any other outcome
+/// is sent in a second request instead of waiting for it.
 pub struct Settler {
     pub cluster: Arc<Cluster>,
     pub group: String,
@@ -44,54 +59,97 @@ pub struct Settler {
 
 impl Settler {
     pub fn add(self: &Arc<Self>, range: SettledRange) -> oneshot::Receiver<Result<()>> {
+        self.enqueue(range, false)
+    }
+
+    pub fn enqueue(
+        self: &Arc<Self>,
+        range: SettledRange,
+        deferrable: bool,
+    ) -> oneshot::Receiver<Result<()>> {
         let (mut state, (done, answer)) = (self.state.lock(), oneshot::channel());
         state.waiting.push((range, done));
-        if !std::mem::replace(&mut state.busy, true) {
+        state.urgent |= !deferrable || state.stopped;
+        if state.start() {
             drop(state);
-            let (settler, orphan) = (self.clone(), self.clone());
-            let shutdown = OnShutdown::new(move |e| {
-                for (_, done) in orphan.state.update(std::mem::take).waiting {
-                    _ = done.send(Err(e.clone()));
-                }
-            });
-            self.cluster.runtime.spawn(async move {
-                settler.run().await;
-                shutdown.disarm();
-            });
+            self.spawn(self.clone().run());
         }
         answer
     }
 
+    /// Makes the remaining outcomes wait for the partition's removal, and stops deferring acks.
+    pub fn stop(&self, removal: Answer<LeaseResponse>) {
+        let mut state = self.state.lock();
+        (state.after, state.stopped) = (Some(removal), true);
+    }
+
     pub async fn idle(&self) {
-        self.state.until(|state| !state.busy).await;
+        self.state.until(|state| !state.busy()).await;
+    }
+
+    /// Starts a task that fails the waiting outcomes if the runtime shuts down.
+    fn spawn(self: &Arc<Self>, task: impl Future<Output = ()> + Send + 'static) {
+        let orphan = self.clone();
+        let shutdown = OnShutdown::new(move |e| {
+            for (_, done) in orphan.state.update(std::mem::take).waiting {
+                _ = done.send(Err(e.clone()));
+            }
+        });
+        self.cluster.runtime.spawn(async move {
+            task.await;
+            shutdown.disarm();
+        });
     }
 
     async fn run(self: Arc<Self>) {
-        while let Some((ranges, waiters)) = self.state.update(State::take) {
+        while let Some(outcomes) = self.state.update(State::take) {
             let after = self.state.lock().after.take();
             if let Some(answer) = after {
                 _ = answer.await;
             }
-            let (topic_id, partition) = self.place.key();
-            let (group, member_id) = (self.group.clone(), self.member_id.clone());
-            let request = SettleRequest {
-                group,
-                member_id,
-                topic_id,
-                partition,
-                ranges,
-                ..Default::default()
-            };
-            let results = self.settle(request).await;
-            for (result, waiters) in results.into_iter().zip(waiters) {
-                let unheard =
-                    waiters.into_iter().filter_map(|w| w.send(result.clone()).err()).count();
-                if let (Err(e), 1..) = (result, unheard) {
-                    log::warn!(
-                        "{e}; group {:?} cannot confirm job outcomes (count: {unheard})",
-                        self.group
-                    );
-                }
+            if outcomes.deferrable {
+                self.defer(outcomes);
+            } else {
+                self.complete(outcomes).await;
+            }
+        }
+    }
+
+    fn defer(self: &Arc<Self>, acks: Outcomes) {
+        let settler = self.clone();
+        self.spawn(async move {
+            settler.complete(acks).await;
+            let more = settler.state.update(|state| {
+                state.deferring = false;
+                state.start()
+            });
+            if more {
+                settler.run().await;
+            }
+        });
+    }
+
+    /// Sends outcomes, and reports their results.
+    async fn complete(&self, Outcomes { ranges, waiters, deferrable }: Outcomes) {
+        let (topic_id, partition) = self.place.key();
+        let (group, member_id) = (self.group.clone(), self.member_id.clone());
+        let request = SettleRequest {
+            group,
+            member_id,
+            topic_id,
+            partition,
+            ranges,
+            deferrable,
+            ..Default::default()
+        };
+        let results = self.settle(request).await;
+        for (result, waiters) in results.into_iter().zip(waiters) {
+            let unheard = waiters.into_iter().filter_map(|w| w.send(result.clone()).err()).count();
+            if let (Err(e), 1..) = (result, unheard) {
+                log::warn!(
+                    "{e}; group {:?} cannot confirm job outcomes (count: {unheard})",
+                    self.group
+                );
             }
         }
     }
@@ -128,8 +186,25 @@ impl Settler {
 }
 
 impl State {
+    pub fn busy(&self) -> bool {
+        self.running || self.deferring
+    }
+
+    fn due(&self) -> bool {
+        !self.waiting.is_empty() && (self.urgent || !self.deferring)
+    }
+
+    /// Returns whether the caller must run the loop that sends the waiting outcomes.
+    fn start(&mut self) -> bool {
+        self.due() && !std::mem::replace(&mut self.running, true)
+    }
+
     /// Joins neighbours with one outcome. A record's second one waits for the next request.
-    fn take(&mut self) -> Option<(Vec<SettledRange>, Vec<Vec<Done>>)> {
+    fn take(&mut self) -> Option<Outcomes> {
+        self.running = self.due();
+        if !self.running {
+            return None;
+        }
         let alike = |a: &SettledRange, b: &SettledRange| {
             (a.attempt, a.outcome, a.delay_ms) == (b.attempt, b.outcome, b.delay_ms)
                 // `==` calls memcmp, which is slow for empty strings on CPUs with AVX-512.
@@ -150,7 +225,10 @@ impl State {
                 _ => runs.push((next, vec![done])),
             }
         }
-        self.busy = !runs.is_empty();
-        self.busy.then(|| runs.into_iter().unzip())
+        let deferrable = !self.urgent && !self.stopped;
+        self.deferring |= deferrable;
+        self.urgent &= !self.waiting.is_empty();
+        let (ranges, waiters) = runs.into_iter().unzip();
+        Some(Outcomes { ranges, waiters, deferrable })
     }
 }
