@@ -157,10 +157,11 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
         cluster.Retry(ownership.Partition, () => FetchOnce(ownership));
 
     /// <summary>Commits the selected partitions, with one request for each leader.</summary>
-    public Task Commit(Func<Partition, bool> selected, Deadline until)
+    public Task Commit(Func<Partition, bool> selected, Deadline until, bool deferrable = false)
     {
         var pauses = new Pauses(cluster.Metadata);
-        return Cluster.Retry(until, () => CommitOnce(selected, pauses), _ => pauses.Ended);
+        return Cluster.Retry(
+            until, () => CommitOnce(selected, pauses, deferrable), _ => pauses.Ended);
     }
 
     /// <summary>
@@ -233,10 +234,12 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
         return new(found.Committed, found.LastEpoch);
     }
 
-    private async Task<bool> CommitOnce(Func<Partition, bool> selected, Pauses pauses)
+    private async Task<bool> CommitOnce(
+        Func<Partition, bool> selected, Pauses pauses, bool deferrable = false)
     {
         var due = Active().Where(each => each.NeedsCommit && selected(each.Partition));
-        await Task.WhenAll(due.GroupBy(Leader).Select(same => CommitAtLeader([.. same], pauses)));
+        await Task.WhenAll(
+            due.GroupBy(Leader).Select(same => CommitAtLeader([.. same], pauses, deferrable)));
         return true;
     }
 
@@ -247,12 +250,13 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
             ? topic.Leaders[owned.Partition.Number].Node
             : owned;
 
-    private async Task CommitAtLeader(List<OwnedPartition> due, Pauses pauses)
+    private async Task CommitAtLeader(List<OwnedPartition> due, Pauses pauses, bool deferrable)
     {
         var request = new CommitOffsetRequest
         {
             Group = group,
             Seek = false,
+            Deferrable = deferrable,
             Items = due.ConvertAll(each => Item(each.Ownership, each.Committable)),
         };
         List<(OwnedPartition Owned, MqException Failure)> failed = [];

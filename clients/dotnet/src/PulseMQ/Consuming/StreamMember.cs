@@ -47,9 +47,12 @@ internal sealed class StreamMember(
                 await BeginTaken();
                 if (nextCommit.Passed || newStart)
                 {
-                    newStart &= !committing.IsCompleted;
                     nextCommit = Deadline.After(options.CommitInterval);
-                    committing = committing.IsCompleted ? Commit(Deadline.Never) : committing;
+                    if (committing.IsCompleted)
+                    {
+                        committing = Commit(Deadline.Never, deferrable: !newStart);
+                        newStart = false;
+                    }
                 }
 
                 await changed.Until(
@@ -270,12 +273,13 @@ internal sealed class StreamMember(
         }
     }
 
-    private async Task<MqException?> Commit(Deadline deadline, HashSet<Partition>? only = null)
+    private async Task<MqException?> Commit(
+        Deadline deadline, HashSet<Partition>? only = null, bool deferrable = false)
     {
         try
         {
             var limit = deadline.AtMost(cluster.Options.ConnectTimeout).AtLeast(Deadline.Grace);
-            await offsets.Commit(each => only?.Contains(each) ?? true, limit);
+            await offsets.Commit(each => only?.Contains(each) ?? true, limit, deferrable);
             return null;
         }
         catch (MqException e)

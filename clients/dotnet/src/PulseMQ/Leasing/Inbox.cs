@@ -261,7 +261,13 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     private static Task Send(QueueMessage job, Settlement outcome, TimeSpan delay, string reason) =>
         job.IsLost
             ? Loop.Failed(new MqException(Code.LeaseLost, $"the lease of {job.Record} has ended"))
-            : job.Settler.Add(job.Record.Offset, job.Attempt, outcome, delay, reason);
+            : job.Settler.Add(
+                job.Record.Offset,
+                job.Attempt,
+                outcome,
+                delay,
+                reason,
+                deferrable: job.Passed && outcome == Settlement.Ack);
 
     private async Task Watch(QueueMessage message, Task renewal)
     {

@@ -29,6 +29,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
     public void Want(Ownership? ownership)
     {
         wanted = ownership;
+        settler.Stopped = wanted is null;
         changed.Pulse();
         if (!running && wanted is not null)
         {

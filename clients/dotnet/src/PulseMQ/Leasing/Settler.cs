@@ -1,6 +1,10 @@
 namespace PulseMQ.Leasing;
 
 /// <summary>Sends the outcomes of one partition and member id, one SETTLE at a time.</summary>
+/// <remarks>
+/// A request with only automatic acks is deferrable. The broker may hold it, so any other outcome
+/// is sent in a second request instead of waiting for it.
+/// </remarks>
 internal sealed class Settler(
     Cluster cluster, string group, string memberId, Ownership ownership, Signal idle)
 {
@@ -8,30 +12,43 @@ internal sealed class Settler(
 
     private readonly Queue<(SettledRange Range, TaskCompletionSource Result)> gathered = new();
     private Task newest = Task.CompletedTask;
+    private bool running;
 
-    public bool IsBusy { get; private set; }
+    // The last ack of the deferrable request that is in flight, if there is one.
+    private Task? deferred;
+
+    // Whether the gathered outcomes must not be deferred.
+    private bool urgent;
+
+    public bool IsBusy => running || deferred is not null;
+
+    /// <summary>Acks are not deferred once the worker stops leasing from the partition.</summary>
+    public bool Stopped { get; set; }
 
     /// <summary>Without a subscription, the broker would refuse to extend a lost lease.</summary>
     public bool Disconnected { get; set; }
 
+    private bool IsDue => gathered.Count > 0 && (urgent || deferred is null);
+
     public Task Add(
-        long offset, int attempt, Settlement outcome, TimeSpan delay = default, string reason = "")
+        long offset,
+        int attempt,
+        Settlement outcome,
+        TimeSpan delay = default,
+        string reason = "",
+        bool deferrable = false)
     {
         var range = RangeOf(offset, attempt, outcome, delay, reason);
         var result = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         gathered.Enqueue((range, result));
-        if (!IsBusy)
-        {
-            IsBusy = true;
-            cluster.Loop.Start(Run);
-        }
-
+        urgent |= !deferrable || Stopped;
+        StartIfDue();
         newest = result.Task;
         return newest;
     }
 
     /// <summary>Completes when the outcomes added so far have succeeded or failed.</summary>
-    public Task Flushed() => Task.WhenAny(newest);
+    public Task Flushed() => Task.WhenAll(Task.WhenAny(newest), Task.WhenAny(deferred ?? newest));
 
     /// <summary>Returns the requests that ask the broker to hold jobs for a transaction.</summary>
     public IEnumerable<SettleRequest> HoldRequests(
@@ -62,9 +79,18 @@ internal sealed class Settler(
         Loop.Forget(result.Task);
     }
 
+    private void StartIfDue()
+    {
+        if (!running && IsDue)
+        {
+            running = true;
+            cluster.Loop.Start(Run);
+        }
+    }
+
     private async Task Run()
     {
-        while (gathered.Count > 0)
+        while (IsDue)
         {
             // Ranges may not overlap: an outcome behind an extension of its record waits a turn.
             SortedList<long, (SettledRange Range, TaskCompletionSource Result)> sent = [];
@@ -79,18 +105,36 @@ internal sealed class Settler(
                 gathered.Dequeue();
             }
 
-            await Settle(sent.Values);
+            if (urgent || Stopped)
+            {
+                urgent = gathered.Count > 0;
+                await Settle(sent.Values);
+            }
+            else
+            {
+                deferred = sent.Values[^1].Result.Task;
+                cluster.Loop.Start(() => Defer(sent.Values));
+            }
         }
 
-        IsBusy = false;
+        running = false;
         idle.Pulse();
     }
 
-    private async Task Settle(IList<(SettledRange Range, TaskCompletionSource Result)> outcomes)
+    private async Task Defer(IList<(SettledRange Range, TaskCompletionSource Result)> acks)
+    {
+        await Settle(acks, deferrable: true);
+        deferred = null;
+        StartIfDue();
+        idle.Pulse();
+    }
+
+    private async Task Settle(
+        IList<(SettledRange Range, TaskCompletionSource Result)> outcomes, bool deferrable = false)
     {
         try
         {
-            var answer = await Send([.. outcomes.Select(each => each.Range)]);
+            var answer = await Send([.. outcomes.Select(each => each.Range)], deferrable);
             var warned = false;
             foreach (var (outcome, settled) in outcomes.Zip(answer.Ranges))
             {
@@ -155,9 +199,10 @@ internal sealed class Settler(
             Ranges = ranges,
         };
 
-    private async Task<SettleResponse> Send(SettledRange[] ranges)
+    private async Task<SettleResponse> Send(SettledRange[] ranges, bool deferrable)
     {
         var request = Request(ranges);
+        request.Deferrable = deferrable;
         var (deadline, backoff) = (Deadline.After(cluster.Options.RequestTimeout), Backoff.Retry());
         while (true)
         {
