@@ -20,6 +20,9 @@ final class CommitProxy implements AutoCloseable {
   /** Runs once, before the next commit is forwarded. Returning false turns it into an abort. */
   final AtomicReference<Callable<Boolean>> atNextCommit = new AtomicReference<>();
 
+  /** Whether the last SETTLE was deferrable. This is valid only outside transactions. */
+  volatile boolean settleDeferrable;
+
   private final InetAddress loopback = InetAddress.getLoopbackAddress();
   private final ServerSocket server;
   private final TestBroker broker;
@@ -64,6 +67,11 @@ final class CommitProxy implements AutoCloseable {
         Callable<Boolean> action = commit ? atNextCommit.getAndSet(null) : null;
         if (action != null && !action.call()) {
           frame[flagAt] = 0;
+        }
+        if (frame[COMMAND_AT] == Command.SETTLE.number
+            && from.getLocalPort() == server.getLocalPort()) {
+          // The request ends with that field's value, or with an empty list of tags.
+          settleDeferrable = frame[frame.length - 1] == 1;
         }
         to.getOutputStream().write(frame);
       }

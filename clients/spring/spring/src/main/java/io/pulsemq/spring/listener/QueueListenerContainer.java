@@ -6,8 +6,10 @@ import io.pulsemq.Transaction;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Failures;
+import io.pulsemq.queue.AutomaticAcks;
 import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.queue.QueueMessage;
+import io.pulsemq.spring.AckMode;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -126,7 +128,7 @@ final class QueueListenerContainer extends MqListenerContainer {
     }
   }
 
-  private static final class Leased extends OpenDelivery {
+  private final class Leased extends OpenDelivery {
     private final QueueMessage message;
     private final AtomicBoolean memberClosed;
 
@@ -162,7 +164,11 @@ final class QueueListenerContainer extends MqListenerContainer {
 
     @Override
     void acknowledge() {
-      message.ack();
+      if (properties.ackMode == AckMode.BATCH || properties.ackMode == AckMode.TIME) {
+        AutomaticAcks.ack(message);
+      } else {
+        message.ack();
+      }
     }
 
     @Override
