@@ -12,12 +12,16 @@ import (
 // traffic describes the frames of one command so far.
 type traffic struct {
 	requests, responseBytes int
+	deferrable              int            // requests that the broker may hold
 	last                    map[string]any // fields of the last request
 }
 
 func (l *link) countRequest(f *frame) {
 	seen := l.seen[f.Command]
 	seen.requests++
+	if isDeferrable(f) {
+		seen.deferrable++
+	}
 	seen.last = requestFields(f)
 	if f.Command == proto.CommandPing {
 		if !l.pinged.IsZero() {
@@ -43,6 +47,11 @@ func (l *link) countRequest(f *frame) {
 			}
 		}
 	}
+}
+
+func isDeferrable(f *frame) bool {
+	return f.Command == proto.CommandSettle && decode[proto.SettleRequest](f).Deferrable ||
+		f.Command == proto.CommandCommitOffset && decode[proto.CommitOffsetRequest](f).Deferrable
 }
 
 func (l *link) countResponse(f *frame) {
@@ -126,7 +135,7 @@ func (p *Proxy) Seen(name string) (line.Fields, error) {
 	values := map[string]any{"requests": t.requests, "bytes": t.responseBytes, "pongs": p.pongs,
 		"connections": len(p.links), "subscribed": subscribed, "fetching": fetching, "records": p.records,
 		"requested": p.requested, "released": p.released, "names": len(p.names),
-		"worker_keepalive": p.workerKeepalive.Milliseconds()}
+		"worker_keepalive": p.workerKeepalive.Milliseconds(), "deferrable": t.deferrable}
 	maps.Copy(values, t.last)
 	fields := line.Fields{}
 	for name, value := range values {
