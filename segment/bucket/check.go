@@ -39,7 +39,7 @@ func Check(ctx context.Context, store Store) []CheckResult {
 	}
 	steps := []step{{"exists", c.exists}, {"put", c.put}, {"get", c.get}, {"list", c.list}}
 	if s, ok := store.(checksummer); ok {
-		steps = append(steps, step{"checksum", func() error { return s.CheckChecksums(ctx, c.keys[0]) }})
+		steps = append(steps, step{"checksum", func() error { return c.checksum(s) }})
 	}
 	var results []CheckResult
 	for _, s := range append(steps, step{"delete", c.delete}) {
@@ -109,6 +109,16 @@ func (c *check) list() error {
 			len(c.keys), listed)
 	}
 	return nil
+}
+
+// checksum uses a new key, because Cloudflare R2 and Google Cloud Storage allow only one write per second to a key.
+func (c *check) checksum(s checksummer) error {
+	key := c.prefix + "checksum"
+	err := s.CheckChecksums(c.ctx, key)
+	if err != nil {
+		c.do(core.BucketOp{Kind: core.BucketDelete, Key: key}) // the server may have stored the object
+	}
+	return err
 }
 
 func (c *check) removeStored() error {

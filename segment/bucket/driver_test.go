@@ -74,3 +74,27 @@ func TestCheckFindsAnIncompleteListAndCleansUp(t *testing.T) {
 		t.Errorf("it left %q", keys)
 	}
 }
+
+// ignoresChecksums is a store that accepts an object with a wrong checksum.
+type ignoresChecksums struct{ storeFunc }
+
+func (s ignoresChecksums) CheckChecksums(ctx context.Context, key string) error {
+	s.Do(ctx, put(key, 1))
+	return errors.New("the object was stored")
+}
+
+func TestCheckWritesEachKeyOnceAndDeletesTheCorruptObject(t *testing.T) {
+	var store mem.Store
+	results := Check(context.Background(), ignoresChecksums{func(ctx context.Context, op *core.BucketOp) {
+		if op.Kind == core.BucketPut && len(store.Keys(op.Key)) > 0 {
+			t.Errorf("it overwrote %s", op.Key)
+		}
+		store.Do(ctx, op)
+	}})
+	if last := results[len(results)-1]; last.Name != "checksum" || last.Err == nil {
+		t.Errorf("the last step is %+v, want a failed checksum", last)
+	}
+	if keys := store.Keys(""); len(keys) > 0 {
+		t.Errorf("it left %q", keys)
+	}
+}
