@@ -79,6 +79,7 @@ func (f *fetch) decode() bool {
 	c, size := &s.fetchSession, len(f.parts)
 	if f.sessionID != 0 {
 		if size = len(c.index); size == 0 {
+			f.sessionID = 0 // an empty session ends without an error
 			s.closeFetchSession()
 		} else if c.terms != f.fetchTerms || size == 1 || f.wait == 0 || s.reactor.Phase() != netio.Serving {
 			c.terms = f.fetchTerms

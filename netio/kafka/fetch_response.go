@@ -23,8 +23,12 @@ func (f *fetch) finish() {
 			return
 		}
 	}
+	f.noteRouting()
 	w := writer{b: f.heads, flexible: f.header.flexible}
 	if len(w.b) == 0 {
+		if f.code != codeNone {
+			f.discardParts()
+		}
 		f.writeHead(&w)
 	}
 	for f.written < len(f.parts) {
@@ -73,6 +77,13 @@ func (f *fetch) trim() {
 			p.batches = nil
 		}
 	}
+}
+
+// discardParts empties the response, because one with a session error must list no partitions.
+func (f *fetch) discardParts() {
+	f.drop()
+	clear(f.topics)
+	f.topics, f.parts, f.omittedTopics, f.bytesRead = f.topics[:0], f.parts[:0], 0, 0
 }
 
 func (f *fetch) writeHead(w *writer) {

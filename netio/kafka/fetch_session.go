@@ -116,12 +116,16 @@ func (f *fetch) openSession(id, epoch int32) {
 
 func nextPositive(n int32) int32 { return n%math.MaxInt32 + 1 }
 
-// closeFetchSession frees the session. If a Fetch is using it, its response has the session ID 0, which
-// makes the client list all its partitions again.
+// closeFetchSession frees the session. An incremental Fetch that is using it fails, which makes the client
+// ask for a new session. A full Fetch succeeds with the session ID 0, as it does when Kafka's cache is full.
 func (s *session) closeFetchSession() {
 	s.reactor.Memory.KafkaWatches.Release(&s.fetchSession.memory)
 	s.fetchSession = fetchSession{}
-	s.fetch.sessionID, s.fetch.due = 0, s.fetch.due || s.fetch.incremental
+	f := &s.fetch
+	if f.incremental && f.sessionID != 0 {
+		f.code, f.due = codeFetchSessionNotFound, true
+	}
+	f.sessionID = 0
 }
 
 // chargeFetchSession reserves memory for new partitions. If there is none, it closes the session.
@@ -179,12 +183,15 @@ func (c *fetchSession) wake(i int32) {
 	}
 }
 
+// hasQuiet reports whether there is a session with a quiet partition.
+func (c *fetchSession) hasQuiet() bool { return c.id != 0 && c.partitions[quietList].next != quietList }
+
 // wakeAll makes all partitions pending, in constant time.
 func (c *fetchSession) wakeAll() {
-	all := c.partitions
-	if c.id == 0 || all[quietList].next == quietList {
+	if !c.hasQuiet() {
 		return
 	}
+	all := c.partitions
 	first, last, tail := all[quietList].next, all[quietList].previous, all[pendingList].previous
 	all[tail].next, all[first].previous = first, tail
 	all[last].next, all[pendingList].previous = pendingList, last

@@ -229,8 +229,27 @@ func TestFetchSessionYieldsItsMemory(t *testing.T) {
 	b.expectWaiting()
 	b.session.watches.startPolling()
 	b.reactor.Tick()
-	if r := b.endWait(12); id == 0 || r.SessionID != 0 || r.ErrorCode != 0 || b.charged() != 0 {
+	if r := b.endWait(12); id == 0 || r.SessionID != 0 || code(r.ErrorCode) != codeFetchSessionNotFound || b.charged() != 0 {
 		t.Errorf("got %+v with %d bytes charged, want session %d to end", r, b.charged(), id)
+	}
+}
+
+// After a successful response with the session ID 0, franz-go would stop asking for sessions.
+func TestEvictedFetchSessionIsNotFoundAndCanBeReopened(t *testing.T) {
+	const partitions = 1000
+	b := newShardBench(t, 2, partitions)
+	id := b.await(inSession(fetchFrom(12, 500, 0, 0), 0, 0)).SessionID
+	b.produce(10, 0)
+	b.reactor.Memory.KafkaWatches.Max = partitions*watchBytes*4/3 + 1000 // room only for the watches
+	all := fetchFrom(12, 500, make([]int64, partitions)...)
+	if r := b.await(inSession(all, id, 1)); code(r.ErrorCode) != codeFetchSessionNotFound || len(r.Topics) > 0 {
+		t.Fatalf("got error %d and %d partitions, want only FETCH_SESSION_ID_NOT_FOUND", r.ErrorCode, len(listedIn(r)))
+	}
+	b.expectNoBatchesHeld()
+
+	b.reactor.Memory.KafkaWatches.Max *= 2
+	if r := b.await(inSession(all, 0, 0)); r.SessionID == 0 || batchCounts(listedIn(r))[0] != 1 {
+		t.Errorf("got session %d and %+v, want a new session and the batch", r.SessionID, listedIn(r)[0])
 	}
 }
 

@@ -56,6 +56,14 @@ func (s *session) noteRouting(p *core.TopicPartition) {
 	}
 }
 
+// noteRouting counts a Fetch as a request for its session's quiet partitions. It is called once all parts are
+// settled, when only partitions that this node serves are quiet.
+func (f *fetch) noteRouting() {
+	if s := f.session; f.sessionID != 0 && s.fetchSession.hasQuiet() {
+		s.misrouting.reset()
+	}
+}
+
 // noteRouting counts a ShareFetch as a request for the partition that was rejected last, because a client lists a
 // partition only once in a session.
 func (h *shareSession) noteRouting() {

@@ -122,3 +122,26 @@ func TestOnlyMisroutedConnectionsAreClosed(t *testing.T) {
 		})
 	}
 }
+
+func TestQuietPartitionsOfAFetchSessionKeepItsConnectionOpen(t *testing.T) {
+	b := newShardBench(t, 2, 3)
+	b.views.Publish(ledElsewhere{changedView{b.node.View}})
+	m := inSession(fetchFrom(12, 500), b.openSession(), 1)
+	fetchForAMinute := func() {
+		for second := 0; second < 60 && !b.session.ended; second++ {
+			if got := listedIn(b.await(m)); len(got) != 1 || code(got[0].ErrorCode) != codeNotLeader {
+				t.Fatalf("got %+v, want only NOT_LEADER_OR_FOLLOWER", got)
+			}
+			m.SessionEpoch++
+			b.pass(time.Second)
+			b.reactor.Tick()
+		}
+	}
+	if fetchForAMinute(); b.session.ended {
+		t.Fatal("the connection was closed, although this node leads two of its partitions")
+	}
+	m.ForgottenTopics = []kmsg.FetchRequestForgottenTopic{{Topic: "orders", Partitions: []int32{0, 2}}}
+	if fetchForAMinute(); !b.session.ended {
+		t.Error("the connection is still open, although another node leads its only partition")
+	}
+}
