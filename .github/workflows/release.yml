@@ -28,11 +28,11 @@ jobs:
             MAVEN_PORTAL: ${{ vars.MAVEN_PORTAL != '' }}
             MAVEN_USER: ${{ vars.MAVEN_USER != '' }}
             NUGET_SOURCE: ${{ vars.NUGET_SOURCE != '' }}
+            NUGET_USER: ${{ vars.NUGET_USER != '' }}
             IMAGE_TOKEN: ${{ secrets.IMAGE_TOKEN != '' }}
             MAVEN_TOKEN: ${{ secrets.MAVEN_TOKEN != '' }}
             MAVEN_SIGNING_KEY: ${{ secrets.MAVEN_SIGNING_KEY != '' }}
             CARGO_TOKEN: ${{ secrets.CARGO_TOKEN != '' }}
-            NUGET_TOKEN: ${{ secrets.NUGET_TOKEN != '' }}
         run: |
           if grep ': false$' <<<"$SETUP"; then
             echo "These are missing. See deploy/README.md." && exit 1
@@ -109,10 +109,15 @@ jobs:
           CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_TOKEN }}
         run: deploy/publish rust
 
+      # A stored API key would expire between releases, so trusted publishing issues one for this job.
+      - if: matrix.part == 'dotnet'
+        id: nuget
+        uses: NuGet/login@v1
+        with: {user: "${{ vars.NUGET_USER }}"}
       - if: matrix.part == 'dotnet'
         env:
           NUGET_SOURCE: ${{ vars.NUGET_SOURCE }}
-          NUGET_TOKEN: ${{ secrets.NUGET_TOKEN }}
+          NUGET_TOKEN: ${{ steps.nuget.outputs.NUGET_API_KEY }}
         run: deploy/publish dotnet
 
   # The site doesn't wait for the uploads, so one registry's failure can't hold it back.

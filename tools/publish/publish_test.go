@@ -173,6 +173,9 @@ func TestRust(t *testing.T) {
 		sed -i "s/0.1.0/$1/" */Cargo.toml
 		cargo generate-lockfile`, core.Release)
 	f.sh(`mkdir .cargo && echo "$1" >.cargo/config.toml`, `source.crates-io.replace-with = "mock"`)
+	// The mock accepts five new crates, and then one every 10 minutes. A fake sleep adds a line for each minute.
+	f.sh(`touch minutes && printf '%s\n' '#!/bin/sh' 'seq $(($1 / 60)) >>minutes' >bin/sleep && chmod +x bin/sleep`)
+	t.Setenv("PATH", f.dir+"/bin:"+os.Getenv("PATH"))
 	f.HandleFunc("GET /config.json", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `{"dl": %[1]q, "api": %[1]q}`, f.url)
 	})
@@ -187,6 +190,10 @@ func TestRust(t *testing.T) {
 		var crate struct{ Name string }
 		body := must(io.ReadAll(r.Body))[4:] // the metadata follows its length
 		must(0, json.NewDecoder(bytes.NewReader(body)).Decode(&crate))
+		if minutes := bytes.Count(must(os.ReadFile(f.dir+"/minutes")), []byte("\n")); len(f.stored) >= 5+minutes/10 {
+			http.Error(w, `{"errors": [{"detail": "too many new crates"}]}`, http.StatusTooManyRequests)
+			return
+		}
 		w.WriteHeader(f.store(crate.Name, crate.Name == "pulsemq"))
 		fmt.Fprint(w, "{}")
 	})
