@@ -1,4 +1,4 @@
-# Three nodes for development, without authentication. Compose builds the image if it is missing.
+# Three nodes for development, without authentication. Compose builds the image from this checkout.
 # `up --wait` and `condition: service_healthy` wait until the nodes are ready.
 #
 #                      SDKs                         Kafka clients                Console and HTTP API
@@ -41,6 +41,7 @@ services:
   pulsemq-1:
     <<: *node
     # The other nodes use the same image.
+    pull_policy: build
     build: {context: ../.., dockerfile: deploy/image/Dockerfile, args: [GO_IMAGE]}
     environment:
       <<: *settings

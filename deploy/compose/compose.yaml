@@ -1,4 +1,4 @@
-# A broker for development, without authentication. Compose builds the image if it is missing.
+# A broker for development, without authentication. Compose builds the image from this checkout.
 # The service inherits the image's health check, so `up --wait` and `condition: service_healthy` work.
 #
 #                      SDKs             Kafka clients
@@ -7,7 +7,7 @@
 services:
   pulsemq:
     image: pulsemq
-    pull_policy: never
+    pull_policy: build
     build: {context: ../.., dockerfile: deploy/image/Dockerfile, args: [GO_IMAGE]}
     init: true
     environment:

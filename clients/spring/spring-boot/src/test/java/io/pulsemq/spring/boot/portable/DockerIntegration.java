@@ -104,6 +104,8 @@ class DockerIntegration {
               .properties(
                   "spring.docker.compose.file=" + file,
                   "spring.docker.compose.arguments=" + project,
+                  // make testcontainers has just built the image.
+                  "spring.docker.compose.start.arguments=--no-build",
                   "spring.docker.compose.skip.in-tests=false",
                   // Spring Boot would keep the ports until the JVM exits.
                   "spring.docker.compose.lifecycle-management=start-only"),
