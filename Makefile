@@ -46,7 +46,7 @@ build: ## Build the programs into bin/
 run: ## Build and start a broker on 127.0.0.1:9090, with its data in ./data
 	@mkdir -p "$(ROOT)/bin"
 	@cd "$(ROOT)" && for name in pulsemq pulsectl; do \
-		echo "building bin/$$name (the first time this takes a minute or more)"; \
+		echo "building bin/$$name (the first time this takes a few minutes)"; \
 		CGO_ENABLED=0 go build -buildvcs=auto -trimpath -ldflags '$(LDFLAGS)' -o "bin/$$name" "./cmd/$$name" || exit 1; \
 	done && exec bin/pulsemq
 
@@ -55,8 +55,8 @@ cluster: build ## Start three brokers on 127.0.0.1:9090, 9190 and 9290, with the
 	@cd "$(ROOT)" && go build -o bin/demo ./tools/demo && exec bin/demo -cluster data-cluster
 
 .PHONY: test
-test: vet ## Run the quick tests, and an end-to-end check of a broker and a cluster; needs only Go
-	@"$(ROOT)/tools/test/run" short
+test: ## Run the quick tests of the broker and the Go SDK, and two end-to-end checks; needs only Go
+	@MODULES=. "$(ROOT)/tools/test/run" short
 
 .PHONY: check
 check: vet ## Run gofmt, go vet and staticcheck
@@ -78,6 +78,10 @@ demo-cluster: build ## Kill a leader in a temporary cluster, verify the messages
 	@cd "$(ROOT)" && go run ./tools/demo -failover
 
 ##@ Longer tests
+
+.PHONY: test-rest
+test-rest: vet ## Run gofmt, go vet, and the quick tests of the packages that make test leaves out
+	@"$(ROOT)/tools/test/run" rest
 
 .PHONY: test-long
 test-long: ## Run the unit, property and simulator tests at full length

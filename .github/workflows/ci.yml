@@ -19,6 +19,7 @@ jobs:
       matrix:
         step:
           - test
+          - test-rest
           - test-long
           - cost
           - test-race

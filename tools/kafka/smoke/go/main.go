@@ -1,7 +1,7 @@
 //go:build smoke
 
 // Command go runs clients for Go as ../../smoke_test.go drives them: CLIENT VERB ADDRESS. Its build
-// tag keeps these libraries out of `make test`.
+// tag keeps these libraries out of `make test-rest`.
 package main
 
 import (
