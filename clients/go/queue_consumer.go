@@ -665,7 +665,7 @@ func (q *QueueConsumer) settled(ctx context.Context) error {
 	}
 	for l := range q.all {
 		for _, t := range l.settlers {
-			last = append(append(last, t.sent...), t.waiting...)
+			last = append(last, t.unconfirmed()...)
 		}
 	}
 	q.mu.Unlock()

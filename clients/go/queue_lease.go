@@ -34,7 +34,7 @@ type leasing struct {
 	// while there are any.
 	resumes  map[readPartition]struct{}
 	held     map[*QueueMessage]struct{} // neither settled nor lost
-	settlers map[settlerKey]*settler
+	settlers map[proto.TopicPartition]*settler
 	// Topic names, including those of partitions that are no longer leased from.
 	names map[proto.TopicPartition]string
 	ids   map[partKey][16]byte
@@ -53,7 +53,7 @@ func newLeasing(q *QueueConsumer, s subscription) *leasing {
 	l := &leasing{
 		subscription: s, consumer: q, member: q.memberID,
 		resumes: map[readPartition]struct{}{}, held: map[*QueueMessage]struct{}{},
-		settlers: map[settlerKey]*settler{}, names: map[proto.TopicPartition]string{},
+		settlers: map[proto.TopicPartition]*settler{}, names: map[proto.TopicPartition]string{},
 		ids: map[partKey][16]byte{},
 	}
 	l.request = l
@@ -89,6 +89,9 @@ func (l *leasing) stop() {
 	l.take(slices.Collect(maps.Values(l.parts))...)
 	l.consumer.wakeExtend()
 	l.giveBack(func(*QueueMessage) bool { return true })
+	for _, t := range l.settlers {
+		t.send() // a closing worker's acks don't wait for a deferrable request
+	}
 }
 
 // giveBack releases the prefetched messages that match which.
@@ -228,7 +231,7 @@ func (l *leasing) push(payload []byte) {
 			l.reject(asked{p, p.base().serial}, d.Error)
 		}
 		if d.Error.Code == ErrNotLeader && !l.retired && (!q.closed || l.leaderMoved(tp, d.Error)) {
-			l.leaderChanged(tp, d.Error)
+			l.leaderChanged(tp, nil, d.Error)
 			return
 		}
 		l.loseAll(d.Error, func(m *QueueMessage) bool { return l.partitionOf(m) == tp })
@@ -369,7 +372,7 @@ func (l *leasing) idle() {
 		return
 	}
 	for _, s := range l.settlers {
-		if len(s.waiting) > 0 || len(s.sent) > 0 {
+		if len(s.waiting) > 0 || len(s.sent) > 0 || len(s.deferred) > 0 {
 			return
 		}
 	}

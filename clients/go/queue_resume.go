@@ -19,19 +19,17 @@ import (
 func (l *leasing) part(err error) {
 	l.setHeldAdrift(func(*QueueMessage) bool { return true })
 	for _, t := range l.settlers {
-		t.setAdrift(t.sent, err)
-		t.sent = nil
+		t.setAdrift(append(t.deferred, t.sent...), err)
+		t.deferred, t.sent = nil, nil
 	}
 }
 
-// leaderChanged saves a subscription's state for a partition that its broker no longer leads.
-// The caller must hold the lock.
-func (l *leasing) leaderChanged(tp proto.TopicPartition, err error) {
+// leaderChanged saves a subscription's state for a partition that its broker no longer leads. sent
+// holds the outcomes that were rejected for that reason. The caller must hold the lock.
+func (l *leasing) leaderChanged(tp proto.TopicPartition, sent []*QueueOutcome, err error) {
 	l.setHeldAdrift(func(m *QueueMessage) bool { return l.partitionOf(m) == tp })
-	for _, deferrable := range []bool{false, true} {
-		if t := l.settlers[settlerKey{tp, deferrable}]; t != nil {
-			t.setAdrift(nil, err)
-		}
+	if t := l.settlers[tp]; t != nil {
+		t.setAdrift(sent, err)
 	}
 	switch p := l.consumer.parts[partKey{l.names[tp], tp.Partition}]; {
 	case l.consumer.closed || p == nil && l.leaderMoved(tp, err):
@@ -121,7 +119,12 @@ func (l *leasing) resume(tp proto.TopicPartition) {
 			s.resumedBy = l
 			l.resuming++
 		}
-		l.settle(tp, s)
+		l.enqueue(tp, s)
+	}
+	// They share one request, so that new credit can't overtake an ack and have its job delivered again.
+	if t := l.settlers[tp]; t != nil && len(t.waiting) > 0 {
+		t.urgent = true
+		t.send()
 	}
 }
 

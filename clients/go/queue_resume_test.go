@@ -75,7 +75,7 @@ func TestQueuePartitionRemovedBeforeItResumes(t *testing.T) {
 // idleLeasing returns a subscription that sends nothing, because its earlier requests are pending.
 func idleLeasing(q *QueueConsumer, tp proto.TopicPartition) *leasing {
 	l := newLeasing(q, subscription{asking: true, done: make(chan struct{}), parts: map[proto.TopicPartition]readPartition{}})
-	l.settlers[settlerKey{partition: tp}] = &settler{leasing: l, settlerKey: settlerKey{partition: tp}, sent: []*QueueOutcome{{}}}
+	l.settlers[tp] = &settler{leasing: l, partition: tp, sent: []*QueueOutcome{{}}}
 	return l
 }
 
@@ -92,7 +92,7 @@ func TestQueueLeaderChangesBeforeThePartitionIsAdded(t *testing.T) {
 	q.setAdrift(tp, &QueueOutcome{consumer: q})
 	l := idleLeasing(q, tp)
 	l.lease(part)
-	l.leaderChanged(tp, ErrNotLeader)
+	l.leaderChanged(tp, nil, ErrNotLeader)
 	if n := l.credit(); n != 1 {
 		t.Errorf("the credit is %d, want 1", n)
 	}
@@ -109,11 +109,11 @@ func TestQueueLeaderChangesWhileAJobIsResumed(t *testing.T) {
 	extension := &QueueOutcome{consumer: q, message: m, outcome: proto.SettlementExtend, resumes: true}
 	q.setAdrift(tp, extension)
 	first.resume(tp)
-	first.settlers[settlerKey{partition: tp}].sent, first.settlers[settlerKey{partition: tp}].waiting = []*QueueOutcome{extension}, nil
+	first.settlers[tp].sent, first.settlers[tp].waiting = []*QueueOutcome{extension}, nil
 
 	m.settled = true
 	first.settle(tp, &QueueOutcome{consumer: q, message: m, outcome: proto.SettlementAck})
-	first.leaderChanged(tp, ErrNotLeader)
+	first.leaderChanged(tp, nil, ErrNotLeader)
 	second.resume(tp)
 	extension.finish(ErrLeaseLost)
 	if first.credit() != 1 || second.resuming != 0 {

@@ -17,38 +17,40 @@ const (
 	settleReasonBytesMax = 1024
 )
 
-// settlerKey identifies a settler. A partition's deferrable acks have their own, because the broker may hold their
-// request, and no other outcome should wait for that.
-type settlerKey struct {
-	partition  proto.TopicPartition
-	deferrable bool
-}
-
-// settler sends outcomes for one partition. One SETTLE is in flight at a time, and carries the
-// outcomes queued since the previous one. The consumer's lock guards all fields.
+// settler sends the outcomes for one partition. One SETTLE is in flight at a time, and carries the
+// outcomes queued since the previous one. The broker may hold a deferrable request, so one that is urgent doesn't
+// wait for it. The consumer's lock guards all fields.
 type settler struct {
-	settlerKey
-	leasing  *leasing
-	waiting  []*QueueOutcome
-	sent     []*QueueOutcome
-	failures int
+	leasing   *leasing
+	partition proto.TopicPartition
+	waiting   []*QueueOutcome
+	urgent    bool // the waiting outcomes are not all deferrable
+	sent      []*QueueOutcome
+	deferred  []*QueueOutcome // like sent, for a deferrable request
+	failures  int
 }
 
-// settle queues an outcome.
+// settle queues an outcome, and sends it if it can.
 func (l *leasing) settle(tp proto.TopicPartition, s *QueueOutcome) {
+	if t := l.enqueue(tp, s); t != nil {
+		t.send()
+	}
+}
+
+// enqueue queues an outcome and returns its settler, or nil if this subscription won't send it.
+func (l *leasing) enqueue(tp proto.TopicPartition, s *QueueOutcome) *settler {
 	if s.message != nil && s.message.adrift {
 		l.consumer.setAdrift(tp, s)
-		return
+		return nil
 	}
 	if l.ended {
 		s.finish(ErrLeaseLost.Errorf("the subscription that leased the job has ended"))
-		return
+		return nil
 	}
-	key := settlerKey{tp, s.deferrable()}
-	t := l.settlers[key]
+	t := l.settlers[tp]
 	if t == nil {
-		t = &settler{settlerKey: key, leasing: l}
-		l.settlers[key] = t
+		t = &settler{leasing: l, partition: tp}
+		l.settlers[tp] = t
 	}
 	if m := s.message; m != nil {
 		switch {
@@ -58,16 +60,25 @@ func (l *leasing) settle(tp proto.TopicPartition, s *QueueOutcome) {
 			t.outdo(m)
 		}
 	}
-	t.waiting = append(t.waiting, s)
-	t.send()
+	t.waiting, t.urgent = append(t.waiting, s), t.urgent || !s.deferrable()
+	return t
 }
 
-// deferrable reports whether the outcome is an ack that nobody waits for. The ack of a job whose lease was extended
-// is not, so that it stays in order with the extensions.
+// deferrable reports whether the outcome is an ack that nobody waits for.
 func (s *QueueOutcome) deferrable() bool {
-	m := s.message
-	return m != nil && m.autoAcked && s.outcome == proto.SettlementAck && !m.extended && !s.consumer.closed
+	return s.message != nil && s.message.autoAcked && s.outcome == proto.SettlementAck
 }
+
+// inFlight returns the list for the outcomes of a request.
+func (t *settler) inFlight(request *proto.SettleRequest) *[]*QueueOutcome {
+	if request.Deferrable {
+		return &t.deferred
+	}
+	return &t.sent
+}
+
+// unconfirmed returns all queued and in-flight outcomes.
+func (t *settler) unconfirmed() []*QueueOutcome { return slices.Concat(t.deferred, t.sent, t.waiting) }
 
 // outdo removes a message's queued extensions, now that it has an outcome.
 func (t *settler) outdo(m *QueueMessage) {
@@ -83,7 +94,8 @@ func (t *settler) outdo(m *QueueMessage) {
 // send sends the queued outcomes as ranges, unless a request is in flight.
 func (t *settler) send() {
 	l := t.leasing
-	if len(t.sent) > 0 || len(t.waiting) == 0 || l.ended {
+	deferrable := !t.urgent && !l.consumer.closed
+	if len(t.sent) > 0 || deferrable && len(t.deferred) > 0 || len(t.waiting) == 0 || l.ended {
 		return
 	}
 	slices.SortStableFunc(t.waiting, func(a, b *QueueOutcome) int {
@@ -100,8 +112,8 @@ func (t *settler) send() {
 		most = 1
 	}
 	m := &proto.SettleRequest{Group: l.consumer.group, MemberID: l.member, TopicID: t.partition.TopicID,
-		Partition: t.partition.Partition, Deferrable: t.deferrable && !l.consumer.closed}
-	n := 0
+		Partition: t.partition.Partition, Deferrable: deferrable}
+	sent, n := t.inFlight(m), 0
 	// A message may appear in only one range per request, but it can be extended twice, or extended
 	// after another outcome.
 	var again []*QueueOutcome
@@ -112,7 +124,7 @@ func (t *settler) send() {
 			again = append(again, s)
 			continue
 		}
-		if last >= 0 && s.follows(&m.Ranges[last]) {
+		if last >= 0 && s.follows(&m.Ranges[last]) && s.sharesResult((*sent)[len(*sent)-1]) {
 			m.Ranges[last].NextOffset = s.next
 		} else if last+1 == most {
 			break
@@ -120,23 +132,34 @@ func (t *settler) send() {
 			m.Ranges = append(m.Ranges, proto.SettledRange{BaseOffset: s.base, NextOffset: s.next,
 				Attempt: s.attempt, Outcome: s.outcome, DelayMs: s.delay, Reason: s.reason, FencingToken: s.token()})
 		}
-		t.sent = append(t.sent, s)
+		*sent = append(*sent, s)
 	}
 	t.waiting = append(again, t.waiting[n:]...)
+	t.urgent = t.urgent && len(t.waiting) > 0
 	request := &conn.Request{Message: m, Keep: true, Alone: len(l.consumer.ready) == 0 && len(l.held) <= 1}
 	request.Done = func(payload []byte, err error) bool {
 		t.onResponse(m, payload, err)
 		return false
 	}
-	if err := l.conn.Start(request); err != nil {
+	if err := l.conn.Start(request); err != nil && !l.disconnected() {
 		t.fail(err)
 	}
 }
+
+// disconnected reports whether the connection has closed. The subscription then ends, which carries the outcomes in
+// flight over to the next connection. Failing them first would make finished jobs run again.
+func (l *leasing) disconnected() bool { return l.conn.Err() != nil }
 
 // follows reports whether the outcome can be merged into range r.
 func (s *QueueOutcome) follows(r *proto.SettledRange) bool {
 	return s.base == r.NextOffset && s.attempt == r.Attempt && s.outcome == r.Outcome &&
 		s.delay == r.DelayMs && s.reason == r.Reason && s.token() == r.FencingToken
+}
+
+// sharesResult reports whether one result can stand for two outcomes. After a reconnect, it can't if another worker
+// may have taken just one of the jobs, or if the broker may already have just one of the outcomes.
+func (s *QueueOutcome) sharesResult(other *QueueOutcome) bool {
+	return !s.resumes && !other.resumes && (s.again == nil) == (other.again == nil)
 }
 
 // token returns the fencing token of the outcome's message, or 0 if it has none.
@@ -163,8 +186,11 @@ func (t *settler) onResponse(request *proto.SettleRequest, payload []byte, err e
 	q := l.consumer
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	sent := t.sent
-	t.sent = nil
+	if err != nil && l.disconnected() {
+		return
+	}
+	sent := *t.inFlight(request)
+	*t.inFlight(request) = nil
 	switch {
 	case err == nil:
 		t.failures = 0
@@ -180,7 +206,7 @@ func (t *settler) onResponse(request *proto.SettleRequest, payload []byte, err e
 		}
 	case errors.Is(err, ErrOverloaded): // nothing was done
 		t.failures++
-		t.waiting = append(sent, t.waiting...)
+		t.waiting, t.urgent = append(sent, t.waiting...), true
 		time.AfterFunc(groupRetry.After(t.failures), func() {
 			q.mu.Lock()
 			defer q.mu.Unlock()
@@ -189,13 +215,12 @@ func (t *settler) onResponse(request *proto.SettleRequest, payload []byte, err e
 		return
 	case (errors.Is(err, ErrNotLeader) || errors.Is(err, ErrShuttingDown)) && !l.retired &&
 		(!q.closed || l.leaderMoved(t.partition, err)):
-		t.setAdrift(sent, err)
-		l.leaderChanged(t.partition, err)
+		l.leaderChanged(t.partition, sent, err)
 	case apart: // one outcome caused the rejection; only that one should fail
 		for _, s := range sent {
 			s.alone = true
 		}
-		t.waiting = append(sent, t.waiting...)
+		t.waiting, t.urgent = append(sent, t.waiting...), true
 	default:
 		for _, s := range sent {
 			s.finish(err)
@@ -207,8 +232,8 @@ func (t *settler) onResponse(request *proto.SettleRequest, payload []byte, err e
 
 // fail fails all queued and in-flight outcomes.
 func (t *settler) fail(err error) {
-	all := append(t.sent, t.waiting...)
-	t.sent, t.waiting = nil, nil
+	all := t.unconfirmed()
+	t.deferred, t.sent, t.waiting = nil, nil, nil
 	for _, s := range all {
 		s.finish(err)
 	}

@@ -3,6 +3,7 @@ package pulsemq_test
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -88,4 +89,26 @@ func TestRealBrokerQueueClosesWithoutUsingAttempts(t *testing.T) {
 		processtest.Eventually(t, func() bool { return r.done() > before })
 		stop()
 	}
+}
+
+// Without a backlog, the broker defers automatic acks. Half of the handlers finish just as the worker closes.
+func TestRealBrokerClosingWorkersLoseNoAutomaticAck(t *testing.T) {
+	t.Parallel()
+	client := connect(t, processtest.Start(t))
+	queueTopic(t, client, 1, nil)
+	const jobs = 3_000 // more than the ranges that fit in one request
+	produceMany(t, client, 0, jobs, 1)
+	r := &queueRun{t: t, seen: map[string]int{}, acked: map[string]bool{}}
+	var started atomic.Int64
+	closing := make(chan struct{})
+	stop := r.consume(client, func(_ context.Context, m *pulsemq.QueueMessage) error {
+		if started.Add(1); m.Offset%2 == 0 {
+			<-closing
+		}
+		return nil
+	}, pulsemq.QueueConcurrency(jobs))
+	processtest.Eventually(t, func() bool { return started.Load() == jobs })
+	close(closing)
+	stop()
+	settled(t, client)
 }
