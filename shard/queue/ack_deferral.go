@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A worker marks its automatic acks as deferrable. They wait for the shard's next commit, unless the broker knows
+// A worker marks its automatic acks as deferrable. They wait for the shard's next message, unless the broker knows
 // that something else depends on them. Other acks wait only as long as ackWait allows.
 
 // endDeferral reports whether this turn must write the deferred acks. New jobs count only once they are leased,
