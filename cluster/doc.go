@@ -84,6 +84,10 @@
 //
 //	| pins: count, in the order of IDs: (partition u64, pin)...
 //
+// Once a cluster has deleted a topic at core.LevelProgress, the version is 9, and these fields follow:
+//
+//	| deleted topics: count, oldest first: (first 8 bytes of the name's SHA-256, leader epoch u32)...
+//
 // Once the next partition is core.PartitionIDStriped or higher, which also needs
 // core.LevelSafeguards, it is directly followed by the end of the lower IDs (u64).
 //

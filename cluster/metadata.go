@@ -46,7 +46,8 @@ type Metadata struct {
 	producerNext core.ProducerID
 	nodes        []Node // ascending ids; copied on change
 	featureLevel core.Level
-	retired      [][16]byte // data directories, oldest first; copied on change
+	retired      [][16]byte     // data directories, oldest first; copied on change
+	deleted      []deletedTopic // oldest first; copied on change
 	balancing    bool
 	guards       *guardTable // nil until the first guarded command
 	footprint    footprint
@@ -314,6 +315,7 @@ func (m *Metadata) topicDelete(c *TopicDelete, change *Change) *proto.Error {
 		m.setTransition(topic.Partitions[i].ID, nil, nil)
 		m.setPin(topic.Partitions[i].ID, nil)
 	}
+	m.rememberDeleted(topic)
 	m.partitions -= len(topic.Partitions)
 	if m.countTopic(topic, -1); topic.Replicas > core.FactorAuto {
 		m.adjustCoordinatorTopics()
@@ -383,11 +385,12 @@ func (m *Metadata) partitionsAdd(topic *core.Topic, count int, leader core.NodeI
 	partitions := append(make([]core.TopicPartition, 0, number+count), topic.Partitions...)
 	m.nodes = slices.Clone(m.nodes)
 	m.ids = m.ids.at(m.featureLevel)
+	epoch := m.firstEpoch(topic.Name)
 	for i := range count {
 		p := core.TopicPartition{ID: m.ids.next + core.PartitionID(i), Leader: leader,
 			LeaderEpoch: -1}
 		if to != nil {
-			p.Leader, p.Voters, p.LeaderEpoch = to[i].Leader, to[i].Voters, 1
+			p.Leader, p.Voters, p.LeaderEpoch = to[i].Leader, to[i].Voters, epoch
 			m.setTransition(p.ID, p.Voters, nil)
 			m.setPin(p.ID, to[i].Pin)
 		}

@@ -18,6 +18,7 @@ func (m *Metadata) RestoredFor(clusterID string, node NodeRegister, now time.Tim
 	n := m.Clone()
 	n.options.ClusterID = clusterID
 	n.nodes, n.retired, n.balancing, n.guards = nil, nil, false, nil
+	n.deleted = nil // a single broker starts every new partition in epoch 1
 	n.transitions = NewMetadata(n.options).transitions
 	if !m.Clustered() && m.defaults != nil && m.defaults.config == n.options.Defaults {
 		n.defaults = nil // a single broker keeps following its configuration

@@ -21,6 +21,7 @@ const (
 	snapshotVersionDowntime    = 6
 	snapshotVersionMaintenance = 7
 	snapshotVersionPins        = 8
+	snapshotVersionDeleted     = 9
 )
 
 // AppendSnapshot appends the whole state to b. The same state always gives the
@@ -28,6 +29,8 @@ const (
 func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	version := uint16(snapshotVersion)
 	switch {
+	case len(m.deleted) > 0:
+		version = snapshotVersionDeleted
 	case m.pins.size > 0:
 		version = snapshotVersionPins
 	case slices.ContainsFunc(m.nodes, func(n Node) bool { return n.Maintenance }):
@@ -88,6 +91,9 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	if version >= snapshotVersionPins {
 		b = m.appendPins(b)
 	}
+	if version >= snapshotVersionDeleted {
+		b = m.appendDeleted(b)
+	}
 	return b
 }
 
@@ -139,9 +145,9 @@ func appendTopic(b []byte, topic *core.Topic) []byte {
 func (m *Metadata) Restore(snapshot []byte) error {
 	r := reader{core.Decoder{Rest: snapshot}}
 	version := r.U16()
-	if r.Failed || version < snapshotVersion || version > snapshotVersionPins {
+	if r.Failed || version < snapshotVersion || version > snapshotVersionDeleted {
 		return fmt.Errorf("the metadata snapshot has version %d, but this build reads versions %d to %d",
-			version, snapshotVersion, snapshotVersionPins)
+			version, snapshotVersion, snapshotVersionDeleted)
 	}
 	fresh := NewMetadata(m.options)
 	fresh.epoch = r.U64()
@@ -196,6 +202,9 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	}
 	if version >= snapshotVersionPins {
 		fresh.restorePins(&r)
+	}
+	if version >= snapshotVersionDeleted {
+		fresh.restoreDeleted(&r)
 	}
 	if !r.Finished() {
 		return fmt.Errorf("the metadata snapshot (%d bytes) is truncated or has trailing bytes",

@@ -38,6 +38,14 @@ func PinOf(v View, id PartitionID) []NodeID {
 	return nil
 }
 
+// FirstEpochOf returns the leader epoch in which a partition was created, or 1 if that is unknown.
+func FirstEpochOf(v View, id PartitionID) LeaderEpoch {
+	if epochs, ok := v.(interface{ FirstEpoch(PartitionID) LeaderEpoch }); ok {
+		return epochs.FirstEpoch(id)
+	}
+	return 1
+}
+
 // Broker describes a node and how to reach it. A standalone node registers only its ID, and its
 // listener supplies the advertised address.
 type Broker struct {

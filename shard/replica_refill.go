@@ -68,7 +68,7 @@ func (r *localReplica) Refilling(epoch core.Term) bool {
 	switch {
 	case f != nil && f.busy:
 		return true
-	case !r.mayHaveLostLog(epoch) || m.RemoteMode() == port.RemoteUnused:
+	case m.RemoteMode() == port.RemoteUnused || !r.mayHaveLostLog(epoch):
 	case m.Ports.View() == nil: // the node is starting, and doesn't know yet which topics are tiered
 		return true
 	case f != nil && f.missing && f.epoch == epoch:
@@ -91,6 +91,7 @@ func (r *localReplica) Refilling(epoch core.Term) bool {
 // mayHaveLostLog reports whether an empty log may have had committed entries before an epoch. With
 // several voters, that takes a forced recovery, so their ordinary elections never wait for the bucket.
 func (r *localReplica) mayHaveLostLog(epoch core.Term) bool {
+	epoch -= core.Term(core.FirstEpochOf(r.machine().Ports.View(), r.applied.ID) - 1) // a recreated topic starts above 1
 	return epoch >= core.LeaderEpochGap/2 || epoch > 1 && r.assignment.Voters.Count() == 1
 }
 

@@ -230,3 +230,16 @@ func TestTopicCanBeDeletedDuringARefill(t *testing.T) {
 		t.Fatalf("the refill has left %v", left)
 	}
 }
+
+func TestRecreatedTopicDoesNotWaitForTheBucket(t *testing.T) {
+	n, _ := uploadedNode(t, "delete")
+	clusterOnly(t)
+	n.Bucket.Fail = func(*core.BucketOp) error { return errors.New("the network is down") }
+	if a := n.Admin(&proto.DeleteTopicRequest{Name: "t"}); a.Err != nil {
+		t.Fatal(a.Err)
+	}
+	id := n.tiered("t")
+	if n.produce(id, 1); n.Owner(id).Parts(id).LeaderEpoch() <= 1 {
+		t.Error("the topic has reused the deleted topic's epoch")
+	}
+}
