@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -50,8 +51,28 @@ func (w *offsetWrites) addChecked(topic authorizedTopic, p *kmsg.OffsetCommitReq
 		*result = int16(codeOffsetMetadataTooLarge)
 	default:
 		w.add(mail.GroupOffset{Topic: topic.Topic, Number: core.PartitionNumber(p.Partition),
-			Offset: max(p.Offset, -1), LastEpoch: max(p.LeaderEpoch, -1), Metadata: metadata}, result)
+			Offset: p.Offset, LastEpoch: max(p.LeaderEpoch, -1), Metadata: metadata}, result)
 	}
+}
+
+// storedOffset encodes a committed offset. Kafka returns negative commits unchanged, and kafkajs uses -2 for
+// earliest and -1 for latest. They are stored one lower, because a stored -1 means that there is no offset.
+func (s *session) storedOffset(committed int64) int64 {
+	switch {
+	case committed >= 0:
+		return committed
+	case s.reactor.View().Level() < core.LevelProgress:
+		return -1
+	}
+	return max(committed, math.MinInt64+1) - 1
+}
+
+// committedOffset is the inverse of storedOffset.
+func committedOffset(stored int64) int64 {
+	if stored < -1 {
+		return stored + 1
+	}
+	return stored
 }
 
 // offsetCodeOf returns the Kafka code for the result of writing an offset.
@@ -92,6 +113,7 @@ func (s *session) offsetCommit(m *kmsg.OffsetCommitRequest) {
 		results := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			results[i].Partition = p.Partition
+			p.Offset = s.storedOffset(p.Offset)
 			w.addChecked(topic, &p, &results[i].ErrorCode)
 		}
 		response.Topics = append(response.Topics,

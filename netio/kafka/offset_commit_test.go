@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 func TestCommitWithoutAnyPermissionBlamesTheGroup(t *testing.T) {
@@ -11,5 +14,18 @@ func TestCommitWithoutAnyPermissionBlamesTheGroup(t *testing.T) {
 		{Topic: "orders", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)}}}, kmsg.NewPtrOffsetCommitResponse())
 	if result := code(got.Topics[0].Partitions[0].ErrorCode); result != codeOf(errGroupNotAllowed) {
 		t.Errorf("got error %d, want GROUP_AUTHORIZATION_FAILED", result)
+	}
+}
+
+func TestNegativeCommitsNeedTheirFeatureLevel(t *testing.T) {
+	for level, want := range map[core.Level]int64{core.LevelHandover: -1, core.LevelProgress: -3} {
+		b, stored := newTransactionBench(t), int64(0)
+		b.view.level = level
+		b.groups = func(o *mail.GroupOffsets) { stored = o.Offsets[0].Offset }
+		ask(b, &kmsg.OffsetCommitRequest{Version: 7, Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{
+			{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: -2}}}}}, kmsg.NewPtrOffsetCommitResponse())
+		if stored != want {
+			t.Errorf("%v: a commit of -2 is stored as %d, want %d", level, stored, want)
+		}
 	}
 }

@@ -136,7 +136,7 @@ func (p *plan) fetchAllOffsets(stable, viewIsCurrent bool, group *kmsg.OffsetFet
 			group.ErrorCode = fetchedCodeOf(found, e)
 			for i := range found.Offsets {
 				o := &found.Offsets[i]
-				missing := o.Offset < 0 && o.Code != proto.CodeTransactionBusy
+				missing := o.Offset == -1 && o.Code != proto.CodeTransactionBusy
 				if missing || group.ErrorCode != 0 || !p.session.canSee(o.Topic.Name) {
 					continue
 				}
@@ -169,7 +169,7 @@ func fetchedCodeOf(offsets *mail.GroupOffsets, e *proto.Error) int16 {
 // fetched converts an offset, reporting epoch 0 as unknown. PulseMQ's epochs start at 1, so a
 // consumer would interpret 0 as log truncation.
 func fetched(o *mail.GroupOffset) fetchedOffset {
-	result := fetchedOffset{Partition: int32(o.Number), Offset: o.Offset, Metadata: &o.Metadata,
+	result := fetchedOffset{Partition: int32(o.Number), Offset: committedOffset(o.Offset), Metadata: &o.Metadata,
 		LeaderEpoch: cmp.Or(o.LastEpoch, -1)}
 	if o.Code == proto.CodeTransactionBusy {
 		result.ErrorCode = int16(codeUnstableOffsetCommit)

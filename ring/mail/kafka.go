@@ -78,7 +78,7 @@ type GroupOffsets struct {
 type GroupOffset struct {
 	Topic     *core.Topic
 	Number    core.PartitionNumber
-	Offset    int64 // -1 none
+	Offset    int64 // -1 if none; a negative commit is lower (see offsetstate.State)
 	LastEpoch int32
 	Metadata  string
 

@@ -190,7 +190,7 @@ func (q *offsetRPC) stateOfResult() entryState {
 	switch {
 	case !q.mayCopy, q.offset.LastEpoch <= progress.LostHistoryMark: // the partition may have lowered that offset
 		return entryListed
-	case q.offset.Offset < 0 && q.offset.Metadata == "":
+	case q.offset.Offset == -1 && q.offset.Metadata == "":
 		return entryAbsent
 	case q.call.state.coordinator.needsCopy(q.offset):
 		return entryCopied
@@ -200,7 +200,7 @@ func (q *offsetRPC) stateOfResult() entryState {
 
 func (q *offsetRPC) record(state entryState) {
 	e := q.call.state
-	if o := q.offset; q.epoch == 0 && o.Offset >= 0 && !e.usedTopics.MayHave(o.Topic.Name) {
+	if o := q.offset; q.epoch == 0 && o.Offset != -1 && !e.usedTopics.MayHave(o.Topic.Name) {
 		e.useTopics(mail.OnlyTopic(o.Topic.Name))
 		e.coordinator.Changed(e)
 	}

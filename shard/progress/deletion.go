@@ -24,7 +24,7 @@ func (m *Shard) FindOffsets(r *mail.Message) {
 			continue
 		}
 		response.Owner = max(response.Owner, s.Owner, cs.Table.StartEpoch(r.Group))
-		if s.Offset >= 0 {
+		if s.Offset != -1 {
 			response.Time = Later(m.Shard, response.Time, s.Time)
 		}
 		if cs.hasIntents(r.Group) { // they count as a commit that was made just now

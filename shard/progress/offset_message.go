@@ -54,7 +54,7 @@ func (m *Shard) ListOffsets(r *mail.Message, unopened []core.PartitionID) {
 		ids = binary.BigEndian.AppendUint64(ids, uint64(id))
 	}
 	for _, cs := range m.logs {
-		if s, _ := cs.Table.Get(r.Group); (s.Offset >= 0 || cs.hasStagedOffset(r.Group)) && !cs.Retired {
+		if s, _ := cs.Table.Get(r.Group); (s.Offset != -1 || cs.hasStagedOffset(r.Group)) && !cs.Retired {
 			ids = binary.BigEndian.AppendUint64(ids, uint64(cs.ID))
 		}
 	}
@@ -149,7 +149,7 @@ func (cs *Log) unchanged(known *offsetstate.State, e *offsetstate.Entry) bool {
 	return known.Offset == e.Offset && known.LastEpoch == e.LastEpoch &&
 		known.Metadata == e.Metadata && !cs.hasStagedOffset(e.Group) &&
 		cs.Durable() && !cs.hasNewerOwner(e.Group, known.Owner) &&
-		(*known == offsetstate.None || known.Deleted() || e.Offset >= 0 &&
+		(*known == offsetstate.None || known.Deleted() && e.Offset == -1 || e.Offset != -1 &&
 			m.SteadyNow()-m.SteadyOf(known.Time) < m.Options.OffsetsRetention.Milliseconds()/100)
 }
 

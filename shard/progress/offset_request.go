@@ -185,7 +185,7 @@ func (cs *Log) state(group string) mail.CommittedOffsetState {
 	s := cs.position(group)
 	at := s.Time
 	if s.Offset < 0 {
-		at = -1
+		s.Offset, at = -1, -1
 	}
 	return mail.CommittedOffsetState{
 		Topic: cs.Topic.ID, Number: cs.Number, Owner: s.Owner, Offset: s.Offset,

@@ -80,7 +80,7 @@ func (a *application) fetchOffsets(group, topic string, partitions ...int32) (fo
 				if t.Topic != topic {
 					fail("wrong offset", "group %s has an offset in topic %s, which it never read", group, t.Topic)
 				}
-				if err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode)); p.Offset >= 0 {
+				if err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode)); p.Offset != -1 {
 					found[uint32(p.Partition)] = p.Offset
 				}
 			}

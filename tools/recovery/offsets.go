@@ -25,6 +25,19 @@ func (a *application) eventsTopic() string { return a.name + ".events" }
 
 func (a *application) kafkaGroup() string { return a.name + ".kafka" }
 
+// rewound is how kafkajs resets a partition to its earliest offset. rewoundGroup commits nothing else.
+var rewound = offsets{0: -2}
+
+func (a *application) rewoundGroup() string { return a.name + ".rewound" }
+
+// checkRewound checks that a restart keeps a negative commit. Other routes may drop it, but must not turn it into an offset.
+func (a *application) checkRewound() {
+	got := a.fetchOffsets(a.rewoundGroup(), a.eventsTopic())
+	if !maps.Equal(got, rewound) && (len(got) > 0 || a.route == "restart") {
+		fail("wrong offset", "group %s has the offsets %v, but committed %v", a.rewoundGroup(), got, rewound)
+	}
+}
+
 func (a *application) hasEvents() bool {
 	return a.uses("kafka-commit", "offline-commits", "pinned", "reassign")
 }
@@ -47,6 +60,9 @@ func (a *application) setUpEvents() {
 			Value: []byte("event")}, nil))
 	}
 	check(a.producer.Flush(a.ctx))
+	if a.uses("kafka-commit") {
+		a.commitOffsets(a.rewoundGroup(), topic, rewound)
+	}
 }
 
 // advance commits the next offset in some partitions. Those topics have no gaps, so every route keeps the offsets.
@@ -111,6 +127,9 @@ func (a *application) agreedOffsets(group, topic string) (stored offsets) {
 }
 
 func (a *application) observeOffsets(found observed) {
+	if a.uses("kafka-commit") {
+		a.checkRewound()
+	}
 	a.checkOffsets()
 	a.agreedOffsets(a.kafkaGroup(), a.eventsTopic()).addTo(found)
 }

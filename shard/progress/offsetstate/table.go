@@ -12,6 +12,9 @@ import (
 )
 
 // State is a group's state in one partition. A group can have an owner but no offset yet.
+//
+// From core.LevelProgress on, an offset below -1 stands for a negative offset that a Kafka client has
+// committed. Only Kafka clients read it back. For all others, it is a deleted offset.
 type State struct {
 	Owner     int64 // the highest epoch that has owned the partition; -1 none
 	Offset    int64 // committed offset of the next record to read; -1 if none
