@@ -34,6 +34,9 @@ func (v *view) Level() core.Level      { return v.state.FeatureLevel() }
 func (v *view) Brokers() []core.Broker { return v.brokers }
 func (v *view) Topics() int            { return v.state.byName.size }
 
+// TopicDefaults returns the settings that apply unless a topic overrides them.
+func (v *view) TopicDefaults() core.TopicConfig { return v.state.Defaults() }
+
 func (v *view) TopicByName(name string) *core.Topic { return v.state.byName.value(name) }
 
 func (v *view) TopicByID(id core.TopicID) *core.Topic { return v.state.byID.value(id) }

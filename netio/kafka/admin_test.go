@@ -112,6 +112,9 @@ func TestDescribeConfigsResponseIsBounded(t *testing.T) {
 		code(last.ErrorCode) != codeInvalidRequest {
 		t.Errorf("want settings for the first topic and an error for the last: %+v", last)
 	}
+	if slices.ContainsFunc(got[0].Configs, func(c describedConfig) bool { return c.Name == "preallocate" }) {
+		t.Error("a response that is short of room has the default of a setting without effect")
+	}
 }
 
 func TestAlterConfigsKeepsNativeSettings(t *testing.T) {

@@ -103,16 +103,21 @@ func (s *session) translateChanges(topic *core.Topic, changes []configChange,
 	if len(changes) > settingsPerTopicMax {
 		return errTooManySettings
 	}
+	var configs []describedConfig
 	for _, c := range changes {
 		value, key := textOf(c.Value), topicKey(c.Name)
 		switch c.Op {
 		case kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpDelete:
 		case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
-			if key != "cleanup.policy" {
+			if configs == nil {
+				configs = topicConfigs(topic, s.replicasOf(topic))
+			}
+			i := slices.IndexFunc(configs, func(d describedConfig) bool { return d.Name == c.Name })
+			if i < 0 || configs[i].ConfigType != kmsg.ConfigTypeList {
 				return proto.CodeInvalidConfig.Errorf("%s is not a list setting",
 					core.Quote(c.Name))
 			}
-			value = changeList(topic.Config.Cleanup.String(), c)
+			value = changeList(*configs[i].Value, c)
 		default:
 			return proto.CodeInvalidRequest.Errorf("invalid operation %d: must be 0 to 3", c.Op)
 		}
@@ -146,12 +151,21 @@ func storedKeys(topic *core.Topic, name string) []string {
 		})
 }
 
+// changeList appends or subtracts items. As in Kafka, it keeps their order and adds no duplicates.
 func changeList(list string, c configChange) string {
-	if c.Op == kmsg.IncrementalAlterConfigOpAppend {
-		return list + "," + textOf(c.Value)
+	items, skipped := splitList(list), map[string]bool{}
+	for _, item := range splitList(textOf(c.Value)) {
+		if c.Op == kmsg.IncrementalAlterConfigOpAppend {
+			items = append(items, item)
+		} else {
+			skipped[item] = true
+		}
 	}
-	removed := listItems(textOf(c.Value))
-	return strings.Join(slices.DeleteFunc(listItems(list), func(item string) bool {
-		return slices.Contains(removed, item)
-	}), ",")
+	var kept []string
+	for _, item := range items {
+		if !skipped[item] {
+			kept, skipped[item] = append(kept, item), true
+		}
+	}
+	return strings.Join(kept, ",")
 }

@@ -25,6 +25,7 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 	if len((*s.exchanges.Front()).body) > requestBytesMax {
 		remaining = min(remaining, s.reactor.settings.ConfigsBytesMax)
 	}
+	brief := !s.hasRoomForDefaults(m, remaining)
 	describe := func(i int) {
 		r, requested := &results[i], resources[i]
 		r.ResourceType, r.ResourceName = requested.ResourceType, requested.ResourceName
@@ -38,7 +39,11 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 			return
 		}
 		if requested.ResourceType != kmsg.ConfigResourceTypeGroupConfig {
-			show(s.configsOf(requested.ResourceType, requested.ResourceName))
+			configs, e := s.configsOf(requested.ResourceType, requested.ResourceName)
+			if brief && len(requested.ConfigNames) == 0 {
+				configs = slices.DeleteFunc(configs, isOptionalDefault)
+			}
+			show(configs, e)
 			return
 		}
 		if e := s.checkOldMirror(requested.ConfigNames); e != nil {
@@ -90,6 +95,9 @@ func describedBytes(configs []describedConfig) (bytes int) {
 // requestedConfigs returns the named settings, or all if none are named, in the requested detail.
 func requestedConfigs(all []describedConfig, names []string,
 	m *kmsg.DescribeConfigsRequest) (configs []describedConfig) {
+	if len(names) == 0 {
+		configs = slices.Grow(configs, len(all))
+	}
 	for _, c := range all {
 		if len(names) > 0 && !slices.Contains(names, c.Name) {
 			continue
@@ -125,14 +133,14 @@ func (s *session) configsOf(kind kmsg.ConfigResourceType, name string) ([]descri
 		return nil, proto.CodeInvalidRequest.Errorf("this is broker %d, not %s",
 			s.reactor.settings.NodeID, core.Quote(name))
 	}
-	return s.reactor.settings.BrokerConfigs, nil
+	return s.brokerConfigs(), nil
 }
 
 // topicConfigs returns a topic's settings in the form that Kafka's tools expect. Settings that
 // Kafka lacks are read-only, so that MirrorMaker does not copy them to Kafka.
 func topicConfigs(t *core.Topic, replicas int) []describedConfig {
-	var configs []describedConfig
 	settings := t.Config.List(t.Overrides)
+	configs := make([]describedConfig, 0, len(settings)+len(core.KafkaSettingNames))
 	for i, key := range core.TopicKeys() {
 		c := describedConfig{Name: key.Name, Value: &settings[i].Value, Documentation: &key.Doc,
 			Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigTypeString}
@@ -157,55 +165,16 @@ func topicConfigs(t *core.Topic, replicas int) []describedConfig {
 		c.ReadOnly = !knownToKafka[c.Name]
 		configs = append(configs, c)
 	}
-	add := func(name, value string) {
-		configs = append(configs, describedConfig{Name: name, Value: &value,
-			Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigTypeString})
-	}
-	add("compression.type", "producer")
-	add(minInSyncKey, strconv.Itoa(majority(replicas)))
-	add("unclean.leader.election.enable", "false")
-	for _, name := range core.KafkaSettingNames {
-		given, ok := originalValue(t, name, replicas)
-		if !ok {
-			continue
+	configs = appendInactiveConfigs(configs, t, replicas)
+	for i := range configs {
+		if c := &configs[i]; knownToKafka[c.Name] {
+			if given, ok := originalValue(t, c.Name, replicas); ok {
+				c.Value, c.Source, c.ReadOnly = new(given), kmsg.ConfigSourceDynamicTopicConfig, false
+			}
 		}
-		i := slices.IndexFunc(configs, func(c describedConfig) bool { return c.Name == name })
-		if i < 0 {
-			i = len(configs)
-			add(name, given)
-		}
-		configs[i].Value, configs[i].Source = &given, kmsg.ConfigSourceDynamicTopicConfig
 	}
 	return configs
 }
 
 var timestampTypes = [...]string{core.TimestampCreate: "CreateTime",
 	core.TimestampAppend: "LogAppendTime"}
-
-// brokerConfigs are the settings of a broker that Streams, Connect and consoles look for.
-func brokerConfigs(c *core.Config) []describedConfig {
-	node := strconv.Itoa(int(c.Broker.NodeID))
-	pairs := []string{"broker.id", node, "node.id", node,
-		"auto.create.topics.enable", strconv.FormatBool(c.Topics.AutoCreate),
-		"delete.topic.enable", "true",
-		"num.partitions", strconv.Itoa(c.Partitions.DefaultCount),
-		"group.initial.rebalance.delay.ms",
-		strconv.FormatInt(c.Kafka.InitialRebalanceDelay.Milliseconds(), 10),
-		"transaction.max.timeout.ms", strconv.FormatInt(c.Transactions.TimeoutMax.Milliseconds(), 10),
-		"offset.metadata.max.bytes", strconv.Itoa(core.KafkaMetadataBytesMax)}
-	for _, config := range topicConfigs(&core.Topic{Config: c.TopicDefaults()}, 1) {
-		switch config.Name {
-		case "cleanup.policy", "retention.ms", "retention.bytes", "segment.bytes",
-			"message.timestamp.type":
-			pairs = append(pairs, "log."+config.Name, *config.Value)
-		case "max.message.bytes":
-			pairs = append(pairs, "message.max.bytes", *config.Value)
-		}
-	}
-	var configs []describedConfig
-	for pair := range slices.Chunk(pairs, 2) {
-		configs = append(configs, describedConfig{Name: pair[0], Value: &pair[1], ReadOnly: true,
-			Source: kmsg.ConfigSourceStaticBrokerConfig, ConfigType: kmsg.ConfigTypeString})
-	}
-	return configs
-}

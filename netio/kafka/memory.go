@@ -37,7 +37,7 @@ const (
 	// stepBytes is the estimated memory for one shard request in a plan. createdTopicBytes is the
 	// estimate for a new topic's settings in a response.
 	stepBytes         = 384
-	createdTopicBytes = 6 << 10
+	createdTopicBytes = 9 << 10
 
 	// joinReservedTime is how long a JoinGroup request keeps its reservation at most.
 	joinReservedTime = int64(time.Second)

@@ -21,6 +21,11 @@ func (s *session) replicasOf(t *core.Topic) int {
 	return min(t.Factor(nodes), nodes)
 }
 
+// defaultReplicas returns how many replicas a new topic gets if its request names no factor.
+func (s *session) defaultReplicas() int {
+	return s.replicasOf(&core.Topic{Replicas: s.reactor.settings.ReplicasDefault})
+}
+
 // promotedFactor turns a requested factor of 2 into 3 where possible. In Kafka, two replicas
 // survive one failure, but a majority quorum needs three for that.
 func (s *session) promotedFactor(requested int) int {

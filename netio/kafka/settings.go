@@ -41,9 +41,10 @@ type Settings struct {
 	// InitialRebalanceDelay is how long an empty classic group waits for more members.
 	InitialRebalanceDelay int64
 
-	// DataDir and BrokerConfigs are reported to admin tools.
+	// DataDir, NodeConfigs and TopicDefaults are reported to admin tools.
 	DataDir       string
-	BrokerConfigs []describedConfig
+	NodeConfigs   []describedConfig
+	TopicDefaults core.TopicConfig
 	// Report is the settings report of DESCRIBE_BROKER, for pulsectl mirror check.
 	Report []byte
 
@@ -89,7 +90,8 @@ func NewSettings(c *core.Config) Settings {
 		ConfigsBytesMax:       int(c.Network.SendBufferMax),
 		InitialRebalanceDelay: int64(c.Kafka.InitialRebalanceDelay),
 		DataDir:               c.Storage.DataDir,
-		BrokerConfigs:         brokerConfigs(c),
+		NodeConfigs:           nodeConfigs(c),
+		TopicDefaults:         c.TopicDefaults(),
 		Report:                settingsReport(c),
 		FetchBytesMax: min(max(lent, connectionBytesMin), responseBytesMax,
 			int(c.Consumer.MaxFetchBytes)),

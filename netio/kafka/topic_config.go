@@ -272,9 +272,13 @@ func (s *session) warnIfRecompressing(topic string, settings []proto.TopicConfig
 	}
 }
 
+func splitList(list string) []string {
+	return strings.FieldsFunc(list, func(c rune) bool { return c == ',' || c == ' ' })
+}
+
 // listItems returns the items of a comma-separated list, sorted and without duplicates.
 func listItems(list string) []string {
-	items := strings.FieldsFunc(list, func(c rune) bool { return c == ',' || c == ' ' })
+	items := splitList(list)
 	slices.Sort(items)
 	return slices.Compact(items)
 }

@@ -152,3 +152,15 @@ func TestSettingsBeforeSafeguards(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryKafkaSettingHasADefault(t *testing.T) {
+	for durability, want := range map[string]string{"sync": "1", "batch": maxInt64} {
+		topic := topicWith(t, "durability", durability)
+		for _, name := range core.KafkaSettingNames {
+			described(t, topic, 3, name)
+		}
+		if got := *described(t, topic, 3, "flush.messages").Value; got != want {
+			t.Errorf("with durability=%s, flush.messages is %s, want %s", durability, got, want)
+		}
+	}
+}

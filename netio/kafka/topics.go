@@ -36,6 +36,23 @@ func (c *createTopicsParts) build(part int, q *mail.Request) *proto.Error {
 	if e := c.session.conn.Allow(proto.ResourceTopic, requested.Topic, access.Create); e != nil {
 		return e
 	}
+	m, assignment, e := c.translate(requested)
+	if e != nil {
+		// Applications create their topics at every startup, and ignore only TOPIC_ALREADY_EXISTS.
+		if t := c.session.reactor.View().TopicByName(requested.Topic); t != nil {
+			return proto.CodeTopicExists.Errorf("topic %s already exists; nothing was changed", t.Name)
+		}
+		return e
+	}
+	c.settings[part] = m.Configs
+	if e := c.session.conn.AllowSettings(m.Name, m.Configs); e != nil {
+		return e
+	}
+	return c.session.admin(q, withAssignment(m, assignment))
+}
+
+// translate validates a requested topic, and returns the native request and any replica assignment.
+func (c *createTopicsParts) translate(requested *kmsg.CreateTopicsRequestTopic) (*proto.CreateTopicRequest, [][]core.NodeID, *proto.Error) {
 	m := &proto.CreateTopicRequest{Name: requested.Topic, ValidateOnly: c.request.ValidateOnly,
 		TimeoutMs: uint32(max(c.request.TimeoutMillis, 0))}
 	partitions, factor := int(max(requested.NumPartitions, 0)), c.session.promotedFactor(int(max(requested.ReplicationFactor, 0)))
@@ -44,24 +61,24 @@ func (c *createTopicsParts) build(part int, q *mail.Request) *proto.Error {
 	case len(requested.ReplicaAssignment) > 0:
 		var e *proto.Error
 		if assignment, e = c.session.topicAssignment(requested); e != nil {
-			return e
+			return nil, nil, e
 		}
 		partitions, factor = len(assignment), len(assignment[0])
 	case requested.NumPartitions == 0 || requested.NumPartitions < -1:
-		return proto.CodeInvalidPartitionCount.Errorf(
+		return nil, nil, proto.CodeInvalidPartitionCount.Errorf(
 			"invalid number of partitions %d: must be at least 1, or -1 for the broker's default",
 			requested.NumPartitions)
 	case requested.ReplicationFactor == 0 || requested.ReplicationFactor < -1:
-		return proto.CodeInvalidReplicationFactor.Errorf(
+		return nil, nil, proto.CodeInvalidReplicationFactor.Errorf(
 			"invalid replication factor %d: must be at least 1, or -1 for the broker's default",
 			requested.ReplicationFactor)
 	}
 	m.Partitions, m.Replicas = uint32(partitions), uint16(factor)
 	if factor == 0 {
-		factor = c.session.replicasOf(&core.Topic{Replicas: c.session.reactor.settings.ReplicasDefault})
+		factor = c.session.defaultReplicas()
 	}
 	if len(requested.Configs) > settingsPerTopicMax {
-		return errTooManySettings
+		return nil, nil, errTooManySettings
 	}
 	for _, config := range requested.Configs {
 		if config.Value == nil {
@@ -70,15 +87,24 @@ func (c *createTopicsParts) build(part int, q *mail.Request) *proto.Error {
 		entries, e := storedSettings(config.Name, *config.Value, factor,
 			c.session.reactor.View().Level())
 		if e != nil {
-			return e
+			return nil, nil, e
 		}
 		m.Configs = append(m.Configs, entries...)
 	}
-	c.settings[part] = m.Configs
-	if e := c.session.conn.AllowSettings(m.Name, m.Configs); e != nil {
-		return e
+	return m, assignment, nil
+}
+
+// topic returns the topic that was created, or the one that a dry run would create. It is nil if it has been deleted since.
+func (c *createTopicsParts) topic(part int, created *proto.CreateTopicResponse) *core.Topic {
+	if !c.request.ValidateOnly {
+		return c.session.reactor.View().TopicByID(created.TopicID)
 	}
-	return c.session.admin(q, withAssignment(m, assignment))
+	t := &core.Topic{Replicas: int(created.Replicas), Overrides: map[string]string{}}
+	for _, entry := range c.settings[part] {
+		t.Overrides[entry.Key] = entry.Value
+	}
+	t.Config, _ = core.ParseTopicConfig(t.Overrides, c.session.topicDefaults()) // the dry run has validated them
+	return t
 }
 
 func (c *createTopicsParts) done(part int, a *mail.Response, e *proto.Error) {
@@ -95,7 +121,7 @@ func (c *createTopicsParts) done(part int, a *mail.Response, e *proto.Error) {
 	c.session.reactor.Refresh()
 	if !c.session.conn.May(proto.ResourceTopic, t.Topic, access.DescribeConfigs) {
 		t.ConfigErrorCode, t.NumPartitions, t.ReplicationFactor = int16(codeTopicNotAllowed), -1, -1
-	} else if topic := c.session.reactor.View().TopicByID(created.TopicID); topic != nil {
+	} else if topic := c.topic(part, created); topic != nil {
 		for _, config := range topicConfigs(topic, c.session.replicasOf(topic)) {
 			t.Configs = append(t.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: config.Name,
 				Value: config.Value, ReadOnly: config.ReadOnly, Source: int8(config.Source)})
