@@ -32,6 +32,7 @@ func TestResponsesMatchKafkas(t *testing.T) {
 	ours := dial(t, startBroker(t).kafka)
 	offered := ours.offered()
 	awaitTransactions(ours)
+	ours.ask(&kmsg.InitProducerIDRequest{}) // uses up producer ID 0, as startKafka does
 	if *record {
 		// Kafka answers changes before they can be seen.
 		converse(startKafka(t), offered, 1500*time.Millisecond).write(t)
@@ -168,8 +169,10 @@ func flatten(path string, v reflect.Value, known map[string]string, visit func(s
 		flatten(path, v.Elem(), known, visit)
 	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Struct:
 		for i := range v.Len() {
-			visit(fmt.Sprintf("%s[%d]", path, i))
-			flatten(fmt.Sprintf("%s[%d]", path, i), v.Index(i), known, visit)
+			if key := elementKey(v.Index(i).Interface(), i); key != "" {
+				visit(path + key)
+				flatten(path+key, v.Index(i), known, visit)
+			}
 		}
 	default:
 		if name == "RecordBatches" && v.Len() > 16 {
@@ -182,6 +185,21 @@ func flatten(path string, v reflect.Value, known map[string]string, visit func(s
 		}
 		visit(path + "=" + value)
 	}
+}
+
+// elementKey identifies an element of a list: by its name if the order is arbitrary, and otherwise by its index.
+// It returns "" for a read-only topic setting, which is how PulseMQ marks those that Kafka lacks.
+func elementKey(element any, index int) string {
+	switch e := element.(type) {
+	case kmsg.CreateTopicsResponseTopicConfig:
+		if e.ReadOnly {
+			return ""
+		}
+		return "[" + e.Name + "]"
+	case kmsg.AddPartitionsToTxnResponseTopicPartition:
+		index = int(e.Partition)
+	}
+	return fmt.Sprintf("[%d]", index)
 }
 
 func (a responses) write(t *testing.T) {

@@ -112,13 +112,7 @@ func listingsAreComplete(s *scenario) {
 }
 
 func unrelatedACLKeepsConnections(s *scenario) {
-	login := func(user string) conn {
-		c := dial(s.T, s.cluster.sasl)
-		c.ask(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
-		must(s, firstError(c.ask(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00" + user + "\x00" + s.cluster.passwords[user])})))
-		return c
-	}
-	admin, app, other := login("admin"), login("app"), s.name+".cards"
+	admin, app, other := s.login("admin"), s.login("app"), s.name+".cards"
 	fetch := func(topic string) error {
 		return firstError(app.ask(s.request(`Fetch {"Version":11,"Topics":[{"Topic":%q,"Partitions":[{"CurrentLeaderEpoch":-1}]}]}`, topic)))
 	}

@@ -42,6 +42,22 @@ var commonScenarios = scenarios{
 	"manual-assignment": topicGetsItsAssignedReplicas,
 }
 
+// readBackScenarios run in the phases healthy and node-down.
+var readBackScenarios = scenarios{
+	"read-offsets":       offsetsReadBack,
+	"read-deleted-group": deletedGroupHasNoOffsets,
+	"read-recreated":     recreatedTopicStartsOver,
+	"read-settings":      everySettingReadsBack,
+}
+
+// healthyReadBackScenarios run only in the phase healthy.
+var healthyReadBackScenarios = scenarios{
+	"read-lists":    listSettingsReadBack,
+	"read-defaults": brokerDescribesNewTopics,
+	"read-acls":     aclsReadBack,
+	"read-quotas":   quotasReadBack,
+}
+
 // phases run in this order. The fault happens once all scenarios of the phase wait for it or have ended.
 var phases = []struct {
 	name      string
@@ -49,12 +65,13 @@ var phases = []struct {
 	expired   bool // retention empties each topic before its scenario starts
 	fault     func(*comparedCluster)
 }{
-	{name: "healthy", scenarios: []scenarios{commonScenarios, {"unrelated-acl": unrelatedACLKeepsConnections}}},
+	{name: "healthy", scenarios: []scenarios{commonScenarios, readBackScenarios, healthyReadBackScenarios,
+		{"unrelated-acl": unrelatedACLKeepsConnections}}},
 	{name: "retention", expired: true, scenarios: []scenarios{commonScenarios, {
 		"replay":           replayStartsLate,
 		"long-transaction": transactionOutlastsRetention,
 	}}},
-	{name: "node-down", fault: func(c *comparedCluster) { c.crash() }, scenarios: []scenarios{commonScenarios, {
+	{name: "node-down", fault: func(c *comparedCluster) { c.crash() }, scenarios: []scenarios{commonScenarios, readBackScenarios, {
 		"idle-clients":        idleClientsContinueInAnEmptiedTopic,
 		"offline-consumer":    groupReadsPastAnOfflinePartition,
 		"offline-share":       shareGroupReadsPastAnOfflinePartition,
