@@ -60,11 +60,11 @@ func (m *Mirror) Check(ctx context.Context) ([]Difference, error) {
 	c.checkPatterns(topics)
 	c.readDestination(ctx)
 	c.checkHidden(ctx)
-	c.checkBrokers(ctx)
 	eachInParallel(parallelMax, topics, func(t sourceTopic) {
 		c.compareTopic(ctx, t)
 	})
 	c.checkSizes(ctx, topics)
+	c.checkBrokers(ctx)
 	if c.source.isPulseMQ.Load() {
 		c.checkStandbyTopics(ctx, topics)
 		c.checkStandbySettings(ctx)

@@ -69,6 +69,9 @@ func (c *check) checkBrokers(ctx context.Context) {
 		settings, err = c.readSettings(ctx, kmsg.ConfigResourceTypeBroker, id)
 	}
 	if !c.failed(err, "cluster", "", "read the source's broker settings", "DescribeConfigs on the source's cluster") {
+		if c.source.isPulseMQ.Load() { // behaviorSettings has the exact value
+			delete(settings, "offsets.retention.minutes")
+		}
 		c.compareBroker(settings)
 	}
 }
