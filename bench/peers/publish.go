@@ -20,10 +20,45 @@ const (
 // results are the reports of pulsebench and of the suites. A lookup that finds nothing
 // returns a zero value and records the problem in err.
 type results struct {
-	table, loads, peers, sdks, wide, rabbitMQ, hops, services report.Comparison
-	drivers, restart, replicas, simulated, transactions       report.Comparison
-	ladder, soak                                              report.Ladder
-	err                                                       error
+	table, million, peers, sdks, wide, rabbitMQ, hops, services report.Comparison
+	drivers, restart, replicas, simulated, transactions         report.Comparison
+	ladder                                                      report.Ladder
+
+	found   map[string]*report.Comparison // by file name, without .json
+	covered []*report.Comparison          // by the setup block of the part that is being written
+	err     error
+}
+
+// readResults reads the reports that exist in dir.
+func readResults(dir string) (*results, error) {
+	r := &results{found: make(map[string]*report.Comparison)}
+	for name, c := range map[string]*report.Comparison{"table": &r.table, "million/table": &r.million, "peers": &r.peers,
+		"sdks": &r.sdks, "wide": &r.wide, "rabbitmq": &r.rabbitMQ, "hops": &r.hops, "services": &r.services,
+		"drivers": &r.drivers, "restart": &r.restart, "replicas": &r.replicas, "simulated": &r.simulated,
+		"transactions": &r.transactions, "ladder": {}} {
+		text, err := os.ReadFile(filepath.Join(dir, name+".json"))
+		if errors.Is(err, os.ErrNotExist) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		if name == "ladder" {
+			err = json.Unmarshal(text, &r.ladder)
+			c.Environment = r.ladder.Environment
+		} else {
+			err = json.Unmarshal(text, c)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s.json: %w", name, err)
+		}
+		r.found[name] = c
+	}
+	return r, nil
+}
+
+// has reports whether all of a block's reports exist.
+func (r *results) has(b block) bool {
+	return !slices.ContainsFunc(strings.Fields(b.reports), func(name string) bool { return r.found[name] == nil })
 }
 
 // figure looks up a figure of table.json.
@@ -49,25 +84,32 @@ func (r *results) rate(contest, key string) report.Figure {
 // publish updates the documents under root with the reports in dir, and leaves the blocks of other
 // reports alone. It writes nothing if a report is incomplete or a block is missing.
 func publish(root, dir string) error {
-	r, found := new(results), make(map[string]bool)
-	for name, into := range map[string]any{"table.json": &r.table, "peers.json": &r.peers, "sdks.json": &r.sdks,
-		"wide.json": &r.wide, "rabbitmq.json": &r.rabbitMQ, "hops.json": &r.hops, "ladder.json": &r.ladder, "soak.json": &r.soak,
-		"loads/table.json": &r.loads, "drivers.json": &r.drivers, "restart.json": &r.restart, "services.json": &r.services,
-		"replicas.json": &r.replicas, "simulated.json": &r.simulated, "transactions.json": &r.transactions} {
-		text, err := os.ReadFile(filepath.Join(dir, name))
-		if found[name] = err == nil; errors.Is(err, os.ErrNotExist) {
-			continue
-		} else if err != nil {
+	r, err := readResults(dir)
+	if err != nil {
+		return err
+	}
+	documents := make(map[string]string)
+	for _, part := range parts {
+		if err := r.writePart(documents, root, part); err != nil {
 			return err
 		}
-		if err := json.Unmarshal(text, into); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+	}
+	if len(documents) == 0 {
+		return fmt.Errorf("%s has no results; run bench/publish", dir)
+	}
+	for file, text := range documents {
+		if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
+			return err
 		}
 	}
-	var err error
-	documents := make(map[string]string)
-	for _, b := range blocks {
-		if slices.ContainsFunc(strings.Fields(b.reports), func(name string) bool { return !found[name+".json"] }) {
+	return nil
+}
+
+// writePart replaces a part's blocks in documents, which maps file names to their text.
+func (r *results) writePart(documents map[string]string, root string, part []block) (err error) {
+	r.covered = r.coveredBySetup(part)
+	for _, b := range part {
+		if !r.has(b) {
 			continue
 		}
 		file := filepath.Join(root, b.file)
@@ -84,14 +126,6 @@ func publish(root, dir string) error {
 		}
 		if documents[file], err = replaceBlock(documents[file], b.name, content); err != nil {
 			return fmt.Errorf("%s: %w", b.file, err)
-		}
-	}
-	if len(documents) == 0 {
-		return fmt.Errorf("%s has no results; run bench/publish", dir)
-	}
-	for file, text := range documents {
-		if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
-			return err
 		}
 	}
 	return nil

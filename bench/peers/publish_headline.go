@@ -14,24 +14,22 @@ const saturatedShare = 0.8
 // one. It leaves out the latency of a load that the machine did not sustain.
 func headlineBlock(r *results) string {
 	if len(r.table.Row("queue").Warmup) == 0 {
-		r.err = errors.Join(r.err, errors.New("table.json has no warmup, so it doesn't show the steady state; set WARMUP above 0"))
+		r.err = errors.Join(r.err, errors.New("table.json has no warmup, so it doesn't show the steady state; set SHORT_WARMUP above 0"))
 	}
 	rate := func(f report.Figure) string { return number(f.Median) + " messages/s" }
-	fsync := func(f report.Figure) string { return "One write and fsync: p50 " + number(f.Median) + " ms" }
-	env, driver := r.table.Environment, r.peers.Environment.DiskDriver
-	rows := []row{{"One message at a time", latencies(r.figure("one-sync", "p50"), r.figure("one-sync", "p99")),
-		fsync(r.figure("one-sync", rawSync))}}
-	if c := &r.drivers; len(c.Rows) > 0 && r.driverKeptUp(driver) {
-		rows = append(rows, row{rate(r.figureOf(c, rowOffered, figureRate)) + " in prebuilt batches, 128 partitions",
-			latencies(r.figureOf(c, rowWarm+", p50", driver), r.figureOf(c, rowWarm+", p99", driver)),
-			fsync(r.figureOf(c, diskAlone, figureFsync))})
+	million := latencies(r.millionFigure("p50"), r.millionFigure("p99"))
+	if !r.millionKeptUp() {
+		million = fellBehind + " at " + rate(r.millionFigure(figureRate))
 	}
-	disk := r.rate("clients", "disk")
-	bandwidth := fmt.Sprintf("Disk bandwidth: %s (%s MB/s)", rate(disk), number(disk.Median*(recordBytes+recordOverhead)/1e6))
-	rows = append(rows,
-		row{"Peak with prebuilt batches of 1,000, 128 partitions", rate(r.figure("batch-sync", "broker")), bandwidth},
-		row{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync")), ""},
-		row{"Go SDK, 32 workers draining a queue", rate(r.figure("queue", "catching up")), ""})
+	rows := []row{
+		{"**1,000,000 messages/s** in prebuilt batches of 1,000, 128 partitions", million, ""},
+		{"Peak with the same batches", rate(r.figure("batch-sync", "broker")), ""},
+		{"One message at a time", latencies(r.figure("one-sync", "p50"), r.figure("one-sync", "p99")),
+			"One write and fsync: p50 " + number(r.figure("one-sync", rawSync).Median) + " ms"},
+		{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync")), ""},
+		{"Go SDK, 32 workers draining a queue", rate(r.figure("queue", "catching up")), ""},
+	}
+	env := r.table.Environment
 	text := fmt.Sprintf("The table shows the steady state: medians of %d short runs after a warmup. PulseMQ uses %s,\n"+
 		"and shares %d cores (%s) with its clients.", r.table.Runs, r.diskDriver(), env.Cores, env.CPUModel)
 	if len(r.services.Rows) > 0 {

@@ -66,8 +66,7 @@ func driversBlock(r *results) string {
 		line("Cold, p99 (ms)", rowCold+", p99"),
 		line("Warm, p50 (ms)", rowWarm+", p50"),
 		line("Warm, p99 (ms)", rowWarm+", p99"),
-		line("Peak messages/s, batches of 16 KB", rowSmallPeak),
-		line("Peak messages/s, batches of 260 KB", rowLargePeak),
+		line("Peak messages/s", rowSmallPeak),
 	))
 }
 
@@ -103,23 +102,16 @@ func replicasBlock(r *results) string {
 	c := &r.replicas
 	var rows []row
 	for _, side := range slices.Concat(ourReplicas, kafkaReplicas) {
-		cell := func(what string) string { return spread(r.figureOf(c, side.name, what)) }
-		rows = append(rows, row{side.name, side.ackMeans, cell(figureRate)})
+		rows = append(rows, row{side.name, side.ackMeans, spread(r.figureOf(c, side.name, figureRate))})
 	}
-	latency := fmt.Sprintf("\n\nPulseMQ's latency from a send to its consumer has a p50 of %s ms and a p99 of %s ms,\nat %s.",
-		spread(r.figureOf(c, namePulseMQ, "p50")), spread(r.figureOf(c, namePulseMQ, "p99")), c.Row(namePulseMQ).Workload)
-	return r.section(c, replicasText, table(row{"Broker", "An acknowledged message is", "Peak messages/s"}, rows...)+latency)
+	return r.section(c, replicasText, table(row{"Broker", "An acknowledged message is", "Peak messages/s"}, rows...))
 }
 
-// section joins a text, its table and the circumstances of the runs.
+// section joins a text, its table and its footnote.
 func (r *results) section(c *report.Comparison, text, table string) string {
 	var versions []string
 	for _, row := range c.Rows {
 		versions = append(versions, row.Notes...)
 	}
-	runs := fmt.Sprint("Runs: ", c.Runs)
-	if c.Duration > 0 {
-		runs += fmt.Sprintf(", of %g s each", c.Duration)
-	}
-	return text + "\n\n" + table + "\n\n" + strings.Join(append(slices.Compact(versions), runs, r.measuredApart(c.Environment)), ". ")
+	return text + "\n\n" + table + r.footnote(c, slices.Compact(versions)...)
 }

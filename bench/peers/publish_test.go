@@ -36,27 +36,33 @@ func copyDocuments(t *testing.T) (root string) {
 
 // writeResults writes results for every published figure, except those whose row contains missing.
 func writeResults(t *testing.T, missing string) (dir string) {
-	table := report.Comparison{Environment: report.Environment{CPUModel: "Test CPU", Cores: 2, Version: "1.0"}}
-	for _, row := range strings.Fields("batch-sync one-sync fetch-sdk queue cluster-batch cluster-single cluster-one cluster-clients million") {
-		for _, what := range []string{"broker", "broker, bytes", "raw writes with fdatasync to new files", "p50", "p99", rawSync,
+	env := report.Environment{CPUModel: "Test CPU", Cores: 2, Version: "1.0", DiskDriver: "uring",
+		Steal: &report.StealCounts{Discarded: 1}}
+	million := report.Comparison{Environment: env, Runs: 3, Duration: 10}
+	for what, value := range map[string]float64{figureRate: 1e6, "p50": 1.5, "p99": 2.5} {
+		million.Row("million-bulk").Record(what, "", value)
+	}
+	table := report.Comparison{Environment: env, Runs: 3, Duration: 2}
+	for _, row := range strings.Fields("batch-sync one-sync fetch-sdk queue cluster-batch cluster-single cluster-one tls") {
+		for _, what := range []string{"broker", "p50", "p99", rawSync,
 			"broker and client", "records that may be kept", "catching up", "factor 3", "factor 1 on the same nodes",
-			"rate", "end to end"} {
+			"batches of 1000, of plain", "single messages, of plain"} {
 			table.Row(row).Record(what, "", 0.2)
 		}
 	}
 	table.Row("queue").RecordWarmup("", 1, nil)
-	peers := report.Comparison{Environment: report.Environment{DiskDriver: "uring"}}
+	peers := report.Comparison{Environment: env}
 	for row, rates := range map[string][]float64{"singles: sync, 128 partitions": {900}, "singles: nats, 8 streams": {100},
 		"singles: nats, 128 streams": {400, 500, 600}, "singles: nats-always, 8 streams": {50},
 		"clients: sync, 4 partitions": {2e6, 1234567, 1e6}, "clients: kafka, 4 partitions": {700},
-		"clients: kafka-flush, 4 partitions": {70}, "clients: disk, 4 partitions": {2e6}} {
+		"clients: kafka-flush, 4 partitions": {70}} {
 		peers.Row(row).Add(figureRate, "", rates)
 	}
 	peers.Row("clients: kafka, 4 partitions").Notes = []string{"Apache Kafka 4.0"}
 	peers.Row("singles: nats, 128 streams").Notes = []string{"NATS 2.0"}
 	dir = t.TempDir()
-	check(t, os.Mkdir(filepath.Join(dir, "loads"), 0o777))
-	for name, c := range map[string]*report.Comparison{"table.json": &table, "loads/table.json": &table, "peers.json": &peers} {
+	check(t, os.Mkdir(filepath.Join(dir, "million"), 0o777))
+	for name, c := range map[string]*report.Comparison{"table.json": &table, "million/table.json": &million, "peers.json": &peers} {
 		c.Rows = slices.DeleteFunc(c.Rows, func(r report.Row) bool { return strings.Contains(r.Name, missing) })
 		check(t, report.WriteFile(filepath.Join(dir, name), c.WriteJSON))
 	}
@@ -68,7 +74,10 @@ func TestPublishFillsTheBlocks(t *testing.T) {
 	check(t, publish(root, dir))
 	front, page := read(t, root, readme), read(t, root, performance)
 	wantIn(t, front, "| Go SDK, one producer, 4 partitions | 1,230,000 messages/s |", "| p50 0.2 ms, p99 0.2 ms |", "2 cores (Test CPU)")
-	wantIn(t, page, "PulseMQ 1.0, Apache Kafka 4.0, NATS 2.0", "## Latency",
+	wantIn(t, front, "steady state", "uses io_uring",
+		"|---|\n| **1,000,000 messages/s** in prebuilt batches of 1,000, 128 partitions | p50 1.5 ms, p99 2.5 ms |")
+	wantIn(t, page, "Apache Kafka 4.0", "NATS 2.0", "**Disk driver:** io_uring", "| 1,000,000 | 1.5 | 2.5 |",
+		"| Batches of 1,000 | 20% (20% to 20%) |",
 		"| PulseMQ | yes | 1,230,000 (1,000,000 to 2,000,000) |",
 		"| JetStream, default settings | no | 128 streams | 500 (400 to 600) |")
 	check(t, publish(root, dir))
@@ -77,25 +86,60 @@ func TestPublishFillsTheBlocks(t *testing.T) {
 	}
 }
 
-func TestHeadlineShowsOnlyTheSteadyState(t *testing.T) {
+func TestEachPartStatesItsSetupOnce(t *testing.T) {
+	root := copyDocuments(t)
+	const heading = "## More comparisons"
+	_, before, _ := strings.Cut(read(t, root, performance), heading)
+	check(t, publish(root, writeResults(t, "nothing")))
+	first, second, found := strings.Cut(read(t, root, performance), heading)
+	if !found || second != before {
+		t.Error("the second part is missing, or was changed without its reports")
+	}
+	for _, text := range []string{"Test CPU", "PulseMQ 1.0", "1,230,000 (1,000,000 to 2,000,000)",
+		"3 per figure. Timed runs last 2 to 10 s.\nRuns with over 10% CPU steal time: 3 discarded"} {
+		if n := strings.Count(first, text); n != 1 {
+			t.Errorf("%q appears %d times, want once", text, n)
+		}
+	}
+}
+
+func TestSecondSetupNeedsAllOfItsReports(t *testing.T) {
+	env, part := report.Environment{CPUModel: "Other CPU"}, parts[1]
+	r := results{found: make(map[string]*report.Comparison)}
+	for _, b := range part[1:] {
+		r.covered = r.coveredBySetup(part)
+		wantIn(t, r.measuredApart(env), "Other CPU")
+		r.found[b.reports] = &report.Comparison{Environment: env}
+	}
+	root, documents := copyDocuments(t), make(map[string]string)
+	check(t, r.writePart(documents, root, part[:1]))
+	wantIn(t, documents[filepath.Join(root, performance)], "**Machine:** Other CPU")
+	if note := r.measuredApart(env); note != "" {
+		t.Errorf("a table repeats its setup: %s", note)
+	}
+}
+
+func TestLoadThatFellBehindHasNoLatency(t *testing.T) {
 	c := report.Comparison{}
 	c.Row(rowOffered).Record(figureRate, "", 1000)
-	c.Row(diskAlone).Record(figureFsync, "", 0.5)
+	for _, what := range []string{figureRate, "p50", "p99"} {
+		c.Row("million-bulk").Record(what, "", 900)
+	}
 	for name, value := range map[string]float64{rowWarm: 1000, "warm, p50": 2, "warm, p99": 4, "cold, p50": 20, "cold, p99": 40,
-		rowSmallPeak: 2500, rowLargePeak: 3000} {
+		rowSmallPeak: 2500} {
 		c.Row(name).Record("uring", "", value)
 		c.Row(name).Record("posix", "", value/2)
 	}
 	root, dir := copyDocuments(t), writeResults(t, "nothing")
 	check(t, report.WriteFile(filepath.Join(dir, "drivers.json"), c.WriteJSON))
+	check(t, report.WriteFile(filepath.Join(dir, "million/table.json"), c.WriteJSON))
 	check(t, publish(root, dir))
-	wantIn(t, read(t, root, readme), "steady state", "uses io_uring",
-		"| 1,000 messages/s in prebuilt batches, 128 partitions | p50 2 ms, p99 4 ms | One write and fsync: p50 0.5 ms |\n| Peak")
-	wantIn(t, read(t, root, performance), "**Disk driver:** io_uring", "| 0.2 of 1,000,000 | fell behind |",
+	wantIn(t, read(t, root, readme), "| fell behind at 900 messages/s |")
+	wantIn(t, read(t, root, performance), "| 900 | fell behind | fell behind |",
 		"| Cold, p99 (ms) | 40 | 20 |", "| Warm, p99 (ms) | 4 | fell behind |")
 }
 
-func TestHeadlineHasLimitsAndNoLatencyOfASaturatedMachine(t *testing.T) {
+func TestHeadlineHasBaselinesAndNoLatencyOfASaturatedMachine(t *testing.T) {
 	const cpuOnly = "| 600 µs of broker CPU per message | Minimal broker: 300 µs of broker CPU per message |"
 	for _, run := range []struct {
 		rate, cores float64
@@ -113,8 +157,7 @@ func TestHeadlineHasLimitsAndNoLatencyOfASaturatedMachine(t *testing.T) {
 		root, dir := copyDocuments(t), writeResults(t, "nothing")
 		check(t, report.WriteFile(filepath.Join(dir, "services.json"), c.WriteJSON))
 		check(t, publish(root, dir))
-		wantIn(t, read(t, root, readme), run.want, "| One write and fsync: p50 0.2 ms |", "| 1,230,000 messages/s |  |",
-			"128 partitions | 0.2 messages/s | Disk bandwidth: 2,000,000 messages/s (528 MB/s) |")
+		wantIn(t, read(t, root, readme), run.want, "| One write and fsync: p50 0.2 ms |", "| 1,230,000 messages/s |  |")
 		wantIn(t, read(t, root, performance), "2 discarded, 1 kept")
 	}
 }
@@ -137,7 +180,7 @@ func TestSectionsAppearWithTheirResults(t *testing.T) {
 	}
 	for name, want := range map[string][]string{
 		"restart":      {"### During a rolling restart", "| Kafka, franz-go | 0 | 3 | 4 |"},
-		"replicas":     {"### Kafka with three replicas", "| PulseMQ | On disk on at least two nodes | 1 |\n", "p50 of 2 ms and a p99 of 3 ms"},
+		"replicas":     {"### Kafka with three replicas", "| PulseMQ | On disk on at least two nodes | 1 |\n"},
 		"simulated":    {"Simulated p99", "| 5,000 |  |", "| 1,500,000 | 2 |", "| 2,000,000 | 0.5 |"},
 		"transactions": {"| Java, transaction |  |  | 7 |"},
 	} {
@@ -182,35 +225,22 @@ func TestReportsArePublishedSeparately(t *testing.T) {
 	}
 }
 
-func TestTheSoakIsPublishedInHalves(t *testing.T) {
-	var r results
-	for _, p99 := range []float64{2, 2, 5, 5} {
-		broker := &report.Result{Records: 30_000, Seconds: 30, Latency: &report.Latency{P50: 1, P99: p99}}
-		broker.BrokerResources = &report.Resources{Resident: 9e6}
-		r.soak.Steps = append(r.soak.Steps, report.LadderStep{Offered: 1000, Seconds: 30, Broker: broker})
-	}
-	wantIn(t, soakBlock(&r), "4 steps of 30 s at 1,000 messages/s", "| Second half | 1 (1 to 1) | 5 (5 to 5) | 9 (9 to 9) |")
-	r.soak.Steps[3].Broker.Records = 100
-	soakBlock(&r)
-	wantIn(t, fmt.Sprint(r.err), "all sustained")
-}
-
 func TestTheLadderShowsOnlySustainedSteps(t *testing.T) {
 	ladder := report.Ladder{Environment: report.Environment{CPUModel: "Other CPU", Cores: 4}}
-	for _, offered := range []float64{1000, 7777} {
-		broker := &report.Result{Records: 30_000, Seconds: 30, Latency: &report.Latency{P50: 1, P95: 1.5, P99: 2, P999: 3}}
+	for _, offered := range []float64{1000, 7777, 999} {
+		broker := &report.Result{Records: 30_000, Seconds: 30, Latency: &report.Latency{P50: 1, P99: 2}}
 		broker.Workload.BatchRecords, broker.BrokerCPUSeconds = 1, 3
-		ladder.Steps = append(ladder.Steps, report.LadderStep{Offered: offered, Seconds: 30, Broker: broker,
-			NoOp: &report.Result{Latency: &report.Latency{P999: 4}}, Disk: &report.Latency{P999: 5}})
+		ladder.Steps = append(ladder.Steps, report.LadderStep{Offered: offered, Seconds: 30, Broker: broker})
 	}
+	ladder.Steps[2].Broker.Limited = &report.Limit{By: report.LimitedByCPU}
 	root, dir := copyDocuments(t), t.TempDir()
 	check(t, report.WriteFile(filepath.Join(dir, "ladder.json"), ladder.WriteJSON))
 	check(t, publish(root, dir))
-	wantIn(t, read(t, root, performance), "|---|\n| 1,000 | 1 | 1 | 1.5 | 2 | 3 | 4 | 5 | 0.10 |\n\n", "4 cores (Other CPU)")
+	wantIn(t, read(t, root, performance), "|---|\n| 1,000 | 1 | 1 | 2 | 0.10 |\n\n", "4 cores (Other CPU)")
 }
 
 func TestMissingResultChangesNothing(t *testing.T) {
-	for _, missing := range []string{"cluster-one", "nats-always", "disk"} {
+	for _, missing := range []string{"cluster-one", "nats-always", "tls", "million-bulk"} {
 		root, dir := copyDocuments(t), writeResults(t, missing)
 		if err := publish(root, dir); err == nil || !strings.Contains(err.Error(), missing) {
 			t.Errorf("got %v, want an error that names %s", err, missing)

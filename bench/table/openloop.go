@@ -60,19 +60,20 @@ func measureOpenLoop(ctx context.Context, t *Table, broker *host.Server, row *re
 	return nil
 }
 
-// millionArgs is a fixed load. It allows 0.4 seconds of it in flight.
-var millionArgs = []string{"produce", "--record-size=256", "--batch-records=100", "--connections=16",
-	"--in-flight=256", "--partitions=128", "--durability=sync", "--rate=1000000"}
-
-// measureMillion measures latency at a million messages a second.
-func measureMillion(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
-	addCommand(row, lasting(millionArgs, t.Duration))
-	all, err := t.alternateTimed(ctx, row, runSpec{server: broker, args: millionArgs})
-	if err != nil {
-		return err
-	}
-	all[0].add(row, "rate", recordRate)
-	all[0].addLatencies(row)
-	brokerCPU(row, all[0])
-	return nil
+// million returns a row that measures latency at a million messages a second.
+func million(batchRecords int) measureFunc {
+	const recordsInFlight = 25_600 // per connection, or 0.4 seconds of its load
+	args := []string{"produce", "--record-size=256", fmt.Sprint("--batch-records=", batchRecords), "--connections=16",
+		fmt.Sprint("--in-flight=", recordsInFlight/batchRecords), "--partitions=128", "--durability=sync", "--rate=1000000"}
+	return onBroker(func(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
+		addCommand(row, lasting(args, t.Duration))
+		all, err := t.alternateTimed(ctx, row, runSpec{server: broker, args: args})
+		if err != nil {
+			return err
+		}
+		all[0].add(row, "rate", recordRate)
+		all[0].addLatencies(row)
+		brokerCPU(row, all[0])
+		return nil
+	})
 }

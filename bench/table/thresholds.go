@@ -93,6 +93,7 @@ var thresholds = []threshold{
 	{"open-loop", figureP99, report.AtMost(5)},
 	{"open-loop", figureP999, report.AtMost(15)},
 	{"million", "rate", report.AtLeast(990_000)},
+	{"million-bulk", "rate", report.AtLeast(990_000)},
 	{"light-load", figureCPU, report.AtMost(0.12)},
 	{"mixed-bulk", figureSlowdown, report.AtMost(4)},
 	{"mixed-bulk", figureBulkKept, report.AtLeast(0.70)},

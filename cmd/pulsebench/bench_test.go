@@ -173,7 +173,7 @@ func TestEveryRowMeasures(t *testing.T) {
 		t.Skip("processes and disks are measured on Linux only")
 	}
 	rows := slices.DeleteFunc(table.RowNames(), func(name string) bool {
-		return slices.Contains([]string{"batch-none", "batch-batch", "single-sync",
+		return slices.Contains([]string{"batch-none", "batch-batch", "single-sync", "million-bulk",
 			"cluster-batch", "cluster-wide", "cluster-replication", "cluster-clients", "group-expiry",
 			"group-change", "group-lives", "group-scrape", "scheduled-backlog"}, name)
 	})
