@@ -52,7 +52,7 @@ func (m *Metadata) firstEpoch(name string) core.LeaderEpoch {
 	return 1
 }
 
-// FirstEpoch implements core.FirstEpochOf.
+// FirstEpoch implements core.FirstEpochOf. It returns 1 once the deletion has been forgotten.
 func (v *view) FirstEpoch(id core.PartitionID) core.LeaderEpoch {
 	if topic, _, state := v.state.Partition(id); state == PartitionLive && topic != nil {
 		return v.state.firstEpoch(topic.Name)
