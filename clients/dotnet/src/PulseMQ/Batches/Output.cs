@@ -3,12 +3,15 @@ using System.Numerics;
 namespace PulseMQ.Batches;
 
 /// <summary>Bytes that grow as they are written, never by a size that an input claims.</summary>
-internal sealed class Output(int capacity = 256)
+internal sealed class Output(byte[] bytes)
 {
     /// <summary>A few bytes can decompress to a very large number of them.</summary>
     public const int BytesMax = 128 << 20;
 
-    private byte[] bytes = GC.AllocateUninitializedArray<byte>(capacity);
+    public Output(int capacity = 256)
+        : this(GC.AllocateUninitializedArray<byte>(capacity))
+    {
+    }
 
     public int Length { get; set; }
 

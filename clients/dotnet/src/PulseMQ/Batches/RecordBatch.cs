@@ -81,11 +81,19 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
         return body.Written;
     }
 
-    /// <summary>Builds a batch; uncompressed if the codec does not make it smaller.</summary>
+    /// <summary>Returns an upper bound for the size of a batch with these records.</summary>
+    public static int Capacity(List<PendingRecord> records) =>
+        HeaderBytes + records.Sum(record => record.Size);
+
+    /// <summary>
+    /// Builds a batch, which is uncompressed if the codec does not make it smaller. If an array is
+    /// given, it must have the records' Capacity, and the batch is written to its start.
+    /// </summary>
     public static ReadOnlyMemory<byte> Build(
-        List<PendingRecord> records, Compression codec, Sequence sequence)
+        List<PendingRecord> records, Compression codec, Sequence sequence, byte[]? array = null)
     {
-        var batch = new Output(HeaderBytes + records.Sum(r => r.Size)) { Length = HeaderBytes };
+        array ??= GC.AllocateUninitializedArray<byte>(Capacity(records));
+        var batch = new Output(array) { Length = HeaderBytes };
         foreach (var (i, record) in records.Index())
         {
             var delta = record.Timestamp - records[0].Timestamp;

@@ -68,9 +68,13 @@ internal sealed class Connection
 
     /// <summary>
     /// Sends a request, in the order of the calls. An answer of several frames needs "last", which
-    /// sees each and says whether it is the end.
+    /// sees each and says whether it is the end. The connection takes ownership of "pooledTail".
     /// </summary>
-    public Task<T> Call<T>(Action<Writer> request, uint waitMs = 0, Func<T, bool>? last = null)
+    public Task<T> Call<T>(
+        Action<Writer> request,
+        uint waitMs = 0,
+        Func<T, bool>? last = null,
+        ArraySegment<byte> pooledTail = default)
         where T : IMessage<T>
         {
         if (!IsOpen)
@@ -79,7 +83,7 @@ internal sealed class Connection
         }
 
         var result = new TaskCompletionSource<T>();
-        var frame = Frame.Of(T.Command, ++ids, request);
+        var frame = Frame.Of(T.Command, ++ids, request) with { PooledTail = pooledTail };
         var timeout = requestTimeout + TimeSpan.FromMilliseconds(waitMs);
         pending[frame.Id] = new(Take, result.SetException, timeout, traffic);
         if (frame.Is<HelloRequest>() || frame.Is<AuthRequest>() || frame.Is<PingRequest>())
@@ -194,15 +198,15 @@ internal sealed class Connection
     {
         while (behindWindow.TryPeek(out var next) && (inWindow.Count == 0 || Fits(next)))
         {
-            inWindow[next.Id] = next.Payload.Length;
-            inWindowBytes += next.Payload.Length;
+            inWindow[next.Id] = next.Size;
+            inWindowBytes += next.Size;
             outgoing.Writer.TryWrite(behindWindow.Dequeue());
         }
     }
 
     private bool Fits(Frame frame) =>
         inWindow.Count < window.Requests
-            && (ulong)(inWindowBytes + frame.Payload.Length) <= window.Bytes;
+            && (ulong)(inWindowBytes + frame.Size) <= window.Bytes;
 
     private void Finish(ulong id)
     {

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 
 namespace PulseMQ.Network;
@@ -10,6 +11,15 @@ internal readonly record struct Frame(int Command, ulong Id, ReadOnlyMemory<byte
     private const int HeaderBytes = 10;
     private const int BytesMax = 64 << 20;
     private const byte Version = 1;
+
+    /// <summary>
+    /// Bytes to send after the payload, in an array from the shared pool. Write returns the array
+    /// to the pool. If the frame is never written, the array is garbage collected.
+    /// </summary>
+    public ArraySegment<byte> PooledTail { get; init; }
+
+    /// <summary>The number of bytes after the header.</summary>
+    public int Size => Payload.Length + PooledTail.Count;
 
     public static Frame Of(int command, ulong id, Action<Writer> message)
     {
@@ -47,12 +57,17 @@ internal readonly record struct Frame(int Command, ulong Id, ReadOnlyMemory<byte
     public async ValueTask Write(Stream stream)
     {
         var header = new Writer();
-        header.I32(HeaderBytes + Payload.Length);
+        header.I32(HeaderBytes + Size);
         header.U8(Version);
         header.U8((byte)Command);
         header.U64(Id);
         await stream.WriteAsync(header.Done);
         await stream.WriteAsync(Payload);
+        if (PooledTail.Array is { } array)
+        {
+            await stream.WriteAsync(PooledTail);
+            ArrayPool<byte>.Shared.Return(array);
+        }
     }
 
     public bool Is<T>()

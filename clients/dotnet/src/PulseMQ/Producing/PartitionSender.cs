@@ -1,3 +1,5 @@
+using System.Buffers;
+
 namespace PulseMQ.Producing;
 
 /// <summary>
@@ -249,10 +251,13 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
                 LeaderEpoch = Cluster.NoEpoch,
                 Acks = Acks.Durable,
                 TimeoutMs = deadline.AtMost(cluster.Options.RequestTimeout).Milliseconds,
-                Batch =
-                    RecordBatch.Build(batch.Records, options.Compression, batch.Sequence!.Value),
             };
-            var (size, limit) = (request.Batch.Length, leader.Hello.Limits.BatchBytesMax);
+
+            // A new array would be on the large object heap, and cause full garbage collections.
+            var array = ArrayPool<byte>.Shared.Rent(RecordBatch.Capacity(batch.Records));
+            var built =
+                RecordBatch.Build(batch.Records, options.Compression, batch.Sequence!.Value, array);
+            var (size, limit) = (built.Length, leader.Hello.Limits.BatchBytesMax);
             if (size > limit + ScheduleRoomBytes)
             {
                 // The broker would end the connection, which other partitions share.
@@ -269,7 +274,8 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
             batch.InFlight = true;
             Linger.SetBusy(true);
             batch.Attempts++;
-            batch.Answer = await leader.Call<ProduceResponse>(request.Write, request.TimeoutMs);
+            batch.Answer = await leader.Call<ProduceResponse>(
+                request.Write, request.TimeoutMs, pooledTail: new(array, 0, size));
             lastFailure = null;
             backoff.Reset();
             buffer.Outages.Ended(partition);
