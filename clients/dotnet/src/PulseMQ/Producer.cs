@@ -44,13 +44,13 @@ public sealed class Producer : IProducer
         ProducerRecord record, CancellationToken cancel = default)
     {
         cancel.ThrowIfCancellationRequested();
-        var pending = Prepare(record);
+        var pending = Prepare(record, out var body);
         Task taken;
         lock (cluster.Loop.Gate)
         {
-            taken = buffer.TryAdd(pending)
+            taken = buffer.TryAdd(pending, body)
                 ? Task.CompletedTask
-                : buffer.AddWhenRoom(pending, cancel);
+                : buffer.AddWhenRoom(pending, body, cancel);
         }
 
         await taken.ConfigureAwait(false);
@@ -60,10 +60,10 @@ public sealed class Producer : IProducer
     /// <inheritdoc/>
     public bool TrySend(ProducerRecord record, [NotNullWhen(true)] out Task<SendResult>? result)
     {
-        var pending = Prepare(record);
+        var pending = Prepare(record, out var body);
         lock (cluster.Loop.Gate)
         {
-            result = buffer.TryAdd(pending) ? pending.Task : null;
+            result = buffer.TryAdd(pending, body) ? pending.Task : null;
         }
 
         return result is not null;
@@ -83,7 +83,7 @@ public sealed class Producer : IProducer
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
-    private PendingRecord Prepare(ProducerRecord record)
+    private PendingRecord Prepare(ProducerRecord record, out RecordBody body)
     {
         record = cluster.Options.OnSend?.Invoke(record) ?? record;
         if (record is { IsScheduled: true, Partition: null }
@@ -100,6 +100,13 @@ public sealed class Producer : IProducer
         }
 
         var activity = Telemetry.Sending(ref record);
-        return new(record, activity);
+        body = new(record);
+        var pending = new PendingRecord(record, body.Size, activity);
+        if (body.Size > BlockPool.BodyBytesMax)
+        {
+            pending.Encode(body, null);
+        }
+
+        return pending;
     }
 }

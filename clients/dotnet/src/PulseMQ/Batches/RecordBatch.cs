@@ -63,24 +63,6 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
         return batches;
     }
 
-    /// <summary>Encodes the part of a record that is the same in any batch.</summary>
-    public static ReadOnlyMemory<byte> Body(
-        byte[]? key, byte[]? value, IReadOnlyList<Header> headers)
-    {
-        var headerBytes = headers.Sum(h => 10 + (3 * h.Name.Length) + (h.Value?.Length ?? 0));
-        var body = new Output(15 + (key?.Length ?? 0) + (value?.Length ?? 0) + headerBytes);
-        body.Field(key);
-        body.Field(value);
-        body.Zigzag(headers.Count);
-        foreach (var header in headers)
-        {
-            body.Field(Encoding.UTF8.GetBytes(header.Name));
-            body.Field(header.Value);
-        }
-
-        return body.Written;
-    }
-
     /// <summary>Returns an upper bound for the size of a batch with these records.</summary>
     public static int Capacity(List<PendingRecord> records) =>
         HeaderBytes + records.Sum(record => record.Size);
@@ -97,11 +79,11 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
         foreach (var (i, record) in records.Index())
         {
             var delta = record.Timestamp - records[0].Timestamp;
-            batch.Zigzag(1 + Output.ZigzagSize(delta) + Output.ZigzagSize(i) + record.Body.Length);
+            batch.Zigzag(1 + Output.ZigzagSize(delta) + Output.ZigzagSize(i) + record.BodySize);
             batch.Byte(0);
             batch.Zigzag(delta);
             batch.Zigzag(i);
-            batch.Add(record.Body.Span);
+            batch.Add(record.Body);
         }
 
         var hasAttributes = records.Exists(record => record.HasAttributes);

@@ -3,10 +3,23 @@ using System.Text;
 
 namespace PulseMQ.Producing;
 
-/// <summary>A record from the sending until its result. It has copies of its bytes.</summary>
-internal sealed class PendingRecord(ProducerRecord record, Activity? activity = null)
+/// <summary>A record from its send until its result. Encode copies its bytes.</summary>
+internal sealed class PendingRecord(ProducerRecord record, int bodySize, Activity? activity)
     : TaskCompletionSource<SendResult>(TaskCreationOptions.RunContinuationsAsynchronously)
+{
+    private byte[]? bytes;
+    private int offset;
+    private BlockPool.Block? block;
+
+    /// <summary>Creates a record that is already encoded, in an array of its own.</summary>
+    public PendingRecord(ProducerRecord record, Activity? activity = null)
+        : this(record, new RecordBody(record), activity)
     {
+    }
+
+    private PendingRecord(ProducerRecord record, RecordBody body, Activity? activity)
+        : this(record, body.Size, activity) => Encode(body, null);
+
     public string Topic { get; } =
         record.IsScheduled ? Cluster.SchedulePrefix + record.Topic : record.Topic;
 
@@ -19,12 +32,39 @@ internal sealed class PendingRecord(ProducerRecord record, Activity? activity = 
     public bool HasAttributes { get; } = record.HasAttributes;
     public TimeSpan SentAt { get; } = Deadline.Now;
     public long Timestamp { get; } = TimeOf(record);
-    public ReadOnlyMemory<byte> Body { get; } =
-        RecordBatch.Body(record.Key, record.Value, SentHeaders.Of(record));
+    public int BodySize => bodySize;
+
+    /// <summary>The encoded body. Reading it before Encode or after Release throws.</summary>
+    public ReadOnlySpan<byte> Body => new(bytes, offset, bodySize);
+
     public Activity? Activity => activity;
-    public int Size => Body.Length + RecordBatch.RecordOverheadMax;
+    public int Size => bodySize + RecordBatch.RecordOverheadMax;
 
     public Deadline After(TimeSpan time) => new(SentAt + time);
+
+    /// <summary>Copies the body, into the pool if possible. Later calls do nothing.</summary>
+    public void Encode(in RecordBody body, BlockPool? pool)
+    {
+        if (bytes is null)
+        {
+            block = pool?.Retain(bodySize);
+            bytes = block?.Array ?? GC.AllocateUninitializedArray<byte>(bodySize);
+            var output = block?.Output ?? new(bytes);
+            offset = output.Length;
+            body.WriteTo(output);
+        }
+    }
+
+    /// <summary>Frees the body.</summary>
+    public void Release(BlockPool pool)
+    {
+        if (block is not null)
+        {
+            pool.Release(block);
+        }
+
+        (bytes, block) = (null, null);
+    }
 
     public void Succeed(SendResult result)
     {

@@ -10,6 +10,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     // Callers that wait for room, in order: their records must not overtake each other.
     private readonly LinkedList<(PendingRecord Record, TaskCompletionSource Taken)> blocked = new();
     private readonly HashSet<Partition> numbered = [];
+    private readonly BlockPool pool = new(options.BufferBytes);
     private Task<InitProducerResponse>? producerId;
     private Task warnings = Task.CompletedTask;
     private (int Count, SendException? First) unreported;
@@ -32,7 +33,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         options.Partitioner == Murmur2.Partition ? null : new(options.Partitioner);
 
     /// <summary>False if there is no room.</summary>
-    public bool TryAdd(PendingRecord record)
+    public bool TryAdd(PendingRecord record, in RecordBody body)
     {
         if (closing || cluster.Producers.Closed)
         {
@@ -40,6 +41,8 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         }
         else if (blocked.Count == 0 && Fits(record))
         {
+            // Only a backlog uses the pool, so that a quiet producer needs little memory.
+            record.Encode(body, bytes >= BlockPool.BlockBytes ? pool : null);
             Admit(record);
         }
         else
@@ -51,8 +54,9 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     }
 
     /// <summary>Ends when the record is taken or has failed.</summary>
-    public async Task AddWhenRoom(PendingRecord record, CancellationToken cancel)
+    public async Task AddWhenRoom(PendingRecord record, RecordBody body, CancellationToken cancel)
     {
+        record.Encode(body, null);
         var taken = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var place = blocked.AddLast((record, taken));
         await taken.Task.WaitAsync(cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -75,8 +79,9 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
 
     public void Release(PendingRecord record)
     {
-        bytes -= record.Body.Length;
+        bytes -= record.BodySize;
         count--;
+        record.Release(pool);
     }
 
     public void Fail(PendingRecord record, SendException failure)
@@ -196,7 +201,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
 
     private bool Fits(PendingRecord record) =>
         count == 0
-            || (count < options.BufferRecords && bytes + record.Body.Length <= options.BufferBytes);
+            || (count < options.BufferRecords && bytes + record.BodySize <= options.BufferBytes);
 
     private void Admit(PendingRecord record)
     {
@@ -205,7 +210,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
             topics[record.Topic] = topic = new(this, record.Topic);
         }
 
-        bytes += record.Body.Length;
+        bytes += record.BodySize;
         if (count++ == 0)
         {
             cluster.Producers.Add(this);
