@@ -1,6 +1,11 @@
 package ledger
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sys/cpu"
+)
 
 // Position is the position of a mark's first record.
 type Position struct {
@@ -12,6 +17,9 @@ type Position struct {
 //
 // Invariant: missing is the number of marks in acked and not in seen.
 type Stream struct {
+	sent atomic.Uint64    // counters assigned
+	_    cpu.CacheLinePad // sends and acks are counted on different cores
+
 	mu    sync.Mutex
 	acked bits
 	seen  bits
@@ -19,7 +27,6 @@ type Stream struct {
 
 	unordered bool // marks may be read in any order
 
-	sent       uint64 // counters assigned
 	ackedCount uint64
 	seenCount  uint64 // distinct marks found
 	missing    uint64
@@ -36,12 +43,7 @@ type Stream struct {
 }
 
 // Send returns the next counter.
-func (s *Stream) Send() uint64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.sent++
-	return s.sent - 1
-}
+func (s *Stream) Send() uint64 { return s.sent.Add(1) - 1 }
 
 // Ack records that a mark was acknowledged.
 func (s *Stream) Ack(counter uint64, at Position) {
@@ -86,7 +88,7 @@ func (s *Stream) Reject(counter uint64) {
 func (s *Stream) find(counter uint64, at Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if counter >= s.sent {
+	if counter >= s.sent.Load() {
 		s.unknown++
 		return
 	}

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sys/cpu"
 
 	"github.com/pulsemq/pulsemq/bench/ledger"
 	"github.com/pulsemq/pulsemq/bench/load"
@@ -29,9 +32,13 @@ type producer struct {
 	client   *pulsemq.Client
 	producer *pulsemq.Producer
 	tally    *load.Tally
-	fullAt   int64 // when SendAsync last waited for room
+	fullAt   int64       // when SendAsync last waited for room
+	failed   atomic.Bool // err is set
 
-	mu   sync.Mutex // guards idle, and the tally except for its atomic counters and delays
+	// The sender reads the fields above for each record, while the callbacks write those below.
+	_ cpu.CacheLinePad
+
+	mu   sync.Mutex // guards idle, err, and the tally except for its atomic counters and delays
 	idle []*pending
 	err  error
 }
@@ -89,6 +96,7 @@ func (p *producer) run(ctx context.Context, pace load.Pace) error {
 
 func (p *producer) send(ctx context.Context, schedule *load.Schedule) error {
 	message := pulsemq.Message{Topic: p.spec.Topic, Value: payload.NewValue(p.spec.RecordBytes, 0)}
+	var free []*pending
 	for sentAt := int64(-1); ; {
 		now := schedule.Clamp(p.spec.Clock())
 		if sentAt >= 0 && now-sentAt > blockedAbove {
@@ -114,12 +122,18 @@ func (p *producer) send(ctx context.Context, schedule *load.Schedule) error {
 			return nil
 		}
 		schedule.Sent()
-		p.tally.Delayed(due, now, p.fullAt)
+		if due < now {
+			p.tally.Delayed(due, now, p.fullAt)
+		}
 		sentAt = now
-		waiting, err := p.take()
-		if err != nil {
+		if p.failed.Load() {
 			return nil // run reports it
 		}
+		if len(free) == 0 {
+			free = p.refill(free)
+		}
+		waiting := free[len(free)-1]
+		free = free[:len(free)-1]
 		waiting.counter, waiting.due = p.stream.Send(), due
 		mark := payload.Mark{Records: 1, Run: p.spec.Run, Producer: uint32(p.number),
 			Counter: waiting.counter, Sent: due}
@@ -130,21 +144,18 @@ func (p *producer) send(ctx context.Context, schedule *load.Schedule) error {
 	}
 }
 
-// take returns a free pending record, or the error that ended the run.
-func (p *producer) take() (*pending, error) {
+// refill exchanges an empty list for all the idle records, or for a new one if none is idle. Taking them
+// one at a time would make the sender compete with the callbacks for the lock.
+func (p *producer) refill(empty []*pending) (free []*pending) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.err != nil {
-		return nil, p.err
+	free, p.idle = p.idle, empty
+	p.mu.Unlock()
+	if len(free) == 0 {
+		waiting := &pending{owner: p}
+		waiting.done = waiting.result
+		free = append(free, waiting)
 	}
-	if n := len(p.idle); n > 0 {
-		waiting := p.idle[n-1]
-		p.idle = p.idle[:n-1]
-		return waiting, nil
-	}
-	waiting := &pending{owner: p}
-	waiting.done = waiting.result
-	return waiting, nil
+	return free
 }
 
 // result handles a record's result.
@@ -160,6 +171,7 @@ func (w *pending) result(r pulsemq.Result, err error) {
 		p.tally.Reject(code)
 		if !known || !code.Retriable() {
 			p.err = fmt.Errorf("a record was not stored: %w", err)
+			p.failed.Store(true)
 		}
 		p.budget.Return()
 		return
