@@ -97,6 +97,7 @@ func (p *producer) run(ctx context.Context, pace load.Pace) error {
 func (p *producer) send(ctx context.Context, schedule *load.Schedule) error {
 	message := pulsemq.Message{Topic: p.spec.Topic, Value: payload.NewValue(p.spec.RecordBytes, 0)}
 	var free []*pending
+	next := 0 // records are reused in order, so that the CPU can prefetch them
 	for sentAt := int64(-1); ; {
 		now := schedule.Clamp(p.spec.Clock())
 		if sentAt >= 0 && now-sentAt > blockedAbove {
@@ -129,11 +130,11 @@ func (p *producer) send(ctx context.Context, schedule *load.Schedule) error {
 		if p.failed.Load() {
 			return nil // run reports it
 		}
-		if len(free) == 0 {
-			free = p.refill(free)
+		if next == len(free) {
+			free, next = p.refill(free[:0]), 0
 		}
-		waiting := free[len(free)-1]
-		free = free[:len(free)-1]
+		waiting := free[next]
+		next++
 		waiting.counter, waiting.due = p.stream.Send(), due
 		mark := payload.Mark{Records: 1, Run: p.spec.Run, Producer: uint32(p.number),
 			Counter: waiting.counter, Sent: due}
