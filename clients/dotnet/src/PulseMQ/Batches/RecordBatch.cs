@@ -63,37 +63,27 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
         return batches;
     }
 
-    /// <summary>Encodes the part of a record that is the same in any batch.</summary>
-    public static ReadOnlyMemory<byte> Body(
-        byte[]? key, byte[]? value, IReadOnlyList<Header> headers)
-    {
-        var headerBytes = headers.Sum(h => 10 + (3 * h.Name.Length) + (h.Value?.Length ?? 0));
-        var body = new Output(15 + (key?.Length ?? 0) + (value?.Length ?? 0) + headerBytes);
-        body.Field(key);
-        body.Field(value);
-        body.Zigzag(headers.Count);
-        foreach (var header in headers)
-        {
-            body.Field(Encoding.UTF8.GetBytes(header.Name));
-            body.Field(header.Value);
-        }
+    /// <summary>Returns an upper bound for the size of a batch with these records.</summary>
+    public static int Capacity(List<PendingRecord> records) =>
+        HeaderBytes + records.Sum(record => record.Size);
 
-        return body.Written;
-    }
-
-    /// <summary>Builds a batch; uncompressed if the codec does not make it smaller.</summary>
+    /// <summary>
+    /// Builds a batch, which is uncompressed if the codec does not make it smaller. If an array is
+    /// given, it must have the records' Capacity, and the batch is written to its start.
+    /// </summary>
     public static ReadOnlyMemory<byte> Build(
-        List<PendingRecord> records, Compression codec, Sequence sequence)
+        List<PendingRecord> records, Compression codec, Sequence sequence, byte[]? array = null)
     {
-        var batch = new Output(HeaderBytes + records.Sum(r => r.Size)) { Length = HeaderBytes };
+        array ??= GC.AllocateUninitializedArray<byte>(Capacity(records));
+        var batch = new Output(array) { Length = HeaderBytes };
         foreach (var (i, record) in records.Index())
         {
             var delta = record.Timestamp - records[0].Timestamp;
-            batch.Zigzag(1 + Output.ZigzagSize(delta) + Output.ZigzagSize(i) + record.Body.Length);
+            batch.Zigzag(1 + Output.ZigzagSize(delta) + Output.ZigzagSize(i) + record.BodySize);
             batch.Byte(0);
             batch.Zigzag(delta);
             batch.Zigzag(i);
-            batch.Add(record.Body.Span);
+            batch.Add(record.Body);
         }
 
         var hasAttributes = records.Exists(record => record.HasAttributes);
