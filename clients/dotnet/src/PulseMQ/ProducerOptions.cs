@@ -48,6 +48,7 @@ public sealed record ProducerOptions
 
     /// <summary>
     /// Gets the maximum size of all unacknowledged messages, in bytes. The default is 64 MiB.
+    /// While a partition is stalled, partly used blocks can take up as much memory again.
     /// </summary>
     public int BufferBytes { get; init; } = 64 << 20;
 
