@@ -32,6 +32,9 @@ type planning struct {
 	moving    bool           // replica moves remain
 	transfers []cluster.Move
 
+	// unfitSince has the partitions that are moving to an unfit node, and when a job first noticed that.
+	unfitSince map[core.PartitionID]int64
+
 	submitted, done, applied bool // only the controller's thread uses these
 }
 
@@ -60,6 +63,9 @@ func (c *Controller) startPlanning(now int64, m *cluster.Metadata) {
 	p.returned, p.postponed = c.leaderBalanceDue(now, m, p.healthy)
 	if last != nil && !last.awaited && !last.balanced() && last.m.LayoutEpoch() == m.LayoutEpoch() {
 		p.weights, p.exchanges = last.weights, last.exchanges
+	}
+	if last != nil {
+		p.unfitSince = last.unfitSince
 	}
 	c.planning = p
 }
@@ -126,6 +132,7 @@ func (p *planning) Run() {
 	}
 	conditions.Weights = p.weights
 	moves := c.moves(p.now, m, conditions)
+	p.awaitUnfitTargets(moves)
 	p.starts, p.moving = c.admit(p.now, m, moves), len(moves) > 0
 
 	balance := m.Balancing() && !p.moving
@@ -139,6 +146,28 @@ func (p *planning) Run() {
 	if (balance || p.returned) && !p.awaited && p.balanced() && p.exchanges < exchangesMax {
 		p.exchanges++
 		p.transfers = m.Exchanges(conditions)
+	}
+}
+
+// awaitUnfitTargets keeps a move unchanged until its new node has been unfit for nodeTimeout. A node that has just
+// restarted is still unfit because of its shutdown, and nothing would repeat an operator's move once it is canceled.
+func (p *planning) awaitUnfitTargets(moves []cluster.Move) {
+	earlier := p.unfitSince
+	p.unfitSince = map[core.PartitionID]int64{}
+	for i := range moves {
+		move := &moves[i]
+		if !slices.ContainsFunc(move.Target, func(id core.NodeID) bool {
+			return !slices.Contains(move.Voters, id) && !p.status.fit(id, p.now)
+		}) {
+			continue
+		}
+		since, known := earlier[move.Partition()]
+		if !known {
+			since = p.now
+		}
+		if p.unfitSince[move.Partition()] = since; p.now-since < int64(nodeTimeout) {
+			move.To = move.Target
+		}
 	}
 }
 

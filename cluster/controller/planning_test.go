@@ -207,3 +207,27 @@ func BenchmarkJoin(b *testing.B) {
 	}
 	b.ReportMetric(float64(onShard)/float64(b.N), "shard-ns/op")
 }
+
+// A node's report that it is shutting down is still in effect right after a quick restart.
+func TestAMoveIsCanceledOnlyIfItsNewNodeStaysUnfit(t *testing.T) {
+	for _, staysUnfit := range []bool{false, true} {
+		for delay := range int64(maintenanceInterval) / stepTime { // the move starts at every point between two plans
+			w := newWorld(t, 1, 3)
+			p := w.topic("orders", 1, 1).Partitions[0]
+			w.until(10, "the partition has a leader", w.served)
+			for range delay {
+				w.step()
+			}
+			target := p.Leader%3 + 1
+			w.c.HandleReports(target, []Report{{Kind: ReportIneligible}}, w.now)
+			w.nodes[target].ineligible = staysUnfit
+			w.apply(&cluster.PartitionsPlan{Items: []cluster.Plan{{Partition: p.ID, Target: []core.NodeID{target}}}})
+			w.until(100, "the move ends", func(_ *core.Topic, _ core.PartitionID, a *cluster.LeaderAssignment) bool {
+				return a.Target == nil
+			})
+			if a, _ := w.m.LeaderAssignment(p.ID); slices.Contains(a.Voters, target) == staysUnfit {
+				t.Errorf("a move to node %d (stays unfit: %v) left the partition on %v", target, staysUnfit, a.Voters)
+			}
+		}
+	}
+}
