@@ -139,7 +139,7 @@ func TestDiscardedRunsLeaveNoFigures(t *testing.T) {
 	row := s.report.Row(c.row(c.entries[0]))
 	wantIn(t, figureValues(row.Warmup), "rate [2 4]")
 	wantIn(t, figureValues(row.Figures), "rate [2 4]")
-	wantIn(t, measuredOn(s.report.Environment), "over 10% CPU steal time: 2 discarded, 0 kept")
+	wantIn(t, new(results).measuredApart(s.report.Environment), "over 10% CPU steal time: 2 discarded, 0 kept")
 }
 
 func TestZeroBaselineHasNoRatio(t *testing.T) {
