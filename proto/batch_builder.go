@@ -84,8 +84,8 @@ func (b *BatchBuilder) Append(r *Record) error {
 		p = append(p, r.Headers[i].Key...)
 		p = appendNullable(p, r.Headers[i].Value)
 	}
-	if length < prefetchBytes && len(p)/prefetchBytes != len(b.plain)/prefetchBytes {
-		clear(p[len(p):min(cap(p), len(p)+prefetchBytes)])
+	if length < prefetchBytes {
+		prefetch(p[min(cap(p), len(b.plain)+prefetchBytes):min(cap(p), len(p)+prefetchBytes)])
 	}
 	b.plain = p
 	b.maxTimestamp = max(b.maxTimestamp, r.Timestamp)
@@ -132,8 +132,8 @@ func (b *BatchBuilder) Build() (Batch, error) {
 // doublingBytesMax is the size up to which a builder doubles its buffer. Beyond it, memory matters more than copies.
 const doublingBytesMax = 128 << 10
 
-// prefetchBytes is how much of its unused buffer a builder clears at a time, to load it into the CPU's cache. A producer
-// that fills many batches in turn defeats the CPU's own prefetching, so each small record would wait for memory.
+// prefetchBytes is how far ahead a builder loads its unused buffer into the CPU's cache. A producer's buffers leave the
+// cache while they await their acks, so each small record would wait for memory.
 const prefetchBytes = 2 << 10
 
 func zigzag(v int64) uint64 { return uint64(v)<<1 ^ uint64(v>>63) }
