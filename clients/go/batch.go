@@ -146,35 +146,41 @@ func (b *batch) topic() string {
 	return topic
 }
 
-// results yields the result of each record that has a receiver, in order.
-func (b *batch) results(yield func(receiver, Result) bool) {
-	r, dropped := b.result, b.dropped
+// batchResults is what the result of each of a batch's records is made from. It can outlive the batch.
+type batchResults struct {
+	first      Result
+	appendTime bool
+	dropped    []proto.DuplicateRecord // in order of position
+	err        error
+}
+
+func (b *batch) results() batchResults {
+	r := batchResults{first: b.result, appendTime: b.appendTime, dropped: b.dropped, err: b.err}
 	if b.kind == batchScheduled { // offsets are assigned when the messages are due
-		r.Topic, r.Scheduled, r.Offset = b.topic(), true, OffsetUnknown
+		r.first.Topic, r.first.Scheduled, r.first.Offset = b.topic(), true, OffsetUnknown
 	}
-	for i, to := range b.done {
-		if to.done == nil {
-			continue
-		}
-		one := r
-		if r.Offset >= 0 {
-			one.Offset = r.Offset + int64(i)
-		}
-		for ; len(dropped) > 0 && int(dropped[0].Position) <= i; dropped = dropped[1:] {
-			if int(dropped[0].Position) == i {
-				one.Offset, one.Duplicate = dropped[0].Offset, true
-			}
-		}
-		if !b.appendTime {
-			one.Timestamp = time.UnixMilli(b.times[i])
-		}
-		if b.err != nil {
-			one = Result{Topic: r.Topic, Partition: r.Partition, Offset: OffsetUnknown}
-		}
-		if !yield(to, one) {
-			return
+	return r
+}
+
+// at returns the result of the record at a position, which has the given timestamp. Positions must not decrease
+// from one call to the next.
+func (r *batchResults) at(position int, millis int64) Result {
+	one := r.first
+	if r.err != nil {
+		return Result{Topic: one.Topic, Partition: one.Partition, Offset: OffsetUnknown}
+	}
+	if one.Offset >= 0 {
+		one.Offset += int64(position)
+	}
+	for ; len(r.dropped) > 0 && int(r.dropped[0].Position) <= position; r.dropped = r.dropped[1:] {
+		if int(r.dropped[0].Position) == position {
+			one.Offset, one.Duplicate = r.dropped[0].Offset, true
 		}
 	}
+	if !r.appendTime {
+		one.Timestamp = time.UnixMilli(millis)
+	}
+	return one
 }
 
 // warnUnreported logs failures that the application would otherwise never hear of.

@@ -55,8 +55,8 @@ func (p *Producer) mayDeliverDirectly(b *batch) bool {
 
 func (p *Producer) deliverDirectly(b *batch) {
 	p.buffer.give(0, 1)
-	for to, result := range b.results {
-		to.done(result, b.err)
+	if results := b.results(); b.done[0].done != nil {
+		b.done[0].done(results.at(0, b.times[0]), b.err)
 	}
 }
 
@@ -71,16 +71,17 @@ func (d *deliverer) deliver(p *Producer, b *batch) {
 		}
 	}
 	p.buffer.give(0, int64(direct))
-	for to, result := range b.results {
-		if to.callback {
-			d.callbacks.gather(to.done, result, b.err)
+	results, submitted := b.results(), 0
+	for i, to := range b.done {
+		if to.callback || to.done == nil {
 			continue
 		}
-		d.callbacks.submit()
+		d.callbacks.submit(b, &results, submitted, i)
+		submitted = i + 1
 		d.callbacks.catchUp()
-		p.client.config.report(to.done, result, b.err)
+		p.client.config.report(to.done, results.at(i, b.times[i]), b.err)
 	}
-	d.callbacks.submit()
+	d.callbacks.submit(b, &results, submitted, len(b.done))
 	if b.err != nil && unreported > 0 {
 		p.client.config.warnUnreported(b.topic(), unreported, b.err)
 	}

@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -9,48 +10,73 @@ import (
 // have normally all run when Send returns, but Send does not wait for one that is blocked.
 const callbackPatience = time.Second
 
+// callbackRunMax is the most records in a callbackRun. They leave the producer's buffer together.
+const callbackRunMax = 256
+
 // sendCallbacks runs a producer's SendAsync callbacks in order, on a goroutine that does nothing else.
 // A message counts against the producer's buffer until this goroutine takes its callback, which
 // bounds the backlog.
 type sendCallbacks struct {
-	mailbox[callback]
+	mailbox[*callbackRun]
 	returned atomic.Int64 // how many callbacks have returned
 
 	// Only the deliverer's goroutine uses these.
-	gathered  []callback
 	submitted int64
 	overdue   *flush // a marker that is queued after a blocked callback, or nil
 }
 
-// callback is a call to make, or a marker that is finished when its turn comes.
-type callback struct {
-	done   func(Result, error)
-	result Result
-	err    error
-	mark   *flush
+// callbackRun holds the callbacks of adjacent records in a batch, or a marker that is finished when its turn comes.
+// It has its own copy of the records' details, so that a blocked callback keeps no payloads in memory.
+type callbackRun struct {
+	results batchResults
+	base    int        // the position of the first record in its batch
+	done    []receiver // some may have no callback
+	times   []int64
+	calls   int64 // the number of callbacks
+	mark    *flush
 }
 
-func newSendCallbacks() *sendCallbacks { return &sendCallbacks{mailbox: newMailbox[callback]()} }
+var callbackRuns = sync.Pool{New: func() any { return new(callbackRun) }}
 
-// gather adds a call to the next submit.
-func (c *sendCallbacks) gather(done func(Result, error), r Result, err error) {
-	c.gathered = append(c.gathered, callback{done: done, result: r, err: err})
-	if len(c.gathered) == mailboxChunk {
-		c.submit()
+func (r *callbackRun) recycle() {
+	clear(r.done)
+	*r = callbackRun{done: r.done[:0], times: r.times[:0]}
+	callbackRuns.Put(r)
+}
+
+func newSendCallbacks() *sendCallbacks { return &sendCallbacks{mailbox: newMailbox[*callbackRun]()} }
+
+// submit queues the callbacks of a batch's records in [base, next).
+func (c *sendCallbacks) submit(b *batch, results *batchResults, base, next int) {
+	for ; base < next; base += callbackRunMax {
+		c.submitRun(b, results, base, min(base+callbackRunMax, next))
 	}
 }
 
-func (c *sendCallbacks) submit() {
-	if len(c.gathered) > 0 {
-		c.submitted += int64(len(c.gathered))
-		c.push(c.gathered...)
-		clear(c.gathered)
-		c.gathered = c.gathered[:0]
+func (c *sendCallbacks) submitRun(b *batch, results *batchResults, base, next int) {
+	var calls int64
+	for _, to := range b.done[base:next] {
+		if to.callback {
+			calls++
+		}
 	}
+	if calls == 0 {
+		return
+	}
+	run := callbackRuns.Get().(*callbackRun)
+	run.results, run.base, run.calls = *results, base, calls
+	run.done = append(run.done, b.done[base:next]...)
+	run.times = append(run.times, b.times[base:next]...)
+	c.submitted += calls
+	c.push(run)
 }
 
 // finishAfter finishes f once the submitted callbacks have run.
-func (c *sendCallbacks) finishAfter(f *flush) { c.push(callback{mark: f}) }
+func (c *sendCallbacks) finishAfter(f *flush) {
+	run := callbackRuns.Get().(*callbackRun)
+	run.mark = f
+	c.push(run)
+}
 
 // catchUp waits for the submitted callbacks, unless one of them blocks. In that case, it does not
 // wait again until they have run.
@@ -75,21 +101,24 @@ func (c *sendCallbacks) catchUp() {
 }
 
 func (c *sendCallbacks) run(p *Producer) {
-	c.serve(func(calls []callback) {
-		var n int64
-		for i := range calls {
-			if calls[i].mark == nil {
-				n++
-			}
-		}
-		p.buffer.give(0, n)
-		for i := range calls {
-			if call := &calls[i]; call.mark != nil {
-				call.mark.finish()
-			} else {
-				p.client.config.report(call.done, call.result, call.err)
-				c.returned.Add(1)
-			}
+	c.serve(func(runs []*callbackRun) {
+		for _, run := range runs {
+			c.call(p, run)
+			run.recycle()
 		}
 	})
+}
+
+func (c *sendCallbacks) call(p *Producer, run *callbackRun) {
+	if run.mark != nil {
+		run.mark.finish()
+		return
+	}
+	p.buffer.give(0, run.calls)
+	for i, to := range run.done {
+		if to.callback {
+			p.client.config.report(to.done, run.results.at(run.base+i, run.times[i]), run.results.err)
+			c.returned.Add(1)
+		}
+	}
 }

@@ -162,8 +162,11 @@ func (tx *Tx) reportBatches(err error) {
 			continue
 		}
 		p.batch.err = err
-		for to, result := range p.batch.results {
-			to.done(result, err)
+		results := p.batch.results()
+		for i, to := range p.batch.done {
+			if to.done != nil {
+				to.done(results.at(i, p.batch.times[i]), err)
+			}
 		}
 		p.batch = nil
 	}
