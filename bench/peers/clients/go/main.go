@@ -15,10 +15,10 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-const usage = "usage: speed pulsemq|franz-go BROKERS TOPIC COUNT SIZE [keyed|latency]"
+const usage = "usage: speed pulsemq|franz-go BROKERS TOPIC COUNT SIZE [keyed|latency|warm]"
 
 var programs = map[string]func(ctx context.Context, brokers, topic string, count int, value []byte){
-	"pulsemq": sdk, "pulsemq keyed": sdkKeyed, "pulsemq latency": sdkLatency,
+	"pulsemq": sdk, "pulsemq keyed": sdkKeyed, "pulsemq latency": sdkLatency, "pulsemq warm": sdkWarm,
 	"franz-go": franz, "franz-go keyed": franzKeyed, "franz-go latency": franzLatency,
 }
 

@@ -23,7 +23,7 @@ public final class Speed {
 
   private Speed() {}
 
-  /** Takes BROKERS TOPIC COUNT SIZE [keyed | latency]; the topic exists and is empty. */
+  /** Takes BROKERS TOPIC COUNT SIZE [keyed | latency | warm]; the topic exists and is empty. */
   public static void main(String[] args) {
     int count = Integer.parseInt(args[2]);
     byte[] value = new byte[Integer.parseInt(args[3])];
@@ -33,7 +33,9 @@ public final class Speed {
         case "" -> stream(client, args[1], count, value);
         case "keyed" -> keyed(client.producer(args[1]), count, value);
         case "latency" -> latency(client, args[1], count, value);
-        default -> throw new IllegalArgumentException(args[4] + ": must be keyed or latency");
+        case "warm" -> warm(client.producer(args[1]), count, value);
+        default ->
+            throw new IllegalArgumentException(args[4] + ": must be keyed, latency or warm");
       }
     }
   }
@@ -41,10 +43,7 @@ public final class Speed {
   private static void stream(MqClient client, String topic, int count, byte[] value) {
     Producer producer = client.producer(topic);
     long began = System.nanoTime();
-    for (int i = 0; i < count; i++) {
-      producer.send(value);
-    }
-    producer.flush();
+    send(producer, count, value);
     long sent = System.nanoTime();
     PartitionConsumer consumer = client.consumer(topic, Position.EARLIEST);
     for (long left = (long) count * value.length; left > 0; ) {
@@ -55,6 +54,20 @@ public final class Speed {
     System.out.println("produce " + (sent - began) / 1e9);
     System.out.println("consume " + (System.nanoTime() - sent) / 1e9);
     work(client, topic, count / 4);
+  }
+
+  private static void warm(Producer producer, int count, byte[] value) {
+    send(producer, count, value);
+    long began = System.nanoTime();
+    send(producer, count, value);
+    System.out.println("warm " + (System.nanoTime() - began) / 1e9);
+  }
+
+  private static void send(Producer producer, int count, byte[] value) {
+    for (int i = 0; i < count; i++) {
+      producer.send(value);
+    }
+    producer.flush();
   }
 
   private static List<ConsumerRecord> poll(PartitionConsumer consumer) {
