@@ -143,29 +143,48 @@ final class SendBuffer {
       offset = out.position();
       BatchWriter.putBody(out, record.key(), record.value(), headers);
     }
-    Generation generation = generations.getLast();
-    generation.open++;
+    generations.getLast().open++;
     bytes += size;
     count++;
-    boolean scheduled = record.attributes().scheduled();
-    incoming.add(
-        new PendingRecord(
-            scheduled ? Topic.SCHEDULE_PREFIX + record.topic() : record.topic(),
-            scheduled ? 0 : record.partition(),
-            settings.partitioner() == Partitioner.MURMUR2 ? null : key,
-            key == null ? -1 : Murmur2.hash(key),
-            timestamp,
-            body,
-            offset,
-            size,
-            pooled,
-            record.attributes().any(),
-            System.nanoTime(),
-            generation,
-            result));
+    PendingRecord.Shared shared = share(record, key, timestamp, body, pooled);
+    int keyHash = key == null ? -1 : Murmur2.hash(key);
+    incoming.add(new PendingRecord(shared, keyHash, offset, size, result));
     boolean wake = !drainScheduled;
     drainScheduled = true;
     return wake;
+  }
+
+  /**
+   * Returns the previous record's shared fields if they match, and otherwise new ones. Only records
+   * that are drained together share them, so their send times are close.
+   */
+  private PendingRecord.Shared share(
+      ProducerRecord record,
+      byte @Nullable [] key,
+      long timestamp,
+      byte[] body,
+      BlockPool.@Nullable Block pooled) {
+    boolean scheduled = record.attributes().scheduled();
+    String topic = scheduled ? Topic.SCHEDULE_PREFIX + record.topic() : record.topic();
+    int partition = scheduled ? 0 : record.partition();
+    byte[] keptKey = settings.partitioner() == Partitioner.MURMUR2 ? null : key;
+    boolean hasAttributes = record.attributes().any();
+    Generation generation = generations.getLast();
+    if (!incoming.isEmpty()) {
+      PendingRecord.Shared previous = incoming.get(incoming.size() - 1).shared();
+      if (previous.body() == body
+          && previous.timestamp() == timestamp
+          && previous.topic().equals(topic)
+          && previous.partition() == partition
+          && previous.key() == keptKey
+          && previous.hasAttributes() == hasAttributes
+          && previous.generation() == generation) {
+        return previous;
+      }
+    }
+    long now = System.nanoTime();
+    return new PendingRecord.Shared(
+        topic, partition, keptKey, timestamp, body, pooled, hasAttributes, now, generation);
   }
 
   private void activate() {
