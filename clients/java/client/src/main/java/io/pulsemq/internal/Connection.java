@@ -23,6 +23,7 @@ import java.io.FilterInputStream;
 import java.io.IOException;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumSet;
@@ -151,15 +152,23 @@ public final class Connection {
 
   /** Sends a request. Requests are written in the order of the calls. */
   public <T> CompletableFuture<T> call(Call<T> call) {
-    return call(ids.incrementAndGet(), call, answer -> true);
+    return call(call, Frame.NO_TAIL);
+  }
+
+  /**
+   * Sends a request whose payload ends with the tail. The tail is not copied, so it must not change
+   * until the broker has responded.
+   */
+  public <T> CompletableFuture<T> call(Call<T> call, ByteBuffer tail) {
+    return call(ids.incrementAndGet(), call, tail, answer -> true);
   }
 
   /** Sends a FETCH and gathers the frames of its answer. */
   public CompletableFuture<List<FetchResponse>> fetch(FetchRequest request) {
     List<FetchResponse> chunks = new ArrayList<>();
     var call = new Call<>(Command.FETCH, request::write, FetchResponse::read, request.maxWaitMs());
-    return call(ids.incrementAndGet(), call, chunk -> chunks.add(chunk) && !chunk.more())
-        .thenApply(last -> chunks);
+    Predicate<FetchResponse> isLast = chunk -> chunks.add(chunk) && !chunk.more();
+    return call(ids.incrementAndGet(), call, Frame.NO_TAIL, isLast).thenApply(last -> chunks);
   }
 
   /** Makes a subscription; its pushes may come before the answer. */
@@ -167,7 +176,7 @@ public final class Connection {
       Call<T> call, Function<Reader, P> layout, Consumer<P> pushes, Consumer<MqException> end) {
     long id = ids.incrementAndGet();
     subscriptions.put(id, new Subscriber(frame -> pushes.accept(frame.decode(layout)), end));
-    return call(id, call, answer -> true)
+    return call(id, call, Frame.NO_TAIL, answer -> true)
         .whenComplete(
             (answer, error) -> {
               if (error != null) {
@@ -188,9 +197,9 @@ public final class Connection {
     subscriptions.remove(subscription);
   }
 
-  private <T> CompletableFuture<T> call(long id, Call<T> call, Predicate<T> last) {
+  private <T> CompletableFuture<T> call(long id, Call<T> call, ByteBuffer tail, Predicate<T> last) {
     var request = new Pending<>(call, last);
-    var frame = new Frame(call.command().number, id, call.payload());
+    var frame = new Frame(call.command().number, id, call.payload(), tail);
     pending.put(id, request);
     if (!isOpen()) {
       failPending();

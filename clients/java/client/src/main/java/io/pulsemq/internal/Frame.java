@@ -9,12 +9,21 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.function.Function;
 
-/** One frame: docs/protocol/framing.md. */
-record Frame(int command, long id, ByteBuffer payload) {
+/**
+ * One frame: docs/protocol/framing.md.
+ *
+ * @param tail the rest of an outgoing payload, which is kept apart so that it need not be copied
+ */
+record Frame(int command, long id, ByteBuffer payload, ByteBuffer tail) {
   static final int ANSWER_BIT = 0x80;
   static final int BYTES_MAX = 64 << 20;
+  static final ByteBuffer NO_TAIL = ByteBuffer.allocate(0);
   private static final int HEADER_BYTES = 10;
   private static final int VERSION = 1;
+
+  Frame(int command, long id, ByteBuffer payload) {
+    this(command, id, payload, NO_TAIL);
+  }
 
   static Frame read(DataInputStream in) throws IOException {
     int length = in.readInt();
@@ -30,12 +39,18 @@ record Frame(int command, long id, ByteBuffer payload) {
     return new Frame(command, id, ByteBuffer.wrap(payload));
   }
 
+  /** Returns the size of the payload, including the tail. */
+  int payloadBytes() {
+    return payload.remaining() + tail.remaining();
+  }
+
   void write(DataOutputStream out) throws IOException {
-    out.writeInt(HEADER_BYTES + payload.remaining());
+    out.writeInt(HEADER_BYTES + payloadBytes());
     out.writeByte(VERSION);
     out.writeByte(command);
     out.writeLong(id);
     out.write(payload.array(), payload.arrayOffset() + payload.position(), payload.remaining());
+    out.write(tail.array(), tail.arrayOffset() + tail.position(), tail.remaining());
   }
 
   boolean answers(Command asked) {

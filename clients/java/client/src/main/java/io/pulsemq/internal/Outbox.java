@@ -58,7 +58,7 @@ final class Outbox {
     return next != null
         && (unanswered.isEmpty()
             || unanswered.size() < windowRequests
-                && unansweredBytes + next.payload().remaining() <= windowBytes);
+                && unansweredBytes + next.payloadBytes() <= windowBytes);
   }
 
   /** Waits for a frame that may be written; null once it is closed. */
@@ -71,8 +71,8 @@ final class Outbox {
       return control.remove();
     }
     Frame frame = requests.remove();
-    unanswered.put(frame.id(), frame.payload().remaining());
-    unansweredBytes += frame.payload().remaining();
+    unanswered.put(frame.id(), frame.payloadBytes());
+    unansweredBytes += frame.payloadBytes();
     return frame;
   }
 

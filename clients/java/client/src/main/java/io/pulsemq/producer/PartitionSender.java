@@ -19,7 +19,6 @@ import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.Limits;
 import io.pulsemq.protocol.ProduceRequest;
 import io.pulsemq.protocol.ProduceResponse;
-import io.pulsemq.wire.Writer;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -50,6 +49,7 @@ final class PartitionSender {
       EnumSet.of(
           Code.TIMED_OUT, Code.SHUTTING_DOWN, Code.PARTITION_UNAVAILABLE, Code.STORAGE_ERROR);
   private static final ProduceResponse OLD_DUPLICATE = new ProduceResponse(-1, -1, -1, 0, true);
+  private static final ByteBuffer NO_BYTES = ByteBuffer.allocate(0);
 
   private final ProducerContext context;
   private final Partition partition;
@@ -193,7 +193,8 @@ final class PartitionSender {
 
   private PendingBatch gather(Limits limits) {
     long countMax = Math.min(context.settings().batchRecords(), limits.batchRecordsMax());
-    List<PendingRecord> records = new ArrayList<>((int) Math.min(countMax, waiting.size()));
+    long expected = Math.min(waiting.size(), batchBytes / waiting.peek().size());
+    List<PendingRecord> records = new ArrayList<>((int) Math.min(countMax, expected));
     long bytes = 0;
     do {
       bytes += waiting.peek().size();
@@ -215,8 +216,8 @@ final class PartitionSender {
               (next.base() + batch.records.size()) & Integer.MAX_VALUE);
     }
     int capacity = BatchWriter.capacity(batch.records);
-    BlockPool.Block scratch = blockFor(capacity);
-    ByteBuffer bytes = scratch == null ? ByteBuffer.allocate(capacity) : scratch.bytes;
+    BlockPool.Block block = blockFor(capacity);
+    ByteBuffer bytes = block == null ? ByteBuffer.allocate(capacity) : block.bytes;
     BatchWriter.build(batch.records, context.settings().compression(), batch.sequence, bytes);
     long bytesMax = to.hello().limits().batchBytesMax();
     CompletableFuture<ProduceResponse> answer;
@@ -241,14 +242,19 @@ final class PartitionSender {
               .after(context.settings().deliveryTimeout())
               .atMost(context.cluster().settings().requestTimeout())
               .timeoutMillis();
-      var request =
-          new ProduceRequest(
-              topicId, partition.number(), Cluster.NO_EPOCH, Acks.DURABLE, timeout, bytes);
-      answer = call(to, request, timeout);
+      answer = call(to, bytes, timeout);
       batch.attempts++;
     }
-    if (scratch != null) {
-      scratch.release();
+    if (block != null) {
+      // Only a response proves that the connection has finished writing the block.
+      answer.whenComplete(
+          (stored, failure) -> {
+            if (failure == null) {
+              block.release();
+            } else {
+              block.discard();
+            }
+          });
     }
     batch.inFlight = true;
     inFlight++;
@@ -258,30 +264,12 @@ final class PartitionSender {
         .when(answer, stored -> stored(batch, stored), failure -> refused(batch, failure));
   }
 
-  /** Sends a request. The connection copies the batch before this method returns. */
-  private CompletableFuture<ProduceResponse> call(
-      Connection to, ProduceRequest request, int timeout) {
-    BlockPool.Block frame = blockFor(request.batch().remaining());
-    Consumer<Writer> write =
-        writer -> {
-          if (frame != null) {
-            writer.moveTo(frame.bytes);
-          }
-          request.write(writer);
-        };
-    var answer = to.call(new Call<>(Command.PRODUCE, write, ProduceResponse::read, timeout));
-    if (frame != null) {
-      // Only a response proves that the connection has finished writing the frame.
-      answer.whenComplete(
-          (stored, failure) -> {
-            if (failure == null) {
-              frame.release();
-            } else {
-              frame.discard();
-            }
-          });
-    }
-    return answer;
+  /** Sends a request. The batch is its last field, so the connection can write it in place. */
+  private CompletableFuture<ProduceResponse> call(Connection to, ByteBuffer batch, int timeout) {
+    var head =
+        new ProduceRequest(
+            topicId, partition.number(), Cluster.NO_EPOCH, Acks.DURABLE, timeout, NO_BYTES);
+    return to.call(new Call<>(Command.PRODUCE, head::write, ProduceResponse::read, timeout), batch);
   }
 
   /** Returns a pooled block, or null if none is left or the size is a poor fit. */
