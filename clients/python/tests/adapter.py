@@ -387,7 +387,8 @@ async def serve(line: str) -> None:
         fields = {k: parse(k, v) for k, v in (pair.split("=", 1) for pair in pairs)}
         answer = await call(name, verb, fields) or {}
     except Exception as e:
-        flags = {n: str(getattr(e, n)).lower() for n in ("retriable", "stopped") if hasattr(e, n)}
+        names = ("retriable", "stopped", "maybe_settled")
+        flags = {n: str(getattr(e, n)).lower() for n in names if hasattr(e, n)}
         answer = {"error": error_name(e), **flags, "text": repr(e)}
     print(number, *(f"{k}={v}" for k, v in answer.items()), flush=True)
 

@@ -112,7 +112,7 @@ class LeasedPartition:
             try:
                 await self._lease(new)
             except Error as e:
-                self.attached = False
+                self.attached, self.settler.resuming = False, True
                 if e.code == Code.OFFSET_OUT_OF_RANGE and not new:
                     new = True  # the group has not begun in the partition
                 elif e.code == Code.STORAGE_ERROR:
@@ -158,7 +158,7 @@ class LeasedPartition:
             for message in self.held:
                 message._keep()
             await queue._idle.until(lambda: not self.settler.busy)
-            self.attached = True
+            self.attached, self.settler.resuming = True, False
             self._recovery.succeeded()
             queue._grant_soon()
             await ended
@@ -231,7 +231,7 @@ class LeasedPartition:
         self._task.cancel()
         if self.subscription:
             # Before that is done, what is released would be leased to this member again.
-            self.settler.after = self.subscription.remove(self.place[1:])
+            self.settler.stop(self.subscription.remove(self.place[1:]))
             self.subscription.end(self, Error("the partition was revoked"))
         self._release_prefetched()
 

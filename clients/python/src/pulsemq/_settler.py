@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from functools import partial
 from operator import itemgetter
 from typing import Any
 
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster, Place
-from pulsemq._protocol.settle import SettledRange, SettleRequest, SettleResponse
+from pulsemq._connection import Connection
+from pulsemq._protocol.settle import SettledRange, Settlement, SettleRequest, SettleResponse
+from pulsemq._protocol.shared import Failure
 from pulsemq._tasks import Signal, spawn
 from pulsemq.errors import Code, Error, Refused
 
@@ -21,6 +22,9 @@ _AGAIN = (Code.OVERLOADED, Code.NOT_LEADER, Code.PARTITION_UNAVAILABLE, Code.SHU
 
 # After these, no outcome was applied. Sent one at a time, only the invalid one fails.
 _ONE_INVALID = (Code.INVALID_REQUEST, Code.INVALID_TIMEOUT)
+
+# After any other error, the broker may have stored the outcomes.
+_NOT_APPLIED = (Code.OVERLOADED, *_ONE_INVALID)
 
 What = tuple[int, int, int, str]  # attempt, settlement, delay in milliseconds, reason
 Done = Callable[[Error | None], None]
@@ -39,6 +43,7 @@ class Settler:
         self._cluster, self._who, self._place, self._idle = cluster, (group, member), place, idle
         self._waiting: list[tuple[int, int, What, Done]] = []  # starts with [base, next)
         self.after: asyncio.Future[Any] | None = None  # the partition's removal, once stopped
+        self.resuming = False  # new credit waits for the outcomes, so none is deferrable
         self._running = False
         self._deferring = False  # a deferrable request is in flight
         self._urgent = False  # the waiting outcomes must not be deferred
@@ -57,6 +62,15 @@ class Settler:
         if not self._running and (self._urgent or not self._deferring):
             self._running = True
             spawn(self._run())
+
+    def stop(self, removal: asyncio.Future[Any]) -> None:
+        """Send the remaining outcomes right after the partition's removal, and defer no more."""
+        self.after = removal
+        if self._waiting:
+            self._urgent = True
+            if not self._running:
+                self._running = True
+                spawn(self._run())
 
     async def _run(self) -> None:
         while self._waiting and (self._urgent or not self._deferring):
@@ -98,26 +112,52 @@ class Settler:
         return ranges, runs
 
     async def _settle(
-        self, ranges: list[SettledRange], *, deferrable: bool = False
+        self, ranges: list[SettledRange], *, deferrable: bool = False, maybe_stored: bool = False
     ) -> list[Error | None]:
+        """Return each range's result. maybe_stored says that an earlier request may have worked."""
+
+        async def ask(live: Connection) -> SettleResponse:
+            nonlocal maybe_stored
+            defer = deferrable and not (maybe_stored or self.resuming)
+            request = SettleRequest(*self._who, *self._place[1:], ranges, deferrable=defer)
+            try:
+                return await live.ask(request, SettleResponse)
+            except Error as e:
+                maybe_stored |= e.code not in _NOT_APPLIED
+                raise
+
+        async def send() -> list[Error | None]:
+            try:
+                async with self._cluster.leader("consume", self._place) as live:
+                    answer = await ask(live)
+            except Refused as e:
+                if e.code in _AGAIN or e.code == Code.UNAUTHENTICATED:
+                    raise
+                if e.code in _ONE_INVALID and len(ranges) > 1:
+                    return [(await self._settle([r], maybe_stored=maybe_stored))[0] for r in ranges]
+                return [e] * len(ranges)
+            return [
+                _error_of(sent, result.error, maybe_stored) if result.error.code else None
+                for sent, result in zip(ranges, answer.ranges, strict=False)
+            ]
+
         try:
-            send = partial(self._send, ranges, deferrable)
             return await retry(send, self.timeout, retriable=self._cluster.is_outage)
         except Error as e:
             return [e] * len(ranges)
 
-    async def _send(self, ranges: list[SettledRange], deferrable: bool) -> list[Error | None]:
-        request = SettleRequest(*self._who, *self._place[1:], ranges, deferrable=deferrable)
-        try:
-            async with self._cluster.leader("consume", self._place) as live:
-                answer = await live.ask(request, SettleResponse)
-        except Refused as e:
-            if e.code in _AGAIN or e.code == Code.UNAUTHENTICATED:
-                raise
-            if e.code in _ONE_INVALID and len(ranges) > 1:
-                return [(await self._settle([one]))[0] for one in ranges]
-            return [e] * len(ranges)
-        return [Refused(r.error) if r.error.code else None for r in answer.ranges]
+
+def _error_of(sent: SettledRange, failure: Failure, maybe_stored: bool) -> Error:
+    """The broker also returns LEASE_LOST for an outcome that it has already stored."""
+    if not maybe_stored or failure.code != Code.LEASE_LOST or sent.outcome == Settlement.EXTEND:
+        return Refused(failure)
+    error = Refused.of(
+        Code.LEASE_LOST,
+        f"the outcome for offsets [{sent.base_offset}, {sent.next_offset}) may have been stored: "
+        "it was resent after a connection loss or a leader change, and the lease had ended by then",
+    )
+    error.maybe_settled = True
+    return error
 
 
 def _complete(runs: list[list[Done]], errors: list[Error | None]) -> None:

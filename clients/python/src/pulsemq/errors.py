@@ -36,11 +36,14 @@ class Error(Exception):
         code: The Code that the broker returned, or None if the error originated in the client.
         retriable: Whether the same call may succeed later.
         redirected: Whether the client knows of a new leader, which the next call will use.
+        maybe_settled: Whether a job's outcome may have been stored although the code is
+            LEASE_LOST, because it was resent after a connection loss or a leader change.
     """
 
     code: int | None = None
     retriable = False
     redirected = False
+    maybe_settled = False
 
     @property
     def temporary(self) -> bool:

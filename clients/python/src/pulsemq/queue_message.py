@@ -36,7 +36,8 @@ class QueueMessage(LazyRecord):
     """A job that is leased to this worker. The lease is renewed until you settle the job.
 
     ack, nack, reject, release and snooze take effect without being awaited. Await them to wait for
-    the broker's confirmation.
+    the broker's confirmation, which follows the fsync. That raises LEASE_LOST if the lease had
+    ended. If the error's maybe_settled is true, the outcome may have been stored anyway.
 
     Attributes:
         attempt: The number of this delivery attempt, starting at 1.
@@ -103,7 +104,7 @@ class QueueMessage(LazyRecord):
         return record.decode(kind)
 
     def ack(self) -> asyncio.Future[None]:
-        """Mark the job as done."""
+        """Mark the job as done. Await the result to wait until the broker has fsynced the ack."""
         return self._awaited(Settlement.ACK)
 
     def nack(self, delay: float = 0, reason: str = "") -> asyncio.Future[None]:
