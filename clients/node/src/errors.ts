@@ -35,6 +35,11 @@ export class PulseError extends Error {
   details: Failure | undefined;
   /** Whether the client knows of a new leader, which the next call will use. */
   redirected = false;
+  /**
+   * Whether a job's outcome may have been stored although the code is `LEASE_LOST`, because it was
+   * resent after a connection loss or a leader change.
+   */
+  maybeSettled = false;
 
   constructor(
     readonly code: Code,

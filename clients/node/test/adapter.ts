@@ -393,8 +393,9 @@ async function call(name: string, verb: string, f: Fields): Promise<unknown> {
     objects.set(name, answer as Verbs);
     return {};
   } catch (e) {
-    const { retriable, stopped } = e as Partial<pulsemq.PartitionError>;
-    return { error: errorName(e), retriable, stopped, text: JSON.stringify(String(e)) };
+    const { retriable, stopped, maybeSettled } = e as Partial<pulsemq.PartitionError>;
+    const text = JSON.stringify(String(e));
+    return { error: errorName(e), retriable, stopped, maybe_settled: maybeSettled, text };
   }
 }
 

@@ -75,6 +75,7 @@ export class LeasedPartition {
       } catch (thrown) {
         const e = PulseError.from(thrown);
         this.attached = false;
+        this.settler.resuming = true;
         if (this.stopped) return;
         if (e.code === 'OFFSET_OUT_OF_RANGE' && begun) {
           begun = false; // the group has not begun in the partition
@@ -118,6 +119,7 @@ export class LeasedPartition {
     for (const message of this.held) message.keep();
     await leases.idle.until(() => !this.settler.busy);
     this.attached = true;
+    this.settler.resuming = false;
     this.backoff.reset();
     this.recovery.subscribed();
     leases.grantSoon();
@@ -184,7 +186,8 @@ export class LeasedPartition {
     this.leases.active.add(this);
     if (this.leases.cluster.brokers.size > 1) this.renewAllAt = performance.now() + stoppedRenewal;
     // Before that is done, what is released would be leased to this member again.
-    this.settler.after = this.subscription?.change({ remove: [this.place] }).catch(ignore);
+    const removal = this.subscription?.change({ remove: [this.place] }).catch(ignore);
+    if (removal) this.settler.stop(removal);
     this.subscription?.end(this);
     this.releasePrefetched();
   }

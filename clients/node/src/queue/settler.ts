@@ -4,7 +4,9 @@ import { setImmediate } from 'node:timers/promises';
 
 import { PulseError } from '../errors.js';
 import type { Cluster, Place } from '../net/cluster.js';
-import type { SettledRange } from '../protocol/settle.js';
+import type { Connection } from '../net/connection.js';
+import { type SettledRange, Settlement, type SettleResponse } from '../protocol/settle.js';
+import type { Failure } from '../protocol/shared.js';
 import { calls } from '../protocol/tables.js';
 import { type Condition, retry } from '../waiting.js';
 
@@ -17,12 +19,16 @@ const again = new Set(['OVERLOADED', 'NOT_LEADER', 'PARTITION_UNAVAILABLE', 'SHU
 /** One invalid outcome fails the whole request, so the outcomes are then sent one at a time. */
 const invalid = new Set(['INVALID_REQUEST', 'INVALID_TIMEOUT']);
 
+/** After any other error, the broker may have stored the outcomes. */
+const notApplied = new Set(['OVERLOADED', ...invalid]);
+
 export type Done = (error: PulseError | undefined) => void;
 
 type Outcome = Pick<SettledRange, (typeof alike)[number]>;
 
 interface Range extends SettledRange {
   done: Done[];
+  maybeStored?: boolean; // by an earlier request, which failed
 }
 
 /**
@@ -32,8 +38,10 @@ interface Range extends SettledRange {
  * sent in a second request instead of waiting for it.
  */
 export class Settler {
+  /** Whether new credit waits for the outcomes. They are then not deferrable. */
+  resuming = false;
   /** The removal of a stopped partition, which the broker has to confirm first. */
-  after: Promise<unknown> | undefined;
+  private after: Promise<unknown> | undefined;
   private waiting: Range[] = [];
   private running = false;
   private deferring = false; // a deferrable request is in flight
@@ -58,6 +66,13 @@ export class Settler {
     const [baseOffset, nextOffset] = [offset, offset + 1n];
     this.waiting.push({ baseOffset, nextOffset, attempt, outcome, delayMs, reason, done: [done] });
     if (!deferrable || this.after) this.urgent = true;
+    if (!this.running && this.due) void this.run();
+  }
+
+  /** Sends the remaining outcomes right after the partition's removal, and defers no more. */
+  stop(removal: Promise<unknown>): void {
+    this.after = removal;
+    this.urgent = this.waiting.length > 0;
     if (!this.running && this.due) void this.run();
   }
 
@@ -123,13 +138,43 @@ export class Settler {
   private async send(ranges: Range[], deferrable: boolean): Promise<(PulseError | undefined)[]> {
     try {
       const answer = await this.cluster.withLeader('consume', this.who, (live) =>
-        live.ask(calls.settle, { ...this.who, ranges, deferrable }),
+        this.ask(live, ranges, deferrable),
       );
-      return answer.ranges.map(({ error }) => (error.code ? PulseError.refused(error) : undefined));
+      return answer.ranges.map(({ error }, i) =>
+        error.code ? errorOf(ranges[i], error) : undefined,
+      );
     } catch (e) {
       if (e instanceof PulseError && e.details && e.retriable && !again.has(e.code))
         return ranges.map(() => e);
       throw e;
     }
   }
+
+  private async ask(
+    live: Connection,
+    ranges: Range[],
+    automatic: boolean,
+  ): Promise<SettleResponse> {
+    const deferrable = automatic && !this.resuming && !ranges[0]?.maybeStored;
+    try {
+      return await live.ask(calls.settle, { ...this.who, ranges, deferrable });
+    } catch (e) {
+      if (!notApplied.has(PulseError.from(e).code))
+        for (const range of ranges) range.maybeStored = true;
+      throw e;
+    }
+  }
+}
+
+/** The broker also returns LEASE_LOST for an outcome that it has already stored. */
+function errorOf(sent: Range | undefined, failure: Failure): PulseError {
+  const refused = PulseError.refused(failure);
+  if (!sent?.maybeStored || refused.code !== 'LEASE_LOST' || sent.outcome === Settlement.extend)
+    return refused;
+  const text =
+    `the outcome for offsets [${String(sent.baseOffset)}, ${String(sent.nextOffset)}) may have been stored: ` +
+    'it was resent after a connection loss or a leader change, and the lease had ended by then';
+  const error = PulseError.refused({ ...failure, text });
+  error.maybeSettled = true;
+  return error;
 }
