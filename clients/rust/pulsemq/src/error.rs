@@ -63,6 +63,7 @@ pub struct Error {
     reason: Option<Arc<Error>>,
     /// A newer leader is known than the one that was tried. The next call goes to it.
     pub(crate) redirected: bool,
+    pub(crate) maybe_settled: bool,
     pub(crate) tried: Option<Arc<TriedLeader>>,
     // Why no socket could be opened, if that is the error.
     pub(crate) socket: Option<std::io::ErrorKind>,
@@ -79,6 +80,7 @@ impl ErrorKind {
             notice: None,
             reason: None,
             redirected: false,
+            maybe_settled: false,
             tried: None,
             socket: None,
         }
@@ -111,6 +113,12 @@ impl Error {
     /// has never joined.
     pub fn temporary(&self) -> bool {
         self.retriable() || self.code().is_temporary()
+    }
+
+    /// Returns whether a job's outcome may have been stored although the code is `LEASE_LOST`,
+    /// because it was resent after a connection loss or a leader change.
+    pub fn maybe_settled(&self) -> bool {
+        self.maybe_settled
     }
 
     /// Returns the broker's full error response, including any limits and offsets.

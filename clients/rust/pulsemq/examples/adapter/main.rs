@@ -285,7 +285,9 @@ fn main() -> std::io::Result<()> {
             let answer = serve(words[1], words[2], &fields).await.unwrap_or_else(|e| {
                 let stopped = list("stopped", e.notice().map(|n| n.goes_on_at.is_none()));
                 let (name, text) = (error_name(&e), e.to_string());
-                format!("error={name} retriable={} {stopped} text={text:?}", e.retriable())
+                let flags =
+                    format!("retriable={} maybe_settled={}", e.retriable(), e.maybe_settled());
+                format!("error={name} {flags} {stopped} text={text:?}")
             });
             println!("{} {answer}", words[0]);
         });

@@ -190,6 +190,7 @@ impl Subscriber {
                     .await
             };
             let Err(e) = attempt.await;
+            self.settler.state.lock().resuming = true;
             match self.queue.leases.lock().set_attached(self.id, false) {
                 // A storage error follows a successful LEASE, and may last.
                 Some(true) if e.code() != Code::STORAGE_ERROR => backoff.reset(),
@@ -253,6 +254,7 @@ impl Subscriber {
         added.errors.iter().try_for_each(|refusal| check(&refusal.error))?;
         self.partition(|p| p.held.values_mut().for_each(|lease| lease.extend(settler)))?;
         settler.idle().await;
+        settler.state.lock().resuming = false;
         queue.leases.lock().set_attached(self.id, true);
         outage.end();
         queue.room.notify_one();

@@ -40,7 +40,8 @@ pub struct QueueMessage {
 }
 
 /// A future for the broker's confirmation of an outcome. The outcome is sent whether or not you
-/// await it.
+/// await it. After `LEASE_LOST`, [`maybe_settled`](crate::Error::maybe_settled) says whether it may
+/// have been stored anyway.
 pub struct Settling(oneshot::Receiver<Result<()>>);
 
 impl Future for Settling {

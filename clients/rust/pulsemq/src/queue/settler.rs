@@ -1,13 +1,15 @@
 //! Telling the leader of one partition what became of leased records.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use tokio::sync::oneshot;
 
 use crate::error::check;
 use crate::lifetime::OnShutdown;
-use crate::net::{Answer, Cluster, Place, Role};
-use crate::protocol::{LeaseResponse, SettleRequest, SettledRange};
+use crate::net::{Answer, Cluster, Connection, Place, Role};
+use crate::protocol::{Failure, LeaseResponse, SettleRequest, SettledRange, Settlement};
 use crate::waiting::{Backoff, Watched, retry_while};
 use crate::{Code, Error, Result};
 
@@ -40,6 +42,8 @@ pub struct State {
     /// The waiting outcomes must not be deferred.
     urgent: bool,
     stopped: bool,
+    /// New credit waits for the outcomes, so none is deferrable.
+    pub resuming: bool,
     /// What has to be answered first.
     after: Option<Answer<LeaseResponse>>,
     waiting: Vec<(SettledRange, Done)>,
@@ -77,10 +81,15 @@ impl Settler {
         answer
     }
 
-    /// Makes the remaining outcomes wait for the partition's removal, and stops deferring acks.
-    pub fn stop(&self, removal: Answer<LeaseResponse>) {
+    /// Sends the remaining outcomes right after the partition's removal, and defers no more.
+    pub fn stop(self: &Arc<Self>, removal: Answer<LeaseResponse>) {
         let mut state = self.state.lock();
         (state.after, state.stopped) = (Some(removal), true);
+        state.urgent = !state.waiting.is_empty();
+        if state.start() {
+            drop(state);
+            self.spawn(self.clone().run());
+        }
     }
 
     pub async fn idle(&self) {
@@ -157,32 +166,76 @@ impl Settler {
     /// Returns each range's result. One invalid range fails a whole request, so the ranges are then
     /// sent one at a time.
     async fn settle(&self, mut request: SettleRequest) -> Vec<Result<()>> {
-        let mut results = self.send_with_retries(&request).await;
-        let invalid = |e: &Error| matches!(e.code(), Code::INVALID_REQUEST | Code::INVALID_TIMEOUT);
+        let maybe_stored = AtomicBool::new(false);
+        let mut results = self.send_with_retries(&request, &maybe_stored).await;
         if results.len() > 1 && results.iter().all(|result| result.as_ref().is_err_and(invalid)) {
             results.clear();
             for range in std::mem::take(&mut request.ranges) {
                 request.ranges = vec![range];
-                results.extend(self.send_with_retries(&request).await);
+                let maybe_stored = AtomicBool::new(maybe_stored.load(Relaxed));
+                results.extend(self.send_with_retries(&request, &maybe_stored).await);
             }
         }
         results
     }
 
-    async fn send_with_retries(&self, request: &SettleRequest) -> Vec<Result<()>> {
-        let (limit, send) = (self.cluster.options().request_timeout, || self.send(request));
+    async fn send_with_retries(
+        &self,
+        request: &SettleRequest,
+        maybe_stored: &AtomicBool,
+    ) -> Vec<Result<()>> {
+        let limit = self.cluster.options().request_timeout;
+        let send = || self.send(request, maybe_stored);
         let results =
             retry_while(limit, Backoff::RETRY, send, |e, _| self.cluster.retries(e)).await;
         results.unwrap_or_else(|e| vec![Err(e); request.ranges.len()])
     }
 
-    async fn send(&self, request: &SettleRequest) -> Result<Vec<Result<()>>> {
-        match self.cluster.with_leader(Role::Consume, &self.place, |live| live.ask(request)).await {
-            Ok(answer) => Ok(answer.ranges.iter().map(|range| check(&range.error)).collect()),
+    /// Sends the request once. Sets `maybe_stored` if it fails but may have taken effect.
+    async fn send(
+        &self,
+        request: &SettleRequest,
+        maybe_stored: &AtomicBool,
+    ) -> Result<Vec<Result<()>>> {
+        let resent = maybe_stored.load(Relaxed);
+        let ask = |live: Arc<Connection>| async move {
+            let answer = if request.deferrable && (resent || self.state.lock().resuming) {
+                live.ask(&SettleRequest { deferrable: false, ..request.clone() })
+            } else {
+                live.ask(request)
+            };
+            answer.await.inspect_err(|e| {
+                maybe_stored.fetch_or(e.code() != Code::OVERLOADED && !invalid(e), Relaxed);
+            })
+        };
+        match self.cluster.with_leader(Role::Consume, &self.place, ask).await {
+            Ok(answer) => {
+                let results = request.ranges.iter().zip(&answer.ranges);
+                Ok(results.map(|(sent, result)| result_of(sent, &result.error, resent)).collect())
+            }
             Err(e) if AGAIN.contains(&e.code()) => Err(e),
             Err(e) => Ok(vec![Err(e); request.ranges.len()]),
         }
     }
+}
+
+fn invalid(e: &Error) -> bool {
+    matches!(e.code(), Code::INVALID_REQUEST | Code::INVALID_TIMEOUT)
+}
+
+/// The broker also returns LEASE_LOST for an outcome that it has already stored.
+fn result_of(sent: &SettledRange, failure: &Failure, maybe_stored: bool) -> Result<()> {
+    if !maybe_stored || failure.code != Code::LEASE_LOST || sent.outcome == Settlement::EXTEND {
+        return check(failure);
+    }
+    let text = format!(
+        "the outcome for offsets [{}, {}) may have been stored: it was resent after a connection \
+         loss or a leader change, and the lease had ended by then",
+        sent.base_offset, sent.next_offset
+    );
+    let mut error = Error::from(Failure { text, ..failure.clone() });
+    error.maybe_settled = true;
+    Err(error)
 }
 
 impl State {
