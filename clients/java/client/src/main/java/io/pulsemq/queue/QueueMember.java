@@ -190,7 +190,7 @@ final class QueueMember implements Membership.Listener {
           unwanted.remove(key);
         }
       }
-      sources.values().forEach(source -> source.settler.stopped = source.wanted == null);
+      sources.values().forEach(source -> source.settler.setStopped(source.wanted == null));
       changed.addAll(sources.values());
       reconcile();
       if (assignment != null) {
@@ -239,6 +239,9 @@ final class QueueMember implements Membership.Listener {
     for (LeaseSubscription subscription : subscriptions) {
       if (!subscription.fresh
           || sourcesOf(subscription).allMatch(source -> !source.busy && source.settler.isIdle())) {
+        if (subscription.fresh) {
+          sourcesOf(subscription).forEach(source -> source.settler.resuming = false);
+        }
         subscription.grant(() -> context.results().isFull() ? 0 : inbox.demand());
       }
     }
@@ -274,6 +277,7 @@ final class QueueMember implements Membership.Listener {
         start.thenCompose(offset -> cluster.leader(source.partition(), Lane.CONSUME)),
         route -> {
           source.subscription = subscription(route.connection(), source.settler.memberId);
+          source.settler.resuming = source.subscription.fresh;
           source.added = ownership;
           step(
               source,
@@ -338,6 +342,7 @@ final class QueueMember implements Membership.Listener {
   private void detach(Source source, MqException failure) {
     source.added = null;
     source.subscription = null;
+    source.settler.resuming = true;
     source.settler.disconnected =
         inbox.held().anyMatch(message -> message.settler == source.settler);
     boolean notBegun = failure.code() == Code.OFFSET_OUT_OF_RANGE;

@@ -22,8 +22,10 @@ import org.jspecify.annotations.Nullable;
  * other outcome fails with {@code LEASE_LOST}.
  *
  * <p>The future completes when the outcome is on the broker's disk. It fails with {@code
- * LEASE_LOST} if the job has gone to another worker. A worker's callbacks run in order on one
- * thread. One that blocks delays later callbacks, but not acks, lease extensions or {@code join}.
+ * LEASE_LOST} if the job has gone to another worker. If that error is a {@link
+ * MaybeSettledException}, the outcome may have been stored instead. A worker's callbacks run in
+ * order on one thread. One that blocks delays later callbacks, but not acks, lease extensions or
+ * {@code join}.
  */
 public class QueueMessage {
   private static final Logger LOG = System.getLogger(QueueConsumer.class.getName());

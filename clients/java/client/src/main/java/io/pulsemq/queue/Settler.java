@@ -13,6 +13,7 @@ import io.pulsemq.internal.Membership.Ownership;
 import io.pulsemq.internal.OrderedFuture;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
+import io.pulsemq.protocol.Failure;
 import io.pulsemq.protocol.SettleRequest;
 import io.pulsemq.protocol.SettleResponse;
 import io.pulsemq.protocol.SettledRange;
@@ -58,12 +59,29 @@ final class Settler {
   private boolean closed;
 
   /** Whether the worker has stopped leasing from the partition. Its acks are then not deferred. */
-  boolean stopped;
+  private boolean stopped;
+
+  /** Whether new credit waits for the outcomes. They are then not deferrable. */
+  boolean resuming;
 
   /** While the partition has no subscription, the broker would refuse to extend a lost lease. */
   boolean disconnected;
 
-  private record Outcome(SettledRange range, Deadline deadline, OrderedFuture<Void> result) {
+  /** If {@code maybeStored} is set, an earlier request failed but may have taken effect. */
+  private record Outcome(
+      SettledRange range, Deadline deadline, OrderedFuture<Void> result, boolean maybeStored) {
+    Outcome asMaybeStored() {
+      return new Outcome(range, deadline, result, true);
+    }
+
+    /** The broker also returns LEASE_LOST for an outcome that it has already stored. */
+    MqException errorOf(Failure failure) {
+      boolean lost = failure.code() == Code.LEASE_LOST.number;
+      return maybeStored && lost && range.outcome() != Settlement.EXTEND
+          ? new MaybeSettledException(range.baseOffset())
+          : new MqException(failure);
+    }
+
     boolean isSnooze() {
       return range.outcome() == Settlement.RELEASE && range.delayMs() > 0;
     }
@@ -104,14 +122,25 @@ final class Settler {
     String text = Failures.cut(reason, Failures.REASON_BYTES_MAX);
     var range = new SettledRange(offset, offset + 1, attempt, outcome, delay.toMillis(), text);
     var result = context.results().newFuture();
-    gathered.add(
-        new Outcome(range, Deadline.after(context.cluster().settings().requestTimeout()), result));
+    var deadline = Deadline.after(context.cluster().settings().requestTimeout());
+    gathered.add(new Outcome(range, deadline, result, false));
     urgent |= !deferrable || stopped;
+    scheduleIfDue();
+    return result;
+  }
+
+  /** The queued acks of a stopped partition don't wait for a deferrable request either. */
+  void setStopped(boolean stopped) {
+    this.stopped = stopped;
+    urgent |= stopped && !gathered.isEmpty();
+    scheduleIfDue();
+  }
+
+  private void scheduleIfDue() {
     if (!scheduled && isDue()) {
       scheduled = true;
       context.loop().execute(this::sendGathered);
     }
-    return result;
   }
 
   private boolean isDue() {
@@ -158,18 +187,15 @@ final class Settler {
                   ownership.topicId(),
                   partition.number(),
                   slot.sent.stream().map(Outcome::range).toList())
-              .withDeferrable(slot == deferred);
+              .withDeferrable(slot == deferred && !resuming && !slot.sent.get(0).maybeStored);
+      var call = new Call<>(Command.SETTLE, request::write, SettleResponse::read);
+      var leader = context.cluster().leader(partition, Lane.CONSUME);
       context
           .loop()
           .when(
-              context
-                  .cluster()
-                  .callLeader(
-                      partition,
-                      Lane.CONSUME,
-                      new Call<>(Command.SETTLE, request::write, SettleResponse::read)),
+              leader.thenCompose(route -> route.connection().call(call)),
               answer -> answered(slot, answer),
-              failure -> failed(slot, failure));
+              failure -> failed(slot, failure, !leader.isCompletedExceptionally()));
     } else {
       sendGathered();
     }
@@ -197,14 +223,14 @@ final class Settler {
               + " dead.letter.topic");
     }
     boolean accepted = result.error().code() == Code.NONE.number;
-    outcome.result.resolve(null, accepted ? null : new MqException(result.error()));
+    outcome.result.resolve(null, accepted ? null : outcome.errorOf(result.error()));
   }
 
   private void complete(List<Outcome> outcomes) {
     context.results().complete(outcomes.stream().map(Outcome::result).toList());
   }
 
-  private void failed(Slot slot, MqException failure) {
+  private void failed(Slot slot, MqException failure, boolean connected) {
     List<Outcome> sent = slot.sent;
     boolean invalid =
         failure.code() == Code.INVALID_REQUEST || failure.code() == Code.INVALID_TIMEOUT;
@@ -226,6 +252,8 @@ final class Settler {
     if (!again || sent.stream().allMatch(outcome -> outcome.deadline.passed())) {
       fail(sent, failure);
       slot.sent = List.of();
+    } else if (connected && failure.code() != Code.OVERLOADED) {
+      slot.sent = sent.stream().map(Outcome::asMaybeStored).toList();
     }
     if (invalid) {
       send(slot);

@@ -8,6 +8,7 @@ import io.pulsemq.Transaction;
 import io.pulsemq.consumer.PartitionException;
 import io.pulsemq.producer.SendException;
 import io.pulsemq.protocol.Code;
+import io.pulsemq.queue.MaybeSettledException;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.lang.management.BufferPoolMXBean;
@@ -63,6 +64,8 @@ public final class Adapter {
           + " retriable="
           + (e instanceof MqException known && known.retriable())
           + (e instanceof PartitionException one ? " stopped=" + one.stopped() : "")
+          + " maybe_settled="
+          + (e instanceof MaybeSettledException)
           + " text="
           + e.toString().replace('\n', ' ');
     }
