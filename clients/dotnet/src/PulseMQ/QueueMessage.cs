@@ -7,7 +7,8 @@ namespace PulseMQ;
 /// </summary>
 /// <remarks>
 /// The returned task completes when the outcome is on the broker's disk, and awaiting it is
-/// optional. It fails with <c>LeaseLost</c> if the job has gone to another worker.
+/// optional. It fails with <c>LeaseLost</c> if the job has gone to another worker. If that error is
+/// a <see cref="MaybeSettledException"/>, the outcome may have been stored instead.
 /// </remarks>
 public sealed class QueueMessage
 {

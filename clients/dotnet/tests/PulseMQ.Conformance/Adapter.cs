@@ -61,6 +61,7 @@ internal static class Adapter
         catch (Exception e)
         {
             var flags = $"retriable={(e as MqException)?.Retriable == true}"
+                + $" maybe_settled={e is MaybeSettledException}"
                 + (e is PartitionException one ? $" stopped={one.Stopped}" : "");
             var text = e.Message.ReplaceLineEndings(" ");
             return $" error={Name(e)} {flags.ToLowerInvariant()} text={text}";

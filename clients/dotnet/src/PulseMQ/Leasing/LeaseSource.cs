@@ -18,7 +18,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
     private Deadline extendAt;
     private bool running;
 
-    public bool IsReclaiming { get; private set; }
+    public bool IsReclaiming => settler.Reclaiming;
 
     public bool IsDrained => subscription is null && !settler.IsBusy;
 
@@ -29,7 +29,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
     public void Want(Ownership? ownership)
     {
         wanted = ownership;
-        settler.Stopped = wanted is null;
+        settler.SetStopped(wanted is null);
         changed.Pulse();
         if (!running && wanted is not null)
         {
@@ -56,7 +56,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
         if (from == subscription)
         {
             detached = failure;
-            IsReclaiming = settler.Disconnected = HoldsMessages || settler.IsBusy;
+            settler.Reclaiming = settler.Disconnected = HoldsMessages || settler.IsBusy;
             changed.Pulse();
         }
     }
@@ -150,7 +150,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
             }
         }
 
-        running = IsReclaiming = false;
+        running = settler.Reclaiming = false;
         inbox.Changed.Pulse();
     }
 
@@ -177,7 +177,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
                 settler.Disconnected = false;
                 await Task.WhenAll(inbox.HeldOf(settler).Select(inbox.Reclaim));
                 await settler.Flushed();
-                IsReclaiming = false;
+                settler.Reclaiming = false;
                 inbox.Changed.Pulse();
             }
 

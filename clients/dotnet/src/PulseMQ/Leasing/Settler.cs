@@ -20,10 +20,13 @@ internal sealed class Settler(
     // Whether the gathered outcomes must not be deferred.
     private bool urgent;
 
+    // Whether the worker has stopped leasing from the partition.
+    private bool stopped;
+
     public bool IsBusy => running || deferred is not null;
 
-    /// <summary>Acks are not deferred once the worker stops leasing from the partition.</summary>
-    public bool Stopped { get; set; }
+    /// <summary>While new credit waits for the outcomes, they are not deferrable.</summary>
+    public bool Reclaiming { get; set; }
 
     /// <summary>Without a subscription, the broker would refuse to extend a lost lease.</summary>
     public bool Disconnected { get; set; }
@@ -41,10 +44,18 @@ internal sealed class Settler(
         var range = RangeOf(offset, attempt, outcome, delay, reason);
         var result = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         gathered.Enqueue((range, result));
-        urgent |= !deferrable || Stopped;
+        urgent |= !deferrable || stopped;
         StartIfDue();
         newest = result.Task;
         return newest;
+    }
+
+    /// <summary>A stopped partition's acks are not deferred, including the queued ones.</summary>
+    public void SetStopped(bool value)
+    {
+        stopped = value;
+        urgent |= stopped && gathered.Count > 0;
+        StartIfDue();
     }
 
     /// <summary>Completes when the outcomes added so far have succeeded or failed.</summary>
@@ -72,6 +83,16 @@ internal sealed class Settler(
 
     private static bool IsSnooze(SettledRange range) =>
         range is { Outcome: Settlement.Release, DelayMs: > 0 };
+
+    /// <summary>The broker also returns LEASE_LOST for an outcome that it has already stored.</summary>
+    private static MqException? ErrorOf(SettledRange sent, Failure error, bool maybeStored) =>
+        error.Code switch
+        {
+            Code.None => null,
+            Code.LeaseLost when maybeStored && sent.Outcome != Settlement.Extend =>
+                new MaybeSettledException(sent.BaseOffset),
+            _ => new MqException(error),
+        };
 
     private static void Fail(TaskCompletionSource result, MqException failure)
     {
@@ -105,7 +126,7 @@ internal sealed class Settler(
                 gathered.Dequeue();
             }
 
-            if (urgent || Stopped)
+            if (urgent || stopped)
             {
                 urgent = gathered.Count > 0;
                 await Settle(sent.Values);
@@ -130,23 +151,42 @@ internal sealed class Settler(
     }
 
     private async Task Settle(
-        IList<(SettledRange Range, TaskCompletionSource Result)> outcomes, bool deferrable = false)
+        IList<(SettledRange Range, TaskCompletionSource Result)> outcomes,
+        bool deferrable = false,
+        bool maybeStored = false)
     {
+        var request = Request([.. outcomes.Select(each => each.Range)]);
+
+        async Task<SettleResponse> Call(Connection leader)
+        {
+            request.Deferrable = deferrable && !maybeStored && !Reclaiming;
+            try
+            {
+                return await leader.Call<SettleResponse>(request.Write);
+            }
+            catch (MqException e) when (cluster.Retries(e) && e.Code != Code.Overloaded)
+            {
+                maybeStored = true;
+                throw;
+            }
+        }
+
         try
         {
-            var answer = await Send([.. outcomes.Select(each => each.Range)], deferrable);
+            var answer = await WithRetries(Call);
             var warned = false;
             foreach (var (outcome, settled) in outcomes.Zip(answer.Ranges))
             {
-                Complete(outcome.Result, settled);
+                var error = ErrorOf(outcome.Range, settled.Error, maybeStored);
+                Complete(outcome.Result, settled, error);
 
                 // Nobody awaits an automatic ack, so its failure must be logged.
                 if (!warned
-                    && settled.Error.Code != Code.None
+                    && error is not null
                     && outcome.Range.Outcome is not (Settlement.Extend or Settlement.Release))
                 {
                     warned = true;
-                    Warn(new(settled.Error));
+                    Warn(error);
                 }
             }
         }
@@ -156,7 +196,7 @@ internal sealed class Settler(
             // One invalid outcome rejects the whole request, and must not fail the others.
             foreach (var outcome in outcomes)
             {
-                await Settle([outcome]);
+                await Settle([outcome], maybeStored: maybeStored);
             }
         }
         catch (MqException e)
@@ -172,20 +212,20 @@ internal sealed class Settler(
     private void Warn(MqException cause) =>
         cluster.Loop.Warn($"jobs from {ownership.Partition} may be redelivered", cause);
 
-    private void Complete(TaskCompletionSource result, SettledResult settled)
+    private void Complete(TaskCompletionSource result, SettledResult settled, MqException? error)
     {
         if (settled.Dead > 0)
         {
             cluster.Loop.Warn($"a job from {ownership.Partition} failed permanently; no dead.letter.topic is set");
         }
 
-        if (settled.Error.Code == Code.None)
+        if (error is null)
         {
             result.SetResult();
         }
         else
         {
-            Fail(result, new(settled.Error));
+            Fail(result, error);
         }
     }
 
@@ -199,17 +239,15 @@ internal sealed class Settler(
             Ranges = ranges,
         };
 
-    private async Task<SettleResponse> Send(SettledRange[] ranges, bool deferrable)
+    private async Task<SettleResponse> WithRetries(Func<Connection, Task<SettleResponse>> call)
     {
-        var request = Request(ranges);
-        request.Deferrable = deferrable;
         var (deadline, backoff) = (Deadline.After(cluster.Options.RequestTimeout), Backoff.Retry());
         while (true)
         {
             try
             {
-                return await cluster.CallLeader<SettleResponse>(
-                    ownership.Partition, Lane.Consume, request.Write);
+                var (_, leader) = await cluster.Leader(ownership.Partition, Lane.Consume);
+                return await call(leader);
             }
             catch (MqException e) when (cluster.Retries(e) && !deadline.Passed)
             {
