@@ -38,6 +38,9 @@ func (r *run) do(name, verb string, f line.Fields) (line.Fields, error) {
 	case "begin_commit":
 		o.pending = o.begin("commit", f)
 		return nil, nil
+	case "begin_close":
+		o.pending = o.begin("close", f)
+		return nil, nil
 	case "outcome":
 		return o.finish()
 	case "fault", "cut", "down", "silent", "http", "heal", "release", "move", "ping", "seen", "idle":
