@@ -18,6 +18,11 @@ public final class Writer {
     return data;
   }
 
+  /** Continues in the given empty buffer, which saves an allocation if the payload fits. */
+  public void moveTo(ByteBuffer buffer) {
+    data = buffer.put(data.flip());
+  }
+
   /** Writes a bool. */
   public void bool(boolean value) {
     u8(value ? 1 : 0);
