@@ -13,15 +13,9 @@ internal static class Speed
         var (producer, consumer) = (client.CreateProducer(), client.CreateConsumer());
         var record = new ProducerRecord(topic, new byte[size]);
         new Random(1).NextBytes(record.Value!);
+        var time = await Produce(producer, record, count);
+        Console.WriteLine(FormattableString.Invariant($"produce {time.TotalSeconds}"));
         var watch = Stopwatch.StartNew();
-        for (var i = 0; i < count; i++)
-        {
-            _ = await producer.SubmitAsync(record);
-        }
-
-        await producer.FlushAsync();
-        Console.WriteLine(FormattableString.Invariant($"produce {watch.Elapsed.TotalSeconds}"));
-        watch.Restart();
         await consumer.AssignAsync(topic, Position.Earliest);
         for (var read = 0; read < count;)
         {
@@ -46,5 +40,18 @@ internal static class Speed
 
         await ack;
         Console.WriteLine(FormattableString.Invariant($"work {watch.Elapsed.TotalSeconds}"));
+    }
+
+    /// <summary>Returns the time that it takes to send and flush the messages.</summary>
+    public static async Task<TimeSpan> Produce(Producer producer, ProducerRecord record, int count)
+    {
+        var watch = Stopwatch.StartNew();
+        for (var i = 0; i < count; i++)
+        {
+            _ = await producer.SubmitAsync(record);
+        }
+
+        await producer.FlushAsync();
+        return watch.Elapsed;
     }
 }

@@ -3,7 +3,10 @@ using System.Text;
 
 namespace PulseMQ.Conformance;
 
-/// <summary>Measures keyed messages on a topic with many partitions, in seconds.</summary>
+/// <summary>
+/// The speed program's other modes, which each print one time in seconds. The modes keyed and
+/// latency are meant for a topic with many partitions.
+/// </summary>
 internal static class WideSpeed
 {
     private const double MessagesPerSecond = 200;
@@ -18,9 +21,18 @@ internal static class WideSpeed
         {
             "keyed" => await Keyed(client.CreateProducer(), record, count),
             "latency" => await Latency(client, record, count),
-            _ => throw new ArgumentException($"The mode is {mode}; it must be keyed or latency."),
+            "warm" => await Warm(client.CreateProducer(), record, count),
+            _ => throw new ArgumentException(
+                $"The mode is {mode}; it must be keyed, latency or warm."),
         };
         Console.WriteLine(FormattableString.Invariant($"{mode} {time.TotalSeconds:F6}"));
+    }
+
+    /// <summary>Sends the messages twice, and returns the time of the second round.</summary>
+    private static async Task<TimeSpan> Warm(Producer producer, ProducerRecord record, int count)
+    {
+        await Speed.Produce(producer, record, count);
+        return await Speed.Produce(producer, record, count);
     }
 
     private static async Task<TimeSpan> Keyed(Producer producer, ProducerRecord record, int count)
