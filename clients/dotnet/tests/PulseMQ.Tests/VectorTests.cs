@@ -42,7 +42,7 @@ internal static class VectorTests
         foreach (var vector in Vectors("batches", "batches*"))
         {
             var (codec, packed) = Packed(vector);
-            var crc = RecordBatch.Crc32C(Codecs.Decompress(codec, packed).Span);
+            var crc = Crc32C.Of(Codecs.Decompress(codec, packed).Span);
             Assert.Equal(Text(vector, "records_crc"), $"{crc:x8}", Text(vector, "name"));
             if (Golden(vector) is [_, ..] records)
             {

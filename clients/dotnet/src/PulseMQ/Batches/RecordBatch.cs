@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Numerics;
 using System.Text;
 
 namespace PulseMQ.Batches;
@@ -52,7 +51,7 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
             var size = LeaderEpochAt + BinaryPrimitives.ReadInt32BigEndian(data.Span[LengthAt..]);
             Input.Check(size >= HeaderBytes && size <= data.Length, "invalid batch length");
             var batch = new RecordBatch(data[..size]);
-            var crc = Crc32C(data.Span[AttributesAt..size]);
+            var crc = Crc32C.Of(data.Span[AttributesAt..size]);
             Input.Check(
                 data.Span[MagicAt] == Magic && batch.Int32(CrcAt) == crc,
                 "a batch has a bad checksum");
@@ -76,9 +75,15 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
     {
         array ??= GC.AllocateUninitializedArray<byte>(Capacity(records));
         var batch = new Output(array) { Length = HeaderBytes };
-        foreach (var (i, record) in records.Index())
+        var baseTimestamp = records[0].Timestamp;
+        var maxTimestamp = baseTimestamp;
+        var hasAttributes = false;
+        for (var i = 0; i < records.Count; i++)
         {
-            var delta = record.Timestamp - records[0].Timestamp;
+            var record = records[i];
+            maxTimestamp = Math.Max(maxTimestamp, record.Timestamp);
+            hasAttributes |= record.HasAttributes;
+            var delta = record.Timestamp - baseTimestamp;
             batch.Zigzag(1 + Output.ZigzagSize(delta) + Output.ZigzagSize(i) + record.BodySize);
             batch.Byte(0);
             batch.Zigzag(delta);
@@ -86,7 +91,6 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
             batch.Add(record.Body);
         }
 
-        var hasAttributes = records.Exists(record => record.HasAttributes);
         codec = hasAttributes ? Compression.None : codec;
         var packed = Codecs.Compress(codec, batch.Written[HeaderBytes..]);
         if (packed.Length < batch.Length - HeaderBytes)
@@ -107,32 +111,16 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
         header.I32(0); // checksum
         header.I16(hasAttributes ? HasAttributesBit : (short)codec);
         header.I32(records.Count - 1);
-        header.I64(records[0].Timestamp);
-        header.I64(records.Max(r => r.Timestamp));
+        header.I64(baseTimestamp);
+        header.I64(maxTimestamp);
         header.I64(sequence.ProducerId);
         header.I16(sequence.Epoch);
         header.I32(sequence.First);
         header.I32(records.Count);
         header.Done.CopyTo(batch.Written);
         var written = batch.Written.Span;
-        BinaryPrimitives.WriteInt32BigEndian(written[CrcAt..], Crc32C(written[AttributesAt..]));
+        BinaryPrimitives.WriteInt32BigEndian(written[CrcAt..], Crc32C.Of(written[AttributesAt..]));
         return batch.Written;
-    }
-
-    public static int Crc32C(ReadOnlySpan<byte> data)
-    {
-        var crc = uint.MaxValue;
-        for (; data.Length >= sizeof(ulong); data = data[sizeof(ulong)..])
-        {
-            crc = BitOperations.Crc32C(crc, BinaryPrimitives.ReadUInt64LittleEndian(data));
-        }
-
-        foreach (var next in data)
-        {
-            crc = BitOperations.Crc32C(crc, next);
-        }
-
-        return (int)~crc;
     }
 
     public List<ConsumerRecord> Records(Partition partition, long from)

@@ -36,22 +36,14 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
         };
 
     /// <summary>The topic as far as it is known. Old knowledge is renewed meanwhile.</summary>
-    public Topic? Known(string name)
-    {
-        if (topics.TryGetValue(name, out var topic) && topic.FreshUntil.Passed)
-        {
-            topic.FreshUntil = Deadline.After(TimeSpan.FromSeconds(1));
-            Loop.Forget(Refresh(name));
-        }
-
-        return topic;
-    }
+    public Topic? Known(string name) => Known(name, Deadline.Now);
 
     /// <summary>
     /// Returns the topic for choosing a partition, or null if an idle client must look it up first.
+    /// A producer calls this for every message, so it passes the time that it has already read.
     /// </summary>
-    public Topic? Recent(string name) =>
-        Known(name) is { RecentUntil.Passed: false } topic ? topic : null;
+    public Topic? Recent(string name, TimeSpan now) =>
+        Known(name, now) is { } topic && now < topic.RecentUntil.At ? topic : null;
 
     /// <summary>Asks a broker. Callers share a question that is unanswered.</summary>
     public Task<Topic> Refresh(string name) =>
@@ -154,6 +146,17 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
         {
             waiters.Remove(partition);
         }
+    }
+
+    private Topic? Known(string name, TimeSpan now)
+    {
+        if (topics.TryGetValue(name, out var topic) && topic.FreshUntil.At <= now)
+        {
+            topic.FreshUntil = Deadline.After(TimeSpan.FromSeconds(1));
+            Loop.Forget(Refresh(name));
+        }
+
+        return topic;
     }
 
     /// <summary>Returns the leader to cache after a redirect.</summary>

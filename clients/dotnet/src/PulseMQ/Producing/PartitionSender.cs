@@ -400,8 +400,9 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
         var named =
             scheduled ? new(partition.Topic[Cluster.SchedulePrefix.Length..], 0) : partition;
         var duplicates = stored.Dropped?.Duplicates.ToDictionary(each => (int)each.Position);
-        foreach (var (i, record) in batch.Records.Index())
+        for (var i = 0; i < batch.Records.Count; i++)
         {
+            var record = batch.Records[i];
             var offset = stored.BaseOffset < 0 || scheduled ? -1 : stored.BaseOffset + i;
             var time = stored.AppendTimeMs < 0 ? record.Timestamp : stored.AppendTimeMs;
             buffer.Release(record);

@@ -43,7 +43,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         {
             // Only a backlog uses the pool, so that a quiet producer needs little memory.
             record.Encode(body, bytes >= BlockPool.BlockBytes ? pool : null);
-            Admit(record);
+            Admit(record, record.SentAt);
         }
         else
         {
@@ -95,7 +95,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         while (blocked.First?.Value is var (record, taken) && Fits(record))
         {
             blocked.RemoveFirst();
-            Admit(record);
+            Admit(record, Deadline.Now);
             taken.SetResult();
         }
     }
@@ -127,8 +127,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     {
         Linger.Flush();
         var open = topics.Values.SelectMany(t => t.Open).Concat(blocked.Select(b => b.Record));
-        await Task.WhenAll(open.Select(record => (Task)record.Task))
-            .ContinueWith(done => done.Exception, TaskScheduler.Default);
+        await Finished([.. open]);
         await Reported();
     }
 
@@ -145,6 +144,19 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         }
 
         await Reported();
+    }
+
+    /// <summary>
+    /// Waits for the records' results, newest first, because the older ones have usually finished
+    /// by then. Task.WhenAll would queue a work item on the thread pool for every record.
+    /// </summary>
+    private static async Task Finished(PendingRecord[] records)
+    {
+        for (var i = records.Length - 1; i >= 0; i--)
+        {
+            Task result = records[i].Task;
+            await result.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
     }
 
     /// <summary>Fails a record. Records that fail together share one warning.</summary>
@@ -203,7 +215,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         count == 0
             || (count < options.BufferRecords && bytes + record.BodySize <= options.BufferBytes);
 
-    private void Admit(PendingRecord record)
+    private void Admit(PendingRecord record, TimeSpan now)
     {
         if (!topics.TryGetValue(record.Topic, out var topic))
         {
@@ -216,6 +228,6 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
             cluster.Producers.Add(this);
         }
 
-        topic.Add(record);
+        topic.Add(record, now);
     }
 }

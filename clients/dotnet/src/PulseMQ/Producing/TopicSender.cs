@@ -16,11 +16,11 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
     public IEnumerable<PendingRecord> Open =>
         partitions.Values.SelectMany(sender => sender.Open).Concat(unrouted);
 
-    public void Add(PendingRecord record)
+    public void Add(PendingRecord record, TimeSpan now)
     {
         if (!lookingUp
             && !NeedsCustomPartitioner(record)
-            && buffer.Cluster.Metadata.Recent(name) is { } topic
+            && buffer.Cluster.Metadata.Recent(name, now) is { } topic
             && topic.Has(record.Partition ?? 0))
         {
             Route(record, topic, null);
@@ -57,7 +57,7 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
             {
                 var metadata = buffer.Cluster.Metadata;
                 var topic =
-                    metadata.Recent(name) is { } known
+                    metadata.Recent(name, Deadline.Now) is { } known
                     && unrouted.All(record => known.Has(record.Partition ?? 0))
                         ? known
                         : await metadata.Refresh(name);

@@ -36,7 +36,7 @@ internal sealed class TransactionWrites(Cluster cluster)
 
     public async Task<TransactionBatch> BatchFor(PendingRecord record, CancellationToken cancel)
     {
-        var topic = cluster.Metadata.Recent(record.Topic);
+        var topic = cluster.Metadata.Recent(record.Topic, Deadline.Now);
         if (topic is null || !topic.Has(record.Partition ?? 0))
         {
             topic = await Refresh(new(record.Topic, 0), cancel);
