@@ -49,6 +49,24 @@ internal sealed class Loop : TaskScheduler
         }
     });
 
+    /// <summary>
+    /// Lets a task of the loop do long work without the gate, so that the application's threads can
+    /// continue. No other task of the loop runs meanwhile. The work must only use state that is
+    /// never changed outside the loop, and the caller must expect all other state to change.
+    /// </summary>
+    public void WithoutGate(Action work)
+    {
+        Gate.Exit();
+        try
+        {
+            work();
+        }
+        finally
+        {
+            Gate.Enter();
+        }
+    }
+
     /// <summary>Sends a request whose answer does not matter.</summary>
     public static void Forget(Task task) => task.ContinueWith(done => done.Exception, Default);
 

@@ -149,14 +149,14 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
         connection = leader;
         while (ReportAnswered())
         {
+            // Add can pulse while a batch is being built, and SendOldest may choose this partition.
+            var woken = changed.Next();
             var lingering = SendDue() && batches.Count == 0;
             if (!lingering && !HasInFlight)
             {
                 break;
             }
 
-            // SendOldest may choose this partition, and its pulse must not be missed.
-            var woken = changed.Next();
             buffer.Linger.SendOldest();
             buffer.LingerTimer.Update();
             await woken;
@@ -253,11 +253,8 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
                 TimeoutMs = deadline.AtMost(cluster.Options.RequestTimeout).Milliseconds,
             };
 
-            // A new array would be on the large object heap, and cause full garbage collections.
-            var array = ArrayPool<byte>.Shared.Rent(RecordBatch.Capacity(batch.Records));
-            var built =
-                RecordBatch.Build(batch.Records, options.Compression, batch.Sequence!.Value, array);
-            var (size, limit) = (built.Length, leader.Hello.Limits.BatchBytesMax);
+            var built = Build(batch);
+            var (size, limit) = (built.Count, leader.Hello.Limits.BatchBytesMax);
             if (size > limit + ScheduleRoomBytes)
             {
                 // The broker would end the connection, which other partitions share.
@@ -275,7 +272,7 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
             Linger.SetBusy(true);
             batch.Attempts++;
             batch.Answer = await leader.Call<ProduceResponse>(
-                request.Write, request.TimeoutMs, pooledTail: new(array, 0, size));
+                request.Write, request.TimeoutMs, pooledTail: built);
             lastFailure = null;
             backoff.Reset();
             buffer.Outages.Ended(partition);
@@ -296,6 +293,24 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
 
         batch.InFlight = false;
         changed.Pulse();
+    }
+
+    /// <summary>
+    /// Encodes and compresses a batch while the application continues to send. The bodies stay in
+    /// place meanwhile, because only tasks of the loop move or free them.
+    /// </summary>
+    private ArraySegment<byte> Build(PendingBatch batch)
+    {
+        ArraySegment<byte> built = default;
+        cluster.Loop.WithoutGate(() =>
+        {
+            // A new array would be on the large object heap, and cause full garbage collections.
+            var array = ArrayPool<byte>.Shared.Rent(RecordBatch.Capacity(batch.Records));
+            var written =
+                RecordBatch.Build(batch.Records, options.Compression, batch.Sequence!.Value, array);
+            built = new(array, 0, written.Length);
+        });
+        return built;
     }
 
     private async Task Recover(PendingBatch first, MqException failure)

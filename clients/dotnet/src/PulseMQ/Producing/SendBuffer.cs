@@ -125,9 +125,11 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
 
     public async Task Flush()
     {
+        // The list is made first, because new records can arrive while batches are being built.
+        PendingRecord[] open =
+            [.. topics.Values.SelectMany(t => t.Open), .. blocked.Select(b => b.Record)];
         Linger.Flush();
-        var open = topics.Values.SelectMany(t => t.Open).Concat(blocked.Select(b => b.Record));
-        await Finished([.. open]);
+        await Finished(open);
         await Reported();
     }
 
