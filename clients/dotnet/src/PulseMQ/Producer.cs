@@ -44,26 +44,26 @@ public sealed class Producer : IProducer
         ProducerRecord record, CancellationToken cancel = default)
     {
         cancel.ThrowIfCancellationRequested();
-        var pending = Prepare(record, out var body);
+        var send = Prepare(record, out var body);
         Task taken;
         lock (cluster.Loop.Gate)
         {
-            taken = buffer.TryAdd(pending, body)
+            taken = buffer.TryAdd(send, body)
                 ? Task.CompletedTask
-                : buffer.AddWhenRoom(pending, body, cancel);
+                : buffer.AddWhenRoom(send, body, cancel);
         }
 
         await taken.ConfigureAwait(false);
-        return pending.Task;
+        return send.Record.Task;
     }
 
     /// <inheritdoc/>
     public bool TrySend(ProducerRecord record, [NotNullWhen(true)] out Task<SendResult>? result)
     {
-        var pending = Prepare(record, out var body);
+        var send = Prepare(record, out var body);
         lock (cluster.Loop.Gate)
         {
-            result = buffer.TryAdd(pending, body) ? pending.Task : null;
+            result = buffer.TryAdd(send, body) ? send.Record.Task : null;
         }
 
         return result is not null;
@@ -83,7 +83,7 @@ public sealed class Producer : IProducer
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
-    private PendingRecord Prepare(ProducerRecord record, out RecordBody body)
+    private UnroutedRecord Prepare(ProducerRecord record, out RecordBody body)
     {
         record = cluster.Options.OnSend?.Invoke(record) ?? record;
         if (record is { IsScheduled: true, Partition: null }
@@ -107,6 +107,6 @@ public sealed class Producer : IProducer
             pending.Encode(body, null);
         }
 
-        return pending;
+        return new(pending, Destination.Of(record));
     }
 }

@@ -8,10 +8,11 @@ internal sealed class CustomPartitioner(Func<byte[], int, int> partitioner)
 {
     private Task last = Task.CompletedTask;
 
-    public Task<Dictionary<PendingRecord, Choice>> Choose(PendingRecord[] records, int partitions)
+    public Task<Dictionary<PendingRecord, Choice>> Choose(UnroutedRecord[] records, int partitions)
     {
         var choices = last.ContinueWith(
-            _ => records.ToDictionary(record => record, record => Call(record.Key!, partitions)),
+            _ => records.ToDictionary(
+                each => each.Record, each => Call(each.Destination.Key!, partitions)),
             TaskScheduler.Default);
         last = choices;
         return choices;

@@ -216,7 +216,8 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
                 return true;
             }
 
-            List<PendingRecord> records = [];
+            var expected = Math.Min(waiting.Count, batchBytes / oldest.Size);
+            List<PendingRecord> records = new((int)Math.Min(expected, countMax));
             var room = batchBytes - RecordBatch.HeaderBytes;
             while (records.Count < countMax
                 && waiting.TryPeek(out var record)
@@ -336,8 +337,8 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
                 // Only the broker knows which of them it refuses.
                 Replace(records[..(records.Count / 2)], records[(records.Count / 2)..]);
                 break;
-            case Code.InvalidRequest when divisible && records.Any(r => r.Key is null):
-                Sift(first, failure, record => record.Key is null);
+            case Code.InvalidRequest when divisible && records.Any(r => !r.HasKeyOrId):
+                Sift(first, failure, record => !record.HasKeyOrId);
                 break;
             case Code.InvalidTimestamp when divisible:
                 var latest = records.Max(record => record.Timestamp);

@@ -1,15 +1,18 @@
 using System.Diagnostics;
-using System.Text;
 
 namespace PulseMQ.Producing;
 
-/// <summary>A record from its send until its result. Encode copies its bytes.</summary>
+/// <summary>
+/// A record from its send until its result. Encode copies its bytes.
+/// The records of a backlog survive garbage collections, so every field slows a busy producer down.
+/// That is why the destination is kept separately, and the activity is the task's state.
+/// </summary>
 internal sealed class PendingRecord(ProducerRecord record, int bodySize, Activity? activity)
-    : TaskCompletionSource<SendResult>(TaskCreationOptions.RunContinuationsAsynchronously)
+    : TaskCompletionSource<SendResult>(activity, TaskCreationOptions.RunContinuationsAsynchronously)
 {
-    private byte[]? bytes;
+    // A block of the pool, or an array that contains only this body.
+    private object? storage;
     private int offset;
-    private BlockPool.Block? block;
 
     /// <summary>Creates a record that is already encoded, in an array of its own.</summary>
     public PendingRecord(ProducerRecord record, Activity? activity = null)
@@ -20,24 +23,17 @@ internal sealed class PendingRecord(ProducerRecord record, int bodySize, Activit
     private PendingRecord(ProducerRecord record, RecordBody body, Activity? activity)
         : this(record, body.Size, activity) => Encode(body, null);
 
-    public string Topic { get; } =
-        record.IsScheduled ? Cluster.SchedulePrefix + record.Topic : record.Topic;
-
-    public int? Partition { get; } = record.IsScheduled ? 0 : record.Partition;
-
-    /// <summary>The id stands in for a missing one.</summary>
-    public byte[]? Key { get; } =
-        record.Key?[..] ?? (record.Id?.Length > 0 ? Encoding.UTF8.GetBytes(record.Id) : null);
-
+    public bool HasKeyOrId { get; } = record.Key is not null || record.Id?.Length > 0;
     public bool HasAttributes { get; } = record.HasAttributes;
     public TimeSpan SentAt { get; } = Deadline.Now;
     public long Timestamp { get; } = TimeOf(record);
     public int BodySize => bodySize;
 
     /// <summary>The encoded body. Reading it before Encode or after Release throws.</summary>
-    public ReadOnlySpan<byte> Body => new(bytes, offset, bodySize);
+    public ReadOnlySpan<byte> Body =>
+        new(storage is BlockPool.Block block ? block.Array : (byte[]?)storage, offset, bodySize);
 
-    public Activity? Activity => activity;
+    public Activity? Activity => (Activity?)Task.AsyncState;
     public int Size => bodySize + RecordBatch.RecordOverheadMax;
 
     public Deadline After(TimeSpan time) => new(SentAt + time);
@@ -45,37 +41,45 @@ internal sealed class PendingRecord(ProducerRecord record, int bodySize, Activit
     /// <summary>Copies the body, into the pool if possible. Later calls do nothing.</summary>
     public void Encode(in RecordBody body, BlockPool? pool)
     {
-        if (bytes is null)
+        if (storage is not null)
         {
-            block = pool?.Retain(bodySize);
-            bytes = block?.Array ?? GC.AllocateUninitializedArray<byte>(bodySize);
-            var output = block?.Output ?? new(bytes);
-            offset = output.Length;
-            body.WriteTo(output);
+            return;
+        }
+
+        if (pool?.Retain(bodySize) is { } block)
+        {
+            (storage, offset) = (block, block.Output.Length);
+            body.WriteTo(block.Output);
+        }
+        else
+        {
+            var array = GC.AllocateUninitializedArray<byte>(bodySize);
+            storage = array;
+            body.WriteTo(new(array));
         }
     }
 
     /// <summary>Frees the body.</summary>
     public void Release(BlockPool pool)
     {
-        if (block is not null)
+        if (storage is BlockPool.Block block)
         {
             pool.Release(block);
         }
 
-        (bytes, block) = (null, null);
+        storage = null;
     }
 
     public void Succeed(SendResult result)
     {
-        activity?.Stop();
+        Activity?.Stop();
         SetResult(result);
     }
 
     public void Fail(SendException failure)
     {
-        Telemetry.Fail(activity, failure);
-        activity?.Stop();
+        Telemetry.Fail(Activity, failure);
+        Activity?.Stop();
         SetException(failure);
     }
 

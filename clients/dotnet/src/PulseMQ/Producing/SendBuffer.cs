@@ -8,7 +8,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     private readonly Dictionary<string, TopicSender> topics = [];
 
     // Callers that wait for room, in order: their records must not overtake each other.
-    private readonly LinkedList<(PendingRecord Record, TaskCompletionSource Taken)> blocked = new();
+    private readonly LinkedList<(UnroutedRecord Send, TaskCompletionSource Taken)> blocked = new();
     private readonly HashSet<Partition> numbered = [];
     private readonly BlockPool pool = new(options.BufferBytes);
     private Task<InitProducerResponse>? producerId;
@@ -33,17 +33,18 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         options.Partitioner == Murmur2.Partition ? null : new(options.Partitioner);
 
     /// <summary>False if there is no room.</summary>
-    public bool TryAdd(PendingRecord record, in RecordBody body)
+    public bool TryAdd(in UnroutedRecord send, in RecordBody body)
     {
+        var record = send.Record;
         if (closing || cluster.Producers.Closed)
         {
-            Report(record, new(record.Topic, MqException.Closed("producer")));
+            Report(record, new(send.Destination.Topic, MqException.Closed("producer")));
         }
         else if (blocked.Count == 0 && Fits(record))
         {
             // Only a backlog uses the pool, so that a quiet producer needs little memory.
             record.Encode(body, bytes >= BlockPool.BlockBytes ? pool : null);
-            Admit(record, record.SentAt);
+            Admit(send, record.SentAt);
         }
         else
         {
@@ -54,11 +55,12 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     }
 
     /// <summary>Ends when the record is taken or has failed.</summary>
-    public async Task AddWhenRoom(PendingRecord record, RecordBody body, CancellationToken cancel)
+    public async Task AddWhenRoom(UnroutedRecord send, RecordBody body, CancellationToken cancel)
     {
+        var record = send.Record;
         record.Encode(body, null);
         var taken = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var place = blocked.AddLast((record, taken));
+        var place = blocked.AddLast((send, taken));
         await taken.Task.WaitAsync(cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         lock (cluster.Loop.Gate)
         {
@@ -92,10 +94,10 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
 
     public void AdmitBlocked()
     {
-        while (blocked.First?.Value is var (record, taken) && Fits(record))
+        while (blocked.First?.Value is var (send, taken) && Fits(send.Record))
         {
             blocked.RemoveFirst();
-            Admit(record, Deadline.Now);
+            Admit(send, Deadline.Now);
             taken.SetResult();
         }
     }
@@ -127,7 +129,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     {
         // The list is made first, because new records can arrive while batches are being built.
         PendingRecord[] open =
-            [.. topics.Values.SelectMany(t => t.Open), .. blocked.Select(b => b.Record)];
+            [.. topics.Values.SelectMany(t => t.Open), .. blocked.Select(b => b.Send.Record)];
         Linger.Flush();
         await Finished(open);
         await Reported();
@@ -200,10 +202,10 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     private void FailWhere(
         Func<PendingRecord, bool> due, Func<MqException?, MqException> failure, ErrorKind ifBlocked)
     {
-        while (blocked.First?.Value is var (record, taken) && due(record))
+        while (blocked.First?.Value is var ((record, destination), taken) && due(record))
         {
             blocked.RemoveFirst();
-            Report(record, new(record.Topic, new(ifBlocked, "the producer's buffer is full")));
+            Report(record, new(destination.Topic, new(ifBlocked, "the producer's buffer is full")));
             taken.SetResult();
         }
 
@@ -217,19 +219,20 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         count == 0
             || (count < options.BufferRecords && bytes + record.BodySize <= options.BufferBytes);
 
-    private void Admit(PendingRecord record, TimeSpan now)
+    private void Admit(in UnroutedRecord send, TimeSpan now)
     {
-        if (!topics.TryGetValue(record.Topic, out var topic))
+        var name = send.Destination.Topic;
+        if (!topics.TryGetValue(name, out var topic))
         {
-            topics[record.Topic] = topic = new(this, record.Topic);
+            topics[name] = topic = new(this, name);
         }
 
-        bytes += record.BodySize;
+        bytes += send.Record.BodySize;
         if (count++ == 0)
         {
             cluster.Producers.Add(this);
         }
 
-        topic.Add(record, now);
+        topic.Add(send, now);
     }
 }

@@ -3,7 +3,7 @@ namespace PulseMQ.Producing;
 /// <summary>Looks a topic up, and shares its records out among its partitions.</summary>
 internal sealed class TopicSender(SendBuffer buffer, string name)
 {
-    private readonly Queue<PendingRecord> unrouted = new();
+    private readonly Queue<UnroutedRecord> unrouted = new();
     private readonly Dictionary<int, PartitionSender> partitions = [];
     private MqException? lastFailure;
 
@@ -14,20 +14,21 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
     private int sticky = Random.Shared.Next(1 << 16);
 
     public IEnumerable<PendingRecord> Open =>
-        partitions.Values.SelectMany(sender => sender.Open).Concat(unrouted);
+        partitions.Values.SelectMany(sender => sender.Open)
+            .Concat(unrouted.Select(each => each.Record));
 
-    public void Add(PendingRecord record, TimeSpan now)
+    public void Add(in UnroutedRecord send, TimeSpan now)
     {
         if (!lookingUp
-            && !NeedsCustomPartitioner(record)
+            && !NeedsCustomPartitioner(send)
             && buffer.Cluster.Metadata.Recent(name, now) is { } topic
-            && topic.Has(record.Partition ?? 0))
+            && topic.Has(send.Destination.Partition ?? 0))
         {
-            Route(record, topic, null);
+            Route(send, topic, null);
             return;
         }
 
-        unrouted.Enqueue(record);
+        unrouted.Enqueue(send);
         if (!lookingUp)
         {
             lookingUp = true;
@@ -37,9 +38,9 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
 
     public void FailWhere(Func<PendingRecord, bool> due, Func<MqException?, MqException> failure)
     {
-        while (unrouted.TryPeek(out var record) && due(record))
+        while (unrouted.TryPeek(out var first) && due(first.Record))
         {
-            buffer.Fail(unrouted.Dequeue(), new(name, failure(lastFailure)));
+            buffer.Fail(unrouted.Dequeue().Record, new(name, failure(lastFailure)));
         }
 
         foreach (var sender in partitions.Values)
@@ -58,7 +59,7 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
                 var metadata = buffer.Cluster.Metadata;
                 var topic =
                     metadata.Recent(name, Deadline.Now) is { } known
-                    && unrouted.All(record => known.Has(record.Partition ?? 0))
+                    && unrouted.All(each => known.Has(each.Destination.Partition ?? 0))
                         ? known
                         : await metadata.Refresh(name);
                 await RouteWaiting(topic);
@@ -70,9 +71,9 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
             }
             catch (MqException e)
             {
-                while (unrouted.TryDequeue(out var record))
+                while (unrouted.TryDequeue(out var send))
                 {
-                    buffer.Fail(record, new(name, e));
+                    buffer.Fail(send.Record, new(name, e));
                 }
             }
         }
@@ -80,8 +81,8 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
         lookingUp = false;
     }
 
-    private bool NeedsCustomPartitioner(PendingRecord record) =>
-        record is { Partition: null, Key: not null } && buffer.Partitioner is not null;
+    private bool NeedsCustomPartitioner(UnroutedRecord send) =>
+        send.Destination is { Partition: null, Key: not null } && buffer.Partitioner is not null;
 
     /// <summary>
     /// Routes the records that are waiting now. They stay in the queue while a custom partitioner
@@ -89,30 +90,30 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
     /// </summary>
     private async Task RouteWaiting(Topic topic)
     {
-        PendingRecord[] records = [.. unrouted];
+        UnroutedRecord[] records = [.. unrouted];
         var keyed = Array.FindAll(records, NeedsCustomPartitioner);
         var choices = keyed.Length == 0
             ? []
             : await buffer.Partitioner!.Choose(keyed, topic.Leaders.Length);
-        foreach (var record in records)
+        foreach (var (record, _) in records)
         {
-            if (unrouted.TryPeek(out var first) && first == record)
+            if (unrouted.TryPeek(out var first) && first.Record == record)
             {
                 Route(unrouted.Dequeue(), topic, choices.GetValueOrDefault(record));
             }
         }
     }
 
-    private void Route(PendingRecord record, Topic topic, CustomPartitioner.Choice? choice)
+    private void Route(in UnroutedRecord send, Topic topic, CustomPartitioner.Choice? choice)
     {
+        var (record, (_, partition, key)) = send;
         if (choice?.Failure is { } e)
         {
             buffer.Fail(record, new(name, new(ErrorKind.Callback, "the partitioner failed", e)));
             return;
         }
 
-        var chosen =
-            record.Partition ?? choice?.Partition ?? Choose(record.Key, topic.Leaders.Length);
+        var chosen = partition ?? choice?.Partition ?? Choose(key, topic.Leaders.Length);
         if (!topic.Has(chosen))
         {
             buffer.Fail(record, new(name, topic.Lacks(chosen)));

@@ -130,14 +130,14 @@ internal sealed class Transaction(Cluster cluster, uint timeoutMs, CancellationT
         PendingRecord? record = null;
         try
         {
-            record = Prepare(make());
+            (record, var destination) = Prepare(make());
             Task added;
             lock (cluster.Loop.Gate)
             {
                 ThrowIfDone();
                 var previous = lastSend;
-                lastSend = added =
-                    cluster.Loop.Run(() => Add(previous, record), CancellationToken.None);
+                lastSend = added = cluster.Loop.Run(
+                    () => Add(previous, record, destination), CancellationToken.None);
             }
 
             await added.ConfigureAwait(false);
@@ -155,7 +155,7 @@ internal sealed class Transaction(Cluster cluster, uint timeoutMs, CancellationT
         }
     }
 
-    private PendingRecord Prepare(ProducerRecord record)
+    private UnroutedRecord Prepare(ProducerRecord record)
     {
         if (cluster.Options.OnSend?.Invoke(record) is { } changed)
         {
@@ -176,17 +176,17 @@ internal sealed class Transaction(Cluster cluster, uint timeoutMs, CancellationT
         }
 
         var activity = Telemetry.Sending(ref record);
-        return new(record, activity);
+        return new(new(record, activity), Destination.Of(record));
     }
 
     /// <summary>Waits for the previous send, so that messages stay in call order.</summary>
-    private async Task Add(Task previous, PendingRecord record)
+    private async Task Add(Task previous, PendingRecord record, Destination destination)
     {
         await Task.WhenAny(previous);
         try
         {
             ThrowIfFailed();
-            var batch = await writes.BatchFor(record, cancel);
+            var batch = await writes.BatchFor(destination, cancel);
             if (!writes.Fits(batch, record))
             {
                 await Write(last: false);

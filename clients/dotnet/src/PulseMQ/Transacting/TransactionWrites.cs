@@ -34,17 +34,17 @@ internal sealed class TransactionWrites(Cluster cluster)
     public List<StagedOffset> Offsets { get; } = [];
     public bool IsEmpty => batches.Count + Jobs.Count + Offsets.Count == 0;
 
-    public async Task<TransactionBatch> BatchFor(PendingRecord record, CancellationToken cancel)
+    public async Task<TransactionBatch> BatchFor(Destination to, CancellationToken cancel)
     {
-        var topic = cluster.Metadata.Recent(record.Topic, Deadline.Now);
-        if (topic is null || !topic.Has(record.Partition ?? 0))
+        var topic = cluster.Metadata.Recent(to.Topic, Deadline.Now);
+        if (topic is null || !topic.Has(to.Partition ?? 0))
         {
-            topic = await Refresh(new(record.Topic, 0), cancel);
+            topic = await Refresh(new(to.Topic, 0), cancel);
         }
 
-        var number = record.Partition
-            ?? (record.Key is { } key ? Murmur2.Partition(key, topic.Leaders.Length) : Sticky(topic));
-        var partition = new Partition(record.Topic, number);
+        var number = to.Partition
+            ?? (to.Key is { } key ? Murmur2.Partition(key, topic.Leaders.Length) : Sticky(topic));
+        var partition = new Partition(to.Topic, number);
         return topic.Has(number)
             ? batches.GetValueOrDefault(partition) ?? (batches[partition] = new(partition))
             : throw topic.Lacks(number);
