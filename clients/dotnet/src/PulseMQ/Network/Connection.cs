@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 
 namespace PulseMQ.Network;
@@ -27,7 +28,8 @@ internal sealed class Connection
     private readonly Loop loop;
     private readonly Stream stream;
     private readonly TimeSpan requestTimeout;
-    private readonly Channel<Frame> outgoing = Channel.CreateUnbounded<Frame>();
+    private readonly Channel<Frame> outgoing =
+        Channel.CreateUnbounded<Frame>(new() { AllowSynchronousContinuations = true });
     private readonly Queue<Frame> behindWindow = new();
     private readonly Dictionary<ulong, int> inWindow = [];
     private readonly Dictionary<ulong, Receiver> pending = [];
@@ -225,6 +227,8 @@ internal sealed class Connection
         }
         catch (Exception e)
         {
+            // A write can fail on the thread that queued it, in the middle of a change of state.
+            await SwitchToThreadPool();
             lock (loop.Gate)
             {
                 Close(e);
@@ -232,17 +236,30 @@ internal sealed class Connection
         }
     }
 
+    private static ConfiguredTaskAwaitable SwitchToThreadPool() =>
+        Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+
+    /// <summary>
+    /// A large frame starts on the thread that queued it, so that the broker doesn't have to wait
+    /// for a free thread of the pool. That never blocks: if the socket is full, the write continues
+    /// later. Small frames are written on the thread pool, so that they can share a system call.
+    /// </summary>
     private async Task WriteFrames()
     {
         var buffered = new BufferedStream(stream, BufferBytes);
-        while (await outgoing.Reader.WaitToReadAsync())
+        while (await outgoing.Reader.WaitToReadAsync().ConfigureAwait(false))
         {
-            while (outgoing.Reader.TryRead(out var frame))
+            if (outgoing.Reader.TryPeek(out var first) && first.Size < BufferBytes)
             {
-                await frame.Write(buffered);
+                await SwitchToThreadPool();
             }
 
-            await buffered.FlushAsync();
+            while (outgoing.Reader.TryRead(out var frame))
+            {
+                await frame.Write(buffered).ConfigureAwait(false);
+            }
+
+            await buffered.FlushAsync().ConfigureAwait(false);
         }
     }
 

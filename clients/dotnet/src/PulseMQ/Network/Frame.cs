@@ -61,11 +61,11 @@ internal readonly record struct Frame(int Command, ulong Id, ReadOnlyMemory<byte
         header.U8(Version);
         header.U8((byte)Command);
         header.U64(Id);
-        await stream.WriteAsync(header.Done);
-        await stream.WriteAsync(Payload);
+        await stream.WriteAsync(header.Done).ConfigureAwait(false);
+        await stream.WriteAsync(Payload).ConfigureAwait(false);
         if (PooledTail.Array is { } array)
         {
-            await stream.WriteAsync(PooledTail);
+            await stream.WriteAsync(PooledTail).ConfigureAwait(false);
             ArrayPool<byte>.Shared.Return(array);
         }
     }
