@@ -48,7 +48,8 @@ public sealed record ProducerOptions
 
     /// <summary>
     /// Gets the maximum size of all unacknowledged messages, in bytes. The default is 64 MiB.
-    /// While a partition is stalled, partly used blocks can take up as much memory again.
+    /// Partly used blocks take additional memory. If a partition stalls, the producer reduces that
+    /// to about an eighth of this size after a second.
     /// </summary>
     public int BufferBytes { get; init; } = 64 << 20;
 

@@ -1,7 +1,21 @@
+using System.Numerics;
+
 namespace PulseMQ.Tests;
 
 internal static class CodecTests
 {
+    public static void TheChecksumOfALongInputMatchesTheBytewiseOne()
+    {
+        const int Round = 3 * Crc32C.StripeBytes;
+        var data = new byte[(3 * Round) + 13];
+        new Random(1).NextBytes(data);
+        foreach (var length in new[] { 0, Round - 1, Round, Round + 1, data.Length })
+        {
+            var crc = data.Take(length).Aggregate(uint.MaxValue, BitOperations.Crc32C);
+            Assert.Equal((int)~crc, Crc32C.Of(data.AsSpan(0, length)), $"{length} bytes:");
+        }
+    }
+
     public static void FramesOfTheReferenceLibrariesAreRead()
     {
         var files = new DirectoryInfo("../conformance/frames").GetFiles()

@@ -5,7 +5,8 @@ namespace PulseMQ.Producing;
 /// <summary>
 /// Reusable memory for the bodies of a producer's backlog. Those live long enough for the garbage
 /// collector to promote them, which would cost more than sending them. One record can keep a whole
-/// block in use, so the number of blocks is limited. The loop's gate guards the pool.
+/// block in use, so the number of blocks is limited, and a stalled producer suspends the pool.
+/// The loop's gate guards the pool.
 /// </summary>
 internal sealed class BlockPool(int bytesMax)
 {
@@ -19,33 +20,54 @@ internal sealed class BlockPool(int bytesMax)
     public const int BlockBytes = 1 << 20;
 
     private Block? current;
-    private int available = bytesMax / BlockBytes;
+    private long liveBytes;
 
-    /// <summary>Returns a block with room for a body, or null if the pool is exhausted.</summary>
+    /// <summary>The size of the blocks that are in use.</summary>
+    public long Bytes { get; private set; }
+
+    /// <summary>Whether the blocks in use have much space that contains no body.</summary>
+    public bool IsWasteful => Bytes - liveBytes > BlockBytes + (bytesMax / 8);
+
+    /// <summary>
+    /// A suspended pool accepts no bodies, and leaves free blocks to the garbage collector.
+    /// </summary>
+    public bool Suspended { get; set; }
+
+    /// <summary>Returns a block with room for a body, or null if there is none.</summary>
     public Block? Retain(int size)
     {
+        if (Suspended)
+        {
+            return null;
+        }
+
         if (current is null || current.Output.Length + size > BlockBytes)
         {
-            if (available == 0)
+            if (Bytes + BlockBytes > bytesMax)
             {
                 return null;
             }
 
-            available--;
+            Bytes += BlockBytes;
             current = new(ArrayPool<byte>.Shared.Rent(BlockBytes));
         }
 
+        liveBytes += size;
         current.Users++;
         return current;
     }
 
-    public void Release(Block block)
+    public void Release(Block block, int size)
     {
+        liveBytes -= size;
         if (--block.Users == 0)
         {
-            available++;
+            Bytes -= BlockBytes;
             current = block == current ? null : current;
-            ArrayPool<byte>.Shared.Return(block.Array);
+            if (!Suspended)
+            {
+                ArrayPool<byte>.Shared.Return(block.Array);
+            }
         }
     }
 

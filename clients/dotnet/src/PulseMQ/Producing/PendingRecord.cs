@@ -59,12 +59,22 @@ internal sealed class PendingRecord(ProducerRecord record, int bodySize, Activit
         }
     }
 
+    /// <summary>Moves a pooled body to an array of its own.</summary>
+    public void LeavePool(BlockPool pool)
+    {
+        if (storage is BlockPool.Block block)
+        {
+            (storage, offset) = (Body.ToArray(), 0);
+            pool.Release(block, bodySize);
+        }
+    }
+
     /// <summary>Frees the body.</summary>
     public void Release(BlockPool pool)
     {
         if (storage is BlockPool.Block block)
         {
-            pool.Release(block);
+            pool.Release(block, bodySize);
         }
 
         storage = null;

@@ -5,6 +5,9 @@ namespace PulseMQ.Producing;
 /// <summary>The records of a producer that have no result, within a bound.</summary>
 internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
 {
+    // A record that has waited this long shows that its partition is stalled.
+    private static readonly TimeSpan StallTime = TimeSpan.FromSeconds(1);
+
     private readonly Dictionary<string, TopicSender> topics = [];
 
     // Callers that wait for room, in order: their records must not overtake each other.
@@ -26,6 +29,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     public LingerTimer LingerTimer => field ??= new(cluster.Loop, Linger);
     public long Failures => Interlocked.Read(ref failures);
     public int Count => Volatile.Read(ref count);
+    public long PooledBytes => pool.Bytes;
     public bool IsIdle => count == 0 && blocked.Count == 0 && warnings.IsCompleted;
 
     /// <summary>Null if the producer uses the default partitioner.</summary>
@@ -121,6 +125,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         var late = $"the send timed out after {options.DeliveryTimeout}";
         FailWhere(IsDue, last => new(ErrorKind.Timeout, late, last), ErrorKind.BufferFull);
         AdmitBlocked();
+        SuspendPoolWhileStalled();
 
         bool IsDue(PendingRecord record) => record.After(options.DeliveryTimeout).Passed;
     }
@@ -212,6 +217,28 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         foreach (var topic in topics.Values)
         {
             topic.FailWhere(due, failure);
+        }
+    }
+
+    /// <summary>
+    /// A stalled partition's records keep blocks in use after their neighbors have been sent. If
+    /// that wastes much memory, all bodies move to arrays of their own until the stall ends.
+    /// </summary>
+    private void SuspendPoolWhileStalled()
+    {
+        if (!pool.Suspended && !pool.IsWasteful)
+        {
+            return;
+        }
+
+        var oldest = topics.Values.SelectMany(t => t.Oldest);
+        pool.Suspended = oldest.Any(record => record.After(StallTime).Passed);
+        if (pool.Suspended && pool.Bytes > 0)
+        {
+            foreach (var record in topics.Values.SelectMany(t => t.Open))
+            {
+                record.LeavePool(pool);
+            }
         }
     }
 

@@ -17,6 +17,11 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
         partitions.Values.SelectMany(sender => sender.Open)
             .Concat(unrouted.Select(each => each.Record));
 
+    /// <summary>The oldest record of each partition, and the oldest unrouted one.</summary>
+    public IEnumerable<PendingRecord> Oldest =>
+        partitions.Values.SelectMany(sender => sender.Open.Take(1))
+            .Concat(unrouted.Take(1).Select(each => each.Record));
+
     public void Add(in UnroutedRecord send, TimeSpan now)
     {
         if (!lookingUp
