@@ -15,6 +15,9 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
     // The broker doesn't count a delayed message's scheduling headers toward its size limit.
     private const int ScheduleRoomBytes = 128;
 
+    // Building a smaller batch takes less time than getting the gate back from a busy sender.
+    private const int LargeBatchBytes = 128 << 10;
+
     private static readonly Code[] Unsure =
         [Code.TimedOut, Code.ShuttingDown, Code.PartitionUnavailable, Code.StorageError];
     private static readonly ProduceResponse OldDuplicate = new()
@@ -297,21 +300,28 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
     }
 
     /// <summary>
-    /// Encodes and compresses a batch while the application continues to send. The bodies stay in
-    /// place meanwhile, because only tasks of the loop move or free them.
+    /// Encodes and compresses a batch. The application can continue to send while a large one is
+    /// built. Its bodies stay in place, because only tasks of the loop move or free them.
     /// </summary>
     private ArraySegment<byte> Build(PendingBatch batch)
     {
-        ArraySegment<byte> built = default;
-        cluster.Loop.WithoutGate(() =>
+        // A new array would be on the large object heap, and cause full garbage collections.
+        var capacity = RecordBatch.Capacity(batch.Records);
+        var array = ArrayPool<byte>.Shared.Rent(capacity);
+        var size = 0;
+        if (capacity < LargeBatchBytes)
         {
-            // A new array would be on the large object heap, and cause full garbage collections.
-            var array = ArrayPool<byte>.Shared.Rent(RecordBatch.Capacity(batch.Records));
-            var written =
-                RecordBatch.Build(batch.Records, options.Compression, batch.Sequence!.Value, array);
-            built = new(array, 0, written.Length);
-        });
-        return built;
+            Write();
+        }
+        else
+        {
+            cluster.Loop.WithoutGate(Write);
+        }
+
+        return new(array, 0, size);
+
+        void Write() => size = RecordBatch
+            .Build(batch.Records, options.Compression, batch.Sequence!.Value, array).Length;
     }
 
     private async Task Recover(PendingBatch first, MqException failure)
