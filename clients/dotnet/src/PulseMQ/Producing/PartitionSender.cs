@@ -15,6 +15,9 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
     // The broker doesn't count a delayed message's scheduling headers toward its size limit.
     private const int ScheduleRoomBytes = 128;
 
+    // Building a smaller batch takes less time than getting the gate back from a busy sender.
+    private const int LargeBatchBytes = 128 << 10;
+
     private static readonly Code[] Unsure =
         [Code.TimedOut, Code.ShuttingDown, Code.PartitionUnavailable, Code.StorageError];
     private static readonly ProduceResponse OldDuplicate = new()
@@ -149,14 +152,14 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
         connection = leader;
         while (ReportAnswered())
         {
+            // Add can pulse while a batch is being built, and SendOldest may choose this partition.
+            var woken = changed.Next();
             var lingering = SendDue() && batches.Count == 0;
             if (!lingering && !HasInFlight)
             {
                 break;
             }
 
-            // SendOldest may choose this partition, and its pulse must not be missed.
-            var woken = changed.Next();
             buffer.Linger.SendOldest();
             buffer.LingerTimer.Update();
             await woken;
@@ -216,7 +219,8 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
                 return true;
             }
 
-            List<PendingRecord> records = [];
+            var expected = Math.Min(waiting.Count, batchBytes / oldest.Size);
+            List<PendingRecord> records = new((int)Math.Min(expected, countMax));
             var room = batchBytes - RecordBatch.HeaderBytes;
             while (records.Count < countMax
                 && waiting.TryPeek(out var record)
@@ -253,11 +257,8 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
                 TimeoutMs = deadline.AtMost(cluster.Options.RequestTimeout).Milliseconds,
             };
 
-            // A new array would be on the large object heap, and cause full garbage collections.
-            var array = ArrayPool<byte>.Shared.Rent(RecordBatch.Capacity(batch.Records));
-            var built =
-                RecordBatch.Build(batch.Records, options.Compression, batch.Sequence!.Value, array);
-            var (size, limit) = (built.Length, leader.Hello.Limits.BatchBytesMax);
+            var built = Build(batch);
+            var (size, limit) = (built.Count, leader.Hello.Limits.BatchBytesMax);
             if (size > limit + ScheduleRoomBytes)
             {
                 // The broker would end the connection, which other partitions share.
@@ -275,7 +276,7 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
             Linger.SetBusy(true);
             batch.Attempts++;
             batch.Answer = await leader.Call<ProduceResponse>(
-                request.Write, request.TimeoutMs, pooledTail: new(array, 0, size));
+                request.Write, request.TimeoutMs, pooledTail: built);
             lastFailure = null;
             backoff.Reset();
             buffer.Outages.Ended(partition);
@@ -296,6 +297,31 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
 
         batch.InFlight = false;
         changed.Pulse();
+    }
+
+    /// <summary>
+    /// Encodes and compresses a batch. The application can continue to send while a large one is
+    /// built. Its bodies stay in place, because only tasks of the loop move or free them.
+    /// </summary>
+    private ArraySegment<byte> Build(PendingBatch batch)
+    {
+        // A new array would be on the large object heap, and cause full garbage collections.
+        var capacity = RecordBatch.Capacity(batch.Records);
+        var array = ArrayPool<byte>.Shared.Rent(capacity);
+        var size = 0;
+        if (capacity < LargeBatchBytes)
+        {
+            Write();
+        }
+        else
+        {
+            cluster.Loop.WithoutGate(Write);
+        }
+
+        return new(array, 0, size);
+
+        void Write() => size = RecordBatch
+            .Build(batch.Records, options.Compression, batch.Sequence!.Value, array).Length;
     }
 
     private async Task Recover(PendingBatch first, MqException failure)
@@ -321,8 +347,8 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
                 // Only the broker knows which of them it refuses.
                 Replace(records[..(records.Count / 2)], records[(records.Count / 2)..]);
                 break;
-            case Code.InvalidRequest when divisible && records.Any(r => r.Key is null):
-                Sift(first, failure, record => record.Key is null);
+            case Code.InvalidRequest when divisible && records.Any(r => !r.HasKeyOrId):
+                Sift(first, failure, record => !record.HasKeyOrId);
                 break;
             case Code.InvalidTimestamp when divisible:
                 var latest = records.Max(record => record.Timestamp);
@@ -400,8 +426,9 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
         var named =
             scheduled ? new(partition.Topic[Cluster.SchedulePrefix.Length..], 0) : partition;
         var duplicates = stored.Dropped?.Duplicates.ToDictionary(each => (int)each.Position);
-        foreach (var (i, record) in batch.Records.Index())
+        for (var i = 0; i < batch.Records.Count; i++)
         {
+            var record = batch.Records[i];
             var offset = stored.BaseOffset < 0 || scheduled ? -1 : stored.BaseOffset + i;
             var time = stored.AppendTimeMs < 0 ? record.Timestamp : stored.AppendTimeMs;
             buffer.Release(record);

@@ -5,10 +5,13 @@ namespace PulseMQ.Producing;
 /// <summary>The records of a producer that have no result, within a bound.</summary>
 internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
 {
+    // A record that has waited this long shows that its partition is stalled.
+    private static readonly TimeSpan StallTime = TimeSpan.FromSeconds(1);
+
     private readonly Dictionary<string, TopicSender> topics = [];
 
     // Callers that wait for room, in order: their records must not overtake each other.
-    private readonly LinkedList<(PendingRecord Record, TaskCompletionSource Taken)> blocked = new();
+    private readonly LinkedList<(UnroutedRecord Send, TaskCompletionSource Taken)> blocked = new();
     private readonly HashSet<Partition> numbered = [];
     private readonly BlockPool pool = new(options.BufferBytes);
     private Task<InitProducerResponse>? producerId;
@@ -26,6 +29,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     public LingerTimer LingerTimer => field ??= new(cluster.Loop, Linger);
     public long Failures => Interlocked.Read(ref failures);
     public int Count => Volatile.Read(ref count);
+    public long PooledBytes => pool.Bytes;
     public bool IsIdle => count == 0 && blocked.Count == 0 && warnings.IsCompleted;
 
     /// <summary>Null if the producer uses the default partitioner.</summary>
@@ -33,17 +37,18 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         options.Partitioner == Murmur2.Partition ? null : new(options.Partitioner);
 
     /// <summary>False if there is no room.</summary>
-    public bool TryAdd(PendingRecord record, in RecordBody body)
+    public bool TryAdd(in UnroutedRecord send, in RecordBody body)
     {
+        var record = send.Record;
         if (closing || cluster.Producers.Closed)
         {
-            Report(record, new(record.Topic, MqException.Closed("producer")));
+            Report(record, new(send.Destination.Topic, MqException.Closed("producer")));
         }
         else if (blocked.Count == 0 && Fits(record))
         {
             // Only a backlog uses the pool, so that a quiet producer needs little memory.
             record.Encode(body, bytes >= BlockPool.BlockBytes ? pool : null);
-            Admit(record);
+            Admit(send, record.SentAt);
         }
         else
         {
@@ -54,11 +59,12 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     }
 
     /// <summary>Ends when the record is taken or has failed.</summary>
-    public async Task AddWhenRoom(PendingRecord record, RecordBody body, CancellationToken cancel)
+    public async Task AddWhenRoom(UnroutedRecord send, RecordBody body, CancellationToken cancel)
     {
+        var record = send.Record;
         record.Encode(body, null);
         var taken = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var place = blocked.AddLast((record, taken));
+        var place = blocked.AddLast((send, taken));
         await taken.Task.WaitAsync(cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         lock (cluster.Loop.Gate)
         {
@@ -92,10 +98,10 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
 
     public void AdmitBlocked()
     {
-        while (blocked.First?.Value is var (record, taken) && Fits(record))
+        while (blocked.First?.Value is var (send, taken) && Fits(send.Record))
         {
             blocked.RemoveFirst();
-            Admit(record);
+            Admit(send, Deadline.Now);
             taken.SetResult();
         }
     }
@@ -119,16 +125,18 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         var late = $"the send timed out after {options.DeliveryTimeout}";
         FailWhere(IsDue, last => new(ErrorKind.Timeout, late, last), ErrorKind.BufferFull);
         AdmitBlocked();
+        SuspendPoolWhileStalled();
 
         bool IsDue(PendingRecord record) => record.After(options.DeliveryTimeout).Passed;
     }
 
     public async Task Flush()
     {
+        // The list is made first, because new records can arrive while batches are being built.
+        PendingRecord[] open =
+            [.. topics.Values.SelectMany(t => t.Open), .. blocked.Select(b => b.Send.Record)];
         Linger.Flush();
-        var open = topics.Values.SelectMany(t => t.Open).Concat(blocked.Select(b => b.Record));
-        await Task.WhenAll(open.Select(record => (Task)record.Task))
-            .ContinueWith(done => done.Exception, TaskScheduler.Default);
+        await Finished(open);
         await Reported();
     }
 
@@ -145,6 +153,19 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         }
 
         await Reported();
+    }
+
+    /// <summary>
+    /// Waits for the records' results, newest first, because the older ones have usually finished
+    /// by then. Task.WhenAll would queue a work item on the thread pool for every record.
+    /// </summary>
+    private static async Task Finished(PendingRecord[] records)
+    {
+        for (var i = records.Length - 1; i >= 0; i--)
+        {
+            Task result = records[i].Task;
+            await result.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
     }
 
     /// <summary>Fails a record. Records that fail together share one warning.</summary>
@@ -186,10 +207,10 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     private void FailWhere(
         Func<PendingRecord, bool> due, Func<MqException?, MqException> failure, ErrorKind ifBlocked)
     {
-        while (blocked.First?.Value is var (record, taken) && due(record))
+        while (blocked.First?.Value is var ((record, destination), taken) && due(record))
         {
             blocked.RemoveFirst();
-            Report(record, new(record.Topic, new(ifBlocked, "the producer's buffer is full")));
+            Report(record, new(destination.Topic, new(ifBlocked, "the producer's buffer is full")));
             taken.SetResult();
         }
 
@@ -199,23 +220,46 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         }
     }
 
+    /// <summary>
+    /// A stalled partition's records keep blocks in use after their neighbors have been sent. If
+    /// that wastes much memory, all bodies move to arrays of their own until the stall ends.
+    /// </summary>
+    private void SuspendPoolWhileStalled()
+    {
+        if (!pool.Suspended && !pool.IsWasteful)
+        {
+            return;
+        }
+
+        var oldest = topics.Values.SelectMany(t => t.Oldest);
+        pool.Suspended = oldest.Any(record => record.After(StallTime).Passed);
+        if (pool.Suspended && pool.Bytes > 0)
+        {
+            foreach (var record in topics.Values.SelectMany(t => t.Open))
+            {
+                record.LeavePool(pool);
+            }
+        }
+    }
+
     private bool Fits(PendingRecord record) =>
         count == 0
             || (count < options.BufferRecords && bytes + record.BodySize <= options.BufferBytes);
 
-    private void Admit(PendingRecord record)
+    private void Admit(in UnroutedRecord send, TimeSpan now)
     {
-        if (!topics.TryGetValue(record.Topic, out var topic))
+        var name = send.Destination.Topic;
+        if (!topics.TryGetValue(name, out var topic))
         {
-            topics[record.Topic] = topic = new(this, record.Topic);
+            topics[name] = topic = new(this, name);
         }
 
-        bytes += record.BodySize;
+        bytes += send.Record.BodySize;
         if (count++ == 0)
         {
             cluster.Producers.Add(this);
         }
 
-        topic.Add(record);
+        topic.Add(send, now);
     }
 }
