@@ -18,7 +18,7 @@ type block struct {
 
 // parts are the groups of blocks that are measured together. The first block of each describes their setup.
 var parts = [][]block{{
-	{performance, "setup", "table peers", mainSetupBlock},
+	{performance, "setup", "table peers", setupBlock},
 	{readme, "figures", "million/table table peers", headlineBlock},
 	{performance, "million", "million/table", millionBlock},
 	{performance, "latency", "table", latencyBlock},
@@ -31,8 +31,6 @@ var parts = [][]block{{
 	{performance, "kafka", "peers", kafkaBlock},
 	{performance, "nats", "peers", natsBlock},
 	{performance, "hops", "hops", hopsBlock},
-}, {
-	{performance, "second setup", "replicas restart transactions rabbitmq drivers wide", setupBlock},
 	{performance, "replicas", "replicas", replicasBlock},
 	{performance, "restart", "restart", restartBlock},
 	{performance, "transactions", "transactions", transactionsBlock},

@@ -86,14 +86,14 @@ func TestPublishFillsTheBlocks(t *testing.T) {
 	}
 }
 
-func TestEachPartStatesItsSetupOnce(t *testing.T) {
+func TestThePageStatesItsSetupOnce(t *testing.T) {
 	root := copyDocuments(t)
 	const heading = "## More comparisons"
 	_, before, _ := strings.Cut(read(t, root, performance), heading)
 	check(t, publish(root, writeResults(t, "nothing")))
 	first, second, found := strings.Cut(read(t, root, performance), heading)
 	if !found || second != before {
-		t.Error("the second part is missing, or was changed without its reports")
+		t.Error("the comparisons are missing, or were changed without their reports")
 	}
 	for _, text := range []string{"Test CPU", "PulseMQ 1.0", "1,230,000 (1,000,000 to 2,000,000)",
 		"3 per figure. Timed runs last 2 to 10 s.\nRuns with over 10% CPU steal time: 3 discarded"} {
@@ -103,18 +103,16 @@ func TestEachPartStatesItsSetupOnce(t *testing.T) {
 	}
 }
 
-func TestSecondSetupNeedsAllOfItsReports(t *testing.T) {
-	env, part := report.Environment{CPUModel: "Other CPU"}, parts[1]
-	r := results{found: make(map[string]*report.Comparison)}
-	for _, b := range part[1:] {
-		r.covered = r.coveredBySetup(part)
-		wantIn(t, r.measuredApart(env), "Other CPU")
-		r.found[b.reports] = &report.Comparison{Environment: env}
+func TestOnlyATableFromAnotherMachineStatesItsOwnSetup(t *testing.T) {
+	here, other := report.Environment{CPUModel: "Test CPU"}, report.Environment{CPUModel: "Other CPU"}
+	r := results{found: map[string]*report.Comparison{"table": {Environment: here}, "peers": {Environment: here},
+		"wide": {Environment: here}, "drivers": {Environment: other}}}
+	r.covered = r.coveredBySetup(parts[0])
+	if !slices.Contains(r.covered, r.found["wide"]) || slices.Contains(r.covered, r.found["drivers"]) {
+		t.Error("the setup must cover exactly the reports from its own machine")
 	}
-	root, documents := copyDocuments(t), make(map[string]string)
-	check(t, r.writePart(documents, root, part[:1]))
-	wantIn(t, documents[filepath.Join(root, performance)], "**Machine:** Other CPU")
-	if note := r.measuredApart(env); note != "" {
+	wantIn(t, r.measuredApart(other), "Other CPU")
+	if note := r.measuredApart(here); note != "" {
 		t.Errorf("a table repeats its setup: %s", note)
 	}
 }
