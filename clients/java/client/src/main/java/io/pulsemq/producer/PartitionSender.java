@@ -219,6 +219,12 @@ final class PartitionSender {
     BlockPool.Block block = blockFor(capacity);
     ByteBuffer bytes = block == null ? ByteBuffer.allocate(capacity) : block.bytes;
     BatchWriter.build(batch.records, context.settings().compression(), batch.sequence, bytes);
+    if (block != null && !fitsBlock(bytes.remaining())) {
+      // A well-compressed batch must not keep a whole block until it is acknowledged.
+      bytes = ByteBuffer.allocate(bytes.remaining()).put(bytes).flip();
+      block.release();
+      block = null;
+    }
     long bytesMax = to.hello().limits().batchBytesMax();
     CompletableFuture<ProduceResponse> answer;
     if (bytes.remaining() > bytesMax + SCHEDULE_ROOM_BYTES) {
@@ -246,15 +252,7 @@ final class PartitionSender {
       batch.attempts++;
     }
     if (block != null) {
-      // Only a response proves that the connection has finished writing the block.
-      answer.whenComplete(
-          (stored, failure) -> {
-            if (failure == null) {
-              block.release();
-            } else {
-              block.discard();
-            }
-          });
+      releaseAfter(answer, block);
     }
     batch.inFlight = true;
     inFlight++;
@@ -274,8 +272,23 @@ final class PartitionSender {
 
   /** Returns a pooled block, or null if none is left or the size is a poor fit. */
   private BlockPool.@Nullable Block blockFor(int size) {
-    boolean fits = size > BlockPool.BLOCK_BYTES / 8 && size <= BlockPool.BLOCK_BYTES;
-    return fits ? context.requestPool().take() : null;
+    return fitsBlock(size) ? context.requestPool().take() : null;
+  }
+
+  private static boolean fitsBlock(int size) {
+    return size > BlockPool.BLOCK_BYTES / 8 && size <= BlockPool.BLOCK_BYTES;
+  }
+
+  /** Only a response proves that the connection has finished writing the block. */
+  private static void releaseAfter(CompletableFuture<?> answer, BlockPool.Block block) {
+    answer.whenComplete(
+        (stored, failure) -> {
+          if (failure == null) {
+            block.release();
+          } else {
+            block.discard();
+          }
+        });
   }
 
   private void stored(PendingBatch batch, ProduceResponse answer) {
