@@ -48,8 +48,8 @@ public sealed record ProducerOptions
 
     /// <summary>
     /// Gets the maximum size of all unacknowledged messages, in bytes. The default is 64 MiB.
-    /// Partly used blocks take additional memory. If a partition stalls, the producer reduces that
-    /// to about an eighth of this size after a second.
+    /// Partly used blocks can take as much memory again. Once a partition has stalled for a
+    /// second, they take at most 1 MiB plus an eighth of this size.
     /// </summary>
     public int BufferBytes { get; init; } = 64 << 20;
 

@@ -1,3 +1,4 @@
+using System.Net.Security;
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 
@@ -243,13 +244,15 @@ internal sealed class Connection
     /// A large frame starts on the thread that queued it, so that the broker doesn't have to wait
     /// for a free thread of the pool. That never blocks: if the socket is full, the write continues
     /// later. Small frames are written on the thread pool, so that they can share a system call.
+    /// So is everything with TLS, because the gate must not be held while a frame is encrypted.
     /// </summary>
     private async Task WriteFrames()
     {
         var buffered = new BufferedStream(stream, BufferBytes);
         while (await outgoing.Reader.WaitToReadAsync().ConfigureAwait(false))
         {
-            if (outgoing.Reader.TryPeek(out var first) && first.Size < BufferBytes)
+            if (stream is SslStream
+                || (outgoing.Reader.TryPeek(out var first) && first.Size < BufferBytes))
             {
                 await SwitchToThreadPool();
             }
