@@ -224,7 +224,9 @@ class QueueConsumer(Closing):
                 return
             if failures := [e for e in errors if e]:
                 # Any other error comes before LEASE_LOST, which implies that the other acks worked.
-                answer.set_exception(min(failures, key=lambda e: e.code == Code.LEASE_LOST))
+                # An ack that may have been stored comes before one that is known to be lost.
+                failures.sort(key=lambda e: (e.code == Code.LEASE_LOST, not e.maybe_settled))
+                answer.set_exception(failures[0])
             else:
                 answer.set_result(None)
 
