@@ -11,7 +11,8 @@ public sealed class MaybeSettledException : MqException
         : base(
             Code.LeaseLost,
             $"the outcome for offset {offset} may have been stored: it was resent after a"
-                + " connection loss or a leader change, and the lease had ended by then")
+                + " connection loss or a leader change, and the job was already settled or"
+                + " delivered again")
     {
     }
 }

@@ -173,7 +173,8 @@ function errorOf(sent: Range | undefined, failure: Failure): PulseError {
     return refused;
   const text =
     `the outcome for offsets [${String(sent.baseOffset)}, ${String(sent.nextOffset)}) may have been stored: ` +
-    'it was resent after a connection loss or a leader change, and the lease had ended by then';
+    'it was resent after a connection loss or a leader change, ' +
+    'and the job was already settled or delivered again';
   const error = PulseError.refused({ ...failure, text });
   error.maybeSettled = true;
   return error;

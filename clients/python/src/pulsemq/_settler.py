@@ -154,7 +154,8 @@ def _error_of(sent: SettledRange, failure: Failure, maybe_stored: bool) -> Error
     error = Refused.of(
         Code.LEASE_LOST,
         f"the outcome for offsets [{sent.base_offset}, {sent.next_offset}) may have been stored: "
-        "it was resent after a connection loss or a leader change, and the lease had ended by then",
+        "it was resent after a connection loss or a leader change, "
+        "and the job was already settled or delivered again",
     )
     error.maybe_settled = True
     return error

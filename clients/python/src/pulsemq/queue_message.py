@@ -36,8 +36,9 @@ class QueueMessage(LazyRecord):
     """A job that is leased to this worker. The lease is renewed until you settle the job.
 
     ack, nack, reject, release and snooze take effect without being awaited. Await them to wait for
-    the broker's confirmation, which follows the fsync. That raises LEASE_LOST if the lease had
-    ended. If the error's maybe_settled is true, the outcome may have been stored anyway.
+    the broker's confirmation, which follows the fsync. That raises LEASE_LOST if the job was
+    already settled or delivered again. If the error's maybe_settled is true, the outcome may have
+    been stored anyway.
 
     Attributes:
         attempt: The number of this delivery attempt, starting at 1.

@@ -230,7 +230,7 @@ fn result_of(sent: &SettledRange, failure: &Failure, maybe_stored: bool) -> Resu
     }
     let text = format!(
         "the outcome for offsets [{}, {}) may have been stored: it was resent after a connection \
-         loss or a leader change, and the lease had ended by then",
+         loss or a leader change, and the job was already settled or delivered again",
         sent.base_offset, sent.next_offset
     );
     let mut error = Error::from(Failure { text, ..failure.clone() });

@@ -17,6 +17,6 @@ public final class MaybeSettledException extends MqException {
         "the outcome for offset "
             + offset
             + " may have been stored: it was resent after a connection loss or a leader change,"
-            + " and the lease had ended by then");
+            + " and the job was already settled or delivered again");
   }
 }
