@@ -2,6 +2,7 @@ package queue_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -190,6 +191,46 @@ func TestALeaderIsNotDrainedBetweenTheWritesOfARequeue(t *testing.T) {
 	}
 	if w.RunUntilIdle(); !p.Drained() {
 		t.Error("the partition is not drained after the requeue")
+	}
+}
+
+func TestAMoveBetweenShardsDoesNotInterruptARequeue(t *testing.T) {
+	const jobs = 80
+	n := shardtest.New(t, 2)
+	id := n.Create("jobs", 1, "retention.ms", "10s").Partitions[0].ID
+	shardtest.ProduceN(n, id, jobs, 1, 50_000)
+	w := failJobs(n, id, 0, jobs, offsetsIn(0, jobs)...)
+	passSlowly(n, 2*time.Minute)
+	n.AllowMoves()
+	owner := n.Owner(id)
+	log, other := owner.Parts(id).Queue.Replica, 1-owner.Options.Shard
+	end := log.LogEndOffset()
+	r := w.Request(mail.RequestSettle)
+	r.Body = &mail.Settle{Group: w.Group, Ranges: []proto.SettledRange{shardtest.Outcome(proto.SettlementRequeue, 0, 0, jobs)}}
+	n.Send(&r)
+	for turn := 0; log.LogEndOffset() == end; turn++ {
+		if n.Turn(); turn == 100 {
+			t.Fatal("no job was requeued")
+		}
+	}
+	if log.LogEndOffset() == end+jobs {
+		t.Fatal("the requeue has only one step, so nothing can interrupt it")
+	}
+	owner.MovePartition(id, other, func(bool) {})
+	for range 1000 {
+		n.Turn()
+		n.ConfirmPauses()
+		n.Clock.Advance(time.Millisecond)
+	}
+	responses := slices.DeleteFunc(n.Responses(), func(a mail.Response) bool { return a.ID != r.ID })
+	if len(responses) != 1 || responses[0].Kind != mail.ResponseSettle {
+		t.Fatalf("got %+v, want the requeue's result, because a second attempt would count only the remaining jobs", responses)
+	}
+	if result := responses[0].Body.(*proto.SettleResponse).Ranges[0]; result.Settled != jobs {
+		t.Errorf("got %+v, want %d requeued jobs", result, jobs)
+	}
+	if !n.MovePartition(id, other) {
+		t.Error("the partition did not move after the requeue")
 	}
 }
 

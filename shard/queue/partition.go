@@ -34,6 +34,9 @@ type Partition struct {
 	replayed   replayedBacklog
 
 	heldReplays int // batches that wait for CheckReplayKeys
+	// archiveSettles counts the requests that are requeuing or discarding archived jobs. One that started over on
+	// another shard would report too few.
+	archiveSettles int
 
 	notedMemory int // the sum for its groups
 

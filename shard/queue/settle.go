@@ -17,7 +17,7 @@ type settlement struct {
 	port.RequestTimeout
 	queue    *queueGroup
 	results  []proto.SettledResult
-	archived []*archiveEnd // tasks that follow the outcomes in the windows
+	archived []*archiveEnd // tasks that follow the outcomes in the windows; nil if there never were any
 	worker   *consumer     // the sender, if the request is deferrable
 	// forwarded replaces the request if another node has forwarded the outcomes.
 	forwarded func(*proto.Error)
@@ -82,6 +82,9 @@ func (p *Partition) settleNow(r *mail.Request) {
 	st.queue, st.results, st.archived = q, results, archived
 	m.StartTimeout(&st.RequestTimeout, r)
 	p.settles += len(results)
+	if archived != nil {
+		p.archiveSettles++
+	}
 	if !written {
 		st.endArchived()
 		return
@@ -318,6 +321,9 @@ func (st *settlement) fail(err *proto.Error) {
 
 func (st *settlement) done() {
 	st.queue.partition.settles -= len(st.results)
+	if st.archived != nil {
+		st.queue.partition.archiveSettles--
+	}
 	shard := st.queue.partition.Shard
 	*st = settlement{}
 	settlements.Put(shard, st)

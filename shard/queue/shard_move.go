@@ -36,7 +36,7 @@ type movedConsumer struct {
 
 // CanMove reports whether the partition is free of work that can't continue on another shard.
 func (p *Partition) CanMove() bool {
-	return p.heldReplays == 0 && !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
+	return p.heldReplays == 0 && p.archiveSettles == 0 && !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
 		return q.turn != nil || q.lostAcksDue != 0 || q.importing
 	})
 }

@@ -34,7 +34,7 @@ func (n *Node) AwaitMove(enough func() bool) {
 	n.T.Helper()
 	for range 10_000 {
 		n.RunUntilIdle()
-		if n.confirmPauses(); enough() {
+		if n.ConfirmPauses(); enough() {
 			return
 		}
 		n.Clock.Advance(time.Millisecond)
@@ -42,8 +42,8 @@ func (n *Node) AwaitMove(enough func() bool) {
 	n.T.Fatal("the move never gets that far")
 }
 
-// confirmPauses plays the reactors' part in a move, and removes the responses that are meant for them.
-func (n *Node) confirmPauses() {
+// ConfirmPauses plays the reactors' part in a move, and removes the responses that are meant for them.
+func (n *Node) ConfirmPauses() {
 	for i, out := range n.Outs {
 		out.Responses = slices.DeleteFunc(out.Responses, func(a mail.Response) bool {
 			if a.Kind == mail.ResponsePause {
