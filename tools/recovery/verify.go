@@ -267,7 +267,11 @@ func (a *application) drainDead(found observed, keepOldest bool) {
 			last = time.Now()
 		}
 		if time.Since(last) > patience {
-			fail("stuck requeue", "the topic has no room for dead jobs, although no job is waiting")
+			queues := map[string][]pulsemq.QueuePartition{}
+			for _, g := range a.groups {
+				queues[g.name] = a.describeQueue(g)
+			}
+			fail("stuck requeue", "the topic has no room for dead jobs, although all requeued jobs have run: %+v", queues)
 		}
 	}
 }
