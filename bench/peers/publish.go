@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	readme      = "README.md"
-	performance = "docs/performance.md"
+	readme         = "README.md"
+	performance    = "docs/performance.md"
+	moreBenchmarks = "docs/more-benchmarks.md"
 )
 
 // results are the reports of pulsebench and of the suites. A lookup that finds nothing

@@ -18,7 +18,7 @@ type block struct {
 
 // parts are the groups of blocks that are measured together. The first block of each describes their setup.
 var parts = [][]block{{
-	{performance, "setup", "table peers", setupBlock},
+	{performance, "setup", "table peers", mainSetupBlock},
 	{readme, "figures", "million/table table peers", headlineBlock},
 	{performance, "million", "million/table", millionBlock},
 	{performance, "latency", "table", latencyBlock},
@@ -31,12 +31,14 @@ var parts = [][]block{{
 	{performance, "kafka", "peers", kafkaBlock},
 	{performance, "nats", "peers", natsBlock},
 	{performance, "hops", "hops", hopsBlock},
-	{performance, "replicas", "replicas", replicasBlock},
-	{performance, "restart", "restart", restartBlock},
-	{performance, "transactions", "transactions", transactionsBlock},
-	{performance, "rabbitmq", "rabbitmq", rabbitMQBlock},
-	{performance, "drivers", "drivers", driversBlock},
-	{performance, "wide", "wide", wideBlock},
+}, {
+	{moreBenchmarks, "setup", "replicas restart transactions rabbitmq drivers wide", setupBlock},
+	{moreBenchmarks, "replicas", "replicas", replicasBlock},
+	{moreBenchmarks, "restart", "restart", restartBlock},
+	{moreBenchmarks, "transactions", "transactions", transactionsBlock},
+	{moreBenchmarks, "rabbitmq", "rabbitmq", rabbitMQBlock},
+	{moreBenchmarks, "drivers", "drivers", driversBlock},
+	{moreBenchmarks, "wide", "wide", wideBlock},
 }, {
 	{performance, "simulated", "simulated", simulatedBlock},
 }}

@@ -31,7 +31,7 @@ func (r *results) coveredBySetup(part []block) (covered []*report.Comparison) {
 	return covered
 }
 
-// setupBlock states the date, build, machine and runs of the measured tables.
+// setupBlock states the date, build, machine and runs of a part's tables.
 func setupBlock(r *results) string {
 	var runs, seconds []float64
 	var environments []report.Environment
@@ -41,9 +41,13 @@ func setupBlock(r *results) string {
 	}
 	env := environments[0]
 	return fmt.Sprintf("- **Version:** PulseMQ %s, measured on %s\n- **Machine:** %s, %d cores, %.0f GiB of memory, %s, %s\n"+
-		"- **Runs:** %s per figure. Timed runs last %s s.%s\n- **Disk driver:** %s",
+		"- **Runs:** %s per figure. Timed runs last %s s.%s",
 		env.Version, env.Time.Format(dateLayout), env.CPUModel, env.Cores, float64(env.Memory)/(1<<30), env.Kernel,
-		env.FileSystem, rangeOf(runs), rangeOf(seconds), report.StealNote(environments...), r.diskDriver())
+		env.FileSystem, rangeOf(runs), rangeOf(seconds), report.StealNote(environments...))
+}
+
+func mainSetupBlock(r *results) string {
+	return setupBlock(r) + "\n- **Disk driver:** " + r.diskDriver()
 }
 
 // rangeOf formats the range of a setting. It ignores zeros, which come from reports without that setting.

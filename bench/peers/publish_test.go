@@ -28,7 +28,7 @@ func write(t *testing.T, file, text string) {
 // copyDocuments copies the real documents, so that the tests also check their markers.
 func copyDocuments(t *testing.T) (root string) {
 	root = t.TempDir()
-	for _, name := range []string{readme, performance} {
+	for _, name := range []string{readme, performance, moreBenchmarks} {
 		write(t, filepath.Join(root, name), read(t, "../..", name))
 	}
 	return root
@@ -86,14 +86,13 @@ func TestPublishFillsTheBlocks(t *testing.T) {
 	}
 }
 
-func TestThePageStatesItsSetupOnce(t *testing.T) {
+func TestEachPageStatesItsSetupOnce(t *testing.T) {
 	root := copyDocuments(t)
-	const heading = "## More comparisons"
-	_, before, _ := strings.Cut(read(t, root, performance), heading)
+	before := read(t, root, moreBenchmarks)
 	check(t, publish(root, writeResults(t, "nothing")))
-	first, second, found := strings.Cut(read(t, root, performance), heading)
-	if !found || second != before {
-		t.Error("the comparisons are missing, or were changed without their reports")
+	first := read(t, root, performance)
+	if read(t, root, moreBenchmarks) != before {
+		t.Error("the second page was changed without its reports")
 	}
 	for _, text := range []string{"Test CPU", "PulseMQ 1.0", "1,230,000 (1,000,000 to 2,000,000)",
 		"3 per figure. Timed runs last 2 to 10 s.\nRuns with over 10% CPU steal time: 3 discarded"} {
@@ -103,16 +102,18 @@ func TestThePageStatesItsSetupOnce(t *testing.T) {
 	}
 }
 
-func TestOnlyATableFromAnotherMachineStatesItsOwnSetup(t *testing.T) {
-	here, other := report.Environment{CPUModel: "Test CPU"}, report.Environment{CPUModel: "Other CPU"}
-	r := results{found: map[string]*report.Comparison{"table": {Environment: here}, "peers": {Environment: here},
-		"wide": {Environment: here}, "drivers": {Environment: other}}}
-	r.covered = r.coveredBySetup(parts[0])
-	if !slices.Contains(r.covered, r.found["wide"]) || slices.Contains(r.covered, r.found["drivers"]) {
-		t.Error("the setup must cover exactly the reports from its own machine")
+func TestSecondSetupNeedsAllOfItsReports(t *testing.T) {
+	env, part := report.Environment{CPUModel: "Other CPU"}, parts[1]
+	r := results{found: make(map[string]*report.Comparison)}
+	for _, b := range part[1:] {
+		r.covered = r.coveredBySetup(part)
+		wantIn(t, r.measuredApart(env), "Other CPU")
+		r.found[b.reports] = &report.Comparison{Environment: env}
 	}
-	wantIn(t, r.measuredApart(other), "Other CPU")
-	if note := r.measuredApart(here); note != "" {
+	root, documents := copyDocuments(t), make(map[string]string)
+	check(t, r.writePart(documents, root, part[:1]))
+	wantIn(t, documents[filepath.Join(root, moreBenchmarks)], "**Machine:** Other CPU")
+	if note := r.measuredApart(env); note != "" {
 		t.Errorf("a table repeats its setup: %s", note)
 	}
 }
@@ -133,8 +134,8 @@ func TestLoadThatFellBehindHasNoLatency(t *testing.T) {
 	check(t, report.WriteFile(filepath.Join(dir, "million/table.json"), c.WriteJSON))
 	check(t, publish(root, dir))
 	wantIn(t, read(t, root, readme), "| fell behind at 900 messages/s |")
-	wantIn(t, read(t, root, performance), "| 900 | fell behind | fell behind |",
-		"| Cold, p99 (ms) | 40 | 20 |", "| Warm, p99 (ms) | 4 | fell behind |")
+	wantIn(t, read(t, root, performance), "| 900 | fell behind | fell behind |")
+	wantIn(t, read(t, root, moreBenchmarks), "| Cold, p99 (ms) | 40 | 20 |", "| Warm, p99 (ms) | 4 | fell behind |")
 }
 
 func TestHeadlineHasBaselinesAndNoLatencyOfASaturatedMachine(t *testing.T) {
@@ -177,15 +178,15 @@ func TestSectionsAppearWithTheirResults(t *testing.T) {
 			"16 shards, 0 idle: 1.50 million messages per second, p99 2ms"))
 	}
 	for name, want := range map[string][]string{
-		"restart":      {"### During a rolling restart", "| Kafka, franz-go | 0 | 3 | 4 |"},
-		"replicas":     {"### Kafka with three replicas", "| PulseMQ | On disk on at least two nodes | 1 |\n"},
+		"restart":      {"## During a rolling restart", "| Kafka, franz-go | 0 | 3 | 4 |"},
+		"replicas":     {"## Kafka with three replicas", "| PulseMQ | On disk on at least two nodes | 1 |\n"},
 		"simulated":    {"Simulated p99", "| 5,000 |  |", "| 1,500,000 | 2 |", "| 2,000,000 | 0.5 |"},
 		"transactions": {"| Java, transaction |  |  | 7 |"},
 	} {
 		root, dir := copyDocuments(t), t.TempDir()
 		check(t, report.WriteFile(filepath.Join(dir, name+".json"), d.report.WriteJSON))
 		check(t, publish(root, dir))
-		wantIn(t, read(t, root, performance), want...)
+		wantIn(t, read(t, root, performance)+read(t, root, moreBenchmarks), want...)
 	}
 }
 
@@ -216,8 +217,9 @@ func TestReportsArePublishedSeparately(t *testing.T) {
 		check(t, report.WriteFile(filepath.Join(dir, name), c.WriteJSON))
 		check(t, publish(root, dir))
 	}
-	wantIn(t, read(t, root, performance), "| C# | PulseMQ | 7 | 7 | 7 |", "| 7 | 7 |  |", "| 3 | "+queueDrain+" | 8 | 9 |")
-	wantIn(t, read(t, root, performance), "| C# | PulseMQ | 6 | 6 | 6 | 6 |", "batch calls | 6 | 6 |  |  |")
+	wantIn(t, read(t, root, performance), "| C# | PulseMQ | 7 | 7 | 7 |", "| 7 | 7 |  |")
+	wantIn(t, read(t, root, moreBenchmarks), "| 3 | "+queueDrain+" | 8 | 9 |")
+	wantIn(t, read(t, root, moreBenchmarks), "| C# | PulseMQ | 6 | 6 | 6 | 6 |", "batch calls | 6 | 6 |  |  |")
 	if read(t, root, readme) != read(t, "../..", readme) {
 		t.Errorf("the headline figures of %s were changed without their reports", readme)
 	}
