@@ -52,6 +52,9 @@ const (
 	// LevelProgress adds the formats of release 0.8.
 	LevelProgress
 
+	// LevelIntegrity adds the formats of release 0.9.
+	LevelIntegrity
+
 	levelNext
 )
 
@@ -73,6 +76,7 @@ var levels = [...]struct{ brings, since string }{
 	LevelRecovery:     {"safer restarts and restores", "0.6"},
 	LevelHandover:     {"leader moves that keep rate limits, more topic settings", "0.7"},
 	LevelProgress:     {"partitions that move between shards, more queue state that survives restarts", "0.8"},
+	LevelIntegrity:    {"requeues of dead jobs that survive a crash", "0.9"},
 }
 
 // This fails to compile if the newest level has no description.

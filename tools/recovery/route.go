@@ -27,7 +27,8 @@ var pairRoutes = []route{
 	{"repeated-backup", false, func(b *batch) *broker { return b.backUp(true) }},
 	{"mirror", true, (*batch).promoteMirror},
 	{"bucket", true, (*batch).restoreBucket},
-	{"upgrade", true, func(b *batch) *broker { return b.upgrade(release07) }},
+	{"upgrade", true, func(b *batch) *broker { return b.upgrade(release08) }},
+	{"upgrade-0.7", true, func(b *batch) *broker { return b.upgrade(release07) }},
 	{"upgrade-0.6", true, func(b *batch) *broker { return b.upgrade(release06) }},
 	{"upgrade-0.5", true, func(b *batch) *broker { return b.upgrade(release05) }},
 }
@@ -64,7 +65,8 @@ func (b *batch) upgrade(release string) *broker {
 	n := b.newBroker("source")
 	n.install(b.earlier[release])
 	n.release, n.level10 = release, release == release05
-	n.shuffles.Store(false) // until the upgrade is finalized
+	movesEarly := release == release08 // before 0.8, moves between shards wait until the upgrade is finalized
+	n.shuffles.Store(b.shuffle && movesEarly)
 	b.play(b.start(n), 0)
 	n.install(b.programs)
 	if n.level10 { // it can't commit to offline partitions
@@ -78,7 +80,7 @@ func (b *batch) upgrade(release string) *broker {
 	n.release = ""
 	b.play(n, 1)
 	b.interrupt(n, func() {
-		if moves := n.moves(""); moves > 0 {
+		if moves := n.moves(""); moves > 0 && !movesEarly {
 			fail("early move", "%d partitions have moved between shards before the upgrade was finalized", moves)
 		}
 		succeed("finalize", b.pulsectl(n.address(), "upgrade finalize --execute"))
