@@ -137,6 +137,9 @@ func number(v reflect.Value) float64 {
 // series writes the values.
 func (p *page) series(s samples, labels ...label) {
 	for _, v := range s {
+		if p.rising != nil && v.kind == counter {
+			v.value = p.rising.value(counterKey{v.name, labels[0].value}, v.value)
+		}
 		p.one(v.declaration, v.value, labels)
 	}
 }

@@ -22,6 +22,7 @@ import (
 type Metrics struct {
 	options   MetricsOptions
 	latencies latencies
+	sums      partitionSums
 	// own are the metrics of the admin port itself.
 	own     *metrics.Set
 	scrapes *metrics.Counter
@@ -46,6 +47,9 @@ type MetricsOptions struct {
 	Losses   *Losses
 	// PerTopic adds series per topic and partition.
 	PerTopic bool
+	// MoveWait is how long a scrape waits for a partition's move between shards to end. After that, the series of
+	// topics and groups keep their previous values.
+	MoveWait time.Duration
 }
 
 // NewMetrics returns the page's writer.
@@ -158,16 +162,9 @@ func (m *Metrics) server(p *page, now time.Time) (failedReads []netio.FailedRead
 // shards writes the shards' metrics.
 func (m *Metrics) shards(p *page, now time.Time, stopped *stoppedGroups) {
 	var ring, write, sync, total []*hdrhistogram.Histogram
-	var waiting []schedule.Stats
-	var partitions []*shard.PartitionSnapshot
-	var remote []shard.RemoteStats
-	var groups groupSums
 	var causes causeHistograms
-	for _, source := range m.options.Shards {
-		s := source.ShardSample()
-		if s == nil {
-			continue
-		}
+	samples, snapshots := m.sampleShards()
+	for _, s := range samples {
 		at := label{"shard", strconv.Itoa(int(s.Shard))}
 		p.declared(s, ofProcess, at)
 		p.declared(&s.Store, ofProcess, at)
@@ -178,15 +175,56 @@ func (m *Metrics) shards(p *page, now time.Time, stopped *stoppedGroups) {
 		m.load(p, s.Snapshot, at)
 		ring, write, sync, total = append(ring, s.Ring.Histogram), append(write, s.Write.Histogram),
 			append(sync, s.Sync.Histogram), append(total, s.Total.Histogram)
+		causes.add(&s.Counts)
+	}
+	m.latencies.write(p, "ring", now, ring...)
+	m.latencies.write(p, "write", now, write...)
+	m.latencies.write(p, "sync", now, sync...)
+	m.latencies.write(p, "shard", now, total...)
+	causes.write(p)
+
+	m.sums.Lock()
+	defer m.sums.Unlock()
+	m.sums.update(snapshots)
+	p.rising = &m.sums.counters
+	m.partitions(p, snapshots)
+	m.groups(p, stopped)
+	p.rising.endScrape()
+	p.rising = nil
+}
+
+// partitions writes the series of topics and partitions.
+func (m *Metrics) partitions(p *page, newest []*shard.Snapshot) {
+	var waiting []schedule.Stats
+	var partitions []*shard.PartitionSnapshot
+	var remote []shard.RemoteStats
+	for _, s := range m.sums.partitions {
 		partitions = slices.Grow(partitions, len(s.Partitions))
 		for i := range s.Partitions {
 			partitions = append(partitions, &s.Partitions[i])
 		}
-		remote = append(remote, s.RemotePartitions...)
-		groups.add(s.Snapshot)
-		stopped.add(s.Snapshot)
-		causes.add(&s.Counts)
-		waiting = append(waiting, s.Scheduled...)
+		remote, waiting = append(remote, s.RemotePartitions...), append(waiting, s.Scheduled...)
+	}
+	count := len(partitions)
+	if m.sums.partitions == nil { // the first scrape has met a move
+		for _, s := range newest {
+			count += len(s.Partitions)
+		}
+	}
+	p.gauge("pulsemq_partitions", "Partitions on this node.", float64(count))
+	if m.options.PerTopic {
+		topics(p, partitions)
+		scheduled(p, waiting)
+		remoteTopics(p, remote)
+	}
+}
+
+// groups writes the series of groups.
+func (m *Metrics) groups(p *page, stopped *stoppedGroups) {
+	var groups groupSums
+	for _, s := range m.sums.groups {
+		groups.add(s)
+		stopped.add(s)
 		if p.readers != nil {
 			for reader, lag := range s.Readers {
 				p.readers[reader] += lag
@@ -196,16 +234,7 @@ func (m *Metrics) shards(p *page, now time.Time, stopped *stoppedGroups) {
 			}
 		}
 	}
-	m.latencies.write(p, "ring", now, ring...)
-	m.latencies.write(p, "write", now, write...)
-	m.latencies.write(p, "sync", now, sync...)
-	m.latencies.write(p, "shard", now, total...)
-	causes.write(p)
-	p.gauge("pulsemq_partitions", "Partitions on this node.", float64(len(partitions)))
 	if m.options.PerTopic {
-		topics(p, partitions)
-		scheduled(p, waiting)
-		remoteTopics(p, remote)
 		groups.write(p)
 		stopped.write(p)
 	}

@@ -45,6 +45,8 @@ type page struct {
 	busiest map[string][]report.PartitionLoad
 
 	failedReads []report.FailedRead // of all reactors
+	// rising is set while the page gets the sums of topics and groups, whose first label is their name.
+	rising *risingCounters
 }
 
 // texts interns series names across samples. They would otherwise be most of the heap allocations

@@ -40,6 +40,7 @@ type NodeSample struct {
 	ReplicationNanos int64 `metric:"pulsemq_replication_busy_seconds_total Time that the busiest replication thread spent working. 0 on a standalone broker."`
 
 	ShardStalledNanos       int64 `metric:"pulsemq_shard_stalled_seconds Longest time since a shard was last responsive. Up to 1 is normal. A stalled shard's other metrics keep their last values."`
+	ShardBalancing          bool  `metric:"pulsemq_shard_balancing 1 if the node may move partitions between its shards. See broker.balance-shards and pulsectl cluster balance-shards."`
 	ReplicationStalledNanos int64 `metric:"pulsemq_replication_stalled_seconds Longest time since a replication thread was last responsive. 0 on a standalone broker."`
 }
 

@@ -48,6 +48,7 @@ const (
 	CommandDescribeBroker       Command = 70
 	CommandCloseConnection      Command = 71
 	CommandAcknowledgeAlert     Command = 72
+	CommandBalanceShards        Command = 73
 	CommandCancelScheduled      Command = 80
 	CommandDescribeScheduled    Command = 81
 	CommandAlterSchedule        Command = 82
@@ -111,6 +112,7 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandDescribeBroker, Name: "DESCRIBE_BROKER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandCloseConnection, Name: "CLOSE_CONNECTION", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAcknowledgeAlert, Name: "ACKNOWLEDGE_ALERT", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandBalanceShards, Name: "BALANCE_SHARDS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandCancelScheduled, Name: "CANCEL_SCHEDULED", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeScheduled, Name: "DESCRIBE_SCHEDULED", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterSchedule, Name: "ALTER_SCHEDULE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
@@ -218,6 +220,8 @@ func commandName(c Command) string {
 		return "CLOSE_CONNECTION"
 	case CommandAcknowledgeAlert:
 		return "ACKNOWLEDGE_ALERT"
+	case CommandBalanceShards:
+		return "BALANCE_SHARDS"
 	case CommandCancelScheduled:
 		return "CANCEL_SCHEDULED"
 	case CommandDescribeScheduled:
@@ -339,6 +343,8 @@ func NewRequest(c Command) Message {
 		return new(CloseConnectionRequest)
 	case CommandAcknowledgeAlert:
 		return new(AcknowledgeAlertRequest)
+	case CommandBalanceShards:
+		return new(BalanceShardsRequest)
 	case CommandCancelScheduled:
 		return new(CancelScheduledRequest)
 	case CommandDescribeScheduled:
@@ -456,6 +462,8 @@ func NewResponse(c Command) Message {
 		return new(CloseConnectionResponse)
 	case CommandAcknowledgeAlert:
 		return new(AcknowledgeAlertResponse)
+	case CommandBalanceShards:
+		return new(BalanceShardsResponse)
 	case CommandCancelScheduled:
 		return new(CancelScheduledResponse)
 	case CommandDescribeScheduled:

@@ -56,6 +56,7 @@ var needs = [128]Need{
 	CommandDescribeBroker:       {Listed: true, Cluster: RightOperate},
 	CommandCloseConnection:      {Listed: true, Cluster: RightManage},
 	CommandAcknowledgeAlert:     {Listed: true, Cluster: RightManage},
+	CommandBalanceShards:        {Listed: true, Cluster: RightManage},
 	CommandDescribeCluster:      {Listed: true, Cluster: RightOperate},
 	CommandDescribeReplicas:     {Listed: true, Cluster: RightOperate},
 	CommandAlterCluster:         {Listed: true, Cluster: RightManage},

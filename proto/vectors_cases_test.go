@@ -233,6 +233,10 @@ func frameCases() []frameCase {
 			&AcknowledgeAlertRequest{Alert: "JobsDeleted", Subject: "mailer"}},
 		{"acknowledge_alert.json", "acknowledge alert response", 72,
 			&AcknowledgeAlertResponse{Cleared: true}},
+		{"balance_shards.json", "balance shards request", 73,
+			&BalanceShardsRequest{Action: BalancingActionReset, ValidateOnly: true}},
+		{"balance_shards.json", "balance shards response", 73,
+			&BalanceShardsResponse{Enabled: true, Configured: true, Displaced: 3}},
 		{"cancel_scheduled.json", "cancel scheduled request", 80, &CancelScheduledRequest{
 			TopicID: vectorTopic, TimeoutMs: 5000, Matches: []ScheduledMatch{
 				{Value: []byte("cart-7")}, {ByID: true, Value: []byte("reminder-9")}}}},

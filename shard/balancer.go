@@ -53,9 +53,15 @@ func (m *Machine) balanceService() port.Service {
 // periodEnded is called with the shard's work after each period.
 func (b *balancer) periodEnded(work balance.Work) {
 	m := b.machine
-	if work.Busy() && m.Options.BalanceShards && m.Options.Shards > 1 && m.HasLevel(core.LevelProgress) && !m.Stopping {
+	if work.Busy() && b.enabled() && m.Options.Shards > 1 && m.HasLevel(core.LevelProgress) {
 		m.SendMessage(&mail.Message{Kind: mail.MessageShardBusy, From: m.Address(), To: b.address(balancingShard)})
 	}
+}
+
+// enabled reports whether the balancer may begin a round or a move now.
+func (b *balancer) enabled() bool {
+	m := b.machine
+	return m.Ports.Shards.Balancing(m.Options.BalanceShards) && !m.Stopping
 }
 
 func (b *balancer) address(shard core.ShardID) mail.Address {
@@ -103,7 +109,7 @@ func (b *balancer) Expire() { b.beginRound() }
 
 func (b *balancer) beginRound() {
 	m := b.machine
-	if b.active = !m.Stopping && m.CanSendRPC(); !b.active {
+	if b.active = b.enabled() && m.CanSendRPC(); !b.active {
 		return
 	}
 	b.period, b.beganAt = balance.PeriodAt(m.loadTime()), m.loadTime()
@@ -140,7 +146,7 @@ func (b *balancer) Done() {
 // moveNext makes the plan's next move, or begins a new round after the last one.
 func (b *balancer) moveNext() {
 	m := b.machine
-	if len(b.moves) == 0 || m.Stopping {
+	if len(b.moves) == 0 || !b.enabled() {
 		b.beginRound()
 		return
 	}

@@ -17,10 +17,10 @@ func TestShardsCompareTheirWorkOnlyIfTheNodeMayBalance(t *testing.T) {
 		sendsPerSecond int
 		rounds         int
 	}{
-		"a busy node":     {true, core.LevelProgress, 40, 2},
-		"an idle node":    {true, core.LevelProgress, 2, 0},
-		"the setting off": {false, core.LevelProgress, 40, 0},
-		"an older level":  {true, core.LevelProgress - 1, 40, 0},
+		"a busy node":     {true, core.LevelProgress, 100, 2},
+		"an idle node":    {true, core.LevelProgress, 20, 0},
+		"the setting off": {false, core.LevelProgress, 100, 0},
+		"an older level":  {true, core.LevelProgress - 1, 100, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := shardtest.New(t, 2, func(o *port.Options) { o.BalanceShards = c.setting })

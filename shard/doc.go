@@ -56,7 +56,7 @@
 // # Among a node's shards
 //
 // Each shard measures its load (load.go). One of them decides which partitions to move (balancer.go and
-// package balance), and move.go moves them.
+// package balance), and move.go moves them. An operator can override those decisions (balancer_steering.go).
 //
 // # Bounds
 //

@@ -109,3 +109,6 @@ func (x *Machine) ReplacementOfFirstUnopened() func() {
 	u := *x.replicas.reopener.waiting.Front()
 	return func() { u.replace(u.replica.assignment.Leader, u.replica.assignment.Epoch) }
 }
+
+// Departing reports whether one of the shard's partitions is moving to another one.
+func (x *Machine) Departing() bool { return x.mover.departure != nil }

@@ -39,6 +39,7 @@ type Machine struct {
 	surveyor surveyor
 	mover    mover
 	balancer balancer
+	steering steering
 	services
 	registry registry
 

@@ -176,6 +176,7 @@ func (m *Machine) countMemory(slice port.TimeSlice) bool {
 		return false
 	}
 	c.usage[ledger.Partitions] += m.replicas.dropping * droppingBytes
+	m.mover.countInTransit(&c.usage)
 	if pressure := m.Options.Pressure; pressure != nil {
 		for kind, bytes := range pressure.Ballast {
 			c.usage[kind] += bytes
@@ -185,6 +186,7 @@ func (m *Machine) countMemory(slice port.TimeSlice) bool {
 		m.TrackMemory() // some of the growth may have been counted twice
 	}
 	m.idUsage.EndCount()
+	m.queues.PublishJobs()
 	m.Ledger.Set(&c.usage)
 	return true
 }

@@ -103,10 +103,19 @@ func (v *mover) begin(msg *mail.Message) {
 	default:
 		v.departure = &departure{mover: v, replica: r, id: msg.Partition, to: to, caller: port.CallerOf(msg),
 			backlogEnd: r.applied.Log.LastIndex(), deadline: m.Now + writeBackTimeout}
-		v.departure.ask(mail.MessageOfferPartition)
+		v.departure.offer()
 		return
 	}
 	m.RespondToRPC(msg.From, msg.RequestID, mail.Message{Code: code})
+}
+
+// offer asks the other shard whether it has room, unless the node's memory already rules the move out.
+func (d *departure) offer() {
+	if p := d.replica.applied; p.Shard.Ledger.AllowsMove(p.Topic.Config.Remote.Enabled || p.Manifest != nil) {
+		d.ask(mail.MessageOfferPartition)
+	} else {
+		d.cancel("the node's memory for state is nearly full")
+	}
 }
 
 // advance takes the departure as far as it can go in this turn.
@@ -116,8 +125,15 @@ func (v *mover) advance() {
 		return
 	}
 	r := d.replica
-	if !r.canMove() || m.Now >= d.deadline {
-		d.cancel()
+	switch {
+	case !r.canMove():
+		d.cancel("the partition has begun work that can't move, or is closing")
+		return
+	case m.Now >= d.deadline && d.stage < movePausing:
+		d.cancel("the partition's backlog was not written in time")
+		return
+	case m.Now >= d.deadline:
+		d.cancel("the partition's requests did not finish in time")
 		return
 	}
 	if d.stage == moveWritingBack && m.Store.WriteBack(r.applied.Log, min(d.backlogEnd, r.applied.Log.LastIndex())) {
@@ -173,12 +189,15 @@ func (v *mover) rejects(id core.PartitionID, kind mail.MessageKind) bool {
 }
 
 // cancel leaves the partition on this shard.
-func (d *departure) cancel() {
+func (d *departure) cancel(reason string) {
+	m, p := d.mover.machine, d.replica.applied
 	d.rpc.Cancel()
 	if d.stage >= moveDraining {
 		d.replica.setLeaving(false)
 	}
-	d.mover.machine.counts.ShardMovesCanceled++
+	m.counts.ShardMovesCanceled++
+	m.Ports.Log.Info("canceled a partition's move to another shard", "topic", p.Topic.Name, "partition", int(p.Number),
+		"from", int(m.Options.Shard), "to", int(d.to), "reason", reason)
 	d.end(proto.CodeOverloaded)
 }
 
@@ -201,7 +220,7 @@ func (d *departure) ask(kind mail.MessageKind) {
 func (d *departure) OnResponse(response *mail.Message) {
 	switch m := d.mover.machine; {
 	case d.stage == moveOffered && response.Code != proto.CodeNone:
-		d.cancel()
+		d.cancel("the other shard's journal has no room")
 	case d.stage == moveOffered:
 		d.stage = moveWritingBack
 	case d.released:
@@ -214,6 +233,7 @@ func (d *departure) OnResponse(response *mail.Message) {
 // handOver is called when only the other shard's journal has the partition.
 func (d *departure) handOver() {
 	d.released = true
+	d.mover.machine.releaseMemory(d.parcel)
 	d.mover.machine.Ports.Shards.Set(d.id, d.to)
 	d.ask(mail.MessageStartPartition)
 }

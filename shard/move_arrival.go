@@ -54,7 +54,8 @@ func (v *mover) start(msg *mail.Message) {
 	if p.arrival == arrivalClaimed {
 		p.arrival = arrivalStarted
 		m.SkipRPCIDs(msg.RequestID) // the old shard has sent this after the partition's last RPC
-		m.replicas.unpack(p)
+		m.chargeMemory(&p.footprint, func() { m.replicas.unpack(p) })
+		p.committed, p.served = nil, nil
 		v.endTransit()
 	}
 	m.RespondToRPC(msg.From, msg.RequestID, mail.Message{})

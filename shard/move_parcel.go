@@ -16,15 +16,16 @@ type parcel struct {
 	number        core.PartitionNumber
 	metadataEpoch uint64
 
-	log         *segment.DetachedLog
-	state       []byte            // the committed state
-	replication *replica.Detached // nil on a single broker
-	queues      *queue.Moved      // nil unless it served queue groups
-	serving     bool
-	handover    port.HandoverPosition
-	stats       port.PartitionStats
-	load        replicaLoad
-	role        replicaRole
+	log               *segment.DetachedLog
+	committed, served packedParts
+	footprint         footprint
+	replication       *replica.Detached // nil on a single broker
+	queues            *queue.Moved      // nil unless it served queue groups
+	serving           bool
+	handover          port.HandoverPosition
+	stats             port.PartitionStats
+	load              replicaLoad
+	role              replicaRole
 
 	arrival arrivalStage // only the new shard uses it
 }
@@ -48,20 +49,22 @@ func (r *localReplica) pack() *parcel {
 	s, m, applied := r.replicas, r.machine(), r.applied
 	r.collectWork(balance.PeriodAt(m.loadTime()))
 	p := &parcel{topic: applied.Topic, number: applied.Number, metadataEpoch: m.metadataEpoch,
-		state: applied.AppendState(nil), serving: r.serving != nil, load: r.load,
+		footprint: r.footprint(), serving: r.serving != nil, load: r.load,
 		role: replicaRole{r.assignment, r.resigned, r.epochEstablished, r.receivedTransaction, r.drainedEpoch,
 			r.proposedEpoch, r.epochMin, r.corruptTransferAt, r.takeoverUntil, r.missingOffer, r.traffic}}
-	if r.serving != nil {
-		if queues := existing[*queue.Partition](&r.serving.partitionState); queues != nil {
+	if serving := r.serving; serving != nil {
+		if queues := existing[*queue.Partition](&serving.partitionState); queues != nil {
 			p.queues = queues.Detach()
 		}
-		p.handover = r.serving.Handover
+		p.handover = serving.Handover
 		r.stopServing(mail.ErrMoved)
+		p.served = serving.packParts(true)
 	}
 	if reads := r.followerReads; reads != nil {
 		r.followerReads = nil
 		reads.retire(mail.ErrMoved)
 	}
+	p.committed = applied.packParts(false)
 	if log := r.log; log != nil {
 		p.replication = log.Detach()
 		s.bySlot[log.Slot], r.log = nil, nil
@@ -69,8 +72,37 @@ func (r *localReplica) pack() *parcel {
 	p.stats, p.log = applied.Stats, m.Store.Detach(applied.Log)
 	r.removed = true
 	s.forget(applied.ID)
-	m.TrackMemory()
 	return p
+}
+
+// packedParts has a function for each part that loads its state into a new instance, by index in registry.types.
+type packedParts map[int]func(into port.Part)
+
+// packParts takes the state out of the parts of a stopped partition. A part that is not a port.Portable has little
+// state. Its committed instance is encoded, and its serving instance is left out.
+func (s *partitionState) packParts(serving bool) packedParts {
+	packed := packedParts{}
+	for _, p := range s.parts {
+		if portable, ok := p.Part.(port.Portable); ok {
+			packed[p.order] = portable.Pack(serving)
+		} else if serving {
+			continue
+		} else if state := p.AppendState(nil); len(state) > 0 {
+			packed[p.order] = func(into port.Part) {
+				core.Assert(into.Restore(state) == nil, "a state that was just encoded must be readable")
+			}
+		}
+	}
+	return packed
+}
+
+// unpackParts loads the committed state of a new replica.
+func (r *localReplica) unpackParts(packed packedParts) {
+	for order := range r.applied.types() {
+		if unpack := packed[order]; unpack != nil {
+			unpack(r.applied.part(order))
+		}
+	}
 }
 
 // unpack adds a replica that this shard's journal has claimed, and that the old shard's journal has released.
@@ -82,7 +114,7 @@ func (s *replicas) unpack(p *parcel) {
 	r.receivedTransaction, r.drainedEpoch, r.proposedEpoch = role.receivedTransaction, role.drainedEpoch, role.proposedEpoch
 	r.epochMin, r.corruptTransferAt, r.takeoverUntil = role.epochMin, role.corruptTransferAt, role.takeoverDeadline
 	r.missingOffer, r.traffic, r.load = role.missingOffer, role.traffic, p.load
-	core.Assert(r.Restore(p.state) == nil, "a state that was just encoded must be readable")
+	r.unpackParts(p.committed)
 
 	owner := r.newLogOwner()
 	r.applied.Log, r.applied.Stats = m.Store.Attach(p.log, owner), p.stats
@@ -95,15 +127,15 @@ func (s *replicas) unpack(p *parcel) {
 		r.applied.Replica = replica.New(m.Store, r.applied.Log)
 	}
 	if p.serving {
-		r.resumeServing(p.queues)
+		r.resumeServing(p.served, p.queues)
 		r.serving.Handover = p.handover
 	}
 }
 
 // resumeServing continues to serve in the same leader epoch.
-func (r *localReplica) resumeServing(moved *queue.Moved) {
+func (r *localReplica) resumeServing(packed packedParts, moved *queue.Moved) {
 	var queues *queue.Partition
-	p := r.startServing(r.applied.Replica, func(p *partition) {
+	p := r.startServing(r.applied.Replica, packed, func(p *partition) {
 		if moved != nil {
 			queues = p.partBySection(sectionQueues).(*queue.Partition)
 			queues.InheritMoved(moved)

@@ -58,11 +58,13 @@ func (s *partitionState) reset() {
 	}
 }
 
-// copyFrom loads the parts of a committed state into a new state.
-func (s *partitionState) copyFrom(from *partitionState) {
+// copyFrom loads the parts of a committed state into a new state. It prefers their packed state, if they have one.
+func (s *partitionState) copyFrom(from *partitionState, packed packedParts) {
 	s.CorruptUntil = from.CorruptUntil
 	for _, p := range from.parts {
-		if p.Part == &from.ids && !s.machine.clustered() {
+		if unpack := packed[p.order]; unpack != nil {
+			unpack(s.part(p.order))
+		} else if p.Part == &from.ids && !s.machine.clustered() {
 			from.ids.ShareTable(&s.ids)
 		} else {
 			s.copyPart(p)

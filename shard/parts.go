@@ -86,6 +86,10 @@ type services struct {
 }
 
 func (s *services) init(shard *port.Shard, route, dispatch func(*mail.Request)) {
+	if shard.Ports.Usage == nil {
+		shard.Ports.Usage = new(port.NodeUsage)
+	}
+	s.idUsage = dedup.NewUsage(&shard.Ports.Usage.IDs, shard.Options.Shard)
 	s.groups.Route, s.intents.Dispatch = route, dispatch
 	s.progress.Shard, s.groups.Shard, s.queues.Shard = shard, shard, shard
 	s.intents.Shard, s.coordinators.Shard, s.remote.Shard = shard, shard, shard
@@ -220,6 +224,8 @@ func (m *Machine) partTypes() []partType {
 		service: m.moveService(),
 	}, {
 		service: m.balanceService(),
+	}, {
+		service: m.steeringService(),
 	}, {
 		service: m.shuffleService(),
 	}}

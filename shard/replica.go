@@ -91,7 +91,7 @@ func (r *localReplica) begin(log *segment.Log, owner segment.LogOwner) {
 	s, p := r.replicas, r.applied
 	if p.Log = log; !s.machine.clustered() {
 		p.Replica = replica.New(s.machine.Store, log)
-		r.startServing(p.Replica, nil)
+		r.startServing(p.Replica, nil, nil)
 		return
 	}
 	r.log = owner.(*replica.Replicated)

@@ -63,7 +63,7 @@ func (r *localReplica) advance() {
 func (r *localReplica) serve() {
 	r.stopFollowerReads()
 	m := r.machine()
-	r.startServing(r.log.Replica(), nil).local = r
+	r.startServing(r.log.Replica(), nil, nil).local = r
 	r.servedEpoch = r.serving.LeaderEpoch()
 	m.counts.Elections++
 	r.transferIfCorrupt()

@@ -10,11 +10,11 @@ import (
 
 // startServing serves requests from a new copy of the committed state. The log must have no entries
 // that the committed state lacks. If the new copy continues an earlier one's work, inherit is called
-// before its parts start.
-func (r *localReplica) startServing(writer replica.Replica, inherit func(*partition)) *partition {
+// before its parts start. After a move, packed has the parts that need no copying.
+func (r *localReplica) startServing(writer replica.Replica, packed packedParts, inherit func(*partition)) *partition {
 	m, from := r.machine(), r.applied
 	p := newPartition(m, from.ID, from.Topic, from.Number)
-	p.copyFrom(from)
+	p.copyFrom(from, packed)
 	p.Log, p.Replica, p.Stats, p.Unavailable = from.Log, writer, from.Stats, from.replayErr
 	if m.clustered() {
 		p.Confirmations.Start = func() uint32 {
@@ -58,7 +58,7 @@ func (r *localReplica) rebuild(cause error) {
 	old.readers = r.machine().reads.NewPartition(&old.Partition)
 	r.stopServing(why)
 
-	p := r.startServing(old.Replica, func(p *partition) {
+	p := r.startServing(old.Replica, nil, func(p *partition) {
 		for _, part := range old.parts {
 			if _, ok := part.Part.(port.Inheritor); ok {
 				p.part(part.order).(port.Inheritor).Inherit(part.Part)

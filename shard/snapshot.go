@@ -47,6 +47,9 @@ type Snapshot struct {
 	Store      segment.Stats
 	Partitions []PartitionSnapshot // in the order of ids
 
+	// The groups' statistics may be older than the rest, so they have their own placement.
+	Placement, GroupPlacement port.Placement
+
 	// Load is the share of the recent seconds in which the shard was working, from 0 to 1. It includes turns that
 	// other threads ran, and excludes spinning.
 	Load    float64
@@ -99,8 +102,8 @@ func (m *Machine) BeginSnapshot() *SnapshotBuilder {
 		CommitCounts: m.progress.Counts,
 		DeadLetters:  m.queues.DeadLetters, Queue: m.queues.Counts, Shard: m.Options.Shard,
 		Totals:  m.schedules.Counts,
-		TakenAt: m.Now,
-		Load:    m.meter.load, BusyNanos: m.BusyNanos,
+		TakenAt: m.Now, Placement: m.Placement(),
+		Load: m.meter.load, BusyNanos: m.BusyNanos,
 		Store:         m.Store.Stats(),
 		MemoryPending: m.Memory.Pending, MemoryResponses: m.Memory.Responses,
 		MemoryLimit: m.Options.MemoryBytes,
@@ -151,6 +154,7 @@ func (b *SnapshotBuilder) Continue(slice port.TimeSlice) *Snapshot {
 			s.GroupTopicsLeftOut += c.Tally.LeftOut
 		}
 	}
+	s.Placement, s.GroupPlacement = m.PlacementSince(s.Placement), m.progress.Lag.DonePlacement
 	s.Members = group.GroupMembers(coordinators)
 	s.Lags, s.LagOthers = m.progress.Lag.Done, m.progress.Lag.DoneOthers
 	s.Readers, s.Stalls = m.progress.Lag.DoneReaders, m.progress.Lag.DoneStalls

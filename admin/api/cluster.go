@@ -56,6 +56,13 @@ type NewFactor struct {
 	Confirmation
 }
 
+// BalancingChange specifies a change to the balancing of partitions between each node's shards.
+type BalancingChange struct {
+	Action string `json:"action" enum:"off,on,reset" doc:"reset turns balancing off, and returns the partitions to their default placement in the background."`
+	Node   uint32 `json:"node,omitempty" doc:"Change only this node. The default is all nodes."`
+	Confirmation
+}
+
 func (a *API) clusterRoutes() {
 	route(a, view, operation("GET /cluster", "getCluster",
 		"Get the cluster's nodes, health and partition moves"),
@@ -64,6 +71,8 @@ func (a *API) clusterRoutes() {
 		"List partitions with their leaders and replicas"), listReplicas)
 	route(a, all, operation("POST /cluster/balance", "balance",
 		"Spread replicas and leaders evenly"), balance)
+	route(a, all, operation("POST /cluster/balance-shards", "balanceShards",
+		"Turn shard balancing off or on until the next restart, or undo its moves"), balanceShards)
 	a.nodeRoute("drain", "Move leaders and replicas away from a node", pulsemq.DrainNode)
 	a.nodeRoute("undrain", "Cancel a drain or decommission, and rebalance", pulsemq.UndrainNode)
 	a.nodeRoute("decommission", "Drain a node and remove it permanently", pulsemq.DecommissionNode)
@@ -115,6 +124,11 @@ func listReplicas(ctx context.Context, c *caller, in *struct {
 
 func balance(ctx context.Context, c *caller, in *struct{ Body Confirmation }) (Order, error) {
 	return sendCommand(ctx, c, pulsemq.Balance(), in.Body.Execute)
+}
+
+func balanceShards(ctx context.Context, c *caller, in *struct{ Body BalancingChange }) (List[operate.ShardBalancing], error) {
+	nodes, err := operate.BalanceShards(ctx, c.Admin(), in.Body.Action, in.Body.Node, in.Body.Execute)
+	return listOf(nodes), err
 }
 
 func setReplicas(ctx context.Context, c *caller, in *struct {

@@ -67,3 +67,12 @@ func TestClusterAPIAggregatesNodesAppliesChangesAndSurvivesANodeLoss(t *testing.
 	u.expect("GET /health", `503 .*"Node 3 is down"`)
 	u.expect("GET /brokers/2/restart", `200 {"ok":false`)
 }
+
+func TestShardBalancingIsTurnedOffAndOn(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /cluster/balance-shards {"action":"off"}`, `200 .*"enabled":true,"configured":true,"displaced":0,"executed":false`)
+	u.expect(`POST /cluster/balance-shards {"action":"reset","execute":true}`, `200 .*"enabled":false,.*"executed":true`)
+	u.expect(`POST /cluster/balance-shards {"action":"on","node":1,"execute":true}`, `200 .*"enabled":true`)
+	u.expect(`POST /cluster/balance-shards {"action":"pause"}`, `4\d\d .*reset`)
+	u.expect(`POST /cluster/balance-shards {"action":"on","node":7}`, `4\d\d .*node 7 does not exist`)
+}

@@ -41,3 +41,40 @@ func (a *Admin) AcknowledgeAlert(ctx context.Context, node uint32, alert, subjec
 		&proto.AcknowledgeAlertRequest{Alert: alert, Subject: subject})
 	return err == nil && response.Cleared, err
 }
+
+// BalanceShards turns the balancing of partitions between the given broker's shards off or on, or undoes its moves.
+// The broker's setting broker.balance-shards applies again after a restart. A dry run only reports the current state.
+func (a *Admin) BalanceShards(ctx context.Context, node uint32, action BalancingAction, dryRun bool) (ShardBalancing, error) {
+	live, err := a.client.cluster.Link(cluster.RoleProduce, node).Probe(ctx)
+	if err != nil {
+		return ShardBalancing{}, err
+	}
+	response, err := conn.Call[proto.BalanceShardsResponse](ctx, live,
+		&proto.BalanceShardsRequest{Action: action, ValidateOnly: dryRun})
+	if err != nil {
+		return ShardBalancing{}, err
+	}
+	return ShardBalancing{Enabled: response.Enabled, Configured: response.Configured, Displaced: int(response.Displaced)}, nil
+}
+
+// BalancingAction is a change that [Admin.BalanceShards] makes.
+type BalancingAction = proto.BalancingAction
+
+const (
+	// DisableBalancing leaves the partitions on their current shards.
+	DisableBalancing = proto.BalancingActionDisable
+	// EnableBalancing lets the broker move partitions between its shards.
+	EnableBalancing = proto.BalancingActionEnable
+	// ResetBalancing turns balancing off, and returns the partitions to their default placement in the background.
+	ResetBalancing = proto.BalancingActionReset
+)
+
+// ShardBalancing describes how a broker balances its shards.
+type ShardBalancing struct {
+	// Enabled is true if balancing is on now.
+	Enabled bool
+	// Configured is true if balancing will be on after a restart.
+	Configured bool
+	// Displaced is the number of partitions that are not in their default placement.
+	Displaced int
+}

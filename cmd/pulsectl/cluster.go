@@ -25,7 +25,7 @@ Changes require a majority of the voters.`,
 	}
 	cmd.AddCommand(newClusterInfo(s), newClusterHealth(s), newClusterNodes(s), newClusterCanStop(s),
 		newClusterPartitions(s), newClusterMove(s), newClusterTransferLeader(s),
-		newClusterBalance(s), newClusterMaintenance(s),
+		newClusterBalance(s), newClusterBalanceShards(s), newClusterMaintenance(s),
 		newClusterPreferences(s), newClusterPreferRacks(s), newClusterUnpin(s),
 		newClusterDrain(s), newClusterDecommission(s), newClusterReplace(s),
 		newClusterAbandon(s), newClusterVoters(s))

@@ -284,12 +284,12 @@ func checkStall(thread string, stalled time.Duration) error {
 func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 	var shards []admin.ShardSource
 	for i := range b.config.Broker.Shards {
-		shards = append(shards, &shardSamples{node: b.node, shard: i, choice: b.dir.Choice(),
+		shards = append(shards, &shardSamples{node: b.node, shard: i, placed: &b.node.Views.Shards, choice: b.dir.Choice(),
 			drives: b.drives, clock: b.clock, wait: wait, scrub: b.config.Storage.ScrubInterval})
 	}
 	return admin.NewMetrics(admin.MetricsOptions{
 		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample, Remote: b.remoteSample,
-		Losses: b.operators.losses, Node: b.nodeSample,
+		Losses: b.operators.losses, Node: b.nodeSample, MoveWait: moveWait,
 	})
 }
 

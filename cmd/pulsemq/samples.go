@@ -9,6 +9,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/disk"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/loop"
@@ -41,6 +42,7 @@ func awaitFirstSnapshots(ctx context.Context, node snapshotSource, shards int) e
 type shardSamples struct {
 	node   snapshotSource
 	shard  int
+	placed *mail.ShardMap
 	choice disk.Choice
 	drives *driveProbe
 	clock  core.Clock
@@ -59,6 +61,9 @@ const (
 	sampleWait = 250 * time.Millisecond
 	samplePoll = time.Millisecond
 
+	// moveWait is longer than the few fsyncs that a partition needs to move between shards.
+	moveWait = 100 * time.Millisecond
+
 	// historyWait is longer: there an old snapshot would show as a pause and a burst.
 	historyWait = 2 * time.Second
 )
@@ -67,7 +72,8 @@ const (
 // return the values as of the previous scrape.
 func (s *shardSamples) newest() *shard.Snapshot {
 	asked := s.clock.Monotonic()
-	if last := s.last.Load(); last != nil && asked-last.TakenAt < int64(sampleFresh) {
+	if last := s.last.Load(); last != nil && asked-last.TakenAt < int64(sampleFresh) &&
+		uint64(last.Placement) == s.placed.Version() {
 		return last
 	}
 	// Only the time spent sleeping counts. If the whole process was paused, so was the shard.
@@ -106,6 +112,7 @@ func (b *broker) nodeSample() admin.NodeSample {
 		SeedsIncomplete:   b.seedsIncomplete(),
 	}
 	sample.Level = b.node.Views.Load().Level()
+	sample.ShardBalancing = b.node.Views.Shards.Balancing(b.config.Broker.BalanceShards)
 	sample.LevelsAhead = core.LevelNewest - sample.Level
 	sample.QueueSettingsNearLimit = admin.QueueSettingsNearLimit(b.node.Views.Load())
 	sample.ShardStalledNanos = int64(b.node.Stalled())

@@ -139,6 +139,27 @@ components:
         - looked
         - sampled
       type: object
+    BalancingChange:
+      additionalProperties: false
+      properties:
+        action:
+          description: reset turns balancing off, and returns the partitions to their default placement in the background.
+          enum:
+            - "off"
+            - "on"
+            - reset
+          type: string
+        execute:
+          description: Set to true to make the change. The default is a dry run.
+          type: boolean
+        node:
+          description: Change only this node. The default is all nodes.
+          format: int32
+          minimum: 0
+          type: integer
+      required:
+        - action
+      type: object
     BlockedMove:
       additionalProperties: false
       properties:
@@ -1770,6 +1791,19 @@ components:
         items:
           items:
             $ref: "#/components/schemas/Setting"
+          type: array
+        next:
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
+          type: string
+      required:
+        - items
+      type: object
+    ListShardBalancing:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/ShardBalancing"
           type: array
         next:
           description: Pass this as the after parameter to get the next page. Absent on the last page.
@@ -3600,6 +3634,35 @@ components:
         - default
         - doc
       type: object
+    ShardBalancing:
+      additionalProperties: false
+      properties:
+        configured:
+          description: The value of broker.balance-shards, which applies again after a restart.
+          type: boolean
+        displaced:
+          description: The number of partitions that are not in their default placement.
+          format: int64
+          type: integer
+        enabled:
+          description: Whether balancing is on now.
+          type: boolean
+        error:
+          description: Why the request failed on this node. If this is set, its state is unknown.
+          type: string
+        executed:
+          type: boolean
+        node:
+          format: int32
+          minimum: 0
+          type: integer
+      required:
+        - node
+        - enabled
+        - configured
+        - displaced
+        - executed
+      type: object
     SignOn:
       additionalProperties: false
       properties:
@@ -4403,6 +4466,31 @@ paths:
                 $ref: "#/components/schemas/Problem"
           description: Error
       summary: Spread replicas and leaders evenly
+      tags:
+        - cluster
+  /api/v1/cluster/balance-shards:
+    post:
+      operationId: balanceShards
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/BalancingChange"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListShardBalancing"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Turn shard balancing off or on until the next restart, or undo its moves
       tags:
         - cluster
   /api/v1/cluster/partitions:

@@ -70,6 +70,8 @@ func (s *session) decodeAndHandle(id uint64, command proto.Command, p []byte) *p
 		return s.alterRemote(id, m)
 	case *proto.DescribeBrokerRequest, *proto.CloseConnectionRequest, *proto.AcknowledgeAlertRequest:
 		return s.callOperator(id, m)
+	case *proto.BalanceShardsRequest:
+		return s.balanceShards(id, m)
 	case *proto.DescribeReplicasRequest:
 		return s.describeReplicas(id, m)
 	case *proto.DeleteRecordsRequest:

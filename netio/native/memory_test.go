@@ -67,6 +67,7 @@ var worstCases = []proto.Message{
 	&proto.DescribeBrokerRequest{},
 	&proto.CloseConnectionRequest{},
 	&proto.AcknowledgeAlertRequest{},
+	&proto.BalanceShardsRequest{},
 	&proto.DescribeClusterRequest{},
 	&proto.DescribeReplicasRequest{},
 	&proto.AlterClusterRequest{},

@@ -56,6 +56,7 @@ access:
   - {command: DESCRIBE_BROKER, cluster: operate}
   - {command: CLOSE_CONNECTION, cluster: manage}
   - {command: ACKNOWLEDGE_ALERT, cluster: manage}
+  - {command: BALANCE_SHARDS, cluster: manage}
   - {command: DESCRIBE_CLUSTER, cluster: operate}
   - {command: DESCRIBE_REPLICAS, cluster: operate}
   - {command: ALTER_CLUSTER, cluster: manage}

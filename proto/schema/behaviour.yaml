@@ -17,7 +17,7 @@ brokers:
   - {broker: any broker (each has its own view of the cluster), commands: [DESCRIBE_CLUSTER, DESCRIBE_REPLICAS, ALTER_CLUSTER]}
   - {broker: the leader of the schedule topic's partition, commands: [CANCEL_SCHEDULED, DESCRIBE_SCHEDULED, ALTER_SCHEDULE]}
   - {broker: the broker on that connection, commands: [HELLO, AUTH, PING, CREDIT]}
-  - {broker: the broker that you want to inspect or manage, commands: [DESCRIBE_BROKER, CLOSE_CONNECTION, ACKNOWLEDGE_ALERT]}
+  - {broker: the broker that you want to inspect or manage, commands: [DESCRIBE_BROKER, CLOSE_CONNECTION, ACKNOWLEDGE_ALERT, BALANCE_SHARDS]}
 refusals:
   - name: produce
     commands: [PRODUCE]

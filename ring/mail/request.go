@@ -110,6 +110,9 @@ const (
 	// RequestPaused confirms the ResponsePause with the same ID. It follows the reactor's last request for the
 	// moving partition. There is no response.
 	RequestPaused
+	// RequestBalanceShards carries a *proto.BalanceShardsRequest in Body, for the metadata shard. It is answered by
+	// ResponseAdmin.
+	RequestBalanceShards
 )
 
 // Lookup selects the offset that RequestListOffset looks up.

@@ -21,6 +21,8 @@ type ShardMap struct {
 	version  atomic.Uint64
 	base     atomic.Uint64 // see ResponseVersion
 	reactors atomic.Int32
+
+	balancing atomic.Pointer[bool] // nil until an operator overrides the setting
 }
 
 // shardPageEntries keeps the copying of pages rare. Partition IDs are consecutive.
@@ -121,3 +123,16 @@ func (m *ShardMap) AddReactor() { m.reactors.Add(1) }
 
 // Reactors returns how many reactors have started. A move needs all of them.
 func (m *ShardMap) Reactors() int { return int(m.reactors.Load()) }
+
+// SetBalancing overrides broker.balance-shards until the node restarts.
+func (m *ShardMap) SetBalancing(enabled bool) { m.balancing.Store(&enabled) }
+
+// Balancing reports whether the node balances its shards, given the value of broker.balance-shards. m may be nil.
+func (m *ShardMap) Balancing(configured bool) bool {
+	if m != nil {
+		if enabled := m.balancing.Load(); enabled != nil {
+			return *enabled
+		}
+	}
+	return configured
+}

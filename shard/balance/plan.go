@@ -11,9 +11,12 @@ import (
 const (
 	// gainMin is the share of its work that a shard must lose. A smaller gain isn't worth holding requests for.
 	gainMin = 0.1
-	// idleRate is the number of operations per second below which a shard is idle. With fewer than 100 in a period,
-	// chance alone would make shards differ by more than gainMin.
-	idleRate = 10
+	// idleRate is the number of operations per second below which a shard is idle: about 50 small messages. Its
+	// requests then rarely wait for each other. It is low, so that a node is balanced before its load peaks.
+	idleRate = 100
+	// quietRate is the number of operations per second below which a partition is too quiet to be worth a move.
+	// With fewer than 200 in a period, chance alone would change its work by more than gainMin.
+	quietRate = 20
 	// fullLoad is the load at which a partition counts as filling a core. It is below 1, because the other
 	// partitions of a saturated shard take some of the core.
 	fullLoad = 0.75
@@ -193,7 +196,8 @@ func (r *relief) exchange() bool {
 func (r *relief) candidates(shard core.ShardID) (list []*Partition) {
 	for _, p := range r.node.movable[shard] {
 		inPass := p.Leader && r.pass.leaders || !p.Leader && r.pass.followers
-		if inPass && (r.long || r.node.past[p.ID].moves < quickMoves) {
+		matters := r.pass.reserved || p.Work.mean() >= quietRate // any neighbor of a full core waits for it
+		if inPass && matters && (r.long || r.node.past[p.ID].moves < quickMoves) {
 			list = append(list, p)
 		}
 	}

@@ -188,11 +188,13 @@ func TestNothingMovesWithoutAGoodReason(t *testing.T) {
 		placement []int
 		rates     []float32
 	}{
-		"an idle node":      {2, []int{0, 0}, []float32{4, 4}},
-		"a small gain":      {2, []int{0, 0}, []float32{1000, 50}},
-		"an odd number":     {2, []int{0, 0, 1}, []float32{1000, 1000, 1000}},
-		"below the average": {3, []int{0, 1, 1}, []float32{9000, 100, 100}},
-		"one shard":         {1, []int{0, 0}, []float32{1000, 1000}},
+		"an idle node":       {2, []int{0, 0}, []float32{4, 4}},
+		"a nearly idle node": {2, []int{0, 0}, []float32{40, 40}},
+		"quiet partitions":   {2, make([]int, 40), slices.Repeat([]float32{4}, 40)},
+		"a small gain":       {2, []int{0, 0}, []float32{1000, 50}},
+		"an odd number":      {2, []int{0, 0, 1}, []float32{1000, 1000, 1000}},
+		"below the average":  {3, []int{0, 1, 1}, []float32{9000, 100, 100}},
+		"one shard":          {1, []int{0, 0}, []float32{1000, 1000}},
 	} {
 		if moves := newModel(t, c.shards, c.placement...).run(hour, steady(c.rates...)); moves > 0 {
 			t.Errorf("%s: got %d moves, want none", name, moves)

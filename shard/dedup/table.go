@@ -156,3 +156,10 @@ func (t *Table) Truncate(next core.Offset) {
 	}
 	t.unmoved = min(t.unmoved, t.Len())
 }
+
+// Detach drops the IDs at or after an offset, and the function of the last Evict. Another thread may then take the
+// table over.
+func (t *Table) Detach(next core.Offset) {
+	t.Truncate(next)
+	t.expired = nil
+}

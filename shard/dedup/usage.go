@@ -1,17 +1,35 @@
 package dedup
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"maps"
+	"sync/atomic"
+
+	"github.com/pulsemq/pulsemq/core"
+)
 
 // freeFactor limits a topic to this multiple of the capacity that is still free.
 const freeFactor = 4
 
-// Usage divides a shard's capacity for deduplication IDs among its topics. A topic's limit depends
-// on how much capacity is still free. IDs cannot be evicted early, so each topic must leave room
+// NodeUsage holds the usage of all of a node's shards. They share one capacity, so a partition has the same room
+// on each of them. It is safe for concurrent use.
+type NodeUsage struct {
+	total   atomic.Int64
+	byShard [core.ShardsMax]atomic.Pointer[map[core.TopicID]int] // as of each shard's last count; never modified
+	version atomic.Uint64                                        // rises after each change of byShard
+}
+
+// Usage is a shard's part in dividing a node's capacity for deduplication IDs among its topics. A topic's limit
+// depends on how much capacity is still free. IDs cannot be evicted early, so each topic must leave room
 // for topics that become busy later. A single topic gets four fifths, and busy topics converge to
 // equal shares as their IDs expire.
 type Usage struct {
 	tally
 	next tally // the count in progress
+
+	node      *NodeUsage
+	shard     core.ShardID
+	elsewhere map[core.TopicID]int // caches the sums of the other shards
+	version   uint64               // of the node when that cache was cleared
 }
 
 type tally struct {
@@ -19,10 +37,25 @@ type tally struct {
 	byTopic map[core.TopicID]int
 }
 
+// NewUsage returns the empty usage of one of a node's shards.
+func NewUsage(node *NodeUsage, shard core.ShardID) Usage {
+	return Usage{node: node, shard: shard, elsewhere: make(map[core.TopicID]int)}
+}
+
 // Add records new IDs of a topic. The count in progress may already have passed their partition.
 func (s *Usage) Add(topic core.TopicID, ids int) {
-	s.add(topic, ids)
-	s.next.add(topic, ids)
+	if ids != 0 {
+		s.add(topic, ids)
+		s.next.add(topic, ids)
+		s.node.total.Add(int64(ids))
+	}
+}
+
+// Transfer records that a partition has arrived with some IDs, or left with them if the number is negative. The
+// caller must restart the count in progress.
+func (s *Usage) Transfer(topic core.TopicID, ids int) {
+	s.Add(topic, max(ids, -s.byTopic[topic]))
+	s.publish()
 }
 
 func (s *tally) add(topic core.TopicID, ids int) {
@@ -33,9 +66,40 @@ func (s *tally) add(topic core.TopicID, ids int) {
 	s.total += ids
 }
 
-// Available returns how many more IDs a topic may add, given the shard's total capacity.
+// Available returns how many more IDs a topic may add, given the node's total capacity.
 func (s *Usage) Available(topic core.TopicID, capacity int) int {
-	return max(0, freeFactor*(capacity-s.total)-s.byTopic[topic]) / (freeFactor + 1)
+	free, used := capacity-int(s.node.total.Load()), s.byTopic[topic]+s.onOtherShards(topic)
+	return max(0, freeFactor*free-used) / (freeFactor + 1)
+}
+
+// onOtherShards returns the IDs that a topic had on the other shards at their last counts.
+func (s *Usage) onOtherShards(topic core.TopicID) int {
+	if version := s.node.version.Load(); version != s.version {
+		s.version = version
+		clear(s.elsewhere)
+	}
+	ids, cached := s.elsewhere[topic]
+	if !cached {
+		for shard := range s.node.byShard {
+			if byTopic := s.node.byShard[shard].Load(); byTopic != nil && shard != int(s.shard) {
+				ids += (*byTopic)[topic]
+			}
+		}
+		s.elsewhere[topic] = ids
+	}
+	return ids
+}
+
+// publish shows the other shards this one's usage by topic, if that has changed.
+func (s *Usage) publish() {
+	var published map[core.TopicID]int
+	if last := s.node.byShard[s.shard].Load(); last != nil {
+		published = *last
+	}
+	if !maps.Equal(published, s.byTopic) {
+		s.node.byShard[s.shard].Store(new(maps.Clone(s.byTopic)))
+		s.node.version.Add(1)
+	}
 }
 
 // BeginCount begins a new count. The previous one applies until EndCount.
@@ -48,4 +112,8 @@ func (s *Usage) BeginCount() {
 func (s *Usage) Count(topic core.TopicID, ids int) { s.next.add(topic, ids) }
 
 // EndCount makes the new count apply.
-func (s *Usage) EndCount() { s.tally, s.next = s.next, s.tally }
+func (s *Usage) EndCount() {
+	s.node.total.Add(int64(s.next.total - s.total))
+	s.tally, s.next = s.next, s.tally
+	s.publish()
+}

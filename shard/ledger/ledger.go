@@ -53,8 +53,8 @@ func (u *Usage) Total() (bytes int) {
 // Ledger accounts for the memory of a shard's state. See ADR 10.
 //
 // Only a leader asks the ledger, and only before it appends. What is in a log is counted, but never
-// rejected. Nothing is ever released: the shard regularly counts what its parts hold, and that count
-// replaces all earlier reservations.
+// rejected. Only a move releases memory. Otherwise, the shard regularly counts what its parts hold, and that
+// count replaces all earlier reservations.
 //
 // The zero value admits everything.
 type Ledger struct {

@@ -35,6 +35,7 @@ type Node struct {
 	Unavailable []error
 
 	departure departure
+	usage     port.NodeUsage
 
 	options  Options
 	clock    *core.ClusterClock // nil without a cluster; otherwise it is options.Clock

@@ -118,7 +118,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	ports := port.Ports{
 		Clock: n.options.Clock, Workers: workers, Slabs: memory, Out: out,
 		View: n.Views.Load, Shards: &n.Views.Shards, TopicIDs: n.topicIDs, Log: n.options.Log,
-		RaiseLevel: n.dataDir.RaiseLevel, Lost: n.options.Lost,
+		RaiseLevel: n.dataDir.RaiseLevel, Lost: n.options.Lost, Usage: &n.usage,
 	}
 	if n.nodes != nil {
 		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, n.nodes, &out.handoff, n.options.Log)

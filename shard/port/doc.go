@@ -24,6 +24,9 @@
 //     messages to ring/mail.
 //  5. Gate the new section and frame kind on a feature level.
 //
+// A part of a data partition must be Portable if its state can be large. Add its limits and its state to the
+// tables in shard/move_capacity_test.go and shard/move_cost_test.go.
+//
 // shard/shardtest/counter is an example, and its entry is in shard/export_test.go. The serving copy is
 // updated by requests, not by replaying frames. A part that depends on produced batches therefore needs
 // both BatchWatcher and a replay of data frames. A partition of __groups or __pulsemq.transactions can

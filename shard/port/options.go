@@ -18,7 +18,8 @@ type Options struct {
 	Shard    core.ShardID
 	Shards   int // of this node
 	Reactors int
-	// BalanceShards makes the node move partitions between its shards to even out their work.
+	// BalanceShards makes the node move partitions between its shards to even out their work, unless an operator
+	// has overridden it. See mail.ShardMap.Balancing.
 	BalanceShards bool
 
 	// MemoryBytes limits the payload that the shard holds: unacknowledged batches, and responses
@@ -147,6 +148,8 @@ type Ports struct {
 	UploadSlabs, ColdSlabs core.SlabSource
 	// RemoteStatus is shared by all of the node's shards. If it is nil, the shard has its own.
 	RemoteStatus *SharedRemoteStatus
+	// Usage is shared by all of the node's shards. If it is nil, the shard has its own.
+	Usage *NodeUsage
 	// Nonce returns 64 random bits, for keys in the bucket and for jitter.
 	Nonce func() uint64
 	// Slabs is the shard's own payload memory, such as for coalesced responses.

@@ -78,6 +78,13 @@ type Mobile interface {
 	CanMove() bool
 }
 
+// Portable is a part whose state is too large to copy during a move to another shard.
+type Portable interface {
+	// Pack takes the state out of a stopped instance of a drained partition. It returns a function that the new shard
+	// calls instead of Restore. For a serving instance, it may return nil, and is then copied from the committed one.
+	Pack(serving bool) (unpack func(into Part))
+}
+
 // ConfigWatcher is a part that reacts to a change of the topic's configuration.
 type ConfigWatcher interface {
 	Configured()

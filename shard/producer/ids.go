@@ -163,7 +163,7 @@ func (d *IDs) admit(batch proto.Batch, base core.Offset) ([]proto.DuplicateRecor
 	p, m := d.partition, d.partition.Shard
 	class := ledger.NewState.Holding(d.table.Len() * d.copies() * idMemoryBytes)
 	free := p.StateRoom(ledger.MessageIDs, class) / idMemoryBytes
-	room := min(d.usage.Available(p.Topic.ID, int(m.Options.MemoryBytes/idMemoryBytes)), max(0, free)) / d.copies()
+	room := min(d.usage.Available(p.Topic.ID, int(m.Options.NodeMemoryBytes()/idMemoryBytes)), max(0, free)) / d.copies()
 	found, ok := d.table.Admit(&m.Records, dedup.Admission{Batch: batch, Base: base, Time: m.Stamp,
 		Capacity: room})
 	if !ok {

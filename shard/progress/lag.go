@@ -76,6 +76,8 @@ type lagPass struct {
 	Done       []Lag // result of the last complete pass, sorted by name; immutable
 	DoneOthers Lag
 
+	placement, DonePlacement port.Placement
+
 	readers, DoneReaders map[Reader]int64 // lag in records
 	stalls, DoneStalls   map[Reader]Stall
 
@@ -99,6 +101,7 @@ func (m *Shard) BeginLags() {
 	pass := &m.Lag
 	if pass.entriesNow = lagEntriesNow; !pass.running && !m.Stopping {
 		pass.shard, pass.running, pass.next = m, true, 0
+		pass.placement = m.Placement()
 		pass.byName, pass.others = make(map[string]*Lag), Lag{}
 		pass.readers, pass.stalls = make(map[Reader]int64), make(map[Reader]Stall)
 		pass.queues.bySum = make(map[*Lag]*QueueStats)
@@ -232,7 +235,7 @@ func (l *lagPass) sum(group string) *Lag {
 }
 
 func (l *lagPass) end() {
-	l.running = false
+	l.running, l.DonePlacement = false, l.shard.PlacementSince(l.placement)
 	l.Done = make([]Lag, len(l.sums))
 	for i, sum := range l.sums {
 		l.Done[i] = *sum

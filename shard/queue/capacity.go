@@ -8,7 +8,7 @@ import (
 )
 
 // queue.window.max limits a window's jobs in flight. Its waiting jobs are limited only by the space in
-// the partition's state file and by the shard's memory (docs/adr/0019-queues.md).
+// the partition's state file and by the node's memory (docs/adr/0019-queues.md).
 
 const (
 	// jobMemoryBytes is about what an unfinished job takes in a leader's memory: 24 bytes each in the
@@ -52,7 +52,7 @@ func (v *level) ownCapacity() int {
 		return room / window.RecordBytes
 	}
 	size, disk := v.window.Size(), room/window.EntryBytes
-	memory := int(m.Options.MemoryBytes/jobMemoryBytes) - (m.jobs - v.charged + size)
+	memory := int(m.Options.NodeMemoryBytes()/jobMemoryBytes) - (m.nodeJobs() - v.charged + size)
 	forOthers := roomForOtherGroups - v.window.KeyFilter.Bytes()/window.EntryBytes
 	return min(disk, max(q.config().WindowMax-size, min(disk-forOthers, memory)))
 }
@@ -69,6 +69,18 @@ func (v *level) charge() {
 	}
 	v.queue.shard().jobs += size - v.charged
 	v.charged = size
+}
+
+// nodeJobs returns the unfinished jobs of all of the node's shards.
+func (m *Shard) nodeJobs() int { return int(m.Ports.Usage.Jobs.Load()) - m.publishedJobs + m.jobs }
+
+// PublishJobs shows the node's other shards how many unfinished jobs this one has. Doing that after every change
+// would make the shards contend for one cache line.
+func (m *Shard) PublishJobs() {
+	if m.jobs != m.publishedJobs {
+		m.Ports.Usage.Jobs.Add(int64(m.jobs - m.publishedJobs))
+		m.publishedJobs = m.jobs
+	}
 }
 
 // makeSparse converts the windows of a group that started before core.LevelJobs.

@@ -28,8 +28,9 @@ type Shard struct {
 
 	counters []*gapCounter // those of filtered groups that have more to read; the first is reading
 
-	jobs      int // unfinished jobs in all windows
-	archivers int // those that are running a task
+	jobs          int // unfinished jobs in all windows
+	publishedJobs int // see PublishJobs
+	archivers     int // those that are running a task
 
 	keyScans []*keyScan // those that continue in the next RunSenders; at most one for each archiver
 

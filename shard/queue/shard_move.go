@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue/handover"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
@@ -14,7 +16,10 @@ import (
 // shard therefore gets their subscriptions and leases as they are, in addition to a planned leader move's handover.
 
 // Moved is the state of a partition's queue groups that exists only in memory. It refers to nothing of the old shard.
-type Moved struct{ groups []movedGroup }
+type Moved struct {
+	groups []movedGroup
+	jobs   int // unfinished; they count for the old shard until it calls Release
+}
 
 type movedGroup struct {
 	name      string
@@ -25,7 +30,8 @@ type movedGroup struct {
 
 	tookOver, unknownLeases, failing, warned bool
 	unclaimed                                int
-	claimsUntil                              int64
+	claimsUntil, idleSince                   int64
+	counts                                   progress.QueueCounts
 }
 
 type movedConsumer struct {
@@ -34,11 +40,19 @@ type movedConsumer struct {
 	lag          int64        // by how much its pushes may still be late; see transit
 }
 
-// CanMove reports whether the partition is free of work that can't continue on another shard.
+// movedJobsMax limits the jobs whose leases and keys a move may have to copy. That many take about 15 ms, for which
+// the other partitions of both shards wait.
+const movedJobsMax = 100_000
+
+// CanMove reports whether the partition is free of work that can't continue on another shard, and of state that would
+// take too long to copy.
 func (p *Partition) CanMove() bool {
-	return p.heldReplays == 0 && p.archiveSettles == 0 && !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
-		return q.turn != nil || q.lostAcksDue != 0 || q.importing
-	})
+	jobs := 0
+	for w := range p.Offsets.Table.AllWindows {
+		jobs += w.Size() - w.Delayed()
+	}
+	return jobs <= movedJobsMax && p.heldReplays == 0 && p.archiveSettles == 0 &&
+		!slices.ContainsFunc(p.list, func(q *queueGroup) bool { return q.turn != nil || q.lostAcksDue != 0 || q.importing })
 }
 
 // Detach returns the state of a drained partition that is about to stop with mail.ErrMoved.
@@ -47,9 +61,10 @@ func (p *Partition) Detach() *Moved {
 	for _, q := range p.list {
 		g := movedGroup{name: q.name, holders: q.holders, sections: q.handOver(false), tookOver: q.tookOver,
 			unknownLeases: q.unknownLeases, failing: q.failing, warned: q.warned, unclaimed: q.unclaimed,
-			claimsUntil: q.claimsUntil}
+			claimsUntil: q.claimsUntil, idleSince: q.idleSince, counts: q.counts}
 		for _, v := range q.levels {
 			g.held = append(g.held, v.window.HeldJobs())
+			moved.jobs += v.charged
 		}
 		for _, s := range slices.Concat(q.consumers, q.departed) {
 			g.consumers = append(g.consumers, s.detach())
@@ -57,7 +72,14 @@ func (p *Partition) Detach() *Moved {
 		slices.SortFunc(g.consumers, func(a, b movedConsumer) int { return cmp.Compare(a.holder, b.holder) })
 		moved.groups = append(moved.groups, g)
 	}
+	p.shard.jobs += moved.jobs
 	return moved
+}
+
+// Release stops counting the jobs of a partition that has left.
+func (m *Shard) Release(moved *Moved) {
+	m.jobs -= moved.jobs
+	m.PublishJobs()
 }
 
 func (s *consumer) detach() movedConsumer {
@@ -79,7 +101,7 @@ func (p *Partition) InheritMoved(moved *Moved) {
 			}
 		}
 		q := p.queueFor(g.name)
-		q.holders = g.holders
+		q.holders, q.idleSince, q.counts = g.holders, g.idleSince, g.counts
 		for j := range g.consumers {
 			q.attachConsumer(&g.consumers[j])
 		}
@@ -120,4 +142,13 @@ func (p *Partition) ResumeMoved(moved *Moved) {
 		}
 		q.release()
 	}
+	p.shard.PublishJobs()
+}
+
+// Pack implements port.Portable. The windows travel with the progress log, and the rest in Moved.
+func (p *Partition) Pack(serving bool) func(port.Part) {
+	if serving {
+		return nil
+	}
+	return func(port.Part) {}
 }

@@ -94,7 +94,7 @@ func (n *Node) create(shards int, change ...func(*port.Options)) {
 // Start creates the machines from the disks' contents, as a broker's startup does.
 func (n *Node) Start(shards int, change ...func(*port.Options)) {
 	n.Machines, n.Workers, n.Outs = nil, nil, nil
-	members := new(mail.Views)
+	members, usage := new(mail.Views), new(port.NodeUsage)
 	for i := range shards {
 		o := port.Options{
 			Shard: core.ShardID(i), Shards: shards, Reactors: 2,
@@ -115,6 +115,7 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 			View:     func() core.View { return n.View },
 			TopicIDs: n.random,
 			Lost:     n.lost,
+			Usage:    usage,
 		}
 		n.addBucket(&ports, &o, workers)
 		if clustered {

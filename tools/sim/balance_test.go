@@ -54,11 +54,11 @@ func withSkewedLoad(t *testing.T, nodes int, balance bool, test func(*skewedScen
 	}
 }
 
-// send sends about ten messages of 4 KiB per second.
+// send sends about ten messages of 16 KiB per second.
 func (s *skewedScene) send(r *route) {
 	s.After(s.Between(10e6, 190e6), func() { s.send(r) })
 	s.Builder.Reset(proto.CodecNone)
-	s.AppendRecord(&proto.Record{Timestamp: s.Clock.Now() / 1e6, Value: make([]byte, 4<<10)})
+	s.AppendRecord(&proto.Record{Timestamp: s.Clock.Now() / 1e6, Value: make([]byte, 16<<10)})
 	batch := s.BuildBatch()
 	r.call(func() proto.Message {
 		return &proto.ProduceRequest{TopicID: s.topic.ID, Partition: r.number, LeaderEpoch: r.leader.LeaderEpoch,

@@ -44,6 +44,12 @@ export interface Arrivals {
   sampled: boolean;
 }
 
+export interface BalancingChange {
+  action: "off" | "on" | "reset";
+  execute?: boolean;
+  node?: number;
+}
+
 export interface BlockedMove {
   partition: number;
   reason: string;
@@ -570,6 +576,11 @@ export interface ListQueueSummary {
 
 export interface ListSetting {
   items: Setting[];
+  next?: string;
+}
+
+export interface ListShardBalancing {
+  items: ShardBalancing[];
   next?: string;
 }
 
@@ -1121,6 +1132,15 @@ export interface Setting {
   value: string;
 }
 
+export interface ShardBalancing {
+  configured: boolean;
+  displaced: number;
+  enabled: boolean;
+  error?: string;
+  executed: boolean;
+  node: number;
+}
+
 export interface SignOn {
   enabled: boolean;
 }
@@ -1309,6 +1329,10 @@ export interface Operations {
   balance: {
     input: { body: Confirmation };
     output: Order;
+  };
+  balanceShards: {
+    input: { body: BalancingChange };
+    output: ListShardBalancing;
   };
   listReplicas: {
     input: { after?: string; limit?: number; match?: string; node?: number; topic?: string[]; unhealthy?: boolean };
@@ -1658,6 +1682,7 @@ export const routes = {
   undrainNode: ["POST", "/api/v1/brokers/{node}/undrain"],
   getCluster: ["GET", "/api/v1/cluster"],
   balance: ["POST", "/api/v1/cluster/balance"],
+  balanceShards: ["POST", "/api/v1/cluster/balance-shards"],
   listReplicas: ["GET", "/api/v1/cluster/partitions"],
   listConnections: ["GET", "/api/v1/connections"],
   closeConnection: ["DELETE", "/api/v1/connections/{id}"],

@@ -8,6 +8,7 @@ import { readAlterRemoteRequest, readAlterRemoteResponse, writeAlterRemoteReques
 import { readAlterScheduleRequest, readAlterScheduleResponse, writeAlterScheduleRequest, writeAlterScheduleResponse } from './alter-schedule.js';
 import { readAlterTopicRequest, readAlterTopicResponse, writeAlterTopicRequest, writeAlterTopicResponse } from './alter-topic.js';
 import { readAuthRequest, readAuthResponse, writeAuthRequest, writeAuthResponse } from './auth.js';
+import { readBalanceShardsRequest, readBalanceShardsResponse, writeBalanceShardsRequest, writeBalanceShardsResponse } from './balance-shards.js';
 import { readCancelScheduledRequest, readCancelScheduledResponse, writeCancelScheduledRequest, writeCancelScheduledResponse } from './cancel-scheduled.js';
 import { readCloseConnectionRequest, readCloseConnectionResponse, writeCloseConnectionRequest, writeCloseConnectionResponse } from './close-connection.js';
 import { readCommitOffsetRequest, readCommitOffsetResponse, writeCommitOffsetRequest, writeCommitOffsetResponse } from './commit-offset.js';
@@ -105,6 +106,7 @@ export const commands = {
   DESCRIBE_BROKER: { number: 70, versionMin: 1, versionMax: 1, served: true },
   CLOSE_CONNECTION: { number: 71, versionMin: 1, versionMax: 1, served: true },
   ACKNOWLEDGE_ALERT: { number: 72, versionMin: 1, versionMax: 1, served: true },
+  BALANCE_SHARDS: { number: 73, versionMin: 1, versionMax: 1, served: true },
   CANCEL_SCHEDULED: { number: 80, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_SCHEDULED: { number: 81, versionMin: 1, versionMax: 1, served: true },
   ALTER_SCHEDULE: { number: 82, versionMin: 1, versionMax: 1, served: true },
@@ -402,6 +404,8 @@ export const messages = {
   close_connection_response: { read: readCloseConnectionResponse, write: writeCloseConnectionResponse },
   acknowledge_alert_request: { read: readAcknowledgeAlertRequest, write: writeAcknowledgeAlertRequest },
   acknowledge_alert_response: { read: readAcknowledgeAlertResponse, write: writeAcknowledgeAlertResponse },
+  balance_shards_request: { read: readBalanceShardsRequest, write: writeBalanceShardsRequest },
+  balance_shards_response: { read: readBalanceShardsResponse, write: writeBalanceShardsResponse },
   cancel_scheduled_request: { read: readCancelScheduledRequest, write: writeCancelScheduledRequest },
   cancel_scheduled_response: { read: readCancelScheduledResponse, write: writeCancelScheduledResponse },
   describe_scheduled_request: { read: readDescribeScheduledRequest, write: writeDescribeScheduledRequest },
@@ -476,6 +480,7 @@ export const calls = {
   describeBroker: { command: 70, version: 1, write: writeDescribeBrokerRequest, read: readDescribeBrokerResponse },
   closeConnection: { command: 71, version: 1, write: writeCloseConnectionRequest, read: readCloseConnectionResponse },
   acknowledgeAlert: { command: 72, version: 1, write: writeAcknowledgeAlertRequest, read: readAcknowledgeAlertResponse },
+  balanceShards: { command: 73, version: 1, write: writeBalanceShardsRequest, read: readBalanceShardsResponse },
   cancelScheduled: { command: 80, version: 1, write: writeCancelScheduledRequest, read: readCancelScheduledResponse },
   describeScheduled: { command: 81, version: 1, write: writeDescribeScheduledRequest, read: readDescribeScheduledResponse },
   alterSchedule: { command: 82, version: 1, write: writeAlterScheduleRequest, read: readAlterScheduleResponse },

@@ -10,6 +10,7 @@ from pulsemq._protocol.alter_remote import AlterRemoteRequest, AlterRemoteRespon
 from pulsemq._protocol.alter_schedule import AlterScheduleRequest, AlterScheduleResponse
 from pulsemq._protocol.alter_topic import AlterTopicRequest, AlterTopicResponse
 from pulsemq._protocol.auth import AuthRequest, AuthResponse
+from pulsemq._protocol.balance_shards import BalanceShardsRequest, BalanceShardsResponse
 from pulsemq._protocol.cancel_scheduled import CancelScheduledRequest, CancelScheduledResponse
 from pulsemq._protocol.close_connection import CloseConnectionRequest, CloseConnectionResponse
 from pulsemq._protocol.commit_offset import CommitOffsetRequest, CommitOffsetResponse
@@ -110,6 +111,7 @@ class Command:
     DESCRIBE_BROKER = 70
     CLOSE_CONNECTION = 71
     ACKNOWLEDGE_ALERT = 72
+    BALANCE_SHARDS = 73
     CANCEL_SCHEDULED = 80
     DESCRIBE_SCHEDULED = 81
     ALTER_SCHEDULE = 82
@@ -439,6 +441,7 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (70, 1, 1),
     (71, 1, 1),
     (72, 1, 1),
+    (73, 1, 1),
     (80, 1, 1),
     (81, 1, 1),
     (82, 1, 1),
@@ -544,6 +547,8 @@ MESSAGES: dict[str, type[Message]] = {
     "close_connection_response": CloseConnectionResponse,
     "acknowledge_alert_request": AcknowledgeAlertRequest,
     "acknowledge_alert_response": AcknowledgeAlertResponse,
+    "balance_shards_request": BalanceShardsRequest,
+    "balance_shards_response": BalanceShardsResponse,
     "cancel_scheduled_request": CancelScheduledRequest,
     "cancel_scheduled_response": CancelScheduledResponse,
     "describe_scheduled_request": DescribeScheduledRequest,

@@ -47,6 +47,7 @@ public enum Command {
   DESCRIBE_BROKER(70, 1, 1, true),
   CLOSE_CONNECTION(71, 1, 1, true),
   ACKNOWLEDGE_ALERT(72, 1, 1, true),
+  BALANCE_SHARDS(73, 1, 1, true),
   CANCEL_SCHEDULED(80, 1, 1, true),
   DESCRIBE_SCHEDULED(81, 1, 1, true),
   ALTER_SCHEDULE(82, 1, 1, true),

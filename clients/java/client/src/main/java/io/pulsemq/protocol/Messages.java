@@ -108,6 +108,8 @@ public final class Messages {
           Map.entry("close_connection_response", new Codec<>(CloseConnectionResponse::read, CloseConnectionResponse::write)),
           Map.entry("acknowledge_alert_request", new Codec<>(AcknowledgeAlertRequest::read, AcknowledgeAlertRequest::write)),
           Map.entry("acknowledge_alert_response", new Codec<>(AcknowledgeAlertResponse::read, AcknowledgeAlertResponse::write)),
+          Map.entry("balance_shards_request", new Codec<>(BalanceShardsRequest::read, BalanceShardsRequest::write)),
+          Map.entry("balance_shards_response", new Codec<>(BalanceShardsResponse::read, BalanceShardsResponse::write)),
           Map.entry("cancel_scheduled_request", new Codec<>(CancelScheduledRequest::read, CancelScheduledRequest::write)),
           Map.entry("cancel_scheduled_response", new Codec<>(CancelScheduledResponse::read, CancelScheduledResponse::write)),
           Map.entry("describe_scheduled_request", new Codec<>(DescribeScheduledRequest::read, DescribeScheduledRequest::write)),
