@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/loop"
 	"github.com/pulsemq/pulsemq/tools/sim/client"
@@ -129,6 +130,32 @@ func TestTheSettingTurnsBalancingOff(t *testing.T) {
 	withSkewedLoad(t, 1, false, func(s *skewedScene) {
 		if s.Sleep(90e9); s.moves() > 0 {
 			t.Errorf("got %d moves, want none", s.moves())
+		}
+	})
+}
+
+func TestAResetReturnsLeadersAndFollowersToTheirShards(t *testing.T) {
+	withSkewedLoad(t, 3, true, func(s *skewedScene) {
+		placement := func() (shards []core.ShardID) {
+			for _, n := range s.Nodes {
+				for _, p := range s.NewestView().TopicByName(s.topic.Name).Partitions {
+					shards = append(shards, n.Step.ShardOf(p.ID))
+				}
+			}
+			return shards
+		}
+		original := placement()
+		s.wantEvenAfter(60e9)
+		r := s.newFlow(s.topic, 0).newRoute()
+		for _, n := range s.Nodes {
+			r.ConnTo(n).Request(&proto.BalanceShardsRequest{Action: proto.BalancingActionReset}, func(m proto.Message, e *proto.Error) {
+				if m == nil {
+					s.Fail("the reset of %v failed: %v", n, e)
+				}
+			})
+		}
+		if s.Sleep(60e9); !slices.Equal(placement(), original) {
+			t.Errorf("the placement is %v, want %v", placement(), original)
 		}
 	})
 }
