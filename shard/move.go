@@ -111,8 +111,8 @@ func (v *mover) begin(msg *mail.Message) {
 
 // offer asks the other shard whether it has room, unless the node's memory already rules the move out.
 func (d *departure) offer() {
-	if p := d.replica.applied; p.Shard.Ledger.AllowsMove(p.Topic.Config.Remote.Enabled || p.Manifest != nil) {
-		d.ask(mail.MessageOfferPartition)
+	if p := d.replica.applied; p.Shard.Ledger.AllowsMove() {
+		d.ask(mail.MessageOfferPartition, needs{tiering: p.Topic.Config.Remote.Enabled || p.Manifest != nil})
 	} else {
 		d.cancel("the node's memory for state is nearly full")
 	}
@@ -207,20 +207,20 @@ func (d *departure) detach() {
 	m.Ports.Shards.NextVersion()
 	d.stage, m.InTransit = moveDetached, d.id
 	d.parcel, d.replica = d.replica.pack(), nil
-	d.ask(mail.MessageClaimPartition)
+	d.ask(mail.MessageClaimPartition, d.parcel)
 }
 
-func (d *departure) ask(kind mail.MessageKind) {
+func (d *departure) ask(kind mail.MessageKind, parcel any) {
 	m := d.mover.machine
 	m.SendRPC(&d.rpc, d, &mail.Message{Kind: kind, To: mail.Address{Node: m.Options.Rules.Node, Shard: d.to},
-		Parcel: d.parcel})
+		Parcel: parcel})
 }
 
 // OnResponse continues after the other shard has accepted the offer, claimed the partition, or started it.
 func (d *departure) OnResponse(response *mail.Message) {
 	switch m := d.mover.machine; {
 	case d.stage == moveOffered && response.Code != proto.CodeNone:
-		d.cancel("the other shard's journal has no room")
+		d.cancel("the other shard has no room in its journal, or no memory for tiered storage")
 	case d.stage == moveOffered:
 		d.stage = moveWritingBack
 	case d.released:
@@ -235,7 +235,7 @@ func (d *departure) handOver() {
 	d.released = true
 	d.mover.machine.releaseMemory(d.parcel)
 	d.mover.machine.Ports.Shards.Set(d.id, d.to)
-	d.ask(mail.MessageStartPartition)
+	d.ask(mail.MessageStartPartition, d.parcel)
 }
 
 func (d *departure) finish() {

@@ -21,10 +21,13 @@ const (
 // postponedBytesMax limits mover.postponed. The controller repeats the commands that it needs.
 const postponedBytesMax = 4 << 10
 
+// needs is the Parcel of a mail.MessageOfferPartition.
+type needs struct{ tiering bool }
+
 // offer handles mail.MessageOfferPartition.
 func (v *mover) offer(msg *mail.Message) {
 	var response mail.Message
-	if !v.machine.Store.CanClaim() {
+	if m := v.machine; !m.Store.CanClaim() || msg.Parcel.(needs).tiering && !m.Ledger.AllowsTiering() {
 		response.Code = proto.CodeOverloaded
 	}
 	v.machine.RespondToRPC(msg.From, msg.RequestID, response)

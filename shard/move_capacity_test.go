@@ -145,6 +145,34 @@ func TestAFullNodeMovesNoPartition(t *testing.T) {
 	}
 }
 
+// A shard takes its memory for tiered storage from the memory for state, once it has a tiered partition.
+func TestATieredPartitionMovesOnlyToAShardWithMemoryForTiering(t *testing.T) {
+	const state, tiering = 1 << 20, 5 << 17
+	for _, c := range []struct {
+		name            string
+		partitions, ids int
+		moves           bool
+	}{
+		{"the shard already has it", 2, 0, true},
+		{"there is room for it", 1, 0, true},
+		{"message IDs are using it", 1, 4000, false},
+	} {
+		memory := ledger.NewStateMemory(&core.MemoryPlan{State: state, Tiering: tiering, TieringInState: tiering}, 2, nil)
+		n := shardtest.New(t, 2, func(o *port.Options) { o.StateMemory = memory })
+		n.AllowMoves()
+		id := n.Create("tiered", uint32(c.partitions), "remote.storage.enable", "true").Partitions[0].ID
+		if shardtest.Clustered() { // a leader keeps two copies of each ID
+			c.ids /= 2
+		}
+		produceIDs(n, n.Create("ids", 1, "dedup.window.ms", "1d").Partitions[0].ID, 0, c.ids)
+		n.Clock.Advance(2 * time.Second)
+		n.RunUntilIdle()
+		if moved := n.MovePartition(id, 1-n.Owner(id).Options.Shard); moved != c.moves {
+			t.Errorf("%s: moved is %v with %d bytes free, want %v", c.name, moved, memory.Free(), c.moves)
+		}
+	}
+}
+
 func captureLog(n *shardtest.Node) *strings.Builder {
 	log := new(strings.Builder)
 	for _, m := range n.Machines {

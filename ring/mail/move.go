@@ -20,7 +20,8 @@ const (
 	// MessageMovePartition asks Partition's shard to move it to the shard Number. The response follows when the
 	// move has ended. It has an error if the partition has stayed.
 	MessageMovePartition MessageKind = 0x8190 + iota
-	// MessageOfferPartition asks the new shard whether it has room for a partition. If not, the response has an error.
+	// MessageOfferPartition asks the new shard whether it has room for what a partition needs, in Parcel. If not, the
+	// response has an error.
 	MessageOfferPartition
 	// MessageClaimPartition gives the new shard the partition, in Parcel. The response follows once that shard's
 	// journal has it.

@@ -1,9 +1,8 @@
 package ledger
 
 // AllowsMove reports whether the node's memory would not be short after one of this shard's partitions has moved.
-// On its new shard, the partition may have to do without the memory that this shard guarantees to each kind. That
-// shard may also need its own memory for tiered storage.
-func (l *Ledger) AllowsMove(tiered bool) bool {
+// On its new shard, the partition may have to do without the memory that this shard guarantees to each kind.
+func (l *Ledger) AllowsMove() bool {
 	if l.node == nil {
 		return true
 	}
@@ -11,10 +10,14 @@ func (l *Ledger) AllowsMove(tiered bool) bool {
 	for kind := range admittedKinds {
 		needed += min(l.used[kind], l.guaranteed())
 	}
-	if tiered {
-		needed += l.node.plan.TieringInState / l.node.shards
-	}
 	return l.node.Free() >= needed
+}
+
+// AllowsTiering reports whether the node's memory would not be short after this shard has received a tiered partition.
+// The first one makes a shard take its memory for tiered storage.
+func (l *Ledger) AllowsTiering() bool {
+	return l.node == nil || l.used[Tiering] > 0 ||
+		l.node.Free() >= l.node.plan.State/shortShare+l.node.plan.TieringInState/l.node.shards
 }
 
 // Remove releases the memory of a partition that has left the shard. Waiting for the next count would charge the

@@ -172,6 +172,13 @@ var moves = []mutant{
 		Tests: []string{"TestAFullNodeMovesNoPartition"},
 	},
 	{
+		Name:  "move-needs-memory-for-tiering",
+		Rule:  "A tiered partition doesn't move to a shard whose memory for tiering other state is using.",
+		Find:  " || msg.Parcel.(needs).tiering && !m.Ledger.AllowsTiering()",
+		Put:   "",
+		Tests: []string{"TestATieredPartitionMovesOnlyToAShardWithMemoryForTiering"},
+	},
+	{
 		Name:  "move-hands-state-over",
 		Rule:  "A move doesn't copy a partition's large state.",
 		Find:  "p.Part.(port.Portable); ok {",
