@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/shard"
-	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // The series of topics and groups are sums over partitions, and partitions move. Prometheus would take a counter
@@ -25,11 +24,11 @@ type partitionSums struct {
 	counters           risingCounters
 }
 
-func partitionPlacement(s *shard.Snapshot) port.Placement { return s.Placement }
-func groupPlacement(s *shard.Snapshot) port.Placement     { return s.GroupPlacement }
+func partitionPlacement(s *shard.Snapshot) shard.SnapshotPlacement { return s.Placement }
+func groupPlacement(s *shard.Snapshot) shard.SnapshotPlacement     { return s.GroupPlacement }
 
 // consistent reports whether snapshots cover each partition exactly once.
-func consistent(snapshots []*shard.Snapshot, placement func(*shard.Snapshot) port.Placement) bool {
+func consistent(snapshots []*shard.Snapshot, placement func(*shard.Snapshot) shard.SnapshotPlacement) bool {
 	return !slices.ContainsFunc(snapshots, func(s *shard.Snapshot) bool {
 		return !placement(s).Settled() || placement(s) != placement(snapshots[0])
 	})
@@ -55,7 +54,7 @@ func (m *Metrics) sampleShards() (samples []*ShardSample, snapshots []*shard.Sna
 
 // update keeps the snapshots if they are consistent, unless a concurrent scrape has brought newer ones.
 func (s *partitionSums) update(snapshots []*shard.Snapshot) {
-	keep := func(kept *[]*shard.Snapshot, placement func(*shard.Snapshot) port.Placement) {
+	keep := func(kept *[]*shard.Snapshot, placement func(*shard.Snapshot) shard.SnapshotPlacement) {
 		for i := range min(len(*kept), len(snapshots)) {
 			if snapshots[i].TakenAt < (*kept)[i].TakenAt {
 				return

@@ -133,8 +133,8 @@ func TestNoCounterFallsAndNoSeriesRepeatsWhilePartitionsMove(t *testing.T) {
 			n.publish(random.IntN(shards))
 			n.scrape()
 		}
-		n.scrapeFresh()
 	}
+	n.scrapeFresh()
 	for series, want := range map[string]float64{
 		`pulsemq_group_queue_acked_total{group="g"}`:           2 * 3 * rounds,
 		`pulsemq_group_queue_failed_total{group="g"}`:          3 * rounds,

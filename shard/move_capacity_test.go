@@ -39,6 +39,14 @@ var growths = []growth{
 		producer := 0
 		return func() bool { producer++; return produceAs(n, id, producer, 0).Err == nil }
 	}},
+	{"open transactions", limitNode, nil, func(n *shardtest.Node, id core.PartitionID) func() bool {
+		transaction := 0
+		return func() bool {
+			transaction++
+			p := n.NewKafkaTransactionalProducer(fmt.Sprint(id, "-", transaction))
+			return n.One(p.ProduceRequest(id, shardtest.BatchSpec{Records: 1})).Err == nil
+		}
+	}},
 	{"committed offsets", limitNode, nil, func(n *shardtest.Node, id core.PartitionID) func() bool {
 		group := 0
 		return func() bool {
@@ -191,7 +199,7 @@ func TestAMovingPartitionsStateIsCountedOnce(t *testing.T) {
 			p.RunUntilIdle()
 			usage := func() (bytes int, jobs int64) {
 				for _, m := range p.Machines {
-					for _, kind := range []ledger.StateKind{ledger.MessageIDs, ledger.Producers, ledger.Groups, ledger.Jobs} {
+					for _, kind := range []ledger.StateKind{ledger.MessageIDs, ledger.Producers, ledger.Transactions, ledger.Groups, ledger.Jobs} {
 						bytes += m.Ledger.Used(kind)
 					}
 				}

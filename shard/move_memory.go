@@ -12,7 +12,7 @@ import (
 type footprint struct {
 	topic  core.TopicID
 	memory ledger.Usage
-	ids    int // as dedup.Usage counts them
+	ids    int // as ledger.IDUsage counts them
 }
 
 // footprint measures a replica that is about to leave.

@@ -9,9 +9,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
-	"github.com/pulsemq/pulsemq/shard/dedup"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/job"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue"
@@ -73,7 +73,7 @@ func (s section) rank() int {
 
 // services holds the parts' shard-wide state.
 type services struct {
-	idUsage      dedup.Usage
+	idUsage      ledger.IDUsage
 	progress     progress.Shard
 	groups       group.Shard
 	queues       queue.Shard
@@ -89,7 +89,7 @@ func (s *services) init(shard *port.Shard, route, dispatch func(*mail.Request)) 
 	if shard.Ports.Usage == nil {
 		shard.Ports.Usage = new(port.NodeUsage)
 	}
-	s.idUsage = dedup.NewUsage(&shard.Ports.Usage.IDs, shard.Options.Shard)
+	s.idUsage = ledger.NewIDUsage(&shard.Ports.Usage.IDs, shard.Options.Shard)
 	s.groups.Route, s.intents.Dispatch = route, dispatch
 	s.progress.Shard, s.groups.Shard, s.queues.Shard = shard, shard, shard
 	s.intents.Shard, s.coordinators.Shard, s.remote.Shard = shard, shard, shard

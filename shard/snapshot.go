@@ -31,6 +31,9 @@ type PartitionSnapshot struct {
 	NoFailover     bool  `topic:"pulsemq_topic_partitions_without_failover Partitions led by this node whose replication factor is below 3, although the cluster has three or more nodes. 0 if replication.factor is set to 1 or 2."`
 }
 
+// SnapshotPlacement says whether the snapshots of different shards can be summed.
+type SnapshotPlacement = port.Placement
+
 // Snapshot is an immutable copy of a shard's statistics for other threads.
 type Snapshot struct {
 	port.Stats
@@ -48,7 +51,7 @@ type Snapshot struct {
 	Partitions []PartitionSnapshot // in the order of ids
 
 	// The groups' statistics may be older than the rest, so they have their own placement.
-	Placement, GroupPlacement port.Placement
+	Placement, GroupPlacement SnapshotPlacement
 
 	// Load is the share of the recent seconds in which the shard was working, from 0 to 1. It includes turns that
 	// other threads ran, and excludes spinning.

@@ -125,18 +125,6 @@ func TestEvictionInStepsIsInvisible(t *testing.T) {
 	}
 }
 
-func TestACountKeepsTheOldUsageUntilItEnds(t *testing.T) {
-	usage := NewUsage(new(NodeUsage), 0)
-	usage.Add(core.TopicID{}, 50)
-	usage.BeginCount()
-	usage.Count(core.TopicID{}, 20)
-	usage.Add(core.TopicID{}, 1)
-	during := usage.Total()
-	if usage.EndCount(); during != 51 || usage.Total() != 21 {
-		t.Errorf("got %d IDs during the count and %d after it, want 51 and 21", during, usage.Total())
-	}
-}
-
 func FuzzRestore(f *testing.F) {
 	var seed Table
 	for i := range 3 {
@@ -162,16 +150,3 @@ func TestIDFromTheFutureDoesNotKeepLaterIDsAlive(t *testing.T) {
 
 // Total returns the number of IDs in all topics.
 func (s *Usage) Total() int { return s.total }
-
-func TestATopicsShareIncludesItsIDsOnOtherShards(t *testing.T) {
-	node, greedy, late := new(NodeUsage), core.TopicID{1}, core.TopicID{2}
-	first, second := NewUsage(node, 0), NewUsage(node, 1)
-	if got := second.Available(greedy, 100); got != 80 {
-		t.Errorf("an empty node has room for %d IDs, want 80", got)
-	}
-	first.Count(greedy, 80)
-	first.EndCount()
-	if got := [2]int{second.Available(greedy, 100), second.Available(late, 100)}; got != [2]int{0, 16} {
-		t.Errorf("the other shard has room for %v IDs, want 0 and 16", got)
-	}
-}

@@ -3,13 +3,13 @@ package port
 import (
 	"sync/atomic"
 
-	"github.com/pulsemq/pulsemq/shard/dedup"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 )
 
 // NodeUsage counts the state that has a limit in addition to the ledger's. Those limits apply to the whole node,
 // because a limit for each shard would make a partition's room depend on its shard.
 type NodeUsage struct {
-	IDs  dedup.NodeUsage
+	IDs  ledger.NodeIDUsage
 	Jobs atomic.Int64 // the unfinished jobs in all windows, as of each shard's last count
 }
 

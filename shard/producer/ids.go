@@ -29,7 +29,7 @@ type IDs struct {
 	partition *port.Partition
 	// usage counts the IDs of all of the shard's partitions: those found by the last CountMemory, plus
 	// those admitted since.
-	usage *dedup.Usage
+	usage *ledger.IDUsage
 	table *dedup.Table
 	// On a single broker, a partition's committed state and the copy of it that serves requests
 	// share one table. This field is set in the committed state once that copy exists. The copy
@@ -41,7 +41,7 @@ type IDs struct {
 }
 
 // NewIDs returns a partition's empty table of IDs.
-func NewIDs(p *port.Partition, usage *dedup.Usage) IDs {
+func NewIDs(p *port.Partition, usage *ledger.IDUsage) IDs {
 	return IDs{partition: p, usage: usage, table: new(dedup.Table)}
 }
 

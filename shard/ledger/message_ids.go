@@ -1,4 +1,4 @@
-package dedup
+package ledger
 
 import (
 	"maps"
@@ -10,23 +10,23 @@ import (
 // freeFactor limits a topic to this multiple of the capacity that is still free.
 const freeFactor = 4
 
-// NodeUsage holds the usage of all of a node's shards. They share one capacity, so a partition has the same room
+// NodeIDUsage holds the usage of all of a node's shards. They share one capacity, so a partition has the same room
 // on each of them. It is safe for concurrent use.
-type NodeUsage struct {
+type NodeIDUsage struct {
 	total   atomic.Int64
 	byShard [core.ShardsMax]atomic.Pointer[map[core.TopicID]int] // as of each shard's last count; never modified
 	version atomic.Uint64                                        // rises after each change of byShard
 }
 
-// Usage is a shard's part in dividing a node's capacity for deduplication IDs among its topics. A topic's limit
+// IDUsage is a shard's part in dividing a node's capacity for deduplication IDs among its topics. A topic's limit
 // depends on how much capacity is still free. IDs cannot be evicted early, so each topic must leave room
 // for topics that become busy later. A single topic gets four fifths, and busy topics converge to
 // equal shares as their IDs expire.
-type Usage struct {
+type IDUsage struct {
 	tally
 	next tally // the count in progress
 
-	node      *NodeUsage
+	node      *NodeIDUsage
 	shard     core.ShardID
 	elsewhere map[core.TopicID]int // caches the sums of the other shards
 	version   uint64               // of the node when that cache was cleared
@@ -37,13 +37,13 @@ type tally struct {
 	byTopic map[core.TopicID]int
 }
 
-// NewUsage returns the empty usage of one of a node's shards.
-func NewUsage(node *NodeUsage, shard core.ShardID) Usage {
-	return Usage{node: node, shard: shard, elsewhere: make(map[core.TopicID]int)}
+// NewIDUsage returns the empty usage of one of a node's shards.
+func NewIDUsage(node *NodeIDUsage, shard core.ShardID) IDUsage {
+	return IDUsage{node: node, shard: shard, elsewhere: make(map[core.TopicID]int)}
 }
 
 // Add records new IDs of a topic. The count in progress may already have passed their partition.
-func (s *Usage) Add(topic core.TopicID, ids int) {
+func (s *IDUsage) Add(topic core.TopicID, ids int) {
 	if ids != 0 {
 		s.add(topic, ids)
 		s.next.add(topic, ids)
@@ -53,7 +53,7 @@ func (s *Usage) Add(topic core.TopicID, ids int) {
 
 // Transfer records that a partition has arrived with some IDs, or left with them if the number is negative. The
 // caller must restart the count in progress.
-func (s *Usage) Transfer(topic core.TopicID, ids int) {
+func (s *IDUsage) Transfer(topic core.TopicID, ids int) {
 	s.Add(topic, max(ids, -s.byTopic[topic]))
 	s.publish()
 }
@@ -67,13 +67,13 @@ func (s *tally) add(topic core.TopicID, ids int) {
 }
 
 // Available returns how many more IDs a topic may add, given the node's total capacity.
-func (s *Usage) Available(topic core.TopicID, capacity int) int {
+func (s *IDUsage) Available(topic core.TopicID, capacity int) int {
 	free, used := capacity-int(s.node.total.Load()), s.byTopic[topic]+s.onOtherShards(topic)
 	return max(0, freeFactor*free-used) / (freeFactor + 1)
 }
 
 // onOtherShards returns the IDs that a topic had on the other shards at their last counts.
-func (s *Usage) onOtherShards(topic core.TopicID) int {
+func (s *IDUsage) onOtherShards(topic core.TopicID) int {
 	if version := s.node.version.Load(); version != s.version {
 		s.version = version
 		clear(s.elsewhere)
@@ -91,7 +91,7 @@ func (s *Usage) onOtherShards(topic core.TopicID) int {
 }
 
 // publish shows the other shards this one's usage by topic, if that has changed.
-func (s *Usage) publish() {
+func (s *IDUsage) publish() {
 	var published map[core.TopicID]int
 	if last := s.node.byShard[s.shard].Load(); last != nil {
 		published = *last
@@ -103,16 +103,16 @@ func (s *Usage) publish() {
 }
 
 // BeginCount begins a new count. The previous one applies until EndCount.
-func (s *Usage) BeginCount() {
+func (s *IDUsage) BeginCount() {
 	s.next.total = 0
 	clear(s.next.byTopic)
 }
 
 // Count adds the IDs of one partition to the count in progress.
-func (s *Usage) Count(topic core.TopicID, ids int) { s.next.add(topic, ids) }
+func (s *IDUsage) Count(topic core.TopicID, ids int) { s.next.add(topic, ids) }
 
 // EndCount makes the new count apply.
-func (s *Usage) EndCount() {
+func (s *IDUsage) EndCount() {
 	s.node.total.Add(int64(s.next.total - s.total))
 	s.tally, s.next = s.next, s.tally
 	s.publish()
