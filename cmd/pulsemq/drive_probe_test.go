@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -34,7 +35,8 @@ func TestIdleBrokerNoticesAnUnreadableDrive(t *testing.T) {
 		}
 		var logged strings.Builder
 		probe := &driveProbe{data: files, journal: files, log: slog.New(slog.NewTextHandler(&logged, nil))}
-		samples := &shardSamples{node: &slowShards{requestsLeft: []int{0}}, clock: core.NewSystemClock(), drives: probe}
+		samples := &shardSamples{node: &slowShards{requestsLeft: []int{0}}, clock: core.NewSystemClock(), drives: probe,
+			placed: new(mail.ShardMap)}
 		fault := files.Inject(&mem.Fault{Kind: core.DiskRead, Path: c.path, Err: c.err, Count: 2})
 		probe.check()
 		if failing := c.want != ""; fault.Hits() == 0 || probe.problem() != c.want ||

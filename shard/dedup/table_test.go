@@ -147,6 +147,3 @@ func TestIDFromTheFutureDoesNotKeepLaterIDsAlive(t *testing.T) {
 	table.Evict(func(at int64) bool { return at < 5 }, math.MaxInt)
 	admit(t, &table, 6, 9, "[{1 6}] true", "a", "a")
 }
-
-// Total returns the number of IDs in all topics.
-func (s *Usage) Total() int { return s.total }

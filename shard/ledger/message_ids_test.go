@@ -12,9 +12,9 @@ func TestACountKeepsTheOldUsageUntilItEnds(t *testing.T) {
 	usage.BeginCount()
 	usage.Count(core.TopicID{}, 20)
 	usage.Add(core.TopicID{}, 1)
-	during := usage.Total()
-	if usage.EndCount(); during != 51 || usage.Total() != 21 {
-		t.Errorf("got %d IDs during the count and %d after it, want 51 and 21", during, usage.Total())
+	during := usage.total
+	if usage.EndCount(); during != 51 || usage.total != 21 {
+		t.Errorf("got %d IDs during the count and %d after it, want 51 and 21", during, usage.total)
 	}
 }
 
