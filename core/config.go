@@ -158,6 +158,8 @@ type ClusterConfig struct {
 	Seeds      string // comma-separated HOST:PORT addresses
 	Name       string // empty is none
 
+	BootstrapIfEmpty bool
+
 	SuspectTimeout  time.Duration
 	ClockSkewMax    time.Duration
 	RebuildAfter    time.Duration

@@ -514,7 +514,7 @@ var Table = []*Alert{down, {
 	Summary: "Node %s has no other node in cluster.seeds",
 	Meaning: "if this node lost its disk, it could start a second cluster and acknowledge messages that the real cluster never gets",
 	Check:   "This is usually the first node of a cluster that grew from a single broker.",
-	Next:    "Set this node's cluster.seeds to the addresses of all nodes, and restart it.",
+	Next:    "Set this node's cluster.seeds to the addresses of all nodes, or set cluster.bootstrap-if-empty to false. Then restart it.",
 	when:    positive("pulsemq_seeds_incomplete"),
 }, {
 	Name: "CertificateExpires", Severity: Watch, Scope: Node, Page: "operations/security.md",

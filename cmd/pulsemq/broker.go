@@ -43,7 +43,7 @@ type broker struct {
 	nodes     *peer.Nodes      // nil without a cluster
 	kafka     []netio.Listener // the default Kafka listener; empty if it is off
 	members   *mail.Views      // nil without a cluster
-	seedless  bool             // a cluster node whose cluster.seeds lists no other node
+	seedless  bool             // a cluster node that may bootstrap, and whose cluster.seeds lists no other node
 	probes    mail.Probes
 	server    *netio.Server
 	security  *security

@@ -49,7 +49,8 @@ func (b *broker) cluster() (*loop.Cluster, error) {
 func (b *broker) connect(n *loop.Node, between *mail.Nodes, address string) error {
 	b.members = &between.Members
 	seeds := b.config.Cluster.SeedList()
-	b.seedless = len(seeds) == 0 || len(seeds) == 1 && seeds[0] == address
+	b.seedless = b.config.Cluster.BootstrapIfEmpty &&
+		!slices.ContainsFunc(seeds, func(seed string) bool { return seed != address && seed != b.config.Cluster.Listen })
 	members := b.members.Load()
 	if b.seedsIncomplete() {
 		b.log.Warn("cluster.seeds lists no other node, so this node could bootstrap a second cluster if it lost its disk")
@@ -68,5 +69,6 @@ func (b *broker) connect(n *loop.Node, between *mail.Nodes, address string) erro
 	return err
 }
 
-// seedsIncomplete reports whether the cluster has other nodes, and cluster.seeds lists none of them.
+// seedsIncomplete reports whether the cluster has other nodes, and this node would bootstrap one without them
+// if it lost its disk.
 func (b *broker) seedsIncomplete() bool { return b.seedless && len(b.members.Load().Brokers()) > 1 }

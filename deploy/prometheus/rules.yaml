@@ -467,7 +467,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} has no other node in cluster.seeds"
-          description: "If this node lost its disk, it could start a second cluster and acknowledge messages that the real cluster never gets. Set this node's cluster.seeds to the addresses of all nodes, and restart it."
+          description: "If this node lost its disk, it could start a second cluster and acknowledge messages that the real cluster never gets. Set this node's cluster.seeds to the addresses of all nodes, or set cluster.bootstrap-if-empty to false. Then restart it."
       - alert: PulseMQCertificateExpires
         expr: |
           sum by (job, instance) (pulsemq_certificate_expiring) > 0

@@ -229,6 +229,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		o.Cluster.DistrustUntil = joined.DistrustUntil
 		o.Cluster.RebuildAfter = c.Cluster.RebuildAfter
 		o.Cluster.DemoteSlowNodes = c.Cluster.DemoteSlowNodes
+		o.Cluster.JoinOnly = !c.Cluster.BootstrapIfEmpty
 		o.Cluster.Probes = cmp.Or(joined.Probes, new(mail.Probes))
 		if joined.Bootstrap { // the seeds are empty, so there is nothing to join or to recover from
 			o.Cluster.Seeds = 0

@@ -69,6 +69,8 @@ func (rn *raftNode) waitReason() string {
 	switch {
 	case rn.recovering():
 		return "this node's metadata is corrupt; the node can fetch a copy once the other nodes have elected a controller"
+	case rn.group == nil && rn.shard.Options.Cluster.JoinOnly:
+		return "this node has not joined a cluster yet, and cluster.bootstrap-if-empty is false: start the other nodes, or remove that setting if the cluster is new"
 	case rn.group == nil:
 		return "this node has not joined a cluster yet, and some of cluster.seeds are unreachable"
 	case rn.group.Status().Leader == 0 && rn.distrusted():
@@ -148,7 +150,7 @@ func (rn *raftNode) receive(r mail.Message) {
 			}
 		}
 	case mail.MessageBootstrap:
-		if rn.group == nil && rn.persisted.HardState == (consensus.HardState{}) {
+		if rn.group == nil && rn.persisted.HardState == (consensus.HardState{}) && !rn.shard.Options.Cluster.JoinOnly {
 			rn.expected = slices.Compact(slices.Sorted(slices.Values(parseNodeIDs(r.Body))))
 			rn.expectVoters()
 			rn.bootstrap()

@@ -2,7 +2,11 @@ package metadata
 
 import (
 	"errors"
+	"strings"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 type failingHost struct {
@@ -20,5 +24,14 @@ func TestRemovalIsExpectedOnceTheNodeHasStarted(t *testing.T) {
 		if rn.retire("decommissioned"); errors.Is(host.err, ErrLeft) != started {
 			t.Errorf("with started=%v, the node ends with %v", started, host.err)
 		}
+	}
+}
+
+func TestAJoinOnlyNodeDoesNotBootstrap(t *testing.T) {
+	rn := &raftNode{service: new(Service), shard: new(port.Shard)}
+	rn.shard.Options.Cluster = &port.Cluster{JoinOnly: true}
+	rn.receive(mail.Message{Kind: mail.MessageBootstrap})
+	if reason := rn.waitReason(); rn.group != nil || !strings.Contains(reason, "cluster.bootstrap-if-empty") {
+		t.Errorf("the node waits because %q, want it to have no cluster and to name the setting", reason)
 	}
 }

@@ -105,6 +105,8 @@ type Cluster struct {
 	DemoteSlowNodes bool
 	// Probes is where the metadata shard reports to the health probes.
 	Probes *mail.Probes
+	// JoinOnly keeps a node with an empty data directory from bootstrapping a cluster.
+	JoinOnly bool
 	// MayRecover allows fetching the metadata from other nodes if it is corrupt.
 	MayRecover bool
 	// DistrustUntil is 0 unless the data directory is a copy. Until that monotonic time, an election that

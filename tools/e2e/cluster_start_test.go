@@ -26,6 +26,45 @@ func TestFirstNodeWithoutSeedsRaisesAWarning(t *testing.T) {
 	first.Stop()
 	first.Start("cluster.seeds=" + first.Peers + "," + second.Peers)
 	expectComplete(first)
+
+	first.Stop()
+	first.Start("cluster.seeds=auto", "cluster.bootstrap-if-empty=false")
+	expectComplete(first)
+}
+
+// The first node has no seeds, and none of its peers is up to recognize it.
+func TestAGrownClustersFirstNodeWaitsAfterLosingItsDisk(t *testing.T) {
+	c := processtest.NewCluster(t, 1, "replication.factor=3")
+	first, ctx := c.Nodes[0], processtest.Context(t)
+	first.Standalone = true
+	first.Start()
+	c.Ctl.Run("topic create events --partitions 1")
+	processtest.Must(t, processtest.ProduceNumbered(ctx, c.Connect(), "events", 0, 10))
+	first.Stop()
+	first.Standalone = false
+	first.Set("cluster.bootstrap-if-empty=false")
+	first.Start()
+	peers := []*processtest.Node{c.Add(), c.Add()}
+	c.Start(peers...)
+	c.Ctl.Run("cluster health --exit-when-healthy")
+	c.Ctl.Run("topic alter events --replicas 3 --wait")
+	c.Ctl.Run("cluster health --exit-when-healthy")
+	for _, n := range c.Nodes {
+		n.Crash()
+	}
+
+	processtest.Must(t, os.RemoveAll(first.Data))
+	processtest.Must(t, c.Launch(first.Node))
+	first.AwaitLog("cluster.bootstrap-if-empty is false") // long after it would have bootstrapped
+	first.Stop()
+
+	c.Start(peers...)
+	c.AwaitDown(first)
+	c.Ctl.Run("cluster replace 1 --execute --brokers " + peers[0].Clients)
+	first.Start()
+	c.Ctl.Run("cluster health --exit-when-healthy")
+	_, err := processtest.ReadNumbered(ctx, first.Connect(), "events", 0, 10)
+	processtest.Must(t, err)
 }
 
 func moveToNewDisks(t *testing.T, c *processtest.Cluster) {

@@ -226,4 +226,11 @@ var cluster = []mutant{
 		Put:   "",
 		Tests: []string{"TestClustersWithCorruptMetadata"},
 	},
+	{
+		Name:  "bootstrap-if-empty",
+		Rule:  "With cluster.bootstrap-if-empty=false, a node that has lost its disk never starts a second cluster.",
+		Find:  " && !rn.shard.Options.Cluster.JoinOnly",
+		Put:   "",
+		Tests: []string{"TestAJoinOnlyNodeDoesNotBootstrap"},
+	},
 }
