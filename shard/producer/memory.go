@@ -21,8 +21,12 @@ const (
 	transactionalEvictionAge = time.Minute
 )
 
-// Reserve returns an error if a client's batch has a new producer, and there is no memory for it.
+// Reserve returns an error if a batch has a new producer, and the table has no room for it. A client's producer also
+// needs memory.
 func (t *Table) Reserve(p *port.Partition, b *port.Batch) *proto.Error {
+	if b.Source != port.FromMirror && t.displacesActive(b.Producer) {
+		return errTooManyProducers
+	}
 	if b.Source != port.FromProducer && b.Source != port.FromTransaction || t.Has(b.Producer) {
 		return nil
 	}
@@ -47,6 +51,7 @@ func (t *Table) EvictMemory(kind ledger.StateKind, idle time.Duration) (bytes in
 		return 0
 	}
 	before := t.Len()
+	t.evictOverflowed(max(idle, evictionAge))
 	for next := t.oldest; next != nil; {
 		p := next
 		next = p.next
@@ -58,10 +63,7 @@ func (t *Table) EvictMemory(kind ledger.StateKind, idle time.Duration) (bytes in
 		if p.id.Transactional() && t.Runs != nil {
 			evict = t.Runs.Evict(p.id)
 		}
-		if pressure := t.Shard.Options.Pressure; evict && pressure != nil {
-			evict = pressure.MayEvict(p.id, p.batches[p.count-1].sequence)
-		}
-		if evict {
+		if evict && t.pressureAllows(p) {
 			delete(t.byID, p.id)
 			t.unlink(p)
 		}
@@ -72,16 +74,39 @@ func (t *Table) EvictMemory(kind ledger.StateKind, idle time.Duration) (bytes in
 	return (before - t.Len()) * producerMemoryBytes
 }
 
-// idleTime returns how long this process has seen a producer idle. Stored times can overstate that, because
+// evictOverflowed forgets the clients' producers in the overflow that have been idle for that long.
+func (t *Table) evictOverflowed(idle time.Duration) {
+	for t.overflow != nil {
+		p := t.overflow.clients.oldest
+		if p == nil || t.observedIdleTime(p) < idle || !t.pressureAllows(p) {
+			return
+		}
+		t.forgetOverflowed(p)
+	}
+}
+
+// pressureAllows lets a simulation keep a producer that is about to be evicted.
+func (t *Table) pressureAllows(p *producer) bool {
+	pressure := t.Shard.Options.Pressure
+	return pressure == nil || pressure.MayEvict(p.id, p.batches[p.count-1].sequence)
+}
+
+// idleTime is usually observedIdleTime. Stored times can overstate that, because
 // they come from other nodes' clocks and span outages. Only an overfull node relies on them: replaying a log
 // has brought back producers that were evicted before. See ADR 10.
 func (t *Table) idleTime(p *producer) time.Duration {
+	idle := t.observedIdleTime(p)
+	if t.Shard.Overfull {
+		return max(idle, t.Shard.IdleTime(p.appended))
+	}
+	return idle
+}
+
+// observedIdleTime returns how long this process has seen a producer idle.
+func (t *Table) observedIdleTime(p *producer) time.Duration {
 	idle := t.Shard.UptimeSince(p.seen)
 	if pressure := t.Shard.Options.Pressure; pressure != nil {
 		idle *= time.Duration(pressure.Speedup)
-	}
-	if t.Shard.Overfull {
-		return max(idle, t.Shard.IdleTime(p.appended))
 	}
 	return idle
 }

@@ -16,14 +16,15 @@ import (
 // the idle producers that it evicts when memory is short.
 //
 // Invariants: byID and the list from oldest to newest hold the same producers. The list is ordered
-// by last append. There are at most core.ProducersPerPartitionMax producers.
+// by last append. It has at most core.ProducersPerPartitionMax producers, and none of them is in overflow.
 type Table struct {
-	byID           map[core.ProducerID]*producer // nil until the first producer
-	oldest, newest *producer
-	expiry         int64 // idle nanoseconds after which a producer may be evicted
-	Runs           Runs  // nil until the partition has transaction state
-	Shard          *port.Shard
-	evicted        int // producers that EvictMemory has deleted from byID
+	byID map[core.ProducerID]*producer // nil until the first producer
+	list
+	overflow *overflow // nil while it would be empty
+	expiry   int64     // idle nanoseconds after which a producer may be evicted
+	Runs     Runs      // nil until the partition has transaction state
+	Shard    *port.Shard
+	evicted  int // producers that EvictMemory has deleted from byID
 }
 
 // Runs is a partition's transaction state. A run is a transaction's batches in one partition.
@@ -39,21 +40,30 @@ type Runs interface {
 func NewTable(expiry time.Duration) Table { return Table{expiry: int64(expiry)} }
 
 // Len returns the number of producers.
-func (t *Table) Len() int { return len(t.byID) }
+func (t *Table) Len() int { return len(t.byID) + t.overflow.len() }
 
 // Has reports whether the table remembers a producer.
-func (t *Table) Has(id core.ProducerID) bool { return t.byID[id] != nil }
+func (t *Table) Has(id core.ProducerID) bool { return t.find(id) != nil }
+
+// find returns a producer, or nil if the table doesn't remember it.
+func (t *Table) find(id core.ProducerID) *producer {
+	if p := t.byID[id]; p != nil || t.overflow == nil {
+		return p
+	}
+	return t.overflow.byID[id]
+}
 
 // producer is one producer's last batches in this partition.
 type producer struct {
 	id             core.ProducerID
 	previous, next *producer
 
-	appended int64 // append time of the newest batch, nanoseconds since the Unix epoch
-	seen     int64 // monotonic time at which this process learned of the newest batch
-	epoch    int16
-	count    uint8 // batches in use; the last is the newest
-	batches  [core.ProducerBatchesRemembered]producerBatch
+	appended     int64 // append time of the newest batch, nanoseconds since the Unix epoch
+	seen         int64 // monotonic time at which this process learned of the newest batch
+	epoch        int16
+	count        uint8  // batches in use; the last is the newest
+	overflowedAt uint32 // overflow.clock when the producer moved there
+	batches      [core.ProducerBatchesRemembered]producerBatch
 }
 
 // producerBatch is one batch of a producer.
@@ -83,7 +93,7 @@ const (
 func (t *Table) Check(b port.BatchHeader, anySequence bool) (Verdict, core.Offset,
 	*proto.Error) {
 	id, epoch, sequence, span := b.Producer, b.Epoch, b.Sequence, b.Span
-	p := t.byID[id]
+	p := t.find(id)
 	if p == nil {
 		if sequence != 0 && !anySequence {
 			return Reject, 0, proto.CodeUnknownProducer.Errorf(
@@ -130,6 +140,9 @@ func (t *Table) Check(b port.BatchHeader, anySequence bool) (Verdict, core.Offse
 // Append remembers a batch that was appended at offset. now is the append time
 // of its frame.
 func (t *Table) Append(b port.BatchHeader, offset core.Offset, now int64) {
+	if t.overflow != nil {
+		t.ageOverflow(now)
+	}
 	if t.newest != nil {
 		if gap := now - t.newest.appended; gap > producerGapMax || gap < -producerGapMax {
 			t.shift(gap)
@@ -192,10 +205,16 @@ func (t *Table) shift(by int64) {
 }
 
 // add adds a producer. It first evicts expired producers and, if the table is still full, the one
-// that has been idle longest.
+// that has been idle longest. That one moves to the overflow if it may still retry a batch.
 func (t *Table) add(id core.ProducerID, now int64) *producer {
 	if t.byID == nil {
 		t.byID = make(map[core.ProducerID]*producer)
+	}
+	added := t.find(id)
+	if added != nil {
+		t.forgetOverflowed(added)
+	} else {
+		added = &producer{id: id, epoch: -1}
 	}
 	spared := 0 // scheduler producers are kept, but may fill only half of the table
 	// Producers with open runs are kept too. The limit on them matters only when a log with gaps is replayed.
@@ -213,49 +232,34 @@ func (t *Table) add(id core.ProducerID, now int64) *producer {
 			running < core.IntentsPerPartitionMax:
 			running++
 		default:
-			delete(t.byID, p.id)
+			if delete(t.byID, p.id); t.mayRetry(p, now) {
+				t.addOverflowed(p)
+			}
 			continue
 		}
 		t.link(p)
 		p.appended = now
 	}
-	p := &producer{id: id, epoch: -1}
-	t.byID[id] = p
-	return p
+	t.byID[id] = added
+	return added
 }
 
 // link makes p the newest producer.
 func (t *Table) link(p *producer) {
+	t.noteSeen(p)
+	t.push(p)
+}
+
+func (t *Table) noteSeen(p *producer) {
 	if t.Shard != nil {
 		p.seen = t.Shard.Now
 	}
-	p.previous, p.next = t.newest, nil
-	if t.newest == nil {
-		t.oldest = p
-	} else {
-		t.newest.next = p
-	}
-	t.newest = p
-}
-
-func (t *Table) unlink(p *producer) {
-	if p.previous == nil {
-		t.oldest = p.next
-	} else {
-		p.previous.next = p.next
-	}
-	if p.next == nil {
-		t.newest = p.previous
-	} else {
-		p.next.previous = p.previous
-	}
-	p.previous, p.next = nil, nil
 }
 
 // Stored returns how many leading records of an internal batch are already in the partition. An
 // unknown producer is assumed to have stored nothing.
 func (t *Table) Stored(b port.BatchHeader) int {
-	p := t.byID[b.Producer]
+	p := t.find(b.Producer)
 	if p == nil {
 		return 0
 	}
@@ -277,9 +281,17 @@ func (t *Table) ForgetTransactional() {
 			t.unlink(p)
 		}
 	}
+	if t.overflow == nil {
+		return
+	}
+	for _, p := range t.overflow.byID {
+		if p.id.Transactional() {
+			t.forgetOverflowed(p)
+		}
+	}
 }
 
-// Describe returns the clients' producers that the table remembers.
+// Describe returns the clients' producers that the table remembers, except for those in its overflow.
 func (t *Table) Describe() []mail.ProducerState {
 	var openFrom map[core.ProducerID]core.Offset
 	if t.Runs != nil {

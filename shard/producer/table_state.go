@@ -16,6 +16,8 @@ func (t *Table) reset() { *t = Table{expiry: t.expiry, Runs: t.Runs, Shard: t.Sh
 //
 //	version u16 | producers u32 | longest idle first:
 //	    id i64 | appended i64 | epoch i16 | batches u8 | (sequence u32, span u32, offset u64)...
+//
+// The overflow may follow (overflow_state.go).
 const stateVersion = 1
 
 const (
@@ -25,7 +27,7 @@ const (
 
 // AppendState appends the table to b; nothing when it is empty.
 func (t *Table) AppendState(b []byte) []byte {
-	if len(t.byID) == 0 {
+	if t.Len() == 0 {
 		return b
 	}
 	b = binary.BigEndian.AppendUint16(b, stateVersion)
@@ -42,6 +44,9 @@ func (t *Table) AppendState(b []byte) []byte {
 			b = binary.BigEndian.AppendUint32(b, uint32(batch.span))
 			b = binary.BigEndian.AppendUint64(b, uint64(batch.offset))
 		}
+	}
+	if t.overflow != nil && (t.Shard == nil || t.Shard.HasLevel(core.LevelIntegrity)) {
+		b = t.overflow.append(b)
 	}
 	return b
 }
@@ -80,16 +85,17 @@ func (t *Table) Restore(state []byte) error {
 		t.byID[p.id] = p
 		t.link(p)
 	}
-	if !d.Finished() {
+	if trailing := len(d.Rest); trailing > 0 && !t.restoreOverflow(&d) {
 		t.reset()
-		return fmt.Errorf("producer state of %d bytes: %d unexpected trailing bytes", len(state),
-			len(d.Rest))
+		return fmt.Errorf("producer state of %d bytes: %d unexpected trailing bytes", len(state), trailing)
 	}
 	return nil
 }
 
-// CopyFrom implements port.Copier, so that a new leader continues to measure the producers' idle times.
+// CopyFrom implements port.Copier, so that a new leader continues to measure the producers' idle times. It also
+// gets the overflow before the feature level allows storing it.
 func (t *Table) CopyFrom(committed port.Part) {
+	t.overflow = committed.(*Table).overflow.clone()
 	for p, from := t.oldest, committed.(*Table).oldest; p != nil; p, from = p.next, from.next {
 		p.seen = from.seen
 	}

@@ -51,4 +51,32 @@ var pressure = []mutant{
 		Put:   "",
 		Tests: []string{"TestMemoryPressure"},
 	},
+	{
+		Name:  "producer-overflow",
+		Rule:  "A full partition remembers the producers that may still retry a batch.",
+		Find:  "delete(t.byID, p.id); t.mayRetry(p, now)",
+		Put:   "delete(t.byID, p.id); false",
+		Tests: []string{"TestARetryIsStoredOnceAfterAFloodOfProducers", "TestDeadLetterProducersOutlastFloods"},
+	},
+	{
+		Name:  "producer-overflow-snapshot",
+		Rule:  "A state file keeps the producers that a full partition has displaced.",
+		Find:  "b = t.overflow.append(b)",
+		Put:   "",
+		Tests: []string{"TestARetryIsStoredOnceAfterAFloodOfProducers"},
+	},
+	{
+		Name:  "producer-overflow-outage",
+		Rule:  "An outage doesn't count as the idle time of a displaced producer.",
+		Find:  "int64(overflowStepMax)/second))",
+		Put:   "1<<20))",
+		Tests: []string{"TestActiveProducersSurviveFloods"},
+	},
+	{
+		Name:  "producer-overflow-full",
+		Rule:  "A partition refuses a new producer instead of forgetting an active one.",
+		Find:  "b.Source != port.FromMirror && t.displacesActive(b.Producer)",
+		Put:   "false",
+		Tests: []string{"TestAFullOverflowRefusesProducersUntilItsOldestAreIdle"},
+	},
 }
