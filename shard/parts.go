@@ -123,6 +123,7 @@ func (m *Machine) partTypes() []partType {
 		},
 	}, {
 		section: sectionQueues, kinds: kindData, frame: format.FrameState, point: pointEditable,
+		observes: format.FrameData,
 		create:   func(s *partitionState) port.Part { return m.queues.NewPartition(s.committedOffsets()) },
 		wanted:   func(s *partitionState) bool { return m.queues.HasArchive(s.Topic) }, // to trim it
 		requests: []mail.RequestKind{mail.RequestLease, mail.RequestSettle, mail.RequestQueue, mail.RequestCopyJobs},

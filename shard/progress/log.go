@@ -166,6 +166,10 @@ func (m *Shard) Flush() {
 	m.urgent = len(m.dirty) > 0
 }
 
+// FlushNow appends the waiting entries before the turn ends, so that they precede the next batch. It reports whether
+// all of them are in the log.
+func (cs *Log) FlushNow() bool { return cs.flush() }
+
 // flush appends one frame, and reports whether nothing is left to append.
 func (cs *Log) flush() bool {
 	m := cs.shard

@@ -34,13 +34,43 @@ func (c *archiveCall) send(request mail.Message, next func(*mail.Message)) {
 
 // Expire sends the request, or fails the task at the deadline.
 func (c *archiveCall) Expire() {
-	m := c.archiver.partition.shard
+	p, m := c.archiver.partition, c.archiver.partition.shard
 	if c.rpc.Cancel(); m.Now >= c.deadline {
 		c.fail(proto.CodePartitionUnavailable, 0, "their archive does not respond; try again")
 		return
 	}
-	m.Wheel.Arm(&c.timer, c, c.deadline)
-	m.SendRPC(&c.rpc, c, &c.request)
+	switch {
+	case c.request.Kind != mail.MessageRequeue:
+		m.Wheel.Arm(&c.timer, c, c.deadline)
+		m.SendRPC(&c.rpc, c, &c.request)
+	case p.Offsets.FlushNow(): // the plan precedes the batch
+		m.SendRPC(&c.rpc, c, &c.request) // without a timeout, because the task must learn the outcome
+	default:
+		m.Wheel.Arm(&c.timer, c, m.Now+int64(archivePause))
+	}
+}
+
+// requeueAppended waits for the requeued jobs' commit instead of the response. A repeated request could be rejected
+// although they are stored, and the next requeue would then store them again.
+func (c *archiveCall) requeueAppended(sequence int32) {
+	if p := c.archiver.partition; c.request.Kind == mail.MessageRequeue && port.HeaderOf(c.request.Batch).Sequence == sequence {
+		c.rpc.Cancel()
+		p.shard.Wheel.Disarm(&c.timer)
+		p.Commits.Wait(p.Replica.LastIndex(), port.CommitDurable, c)
+	}
+}
+
+// Committed continues the task, because the requeued jobs are durable.
+func (c *archiveCall) Committed() {
+	if c.archiver.stopped == nil {
+		c.OnResponse(&mail.Message{Records: uint32(c.request.Batch.Count())})
+	}
+}
+
+// Failed ends the task, because the partition has stopped.
+func (c *archiveCall) Failed(err *proto.Error) {
+	c.cancel()
+	c.archiver.continues(err)
 }
 
 // OnResponse continues the task. The Body of a failed response has the error's text.

@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -142,9 +143,10 @@ func (t *archiveEnd) endPage(page *archivePage, batch proto.Batch, at int64) {
 	case !t.hasRoom(t.queue, (len(parts)-1)*window.ArchiveSpanBytes):
 	case batch == nil:
 		t.replace(parts, ended, next)
-	case t.continues(p.checkRequeueRoom(len(batch))):
+	case t.continues(p.checkRequeueRoom(batch)):
+		t.planRequeue(t.number(batch), parts, ended)
 		t.call.send(mail.Message{Kind: mail.MessageRequeue, To: p.shard.Address(), Partition: p.ID, Owner: at,
-			Batch: t.number(batch)}, func(response *mail.Message) {
+			Batch: batch}, func(response *mail.Message) {
 			if response.Records == 0 { // other messages came first
 				t.kept, t.skipped = kept, skipped
 				t.keys.schedule()
@@ -155,6 +157,15 @@ func (t *archiveEnd) endPage(page *archivePage, batch proto.Batch, at int64) {
 			}
 			t.replace(parts, ended, next)
 		})
+	}
+}
+
+// planRequeue logs what replace will do once a numbered batch is stored, so that a crash between the two leaves no job
+// both requeued and dead. Nothing waits for the entry, because the batch commits after it.
+func (t *archiveEnd) planRequeue(batch proto.Batch, parts window.ArchiveSpans, ended window.ArchiveSpan) {
+	if t.partition.shard.levelEnabled(core.LevelIntegrity) {
+		op, header := window.ReplaceSpans(t.span.From, t.span.To, ended.Next, parts), port.HeaderOf(batch)
+		t.queue.storeAtomically([]window.Op{op.OnceStored(header.Producer, header.Sequence)}, 0, func(*proto.Error) {})
 	}
 }
 

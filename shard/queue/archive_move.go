@@ -33,6 +33,8 @@ type deadJobs struct {
 	offset     int64
 	stuckBelow int64 // earlier jobs could not be copied
 	stuckUntil int64 // when to try them again; monotonic
+
+	urgentBelow int64 // earlier jobs keep a requeue from getting room
 }
 
 // watchDead is called after the level may have got dead jobs.
@@ -81,6 +83,9 @@ func (v *level) nextMove() *archiveMove {
 	}
 	from, next := max(d.stuckBelow, int64(p.Replica.LogStartOffset())), w.High()
 	urgent := c.KeepsUnfinished() && v.crowded() || v.fillsQueue()
+	if below := min(next, d.urgentBelow); !urgent && from < below && c.KeepsUnfinished() && w.RequeueableIn(from, below) > 0 {
+		urgent, next = true, below
+	}
 	if !urgent {
 		if !c.KeepsUnfinished() || c.Cleanup == core.CleanupCompact || c.RetentionTime == core.DurationUnlimited {
 			return nil

@@ -18,6 +18,9 @@ const earlyWritesMax = grantsPerSubscriptionMax / 2
 
 // BatchAppended implements port.BatchWatcher.
 func (p *Partition) BatchAppended(b *port.Batch) {
+	if a := p.archiver; a != nil && b.Producer == a.producer {
+		a.call.requeueAppended(b.Sequence)
+	}
 	p.appending = int64(b.Span)
 	p.refreshSettings() // a filter that has just been replaced must end before this batch
 	p.appending = 0

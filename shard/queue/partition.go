@@ -58,8 +58,16 @@ func (m *Shard) NewPartition(offsets *progress.Log) *Partition {
 	return p
 }
 
-// Replay does nothing, because p.Offsets applies the whole log entry, including the queue ops.
-func (p *Partition) Replay(*format.FrameHeader, []byte) error { return nil }
+// Replay looks for the batch of a planned requeue. p.Offsets applies the state frames, including the queue ops.
+func (p *Partition) Replay(h *format.FrameHeader, excerpt []byte) error {
+	for h.Kind == format.FrameData && len(excerpt) > 0 && p.Offsets.Table.AwaitsRequeue() {
+		var batch proto.Batch
+		batch, _, excerpt = port.NextBatchExcerpt(excerpt)
+		header := port.HeaderOf(batch)
+		p.Offsets.Table.ReplayBatch(header.Producer, header.Sequence)
+	}
+	return nil
+}
 
 // AppendState appends the windows.
 func (p *Partition) AppendState(b []byte) []byte {
@@ -140,7 +148,7 @@ func (p *Partition) Resume(group string) {
 // A worker that has left must have its leases ended here, because the next leader doesn't know that it left.
 func (p *Partition) Drained() bool {
 	if a := p.archiver; a != nil && a.call.request.Kind == mail.MessageRequeue && !a.call.late {
-		return false // the jobs would be requeued, and also stay dead
+		return false // before core.LevelIntegrity, the jobs would be requeued, and also stay dead
 	}
 	return len(p.dirty) == 0 && p.writing == 0 && !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
 		return q.permits.outstanding() || slices.ContainsFunc(q.consumers, (*consumer).gone) ||

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -45,19 +46,38 @@ func (p *Partition) slowestOf(groups []*queueGroup) (group string, oldest core.O
 
 // checkRequeueRoom returns an error if a batch would bring an unfinished job close to being deleted by
 // retention.bytes. It leaves a quarter of that size for producers. A topic that rejects producers has its own check.
-func (p *Partition) checkRequeueRoom(bytes int) *proto.Error {
+func (p *Partition) checkRequeueRoom(batch proto.Batch) *proto.Error {
 	c := &p.Topic.Config
 	if !deletesJobsBySize(c) {
 		return nil
 	}
-	group, oldest := p.slowestOf(p.list)
-	if group == "" || p.Replica.TotalBytesFrom(oldest)+int64(bytes) <= int64(c.RetentionBytes)/4*3 {
+	group, oldest := p.slowestOf(p.groupsForReplay(batch))
+	if group == "" || p.Replica.TotalBytesFrom(oldest)+int64(len(batch)) <= int64(c.RetentionBytes)/4*3 {
 		return nil
 	}
-	err := proto.CodeStorageFull.Errorf("the requeue has stopped, because retention.bytes (%v) could delete unfinished jobs in partition %d of topic %s; the remaining jobs are still dead: requeue them when the workers of group %s have caught up, or raise retention.bytes",
-		c.RetentionBytes, p.Number, p.Topic.Name, core.Quote(group))
+	err := proto.CodeStorageFull.Errorf("the requeue has stopped, because retention.bytes (%v) could delete unfinished jobs in partition %d of topic %s; the remaining jobs are still dead: %s, or raise retention.bytes",
+		c.RetentionBytes, p.Number, p.Topic.Name, p.byName[group].makeRoomForRequeue(int64(oldest)))
 	err.Limit = uint64(c.RetentionBytes)
 	return err
+}
+
+// makeRoomForRequeue is called when the group's oldest job blocks a requeue, and returns advice for the operator. No
+// worker will finish a dead job, so the dead jobs move to the archive early, unless they would expire there.
+func (q *queueGroup) makeRoomForRequeue(oldest int64) string {
+	group := core.Quote(q.name)
+	i := slices.IndexFunc(q.levels, func(v *level) bool { return v.window.IsRequeueable(oldest) })
+	switch {
+	case i < 0:
+		return fmt.Sprintf("requeue them when the workers of group %s have caught up", group)
+	case !q.partition.Topic.Config.KeepsUnfinished() || oldest < q.levels[i].dead.stuckBelow:
+		return fmt.Sprintf("first requeue or discard the dead job at offset %d of group %s", oldest, group)
+	}
+	for _, other := range q.partition.list {
+		for _, v := range other.levels {
+			v.dead.urgentBelow = v.window.High()
+		}
+	}
+	return fmt.Sprintf("try again in a moment, when the dead jobs of group %s have been archived", group)
 }
 
 // CheckReplayRoom is like checkRequeueRoom for a replayed batch that is about to be appended. Replays may also use
@@ -85,7 +105,7 @@ func (p *Partition) CheckReplayRoom(batch proto.Batch) *proto.Error {
 }
 
 // groupsForReplay returns the groups whose backlog counts. An abandoned group's backlog never shrinks, so it would
-// block the other groups' replays forever.
+// block the other groups' replays and requeues forever.
 func (p *Partition) groupsForReplay(batch proto.Batch) []*queueGroup {
 	if !slices.ContainsFunc(p.list, (*queueGroup).abandoned) {
 		return p.list

@@ -1,5 +1,7 @@
 package main
 
+import "github.com/pulsemq/pulsemq/tools/overlay"
+
 // queues holds the rules for the order, limits, retries and retention of jobs.
 var queues = []mutant{
 	{
@@ -183,5 +185,49 @@ var queues = []mutant{
 		Find:  "q.attemptsMax(), int64(finalAttemptGrace),",
 		Put:   "q.attemptsMax(), 0,",
 		Tests: []string{"TestAFinalAttemptWaitsForItsWorkerAfterARestart"},
+	},
+	{
+		Name:  "requeue-plan",
+		Rule:  "A requeue's batch removes its jobs from the archive, even if the broker crashes right after it.",
+		Find:  "p.Offsets.Table.ReplayBatch(header.Producer, header.Sequence)",
+		Put:   "_ = header",
+		Tests: []string{"TestACrashLeavesEachJobEitherListedOrRequeued"},
+	},
+	{
+		Name:  "requeue-plan-first",
+		Rule:  "A requeue's plan precedes its batch in the log.",
+		Find:  "case p.Offsets.FlushNow():",
+		Put:   "case p != nil:",
+		Tests: []string{"TestACrashLeavesEachJobEitherListedOrRequeued"},
+	},
+	{
+		Name:  "requeue-plan-snapshot",
+		Rule:  "A state file keeps a planned requeue.",
+		Find:  "return t.requeue.append(b)",
+		Put:   "return b",
+		Tests: []string{"TestAPlannedRequeueWaitsForItsBatchInEveryCopy"},
+	},
+	{
+		Name:  "requeue-timeout",
+		Rule:  "A requeue whose batch is in the log waits for it, however long the disk takes.",
+		Find:  "case c.request.Kind != mail.MessageRequeue:",
+		Put:   "case true:",
+		Also:  []overlay.Edit{{Find: "a.call.requeueAppended(b.Sequence)", Put: ""}},
+		Tests: []string{"TestAStalledDiskLeavesEachJobEitherListedOrRequeued"},
+	},
+	{
+		Name:  "requeue-move-count",
+		Rule:  "A requeue reports all of its jobs, because its partition doesn't move between shards meanwhile.",
+		Find:  "p.archiveSettles++",
+		Put:   "",
+		Also:  []overlay.Edit{{Find: "st.queue.partition.archiveSettles--", Put: ""}},
+		Tests: []string{"TestARequeueThatFillsTheTopicReportsItsJobsDespiteAMove"},
+	},
+	{
+		Name:  "requeue-dead-backlog",
+		Rule:  "Dead jobs that keep a requeue from getting room move to the archive.",
+		Find:  "v.dead.urgentBelow = v.window.High()",
+		Put:   "v.dead.urgentBelow = 0",
+		Tests: []string{"TestADeadJobInAWindowDoesNotBlockARequeueForever"},
 	},
 }

@@ -110,7 +110,7 @@ const offsetBytesSpare = 1 << 20
 // queueBytesReserved returns the most that the windows can take without getting more records.
 func (t *Table) queueBytesReserved() int {
 	bytes, _ := t.total.Reserved()
-	return bytes + t.overhead + core.QueueTextBytesMax + core.QueuePositionsBytesMax
+	return bytes + t.overhead + t.requeue.bytes() + core.QueueTextBytesMax + core.QueuePositionsBytesMax
 }
 
 // CheckQueues returns an error if the totals differ from the sums of the windows.
@@ -158,7 +158,7 @@ func (t *Table) QueueBytes() (bytes int) {
 	for w := range t.AllWindows {
 		bytes += w.Bytes()
 	}
-	return t.overhead + bytes
+	return t.overhead + bytes + t.requeue.bytes()
 }
 
 // QueueGrowth returns how many bytes starting a group's window adds to the table's snapshot and to
@@ -215,8 +215,11 @@ func (t *Table) addWindow(p *groupEntry, w *window.Window, startEpoch int64) {
 	t.overhead += queueBytes + len(p.group)
 }
 
-// dropLevels removes a group's windows from a priority level on.
+// dropLevels removes a group's windows from a priority level on, and its planned requeue.
 func (t *Table) dropLevels(p *groupEntry, from int) {
+	if t.requeue != nil && t.requeue.group == p.group {
+		t.requeue = nil
+	}
 	for _, w := range p.levels[from:] {
 		t.total.Remove(w)
 		t.overhead -= queueBytes + len(p.group)
@@ -252,11 +255,12 @@ func (t *Table) ApplyQueue(group string, head window.Header, ops []window.Op) Ou
 		if op.Text != "" || op.Kind == window.HandOff {
 			room = t.textCapacity()
 		}
+		t.noteRequeue(group, op)
 		if level := int(op.Level); op.Kind == window.MakeSparse {
 			p.makeSparse(op)
 		} else if op.Kind == window.AllowFailures {
 			failuresWanted = op.Next
-		} else if level < len(p.levels) {
+		} else if level < len(p.levels) && op.Kind != window.PlanRequeue {
 			if lowest := p.levels[0]; lowest.Sparse {
 				lowest.Failures.Apply(p.levels[level], op, head.Time, failuresMax)
 			}
@@ -306,6 +310,10 @@ func (t *Table) beginQueue(group string, state State, head window.Header, op *wi
 //
 // A group with priority levels (core.LevelQueues) appears once per level, in ascending order.
 // Higher levels store their Since instead of the start epoch.
+//
+// From core.LevelIntegrity on, a planned requeue may follow:
+//
+//	group u16+bytes | the body of a queue entry with that one op
 const queueSnapshotVersion = 1
 
 // AppendQueues appends the windows to b.
@@ -331,11 +339,12 @@ func (t *Table) AppendQueues(b []byte) []byte {
 			binary.BigEndian.PutUint32(b[start-4:], uint32(len(b)-start))
 		}
 	}
-	return b
+	return t.requeue.append(b)
 }
 
 // CloneQueues adds copies of another table's windows to a table that was restored from its snapshot.
 func (t *Table) CloneQueues(from *Table) {
+	t.requeue = from.requeue
 	for _, p := range from.windows {
 		for _, w := range p.levels {
 			t.addWindow(t.byGroup[p.group], w.Clone(), p.startEpoch)
@@ -382,6 +391,11 @@ func (t *Table) RestoreQueues(b []byte) error {
 		}
 		p.levels[0].SkipDead()
 		p.Offset = p.low()
+	}
+	if len(d.Rest) > 0 {
+		if err := t.restoreRequeue(&d); err != nil {
+			return bad(err.Error())
+		}
 	}
 	if !d.Finished() {
 		return bad("bytes behind its end")

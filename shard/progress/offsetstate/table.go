@@ -73,6 +73,8 @@ type Table struct {
 	total    window.Total // of the windows
 	overhead int          // bytes that the windows take in their snapshot, excluding their contents
 
+	requeue *plannedRequeue // nil if there is none; copies of the table share it
+
 	intents     map[core.IntentID]*Entry // of all groups
 	intentsPeak int                      // peak size of intents
 

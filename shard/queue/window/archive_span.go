@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"sort"
+
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // ArchiveSpanBytes is the maximum size of an ArchiveSpan in a snapshot, with its share of their count.
@@ -58,6 +60,17 @@ func (list ArchiveSpans) Find(base, next int64) (ArchiveSpan, bool) {
 func ReplaceSpans(from, to, ended int64, with ArchiveSpans) Op {
 	b := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(from)), uint64(to-from))
 	return Op{Kind: SetSpans, Next: ended, Text: string(with.append(b))}
+}
+
+// OnceStored turns an op from ReplaceSpans into a PlanRequeue, which waits for the given batch.
+func (op Op) OnceStored(producer core.ProducerID, sequence int32) Op {
+	op.Kind, op.Identity, op.Time = PlanRequeue, uint64(producer), int64(sequence)
+	return op
+}
+
+// ReplacementFor returns the op that a PlanRequeue stands for, and whether it waits for the given batch.
+func (op Op) ReplacementFor(producer core.ProducerID, sequence int32) (Op, bool) {
+	return Op{Kind: SetSpans, Next: op.Next, Text: op.Text}, op.Identity == uint64(producer) && op.Time == int64(sequence)
 }
 
 var errSpans = errors.New("found an invalid span of archived jobs")

@@ -42,6 +42,9 @@
 //	19 set spans length uvarint, from, count uvarint, spans   their outcomes are unknown; replaces the spans in a range of the archive (archive_span.go)
 //	20 set filters length uvarint, filters                    none; replaces the history of filters (filters.go)
 //	24 import                                                 none; whether the jobs up to their end have failed is unknown (failures.go)
+//	25 allow failures (records is a number of ranges)         none; the entry's later ops may grow the failures to that size
+//	26 fail shared as fail                                    as with fail, and the window stores equal texts once
+//	27 plan requeue producer u64, sequence uvarint, as set spans  none yet; that batch sets the spans, if it follows in the log
 //
 // An op that does not apply to a record's state is ignored. A settled record stays settled.
 //

@@ -64,6 +64,9 @@ const (
 	AllowFailures OpKind = 25
 	// failShared is how a Fail op with SharesText is encoded.
 	failShared OpKind = 26
+	// PlanRequeue is a SetSpans that takes effect only if a certain batch follows it in the log (see
+	// Op.OnceStored). It needs core.LevelIntegrity.
+	PlanRequeue OpKind = 27
 )
 
 // An op's first byte has the lowest kindBits bits of the kind, then the level, and then the kind's fifth bit.
@@ -114,9 +117,9 @@ type Op struct {
 	SharesText bool   // for Fail: the window stores equal last errors once; needs core.LevelProgress
 	Attempts   uint16 // for Lease, Retry, Fail, Reserve and HandOff: the new attempt count; for NoteKeys: log2 of the filter's words
 	Base, Next int64
-	Time       int64  // for Retry and Fail: end of the delay in milliseconds, or 0; for HandOff: end of the lease
-	Text       string // for MarkDeadLettering, MarkDead and Fail: the worker's error text; for HandOff: the member ID; for NoteKeys: fingerprints; for SetSpans and SetFilters: their fields
-	Identity   uint64 // for Begin and AddLevel; for HandOff: the fencing token
+	Time       int64  // for Retry and Fail: end of the delay in milliseconds, or 0; for HandOff: end of the lease; for PlanRequeue: the batch's sequence
+	Text       string // for MarkDeadLettering, MarkDead and Fail: the worker's error text; for HandOff: the member ID; for NoteKeys: fingerprints; for SetSpans, PlanRequeue and SetFilters: their fields
+	Identity   uint64 // for Begin and AddLevel; for HandOff: the fencing token; for PlanRequeue: the batch's producer
 }
 
 const (
@@ -185,6 +188,9 @@ func (op *Op) Append(b []byte, previous int64) []byte {
 	case HandOff:
 		b = binary.AppendVarint(binary.AppendUvarint(b, uint64(op.Attempts)), op.Time)
 		b = appendReason(binary.BigEndian.AppendUint64(b, op.Identity), NoReason, op.Text)
+	case PlanRequeue:
+		b = binary.AppendUvarint(binary.BigEndian.AppendUint64(b, op.Identity), uint64(op.Time))
+		fallthrough
 	case SetSpans, SetFilters:
 		b = append(binary.AppendUvarint(b, uint64(len(op.Text))), op.Text...)
 	case NoteKeys:
@@ -318,6 +324,9 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 			if _, err := ParseFilters(op.Text); err != nil {
 				r.fail(err)
 			}
+		case PlanRequeue:
+			op.Identity, op.Time = r.u64(), int64(r.uvarint(math.MaxInt32))
+			fallthrough
 		case SetSpans:
 			op.Text = r.string(core.GatherFrameBytesMax)
 			if _, _, _, err := parseReplacement(op.Text); err != nil {

@@ -1,0 +1,107 @@
+package queue_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// A requeue that reports a full topic and no jobs gives its caller no reason to run the workers.
+func TestARequeueThatFillsTheTopicReportsItsJobsDespiteAMove(t *testing.T) {
+	const jobs = 40
+	for turns, responded := 1, false; !responded; turns++ {
+		n := shardtest.New(t, 2)
+		id := n.Create("jobs", 1, "retention.ms", "10s").Partitions[0].ID
+		shardtest.ProduceN(n, id, jobs, 1, 50_000)
+		w := failJobs(n, id, 0, jobs, offsetsIn(0, jobs)...)
+		passSlowly(n, time.Minute)
+		alterTopic(n, "retention.bytes", "1MiB")
+		n.AllowMoves()
+		r := sendRequeue(w, 0, jobs)
+		for range turns {
+			responded = !n.Turn()
+		}
+		owner := n.Owner(id)
+		owner.MovePartition(id, 1-owner.Options.Shard, func(bool) {})
+		for range 300 {
+			n.Turn()
+			n.ConfirmPauses()
+			n.Clock.Advance(time.Millisecond)
+		}
+		responses := slices.DeleteFunc(n.Responses(), func(a mail.Response) bool { return a.ID != r.ID })
+		var result proto.SettledResult
+		if body, ok := responses[0].Body.(*proto.SettleResponse); ok {
+			result = body.Ranges[0]
+		} else { // the reactor sends the request to the new shard
+			result = tryRequeue(w, 0, jobs)
+		}
+		requeued := n.Owner(id).Parts(id).Replica.LogEndOffset() - jobs
+		if result.Error.Code != proto.CodeStorageFull || requeued == 0 || core.Offset(result.Settled) != requeued {
+			t.Fatalf("a move after turn %d: got %+v, want %d jobs and a full topic", turns, result, requeued)
+		}
+	}
+}
+
+// archivedLargeJob returns a queue with retention.bytes=1MiB and one archived job of 600 KB.
+func archivedLargeJob(t *testing.T, settings ...string) (*shardtest.Node, core.PartitionID, *shardtest.Worker) {
+	n, id := shardtest.NewQueue(t, 0, append(settings, "retention.bytes", "1MiB")...)
+	shardtest.ProduceN(n, id, 1, 1, 600_000)
+	w := failJobs(n, id, 0, 1, 0)
+	passSlowly(n, 10*time.Second)
+	if archiveOf(n) == nil {
+		t.Fatal("the job was not archived")
+	}
+	return n, id, w
+}
+
+func TestADeadJobInAWindowDoesNotBlockARequeueForever(t *testing.T) {
+	eachQueueKind(t, func(t *testing.T, settings ...string) {
+		n, id, w := archivedLargeJob(t, settings...)
+		shardtest.ProduceN(n, id, 6, 1, 50_000)
+		failJobs(n, id, 1, 7, 1, 4)
+		passSlowly(n, time.Minute)
+		if r := tryRequeue(w, 0, 1); r.Error.Code != proto.CodeStorageFull || !strings.Contains(r.Error.Text, "try again") {
+			t.Errorf("got %+v, want the advice to try again", r)
+		}
+		passSlowly(n, 2*time.Second)
+		endDead(w, proto.SettlementRequeue, 0, 1, 1)
+		passSlowly(n, time.Minute)
+		wantDead(w, 1, 4)
+	})
+}
+
+func TestARequeueNamesTheDeadJobThatItWouldDelete(t *testing.T) {
+	n, id, w := archivedLargeJob(t)
+	alterTopic(n, "retention.unfinished", "delete")
+	shardtest.ProduceN(n, id, 6, 1, 50_000)
+	failJobs(n, id, 1, 7, 1)
+	if r := tryRequeue(w, 0, 1); !strings.Contains(r.Error.Text, "discard the dead job at offset 1 ") {
+		t.Errorf("got %+v, want the advice to end job 1, because no worker can make room", r)
+	}
+	endDead(w, proto.SettlementDiscard, 1, 2, 1)
+	endDead(w, proto.SettlementRequeue, 0, 1, 1)
+}
+
+func TestAnAbandonedGroupDoesNotBlockARequeue(t *testing.T) {
+	n, id, w := archivedLargeJob(t)
+	other := n.Worker(id, 2)
+	other.Group = "abandoned"
+	other.Lease(1)
+	other.Disconnect()
+	for next := int64(1); n.Alerts[port.LossOfJobs] == 0; next += 4 {
+		if next > 1000 {
+			t.Fatal("retention has deleted none of the abandoned group's jobs")
+		}
+		shardtest.ProduceN(n, id, 4, 1, 50_000)
+		failJobs(n, id, next, next+4)
+		passSlowly(n, time.Minute)
+	}
+	endDead(w, proto.SettlementRequeue, 0, 1, 1)
+}
