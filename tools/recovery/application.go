@@ -38,6 +38,7 @@ type application struct {
 	partitions       uint32
 	deadLetterTopics []string
 	temporaryTopics  []string
+	coordinatorsLag  bool     // they may have been restored from before a group that its partitions know
 	groupNames       []string // including those of deleted groups
 
 	doing     string   // the current step, for a failure's text

@@ -159,7 +159,7 @@ func (b *batch) restoreBucket() *broker {
 	succeed("flush", b.pulsectl(source.address(), "remote flush --wait"))
 	b.each(source, func(a *application) {
 		a.play(2, func() {})
-		a.transactions = nil // partitions come back from different moments
+		a.transactions, a.coordinatorsLag = nil, true // partitions come back from different moments
 		for _, f := range a.facts {
 			if changesTopic(f) {
 				f.allow(absent)

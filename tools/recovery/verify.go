@@ -101,7 +101,11 @@ func (a *application) observeGroups(found observed) {
 			check(err)
 			found.add("group "+name, present)
 		}
-		if a.facts.get("group " + name).allows(absent) {
+		if f := a.facts.get("group " + name); f.allows(absent) {
+			if err != nil && f.allows(present) && a.coordinatorsLag { // its partitions may still keep jobs for it
+				a.rejoin(name)
+				err = nil
+			}
 			a.groups = slices.DeleteFunc(a.groups, func(g *group) bool { return g.name == name })
 			maps.DeleteFunc(a.facts, func(fact string, _ *fact) bool { return strings.HasSuffix(fact, " of "+name) })
 			if err == nil {
@@ -120,6 +124,19 @@ func (a *application) observeGroups(found observed) {
 			a.setting(name, c.Key).now = []string{c.Value}
 		}
 	}
+}
+
+// rejoin makes the coordinator list a queue group again, so that it can be deleted.
+func (a *application) rejoin(group string) {
+	worker := must(a.client.NewQueueConsumer(group, pulsemq.QueueTopics(a.name), pulsemq.QueueOnDemand()))
+	defer worker.Close(a.ctx)
+	a.await("lost group", func() error {
+		_, err := a.admin.DescribeGroup(a.ctx, group)
+		if !errors.Is(err, pulsemq.ErrUnknownGroup) {
+			check(err)
+		}
+		return process.Want(err == nil, "%s is not listed, although a worker has started", group)
+	})
 }
 
 // read returns all messages of a topic.
@@ -238,7 +255,7 @@ func (a *application) drainDead(found observed, keepOldest bool) {
 	for last, more := time.Now(), true; more; {
 		more = false
 		for _, g := range a.groups {
-			requeued := 0
+			requeued, uncounted := 0, false
 			for _, p := range a.describeQueue(g) {
 				if p.Dead == 0 {
 					continue
@@ -249,8 +266,11 @@ func (a *application) drainDead(found observed, keepOldest bool) {
 				}
 				n, full := a.requeueRange(g, p.Partition, base, math.MaxInt64)
 				requeued, more = requeued+n, more || full || n > 0
+				// After a failover, the SDK repeats the request, and the new leader counts only its own jobs.
+				uncounted = uncounted || full && a.has("cluster")
 			}
-			if requeued == 0 {
+			progressed := requeued > 0
+			if !progressed && !uncounted {
 				continue
 			}
 			for _, other := range a.groups {
@@ -264,7 +284,9 @@ func (a *application) drainDead(found observed, keepOldest bool) {
 					return dead
 				})
 			}
-			last = time.Now()
+			if progressed {
+				last = time.Now()
+			}
 		}
 		if time.Since(last) > patience {
 			queues := map[string][]pulsemq.QueuePartition{}
