@@ -180,6 +180,9 @@ func FuzzProducerState(f *testing.F) {
 	table.Append(produced(1, 0, 0, 3), 0, 1)
 	table.Append(produced(7, 2, 0, 3), 3, 2)
 	f.Add(table.AppendState(nil))
+	table.addOverflowed(&producer{id: 9, count: 2})
+	table.addOverflowed(&producer{id: core.DeadLetterProducerMin, count: 1})
+	f.Add(table.AppendState(nil))
 	f.Fuzz(func(t *testing.T, state []byte) {
 		var table Table
 		if err := table.Restore(state); err != nil {
