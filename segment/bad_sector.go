@@ -1,30 +1,12 @@
 package segment
 
 import (
-	"cmp"
-	"errors"
-	"slices"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 // A segment has two lists of holes that the disk can't read. Reads of other offsets avoid both kinds.
 // A read in a suspect hole gets ErrReadFailed, and one in a confirmed bad sector gets a CorruptError.
-
-// withUnreadable returns a new list that also has the unreadable holes among found. They replace the holes that
-// they overlap.
-func withUnreadable(list, found []format.Hole) []format.Hole {
-	list = slices.Clone(list)
-	for _, h := range found {
-		if errors.Is(h.Cause, format.ErrUnreadable) {
-			list = slices.DeleteFunc(list, func(old format.Hole) bool { return old.Start < h.End && h.Start < old.End })
-			list = append(list, h)
-		}
-	}
-	slices.SortFunc(list, func(a, b format.Hole) int { return cmp.Compare(a.Start, b.Start) })
-	return list
-}
 
 // holeAt returns the hole that has an offset, or nil.
 func holeAt(holes []format.Hole, offset core.Offset) *format.Hole {
@@ -39,7 +21,7 @@ func holeAt(holes []format.Hole, offset core.Offset) *format.Hole {
 // forgetBadSectors forgets the holes among the entries [first, next), which the disk can read again. Readers
 // would otherwise skip those intact entries during the next outage.
 func (g *segment) forgetBadSectors(first, next core.Index) {
-	g.badSectors = slices.DeleteFunc(slices.Clone(g.badSectors), func(h format.Hole) bool {
+	g.badSectors = g.badSectors.Without(func(h format.Hole) bool {
 		return first <= h.IndexFirst && h.IndexFirst < next
 	})
 }
@@ -48,7 +30,7 @@ func (g *segment) forgetBadSectors(first, next core.Index) {
 // must end to avoid the next one.
 func (d *diskRead) avoidUnreadable() (end int64) {
 	g := d.segment
-	lists := [...][]format.Hole{g.badSectors, g.suspectHoles}
+	lists := [...][]format.Hole{g.badSectors.Holes(), g.suspectHoles}
 	for _, holes := range lists {
 		for _, h := range holes {
 			if d.read.Next >= h.OffsetNext {
@@ -70,7 +52,7 @@ func (d *diskRead) avoidUnreadable() (end int64) {
 // mayRegainMarkers reports whether the segment's index was built around unreadable blocks that are not confirmed
 // as bad sectors. They may have transaction markers.
 func (g *segment) mayRegainMarkers() bool {
-	return g.index != nil && g.indexSkipped != nil && !g.indexSkipped.Within(g.badSectors)
+	return g.index != nil && !g.badSectors.Covers(g.indexSkipped...)
 }
 
 // awaitMarkers returns ErrReadFailed if markers that are missing may only be unreadable for now. Their transactions
@@ -78,7 +60,7 @@ func (g *segment) mayRegainMarkers() bool {
 func (s *environment) awaitMarkers(l *Log) (err error) {
 	for _, g := range l.segments {
 		if g.mayRegainMarkers() {
-			s.suspectBlocks(g, g.header.BaseOffset, *g.indexSkipped)
+			s.suspectBlocks(g, g.header.BaseOffset, g.indexSkipped...)
 			err = s.readFailed(g.path, format.ErrUnreadable)
 		}
 	}

@@ -31,9 +31,11 @@ func (x *transactionLog) eachFrame(visit func(*format.Scanner)) {
 			x.t.Fatal(err)
 		}
 		var s format.Scanner
-		for _ = s.Open(f, g.position, &g.header); s.Next(); {
+		_ = s.Open(f, g.position, &g.header)
+		_ = s.Scan(func(*format.FrameHeader, []byte) error {
 			visit(&s)
-		}
+			return nil
+		})
 		f.Close()
 	}
 }

@@ -134,7 +134,7 @@ func (r *pieceRead) indexLoaded(error) {
 	s, l, g := r.store, r.log, r.segment
 	r.job = transfer.Read{Files: s.workerFS.copies, Path: g.path, Header: g.header, End: l.writtenEnd(g),
 		From: r.next, IndexLimit: min(g.lastIndex, l.sealed.Index, r.last()) + 1,
-		BytesMax: r.bytesMax}
+		BytesMax: r.bytesMax, BadSectors: g.badSectors}
 	if g.index != nil {
 		r.job.Entry, _ = g.index.FindIndex(r.next)
 		g.indexUsed = s.mono

@@ -246,13 +246,13 @@ func (j *exportJob) Done() {
 	}
 	s.stats.ReadBytes += uint64(j.readBytes)
 	if j.unreadable != nil && errors.Is(j.Err, format.ErrUnreadable) {
-		s.suspectBlocks(j.unreadable.segment, j.next, *j.unreadable.failed)
+		s.suspectError(j.unreadable.segment, j.next, j.unreadable.readErr)
 		j.Err = s.readFailed(j.unreadable.path, j.Err)
 	}
 	if errors.Is(j.Err, ErrExportGap) && l.state != logDropped && j.Gap.Next > l.LocalStart() {
 		if j.lostMarker != 0 {
 			s.recordLostMarker(l, j.lostMarker)
-		} else if g := l.segmentAt(j.Gap.First); g == nil || holeAt(g.badSectors, j.Gap.First) == nil {
+		} else if g := l.segmentAt(j.Gap.First); g == nil || holeAt(g.badSectors.Holes(), j.Gap.First) == nil {
 			_ = s.recordMissing(l, j.Gap.First, j.Gap.Next, errNoFrame)
 		}
 	}

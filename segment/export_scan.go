@@ -20,11 +20,10 @@ type exportFile struct {
 	size       int64
 	indexLimit core.Index
 	end        core.Offset // where the chunks begin, or the export ends
-	badSectors []format.Hole
+	badSectors format.BadSectors
 
 	holes   []format.Hole
 	readErr error
-	failed  *format.BlockRange // the blocks that caused readErr
 }
 
 // exportScan is the progress of an export's worker.
@@ -77,34 +76,34 @@ func (j *exportJob) scanFile(f *exportFile) error {
 		return err
 	}
 	var sc format.Scanner
-	defer sc.Window.Release()
+	defer sc.Release()
 	sc.OpenAs(file, min(size, f.size), &f.header)
 	if e := j.Hint.entry; j.Hint.segment == f.segment && e.Position > 0 {
 		sc.Seek(format.SealedPoint{Position: e.Position, Index: e.Index - 1, NextOffset: e.Offset})
 	}
-	sc.IndexLimit = f.indexLimit
-	for !j.stopped && j.next < f.end && sc.NextIndexed() {
-		h := &sc.Frame
+	sc.IndexLimit, sc.Skip = f.indexLimit, f.badSectors
+	if j.next >= f.end {
+		return nil
+	}
+	err = sc.ScanEntries(func(h *format.FrameHeader, payload []byte) error {
 		if h.BaseOffset <= j.From {
 			j.Hint = ExportHint{f.segment,
 				format.IndexEntry{Offset: h.BaseOffset, Index: h.Index, Position: sc.Position}}
 		}
 		j.readBytes += format.FrameHeaderBytes + int64(h.Bytes)
-		j.noteReadError(f, &sc.Window)
-		j.add(*h, sc.Payload)
-	}
-	f.holes = sc.Holes
-	j.noteReadError(f, &sc.Window)
-	if errors.Is(sc.Err(), format.ErrUnreadable) {
+		if j.add(*h, payload); j.stopped || j.next >= f.end {
+			return format.ErrStopScan
+		}
 		return nil
+	})
+	f.holes = sc.Holes
+	if !errors.Is(err, format.ErrUnreadable) {
+		return err
 	}
-	return sc.Err()
-}
-
-func (j *exportJob) noteReadError(f *exportFile, w *format.ScanWindow) {
-	if j.unreadable == nil && w.FailedOutside(f.badSectors) {
-		j.unreadable, f.readErr, f.failed = f, w.ReadError(), w.FailedBlocks()
+	if block, ok := errors.AsType[*format.BlockError](err); ok && j.unreadable == nil && !f.badSectors.Covers(block.Position) {
+		j.unreadable, f.readErr = f, err
 	}
+	return nil
 }
 
 // add passes a frame to the sink, or stops the scan.

@@ -33,7 +33,7 @@ type indexJob struct {
 	upTo    int64 // file position
 
 	transactional bool // a corrupt range may have held a transaction marker
-	badSectors    []format.Hole
+	badSectors    format.BadSectors
 
 	index   *format.Index
 	holes   []format.Hole
@@ -42,8 +42,7 @@ type indexJob struct {
 	err     error
 	waiters []indexWaiter
 
-	unreadable bool               // the scan could not read some blocks
-	failed     *format.BlockRange // those blocks, unless the file was only too short
+	skipped []int64 // the blocks that the scan could not read
 }
 
 // load starts loading a segment's index. It returns false if the workers are busy.
@@ -84,9 +83,8 @@ func (s *indexLoader) newJob(g *segment, waiters ...indexWaiter) *indexJob {
 func (j *indexJob) Run() {
 	var sc format.Scanner
 	j.load(&sc)
-	j.unreadable, j.failed = sc.Window.Unreadable > 0, sc.Window.FailedBlocks()
-	if j.err != nil && sc.Window.FailedOutside(j.badSectors) {
-		j.index, j.err = nil, sc.Window.ReadError() // readers would skip the whole segment
+	if j.skipped = sc.Skipped(); j.err != nil && !j.badSectors.Covers(j.skipped...) {
+		j.index, j.err = nil, sc.SkipError() // readers would skip the whole segment
 	}
 }
 
@@ -120,8 +118,8 @@ func (j *indexJob) Done() {
 		return
 	}
 	g.indexJob = nil
-	if j.failed != nil && (j.transactional || j.err != nil) {
-		s.suspectBlocks(g, g.header.BaseOffset, *j.failed)
+	if j.transactional || j.err != nil {
+		s.suspectBlocks(g, g.header.BaseOffset, j.skipped...)
 	}
 	if isDiskError(j.err) && !errors.Is(j.err, format.ErrSegmentUnreadable) {
 		j.err = s.readFailed(g.path, j.err)
@@ -139,8 +137,8 @@ func (j *indexJob) Done() {
 			g.index = j.index
 		}
 		g.indexFrom = format.FileHeaderBytes
-		if g.indexUsed = s.mono; j.unreadable && j.transactional {
-			g.indexDoubted, g.indexSkipped = max(s.mono, 1), j.failed
+		if g.indexUsed = s.mono; len(j.skipped) > 0 && j.transactional {
+			g.indexDoubted, g.indexSkipped = max(s.mono, 1), j.skipped
 		}
 		g.cacheIndexStats()
 		g.measure()

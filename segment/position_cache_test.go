@@ -70,13 +70,14 @@ func TestCorruptionFoundWithoutAnIndexHasItsRange(t *testing.T) {
 				t.Fatal(err)
 			}
 			at, corrupted := int64(0), core.Offset(0)
-			for sc.Next() {
+			_ = sc.Scan(func(*format.FrameHeader, []byte) error {
 				if sc.Frame.Kind == format.FrameData && sc.Frame.Bytes > 65<<10 &&
 					sc.Frame.BaseOffset > 4 {
 					at, corrupted = sc.Position, sc.Frame.BaseOffset
-					break
+					return format.ErrStopScan
 				}
-			}
+				return nil
+			})
 			if corrupted == 0 || corrupted+4 > g.next {
 				t.Fatalf("frame at offset %d is to be hurt, the segment ends at %d", corrupted, g.next)
 			}

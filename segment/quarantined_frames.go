@@ -129,19 +129,26 @@ func (s *Store) readQuarantined(identity *LogIdentity, f *quarantinedFile, into 
 	end := size - format.QuarantinedEndBytes
 	sum := uint32(0)
 	for at := int64(0); at < end; at += quarantinedWriteBytes {
-		sum = crc32.Update(sum, format.Castagnoli, w.View(at, int(min(quarantinedWriteBytes, end-at))))
-	}
-	if w.Unreadable > 0 {
-		return fmt.Errorf("%s: %w: %w", f.path, format.ErrUnreadable, w.Err)
+		b, err := w.View(at, int(min(quarantinedWriteBytes, end-at)))
+		if err != nil {
+			return fmt.Errorf("%s: %w", f.path, err)
+		}
+		sum = crc32.Update(sum, format.Castagnoli, b)
 	}
 	if end < format.FileHeaderBytes {
 		return onCorrupt("its size (%d bytes) is invalid", size)
 	}
-	if b := w.View(end, format.QuarantinedEndBytes); binary.BigEndian.Uint64(b) != uint64(end) ||
-		binary.BigEndian.Uint32(b[8:]) != sum {
+	b, err := w.View(end, format.QuarantinedEndBytes)
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.path, err)
+	}
+	if binary.BigEndian.Uint64(b) != uint64(end) || binary.BigEndian.Uint32(b[8:]) != sum {
 		return onCorrupt("its checksum does not match")
 	}
-	h, err := format.ParseFileHeader(w.View(0, format.FileHeaderBytes))
+	if b, err = w.View(0, format.FileHeaderBytes); err != nil {
+		return fmt.Errorf("%s: %w", f.path, err)
+	}
+	h, err := format.ParseFileHeader(b)
 	if err != nil {
 		return onCorrupt("%v", err)
 	}
@@ -150,12 +157,18 @@ func (s *Store) readQuarantined(identity *LogIdentity, f *quarantinedFile, into 
 			format.ErrFileForeign, f.path, h.Partition, h.Topic, h.Number, h.DirectoryID)
 	}
 	for at := int64(format.FileHeaderBytes); at < end; {
-		h, err := format.ParseFrameHeader(w.View(at, format.FrameHeaderBytes))
+		if b, err = w.View(at, format.FrameHeaderBytes); err != nil {
+			return fmt.Errorf("%s: %w", f.path, err)
+		}
+		h, err := format.ParseFrameHeader(b)
 		if err != nil && !errors.Is(err, format.ErrFrameUnknown) {
 			return onCorrupt("at byte %d: %v", at, err)
 		}
 		n := format.FrameHeaderBytes + int64(h.Bytes)
-		_, payload, err := format.ParseFrame(w.View(at, int(min(n, end-at))))
+		if b, err = w.View(at, int(min(n, end-at))); err != nil {
+			return fmt.Errorf("%s: %w", f.path, err)
+		}
+		_, payload, err := format.ParseFrame(b)
 		switch {
 		case h.Kind == format.FrameCheckpoint && err == nil:
 			if err := format.ParseCheckpoints(payload, into.Merge); err != nil {
@@ -177,9 +190,6 @@ func (s *Store) readQuarantined(identity *LogIdentity, f *quarantinedFile, into 
 			})
 		}
 		at += n
-	}
-	if w.Unreadable > 0 {
-		return fmt.Errorf("%s: %w: %w", f.path, format.ErrUnreadable, w.Err)
 	}
 	return nil
 }

@@ -291,7 +291,7 @@ func (d *diskRead) parse() {
 // fail ends a read after a disk error.
 func (d *diskRead) fail() {
 	g, r := d.segment, d.read
-	switch h := holeAt(g.badSectors, r.Next); {
+	switch h := holeAt(g.badSectors.Holes(), r.Next); {
 	case errors.Is(d.err, ErrStoreBusy):
 		d.finish(d.err)
 	case r.Next > r.Offset: // it has passed compacted offsets

@@ -68,7 +68,7 @@ func (c *scrubber) probes() []probe {
 			block, unreadable := errors.AsType[*format.BlockError](d.Cause)
 			switch g := l.segmentAt(d.Start); {
 			case !unreadable || g == nil || g.path != d.File:
-			case holeAt(g.badSectors, d.Start) == nil:
+			case holeAt(g.badSectors.Holes(), d.Start) == nil:
 				others = append(others, probe{segment: g, file: d.File, block: block})
 			default:
 				confirmed = append(confirmed, probe{segment: g, file: d.File, block: block, confirmed: true})
@@ -116,7 +116,7 @@ func (c *scrubber) probed(list []probe) {
 		switch g, l := p.segment, p.segment.log; {
 		case p.readable:
 			l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d CorruptRange) bool { return errors.Is(d.Cause, p.block) })
-			g.badSectors = slices.DeleteFunc(slices.Clone(g.badSectors), func(h format.Hole) bool {
+			g.badSectors = g.badSectors.Without(func(h format.Hole) bool {
 				return h.Contains(p.block.Position)
 			})
 			c.requestLog(l)

@@ -90,7 +90,7 @@ func TestABadSectorAffectsOnlyItsOffsets(t *testing.T) {
 			wantOthersReadable(lost.Start, lost.Next)
 			r.fs.ClearFaults()
 			o.check(0)
-			if _ = o.retryReads(12); len(o.log.CorruptRanges())+len(g.badSectors) > 0 {
+			if _ = o.retryReads(12); len(o.log.CorruptRanges())+len(g.badSectors.Holes()) > 0 {
 				t.Fatalf("block %d: it is readable again, but still listed in %v and %v", block, o.log.CorruptRanges(), g.badSectors)
 			}
 		}

@@ -244,19 +244,17 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 	}
 	from, holes := g.header.BaseIndex, 0
 	lastKept := false // whether r.frames ends with the frame that was scanned last
-	for sc.Next() {
-		h := &sc.Frame
+	err = sc.Scan(func(h *format.FrameHeader, payload []byte) error {
 		lastKept = false
 		if h.Kind == format.FrameWriteMark {
 			r.recordDurable(h.Index, h.BaseOffset, h.Generation)
-			continue
+			return nil
 		}
 		if !format.FrameIndexed(h.Kind) || h.Index >= end {
-			continue
+			return nil
 		}
 		if h.Partition != l.id.Partition {
-			return fmt.Errorf("%s at byte %d: %w (ID %d)", g.path, sc.Position,
-				format.ErrFrameForeign, h.Partition)
+			return fmt.Errorf("at byte %d: %w (ID %d)", sc.Position, format.ErrFrameForeign, h.Partition)
 		}
 		f := recoveredFrame{segment: g, Frame: replay.Frame{
 			Index: h.Index, Generation: h.Generation, Term: h.Term, Base: h.BaseOffset,
@@ -267,21 +265,21 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 			f.compactedFrom = from
 		}
 		from, holes = h.Index+1, len(sc.Holes)
-		r.keepExcerpt(&f, h, sc.Payload)
+		r.keepExcerpt(&f, h, payload)
 		if !r.charge(&f) {
 			return errScanLater
 		}
 		r.frames, lastKept = append(r.frames, f), true
+		return nil
+	})
+	if err == errScanLater {
+		return err
+	} else if err != nil {
+		return fmt.Errorf("%s: %w", g.path, err) // replaying around intact entries would lose their acks and delayed messages
 	}
-	if err := sc.Err(); err != nil {
-		return fmt.Errorf("%s: %w", g.path, err)
-	}
-	if w := &sc.Window; w.Unreadable > 0 {
-		r.unreadableErr = fmt.Errorf("%s: %w: %w", g.path, format.ErrUnreadable, w.Err)
-		if !w.HasBadSector() {
-			return r.unreadableErr // replaying around intact entries would lose their acks and delayed messages
-		}
-		if w.BadLast >= sc.End {
+	if err := sc.SkipError(); err != nil {
+		r.unreadableErr = fmt.Errorf("%s: %w", g.path, err)
+		if sc.Torn && errors.Is(sc.Tail.Cause, format.ErrUnreadable) {
 			r.unreadableTo = end
 		}
 	}

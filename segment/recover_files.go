@@ -155,7 +155,7 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 	if len(b) < format.FileHeaderBytes+2*format.FrameHeaderBytes ||
 		format.AllZero(b[format.FileHeaderBytes:format.FileHeaderBytes+2*format.FrameHeaderBytes]) {
 		if zeros, readErr := zerosAfterHeader(f, size); readErr != nil {
-			return false, fmt.Errorf("%s: %w: %w", g.path, format.ErrUnreadable, readErr)
+			return false, fmt.Errorf("%s: %w", g.path, readErr)
 		} else if !zeros {
 			return false, fmt.Errorf("cannot recover segment %s: its header and first write are both corrupt, so the offsets of the remaining data are unknown: %w",
 				g.path, err)
@@ -225,12 +225,9 @@ func zerosAfterHeader(f core.File, size int64) (bool, error) {
 	var w format.ScanWindow
 	w.Reset(f, size)
 	for at := int64(format.FileHeaderBytes); at < size; at += format.ScanWindowBytes {
-		if !format.AllZero(w.View(at, format.ScanWindowBytes)) {
-			return false, nil
+		if b, err := w.View(at, format.ScanWindowBytes); err != nil || !format.AllZero(b) {
+			return false, err
 		}
-	}
-	if w.Unreadable > 0 {
-		return false, w.Err
 	}
 	return true, nil
 }

@@ -177,7 +177,7 @@ func (h *dirFixture) survey(t fixtureT, before *fixture) {
 				if s.Open(bytes.NewReader(b), int64(len(b)), nil) != nil {
 					continue
 				}
-				for s.Next() {
+				_ = s.Scan(func(*format.FrameHeader, []byte) error {
 					p := fixturePosition{file: name, from: s.Position,
 						to:     s.Position + format.FrameHeaderBytes + int64(s.Frame.Bytes),
 						header: s.Frame}
@@ -186,7 +186,8 @@ func (h *dirFixture) survey(t fixtureT, before *fixture) {
 						l.points = append(l.points, fixturePoint{file: name, from: p.from, to: p.to,
 							index: s.Frame.Index, next: s.Frame.BaseOffset})
 					}
-				}
+					return nil
+				})
 			case format.StateExtension:
 				if _, s, err := format.ParseStateFile(b); err == nil {
 					l.points = append(l.points, fixturePoint{file: name, from: -1, index: s.Index,

@@ -156,14 +156,15 @@ func TestCorruptionBelowTheDurablePointIsNeverTruncated(t *testing.T) {
 		mark bool
 	}
 	var positions []position
-	for sc.Next() {
+	_ = sc.Scan(func(*format.FrameHeader, []byte) error {
 		positions = append(positions, position{sc.Position + 20, sc.Frame.BaseOffset,
 			sc.Frame.Kind == format.FrameWriteMark})
 		if sc.Frame.Bytes > 100 {
 			positions = append(positions, position{sc.Position + format.FrameHeaderBytes +
 				int64(sc.Frame.Bytes)/2, sc.Frame.BaseOffset, false})
 		}
-	}
+		return nil
+	})
 	for i, p := range positions {
 		for _, clean := range []bool{true, false} {
 			c := *r

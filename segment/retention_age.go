@@ -175,18 +175,25 @@ func (j *expiryScan) Run() {
 		return
 	}
 	sc.IndexLimit = j.end.Index + 1
-	if sc.NextIndexed() {
-		j.first = sc.Frame.AppendTime
-	}
-	if j.err = sc.Err(); j.err != nil || j.start < 0 {
+	j.err = sc.ScanEntries(func(h *format.FrameHeader, _ []byte) error {
+		j.first = h.AppendTime
+		return format.ErrStopScan
+	})
+	if j.err != nil || j.start < 0 {
 		return
 	}
 	low, high := j.from, j.end.Position
 	for high-low > linearScanBytes {
 		middle := format.AlignUp(low + (high-low)/2)
 		sc.SeekMark(middle)
-		if at := sc.At; !sc.Done && sc.NextIndexed() && at < high &&
-			j.removable(&sc.Frame, sc.Position) {
+		at, removable := sc.At, false
+		if j.err = sc.ScanEntries(func(h *format.FrameHeader, _ []byte) error {
+			removable = at < high && j.removable(h, sc.Position)
+			return format.ErrStopScan
+		}); j.err != nil {
+			return
+		}
+		if removable {
 			low = at
 		} else {
 			high = middle
@@ -195,8 +202,9 @@ func (j *expiryScan) Run() {
 	// Advance only to the end of a removable frame. Corrupt frames after it may be unexpired, and
 	// intact on other replicas.
 	j.found = expiryPoint{offset: j.header.BaseOffset, segment: j.header.Segment, position: low}
-	for sc.SeekMark(low); !j.found.fresh && sc.Next(); {
-		switch h := &sc.Frame; {
+	sc.SeekMark(low)
+	j.err = sc.Scan(func(h *format.FrameHeader, _ []byte) error {
+		switch {
 		case h.Kind == format.FrameWriteMark:
 			low = sc.Position
 		case !format.FrameIndexed(h.Kind):
@@ -204,11 +212,10 @@ func (j *expiryScan) Run() {
 			j.found.offset, j.found.position = h.Next(), low
 		default:
 			j.found.time, j.found.fresh = h.AppendTime, true
+			return format.ErrStopScan
 		}
-	}
-	if j.err = sc.Err(); j.err == nil && sc.Window.Unreadable > 0 {
-		j.err = sc.Window.Err // unreadable frames may be unexpired
-	}
+		return nil
+	})
 }
 
 // Done stores the result and makes the log's next retention check due immediately.

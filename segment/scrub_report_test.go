@@ -470,7 +470,8 @@ func TestScrubReportsNoMoreCorruptionThanReadsDo(t *testing.T) {
 		if err := s.Open(bytes.NewReader(b), int64(len(b)), nil); err != nil {
 			t.Fatal(err)
 		}
-		for n := 0; n < 20 && s.Next(); n++ {
+		for range 20 {
+			_ = s.Scan(func(*format.FrameHeader, []byte) error { return format.ErrStopScan })
 		}
 		lost := s.Frame.BaseOffset
 		r.flip(g.path, s.Position+9)

@@ -332,7 +332,7 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 		g.forgetBadSectors(j.From.Index+1, j.Next.Index+1)
 	}
 	if j.BadSector && l.scrub.confirms {
-		g.badSectors = withUnreadable(g.badSectors, j.Holes)
+		g.badSectors = g.badSectors.With(format.DeclareBadSectors(slices.Concat(j.Holes, j.Unused)))
 	}
 	added, records := c.recordHoles(l, j.Path, j.Holes, msgCorruptSegment)
 	c.stats.ScrubRecords += uint64(records)

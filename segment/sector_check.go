@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -14,11 +15,6 @@ import (
 const (
 	// sectorCheckNanos is the time between two checks of a segment.
 	sectorCheckNanos = 1e9
-	// badSectorNanos is how long a hole must fail every check. It is below the 30 seconds in which work must resume.
-	badSectorNanos = 20e9
-	// outageBlocksMin unreadable blocks in one range look like an array's missing drive, whose stripes have at
-	// least 64 KiB. Only an operator's scrub confirms such a hole.
-	outageBlocksMin = 64 << 10 / core.DiskAlignment
 	// suspectsMax limits the segments that are being checked. Others are added when their readers retry.
 	suspectsMax = 64
 )
@@ -27,8 +23,8 @@ const (
 type suspect struct {
 	segment *segment
 	failed  scanRange // not checked yet, or zero
-	since   int64     // monotonic; when segment.suspectHoles last changed
-	checkAt int64     // monotonic
+	watch   format.SectorWatch
+	checkAt int64 // monotonic
 }
 
 // scanRange is a part of a segment. A zero from is the first frame.
@@ -37,10 +33,17 @@ type scanRange struct {
 	end  int64
 }
 
-// suspectBlocks is suspectRange for the blocks that a scan could not read.
-func (s *environment) suspectBlocks(g *segment, from core.Offset, blocks format.BlockRange) {
-	if !blocks.Within(slices.Concat(g.badSectors, g.suspectHoles)) {
-		s.suspectRange(g, from, blocks.Last+core.DiskAlignment)
+// suspectBlocks is suspectRange for the blocks that a scan could not read, in order.
+func (s *environment) suspectBlocks(g *segment, from core.Offset, blocks ...int64) {
+	if !format.HolesContain(slices.Concat(g.badSectors.Holes(), g.suspectHoles), blocks...) {
+		s.suspectRange(g, from, blocks[len(blocks)-1]+core.DiskAlignment)
+	}
+}
+
+// suspectError is suspectBlocks for the block at which a scan has failed. It ignores other errors.
+func (s *environment) suspectError(g *segment, from core.Offset, err error) {
+	if block, ok := errors.AsType[*format.BlockError](err); ok {
+		s.suspectBlocks(g, from, block.Position)
 	}
 }
 
@@ -69,9 +72,8 @@ type sectorCheck struct {
 	job      scrub.Job
 	ranges   []scanRange
 
-	holes  []format.Hole
+	found  format.SectorCheck
 	outage bool // the rest of the file is unreadable too
-	wide   bool // a range has outageBlocksMin unreadable blocks
 }
 
 // checkSuspects starts the next check that is due. One runs at a time.
@@ -128,11 +130,10 @@ func (k *sectorCheck) scan() bool {
 		}
 		j := k.job
 		j.From, j.BytesMax = r.from, r.end-r.from.Position
-		if j.Run(); j.Err != nil || j.UnreadableBlocks > 0 && !j.BadSector {
+		if j.Run(); j.Err != nil || len(j.Unreadable) > 0 && !j.BadSector {
 			return false
 		}
-		k.holes = withUnreadable(k.holes, j.Holes)
-		k.wide = k.wide || j.UnreadableBlocks >= outageBlocksMin
+		k.found.Add(slices.Concat(j.Holes, j.Unused), j.Unreadable)
 	}
 	return true
 }
@@ -143,22 +144,18 @@ func (k *sectorCheck) Done() {
 	f := &c.readFailures
 	defer c.removals.unpin(g)
 	if k.outage || g.removing || g.log.state == logDropped {
-		k.holes, f.checkAt = nil, c.mono+sectorCheckNanos
+		k.found, f.checkAt = format.SectorCheck{}, c.mono+sectorCheckNanos
 	}
-	if !slices.EqualFunc(k.holes, g.suspectHoles, func(a, b format.Hole) bool { return a.Start == b.Start && a.End == b.End }) {
-		u.since = c.mono
-	}
-	f.checking, g.suspectHoles, u.checkAt = false, k.holes, c.mono+sectorCheckNanos
-	switch {
-	case len(k.holes) == 0:
-	case c.mono-u.since < badSectorNanos:
+	f.checking, g.suspectHoles, u.checkAt = false, k.found.Holes, c.mono+sectorCheckNanos
+	switch bad, verdict := u.watch.Observe(k.found, c.mono); verdict {
+	case format.SectorsSuspect:
 		return
-	case k.wide:
+	case format.SectorsTooWide:
 		u.checkAt = c.mono + readFailureNanos
 		return
-	default:
-		g.badSectors, g.suspectHoles = withUnreadable(g.badSectors, k.holes), nil
-		c.recordHoles(g.log, g.path, k.holes, msgCorruptRead)
+	case format.SectorsBad:
+		g.badSectors, g.suspectHoles, u.watch = g.badSectors.With(bad), nil, format.SectorWatch{}
+		c.recordHoles(g.log, g.path, bad.Holes(), msgCorruptRead)
 	}
 	if g.mayRegainMarkers() && g.indexJob == nil {
 		c.indexes.drop(g)

@@ -54,13 +54,12 @@ type segment struct {
 	stateFrameBytes int64
 	statsKnown      bool
 
-	// badSectors are the unreadable holes that readers may skip, in order. Workers share the slice, so it
-	// is never modified.
-	badSectors []format.Hole
+	// badSectors are the unreadable holes that readers and scans may skip.
+	badSectors format.BadSectors
 	// suspectHoles are the unreadable holes that are still being checked, in order.
 	suspectHoles []format.Hole
 	// indexSkipped has the unreadable blocks whose transaction markers the index may lack, or is nil.
-	indexSkipped *format.BlockRange
+	indexSkipped []int64
 
 	stateTempName   string     // cached result of format.StateTempPath
 	statePoint      core.Index // index of its .state file, or 0

@@ -264,20 +264,16 @@ func (c *Pass) walk(s *Segment,
 		return err
 	}
 	c.scanner.IndexLimit = s.End.Index + 1
-	for c.scanner.Next() {
+	return c.scanner.Scan(func(h *format.FrameHeader, payload []byte) error {
 		if c.Stopped != nil && c.Stopped() {
 			return ErrStopped
 		}
-		h := &c.scanner.Frame
 		c.Stats.BytesRead += format.FrameHeaderBytes + int64(h.Bytes)
 		if !format.FrameIndexed(h.Kind) {
-			continue
+			return nil
 		}
-		if err := each(h, c.scanner.Payload); err != nil {
-			return err
-		}
-	}
-	return c.scanner.Err()
+		return each(h, payload)
+	})
 }
 
 func (s *Segment) path(dir string) string { return s.Header.Stem(dir) + format.LogExtension }

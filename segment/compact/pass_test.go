@@ -694,9 +694,9 @@ func FuzzCompaction(f *testing.F) {
 			if err := s.Open(bytes.NewReader(out), int64(len(out)), nil); err != nil {
 				t.Fatal(err)
 			}
-			for s.Next() {
+			_ = s.Scan(func(*format.FrameHeader, []byte) error {
 				if s.Frame.Kind != format.FrameData {
-					continue
+					return nil
 				}
 				if err := format.EachBatch(s.Payload, func(_ int, batch proto.Batch) error {
 					var it proto.RecordIterator
@@ -709,7 +709,8 @@ func FuzzCompaction(f *testing.F) {
 				}); err != nil {
 					t.Fatal(err)
 				}
-			}
+				return nil
+			})
 			if len(s.Holes) > 0 || s.Torn {
 				t.Fatalf("an output has holes %v, torn %v", s.Holes, s.Torn)
 			}

@@ -1,10 +1,12 @@
 package format
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -194,19 +196,46 @@ func SegmentsOverlap(a, b *FileHeader) bool {
 		a.Segment > b.Segment && a.ReplacesNext == 0
 }
 
-// SupersededSegments reports, for each of a partition's segment headers, whether a compacted
-// segment replaces that segment. Recovery removes such segments without reading them. Files matched
-// by IsUnfinished are removed beforehand.
+// SupersededSegments reports, for each of a partition's segment headers, whether that segment is
+// obsolete. Recovery removes such segments without reading them. Files matched by IsUnfinished are
+// removed beforehand.
+//
+// A compacted segment replaces the older segments that begin in its range, unless it is obsolete itself. A failed
+// swap can leave an output that never became part of the log. Later outputs may then replace only some of its
+// inputs, and the others are still needed.
 func SupersededSegments(headers []FileHeader) []bool {
-	out := make([]bool, len(headers))
+	var outputs []int // newest first
 	for i := range headers {
-		for j := range headers {
-			h, by := &headers[i], &headers[j]
-			if by.ReplacesNext > 0 && by.Segment > h.Segment && h.BaseIndex >= by.BaseIndex &&
-				h.BaseIndex < by.ReplacesNext {
-				out[i] = true
-			}
+		if headers[i].ReplacesNext > 0 {
+			outputs = append(outputs, i)
 		}
 	}
-	return out
+	slices.SortStableFunc(outputs, func(a, b int) int { return cmp.Compare(headers[b].Segment, headers[a].Segment) })
+	obsolete := make([]bool, len(headers))
+	for _, i := range outputs {
+		if obsolete[i] = obsolete[i] || neverSwappedIn(headers, obsolete, &headers[i]); obsolete[i] {
+			continue
+		}
+		for j := range headers {
+			obsolete[j] = obsolete[j] || headers[j].Segment < headers[i].Segment && headers[i].spans(&headers[j])
+		}
+	}
+	return obsolete
+}
+
+// spans reports whether another segment begins in the range of a compacted one.
+func (h *FileHeader) spans(other *FileHeader) bool {
+	return h.BaseIndex <= other.BaseIndex && other.BaseIndex < h.ReplacesNext
+}
+
+// neverSwappedIn reports whether a newer output begins inside an output whose first input still exists. Without
+// that input, the output is the only copy of the entries before the newer one.
+func neverSwappedIn(headers []FileHeader, obsolete []bool, output *FileHeader) bool {
+	split, hasInput := false, false
+	for i := range headers {
+		h := &headers[i]
+		split = split || !obsolete[i] && h.ReplacesNext > 0 && h.Segment > output.Segment && output.spans(h)
+		hasInput = hasInput || h.Segment < output.Segment && h.BaseIndex == output.BaseIndex
+	}
+	return split && hasInput
 }

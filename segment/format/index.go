@@ -202,10 +202,10 @@ var ErrIndexStale = errors.New("index: does not match its segment")
 // indexes the frames after them.
 func RebuildIndex(s *Scanner, x *Index) error {
 	x.Reset(s.Header.BaseOffset, s.Header.BaseIndex)
-	for s.Next() {
+	return s.Scan(func(*FrameHeader, []byte) error {
 		x.AddScanned(s)
-	}
-	return s.Err()
+		return nil
+	})
 }
 
 // Prepend adds the index of a segment's first part to the front of x, which covers the rest.

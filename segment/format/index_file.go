@@ -183,28 +183,26 @@ func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoi
 	}
 	if !transactional {
 		x.Markers.ForgetLoss()
-	} else if scanner.Window.Unreadable > 0 {
-		return x, true, nil // the next scan may find the markers that this one could not read
+	}
+	if len(scanner.Skipped()) > 0 {
+		return x, true, nil // the next scan may find the entries that this one could not read
 	}
 	return x, true, SaveIndex(files, stem+IndexExtension, segment, x)
 }
 
 // ScanIndex builds the index of a segment's first size bytes. The limit is as in Scanner.IndexLimit.
-// It skips bad sectors, but fails after any other read error, because the index would lack intact frames.
+// It fails during an outage of the disk. Otherwise it indexes the frames around unreadable blocks, so that readers
+// can reach them. If s.Skipped returns any, the index doesn't show that an entry or a timestamp is absent.
 func ScanIndex(s *Scanner, f core.File, size int64, segment *FileHeader, limit core.Index) (*Index, error) {
 	x := NewIndex(segment.BaseOffset, segment.BaseIndex)
-	err := s.Open(f, size, segment)
-	if errors.Is(err, ErrUnreadable) && s.Window.HasBadSector() {
-		s.OpenAs(f, size, segment)
-		err = nil
-	}
+	err := s.OpenKnown(f, size, segment)
 	if err == nil {
-		s.IndexLimit = limit
+		s.IndexLimit, s.Skip = limit, EverySector()
 		err = RebuildIndex(s, x)
 	}
 	switch {
-	case s.Window.Unreadable > 0 && !s.Window.HasBadSector():
-		return nil, s.Window.ReadError()
+	case len(s.Skipped()) > 0 && !s.FailsLocally():
+		return nil, s.SkipError()
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrSegmentUnreadable, err)
 	}

@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -146,14 +147,21 @@ func EachFrame(body []byte, each func(position int, h *FrameHeader, payload []by
 
 // NewestGroup returns the salt and file generation of the group with the highest sequence in a
 // file. Groups from earlier uses of the file have lower sequences.
+// It searches around unreadable blocks, and returns the first read error along with its result. The newest
+// group may then be among those blocks.
 func NewestGroup(w *ScanWindow, layout uint32, shard core.ShardID) (salt uint64, generation uint32,
-	found bool) {
+	found bool, readErr error) {
 	var sequence uint64
-	for at := int64(FileHeaderBytes); at < w.Size; at += core.DiskAlignment {
-		h, err := ParseGroupHeader(w.View(at, GroupHeaderBytes))
+	for at := int64(FileHeaderBytes); at < w.Size && (readErr == nil || !w.Exhausted()); at += core.DiskAlignment {
+		b, err := w.View(at, GroupHeaderBytes)
+		if err != nil {
+			readErr = cmp.Or(readErr, err)
+			continue
+		}
+		h, err := ParseGroupHeader(b)
 		if err == nil && h.Layout == layout && h.Shard == shard && h.Sequence > sequence {
 			salt, generation, sequence = h.Salt, h.FileGeneration, h.Sequence
 		}
 	}
-	return salt, generation, sequence > 0
+	return salt, generation, sequence > 0, readErr
 }

@@ -51,12 +51,13 @@ func checkMarkerVectors(t *testing.T, segment, index []byte) {
 		t.Fatal(err)
 	}
 	var markers []format.Marker
-	for s.Next() {
+	_ = s.Scan(func(*format.FrameHeader, []byte) error {
 		var m format.Marker
 		if s.Frame.Kind == format.FrameMarker && m.Parse(s.Payload) == nil {
 			markers = append(markers, m)
 		}
-	}
+		return nil
+	})
 	if !reflect.DeepEqual(markers, testMarkers) {
 		t.Errorf("the segment's markers are %+v, want %+v", markers, testMarkers)
 	}

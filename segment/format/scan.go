@@ -63,16 +63,15 @@ func (h Hole) String() string {
 // frames and holes. Recovery decides whether a hole is corruption or a torn tail, because that
 // requires the durable index across all of the partition's files.
 //
-//	for sc.Next() { use sc.Frame, sc.Payload, sc.Position }
-//	if sc.Err() != nil { ... }
+// A scan fails at the first block that it needs and can't read, unless Skip covers that block.
 //
 // A scanner can be reopened for another file and keeps its window.
 type Scanner struct {
 	// Header is the file's header.
 	Header FileHeader
 
-	// Frame, Payload and Position describe the frame found by the last call to Next. Payload is a
-	// view into the scanner's window and is valid until the next call.
+	// Frame, Payload and Position describe the frame that Scan found last. Payload is a view into
+	// the scanner's window and is valid until the scan continues.
 	Frame    FrameHeader
 	Payload  []byte
 	Position int64
@@ -80,7 +79,7 @@ type Scanner struct {
 	// Holes are the holes that are followed by a valid frame, in order.
 	Holes []Hole
 
-	// End is the 4 KiB boundary after the last valid frame. It is set once Next has returned false.
+	// End is the 4 KiB boundary after the last valid frame. It is set once the scan has ended.
 	End int64
 
 	// Torn is set if there are nonzero bytes after End, and Tail describes them. A tail whose Cause
@@ -98,7 +97,11 @@ type Scanner struct {
 	// IndexLimit is the first index to ignore in the file, where the scan ends. 0 means no limit.
 	IndexLimit core.Index
 
-	Window   ScanWindow
+	// Skip has the unreadable blocks that become holes instead of failing the scan. Open clears it.
+	Skip BadSectors
+
+	window   ScanWindow
+	skipped  failedBlocks
 	err      error
 	At       int64       // next position to look at
 	index    core.Index  // of the last frame accepted
@@ -113,10 +116,10 @@ type Scanner struct {
 // partition, number and segment must match it.
 func (s *Scanner) Open(r io.ReaderAt, size int64, want *FileHeader) error {
 	s.reset(r, size)
-	s.Window.Sparse() // scans often resume far past the header
-	b := s.Window.View(0, FileHeaderBytes)
-	if s.Window.isUnreadable(0, FileHeaderBytes) {
-		return s.fail(s.Window.ReadError())
+	s.window.Sparse() // scans often resume far past the header
+	b, err := s.window.View(0, FileHeaderBytes)
+	if err != nil {
+		return s.fail(err)
 	}
 	h, err := ParseFileHeader(b)
 	if err != nil {
@@ -133,6 +136,17 @@ func (s *Scanner) Open(r io.ReaderAt, size int64, want *FileHeader) error {
 	}
 	s.begin(&h)
 	return nil
+}
+
+// OpenKnown is like Open for a file whose header is known. It also succeeds if the header can't be read, because
+// that block has no entries.
+func (s *Scanner) OpenKnown(r io.ReaderAt, size int64, h *FileHeader) error {
+	err := s.Open(r, size, h)
+	if errors.Is(err, ErrUnreadable) {
+		s.OpenAs(r, size, h)
+		return nil
+	}
+	return err
 }
 
 // OpenAs starts a scan of a file whose header is corrupt, using h in its place.
@@ -156,42 +170,58 @@ func (s *Scanner) Seek(p SealedPoint) {
 	s.At = p.Position
 	s.End = AlignUp(p.Position)
 	s.index, s.next, s.indexed = p.Index, p.NextOffset, true
-	s.HoleOpen, s.Done = false, false
+	s.HoleOpen, s.Done = false, s.err != nil
 }
 
 // SeekMark continues the scan at the first write that begins at or after a position. Unlike Seek,
-// it accepts any position, and is not misled by record bytes that look like frames.
+// it accepts any position, and is not misled by record bytes that look like frames. The next Scan reports a
+// read error.
 func (s *Scanner) SeekMark(position int64) {
 	core.Assert(position >= FileHeaderBytes, "a scan must start after the file header")
-	s.At, s.indexed, s.HoleOpen, s.Done = position, false, false, false
+	s.At, s.indexed, s.HoleOpen, s.Done = position, false, false, s.err != nil
 	s.resync(ErrWriteMissing, position-1)
 	s.HoleOpen = false
 }
 
-// NextIndexed is like Next, but skips frames that are not log entries, such as write marks.
-func (s *Scanner) NextIndexed() bool {
-	for s.Next() {
-		if FrameIndexed(s.Frame.Kind) {
-			return true
+// ErrStopScan is returned by the callback of Scan to stop without an error.
+var ErrStopScan = errors.New("the scan was stopped")
+
+// Scan calls each for the remaining valid frames, write marks included. It returns the first error of each, an
+// ErrUnreadable or an ErrFrameUnknown. After ErrStopScan it returns nil, and another call continues the scan.
+func (s *Scanner) Scan(each func(h *FrameHeader, payload []byte) error) error {
+	for s.advance() {
+		if err := each(&s.Frame, s.Payload); err == ErrStopScan {
+			return nil
+		} else if err != nil {
+			return err
 		}
 	}
-	return false
+	return s.err
 }
 
+// ScanEntries is like Scan, but omits frames that are not log entries, such as write marks.
+func (s *Scanner) ScanEntries(each func(h *FrameHeader, payload []byte) error) error {
+	return s.Scan(func(h *FrameHeader, payload []byte) error {
+		if !FrameIndexed(h.Kind) {
+			return nil
+		}
+		return each(h, payload)
+	})
+}
+
+// Release lets another scanner use this one's memory.
+func (s *Scanner) Release() { s.window.Release() }
+
 func (s *Scanner) reset(r io.ReaderAt, size int64) {
-	w := s.Window
+	w := s.window
 	w.Reset(r, size)
-	*s = Scanner{Window: w, Holes: s.Holes[:0]}
+	*s = Scanner{window: w, Holes: s.Holes[:0]}
 }
 
 func (s *Scanner) fail(err error) error {
 	s.err, s.Done = err, true
 	return err
 }
-
-// Err returns the error that ended the scan early: an unknown frame (ErrFrameUnknown), or an
-// unreadable device.
-func (s *Scanner) Err() error { return s.err }
 
 // EndsInDiscardedFrame reports whether a finished scan's torn tail begins at the given position, with
 // the start of a frame that comes after index last. Recovery leaves such a frame after a torn write,
@@ -201,7 +231,10 @@ func (s *Scanner) EndsInDiscardedFrame(at int64, last core.Index) bool {
 	if !s.Torn || s.Tail.Start != at || errors.Is(s.Tail.Cause, ErrUnreadable) {
 		return false
 	}
-	rest := s.Window.View(at, int(AlignUp(at)-at))
+	rest, err := s.window.View(at, int(AlignUp(at)-at))
+	if err != nil {
+		return false
+	}
 	if len(rest) < FrameHeaderBytes { // the block ends inside the header
 		n := min(len(rest), len(FrameMagicBytes))
 		return n > 0 && bytes.HasPrefix(rest, FrameMagicBytes[:n])
@@ -210,10 +243,11 @@ func (s *Scanner) EndsInDiscardedFrame(at int64, last core.Index) bool {
 	return err == nil && h.Partition == s.Header.Partition && FrameIndexed(h.Kind) && h.Index > last
 }
 
-// Next finds the next valid frame, write marks included.
-func (s *Scanner) Next() bool {
+// advance finds the next valid frame, write marks included.
+func (s *Scanner) advance() bool {
 	for !s.Done {
 		switch h, payload, err := s.parse(s.At); {
+		case s.err != nil:
 		case err == nil && s.IndexLimit > 0 && FrameIndexed(h.Kind) && h.Index >= s.IndexLimit:
 			s.Done = true
 		case err == nil:
@@ -230,7 +264,7 @@ func (s *Scanner) Next() bool {
 			// The header is valid, so its length is too. If valid data follows, only this frame is
 			// lost.
 			behind := s.At + FrameHeaderBytes + int64(h.Bytes)
-			s.open(err, behind)
+			s.open(err)
 			s.hole.IndexNext = max(s.hole.IndexNext, h.Index+1)
 			s.hole.OffsetNext = max(s.hole.OffsetNext, h.Next())
 			if _, _, e := s.parse(behind); e == nil || errors.Is(e, errScanPadding) ||
@@ -240,14 +274,10 @@ func (s *Scanner) Next() bool {
 				s.resync(err, s.At)
 			}
 		case s.markLost():
-			s.open(err, s.At+FrameHeaderBytes)
+			s.open(err)
 			s.At += FrameHeaderBytes
 		default:
 			s.resync(err, s.At)
-		}
-		if s.Window.Unreadable > ScanUnreadableMax {
-			s.fail(fmt.Errorf("%w: more than %d blocks are unreadable; last error: %w", ErrUnreadable, ScanUnreadableMax,
-				s.Window.Err))
 		}
 	}
 	return false
@@ -261,17 +291,17 @@ var (
 // parse examines one position. In addition to the frame errors, it distinguishes padding within a
 // block (errScanPadding) from a block that starts with zeros (errScanZeros).
 func (s *Scanner) parse(at int64) (FrameHeader, []byte, error) {
-	if at >= s.Window.Size {
+	if at >= s.window.Size {
 		return FrameHeader{}, nil, errScanZeros
 	}
-	rest := s.Window.View(at, int(AlignUp(at+1)-at)) // up to the end of the block
+	rest := s.view(at, int(AlignUp(at+1)-at)) // up to the end of the block
 	if AllZero(rest) {
 		if at%core.DiskAlignment == 0 {
 			return FrameHeader{}, nil, errScanZeros
 		}
 		return FrameHeader{}, nil, errScanPadding
 	}
-	h, err := ParseFrameHeader(s.Window.View(at, FrameHeaderBytes))
+	h, err := ParseFrameHeader(s.view(at, FrameHeaderBytes))
 	if err == nil || errors.Is(err, ErrFrameUnknown) {
 		if h.Partition != s.Header.Partition {
 			return h, nil, ErrFrameForeign
@@ -290,7 +320,7 @@ func (s *Scanner) parse(at int64) (FrameHeader, []byte, error) {
 	if h.Bytes > FramePayloadBytesMax {
 		return h, nil, ErrFrameBytes
 	}
-	payload := s.Window.View(at+FrameHeaderBytes, int(h.Bytes))
+	payload := s.view(at+FrameHeaderBytes, int(h.Bytes))
 	if len(payload) < int(h.Bytes) || crc32.Checksum(payload, Castagnoli) != h.PayloadCRC {
 		return h, nil, ErrFramePayload
 	}
@@ -324,21 +354,18 @@ func (s *Scanner) found(h FrameHeader, payload []byte) {
 	if s.HoleOpen {
 		s.hole.IndexNext = max(h.Index, s.hole.IndexFirst)
 		s.hole.OffsetNext = max(h.BaseOffset, s.hole.OffsetFirst)
+		s.blameSkipped(&s.hole, s.hole.End)
 		s.Holes = append(s.Holes, s.hole)
 		s.HoleOpen = false
 	}
 	s.index, s.next, s.indexed = h.Index, h.Next(), true
 }
 
-// open starts a hole at s.At, or extends the current hole if no valid frame has ended it yet. The
-// end argument is the position where the invalid bytes stop.
-func (s *Scanner) open(cause error, end int64) {
+// open starts a hole at s.At, or extends the current hole if no valid frame has ended it yet.
+func (s *Scanner) open(cause error) {
 	if s.HoleOpen {
 		s.hole.End = -1
 		return
-	}
-	if s.Window.isUnreadable(s.At, end) {
-		cause = fmt.Errorf("%w: %w", ErrUnreadable, s.Window.Err)
 	}
 	s.HoleOpen = true
 	s.hole = Hole{Start: s.At, End: -1, Cause: cause, IndexFirst: s.index + 1, OffsetFirst: s.next}
@@ -351,12 +378,15 @@ func (s *Scanner) open(cause error, end int64) {
 func (s *Scanner) resync(cause error, from int64) {
 	dirty := cause != ErrWriteMissing
 	anchor := s.anchor(from)
-	for at := from + 1; at < s.Window.Size; {
+	for at := from + 1; at < s.window.Size; {
 		// Chunks overlap by one byte less than a header, so that no header is missed between two.
-		b := s.Window.View(at, int(AlignUp(at+resyncBytes+FrameHeaderBytes-1)-at))
+		b := s.view(at, int(AlignUp(at+resyncBytes+FrameHeaderBytes-1)-at))
+		if s.err != nil {
+			return
+		}
 		if anchor >= 0 && anchor < at+resyncBytes {
 			if i := FindMark(&s.Header, b, at); i < 0 || at+int64(i) > anchor {
-				s.open(cause, s.At+FrameHeaderBytes)
+				s.open(cause)
 				s.At = anchor
 				return
 			}
@@ -365,30 +395,27 @@ func (s *Scanner) resync(cause error, from int64) {
 			// Jump to the next written range, starting after the bytes just read. Reading a
 			// preallocated block makes the file system report it as written.
 			if at += int64(len(b)); anchor < 0 {
-				at, _ = s.Window.extent(at)
+				at, _ = s.window.extent(at)
 			}
 			continue
 		}
 		dirty = true
 		if i := FindMark(&s.Header, b, at); i >= 0 {
-			s.open(cause, s.At+FrameHeaderBytes)
+			s.open(cause)
 			s.At = at + int64(i)
 			return
 		}
 		at += resyncBytes
 	}
 	s.Done = true
-	if dirty || s.Window.BadLast >= from&^(core.DiskAlignment-1) {
-		s.open(cause, s.At+FrameHeaderBytes)
+	if dirty || len(s.skipped.within(from, s.window.Size)) > 0 {
+		s.open(cause)
 	}
 	if s.HoleOpen {
 		s.Torn = true
 		s.Tail = s.hole
-		s.Tail.End = s.Window.Size
-		if s.Window.BadLast+core.DiskAlignment > s.Tail.Start && s.Window.BadLast >= 0 &&
-			!errors.Is(s.Tail.Cause, ErrUnreadable) {
-			s.Tail.Cause = fmt.Errorf("%w: %w", ErrUnreadable, s.Window.Err)
-		}
+		s.Tail.End = s.window.Size
+		s.blameSkipped(&s.Tail, s.Tail.End)
 		s.End = AlignUp(s.Tail.Start)
 	}
 }
@@ -481,7 +508,7 @@ func AllZero(b []byte) bool {
 // write mark. It returns false if that mark is lost too.
 func (s *Scanner) Salvage(f core.File, size int64) bool {
 	s.reset(f, size)
-	h, err := ParseFrameHeader(s.Window.View(FileHeaderBytes, FrameHeaderBytes))
+	h, err := ParseFrameHeader(s.view(FileHeaderBytes, FrameHeaderBytes))
 	if err != nil || h.Kind != FrameWriteMark {
 		return false
 	}

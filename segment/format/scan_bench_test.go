@@ -33,8 +33,9 @@ func BenchmarkScanner(b *testing.B) {
 		if err := s.Open(bytes.NewReader(w.Bytes), int64(len(w.Bytes)), nil); err != nil {
 			b.Fatal(err)
 		}
-		for s.Next() {
-		}
+		_ = s.Scan(func(*format.FrameHeader, []byte) error {
+			return nil
+		})
 	}
 }
 

@@ -375,7 +375,7 @@ func FuzzScanner(f *testing.F) {
 			t.Fatal(err)
 		}
 		last := int64(0)
-		for s.Next() {
+		_ = s.Scan(func(*format.FrameHeader, []byte) error {
 			if s.Position <= last || s.Position+format.FrameHeaderBytes+int64(s.Frame.Bytes) > int64(len(b)) {
 				t.Fatalf("frame at %d after %d, %d bytes", s.Position, last, len(b))
 			}
@@ -383,7 +383,8 @@ func FuzzScanner(f *testing.F) {
 			if _, _, err := format.ParseFrame(b[s.Position:]); err != nil {
 				t.Fatal(err)
 			}
-		}
+			return nil
+		})
 		for _, h := range s.Holes {
 			if h.End <= h.Start || h.IndexNext < h.IndexFirst || h.OffsetNext < h.OffsetFirst {
 				t.Fatalf("hole %v", h)
@@ -391,7 +392,8 @@ func FuzzScanner(f *testing.F) {
 		}
 		// An incomplete header must also be rejected without a panic.
 		_ = s.Open(bytes.NewReader(body), int64(len(body)), nil)
-		for s.Next() {
-		}
+		_ = s.Scan(func(*format.FrameHeader, []byte) error {
+			return nil
+		})
 	})
 }

@@ -11,13 +11,12 @@ import (
 func TestATruncatedFileIsNotAnOutageOfTheDisk(t *testing.T) {
 	const size = 4 * core.DiskAlignment
 	for _, length := range []int{size - 100, core.DiskAlignment} {
-		var w ScanWindow
-		w.Reset(bytes.NewReader(make([]byte, length)), size)
-		w.View(0, size)
-		if !w.HasBadSector() || w.FailedOutside(nil) {
-			t.Errorf("with %d of %d bytes, readers would wait instead of skipping the missing end", length, size)
+		var s Scanner
+		s.OpenAs(bytes.NewReader(make([]byte, length)), size, &FileHeader{})
+		if err := s.Scan(nil); err != nil || !s.FailsLocally() || len(s.Skipped()) > 0 {
+			t.Errorf("with %d of %d bytes, readers would wait instead of skipping the missing end: %v", length, size, err)
 		}
-		if _, retried := errors.AsType[*BlockError](w.Err); retried {
+		if _, retried := errors.AsType[*BlockError](s.Tail.Cause); retried || !s.Torn {
 			t.Errorf("with %d of %d bytes, the scrub would keep retrying the missing end", length, size)
 		}
 	}

@@ -1,6 +1,7 @@
 package format
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -8,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// BlockError is a read error, and the position of the first block that a scan could not read.
+// BlockError is a read error, and the position of the block that could not be read.
 type BlockError struct {
 	Position int64
 	Err      error
@@ -35,49 +36,86 @@ func BlockReadable(r io.ReaderAt, position int64) bool {
 	return err == nil || err == io.EOF && n > 0
 }
 
-// ReadError returns an ErrUnreadable if a block could not be read, and otherwise nil.
-func (w *ScanWindow) ReadError() error {
-	if w.Unreadable == 0 {
-		return nil
-	}
-	return fmt.Errorf("%w: %w", ErrUnreadable, w.Err)
+// failedBlock is a block that a window could not read.
+type failedBlock struct {
+	position int64
+	err      error // wraps ErrUnreadable, and a BlockError unless the block is missing
+	missing  bool  // the disk works, but the file is too short
 }
 
-// HasBadSector reports whether the first unreadable block fails again, between two successful reads
-// of the file's first or last block. That distinguishes a bad sector from an outage of the disk.
-// The missing end of a truncated file counts too, because waiting won't bring it back.
-func (w *ScanWindow) HasBadSector() bool {
-	if !w.diskFailed {
-		return w.Unreadable > 0
+// failedBlocks is a set of blocks, in order of position.
+type failedBlocks []failedBlock
+
+// within returns the blocks that overlap [at, end).
+func (f failedBlocks) within(at, end int64) failedBlocks {
+	for len(f) > 0 && f[0].position+core.DiskAlignment <= at {
+		f = f[1:]
+	}
+	for len(f) > 0 && f[len(f)-1].position >= end {
+		f = f[:len(f)-1]
+	}
+	return f
+}
+
+func (f *failedBlocks) add(b failedBlock) {
+	if before := f.within(0, b.position); len(f.within(b.position, b.position+1)) == 0 {
+		*f = slices.Insert(*f, len(before), b)
+	}
+}
+
+// view returns n bytes from a position. It substitutes zeros for the unreadable blocks that the scan may skip, and
+// ends the scan at any other. The missing end of a truncated file is always skipped, because it won't come back.
+func (s *Scanner) view(at int64, n int) []byte {
+	b := s.window.viewWithZeros(at, n)
+	for _, block := range s.window.failed.within(at, at+int64(len(b))) {
+		switch {
+		case s.err != nil:
+		case !block.missing && !s.Skip.Covers(block.position):
+			s.fail(block.err)
+		case len(s.skipped) > ScanUnreadableMax:
+			s.fail(fmt.Errorf("more than %d blocks are unreadable; last error: %w", ScanUnreadableMax, block.err))
+		default:
+			s.skipped.add(block)
+		}
+	}
+	return b
+}
+
+// blameSkipped makes a read error the cause of a hole, if the scan has skipped a block between the hole's start and end.
+func (s *Scanner) blameSkipped(h *Hole, end int64) {
+	if blocks := s.skipped.within(h.Start, end); len(blocks) > 0 && !errors.Is(h.Cause, ErrUnreadable) {
+		h.Cause = blocks[0].err
+	}
+}
+
+// Skipped returns the positions of the blocks that the scan has skipped after a disk error, in order.
+func (s *Scanner) Skipped() (positions []int64) {
+	for _, block := range s.skipped {
+		if !block.missing {
+			positions = append(positions, block.position)
+		}
+	}
+	return positions
+}
+
+// SkipError returns the error of the first block that the scan has skipped, or nil if there is none.
+func (s *Scanner) SkipError() error {
+	if len(s.skipped) == 0 {
+		return nil
+	}
+	return s.skipped[0].err
+}
+
+// FailsLocally reports whether the first unreadable block fails again, between two successful reads of the file's
+// first or last block. It tells an outage of the whole disk from other errors, but doesn't confirm a bad sector.
+// The missing end of a truncated file counts as local.
+func (s *Scanner) FailsLocally() bool {
+	w := &s.window
+	i := slices.IndexFunc(w.failed, func(b failedBlock) bool { return !b.missing })
+	if i < 0 {
+		return len(w.failed) > 0
 	}
 	return slices.ContainsFunc([]int64{0, AlignUp(w.Size) - core.DiskAlignment}, func(other int64) bool {
-		return BlockReadable(w.r, other) && !BlockReadable(w.r, w.badFirst) && BlockReadable(w.r, other)
+		return BlockReadable(w.r, other) && !BlockReadable(w.r, w.failed[i].position) && BlockReadable(w.r, other)
 	})
-}
-
-// BlockRange has the positions of the first and the last block that a scan could not read.
-type BlockRange struct{ First, Last int64 }
-
-// Within reports whether both blocks are in the holes.
-func (b BlockRange) Within(holes []Hole) bool {
-	known := func(block int64) bool {
-		return slices.ContainsFunc(holes, func(h Hole) bool { return h.Contains(block) })
-	}
-	return known(b.First) && known(b.Last)
-}
-
-// Contains reports whether a file position is in the hole.
-func (h Hole) Contains(position int64) bool { return h.Start <= position && position < h.End }
-
-// FailedBlocks returns the unreadable blocks if the disk has returned an error, and otherwise nil.
-func (w *ScanWindow) FailedBlocks() *BlockRange {
-	if !w.diskFailed {
-		return nil
-	}
-	return &BlockRange{w.badFirst, w.BadLast}
-}
-
-// FailedOutside reports whether the disk returned an error for blocks that are not within the holes.
-func (w *ScanWindow) FailedOutside(holes []Hole) bool {
-	return w.diskFailed && !w.FailedBlocks().Within(holes)
 }

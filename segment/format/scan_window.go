@@ -8,26 +8,26 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// ScanWindow reads a file through one reused buffer in large aligned reads. An unreadable block is
-// recorded and reads as zeros, so that an error affects only its own range.
+// ScanWindow reads a file through one reused buffer in large aligned reads. A block that can't be read
+// fails only the views that overlap it, until the next Reset.
 type ScanWindow struct {
-	r          io.ReaderAt
-	Size       int64
-	buf        []byte // the window's memory
-	ahead      int    // minimum size of the next read; 0 means ScanWindowBytes
-	start      int64  // file position of buf[0], block aligned
-	have       int    // valid bytes of buf
-	Err        error  // the last read error
-	Unreadable int    // number of unreadable blocks
-	badFirst   int64  // positions of the first and last such block
-	BadLast    int64
-	diskFailed bool // a block is unreadable because of an error, and not because the file is too short
+	r      io.ReaderAt
+	Size   int64
+	buf    []byte // the window's memory
+	ahead  int    // minimum size of the next read; 0 means ScanWindowBytes
+	start  int64  // file position of buf[0], block aligned
+	have   int    // valid bytes of buf
+	failed failedBlocks
 }
 
 // Reset switches to another file and keeps the buffer.
 func (w *ScanWindow) Reset(r io.ReaderAt, size int64) {
-	*w = ScanWindow{r: r, Size: size, buf: w.buf, badFirst: -1, BadLast: -1}
+	*w = ScanWindow{r: r, Size: size, buf: w.buf}
 }
+
+// Exhausted reports whether more than ScanUnreadableMax blocks have failed. A caller that continues after
+// errors should give up then.
+func (w *ScanWindow) Exhausted() bool { return len(w.failed) > ScanUnreadableMax }
 
 // windowBuffers holds buffers of ScanWindowBytes. A startup scans many files, one window each.
 var windowBuffers = sync.Pool{New: func() any { return new([ScanWindowBytes]byte) }}
@@ -55,8 +55,18 @@ const windowAheadMin = core.DiskAlignment
 func (w *ScanWindow) Sparse() { w.ahead = windowAheadMin }
 
 // View returns n bytes from a position, or fewer at the end of the file. The bytes are valid until
-// the next call that moves the window.
-func (w *ScanWindow) View(at int64, n int) []byte {
+// the next call that moves the window. If a block among them can't be read, View returns no bytes and an
+// ErrUnreadable. That error also wraps a *BlockError, unless the file is shorter than its size.
+func (w *ScanWindow) View(at int64, n int) ([]byte, error) {
+	b := w.viewWithZeros(at, n)
+	if failed := w.failed.within(at, at+int64(len(b))); len(failed) > 0 && len(b) > 0 {
+		return nil, failed[0].err
+	}
+	return b, nil
+}
+
+// viewWithZeros is like View, but has zeros in place of the blocks in w.failed.
+func (w *ScanWindow) viewWithZeros(at int64, n int) []byte {
 	if at >= w.Size || n <= 0 {
 		return nil
 	}
@@ -103,45 +113,36 @@ func (w *ScanWindow) fill(at int64, n int) {
 	w.have = int(min(int64(want), w.Size-start))
 	b := w.buf[:w.have]
 	if got, err := w.r.ReadAt(b[from:], start+int64(from)); from+got < len(b) {
-		w.refill(b, from+got, err)
+		w.refill(b, from+got, asked, err)
 	}
 }
 
-// refill retries a failed read block by block.
-func (w *ScanWindow) refill(b []byte, got int, err error) {
+// refill retries a failed read block by block. Beyond the bytes that were asked for, it ends the window at the
+// first failure, because each one can take the device's timeout.
+func (w *ScanWindow) refill(b []byte, got, asked int, err error) {
 	for from := got &^ (core.DiskAlignment - 1); from < len(b); from += core.DiskAlignment {
 		block := b[from:min(from+core.DiskAlignment, len(b))]
+		position := w.start + int64(from)
 		n, e := 0, err
-		if w.Unreadable <= ScanUnreadableMax {
-			n, e = w.r.ReadAt(block, w.start+int64(from))
+		if !w.Exhausted() {
+			n, e = w.r.ReadAt(block, position)
 		}
 		if n == len(block) {
 			continue
 		}
-		if e == nil || e == io.EOF {
-			e = fmt.Errorf("the file ends at byte %d, although its size is %d", w.start+int64(from+n), w.Size)
+		missing := e == nil || e == io.EOF
+		if missing {
+			e = fmt.Errorf("the file ends at byte %d, although its size is %d", position+int64(n), w.Size)
 		} else {
-			w.diskFailed = true
+			e = &BlockError{Position: position, Err: e}
 		}
 		clear(block)
-		position := w.start + int64(from)
-		if position > w.BadLast {
-			w.Unreadable++
-			w.BadLast = position
-		}
-		if w.badFirst < 0 {
-			w.badFirst = position
-		}
-		w.Err = e
-		if w.diskFailed {
-			w.Err = &BlockError{Position: w.badFirst, Err: e}
+		w.failed.add(failedBlock{position: position, err: fmt.Errorf("%w: %w", ErrUnreadable, e), missing: missing})
+		if from+len(block) >= asked {
+			w.have = from + len(block)
+			return
 		}
 	}
-}
-
-// isUnreadable reports whether [at, end) overlaps the range of unreadable blocks.
-func (w *ScanWindow) isUnreadable(at, end int64) bool {
-	return w.badFirst >= 0 && end > w.badFirst && at < w.BadLast+core.DiskAlignment
 }
 
 // SparseFile is a file that can report which ranges have been written.

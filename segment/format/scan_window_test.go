@@ -36,7 +36,7 @@ func TestWindowDoesNotReadPastWrittenData(t *testing.T) {
 	var w format.ScanWindow
 	w.Reset(f, size)
 	for at := int64(0); at < written+2*core.DiskAlignment; at += core.DiskAlignment {
-		if b := w.View(at, core.DiskAlignment); len(b) != core.DiskAlignment {
+		if b, _ := w.View(at, core.DiskAlignment); len(b) != core.DiskAlignment {
 			t.Fatalf("%d bytes at %d", len(b), at)
 		}
 	}
@@ -59,7 +59,7 @@ func TestWindowReadsTheRequestedRange(t *testing.T) {
 	w.Reset(f, int64(len(content)))
 	for at := 0; at < len(content); {
 		n := min(3000+at/7, len(content)-at)
-		if b := w.View(int64(at), n); !bytes.Equal(b, content[at:at+n]) {
+		if b, _ := w.View(int64(at), n); !bytes.Equal(b, content[at:at+n]) {
 			t.Fatalf("%d bytes at %d are not what the file holds", n, at)
 		}
 		at += n
@@ -75,7 +75,7 @@ func TestWindowReadsEachByteOnce(t *testing.T) {
 	w.Reset(f, int64(len(content)))
 	for at := 0; at < len(content); {
 		n := min(300<<10, len(content)-at)
-		if b := w.View(int64(at), n); !bytes.Equal(b, content[at:at+n]) {
+		if b, _ := w.View(int64(at), n); !bytes.Equal(b, content[at:at+n]) {
 			t.Fatalf("%d bytes at %d are not what the file holds", n, at)
 		}
 		at += n

@@ -110,18 +110,20 @@ func dumpSegment(f core.File, size int64, name string, headless bool, r *Report)
 		return
 	}
 	shown := 0
-	for s.Next() {
+	s.Skip = format.EverySector()
+	err := s.Scan(func(h *format.FrameHeader, payload []byte) error {
 		for ; shown < len(s.Holes); shown++ {
 			r.addCorruption(holeLine(name, s.Holes[shown], s.Header.Partition, false))
 		}
-		r.add(newFrameLine(name, s.Position, &s.Frame, s.Payload))
-	}
+		r.add(newFrameLine(name, s.Position, h, payload))
+		return nil
+	})
 	for ; shown < len(s.Holes); shown++ {
 		r.addCorruption(holeLine(name, s.Holes[shown], s.Header.Partition, false))
 	}
 	switch {
-	case s.Err() != nil:
-		r.corruptf(name, "%v", s.Err())
+	case err != nil:
+		r.corruptf(name, "%v", err)
 	case s.Torn:
 		// Frames that a mark in this same file records as durable are not a torn tail.
 		torn := s.Durable < s.Tail.IndexFirst && !errors.Is(s.Tail.Cause, format.ErrUnreadable)

@@ -261,20 +261,22 @@ func (e *exporter) scanSegment(name string, header *format.FileHeader, end core.
 	if err := s.Open(f, size, header); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	for s.Next() {
-		if h := &s.Frame; format.FrameIndexed(h.Kind) && h.Index < end {
+	s.Skip = format.EverySector()
+	err = s.Scan(func(h *format.FrameHeader, _ []byte) error {
+		if format.FrameIndexed(h.Kind) && h.Index < end {
 			e.frames = append(e.frames, exportedFrame{segment: name, Frame: replay.Frame{Index: h.Index,
 				Generation: h.Generation, Base: h.BaseOffset, Span: h.Span, Bytes: h.Bytes, Flags: h.Flags,
 				Kind: h.Kind, Position: s.Position}})
 		} else if h.Kind == format.FrameWriteMark {
 			e.recordDurable(h.Index, h.Generation)
 		}
-	}
+		return nil
+	})
 	// In other segments, corruption shows as a gap in the offsets.
-	if s.Window.Unreadable > 0 || header.ReplacesNext > 0 && (len(s.Holes) > 0 || s.Torn) {
+	if s.SkipError() != nil || header.ReplacesNext > 0 && (len(s.Holes) > 0 || s.Torn) {
 		e.problemf("%s is corrupt", name)
 	}
-	return s.Err()
+	return err
 }
 
 // selectFrames keeps the newest intact copy of each entry, and reports missing entries.

@@ -70,6 +70,8 @@ type JournalScanner struct {
 	SyncedMax uint64
 
 	window  format.ScanWindow
+	readErr error // of the last view that failed
+	readEnd int64 // the highest end of such a view
 	err     error
 	at      int64
 	started bool
@@ -81,7 +83,11 @@ type JournalScanner struct {
 func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *format.FileHeader) error {
 	s.window.Reset(r, size)
 	*s = JournalScanner{window: s.window, Holes: s.Holes[:0]}
-	h, err := format.ParseFileHeader(s.window.View(0, format.FileHeaderBytes))
+	b, err := s.window.View(0, format.FileHeaderBytes)
+	if err != nil {
+		return s.fail(fmt.Errorf("%w: %w", format.ErrFileHeader, err))
+	}
+	h, err := format.ParseFileHeader(b)
 	if err != nil {
 		return s.fail(err)
 	}
@@ -111,7 +117,7 @@ func (s *JournalScanner) Salvage(r io.ReaderAt, size int64, want *format.FileHea
 	*s = JournalScanner{window: s.window, Holes: s.Holes[:0], Header: *want, at: format.FileHeaderBytes,
 		End: format.FileHeaderBytes}
 	var found bool
-	s.Header.Salt, s.Header.FileGeneration, found = format.NewestGroup(&s.window, want.Layout, want.Shard)
+	s.Header.Salt, s.Header.FileGeneration, found, _ = format.NewestGroup(&s.window, want.Layout, want.Shard) // Next reports read errors
 	s.done = !found
 	return found
 }
@@ -150,7 +156,10 @@ func (s *JournalScanner) Next() bool {
 		}
 	}
 	// Looking beyond a hole may have moved the window.
-	s.Body = s.window.View(at+format.GroupHeaderBytes, int(h.Bytes))
+	if s.Body, err = s.window.View(at+format.GroupHeaderBytes, int(h.Bytes)); err != nil {
+		s.fail(err)
+		return false
+	}
 	s.Group, s.Position, s.started = h, at, true
 	s.SyncedMax = max(s.SyncedMax, h.Synced)
 	s.Expected = h.Sequence + 1
@@ -165,10 +174,19 @@ func (s *JournalScanner) restarts(h *format.GroupHeader) bool {
 	return h.Flags&format.GroupRestart != 0 && h.Sequence >= s.Expected && h.Synced < s.Expected
 }
 
+// view returns no bytes after a read error, and keeps the error as the cause of the hole or torn end.
+func (s *JournalScanner) view(at int64, n int) []byte {
+	b, err := s.window.View(at, n)
+	if err != nil {
+		s.readErr, s.readEnd = err, max(s.readEnd, at+int64(n))
+	}
+	return b
+}
+
 // parse checks whether a complete, valid journal write that carries this file's salt starts at a
 // position, and returns its header.
 func (s *JournalScanner) parse(at int64) (format.GroupHeader, error) {
-	b := s.window.View(at, core.DiskAlignment)
+	b := s.view(at, core.DiskAlignment)
 	if format.AllZero(b) {
 		return format.GroupHeader{}, errScanZeros
 	}
@@ -186,7 +204,7 @@ func (s *JournalScanner) parse(at int64) (format.GroupHeader, error) {
 	if h.Bytes > core.JournalGroupBytesMax {
 		return h, format.ErrGroupBody
 	}
-	_, _, err = format.ParseGroup(s.window.View(at, format.GroupHeaderBytes+int(h.Bytes)))
+	_, _, err = format.ParseGroup(s.view(at, format.GroupHeaderBytes+int(h.Bytes)))
 	return h, err
 }
 
@@ -199,7 +217,7 @@ func (s *JournalScanner) resync(cause error) (int64, format.GroupHeader, error) 
 	var found format.GroupHeader
 	foundAt := int64(-1)
 	beyond := 0
-	for at := s.at; at < s.window.Size && s.err == nil; {
+	for at := s.at; at < s.window.Size && s.err == nil && !s.window.Exhausted(); {
 		h, err := s.parse(at)
 		if err != nil || s.started && h.Sequence < s.Expected {
 			at += core.DiskAlignment
@@ -222,8 +240,8 @@ func (s *JournalScanner) resync(cause error) (int64, format.GroupHeader, error) 
 		}
 		if s.SyncedMax = max(s.SyncedMax, h.Synced); s.SyncedMax >= missing &&
 			(s.started || found.Flags&format.GroupRestart == 0) {
-			if s.window.BadLast >= s.at {
-				cause = fmt.Errorf("%w: %w", format.ErrUnreadable, s.window.Err)
+			if s.readEnd > s.at {
+				cause = s.readErr
 			}
 			s.Holes = append(s.Holes, JournalHole{Start: s.at, End: foundAt, First: s.Expected,
 				Next: found.Sequence, Cause: cause})
@@ -234,15 +252,14 @@ func (s *JournalScanner) resync(cause error) (int64, format.GroupHeader, error) 
 		}
 		at = format.AlignUp(at + format.GroupHeaderBytes + int64(h.Bytes))
 	}
-	if s.window.Unreadable > format.ScanUnreadableMax {
-		s.fail(fmt.Errorf("%w: more than %d blocks are unreadable; last error: %w", format.ErrUnreadable, format.ScanUnreadableMax,
-			s.window.Err))
+	if s.window.Exhausted() {
+		s.fail(fmt.Errorf("more than %d blocks are unreadable; last error: %w", format.ScanUnreadableMax, s.readErr))
 	}
 	if s.err != nil {
 		return 0, found, s.err
 	}
-	if s.window.BadLast >= s.at {
-		cause = fmt.Errorf("%w: %w", format.ErrUnreadable, s.window.Err)
+	if s.readEnd > s.at {
+		cause = s.readErr
 		torn = true
 	}
 	s.Torn, s.Beyond = torn, beyond

@@ -113,8 +113,8 @@ func (p *partitionVerifier) checkHeader(name string, base core.Offset, number co
 		// recovery removes it.
 		var w format.ScanWindow
 		w.Reset(f, size)
-		neverWritten := format.AllZero(w.View(format.FileHeaderBytes, 2*format.FrameHeaderBytes)) &&
-			w.Unreadable == 0
+		first, readErr := w.View(format.FileHeaderBytes, 2*format.FrameHeaderBytes)
+		neverWritten := readErr == nil && format.AllZero(first)
 		p.report.addCorruption(CorruptionLine{File: name, End: int64(len(b)), What: err.Error(), Torn: neverWritten})
 		if neverWritten || !p.scanner.Salvage(f, size) {
 			return nil
@@ -223,7 +223,8 @@ func (p *partitionVerifier) checkSegment(v *verifiedSegment) error {
 	p.index.Reset(v.header.BaseOffset, v.header.BaseIndex)
 	state := p.states[v.header.Segment]
 	index, next := v.header.BaseIndex-1, v.header.BaseOffset
-	for s.Next() {
+	s.Skip = format.EverySector()
+	err = s.Scan(func(*format.FrameHeader, []byte) error {
 		if state != nil && s.Position >= state.Position {
 			p.checkState(v, state, index, next)
 			state = nil
@@ -240,7 +241,7 @@ func (p *partitionVerifier) checkSegment(v *verifiedSegment) error {
 		}
 		p.index.AddScanned(s)
 		if !format.FrameIndexed(s.Frame.Kind) {
-			continue
+			return nil
 		}
 		p.sum.Frames++
 		p.journaled.trackLogStart(&s.Frame, s.Payload)
@@ -250,15 +251,16 @@ func (p *partitionVerifier) checkSegment(v *verifiedSegment) error {
 		}
 		p.runs = addToRuns(p.runs, &s.Frame, first, v.name)
 		index, next = s.Frame.Index, s.Frame.Next()
-	}
+		return nil
+	})
 	if state != nil && state.Position <= s.End {
 		p.checkState(v, state, index, next)
 	} else if state != nil {
 		p.report.corruptf(stateName(v.name), "refers to position %d, but its segment ends at %d",
 			state.Position, s.End)
 	}
-	if s.Err() != nil {
-		p.report.corruptf(v.name, "%v", s.Err())
+	if err != nil {
+		p.report.corruptf(v.name, "%v", err)
 	}
 	v.holes, v.torn, v.tail = slices.Clone(s.Holes), s.Torn, s.Tail
 	if v.header.ReplacesNext > 0 && index+1 != v.header.ReplacesNext {

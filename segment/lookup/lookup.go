@@ -1,8 +1,6 @@
 package lookup
 
 import (
-	"fmt"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
@@ -105,15 +103,15 @@ func (l *Job) file(s *format.Scanner, source *Source) error {
 	if source.From.Position > 0 {
 		s.Seek(source.From)
 	}
-	for !l.done && s.Next() {
-		if s.Frame.Kind == format.FrameData {
-			l.batches(s.Payload)
+	return s.Scan(func(h *format.FrameHeader, payload []byte) error {
+		if h.Kind == format.FrameData {
+			l.batches(payload)
 		}
-	}
-	if s.Window.Unreadable > 0 && (len(s.Holes) > 0 || s.Torn) { // the result may be among the skipped records
-		return fmt.Errorf("%w: %w", format.ErrUnreadable, s.Window.Err)
-	}
-	return s.Err()
+		if l.done {
+			return format.ErrStopScan
+		}
+		return nil
+	})
 }
 
 func (l *Job) batches(b []byte) {

@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -197,7 +198,13 @@ func ReadFile(d *Location, listed format.JournalFile) (*File, error) {
 	var w format.ScanWindow
 	defer w.Release()
 	w.Reset(file, size)
-	f.Header, f.Bad = format.ParseFileHeader(w.View(0, format.FileHeaderBytes))
+	var readErr error
+	view := func(at int64, n int) []byte { // checkReadable decides whether the unreadable blocks are needed
+		b, err := w.View(at, n)
+		readErr = cmp.Or(readErr, err)
+		return b
+	}
+	f.Header, f.Bad = format.ParseFileHeader(view(0, format.FileHeaderBytes))
 	if f.Bad == nil {
 		switch h := &f.Header; {
 		case h.Kind != format.FileJournal:
@@ -211,11 +218,12 @@ func ReadFile(d *Location, listed format.JournalFile) (*File, error) {
 	salted := f.Bad == nil
 	if !salted {
 		// The header is corrupt, so use the newest group to tell which groups belong together.
-		f.Header.Salt, f.Header.FileGeneration, salted = format.NewestGroup(&w, d.Layout, d.Shard)
+		f.Header.Salt, f.Header.FileGeneration, salted, err = format.NewestGroup(&w, d.Layout, d.Shard)
+		readErr = cmp.Or(readErr, err)
 	}
 	tries := repairTriesMax
-	for at := int64(format.FileHeaderBytes); at < size; {
-		b := w.View(at, core.DiskAlignment)
+	for at := int64(format.FileHeaderBytes); at < size && !w.Exhausted(); {
+		b := view(at, core.DiskAlignment)
 		if format.AllZero(b) {
 			at += core.DiskAlignment
 			continue
@@ -230,7 +238,7 @@ func ReadFile(d *Location, listed format.JournalFile) (*File, error) {
 		repaired := false
 		if err != nil && salted && tries > 0 && repairable(b, &f.Header) {
 			tries--
-			if h, repaired = repairGroup(&w, at, &f.Header); repaired {
+			if h, repaired = repairGroup(view, at, &f.Header); repaired {
 				err = nil
 			}
 		}
@@ -241,10 +249,10 @@ func ReadFile(d *Location, listed format.JournalFile) (*File, error) {
 		}
 		g := Group{GroupHeader: h, file: f, Position: at, Intact: repaired, repaired: repaired}
 		if !repaired {
-			_, _, err = format.ParseGroup(w.View(at, format.GroupHeaderBytes+int(h.Bytes)))
+			_, _, err = format.ParseGroup(view(at, format.GroupHeaderBytes+int(h.Bytes)))
 			g.Intact = err == nil
 		}
-		body := w.View(at+format.GroupHeaderBytes, int(h.Bytes))
+		body := view(at+format.GroupHeaderBytes, int(h.Bytes))
 		if !g.Intact && len(body) == int(h.Bytes) && tries > 0 {
 			tries--
 			body = slices.Clone(body)
@@ -261,11 +269,11 @@ func ReadFile(d *Location, listed format.JournalFile) (*File, error) {
 			at += core.DiskAlignment
 		}
 	}
-	if w.Unreadable > format.ScanUnreadableMax {
-		return nil, unreadableError(fmt.Errorf("%s: %w", name, w.Err))
+	if w.Exhausted() {
+		return nil, unreadableError(fmt.Errorf("%s: %w", name, cmp.Or(readErr, format.ErrUnreadable)))
 	}
-	if w.Unreadable > 0 {
-		f.Unreadable = fmt.Errorf("%s: %w: %w", name, format.ErrUnreadable, w.Err)
+	if readErr != nil {
+		f.Unreadable = fmt.Errorf("%s: %w", name, readErr)
 	}
 	return f, nil
 }
@@ -353,15 +361,15 @@ func (r *Journal) eachGroup(d *Location, groups []Group,
 			w.Reset(file, g.file.Size)
 			open = g.file
 		}
-		body := w.View(g.Position+format.GroupHeaderBytes, int(g.Bytes))
-		if g.repaired {
-			repairBody(body, g.BodyCRC)
-		}
-		if g.Intact && w.Unreadable > 0 && proto.CRC(body) != g.BodyCRC {
+		body, err := w.View(g.Position+format.GroupHeaderBytes, int(g.Bytes))
+		if err != nil {
 			// The group was readable a moment ago, so fail instead of skipping it. Without its
 			// frames, partitions would appear to end or be corrupt here, and recycling would later
 			// overwrite the data that was not replayed.
-			return unreadableError(fmt.Errorf("%s: %w", g.file.Path, w.ReadError()))
+			return unreadableError(fmt.Errorf("%s: %w", g.file.Path, err))
+		}
+		if g.repaired {
+			repairBody(body, g.BodyCRC)
 		}
 		each(g, body)
 	}

@@ -55,10 +55,10 @@ func repairable(b []byte, file *format.FileHeader) bool {
 
 // repairGroup repairs the header of a group of this file. It returns false if the bytes are not
 // such a header, or if more than one byte is corrupt.
-func repairGroup(w *format.ScanWindow, at int64, file *format.FileHeader) (format.GroupHeader,
+func repairGroup(view func(at int64, n int) []byte, at int64, file *format.FileHeader) (format.GroupHeader,
 	bool) {
 	var b [format.GroupHeaderBytes]byte
-	if copy(b[:], w.View(at, format.GroupHeaderBytes)) < format.GroupHeaderBytes ||
+	if copy(b[:], view(at, format.GroupHeaderBytes)) < format.GroupHeaderBytes ||
 		!repairHeader(b[:], format.GroupHeaderBytes-4, groupHeaderCRC) {
 		return format.GroupHeader{}, false
 	}
@@ -68,7 +68,7 @@ func repairGroup(w *format.ScanWindow, at int64, file *format.FileHeader) (forma
 		h.Bytes > core.JournalGroupBytesMax {
 		return h, false
 	}
-	body := w.View(at+format.GroupHeaderBytes, int(h.Bytes))
+	body := view(at+format.GroupHeaderBytes, int(h.Bytes))
 	return h, len(body) == int(h.Bytes) && proto.CRC(body) == h.BodyCRC
 }
 

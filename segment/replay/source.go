@@ -77,7 +77,13 @@ func (x *Source) Frame(f *Frame, segment string) (format.FrameHeader, []byte, er
 		return format.FrameHeader{}, nil, err
 	}
 	x.window = &y.window
-	b := y.window.View(f.Position, format.FrameHeaderBytes+int(f.Bytes))
+	b, err := y.window.View(f.Position, format.FrameHeaderBytes+int(f.Bytes))
+	if err != nil {
+		// The entry was readable a moment ago, so the error may be temporary. Close the file, so
+		// that the next attempt reopens it.
+		y.Close()
+		return format.FrameHeader{}, nil, fmt.Errorf("%s at byte %d: %w", name, f.Position, err)
+	}
 	if f.repaired && len(b) >= format.FrameHeaderBytes {
 		if _, err := format.ParseFrameHeader(b); err != nil {
 			// Repair it in the window, so that copies of the frame are intact.
@@ -85,13 +91,6 @@ func (x *Source) Frame(f *Frame, segment string) (format.FrameHeader, []byte, er
 		}
 	}
 	h, _, err := format.ParseFrame(b)
-	if err != nil && y.window.Unreadable > 0 {
-		// The entry was intact a moment ago, so the read error may be temporary. Close the file, so
-		// that the next attempt reopens it.
-		defer y.Close()
-		return h, nil, fmt.Errorf("%s at byte %d: %w: %w", name, f.Position, format.ErrUnreadable,
-			y.window.Err)
-	}
 	if err != nil {
 		return h, nil, fmt.Errorf("%s at byte %d: %w", name, f.Position, err)
 	}
@@ -105,8 +104,5 @@ func (x *Source) Raw(f *Frame) ([]byte, error) {
 	if err == nil || !f.Bad || x.window == nil {
 		return b, err
 	}
-	if x.window.Unreadable > 0 {
-		return nil, fmt.Errorf("%w: %w", format.ErrUnreadable, x.window.Err)
-	}
-	return x.window.View(f.Position, format.FrameHeaderBytes+int(f.Bytes)), nil
+	return x.window.View(f.Position, format.FrameHeaderBytes+int(f.Bytes))
 }

@@ -33,10 +33,13 @@ type Job struct {
 	// Holes are the corrupt ranges. All data before End was synced, so none of them can be an
 	// incomplete write left by a crash.
 	Holes []format.Hole
-	// BadSector is set if a block stayed unreadable while the disk could read others.
+	// Unreadable has the positions of the blocks that the disk could not read.
+	Unreadable []int64
+	// BadSector is set if the first of them failed again while the disk could read others. One job doesn't
+	// show that the failure lasts.
 	BadSector bool
-	// UnreadableBlocks counts the blocks that could not be read, if there are holes.
-	UnreadableBlocks int
+	// Unused has the unreadable hole after the segment's last entry, if there is one. It is not corruption.
+	Unused []format.Hole
 	// Next is where the next range begins. Finished is set if there is none.
 	Next     format.SealedPoint
 	Finished bool
@@ -99,7 +102,7 @@ func (j *Job) readFrames() {
 	}
 	if unreadable := errors.Is(err, format.ErrUnreadable); unreadable || errors.Is(err, format.ErrFileHeader) {
 		// The frames are unaffected, and the store knows the header's correct content.
-		if !unreadable || s.Window.HasBadSector() {
+		if !unreadable || s.FailsLocally() {
 			j.HeaderErr = err
 			j.HeaderRepaired = j.Header.Rewrite(j.Files, j.Path) == nil
 		}
@@ -116,18 +119,18 @@ func (j *Job) readFrames() {
 	}
 	from := j.Next
 	s.IndexLimit = j.End.Index + 1
-	if !j.walk(f, s) || len(j.Holes) == 0 {
+	if !j.walk(f, s) || len(j.Holes)+len(j.Unused) == 0 {
 		return
 	}
-	j.BadSector, j.UnreadableBlocks = s.Window.HasBadSector(), s.Window.Unreadable
+	j.BadSector, j.Unreadable = s.FailsLocally(), s.Skipped()
 	// After a corrupt entry header, the scan above skipped to the start of the next write. Readers
 	// can also start at any position in the index, so they may lose less. Scan again with those
 	// positions.
 	var again format.Scanner
 	if anchors := j.anchors(); len(anchors) > 0 {
-		again.OpenAs(f, s.Window.Size, &j.Header)
+		again.OpenAs(f, min(size, format.AlignUp(j.End.Position)), &j.Header)
 		read := j.BytesRead
-		j.Next, j.Holes, j.Finished = from, nil, false
+		j.Next, j.Holes, j.Unused, j.Finished = from, nil, nil, false
 		again.Seek(from)
 		again.Anchors, again.IndexLimit = anchors, s.IndexLimit
 		j.walk(f, &again)
@@ -161,7 +164,9 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 	}
 	var batches []format.Hole
 	defer func() { j.Holes = append(j.Holes, batches...) }()
-	for s.Next() {
+	s.Skip = format.EverySector()
+	paused := false
+	err := s.Scan(func(*format.FrameHeader, []byte) error {
 		batches = appendBadBatches(batches, s)
 		j.Next.Position = s.Position + format.FrameHeaderBytes + int64(s.Frame.Bytes)
 		if format.FrameIndexed(s.Frame.Kind) {
@@ -169,16 +174,19 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 		}
 		// Do not stop inside a corrupt range. Only the next valid entry shows what is missing.
 		if j.BytesRead = j.Next.Position - start; j.BytesRead >= j.BytesMax && !s.HoleOpen {
-			j.Holes = s.Holes
-			return true
+			paused = true
+			return format.ErrStopScan
 		}
+		return nil
+	})
+	if j.Holes = s.Holes; paused {
+		return true
 	}
 	j.Finished = true
 	j.BytesRead = max(j.BytesRead, format.AlignUp(j.End.Position)-start)
-	j.Holes = s.Holes
 	switch {
-	case errors.Is(s.Err(), format.ErrFrameUnknown):
-		j.Err = fmt.Errorf("scrub %s: %w", j.Path, s.Err())
+	case errors.Is(err, format.ErrFrameUnknown):
+		j.Err = fmt.Errorf("scrub %s: %w", j.Path, err)
 	case j.Next.Index >= j.End.Index && s.EndsInDiscardedFrame(j.Next.Position, j.End.Index):
 		// Every entry of the segment was read, so nothing is missing.
 	case j.Next.Index < j.End.Index || s.Torn && s.Tail.Start < format.AlignUp(j.Next.Position):
@@ -188,13 +196,15 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 		h := s.Tail
 		if !s.Torn {
 			h = format.Hole{Start: format.AlignUp(j.Next.Position),
-				End: format.AlignUp(j.End.Position), Cause: cmp.Or(s.Err(), format.ErrWriteMissing),
+				End: format.AlignUp(j.End.Position), Cause: cmp.Or(err, format.ErrWriteMissing),
 				IndexFirst: j.Next.Index + 1, OffsetFirst: j.Next.NextOffset}
 		}
 		h.End = max(h.End, h.Start)
 		h.IndexNext, h.OffsetNext = max(j.End.Index+1, h.IndexFirst),
 			max(j.End.NextOffset, h.OffsetFirst)
 		j.Holes = append(j.Holes, h)
+	case s.Torn && errors.Is(s.Tail.Cause, format.ErrUnreadable):
+		j.Unused = []format.Hole{s.Tail}
 	}
 	return j.Err == nil
 }

@@ -130,8 +130,12 @@ func TestScrubChecksBatches(t *testing.T) {
 	if err := s.Open(bytes.NewReader(w.Bytes), int64(len(w.Bytes)), nil); err != nil {
 		t.Fatal(err)
 	}
-	for s.Next() && s.Frame.Kind != format.FrameData {
-	}
+	_ = s.Scan(func(h *format.FrameHeader, _ []byte) error {
+		if h.Kind == format.FrameData {
+			return format.ErrStopScan
+		}
+		return nil
+	})
 	if holes := appendBadBatches(nil, &s); len(holes) != 0 {
 		t.Fatalf("%v", holes)
 	}

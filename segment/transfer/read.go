@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -17,13 +18,14 @@ type Read struct {
 	End              int64             // end of the written data
 	From, IndexLimit core.Index
 	BytesMax         int
+	BadSectors       format.BadSectors // any other unreadable block ends the read with an error
 
 	Frames []byte
 	Last   core.Index    // index of the last frame read
 	Holes  []format.Hole // holes found while reading
 	// AfterHole is set if a hole with entries at or after From comes before the frames.
 	AfterHole bool
-	// Err may be set along with frames. It then means that the gap before them may be temporary.
+	// Err may be set along with frames. The entries after them could then not be read.
 	Err error
 }
 
@@ -41,26 +43,30 @@ func (r *Read) scan() error {
 	if e := r.Entry; e.Position > 0 {
 		sc.Seek(format.SealedPoint{Position: e.Position, Index: e.Index - 1, NextOffset: e.Offset})
 	}
-	sc.IndexLimit = r.IndexLimit
+	sc.IndexLimit, sc.Skip = r.IndexLimit, r.BadSectors
 	var next Point
-	for r.Last+1 < r.IndexLimit && sc.NextIndexed() {
-		h, at := &sc.Frame, len(r.Frames)
+	err = sc.ScanEntries(func(h *format.FrameHeader, payload []byte) error {
+		at := len(r.Frames)
 		if h.Index < r.From {
-			continue
+			return nil
 		}
 		n := len(sc.Holes)
 		afterHole := n > 0 && sc.Holes[n-1].IndexNext == h.Index &&
 			max(sc.Holes[n-1].IndexFirst, r.From) < h.Index
-		if at > 0 && (afterHole || at+format.FrameHeaderBytes+len(sc.Payload) > r.BytesMax ||
+		if at > 0 && (afterHole || at+format.FrameHeaderBytes+len(payload) > r.BytesMax ||
 			!next.follows(h, r.Header.ReplacesNext != 0)) {
-			break
+			return format.ErrStopScan
 		}
 		r.AfterHole = r.AfterHole || afterHole
-		r.Frames = h.Append(r.Frames, sc.Payload)
+		r.Frames = h.Append(r.Frames, payload)
 		r.Last, next = h.Index, Point{h.Index + 1, h.Next()}
+		if r.Last+1 >= r.IndexLimit {
+			return format.ErrStopScan
+		}
+		return nil
+	})
+	if r.Holes = sc.Holes; errors.Is(err, format.ErrUnreadable) {
+		return fmt.Errorf("%s: %w", r.Path, err)
 	}
-	if r.Holes = sc.Holes; sc.Window.Unreadable > 0 {
-		return fmt.Errorf("%s: %w: %w", r.Path, format.ErrUnreadable, sc.Window.Err)
-	}
-	return sc.Err()
+	return err
 }

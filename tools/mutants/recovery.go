@@ -63,14 +63,14 @@ var recovery = []mutant{
 	{
 		Name:  "bad-sector-time",
 		Rule:  "A block counts as a bad sector only after it has failed every check for a while.",
-		Find:  "case c.mono-u.since < badSectorNanos:",
+		Find:  "case now-w.since < badSectorNanos:",
 		Put:   "case false:",
 		Tests: []string{"TestNoOutageIsTakenForABadSector"},
 	},
 	{
 		Name:  "bad-sector-size",
 		Rule:  "An unreadable stripe is an outage, and not a bad sector.",
-		Find:  "case k.wide:",
+		Find:  "case check.wide:",
 		Put:   "case false:",
 		Tests: []string{"TestNoOutageIsTakenForABadSector"},
 	},

@@ -19,6 +19,7 @@ type scanned struct {
 	Err    error
 }
 
+// ScanAll scans a segment as offline inspection does, with holes for its unreadable blocks.
 func ScanAll(t testing.TB, s *format.Scanner, r io.ReaderAt, size int64, want *format.FileHeader,
 	from *format.SealedPoint) scanned {
 	t.Helper()
@@ -29,12 +30,12 @@ func ScanAll(t testing.TB, s *format.Scanner, r io.ReaderAt, size int64, want *f
 	if from != nil {
 		s.Seek(*from)
 	}
-	for s.Next() {
-		got.Frames = append(got.Frames, FramePosition{
-			Position: s.Position, Header: s.Frame, Payload: bytes.Clone(s.Payload)})
-	}
-	got.Holes, got.Torn, got.Tail, got.End, got.Err = append([]format.Hole(nil), s.Holes...),
-		s.Torn, s.Tail, s.End, s.Err()
+	s.Skip = format.EverySector()
+	got.Err = s.Scan(func(h *format.FrameHeader, payload []byte) error {
+		got.Frames = append(got.Frames, FramePosition{Position: s.Position, Header: *h, Payload: bytes.Clone(payload)})
+		return nil
+	})
+	got.Holes, got.Torn, got.Tail, got.End = append([]format.Hole(nil), s.Holes...), s.Torn, s.Tail, s.End
 	return got
 }
 
