@@ -3,11 +3,11 @@ package admin
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -25,7 +25,7 @@ const saveRetry = 5 * time.Second
 
 // Losses keeps the alerts about lost data firing until they are acknowledged. See alert.Loss.
 type Losses struct {
-	path            string
+	files           core.FS
 	log             *slog.Logger
 	changed         chan struct{} // has an element if the file may be out of date
 	closing, closed chan struct{}
@@ -35,26 +35,49 @@ type Losses struct {
 
 	saving sync.Mutex // separate, so that a slow disk delays no metrics
 	failed bool       // the last save
+	loaded bool       // counts includes the file's alerts, so the file may be replaced
 }
 
 // OpenLosses loads the unacknowledged alerts of a data directory, and stores each new one immediately
-// until Close is called.
-func OpenLosses(dataDir string, log *slog.Logger) *Losses {
-	l := &Losses{path: filepath.Join(dataDir, lossesFile), log: log, changed: make(chan struct{}, 1),
-		closing: make(chan struct{}), closed: make(chan struct{})}
-	stored, err := os.ReadFile(l.path)
-	if err == nil {
-		err = json.Unmarshal(stored, &l.counts)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		log.Error("cannot read the unacknowledged alerts; search the log for earlier data loss", "file", l.path,
-			"error", err)
-	}
-	if l.counts == nil {
-		l.counts = map[string]map[string]float64{}
+// until Close is called. If the file can't be read, its alerts appear once a retry succeeds.
+func OpenLosses(dataDir core.FS, log *slog.Logger) *Losses {
+	l := &Losses{files: dataDir, log: log, changed: make(chan struct{}, 1), closing: make(chan struct{}),
+		closed: make(chan struct{}), counts: map[string]map[string]float64{}}
+	if l.load() != nil {
+		l.changed <- struct{}{} // save loads the file first
 	}
 	go l.saveChanges()
 	return l
+}
+
+// load adds the file's alerts to those that have been raised since startup, unless it has done so before.
+func (l *Losses) load() error {
+	if l.loaded {
+		return nil
+	}
+	content, err := readFile(l.files, lossesFile)
+	if l.loaded = err == nil || errors.Is(err, fs.ErrNotExist); !l.loaded {
+		return fmt.Errorf("%s cannot be read; if that lasts, remove it and search the log for earlier data loss: %w",
+			lossesFile, err)
+	} else if err != nil {
+		return nil
+	}
+	var stored map[string]map[string]float64
+	if err := json.Unmarshal(content, &stored); err != nil {
+		l.log.Error("cannot read the unacknowledged alerts; search the log for earlier data loss", "file", lossesFile,
+			"error", err)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for name, counts := range stored {
+		if l.counts[name] == nil {
+			l.counts[name] = map[string]float64{}
+		}
+		for subject, count := range counts {
+			l.counts[name][subject] += count
+		}
+	}
+	return nil
 }
 
 func (l *Losses) saveChanges() {
@@ -147,19 +170,9 @@ func (l *Losses) acknowledge(name, subject string) (bool, error) {
 func (l *Losses) save() error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
-	l.mu.Lock()
-	encoded, err := json.Marshal(l.counts)
-	empty := len(l.counts) == 0
-	l.mu.Unlock()
-	if empty {
-		if err = os.Remove(l.path); errors.Is(err, fs.ErrNotExist) {
-			err = nil
-		}
-	} else if err == nil {
-		err = replaceFile(l.path, encoded)
-	}
+	err := l.load()
 	if err == nil {
-		err = core.SyncPath(filepath.Dir(l.path))
+		err = l.store()
 	}
 	if err != nil && !l.failed {
 		l.log.Error("cannot store the unacknowledged alerts; retrying", "error", err)
@@ -168,13 +181,47 @@ func (l *Losses) save() error {
 	return err
 }
 
-func replaceFile(path string, content []byte) error {
-	temporary := path + ".new"
-	if err := os.WriteFile(temporary, content, 0o600); err != nil {
+func (l *Losses) store() error {
+	l.mu.Lock()
+	encoded, err := json.Marshal(l.counts)
+	empty := len(l.counts) == 0
+	l.mu.Unlock()
+	if empty {
+		err = l.files.RemoveAll(lossesFile)
+	} else if err == nil {
+		err = replaceFile(l.files, lossesFile, encoded)
+	}
+	if err != nil {
 		return err
 	}
-	if err := core.SyncPath(temporary); err != nil {
+	return l.files.SyncDir(".")
+}
+
+func readFile(files core.FS, name string) ([]byte, error) {
+	f, err := files.OpenRead(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(io.NewSectionReader(f, 0, size))
+}
+
+func replaceFile(files core.FS, name string, content []byte) error {
+	temporary := name + ".new"
+	if err := files.RemoveAll(temporary); err != nil {
 		return err
 	}
-	return os.Rename(temporary, path)
+	f, err := files.Create(temporary)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(content, 0)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return files.Rename(temporary, name)
 }

@@ -2,8 +2,6 @@ package admin
 
 import (
 	"log/slog"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,6 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/history"
 	"github.com/pulsemq/pulsemq/admin/report"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -27,7 +27,7 @@ func alertsOf(l *Losses) string {
 func TestLossAlertsFireUntilTheyAreAcknowledged(t *testing.T) {
 	for loss, group := range map[port.Loss]string{port.LossOfJobs: "g", port.LossOfTransaction: "",
 		port.LossOfScheduled: "", port.LossOfOffloaded: ""} {
-		dir, name := t.TempDir(), string(loss)
+		dir, name := mem.New(), string(loss)
 		l := OpenLosses(dir, nil)
 		restart := func() {
 			l.Close()
@@ -61,23 +61,21 @@ func TestLossAlertsFireUntilTheyAreAcknowledged(t *testing.T) {
 
 func TestALossIsStoredWithoutWaitingForASample(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dir := filepath.Join(t.TempDir(), "data")
+		dir := mem.New()
+		dir.Inject(&mem.Fault{Kind: core.DiskCreate})
 		l := OpenLosses(dir, slog.New(slog.DiscardHandler))
 		defer l.Close()
 		expectAfterCrash := func(want string) {
 			t.Helper()
 			synctest.Wait()
-			restarted := OpenLosses(dir, nil)
+			restarted := OpenLosses(dir.Crash(1, powerCut), nil)
 			defer restarted.Close()
 			if got := alertsOf(restarted); !strings.HasPrefix(got, want) {
 				t.Errorf("after a crash, the alerts are %q, want %q", got, want)
 			}
 		}
 		l.Add("JobsDeleted", "g", 20)
-		synctest.Wait() // the save fails, because the directory is missing
-		if err := os.Mkdir(dir, 0o700); err != nil {
-			t.Fatal(err)
-		}
+		synctest.Wait() // the save fails
 		time.Sleep(saveRetry)
 		expectAfterCrash("JobsDeleted: 20 deleted")
 		l.Add("JobsDeleted", "g", 1)
@@ -85,8 +83,39 @@ func TestALossIsStoredWithoutWaitingForASample(t *testing.T) {
 	})
 }
 
+var powerCut = mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop}
+
+func TestNoFailedOperationForgetsALoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const want = "JobsDeleted: 21 deleted"
+		log := slog.New(slog.DiscardHandler)
+		for count := 1; count <= 4; count++ {
+			for skip, hits := 0, 1; hits > 0; skip++ {
+				dir := mem.New()
+				l := OpenLosses(dir, log)
+				l.Add("JobsDeleted", "g", 20)
+				l.Close()
+				fault := dir.Inject(&mem.Fault{Skip: skip, Count: count})
+				l = OpenLosses(dir, log)
+				l.Add("JobsDeleted", "g", 1)
+				time.Sleep(time.Duration(count+1) * saveRetry)
+				restarted := OpenLosses(dir.Crash(1, powerCut), log)
+				if now, later := alertsOf(l), alertsOf(restarted); !strings.HasPrefix(now, want) || later != now {
+					t.Errorf("%d failures from operation %d: the alerts are %q, and %q after a crash; want %q",
+						count, skip, now, later, want)
+				}
+				l.Close()
+				restarted.Close()
+				hits = fault.Hits()
+			}
+		}
+	})
+}
+
 func TestAnAcknowledgmentThatCannotBeStoredFails(t *testing.T) {
-	l := OpenLosses(filepath.Join(t.TempDir(), "missing"), slog.New(slog.DiscardHandler))
+	dir := mem.New()
+	dir.Inject(&mem.Fault{Kind: core.DiskSyncDir, Count: -1})
+	l := OpenLosses(dir, slog.New(slog.DiscardHandler))
 	defer l.Close()
 	l.Add("JobsDeleted", "g", 20)
 	if cleared, err := l.acknowledge("JobsDeleted", "g"); cleared || err == nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/progress"
@@ -38,7 +39,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	}})
 	m.options.Security = func() SecuritySample { return SecuritySample{} }
 	m.options.Remote = func() RemoteSample { return RemoteSample{Requests: []BucketRequests{{Operation: "put"}}} }
-	m.options.Losses = OpenLosses(t.TempDir(), nil)
+	m.options.Losses = OpenLosses(mem.New(), nil)
 	defer m.options.Losses.Close()
 	m.options.Losses.add("JobsDeleted", "g", 1)
 	var page bytes.Buffer

@@ -79,7 +79,7 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 	}
 	defer dir.Close()
 	b.dir, b.clock = dir, core.NewSystemClock()
-	if missing != nil {
+	if errors.Is(missing, os.ErrNotExist) {
 		log.Info("the data folder is new; its journal takes storage.journal-size for each shard at once",
 			"data_dir", cfg.Storage.DataDir, "journal_size", cfg.Storage.JournalSize.String(),
 			"shards", cfg.Broker.Shards)
@@ -133,7 +133,7 @@ func (b *broker) start(ctx context.Context) error {
 		health.Cluster = &b.probes
 	}
 	metrics := newMetricsPage()
-	b.operators.losses = admin.OpenLosses(b.config.Storage.DataDir, b.log)
+	b.operators.losses = admin.OpenLosses(b.dir.FS(), b.log)
 	b.progress = newStartProgress(health, b.log)
 	go newNotifier().watch(ctx, health.Progress, b.alive)
 	admin := admin.New(admin.Options{Config: b.config.Admin, Metrics: metrics, Health: health,
@@ -161,12 +161,18 @@ func (b *broker) start(ctx context.Context) error {
 	if b.bucket != nil {
 		options.Bucket, options.Scheduler = b.bucket, b.scheduler
 	}
-	directory := b.checkOrigin()
+	directory, err := b.checkOrigin()
+	if err != nil {
+		return err
+	}
 	options.MayBeImage = directory == origin.Rebooted
 	if directory == origin.Copy {
 		options.AdoptCopy = b.recordOrigin
 	}
-	started := b.distrustCopy(ctx, cluster)
+	started, err := b.distrustCopy(ctx, cluster)
+	if err != nil {
+		return err
+	}
 	node, err := b.startNode(ctx, options)
 	if err != nil {
 		return err

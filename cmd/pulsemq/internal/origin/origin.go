@@ -9,8 +9,10 @@
 package origin
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -102,34 +104,36 @@ const (
 	Original
 	// Rebooted means the same, but the machine has booted since. An image that keeps all IDs looks like this too.
 	Rebooted
-	// Copy means that the directory has been copied, or that the file is unreadable.
+	// Copy means that the directory has been copied, or that the file is corrupt.
 	Copy
 )
 
-// Check compares a directory with its record.
-func Check(dir string) State { return check(filepath.Join(dir, FileName), identity.differs) }
+// Check compares a directory with its record. It returns an error if the record can't be read.
+func Check(dir string) (State, error) { return check(filepath.Join(dir, FileName), identity.differs) }
 
 // CheckNode compares a directory with the record of RecordNode.
-func CheckNode(dir string) State {
+func CheckNode(dir string) (State, error) {
 	return check(filepath.Join(dir, nodeFileName), identity.differsBeyondRemount)
 }
 
-func check(path string, differs func(actual, recorded identity) bool) State {
-	b, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return Unrecorded
+func check(path string, differs func(actual, recorded identity) bool) (State, error) {
+	b, readErr := os.ReadFile(path)
+	if errors.Is(readErr, fs.ErrNotExist) {
+		return Unrecorded, nil
+	}
+	actual, err := identify(path)
+	if err := cmp.Or(readErr, err); err != nil {
+		return Copy, fmt.Errorf("cannot tell whether the data directory is a copy; restart the broker, and if that does not help, replace %s with an empty file, which marks a copy: %w",
+			path, err)
 	}
 	var recorded identity
-	if err != nil || json.Unmarshal(b, &recorded) != nil {
-		return Copy
-	}
-	switch actual, err := identify(path); {
-	case err != nil || differs(actual, recorded):
-		return Copy
+	switch {
+	case json.Unmarshal(b, &recorded) != nil || differs(actual, recorded):
+		return Copy, nil
 	case actual.Boot != recorded.Boot || recorded.Rebooted:
-		return Rebooted
+		return Rebooted, nil
 	}
-	return Original
+	return Original, nil
 }
 
 // Record makes a directory the original.

@@ -17,9 +17,15 @@ func must(t *testing.T, err error) {
 func TestCopyIsRecognizedAndARenameIsNot(t *testing.T) {
 	top := t.TempDir()
 	dir, renamed, copied := filepath.Join(top, "a"), filepath.Join(top, "b"), filepath.Join(top, "c")
+	stateOf := func(dir string) State {
+		t.Helper()
+		state, err := Check(dir)
+		must(t, err)
+		return state
+	}
 	want := func(dir string, state State) {
 		t.Helper()
-		if got := Check(dir); got != state {
+		if got := stateOf(dir); got != state {
 			t.Fatalf("%s has the state %d, want %d", dir, got, state)
 		}
 	}
@@ -29,7 +35,7 @@ func TestCopyIsRecognizedAndARenameIsNot(t *testing.T) {
 	must(t, os.Rename(dir, renamed))
 	must(t, os.Chmod(filepath.Join(renamed, FileName), 0o660))
 	want(renamed, Original)
-	for tries := 0; tries == 0 || Check(copied) == Original && tries < 10_000; tries++ { // creation times are coarse
+	for tries := 0; tries == 0 || stateOf(copied) == Original && tries < 10_000; tries++ { // creation times are coarse
 		must(t, os.RemoveAll(copied))
 		must(t, os.CopyFS(copied, os.DirFS(renamed)))
 	}
@@ -40,6 +46,16 @@ func TestCopyIsRecognizedAndARenameIsNot(t *testing.T) {
 	want(copied, Rebooted)
 	must(t, os.WriteFile(filepath.Join(copied, FileName), nil, 0o600))
 	want(copied, Copy)
+}
+
+func TestAnUnreadableRecordProvesNoCopy(t *testing.T) {
+	for name, check := range map[string]func(string) (State, error){FileName: Check, nodeFileName: CheckNode} {
+		dir := t.TempDir()
+		must(t, os.Mkdir(filepath.Join(dir, name), 0o700)) // every read of it fails
+		if state, err := check(dir); err == nil {
+			t.Errorf("%s: got the state %d, want an error", name, state)
+		}
+	}
 }
 
 func TestARebootIsNotACopy(t *testing.T) {
