@@ -27,10 +27,12 @@ func Open(shard *port.Shard, store *segment.Store, host Host) (*Service, error) 
 	clustered := shard.Options.Cluster != nil
 	mayRecover := clustered && shard.Options.Cluster.MayRecover
 	id := segment.LogIdentity{Partition: core.MetadataPartition}
-	log, err := store.OpenLog(id, logOptions, s)
+	requests := []segment.LogRequest{{Identity: id, Options: logOptions, Owner: s}}
+	store.OpenLogs(requests)
+	log, err := requests[0].Log, requests[0].Err
 	if err == nil {
 		err = cmp.Or(s.replayed.checkCorruption(log), s.replayErr)
-	} else if mayRecover && isUnopenable(err) {
+	} else if mayRecover && isUnopenable(requests[0].Unopened()) {
 		shard.Ports.Log.Error("cannot open the metadata log", "error", err)
 		s.resetState()
 		log, err = store.OpenLogWithoutFiles(id, logOptions, s)
@@ -63,7 +65,11 @@ func Open(shard *port.Shard, store *segment.Store, host Host) (*Service, error) 
 
 // isUnopenable reports whether a log's files are corrupt or incomplete. Read errors don't count,
 // because the next startup may find the files intact.
-func isUnopenable(err error) bool {
+func isUnopenable(log *segment.UnopenedLog) bool {
+	if log.Temporary() {
+		return false
+	}
+	err := log.Err
 	return errors.Is(err, format.ErrFileHeader) || errors.Is(err, format.ErrFileForeign) ||
 		errors.Is(err, segment.ErrStateMissing)
 }
