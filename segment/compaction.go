@@ -268,7 +268,7 @@ func (c *compactor) swapNext() {
 
 func (c *compactor) discard(outputs []*compact.Output) {
 	for _, o := range outputs {
-		c.removals.removeFiles("", o.Path()+format.TempSuffix, o.IndexPath())
+		c.removals.removeLogFiles(c.target, "", o.Path()+format.TempSuffix, o.IndexPath())
 	}
 }
 
@@ -299,7 +299,7 @@ func (c *compactor) swapped(err error) {
 			c.log.Warn("cannot swap in a compacted segment", "log", l.id.String(), "error",
 				err)
 		} else if l.state != logDropped {
-			c.removals.removeFiles(o.Dir, o.Path(), o.IndexPath())
+			c.removals.removeLogFiles(c.target, o.Dir, o.Path(), o.IndexPath())
 		}
 		c.discard(c.swaps[1:])
 		c.swaps = nil

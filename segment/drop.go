@@ -97,8 +97,10 @@ func removeDir(files core.FS, dir string) error {
 	return format.IgnoreMissing(files.SyncDir(path.Dir(dir)))
 }
 
-// removeDropped removes a dropped log's files, and reports when they are gone. It retries a failed removal of a replica.
+// removeDropped removes a dropped log's files, and retries until they are gone. The drop of a replica is reported only
+// then, and any other after the first attempt.
 func (s *Store) removeDropped(l *Log) {
+	reported := false
 	job := &funcJob{run: func() error { return removePartitionDir(s.workerFS.deletion, l.id.dir()) }}
 	job.done = func(err error) {
 		switch {
@@ -108,14 +110,17 @@ func (s *Store) removeDropped(l *Log) {
 			s.jobs.retry(job)
 			return
 		case err != nil:
-			s.log.Warn("cannot remove a deleted partition's directory; will retry at the next startup",
-				"folder", l.id.dir(), "error", err)
+			if !reported {
+				s.log.Warn("cannot remove a deleted partition's directory; will retry", "folder", l.id.dir(), "error", err)
+			}
+			s.jobs.retry(job)
 		case l.replica != nil:
 			s.finishRemoval(l)
 		}
-		if l.onDropped != nil {
+		if l.onDropped != nil && !reported {
 			l.onDropped()
 		}
+		reported = true
 	}
 	s.jobs.submit(job)
 }

@@ -36,6 +36,9 @@ func (s *jobQueue) retry(j fileJob) {
 func (s *jobQueue) submitWaiting() {
 	if len(s.failed) > 0 && s.mono >= s.retryAt {
 		for _, j := range s.failed {
+			if j, ok := j.(interface{ dropStaleWork() }); ok {
+				j.dropStaleWork()
+			}
 			s.submit(j)
 		}
 		s.failed = nil

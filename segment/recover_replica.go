@@ -152,7 +152,7 @@ func (r *recovery) finishReplica() error {
 	}
 	// Remove the log's files from format.QuarantinedFramesDir only after a checkpoint has put the
 	// replica's Promise (its epoch and leader) back in the journal.
-	remove := &removeFilesJob{environment: s.environment, dir: format.QuarantinedFramesDir}
+	remove := &removeFilesJob{removals: &s.removals, dir: format.QuarantinedFramesDir}
 	for _, f := range held {
 		remove.names = append(remove.names, f.path)
 	}

@@ -2,6 +2,8 @@ package segment
 
 import (
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -15,9 +17,16 @@ type removals struct {
 	retries   []*segment // segments whose file could not be closed yet
 }
 
-// removeFiles unlinks files that nothing uses anymore. It then fsyncs dir, unless it is "".
-func (s *removals) removeFiles(dir string, names ...string) {
-	s.jobs.submit(&removeFilesJob{environment: s.environment, dir: dir, names: names})
+// removalRetriesMax limits the failed jobs that wait for a retry. Files beyond it stay until the next startup.
+const removalRetriesMax = 4096
+
+// removeFiles unlinks files whose names are never used again, and retries after an error. It then fsyncs dir,
+// unless it is "".
+func (s *removals) removeFiles(dir string, names ...string) { s.removeLogFiles(nil, dir, names...) }
+
+// removeLogFiles is removeFiles for files in a log's directory, whose names a later replica may reuse.
+func (s *removals) removeLogFiles(l *Log, dir string, names ...string) {
+	s.jobs.submit(&removeFilesJob{removals: s, log: l, dir: dir, names: names})
 }
 
 // removeSegment removes a segment's files once no read uses them.
@@ -61,16 +70,18 @@ func (s *removals) removeSegmentNow(g *segment) error {
 
 // removeFilesJob is the job that unlinks files and fsyncs their directory.
 type removeFilesJob struct {
-	environment *environment
-	names       []string
-	files       [3]string // backing array for names when removing a segment
-	dir         string
-	err         error
+	removals *removals
+	log      *Log // the log whose directory has the files, or nil
+	names    []string
+	files    [3]string // backing array for names when removing a segment
+	dir      string
+	err      error
+	failed   bool // a failure was logged
 }
 
 // newJob makes the job that removes a segment's files.
 func (s *removals) newJob(g *segment) *removeFilesJob {
-	j := &removeFilesJob{environment: s.environment, dir: g.dir(),
+	j := &removeFilesJob{removals: s, log: g.log, dir: g.dir(),
 		files: [3]string{g.statePath(), g.stem() + format.IndexExtension, g.path}}
 	j.names = j.files[:]
 	return j
@@ -78,7 +89,8 @@ func (s *removals) newJob(g *segment) *removeFilesJob {
 
 // Run unlinks the files. A missing file is not an error.
 func (j *removeFilesJob) Run() {
-	files := j.environment.workerFS.deletion
+	files := j.removals.workerFS.deletion
+	j.err = nil
 	for _, name := range j.names {
 		j.err = errors.Join(j.err, format.RemoveIfExists(files, name))
 	}
@@ -87,10 +99,37 @@ func (j *removeFilesJob) Run() {
 	}
 }
 
-// Done logs any error.
+// Done retries after an error.
 func (j *removeFilesJob) Done() {
-	if j.err != nil {
-		j.environment.log.Warn("files could not be removed", "files", j.names, "error", j.err)
+	if j.err == nil {
+		return
+	}
+	j.logFailure()
+	if jobs := j.removals.jobs; len(jobs.failed) < removalRetriesMax {
+		jobs.retry(j)
+	}
+}
+
+// logFailure logs the job's first error.
+func (j *removeFilesJob) logFailure() {
+	if !j.failed {
+		j.removals.log.Warn("files could not be removed", "files", j.names, "error", j.err)
+	}
+	j.failed = true
+}
+
+// dropStaleWork empties the job if its names may belong to other files by now. The old files go with their
+// directory when a log is dropped or replaced by a copy.
+func (j *removeFilesJob) dropStaleWork() {
+	l := j.log
+	if l == nil {
+		return
+	}
+	reused := slices.ContainsFunc(l.segments, func(g *segment) bool {
+		return slices.ContainsFunc(j.names, func(name string) bool { return strings.HasPrefix(name, g.stem()) })
+	})
+	if reused || l.state == logDropped || l.swapping() {
+		j.names, j.dir = nil, ""
 	}
 }
 
@@ -101,7 +140,7 @@ func (j *removeFilesJob) Done() {
 // removeInOrder removes a log's first segment, after the ones that were passed earlier.
 func (s *removals) removeInOrder(g *segment) {
 	last := &g.log.retention.lastRemoval
-	g.removal = &orderedRemoval{removals: s, segment: g, waits: *last != nil}
+	g.removal = &orderedRemoval{removeFilesJob: s.newJob(g), segment: g, waits: *last != nil}
 	if *last != nil {
 		(*last).next = g.removal
 	}
@@ -112,18 +151,15 @@ func (s *removals) removeInOrder(g *segment) {
 // orderedRemoval is the job that removes one of those segments.
 type orderedRemoval struct {
 	*removeFilesJob
-	removals *removals
-	segment  *segment
-	next     *orderedRemoval
-	waits    bool // an earlier removal has not finished
-	failed   bool // a failure was logged
+	segment *segment
+	next    *orderedRemoval
+	waits   bool // an earlier removal has not finished
 }
 
-// start submits the job. A dropped log's files go with its directory, and a new replica of the
-// partition may reuse their names.
+// start submits the job.
 func (j *orderedRemoval) start() {
-	if j.removeFilesJob = j.removals.newJob(j.segment); j.segment.log.state == logDropped {
-		j.names, j.dir = nil, ""
+	if j.log.state == logDropped {
+		j.dropStaleWork()
 	}
 	j.removals.jobs.submit(j)
 }
@@ -132,10 +168,7 @@ func (j *orderedRemoval) start() {
 func (j *orderedRemoval) Done() {
 	s, l := j.removals, j.segment.log
 	if j.err != nil && l.state != logDropped {
-		if !j.failed {
-			j.removeFilesJob.Done()
-		}
-		j.err, j.failed = nil, true
+		j.logFailure()
 		s.jobs.retry(j)
 		return
 	}

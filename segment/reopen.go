@@ -141,23 +141,7 @@ func (s *Store) forgetFailure(id LogIdentity) {
 	s.failedToOpen = slices.DeleteFunc(s.failedToOpen, func(other *LogIdentity) bool { return *other == id })
 }
 
-// removeHeld removes an open log's files in held/, and retries until they are gone.
+// removeHeld removes an open log's files in held/.
 func (s *Store) removeHeld(names []string) {
-	remove, logged := &removeFilesJob{environment: s.environment, dir: format.QuarantinedFramesDir, names: names}, false
-	job := &funcJob{run: func() error {
-		remove.err = nil
-		remove.Run()
-		return remove.err
-	}}
-	job.done = func(err error) {
-		if err == nil {
-			return
-		}
-		if !logged {
-			logged = true
-			remove.Done()
-		}
-		s.jobs.retry(job)
-	}
-	s.jobs.submit(job)
+	s.removals.removeFiles(format.QuarantinedFramesDir, names...)
 }

@@ -478,7 +478,7 @@ func (s *writers) chainFailed(w *writer) {
 			g.removing = true
 			s.files.release(g)
 		}
-		s.removals.removeFiles("", g.path) // its number is never used again
+		s.removals.removeLogFiles(l, "", g.path) // its number is never used again
 	case writerWriting:
 		s.files.release(g)
 		if failed.Kind == core.DiskAllocate {

@@ -1,0 +1,72 @@
+package segment
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// failedRemoval returns a log whose first segment has been trimmed, and that segment's file, which could not be removed.
+func failedRemoval(t *testing.T) (*fixture, *storeFixtureOwner, string) {
+	r := newFixture(t, func(o *storeFixtureOptions) { o.log.SegmentBytes, o.log.RetentionNanos = 1<<20, -1 })
+	o := r.serve(16)[0]
+	for range 25 {
+		o.append(1, 100<<10)
+		r.settle()
+	}
+	name := o.log.segments[0].path
+	fault := r.fs.Inject(&mem.Fault{Kind: core.DiskRemove, Path: name, Count: -1})
+	if err := r.store.SetLogStart(o.log, o.log.segments[1].header.BaseOffset); err != nil {
+		t.Fatal(err)
+	}
+	r.until("the removal", func() bool { r.tick(1e8); return fault.Hits() > 0 })
+	r.fs.ClearFaults()
+	return r, o, name
+}
+
+func (r *fixture) exists(name string) bool {
+	r.t.Helper()
+	exists, err := format.FileExists(r.fs, name)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return exists
+}
+
+func TestAFailedRemovalIsRetried(t *testing.T) {
+	r, _, name := failedRemoval(t)
+	if r.tick(writerRetryNanos); r.exists(name) {
+		t.Errorf("%s is still there", name)
+	}
+}
+
+// A replica can leave a node and return, and its new log then uses the same file names.
+func TestARetriedRemovalSparesTheNextLog(t *testing.T) {
+	r, o, name := failedRemoval(t)
+	r.store.DropLog(o.log, nil)
+	r.settle()
+	o = r.create(16)
+	o.append(1, 100<<10)
+	r.settle()
+	if r.tick(writerRetryNanos); !r.exists(name) {
+		t.Errorf("the new log has lost %s", name)
+	}
+}
+
+func TestAFailedRemovalOfADeletedPartitionIsRetried(t *testing.T) {
+	r := newFixture(t, nil)
+	o := r.serve(16)[0]
+	o.append(1, 100<<10)
+	r.settle()
+	name, reports := o.log.segments[0].path, 0
+	fault := r.fs.Inject(&mem.Fault{Kind: core.DiskRemove, Count: 2})
+	r.store.DropLog(o.log, func() { reports++ })
+	for range 4 {
+		r.tick(writerRetryNanos)
+	}
+	if fault.Hits() != 2 || r.exists(name) || reports != 1 {
+		t.Errorf("after %d failures, the drop was reported %d times, and the file exists: %t", fault.Hits(), reports, r.exists(name))
+	}
+}
