@@ -28,7 +28,7 @@ type savedCorruption struct {
 	body      []byte // the file's contents
 	found     uint64 // Stats.Corruptions at checkedAt
 	checkedAt int64  // monotonic
-	busy      bool
+	busy      bool   // the file is being written, or has not been read yet
 }
 
 // ListedCorruption returns the corrupt ranges to show to an operator, in ascending order: those of
@@ -48,9 +48,30 @@ func (l *Log) ListedCorruption() []CorruptRange {
 	return all
 }
 
-// loadCorruption restores the list that the previous process saved.
+// loadCorruption restores the list that the previous process saved. If the file can't be read, a job retries,
+// and nothing overwrites it meanwhile.
 func (c *scrubber) loadCorruption() {
-	c.saved.body = c.dataDir.LoadCorruption(c.shard)
+	var body []byte
+	job := &funcJob{run: func() (err error) {
+		body, err = c.dataDir.LoadCorruption(c.shard)
+		return err
+	}}
+	job.done = func(err error) {
+		if c.saved.busy = err != nil; c.saved.busy {
+			c.jobs.retry(job)
+		} else {
+			c.remember(body)
+		}
+	}
+	if job.Run(); job.err != nil {
+		c.log.Warn("cannot read the list of corrupt offsets; will retry", "error", job.err)
+	}
+	job.Done()
+}
+
+// remember lists the ranges of a saved list, and has their logs scrubbed.
+func (c *scrubber) remember(body []byte) {
+	c.saved.body = body
 	for b := range slices.Chunk(c.saved.body, datadir.CorruptRangeBytes) {
 		at := func(i int) uint64 { return binary.BigEndian.Uint64(b[i:]) }
 		l := c.logs.byID[core.PartitionID(at(0))]

@@ -147,6 +147,9 @@ func (r *recovery) loadState() (*format.State, error) {
 	for _, c := range bad {
 		if isFileError(c.Err) {
 			r.stateErr = c.Err
+			s.log.Warn("cannot read a state file; trying an older one and the log instead", "log",
+				l.id.String(), "file", c.Name, "error", c.Err)
+			continue
 		}
 		s.log.Warn("a state file is corrupt; using an older one and the log instead", "log",
 			l.id.String(), "file", c.Name, "error", c.Err)

@@ -362,7 +362,7 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 		c.log.Warn("a sealed segment could not be read again", "file", j.Path, "error", j.Err)
 	}
 	if j.IndexErr != nil {
-		if c.recordHarmlessCorruption(l, g.stem()+format.IndexExtension, 0, j.IndexErr, msgCorruptIndex) {
+		if c.reportDerivedFile(l, g.stem()+format.IndexExtension, j.IndexErr, msgCorruptIndex) {
 			c.stats.ScrubIndexes++
 		}
 		if g.readers == 1 && g.indexJob == nil && g != l.active() {
@@ -372,7 +372,7 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 		}
 	}
 	if j.StateErr != nil {
-		if c.recordHarmlessCorruption(l, g.stem()+format.StateExtension, 0, j.StateErr, msgCorruptState) {
+		if c.reportDerivedFile(l, g.stem()+format.StateExtension, j.StateErr, msgCorruptState) {
 			c.stats.ScrubStates++
 		}
 		// Retention must not rely on the corrupt state file, so schedule a new one.
@@ -380,6 +380,16 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 		l.states.bytes = max(l.states.bytes, c.options.StateBytes)
 		c.logs.activate(l)
 	}
+}
+
+// reportDerivedFile logs why an index or state file is about to be written again, and reports whether that is newly
+// found corruption. A file that can't be read may be intact.
+func (c *scrubber) reportDerivedFile(l *Log, file string, cause error, msgCorrupt string) (isNew bool) {
+	if isFileError(cause) {
+		c.log.Warn("the scrubber cannot read an index or state file; writing a new one", "file", file, "error", cause)
+		return false
+	}
+	return c.recordHarmlessCorruption(l, file, 0, cause, msgCorrupt)
 }
 
 // indexRebuildWaiter clears an index's recorded corruption once its file has been rebuilt.

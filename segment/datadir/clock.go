@@ -64,6 +64,27 @@ type clockStart struct {
 	ahead atomic.Int64 // ClockEra.Ahead of the last era in meta/clock
 }
 
+// loadClock reads meta/clock. A failed read is an error, because a wrong system time would otherwise be trusted,
+// and retention would delete messages early.
+func (d *Dir) loadClock() error {
+	c := &d.clock
+	_, body, err := format.LoadMetaFile(d.fs, format.ClockPath)
+	if readFailed(err) {
+		return fmt.Errorf("cannot read the saved clock state; restart the broker, and if that does not help, check the system time and remove %s: %w",
+			format.ClockPath, err)
+	}
+	if err == nil {
+		c.past, err = parseClock(body)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		d.log.Warn("the saved clock state is lost; trusting the current system time", "error", err)
+	}
+	if n := len(c.past.Eras); n > 0 {
+		c.ahead.Store(c.past.Eras[n-1].Ahead)
+	}
+	return nil
+}
+
 // SteadyClock starts a shard's steady clock.
 func (d *Dir) SteadyClock(port core.Clock, gapMax int64) (clock core.SteadyClock, gap,
 	counted int64) {
@@ -74,17 +95,6 @@ func (d *Dir) SteadyClock(port core.Clock, gapMax int64) (clock core.SteadyClock
 		c.known = true
 		c.first = core.ClockReading{Wall: port.Now(), Monotonic: port.Monotonic(),
 			Synced: ClockSynced(port)}
-		_, body, err := format.LoadMetaFile(d.fs, format.ClockPath)
-		if err == nil {
-			c.past, err = parseClock(body)
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			d.log.Warn("the saved clock state is lost; trusting the current system time",
-				"error", err)
-		}
-		if n := len(c.past.Eras); n > 0 {
-			c.ahead.Store(c.past.Eras[n-1].Ahead)
-		}
 	}
 	return core.NewSteadyClock(c.past, c.first, gapMax)
 }

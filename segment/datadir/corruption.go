@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -13,14 +14,18 @@ import (
 const CorruptRangeBytes = 32
 
 // LoadCorruption returns a shard's saved list of corrupt offsets, or nil. After a layout change, the
-// list also has the ranges of other shards.
-func (d *Dir) LoadCorruption(shard core.ShardID) []byte {
+// list also has the ranges of other shards. It returns an error only if a read has failed.
+func (d *Dir) LoadCorruption(shard core.ShardID) ([]byte, error) {
 	h, b, err := format.LoadMetaFile(d.fs, format.CorruptionPath(shard))
+	if readFailed(err) {
+		return nil, fmt.Errorf("%s cannot be read; if that lasts, remove it and run pulsectl scrub start: %w",
+			format.CorruptionPath(shard), err)
+	}
 	// The file has a later layout if a layout change was interrupted.
 	if err != nil || h.DirectoryID != d.DirectoryID || h.Layout < d.layout {
-		return nil
+		return nil, nil
 	}
-	return b[:len(b)-len(b)%CorruptRangeBytes]
+	return b[:len(b)-len(b)%CorruptRangeBytes], nil
 }
 
 // SaveCorruption replaces a shard's list of corrupt offsets.
@@ -34,7 +39,11 @@ func (d *Dir) copyCorruption(next *Dir) error {
 	var all []byte
 	listed := map[string]bool{}
 	for shard := range core.ShardID(d.shards) {
-		for r := range slices.Chunk(d.LoadCorruption(shard), CorruptRangeBytes) {
+		ranges, err := d.LoadCorruption(shard)
+		if err != nil {
+			return err
+		}
+		for r := range slices.Chunk(ranges, CorruptRangeBytes) {
 			if !listed[string(r)] {
 				listed[string(r)], all = true, append(all, r...)
 			}

@@ -146,7 +146,10 @@ func open(files core.FS, o Options) (*Dir, error) {
 	if err := d.findJournal(&o); err != nil {
 		return nil, err
 	}
-	if err := d.repairMeta(); err != nil {
+	if err := d.loadClock(); err != nil {
+		return nil, err
+	}
+	if err := d.repairMeta(&o); err != nil {
 		return nil, err
 	}
 	// The previous process may have exited after renaming files in meta/ but before syncing the

@@ -3,6 +3,8 @@ package datadir
 import (
 	"bytes"
 	"errors"
+	"io/fs"
+	"syscall"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -41,38 +43,70 @@ func putFile(files core.FS, name string, b []byte) error {
 	return format.RenameDurably(files, name+format.TempSuffix, name)
 }
 
-// repairMeta makes each file of meta/ and its copy the same.
-func (d *Dir) repairMeta() error {
-	for _, name := range []string{format.IdentityPath, format.LayoutPath} {
-		b, bad, err := format.ReadMetaFile(d.fs, name)
-		if err != nil {
-			return err
-		}
-		if bad != nil {
-			d.log.Error("a file in meta/ was corrupt; restoring it from its copy", "file",
-				name, "error", bad)
-			err := d.PutFile(name, b)
-			if errors.Is(err, core.ErrDiskFull) && d.staysCorrupt(name) {
-				d.log.Warn(msgMetaDiskFull, "file", name)
-			} else if err != nil {
-				return err
-			}
-		}
-		copied, err := format.ReadFile(d.fs, name+format.CopySuffix, format.MetaFileBytesMax)
-		if err == nil && bytes.Equal(copied, b) {
-			continue
-		}
-		d.log.Info("the copy of a file in meta/ is missing or differs; rewriting it",
-			"file", name+format.CopySuffix)
-		if err := d.PutFile(name+format.CopySuffix, b); err != nil {
-			// An intact but outdated copy must not remain, because it would be trusted.
-			if format.CheckMetaFile(copied) == nil || !errors.Is(err, core.ErrDiskFull) {
-				return err
-			}
-			d.log.Warn(msgMetaDiskFull, "file", name+format.CopySuffix)
+// readFailed reports whether an error from reading a file of meta/ came from the file system. The file may then be
+// intact, unlike one that is missing or corrupt.
+func readFailed(err error) bool {
+	errno, ok := errors.AsType[syscall.Errno](err)
+	return ok && !errors.Is(errno, fs.ErrNotExist)
+}
+
+// repairMeta makes each file of meta/ and its copy the same. If a read has failed, the layout that remains may not
+// be the one that was loaded, so it is loaded again.
+func (d *Dir) repairMeta(o *Options) error {
+	if _, err := d.repairMetaFile(format.IdentityPath); err != nil {
+		return err
+	}
+	if differed, err := d.repairMetaFile(format.LayoutPath); err != nil || !differed {
+		return err
+	}
+	if err := d.loadLayout(); err != nil {
+		return err
+	}
+	d.journalFS = d.fs
+	return d.findJournal(o)
+}
+
+// repairMetaFile makes a file and its copy the same, and reports whether they may have differed.
+func (d *Dir) repairMetaFile(name string) (differed bool, _ error) {
+	b, bad, err := format.ReadMetaFile(d.fs, name)
+	if err != nil {
+		return false, err
+	}
+	if bad != nil {
+		if err := d.restoreFromCopy(name, b, bad); err != nil {
+			return true, err
 		}
 	}
-	return nil
+	copied, readErr := format.ReadFile(d.fs, name+format.CopySuffix, format.MetaFileBytesMax)
+	if readErr == nil && bytes.Equal(copied, b) {
+		return bad != nil, nil
+	}
+	d.log.Info("the copy of a file in meta/ is missing or differs; rewriting it",
+		"file", name+format.CopySuffix)
+	if err := d.PutFile(name+format.CopySuffix, b); err != nil {
+		// An intact but outdated copy must not remain, because it would be trusted.
+		if format.CheckMetaFile(copied) == nil || readFailed(readErr) || !errors.Is(err, core.ErrDiskFull) {
+			return true, err
+		}
+		d.log.Warn(msgMetaDiskFull, "file", name+format.CopySuffix)
+	}
+	return true, nil
+}
+
+// restoreFromCopy replaces a file that is unusable for a reason. The copy is never older, so nothing is lost even
+// if the file was intact.
+func (d *Dir) restoreFromCopy(name string, copied []byte, reason error) error {
+	if readFailed(reason) {
+		d.log.Warn("cannot read a file in meta/; restoring it from its copy", "file", name, "error", reason)
+	} else {
+		d.log.Error("a file in meta/ was corrupt; restoring it from its copy", "file", name, "error", reason)
+	}
+	err := d.PutFile(name, copied)
+	if errors.Is(err, core.ErrDiskFull) && d.staysCorrupt(name) {
+		d.log.Warn(msgMetaDiskFull, "file", name)
+		return nil
+	}
+	return err
 }
 
 const msgMetaDiskFull = "cannot write a file in meta/ because the disk is full; will retry at the next startup"

@@ -22,8 +22,8 @@ func QuarantinePath(id core.PartitionID, sequence uint64) string {
 
 // QuarantineDirs moves the directories of unknown partitions from topics/ into quarantine. The
 // known function decides which partitions exist. It gets the topic and number from the path, and
-// the ID from a segment header (0 if there is none). QuarantineDirs is called once per data
-// directory, after metadata replay.
+// the ID from a file's header (0 if there is none). QuarantineDirs is called once per data
+// directory, after metadata replay. It removes unknown directories that contain no data.
 func (d *Dir) QuarantineDirs(together core.ParallelFor, known func(topic core.TopicID,
 	number core.PartitionNumber, id core.PartitionID) bool) (moved []string, err error) {
 	dirs, err := d.partitionDirs()
@@ -35,9 +35,11 @@ func (d *Dir) QuarantineDirs(together core.ParallelFor, known func(topic core.To
 	for i, f := range dirs {
 		n, err := strconv.ParseUint(path.Base(f.dir), 10, 32)
 		// A directory whose name is not in PartitionDir's format is never opened.
-		if err == nil && f.dir == format.PartitionDir(f.topic, core.PartitionNumber(n)) &&
-			known(f.topic, core.PartitionNumber(n), ids[i]) {
-			continue
+		if number := core.PartitionNumber(n); err == nil && f.dir == format.PartitionDir(f.topic, number) {
+			knows := func(id core.PartitionID) bool { return known(f.topic, number, id) }
+			if knows(ids[i]) || ids[i] == 0 && f.isDir && d.explainRemains(f.dir, knows) {
+				continue
+			}
 		}
 		to := path.Join(QuarantineDir, f.topic.String(), path.Base(f.dir))
 		if err := d.quarantineDir(f.dir, to); err != nil {
@@ -54,6 +56,7 @@ func (d *Dir) QuarantineDirs(together core.ParallelFor, known func(topic core.To
 type partitionDir struct {
 	topic core.TopicID
 	dir   string
+	isDir bool
 }
 
 func (d *Dir) partitionDirs() (dirs []partitionDir, err error) {
@@ -74,7 +77,7 @@ func (d *Dir) partitionDirs() (dirs []partitionDir, err error) {
 		}
 		for _, p := range parts {
 			dirs = append(dirs,
-				partitionDir{topic, path.Join(format.TopicsDir, t.Name, p.Name)})
+				partitionDir{topic, path.Join(format.TopicsDir, t.Name, p.Name), p.IsDir})
 		}
 	}
 	return dirs, nil
