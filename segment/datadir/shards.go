@@ -33,14 +33,6 @@ func (d *Dir) changeLayout(o *Options) error {
 		if err != nil {
 			return err
 		}
-		for _, f := range r.Files {
-			if f.Unreadable != nil {
-				// Data that is unreadable now may be readable later. The old journals are removed
-				// after the copy, so anything not copied would be lost.
-				return fmt.Errorf("part of the journal is unreadable, so it cannot be copied; start with %d shards and the same storage.journal-dir as before: %w",
-					d.shards, f.Unreadable)
-			}
-		}
 		if r.Corruptions > 0 && d.shards == o.Shards && d.journalDir.Path == o.JournalDir {
 			return fmt.Errorf("the journal of shard %d is corrupt, and a copy would hide that", shard)
 		}

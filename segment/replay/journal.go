@@ -1,7 +1,6 @@
 package replay
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -109,11 +108,12 @@ type File struct {
 	Bad    error // why the file header is invalid, or nil
 	Size   int64
 	First  uint64 // first accepted group; 0 if none is needed
+	End    int64  // position after the last accepted group; 0 if none is needed
 	Groups []Group
 	Frames int // in its accepted groups
 	MaxGen uint32
-	// Unreadable is the device error that prevented reading the whole file, or nil.
-	Unreadable error
+
+	failedReads []failedRead
 }
 
 // Group is a group found in a journal file. Its body may be corrupt even though its header is
@@ -162,12 +162,6 @@ func Read(d *Location, keepBytes int64, log *slog.Logger) (*Journal, error) {
 		return all[i].Intact && !all[j].Intact
 	})
 	VoidGroups(all)
-	if err := r.findFloor(all); err != nil {
-		return nil, err
-	}
-	if err := r.checkReadable(); err != nil {
-		return nil, err
-	}
 	for i := range all {
 		g := &all[i]
 		r.Sequence = max(r.Sequence, g.Sequence)
@@ -175,7 +169,16 @@ func Read(d *Location, keepBytes int64, log *slog.Logger) (*Journal, error) {
 			r.Synced = max(r.Synced, g.Synced)
 		}
 	}
+	if err := r.findFloor(all); err != nil {
+		return nil, err
+	}
+	if err := r.checkReadable(); err != nil {
+		return nil, err
+	}
 	if err := r.acceptGroups(d, all, log); err != nil {
+		return nil, err
+	}
+	if err := r.skipUnreadable(log); err != nil {
 		return nil, err
 	}
 	return r, nil
@@ -198,10 +201,11 @@ func ReadFile(d *Location, listed format.JournalFile) (*File, error) {
 	var w format.ScanWindow
 	defer w.Release()
 	w.Reset(file, size)
-	var readErr error
 	view := func(at int64, n int) []byte { // checkReadable decides whether the unreadable blocks are needed
 		b, err := w.View(at, n)
-		readErr = cmp.Or(readErr, err)
+		if err != nil {
+			f.recordFailure(at, at+int64(n), err)
+		}
 		return b
 	}
 	f.Header, f.Bad = format.ParseFileHeader(view(0, format.FileHeaderBytes))
@@ -219,7 +223,9 @@ func ReadFile(d *Location, listed format.JournalFile) (*File, error) {
 	if !salted {
 		// The header is corrupt, so use the newest group to tell which groups belong together.
 		f.Header.Salt, f.Header.FileGeneration, salted, err = format.NewestGroup(&w, d.Layout, d.Shard)
-		readErr = cmp.Or(readErr, err)
+		if err != nil {
+			f.recordFailure(0, size, err)
+		}
 	}
 	tries := repairTriesMax
 	for at := int64(format.FileHeaderBytes); at < size && !w.Exhausted(); {
@@ -270,42 +276,19 @@ func ReadFile(d *Location, listed format.JournalFile) (*File, error) {
 		}
 	}
 	if w.Exhausted() {
-		return nil, unreadableError(fmt.Errorf("%s: %w", name, cmp.Or(readErr, format.ErrUnreadable)))
-	}
-	if readErr != nil {
-		f.Unreadable = fmt.Errorf("%s: %w", name, readErr)
+		f.recordFailure(0, size, format.ErrUnreadable)
+		return nil, unreadableError(f.failedReads[0].err)
 	}
 	return f, nil
 }
 
-// checkReadable rejects a journal that the device could not read completely. An unreadable group
-// looks like a torn one, so an acknowledged group would be truncated and overwritten, although the
-// next startup may be able to read it. Files freed by recycling contain nothing that is needed.
-func (r *Journal) checkReadable() error {
-	for _, f := range r.Files {
-		if f.Unreadable == nil {
-			continue
-		}
-		newest := uint64(0)
-		for i := range f.Groups {
-			newest = max(newest, f.Groups[i].Sequence)
-		}
-		if newest == 0 || newest >= r.floor {
-			return unreadableError(f.Unreadable)
-		}
-	}
-	return nil
-}
-
-// unreadableError tells the operator what to do about a read error in the journal.
-func unreadableError(cause error) error {
-	return fmt.Errorf("the journal holds acknowledged records and cannot be read; restart the broker, and if that does not help, rebuild the node from its replicas (pulsectl cluster replace), or copy the data directory to a healthy disk if it has the only replica of a partition: %w",
-		cause)
-}
-
 // findFloor sets r.floor to the sequence number of the first group that is still needed, which is
 // the highest such number in any checkpoint. Recycling has freed the groups before it.
+//
+// A power cut can keep a checkpoint and lose an unsynced group before it. Replay then discards the checkpoint's
+// group, with the frames that recycling copied into it, so that checkpoint doesn't count.
 func (r *Journal) findFloor(all []Group) error {
+	reached := r.Synced // replay gets at least as far as this group
 	for i := range all {
 		g := &all[i]
 		if !g.Intact || g.Void {
@@ -314,7 +297,9 @@ func (r *Journal) findFloor(all []Group) error {
 		if g.floorErr != nil {
 			return g.floorErr
 		}
-		r.floor = max(r.floor, g.floor)
+		if g.Sequence <= reached+1 {
+			reached, r.floor = max(reached, g.Sequence), max(r.floor, g.floor)
+		}
 	}
 	return nil
 }
@@ -439,6 +424,7 @@ func (r *Journal) acceptGroups(d *Location, all []Group, log *slog.Logger) error
 		r.Last = g.Sequence
 		r.Clean = g.Flags&format.GroupClean != 0
 		r.Head, r.HeadEnd = g.file, g.End()
+		g.file.End = g.End()
 		if g.file.First == 0 {
 			g.file.First = g.Sequence
 		}
