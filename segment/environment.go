@@ -45,15 +45,16 @@ type environment struct {
 }
 
 // workerFS has the views of the file system through which background jobs wait for the disk scheduler.
-type workerFS struct{ states, deletion, compaction, scrubbing, copies core.FS }
+type workerFS struct{ states, deletion, compaction, scrubbing, journalScrubbing, copies core.FS }
 
-func newWorkerFS(p Ports) workerFS {
+func newWorkerFS(p Ports, journal core.FS) workerFS {
 	if files, ok := p.FS.(interface{ ScheduleDeletions(*background.Scheduler) }); ok {
 		files.ScheduleDeletions(p.Scheduler)
 	}
 	view := func(class background.Class) core.FS { return p.Scheduler.Files(p.FS, class) }
 	return workerFS{states: view(background.StateFiles), deletion: view(background.Deletion),
-		compaction: view(background.Compaction), scrubbing: view(background.Scrubbing), copies: view(background.Copy)}
+		compaction: view(background.Compaction), scrubbing: view(background.Scrubbing), copies: view(background.Copy),
+		journalScrubbing: p.Scheduler.Files(journal, background.Scrubbing)}
 }
 
 // awaitedFS returns the view of the file system for one job that a request waits for.

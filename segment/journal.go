@@ -41,7 +41,9 @@ type journalFile struct {
 	zeroed     int64 // how far the file has been initialized since its creation
 
 	first  uint64 // sequence of its first group, while live
+	end    int64  // position after its last group, while live and not current
 	usages []logUsage
+	faulty bool // the scrubber has retired it; cleared once it has a new header
 
 	replayBytes int64 // the memory that recovery needs for its groups and frames
 }
@@ -264,7 +266,7 @@ func (j *journal) needsSync() bool {
 // checkpoints, each log's new frames (those after Log.placed), and the marks that are due. It returns nil
 // if there is nothing to write or no room for it.
 func (j *journal) buildGroup() *journalGroup {
-	if len(j.logs.placing) == 0 && !j.recycler.ready && j.fillFinal == nil &&
+	if len(j.logs.placing) == 0 && !j.recycler.ready && j.fillFinal == nil && !j.rollWanted &&
 		len(j.logs.checkpoints) == 0 && !j.marksOverdue() {
 		return nil
 	}
@@ -690,6 +692,7 @@ func (j *journal) roll() bool {
 	f := j.free[0]
 	j.free = append(j.free[:0], j.free[1:]...)
 	j.live = append(j.live, f)
+	j.current.end = j.position
 	j.current, j.position, f.first = f, format.FileHeaderBytes, 0
 	j.rollWanted = false
 	// With durability none, data written directly to a segment becomes durable by the next journal

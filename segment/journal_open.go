@@ -30,7 +30,7 @@ func openJournal(s *Store, r *replay.Journal) (*journal, error) {
 			number: f.Listed.Number, path: f.Path, bytes: f.Listed.Bytes,
 			generation: f.Header.FileGeneration,
 			salt:       f.Header.Salt, zeroed: max(f.Size&^(core.DiskAlignment-1),
-				format.FileHeaderBytes), first: f.First,
+				format.FileHeaderBytes), first: f.First, end: f.End,
 		}
 		if f.Bad != nil && f.First == 0 {
 			file.salt = s.nextSalt()
@@ -144,6 +144,9 @@ func (j *journal) startFile() error {
 	}
 	if err := open.Sync(); err != nil {
 		return err
+	}
+	if j.current != nil {
+		j.current.end = j.position
 	}
 	j.live = append(j.live, f)
 	j.current, j.position = f, format.FileHeaderBytes
@@ -287,13 +290,17 @@ func (p *filePreparer) step() {
 		p.ops[1] = core.DiskOp{Kind: core.DiskWrite, Buf: p.zeros.Bytes[:length], Offset: f.zeroed, File: f.file, Owner: p}
 	} else {
 		if p.header == nil {
-			p.header = core.HeapSlabs{}.Get(format.FileHeaderBytes)
+			p.header = core.HeapSlabs{}.Get(format.FileHeaderBytes + core.DiskAlignment)
 		}
 		f.generation++
 		f.salt = j.nextSalt()
 		j.header(f).Put(p.header.Bytes)
 		p.to = 0
-		p.ops[0] = core.DiskOp{Kind: core.DiskWrite, Buf: p.header.Bytes[:format.FileHeaderBytes], File: f.file, Owner: p}
+		length := format.FileHeaderBytes
+		if f.faulty { // a startup also needs the next block, and a write makes the drive remap a bad sector
+			length += core.DiskAlignment
+		}
+		p.ops[0] = core.DiskOp{Kind: core.DiskWrite, Buf: p.header.Bytes[:length], File: f.file, Owner: p}
 		p.ops[1] = core.DiskOp{Kind: core.DiskSync, File: f.file, Owner: p}
 	}
 	p.ops[0].Next = &p.ops[1]
@@ -320,7 +327,7 @@ func (p *filePreparer) Complete(op *core.DiskOp) {
 		f.zeroed = p.to
 	} else {
 		p.queue = append(p.queue[:0], p.queue[1:]...)
-		j.free = append(j.free, f)
+		j.free, f.faulty = append(j.free, f), false
 	}
 	if len(p.queue) == 0 {
 		p.zeros = nil

@@ -36,18 +36,19 @@ type recycler struct {
 }
 
 // recycleDue reports whether the oldest journal file should be emptied, because few files are free,
-// a replay would need too much memory, or too many files are in use. Too many can be in use after a change of the shard count. Every such
-// change copies all the files in use, so without recycling their number would keep growing.
+// a replay would need too much memory, a file is faulty, or too many files are in use. Too many can be in use after a change of the
+// shard count. Every such change copies all the files in use, so without recycling their number would keep growing.
 func (j *journal) recycleDue() bool {
 	live, free := len(j.live), len(j.free)+len(j.preparer.queue)
 	return live >= 2 && (free <= max(1, (live+len(j.free))/4) || live > j.dataDir.JournalFiles ||
-		j.replayBytes() > j.replayBytesMax()/4*3)
+		j.replayBytes() > j.replayBytesMax()/4*3 || slices.ContainsFunc(j.live, func(f *journalFile) bool { return f.faulty }))
 }
 
 // recycleStep advances recycling. It is called once per turn.
 func (j *journal) recycleStep() {
 	j.resubmit()
 	j.preparer.step()
+	j.leaveFaultyFile()
 	k := &j.recycler
 	if k.file == nil {
 		if !j.recycleDue() || j.pinned {
@@ -187,7 +188,7 @@ func (j *journal) recycled(f *journalFile) {
 		f.usages[i].log = nil
 	}
 	f.usages = f.usages[:0]
-	f.first, f.replayBytes = 0, 0
+	f.first, f.end, f.replayBytes = 0, 0, 0
 	j.recycler.file, j.recycler.submitted = nil, false
 	j.stats.JournalRecycles++
 	j.preparer.add(f)

@@ -25,7 +25,7 @@ func OpenStore(dir *datadir.Dir, shard core.ShardID, ports Ports, options Option
 		log: ports.Log.With("shard", int(shard)), wall: ports.Clock.Now(),
 		mono: ports.Clock.Monotonic(),
 
-		queue: ports.Scheduler.NewQueue(ports.Disk), workerFS: newWorkerFS(ports),
+		queue: ports.Scheduler.NewQueue(ports.Disk), workerFS: newWorkerFS(ports, dir.JournalFS()),
 	})
 	s.clock.start()
 	s.saltState = dir.Salt()

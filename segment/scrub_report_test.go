@@ -269,6 +269,7 @@ func TestScrubPausesBetweenPasses(t *testing.T) {
 	read := st.ScrubBytes
 	began := r.clock.wall
 	owners[0].verify()
+	r.until("the journal's scrub", func() bool { r.tick(1e8); return !r.journalBusy() })
 	st = r.store.Stats()
 	if v := r.store.Verification(owners[0].log); v.Since < began ||
 		st.ScrubBytes < read+uint64(v.SealedBytes) {

@@ -23,7 +23,7 @@ const (
 )
 
 // scrubber rereads the sealed data of a store's logs to find corruption, at a limited rate. A pass
-// visits the logs in ID order, and passes start at least ScrubNanos apart. Logs requested with
+// visits the logs in ID order and then the journal, and passes start at least ScrubNanos apart. Logs requested with
 // Verify go first. The scrubber costs nothing between passes, and its position survives a restart
 // (scrub_position.go).
 //
@@ -48,6 +48,7 @@ type scrubber struct {
 	lastPassStart int64 // wall clock at the start of the last completed pass, or 0
 
 	request scrubCursor
+	journal journalScrub
 
 	current   *segment
 	end       format.SealedPoint // where scrubbing of current stops
@@ -131,7 +132,7 @@ func (c *scrubber) tick() {
 	if c.current != nil && (c.current.removing || c.current.log.state == logDropped) {
 		c.release() // its removal waits for this reader
 	}
-	if c.current == nil && len(c.requested) == 0 && c.passStart == 0 && !c.maybeStartPass() {
+	if c.current == nil && len(c.requested) == 0 && c.passStart == 0 && len(c.journal.left) == 0 && !c.maybeStartPass() {
 		if c.job.OnDone != nil {
 			c.job = scrub.Job{}
 		}
@@ -145,11 +146,15 @@ func (c *scrubber) tick() {
 		return
 	}
 	for range scrubLogsMax {
+		if c.current == nil && len(c.requested) == 0 && len(c.journal.left) > 0 {
+			c.scrubJournalRange()
+			return
+		}
 		if c.current != nil || c.selectNext() {
 			c.scrubNextRange()
 			return
 		}
-		if len(c.requested) == 0 && c.passStart == 0 {
+		if len(c.requested) == 0 && c.passStart == 0 && len(c.journal.left) == 0 {
 			return
 		}
 	}
@@ -192,6 +197,7 @@ func (c *scrubber) selectNext() bool {
 	if i == len(c.ids) {
 		c.lastPassStart, c.passStart, c.pass = c.passStart, 0, scrubCursor{}
 		c.stats.ScrubPasses++
+		c.requestJournal()
 		c.save(true)
 		return false
 	}

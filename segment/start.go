@@ -26,5 +26,6 @@ func (s *Store) Start() {
 	}
 	s.replay = nil
 	s.journal.start()
+	s.scrubber.journal.journal = s.journal
 	s.scrubber.resume()
 }

@@ -92,7 +92,7 @@ func (s *Store) roundLength() int64 {
 // no incremental work is running. Only age-based work remains, at a scale of seconds or more.
 func (s *Store) Quiet() bool {
 	c := &s.scrubber
-	scrubbing := c.running || c.current != nil || len(c.requested) > 0 || c.passStart != 0
+	scrubbing := c.running || c.current != nil || len(c.requested) > 0 || c.passStart != 0 || len(c.journal.left) > 0
 	waiting := len(s.logs.unsynced) + len(s.logs.kicked) + len(s.logs.failed) + len(s.logs.soon) +
 		s.jobs.queued() + len(s.jobs.failed) + len(s.logs.checkpoints) + len(s.reads.finished) +
 		len(s.removals.retries) + len(s.dropping) + len(s.installing) + len(s.preallocator.queued)

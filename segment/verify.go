@@ -1,7 +1,7 @@
 package segment
 
 // Verify schedules a scrub of a log's sealed data ahead of the regular passes, under the same rate
-// limit. It does nothing if such a scrub is already pending.
+// limit. It does nothing if such a scrub is already pending. The journal is scrubbed afterward.
 // Readers may then skip the unreadable holes that it finds, whatever their size, so only an operator may ask for it.
 func (s *Store) Verify(l *Log) {
 	c := &s.scrubber
@@ -9,6 +9,7 @@ func (s *Store) Verify(l *Log) {
 		c.request = scrubCursor{} // an automatic scrub may have passed the bad sectors
 	}
 	c.requestLog(l)
+	c.requestJournal()
 	l.scrub.confirms = l.scrub.requested
 }
 
