@@ -102,23 +102,26 @@ func TestAPowerCutDuringAJournalRepairLosesNoAck(t *testing.T) {
 // The checkpoint that frees a file names the first group of the next one, so no live file may be left without a group.
 func TestTheJournalDoesNotLeaveAFileWithoutGroups(t *testing.T) {
 	r := newFixture(t, func(o *storeFixtureOptions) { o.store.ScrubNanos = -1 })
-	o, j := r.serve(16)[0], r.store.journal
+	owners, j := r.serve(16, 17), r.store.journal
 	r.settle()
-	for range 40 {
-		o.append(1, 4000) // too much to copy, so recycling waits for the segment
-		r.settle()
+	r.fs.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "*" + format.LogExtension, Action: mem.FaultDelay, Delay: 500})
+	for range 20 { // too much to copy, so recycling waits for the segment
+		owners[0].append(1, 4000)
+		r.until("the ack", func() bool { return owners[0].log.DurableOffset() == owners[0].log.EndOffset() })
 	}
-	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "*" + format.LogExtension, Action: mem.FaultDelay, Delay: 200})
 	for range 2 {
 		j.retire(j.current)
 		for range 5 {
 			r.turn()
 		}
 	}
-	o.append(1, 10)
-	r.until("the recycling", func() bool { r.turn(); return r.store.stats.JournalRecycles > 0 })
-	if got := r.branch(r.fs.Crash(1, dropAll)).open(16); got.sum != o.sum {
-		t.Errorf("%d of %d acked batches are left", got.batches, o.batches)
+	if j.current.first != 0 || j.recycler.file == nil {
+		t.Fatal("the journal is not in an empty file while it recycles another")
+	}
+	owners[1].append(1, 10)
+	r.until("the recycling", func() bool { return r.store.stats.JournalRecycles > 0 })
+	if got := r.branch(r.fs.Crash(1, dropAll)).open(17); got.batches != 1 {
+		t.Error("the acked batch is lost")
 	}
 }
 

@@ -163,7 +163,7 @@ func TestStartupNeedsOnlyTheJournalsUsedBlocks(t *testing.T) {
 func TestRunsOfUnreadableJournalBlocksLoseNoAck(t *testing.T) {
 	for _, h := range journalHistories(t) {
 		h.eachBlock(blockStep(29), func(name string, at, needed int64) {
-			for _, blocks := range []int64{2 + h.random.Int64N(4), 40} {
+			for _, blocks := range []int64{2 + h.random.Int64N(4), 40, 200} { // the longest run hides all of a file's new groups
 				for _, count := range []int{-1, 2 + h.random.IntN(int(blocks)+2)} {
 					if !h.startDespite(mem.Fault{Path: name, Start: at, End: at + blocks*block, Count: count}) && at >= needed {
 						t.Fatalf("%s: startup fails for %d free blocks at %d of %s", h.name, blocks, at, name)

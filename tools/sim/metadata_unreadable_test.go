@@ -35,7 +35,7 @@ func TestMetadataWithAnUnreadableStateFileIsNotQuarantined(t *testing.T) {
 
 		failing := true
 		s.Plan.DiskFaults = true
-		n.Rules = []*mem.Fault{{Kind: core.DiskRead, Path: path.Dir(names[0]) + "/*" + format.StateExtension, Count: -1}}
+		n.Rules = []*mem.Fault{{Kind: core.DiskRead, Path: format.PartitionDir(core.TopicID{}, 0) + "/*" + format.StateExtension, Count: -1}}
 		s.OnStart = append(s.OnStart, func(started *world.Node, _ *loop.StepOptions) {
 			if started == n && failing {
 				n.Files.Inject(n.Rules[0])
