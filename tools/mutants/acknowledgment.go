@@ -212,6 +212,7 @@ var acknowledgment = []mutant{
 		Rule:  "Startup fails if the header of a journal file is unreadable, because its groups may then be from an earlier use.",
 		Find:  "\tif f.Bad != nil {\n\t\treturn true //",
 		Put:   "\tif false {\n\t\treturn true //",
+		Also:  []overlay.Edit{{Find: "f.recordFailure(0, size, err)", Put: ""}},
 		Tests: []string{"TestRunsOfUnreadableJournalBlocksLoseNoAck"},
 	},
 	{
