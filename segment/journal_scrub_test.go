@@ -126,7 +126,7 @@ func TestTheJournalDoesNotLeaveAFileWithoutGroups(t *testing.T) {
 }
 
 func TestScrubbingABusyJournalFindsNothing(t *testing.T) {
-	h := newJournalHistory(t, "busy", 6)
+	h := newJournalHistory(t, "busy", 4, 6)
 	h.store.options.ScrubNanos = 1
 	for h.store.stats.JournalRecycles < 6 {
 		h.logs[1].append(1, 1+h.random.IntN(3*block))

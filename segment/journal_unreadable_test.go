@@ -22,9 +22,10 @@ type journalHistory struct {
 	random *rand.Rand
 }
 
-func newJournalHistory(t *testing.T, name string, seed uint64) *journalHistory {
+// newJournalHistory starts a history. With three files, the journal has one live file most of the time. With four, it has two.
+func newJournalHistory(t *testing.T, name string, files int64, seed uint64) *journalHistory {
 	r := newFixture(t, func(o *storeFixtureOptions) {
-		o.dataDir.JournalBytes = 3 * o.dataDir.JournalFileBytes
+		o.dataDir.JournalBytes = files * o.dataDir.JournalFileBytes
 		o.store.ScrubNanos = -1
 	})
 	return &journalHistory{fixture: r, name: name, logs: r.serve(16, 17, 18), random: rand.New(rand.NewPCG(seed, 1))}
@@ -62,12 +63,12 @@ func (h *journalHistory) restart() {
 }
 
 func journalHistories(t *testing.T) []*journalHistory {
-	young := newJournalHistory(t, "young", 1)
+	young := newJournalHistory(t, "young", 3, 1)
 	young.write(8)
-	wrapped := newJournalHistory(t, "wrapped", 2)
+	wrapped := newJournalHistory(t, "wrapped", 4, 2)
 	wrapped.wrap()
 	wrapped.write(4)
-	restarted := newJournalHistory(t, "restarted", 3)
+	restarted := newJournalHistory(t, "restarted", 3, 3)
 	restarted.wrap()
 	restarted.restart()
 	restarted.write(3)
@@ -176,7 +177,7 @@ func TestRunsOfUnreadableJournalBlocksLoseNoAck(t *testing.T) {
 
 // A crash can come between the recycling of a file and the write of its new header.
 func TestStartupDoesNotNeedTheGroupsOfARecycledFile(t *testing.T) {
-	h := newJournalHistory(t, "recycled", 4)
+	h := newJournalHistory(t, "recycled", 3, 4)
 	first := h.store.journal.current
 	for h.store.journal.current == first {
 		h.write(1)
@@ -211,7 +212,7 @@ func TestSequenceNumbersOfUnreadableGroupsAreNotReused(t *testing.T) {
 }
 
 func TestTheShardCountChangesDespiteAnUnreadableFreeBlock(t *testing.T) {
-	h := newJournalHistory(t, "resharded", 5)
+	h := newJournalHistory(t, "resharded", 3, 5)
 	h.logs = []*storeFixtureOwner{h.logs[0], h.logs[0], h.logs[0]}
 	h.write(5)
 	h.logs = h.logs[:1]
@@ -255,7 +256,7 @@ func TestADiscardedGroupRecyclesNothing(t *testing.T) {
 
 // A corrupt group looks like the end of its file, so the unreadable blocks after it could have any group.
 func TestACorruptJournalMustBeReadable(t *testing.T) {
-	h := newJournalHistory(t, "corrupt", 7)
+	h := newJournalHistory(t, "corrupt", 3, 7)
 	j := h.store.journal
 	first, at := j.current, int64(0)
 	for ; j.position < first.bytes/2; h.write(1) {
