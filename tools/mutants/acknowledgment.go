@@ -208,11 +208,12 @@ var acknowledgment = []mutant{
 		Tests: []string{"TestChainAsTheKernelSeesIt"},
 	},
 	{
-		Name:  "journal-header-is-needed",
-		Rule:  "Startup fails if the header of a journal file is unreadable, because its groups may then be from an earlier use.",
-		Find:  "\tif f.Bad != nil {\n\t\treturn true //",
-		Put:   "\tif false {\n\t\treturn true //",
-		Also:  []overlay.Edit{{Find: "f.recordFailure(0, size, err)", Put: ""}},
+		Name: "journal-header-is-needed",
+		Rule: "Startup fails if the header of a journal file is unreadable, because its groups may then be from an earlier use.",
+		Find: "\tif f.Bad != nil {\n\t\treturn true //",
+		Put:  "\tif false {\n\t\treturn true //",
+		Also: []overlay.Edit{{Find: "f.recordFailure(0, size, err)", Put: ""},
+			{Find: "if r.Corruptions > 0 { // a corrupt group", Put: "if false { // a corrupt group"}},
 		Tests: []string{"TestRunsOfUnreadableJournalBlocksLoseNoAck"},
 	},
 	{
