@@ -269,6 +269,7 @@ func TestScrubPausesBetweenPasses(t *testing.T) {
 	read := st.ScrubBytes
 	began := r.clock.wall
 	owners[0].verify()
+	r.until("the journal's scrub", func() bool { r.tick(1e8); return !r.journalBusy() })
 	st = r.store.Stats()
 	if v := r.store.Verification(owners[0].log); v.Since < began ||
 		st.ScrubBytes < read+uint64(v.SealedBytes) {
@@ -470,7 +471,8 @@ func TestScrubReportsNoMoreCorruptionThanReadsDo(t *testing.T) {
 		if err := s.Open(bytes.NewReader(b), int64(len(b)), nil); err != nil {
 			t.Fatal(err)
 		}
-		for n := 0; n < 20 && s.Next(); n++ {
+		for range 20 {
+			_ = s.Scan(func(*format.FrameHeader, []byte) error { return format.ErrStopScan })
 		}
 		lost := s.Frame.BaseOffset
 		r.flip(g.path, s.Position+9)

@@ -23,7 +23,7 @@ const (
 )
 
 // scrubber rereads the sealed data of a store's logs to find corruption, at a limited rate. A pass
-// visits the logs in ID order, and passes start at least ScrubNanos apart. Logs requested with
+// visits the logs in ID order and then the journal, and passes start at least ScrubNanos apart. Logs requested with
 // Verify go first. The scrubber costs nothing between passes, and its position survives a restart
 // (scrub_position.go).
 //
@@ -48,6 +48,7 @@ type scrubber struct {
 	lastPassStart int64 // wall clock at the start of the last completed pass, or 0
 
 	request scrubCursor
+	journal journalScrub
 
 	current   *segment
 	end       format.SealedPoint // where scrubbing of current stops
@@ -131,7 +132,7 @@ func (c *scrubber) tick() {
 	if c.current != nil && (c.current.removing || c.current.log.state == logDropped) {
 		c.release() // its removal waits for this reader
 	}
-	if c.current == nil && len(c.requested) == 0 && c.passStart == 0 && !c.maybeStartPass() {
+	if c.current == nil && len(c.requested) == 0 && c.passStart == 0 && len(c.journal.left) == 0 && !c.maybeStartPass() {
 		if c.job.OnDone != nil {
 			c.job = scrub.Job{}
 		}
@@ -145,11 +146,15 @@ func (c *scrubber) tick() {
 		return
 	}
 	for range scrubLogsMax {
+		if c.current == nil && len(c.requested) == 0 && len(c.journal.left) > 0 {
+			c.scrubJournalRange()
+			return
+		}
 		if c.current != nil || c.selectNext() {
 			c.scrubNextRange()
 			return
 		}
-		if len(c.requested) == 0 && c.passStart == 0 {
+		if len(c.requested) == 0 && c.passStart == 0 && len(c.journal.left) == 0 {
 			return
 		}
 	}
@@ -192,6 +197,7 @@ func (c *scrubber) selectNext() bool {
 	if i == len(c.ids) {
 		c.lastPassStart, c.passStart, c.pass = c.passStart, 0, scrubCursor{}
 		c.stats.ScrubPasses++
+		c.requestJournal()
 		c.save(true)
 		return false
 	}
@@ -332,7 +338,7 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 		g.forgetBadSectors(j.From.Index+1, j.Next.Index+1)
 	}
 	if j.BadSector && l.scrub.confirms {
-		g.badSectors = withUnreadable(g.badSectors, j.Holes)
+		g.badSectors = g.badSectors.With(format.DeclareBadSectors(slices.Concat(j.Holes, j.Unused)))
 	}
 	added, records := c.recordHoles(l, j.Path, j.Holes, msgCorruptSegment)
 	c.stats.ScrubRecords += uint64(records)
@@ -362,7 +368,7 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 		c.log.Warn("a sealed segment could not be read again", "file", j.Path, "error", j.Err)
 	}
 	if j.IndexErr != nil {
-		if c.recordHarmlessCorruption(l, g.stem()+format.IndexExtension, 0, j.IndexErr, msgCorruptIndex) {
+		if c.reportDerivedFile(l, g.stem()+format.IndexExtension, j.IndexErr, msgCorruptIndex) {
 			c.stats.ScrubIndexes++
 		}
 		if g.readers == 1 && g.indexJob == nil && g != l.active() {
@@ -372,7 +378,7 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 		}
 	}
 	if j.StateErr != nil {
-		if c.recordHarmlessCorruption(l, g.stem()+format.StateExtension, 0, j.StateErr, msgCorruptState) {
+		if c.reportDerivedFile(l, g.stem()+format.StateExtension, j.StateErr, msgCorruptState) {
 			c.stats.ScrubStates++
 		}
 		// Retention must not rely on the corrupt state file, so schedule a new one.
@@ -380,6 +386,16 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 		l.states.bytes = max(l.states.bytes, c.options.StateBytes)
 		c.logs.activate(l)
 	}
+}
+
+// reportDerivedFile logs why an index or state file is about to be written again, and reports whether that is newly
+// found corruption. A file that can't be read may be intact.
+func (c *scrubber) reportDerivedFile(l *Log, file string, cause error, msgCorrupt string) (isNew bool) {
+	if isFileError(cause) {
+		c.log.Warn("the scrubber cannot read an index or state file; writing a new one", "file", file, "error", cause)
+		return false
+	}
+	return c.recordHarmlessCorruption(l, file, 0, cause, msgCorrupt)
 }
 
 // indexRebuildWaiter clears an index's recorded corruption once its file has been rebuilt.
