@@ -9,9 +9,6 @@ import (
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
-// pieceTriesMax is how many times a disk read must fail before a copy skips that data.
-const pieceTriesMax = 3
-
 // pieceRead reads one piece of a log for a replica that is copying it. It tries each segment until
 // one has an entry to return. If none does, it reads from memory.
 type pieceRead struct {
@@ -26,6 +23,7 @@ type pieceRead struct {
 
 	segment *segment
 	bounds  format.CompactionBounds // of that segment
+	careful bool                    // it has found entries missing there, and reads them again before it skips them
 	job     transfer.Read
 }
 
@@ -110,7 +108,12 @@ func (r *pieceRead) step() {
 	}
 	r.segment, r.bounds = g, l.compactionBounds(g)
 	g.readers++
-	if r.next <= g.header.BaseIndex || g.indexComplete() {
+	r.read()
+}
+
+// read reads the pinned segment, after loading its index if that is needed.
+func (r *pieceRead) read() {
+	if g := r.segment; r.next <= g.header.BaseIndex && !r.careful || g.indexComplete() {
 		r.indexLoaded(nil)
 	} else {
 		r.store.indexes.await(g, r)
@@ -134,10 +137,13 @@ func (r *pieceRead) indexLoaded(error) {
 	s, l, g := r.store, r.log, r.segment
 	r.job = transfer.Read{Files: s.workerFS.copies, Path: g.path, Header: g.header, End: l.writtenEnd(g),
 		From: r.next, IndexLimit: min(g.lastIndex, l.sealed.Index, r.last()) + 1,
-		BytesMax: r.bytesMax, BadSectors: g.badSectors}
+		BytesMax: r.bytesMax, BadSectors: g.badSectors, Careful: r.careful}
 	if g.index != nil {
 		r.job.Entry, _ = g.index.FindIndex(r.next)
 		g.indexUsed = s.mono
+		for i := 0; r.careful && i < len(g.index.Entries); i++ {
+			r.job.Anchors = append(r.job.Anchors, g.index.Entries[i].Position)
+		}
 	}
 	s.jobs.submit(r)
 }
@@ -145,21 +151,21 @@ func (r *pieceRead) indexLoaded(error) {
 // Run reads on a worker.
 func (r *pieceRead) Run() { r.job.Run() }
 
-// Done collects the frames, or skips to the next segment if the rest of this one is corrupt.
+// Done collects the frames, or skips the entries that are proven lost. After any other error, the receiver asks
+// for the piece again.
 func (r *pieceRead) Done() {
 	s, l, g, j := r.store, r.log, r.segment, &r.job
-	s.removals.unpin(g)
 	s.stats.ReadBytes += uint64(len(j.Frames))
-	permanent := errors.Is(j.Err, fs.ErrNotExist)
-	if errors.Is(j.Err, format.ErrUnreadable) {
-		l.replica.readFailures++
-		permanent = l.replica.readFailures >= pieceTriesMax
-	}
-	if j.Err != nil && !permanent {
-		r.done(nil, j.Err)
+	if !j.Careful && (len(j.Holes) > 0 || len(j.Frames) == 0 && j.Err == nil) {
+		r.careful = true
+		r.read()
 		return
 	}
-	l.replica.readFailures = 0
+	defer s.removals.unpin(g)
+	if len(j.Frames) == 0 && j.Err != nil && !r.provenLost() {
+		r.fail(j.Err)
+		return
+	}
 	s.recordHoles(l, g.path, j.Holes, msgCorruptSegment)
 	switch {
 	case len(j.Frames) > 0:
@@ -170,12 +176,39 @@ func (r *pieceRead) Done() {
 		}
 		r.finish()
 	case j.IndexLimit > r.last(): // a state must follow an intact entry
+		if !l.following && l.state == logServing && l.index == r.last() && l.pending.count == 0 {
+			_ = s.ports.Replicas.Retain(s, l, l.start) // this appends one; the next request tries again
+		}
 		r.round.End()
 		r.done(&r.piece, nil)
 	default:
-		r.next, r.skipped = j.IndexLimit, true
+		r.next, r.skipped, r.careful = j.IndexLimit, true, false
 		r.step()
 	}
+}
+
+// provenLost reports whether a failed read's entries are lost: the file is missing, or they are in a confirmed
+// hole that is too wide for a scan to pass. It lowers the read's limit to the end of that hole.
+func (r *pieceRead) provenLost() bool {
+	j := &r.job
+	if block, ok := errors.AsType[*format.BlockError](j.Err); ok {
+		for _, h := range j.BadSectors.Holes() {
+			if h.Contains(block.Position) && h.IndexFirst <= r.next && r.next < h.IndexNext {
+				j.IndexLimit = min(j.IndexLimit, h.IndexNext)
+				return true
+			}
+		}
+	}
+	return errors.Is(j.Err, fs.ErrNotExist)
+}
+
+// fail ends the read. After a disk error, it raises the alert and starts the check for a bad sector.
+func (r *pieceRead) fail(err error) {
+	if g := r.segment; isDiskError(err) {
+		r.store.suspectError(g, max(r.job.Entry.Offset, g.header.BaseOffset), err)
+		err = r.store.readFailed(g.path, err)
+	}
+	r.done(nil, err)
 }
 
 // finish adds a state snapshot to the piece if the piece reaches the end of the copy and the two fit in one

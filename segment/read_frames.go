@@ -30,7 +30,8 @@ type frameRead struct {
 
 	segment  *segment
 	acquired bool
-	position int64 // file position of a frame at or before the next entry
+	position int64       // file position of a frame at or before the next entry
+	offset   core.Offset // at or before the first entry
 	op       core.DiskOp
 }
 
@@ -144,7 +145,7 @@ func (r *frameRead) indexLoaded(err error) {
 	}
 	switch {
 	case found:
-		g.indexUsed, r.position = r.reads.mono, entry.Position
+		g.indexUsed, r.position, r.offset = r.reads.mono, entry.Position, entry.Offset
 		if r.reads.files.acquire(g, r) {
 			r.fileReady(g, nil)
 		}
@@ -186,7 +187,7 @@ func (r *frameRead) fetch(n int) {
 func (r *frameRead) Complete(op *core.DiskOp) {
 	r.reads.stats.ReadBytes += uint64(op.N)
 	if op.Err != nil {
-		r.finish(r.reads.readFailed(r.segment.path, op.Err))
+		r.finish(r.readError(op))
 		return
 	}
 	w := frameWalk{b: op.Buf[:op.N], at: int(r.position - op.Offset), wanted: readBytesMin}
@@ -202,6 +203,17 @@ func (r *frameRead) Complete(op *core.DiskOp) {
 		r.position = op.Offset + int64(w.at)
 		r.fetch(w.wanted)
 	}
+}
+
+// readError returns the error for a failed disk read. The entries count as unavailable only if the read has met a
+// confirmed bad sector. Otherwise it starts the check for one.
+func (r *frameRead) readError(op *core.DiskOp) error {
+	g, end := r.segment, op.Offset+int64(len(op.Buf))
+	if slices.ContainsFunc(g.badSectors.Holes(), func(h format.Hole) bool { return h.Start < end && op.Offset < h.End }) {
+		return fmt.Errorf("%w: %s: %w", ErrFramesUnavailable, g.path, op.Err)
+	}
+	r.reads.suspectRange(g, r.offset, end)
+	return r.reads.readFailed(g.path, op.Err)
 }
 
 // collectFrames moves the requested entries to the start of the buffer.
@@ -246,7 +258,7 @@ func (r *frameRead) finish(err error) {
 		if r.acquired {
 			r.reads.files.release(g)
 		}
-		if err != nil && !errors.Is(err, ErrStoreBusy) &&
+		if err != nil && !errors.Is(err, ErrStoreBusy) && !errors.Is(err, ErrReadFailed) &&
 			slices.ContainsFunc(r.log.corruptRanges, func(d CorruptRange) bool {
 				return d.File == g.path
 			}) {

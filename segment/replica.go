@@ -51,8 +51,7 @@ type logReplica struct {
 	predecessor                            *Log // a dropped log of this partition whose directory still exists
 	paused                                 bool // accepts no frames while its files are being changed
 
-	copy         *Copy // the incoming copy, until its directory is gone
-	readFailures int   // consecutive piece reads that failed with a disk error
+	copy *Copy // the incoming copy, until its directory is gone
 }
 
 // closedFrame is a frame that has not been passed to ReplicaOwner.FrameClosed yet.

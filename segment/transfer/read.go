@@ -19,6 +19,10 @@ type Read struct {
 	From, IndexLimit core.Index
 	BytesMax         int
 	BadSectors       format.BadSectors // any other unreadable block ends the read with an error
+	// Careful makes the read bypass the page cache. After corruption, it can resume at the frame positions in
+	// Anchors, and so skips no more than a consumer would.
+	Careful bool
+	Anchors []int64
 
 	Frames []byte
 	Last   core.Index    // index of the last frame read
@@ -38,12 +42,15 @@ func (r *Read) scan() error {
 		return err
 	}
 	defer f.Close()
+	if u, ok := f.(format.Uncacher); ok && r.Careful {
+		u.Uncache(r.Entry.Position, int64(r.BytesMax)+format.ScanWindowBytes)
+	}
 	var sc format.Scanner
 	sc.OpenAs(f, min(size, r.End), &r.Header)
 	if e := r.Entry; e.Position > 0 {
 		sc.Seek(format.SealedPoint{Position: e.Position, Index: e.Index - 1, NextOffset: e.Offset})
 	}
-	sc.IndexLimit, sc.Skip = r.IndexLimit, r.BadSectors
+	sc.IndexLimit, sc.Skip, sc.Anchors = r.IndexLimit, r.BadSectors, r.Anchors
 	var next Point
 	err = sc.ScanEntries(func(h *format.FrameHeader, payload []byte) error {
 		at := len(r.Frames)
