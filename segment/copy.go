@@ -22,6 +22,7 @@ type Copy struct {
 	log     *Log
 	dataDir transfer.Writer
 	copyReuse
+	sourceStart transfer.Point // where the source's log begins, if the copy begins before that
 
 	// The Write in progress. done is nil if there is none.
 	piece *transfer.Piece
@@ -66,6 +67,7 @@ func (c *Copy) Next() core.Index { return cmp.Or(c.cutAt, c.dataDir.Next.Index) 
 func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 	core.Assert(c.done == nil && !c.cancelled, "a copy must receive one piece at a time")
 	c.piece, c.done = p, done
+	c.startEarlier(p)
 	c.admit(p)
 	at := c.dataDir.Next
 	if p.First.Index != 0 {

@@ -61,10 +61,17 @@ func (c *Copy) swap() {
 	// The owner must reject a bad state now, because the later steps cannot be undone.
 	before := l.owner.Snapshot(nil)
 	err := l.owner.Restore(c.piece.State.Owner)
+	remoteEnd := l.offloadLimit()
 	core.Assert(l.owner.Restore(before) == nil, "a log's owner must be able to restore its own state")
 	if err != nil {
 		s.log.Error("cannot read the state copied from another replica",
 			append(l.logAttrs(), "error", err)...)
+		c.fail(err)
+		return
+	}
+	if err := c.checkCoverage(remoteEnd); err != nil {
+		s.log.Error("cannot replace a replica with an incomplete copy; will retry", append(l.logAttrs(), "error", err)...)
+		s.Rescan(l) // it may lack those records without knowing it
 		c.fail(err)
 		return
 	}
