@@ -65,7 +65,7 @@ type logRetention struct {
 
 	pages       []openedPage    // by level, starting at 1
 	lastRemoval *orderedRemoval // the newest one that has not finished
-	missingNext core.Offset     // the manifest's MissingNext that was last logged
+	missingNext core.Offset     // the end of the records that were last logged as missing from the bucket
 }
 
 // expiryPoint is where the last search for expired frames ended. Everything before it may be

@@ -10,7 +10,6 @@ import (
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
-	"github.com/pulsemq/pulsemq/segment/object"
 )
 
 // fleet is a node's shards on one disk, along with each partition's expected contents.
@@ -105,7 +104,7 @@ func (f *fleet) delete(p *modelled) {
 // upload appends a manifest that covers a partition's durable batches.
 func (f *fleet) upload(p *modelled) {
 	l := p.owner.log
-	m := &object.Manifest{Offloads: true, Next: l.DurableOffset()}
+	m := manifestUpTo(l.DurableOffset())
 	if f.fixtureOf(p.id).store.AppendControl(l, format.FrameManifest, m.Append(nil), core.DurabilitySync, true) == nil {
 		p.owner.manifest = m
 	}

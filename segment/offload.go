@@ -17,7 +17,7 @@ func (s *Store) offload(l *Log) {
 	if len(l.segments) == 0 || !l.MayOffload() || s.compactor.target == l {
 		return
 	}
-	wanted := s.unwantedSegments(l)
+	wanted := s.listedSegments(l, s.unwantedSegments(l))
 	saved := l.savedSegments()
 	n := s.retention.unusedSegments(l, min(wanted, saved))
 	for _, g := range l.segments[:n] {
@@ -74,6 +74,24 @@ func (s *Store) unwantedSegments(l *Log) (n int) {
 		n, shortfall = i+1, shortfall-g.bytes()
 	}
 	return n
+}
+
+// listedSegments returns how many of the oldest n segments have all their offsets in the manifest's objects. The
+// remote end alone doesn't prove that. It logs once why it stops at a segment.
+func (s *Store) listedSegments(l *Log, n int) int {
+	if n == 0 {
+		return 0
+	}
+	unlisted := OffsetsIn(l.LocalStart(), l.segments[n-1].next).Without(OffsetsOf(l.manifest().Entries))
+	if len(unlisted) == 0 {
+		return n
+	}
+	if first := unlisted[0]; first.Next != l.retention.missingNext {
+		l.retention.missingNext = first.Next
+		s.log.Error("a replica keeps a segment, because no object in the bucket has some of its records",
+			append(l.logAttrs(), "offsets", unlisted.String())...)
+	}
+	return slices.IndexFunc(l.segments, func(g *segment) bool { return g.next > unlisted[0].First })
 }
 
 // lastCorruptSegment returns the position of the newest segment below an offset that has lost

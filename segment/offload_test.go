@@ -51,6 +51,19 @@ func TestReplicaKeepsRecordsThatAreMissingFromTheBucket(t *testing.T) {
 	r.wantStarts("after a trim", 4, 10)
 }
 
+func TestOffloadStopsAtRecordsThatNoObjectHas(t *testing.T) {
+	r := newTieredLeader(t, 14, tiered(-1, 0))
+	r.upload(4)
+	r.manifest.Next = 10 // no object is added
+	r.upload(10)
+	r.idle()
+	r.wantStarts("with an incomplete manifest", 0, 4)
+	r.manifest.Next = 4
+	r.upload(10)
+	r.idle()
+	r.wantStarts("with a complete manifest", 0, 10)
+}
+
 func TestManifestThatDoesNotOffloadKeepsAllSegments(t *testing.T) {
 	r := newTieredLeader(t, 8, func(o *storeFixtureOptions) { tiered(0, 0)(o); o.log.Compact = true })
 	r.store.PauseCompaction(r.log)

@@ -8,7 +8,6 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
-	"github.com/pulsemq/pulsemq/segment/object"
 )
 
 func TestConsecutiveAbortedBatchesBecomeOneEmptyBatch(t *testing.T) {
@@ -142,7 +141,7 @@ func TestOffloadingDuringTheSearchMakesTheReadStartOver(t *testing.T) {
 	if x.workers.jobs = nil; len(held) == 0 {
 		t.Fatal("the search is not waiting for an index")
 	}
-	x.manifest = &object.Manifest{Offloads: true, Next: x.log.end}
+	x.manifest = manifestUpTo(x.log.end)
 	o := x.logOptions()
 	o.Tiered, o.LocalRetentionNanos, o.LocalRetentionBytes = true, -1, 0
 	x.store.SetOptions(x.log, o)

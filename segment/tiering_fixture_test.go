@@ -37,6 +37,15 @@ func (t *fixtureTiering) loadManifest(b []byte) (err error) {
 	return err
 }
 
+// manifestUpTo returns a manifest that offloads the records below an offset.
+func manifestUpTo(next core.Offset) *object.Manifest {
+	m := &object.Manifest{Offloads: true}
+	if next > 0 {
+		m.Add(object.Entry{Cluster: "c", Name: object.Name{Next: next}, Size: object.HeaderBytes + 1}, 0, object.Paging{})
+	}
+	return m
+}
+
 const tieredRecordBytes = 70 << 10
 
 // tiered returns the options of a tiered log with three records per segment.

@@ -23,8 +23,9 @@ func (s *stored) upload(localBytes int64) {
 
 func (s *stored) commitManifest(missingNext core.Offset) {
 	leader := s.nodes[0]
-	m := object.Manifest{Offloads: true, Index: leader.log.LastIndex(), Next: leader.log.EndOffset(),
-		MissingNext: missingNext}
+	m := object.Manifest{Offloads: true, MissingNext: missingNext}
+	m.Add(object.Entry{Cluster: "c", Name: object.Name{Next: leader.log.EndOffset()}, Size: object.HeaderBytes + 1},
+		leader.log.LastIndex(), object.Paging{})
 	appender := leader.Replica()
 	index, err := appender.AppendControl(format.FrameManifest, m.Append(nil), core.DurabilitySync)
 	s.must(err)
