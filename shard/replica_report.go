@@ -57,12 +57,13 @@ func (r *localReplica) report() {
 	r.replicas.queueReport(report)
 }
 
-// targetsInSync reports whether all target replicas of a reassignment are in sync and could take
-// over.
+// targetsInSync reports whether all target replicas of a reassignment are in sync, lack no records and
+// could take over.
 func (r *localReplica) targetsInSync() bool {
 	target := r.assignment.Target[:r.assignment.Target.Count()]
 	return r.serving != nil && r.assignment.Active && len(target) > 0 &&
-		!slices.ContainsFunc(target, func(node core.NodeID) bool { return !r.log.InSync(node) })
+		!slices.ContainsFunc(target, func(node core.NodeID) bool { return !r.log.InSync(node) }) &&
+		r.targetsComplete(target)
 }
 
 // position describes the replica's log position for the controller.

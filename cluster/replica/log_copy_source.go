@@ -103,6 +103,9 @@ func (r *Replicator) handlePieceRequest(c *peer, w pieceWindow) {
 		return
 	}
 	f.copyingUntil = r.now + 2*pieceTimeout
+	if f.state != stateReplicate {
+		f.losses = nil // the copy may have new gaps
+	}
 	if f.copy == nil {
 		f.copy = &copySource{log: l}
 	}

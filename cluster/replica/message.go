@@ -4,9 +4,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -67,6 +69,12 @@ const (
 	// messageShard tells a leader which of the sender's node's shards has a replica: partition u64, shard u16.
 	// It is sent only from core.LevelProgress on.
 	messageShard
+	// messageLossRequest asks a follower which offsets it has lost. It has the fields of
+	// messagePromiseRequest, and is sent only from core.LevelIntegrity on.
+	messageLossRequest
+	// messageLosses is the response: the same fields, count u32, and count ranges: first offset u64, next
+	// offset u64.
+	messageLosses
 )
 
 const (
@@ -300,6 +308,46 @@ func parseCorruptionReport(b []byte) (corruptionReport, []byte, error) {
 	}
 	return corruptionReport{core.PartitionID(binary.BigEndian.Uint64(b)),
 		core.Offset(binary.BigEndian.Uint64(b[8:]))}, b[corruptionReportBytes:], nil
+}
+
+// lossReport is an item of messageLosses.
+type lossReport struct {
+	promiseRequest
+	lost segment.OffsetSet
+}
+
+const (
+	lossRangeBytes = 16
+	// lossRangesMax keeps a report smaller than a piece. The last range stands for all further ones.
+	lossRangesMax = pieceBytes / 2 / lossRangeBytes
+)
+
+func appendLossReport(b []byte, report lossReport) []byte {
+	lost := report.lost
+	if len(lost) > lossRangesMax {
+		rest := segment.OffsetsIn(lost[lossRangesMax-1].First, lost[len(lost)-1].Next)
+		lost = slices.Concat(lost[:lossRangesMax-1], rest)
+	}
+	b = binary.BigEndian.AppendUint32(appendPromiseRequest(b, report.promiseRequest), uint32(len(lost)))
+	for _, r := range lost {
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(r.First)), uint64(r.Next))
+	}
+	return b
+}
+
+func parseLossReport(b []byte) (lossReport, []byte, error) {
+	request, rest, err := parsePromiseRequest(b)
+	if err != nil || len(rest) < 4 || int64(len(rest)-4) < int64(binary.BigEndian.Uint32(rest))*lossRangeBytes {
+		return lossReport{}, nil, fmt.Errorf("%w: a list of lost offsets is truncated (%d bytes)", errMessage, len(b))
+	}
+	lost := make([]format.OffsetRange, binary.BigEndian.Uint32(rest))
+	rest = rest[4:]
+	for i := range lost {
+		lost[i] = format.OffsetRange{First: core.Offset(binary.BigEndian.Uint64(rest)),
+			Next: core.Offset(binary.BigEndian.Uint64(rest[8:]))}
+		rest = rest[lossRangeBytes:]
+	}
+	return lossReport{request, segment.NewOffsetSet(lost...)}, rest, nil
 }
 
 // logStart is an item of messageLogStart and messageRemoteEnd.

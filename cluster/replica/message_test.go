@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -40,6 +41,8 @@ var testMessages = []struct {
 	{"window", messagePieceWindow, appendPieceWindow(nil, pieceWindow{pieceRequest{17, 5, 79, 3}, 2})},
 	{"damaged", messageCorrupt, appendCorruptionReport(nil, corruptionReport{17, 9})},
 	{"intact", messageIntact, appendCorruptionReport(nil, corruptionReport{17, 9})},
+	{"loss-request", messageLossRequest, appendPromiseRequest(nil, promiseRequest{17, 5})},
+	{"losses", messageLosses, appendLossReport(nil, lossReport{promiseRequest{17, 5}, segment.OffsetsIn(9, 12)})},
 }
 
 func testFrame(partition core.PartitionID, at Position, payload string) []byte {
@@ -77,7 +80,7 @@ func TestMessageVectors(t *testing.T) {
 // The again function decodes a message and re-encodes it.
 func again(kind link.MessageKind, body []byte) (b []byte, err error) {
 	switch kind {
-	case messagePromiseRequest:
+	case messagePromiseRequest, messageLossRequest:
 		err = each(body, parsePromiseRequest, func(a promiseRequest) { b = appendPromiseRequest(b, a) })
 	case messageResponse:
 		for a := (response{}); len(body) > 0 && err == nil; {
@@ -87,6 +90,8 @@ func again(kind link.MessageKind, body []byte) (b []byte, err error) {
 		}
 	case messageCorrupt, messageIntact:
 		err = each(body, parseCorruptionReport, func(d corruptionReport) { b = appendCorruptionReport(b, d) })
+	case messageLosses:
+		b, err = body, each(body, parseLossReport, func(lossReport) {}) // parsing merges the ranges
 	case messagePieceRequest:
 		err = each(body, parsePieceRequest, func(w pieceRequest) { b = appendPieceRequest(b, w) })
 	case messagePieceWindow:
@@ -136,5 +141,6 @@ func FuzzMessage(f *testing.F) {
 
 // HandlesKind reports whether a kind of message is meant for a replicator.
 func HandlesKind(kind link.MessageKind) bool {
-	return kind >= messagePromiseRequest && kind <= messagePieceWindow
+	return kind >= messagePromiseRequest && kind <= messagePieceWindow || kind == messageLossRequest ||
+		kind == messageLosses
 }

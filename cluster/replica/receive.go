@@ -47,6 +47,10 @@ func (r *Replicator) Message(m *link.Message) error {
 		return each(m.Body, parseCorruptionReport, func(d corruptionReport) { r.handleCorruption(c, d) })
 	case messageIntact:
 		return each(m.Body, parseCorruptionReport, func(d corruptionReport) { r.handleIntact(c, d) })
+	case messageLossRequest:
+		return each(m.Body, parsePromiseRequest, func(q promiseRequest) { r.handleLossRequest(c, q) })
+	case messageLosses:
+		return each(m.Body, parseLossReport, func(report lossReport) { r.handleLosses(c.Node, report) })
 	case messageDiskFull:
 		return each(m.Body, parseLogRange, func(s logRange) { r.handleDiskFull(c, s) })
 	case messageLogStart:
