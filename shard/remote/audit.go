@@ -73,7 +73,7 @@ func (w *sweep) recordMissing(r *repair) {
 	if r != nil {
 		limit = r.from
 	}
-	if next := w.missing.offsets.endBelow(limit); next != m.draft.MissingNext {
+	if next := w.missing.offsets.EndBelow(limit); next != m.draft.MissingNext {
 		m.draft.MissingNext, m.dirty = next, true
 	}
 }

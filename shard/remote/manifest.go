@@ -13,6 +13,8 @@ type manifestWriter struct {
 	draft *object.Manifest // nil before the session's first step
 	dirty bool             // the draft has changes that are not in the log
 	pages int              // uploads of pages in flight
+	// addedTo is the offset at which the draft's next object must begin, unless the log starts later.
+	addedTo core.Offset
 
 	// A session commits a manifest before anything else. Its restore points then have higher indexes
 	// than those of an earlier session, even one in the same epoch.
@@ -41,7 +43,9 @@ func (s *session) stepManifest() {
 		m.draft.Fenced, m.dirty = false, true
 	}
 	if !m.dirty || s.rewrites.running { // otherwise new pages could postpone the frame forever
-		s.addUploaded()
+		if s.addUploaded(); s.ended {
+			return
+		}
 	}
 	if m.pages > 0 || s.rewrites.running && !s.finishRewrite() {
 		return
@@ -76,7 +80,7 @@ func (s *session) startDraft() {
 		s.onlyInherited()
 	s.awaitPoint()
 	m.dirty, m.announcing, m.needsPoint = true, true, true
-	s.objects.next = m.draft.Next
+	s.objects.next, m.addedTo = m.draft.Next, m.draft.Next
 }
 
 // onlyInherited reports whether the partition has offloaded records, but has uploaded no object since it
@@ -98,7 +102,11 @@ func (s *session) addUploaded() {
 	m, queue := &s.manifest, &s.objects.uploads
 	for queue.Len() > 0 && (*queue.Front()).stored {
 		u := queue.Pop()
-		m.dirty = true
+		if err := s.checkContinues(&u.entry); err != nil {
+			s.rejectDraft(err)
+			return
+		}
+		m.dirty, m.addedTo = true, u.entry.Next
 		m.addGaps(u)
 		s.sweeps.oldest = min(s.sweeps.oldest, u.entry.Next)
 		for _, page := range m.draft.Add(u.entry, u.lastIndex, object.Paging{Partition: s.ID,

@@ -105,6 +105,7 @@ type upload struct {
 	appliedBytes int64
 	bufferBytes  int64
 	rejected     int64 // the size of the frame that didn't fit
+	invalid      bool  // it has failed its check
 
 	entry     object.Entry
 	lastIndex core.Index
@@ -138,8 +139,12 @@ func (u *upload) Add(h *format.FrameHeader, payload []byte, filter aborted.Filte
 	return true
 }
 
-// Finish does nothing, because only the shard can draw the object's nonce.
-func (u *upload) Finish(*segment.Export) {}
+// Finish checks the object. It doesn't complete it, because only the shard can draw its nonce.
+func (u *upload) Finish(e *segment.Export) {
+	if err := u.check(e); err != nil {
+		u.invalid, e.Err, e.Complete = true, err, false
+	}
+}
 
 // Exported uploads the object.
 func (u *upload) Exported(e *segment.Export) {
@@ -151,7 +156,7 @@ func (u *upload) Exported(e *segment.Export) {
 	if o.frameBytes = u.rejected; e.Complete {
 		o.exhausted = e.Limit
 	}
-	if u.builder.Empty() {
+	if u.builder.Empty() || u.invalid {
 		u.keepSlabs(0)
 		return
 	}

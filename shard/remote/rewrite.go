@@ -92,13 +92,17 @@ func (s *session) stepRewrite() {
 		s.rewriteAt = s.Shard.Now + int64(s.shared.options().SweepInterval) // the bucket may keep losing objects
 	}
 	s.manifest.draft, s.manifest.dirty, draft.Verified = draft, true, s.resumed
-	s.objects.next, s.objects.exhausted = from, 0
+	s.objects.next, s.objects.exhausted, s.manifest.addedTo = from, 0, from
 	s.wake() // the log may be empty
 }
 
 // finishRewrite ends the rewrite if the draft has all of its objects, and reports whether it did.
 func (s *session) finishRewrite() bool {
 	if s.exporting || s.objects.uploads.Len() > 0 || s.waitingBytes(s.rewrites.limit) > 0 {
+		return false
+	}
+	if err := s.checkRewrite(); err != nil {
+		s.rejectDraft(err)
 		return false
 	}
 	s.endRewrite()
@@ -109,9 +113,7 @@ func (s *session) finishRewrite() bool {
 
 // abandonRewrite goes back to the committed manifest, and postpones the next rewrite. The new session must
 // get to its first sweep before then, or the objects of every failed attempt would stay in the bucket.
-func (s *session) abandonRewrite(cause error) {
-	s.Shard.Ports.Log.Error("cannot upload a partition again, because its log is corrupt; the bucket keeps its older objects",
-		s.logAttrs("error", cause)...)
+func (s *session) abandonRewrite() {
 	o := s.shared.options()
 	s.rewriteAt = s.Shard.Now + int64(max(o.RewriteInterval, 2*o.SweepInterval))
 	s.endSession()

@@ -78,7 +78,10 @@ func (s *session) step() {
 		s.stepCron()
 	} else if s.checked {
 		s.followLogStart()
-		if s.stepManifest(); s.manifest.announced() {
+		if s.stepManifest(); s.ended { // it has rejected its draft
+			return
+		}
+		if s.manifest.announced() {
 			s.stepPoint()
 			s.stepRewrite()
 			s.stepObjects()
@@ -133,7 +136,7 @@ func (s *session) export(e *segment.Export) {
 	s.exporting = true
 	s.shared.budget.exports++
 	if e.Hint = s.hint; s.exportGaps >= gapTriesMin && !s.HasHealthyReplica() {
-		e.SkipLost = s.skippable().contain
+		e.SkipLost = s.skippable().Contains
 	}
 	s.Replica.Export(e)
 }
@@ -166,7 +169,9 @@ func (s *session) exported(e *segment.Export) {
 	}
 	s.exportFailures++
 	s.exportAt = s.retryTime(s.exportFailures)
-	if s.exportGaps >= gapTriesMin && !s.skippable().contain(e.Gap) {
-		s.abandonRewrite(e.Err)
+	if s.exportGaps >= gapTriesMin && !s.skippable().Contains(e.Gap) {
+		s.Shard.Ports.Log.Error("cannot upload a partition again, because its log is corrupt; the bucket keeps its older objects",
+			s.logAttrs("error", e.Err)...)
+		s.abandonRewrite()
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
 )
 
 var errFenced = errors.New("the partition is fenced")
@@ -58,8 +59,8 @@ type verification struct {
 type missingObjects struct {
 	count    int
 	firstKey string
-	offsets  offsetRanges
-	lost     offsetRanges // those offsets, except the ones for which only a page may be missing
+	offsets  segment.OffsetSet
+	lost     segment.OffsetSet // those offsets, except the ones for which only a page may be missing
 }
 
 func (v *verification) start() { v.running, v.restart, v.requested = true, v.requested, false }
@@ -83,7 +84,7 @@ func (v *verification) abort(err error) {
 
 // missingObjects returns how many objects are missing, or 0 once the log start has passed them all.
 func (p *Part) missingObjects() int {
-	if p.verified.missing.offsets.endBelow(math.MaxInt64) <= p.Replica.LogStartOffset() {
+	if p.verified.missing.offsets.EndBelow(math.MaxInt64) <= p.Replica.LogStartOffset() {
 		return 0
 	}
 	return p.verified.missing.count

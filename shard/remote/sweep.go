@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -323,6 +324,6 @@ func (w *sweep) findMissing() missingObjects {
 	if len(keys) == 0 {
 		return missingObjects{}
 	}
-	return missingObjects{count: len(keys), firstKey: slices.Min(keys), offsets: mergeRanges(offsets),
-		lost: mergeRanges(lost)}
+	return missingObjects{count: len(keys), firstKey: slices.Min(keys), offsets: segment.NewOffsetSet(offsets...),
+		lost: segment.NewOffsetSet(lost...)}
 }
