@@ -20,7 +20,8 @@ type cursor struct {
 	location state.Location
 	rest     decoder // the rest of the block, after head
 	reader   reader
-	kept     int // size of the copy that backs head and rest; 0 if the reader does
+	kept     int   // size of the copy that backs head and rest; 0 if the reader does
+	corrupt  int64 // messages that were skipped because their block is lost
 }
 
 // seek loads the message at the cursor's location, after skipping the blocks that end at or before
@@ -43,6 +44,9 @@ func (c *cursor) seek(after state.Position) bool {
 	case !loaded:
 		return false
 	case block == nil:
+		if c.reader.lost {
+			c.corrupt += blocks[i].Count - c.location.Index
+		}
 		c.location.Index = blocks[i].Count
 		return true
 	}

@@ -12,7 +12,8 @@ const (
 	// runs plus the most that recovery may replay. The merge rewrites long-lived messages, such as
 	// one due next year, at the end of the log, so that the older part of the log can be trimmed.
 	garbageFactor = 4
-	// garbageWait allows time to delete the segments freed by the previous merge.
+	// garbageWait allows time to delete the segments freed by the previous merge. It is also the pause
+	// after a failed check.
 	garbageWait = int64(30 * time.Second)
 
 	// Canceled messages are removed after purgeWait plus the time it would take to rewrite the runs
@@ -29,6 +30,9 @@ type merge struct {
 	into   int64 // ID of the new run
 	block  blockBuilder
 	purges int // cancellations that can be forgotten when the merge ends
+	// dropped counts the messages that were left out of the block, because they are no longer pending.
+	dropped int64
+	retryAt int64 // monotonic; set after a failed check
 	// outer is an earlier merge that is suspended while this one merges newer runs. Without such
 	// interruptions, new runs would pile up and block producers during a merge of gigabytes.
 	outer *merge
@@ -36,6 +40,9 @@ type merge struct {
 
 // advance moves at most one block, and reports whether the merge is complete.
 func (m *merge) advance() (done bool) {
+	if m.Shard.Now < m.retryAt {
+		return false
+	}
 	m.refresh(nil)
 	slice := m.Shard.BeginSlice(port.BackgroundSlice)
 	for n := 1; n <= stepMessagesMax && (n%messagesPerTimeCheck != 0 || !slice.Over()); n++ {
@@ -44,18 +51,31 @@ func (m *merge) advance() (done bool) {
 			return false
 		}
 		if done = c == nil; done || m.block.Bytes >= m.blockBytes() || !m.block.fits(&c.head) {
-			m.addBlock(m.into, &m.block)
-			m.consume()
-			m.block.reset()
+			done = m.moveBlock() && done
 			break
 		}
 		if m.isPending(c.head) {
 			m.block.add(c.head)
+		} else {
+			m.dropped++
 		}
 		c.pop()
 	}
 	m.wake()
 	return done
+}
+
+// moveBlock adds the block to the new run and removes its messages from the others, if it passes the check.
+func (m *merge) moveBlock() (moved bool) {
+	if moved = m.accountsForRuns(); moved {
+		m.addBlock(m.into, &m.block)
+		m.consume()
+	} else {
+		m.rejectBlock()
+	}
+	m.block.reset()
+	m.resetCounts()
+	return moved
 }
 
 // merger chooses what to merge.

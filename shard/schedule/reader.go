@@ -24,6 +24,7 @@ type reader struct {
 	busy, done bool
 	batches    []byte      // empty if the log is corrupt here
 	next       core.Offset // the offset after the batches or the corrupt range
+	lost       bool        // the offsets before next are corrupt or trimmed
 	retryAt    int64
 	failures   int64
 	// admit reserves memory for a copy. If it fails, the next load reads again. It may be nil.
@@ -73,9 +74,10 @@ func (r *reader) ReadDone(read *segment.Read) {
 		return
 	}
 	r.wake()
-	r.batches, r.next = r.batches[:0], read.Next
+	r.batches, r.next, r.lost = r.batches[:0], read.Next, false
 	if read.Err != nil {
 		r.next = r.offsetAfterError()
+		r.lost = r.next > read.Offset
 	} else {
 		if r.admit != nil && !r.admit(read.Bytes) {
 			return

@@ -33,6 +33,21 @@ type Run struct {
 // First returns the location of the first remaining message.
 func (r *Run) First() Location { return Location{r.Blocks[0].Offset, r.consumed} }
 
+// CountBefore returns the number of remaining messages before a location.
+func (r *Run) CountBefore(to Location) int64 {
+	n := -r.consumed
+	for _, b := range r.Blocks {
+		if b.Offset >= to.Block {
+			if b.Offset == to.Block {
+				n += to.Index
+			}
+			break
+		}
+		n += b.Count
+	}
+	return max(n, 0)
+}
+
 func (r *Run) add(b Block) {
 	r.Blocks = append(r.Blocks, b)
 	r.Count += b.Count
