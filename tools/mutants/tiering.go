@@ -2,7 +2,8 @@ package main
 
 import "github.com/pulsemq/pulsemq/tools/overlay"
 
-// tiering holds the rules for uploading, offloading, reading and deleting objects.
+// tiering holds the rules for uploading, offloading, reading and deleting objects, and for merging
+// scheduled messages.
 var tiering = []mutant{
 	{
 		Name:  "remote-upload-in-order",
@@ -63,8 +64,8 @@ var tiering = []mutant{
 	{
 		Name:  "remote-upload-rewrite-gap",
 		Rule:  "A rewrite never replaces an intact object with a gap.",
-		Find:  "\tif !s.rewrites.running {\n\t\treturn offsetRanges",
-		Put:   "\tif true {\n\t\treturn offsetRanges",
+		Find:  "\tif !s.rewrites.running {\n\t\treturn segment.OffsetSet",
+		Put:   "\tif true {\n\t\treturn segment.OffsetSet",
 		Tests: []string{"TestARewriteNeverReplacesAnIntactObjectWithAGap"},
 	},
 	{
@@ -173,11 +174,14 @@ var tiering = []mutant{
 		Tests: []string{"TestOffloadNeedsACommittedManifestAndTheBucket"},
 	},
 	{
-		Name:  "remote-local-below-remote-end",
-		Rule:  "Only a segment that is entirely below the applied remote end is offloaded.",
-		Find:  "		if g.next > limit {\n			break",
-		Put:   "		if g.header.BaseOffset >= limit {\n			break",
-		Also:  []overlay.Edit{{Find: "l.segments[n].next <= g.stateOffloadLimit", Put: "l.segments[n].header.BaseOffset < g.stateOffloadLimit"}},
+		Name: "remote-local-below-remote-end",
+		Rule: "Only a segment that is entirely below the applied remote end is offloaded.",
+		Find: "		if g.next > limit {\n			break",
+		Put:  "		if g.header.BaseOffset >= limit {\n			break",
+		Also: []overlay.Edit{
+			{Find: "l.segments[n].next <= g.stateOffloadLimit", Put: "l.segments[n].header.BaseOffset < g.stateOffloadLimit"},
+			{Find: "if len(unlisted) == 0 {", Put: "if len(unlisted) >= 0 {"},
+		},
 		Tests: []string{"TestOffloadNeedsACommittedManifestAndTheBucket"},
 	},
 	{
@@ -221,5 +225,54 @@ var tiering = []mutant{
 		Find:  "it.download.Failure = proto.CodeStorageError.Errorf(",
 		Put:   "it.download.Failure = proto.CodeCorruptRecord.Errorf(",
 		Tests: []string{"TestAnUnusableObjectIsNeverSkipped", "TestABadBucketCostsAJobNoAttempt"},
+	},
+	{
+		Name:  "replace-object-intact",
+		Rule:  "An object is uploaded only if its frames read back intact.",
+		Find:  "if u.builder.Empty() || u.invalid {",
+		Put:   "if u.builder.Empty() {",
+		Tests: []string{"TestAnObjectThatIsCorruptInMemoryIsNotUploaded"},
+	},
+	{
+		Name:  "replace-object-complete",
+		Rule:  "An object has every offset that its export has not skipped.",
+		Find:  "if !skipped.Contains(format.OffsetRange{First: next, Next: h.BaseOffset}) {",
+		Put:   "if len(skipped) < 0 {",
+		Tests: []string{"TestAnObjectLeavesOutOnlySkippedOffsets"},
+	},
+	{
+		Name:  "replace-upload-waits",
+		Rule:  "An upload skips unreadable records only in a confirmed bad sector.",
+		Find:  "\tif j.unreadable != nil {\n\t\tj.Err, j.stopped",
+		Put:   "\tif false {\n\t\tj.Err, j.stopped",
+		Tests: []string{"TestATemporaryReadErrorLeavesNoGap"},
+	},
+	{
+		Name:  "replace-manifest-continues",
+		Rule:  "A manifest lists an object only if it continues the one before.",
+		Find:  "s.checkContinues(&u.entry); err != nil {",
+		Put:   "s.checkContinues(&u.entry); err != nil && false {",
+		Tests: []string{"TestAManifestThatLacksAnObjectIsNotCommitted"},
+	},
+	{
+		Name:  "replace-rewrite-covers-manifest",
+		Rule:  "A rewrite replaces objects only if it has all their offsets.",
+		Find:  "s.checkRewrite(); err != nil {",
+		Put:   "s.checkRewrite(); err != nil && false {",
+		Tests: []string{"TestARewriteThatLacksAnObjectReplacesNothing"},
+	},
+	{
+		Name:  "replace-offload-listed",
+		Rule:  "A segment is offloaded only if the manifest's objects have all its offsets.",
+		Find:  "if len(unlisted) == 0 {",
+		Put:   "if len(unlisted) >= 0 {",
+		Tests: []string{"TestOffloadStopsAtRecordsThatNoObjectHas"},
+	},
+	{
+		Name:  "replace-merge-counts",
+		Rule:  "A merge removes scheduled messages from their runs only if its block has them.",
+		Find:  "return unexplained <= 0",
+		Put:   "return true",
+		Tests: []string{"TestAMergeThatLosesMessagesKeepsItsRuns"},
 	},
 }
