@@ -138,6 +138,9 @@ func (r *pieceRead) indexLoaded(error) {
 	r.job = transfer.Read{Files: s.workerFS.copies, Path: g.path, Header: g.header, End: l.writtenEnd(g),
 		From: r.next, IndexLimit: min(g.lastIndex, l.sealed.Index, r.last()) + 1,
 		BytesMax: r.bytesMax, BadSectors: g.badSectors, Careful: r.careful}
+	if r.job.IndexLimit > g.lastIndex {
+		r.job.OffsetLimit = g.next
+	}
 	if g.index != nil {
 		r.job.Entry, _ = g.index.FindIndex(r.next)
 		g.indexUsed = s.mono

@@ -17,6 +17,7 @@ type Read struct {
 	Entry            format.IndexEntry // where to begin; zero: at the first frame
 	End              int64             // end of the written data
 	From, IndexLimit core.Index
+	OffsetLimit      core.Offset // where the entry at IndexLimit begins, or 0 if that is unknown
 	BytesMax         int
 	BadSectors       format.BadSectors // any other unreadable block ends the read with an error
 	// Careful makes the read bypass the page cache. After corruption, it can resume at the frame positions in
@@ -72,7 +73,12 @@ func (r *Read) scan() error {
 		}
 		return nil
 	})
-	if r.Holes = sc.Holes; errors.Is(err, format.ErrUnreadable) {
+	r.Holes = sc.Holes
+	if h := sc.Tail; err == nil && sc.Torn && len(r.Frames) == 0 { // no entry follows this hole
+		h.IndexNext, h.OffsetNext = r.IndexLimit, max(h.OffsetNext, r.OffsetLimit)
+		r.Holes = append(r.Holes, h)
+	}
+	if errors.Is(err, format.ErrUnreadable) {
 		return fmt.Errorf("%s: %w", r.Path, err)
 	}
 	return err
