@@ -7,12 +7,12 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// checkMove returns the leader's verdict on a move to one node, once the follower has responded.
-func (s *stored) checkMove(target core.NodeID) (check MoveCheck) {
+// checkMove returns the leader's verdict on a move, once the follower has responded.
+func (s *stored) checkMove(target ...core.NodeID) (check MoveCheck) {
 	s.t.Helper()
 	s.until("a verdict", func() bool {
 		if s.nodes[0].InSync(2) {
-			check = s.nodes[0].CheckMove([]core.NodeID{target})
+			check = s.nodes[0].CheckMove(target)
 		}
 		return check.Ready || check.Holder != 0
 	})
@@ -28,6 +28,9 @@ func TestAMoveWaitsUntilTheNewReplicaHasRepairedItsGap(t *testing.T) {
 	s.hurt(learner, 2)
 	if check := s.checkMove(2); check.Ready || check.Holder != 1 || check.Offsets.String() != "[2, 3)" {
 		t.Fatalf("got %+v, want a wait for offset 2 on node 1", check)
+	}
+	if check := s.checkMove(1, 2); check.Ready {
+		t.Fatal("the new replica may replace another one while it has a gap")
 	}
 	learner.fs.ClearFaults()
 	s.until("the repair", func() bool { return s.checkMove(2).Ready })
