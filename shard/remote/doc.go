@@ -18,6 +18,8 @@
 // While the bucket may lack objects, no replica offloads. A session looks for them, and uploads again
 // what is still on its disk (audit.go).
 //
+// Objects, manifests and rewrites are checked before they replace anything (replacement_check.go).
+//
 // The schedule topic of a topic that is not tiered uploads only its cron schedules (cron.go).
 //
 // If tiering is turned off, a session uploads no records. It keeps the last restore point for as long as
