@@ -1,6 +1,9 @@
 package segment
 
 import (
+	"cmp"
+	"errors"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -49,20 +52,31 @@ func (d *diskRead) avoidUnreadable() (end int64) {
 	return end
 }
 
-// mayRegainMarkers reports whether the segment's index was built around unreadable blocks that are not confirmed
-// as bad sectors. They may have transaction markers.
-func (g *segment) mayRegainMarkers() bool {
-	return g.index != nil && !g.badSectors.Covers(g.indexSkipped...)
+// isUnconfirmed reports whether a hole is due to a read error that may be temporary.
+func (g *segment) isUnconfirmed(h format.Hole) bool {
+	block, ok := errors.AsType[*format.BlockError](h.Cause)
+	return ok && !g.badSectors.Covers(block.Position)
+}
+
+// indexProvisional reports whether the segment's index was built around unreadable blocks that are not confirmed
+// as bad sectors. It then doesn't show that a timestamp or a transaction marker is absent.
+func (g *segment) indexProvisional() bool { return !g.badSectors.Covers(g.indexSkipped...) }
+
+// awaitIndex returns ErrReadFailed if a segment's index is provisional. It starts the check that either confirms the
+// bad sectors or has the index rebuilt.
+func (s *environment) awaitIndex(g *segment) error {
+	if !g.indexProvisional() {
+		return nil
+	}
+	s.suspectBlocks(g, g.header.BaseOffset, g.indexSkipped...)
+	return s.readFailed(g.path, format.ErrUnreadable)
 }
 
 // awaitMarkers returns ErrReadFailed if markers that are missing may only be unreadable for now. Their transactions
 // must then not count as corrupt.
 func (s *environment) awaitMarkers(l *Log) (err error) {
 	for _, g := range l.segments {
-		if g.mayRegainMarkers() {
-			s.suspectBlocks(g, g.header.BaseOffset, g.indexSkipped...)
-			err = s.readFailed(g.path, format.ErrUnreadable)
-		}
+		err = cmp.Or(err, s.awaitIndex(g))
 	}
 	return err
 }

@@ -28,7 +28,7 @@ var unscheduled = map[string]string{
 		recovery.discardIfRequested recovery.loadState recovery.finishDirChange recovery.hasTrailingGarbage
 		recovery.listSegments recovery.readHeader recovery.removeLostStates recovery.removePastEnd recovery.rewrite
 		recovery.scanSegment recovery.syncAccepted recovery.syncHeader recovery.truncate
-		Store.OpenLogWithoutFiles Store.createSegmentFileNow Store.createSegmentNow Store.flushNow Store.syncFile
+		Store.OpenLogWithoutFiles Store.awaitSectors Store.createSegmentFileNow Store.createSegmentNow Store.flushNow Store.syncFile
 		Store.truncateNow Store.Quarantine Store.encodeQuarantined Store.quarantineReplica Store.readQuarantined
 		Store.releaseQuarantined Store.saveHeld Store.writeQuarantined
 		Store.findInterruptedReplacement Store.newScratchStore Store.recoverAlone Store.removeCopy`,

@@ -87,7 +87,7 @@ func (c *compactor) reclaim(l *Log) bool {
 	}
 	var all []compact.Segment
 	for _, g := range l.segments {
-		all = append(all, compact.Segment{Header: g.header, End: g.end()})
+		all = append(all, g.compactionInput())
 	}
 	c.submitPass(l, &compact.Pass{Segments: all[:1], TrimOnly: true, TrimHistory: compact.CleanPoints(all)})
 	return true
@@ -113,9 +113,13 @@ func (l *Log) compactable() []compact.Segment {
 		if g.lastIndex > l.sealed.Index || g.removing || recent != nil && g.next > stable {
 			break
 		}
-		segments = append(segments, compact.Segment{Header: g.header, End: g.end()})
+		segments = append(segments, g.compactionInput())
 	}
 	return segments
+}
+
+func (g *segment) compactionInput() compact.Segment {
+	return compact.Segment{Header: g.header, End: g.end(), BadSectors: g.badSectors}
 }
 
 // compactionBounds returns the bounds of one of the log's segments.
@@ -195,6 +199,7 @@ func (c *compactor) submitPass(l *Log, job *compact.Pass) {
 		c.dataDir.Salt()
 	job.LogStart, job.SegmentBytes, job.NumberNext = l.start, l.options.SegmentBytes, l.nextSegment
 	job.IndexNext = l.segments[len(job.Segments)].header.BaseIndex // no pass includes the active segment
+	job.Leftovers = l.compaction.leftovers
 	job.Stopped, job.OnDone, job.Decompress = c.stop.Load, c.passDone, c.options.Decompress
 	if recent, _ := l.transactions(); recent != nil {
 		job.Transactions = &compact.Transactions{Aborted: slices.Clone(recent.Set().Ranges()),
@@ -236,9 +241,17 @@ func (c *compactor) passDone(job *compact.Pass) {
 		c.log.Warn("compaction failed; no data was changed", "log", l.id.String(), "error",
 			job.Err)
 	}
-	if overtaken || errors.Is(job.Err, format.ErrNoMemory) {
+	if g := l.segmentByNumber(job.Unreadable); g != nil && !overtaken && errors.Is(job.Err, format.ErrUnreadable) {
+		c.suspectError(g, g.header.BaseOffset, job.Err) // later passes skip the segment if it has a bad sector
+		_ = c.readFailed(g.path, job.Err)
+	}
+	if job.StartedOver {
+		c.log.Warn("compaction starts over, because an earlier pass skipped part of this partition", "log", l.id.String())
+	}
+	if overtaken || job.Err != nil || job.StartedOver {
 		l.compaction.dropped = 0 // so that expired tombstones cause another pass
 	}
+	l.compaction.leftovers = job.Leftovers
 	for _, number := range job.Skipped {
 		c.log.Warn("compaction skipped a corrupt segment, and will not remove tombstones from this partition while the segment exists", "log",
 			l.id.String(), "segment", number)
@@ -292,14 +305,16 @@ func (c *compactor) swapped(err error) {
 	l, o := c.target, c.swaps[0]
 	run := l.replacedBy(o)
 	if err != nil || l.state == logDropped || run == nil {
-		// If the directory fsync failed, the rename may or may not survive a crash. Recovery uses
-		// the segment headers to decide which files are valid. Until then, this process keeps using
-		// the old segments.
+		// The output may have its final name even after an error. Recovery would then use it instead
+		// of its inputs, which this process keeps using. No pass may replace them until it is gone.
 		if err != nil {
 			c.log.Warn("cannot swap in a compacted segment", "log", l.id.String(), "error",
 				err)
-		} else if l.state != logDropped {
-			c.removals.removeFiles(o.Dir, o.Path(), o.IndexPath())
+		}
+		if l.state != logDropped {
+			l.compaction.leftovers = []string{o.Path() + format.TempSuffix, o.Path(), o.IndexPath()}
+			l.compaction.dropped = 0
+			c.removals.removeFiles(o.Dir, l.compaction.leftovers...)
 		}
 		c.discard(c.swaps[1:])
 		c.swaps = nil

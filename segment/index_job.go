@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/background"
@@ -118,9 +119,7 @@ func (j *indexJob) Done() {
 		return
 	}
 	g.indexJob = nil
-	if j.transactional || j.err != nil {
-		s.suspectBlocks(g, g.header.BaseOffset, j.skipped...)
-	}
+	s.suspectBlocks(g, g.header.BaseOffset, j.skipped...)
 	if isDiskError(j.err) && !errors.Is(j.err, format.ErrSegmentUnreadable) {
 		j.err = s.readFailed(g.path, j.err)
 	} else if err := errors.Join(j.err, j.saveErr); err != nil {
@@ -137,16 +136,18 @@ func (j *indexJob) Done() {
 			g.index = j.index
 		}
 		g.indexFrom = format.FileHeaderBytes
-		if g.indexUsed = s.mono; len(j.skipped) > 0 && j.transactional {
-			g.indexDoubted, g.indexSkipped = max(s.mono, 1), j.skipped
-		}
+		g.indexUsed, g.indexSkipped = s.mono, j.skipped
 		g.cacheIndexStats()
-		g.measure()
+		if len(j.skipped) == 0 {
+			g.measure()
+		} else if j.transactional {
+			g.indexDoubted = max(s.mono, 1)
+		}
 		if g.log.state != logDropped {
 			// Tick drops the index again once it has been unused for a while.
 			s.logs.activate(g.log)
 		}
-		s.recordHoles(g.log, g.path, j.holes, msgCorruptSegment)
+		s.recordHoles(g.log, g.path, slices.DeleteFunc(j.holes, g.isUnconfirmed), msgCorruptSegment)
 	}
 	for _, w := range j.waiters {
 		w.indexLoaded(j.err)
@@ -163,11 +164,11 @@ func indexError(g *segment, err error) error {
 
 // drop discards a segment's index. It is loaded or rebuilt on demand.
 func (s *indexLoader) drop(g *segment) {
-	if g.indexComplete() && g != g.log.active() {
+	if g.indexComplete() && g != g.log.active() && !g.indexProvisional() {
 		g.cacheIndexStats()
 	} else {
-		g.statsKnown = false
+		g.statsKnown, g.indexSkipped = false, nil
 	}
-	g.index, g.indexDoubted, g.indexSkipped = nil, 0, nil
+	g.index, g.indexDoubted = nil, 0
 	g.indexFrom = g.position
 }

@@ -97,6 +97,8 @@ type logCompaction struct {
 
 	copiedAt int64  // monotonic; when a replica last asked for a piece of a copy
 	swaps    uint32 // outputs that have replaced their segments
+	// leftovers are the files of an output that may have its final name, but is not part of the log.
+	leftovers []string
 }
 
 // logJournal tracks a log's data in the journal. It belongs to the journal.

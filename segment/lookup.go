@@ -79,6 +79,9 @@ func (u *timeLookup) step() {
 			u.load(g)
 			return
 		}
+		if (u.committed != nil || u.query.Max) && u.failsAt(g) {
+			return
+		}
 	}
 	if u.committed != nil {
 		u.stepCommitted()
@@ -95,6 +98,9 @@ func (u *timeLookup) step() {
 		seen := u.through > 0 && (g.lastIndex <= u.through || g.header.Segment == u.last)
 		if g.header.Segment == u.last && u.written < min(written, g.next, u.query.Limit) {
 			seen = false // a chunk has moved from memory to the segment since it was searched
+		}
+		if !seen && u.failsAt(g) {
+			return
 		}
 		if seen || g.empty() || g.next <= u.query.First || g.maxTime() < u.query.Timestamp {
 			continue
@@ -121,6 +127,18 @@ func (u *timeLookup) step() {
 		return
 	}
 	u.finish(noMatch, nil)
+}
+
+// failsAt ends the lookup with an error if the result may be among the records that a segment's index lacks.
+func (u *timeLookup) failsAt(g *segment) bool {
+	if g.next <= u.query.First {
+		return false
+	}
+	err := u.lookups.awaitIndex(g)
+	if err != nil {
+		u.finish(noMatch, err)
+	}
+	return err != nil
 }
 
 // stepMax looks for the record with the greatest timestamp, at the position that the segment

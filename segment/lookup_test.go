@@ -58,3 +58,35 @@ func TestLookupNeverSkipsRecordsThatItCannotRead(t *testing.T) {
 		t.Error("no read error hit the records")
 	}
 }
+
+func TestLookupTrustsNoIndexThatWasBuiltAroundAReadError(t *testing.T) {
+	for _, seconds := range []int{0, 40} { // before and after the bad sector is confirmed
+		r, o, g, _ := coldFixture(t)
+		wanted := o.history[g.next/2-1] // the segment's last batch
+		want := r.lookup(o.log, batchTimestamp(wanted))
+		r.store.indexes.drop(g)
+		g.statsKnown = false
+		if err := r.fs.Remove(g.stem() + format.IndexExtension); err != nil {
+			t.Fatal(err)
+		}
+		r.fs.Inject(badSector(g.path, g.position-1))
+		u := &fixtureLookup{}
+		r.store.LookupTime(o.log, batchTimestamp(wanted), u)
+		if r.until("the lookup", func() bool { return u.done }); !errors.Is(u.err, ErrReadFailed) || len(o.log.CorruptRanges()) > 0 {
+			t.Fatalf("got %+v, %v and the corrupt ranges %v, want only a read error", u.found, u.err, o.log.CorruptRanges())
+		}
+		if saved, _ := format.FileExists(r.fs, g.stem()+format.IndexExtension); saved {
+			t.Error("the incomplete index was saved")
+		}
+		for range seconds {
+			r.tick(1e9)
+		}
+		r.fs.ClearFaults()
+		for range 14 {
+			r.tick(1e9)
+		}
+		if got := r.lookup(o.log, batchTimestamp(wanted)); got != want {
+			t.Errorf("after %d seconds of errors, got %+v, want %+v", seconds, got, want)
+		}
+	}
+}

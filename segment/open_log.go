@@ -25,8 +25,10 @@ type LogRequest struct {
 	// Corrupt is set along with Err if a copy of another replica may replace the log.
 	Corrupt *CorruptReplica
 
-	recovery *recovery
-	tries    int
+	recovery   *recovery
+	tries      int
+	badSectors map[string]format.BadSectors // by path
+	scans      []segmentScan                // the segments to check after a read error
 }
 
 // Exists reports whether startup found any data of a log, in the journal or as a directory. It
@@ -43,9 +45,15 @@ func (s *Store) Exists(id LogIdentity) bool {
 
 // OpenLog recovers the log of an existing partition, or creates an empty one. It blocks and must be
 // called before Start. An error means that this partition cannot be served; others are unaffected.
+// It is for a log that startup can't do without, so it waits until a bad sector is confirmed.
 func (s *Store) OpenLog(id LogIdentity, o LogOptions, owner LogOwner) (*Log, error) {
 	q := []LogRequest{{Identity: id, Options: o, Owner: owner}}
-	s.OpenLogs(q)
+	if s.OpenLogs(q); q[0].Err != nil && s.awaitSectors(&q[0]) {
+		s.replay.Partitions[id.Partition].OpenFailed = false
+		s.forgetFailure(id)
+		q = []LogRequest{{Identity: id, Options: o, Owner: owner, badSectors: q[0].badSectors}}
+		s.OpenLogs(q)
+	}
 	return q[0].Log, q[0].Err
 }
 
@@ -118,7 +126,7 @@ func (s *Store) beginOpen(q *LogRequest) {
 	q.tries++
 	q.recovery = &recovery{store: s, log: s.newLog(q.Identity, q.Options, q.Owner), journal: found,
 		hasTornTail: make(map[*segment]bool), scanned: make(map[*segment]int64),
-		unsynced: make(map[string]bool)}
+		unsynced: make(map[string]bool), badSectors: q.badSectors}
 }
 
 // reconcileOpen runs the recovery steps that come after scanning a log's files and before fsyncing
@@ -141,7 +149,7 @@ func (s *Store) finishOpen(q *LogRequest, err error) {
 		if err == nil {
 			q.Log = q.recovery.log
 			q.recovery.journal.Opened, q.recovery.journal.Frames = true, nil
-			q.recovery = nil
+			q.recovery, q.scans = nil, nil
 			s.removeRestoredQuarantined(q.Log)
 			return
 		}
@@ -163,7 +171,7 @@ func (s *Store) finishOpen(q *LogRequest, err error) {
 func (s *Store) retryOpen(q *LogRequest, err error) bool {
 	s.abandonLog(q.recovery.log)
 	found := q.recovery.journal
-	q.recovery = nil
+	q.recovery, q.scans = nil, q.recovery.scansToCheck(err)
 	if q.tries == openTriesMax || !errors.Is(err, syscall.EIO) {
 		found.OpenFailed = true
 		s.failedToOpen = append(s.failedToOpen, &q.Identity)

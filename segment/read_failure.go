@@ -119,6 +119,9 @@ func (c *scrubber) probed(list []probe) {
 			g.badSectors = g.badSectors.Without(func(h format.Hole) bool {
 				return h.Contains(p.block.Position)
 			})
+			if g.indexProvisional() && g.indexJob == nil {
+				c.indexes.drop(g)
+			}
 			c.requestLog(l)
 		case !p.confirmed:
 			_ = c.readFailed(p.file, p.block)

@@ -83,6 +83,9 @@ type recovery struct {
 	hasStates        bool            // the log's directory has state files
 	stateErr         error           // a disk error that kept a state file from being read
 
+	toScan     []*segment                   // from the state's segment on
+	badSectors map[string]format.BadSectors // by path
+
 	frames        []recoveredFrame
 	holes         []format.Hole
 	hasTornTail   map[*segment]bool  // segments with bytes after their last frame
@@ -147,6 +150,9 @@ func (r *recovery) loadState() (*format.State, error) {
 	for _, c := range bad {
 		if isFileError(c.Err) {
 			r.stateErr = c.Err
+			s.log.Warn("cannot read a state file; using an older one and the log instead", "log",
+				l.id.String(), "file", c.Name, "error", c.Err)
+			continue
 		}
 		s.log.Warn("a state file is corrupt; using an older one and the log instead", "log",
 			l.id.String(), "file", c.Name, "error", c.Err)
@@ -214,6 +220,7 @@ func (r *recovery) scanSegments() error {
 	if r.state != nil {
 		from = slices.Index(l.segments, l.segmentByNumber(r.state.Segment))
 	}
+	r.toScan = l.segments[from:]
 	scanner := r.store.replay.scanners.get()
 	defer r.store.replay.scanners.put(scanner)
 	for i := from; i < len(l.segments); i++ {
@@ -222,6 +229,14 @@ func (r *recovery) scanSegments() error {
 		}
 	}
 	return nil
+}
+
+// scanStart returns where the scan of a segment begins, or zero for its first frame.
+func (r *recovery) scanStart(g *segment) format.SealedPoint {
+	if r.state != nil && r.state.Segment == g.header.Segment {
+		return r.state.Sealed()
+	}
+	return format.SealedPoint{}
 }
 
 func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
@@ -239,9 +254,10 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 	if err := sc.Open(f, size, &g.header); err != nil {
 		return fmt.Errorf("%s: %w", g.path, err)
 	}
-	if r.state != nil && r.state.Segment == g.header.Segment {
-		sc.Seek(r.state.Sealed())
+	if start := r.scanStart(g); start.Position > 0 {
+		sc.Seek(start)
 	}
+	sc.Skip = r.badSectors[g.path] // replaying around intact entries would lose their acks and delayed messages
 	from, holes := g.header.BaseIndex, 0
 	lastKept := false // whether r.frames ends with the frame that was scanned last
 	err = sc.Scan(func(h *format.FrameHeader, payload []byte) error {
@@ -275,7 +291,7 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 	if err == errScanLater {
 		return err
 	} else if err != nil {
-		return fmt.Errorf("%s: %w", g.path, err) // replaying around intact entries would lose their acks and delayed messages
+		return fmt.Errorf("%s: %w", g.path, err)
 	}
 	if err := sc.SkipError(); err != nil {
 		r.unreadableErr = fmt.Errorf("%s: %w", g.path, err)

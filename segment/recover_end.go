@@ -262,22 +262,23 @@ func (r *recovery) syncAccepted(g *segment) error {
 		return err
 	}
 	defer f.Close()
-	from, to := int64(0), int64(0)
+	var run []recoveredFrame // adjacent frames, to be rewritten together
 	for i := range r.accepted {
 		a := &r.accepted[i]
 		if r.store.replay.Clean || a.segment != g || !a.alsoInJournal && a.Index <= r.durable {
 			continue
 		}
-		if a.Position > format.AlignUp(to) {
-			if err := rewriteRange(f, from, to); err != nil {
+		if n := len(run); n > 0 && (a.Position > run[n-1].end()+format.FrameHeaderBytes || a.Position < run[n-1].Position ||
+			a.end()-run[0].Position > rewriteRangeBytes) {
+			if err := rewriteFrames(f, run); err != nil {
 				return err
 			}
-			from = a.Position
+			run = run[:0]
 		}
-		to = a.Position + format.FrameHeaderBytes + int64(a.Bytes)
+		run = append(run, *a)
 	}
 	r.unsynced[g.path] = true
-	return rewriteRange(f, from, to)
+	return rewriteFrames(f, run)
 }
 
 // syncHeader rewrites the header of a segment with no accepted frames and schedules an fsync. The
@@ -290,7 +291,7 @@ func (r *recovery) syncHeader(g *segment) error {
 	}
 	defer f.Close()
 	r.unsynced[g.path] = true
-	return rewriteRange(f, 0, format.FileHeaderBytes)
+	return rewriteHeader(f, g)
 }
 
 // requestFirstState schedules a state file write if the log has lost its files and its first

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path"
 	"slices"
@@ -141,15 +142,15 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 		return false, err
 	}
 	defer f.Close()
-	b := make([]byte, format.FileHeaderBytes+core.DiskAlignment)
-	n, readErr := f.ReadAt(b, 0)
-	b = b[:n]
+	b, readErr := readStart(f, min(size, format.FileHeaderBytes))
 	h, err := format.ParseFileHeader(b)
 	if err == nil {
 		return true, g.acceptHeader(&h)
 	}
-	if readErr != nil && n < int(min(size, int64(cap(b)))) {
-		// This is a read error, so a later startup may find the header intact.
+	if readErr == nil {
+		b, readErr = readStart(f, min(size, format.FileHeaderBytes+core.DiskAlignment))
+	}
+	if readErr != nil { // a later attempt may find the header intact
 		return false, fmt.Errorf("%s: %w", g.path, readErr)
 	}
 	if len(b) < format.FileHeaderBytes+2*format.FrameHeaderBytes ||
@@ -166,7 +167,9 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 		}
 		return false, s.ports.FS.SyncDir(path.Dir(g.path))
 	}
-	if h, ok := r.copiedHeader(g); ok {
+	if h, ok, readErr := r.copiedHeader(g); readErr != nil {
+		return false, readErr
+	} else if ok {
 		g.header = h
 	} else {
 		mark, markErr := format.ParseFrameHeader(b[format.FileHeaderBytes:])
@@ -181,6 +184,15 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 	s.log.Error(msgCorruptHeader, "file", g.path, "error", err)
 	r.headersWritten++
 	return true, g.header.Rewrite(s.ports.FS, g.path)
+}
+
+// readStart returns the first n bytes of a file.
+func readStart(f core.File, n int64) ([]byte, error) {
+	b := make([]byte, n)
+	if got, err := f.ReadAt(b, 0); got < len(b) {
+		return nil, cmp.Or(err, io.ErrUnexpectedEOF)
+	}
+	return b, nil
 }
 
 // acceptHeader replaces the header that the segment's name implies with its file's header, if they match.
@@ -204,20 +216,24 @@ func (g *segment) acceptHeader(h *format.FileHeader) error {
 }
 
 // copiedHeader returns the copy of a segment's header that starts its index or state file. Unlike a
-// write mark, the copy also records which segments a compacted one replaces.
-func (r *recovery) copiedHeader(g *segment) (format.FileHeader, bool) {
+// write mark, the copy also records which segments a compacted one replaces. It fails if it finds no
+// copy, and one of those files can't be read.
+func (r *recovery) copiedHeader(g *segment) (h format.FileHeader, found bool, readErr error) {
 	for _, extension := range []string{format.IndexExtension, format.StateExtension} {
 		b, err := format.ReadFile(r.store.ports.FS, g.stem()+extension, format.StateFileBytesMax)
 		if err != nil {
+			if isFileError(format.IgnoreMissing(err)) {
+				readErr = fmt.Errorf("%s: %w", g.stem()+extension, err)
+			}
 			continue
 		}
 		h, err := format.ParseFileHeader(b)
 		if err == nil && format.CheckOwner(&h, &g.header) == nil && h.BaseOffset == g.header.BaseOffset && h.BaseIndex > 0 {
 			h.Kind = format.FileSegment
-			return h, true
+			return h, true, nil
 		}
 	}
-	return format.FileHeader{}, false
+	return format.FileHeader{}, false, readErr
 }
 
 // zerosAfterHeader reports whether a segment file has only zeros after its header.

@@ -224,6 +224,9 @@ func (r *recovery) rewrite(source *replay.Source, frames []recoveredFrame) error
 	if err := f.Sync(); err != nil {
 		return err
 	}
+	if err := r.checkReplacement(f, at, g, old); err != nil {
+		return err
+	}
 	if err := s.ports.FS.Rename(temp, g.path); err != nil {
 		return err
 	}

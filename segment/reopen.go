@@ -30,6 +30,7 @@ type UnopenedLog struct {
 	// options are those of startup. They say which writes the last shutdown may have lost, and later ones don't.
 	options LogOptions
 	logged  map[string]bool // the messages of earlier attempts
+	sectors sectorWatches
 }
 
 // Unopened returns the log of a request that has failed.
@@ -57,15 +58,18 @@ func (s *Store) Reopen(u *UnopenedLog, excerpt func([]byte, *format.FrameHeader,
 	core.Assert(s.started && s.CanReopen(), "a log is reopened only once its journal data is saved")
 	messages := &newMessages{Handler: s.log.Handler(), earlier: u.logged, seen: make(map[string]bool)}
 	scratch := s.newScratchStore(u.id.Partition, slog.New(messages))
-	q := LogRequest{Identity: u.id, Options: u.options, Owner: &recording{excerpt: excerpt}}
+	q := LogRequest{Identity: u.id, Options: u.options, Owner: &recording{excerpt: excerpt}, badSectors: u.sectors.bad}
 	var recovered *RecoveredLog
+	var checks map[string]format.SectorCheck
 	s.jobs.submit(&funcJob{
 		run: func() error {
 			recovered = scratch.recoverAlone(&q)
+			checks = checkSectors(s.workerFS.scrubbing, q.scans)
 			return q.Err
 		},
 		done: func(err error) {
 			s.addRecoveryStats(scratch, err == nil)
+			u.sectors.observe(checks, s.mono)
 			if u.logged = messages.all(); err != nil {
 				u.Err, u.Corrupt = err, q.Corrupt
 			}

@@ -17,26 +17,35 @@ const rewriteRangeBytes = 1 << 20
 // would then succeed for data that never reached the disk. Rewriting the same bytes is harmless if
 // they did.
 func rewriteRange(f core.File, from, to int64) error {
-	from, to = from&^(core.DiskAlignment-1), format.AlignUp(to)
+	for from &^= core.DiskAlignment - 1; from < to; from += rewriteRangeBytes {
+		if err := rewriteVerified(f, from, min(from+rewriteRangeBytes, to), nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rewriteVerified is rewriteRange with a single read. Unless verify is nil, it first gets the bytes and their position.
+func rewriteVerified(f core.File, from, to int64, verify func(b []byte, start int64) error) error {
 	size, err := f.Size()
 	if err != nil {
 		return err
 	}
-	to = min(to, size&^(core.DiskAlignment-1))
+	from, to = from&^(core.DiskAlignment-1), min(format.AlignUp(to), size)
 	if from >= to {
 		return nil
 	}
-	b := core.HeapSlabs{}.Get(int(min(rewriteRangeBytes, to-from))).Bytes
-	for at := from; at < to; {
-		part := b[:min(int64(len(b)), to-at)]
-		if n, err := f.ReadAt(part, at); n < len(part) {
-			return fmt.Errorf("recovery cannot read the end of the file: %w",
-				err)
+	b := make([]byte, to-from)
+	if n, err := f.ReadAt(b, from); n < len(b) {
+		return fmt.Errorf("recovery cannot read the end of the file: %w", err)
+	}
+	if verify != nil {
+		if err := verify(b, from); err != nil {
+			return err
 		}
-		if _, err := f.WriteAt(part, at); err != nil {
-			return fmt.Errorf("recovery cannot rewrite the end of the file to make it durable: %w", err)
-		}
-		at += int64(len(part))
+	}
+	if _, err := f.WriteAt(b[:len(b)&^(core.DiskAlignment-1)], from); err != nil {
+		return fmt.Errorf("recovery cannot rewrite the end of the file to make it durable: %w", err)
 	}
 	return nil
 }

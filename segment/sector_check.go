@@ -157,7 +157,7 @@ func (k *sectorCheck) Done() {
 		g.badSectors, g.suspectHoles, u.watch = g.badSectors.With(bad), nil, format.SectorWatch{}
 		c.recordHoles(g.log, g.path, bad.Holes(), msgCorruptRead)
 	}
-	if g.mayRegainMarkers() && g.indexJob == nil {
+	if g.indexProvisional() && g.indexJob == nil {
 		c.indexes.drop(g)
 	}
 	if u.failed.end == 0 {

@@ -58,7 +58,7 @@ type segment struct {
 	badSectors format.BadSectors
 	// suspectHoles are the unreadable holes that are still being checked, in order.
 	suspectHoles []format.Hole
-	// indexSkipped has the unreadable blocks whose transaction markers the index may lack, or is nil.
+	// indexSkipped has the unreadable blocks whose entries the index and its cached statistics lack.
 	indexSkipped []int64
 
 	stateTempName   string     // cached result of format.StateTempPath

@@ -40,7 +40,7 @@ import (
 // there; see CleanNext.
 //
 // Outputs are segment files with new numbers and with names that recovery deletes. The job syncs
-// and verifies them. The engine then swaps them in one at a time, in order: Swap renames the file
+// and audits them. The engine then swaps them in one at a time, in order: Swap renames the file
 // and syncs the directory, and the output then takes the place of the segments in Replaces, whose
 // files are removed once no read uses them. After a crash, SupersededSegments identifies the
 // obsolete files from the frame range in each output's header. Each range is thus valid exactly
@@ -59,6 +59,8 @@ type Pass struct {
 	IndexNext core.Index
 	// NumberNext is the first of len(Segments) segment numbers reserved for outputs.
 	NumberNext core.SegmentNumber
+	// Leftovers are the files of earlier outputs that were not swapped in. The pass first removes them durably.
+	Leftovers []string
 	// Salt seeds the outputs' salts. It must be random.
 	Salt uint64
 	// LogStart is the offset below which records are already deleted.
@@ -103,8 +105,12 @@ type Pass struct {
 	Skipped []core.SegmentNumber
 	// AppendLast is the append time of the last frame of each input that is not skipped.
 	AppendLast map[core.SegmentNumber]int64
-	Stats      Stats
-	Err        error
+	// StartedOver is set if the log was not as compacted as its history said, so the pass has discarded that history.
+	StartedOver bool
+	Stats       Stats
+	Err         error
+	// Unreadable is the input that Err is about, if that is a format.ErrUnreadable.
+	Unreadable core.SegmentNumber
 
 	keys      *keyTable
 	droppable core.Offset // tombstones below this may be dropped
@@ -121,7 +127,11 @@ type Pass struct {
 type Segment struct {
 	Header format.FileHeader // of its file
 	End    format.SealedPoint
+	// BadSectors make the pass skip the segment as corrupt. Any other unreadable block fails the pass.
+	BadSectors format.BadSectors
 }
+
+func (s *Segment) empty() bool { return s.End.Index < s.Header.BaseIndex }
 
 // Stats counts what a pass did.
 type Stats struct {
@@ -135,6 +145,9 @@ var (
 	ErrStopped = errors.New("compaction: stopped")
 	// ErrFrameTooLarge reports a frame that recompression made larger than a frame may be.
 	ErrFrameTooLarge = errors.New("compaction: a recompressed log entry exceeds the maximum entry size")
+	// errNotClean reports records below the clean point that compaction should have removed. The pass that moved
+	// the point has then skipped a segment that was corrupt or unreadable at the time.
+	errNotClean = errors.New("compaction: the log is not compacted up to its clean point")
 	// errStopWalk ends a walk early.
 	errStopWalk = errors.New("enough")
 )
@@ -183,13 +196,46 @@ func DirtyBytes(segments []Segment, keepState bool) (dirty, all int64) {
 
 // Run runs the pass. After an error, it removes the outputs.
 func (c *Pass) Run() {
-	if c.Err = c.run(); c.Err != nil {
+	if c.Err = c.removeLeftovers(); c.Err != nil {
+		return
+	}
+	segments := c.Segments
+	if c.Err = c.attempt(CleanPoints(segments)); errors.Is(c.Err, errNotClean) {
+		c.Segments, c.StartedOver = segments, true
+		c.Err = c.attempt(format.CleanPoints{})
+	}
+}
+
+// attempt writes and audits the outputs, given the history of earlier passes.
+func (c *Pass) attempt(points format.CleanPoints) error {
+	c.Skipped, c.droppable, c.Stats.RecordsRead, c.Stats.RecordsKept = nil, 0, 0, 0
+	err := c.writeOutputs(points)
+	c.keys, c.producers, c.payload = nil, nil, nil
+	if err == nil {
+		err = c.audit(points)
+	}
+	if c.outcomes = (outcomes{}); err != nil {
 		for _, o := range c.Outputs {
 			o.discard(c.Files)
 		}
 		c.Outputs = nil
 	}
-	c.keys, c.producers, c.payload, c.outcomes = nil, nil, nil, outcomes{}
+	return err
+}
+
+// removeLeftovers keeps new outputs from overlapping one that only the next startup would swap in.
+func (c *Pass) removeLeftovers() (err error) {
+	for _, name := range c.Leftovers {
+		err = errors.Join(err, format.RemoveIfExists(c.Files, name))
+	}
+	if len(c.Leftovers) > 0 && err == nil {
+		err = c.Files.SyncDir(c.Dir)
+	}
+	if err != nil {
+		return fmt.Errorf("compaction: cannot remove the output of an earlier pass: %w", err)
+	}
+	c.Leftovers = nil
+	return nil
 }
 
 // LongRunning marks the pass as a job that can occupy a worker for minutes.
@@ -198,8 +244,7 @@ func (c *Pass) LongRunning() {}
 // Done calls OnDone.
 func (c *Pass) Done() { c.OnDone(c) }
 
-func (c *Pass) run() error {
-	points := CleanPoints(c.Segments)
+func (c *Pass) writeOutputs(points format.CleanPoints) error {
 	c.CleanNext = points.Next()
 	c.producers = map[int64]core.Offset{}
 	c.torn = map[core.SegmentNumber]bool{}
@@ -219,7 +264,9 @@ func (c *Pass) run() error {
 		}
 		return c.rewrite(c.Segments, 0, func() format.CleanPoints { return cmp.Or(c.TrimHistory, points) })
 	}
-	c.excludeUndecided()
+	if c.excludeUndecided(); c.missedTransactions(points.Next()) {
+		return errNotClean
+	}
 	if len(c.Skipped) == 0 {
 		c.droppable = points.Droppable(c.Clock.Now(), c.TombstoneRetention)
 	}
@@ -252,19 +299,42 @@ func (c *Pass) run() error {
 	return nil
 }
 
-// walk calls each for the frames of a segment that are part of the log.
-func (c *Pass) walk(s *Segment,
-	each func(h *format.FrameHeader, payload []byte) error) error {
-	f, size, err := format.OpenSized(c.Files, s.path(c.Dir))
+// open opens a segment's file and starts a scan of its entries. The caller must close the file.
+func (c *Pass) open(scanner *format.Scanner, path string, s *Segment) (core.File, error) {
+	f, size, err := format.OpenSized(c.Files, path)
+	if err != nil {
+		return nil, c.scanError(path, s, err)
+	}
+	if err := scanner.OpenKnown(f, min(size, format.AlignUp(s.End.Position)), &s.Header); err != nil {
+		f.Close()
+		return nil, c.scanError(path, s, err)
+	}
+	scanner.IndexLimit = s.End.Index + 1
+	return f, nil
+}
+
+// scanError adds the file's name to an error, and notes a segment that can't be read.
+func (c *Pass) scanError(path string, s *Segment, err error) error {
+	if errors.Is(err, format.ErrUnreadable) {
+		c.Unreadable = s.Header.Segment
+	}
+	return fmt.Errorf("compaction: %s: %w", path, err)
+}
+
+// walk calls each for the frames of a segment that are part of the log. It fails at an unreadable block.
+func (c *Pass) walk(s *Segment, each func(h *format.FrameHeader, payload []byte) error) error {
+	return c.walkAround(s, format.BadSectors{}, each)
+}
+
+// walkAround is like walk, but leaves holes for the given sectors.
+func (c *Pass) walkAround(s *Segment, skip format.BadSectors, each func(h *format.FrameHeader, payload []byte) error) error {
+	f, err := c.open(&c.scanner, s.path(c.Dir), s)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if err := c.scanner.Open(f, min(size, format.AlignUp(s.End.Position)), &s.Header); err != nil {
-		return err
-	}
-	c.scanner.IndexLimit = s.End.Index + 1
-	return c.scanner.Scan(func(h *format.FrameHeader, payload []byte) error {
+	c.scanner.Skip = skip
+	err = c.scanner.Scan(func(h *format.FrameHeader, payload []byte) error {
 		if c.Stopped != nil && c.Stopped() {
 			return ErrStopped
 		}
@@ -274,6 +344,10 @@ func (c *Pass) walk(s *Segment,
 		}
 		return each(h, payload)
 	})
+	if errors.Is(err, format.ErrUnreadable) {
+		return c.scanError(s.path(c.Dir), s, err)
+	}
+	return err
 }
 
 func (s *Segment) path(dir string) string { return s.Header.Stem(dir) + format.LogExtension }
@@ -285,7 +359,7 @@ func (c *Pass) inspect(i int) error {
 	index, next := s.Header.BaseIndex-1, s.Header.BaseOffset
 	regular, appended := true, int64(0)
 	found, stable := segmentOutcomes{}, c.outcomes.stable
-	err := c.walk(s, func(h *format.FrameHeader, payload []byte) error {
+	err := c.walkAround(s, s.BadSectors, func(h *format.FrameHeader, payload []byte) error {
 		if h.Index <= index || h.BaseOffset != next {
 			regular = false
 		}
@@ -294,6 +368,7 @@ func (c *Pass) inspect(i int) error {
 		}
 		index, next, appended = h.Index, h.Next(), h.AppendTime
 		if h.Flags&format.FrameTransactional != 0 {
+			found.flaggedNext = cmp.Or(found.flaggedNext, h.Next())
 			c.outcomes.flaggedFrom = min(c.outcomes.flaggedFrom, h.BaseOffset)
 		}
 		if h.Kind == format.FrameMarker {
@@ -311,12 +386,14 @@ func (c *Pass) inspect(i int) error {
 			return nil
 		})
 	})
-	switch {
+	switch block, unreadable := errors.AsType[*format.BlockError](err); {
+	case unreadable && s.BadSectors.Covers(block.Position): // too many to scan
+		regular = false
 	case errors.Is(err, format.ErrFrameUnknown), errors.Is(err, format.ErrBatch),
 		errors.Is(err, format.ErrFileHeader), errors.Is(err, format.ErrMarker):
 		regular = false
 	case err != nil:
-		return fmt.Errorf("compaction: %s: %w", s.path(c.Dir), err)
+		return err
 	}
 	if !regular || len(c.scanner.Holes) > 0 || index != s.End.Index || next != s.End.NextOffset ||
 		c.scanner.Torn && !c.mayDropTail(i, stable) {
@@ -476,7 +553,7 @@ func (c *Pass) groups() [][]Segment {
 			s.Header.BaseOffset == c.Segments[i-1].End.NextOffset
 		unseen := s.Header.BaseOffset >= c.CleanNext &&
 			(c.KeepState || s.End.NextOffset > c.CleanNext)
-		if unseen || slices.Contains(c.Skipped, s.Header.Segment) || s.End.Index < s.Header.BaseIndex {
+		if unseen || slices.Contains(c.Skipped, s.Header.Segment) || s.empty() {
 			open = false
 			continue
 		}

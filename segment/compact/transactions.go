@@ -37,9 +37,10 @@ type outcomes struct {
 }
 
 type segmentOutcomes struct {
-	batches    format.OffsetRange // from the first transactional batch to the end of the last one
-	ranges     int                // aborted by its markers
-	lastMarker core.Index         // 0 if there is none
+	batches     format.OffsetRange // from the first transactional batch to the end of the last one
+	ranges      int                // aborted by its markers
+	lastMarker  core.Index         // 0 if there is none
+	flaggedNext core.Offset        // after its first frame with format.FrameTransactional, or 0
 }
 
 func (s *segmentOutcomes) addBatch(b proto.Batch) {
@@ -95,6 +96,15 @@ func (c *Pass) excludeUndecided() {
 			return
 		}
 	}
+}
+
+// missedTransactions reports whether the pass would rewrite transactional batches below the clean point that no pass
+// has rewritten. It has ignored their markers, and would take the aborted ones for committed.
+func (c *Pass) missedTransactions(clean core.Offset) bool {
+	return slices.ContainsFunc(c.Segments, func(s Segment) bool {
+		next := c.outcomes.bySegment[s.Header.Segment].flaggedNext
+		return next != 0 && next <= clean && !slices.Contains(c.Skipped, s.Header.Segment)
+	})
 }
 
 // evictedBatches returns the offsets of a segment's transactional batches that the table no longer covers.

@@ -22,6 +22,11 @@ func TestSupersededSegments(t *testing.T) {
 		"one already gone": {[]format.FileHeader{h(2, 10, 0), h(9, 1, 20)}, []bool{true, false}},
 		"twice compacted": {[]format.FileHeader{h(1, 1, 0), h(9, 1, 20), h(12, 1, 40),
 			h(3, 20, 0)}, []bool{true, true, false, true}},
+		"stale, first input replaced": {[]format.FileHeader{h(9, 1, 20), h(12, 1, 10), h(2, 10, 0)},
+			[]bool{true, false, false}},
+		"stale, last input replaced": {[]format.FileHeader{h(1, 1, 0), h(9, 1, 20), h(12, 10, 30)},
+			[]bool{false, true, false}},
+		"stale, and the only copy": {[]format.FileHeader{h(9, 1, 20), h(12, 10, 30)}, []bool{false, false}},
 		"later begins there": {[]format.FileHeader{h(9, 1, 20), h(10, 20, 30), h(3, 30, 0)},
 			[]bool{false, false, false}},
 	} {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/link"
@@ -175,6 +176,7 @@ func (n *Node) storeOptions() segment.Options {
 		ScrubNanos:          scrub,
 		CacheBytes:          n.budget.Cache, OpenFiles: n.options.SegmentFiles,
 		FreeBytesLow: int64(storage.MinFree), FlushBytes: int64(storage.FlushBytes),
+		Sleep:    func(nanos int64) { time.Sleep(time.Duration(nanos)) },
 		Parallel: n.parallelFor, RetainNanos: int64(storage.RetentionInterval),
 		CompactNanos:   int64(storage.CompactionInterval),
 		ClockJumpNanos: int64(storage.ClockJumpMax),

@@ -1,0 +1,85 @@
+package format_test
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/format/formattest"
+)
+
+func TestViewFailsOnlyAtAnUnreadableBlock(t *testing.T) {
+	const bad = 2 * core.DiskAlignment
+	var w format.ScanWindow
+	w.Reset(failing{make([]byte, 2*bad), map[int64]bool{bad: true}}, 2*bad)
+	for at, fails := range map[int64]bool{0: false, bad - 10: false, bad - 9: true, bad: true, bad + core.DiskAlignment: false} {
+		b, err := w.View(at, 10)
+		block, _ := errors.AsType[*format.BlockError](err)
+		if fails && (b != nil || block == nil || block.Position != bad) || !fails && (len(b) != 10 || err != nil) {
+			t.Errorf("at byte %d, got %d bytes and error %v", at, len(b), err)
+		}
+	}
+}
+
+func TestScanSkipsOnlyConfirmedSectors(t *testing.T) {
+	w := formattest.SmallSegment(t)
+	first, second := w.Positions[4].Position, w.Positions[7].Position
+	scan := func(skip format.BadSectors, bad map[int64]bool) ([]format.Hole, error) {
+		var s format.Scanner
+		s.OpenAs(failing{w.Bytes, bad}, int64(len(w.Bytes)), &w.Header)
+		s.Skip = skip
+		err := s.Scan(func(*format.FrameHeader, []byte) error { return nil })
+		return s.Holes, err
+	}
+	holes, _ := scan(format.EverySector(), map[int64]bool{first: true})
+	var check format.SectorCheck
+	var watch format.SectorWatch
+	check.Add(holes, []int64{first})
+	early, _ := watch.Observe(check, 1e9)
+	confirmed, _ := watch.Observe(check, 21e9)
+	if _, err := scan(early, map[int64]bool{first: true}); !errors.Is(err, format.ErrUnreadable) {
+		t.Errorf("got %v before the sector is confirmed, want a read error", err)
+	}
+	if got, err := scan(confirmed, map[int64]bool{first: true}); err != nil || len(got) != 1 {
+		t.Errorf("got %v and the holes %v, want one hole", err, got)
+	}
+	if _, err := scan(confirmed, map[int64]bool{first: true, second: true}); !errors.Is(err, format.ErrUnreadable) {
+		t.Errorf("got %v with another unreadable block, want a read error", err)
+	}
+}
+
+func TestOnlyChecksAndInspectionCreateBadSectors(t *testing.T) {
+	const root = "../../"
+	allowed := map[string][]string{
+		"DeclareBadSectors(": {"segment/scrubber.go"},
+		"SectorWatch":        {"segment/sector_check.go", "segment/recover_sectors.go"},
+		"EverySector(": {"segment/scrub/", "segment/inspect/", "segment/recover_sectors.go",
+			"segment/format/index_file.go", "segment/format/formattest/"},
+	}
+	for _, dir := range []string{"segment", "shard", "cluster", "cmd"} {
+		err := filepath.WalkDir(root+dir, func(path string, _ fs.DirEntry, err error) error {
+			name := strings.TrimPrefix(filepath.ToSlash(path), root)
+			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") ||
+				name == "segment/format/bad_sectors.go" {
+				return err
+			}
+			source, err := os.ReadFile(path)
+			for use, users := range allowed {
+				if strings.Contains(string(source), use) &&
+					!slices.ContainsFunc(users, func(user string) bool { return strings.HasPrefix(name, user) }) {
+					t.Errorf("%s uses %s, but may skip only the sectors that a check has confirmed", name, use)
+				}
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
