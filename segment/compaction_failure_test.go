@@ -65,8 +65,8 @@ func (u uncompactedLog) startCompacting(segmentBytes int64) *storeFixtureOwner {
 }
 
 func (o *storeFixtureOwner) mergeUpTo(segmentBytes int64) {
-	o.fixture.options.log.SegmentBytes = segmentBytes
 	o.fixture.store.SetOptions(o.log, o.fixture.options.log)
+	o.log.options.SegmentBytes = segmentBytes // SetOptions allows no size below 64 KiB
 }
 
 // wantLiveKeys checks the log's keys, and that nothing is corrupt.
@@ -178,6 +178,9 @@ func TestADirectoryWithAStaleOutputOpensWhole(t *testing.T) {
 		for i, g := range inputs {
 			if replaced&(1<<i) == 0 {
 				continue
+			}
+			if h := next.log.segments[i].header; h.BaseIndex != g.header.BaseIndex || h.ReplacesNext != g.lastIndex+1 {
+				t.Fatalf("output %d replaces the entries [%d, %d), want those of one input", i, h.BaseIndex, h.ReplacesNext)
 			}
 			copyFile(next.fixture.fs, next.log.segments[i].path)
 			for _, name := range []string{g.path, g.statePath(), g.stem() + format.IndexExtension} {

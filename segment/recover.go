@@ -150,7 +150,7 @@ func (r *recovery) loadState() (*format.State, error) {
 	for _, c := range bad {
 		if isFileError(c.Err) {
 			r.stateErr = c.Err
-			s.log.Warn("cannot read a state file; using an older one and the log instead", "log",
+			s.log.Warn("cannot read a state file; trying an older one and the log instead", "log",
 				l.id.String(), "file", c.Name, "error", c.Err)
 			continue
 		}

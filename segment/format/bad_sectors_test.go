@@ -54,6 +54,30 @@ func TestScanSkipsOnlyConfirmedSectors(t *testing.T) {
 	}
 }
 
+// A check confirms only holes, so a block outside them would fail scans forever.
+func TestEveryUnreadableBlockIsInAHole(t *testing.T) {
+	w := formattest.NewSegmentWriter(t, formattest.SegmentHeader(1, 0, 1))
+	for _, size := range []int{100, 3 * core.DiskAlignment, 3900, 100} {
+		w.Write(0, func() {
+			w.Frame(format.FrameState, 0, make([]byte, size))
+			w.Frame(format.FrameState, 0, make([]byte, size))
+		})
+	}
+	w.Bytes = append(w.Bytes, make([]byte, 2*core.DiskAlignment)...)
+	for _, corrupt := range []bool{false, true} {
+		if corrupt { // the second write becomes a hole that begins before its unreadable block
+			w.Bytes[w.Positions[4].Position] ^= 1
+		}
+		for block := int64(format.FileHeaderBytes); block < int64(len(w.Bytes)); block += core.DiskAlignment {
+			got := formattest.ScanAll(t, &format.Scanner{}, failing{w.Bytes, map[int64]bool{block: true}},
+				int64(len(w.Bytes)), &w.Header, nil)
+			if holes := format.WithUnreadable(nil, append(got.Holes, got.Tail)); !format.HolesContain(holes, block) {
+				t.Errorf("the block at %d is not in the unreadable holes %v", block, holes)
+			}
+		}
+	}
+}
+
 func TestOnlyChecksAndInspectionCreateBadSectors(t *testing.T) {
 	const root = "../../"
 	allowed := map[string][]string{

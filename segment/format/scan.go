@@ -296,7 +296,7 @@ func (s *Scanner) parse(at int64) (FrameHeader, []byte, error) {
 	}
 	rest := s.view(at, int(AlignUp(at+1)-at)) // up to the end of the block
 	if AllZero(rest) {
-		if at%core.DiskAlignment == 0 {
+		if at%core.DiskAlignment == 0 || s.hasSkipped(at, at+1) {
 			return FrameHeader{}, nil, errScanZeros
 		}
 		return FrameHeader{}, nil, errScanPadding
@@ -315,13 +315,17 @@ func (s *Scanner) parse(at int64) (FrameHeader, []byte, error) {
 		return h, nil, err
 	}
 	if h.Kind == FrameWriteMark {
+		if s.hasSkipped(at, at+FrameHeaderBytes) {
+			return h, nil, ErrFrameMagic
+		}
 		return h, nil, CheckMark(&h, s.Header.Salt, at)
 	}
 	if h.Bytes > FramePayloadBytesMax {
 		return h, nil, ErrFrameBytes
 	}
 	payload := s.view(at+FrameHeaderBytes, int(h.Bytes))
-	if len(payload) < int(h.Bytes) || crc32.Checksum(payload, Castagnoli) != h.PayloadCRC {
+	if len(payload) < int(h.Bytes) || s.hasSkipped(at, at+FrameHeaderBytes+int64(h.Bytes)) ||
+		crc32.Checksum(payload, Castagnoli) != h.PayloadCRC {
 		return h, nil, ErrFramePayload
 	}
 	return h, payload, nil
@@ -408,7 +412,7 @@ func (s *Scanner) resync(cause error, from int64) {
 		at += resyncBytes
 	}
 	s.Done = true
-	if dirty || len(s.skipped.within(from, s.window.Size)) > 0 {
+	if dirty || s.hasSkipped(from, s.window.Size) {
 		s.open(cause)
 	}
 	if s.HoleOpen {

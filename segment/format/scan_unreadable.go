@@ -81,6 +81,10 @@ func (s *Scanner) view(at int64, n int) []byte {
 	return b
 }
 
+// hasSkipped reports whether [at, end) overlaps a skipped block. A frame there is lost even if the zeros match its
+// checksum. Otherwise it would leave no hole, and no check could confirm the bad sector.
+func (s *Scanner) hasSkipped(at, end int64) bool { return len(s.skipped.within(at, end)) > 0 }
+
 // blameSkipped makes a read error the cause of a hole, if the scan has skipped a block between the hole's start and end.
 func (s *Scanner) blameSkipped(h *Hole, end int64) {
 	if blocks := s.skipped.within(h.Start, end); len(blocks) > 0 && !errors.Is(h.Cause, ErrUnreadable) {
