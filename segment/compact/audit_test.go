@@ -101,3 +101,17 @@ func TestAuditRejectsAFaultyOutput(t *testing.T) {
 		})
 	}
 }
+
+func TestABatchWithRepeatedOffsetsDoesNotStopCompaction(t *testing.T) {
+	l := newKeyedLog(t)
+	l.segment(func(w *formattest.SegmentWriter) {
+		b := w.Batch(0, proto.CodecNone, value("a", "old"), value("b", "v"))
+		b[bytes.LastIndexByte(b, 'b')-2] = 0 // the offset delta comes before the key's length
+		w.Write(0, func() { w.Frame(format.FrameData, 2, b) })
+	})
+	l.writes(value("a", "new"))
+	c := l.newPass(1 << 30)
+	if c.Run(); c.Err != nil || len(c.Outputs) != 1 {
+		t.Errorf("got %v and %d outputs, want one output", c.Err, len(c.Outputs))
+	}
+}
