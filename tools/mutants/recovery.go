@@ -270,8 +270,8 @@ var recovery = []mutant{
 	{
 		Name:  "unsynced-written-again",
 		Rule:  "What nothing says was synced is written again before a start trusts its sync.",
-		Find:  "		if _, err := f.WriteAt(part, at); err != nil {\n			return fmt.Errorf(\"recovery cannot rewrite",
-		Put:   "		if _, err := f.ReadAt(part, at); err != nil {\n			return fmt.Errorf(\"recovery cannot rewrite",
+		Find:  "if _, err := f.WriteAt(b[:len(b)&^(core.DiskAlignment-1)], from); err != nil {",
+		Put:   "if err := error(nil); err != nil {",
 		Tests: []string{"TestFailedSyncIsNotTrustedAfterARestart"},
 	},
 	{
