@@ -11,6 +11,7 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 
 	"github.com/pulsemq/pulsemq/admin/history"
+	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -113,6 +114,7 @@ func (m *Metrics) server(p *page, now time.Time) (failedReads []netio.FailedRead
 	var failures [len(netio.Stats{}.Failures)]uint64
 	var produce, fetch, other []*hdrhistogram.Histogram
 	var missing []string
+	p.rejectedLogins = nil
 	for i, s := range m.options.Server.Stats() {
 		p.gauge("pulsemq_reactor_connections", "Client connections by reactor.",
 			float64(s.Connections), label{"reactor", strconv.Itoa(i)})
@@ -122,6 +124,10 @@ func (m *Metrics) server(p *page, now time.Time) (failedReads []netio.FailedRead
 		sum.add(s, ofProcess)
 		missing = append(missing, s.MissingTopics...)
 		failedReads = append(failedReads, s.FailedReads...)
+		for _, r := range s.RejectedLogins {
+			p.rejectedLogins = append(p.rejectedLogins, report.RejectedLogin{User: r.Principal, Host: r.Host,
+				Client: r.Client, Seconds: r.Age.Seconds()})
+		}
 		for code, n := range s.Failures {
 			failures[code] += n
 		}

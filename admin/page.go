@@ -44,7 +44,8 @@ type page struct {
 	// busiest is set only when sampling too. It holds each shard's busiest partitions.
 	busiest map[string][]report.PartitionLoad
 
-	failedReads []report.FailedRead // of all reactors
+	failedReads    []report.FailedRead    // of all reactors
+	rejectedLogins []report.RejectedLogin // of all reactors
 }
 
 // texts interns series names across samples. They would otherwise be most of the heap allocations

@@ -27,7 +27,7 @@ var (
 	// ErrLoginRequired is the response to a request sent before authentication.
 	ErrLoginRequired = proto.CodeUnauthenticated.Errorf(
 		"authentication required: configure the client with a user name and password, a token or a certificate")
-	// errLoginFailed is the response to every failed login.
+	// errLoginFailed has the code and text of every failed login.
 	errLoginFailed = proto.CodeUnauthenticated.Errorf(
 		"wrong user name or password, or invalid token or certificate; the broker's audit log has the reason")
 	// errLoginUnavailable is retriable, so that a client with valid credentials keeps running.
@@ -135,7 +135,8 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 		c.audit(&access.Identity{}, core.AuditEvent{Event: core.AuditLogin,
 			Outcome: core.AuditDenied, Detail: err.Error()})
 	case err != nil: // audited even if the client did not wait for the response
-		step = LoginStep{Err: c.reactor.loginFailed()}
+		step = LoginStep{Err: c.reactor.loginFailed(err)}
+		c.reactor.rejected.record(l.exchange.Claimed, c.Remote(), c.Client.Name, c.reactor.uptime)
 		c.recordLoginFailure(&access.Identity{Name: l.exchange.Claimed}, err.Error())
 	case id != nil && !c.loginEnabled():
 		step.Done = true
@@ -153,17 +154,20 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 		done(step)
 	}
 	if l.failures >= loginFailuresMax {
-		c.endWithError(c.reactor.loginFailed())
+		c.endWithError(c.reactor.loginFailed(nil))
 	}
 }
 
 // loginFailed returns the error for credentials that were rejected. It is the same for unknown users
 // and wrong passwords.
-func (r *Reactor) loginFailed() *proto.Error {
+func (r *Reactor) loginFailed(cause error) *proto.Error {
 	if r.Stale() {
 		return errLoginStale
 	}
-	return errLoginFailed
+	failed := *errLoginFailed
+	failed.CredentialsInvalid = errors.Is(cause, login.ErrInvalid)
+	failed.PrincipalDisabled = errors.Is(cause, login.ErrDisabled)
+	return &failed
 }
 
 func (c *Conn) recordLoginFailure(claimed *access.Identity, why string) {

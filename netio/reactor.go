@@ -33,7 +33,8 @@ type Reactor struct {
 	phase Phase
 	auth  authState
 
-	missing missingTopics
+	missing  missingTopics
+	rejected rejectedLogins
 	// failedReaders are the connections that may have failed reads.
 	failedReaders []mail.ConnRef
 

@@ -38,6 +38,8 @@ type Stats struct {
 	MissingTopics []string
 	// FailedReads are the clients that have not read a topic since they got an error for it.
 	FailedReads []FailedRead
+	// RejectedLogins are the clients whose credentials were rejected recently.
+	RejectedLogins []RejectedLogin
 
 	// Failures counts the errors sent, by code. Codes out of range count as INTERNAL.
 	Failures [failureCodes]uint64

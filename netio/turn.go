@@ -100,6 +100,7 @@ func (r *Reactor) Turn() (wait int64) {
 	if r.snapshots.requested.Load() {
 		r.Stats.MissingTopics = r.missing.awaited(r.view, r.uptime)
 		r.Stats.FailedReads = r.FailedReads()
+		r.Stats.RejectedLogins = r.rejected.recent(r.uptime)
 		r.snapshots.publish(&r.Stats)
 	}
 	return wait

@@ -25,6 +25,12 @@ type Error struct {
 	Limit uint64
 	// The supported versions of the command. (Tag 6; omitted if nil.)
 	Versions *VersionRange
+	// AUTH failed, and only other credentials can work. Brokers before release 0.9 never set it. (Tag 7; omitted if
+	// 0.)
+	CredentialsInvalid bool
+	// AUTH failed although the credentials are valid, because their principal is disabled. Brokers before release
+	// 0.9 never set it. (Tag 8; omitted if 0.)
+	PrincipalDisabled bool
 }
 
 // size is the number of bytes that append writes.
@@ -51,6 +57,12 @@ func (m *Error) size() int {
 	}
 	if m.Versions != nil {
 		n += sizeTag(6, m.Versions.size())
+	}
+	if m.CredentialsInvalid {
+		n += sizeTag(7, 1)
+	}
+	if m.PrincipalDisabled {
+		n += sizeTag(8, 1)
 	}
 	return n
 }
@@ -88,6 +100,14 @@ func (m *Error) append(b []byte) []byte {
 		b = appendTag(b, countAt, 6, m.Versions.size())
 		b = m.Versions.append(b)
 	}
+	if m.CredentialsInvalid {
+		b = appendTag(b, countAt, 7, 1)
+		b = appendBool(b, m.CredentialsInvalid)
+	}
+	if m.PrincipalDisabled {
+		b = appendTag(b, countAt, 8, 1)
+		b = appendBool(b, m.PrincipalDisabled)
+	}
 	return b
 }
 
@@ -102,6 +122,8 @@ func (m *Error) decode(r *reader) {
 	m.Damage = nil
 	m.Limit = 0
 	m.Versions = nil
+	m.CredentialsInvalid = false
+	m.PrincipalDisabled = false
 	tags := r.tags("error")
 	for tags.next(r) {
 		switch tags.tag {
@@ -124,6 +146,10 @@ func (m *Error) decode(r *reader) {
 		case 6:
 			m.Versions = new(VersionRange)
 			m.Versions.decode(r)
+		case 7:
+			m.CredentialsInvalid = r.bool("error.credentials_invalid")
+		case 8:
+			m.PrincipalDisabled = r.bool("error.principal_disabled")
 		default:
 			tags.skip(r)
 		}

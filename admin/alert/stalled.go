@@ -8,9 +8,10 @@ import (
 
 // These alerts are about a group's consumers, which operate.GetOverview names in the detail.
 const (
-	GroupStopped     = "GroupStopped"
-	GroupNotReading  = "GroupNotReading"
-	GroupFallsBehind = "GroupFallsBehind"
+	GroupWithoutMembers = "GroupWithoutMembers"
+	GroupStopped        = "GroupStopped"
+	GroupNotReading     = "GroupNotReading"
+	GroupFallsBehind    = "GroupFallsBehind"
 )
 
 var stalled = condition{last, "pulsemq_group_stalled_seconds", 0, ">", 60}

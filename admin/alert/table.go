@@ -133,10 +133,10 @@ var Table = []*Alert{down, {
 	Next:    "Replace the certificate and key files, and don't stop any node until then. The broker reloads the files without a restart.",
 	when:    positive("pulsemq_certificate_expired"),
 }, {
-	Name: "GroupWithoutMembers", Severity: Act, Scope: Group, Page: "groups.md",
+	Name: GroupWithoutMembers, Severity: Act, Scope: Group, Page: "groups.md",
 	Summary: "Group %s has no consumers",
 	Meaning: "the group has had no consumers for a minute, and its oldest pending message is more than a minute old",
-	Check:   "`pulsectl group describe GROUP` shows the group's consumers, and `pulsectl group lag GROUP` shows its lag. Delete the group only if it will never be used again: a new queue group with the same name runs every retained job again. Groups of mirrored topics don't raise this alert.",
+	Check:   "`pulsectl group describe GROUP` shows the group's consumers, and `pulsectl group lag GROUP` shows its lag. `pulsectl health` names the clients whose credentials were rejected in the last 10 minutes, which may be the group's consumers. Delete the group only if it will never be used again: a new queue group with the same name runs every retained job again. Groups of mirrored topics don't raise this alert.",
 	Next:    "Start its consumers.",
 	when: []condition{
 		{lowest, "pulsemq_group_lag_records", 1, ">", 0},

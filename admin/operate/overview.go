@@ -47,6 +47,7 @@ func GetOverview(ctx context.Context, a *pulsemq.Admin) (Overview, error) {
 	}
 	o := merge(all)
 	o.nameConsumers(ctx, a, all)
+	o.nameRejectedLogins(all)
 	return o, nil
 }
 

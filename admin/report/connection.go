@@ -75,6 +75,15 @@ type FailedRead struct {
 	Seconds float64 `json:"seconds"`
 }
 
+// RejectedLogin is the latest failed login of a principal from one host.
+type RejectedLogin struct {
+	User   string `json:"user"` // empty if the client gave a name that doesn't exist
+	Host   string `json:"host"`
+	Client string `json:"client"`
+	// Seconds is the time since the latest failure.
+	Seconds float64 `json:"seconds"`
+}
+
 // CommandUse is a version of a command, and the open connections that have sent it.
 type CommandUse struct {
 	Command     string   `json:"command"`

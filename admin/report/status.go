@@ -32,6 +32,8 @@ type Status struct {
 	Holders []Connection `json:"holders,omitempty"`
 	// FailedReads are the clients that have not read a topic since they got an error for it.
 	FailedReads []FailedRead `json:"failed_reads,omitempty"`
+	// RejectedLogins are the clients whose credentials were rejected in the last ten minutes. A client can have several entries.
+	RejectedLogins []RejectedLogin `json:"rejected_logins,omitempty"`
 	// Unauthorized holds, by topic, the first cron schedule whose creator may no longer produce to it.
 	Unauthorized map[string]Schedule `json:"unauthorized,omitempty"`
 	// AtConnectionLimit is set by the caller if that is why Broker.Error is set.

@@ -34,12 +34,19 @@ type Identity struct {
 
 // InvalidReason returns the reason why a login is no longer valid, or "" if it still is.
 func (p *Policy) InvalidReason(id *Identity, now time.Time) string {
+	why := p.CredentialProblem(id, now)
+	if e := p.Entry(id.Name); why == "" && e != nil && e.Disabled {
+		return id.Name + " is disabled"
+	}
+	return why
+}
+
+// CredentialProblem is like InvalidReason, but ignores whether the principal is disabled.
+func (p *Policy) CredentialProblem(id *Identity, now time.Time) string {
 	e := p.Entry(id.Name)
 	switch {
 	case !id.Expires.IsZero() && !now.Before(id.Expires):
 		return "the " + id.Via + " has expired"
-	case e != nil && e.Disabled:
-		return id.Name + " is disabled"
 	case Kind(id.Name) != User:
 		return ""
 	case e == nil:

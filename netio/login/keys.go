@@ -42,8 +42,8 @@ const (
 )
 
 var (
-	errSignature  = errors.New("the token's signature is invalid")
-	errUnknownKey = errors.New("the token's signing key is not one of the issuer's known keys")
+	errSignature  = invalid("the token's signature is invalid")
+	errUnknownKey = invalid("the token's signing key is not one of the issuer's known keys")
 	errKeyPending = fmt.Errorf("%w: the broker has not been able to load the token's signing key yet",
 		ErrUnavailable)
 	errNoKeys = errors.New("the key set contains no usable signing key")

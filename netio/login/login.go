@@ -3,7 +3,7 @@
 //
 // A step may use a millisecond of CPU or wait for an issuer's keys, so reactors run it in a
 // goroutine. Its errors are for the audit log and never quote client input. Clients all get the
-// same error, after FailureDelay.
+// same text, after FailureDelay, and learn only whether the cause is ErrInvalid or ErrDisabled.
 package login
 
 import (
@@ -136,8 +136,12 @@ func (x *Exchange) Step(p *access.Policy, data []byte) (reply []byte, id *access
 	}
 	if id != nil {
 		x.Claimed = id.Name
-		if why := p.InvalidReason(id, a.now()); why != "" {
-			return nil, nil, errors.New(why)
+		now := a.now()
+		if why := p.CredentialProblem(id, now); why != "" {
+			return nil, nil, invalid(why)
+		}
+		if why := p.InvalidReason(id, now); why != "" {
+			return nil, nil, &rejection{why, ErrDisabled}
 		}
 	}
 	return reply, id, err

@@ -169,13 +169,14 @@ func (x *Exchange) plain(p *access.Policy, message string) (id *access.Identity,
 	return id, nil
 }
 
+// mismatch returns the error for a failed proof. Every case is ErrInvalid, or it would reveal that a user exists.
 func (x *Exchange) mismatch() error {
 	if x.Claimed == "" {
-		return errors.New("there is no such user")
+		return invalid("there is no such user")
 	}
 	if x.missingMechanism != "" {
-		return fmt.Errorf("the user has no %s password: set the password again with pulsectl user rotate",
-			x.missingMechanism)
+		return invalid(fmt.Sprintf("the user has no %s password: set the password again with pulsectl user rotate",
+			x.missingMechanism))
 	}
-	return errors.New("the password is wrong")
+	return invalid("the password is wrong")
 }

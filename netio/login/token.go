@@ -64,7 +64,7 @@ func (t *tokenVerifier) verify(token *jwt.JSONWebToken, now time.Time) (id *acce
 	case !slices.ContainsFunc(claimValues(claims, t.oidc.AudienceClaim), t.isAudience):
 		err = fmt.Errorf("the token's %s claim does not contain oidc.audience", t.oidc.AudienceClaim)
 	case !now.Before(times.Expiry.Time()):
-		err = errors.New("the token has expired or has no exp claim")
+		err = invalid("the token has expired or has no exp claim")
 	case times.NotBefore.Time().After(now.Add(clockSkewMax)):
 		err = errors.New("the token is not valid yet")
 	default:

@@ -27,9 +27,14 @@ doc: |-
   4616) and **OAUTHBEARER** (RFC 7628) exist for Kafka clients.
 
   **Before authentication**, the broker accepts only HELLO, AUTH and PING, in frames of at most 16 KiB. Other commands
-  return UNAUTHENTICATED. Every failed attempt to authenticate returns the same UNAUTHENTICATED error after 200 ms. The
+  return UNAUTHENTICATED. Every failed attempt to authenticate returns UNAUTHENTICATED with the same text after 200 ms. The
   client reports the error and does not retry immediately. The broker closes the connection after three failures, or if
   the client has not authenticated within `network.handshake-timeout`.
+
+  **The error says whether [waiting can help](behaviour.md#rejected-credentials).** It has `credentials_invalid` for an unknown
+  user, a wrong password, an expired token, and a token that none of the issuer's current keys has signed. Only a client with
+  valid credentials gets `principal_disabled`. If the broker can't check the credentials, for example because it can't
+  reach the issuer, it returns OVERLOADED instead.
 
   **Authentication ends** when the token or certificate expires, the password or user is removed, or a consuming
   connection loses its permission on a topic or group that it has read.

@@ -8,7 +8,7 @@ errors:
   - {name: MALFORMED_REQUEST, number: 4, retriable: false, text: 'the request is malformed', doc: 'The text names the field and its position. The connection is closed only if the framing is broken.'}
   - {name: FRAME_TOO_LARGE, number: 5, retriable: false, text: 'the frame is too large', details: [limit], doc: 'The limit is the maximum value of the length field. The connection is closed.'}
   - {name: HANDSHAKE_REQUIRED, number: 6, retriable: false, text: 'the first request must be HELLO', doc: 'The connection is closed.'}
-  - {name: UNAUTHENTICATED, number: 7, retriable: false, text: 'the connection is not authenticated', doc: 'Authentication is required or has failed. The broker''s audit log has the reason.'}
+  - {name: UNAUTHENTICATED, number: 7, retriable: false, text: 'the connection is not authenticated', details: [credentials_invalid, principal_disabled], doc: 'Authentication is required or has failed. The broker''s audit log has the reason.'}
   - {name: WINDOW_EXCEEDED, number: 8, retriable: false, text: 'the requests in flight exceed the connection''s window', details: [limit], doc: 'The limit is the window in bytes. The connection is closed.'}
   - {name: OVERLOADED, number: 9, retriable: true, text: 'the broker is overloaded', details: [wait_ms], doc: 'The request had no effect. Retry after the wait.'}
   - {name: TIMED_OUT, number: 10, retriable: true, text: 'the request timed out', doc: 'It may still take effect. An idempotent producer can safely resend.'}

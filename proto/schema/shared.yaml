@@ -14,6 +14,8 @@ structs:
       - {tag: 4, name: damage, type: damaged_range, doc: 'The unreadable offsets.'}
       - {tag: 5, name: limit, type: u64, doc: 'The limit that was exceeded, in the unit that the error''s description gives.'}
       - {tag: 6, name: versions, type: version_range, doc: 'The supported versions of the command.'}
+      - {tag: 7, name: credentials_invalid, type: bool, doc: 'AUTH failed, and only other credentials can work. Brokers before release 0.9 never set it.'}
+      - {tag: 8, name: principal_disabled, type: bool, doc: 'AUTH failed although the credentials are valid, because their principal is disabled. Brokers before release 0.9 never set it.'}
   - name: leader_hint
     doc: The leader of a partition.
     fields:

@@ -10,13 +10,16 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/admin/report"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/proto/sasl"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestEachAuthenticationMethodProducesAndConsumes(t *testing.T) {
@@ -85,6 +88,54 @@ func TestFailedLoginsLookAlike(t *testing.T) {
 	if _, code := s.ask(s.dial(s.tls(), nil), &proto.AuthRequest{Mechanism: proto.MechanismBearer,
 		Data: bytes.Repeat([]byte("."), 20<<10)}); code != proto.CodeFrameTooLarge {
 		t.Error("a giant token:", code)
+	}
+}
+
+// Only a client that proves its credentials may learn that its principal exists and is disabled.
+func TestARejectionSaysWhetherWaitingCanHelp(t *testing.T) {
+	t.Parallel()
+	s := prepare(t).start()
+	s.user("off")
+	s.user("rotated")
+	check(s.ops.Admin().RotateSecret(s.ctx, "rotated", pulsemq.NewSecret(), 0))
+	check(s.ops.Admin().AlterAccess(s.ctx, proto.AccessChange{Op: proto.AccessOpDisable, Principal: "user:off"},
+		proto.AccessChange{Op: proto.AccessOpDisable, Principal: "token:off"}))
+	token := func(name string, life time.Duration) pulsemq.ClientOption {
+		return pulsemq.ClientToken(constant(s.issuer.Token(name, life)))
+	}
+	for name, c := range map[string]struct {
+		login    pulsemq.ClientOption
+		disabled bool // otherwise the credentials are invalid
+	}{
+		"a wrong password":                 {pulsemq.ClientUser("ops", "wrong"), false},
+		"an unknown user":                  {pulsemq.ClientUser("unknown", secret), false},
+		"a rotated password":               {pulsemq.ClientUser("rotated", secret), false},
+		"a disabled user's wrong password": {pulsemq.ClientUser("off", "wrong"), false},
+		"a disabled user":                  {pulsemq.ClientUser("off", secret), true},
+		"an expired token":                 {token("app", -time.Minute), false},
+		"a disabled name's expired token":  {token("off", -time.Minute), false},
+		"a disabled name's token":          {token("off", time.Hour), true},
+	} {
+		_, err := s.connect(c.login)
+		if got, _ := errors.AsType[*proto.Error](err); got == nil || got.PrincipalDisabled != c.disabled || got.CredentialsInvalid == c.disabled {
+			t.Errorf("%s: got %#v, want disabled=%v and invalid=%v", name, got, c.disabled, !c.disabled)
+		}
+	}
+
+	var users []string
+	processtest.Eventually(t, func() bool {
+		var status report.Status
+		check(json.Unmarshal(must(s.ops.Admin().DescribeBroker(s.ctx, 1, report.OfStatus, nil)), &status))
+		users = nil
+		for _, r := range status.RejectedLogins {
+			users = append(users, r.User)
+		}
+		slices.Sort(users)
+		users = slices.Compact(users) // each reactor has its own list
+		return len(users) >= 6
+	})
+	if !slices.Equal(users, []string{"", "token:app", "token:off", "user:off", "user:ops", "user:rotated"}) {
+		t.Errorf("the status lists rejected logins of %q, want each known principal, and no unknown name", users)
 	}
 }
 

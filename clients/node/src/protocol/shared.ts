@@ -24,6 +24,13 @@ export interface Failure {
   limit?: bigint;
   /** The supported versions of the command. */
   versions?: VersionRange;
+  /** AUTH failed, and only other credentials can work. Brokers before release 0.9 never set it. */
+  credentialsInvalid?: boolean;
+  /**
+   * AUTH failed although the credentials are valid, because their principal is disabled. Brokers
+   * before release 0.9 never set it.
+   */
+  principalDisabled?: boolean;
 }
 
 export function readFailure(r: Reader): Failure {
@@ -53,6 +60,12 @@ export function readFailure(r: Reader): Failure {
         return true;
       case 6:
         m.versions = readVersionRange(r);
+        return true;
+      case 7:
+        m.credentialsInvalid = r.bool('error.credentials_invalid');
+        return true;
+      case 8:
+        m.principalDisabled = r.bool('error.principal_disabled');
         return true;
       default:
         return false;
@@ -105,6 +118,18 @@ export function writeFailure(w: Writer, m: Failure): void {
   if (versions !== undefined) {
     tags.add(6, (t) => {
       writeVersionRange(t, versions);
+    });
+  }
+  const credentialsInvalid = m.credentialsInvalid;
+  if (credentialsInvalid === true) {
+    tags.add(7, (t) => {
+      t.bool(credentialsInvalid);
+    });
+  }
+  const principalDisabled = m.principalDisabled;
+  if (principalDisabled === true) {
+    tags.add(8, (t) => {
+      t.bool(principalDisabled);
     });
   }
   w.tags(tags);

@@ -39,6 +39,17 @@ public sealed record Failure : IStructure<Failure>
     /// <summary>The supported versions of the command.</summary>
     public VersionRange? Versions { get; set; }
 
+    /// <summary>
+    /// AUTH failed, and only other credentials can work. Brokers before release 0.9 never set it.
+    /// </summary>
+    public bool CredentialsInvalid { get; set; }
+
+    /// <summary>
+    /// AUTH failed although the credentials are valid, because their principal is disabled.
+    /// Brokers before release 0.9 never set it.
+    /// </summary>
+    public bool PrincipalDisabled { get; set; }
+
     /// <inheritdoc/>
     public static Failure Read(Reader r)
     {
@@ -71,6 +82,12 @@ public sealed record Failure : IStructure<Failure>
                     break;
                 case 6:
                     m.Versions = VersionRange.Read(r);
+                    break;
+                case 7:
+                    m.CredentialsInvalid = r.Bool("error.credentials_invalid");
+                    break;
+                case 8:
+                    m.PrincipalDisabled = r.Bool("error.principal_disabled");
                     break;
                 default:
                     r.Skip();
@@ -113,6 +130,14 @@ public sealed record Failure : IStructure<Failure>
         if (Versions is { } versions)
         {
             tags.Add(6, t => versions.Write(t));
+        }
+        if (CredentialsInvalid)
+        {
+            tags.Add(7, t => t.Bool(CredentialsInvalid));
+        }
+        if (PrincipalDisabled)
+        {
+            tags.Add(8, t => t.Bool(PrincipalDisabled));
         }
         w.Tags(tags);
     }

@@ -38,6 +38,10 @@ class Failure(Message):
     damage: The unreadable offsets.
     limit: The limit that was exceeded, in the unit that the error's description gives.
     versions: The supported versions of the command.
+    credentials_invalid: AUTH failed, and only other credentials can work. Brokers
+        before release 0.9 never set it.
+    principal_disabled: AUTH failed although the credentials are valid, because their
+        principal is disabled. Brokers before release 0.9 never set it.
     """
 
     __slots__ = (
@@ -50,6 +54,8 @@ class Failure(Message):
         "damage",
         "limit",
         "versions",
+        "credentials_invalid",
+        "principal_disabled",
     )
     COMMAND = 127
     VERSION = 1
@@ -66,6 +72,8 @@ class Failure(Message):
         damage: DamagedRange | None = None,
         limit: int = 0,
         versions: VersionRange | None = None,
+        credentials_invalid: bool = False,
+        principal_disabled: bool = False,
     ) -> None:
         self.code = code
         self.text = text
@@ -76,6 +84,8 @@ class Failure(Message):
         self.damage = damage
         self.limit = limit
         self.versions = versions
+        self.credentials_invalid = credentials_invalid
+        self.principal_disabled = principal_disabled
 
     @classmethod
     def read(cls, r: Reader) -> Failure:
@@ -88,6 +98,8 @@ class Failure(Message):
         damage: DamagedRange | None = None
         limit: int = 0
         versions: VersionRange | None = None
+        credentials_invalid: bool = False
+        principal_disabled: bool = False
         for tag in r.tags("error"):
             if tag == 0:
                 wait_ms = r.one(_L1, "error.wait_ms")
@@ -103,6 +115,10 @@ class Failure(Message):
                 limit = r.one(_L2, "error.limit")
             elif tag == 6:
                 versions = VersionRange.read(r)
+            elif tag == 7:
+                credentials_invalid = r.bool("error.credentials_invalid")
+            elif tag == 8:
+                principal_disabled = r.bool("error.principal_disabled")
             else:
                 r.skip_value()
         return cls(
@@ -115,6 +131,8 @@ class Failure(Message):
             damage,
             limit,
             versions,
+            credentials_invalid,
+            principal_disabled,
         )
 
     def write(self, b: bytearray) -> None:
@@ -149,6 +167,14 @@ class Failure(Message):
             value = bytearray()
             self.versions.write(value)
             tags.add(6, value)
+        if self.credentials_invalid:
+            value = bytearray()
+            value.append(self.credentials_invalid)
+            tags.add(7, value)
+        if self.principal_disabled:
+            value = bytearray()
+            value.append(self.principal_disabled)
+            tags.add(8, value)
         tags.end(b)
 
 

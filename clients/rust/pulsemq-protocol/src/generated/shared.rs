@@ -28,6 +28,11 @@ pub struct Failure {
     pub limit: u64,
     /// The supported versions of the command.
     pub versions: Option<VersionRange>,
+    /// AUTH failed, and only other credentials can work. Brokers before release 0.9 never set it.
+    pub credentials_invalid: bool,
+    /// AUTH failed although the credentials are valid, because their principal is disabled.
+    /// Brokers before release 0.9 never set it.
+    pub principal_disabled: bool,
 }
 
 impl Structure for Failure {
@@ -46,6 +51,8 @@ impl Structure for Failure {
                 4 => m.damage = Some(DamagedRange::read(r)?),
                 5 => m.limit = r.u64("error.limit")?,
                 6 => m.versions = Some(VersionRange::read(r)?),
+                7 => m.credentials_invalid = r.bool("error.credentials_invalid")?,
+                8 => m.principal_disabled = r.bool("error.principal_disabled")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -77,6 +84,12 @@ impl Structure for Failure {
         }
         if let Some(x) = &self.versions {
             tags.add(6, |b| x.write(b));
+        }
+        if self.credentials_invalid {
+            tags.add(7, |b| b.put_number(u8::from(self.credentials_invalid)));
+        }
+        if self.principal_disabled {
+            tags.add(8, |b| b.put_number(u8::from(self.principal_disabled)));
         }
         b.put_tags(&tags);
     }

@@ -18,6 +18,10 @@ import io.pulsemq.wire.Writer;
  * @param damage The unreadable offsets.
  * @param limit The limit that was exceeded, in the unit that the error's description gives.
  * @param versions The supported versions of the command.
+ * @param credentialsInvalid AUTH failed, and only other credentials can work. Brokers before
+ *     release 0.9 never set it.
+ * @param principalDisabled AUTH failed although the credentials are valid, because their
+ *     principal is disabled. Brokers before release 0.9 never set it.
  */
 public record Failure(
     int code,
@@ -28,12 +32,14 @@ public record Failure(
     OffsetRange offsets,
     DamagedRange damage,
     long limit,
-    VersionRange versions) {
+    VersionRange versions,
+    boolean credentialsInvalid,
+    boolean principalDisabled) {
   /** Omits the tagged fields. */
   public Failure(
       int code,
       String text) {
-    this(code, text, 0, null, null, null, null, 0, null);
+    this(code, text, 0, null, null, null, null, 0, null, false, false);
   }
 
   /** Omits the tagged fields after {@code waitMs}. */
@@ -41,7 +47,7 @@ public record Failure(
       int code,
       String text,
       long waitMs) {
-    this(code, text, waitMs, null, null, null, null, 0, null);
+    this(code, text, waitMs, null, null, null, null, 0, null, false, false);
   }
 
   /** Omits the tagged fields after {@code leader}. */
@@ -50,7 +56,7 @@ public record Failure(
       String text,
       long waitMs,
       LeaderHint leader) {
-    this(code, text, waitMs, leader, null, null, null, 0, null);
+    this(code, text, waitMs, leader, null, null, null, 0, null, false, false);
   }
 
   /** Omits the tagged fields after {@code truncation}. */
@@ -60,7 +66,7 @@ public record Failure(
       long waitMs,
       LeaderHint leader,
       Truncation truncation) {
-    this(code, text, waitMs, leader, truncation, null, null, 0, null);
+    this(code, text, waitMs, leader, truncation, null, null, 0, null, false, false);
   }
 
   /** Omits the tagged fields after {@code offsets}. */
@@ -71,7 +77,7 @@ public record Failure(
       LeaderHint leader,
       Truncation truncation,
       OffsetRange offsets) {
-    this(code, text, waitMs, leader, truncation, offsets, null, 0, null);
+    this(code, text, waitMs, leader, truncation, offsets, null, 0, null, false, false);
   }
 
   /** Omits the tagged fields after {@code damage}. */
@@ -83,7 +89,7 @@ public record Failure(
       Truncation truncation,
       OffsetRange offsets,
       DamagedRange damage) {
-    this(code, text, waitMs, leader, truncation, offsets, damage, 0, null);
+    this(code, text, waitMs, leader, truncation, offsets, damage, 0, null, false, false);
   }
 
   /** Omits the tagged fields after {@code limit}. */
@@ -96,42 +102,81 @@ public record Failure(
       OffsetRange offsets,
       DamagedRange damage,
       long limit) {
-    this(code, text, waitMs, leader, truncation, offsets, damage, limit, null);
+    this(code, text, waitMs, leader, truncation, offsets, damage, limit, null, false, false);
+  }
+
+  /** Omits the tagged fields after {@code versions}. */
+  public Failure(
+      int code,
+      String text,
+      long waitMs,
+      LeaderHint leader,
+      Truncation truncation,
+      OffsetRange offsets,
+      DamagedRange damage,
+      long limit,
+      VersionRange versions) {
+    this(code, text, waitMs, leader, truncation, offsets, damage, limit, versions, false, false);
+  }
+
+  /** Omits the tagged fields after {@code credentialsInvalid}. */
+  public Failure(
+      int code,
+      String text,
+      long waitMs,
+      LeaderHint leader,
+      Truncation truncation,
+      OffsetRange offsets,
+      DamagedRange damage,
+      long limit,
+      VersionRange versions,
+      boolean credentialsInvalid) {
+    this(code, text, waitMs, leader, truncation, offsets, damage, limit, versions, credentialsInvalid, false);
   }
 
   /** Returns a copy with this tagged field set. */
   public Failure withWaitMs(long waitMs) {
-    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions, credentialsInvalid, principalDisabled);
   }
 
   /** Returns a copy with this tagged field set. */
   public Failure withLeader(LeaderHint leader) {
-    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions, credentialsInvalid, principalDisabled);
   }
 
   /** Returns a copy with this tagged field set. */
   public Failure withTruncation(Truncation truncation) {
-    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions, credentialsInvalid, principalDisabled);
   }
 
   /** Returns a copy with this tagged field set. */
   public Failure withOffsets(OffsetRange offsets) {
-    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions, credentialsInvalid, principalDisabled);
   }
 
   /** Returns a copy with this tagged field set. */
   public Failure withDamage(DamagedRange damage) {
-    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions, credentialsInvalid, principalDisabled);
   }
 
   /** Returns a copy with this tagged field set. */
   public Failure withLimit(long limit) {
-    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions, credentialsInvalid, principalDisabled);
   }
 
   /** Returns a copy with this tagged field set. */
   public Failure withVersions(VersionRange versions) {
-    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions, credentialsInvalid, principalDisabled);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public Failure withCredentialsInvalid(boolean credentialsInvalid) {
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions, credentialsInvalid, principalDisabled);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public Failure withPrincipalDisabled(boolean principalDisabled) {
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions, credentialsInvalid, principalDisabled);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -145,6 +190,8 @@ public record Failure(
     DamagedRange damage = null;
     long limit = 0;
     VersionRange versions = null;
+    boolean credentialsInvalid = false;
+    boolean principalDisabled = false;
     for (Reader.TaggedFields tags = r.tags("error"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> waitMs = r.u32("error.wait_ms");
@@ -154,10 +201,12 @@ public record Failure(
         case 4 -> damage = DamagedRange.read(r);
         case 5 -> limit = r.u64("error.limit");
         case 6 -> versions = VersionRange.read(r);
+        case 7 -> credentialsInvalid = r.bool("error.credentials_invalid");
+        case 8 -> principalDisabled = r.bool("error.principal_disabled");
         default -> tags.skip();
       }
     }
-    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions, credentialsInvalid, principalDisabled);
   }
 
   /** Writes the structure. */
@@ -185,6 +234,12 @@ public record Failure(
     }
     if (versions != null) {
       tags.add(6, t -> versions.write(t));
+    }
+    if (credentialsInvalid) {
+      tags.add(7, t -> t.bool(credentialsInvalid));
+    }
+    if (principalDisabled) {
+      tags.add(8, t -> t.bool(principalDisabled));
     }
     w.tags(tags);
   }
