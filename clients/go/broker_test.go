@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	if testing.Short() {
 		// The broker in memory has no groups or transactions, and an example cannot skip itself.
 		skip := flag.Lookup("test.skip").Value
-		if err := skip.Set(strings.TrimPrefix(skip.String()+"|^Example(Group|Queue|Client_Transact)",
+		if err := skip.Set(strings.TrimPrefix(skip.String()+"|^Example($|Group|Queue|Client_Transact)",
 			"|")); err != nil {
 			panic(err)
 		}

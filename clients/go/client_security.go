@@ -45,6 +45,9 @@ func ClientCertificate(certFile, keyFile string) ClientOption {
 // ClientUser authenticates with a user name and password. It uses SCRAM-SHA-256, so the password is
 // never sent. If the broker does not require authentication, the client connects without it, which
 // lets you roll out credentials before you turn authentication on.
+//
+// If the password stops working, consumers and workers end with [ErrUnauthenticated] within about 30 seconds, so that the
+// program can be restarted with the new one. To change a password without a restart, use [ClientUserFunc].
 func ClientUser(name, secret string) ClientOption {
 	login := sasl.Secret(name, func(context.Context) (string, error) { return secret, nil })
 	return func(c *clientConfig) { c.security.login, c.security.renewable = login, false }
@@ -77,6 +80,9 @@ func FromFile(file string) func(context.Context) (string, error) {
 
 // transport parses a broker list and fills in the connection options for it.
 func (s *clientSecurity) transport(brokers string, o *conn.Options) (seeds []string, err error) {
+	if s.login != nil && !s.renewable {
+		o.Lockout = new(conn.Lockout)
+	}
 	if strings.HasPrefix(brokers, conn.SchemeUnix) {
 		o.Socket, o.Login = brokers, s.login
 		if s.encrypt { // only the other nodes need the files, so they aren't checked here

@@ -29,7 +29,10 @@ type Consumer struct {
 	closing sync.Once     // a second Close waits for the first
 
 	closed bool
+	fatal  error // the credentials can't become valid again
 	parts  map[partKey]*part
+	// Partitions whose records a group's handler has.
+	reserved map[partKey]bool
 	// Topics whose new partitions are also read, with their original IDs.
 	follow map[string][16]byte
 	// Partitions with something to return, in turn order. See part.list.
@@ -69,10 +72,11 @@ func (c *Client) newConsumer(group string, options []ConsumerOption) (*Consumer,
 		return nil, fmt.Errorf("pulsemq: %w", err)
 	}
 	k := &Consumer{
-		config:  config,
-		polling: make(chan struct{}, 1),
-		parts:   map[partKey]*part{},
-		follow:  map[string][16]byte{},
+		config:   config,
+		polling:  make(chan struct{}, 1),
+		parts:    map[partKey]*part{},
+		reserved: map[partKey]bool{},
+		follow:   map[string][16]byte{},
 	}
 	if config.reuse {
 		k.reuse = &reuse{bytesMax: config.bufferBytes}

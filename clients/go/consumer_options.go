@@ -43,6 +43,7 @@ type consumerConfig struct {
 	fetchConcurrency int
 	bufferBytes      int
 	pollRecords      int
+	pollRecordsSet   bool
 	recordBytesMax   int
 	reset            ConsumerResetPolicy
 	resetAt          time.Time
@@ -115,7 +116,7 @@ func ConsumerBufferBytes(n int) ConsumerOption {
 
 // ConsumerPollRecords limits the messages returned by one Poll. The default is 8,192.
 func ConsumerPollRecords(n int) ConsumerOption {
-	return func(c *consumerConfig) { c.pollRecords = n }
+	return func(c *consumerConfig) { c.pollRecords, c.pollRecordsSet = n, true }
 }
 
 // ConsumerRecordBytesMax limits the decompressed size of one batch. The default is 128 MiB.

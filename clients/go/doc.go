@@ -58,6 +58,13 @@
 // Records are never overwritten, so you can keep them. A high-volume consumer that keeps none can
 // save CPU time with [ConsumerReuse], or GroupConsumerOptions(ConsumerReuse()) in a group.
 //
+// # Consumer groups
+//
+// Only the application finishes a message, and a group commits only finished messages. With
+// [GroupConsumer.Handle] and [GroupConsumer.HandleBatches], a message is finished when its handler
+// returns nil. With Records and Poll, it is finished at the next read or commit. A timeout, a close or a
+// rebalance finishes nothing.
+//
 // # Work queues
 //
 // A QueueConsumer subscribes to each broker that leads one of its partitions and leases up to
@@ -93,8 +100,8 @@ package pulsemq
 //	one message of a batch is rejected           sift.go
 //	a consumer hangs                             part.go, then pull.go or push.go
 //	records are stale after a seek               part.go (generation), poll.go
-//	a group repeats or skips a message           group_poll.go (ask), group_commit.go
-//	a group's partition hangs                    group_assign.go, group_member.go, group_callbacks.go
+//	a group repeats or skips a message           group_poll.go (ask), group_turn.go, group_commit.go
+//	a group's partition hangs                    group_assign.go, group_handover.go, group_member.go, group_callbacks.go
 //	a job is late or runs twice                  queue_lease.go, queue_settle.go, queue_member.go (extend)
 //	a transaction aborts or hangs                transaction.go, transaction_name.go
 //	a connection drops or fails                  internal/conn, internal/cluster/link.go

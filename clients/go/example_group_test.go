@@ -14,6 +14,64 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
+// A service handles messages until it gets a signal, and then finishes the running handlers.
+func ExampleGroupConsumer_Handle() {
+	ctx := begin("receipts", 1)
+	client, err := pulsemq.Connect(ctx, brokers)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	fill(ctx, client, "receipts", "receipt 1")
+
+	group, err := client.NewGroupConsumer("accounting", pulsemq.GroupTopics("receipts"),
+		pulsemq.GroupConcurrency(4))
+	if err != nil {
+		log.Fatal(err)
+	}
+	running, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(running, func() {
+		closing, cancel := context.WithTimeout(ctx, 25*time.Second)
+		defer cancel()
+		group.Close(closing) // the Close below returns its error
+	})
+	err = group.Handle(ctx, func(ctx context.Context, record *pulsemq.Record) error {
+		stop() // only in this demo: a signal arrives mid-message
+		fmt.Printf("booked %s\n", record.Value)
+		return nil
+	})
+	if err := errors.Join(err, group.Close(ctx)); err != nil { // commits and leaves the group
+		log.Fatal(err)
+	}
+	// Output: booked receipt 1
+}
+
+// A bulk writer stores each batch with one statement. The batch is committed only if that succeeds.
+func ExampleGroupConsumer_HandleBatches() {
+	ctx := begin("visits", 1)
+	client, err := pulsemq.Connect(ctx, brokers)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	fill(ctx, client, "visits", "home", "cart", "checkout")
+
+	group, err := client.NewGroupConsumer("archive", pulsemq.GroupTopics("visits"),
+		pulsemq.GroupConsumerOptions(pulsemq.ConsumerStopAtEnd()))
+	if err != nil {
+		log.Fatal(err)
+	}
+	err = group.HandleBatches(ctx, func(ctx context.Context, records []pulsemq.Record) error {
+		fmt.Println("inserting", len(records), "rows")
+		return nil
+	})
+	if err := errors.Join(err, group.Close(ctx)); err != nil { // commits and leaves the group
+		log.Fatal(err)
+	}
+	// Output: inserting 3 rows
+}
+
 // A Records loop commits processed messages in the background. A message counts as processed when
 // the next iteration starts, so a break or return causes the current one to be redelivered. To shut
 // down cleanly, cancel the context instead. After a crash, about a second of messages is repeated.
@@ -31,9 +89,10 @@ func ExampleGroupConsumer_Records() {
 		log.Fatal(err)
 	}
 	running, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	var failure error
 	for record, err := range group.Records(running) { // ends after the current message
-		if err != nil {
-			log.Print(err) // a partition error; a permanent error ends the loop
+		if failure = err; err != nil {
+			log.Print(err) // the loop continues unless the error is permanent
 			continue
 		}
 		fmt.Printf("%s\n", record.Value)
@@ -43,6 +102,9 @@ func ExampleGroupConsumer_Records() {
 	}
 	if err := group.Close(running); err != nil { // commits and leaves the group
 		log.Fatal(err)
+	}
+	if running.Err() == nil {
+		log.Fatal(failure)
 	}
 
 	offsets, err := client.Admin().GroupOffsets(ctx, "billing")
@@ -83,6 +145,10 @@ func ExampleGroupConsumer_Commit_atLeastOnce() {
 		records, err := group.Poll(running)
 		if running.Err() != nil {
 			break // shutting down
+		}
+		if e, ok := errors.AsType[*pulsemq.PartitionError](err); ok && (e.Temporary() || errors.Is(e, pulsemq.ErrUnknownTopic)) {
+			log.Print(err) // the group resumes when the cause is fixed
+			continue
 		}
 		if err != nil {
 			log.Fatal(err)

@@ -53,19 +53,18 @@ func Example() {
 		log.Fatal(err)
 	}
 
-	consumer, err := client.NewConsumer(pulsemq.ConsumerStopAtEnd())
+	group, err := client.NewGroupConsumer("reports", pulsemq.GroupTopics("sales"),
+		pulsemq.GroupConsumerOptions(pulsemq.ConsumerStopAtEnd()))
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer consumer.Close()
-	if err := consumer.AssignTopic(ctx, "sales", pulsemq.StartEarliest()); err != nil {
-		log.Fatal(err)
-	}
-	for record, err := range consumer.Records(ctx) {
-		if err != nil {
-			log.Fatal(err)
-		}
+	defer group.Close(ctx) // commits and leaves the group
+	err = group.Handle(ctx, func(ctx context.Context, record *pulsemq.Record) error {
 		fmt.Printf("%s: %s\n", record.Key, record.Value)
+		return nil // the message is done
+	})
+	if err != nil {
+		log.Fatal(err)
 	}
 	// Output: anna: two chairs
 }

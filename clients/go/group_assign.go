@@ -81,10 +81,13 @@ func (g *GroupConsumer) giveUp(ctx context.Context, keys []partKey) {
 	g.mu.Unlock()
 	bound, cancel := context.WithTimeout(ctx, g.config.rebalance)
 	defer cancel()
-	g.returned(bound, keys)
+	g.awaitHandover(bound, keys)
 	if ctx.Err() != nil {
 		return
 	}
+	g.mu.Lock()
+	g.abortTurns(keys)
+	g.mu.Unlock()
 	g.stopReading(keys)
 	if waitFor(ctx, g.runCallback(bound, g.config.revoked, g.revoke(keys))) != nil {
 		return
@@ -97,22 +100,6 @@ func (g *GroupConsumer) giveUp(ctx context.Context, keys []partKey) {
 	if ctx.Err() == nil {
 		g.forget(keys)
 	}
-}
-
-// returned waits until the application holds no records of the partitions, for up to three quarters
-// of the available time. After that, other members get the partitions and reprocess the unfinished
-// records.
-func (g *GroupConsumer) returned(ctx context.Context, keys []partKey) {
-	ctx, cancel := context.WithTimeout(ctx, g.config.rebalance*3/4)
-	defer cancel()
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.atHand.moved.waitWhile(ctx, &g.mu, func() bool {
-		return slices.ContainsFunc(keys, func(key partKey) bool {
-			_, handed := g.atHand.handed[key]
-			return handed || g.owned[key] != nil && g.owned[key].acks.open != nil
-		})
-	})
 }
 
 // keys returns the partitions that the member owns.
@@ -128,16 +115,34 @@ func (g *GroupConsumer) stopReading(keys []partKey) {
 	}
 }
 
+// forget removes partitions that have moved, and warns if that repeats records.
 func (g *GroupConsumer) forget(keys []partKey) {
+	var repeated []GroupPartition
 	g.mu.Lock()
-	defer g.mu.Unlock()
+	g.abortTurns(keys)
 	for _, key := range keys {
+		if p := g.owned[key]; p != nil && g.knownToCommit && p.hasUncommitted() {
+			repeated = append(repeated, GroupPartition{key.topic, key.number, max(p.committed, p.began)})
+		}
 		delete(g.owned, key)
 		if _, ok := g.atHand.handed[key]; ok {
 			g.atHand.astray = append(g.atHand.astray, g.astray(key))
 			delete(g.atHand.handed, key)
 		}
 	}
+	g.mu.Unlock()
+	g.warnOfPartitions("pulsemq: a partition has moved before its messages were committed; its next consumer repeats them", repeated)
+}
+
+// warnOfPartitions logs one warning that names the first of some partitions, if there are any.
+func (g *GroupConsumer) warnOfPartitions(message string, partitions []GroupPartition) {
+	if len(partitions) == 0 {
+		return
+	}
+	sortGroupPartitions(partitions)
+	first := partitions[0]
+	g.client.config.warn(message, "group", g.group, "topic", first.Topic, "partition", first.Partition,
+		"offset", first.Offset, "partitions", len(partitions))
 }
 
 // revoke marks partitions as revoked, and returns the positions of those that the application has

@@ -17,8 +17,8 @@ const closeLeast = time.Second
 // cancellation, it is also how long Close waits for a slow broker.
 const closeRetries = 5 * time.Second
 
-// Close shuts the consumer down gracefully. It waits for a Records loop to finish its current
-// message, commits the processed offsets if auto-commit is on, and leaves the group so that other
+// Close shuts the consumer down gracefully. It waits for running handlers, or for a Records loop's current
+// message. It then commits the processed offsets if auto-commit is on, and leaves the group so that other
 // consumers take over immediately. Messages from the last Poll count as processed only after a
 // Commit or another Poll; use [GroupConsumer.Drain] to wait for that.
 //
@@ -27,8 +27,8 @@ const closeRetries = 5 * time.Second
 // seconds for that. An unfinished message is redelivered. A static member keeps its partitions
 // until its session times out.
 //
-// Additional calls wait for the first one. When called from a Records loop or a callback, Close
-// does not wait for that loop or callback.
+// Additional calls wait for the first one. When called from a handler, a Records loop or a callback, Close
+// does not wait for its caller, whose message is redelivered.
 func (g *GroupConsumer) Close(ctx context.Context) error { return g.end(ctx, false) }
 
 // Drain is like [GroupConsumer.Close], but also waits until the messages from the last Poll are
@@ -45,6 +45,7 @@ func (g *GroupConsumer) abandon() {
 
 func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
 	inLoop, inCallback := calledFrom("(*GroupConsumer).loop"), calledFrom("(*callbacks).run")
+	inHandler := calledFrom("(*handlerLoop).call")
 	g.mu.Lock()
 	first := !g.closed
 	g.closed = true
@@ -56,7 +57,7 @@ func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
 	patience, cancel := atLeast(ctx, closeLeast)
 	defer cancel()
 	if !first {
-		if inLoop || inCallback {
+		if inLoop || inHandler || inCallback {
 			return nil // the first Close may be waiting for this caller
 		}
 		if err := waitFor(patience, g.over); err != nil {
@@ -67,10 +68,16 @@ func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
 	defer close(g.over)
 	g.event()
 	var unfinished error
-	if !inLoop && !g.finished(patience, drain) {
+	if !inLoop && !g.finished(patience, drain, inHandler) {
+		defer close(g.gaveUp) // after the final commit, in case the program exits when Handle returns
 		unfinished = fmt.Errorf("pulsemq: group %q: a message is still being processed and will be redelivered: %w",
 			g.group, patience.Err())
 	}
+	g.mu.Lock()
+	for _, turn := range g.atHand.turns {
+		turn.abort(ErrClosed)
+	}
+	g.mu.Unlock()
 	g.cancel()
 	defer g.stopJoin()
 	defer context.AfterFunc(patience, g.stopJoin)()
@@ -98,6 +105,7 @@ func (g *GroupConsumer) part(ctx, patience context.Context, inCallback bool) err
 	if !joined {
 		return hangs
 	}
+	g.warnOfUnstoredStarts()
 	last, cancel := g.client.leaveContext(ctx)
 	defer cancel()
 	begun := time.Now()
@@ -122,13 +130,17 @@ func insist(ctx context.Context, begun time.Time, do func() error) error {
 	}
 }
 
-// finished waits until the application has finished its current record in a loop and, with drain,
+// finished waits until the application has finished its handlers, its current record in a loop and, with drain,
 // the records from the last Poll. It returns false if ctx ends first.
-func (g *GroupConsumer) finished(ctx context.Context, drain bool) bool {
+func (g *GroupConsumer) finished(ctx context.Context, drain, inHandler bool) bool {
+	callers := 0
+	if inHandler {
+		callers = 1
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.atHand.moved.waitWhile(ctx, &g.mu, func() bool {
-		return g.atHand.looping || drain && (g.atHand.commits > 0 || g.unprocessed())
+		return len(g.atHand.turns) > callers || g.atHand.looping || drain && (g.atHand.commits > 0 || g.unprocessed())
 	})
 }
 

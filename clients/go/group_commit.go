@@ -18,7 +18,10 @@ import (
 // Commit commits all processed messages and waits until the commit is durable. It includes the
 // messages from the last Poll, or the last message that a Records loop yielded. It returns
 // [ErrStaleEpoch] if a partition has been revoked or lost, in which case another consumer may
-// process the same messages.
+// process the same messages. It also works after Close, until another consumer takes over.
+//
+// While Handle or HandleBatches runs, Commit includes only the messages whose handlers have returned. To commit
+// from inside a handler, use [GroupConsumer.CommitRecord].
 func (g *GroupConsumer) Commit(ctx context.Context) error {
 	defer g.committing()()
 	g.mu.Lock()
@@ -83,6 +86,7 @@ func (g *GroupConsumer) committing() (over func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.atHand.commits++
+	g.knownToCommit = true
 	return func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -195,7 +199,8 @@ func (g *GroupConsumer) onRejected(c committed) {
 	if staleMetadata(c.err) || c.noWait {
 		g.client.cluster.RefreshLater(c.key.topic)
 	}
-	if errors.Is(c.err, ErrStaleEpoch) {
+	// A closed member keeps its partitions, so that a repeated commit fails too.
+	if errors.Is(c.err, ErrStaleEpoch) && g.ctx.Err() == nil {
 		g.drop([]partKey{c.key}, c.owner)
 	}
 }

@@ -18,7 +18,8 @@ import (
 // at a time and stores the committed offsets. Delivery is at least once: a message is redelivered
 // if its consumer stops after processing it but before committing.
 //
-// Heartbeats run in the background, so slow processing is fine as long as Poll is called within
+// Process messages with [GroupConsumer.Handle] or [GroupConsumer.HandleBatches], or in your own loop with Records or Poll.
+// Heartbeats run in the background, so slow processing is fine as long as it ends within
 // [GroupMaxPollInterval]. Only one goroutine may poll. All other methods are safe for concurrent
 // use.
 type GroupConsumer struct {
@@ -41,6 +42,7 @@ type GroupConsumer struct {
 	patternSeen bool // see warnOfPattern; assignment goroutine only
 
 	events chan struct{} // wakes a waiting Poll
+	gaveUp chan struct{} // closed when Close has stopped waiting for the application
 
 	mu           sync.Mutex
 	closed       bool          // no more records are handed out
@@ -59,6 +61,7 @@ type GroupConsumer struct {
 	settling     signal   // fires when settled becomes true
 	absent       []string // topics that did not exist when the member was created
 
+	knownToCommit bool // it commits automatically or has committed, or it has taken over a committed offset
 	warnedLateAck bool // a transaction has acked a record that auto-commit covers
 	owned         map[partKey]*groupPart
 	atHand        atHand
@@ -86,6 +89,9 @@ type groupPart struct {
 	offline    bool // the last commit gave up waiting for a leader
 	revoked    bool // GroupOnRevoked was called
 }
+
+// hasUncommitted reports whether the application has received a record that no commit covers.
+func (p *groupPart) hasUncommitted() bool { return p.gapBase > max(p.committed, 0) }
 
 // pastGap moves a commit to the end of a gap that directly follows it.
 func (g *GroupConsumer) pastGap(c commit) commit {
@@ -128,15 +134,16 @@ func (c *Client) NewGroupConsumer(group string, options ...GroupOption) (*GroupC
 	if err := config.validate(group); err != nil {
 		return nil, fmt.Errorf("pulsemq: %w", err)
 	}
-	reader, err := c.newConsumer(group, config.consumer)
+	reader, err := c.newConsumer(group, config.consumerOptions())
 	if err != nil {
 		return nil, err
 	}
 	g := &GroupConsumer{
 		client: c, group: group, config: config, reader: reader, events: make(chan struct{}, 1),
-		over: make(chan struct{}), applied: -1,
+		over: make(chan struct{}), gaveUp: make(chan struct{}), applied: -1, knownToCommit: config.commit > 0,
 		owned: map[partKey]*groupPart{}, atHand: newAtHand(),
 	}
+	g.atHand.size.explicit = reader.config.pollRecordsSet
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.joining, g.stopJoin = context.WithCancel(context.Background())
 	g.membership = newMembership(g.ctx, c, group, g)
@@ -206,6 +213,9 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 	}
 	g.mu.Lock()
 	delete(g.atHand.handed, key)
+	if turn := g.atHand.turns[key]; turn != nil {
+		turn.void = true
+	}
 	p.processed, p.began, p.acks = -1, -1, groupAcks{}
 	p.gapBase = -1
 	g.mu.Unlock()

@@ -87,7 +87,8 @@ func (g *GroupConsumer) waitForPoll() bool {
 	defer g.mu.Unlock()
 	h := &g.atHand
 	// The application may have resumed while the member was leaving.
-	if !h.moved.waitWhile(g.ctx, &g.mu, func() bool { return h.stuck && !h.polling }) {
+	stuck := func() bool { return h.stuck && !h.polling || h.hasOverdueCall(g.config.maxPoll) }
+	if !h.moved.waitWhile(g.ctx, &g.mu, stuck) {
 		return false
 	}
 	h.stuck = false
@@ -146,7 +147,7 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 	heard := time.Now()
 	for {
 		g.mu.Lock()
-		now, stuck := g.applied, !g.atHand.polling && time.Since(g.atHand.heard) > g.config.maxPoll
+		now, stuck := g.applied, g.atHand.isStuck(g.config.maxPoll)
 		g.mu.Unlock()
 		if stuck {
 			g.leaveStuck()
@@ -186,7 +187,7 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 		case !g.membership.survives(err):
 			return err
 		case time.Since(heard) > g.config.session:
-			return ErrUnknownMember // others may own all its partitions by now
+			return errSessionExpired // others may own all its partitions by now
 		default:
 			g.membership.backOff(err)
 		}
@@ -195,7 +196,11 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 
 // leaveStuck leaves the group because the application has stopped polling.
 func (g *GroupConsumer) leaveStuck() {
-	g.client.config.warn("leaving the consumer group because the application did not poll or commit in time",
+	why := "the application did not poll or commit"
+	if g.isHandling() {
+		why = "a handler did not return"
+	}
+	g.client.config.warn("leaving the consumer group because "+why+" in time",
 		"group", g.group, "GroupMaxPollInterval", g.config.maxPoll)
 	g.mu.Lock()
 	g.atHand.stuck = true

@@ -19,19 +19,20 @@ type GroupPartition struct {
 // groupConfig holds the GroupConsumer options.
 type groupConfig struct {
 	memberConfig
-	maxPoll   time.Duration
-	commit    time.Duration // 0: manual
-	start     Start
-	startNone bool
-	assigned  rebalance
-	revoked   rebalance
-	lost      rebalance
-	consumer  []ConsumerOption
+	concurrency int
+	maxPoll     time.Duration
+	commit      time.Duration // 0: manual
+	start       Start
+	startNone   bool
+	assigned    rebalance
+	revoked     rebalance
+	lost        rebalance
+	consumer    []ConsumerOption
 }
 
 func groupConfigDefault() groupConfig {
 	return groupConfig{memberConfig: memberConfig{session: 30 * time.Second,
-		rebalance: time.Minute}, maxPoll: 5 * time.Minute, commit: time.Second, start: StartEarliest(),
+		rebalance: time.Minute}, concurrency: 1, maxPoll: 5 * time.Minute, commit: time.Second, start: StartEarliest(),
 		consumer: []ConsumerOption{ConsumerReset(ConsumerResetEarliest)}}
 }
 
@@ -55,6 +56,11 @@ func GroupAutoCreate() GroupOption {
 func GroupPattern(pattern string) GroupOption {
 	return func(c *groupConfig) { c.pattern = pattern }
 }
+
+// GroupConcurrency sets how many partitions [GroupConsumer.Handle] and [GroupConsumer.HandleBatches] process at a time.
+// Each partition's messages stay in order. The default is 1. To process one partition's keys in parallel, use a queue
+// group with order=key.
+func GroupConcurrency(n int) GroupOption { return func(c *groupConfig) { c.concurrency = n } }
 
 // GroupInstance enables static membership. A process that rejoins with the same name within the
 // session timeout gets its partitions back without a rebalance.
@@ -83,7 +89,7 @@ func GroupRebalanceTimeout(d time.Duration) GroupOption {
 // that, the consumer leaves the group so that others can take over its partitions, and rejoins on
 // the next Poll. The default is 5 minutes.
 //
-// In a Records loop, the limit applies to each message. Poll limits its batch size to fit the
+// In a Records loop, the limit applies to each message, and in Handle to each call. Poll limits its batch size to fit the
 // interval, based on recent processing times.
 func GroupMaxPollInterval(d time.Duration) GroupOption {
 	return func(c *groupConfig) { c.maxPoll = d }
@@ -93,11 +99,12 @@ func GroupMaxPollInterval(d time.Duration) GroupOption {
 // Poll, use [ConsumerPollRecords].
 func GroupMaxPoll(d time.Duration) GroupOption { return GroupMaxPollInterval(d) }
 
-// GroupAutoCommit sets how often processed messages are committed. A message counts as processed at
-// the next Poll or the next iteration of Records. The default is 1 second.
+// GroupAutoCommit sets how often processed messages are committed. A message counts as processed when
+// its handler returns nil, at the next Poll, or at the next iteration of Records. The default is 1 second.
 //
 // An interval of 0 disables all automatic commits, including those during a rebalance and in Close.
-// In that case, call Commit yourself, including from [GroupOnRevoked].
+// In that case, call Commit yourself, including from [GroupOnRevoked]. Without that callback, a rebalance waits for
+// your next commit, unless the group has never committed or a Poll has waited for a second.
 func GroupAutoCommit(every time.Duration) GroupOption {
 	return func(c *groupConfig) { c.commit = every }
 }
@@ -163,9 +170,24 @@ func GroupConsumerOptions(options ...ConsumerOption) GroupOption {
 // GroupReads is an older name for [GroupConsumerOptions].
 func GroupReads(options ...ConsumerOption) GroupOption { return GroupConsumerOptions(options...) }
 
+// consumerOptions returns the reader's options. Partitions whose handlers are slow keep their prefetched records, so a high
+// concurrency lowers the default fetch size. They then leave about half of the buffer to the other partitions.
+func (c *groupConfig) consumerOptions() []ConsumerOption {
+	defaults := consumerConfigDefault()
+	fetchBytes := min(defaults.fetchBytes, defaults.bufferBytes/(4*c.concurrency))
+	return append([]ConsumerOption{ConsumerFetchBytes(fetchBytes)}, c.consumer...)
+}
+
 // validate reports all invalid options at once.
 func (c *groupConfig) validate(group string) error {
+	var reader consumerConfig
+	for _, option := range c.consumer {
+		option(&reader)
+	}
 	faults := append(c.memberConfig.faults(group, "Group"),
+		checkRange("GroupConcurrency", c.concurrency, 1, 1024),
+		invalidIf(c.concurrency > 1 && reader.reuse,
+			"ConsumerReuse would overwrite the messages of running handlers; remove it, or set GroupConcurrency to 1"),
 		checkRange("GroupRebalanceTimeout", c.rebalance, 500*time.Millisecond, time.Hour),
 		checkRange("GroupMaxPollInterval", c.maxPoll, time.Second, 24*time.Hour),
 		checkRange("GroupAutoCommit", c.commit, 0, time.Hour),

@@ -1,42 +1,48 @@
 package pulsemq
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
 
-// A Poll returns what the application can process well within its time, by how long the last
-// records took, so that a slow one is never removed before it commits. A fast one soon gets as much
-// as ConsumerPollRecords allows.
-func TestGroupPollPace(t *testing.T) {
-	const interval = 5 * time.Minute
-	poll := func(h *atHand, each time.Duration) int {
-		n := min(h.most, consumerConfigDefault().pollRecords)
-		h.returned = n
-		h.pace(time.Duration(n)*each, interval)
-		return n
+// pollSizes returns the sizes of an application's polls when there is a backlog.
+func pollSizes(s *pollSize, polls int, fixed, each time.Duration) (sizes []int) {
+	config := groupConfigDefault()
+	for range polls {
+		n := min(s.most, consumerConfigDefault().pollRecords)
+		s.measured(n, fixed+time.Duration(n)*each, &config)
+		sizes = append(sizes, n)
 	}
-	for name, each := range map[string]time.Duration{"40 ms a record": 40 * time.Millisecond,
-		"2 s a record": 2 * time.Second} {
-		h := newAtHand()
-		for range 5 {
-			if n := poll(&h, each); time.Duration(n)*each > interval {
-				t.Errorf("%s: a Poll returns %d", name, n)
-			}
+	return sizes
+}
+
+func TestPollsGrowOnlyWhileARebalanceWouldWaitForThem(t *testing.T) {
+	for name, c := range map[string]struct {
+		fixed, each time.Duration
+		explicit    bool
+		want        []int
+	}{
+		"quick":             {0, time.Microsecond, false, []int{100, 400, 1600, 6400, 8192}},
+		"40 ms a message":   {0, 40 * time.Millisecond, false, []int{100, 400, 750, 750, 750}},
+		"0.2 s a message":   {0, 200 * time.Millisecond, false, []int{100, 200, 150, 150, 150}},
+		"2 s a message":     {0, 2 * time.Second, false, []int{100, 37, 37, 37, 37}},
+		"40 s a poll":       {40 * time.Second, 0, false, []int{100, 187, 350, 656, 1230}},
+		"an explicit limit": {0, 200 * time.Millisecond, true, []int{100, 375, 375, 375, 375}},
+	} {
+		if got := pollSizes(&pollSize{most: pollRecordsFirst, explicit: c.explicit}, 5, c.fixed, c.each); !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
-	h := newAtHand()
-	for range 5 {
-		poll(&h, time.Microsecond)
+}
+
+func TestPollsShrinkWhenTheApplicationSlowsDown(t *testing.T) {
+	s := &pollSize{most: pollRecordsFirst}
+	pollSizes(s, 5, 0, time.Microsecond)
+	if got := pollSizes(s, 2, 0, time.Minute); !slices.Equal(got, []int{8192, 1}) {
+		t.Errorf("got %v, want one message after the first slow poll", got)
 	}
-	if n := poll(&h, time.Minute); n != 8192 { // and now each takes a minute
-		t.Errorf("a fast application gets %d records", n)
-	}
-	if n := poll(&h, time.Minute); n != 1 {
-		t.Errorf("an application that has become slow gets %d records", n)
-	}
-	h.returned = 1
-	if h.pace(0, interval); h.most > 4 {
-		t.Errorf("%d records are trusted to come as fast as one", h.most)
+	if got := pollSizes(s, 2, 0, 0); got[1] > 4 {
+		t.Errorf("%d messages are trusted to be as quick as one", got[1])
 	}
 }

@@ -7,10 +7,6 @@ import (
 	"time"
 )
 
-// pollRecordsFirst limits the records in a member's first Poll, when the processing time is still
-// unknown.
-const pollRecordsFirst = 100
-
 // atHand tracks the records delivered to the application, and the application's activity.
 type atHand struct {
 	handed map[partKey]handedOut // returned, and not yet processed
@@ -18,7 +14,11 @@ type atHand struct {
 	// Errors for delivered records whose partition was lost before they were committed.
 	astray []error
 
+	handling bool                     // Handle or HandleBatches is running
+	turns    map[partKey]*handlerTurn // the partitions whose records a handler has
+
 	polling bool      // a Poll is under way
+	asked   time.Time // when that Poll began to wait; zero while a loop continues with buffered records
 	looping bool      // a loop over Records has a record
 	commits int       // commit calls in progress
 	heard   time.Time // the application's last activity; a running Poll counts as activity
@@ -27,7 +27,7 @@ type atHand struct {
 
 	returned int       // records of the last Poll
 	since    time.Time // when it returned them
-	most     int       // record limit for the next Poll
+	size     pollSize
 }
 
 // handedOut is the position up to which a partition's records were delivered.
@@ -43,27 +43,39 @@ type leftRecord struct {
 }
 
 func newAtHand() atHand {
-	return atHand{handed: map[partKey]handedOut{}, heard: time.Now(), most: pollRecordsFirst}
+	return atHand{handed: map[partKey]handedOut{}, turns: map[partKey]*handlerTurn{}, heard: time.Now(),
+		size: pollSize{most: pollRecordsFirst}}
 }
 
 // alive records that the application is active.
 func (h *atHand) alive() { h.heard = time.Now() }
 
-// pace sizes the next Poll from the time that the last records took, so that a slow application
-// polls again in time. The limit grows only as far as measurements support.
-func (h *atHand) pace(took, pollInterval time.Duration) {
-	each := max(took/time.Duration(h.returned), 1)
-	h.most = max(1, min(int(pollInterval/4/each), max(h.most, 4*h.returned)))
-	h.returned = 0
+// isStuck reports whether the application has exceeded the poll interval.
+func (h *atHand) isStuck(pollInterval time.Duration) bool {
+	if h.handling {
+		return h.hasOverdueCall(pollInterval)
+	}
+	return !h.polling && time.Since(h.heard) > pollInterval
+}
+
+// delivered returns the offset after the records of a partition that the application has now, or 0 if it has none.
+func (h *atHand) delivered(key partKey) int64 {
+	if turn := h.turns[key]; turn != nil && !turn.void {
+		return turn.through.offset
+	}
+	return h.handed[key].offset
 }
 
 // Poll waits for a message, and returns the buffered messages of one partition, in order. It also marks
-// the messages from the previous Poll as processed. The batch is sized to finish well within
-// [GroupMaxPollInterval] and never exceeds [ConsumerPollRecords].
+// the messages from the previous Poll as processed. The first batch has up to 100 messages. Later ones are
+// sized to finish well within [GroupMaxPollInterval] and, unless [ConsumerPollRecords] is set, [GroupRebalanceTimeout].
 //
 // Poll returns the same errors as [Consumer.Poll], as well as failures to join or stay in the group.
 // It returns a temporary failure once, and a permanent one from every call.
 func (g *GroupConsumer) Poll(ctx context.Context) ([]Record, error) {
+	if g.isHandling() {
+		return nil, errHandling
+	}
 	for {
 		t, err := g.take(ctx, true)
 		if err != nil {
@@ -87,6 +99,10 @@ func (g *GroupConsumer) Records(ctx context.Context) iter.Seq2[*Record, error] {
 }
 
 func (g *GroupConsumer) loop(ctx context.Context, yield func(*Record, error) bool) {
+	if g.isHandling() {
+		yield(nil, errHandling)
+		return
+	}
 	var t taken
 	at := -1 // index in t of the loop's current record
 	defer func() { g.leave(&t, at) }()
@@ -133,6 +149,9 @@ func (g *GroupConsumer) leave(t *taken, at int) {
 
 // take waits for records, or for an error to report.
 func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
+	g.mu.Lock()
+	g.atHand.asked = time.Now()
+	g.mu.Unlock()
 	for {
 		g.ask()
 		if err := g.news(ctx); err != nil {
@@ -144,7 +163,7 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 		most := g.reader.config.pollRecords
 		g.mu.Lock()
 		if paced {
-			most = min(most, g.atHand.most)
+			most = min(most, g.atHand.size.most)
 		}
 		expired := time.Now().After(g.expires)
 		g.mu.Unlock()
@@ -206,7 +225,8 @@ func (g *GroupConsumer) ask() (news bool) {
 	clear(h.handed)
 	h.astray = nil
 	if h.returned > 0 {
-		h.pace(time.Since(h.since), g.config.maxPoll)
+		h.size.measured(h.returned, time.Since(h.since), &g.config)
+		h.returned = 0
 	}
 	h.polling, h.looping, h.stuck = true, false, false
 	h.moved.fire()
@@ -253,18 +273,24 @@ func (g *GroupConsumer) hand(t *taken, n int, loop bool) bool {
 		g.reader.putBackFrom(t, undelivered)
 		return false
 	}
-	at := handedOut{t.records[n-1].Offset + 1, t.records[n-1].LeaderEpoch}
-	if n == len(t.records) {
-		at = handedOut{t.through, t.epoch}
-	}
 	h := &g.atHand
-	h.handed[key] = at
-	p.gapBase, p.gapEnd = t.records[n-1].Offset+1, at
-	h.polling, h.looping, h.heard = false, loop, now
+	h.handed[key] = p.deliver(t, n)
+	h.polling, h.looping, h.heard, h.asked = false, loop, now, time.Time{}
 	if !loop {
 		h.returned, h.since = n, h.heard
 	}
 	return true
+}
+
+// deliver records that the application gets the first n records, and returns the position after them.
+func (p *groupPart) deliver(t *taken, n int) handedOut {
+	at := handedOut{t.records[n-1].Offset + 1, t.records[n-1].LeaderEpoch}
+	p.gapBase = at.offset
+	if n == len(t.records) {
+		at = handedOut{t.through, t.epoch}
+	}
+	p.gapEnd = at
+	return at
 }
 
 // news returns the error to report before any more records. A partition's error is reported once.

@@ -60,6 +60,7 @@ func (g *GroupConsumer) startAll(ctx context.Context, got []taking) {
 		p := &groupPart{owner: t.owner, began: at.offset, processed: at.offset, epoch: at.epoch,
 			committed: t.found.Committed, starting: true}
 		g.owned[t.key] = p
+		g.knownToCommit = g.knownToCommit || p.committed >= 0
 		positions = append(positions, p.groupPlace(t.key))
 	}
 	g.mu.Unlock()
@@ -127,6 +128,22 @@ func (g *GroupConsumer) retryStarts(ctx context.Context, left []taking) {
 		g.mu.Unlock()
 		g.commitStarts(ctx, started)
 	}
+}
+
+// warnOfUnstoredStarts warns if a closing member with manual commits has failed to store its start at the latest record.
+func (g *GroupConsumer) warnOfUnstoredStarts() {
+	if g.config.commit > 0 || g.config.start.kind != startLatest {
+		return
+	}
+	var unstored []GroupPartition
+	g.mu.Lock()
+	for key, p := range g.owned {
+		if p.committed < 0 && p.processed >= 0 && !p.sought {
+			unstored = append(unstored, GroupPartition{key.topic, key.number, p.began})
+		}
+	}
+	g.mu.Unlock()
+	g.warnOfPartitions("pulsemq: the group has no committed offset, so its next consumer starts at the latest message and skips those that arrive until then; call Commit before Close", unstored)
 }
 
 // begins returns each partition's start offset: the committed offset, or else the GroupStart

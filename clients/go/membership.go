@@ -22,6 +22,9 @@ type membership struct {
 	wait      waitState
 }
 
+// errSessionExpired ends a membership that the coordinator has not confirmed in time.
+var errSessionExpired = ErrUnknownMember.Errorf("no heartbeat has succeeded within the session timeout")
+
 // membershipError is a temporary failure to join or to send a heartbeat. The member keeps trying.
 type membershipError struct{ error }
 
@@ -46,7 +49,9 @@ func (s *membership) run() error {
 		assignment, err := s.member.join()
 		if err == nil {
 			s.hasJoined = true
-			err = s.member.live(assignment)
+			if err = s.member.live(assignment); memberOver(err) {
+				s.client.config.warn("pulsemq: the consumer is no longer in its group, and is rejoining", "group", s.group, "error", err)
+			}
 		}
 		switch {
 		case s.ctx.Err() != nil:

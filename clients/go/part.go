@@ -255,6 +255,9 @@ func (p *part) queueError(e *PartitionError) {
 // stop reports err and stops the partition. If the cause is temporary, the partition is tried again later.
 func (p *part) stop(err, cause error) {
 	k := p.consumer
+	if p.stopIfLockedOut(cause) {
+		return
+	}
 	e := &PartitionError{Err: err, Base: p.next, Next: p.next, Stopped: true}
 	e.setRecovery(recoveryFrom(cause, k.group != ""))
 	switch {

@@ -100,6 +100,19 @@ func TypedHandler[T any](s Serializer[T],
 	}
 }
 
+// TypedRecordHandler returns a handler for [GroupConsumer.Handle] that deserializes each message first. A message
+// that cannot be deserialized ends Handle with [ErrUndecodable], and is not committed.
+func TypedRecordHandler[T any](s Serializer[T],
+	handle func(context.Context, T, *Record) error) func(context.Context, *Record) error {
+	return func(ctx context.Context, r *Record) error {
+		value, err := decode(s, r)
+		if err != nil {
+			return err
+		}
+		return handle(ctx, value, r)
+	}
+}
+
 // undecodableSnooze is how long a job waits for a worker that can decode it.
 const undecodableSnooze = time.Minute
 

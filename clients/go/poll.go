@@ -8,7 +8,8 @@ import (
 
 // Poll waits for a message, and returns the buffered messages of one partition, in order. It combines
 // batches up to [ConsumerPollRecords] and about [ConsumerFetchBytes], and never waits for more. Its error is a
-// [PartitionError], [ErrEndOfLog] (with [ConsumerStopAtEnd]), [ErrClosed] or the error of ctx.
+// [PartitionError], [ErrEndOfLog] (with [ConsumerStopAtEnd]), [ErrClosed] or the error of ctx. Once the broker
+// has rejected the password of [ClientUser] for 30 seconds, every call returns [ErrUnauthenticated].
 func (k *Consumer) Poll(ctx context.Context) ([]Record, error) {
 	t, err := k.pollTraced(ctx, "", k.config.pollRecords, nil)
 	if err != nil {
@@ -176,6 +177,10 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 		}
 		k.reclaimCredit()
 		p := k.turn()
+		if fatal := k.fatal; p == nil && fatal != nil {
+			k.mu.Unlock()
+			return taken{}, fatal
+		}
 		if p == nil {
 			k.starved = true
 			k.feed()
@@ -272,7 +277,7 @@ func (k *Consumer) turn() *part {
 		k.ready[0] = nil
 		k.ready = k.ready[1:]
 		p.listed = false
-		if len(p.items) > 0 && !p.paused && !p.removed {
+		if len(p.items) > 0 && !p.paused && !p.removed && !k.reserved[p.key()] {
 			return p
 		}
 	}

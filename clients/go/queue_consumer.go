@@ -70,7 +70,8 @@ type QueueConsumer struct {
 	// Topics for which the missing dead-letter topic has already been logged.
 	warned   map[string]bool
 	reports  []queueReport
-	reporter chan struct{} // has an element when there are reports
+	lost     lostLeases
+	reporter chan struct{} // has an element when there are reports or lost leases
 }
 
 // queueReport is a pending call to QueueOnError.
@@ -125,9 +126,7 @@ func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueC
 	}))
 	q.goroutines.Go(q.belong)
 	q.goroutines.Go(q.extend)
-	if config.onError != nil {
-		go q.notify() // Close doesn't wait for this, since the callback may call Close
-	}
+	go q.notify() // Close doesn't wait for this, since the callback may call Close
 	return q, nil
 }
 
@@ -391,7 +390,7 @@ func (q *QueueConsumer) report(m *QueueMessage, err error) {
 	wakeUp(q.reporter)
 }
 
-// notify calls QueueOnError.
+// notify logs lost leases and calls QueueOnError.
 func (q *QueueConsumer) notify() {
 	for over := false; !over; {
 		select {
@@ -400,9 +399,10 @@ func (q *QueueConsumer) notify() {
 			over = true // after delivering the remaining reports
 		}
 		q.mu.Lock()
-		reports := q.reports
-		q.reports = nil
+		reports, lost := q.reports, q.lost
+		q.reports, q.lost = nil, lostLeases{}
 		q.mu.Unlock()
+		q.logLost(lost)
 		for _, r := range reports {
 			func() {
 				defer q.client.config.logPanic("the QueueOnError callback")

@@ -83,7 +83,7 @@ func (q *QueueConsumer) live(first *proto.GroupAssignment) error {
 		case !q.membership.survives(err):
 			return err
 		case time.Since(heard) > q.config.session:
-			return ErrUnknownMember // it has been removed by now
+			return errSessionExpired // it has been removed by now
 		}
 		q.membership.backOff(err)
 	}

@@ -220,6 +220,7 @@ func (m *QueueMessage) lose(err error) {
 		m.ended(err)
 	}
 	if !m.begun.IsZero() {
+		m.consumer.noteLost(m)
 		m.consumer.report(m, err)
 	}
 }

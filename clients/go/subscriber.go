@@ -89,6 +89,7 @@ func (r *subscriber) connected(t task, err error) {
 		r.mu.Lock()
 		if p, ok := t.(*part); ok {
 			p.leaveFollower()
+			p.stopIfLockedOut(err)
 		}
 		r.client.waits.retrying(&b.wait, r.consuming(b.topic), err, false)
 		r.mu.Unlock()

@@ -14,6 +14,9 @@ var resumeBackoff = conn.Backoff{Min: 2 * time.Second, Max: 10 * time.Second}
 // temporary reports whether an error's cause can end without a change to the application. That includes
 // every failure of a connection, whatever its code.
 func temporary(err error) bool {
+	if errors.Is(err, conn.ErrLockedOut) {
+		return false
+	}
 	code, coded := proto.CodeOf(err)
 	return coded && code.IsTemporary() || Retriable(err) ||
 		errors.Is(err, ErrUnreachable) || errors.Is(err, ErrDisconnected)
@@ -23,7 +26,24 @@ func temporary(err error) bool {
 // valid ones again. Consumers and workers treat that like a lost connection.
 func (c *Client) awaitsCredentials(err error) bool {
 	s := &c.config.security
-	return errors.Is(err, ErrUnauthenticated) && (s.renewable || s.certFile != "") && c.cluster.ID() != ""
+	return errors.Is(err, ErrUnauthenticated) && !errors.Is(err, conn.ErrLockedOut) &&
+		(s.renewable || s.certFile != "") && c.cluster.ID() != ""
+}
+
+// stopIfLockedOut ends a plain consumer whose credentials can't become valid again, and reports whether it did. A
+// group's member gets the same error for its heartbeats. The caller must hold the lock.
+func (p *part) stopIfLockedOut(err error) bool {
+	k := p.consumer
+	if k.group != "" || !errors.Is(err, conn.ErrLockedOut) {
+		return false
+	}
+	if k.fatal == nil {
+		k.fatal = err
+		k.client.config.warn("pulsemq: a consumer has stopped", "topic", p.topic, "error", err)
+	}
+	p.stopped = true
+	k.some.fire()
+	return true
 }
 
 // recovery says what happens to a partition after an error has stopped it.

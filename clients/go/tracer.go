@@ -17,8 +17,8 @@ type Tracer interface {
 	// records are from one partition. For a Consumer, group is empty.
 	Receive(ctx context.Context, group string, began time.Time, records []Record)
 
-	// Process is called before QueueConsumer.Handle runs a handler. The handler receives the
-	// returned context.
+	// Process is called before QueueConsumer.Handle or GroupConsumer.Handle runs a handler. The handler
+	// receives the returned context.
 	Process(ctx context.Context, group string, r *Record) (context.Context, func(error))
 
 	// Settle is called when a job gets an outcome, such as "ack". The returned function receives

@@ -55,6 +55,7 @@ func (g *GroupConsumer) ackIn(tx *Tx, r *Record) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.atHand.alive()
+	g.knownToCommit = true
 	if !slices.Contains(tx.consumers, g) {
 		tx.consumers = append(tx.consumers, g)
 	}
@@ -75,7 +76,7 @@ func (g *GroupConsumer) ackIn(tx *Tx, r *Record) error {
 	switch {
 	case r.Offset < max(p.began, p.acks.acked):
 		return reject("the consumer has already committed or skipped it")
-	case r.Offset >= max(p.processed, g.atHand.handed[key].offset):
+	case r.Offset >= max(p.processed, g.atHand.delivered(key)):
 		return reject("the consumer has not delivered it, or has moved back and will deliver it again")
 	case o != nil && o.tx != tx:
 		g.needRewind(p, r.Offset)
@@ -119,7 +120,7 @@ func (g *GroupConsumer) rewindUnprocessed() {
 		if g.config.commit > 0 {
 			done = max(done, p.processed)
 		}
-		if !p.acks.blocked() && max(p.processed, g.atHand.handed[key].offset) > done {
+		if !p.acks.blocked() && max(p.processed, g.atHand.delivered(key)) > done {
 			g.needRewind(p, -1) // no record has failed, so any of them can be acknowledged
 		}
 	}
@@ -199,7 +200,7 @@ func (g *GroupConsumer) rewindKnown() (unknown taking, ok bool) {
 	for key, p := range g.owned {
 		switch {
 		case !p.acks.rewind:
-		case p.acks.open != nil:
+		case p.acks.open != nil, g.atHand.turns[key] != nil:
 			g.rewinding = true
 		case p.acks.unknown > 0:
 			g.rewinding, unknown, ok = true, taking{key: key, owner: p.owner}, true

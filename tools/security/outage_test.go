@@ -44,7 +44,7 @@ var outages = []outage{
 		end:   func(s *outageSite) { s.change(proto.AccessOpGrant, s.principal, shopGrants...) },
 	},
 	{
-		name: "disabled user", principal: "user:shop", warning: "wrong user name or password", revokes: true,
+		name: "disabled user", principal: "user:shop", warning: "the user is disabled", revokes: true,
 		begin: func(s *outageSite) { s.operator().Run("user disable shop") },
 		end:   func(s *outageSite) { s.operator().Run("user enable shop") },
 	},

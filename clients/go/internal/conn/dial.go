@@ -28,9 +28,10 @@ type Options struct {
 	Dial           func(ctx context.Context, network, address string) (net.Conn, error)
 	Logger         *slog.Logger
 
-	Socket string                      // the seed if it is unix:PATH; it uses neither TLS nor Login
-	TLS    func() (*tls.Config, error) // called per connection; nil for plaintext
-	Login  sasl.Login                  // nil without credentials
+	Socket  string                      // the seed if it is unix:PATH; it uses neither TLS nor Login
+	TLS     func() (*tls.Config, error) // called per connection; nil for plaintext
+	Login   sasl.Login                  // nil without credentials
+	Lockout *Lockout                    // nil unless Login's credentials are fixed
 }
 
 // Dial connects to an address and performs the handshake. It resolves the host each time and tries
@@ -55,7 +56,7 @@ func Dial(ctx context.Context, address string, o *Options) (*Conn, error) {
 		return nil, failedAt(address, err)
 	}
 	c := newConn(nc, address, hello, o)
-	if err := c.logIn(ctx); err != nil {
+	if err := o.Lockout.note(c.logIn(ctx)); err != nil {
 		c.Close()
 		if errors.Is(err, proto.CodeUnauthenticated) {
 			return nil, err // The address doesn't matter: every node has the same users.

@@ -35,7 +35,7 @@ func (c *Conn) logIn(ctx context.Context) error {
 	return nil
 }
 
-// auth runs one exchange. The broker never says why it rejects credentials, so the error is worded
+// auth runs one exchange. The broker's text is the same for every rejection, so the error is worded
 // after the mechanism that was used.
 func (c *Conn) auth(ctx context.Context) (*proto.AuthResponse, error) {
 	rejected := "wrong user name or password"
@@ -53,6 +53,9 @@ func (c *Conn) auth(ctx context.Context) (*proto.AuthResponse, error) {
 			rejected = "the broker rejected the token; its audit log has the reason"
 		}
 		response, err := Call[proto.AuthResponse](ctx, c, m)
+		if rejection, ok := errors.AsType[*proto.Error](err); ok && rejection.PrincipalDisabled {
+			rejected = "the user is disabled"
+		}
 		if errors.Is(err, proto.CodeUnauthenticated) {
 			err = Reword(rejected, err)
 		}

@@ -20,6 +20,7 @@ type Cluster struct {
 	nodes        []*Node
 	topics       map[string]*topic
 	fault        func(proto.Message) Fault
+	mechanisms   []string
 	nextProducer int64
 	requests     map[proto.Command]int
 

@@ -30,6 +30,13 @@ func (c *Cluster) SetFault(f func(request proto.Message) Fault) {
 	c.fault = f
 }
 
+// SetMechanisms sets the authentication mechanisms that HELLO lists. The broker checks no credentials, so a fault must answer AUTH.
+func (c *Cluster) SetMechanisms(mechanisms ...string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mechanisms = mechanisms
+}
+
 func (c *Cluster) faultFor(request proto.Message) Fault {
 	c.mu.Lock()
 	f := c.fault

@@ -157,8 +157,10 @@ func (s *session) credit(bytes uint64, requests uint32) {
 
 func (s *session) hello() *proto.HelloResponse {
 	c := s.cluster
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	return &proto.HelloResponse{Magic: proto.Magic, ClusterID: c.id, NodeID: s.node.ID,
-		BrokerVersion: "fake", Features: c.Features,
+		BrokerVersion: "fake", Features: c.Features, Mechanisms: c.mechanisms,
 		Commands: c.Commands, Limits: c.Limits, KeepaliveMs: c.KeepaliveMs,
 		WindowBytes: c.WindowBytes, WindowRequests: c.WindowRequests}
 }

@@ -1,0 +1,152 @@
+package pulsemq
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// handleInBackground runs a handler loop, and returns the channel for its result.
+func handleInBackground(ctx context.Context, g *GroupConsumer, handle func(context.Context, *Record) error) <-chan error {
+	result := make(chan error, 1)
+	go func() { result <- g.Handle(ctx, handle) }()
+	synctest.Wait()
+	return result
+}
+
+func TestAGroupHandlerOutlastsTemporaryErrors(t *testing.T) {
+	for _, command := range []proto.Command{proto.CommandFetch, proto.CommandHeartbeat} {
+		inBubble(t, 1, func(b *bubble) {
+			if command == proto.CommandFetch {
+				b.reject(ErrNotAllowed, command)
+			}
+			g := b.group()
+			b.reject(ErrNotAllowed, command)
+			result := handleInBackground(b.Context(), g, func(context.Context, *Record) error { return nil })
+			time.Sleep(20 * time.Second)
+			b.heal()
+			b.send(0, 1, 10)
+			time.Sleep(15 * time.Second)
+			b.must(g.Close(within(b)))
+			if err := <-result; err != nil || b.committed.Load() != 1 {
+				b.Errorf("%v: got %v and offset %d, want nil and 1", command, err, b.committed.Load())
+			}
+			b.wantLoggedOnce("failed; still trying")
+		})
+	}
+}
+
+func TestAGroupHandlerEndsWhenOnlyTheApplicationCanHelp(t *testing.T) {
+	for want, fault := range map[error]func(*bubble) *GroupConsumer{
+		ErrNoOffset:        func(b *bubble) *GroupConsumer { return b.group(GroupStartNone()) },
+		ErrInvalidRequest:  func(b *bubble) *GroupConsumer { b.reject(ErrInvalidRequest, proto.CommandFetch); return b.group() },
+		ErrUnauthenticated: func(b *bubble) *GroupConsumer { defer b.rejectLogins(rejectedAsInvalid); return b.group() },
+	} {
+		inBubble(t, 1, func(b *bubble) {
+			ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
+			defer cancel()
+			if err := fault(b).Handle(ctx, func(context.Context, *Record) error { return nil }); !errors.Is(err, want) {
+				b.Errorf("got %v, want %v", err, want)
+			}
+		}, fixedPassword, usualReconnects)
+	}
+}
+
+func TestAHungHandlerLeavesItsGroupUntilItReturns(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 1, 10)
+		g := b.group(GroupConcurrency(2), GroupMaxPollInterval(10*time.Second)) // the second goroutine keeps polling
+		release, calls := make(chan struct{}), 0
+		result := handleInBackground(b.Context(), g, func(ctx context.Context, _ *Record) error {
+			<-release
+			calls++
+			return ctx.Err()
+		})
+		time.Sleep(time.Minute)
+		if members := b.broker.Members("g"); len(members) > 0 || b.broker.Requests(proto.CommandJoinGroup) != 1 {
+			b.Errorf("the group has the members %v, want the consumer to stay away", members)
+		}
+		close(release)
+		time.Sleep(time.Second)
+		b.must(g.Close(within(b)))
+		if err := <-result; err != nil || calls != 2 || b.committed.Load() != 1 {
+			b.Errorf("got %v after %d calls and offset %d, want the canceled call to be repeated", err, calls, b.committed.Load())
+		}
+		b.wantLoggedOnce("a handler did not return in time", "its next consumer repeats them")
+	})
+}
+
+func TestARegainedPartitionWaitsForItsOldHandler(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 1, 10)
+		g := b.group(GroupConcurrency(2))
+		release, started := make(chan struct{}), make(chan context.Context, 2)
+		handleInBackground(b.Context(), g, func(ctx context.Context, _ *Record) error {
+			started <- ctx
+			<-release
+			return nil
+		})
+		b.broker.RemoveMember("g", g.MemberID())
+		time.Sleep(10 * time.Second)
+		if cause := context.Cause(<-started); len(started) > 0 || !errors.Is(cause, ErrStaleEpoch) || len(g.Assignment()) != 1 {
+			b.Fatalf("got %d more calls and the cause %v, want none and a canceled first call", len(started), cause)
+		}
+		close(release)
+		if synctest.Wait(); len(started) != 1 {
+			b.Error("the late success counted, so the message was not handled again")
+		}
+		b.wantLoggedOnce("no longer in its group")
+	})
+}
+
+func TestOnlyOneHandlerLoopReadsAGroup(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		g, nothing := b.group(), func(context.Context, *Record) error { return nil }
+		ctx, cancel := context.WithCancel(b.Context())
+		result := handleInBackground(ctx, g, nothing)
+		errs := []error{g.Handle(ctx, nothing), pollOf(g.Poll)(ctx)}
+		for _, err := range g.Records(ctx) {
+			errs = append(errs, err)
+		}
+		if !slices.Equal(errs, []error{errHandling, errHandling, errHandling}) {
+			b.Errorf("got %v, want three rejections", errs)
+		}
+		if cancel(); !errors.Is(<-result, context.Canceled) {
+			b.Error("Handle did not return its context's error")
+		}
+		b.wantNothing(pollOf(g.Poll))
+		for _, options := range [][]GroupOption{{GroupConcurrency(0)}, {GroupConcurrency(2), GroupConsumerOptions(ConsumerReuse())}} {
+			if _, err := b.client.NewGroupConsumer("g", append(options, GroupTopics("t"))...); err == nil {
+				b.Error("an invalid concurrency was accepted")
+			}
+		}
+	})
+}
+
+func TestALostLeaseIsLogged(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 1, 10)
+		q := b.worker(QueueHandleTimeout(time.Second), QueueAckTimeout(time.Second))
+		b.must(q.Handle(within(b), func(ctx context.Context, m *QueueMessage) error {
+			<-ctx.Done()
+			return q.Close(within(b))
+		}))
+		synctest.Wait()
+		b.wantLoggedOnce("has lost its lease", "QueueHandleTimeout")
+	})
+}
+
+func TestClosingWithoutAStoredStartIsLogged(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		options := []GroupOption{GroupAutoCommit(0), GroupStart(StartLatest())}
+		b.must(b.group(options...).Close(within(b)))
+		b.reject(ErrNotAllowed, proto.CommandCommitOffset)
+		b.must(b.group(options...).Close(within(b)))
+		b.wantLoggedOnce("the group has no committed offset")
+	})
+}

@@ -1,0 +1,142 @@
+package pulsemq
+
+import (
+	"context"
+	"time"
+)
+
+// handlerTurn reserves a partition for the handler calls that process one poll's records. The reader returns nothing else
+// from the partition until the turn ends. A turn's records are never in atHand.handed, so neither a poll nor a commit
+// counts them as processed. The group's lock guards the fields that change.
+type handlerTurn struct {
+	taken  taken
+	part   *groupPart      // nil if the member had already lost the partition
+	ctx    context.Context // of the handler
+	cancel context.CancelCauseFunc
+
+	since   time.Time // when the current call began
+	through handedOut // the position after the current call's records
+	// void is set by a seek or a cancellation. The current call's result then changes no position.
+	void bool
+}
+
+func (g *GroupConsumer) beginTurn(ctx context.Context, t taken) *handlerTurn {
+	turn := &handlerTurn{taken: t, since: time.Now()}
+	turn.ctx, turn.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	turn.part = g.owned[t.key()]
+	g.atHand.turns[t.key()] = turn
+	g.atHand.polling = false
+	g.reader.reserve(t.key())
+	return turn
+}
+
+// endTurn frees the partition, and sizes the next poll from the time that the handled records took.
+func (g *GroupConsumer) endTurn(turn *handlerTurn, handled int, took time.Duration) {
+	turn.cancel(nil)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	h := &g.atHand
+	if handled > 0 {
+		h.size.measured(handled, took, &g.config)
+	}
+	delete(h.turns, turn.taken.key())
+	h.moved.fire()
+	if g.rewinding {
+		g.event() // the rewind has waited for this turn
+	}
+	g.reader.release(turn.taken.key())
+}
+
+// beginCall marks n of a turn's records as delivered, starting at index from. It returns false if they may no longer be
+// delivered.
+func (g *GroupConsumer) beginCall(turn *handlerTurn, from, n int) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	t, p, now := &turn.taken, turn.part, time.Now()
+	switch {
+	case p == nil, turn.void, p.leaving, p.acks.rewind && p.acks.open == nil, g.closed, g.fatal != nil, now.After(g.expires):
+		return false
+	case !g.reader.handOutRange(t, from+n):
+		return false
+	}
+	turn.since, turn.through = now, p.deliver(t, from+n)
+	return true
+}
+
+// endCall counts the current call's records as processed, or makes the reader return them again.
+func (g *GroupConsumer) endCall(turn *handlerTurn, first int64, succeeded bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch p := turn.part; {
+	case turn.void:
+	case !succeeded:
+		g.reader.redeliver(turn.taken.part, max(first, p.processed)) // the handler may have committed some
+	case turn.through.offset > p.processed:
+		p.processed, p.epoch = turn.through.offset, turn.through.epoch
+	}
+}
+
+// abort cancels a handler whose result can no longer count.
+func (turn *handlerTurn) abort(cause error) {
+	turn.void = true
+	turn.cancel(cause)
+}
+
+// abortTurns cancels the handlers of partitions that are moving to another member. The caller must hold the lock.
+func (g *GroupConsumer) abortTurns(keys []partKey) {
+	for _, key := range keys {
+		if turn := g.atHand.turns[key]; turn != nil {
+			turn.abort(g.astray(key))
+		}
+	}
+}
+
+// hasOverdueCall reports whether a handler has run for longer than the poll interval.
+func (h *atHand) hasOverdueCall(pollInterval time.Duration) bool {
+	for _, turn := range h.turns {
+		if time.Since(turn.since) > pollInterval {
+			return true
+		}
+	}
+	return false
+}
+
+// reserve keeps polls from returning a partition's records, which are still prefetched. It lasts until release, even
+// if the partition is unassigned and assigned again.
+func (k *Consumer) reserve(key partKey) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.reserved[key] = true
+}
+
+func (k *Consumer) release(key partKey) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.reserved, key)
+	if p := k.parts[key]; p != nil {
+		p.list()
+	}
+	k.some.fire() // the consumer may have reached its end
+}
+
+// handOutRange marks the first n records as returned, unless the partition has been repositioned or paused.
+func (k *Consumer) handOutRange(t *taken, n int) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if t.part.generation != t.generation || t.part.paused {
+		return false
+	}
+	t.part.returned(t, n)
+	return true
+}
+
+// redeliver moves a partition back to an offset. The records are fetched again, because their handler may have changed them.
+func (k *Consumer) redeliver(p *part, offset int64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if !p.removed && offset < p.position {
+		p.start(p.id, offset, false)
+	}
+}
