@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
@@ -21,16 +20,16 @@ func (s *session) consumeGroup(ctx context.Context, f *consumeFlags, from pulsem
 	}
 	defer client.Close()
 	name, _ := os.Hostname() // informational only
-	every := time.Second
+	options := []pulsemq.GroupOption{pulsemq.GroupTopics(f.topic), pulsemq.GroupStart(from),
+		pulsemq.GroupClientName("pulsectl " + name),
+		pulsemq.GroupReads(pulsemq.ConsumerSkipCorrupt(f.skip),
+			pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest))}
 	if f.ack == "none" {
-		every = 0
+		// Without a revoke callback, a rebalance would wait for a commit that never comes.
+		options = append(options, pulsemq.GroupAutoCommit(0), pulsemq.GroupOnRevoked(func([]pulsemq.GroupPartition) {}))
 	}
 	s.sayAbsent(ctx, client, f.topic)
-	consumer, err := client.NewGroupConsumer(f.group, pulsemq.GroupTopics(f.topic),
-		pulsemq.GroupStart(from), pulsemq.GroupAutoCommit(every),
-		pulsemq.GroupClientName("pulsectl "+name),
-		pulsemq.GroupReads(pulsemq.ConsumerSkipCorrupt(f.skip),
-			pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest)))
+	consumer, err := client.NewGroupConsumer(f.group, options...)
 	if err != nil {
 		return err
 	}

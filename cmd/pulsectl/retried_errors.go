@@ -12,8 +12,8 @@ import (
 )
 
 // retriedErrors is the client library's log handler. It prints the storage errors and rejected credentials
-// that the client keeps retrying, because the command would otherwise wait without saying why. It discards
-// the rest of the log, for which pulsectl has its own messages.
+// that the client keeps retrying, because the command would otherwise wait without saying why. It also prints
+// the loss of a membership or a lease, which repeats messages. It discards the rest of the log, for which pulsectl has its own messages.
 type retriedErrors struct {
 	slog.Handler
 	session *session
@@ -24,6 +24,12 @@ func (retriedErrors) Enabled(_ context.Context, level slog.Level) bool {
 }
 
 func (h retriedErrors) Handle(_ context.Context, r slog.Record) error {
+	for _, loss := range []string{"leaving the consumer group because", "no longer in its group", "has lost its lease"} {
+		if strings.Contains(r.Message, loss) {
+			fmt.Fprintf(h.session.err, "pulsectl: %s\n", strings.TrimPrefix(r.Message, "pulsemq: "))
+			return nil
+		}
+	}
 	for attr := range r.Attrs {
 		err, _ := attr.Value.Any().(error)
 		rejected := errors.Is(err, pulsemq.ErrUnauthenticated) && strings.HasSuffix(r.Message, "still trying")

@@ -26,3 +26,17 @@ func TestRejectedCredentialsArePrintedOnlyWhileTheyAreRetried(t *testing.T) {
 		t.Errorf("got %q, want only the error that is retried", got)
 	}
 }
+
+func TestALostMembershipOrLeaseIsPrinted(t *testing.T) {
+	for _, message := range []string{
+		"leaving the consumer group because the application did not poll or commit in time",
+		"the consumer is no longer in its group, and is rejoining",
+		"a running job has lost its lease, and may run again",
+	} {
+		var out strings.Builder
+		slog.New(retriedErrors{slog.DiscardHandler, &session{err: newConsole(&out)}}).Warn("pulsemq: " + message)
+		if want := "pulsectl: " + message + "\n"; out.String() != want {
+			t.Errorf("got %q, want %q", out.String(), want)
+		}
+	}
+}
