@@ -28,7 +28,8 @@ type language struct {
 // quarter of the messages. Kafka clients without share groups leave it out.
 var phases = []string{"produce", "consume", "work"}
 
-// A client's command is given BROKERS TOPIC COUNT SIZE, and prints "PHASE SECONDS" for each phase.
+// A client's command is given BROKERS TOPIC COUNT SIZE, and prints "PHASE SECONDS" for each phase. An SDK's
+// command may then print "handle SECONDS", for reading all messages with a group's batch handler.
 type client struct{ name, command string }
 
 // native reports whether the client is one of PulseMQ's SDKs. The others speak Kafka's protocol.
@@ -161,8 +162,8 @@ func (l language) measure(ctx context.Context, f *fixture, c client, count int64
 	if err != nil {
 		return err
 	}
-	var produce, consume, work float64
-	if n, err := fmt.Sscanf(out, "produce %g\nconsume %g\nwork %g", &produce, &consume, &work); n < 2 {
+	var produce, consume, work, handle float64
+	if n, err := fmt.Sscanf(out, "produce %g\nconsume %g\nwork %g\nhandle %g", &produce, &consume, &work, &handle); n < 2 {
 		return fmt.Errorf("%s printed %q: %w", c.name, out, err)
 	}
 	if err := checkStored(ctx, witness, topic, count); err != nil {
@@ -170,6 +171,10 @@ func (l language) measure(ctx context.Context, f *fixture, c client, count int64
 	}
 	f.record(l.name+", produce", c.name, report.UnitRecords, float64(count)/produce)
 	f.record(l.name+", consume", c.name, report.UnitRecords, float64(count)/consume)
+	if handle > 0 {
+		f.record(l.name+", handle", c.name, report.UnitRecords, float64(count)/handle)
+		f.record(l.name+", handle / consume", c.name, report.UnitShare, consume/handle)
+	}
 	if work == 0 {
 		return nil
 	}

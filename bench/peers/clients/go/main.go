@@ -59,6 +59,24 @@ func sdk(ctx context.Context, brokers, topic string, count int, value []byte) {
 		}
 		check(ack.Wait(ctx))
 	})
+	check(worker.Close(ctx))
+	sdkHandle(ctx, client, topic, count)
+}
+
+// sdkHandle prints the time for which a group's batch handler runs. Joining the group is not timed.
+func sdkHandle(ctx context.Context, client *pulsemq.Client, topic string, left int) {
+	group := must(client.NewGroupConsumer("handlers", pulsemq.GroupTopics(topic)))
+	var began time.Time
+	check(group.HandleBatches(ctx, func(_ context.Context, records []pulsemq.Record) error {
+		if began.IsZero() {
+			began = time.Now()
+		}
+		if left -= len(records); left > 0 {
+			return nil
+		}
+		fmt.Println("handle", time.Since(began).Seconds())
+		return group.Close(ctx)
+	}))
 }
 
 func franz(ctx context.Context, brokers, topic string, count int, value []byte) {
