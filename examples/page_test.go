@@ -64,6 +64,15 @@ func TestPagesShowThePrograms(t *testing.T) {
 	}
 }
 
+func TestTheFirstHandlerComesFromATestedProgram(t *testing.T) {
+	tested := strings.ReplaceAll(read(t, "consumer-group/main.go"), "\n\t", "\n")
+	if !slices.ContainsFunc(blocks(read(t, "../docs/start/send-and-receive.md")), func(b block) bool {
+		return b.kind == "go" && strings.Contains(tested, b.text)
+	}) {
+		t.Error("send-and-receive.md shows no part of consumer-group/main.go")
+	}
+}
+
 // The Python SDK's tests run the programs in its README. The front page shows one of them,
 // without the lines that make it stop.
 func TestREADMEShowsATestedProgram(t *testing.T) {

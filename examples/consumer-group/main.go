@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 
@@ -17,19 +18,17 @@ func main() {
 	}
 	defer client.Close()
 
-	// A long-running service would omit ConsumerStopAtEnd and cancel ctx on SIGTERM.
+	// A long-running service would omit ConsumerStopAtEnd and close the consumer on SIGTERM.
 	consumer, err := client.NewGroupConsumer("shipping", pulsemq.GroupTopics("orders"),
 		pulsemq.GroupConsumerOptions(pulsemq.ConsumerStopAtEnd()))
 	if err != nil {
 		log.Fatal(err)
 	}
-	for record, err := range consumer.Records(ctx) {
-		if err != nil {
-			log.Fatal(err)
-		}
+	err = consumer.Handle(ctx, func(ctx context.Context, record *pulsemq.Record) error {
 		fmt.Printf("shipping %s to %s\n", record.Value, record.Key)
-	}
-	if err := consumer.Close(ctx); err != nil { // Close commits and leaves the group.
+		return nil // An error would end Handle, and the message would be redelivered.
+	})
+	if err := errors.Join(err, consumer.Close(ctx)); err != nil { // Close commits and leaves the group.
 		log.Fatal(err)
 	}
 }
