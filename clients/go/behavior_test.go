@@ -313,7 +313,7 @@ func TestBehaviorDefaults(t *testing.T) {
 		"reset":           map[ConsumerResetPolicy]string{ConsumerResetError: "stop"}[k.reset],
 		"session timeout": g.session, "rebalance timeout": g.rebalance, "poll interval": g.maxPoll,
 		"commit interval": g.commit, "start": map[bool]string{true: "earliest"}[g.start == StartEarliest()],
-		"handle timeout": q.handleMax,
+		"concurrency": g.concurrency, "handle timeout": q.handleMax,
 	}
 	rows := behaviorPage(t)["setting"][1]
 	for _, row := range rows {

@@ -128,6 +128,5 @@ defaults:
   - {name: poll interval, value: 5m, doc: 'A member leaves if the application neither polls nor commits for this long, or if a handler call takes this long.'}
   - {name: commit interval, value: 1s, doc: 'Between commits of processed offsets.'}
   - {name: start, value: earliest, doc: 'Where a group without committed offsets starts.'}
-  - {name: commit start, value: 'off', doc: 'Whether a group with manual commits immediately stores a start at the latest record.'}
   - {name: concurrency, value: '1', doc: 'Handler calls that a group member or worker runs at a time.'}
   - {name: handle timeout, value: 1h, doc: 'How long the client keeps extending a lease.'}
