@@ -44,7 +44,8 @@ type page struct {
 	// busiest is set only when sampling too. It holds each shard's busiest partitions.
 	busiest map[string][]report.PartitionLoad
 
-	failedReads []report.FailedRead // of all reactors
+	failedReads    []report.FailedRead    // of all reactors
+	rejectedLogins []report.RejectedLogin // of all reactors
 	// rising is set while the page gets the sums of topics and groups, whose first label is their name.
 	rising *risingCounters
 }
