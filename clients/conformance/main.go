@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/pulsemq/pulsemq/clients/conformance/applications"
 	"github.com/pulsemq/pulsemq/clients/conformance/goadapter"
 )
 
@@ -28,6 +29,8 @@ func main() {
 	dir := flag.String("scenarios", "", "run the scenarios in this directory instead of the built-in ones")
 	faults := flag.String("faults", "", "run the fault table instead of the scenarios: sample or all")
 	everyday := flag.String("everyday", "", "run the everyday applications instead of the scenarios: sample, all or benchmark")
+	recipes := flag.String("applications", "", "run the README's recipes instead of the scenarios: build, sample or all")
+	seed := flag.Uint64("seed", 1, "the seed that selects the sample of -applications")
 	flag.Parse()
 	all := scenarios()
 	if *dir != "" {
@@ -36,6 +39,8 @@ func main() {
 	}
 	var err error
 	switch {
+	case *recipes != "":
+		err = runApplications(applications.Options{SDK: *sdk, Mode: *recipes, Seed: *seed, Verbose: *verbose}, *only)
 	case *faults != "":
 		err = testFaults(*sdk, flag.Args(), *faults, *only, *verbose)
 	case *everyday != "":
