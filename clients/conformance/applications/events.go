@@ -120,7 +120,7 @@ func hungHandler(t *trial) {
 	} else {
 		t.start()
 		t.awaitFinished()
-		t.checkReports(first, reports, "its message went to another process")
+		t.checkReports(first, reports, "its message was redelivered")
 	}
 	hung.release()
 	t.checkResumes()
@@ -212,17 +212,12 @@ func earlyRestart(t *trial) {
 
 // wrongPassword starts a program with a wrong password. It must exit with an error.
 func wrongPassword(t *trial) {
-	t.do(func() error {
-		first, err := t.launch(pulsemq.NewSecret())
-		if err == nil {
-			t.waitFor(startTimeout, func() bool { return first.reports.Load() > 0 || first.hasExited() })
-			t.started()
-			t.await(resumeTimeout, "the program to exit", first.hasExited)
-			t.checkReports(first, 0, "its password was rejected")
-			first.kill()
-		}
-		return cmp.Or(err, t.err)
-	})
+	release := t.starts.acquire()
+	first := t.launchStep(pulsemq.NewSecret())
+	t.waitFor(startTimeout, func() bool { return first.reports.Load() > 0 || first.hasExited() })
+	release()
+	t.await(resumeTimeout, "the program to exit", first.hasExited)
+	t.checkReports(first, 0, "its password was rejected")
 }
 
 // passwordRotation replaces a password that the program got at startup. The program must exit with

@@ -3,6 +3,7 @@ package applications
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"math/rand/v2"
 	"path/filepath"
@@ -15,6 +16,9 @@ import (
 
 // casesMax is how many cases run at a time. They wait most of the time, so memory sets this limit.
 const casesMax = 32
+
+// sampleSize keeps the sample of the slowest runtime, Spring Boot, under half a minute on two cores.
+const sampleSize = 5
 
 // Options select the cases to run.
 type Options struct {
@@ -49,7 +53,7 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 	}
 	cases = slices.DeleteFunc(cases, func(c testCase) bool { return !o.Only.MatchString(c.name()) })
 	if o.Mode == "sample" {
-		cases = sample(cases, o.Seed)
+		cases = sample(cases, o.SDK, o.Seed)
 	}
 	if len(cases) == 0 {
 		return fmt.Errorf("no case matches %q", o.Only)
@@ -77,16 +81,18 @@ func (p *project) cases() []testCase {
 	return append(long, quick...)
 }
 
-// sample returns one case for each quick event, with as many different programs as possible.
-func sample(cases []testCase, seed uint64) (chosen []testCase) {
+// sample returns cases with different short events, and with as many different programs as possible.
+// Each SDK gets other events from the same seed.
+func sample(cases []testCase, sdk string, seed uint64) (chosen []testCase) {
 	cases = slices.Clone(cases)
-	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(cases), func(i, j int) { cases[i], cases[j] = cases[j], cases[i] })
+	random := rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE([]byte(sdk)))))
+	random.Shuffle(len(cases), func(i, j int) { cases[i], cases[j] = cases[j], cases[i] })
 	for _, reusePrograms := range []bool{false, true} {
 		for _, c := range cases {
 			overlaps := func(other testCase) bool {
 				return other.event.name == c.event.name || !reusePrograms && other.program == c.program
 			}
-			if !c.event.long && !slices.ContainsFunc(chosen, overlaps) {
+			if len(chosen) < sampleSize && !c.event.long && !slices.ContainsFunc(chosen, overlaps) {
 				chosen = append(chosen, c)
 			}
 		}
@@ -96,22 +102,20 @@ func sample(cases []testCase, seed uint64) (chosen []testCase) {
 
 func (p *project) runCases(ctx context.Context, cases []testCase, known knownFaults, verbose bool, out io.Writer) error {
 	var (
-		running  sync.WaitGroup
-		mu       sync.Mutex
-		counts   = map[string]int{}
-		slots    = make(chan struct{}, casesMax)
-		starting = make(chan struct{}, runtime.NumCPU())
+		running sync.WaitGroup
+		mu      sync.Mutex
+		counts  = map[string]int{}
+		slots   = make(chan struct{}, casesMax)
+		starts  = make(startLimit, runtime.NumCPU())
 	)
 	for _, c := range cases {
 		slots <- struct{}{}
-		starting <- struct{}{}
 		if ctx.Err() != nil {
 			break
 		}
 		running.Go(func() {
-			t := &trial{project: p, program: c.program, started: sync.OnceFunc(func() { <-starting })}
+			t := &trial{project: p, program: c.program, starts: starts}
 			violations, err := t.run(ctx, c.event)
-			t.started()
 			<-slots
 			outcome, details := judge(known.surprises(c.name(), violations), violations, err)
 			mu.Lock()

@@ -1,6 +1,7 @@
 package applications
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -22,6 +23,14 @@ const (
 	transcriptEnds = 30
 )
 
+// startLimit bounds how many processes of all cases are starting, because that takes most of their CPU time.
+type startLimit chan struct{}
+
+func (l startLimit) acquire() (release func()) {
+	l <- struct{}{}
+	return func() { <-l }
+}
+
 // trial is one run of a case. It has a broker of its own.
 //
 // Its steps do nothing once one of them has failed, so an event reads as a plain list of steps.
@@ -30,7 +39,7 @@ type trial struct {
 	project  *project
 	program  program
 	timeouts timeouts
-	started  func() // called when the first process has started, which takes most of a case's CPU time
+	starts   startLimit
 	broker   broker
 	ledger   ledger
 	sink     sink
@@ -54,8 +63,10 @@ func (t *trial) run(ctx context.Context, e event) ([]violation, error) {
 	defer t.broker.close()
 	defer t.killAll()
 	defer cancel()
+	release := t.starts.acquire()
 	t.do(func() error { return t.broker.open(ctx) })
 	t.do(func() error { return t.broker.prepare(ctx, password, t.program.is(queue), t.timeouts.lease) })
+	release()
 	e.play(t)
 	if v, isViolation := t.err.(violation); isViolation {
 		t.ledger.violate(v.check, "%s", v.text)
@@ -120,17 +131,12 @@ func (t *trial) checkCommits() bool {
 
 // start starts a process, and returns when it has joined the group.
 func (t *trial) start() *instance {
-	defer t.started()
-	i := new(instance)
+	defer t.starts.acquire()()
 	var before []pulsemq.GroupMember
-	t.do(func() error {
+	if t.err == nil {
 		before = t.broker.members(t.ctx)
-		launched, err := t.launch(*t.password.Load())
-		if err == nil {
-			i = launched
-		}
-		return err
-	})
+	}
+	i := t.launchStep(*t.password.Load())
 	t.await(startTimeout, "the program to join its group", func() bool {
 		return i.hasExited() || slices.ContainsFunc(t.broker.members(t.ctx), func(m pulsemq.GroupMember) bool {
 			return !slices.ContainsFunc(before, func(old pulsemq.GroupMember) bool { return old.ID == m.ID })
@@ -140,6 +146,16 @@ func (t *trial) start() *instance {
 		t.err = fmt.Errorf("%s exited at startup", i)
 	}
 	return i
+}
+
+// launchStep starts a process. If it can't, it returns an instance that the skipped steps can refer to.
+func (t *trial) launchStep(password string) *instance {
+	var i *instance
+	t.do(func() (err error) {
+		i, err = t.launch(password)
+		return err
+	})
+	return cmp.Or(i, new(instance))
 }
 
 // send stores messages in a partition, in batches of up to batchSize. If there is a trap, it
