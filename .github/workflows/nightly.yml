@@ -26,6 +26,7 @@ jobs:
           - {target: sdks EARLIER=1 WHOLE=1}
           - {target: sdks EVERYDAY=all WHOLE=1}
           - {target: sdks FAULT_TABLE=all WHOLE=1}
+          - {target: sdks APPLICATIONS=all WHOLE=1}
           - {target: deploy-check, conda: true}
           - {target: docker-check}
           - {target: docker-faults FAULTS=100}
