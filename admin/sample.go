@@ -33,13 +33,14 @@ type NodeSample struct {
 
 	LogDropped uint64 `metric:"pulsemq_log_dropped_total Log lines that were dropped because standard error was blocked, too slow or failing."`
 
-	SeedsIncomplete bool `metric:"pulsemq_seeds_incomplete 1 if the cluster has other nodes, but this node's cluster.seeds lists none of them."`
+	SeedsIncomplete bool `metric:"pulsemq_seeds_incomplete 1 if the cluster has other nodes, but this node's cluster.seeds lists none of them and cluster.bootstrap-if-empty is on."`
 
 	QueueSettingsNearLimit bool `metric:"pulsemq_queue_settings_near_limit 1 if at least 1,600 queue groups have their own settings or are paused, including deleted groups."`
 
 	ReplicationNanos int64 `metric:"pulsemq_replication_busy_seconds_total Time that the busiest replication thread spent working. 0 on a standalone broker."`
 
 	ShardStalledNanos       int64 `metric:"pulsemq_shard_stalled_seconds Longest time since a shard was last responsive. Up to 1 is normal. A stalled shard's other metrics keep their last values."`
+	ShardBalancing          bool  `metric:"pulsemq_shard_balancing 1 if the node may move partitions between its shards. See broker.balance-shards and pulsectl cluster balance-shards."`
 	ReplicationStalledNanos int64 `metric:"pulsemq_replication_stalled_seconds Longest time since a replication thread was last responsive. 0 on a standalone broker."`
 }
 

@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/background"
@@ -33,7 +34,7 @@ type indexJob struct {
 	upTo    int64 // file position
 
 	transactional bool // a corrupt range may have held a transaction marker
-	badSectors    []format.Hole
+	badSectors    format.BadSectors
 
 	index   *format.Index
 	holes   []format.Hole
@@ -42,8 +43,7 @@ type indexJob struct {
 	err     error
 	waiters []indexWaiter
 
-	unreadable bool               // the scan could not read some blocks
-	failed     *format.BlockRange // those blocks, unless the file was only too short
+	skipped []int64 // the blocks that the scan could not read
 }
 
 // load starts loading a segment's index. It returns false if the workers are busy.
@@ -84,9 +84,8 @@ func (s *indexLoader) newJob(g *segment, waiters ...indexWaiter) *indexJob {
 func (j *indexJob) Run() {
 	var sc format.Scanner
 	j.load(&sc)
-	j.unreadable, j.failed = sc.Window.Unreadable > 0, sc.Window.FailedBlocks()
-	if j.err != nil && sc.Window.FailedOutside(j.badSectors) {
-		j.index, j.err = nil, sc.Window.ReadError() // readers would skip the whole segment
+	if j.skipped = sc.Skipped(); j.err != nil && !j.badSectors.Covers(j.skipped...) {
+		j.index, j.err = nil, sc.SkipError() // readers would skip the whole segment
 	}
 }
 
@@ -120,9 +119,7 @@ func (j *indexJob) Done() {
 		return
 	}
 	g.indexJob = nil
-	if j.failed != nil && (j.transactional || j.err != nil) {
-		s.suspectBlocks(g, g.header.BaseOffset, *j.failed)
-	}
+	s.suspectBlocks(g, g.header.BaseOffset, j.skipped...)
 	if isDiskError(j.err) && !errors.Is(j.err, format.ErrSegmentUnreadable) {
 		j.err = s.readFailed(g.path, j.err)
 	} else if err := errors.Join(j.err, j.saveErr); err != nil {
@@ -139,16 +136,18 @@ func (j *indexJob) Done() {
 			g.index = j.index
 		}
 		g.indexFrom = format.FileHeaderBytes
-		if g.indexUsed = s.mono; j.unreadable && j.transactional {
-			g.indexDoubted, g.indexSkipped = max(s.mono, 1), j.failed
-		}
+		g.indexUsed, g.indexSkipped = s.mono, j.skipped
 		g.cacheIndexStats()
-		g.measure()
+		if len(j.skipped) == 0 {
+			g.measure()
+		} else if j.transactional {
+			g.indexDoubted = max(s.mono, 1)
+		}
 		if g.log.state != logDropped {
 			// Tick drops the index again once it has been unused for a while.
 			s.logs.activate(g.log)
 		}
-		s.recordHoles(g.log, g.path, j.holes, msgCorruptSegment)
+		s.recordHoles(g.log, g.path, slices.DeleteFunc(j.holes, g.isUnconfirmed), msgCorruptSegment)
 	}
 	for _, w := range j.waiters {
 		w.indexLoaded(j.err)
@@ -165,11 +164,11 @@ func indexError(g *segment, err error) error {
 
 // drop discards a segment's index. It is loaded or rebuilt on demand.
 func (s *indexLoader) drop(g *segment) {
-	if g.indexComplete() && g != g.log.active() {
+	if g.indexComplete() && g != g.log.active() && !g.indexProvisional() {
 		g.cacheIndexStats()
 	} else {
-		g.statsKnown = false
+		g.statsKnown, g.indexSkipped = false, nil
 	}
-	g.index, g.indexDoubted, g.indexSkipped = nil, 0, nil
+	g.index, g.indexDoubted = nil, 0
 	g.indexFrom = g.position
 }

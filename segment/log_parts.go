@@ -65,7 +65,7 @@ type logRetention struct {
 
 	pages       []openedPage    // by level, starting at 1
 	lastRemoval *orderedRemoval // the newest one that has not finished
-	missingNext core.Offset     // the manifest's MissingNext that was last logged
+	missingNext core.Offset     // the end of the records that were last logged as missing from the bucket
 }
 
 // expiryPoint is where the last search for expired frames ended. Everything before it may be
@@ -97,6 +97,8 @@ type logCompaction struct {
 
 	copiedAt int64  // monotonic; when a replica last asked for a piece of a copy
 	swaps    uint32 // outputs that have replaced their segments
+	// leftovers are the files of an output that may have its final name, but is not part of the log.
+	leftovers []string
 }
 
 // logJournal tracks a log's data in the journal. It belongs to the journal.

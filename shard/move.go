@@ -103,10 +103,19 @@ func (v *mover) begin(msg *mail.Message) {
 	default:
 		v.departure = &departure{mover: v, replica: r, id: msg.Partition, to: to, caller: port.CallerOf(msg),
 			backlogEnd: r.applied.Log.LastIndex(), deadline: m.Now + writeBackTimeout}
-		v.departure.ask(mail.MessageOfferPartition)
+		v.departure.offer()
 		return
 	}
 	m.RespondToRPC(msg.From, msg.RequestID, mail.Message{Code: code})
+}
+
+// offer asks the other shard whether it has room, unless the node's memory already rules the move out.
+func (d *departure) offer() {
+	if p := d.replica.applied; p.Shard.Ledger.AllowsMove() {
+		d.ask(mail.MessageOfferPartition, needs{tiering: p.Topic.Config.Remote.Enabled || p.Manifest != nil})
+	} else {
+		d.cancel("the node's memory for state is nearly full")
+	}
 }
 
 // advance takes the departure as far as it can go in this turn.
@@ -116,8 +125,15 @@ func (v *mover) advance() {
 		return
 	}
 	r := d.replica
-	if !r.canMove() || m.Now >= d.deadline {
-		d.cancel()
+	switch {
+	case !r.canMove():
+		d.cancel("the partition has begun work that can't move, or is closing")
+		return
+	case m.Now >= d.deadline && d.stage < movePausing:
+		d.cancel("the partition's backlog was not written in time")
+		return
+	case m.Now >= d.deadline:
+		d.cancel("the partition's requests did not finish in time")
 		return
 	}
 	if d.stage == moveWritingBack && m.Store.WriteBack(r.applied.Log, min(d.backlogEnd, r.applied.Log.LastIndex())) {
@@ -173,12 +189,15 @@ func (v *mover) rejects(id core.PartitionID, kind mail.MessageKind) bool {
 }
 
 // cancel leaves the partition on this shard.
-func (d *departure) cancel() {
+func (d *departure) cancel(reason string) {
+	m, p := d.mover.machine, d.replica.applied
 	d.rpc.Cancel()
 	if d.stage >= moveDraining {
 		d.replica.setLeaving(false)
 	}
-	d.mover.machine.counts.ShardMovesCanceled++
+	m.counts.ShardMovesCanceled++
+	m.Ports.Log.Info("canceled a partition's move to another shard", "topic", p.Topic.Name, "partition", int(p.Number),
+		"from", int(m.Options.Shard), "to", int(d.to), "reason", reason)
 	d.end(proto.CodeOverloaded)
 }
 
@@ -188,20 +207,20 @@ func (d *departure) detach() {
 	m.Ports.Shards.NextVersion()
 	d.stage, m.InTransit = moveDetached, d.id
 	d.parcel, d.replica = d.replica.pack(), nil
-	d.ask(mail.MessageClaimPartition)
+	d.ask(mail.MessageClaimPartition, d.parcel)
 }
 
-func (d *departure) ask(kind mail.MessageKind) {
+func (d *departure) ask(kind mail.MessageKind, parcel any) {
 	m := d.mover.machine
 	m.SendRPC(&d.rpc, d, &mail.Message{Kind: kind, To: mail.Address{Node: m.Options.Rules.Node, Shard: d.to},
-		Parcel: d.parcel})
+		Parcel: parcel})
 }
 
 // OnResponse continues after the other shard has accepted the offer, claimed the partition, or started it.
 func (d *departure) OnResponse(response *mail.Message) {
 	switch m := d.mover.machine; {
 	case d.stage == moveOffered && response.Code != proto.CodeNone:
-		d.cancel()
+		d.cancel("the other shard has no room in its journal, or no memory for tiered storage")
 	case d.stage == moveOffered:
 		d.stage = moveWritingBack
 	case d.released:
@@ -214,8 +233,9 @@ func (d *departure) OnResponse(response *mail.Message) {
 // handOver is called when only the other shard's journal has the partition.
 func (d *departure) handOver() {
 	d.released = true
+	d.mover.machine.releaseMemory(d.parcel)
 	d.mover.machine.Ports.Shards.Set(d.id, d.to)
-	d.ask(mail.MessageStartPartition)
+	d.ask(mail.MessageStartPartition, d.parcel)
 }
 
 func (d *departure) finish() {

@@ -21,10 +21,13 @@ const (
 // postponedBytesMax limits mover.postponed. The controller repeats the commands that it needs.
 const postponedBytesMax = 4 << 10
 
+// needs is the Parcel of a mail.MessageOfferPartition.
+type needs struct{ tiering bool }
+
 // offer handles mail.MessageOfferPartition.
 func (v *mover) offer(msg *mail.Message) {
 	var response mail.Message
-	if !v.machine.Store.CanClaim() {
+	if m := v.machine; !m.Store.CanClaim() || msg.Parcel.(needs).tiering && !m.Ledger.AllowsTiering() {
 		response.Code = proto.CodeOverloaded
 	}
 	v.machine.RespondToRPC(msg.From, msg.RequestID, response)
@@ -54,7 +57,8 @@ func (v *mover) start(msg *mail.Message) {
 	if p.arrival == arrivalClaimed {
 		p.arrival = arrivalStarted
 		m.SkipRPCIDs(msg.RequestID) // the old shard has sent this after the partition's last RPC
-		m.replicas.unpack(p)
+		m.chargeMemory(&p.footprint, func() { m.replicas.unpack(p) })
+		p.committed, p.served = nil, nil
 		v.endTransit()
 	}
 	m.RespondToRPC(msg.From, msg.RequestID, mail.Message{})

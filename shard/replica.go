@@ -53,6 +53,7 @@ type localReplica struct {
 	handOverEpoch     core.Term // the last epoch in which it waited for a replica with the whole state
 	declinedEpoch     core.Term // the last epoch in which it declined a transfer to a corrupt replica
 	missingOffer      missingOffer
+	moveReports       moveReports
 	traffic           traffic
 
 	receivedTransaction bool // the log has had a transactional batch or a marker, possibly not applied yet
@@ -91,7 +92,7 @@ func (r *localReplica) begin(log *segment.Log, owner segment.LogOwner) {
 	s, p := r.replicas, r.applied
 	if p.Log = log; !s.machine.clustered() {
 		p.Replica = replica.New(s.machine.Store, log)
-		r.startServing(p.Replica, nil)
+		r.startServing(p.Replica, nil, nil)
 		return
 	}
 	r.log = owner.(*replica.Replicated)

@@ -31,6 +31,9 @@ type PartitionSnapshot struct {
 	NoFailover     bool  `topic:"pulsemq_topic_partitions_without_failover Partitions led by this node whose replication factor is below 3, although the cluster has three or more nodes. 0 if replication.factor is set to 1 or 2."`
 }
 
+// SnapshotPlacement says whether the snapshots of different shards can be summed.
+type SnapshotPlacement = port.Placement
+
 // Snapshot is an immutable copy of a shard's statistics for other threads.
 type Snapshot struct {
 	port.Stats
@@ -46,6 +49,9 @@ type Snapshot struct {
 	TakenAt    int64 // monotonic, when the snapshot was begun
 	Store      segment.Stats
 	Partitions []PartitionSnapshot // in the order of ids
+
+	// The groups' statistics may be older than the rest, so they have their own placement.
+	Placement, GroupPlacement SnapshotPlacement
 
 	// Load is the share of the recent seconds in which the shard was working, from 0 to 1. It includes turns that
 	// other threads ran, and excludes spinning.
@@ -99,8 +105,8 @@ func (m *Machine) BeginSnapshot() *SnapshotBuilder {
 		CommitCounts: m.progress.Counts,
 		DeadLetters:  m.queues.DeadLetters, Queue: m.queues.Counts, Shard: m.Options.Shard,
 		Totals:  m.schedules.Counts,
-		TakenAt: m.Now,
-		Load:    m.meter.load, BusyNanos: m.BusyNanos,
+		TakenAt: m.Now, Placement: m.Placement(),
+		Load: m.meter.load, BusyNanos: m.BusyNanos,
 		Store:         m.Store.Stats(),
 		MemoryPending: m.Memory.Pending, MemoryResponses: m.Memory.Responses,
 		MemoryLimit: m.Options.MemoryBytes,
@@ -151,6 +157,7 @@ func (b *SnapshotBuilder) Continue(slice port.TimeSlice) *Snapshot {
 			s.GroupTopicsLeftOut += c.Tally.LeftOut
 		}
 	}
+	s.Placement, s.GroupPlacement = m.PlacementSince(s.Placement), m.progress.Lag.DonePlacement
 	s.Members = group.GroupMembers(coordinators)
 	s.Lags, s.LagOthers = m.progress.Lag.Done, m.progress.Lag.DoneOthers
 	s.Readers, s.Stalls = m.progress.Lag.DoneReaders, m.progress.Lag.DoneStalls

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/link"
@@ -118,7 +119,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	ports := port.Ports{
 		Clock: n.options.Clock, Workers: workers, Slabs: memory, Out: out,
 		View: n.Views.Load, Shards: &n.Views.Shards, TopicIDs: n.topicIDs, Log: n.options.Log,
-		RaiseLevel: n.dataDir.RaiseLevel, Lost: n.options.Lost,
+		RaiseLevel: n.dataDir.RaiseLevel, Lost: n.options.Lost, Usage: &n.usage,
 	}
 	if n.nodes != nil {
 		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, n.nodes, &out.handoff, n.options.Log)
@@ -175,6 +176,7 @@ func (n *Node) storeOptions() segment.Options {
 		ScrubNanos:          scrub,
 		CacheBytes:          n.budget.Cache, OpenFiles: n.options.SegmentFiles,
 		FreeBytesLow: int64(storage.MinFree), FlushBytes: int64(storage.FlushBytes),
+		Sleep:    func(nanos int64) { time.Sleep(time.Duration(nanos)) },
 		Parallel: n.parallelFor, RetainNanos: int64(storage.RetentionInterval),
 		CompactNanos:   int64(storage.CompactionInterval),
 		ClockJumpNanos: int64(storage.ClockJumpMax),
@@ -229,6 +231,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		o.Cluster.DistrustUntil = joined.DistrustUntil
 		o.Cluster.RebuildAfter = c.Cluster.RebuildAfter
 		o.Cluster.DemoteSlowNodes = c.Cluster.DemoteSlowNodes
+		o.Cluster.JoinOnly = !c.Cluster.BootstrapIfEmpty
 		o.Cluster.Probes = cmp.Or(joined.Probes, new(mail.Probes))
 		if joined.Bootstrap { // the seeds are empty, so there is nothing to join or to recover from
 			o.Cluster.Seeds = 0
