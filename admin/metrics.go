@@ -48,7 +48,7 @@ type MetricsOptions struct {
 	// PerTopic adds series per topic and partition.
 	PerTopic bool
 	// MoveWait is how long a scrape waits for a partition's move between shards to end. After that, the series of
-	// topics and groups keep their previous values.
+	// topics and groups keep their previous values, for up to holdMax.
 	MoveWait time.Duration
 }
 
@@ -185,9 +185,13 @@ func (m *Metrics) shards(p *page, now time.Time, stopped *stoppedGroups) {
 
 	m.sums.Lock()
 	defer m.sums.Unlock()
-	m.sums.update(snapshots)
-	p.rising = &m.sums.counters
+	m.sums.topics.update(snapshots, topicCoverage)
+	p.rising = &m.sums.topics.counters
 	m.partitions(p, snapshots)
+	p.rising.endScrape()
+
+	m.sums.groups.update(snapshots, groupCoverage)
+	p.rising = &m.sums.groups.counters
 	m.groups(p, stopped)
 	p.rising.endScrape()
 	p.rising = nil
@@ -196,17 +200,13 @@ func (m *Metrics) shards(p *page, now time.Time, stopped *stoppedGroups) {
 // partitions writes the series of topics and partitions.
 func (m *Metrics) partitions(p *page, newest []*shard.Snapshot) {
 	var waiting []schedule.Stats
-	var partitions []*shard.PartitionSnapshot
 	var remote []shard.RemoteStats
-	for _, s := range m.sums.partitions {
-		partitions = slices.Grow(partitions, len(s.Partitions))
-		for i := range s.Partitions {
-			partitions = append(partitions, &s.Partitions[i])
-		}
+	for _, s := range m.sums.topics.snapshots {
 		remote, waiting = append(remote, s.RemotePartitions...), append(waiting, s.Scheduled...)
 	}
+	partitions := m.sums.topics.partitions()
 	count := len(partitions)
-	if m.sums.partitions == nil { // the first scrape has met a move
+	if m.sums.topics.snapshots == nil { // the first scrape has met a move
 		for _, s := range newest {
 			count += len(s.Partitions)
 		}
@@ -222,7 +222,7 @@ func (m *Metrics) partitions(p *page, newest []*shard.Snapshot) {
 // groups writes the series of groups.
 func (m *Metrics) groups(p *page, stopped *stoppedGroups) {
 	var groups groupSums
-	for _, s := range m.sums.groups {
+	for _, s := range m.sums.groups.snapshots {
 		groups.add(s)
 		stopped.add(s)
 		if p.readers != nil {

@@ -26,6 +26,9 @@ type scrapedNode struct {
 	metrics   *Metrics
 	published []*publishedSnapshot
 	counters  map[string]float64 // of the last scrape
+	values    map[string]float64 // of all series of the last scrape
+	// inTransit is the label of the counters that may disappear, because all of their partitions are between shards.
+	inTransit string
 }
 
 func newScrapedNode(t *testing.T, shards int) *scrapedNode {
@@ -61,7 +64,7 @@ func (n *scrapedNode) scrape() {
 	if err := n.metrics.Write(&text); err != nil {
 		n.T.Fatal(err)
 	}
-	counters, listed, isCounter := map[string]float64{}, map[string]bool{}, false
+	counters, values, isCounter := map[string]float64{}, map[string]float64{}, false
 	for line := range strings.Lines(text.String()) {
 		if line = strings.TrimSpace(line); strings.HasPrefix(line, "# TYPE ") {
 			isCounter = strings.HasSuffix(line, " counter") || strings.HasSuffix(line, " histogram")
@@ -71,19 +74,40 @@ func (n *scrapedNode) scrape() {
 		}
 		at := strings.LastIndexByte(line, ' ')
 		series := line[:at]
-		if listed[series] {
+		if _, listed := values[series]; listed {
 			n.T.Fatalf("%s is listed twice", series)
 		}
-		if listed[series] = true; isCounter {
-			counters[series], _ = strconv.ParseFloat(line[at+1:], 64)
+		if values[series], _ = strconv.ParseFloat(line[at+1:], 64); isCounter {
+			counters[series] = values[series]
 		}
 	}
 	for series, before := range n.counters {
-		if counters[series] < before {
+		if _, listed := counters[series]; !listed && n.inTransit != "" && strings.Contains(series, n.inTransit) {
+			counters[series] = before
+		} else if counters[series] < before {
 			n.T.Fatalf("%s has fallen from %v to %v", series, before, counters[series])
 		}
 	}
-	n.counters = counters
+	n.counters, n.values = counters, values
+}
+
+func (n *scrapedNode) want(series string, want float64) {
+	n.T.Helper()
+	if got := n.values[series]; got != want {
+		n.T.Errorf("%s is %v, want %v", series, got, want)
+	}
+}
+
+// scrapeTwice takes long enough for a scrape to stop waiting for a move.
+func (n *scrapedNode) scrapeTwice(shards ...int) {
+	n.T.Helper()
+	for range 2 {
+		n.Clock.Advance(2 * time.Second)
+		for _, shard := range shards {
+			n.publish(shard)
+		}
+		n.scrape()
+	}
 }
 
 // useEveryPart returns a function that gives each part of a partition some work.
@@ -109,6 +133,12 @@ func (n *scrapedNode) useEveryPart(id core.PartitionID) func() {
 }
 
 func TestNoCounterFallsAndNoSeriesRepeatsWhilePartitionsMove(t *testing.T) {
+	t.Run("quick moves", func(t *testing.T) { scrapeDuringMoves(t, time.Millisecond) })
+	t.Run("slow moves", func(t *testing.T) { scrapeDuringMoves(t, 300*time.Millisecond) })
+}
+
+// scrapeDuringMoves scrapes after each turn of some moves. Once the partition has left its shard, each turn takes slowTurn.
+func scrapeDuringMoves(t *testing.T, slowTurn time.Duration) {
 	const shards, rounds = 3, 20
 	n, random := newScrapedNode(t, shards), rand.New(rand.NewPCG(1, 2))
 	partitions := n.Create("t", 3, "dedup.window.ms", "1h", "remote.storage.enable", "true").Partitions
@@ -128,7 +158,11 @@ func TestNoCounterFallsAndNoSeriesRepeatsWhilePartitionsMove(t *testing.T) {
 			}
 		})
 		for ; !ended; n.ConfirmPauses() {
-			n.Clock.Advance(time.Millisecond)
+			if n.Machines[0].Placement().Settled() {
+				n.Clock.Advance(time.Millisecond)
+			} else {
+				n.Clock.Advance(slowTurn)
+			}
 			n.Turn()
 			n.publish(random.IntN(shards))
 			n.scrape()
@@ -163,4 +197,67 @@ func TestAGroupsCountersKeepRisingAfterItHasLostAPartition(t *testing.T) {
 	if n.scrapeFresh(); n.counters[acked] != 6 {
 		t.Errorf("%s is %v, want 6", acked, n.counters[acked])
 	}
+}
+
+func TestMetricsStayCurrentWhileADiskHangsDuringAMove(t *testing.T) {
+	n := newScrapedNode(t, 2)
+	moves, stays := n.Create("moves", 1).Partitions[0].ID, n.Create("stays", 1).Partitions[0].ID
+	n.MovePartition(moves, 0) // that shard runs first, so it learns of the arrival one turn later
+	n.useEveryPart(moves)()
+	n.useEveryPart(stays)()
+	shardtest.ProduceN(n.Node, stays, 1, 5, 10)
+	n.scrapeFresh()
+	before := n.values
+
+	old, ended := n.Owner(moves), false
+	old.MovePartition(moves, 1, func(bool) { ended = true })
+	for ; old.InTransit == 0; n.ConfirmPauses() {
+		n.Clock.Advance(time.Millisecond)
+		n.Turn()
+	}
+	n.Held, n.inTransit = true, `"moves"`
+	n.RunUntilIdle()
+	n.scrapeTwice(0, 1)
+	if lag := `pulsemq_group_lag_seconds{group="readers"}`; n.values[lag] < before[lag]+3 {
+		t.Errorf("%s has only grown from %v to %v in 4 seconds", lag, before[lag], n.values[lag])
+	}
+	n.Send(new(n.ProduceRequest(stays, shardtest.BatchSpec{Records: 1, Producer: -1})))
+	n.RunUntilIdle()
+	if n.scrapeFresh(); n.values[`pulsemq_topic_at_risk_bytes{topic="stays"}`] == 0 {
+		t.Error("the batch that waits for the disk is not reported")
+	}
+
+	for n.Held = false; !ended; n.scrapeFresh() {
+		n.Clock.Advance(time.Millisecond)
+		n.Turn()
+	}
+	n.inTransit = ""
+	n.scrapeFresh()
+	for _, series := range []string{`pulsemq_group_queue_acked_total{group="g"}`, `pulsemq_topic_messages_produced_total{topic="moves"}`} {
+		n.want(series, before[series])
+	}
+}
+
+// A stalled shard's last snapshot may be from before a move, and then still has the partition that has left.
+func TestMetricsStayCurrentWhileAShardStallsAfterAMove(t *testing.T) {
+	const acked, failed = `pulsemq_group_queue_acked_total{group="g"}`, `pulsemq_group_queue_failed_total{group="g"}`
+	n := newScrapedNode(t, 2)
+	id := n.Create("t", 1).Partitions[0].ID
+	work, to := n.useEveryPart(id), 1-n.Owner(id).Options.Shard
+	work()
+	n.scrapeFresh()
+	if !n.MovePartition(id, to) {
+		t.Fatal("the partition did not move")
+	}
+	n.scrapeTwice(int(to))
+	work()
+	n.scrapeTwice(int(to))
+	n.want(acked, 4)
+	n.want(failed, 2)
+	n.want(`pulsemq_topic_partitions{topic="t"}`, 1)
+	produced := n.values[`pulsemq_topic_messages_produced_total{topic="t"}`]
+
+	n.scrapeFresh()
+	n.want(acked, 4)
+	n.want(`pulsemq_topic_messages_produced_total{topic="t"}`, produced)
 }

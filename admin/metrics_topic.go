@@ -22,9 +22,7 @@ const (
 
 // topics writes the series per topic and per partition, both bounded.
 func topics(p *page, partitions []*shard.PartitionSnapshot) {
-	slices.SortFunc(partitions, func(a, b *shard.PartitionSnapshot) int {
-		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
-	})
+	slices.SortFunc(partitions, byTopicAndNumber)
 	var others topicSum
 	topics, left := 0, 0
 	for len(partitions) > 0 {
@@ -61,6 +59,10 @@ func topics(p *page, partitions []*shard.PartitionSnapshot) {
 	p.gauge("pulsemq_partitions_without_series",
 		"Partitions without their own time series, because the series limit was reached.",
 		float64(max(0, left-partitionSeriesMax)))
+}
+
+func byTopicAndNumber(a, b *shard.PartitionSnapshot) int {
+	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 }
 
 // topicSum adds up the partitions of one topic.
