@@ -36,8 +36,8 @@ func (s *jobQueue) retry(j fileJob) {
 func (s *jobQueue) submitWaiting() {
 	if len(s.failed) > 0 && s.mono >= s.retryAt {
 		for _, j := range s.failed {
-			if j, ok := j.(interface{ dropStaleWork() }); ok {
-				j.dropStaleWork()
+			if j, ok := j.(interface{ beginRetry() }); ok {
+				j.beginRetry()
 			}
 			s.submit(j)
 		}

@@ -15,6 +15,26 @@ type removals struct {
 	files     *fileCache
 	positions *positionCache
 	retries   []*segment // segments whose file could not be closed yet
+
+	repeats map[*Log]repeatedRemovals // only the logs that have any
+}
+
+// repeatedRemovals counts the removals in a log's directory that have failed and not finished yet. The directory can't
+// be replaced while one is running, because the new files may have the same names.
+type repeatedRemovals struct{ waiting, running int }
+
+// countRepeats adds to a log's counts.
+func (s *removals) countRepeats(l *Log, waiting, running int) {
+	n := s.repeats[l]
+	n.waiting, n.running = n.waiting+waiting, n.running+running
+	if l == nil || n == (repeatedRemovals{}) {
+		delete(s.repeats, l)
+		return
+	}
+	if s.repeats == nil {
+		s.repeats = make(map[*Log]repeatedRemovals)
+	}
+	s.repeats[l] = n
 }
 
 // removalRetriesMax limits the failed jobs that wait for a retry. Files beyond it stay until the next startup.
@@ -76,7 +96,7 @@ type removeFilesJob struct {
 	files    [3]string // backing array for names when removing a segment
 	dir      string
 	err      error
-	failed   bool // a failure was logged
+	failed   bool // an earlier attempt has failed
 }
 
 // newJob makes the job that removes a segment's files.
@@ -101,12 +121,26 @@ func (j *removeFilesJob) Run() {
 
 // Done retries after an error.
 func (j *removeFilesJob) Done() {
-	if j.err == nil {
+	if j.endAttempt(); j.err == nil {
 		return
 	}
 	j.logFailure()
-	if jobs := j.removals.jobs; len(jobs.failed) < removalRetriesMax {
-		jobs.retry(j)
+	if s := j.removals; len(s.jobs.failed) < removalRetriesMax {
+		s.countRepeats(j.log, 1, 0)
+		s.jobs.retry(j)
+	}
+}
+
+// beginRetry is called when the job is submitted again.
+func (j *removeFilesJob) beginRetry() {
+	j.removals.countRepeats(j.log, -1, 1)
+	j.dropStaleWork()
+}
+
+// endAttempt is called when the job has run.
+func (j *removeFilesJob) endAttempt() {
+	if j.failed {
+		j.removals.countRepeats(j.log, 0, -1)
 	}
 }
 
@@ -167,8 +201,9 @@ func (j *orderedRemoval) start() {
 // Done starts the next removal, or retries this one.
 func (j *orderedRemoval) Done() {
 	s, l := j.removals, j.segment.log
-	if j.err != nil && l.state != logDropped {
+	if j.endAttempt(); j.err != nil && l.state != logDropped {
 		j.logFailure()
+		s.countRepeats(l, 1, 0)
 		s.jobs.retry(j)
 		return
 	}

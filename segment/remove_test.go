@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -68,5 +69,34 @@ func TestAFailedRemovalOfADeletedPartitionIsRetried(t *testing.T) {
 	}
 	if fault.Hits() != 2 || r.exists(name) || reports != 1 {
 		t.Errorf("after %d failures, the drop was reported %d times, and the file exists: %t", fault.Hits(), reports, r.exists(name))
+	}
+}
+
+// A failing disk can hold up a worker for long enough that the next log has created its files.
+func TestADropWaitsForARetriedRemoval(t *testing.T) {
+	r, o, _ := failedRemoval(t)
+	r.clock.advance(writerRetryNanos)
+	r.store.Tick(r.clock.mono)
+	i := slices.IndexFunc(r.workers.jobs, func(j core.Job) bool { _, ok := j.(*removeFilesJob); return ok })
+	retry, dropped := r.workers.jobs[i], false
+	r.workers.jobs = slices.Delete(r.workers.jobs, i, i+1)
+	r.store.DropLog(o.log, func() { dropped = true })
+	if r.tick(writerRetryNanos); dropped {
+		t.Fatal("the directory can be used again while a removal is running in it")
+	}
+	retry.Run()
+	retry.Done()
+	if r.tick(writerRetryNanos); !dropped {
+		t.Error("the drop has not finished")
+	}
+}
+
+func TestALogMovesOnlyAfterItsFailedRemovals(t *testing.T) {
+	r, o, _ := failedRemoval(t)
+	if r.store.CanMove(o.log) {
+		t.Error("the log can move, which would end the retries")
+	}
+	if r.tick(writerRetryNanos); !r.store.CanMove(o.log) {
+		t.Error("the log can't move after the removal")
 	}
 }

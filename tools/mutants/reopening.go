@@ -128,4 +128,11 @@ var reopening = []mutant{
 		Put:   "if reused && false {",
 		Tests: []string{"TestARetriedRemovalSparesTheNextLog"},
 	},
+	{
+		Name:  "drop-waits-for-retried-removal",
+		Rule:  "A dropped log's directory is not used again while a retried removal is running in it.",
+		Find:  " || s.removals.repeats[l].running > 0",
+		Put:   "",
+		Tests: []string{"TestADropWaitsForARetriedRemoval"},
+	},
 }
