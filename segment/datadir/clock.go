@@ -70,7 +70,7 @@ func (d *Dir) loadClock() error {
 	c := &d.clock
 	_, body, err := format.LoadMetaFile(d.fs, format.ClockPath)
 	if readFailed(err) {
-		return fmt.Errorf("cannot read the saved clock state; restart the broker, and if that does not help, check the system time and remove %s: %w",
+		return fmt.Errorf("cannot read the saved clock state; check the file's owner and restart the broker, and if that does not help, check the system time and remove %s: %w",
 			format.ClockPath, err)
 	}
 	if err == nil {

@@ -104,7 +104,7 @@ const (
 	Original
 	// Rebooted means the same, but the machine has booted since. An image that keeps all IDs looks like this too.
 	Rebooted
-	// Copy means that the directory has been copied, or that the file is corrupt.
+	// Copy means that the directory has been copied, or that the file is corrupt or belongs to another user.
 	Copy
 )
 
@@ -122,6 +122,9 @@ func check(path string, differs func(actual, recorded identity) bool) (State, er
 		return Unrecorded, nil
 	}
 	actual, err := identify(path)
+	if err == nil && errors.Is(readErr, fs.ErrPermission) {
+		return Copy, nil // another user has written it, and a restart wouldn't help
+	}
 	if err := cmp.Or(readErr, err); err != nil {
 		return Copy, fmt.Errorf("cannot tell whether the data directory is a copy; restart the broker, and if that does not help, replace %s with an empty file, which marks a copy: %w",
 			path, err)
