@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
 const (
@@ -150,11 +151,8 @@ type journal struct {
 	err error
 }
 
-// groupBytesMax returns the size limit of a group. Even a small file fits several groups.
-func (j *journal) groupBytesMax() int64 {
-	return min(core.JournalGroupBytesMax,
-		(j.current.bytes-format.FileHeaderBytes)/2&^(core.DiskAlignment-1))
-}
+// groupBytesMax returns the size limit of a group.
+func (j *journal) groupBytesMax() int64 { return replay.GroupBytesMax(j.current.bytes) }
 
 // frameBytesMax returns the size of the largest batch that fits in a group.
 func (j *journal) frameBytesMax() int {

@@ -290,17 +290,18 @@ func (p *filePreparer) step() {
 		p.ops[1] = core.DiskOp{Kind: core.DiskWrite, Buf: p.zeros.Bytes[:length], Offset: f.zeroed, File: f.file, Owner: p}
 	} else {
 		if p.header == nil {
-			p.header = core.HeapSlabs{}.Get(format.FileHeaderBytes + core.DiskAlignment)
+			p.header = core.HeapSlabs{}.Get(format.FileHeaderBytes)
 		}
 		f.generation++
 		f.salt = j.nextSalt()
-		j.header(f).Put(p.header.Bytes)
 		p.to = 0
-		length := format.FileHeaderBytes
-		if f.faulty { // a startup also needs the next block, and a write makes the drive remap a bad sector
-			length += core.DiskAlignment
+		b := p.header.Bytes[:format.FileHeaderBytes]
+		if f.faulty { // a startup also needs the next blocks, and a write makes the drive remap a bad sector
+			length := format.FileHeaderBytes + int(replay.LookaheadBytes(f.bytes))
+			b = core.HeapSlabs{}.Get(length).Bytes[:length]
 		}
-		p.ops[0] = core.DiskOp{Kind: core.DiskWrite, Buf: p.header.Bytes[:length], File: f.file, Owner: p}
+		j.header(f).Put(b)
+		p.ops[0] = core.DiskOp{Kind: core.DiskWrite, Buf: b, File: f.file, Owner: p}
 		p.ops[1] = core.DiskOp{Kind: core.DiskSync, File: f.file, Owner: p}
 	}
 	p.ops[0].Next = &p.ops[1]

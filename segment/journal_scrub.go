@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/replay"
 	"github.com/pulsemq/pulsemq/segment/scrub"
 )
 
@@ -34,7 +35,8 @@ func (c *scrubber) requestJournal() {
 	}
 	for _, f := range slices.Concat(j.live, j.free) {
 		k.left = append(k.left, journalCheck{file: f,
-			JournalFile: scrub.JournalFile{Path: f.path, Salt: f.salt, Size: f.bytes, End: j.writtenEnd(f)}})
+			JournalFile: scrub.JournalFile{Path: f.path, Salt: f.salt, Size: f.bytes, End: j.writtenEnd(f),
+				Lookahead: replay.LookaheadBytes(f.bytes)}})
 	}
 }
 

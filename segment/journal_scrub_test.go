@@ -59,8 +59,9 @@ func TestStartupSucceedsAfterTheScrubberHasFoundABadJournalSector(t *testing.T) 
 
 func TestTheScrubberRepairsACorruptJournal(t *testing.T) {
 	for _, history := range journalHistories(t) {
-		history.fork().eachBlock(blockStep(29), func(name string, at, needed int64) {
-			if at >= needed-block {
+		idle := history.fork()
+		idle.eachBlock(blockStep(29), func(name string, at, _ int64) {
+			if at >= idle.groupsEnd(name) {
 				return
 			}
 			h := history.fork()

@@ -76,9 +76,9 @@ func journalHistories(t *testing.T) []*journalHistory {
 	return []*journalHistory{young, wrapped, restarted}
 }
 
-// neededBytes returns how much of a journal file startup may insist on reading: its header, its groups and the
-// next block. It is derived from the file's bytes.
-func (h *journalHistory) neededBytes(name string) int64 {
+// groupBounds returns the positions of a journal file's groups, and then the end of the last one. They are derived
+// from the file's bytes.
+func (h *journalHistory) groupBounds(name string) (bounds []int64) {
 	b := h.readAll(name)
 	header, err := format.ParseFileHeader(b)
 	if err != nil {
@@ -86,12 +86,21 @@ func (h *journalHistory) neededBytes(name string) int64 {
 	}
 	at := int64(format.FileHeaderBytes)
 	for {
+		bounds = append(bounds, at)
 		g, _, err := format.ParseGroup(b[at:])
 		if err != nil || g.Salt != header.Salt {
-			return at + block
+			return bounds
 		}
 		at += format.AlignUp(format.GroupHeaderBytes + int64(g.Bytes))
 	}
+}
+
+func (h *journalHistory) groupsEnd(name string) int64 { return slices.Max(h.groupBounds(name)) }
+
+// neededBytes returns how much of a journal file startup may insist on reading: its header, its groups, room for the
+// largest group, and the next block.
+func (h *journalHistory) neededBytes(name string) int64 {
+	return h.groupsEnd(name) + h.store.journal.groupBytesMax() + block
 }
 
 // startDespite starts a copy of the store while reads fail, and reports whether it has started. Whatever the
@@ -131,13 +140,14 @@ func (h *journalHistory) expectAcks(c *fixture, when string) {
 }
 
 // eachBlock calls visit for the blocks of the journal. With step > 1, it skips some that are far from the start
-// of their file and from the end of its groups.
+// of their file, from the end of its groups and from the end of its needed part.
 func (h *journalHistory) eachBlock(step int64, visit func(name string, at, needed int64)) {
 	for _, listed := range h.dataDir.Journal(0).Listed {
 		name := format.JournalPath(h.dataDir.Layout(), 0, listed.Number)
-		needed := h.neededBytes(name)
+		end, needed := h.groupsEnd(name), h.neededBytes(name)
 		for at := int64(0); at < listed.Bytes; at += block {
-			if at < 3*block || needed-3*block <= at && at < needed+block || at/block%step == 0 {
+			near := func(limit int64) bool { return limit-2*block <= at && at < limit+2*block }
+			if at < 3*block || near(end) || near(needed) || at/block%step == 0 {
 				visit(name, at, needed)
 			}
 		}
@@ -178,13 +188,17 @@ func TestRunsOfUnreadableJournalBlocksLoseNoAck(t *testing.T) {
 // A crash can come between the recycling of a file and the write of its new header.
 func TestStartupDoesNotNeedTheGroupsOfARecycledFile(t *testing.T) {
 	h := newJournalHistory(t, "recycled", 3, 4)
-	first := h.store.journal.current
-	for h.store.journal.current == first {
+	j := h.store.journal
+	first := j.current
+	for j.pinned = true; j.current == first; {
 		h.write(1)
 	}
 	h.fs.Inject(&mem.Fault{Kind: core.DiskWrite, Path: first.path, Count: -1})
-	for slices.Contains(h.store.journal.live, first) {
+	for j.pinned = false; slices.Contains(j.live, first); {
 		h.write(1)
+	}
+	if h.groupsEnd(first.path) < 20*block {
+		t.Fatal("the file already has its new header")
 	}
 	if !h.startDespite(mem.Fault{Path: first.path, Start: 9 * block, End: 20 * block, Count: -1}) {
 		t.Error("startup fails for blocks whose groups were recycled")
@@ -197,7 +211,7 @@ func TestSequenceNumbersOfUnreadableGroupsAreNotReused(t *testing.T) {
 	r, owners := batchFixture(t, 16)
 	j := r.store.journal
 	end := j.position
-	for range 3 * restartSequences {
+	for j.position <= end+j.groupBytesMax()+block {
 		owners[0].append(1, 10)
 		r.settle()
 	}
@@ -218,7 +232,8 @@ func TestTheShardCountChangesDespiteAnUnreadableFreeBlock(t *testing.T) {
 	h.logs = h.logs[:1]
 	j := h.store.journal
 	h.options.dataDir.Shards, h.options.shard = 2, core.ShardOf(16, 2)
-	if !h.startDespite(mem.Fault{Path: j.current.path, Start: j.position + block, End: j.position + 2*block, Count: -1}) {
+	free := h.neededBytes(j.current.path)
+	if !h.startDespite(mem.Fault{Path: j.current.path, Start: free, End: free + block, Count: -1}) {
 		t.Error("startup fails")
 	}
 }
@@ -254,12 +269,12 @@ func TestADiscardedGroupRecyclesNothing(t *testing.T) {
 	}
 }
 
-// A corrupt group looks like the end of its file, so the unreadable blocks after it could have any group.
+// Corrupt groups look like the end of their file, so the unreadable blocks after it could have any group.
 func TestACorruptJournalMustBeReadable(t *testing.T) {
 	h := newJournalHistory(t, "corrupt", 3, 7)
 	j := h.store.journal
 	first, at := j.current, int64(0)
-	for ; j.position < first.bytes/2; h.write(1) {
+	for ; j.position < first.bytes/4; h.write(1) {
 		at = j.position
 	}
 	for j.current == first {
@@ -268,9 +283,30 @@ func TestACorruptJournalMustBeReadable(t *testing.T) {
 	}
 	h.write(2)
 	h.fs = h.fs.Kill(1)
-	h.patch(first.path, at, make([]byte, block))
-	h.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: first.path, Start: at + block, End: first.bytes, Count: -1})
+	corrupt := make([]byte, first.bytes/2+block) // more than any group
+	h.patch(first.path, at, corrupt)
+	h.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: first.path, Start: at + int64(len(corrupt)), End: first.bytes, Count: -1})
 	if err := h.tryStart(); !errors.Is(err, format.ErrUnreadable) {
 		t.Errorf("startup returned %v, want a read error", err)
+	}
+}
+
+// Without its header, a group looks like free space. The unreadable groups after it are the only sign that it isn't.
+func TestACorruptGroupDoesNotHideTheUnreadableOnesAfterIt(t *testing.T) {
+	for _, files := range []int64{3, 4} {
+		h := newJournalHistory(t, "hidden", files, 8)
+		h.wrap()
+		h.write(6)
+		j := h.store.journal
+		starts := h.groupBounds(j.current.path)
+		for i := range len(starts) - 2 {
+			c := *h.fixture
+			c.ops, c.fs = nil, h.fs.Kill(1)
+			c.patch(j.current.path, starts[i], make([]byte, block))
+			c.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: j.current.path, Start: starts[i+1], End: j.position, Count: -1})
+			if err := c.tryStart(); !errors.Is(err, format.ErrUnreadable) {
+				t.Errorf("%d files, corrupt group at %d: startup returned %v, want a read error", files, starts[i], err)
+			}
+		}
 	}
 }

@@ -181,8 +181,7 @@ func copyJournal(old *Dir, shard core.ShardID, r *replay.Journal, copies []*jour
 }
 
 func (c *journalCopy) groupBytesMax() int {
-	return int(min(core.JournalGroupBytesMax,
-		(c.dir.journals[c.shard][0].Bytes-format.FileHeaderBytes)/2&^(core.DiskAlignment-1)))
+	return int(replay.GroupBytesMax(c.dir.journals[c.shard][0].Bytes))
 }
 
 // add appends a frame to the current group.

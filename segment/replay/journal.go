@@ -130,6 +130,11 @@ type Group struct {
 	floorErr error  // why a checkpoint in it could not be parsed
 }
 
+// GroupBytesMax returns the size limit of a group in a journal file of some size. Even a small file fits several groups.
+func GroupBytesMax(fileBytes int64) int64 {
+	return min(core.JournalGroupBytesMax, (fileBytes-format.FileHeaderBytes)/2&^(core.DiskAlignment-1))
+}
+
 func (g *Group) End() int64 {
 	return format.AlignUp(g.Position + format.GroupHeaderBytes + int64(g.Bytes))
 }

@@ -35,8 +35,12 @@ func (r *Journal) checkReadable() error {
 	return nil
 }
 
-// mayNeed reports whether replay could depend on a range of the file. A file's groups follow its header without
-// gaps, so a readable block after the last one proves that there are no others.
+// LookaheadBytes returns how much must be readable after the last group of a journal file of some size. Groups have
+// no gaps between them, but one with a corrupt header looks like free space. The result therefore covers the largest
+// group and the header of its successor.
+func LookaheadBytes(fileBytes int64) int64 { return GroupBytesMax(fileBytes) + core.DiskAlignment }
+
+// mayNeed reports whether replay could depend on a range of the file.
 func (f *File) mayNeed(read failedRead, floor uint64) bool {
 	if f.Bad != nil {
 		return true // without the header's salt, the groups that were found may be from the file's previous use
@@ -45,7 +49,7 @@ func (f *File) mayNeed(read failedRead, floor uint64) bool {
 	for i := range f.Groups {
 		end, newest = max(end, f.Groups[i].End()), max(newest, f.Groups[i].Sequence)
 	}
-	if read.start >= end+core.DiskAlignment {
+	if read.start >= end+LookaheadBytes(f.Listed.Bytes) {
 		return false
 	}
 	recycled := newest < floor

@@ -17,19 +17,21 @@ var ErrJournalCorrupt = errors.New("the journal file is corrupt")
 
 var errWrongSalt = errors.New("it is from an earlier use of the file")
 
-// JournalFile checks the part of a journal file that a startup has to read: its header, its groups and the block
-// after them. The journal may write beyond End meanwhile.
+// JournalFile checks the part of a journal file that a startup has to read: its header, its groups and some free
+// space after them. The journal may write beyond End meanwhile.
 type JournalFile struct {
 	Path string
 	Salt uint64
 	// Size is the size of the file, and End is the position after its last complete group.
 	Size, End int64
+	// Lookahead is how much must be readable after End.
+	Lookahead int64
 	// Next is where the next check begins.
 	Next int64
 }
 
 // limit returns the end of the part to read.
-func (j *JournalFile) limit() int64 { return min(j.End+core.DiskAlignment, j.Size) }
+func (j *JournalFile) limit() int64 { return min(j.End+j.Lookahead, j.Size) }
 
 // Finished reports whether everything has been checked.
 func (j *JournalFile) Finished() bool { return j.Next >= j.limit() }
@@ -68,7 +70,7 @@ var errIncomplete = errors.New("a journal write is longer than expected")
 // checkNext checks the header or the group at Next, which is where b begins, and returns its size with padding.
 func (j *JournalFile) checkNext(b []byte) (size int64, _ error) {
 	if j.Next >= j.End {
-		return core.DiskAlignment, nil // it only has to be readable
+		return int64(len(b)), nil // it only has to be readable
 	}
 	if j.Next == 0 {
 		h, err := format.ParseFileHeader(b)

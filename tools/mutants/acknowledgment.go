@@ -219,9 +219,16 @@ var acknowledgment = []mutant{
 	{
 		Name:  "journal-next-block-is-needed",
 		Rule:  "Startup fails if the block after a journal file's last group is unreadable.",
-		Find:  "read.start >= end+core.DiskAlignment",
+		Find:  "read.start >= end+LookaheadBytes(f.Listed.Bytes)",
 		Put:   "read.start >= end",
 		Tests: []string{"TestStartupNeedsOnlyTheJournalsUsedBlocks"},
+	},
+	{
+		Name:  "journal-looks-past-corrupt-group",
+		Rule:  "Startup fails if an unreadable block could have the successor of a group whose header is corrupt.",
+		Find:  "return GroupBytesMax(fileBytes) + core.DiskAlignment",
+		Put:   "return core.DiskAlignment",
+		Tests: []string{"TestACorruptGroupDoesNotHideTheUnreadableOnesAfterIt"},
 	},
 	{
 		Name:  "journal-groups-are-needed",
