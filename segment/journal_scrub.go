@@ -35,7 +35,7 @@ func (c *scrubber) requestJournal() {
 	}
 	for _, f := range slices.Concat(j.live, j.free) {
 		k.left = append(k.left, journalCheck{file: f,
-			JournalFile: scrub.JournalFile{Path: f.path, Salt: f.salt, Size: f.bytes, End: j.writtenEnd(f),
+			JournalFile: scrub.JournalFile{Path: f.path, Salt: f.salt, Size: f.zeroed, End: j.writtenEnd(f),
 				Lookahead: replay.LookaheadBytes(f.bytes)}})
 	}
 }

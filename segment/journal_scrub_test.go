@@ -157,3 +157,26 @@ func TestEveryPassScrubsTheJournal(t *testing.T) {
 		}
 	}
 }
+
+// A copied journal's files end at their last group until they are reused.
+func TestScrubbingACopiedJournalFindsNothing(t *testing.T) {
+	h := newJournalHistory(t, "copied", 12, 9)
+	h.store.journal.pinned = true
+	for len(h.store.journal.live) < 5 {
+		h.logs[0].append(1, 3*block)
+		h.settle()
+	}
+	h.logs = h.logs[:1]
+	h.options.dataDir.Shards, h.options.shard = 2, core.ShardOf(16, 2)
+	h.restart()
+	j := h.store.journal
+	j.pinned = true
+	if first := j.live[0]; int64(len(h.readAll(first.path))) != first.end {
+		t.Fatalf("%s does not end at its last group", first.path)
+	}
+	h.store.Verify(h.logs[0].log)
+	h.until("the scrub", func() bool { h.tick(2e8); return len(h.store.scrubber.journal.left) == 0 })
+	if h.journalBusy() {
+		t.Error("an intact file was retired")
+	}
+}
