@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin"
@@ -43,7 +44,7 @@ type broker struct {
 	nodes     *peer.Nodes      // nil without a cluster
 	kafka     []netio.Listener // the default Kafka listener; empty if it is off
 	members   *mail.Views      // nil without a cluster
-	seedless  bool             // a cluster node that may bootstrap, and whose cluster.seeds lists no other node
+	seedless  atomic.Bool      // a cluster node that may bootstrap, and whose cluster.seeds lists no other node
 	probes    mail.Probes
 	server    *netio.Server
 	security  *security

@@ -49,12 +49,8 @@ func (b *broker) cluster() (*loop.Cluster, error) {
 func (b *broker) connect(n *loop.Node, between *mail.Nodes, address string) error {
 	b.members = &between.Members
 	seeds := b.config.Cluster.SeedList()
-	b.seedless = b.config.Cluster.BootstrapIfEmpty &&
-		!slices.ContainsFunc(seeds, func(seed string) bool { return seed != address && seed != b.config.Cluster.Listen })
 	members := b.members.Load()
-	if b.seedsIncomplete() {
-		b.log.Warn("cluster.seeds lists no other node, so this node could bootstrap a second cluster if it lost its disk")
-	}
+	b.checkSeeds(address)
 	recordConflict, err := soloBootstrap{Address: address, ClusterName: b.config.Cluster.Name}.watch(b.dir.FS(),
 		len(seeds) <= 1 && members.ClusterID() == "")
 	if err != nil {
@@ -68,7 +64,3 @@ func (b *broker) connect(n *loop.Node, between *mail.Nodes, address string) erro
 	})
 	return err
 }
-
-// seedsIncomplete reports whether the cluster has other nodes, and this node would bootstrap one without them
-// if it lost its disk.
-func (b *broker) seedsIncomplete() bool { return b.seedless && len(b.members.Load().Brokers()) > 1 }

@@ -28,6 +28,10 @@ func TestFirstNodeWithoutSeedsRaisesAWarning(t *testing.T) {
 	expectComplete(first)
 
 	first.Stop()
+	first.Start("cluster.seeds=" + strings.Replace(first.Peers, "127.0.0.1", "[::ffff:127.0.0.1]", 1)) // an alias
+	first.AwaitLog("cluster.seeds lists no other node")
+
+	first.Stop()
 	first.Start("cluster.seeds=auto", "cluster.bootstrap-if-empty=false")
 	expectComplete(first)
 }
