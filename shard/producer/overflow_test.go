@@ -2,6 +2,7 @@ package producer
 
 import (
 	"bytes"
+	"encoding/hex"
 	"testing"
 	"time"
 
@@ -156,5 +157,27 @@ func TestTheOverflowIsStoredOnlyOnceTheUpgradeIsFinalized(t *testing.T) {
 	}
 	if serving.CopyFrom(&committed); !isDuplicate(&serving, produced(0, 0, 0, 1)) {
 		t.Error("a new leader has forgotten a producer that it knew as a follower")
+	}
+}
+
+func TestTheOverflowKeepsItsFormat(t *testing.T) {
+	const golden = "0001" + "00000000" + "0000012c" + // an empty table, and the clock
+		"09" + "07" + "02" + "02" + "00030a" + "0301c801" + // a client's producer
+		"808080808080808040" + "ac02" + "00" + "01" + "05010c" // one of the broker's
+	table := Table{overflow: &overflow{byID: map[core.ProducerID]*producer{}, clock: 300}}
+	client := &producer{id: 9, overflowedAt: 7, epoch: 2, count: 2}
+	client.batches[0] = producerBatch{sequence: 0, span: 3, offset: 10}
+	client.batches[1] = producerBatch{sequence: 3, span: 1, offset: 200}
+	broker := &producer{id: core.DeadLetterProducerMin, overflowedAt: 300, count: 1}
+	broker.batches[0] = producerBatch{sequence: 5, span: 1, offset: 12}
+	table.overflow.insert(broker)
+	table.overflow.insert(client)
+	state := table.AppendState(nil)
+	if got := hex.EncodeToString(state); got != golden {
+		t.Errorf("the encoding has changed to %s", got)
+	}
+	var restored Table
+	if err := restored.Restore(state); err != nil || !isDuplicate(&restored, produced(9, 2, 0, 3)) {
+		t.Errorf("the restored table doesn't recognize a retry (%v)", err)
 	}
 }

@@ -203,6 +203,9 @@ func FuzzRestoreQueues(f *testing.F) {
 	table.Apply(&e)
 	state := table.AppendSnapshot(nil)
 	f.Add(table.AppendQueues(nil))
+	plan := queueEntry("g", -1, 1, window.ReplaceSpans(0, 4, 2, nil).OnceStored(1<<62, 9))
+	table.Apply(&plan)
+	f.Add(table.AppendQueues(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var table Table
 		if err := table.Restore(state); err != nil {

@@ -1,6 +1,7 @@
 package offsetstate
 
 import (
+	"encoding/hex"
 	"slices"
 	"testing"
 
@@ -22,7 +23,7 @@ func TestAPlannedRequeueWaitsForItsBatchInEveryCopy(t *testing.T) {
 		"a deletion": {[]Entry{{Kind: Delete, Group: "g"},
 			queueEntry("g", -1, 5, window.Op{Kind: window.Begin})}, nil},
 	} {
-		var table, restored, cloned Table
+		var table, restored, cloned, source, moved Table
 		for _, e := range append([]Entry{
 			queueEntry("g", -1, 5, window.Op{Kind: window.Begin, Base: 4, Next: 4}),
 			queueEntry("g", -1, 5, window.ReplaceSpans(0, 4, 0, before)),
@@ -38,7 +39,11 @@ func TestAPlannedRequeueWaitsForItsBatchInEveryCopy(t *testing.T) {
 			t.Fatalf("%s: the snapshot is unreadable, or larger than its bound", name)
 		}
 		cloned.CloneQueues(&table)
-		for i, table := range []*Table{&table, &restored, &cloned} {
+		if source.Restore(offsets) != nil || source.RestoreQueues(windows) != nil {
+			t.Fatalf("%s: the snapshot is unreadable", name)
+		}
+		moved.Attach(source.Detach(true))
+		for i, table := range []*Table{&table, &restored, &cloned, &moved} {
 			table.ReplayBatch(producer, sequence+1)
 			table.ReplayBatch(producer+1, sequence)
 			if slices.Equal(table.Window("g").Spans, after) {
@@ -48,5 +53,21 @@ func TestAPlannedRequeueWaitsForItsBatchInEveryCopy(t *testing.T) {
 				t.Errorf("%s, copy %d: got the spans %v, want %v and no plan", name, i, table.Window("g").Spans, c.want)
 			}
 		}
+	}
+}
+
+func TestAPlannedRequeueKeepsItsFormat(t *testing.T) {
+	const golden = "0001" + "67" + "0000" + // the group, and an empty header
+		"8b" + "0002" + "4000000000000001" + "ac02" + // the op, the end of its jobs, and its batch
+		"08" + "0004" + "01" + "0202020004" // the replaced range, and its new span
+	var table Table
+	begin := queueEntry("g", -1, 5, window.Op{Kind: window.Begin})
+	table.Apply(&begin)
+	windows := len(table.AppendQueues(nil))
+	spans := window.ArchiveSpans{{From: 2, To: 4, Jobs: 2, Base: 0, Next: 4}}
+	plan := queueEntry("g", -1, 5, window.ReplaceSpans(0, 4, 2, spans).OnceStored(1<<62+1, 300))
+	table.Apply(&plan)
+	if got := hex.EncodeToString(table.AppendQueues(nil)[windows:]); got != golden {
+		t.Errorf("the encoding has changed to %s", got)
 	}
 }

@@ -214,6 +214,8 @@ func FuzzParse(f *testing.F) {
 	w.Apply(&note, 0)
 	f.Add(note.Append((&Op{Kind: MakeSparse}).Append(Header{}.Append(nil), 0), 0))
 	f.Add(w.AppendSnapshot(nil))
+	plan := ReplaceSpans(0, 4, 2, ArchiveSpans{{From: 2, To: 4, Jobs: 2, Next: 4}}).OnceStored(1<<62, 9)
+	f.Add(plan.Append(Header{}.Append(nil), 0))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if head, ops, err := Parse(b, nil); err == nil {
 			again, previous := head.Append(nil), int64(0)
