@@ -78,6 +78,45 @@ func TestACrashLeavesEachJobEitherListedOrRequeued(t *testing.T) {
 	}
 }
 
+// Each of a requeue's operations on segments fails in turn. The broker then either continues or loses power. A failure
+// of the journal stops the broker, and is therefore a crash.
+func TestAFailedDiskOperationLeavesEachJobEitherListedOrRequeued(t *testing.T) {
+	for skip := 0; ; skip++ {
+		n, id, w := archivePages(t, "delete")
+		n.Stop()
+		shardtest.PowerLoss(n) // empties the cache
+		w.Wait(2 * time.Second)
+		fs := n.Disks[0].Dir.FS
+		fault := fs.Inject(&mem.Fault{Path: "topics/*", Skip: skip})
+		sendRequeue(w, 0, archivedJobs)
+		if n.RunUntilIdle(); fault.Hits() == 0 {
+			if skip == 0 {
+				t.Fatal("the requeue has not used the disk")
+			}
+			return
+		}
+		disk := fs.Crash(uint64(skip), mem.CrashOptions{Data: mem.FateRandom, Entries: mem.FateRandom, InFlight: mem.FateRandom})
+		passSlowly(n, 10*time.Second)
+		n.Responses()
+		wantListedOrRequeued(w, id, fmt.Sprintf("operation %d has failed", skip))
+		n.Restart(disk)
+		wantListedOrRequeued(w, id, fmt.Sprintf("a crash after operation %d has failed", skip))
+	}
+}
+
+// Backups and mirrors rely on this order to miss no job.
+func TestARequeuedJobStaysListedUntilItsCopyIsReadable(t *testing.T) {
+	n, id, w := archivePages(t, "delete")
+	sendRequeue(w, 0, archivedJobs)
+	for turn := 0; n.Turn(); turn++ {
+		parts := n.Owner(id).Parts(id)
+		listed, requeued := parts.Offsets.Table.Window(w.Group).Spans.Jobs(), int64(parts.HighWatermark())-archivedJobs
+		if listed+requeued < archivedJobs {
+			t.Fatalf("after turn %d, %d jobs are listed and %d are readable, want %d in all", turn, listed, requeued, archivedJobs)
+		}
+	}
+}
+
 // The disk hangs for longer than any timeout, and the operator tries again meanwhile.
 func TestAStalledDiskLeavesEachJobEitherListedOrRequeued(t *testing.T) {
 	for turns, working := 0, true; working; turns++ {

@@ -6,7 +6,9 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -103,4 +105,33 @@ func TestTheArchiveKeepsARequeuedJobUntilARestorePointHasItsCopy(t *testing.T) {
 	b.pass(8 * time.Second)
 	b.archive().flush()
 	b.archive().wantPoint("after it", 1, 1)
+}
+
+func TestARestorePointHasAJobEitherListedOrRequeued(t *testing.T) {
+	const offsetsSection, queuesSection = 2, 3
+	requeued := map[int64]bool{}
+	for turns, working := 0, true; working; turns++ {
+		b, w := newArchivingBroker(t)
+		r := w.Request(mail.RequestSettle)
+		r.Body = &mail.Settle{Group: w.Group, Ranges: []proto.SettledRange{shardtest.Outcome(proto.SettlementRequeue, 0, 0, 1)}}
+		b.Send(&r)
+		for range turns {
+			working = b.Turn()
+		}
+		b.flush()
+
+		var table offsetstate.Table
+		sections := b.pointSections()
+		if table.Restore(sections[offsetsSection]) != nil || table.RestoreQueues(sections[queuesSection]) != nil {
+			t.Fatalf("a flush after turn %d: the restore point is unreadable", turns)
+		}
+		point, _ := b.point()
+		listed, copies := table.Window(w.Group).Spans.Jobs(), int64(point.State.NextOffset)-1
+		if requeued[copies] = true; listed+copies != 1 {
+			t.Errorf("a flush after turn %d: the restore point has %d dead jobs and %d copies, want one in all", turns, listed, copies)
+		}
+	}
+	if !requeued[0] || !requeued[1] {
+		t.Errorf("the numbers of requeued jobs are %v, want a restore point before and after the requeue", requeued)
+	}
 }
