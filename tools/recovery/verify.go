@@ -102,8 +102,8 @@ func (a *application) observeGroups(found observed) {
 			found.add("group "+name, present)
 		}
 		if f := a.facts.get("group " + name); f.allows(absent) {
-			if err != nil && f.allows(present) && a.coordinatorsLag { // its partitions may still keep jobs for it
-				a.rejoin(name)
+			if err != nil && f.allows(present) && a.coordinatorsLag && a.partitionsHave(name) {
+				a.rejoin(name) // as disaster-recovery.md advises
 				err = nil
 			}
 			a.groups = slices.DeleteFunc(a.groups, func(g *group) bool { return g.name == name })
@@ -124,6 +124,15 @@ func (a *application) observeGroups(found observed) {
 			a.setting(name, c.Key).now = []string{c.Value}
 		}
 	}
+}
+
+// partitionsHave reports whether one of the topic's partitions keeps jobs for a queue group.
+func (a *application) partitionsHave(group string) bool {
+	partitions, err := a.admin.DescribeQueueIn(a.ctx, group, a.name)
+	if !errors.Is(err, pulsemq.ErrUnknownGroup) {
+		check(err)
+	}
+	return slices.ContainsFunc(partitions, func(p pulsemq.QueuePartition) bool { return p.Err == nil })
 }
 
 // rejoin makes the coordinator list a queue group again, so that it can be deleted.
@@ -249,13 +258,22 @@ func (a *application) drainWaiting(found observed, g *group) {
 	})
 }
 
+// leaderEpochs returns a number that rises whenever one of the topic's partitions gets a new leader.
+func (a *application) leaderEpochs() (sum int64) {
+	for _, p := range a.describe().Partitions {
+		sum += int64(p.LeaderEpoch)
+	}
+	return sum
+}
+
 // drainDead requeues and acks the dead jobs, except those that a compacted topic refuses. A requeue stops when
 // the topic is full, and continues once all groups have caught up.
 func (a *application) drainDead(found observed, keepOldest bool) {
+	epochs := a.leaderEpochs()
 	for last, more := time.Now(), true; more; {
 		more = false
 		for _, g := range a.groups {
-			requeued, uncounted := 0, false
+			requeued, blocked := 0, false
 			for _, p := range a.describeQueue(g) {
 				if p.Dead == 0 {
 					continue
@@ -266,12 +284,14 @@ func (a *application) drainDead(found observed, keepOldest bool) {
 				}
 				n, full := a.requeueRange(g, p.Partition, base, math.MaxInt64)
 				requeued, more = requeued+n, more || full || n > 0
-				// After a failover, the SDK repeats the request, and the new leader counts only its own jobs.
-				uncounted = uncounted || full && a.has("cluster")
+				blocked = blocked || full
 			}
-			progressed := requeued > 0
-			if !progressed && !uncounted {
-				continue
+			if requeued == 0 {
+				if !blocked || epochs == a.leaderEpochs() {
+					continue
+				}
+				// After a failover, the SDK repeats the request, and the new leader counts only its own jobs.
+				epochs = a.leaderEpochs()
 			}
 			for _, other := range a.groups {
 				// On a compacted topic, one requeued job can replace another.
@@ -284,9 +304,7 @@ func (a *application) drainDead(found observed, keepOldest bool) {
 					return dead
 				})
 			}
-			if progressed {
-				last = time.Now()
-			}
+			last = time.Now()
 		}
 		if time.Since(last) > patience {
 			queues := map[string][]pulsemq.QueuePartition{}
