@@ -25,8 +25,11 @@ type audit struct {
 	replacements replacements
 	// tombstonesNext is the offset after the last tombstone that was dropped as expired, or 0.
 	tombstonesNext core.Offset
-	kept           []uint64 // a bit for each offset of the current batch
 	input, output  format.Scanner
+
+	// The records that the output has kept of the current batch, and their checksums in the output and in the input.
+	kept            deltaSet
+	found, expected recordSum
 }
 
 // audit checks the outputs of a pass that began with the given history.

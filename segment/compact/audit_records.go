@@ -2,10 +2,8 @@ package compact
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -98,32 +96,32 @@ func (a *audit) compareBatches(payload, kept []byte) error {
 
 // compareRecords checks a batch against what is left of it, which may be nil.
 func (a *audit) compareRecords(in, out proto.Batch) error {
-	words := int(in.NextOffset()-in.BaseOffset()+63) / 64
-	a.kept = slices.Grow(a.kept[:0], words)[:words]
-	clear(a.kept)
-	var found, expected uint32 // checksums of the kept records
+	a.kept = a.kept[:0]
+	a.found.reset()
+	a.expected.reset()
+	streamed := a.pass.streamed
 	if out != nil {
 		if out.ValidateCRC() != nil || out.NextOffset() != in.NextOffset() {
 			return unaccountedOffset(in.BaseOffset(), "is in a corrupt batch")
 		}
 		if err := a.allRecords(out, func(r *proto.Record) error {
-			i := r.Offset - in.BaseOffset()
-			a.kept[i/64] |= 1 << (i % 64)
-			found = sumRecord(found, r)
+			a.kept.add(r.Offset - in.BaseOffset())
+			a.found.add(r)
 			return nil
 		}); err != nil {
 			return err
 		}
 	}
 	err := a.allRecords(in, func(r *proto.Record) error {
-		if i := r.Offset - in.BaseOffset(); a.kept[i/64]&(1<<(i%64)) == 0 {
+		if !a.kept.has(r.Offset - in.BaseOffset()) {
 			return a.noteDropped(r)
 		}
 		a.replacements.note(r, false)
-		expected = sumRecord(expected, r)
+		a.expected.add(r)
 		return nil
 	})
-	if err == nil && found != expected {
+	hasContents := a.pass.streamed == streamed
+	if err == nil && (a.found.identity != a.expected.identity || hasContents && a.found.contents != a.expected.contents) {
 		return unaccountedOffset(in.BaseOffset(), "is in a batch whose records have changed")
 	}
 	return err
@@ -163,17 +161,6 @@ func (a *audit) allRecords(b proto.Batch, each func(*proto.Record) error) (err e
 		return unaccountedOffset(next, "cannot be decoded")
 	}
 	return nil
-}
-
-// sumRecord adds a record to a checksum. It omits the value's bytes, which a stream doesn't return.
-func sumRecord(sum uint32, r *proto.Record) uint32 {
-	var b [17]byte
-	binary.BigEndian.PutUint64(b[:], uint64(r.Offset))
-	binary.BigEndian.PutUint64(b[8:], uint64(r.Timestamp))
-	if r.Value == nil {
-		b[16] = 1
-	}
-	return crc32.Update(crc32.Update(sum, format.Castagnoli, b[:]), format.Castagnoli, r.Key)
 }
 
 func unaccountedOffset(offset int64, problem string) error {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -15,23 +16,24 @@ import (
 
 // auditedLog returns two segments with every kind of content that an audit distinguishes.
 func auditedLog(t *testing.T) *keyedLog {
-	l := newKeyedLog(t)
+	l, mixed := newKeyedLog(t), value("mixed", "body")
+	mixed.Headers = []proto.Header{{Key: []byte("name"), Value: []byte("content")}}
 	l.writes(proto.Record{Timestamp: 1, Value: []byte("no key")}, value("only", "v"), tombstone("young"))
 	l.segment(func(w *formattest.SegmentWriter) {
 		w.Write(w.Index, func() { l.frame(w, proto.CodecNone, -1, []proto.Record{value("twice", "old")}) })
 		w.Write(w.Index, func() {
 			w.Frame(format.FrameState, 0, []byte("state"))
 			l.abortedBatch(w)
-			l.frame(w, proto.CodecNone, -1, []proto.Record{value("twice", "older"), value("mixed", "v")})
+			l.frame(w, proto.CodecNone, -1, []proto.Record{value("twice", "older"), mixed})
 			l.frame(w, proto.CodecNone, -1, []proto.Record{value("twice", "new")})
 		})
 	})
 	return l
 }
 
-// changeKey changes a key in the frame that the pass is about to copy.
-func changeKey(c *Pass, key string) {
-	if i := bytes.Index(c.scanner.Payload, []byte(key)); i >= 0 {
+// changeText changes a text in the frame that the pass is about to copy.
+func changeText(c *Pass, text string) {
+	if i := bytes.Index(c.scanner.Payload, []byte(text)); i >= 0 {
 		c.scanner.Payload[i]++
 	}
 }
@@ -63,9 +65,15 @@ func TestAuditRejectsAFaultyOutput(t *testing.T) {
 		{name: "a changed entry", want: "has changed",
 			fault: func(_ *keyedLog, c *Pass) { c.scanner.Frame.Term++ }},
 		{name: "a corrupt batch", want: "corrupt batch",
-			fault: func(_ *keyedLog, c *Pass) { changeKey(c, "only") }},
+			fault: func(_ *keyedLog, c *Pass) { changeText(c, "only") }},
 		{name: "a changed record", want: "records have changed",
-			fault: func(_ *keyedLog, c *Pass) { changeKey(c, "mixed") }},
+			fault: func(_ *keyedLog, c *Pass) { changeText(c, "mixed") }},
+		{name: "a changed value", want: "records have changed",
+			fault: func(_ *keyedLog, c *Pass) { changeText(c, "body") }},
+		{name: "a changed header name", want: "records have changed",
+			fault: func(_ *keyedLog, c *Pass) { changeText(c, "name") }},
+		{name: "a changed header value", want: "records have changed",
+			fault: func(_ *keyedLog, c *Pass) { changeText(c, "content") }},
 		{name: "a gap", want: "has a gap at offset 3",
 			fault: func(l *keyedLog, c *Pass) { // the second input's first entry is corrupt while the pass reads it
 				file := l.files.Get(l.t, l.segments[1].path(c.Dir))
@@ -113,5 +121,21 @@ func TestABatchWithRepeatedOffsetsDoesNotStopCompaction(t *testing.T) {
 	c := l.newPass(1 << 30)
 	if c.Run(); c.Err != nil || len(c.Outputs) != 1 {
 		t.Errorf("got %v and %d outputs, want one output", c.Err, len(c.Outputs))
+	}
+}
+
+// A mirror stores its source's missing offsets as an empty batch.
+func TestAuditNeedsNoMemoryForAGap(t *testing.T) {
+	l := newKeyedLog(t)
+	l.segment(func(w *formattest.SegmentWriter) {
+		w.Write(0, func() { w.Frame(format.FrameData, math.MaxInt32, proto.AppendEmptyBatch(nil, 0, math.MaxInt32, -1)) })
+	})
+	c := l.newPass(1 << 30)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	c.Run()
+	runtime.ReadMemStats(&after)
+	if bytes := after.TotalAlloc - before.TotalAlloc; c.Err != nil || len(c.Outputs) != 1 || bytes > 32<<20 {
+		t.Errorf("got %v and %d outputs after allocating %d bytes, want one output", c.Err, len(c.Outputs), bytes)
 	}
 }

@@ -121,6 +121,7 @@ type Pass struct {
 	records   proto.RecordIterator
 	filter    proto.BatchFilter
 	payload   []byte
+	streamed  int // counts the batches that were read as a stream
 }
 
 // Segment is one input.
@@ -530,6 +531,7 @@ func (c *Pass) eachRecord(b proto.Batch, each func(*proto.Record) bool) error {
 // stream calls read with a growing buffer, for a batch whose records don't fit in memory. Skipping the batch
 // instead would bring back deleted keys once their tombstones are gone.
 func (c *Pass) stream(b proto.Batch, read func(proto.BatchStream) error) error {
+	c.streamed++
 	err := format.WithinBudget(c.Decompress, b, func(bytesMax int) error {
 		return read(proto.BatchStream{Batch: b, BufferBytesMax: bytesMax, RecordBytesMax: format.RecordBytesMax})
 	}, func() {})
