@@ -1,6 +1,9 @@
 package compact
 
-import "github.com/pulsemq/pulsemq/segment/format"
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
 
 // Bounds returns the bounds of the first segment. The others must follow it in the same log.
 func Bounds(segments []Segment) format.CompactionBounds {
@@ -38,4 +41,13 @@ func (c *Pass) outputBounds(group []Segment) format.CompactionBounds {
 		}
 	}
 	return b
+}
+
+// highestApplied returns the highest Applied in the segments' headers. It is below the clean point if the pass that
+// moved that point has skipped a segment, or has recorded no bounds.
+func highestApplied(segments []Segment) (applied core.Offset) {
+	for i := range segments {
+		applied = max(applied, segments[i].Header.Bounds.Applied)
+	}
+	return applied
 }

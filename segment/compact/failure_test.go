@@ -50,7 +50,8 @@ func (f flakyFile) ReadAt(b []byte, at int64) (int, error) {
 // newPass returns a pass over all segments that has not run yet.
 func (l *keyedLog) newPass(segmentBytes int64) *Pass {
 	c := &Pass{Files: l.files, Clock: l.clock, Dir: formattest.PartitionDir, Segments: slices.Clone(l.segments),
-		NumberNext: l.next, SegmentBytes: segmentBytes, MapBytes: 1 << 20, TombstoneRetention: testRetention}
+		NumberNext: l.next, SegmentBytes: segmentBytes, MapBytes: 1 << 20, TombstoneRetention: testRetention,
+		RecordBounds: l.recordBounds}
 	l.next += core.SegmentNumber(len(l.segments))
 	return c
 }
@@ -183,6 +184,32 @@ func TestASkippedSegmentThatRecoversBringsNoKeyBack(t *testing.T) {
 		t.Error(err)
 	}
 	l.wantOnlyLiveKeys("after the segment has recovered")
+}
+
+// A repair may drop the tombstones below CompactionBounds.Applied.
+func TestBoundsCoverNoTombstoneThatASkippedSegmentHasMissed(t *testing.T) {
+	for skipped := range 3 {
+		l := deletionsLog(t)
+		l.recordBounds = true
+		l.skipOnce(skipped)
+		l.writes(value("e", "v"))
+		l.complete(l.newPass(1))
+		if applied := l.segments[3].Header.Bounds.Applied; applied != l.offset {
+			t.Fatalf("segment %d: the pass has applied offset %d, want %d", skipped, applied, l.offset)
+		}
+		records, _, err := l.read()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range records {
+			if key := string(r.Key); r.Value != nil && (key == "early" || key == "late") {
+				t.Errorf("segment %d: the bounds cover the tombstone of %q, but its value remains", skipped, key)
+			}
+		}
+		if l.writes(value("f", "v")); l.complete(l.newPass(1)).StartedOver {
+			t.Errorf("segment %d: compaction has started over twice", skipped)
+		}
+	}
 }
 
 func TestTombstonesAreCheckedInRoundsIfTheyExceedTheMemory(t *testing.T) {

@@ -265,8 +265,12 @@ func (c *Pass) writeOutputs(points format.CleanPoints) error {
 		}
 		return c.rewrite(c.Segments, 0, func() format.CleanPoints { return cmp.Or(c.TrimHistory, points) })
 	}
+	applied := highestApplied(c.Segments)
 	if c.excludeUndecided(); c.missedTransactions(points.Next()) {
 		return errNotClean
+	}
+	if c.RecordBounds && len(c.Skipped) == 0 && applied < points.Next() {
+		return errNotClean // the outputs' bounds would cover keys that no pass has collected
 	}
 	if len(c.Skipped) == 0 {
 		c.droppable = points.Droppable(c.Clock.Now(), c.TombstoneRetention)

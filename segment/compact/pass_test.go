@@ -35,6 +35,8 @@ type keyedLog struct {
 	index    core.Index
 	term     core.Term
 
+	recordBounds bool // for newPass
+
 	records   []proto.Record // by offset
 	sequences map[int64]int32
 	producers map[int64]int32 // next sequence
