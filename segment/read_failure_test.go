@@ -22,12 +22,15 @@ func TestAnOutageOfTheDiskIsReportedAndForgotten(t *testing.T) {
 	r, o, g, lines := coldFixture(t)
 	r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: g.path, Count: -1})
 	o.verify() // not even an operator's scrub makes readers skip the records
+	r.tick(readFailureNanos)
+	logged := strings.Count(lines(), "a disk read failed")
 	for range 100 {
 		if _, err := o.read(g.header.BaseOffset, g.next, 64<<10); !errors.Is(err, ErrReadFailed) {
 			t.Fatalf("got %v, want a read error", err)
 		}
 	}
-	if !r.store.Stats().ReadsFailing || strings.Count(lines(), "a disk read failed") != 1 || strings.Contains(lines(), "bad magic") {
+	if !r.store.Stats().ReadsFailing || strings.Count(lines(), "a disk read failed") > logged+1 || logged == 0 ||
+		strings.Contains(lines(), "bad magic") {
 		t.Errorf("want the metric and one line about the disk, got:\n%s", lines())
 	}
 	if len(o.log.CorruptRanges()) == 0 {
@@ -41,6 +44,30 @@ func TestAnOutageOfTheDiskIsReportedAndForgotten(t *testing.T) {
 		t.Errorf("after the outage, reads are failing: %t, and %v are listed", failing, o.log.CorruptRanges())
 	}
 	o.check(0)
+}
+
+// A listed range starts a repair, and makes a leader hand over.
+func TestAScrubListsOnlyLastingReadErrors(t *testing.T) {
+	for name, fault := range map[string]mem.Fault{"a file": {}, "a block": {Start: 8 << 10, End: 9 << 10}} {
+		for _, operator := range []bool{false, true} {
+			for seconds, want := range map[int]uint64{15: 0, 30: 1} {
+				r, o, g, _ := coldFixture(t)
+				fault := r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: g.path, Count: -1, Start: fault.Start, End: fault.End})
+				if r.store.Rescan(o.log); operator {
+					r.store.Verify(o.log)
+				}
+				for i := range 600 {
+					if r.tick(1e8); i == 10*seconds {
+						r.fs.ClearFaults()
+					}
+				}
+				if got := r.store.Stats().Corruptions; got != want || fault.Hits() == 0 || o.log.scrub.requested {
+					t.Errorf("%s failed for %d seconds (operator: %t): got %d corrupt ranges, want %d; still scrubbing: %t",
+						name, seconds, operator, got, want, o.log.scrub.requested)
+				}
+			}
+		}
+	}
 }
 
 // retryReads reads a whole log once a second, as its consumers would, and returns the last error.

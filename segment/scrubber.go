@@ -20,6 +20,8 @@ const (
 	scrubBytesPerSecondMin = 8 << 20
 	// scrubCountNanos is how often a pass adjusts the automatic rate to the stored bytes.
 	scrubCountNanos = 3600e9
+	// scrubRetryNanos is how long a range must be unreadable before it is listed. It is the same as for a bad sector.
+	scrubRetryNanos = 20e9
 )
 
 // scrubber rereads the sealed data of a store's logs to find corruption, at a limited rate. A pass
@@ -55,7 +57,9 @@ type scrubber struct {
 	from      format.SealedPoint // start of the next range; zero for the first frame
 	cursor    *scrubCursor       // pass or request, whichever has selected current
 	running   bool
-	detaching bool // release current after the running range
+	detaching bool  // release current after the running range
+	failedAt  int64 // monotonic; when the range first had a read error, or 0
+	retryAt   int64 // monotonic
 	budget    scrub.Budget
 	job       scrub.Job // the running range; its buffers are reused for the whole pass
 
@@ -136,6 +140,9 @@ func (c *scrubber) tick() {
 		if c.job.OnDone != nil {
 			c.job = scrub.Job{}
 		}
+		return
+	}
+	if c.mono < c.retryAt {
 		return
 	}
 	if c.mono-c.countedAt >= scrubCountNanos {
@@ -307,7 +314,7 @@ func (c *scrubber) detach(g *segment) {
 // release stops reading the current segment, so that it can be removed.
 func (c *scrubber) release() {
 	g := c.current
-	c.current, c.detaching = nil, false
+	c.current, c.detaching, c.failedAt = nil, false, 0
 	c.removals.unpin(g)
 }
 
@@ -317,17 +324,52 @@ func (c *scrubber) rangeDone(j *scrub.Job) {
 	c.running = false
 	c.budget.Spend(j.BytesRead)
 	c.stats.ScrubBytes += uint64(max(j.BytesRead, 0))
-	if c.cursor == &c.pass {
-		c.passBytesLeft -= j.BytesRead
+	gone := g.removing || g.log.state == logDropped
+	if !gone {
+		c.reportHeader(g.log, j)
 	}
-	if !g.removing && g.log.state != logDropped {
-		c.reportFindings(g, j)
+	retries := !gone && c.retriesRange(g, j)
+	if !retries {
+		if c.cursor == &c.pass {
+			c.passBytesLeft -= j.BytesRead
+		}
+		if !gone {
+			c.reportFindings(g, j)
+		}
+		c.from, c.failedAt = j.Next, 0
 	}
-	c.from = j.Next
-	if j.Finished || c.detaching || g.removing || c.stopping || g.log.state == logDropped {
+	if j.Finished && !retries || c.detaching || gone || c.stopping {
 		c.release()
 	}
 	c.save(false)
+}
+
+// retriesRange reports whether a range is read again, because its read errors may be brief. Listing it would start a
+// repair, and an operator's scrub would let readers skip it.
+func (c *scrubber) retriesRange(g *segment, j *scrub.Job) bool {
+	i := slices.IndexFunc(j.Holes, g.isUnconfirmed)
+	if i < 0 {
+		return false
+	}
+	if c.failedAt = cmp.Or(c.failedAt, max(c.mono, 1)); c.mono-c.failedAt >= scrubRetryNanos {
+		return false
+	}
+	_ = c.readFailed(j.Path, j.Holes[i].Cause)
+	c.retryAt = c.mono + sectorCheckNanos
+	return true
+}
+
+// reportHeader reports a corrupt header, which the job has tried to rewrite.
+func (c *scrubber) reportHeader(l *Log, j *scrub.Job) {
+	if j.HeaderErr == nil {
+		return
+	}
+	if c.recordHarmlessCorruption(l, j.Path, 0, j.HeaderErr, msgCorruptHeader) {
+		c.stats.ScrubFiles++
+	}
+	if j.HeaderRepaired {
+		l.clearHarmlessCorruption(j.Path)
+	}
 }
 
 // reportFindings reports corruption and schedules a rebuild of corrupt index and state files.
@@ -343,14 +385,6 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 	added, records := c.recordHoles(l, j.Path, j.Holes, msgCorruptSegment)
 	c.stats.ScrubRecords += uint64(records)
 	c.stats.ScrubFiles += uint64(added - records)
-	if j.HeaderErr != nil {
-		if c.recordHarmlessCorruption(l, j.Path, 0, j.HeaderErr, msgCorruptHeader) {
-			c.stats.ScrubFiles++
-		}
-		if j.HeaderRepaired {
-			l.clearHarmlessCorruption(j.Path)
-		}
-	}
 	switch {
 	case j.Err == nil:
 	case errors.Is(j.Err, fs.ErrNotExist):
