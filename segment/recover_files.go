@@ -153,24 +153,26 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 	if readErr != nil { // a later attempt may find the header intact
 		return false, fmt.Errorf("%s: %w", g.path, readErr)
 	}
-	if len(b) < format.FileHeaderBytes+2*format.FrameHeaderBytes ||
-		format.AllZero(b[format.FileHeaderBytes:format.FileHeaderBytes+2*format.FrameHeaderBytes]) {
+	noFirstWrite := len(b) < format.FileHeaderBytes+2*format.FrameHeaderBytes ||
+		format.AllZero(b[format.FileHeaderBytes:format.FileHeaderBytes+2*format.FrameHeaderBytes])
+	if noFirstWrite {
 		if zeros, readErr := zerosAfterHeader(f, size); readErr != nil {
 			return false, fmt.Errorf("%s: %w", g.path, readErr)
-		} else if !zeros {
-			return false, fmt.Errorf("cannot recover segment %s: its header and first write are both corrupt, so the offsets of the remaining data are unknown: %w",
-				g.path, err)
+		} else if zeros {
+			s.log.Info("removing a segment that was only partly created", "file", g.path)
+			if err := s.ports.FS.Remove(g.path); err != nil {
+				return false, err
+			}
+			return false, s.ports.FS.SyncDir(path.Dir(g.path))
 		}
-		s.log.Info("removing a segment that was only partly created", "file", g.path)
-		if err := s.ports.FS.Remove(g.path); err != nil {
-			return false, err
-		}
-		return false, s.ports.FS.SyncDir(path.Dir(g.path))
 	}
 	if h, ok, readErr := r.copiedHeader(g); readErr != nil {
 		return false, readErr
 	} else if ok {
 		g.header = h
+	} else if noFirstWrite {
+		return false, fmt.Errorf("cannot recover segment %s: its header and first write are both corrupt, so the offsets of the remaining data are unknown: %w",
+			g.path, err)
 	} else {
 		mark, markErr := format.ParseFrameHeader(b[format.FileHeaderBytes:])
 		first, firstErr := format.ParseFrameHeader(b[format.FileHeaderBytes+format.FrameHeaderBytes:])

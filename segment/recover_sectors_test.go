@@ -151,3 +151,57 @@ func TestAConfirmedBadSectorInTheTailIsNotTruncated(t *testing.T) {
 		t.Errorf("the log has opened without its end after %d seconds", seconds)
 	}
 }
+
+// The manual has the operator replace a segment with a copy that has zeros for the unreadable blocks.
+func TestALogOpensOnceItsUnreadableBlocksAreZeros(t *testing.T) {
+	const stripe = 64 << 10
+	for _, test := range []struct {
+		name       string
+		segment    int
+		start, end int64 // from the end of the file if start is negative
+	}{
+		{"a stripe", 0, 8 << 10, 8<<10 + stripe},
+		{"a header", 0, 0, format.FileHeaderBytes},
+		{"the first stripe", 0, 0, stripe},
+		{"the last segment's header", 1, 0, format.FileHeaderBytes},
+		{"the last segment's first stripe", 1, 0, stripe},
+		{"the end of the log", 1, -stripe, 0},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			r := newFixture(t, func(o *storeFixtureOptions) { o.store.ScrubNanos = -1 })
+			o := r.serve(1)[0]
+			for i := range 8 {
+				o.log.writing.rollWanted = i == 4
+				o.append(1, 70<<10)
+				r.settle()
+			}
+			g := o.log.segments[test.segment]
+			r.stop()
+			if test.start < 0 {
+				test.start, test.end = g.position+test.start, g.position
+			}
+			f, err := r.fs.Open(g.path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, err = f.WriteAt(make([]byte, test.end-test.start), test.start)
+			if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+				t.Fatal(err)
+			}
+			r.start()
+			o = r.open(1)
+			r.store.Start()
+			lost := 0
+			for offset := range core.Offset(8) {
+				if _, err := o.read(offset, offset+1, 128<<10); errors.As(err, new(*CorruptError)) {
+					lost++
+				} else if err != nil {
+					t.Fatalf("offset %d: %v", offset, err)
+				}
+			}
+			if lost > 1 || o.log.EndOffset() != 8 {
+				t.Errorf("%d messages are lost and the log ends at %d, want at most 1 and 8", lost, o.log.EndOffset())
+			}
+		})
+	}
+}
