@@ -161,8 +161,8 @@ var recovery = []mutant{
 	{
 		Name:  "audit-changed-record",
 		Rule:  "The records that compaction keeps are those of its inputs.",
-		Find:  "if err == nil && found != expected {",
-		Put:   "if err == nil && found != expected && false {",
+		Find:  "if err == nil && (a.found.identity != a.expected.identity || hasContents && a.found.contents != a.expected.contents) {",
+		Put:   "if _ = hasContents; false {",
 		Tests: []string{"TestAuditRejectsAFaultyOutput"},
 	},
 	{
