@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
@@ -43,4 +44,46 @@ func TestACopyThatLacksRecordsReplacesNoLog(t *testing.T) {
 		t.Fatalf("got %v, want the copy to be rejected and the log to be unchanged", err)
 	}
 	r.mustCopy(leader)
+}
+
+// A tiered source starts a copy at its first segment, as if the bucket had the earlier records.
+func TestACopyKeepsTheFirstRecordsThatATieredSourceHasLost(t *testing.T) {
+	leader, r := coldReplicas(t)
+	want, first := r.records(), leader.log.segments[0]
+	leader.stop()
+	if err := errors.Join(leader.fs.Remove(first.path), format.SyncDirs(leader.fs, leader.log.id.dir())); err != nil {
+		t.Fatal(err)
+	}
+	leader.powerCut()
+	leader.commitAll()
+	leader.configure(func(o *LogOptions) { o.Tiered = true })
+	if err := r.copyFrom(leader, func() {}); !errors.Is(err, errCopyIncomplete) {
+		t.Fatalf("got %v, want the first copy to be rejected", err)
+	}
+	if r.mustCopy(leader); !bytes.Equal(r.records(), want) {
+		t.Error("the follower has lost records")
+	}
+}
+
+func TestACopyKeepsRecordsThatAreMissingFromTheBucket(t *testing.T) {
+	leader, r := newTieredLeader(t, 40, tiered(-1, 0)), newReplica(t, tiered(-1, -1))
+	r.catchUp(leader.fixtureReplica)
+	r.commitAll()
+	leader.upload(20)
+	leader.idle()
+	leader.manifest.MissingNext = 4
+	leader.upload(20)
+	if err := r.copyFrom(leader.fixtureReplica, func() {}); !errors.Is(err, errCopyIncomplete) {
+		t.Fatalf("got %v, want the first copy to be rejected", err)
+	}
+	before := r.store.Stats().CopiedBytes
+	copied := func() core.Offset { return core.Offset(r.store.Stats().CopiedBytes-before) / tieredRecordBytes }
+	err := r.copyFrom(leader.fixtureReplica, func() {
+		if next := 20 + copied(); next > leader.manifest.Next && next < 38 {
+			leader.upload(next) // the source's start keeps moving
+		}
+	})
+	if r.wantStarts("after the copy", 0, 0); err != nil || copied() != 40 {
+		t.Errorf("%d records were copied, want each of 40 once; the error is %v", copied(), err)
+	}
 }

@@ -61,7 +61,7 @@ func (c *Copy) swap() {
 	// The owner must reject a bad state now, because the later steps cannot be undone.
 	before := l.owner.Snapshot(nil)
 	err := l.owner.Restore(c.piece.State.Owner)
-	remoteEnd := l.offloadLimit()
+	remote := l.remoteOffsets()
 	core.Assert(l.owner.Restore(before) == nil, "a log's owner must be able to restore its own state")
 	if err != nil {
 		s.log.Error("cannot read the state copied from another replica",
@@ -69,9 +69,10 @@ func (c *Copy) swap() {
 		c.fail(err)
 		return
 	}
-	if err := c.checkCoverage(remoteEnd); err != nil {
+	if err := c.checkCoverage(remote); err != nil {
 		s.log.Error("cannot replace a replica with an incomplete copy; will retry", append(l.logAttrs(), "error", err)...)
 		s.Rescan(l) // it may lack those records without knowing it
+		l.replica.copyKeepsStart = true
 		c.fail(err)
 		return
 	}
@@ -147,6 +148,7 @@ func (c *Copy) install() {
 	g.lastIndex, g.next, g.statePoint, g.stateVerified = l.index, l.end, l.index, true
 	l.sealed, l.term = g.end(), l.lastTerm()
 	r.copy, r.paused, r.epochStart, r.unapplied = nil, false, 0, unappliedFrames{}
+	r.copyKeepsStart = false
 	l.setApplied(l.index, l.end)
 	core.Assert(l.owner.Restore(state.Owner) == nil, "a log's owner must be able to restore a state that it accepted before")
 	g.stateOffloadLimit = l.offloadLimit()

@@ -52,6 +52,8 @@ type logReplica struct {
 	paused                                 bool // accepts no frames while its files are being changed
 
 	copy *Copy // the incoming copy, until its directory is gone
+	// copyKeepsStart is set after a copy has lacked records of this log. The next one begins where the log does.
+	copyKeepsStart bool
 }
 
 // closedFrame is a frame that has not been passed to ReplicaOwner.FrameClosed yet.

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
 )
 
@@ -39,6 +40,14 @@ func (l *Log) offloadLimit() core.Offset {
 		return m.Next
 	}
 	return 0
+}
+
+// remoteOffsets returns the offsets below offloadLimit that come after all records which the bucket is known to lack.
+func (l *Log) remoteOffsets() (r format.OffsetRange) {
+	if r.Next = l.offloadLimit(); r.Next > 0 {
+		r.First = l.manifest().MissingNext
+	}
+	return r
 }
 
 // MayOffload reports whether this replica may give up local records that are in the bucket. That
