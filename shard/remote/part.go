@@ -50,6 +50,8 @@ type Part struct {
 	knownIndex core.Index
 	tookOver   bool  // knownIndex is set
 	rewriteAt  int64 // monotonic; no rewrite starts before then
+	// rewriteErr is why the last rewrite of a log that doesn't offload has failed its check, until one succeeds.
+	rewriteErr error
 
 	fencedBy string // the key that has fenced the partition, or ""
 	resuming bool   // an operator has asked to delete the keys that fence it
@@ -144,6 +146,7 @@ func (p *Part) step() {
 	if mode := p.wantedMode(); mode != p.mode {
 		p.endSession()
 		p.mode, p.fencedBy, p.changedSince, p.flushIndex = mode, "", never, 0
+		p.rewriteErr = nil
 	}
 	p.noteChange()
 	if p.fencedBy != "" {

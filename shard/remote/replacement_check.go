@@ -77,7 +77,10 @@ func (s *session) rejectDraft(err error) {
 	s.Shard.Ports.Log.Error("an upload of a partition is incomplete, so it replaces nothing; will retry",
 		s.logAttrs("error", err)...)
 	if s.rewrites.running {
-		s.abandonRewrite()
+		if !s.manifest.draft.Offloads {
+			s.rewriteErr = err
+		}
+		s.abandonRewrite(0)
 	} else {
 		s.endSession()
 	}

@@ -84,11 +84,16 @@ func TestARewriteThatLacksAnObjectReplacesNothing(t *testing.T) {
 	if b.wait(time.Minute); !slices.Equal(b.manifest().Entries[:len(before)], before) {
 		t.Fatalf("the manifest has changed from %+v to %+v", before, b.manifest().Entries)
 	}
-	b.wait(8 * core.Day)
-	b.wait(2 * sweepInterval)
-	if slices.Equal(b.manifest().Entries[:1], before[:1]) {
-		t.Error("the rewrite was not tried again")
+	if b.flush(); b.status().LastErr == nil {
+		t.Error("the status does not show that the rewrite has failed")
 	}
+	for range 4 {
+		b.wait(sweepInterval)
+	}
+	if err := b.status().LastErr; err != nil || slices.Equal(b.manifest().Entries[:1], before[:1]) {
+		t.Errorf("the rewrite was not tried again, and the error is %v", err)
+	}
+	b.wait(2 * sweepInterval)
 	b.wantProtected()
 	b.wantNoGarbage()
 }

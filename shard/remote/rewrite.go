@@ -2,6 +2,7 @@ package remote
 
 import (
 	"slices"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -46,8 +47,9 @@ func (s *session) rewriteDue() bool {
 	case !s.due(s.rewriteAt):
 		return false
 	case d.Offloads || len(d.Entries) == 0:
+		s.rewriteErr = nil // no objects are left to replace
 		return r.repair != nil
-	case slices.ContainsFunc(d.Origins, inherited), s.missingObjects() > 0:
+	case slices.ContainsFunc(d.Origins, inherited), s.missingObjects() > 0, s.rewriteErr != nil:
 		return true
 	case !s.compacts() || !s.due(r.checkAt):
 		return false
@@ -106,16 +108,15 @@ func (s *session) finishRewrite() bool {
 		return false
 	}
 	s.endRewrite()
-	s.rewrites.finishedAt, s.manifest.needsPoint = s.Shard.Now, true
+	s.rewrites.finishedAt, s.manifest.needsPoint, s.rewriteErr = s.Shard.Now, true, nil
 	s.sweeps.wantFull, s.verified.missing = true, missingObjects{}
 	return true
 }
 
-// abandonRewrite goes back to the committed manifest, and postpones the next rewrite. The new session must
-// get to its first sweep before then, or the objects of every failed attempt would stay in the bucket.
-func (s *session) abandonRewrite() {
-	o := s.shared.options()
-	s.rewriteAt = s.Shard.Now + int64(max(o.RewriteInterval, 2*o.SweepInterval))
+// abandonRewrite goes back to the committed manifest, and postpones the next rewrite by at least delay. The new
+// session must get to its first sweep before then, or the objects of every failed attempt would stay in the bucket.
+func (s *session) abandonRewrite(delay time.Duration) {
+	s.rewriteAt = s.Shard.Now + int64(max(delay, 2*s.shared.options().SweepInterval))
 	s.endSession()
 }
 

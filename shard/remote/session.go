@@ -172,6 +172,6 @@ func (s *session) exported(e *segment.Export) {
 	if s.exportGaps >= gapTriesMin && !s.skippable().Contains(e.Gap) {
 		s.Shard.Ports.Log.Error("cannot upload a partition again, because its log is corrupt; the bucket keeps its older objects",
 			s.logAttrs("error", e.Err)...)
-		s.abandonRewrite()
+		s.abandonRewrite(s.shared.options().RewriteInterval)
 	}
 }

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"errors"
 	"math"
 
@@ -42,7 +43,7 @@ type Status struct {
 	MissingObjects int
 	MissingKey     string
 
-	LastErr error // of a request or a read of the log that is being retried
+	LastErr error // of a request, a read of the log or a rewrite that is being retried
 }
 
 // verification is the progress and the result of a partition's full sweeps.
@@ -94,7 +95,7 @@ func (p *Part) missingObjects() int {
 func (p *Part) Status() Status {
 	v := &p.verified
 	status := Status{Uploading: p.uploads(), Fenced: p.fencedBy != "", FencedBy: p.fencedBy,
-		Verifying: v.requested || v.running, VerifiedTime: v.time, VerifyErr: v.err, LastErr: p.lastError}
+		Verifying: v.requested || v.running, VerifiedTime: v.time, VerifyErr: v.err, LastErr: cmp.Or(p.lastError, p.rewriteErr)}
 	if status.MissingObjects = p.missingObjects(); status.MissingObjects > 0 {
 		status.MissingKey = v.missing.firstKey
 	}
