@@ -24,23 +24,35 @@ func (r *localReplica) targetsComplete(target []core.NodeID) bool {
 	if !slices.ContainsFunc(a.Voters[:a.Voters.Count()], func(node core.NodeID) bool { return !a.Target.Has(node) }) {
 		return true
 	}
-	if m.Ports.Members.Load().Level() < core.LevelIntegrity {
+	if !m.HasLevel(core.LevelIntegrity) {
 		// A replica reports the gaps in its copy while it still counts as copying.
-		return !slices.ContainsFunc(target, func(node core.NodeID) bool {
-			return !a.Voters.Has(node) && (r.log.IsCopying(node) || r.awaitsRepair(node))
-		})
+		added := slices.DeleteFunc(slices.Clone(target), a.Voters.Has)
+		if slices.ContainsFunc(added, r.awaitsRepair) {
+			r.reportWaitingMove(a.Leader, "unknown")
+			return false
+		}
+		return !slices.ContainsFunc(added, r.log.IsCopying)
 	}
 	check := r.log.CheckMove(target)
 	switch reports := &r.moveReports; {
-	case check.Holder != 0 && m.Now >= reports.warnAt:
-		reports.warnAt = m.Now + moveWarnInterval
-		m.Store.Rescan(p.Log)
-		m.Ports.Log.Warn("a replica move is waiting, because a new replica lacks messages that an old one may have",
-			"topic", p.Topic.Name, "partition", int(p.Number), "node", int(check.Holder), "offsets", check.Offsets.String())
+	case check.Holder != 0:
+		r.reportWaitingMove(check.Holder, check.Offsets.String())
 	case check.Ready && len(check.Offsets) > 0 && reports.lossEpoch != a.Epoch:
 		reports.lossEpoch = a.Epoch
 		m.Ports.Log.Error("a partition is moving without messages that are corrupt on every available replica",
 			"topic", p.Topic.Name, "partition", int(p.Number), "offsets", check.Offsets.String())
 	}
 	return check.Ready
+}
+
+// reportWaitingMove logs which node may have the offsets that a move waits for, and scrubs this leader's log.
+func (r *localReplica) reportWaitingMove(holder core.NodeID, offsets string) {
+	m, p := r.machine(), r.applied
+	if m.Now < r.moveReports.warnAt {
+		return
+	}
+	r.moveReports.warnAt = m.Now + moveWarnInterval
+	m.Store.Rescan(p.Log)
+	m.Ports.Log.Warn("a replica move is waiting, because a new replica lacks messages that an old one may have",
+		"topic", p.Topic.Name, "partition", int(p.Number), "node", int(holder), "offsets", offsets)
 }

@@ -81,6 +81,9 @@ func (r *localReplica) awaitsWholeState() bool {
 }
 
 func (r *localReplica) transferIfCorrupt() {
+	if r.corrupt() && r.machine().HasLevel(core.LevelIntegrity) {
+		r.log.CompareLosses()
+	}
 	if r.serving.Unreadable || r.corrupt() {
 		r.transferToHealthier(corruptTransferInterval)
 	}
@@ -99,7 +102,8 @@ func (r *localReplica) handOverLostState() {
 }
 
 // transferToHealthier transfers leadership to an intact voter. A leader that has lost state also accepts
-// one that has lost only records. The next attempt must wait for the given delay.
+// one that has lost only records. The last choice is a voter that has lost fewer records. The next attempt
+// must wait for the given delay.
 func (r *localReplica) transferToHealthier(delay int64) {
 	now, voters := r.machine().Now, r.assignment.Voters[:]
 	if now < r.corruptTransferAt {
@@ -108,6 +112,11 @@ func (r *localReplica) transferToHealthier(delay int64) {
 	i := slices.IndexFunc(voters, func(node core.NodeID) bool { return r.canTransferTo(node) && !r.log.CorruptOn(node) })
 	if i < 0 && r.lostState() {
 		i = slices.IndexFunc(voters, func(node core.NodeID) bool { return r.canTransferTo(node) && !r.log.LostStateOn(node) })
+	}
+	if i < 0 {
+		i = slices.IndexFunc(voters, func(node core.NodeID) bool {
+			return r.canTransferTo(node) && r.log.LacksLessOn(node) && (r.lostState() || !r.log.LostStateOn(node))
+		})
 	}
 	if i >= 0 {
 		r.corruptTransferAt = now + delay

@@ -66,7 +66,9 @@ func (r *localReplica) serve() {
 	r.startServing(r.log.Replica(), nil, nil).local = r
 	r.servedEpoch = r.serving.LeaderEpoch()
 	m.counts.Elections++
-	r.transferIfCorrupt()
+	if !r.log.LossesWereCompared() { // otherwise it would return the leadership to a replica that lacks more
+		r.transferIfCorrupt()
+	}
 	r.corruptTransferAt = m.Now + int64(replica.CorruptionReportDelay)
 }
 

@@ -74,6 +74,7 @@
 //	log_copy_source.go  the leader's side of that copy
 //	refill.go           lets the shard fill an empty log from the bucket before an epoch opens
 //	repair.go           decides whether a copy would repair a corrupt log
+//	compare_losses.go   pools the records of replicas that are all corrupt
 //	move_check.go       checks that a move deletes no replica with records that the others lack
 //	lost_state.go       keeps a leader that has skipped corrupt entries from serving
 //	replace.go          lets a replica that cannot be opened start over

@@ -127,6 +127,7 @@ func (r *Replicator) handleLossRequest(c *peer, q promiseRequest) {
 	if p == nil || p.stored == nil || p.Promise != (Promise{Epoch: q.epoch, Leader: c.Node}) || p.stored.log.MayLackMore() {
 		return
 	}
+	p.stored.comparedUntil = r.now + int64(CorruptionReportDelay)
 	r.respond(c, messageLosses, appendLossReport(c.responses.body, lossReport{q, p.stored.log.LostOffsets()}))
 }
 

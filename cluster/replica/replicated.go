@@ -35,6 +35,8 @@ type Replicated struct {
 	repairBackoff int64
 	recreateAt    int64 // monotonic; the replica is not deleted for space before this
 	removed       bool  // its slot may have been reused
+
+	comparedUntil int64 // monotonic; see LossesWereCompared
 }
 
 // NewReplicated returns the owner with which to create or open a replicated log.

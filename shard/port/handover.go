@@ -3,6 +3,8 @@ package port
 import (
 	"slices"
 	"time"
+
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // HandoverWaitMax is how long a leader with a corrupt log waits for a healthy replica to take over,
@@ -13,6 +15,12 @@ const HandoverWaitMax = 5 * time.Minute
 // HasHealthyReplica reports whether this log is corrupt, and another voter's may not be.
 func (p *Partition) HasHealthyReplica() bool {
 	return len(p.Replica.CorruptRanges()) > 0 && p.IntactElsewhere()
+}
+
+// MayRegainRecords reports whether another voter may have records that this log has lost. That voter takes over.
+func (p *Partition) MayRegainRecords() bool {
+	return p.HasHealthyReplica() || p.Shard.HasLevel(core.LevelIntegrity) &&
+		slices.ContainsFunc(p.Topic.Partitions[p.Number].Voters, p.Replica.MayHaveLostOffsets)
 }
 
 // IntactElsewhere reports whether another voter's log is not known to be corrupt.

@@ -135,7 +135,7 @@ func (s *session) mayExport() bool {
 func (s *session) export(e *segment.Export) {
 	s.exporting = true
 	s.shared.budget.exports++
-	if e.Hint = s.hint; s.exportGaps >= gapTriesMin && !s.HasHealthyReplica() {
+	if e.Hint = s.hint; s.exportGaps >= gapTriesMin && !s.MayRegainRecords() {
 		e.SkipLost = s.skippable().Contains
 	}
 	s.Replica.Export(e)

@@ -1,10 +1,14 @@
 package main
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/tools/sim/client"
@@ -113,4 +117,32 @@ func TestControllerThatCannotReachTheBucketHandsOver(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Every replica has lost a batch, and the leader has lost another one.
+func TestAnUploadSkipsOnlyRecordsThatEveryReplicaHasLost(t *testing.T) {
+	withTieredTopic(t, func(c *client.Cluster, topic *client.Topic) {
+		s := &repairScene{deposedScene: deposedScene{Cluster: c, t: t, topic: topic}, valueBytes: 100 << 10}
+		c.Plan.DiskFaults = true
+		c.Bucket.Reject = func(core.BucketOpKind) error { return errors.New("the bucket is down") }
+		s.produce(25)
+		s.shareAGap(3)
+		leader := s.replicas()[0]
+		s.corruptBatch(leader, 13)
+		s.call(leader, &proto.VerifyTopicRequest{TopicID: topic.ID})
+		s.Sleep(1e9)
+		c.Bucket.Reject = nil
+		manifest := func() *object.Manifest {
+			if parts := s.replicas()[0].Step.Parts(c.NewestView().TopicByName(topic.Name).Partitions[0].ID); parts.Partition != nil {
+				return parts.Manifest.Clone()
+			}
+			return &object.Manifest{}
+		}
+		if !s.Until(s.Clock.Elapsed+120e9, func() bool { return manifest().Next >= 25 }) {
+			t.Fatalf("the upload has not finished (%v): %+v", s.Failed, manifest())
+		}
+		if gaps := manifest().Gaps; !slices.Equal(gaps, []format.OffsetRange{{First: 3, Next: 4}}) {
+			t.Errorf("the bucket lacks the offsets %v, want only offset 3", gaps)
+		}
+	})
 }

@@ -18,6 +18,8 @@ type moveScene struct {
 	*repairScene
 	from, to *world.Node
 	logStart int
+
+	previousLevel bool
 }
 
 // withMoveScenes runs a test on a log that a new replica reads entry by entry, and on a trimmed one that it
@@ -45,7 +47,29 @@ func withMoveScenes(t *testing.T, test func(*moveScene)) {
 	}
 }
 
+// withMoveScenesAtBothLevels also runs a test in a cluster whose leaders can't ask for lost offsets yet.
+func withMoveScenesAtBothLevels(t *testing.T, test func(*moveScene)) {
+	withMoveScenes(t, test)
+	t.Run("previous level", func(t *testing.T) {
+		withMoveScenes(t, func(s *moveScene) {
+			s.previousLevel = true
+			test(s)
+		})
+	})
+}
+
+type beforeIntegrity struct{ core.View }
+
+func (beforeIntegrity) Level() core.Level { return core.LevelIntegrity - 1 }
+
 func (s *moveScene) move() {
+	if s.previousLevel {
+		s.produce(1) // the partition has a leader
+		id := s.NewestView().TopicByName(s.topic.Name).Partitions[0].ID
+		ports := &s.from.Step.Parts(id).Partition.Shard.Ports
+		view := ports.View
+		ports.View = func() core.View { return beforeIntegrity{view()} }
+	}
 	s.call(s.to, &proto.AlterClusterRequest{Action: proto.ClusterActionMoveReplicas, Topic: s.topic.Name,
 		Replicas: []uint32{uint32(s.to.ID)}})
 }
@@ -73,14 +97,11 @@ func (s *moveScene) expectMoved(lost ...int) {
 	}
 	s.Sleep(2e9)
 	for offset := s.logStart; offset < len(s.batches); offset++ {
-		got, _ := s.tryFor(1e9, &proto.FetchRequest{TopicID: s.topic.ID, LeaderEpoch: -1, Offset: int64(offset),
-			LastEpoch: -1, MaxBytes: 1}).(*proto.FetchResponse)
-		has := got != nil && bytes.HasSuffix(got.Batches, s.batches[offset].Records())
-		if want := !slices.Contains(lost, offset); has != want {
+		if has, want := s.has(offset), !slices.Contains(lost, offset); has != want {
 			s.t.Errorf("the new replica has offset %d: %t, want %t", offset, has, want)
 		}
 	}
-	if got := s.count("a partition is moving without"); got != min(len(lost), 1) {
+	if got := s.count("a partition is moving without"); got != min(len(lost), 1) && !s.previousLevel {
 		s.t.Errorf("%d lines report a loss, and the lost offsets are %v", got, lost)
 	}
 }
@@ -94,7 +115,7 @@ func TestAMoveWaitsForTheEndOfAReadOutage(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withMoveScenes(t, func(s *moveScene) {
+			withMoveScenesAtBothLevels(t, func(s *moveScene) {
 				f := fault(s.locate(24))
 				f.Kind, f.Count = core.DiskRead, -1
 				s.Inject(s.from, &f)
@@ -111,7 +132,7 @@ func TestAMoveWaitsForTheEndOfAReadOutage(t *testing.T) {
 }
 
 func TestAMoveLosesOnlyTheMessagesInBadSectors(t *testing.T) {
-	withMoveScenes(t, func(s *moveScene) {
+	withMoveScenesAtBothLevels(t, func(s *moveScene) {
 		lost := []int{24, 27, 44}
 		var faults []*mem.Fault
 		for _, offset := range lost {
@@ -130,7 +151,7 @@ func TestAMoveLosesOnlyTheMessagesInBadSectors(t *testing.T) {
 }
 
 func TestAMoveLosesOnlyCorruptMessages(t *testing.T) {
-	withMoveScenes(t, func(s *moveScene) {
+	withMoveScenesAtBothLevels(t, func(s *moveScene) {
 		lost := []int{24, 25, 44}
 		for _, offset := range lost {
 			s.corruptBatch(s.from, offset)
@@ -141,7 +162,7 @@ func TestAMoveLosesOnlyCorruptMessages(t *testing.T) {
 }
 
 func TestAMoveLosesOnlyTheMessagesOfAMissingSegment(t *testing.T) {
-	withMoveScenes(t, func(s *moveScene) {
+	withMoveScenesAtBothLevels(t, func(s *moveScene) {
 		missing, _ := s.locate(24)
 		var lost []int
 		for offset := s.logStart; offset < 45; offset++ {
@@ -153,7 +174,9 @@ func TestAMoveLosesOnlyTheMessagesOfAMissingSegment(t *testing.T) {
 		s.must(s.from.Files.Remove(missing))
 		s.start(s.from)
 		s.move()
-		s.expectMoved(lost...)
+		if s.expectMoved(lost...); s.previousLevel && s.count("a replica move is waiting") != 1 {
+			s.t.Error("the move has not waited for the leader to find the same gap")
+		}
 	})
 }
 
@@ -194,4 +217,65 @@ func TestAMoveKeepsTheLastCopyOfAMessage(t *testing.T) {
 		s.Sleep(60e9)
 		s.expectAll()
 	})
+}
+
+// shareAGap corrupts one batch on all replicas, so that none of them can ever count as healthy.
+func (s *repairScene) shareAGap(offset int) {
+	old := s.replicas()
+	s.stop(old...)
+	for _, n := range old {
+		s.corruptBatch(n, offset)
+	}
+	s.start(old...)
+	s.produce(1)
+	s.Sleep(2e9)
+	s.call(s.replicas()[0], &proto.VerifyTopicRequest{TopicID: s.topic.ID})
+	s.Sleep(15e9)
+}
+
+// has reports whether the partition's leader returns a batch.
+func (s *repairScene) has(offset int) bool {
+	got, _ := s.tryFor(1e9, &proto.FetchRequest{TopicID: s.topic.ID, LeaderEpoch: -1, Offset: int64(offset),
+		LastEpoch: -1, MaxBytes: 1}).(*proto.FetchResponse)
+	return got != nil && bytes.HasSuffix(got.Batches, s.batches[offset].Records())
+}
+
+func TestAMoveFinishesAlthoughAllReplicasShareAGap(t *testing.T) {
+	for name, lost := range map[string]struct{ leader, follower []int }{
+		"a second gap":     {leader: []int{13}},
+		"overlapping gaps": {leader: []int{2}, follower: []int{4}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRepairScene(t, 2, func(s *repairScene) {
+				s.produce(25)
+				s.Plan.DiskFaults = true
+				s.shareAGap(3)
+				leader, leaving := s.replicas()[0], s.replicas()[1]
+				for _, offset := range lost.leader {
+					s.corruptBatch(leader, offset)
+				}
+				for _, offset := range lost.follower {
+					s.corruptBatch(leaving, offset)
+				}
+				s.call(leader, &proto.VerifyTopicRequest{TopicID: s.topic.ID})
+				s.Sleep(2e9)
+				move := proto.AlterClusterRequest{Action: proto.ClusterActionMoveReplicas, Topic: s.topic.Name}
+				for _, n := range s.Nodes {
+					if n != leaving {
+						move.Replicas = append(move.Replicas, uint32(n.ID))
+					}
+				}
+				s.call(leaving, &move)
+				if !s.Until(s.Clock.Elapsed+180e9, func() bool { return !slices.Contains(s.replicas(), leaving) }) {
+					t.Fatalf("the move has not finished (%v): %s", s.Failed, s.Describe())
+				}
+				s.Sleep(30e9)
+				for offset := range s.batches {
+					if has := s.has(offset); has != (offset != 3) {
+						t.Errorf("the partition has offset %d: %t", offset, has)
+					}
+				}
+			})
+		})
+	}
 }
