@@ -21,7 +21,7 @@ func TestAMergeThatLosesMessagesKeepsItsRuns(t *testing.T) {
 		n.RunUntilIdle()
 	}
 	n.Stop()
-	n.crash(1, 0) // the merge will have to wait for the disk
+	n.crash(1, 0)           // the merge will have to wait for the disk
 	n.cancel(false, "none") // which merges all runs
 	n.Clock.Advance(time.Minute)
 	scheduler, lost := n.Owner(n.id).Parts(n.id).Scheduler, false
