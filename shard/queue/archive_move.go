@@ -235,12 +235,18 @@ func (a *archiver) append(batch proto.Batch, next func(window.ArchiveSpan)) {
 	})
 }
 
+var errCopiesIncomplete = errors.New("the archived batch does not have one copy of each dead job")
+
 // commit replaces the jobs with their copies. If an operator has ended one of them meanwhile, all of the
 // copies are obsolete.
 func (t *archiveMove) commit(span window.ArchiveSpan) {
 	v := t.level
 	if slices.ContainsFunc(t.jobs, func(job window.RecordInfo) bool { return !v.window.IsRequeueable(job.Offset) }) {
 		t.finish(nil)
+		return
+	}
+	if span.To-span.From != int64(len(t.jobs)) {
+		t.leave(t.jobs[0].Offset+1, errCopiesIncomplete)
 		return
 	}
 	if !t.fits() {

@@ -103,6 +103,17 @@ func TestADeadJobOutlivesRetentionAndCanBeRequeued(t *testing.T) {
 	})
 }
 
+func TestABatchThatLacksADeadJobReplacesNone(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "the test calls the partition directly")
+	n, id := shardtest.NewQueue(t, 10, "retention.ms", "1m")
+	w := failJobs(n, id, 0, 10, 3, 4, 6)
+	part := n.Owner(id).Parts(id).Queue
+	if left := part.ArchiveAllButOne(w.Group); left != 3 {
+		t.Fatalf("%d of 3 dead jobs are still in the window", left)
+	}
+	wantDead(w, 3, 4, 6)
+}
+
 func TestDeadJobsAreArchivedOnceTheUpgradeIsFinalized(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "the test replaces the broker's view")
 	n, id := shardtest.NewQueue(t, 10, "retention.ms", "1m")

@@ -91,3 +91,14 @@ func (x *queueGroup) TakeOverFromItself() {
 	}
 	x.adopt(&sections[0], true)
 }
+
+// ArchiveAllButOne ends a move of a group's dead jobs as if its batch had lacked one. It returns how many dead jobs
+// stay in the window.
+func (p *Partition) ArchiveAllButOne(group string) int64 {
+	v := p.byName[group].levels[0]
+	t := &archiveMove{archiver: p.archive(), level: v, jobs: v.window.ListRequeueable(0, v.window.High(), archiveRecordsMax)}
+	t.tasks = append(t.tasks, archiveTask{done: func(*proto.Error) {}})
+	p.shard.archivers++
+	t.commit(window.ArchiveSpan{To: int64(len(t.jobs) - 1)})
+	return int64(v.window.Requeueable())
+}
