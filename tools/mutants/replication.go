@@ -282,4 +282,32 @@ var replication = []mutant{
 		Put:   "common.Without(lost); len(only) < 0 {",
 		Tests: []string{"TestAMoveKeepsTheOnlyReplicaThatHasARecord"},
 	},
+	{
+		Name:  "replace-copy-starts-again",
+		Rule:  "After a copy has lacked records, the next one begins where the log does.",
+		Find:  "l.replica.copyKeepsStart = true",
+		Put:   "l.replica.copyKeepsStart = false",
+		Tests: []string{"TestACopyKeepsTheFirstRecordsThatATieredSourceHasLost"},
+	},
+	{
+		Name:  "replace-losses-compared",
+		Rule:  "Replicas that share a gap still repair their other gaps.",
+		Find:  "\t\tr.log.CompareLosses()\n",
+		Put:   "",
+		Tests: []string{"TestAMoveFinishesAlthoughAllReplicasShareAGap"},
+	},
+	{
+		Name:  "replace-move-previous-level",
+		Rule:  "Below feature level 14, a move waits for a new replica that is corrupt.",
+		Find:  "slices.ContainsFunc(added, r.awaitsRepair) {",
+		Put:   "slices.ContainsFunc(added, r.awaitsRepair) && false {",
+		Tests: []string{"TestAMoveLosesOnlyTheMessagesOfAMissingSegment"},
+	},
+	{
+		Name:  "replace-archive-counts-jobs",
+		Rule:  "Dead jobs leave the window only if the archived batch has as many.",
+		Find:  "span.To-span.From != int64(len(t.jobs)) {",
+		Put:   "span.To-span.From < 0 {",
+		Tests: []string{"TestABatchThatLacksADeadJobReplacesNone"},
+	},
 }

@@ -275,4 +275,18 @@ var tiering = []mutant{
 		Put:   "return true",
 		Tests: []string{"TestAMergeThatLosesMessagesKeepsItsRuns"},
 	},
+	{
+		Name:  "replace-copy-keeps-missing",
+		Rule:  "A copy keeps the records that are missing from the bucket.",
+		Find:  "r.First = l.manifest().MissingNext",
+		Put:   "r.First = 0",
+		Tests: []string{"TestACopyKeepsRecordsThatAreMissingFromTheBucket"},
+	},
+	{
+		Name:  "replace-upload-skips-shared-gaps",
+		Rule:  "An upload skips only records that every voter has lost.",
+		Find:  "!s.MayRegainRecords()",
+		Put:   "!s.HasHealthyReplica()",
+		Tests: []string{"TestAnUploadSkipsOnlyRecordsThatEveryReplicaHasLost"},
+	},
 }
