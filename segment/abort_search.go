@@ -14,7 +14,7 @@ import (
 // interest. It uses only the indexes, which stay loaded for the next search, and the frames that are
 // not in a segment yet.
 //
-// The offsets of interest must be at or after the local start, or their markers may be gone.
+// The offsets of interest must be in the local segments, or their markers may be gone.
 type abortSearch struct {
 	first, next core.Offset // the offsets of interest
 

@@ -53,7 +53,7 @@ func (o *oldRead) step() bool {
 		return o.fail(ErrStoreBusy)
 	case r.tooEarly(): // the markers may have been removed
 		return o.fail(&RangeError{Offset: r.Offset, Start: l.start, End: l.end})
-	case r.Offset < l.LocalStart(): // likewise; the retry reads from the bucket
+	case r.Offset < l.firstStored(): // likewise; the retry reads from the bucket
 		return o.fail(ErrStoreBusy)
 	default:
 		if g := o.search.advance(l, until, s.mono); g != nil {

@@ -155,6 +155,26 @@ func TestOffloadingDuringTheSearchMakesTheReadStartOver(t *testing.T) {
 	}
 }
 
+func TestTheSearchFindsTheMarkersOfExpiredRecords(t *testing.T) {
+	x := newTransactionLog(t, 1, func(o *storeFixtureOptions) { o.log.RetentionNanos = 20 * second })
+	x.store.ports.Level = func() core.Level { return core.LevelNewest }
+	x.transact(1, "aborted", false)
+	x.transact(1, "committed", true)
+	expired := x.log.end
+	x.evict()
+	for x.log.StartOffset() < expired {
+		x.transact(1, "later", true)
+		x.tick(second)
+	}
+	r := &fixtureRead{Read: Read{Log: x.log, Limit: expired, BytesMax: 1 << 20, Aborted: x.table, AlsoExpired: true}}
+	if r.Owner = r; !x.store.Read(&r.Read) {
+		x.until("the read", func() bool { return r.done })
+	}
+	if r.Err != nil || r.Records != 1 || r.AbortedBytes == 0 {
+		t.Errorf("the read returns %d records and error %v, want only the committed record", r.Records, r.Err)
+	}
+}
+
 // expectUnknownOutcome checks that the first record is reported as corrupt, and that the rest of the
 // log is readable.
 func (x *transactionLog) expectUnknownOutcome(when string) {

@@ -35,6 +35,8 @@ var kept = []struct {
 		"segment", "TestRetentionDeletesOldRecordsOfAnUnsyncedSegment"},
 	{on(1, "queues", ""), 70480, "a partly sent FETCH continued in a log that had been rolled back",
 		"shard", "TestRollbackBetweenChunksIsReported"},
+	{on(1, "any", ""), 236879449339863, "a read of expired transactional records was retried forever",
+		"segment", "TestTheSearchFindsTheMarkersOfExpiredRecords"},
 	{on(3, "", ""), 1988, "an entry that was corrupt only on the leader was never committed",
 		"cluster/replica", "TestUnreadableEntryThatAFollowerHasIsCommitted"},
 	{on(3, "", ""), 4990, "a follower replaced intact records with a gap from its leader's log",
