@@ -55,6 +55,9 @@ type StepOptions struct {
 // real broker's behavior.
 type Stepwise struct {
 	*Node
+	// OnJob, if not nil, sees each job before RunJob runs it.
+	OnJob func(core.Job)
+
 	noPoison bool
 	inline   bool
 
@@ -224,7 +227,11 @@ func (s *Stepwise) RunJob() bool {
 	for range jobClasses {
 		s.lastClass = (s.lastClass + 1) % jobClasses
 		if queue := s.pool.queues[s.lastClass]; len(queue) > 0 {
-			(<-queue).run()
+			j := <-queue
+			if s.OnJob != nil {
+				s.OnJob(j.job)
+			}
+			j.run()
 			return true
 		}
 	}

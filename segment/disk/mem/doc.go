@@ -18,7 +18,7 @@
 //
 // Faults are rules (fault.go): the nth operation of a kind on a path fails, is delayed, writes too
 // little, or flips a bit. Each rule counts its hits, so that a test can require that every injected
-// fault has surfaced.
+// fault has surfaced. A test that must see or count every operation uses Intercept.
 //
 // The driver enforces the port's contract: alignment, no reuse of an operation in flight, no change
 // of a buffer while it is being written, no close of a file in use.

@@ -2,6 +2,7 @@ package mem
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 	"syscall"
 
@@ -15,6 +16,8 @@ const (
 	// FaultFail returns Err without running the operation. After a failed sync of a file, its
 	// unsynced content is lost in a crash even if a later sync succeeds.
 	FaultFail FaultAction = iota
+	// FaultFailLate runs an operation that changes the disk, and then returns Err anyway.
+	FaultFailLate
 	// FaultDelay holds the operation back for Delay; driver only.
 	FaultDelay
 	// FaultShort stores the first Bytes of a write and returns ErrShortWrite.
@@ -28,9 +31,50 @@ const (
 	FaultSkipSync
 )
 
+// These kinds are the operations that only the blocking view has. A rule hits them only if it names them.
+const (
+	KindList core.DiskOpKind = 255 - iota
+	KindSize
+	KindSpace
+)
+
+// Op describes an operation that is about to run.
+type Op struct {
+	Kind       core.DiskOpKind
+	Path       string
+	Start, End int64 // the bytes that a read asks for
+}
+
+// Changes reports whether the operation changes the disk.
+func (o Op) Changes() bool {
+	return o.Kind < KindSpace && o.Kind != core.DiskOpen && o.Kind != core.DiskClose && o.Kind != core.DiskRead
+}
+
+func (o Op) String() string {
+	switch o.Kind {
+	case KindList:
+		return "list " + o.Path
+	case KindSize:
+		return "size " + o.Path
+	case KindSpace:
+		return "free space"
+	case core.DiskRead:
+		return fmt.Sprintf("read %s [%d, %d)", o.Path, o.Start, o.End)
+	}
+	return o.Kind.String() + " " + o.Path
+}
+
+// Intercept shows every operation to a function, before any rule sees it. The function returns the fault
+// to apply, or nil. It must not use the file system. Crash and Kill don't copy it.
+func (s *FS) Intercept(decide func(Op) *Fault) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.intercept = decide
+}
+
 // Fault is a rule that skips the first Skip matching operations and hits the next Count.
 type Fault struct {
-	// Kind is the kind that it hits; zero is every kind. A synchronous write counts as a write and a sync.
+	// Kind is the kind that it hits; zero is every kind in core. A synchronous write counts as a write and a sync.
 	Kind core.DiskOpKind
 	// Path is a pattern in which '*' stands for any text, '/' included. Empty
 	// matches every path. A file keeps the path that it was opened by.
@@ -43,7 +87,7 @@ type Fault struct {
 	Count int
 
 	Action FaultAction
-	Err    error // of FaultFail and FaultTear; nil is EIO
+	Err    error // of FaultFail, FaultFailLate and FaultTear; nil is EIO
 	Delay  int64 // of FaultDelay, in the driver's time
 	Bytes  int   // of FaultShort and FaultTear
 	Bit    int64 // of FaultFlip
@@ -85,6 +129,11 @@ func (s *FS) match(kind core.DiskOpKind, path string) *Fault { return s.matchRan
 
 // matchRange is like match, for an operation on the bytes [start, end).
 func (s *FS) matchRange(kind core.DiskOpKind, path string, start, end int64) *Fault {
+	if s.intercept != nil {
+		if f := s.intercept(Op{kind, path, start, end}); f != nil {
+			return f
+		}
+	}
 	for _, f := range s.faults {
 		if f.End != 0 && (end <= f.Start || f.End <= start) {
 			continue
@@ -110,6 +159,10 @@ func (s *FS) delay(kind core.DiskOpKind, path string) int64 {
 // all kinds does not count unobservable hits.
 func (f *Fault) appliesTo(kind core.DiskOpKind) bool {
 	switch f.Action {
+	case FaultFail:
+		return kind < KindSpace || f.Kind == kind
+	case FaultFailLate:
+		return Op{Kind: kind}.Changes()
 	case FaultShort, FaultTear:
 		return kind == core.DiskWrite
 	case FaultFlip:
@@ -137,6 +190,29 @@ func (f *Fault) hit(kind core.DiskOpKind, path string) bool {
 // operations whose only possible fault is an error.
 func (s *FS) fail(kind core.DiskOpKind, path string) error {
 	return s.match(kind, path).failure()
+}
+
+// change runs an operation that changes the disk, subject to the faults.
+func (s *FS) change(kind core.DiskOpKind, path string, do func() error) error {
+	fault := s.match(kind, path)
+	if err := fault.failure(); err != nil {
+		return err
+	}
+	if fault != nil && fault.Action == FaultSkipSync {
+		return nil
+	}
+	if err := do(); err != nil {
+		return err
+	}
+	return fault.lateFailure()
+}
+
+// lateFailure returns the error of a FaultFailLate rule, and nil for any other rule or none.
+func (f *Fault) lateFailure() error {
+	if f == nil || f.Action != FaultFailLate {
+		return nil
+	}
+	return f.error()
 }
 
 // failure returns the error of a FaultFail rule, and nil for any other rule or none.

@@ -27,6 +27,7 @@ type FS struct {
 	capacity  int64
 	used      int64
 	faults    []*Fault
+	intercept func(Op) *Fault
 	drivers   []*Driver
 }
 
@@ -58,6 +59,9 @@ func (s *FS) SetCapacity(bytes int64) {
 func (s *FS) Space() (total, free int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if err := s.fail(KindSpace, ""); err != nil {
+		return 0, 0, pathError("free space", ".", err)
+	}
 	return s.capacity, max(s.capacity-s.used, 0), nil
 }
 
@@ -86,13 +90,13 @@ func (s *FS) openOp(kind core.DiskOpKind, path string) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.fail(kind, path); err != nil {
-		return nil, pathError(kind.String(), path, err)
-	}
 	var n *node
 	if kind == core.DiskCreate {
-		n, err = s.create(clean)
-	} else {
+		err = s.change(kind, path, func() (err error) {
+			n, err = s.create(clean)
+			return err
+		})
+	} else if err = s.fail(kind, path); err == nil {
 		n, err = s.openNode(clean)
 	}
 	if err != nil {
@@ -126,28 +130,23 @@ func (s *FS) namespace(kind core.DiskOpKind, path, pathNew string) error {
 	if err != nil {
 		return err
 	}
-	fault := s.match(kind, path)
-	if err := fault.failure(); err != nil {
-		return pathError(kind.String(), path, err)
-	}
-	if fault != nil && fault.Action == FaultSkipSync {
-		return nil
-	}
-	switch kind {
-	case core.DiskMakeDir:
-		err = s.makeDir(clean)
-	case core.DiskRemove:
-		err = s.remove(clean)
-	case core.DiskSyncDir:
-		err = s.syncDir(clean)
-	case core.DiskRename:
-		var cleanNew string
+	var cleanNew string
+	if kind == core.DiskRename {
 		if cleanNew, err = cleanPath(pathNew, true); err != nil {
 			return err
 		}
-		err = s.rename(clean, cleanNew)
 	}
-	return pathError(kind.String(), path, err)
+	return pathError(kind.String(), path, s.change(kind, path, func() error {
+		switch kind {
+		case core.DiskMakeDir:
+			return s.makeDir(clean)
+		case core.DiskRemove:
+			return s.remove(clean)
+		case core.DiskSyncDir:
+			return s.syncDir(clean)
+		}
+		return s.rename(clean, cleanNew)
+	}))
 }
 
 // RemoveAll removes path and everything under it.
@@ -158,10 +157,8 @@ func (s *FS) RemoveAll(path string) error {
 	if err != nil {
 		return err
 	}
-	if err := s.fail(core.DiskRemove, path); err != nil {
-		return translateError(pathError("remove", path, err))
-	}
-	return pathError("remove", path, s.removeAll(clean))
+	err = s.change(core.DiskRemove, path, func() error { return s.removeAll(clean) })
+	return translateError(pathError("remove", path, err))
 }
 
 // List returns the directory's entries sorted by name.
@@ -171,6 +168,9 @@ func (s *FS) List(path string) ([]core.DirEntry, error) {
 	clean, err := cleanPath(path, false)
 	if err != nil {
 		return nil, err
+	}
+	if err := s.fail(KindList, path); err != nil {
+		return nil, pathError("list", path, err)
 	}
 	n, err := s.findDir(clean)
 	if err != nil {
@@ -257,6 +257,9 @@ func (f *openFile) Allocate(offset, length int64) error {
 
 func (f *openFile) Size() (size int64, err error) {
 	err = f.use(core.DiskRead, func() error {
+		if err := f.fs.fail(KindSize, f.path); err != nil {
+			return err
+		}
 		size = f.node.file.size
 		return nil
 	})

@@ -68,6 +68,9 @@ func (s *FS) write(n *node, path string, p []byte, offset int64) (int, error) {
 		}
 	}
 	n.file.writeAt(p, offset)
+	if err := fault.lateFailure(); err != nil {
+		return 0, err
+	}
 	return len(p), nil
 }
 
@@ -81,7 +84,7 @@ func (s *FS) sync(n *node, path string, persist func()) error {
 	if fault == nil || fault.Action != FaultSkipSync {
 		persist()
 	}
-	return nil
+	return fault.lateFailure()
 }
 
 func (s *FS) allocate(n *node, path string, offset, length int64) error {
@@ -91,25 +94,23 @@ func (s *FS) allocate(n *node, path string, offset, length int64) error {
 	if offset > s.fileBytes-length {
 		return syscall.EFBIG
 	}
-	if err := s.fail(core.DiskAllocate, path); err != nil {
-		return err
-	}
-	if err := s.reserveSpace(n, offset, length); err != nil {
-		return err
-	}
-	n.file.allocate(offset, length)
-	return nil
+	return s.change(core.DiskAllocate, path, func() error {
+		if err := s.reserveSpace(n, offset, length); err != nil {
+			return err
+		}
+		n.file.allocate(offset, length)
+		return nil
+	})
 }
 
 func (s *FS) truncate(n *node, path string, size int64) error {
 	if size < 0 {
 		return syscall.EINVAL
 	}
-	if err := s.fail(core.DiskTruncate, path); err != nil {
-		return err
-	}
-	s.used -= n.file.truncate(size) * pageBytes
-	return nil
+	return s.change(core.DiskTruncate, path, func() error {
+		s.used -= n.file.truncate(size) * pageBytes
+		return nil
+	})
 }
 
 func (s *FS) closeNode(n *node, path string) error {

@@ -30,7 +30,10 @@ type bucket struct {
 	faulty     bool
 	outages    []bucketOutage
 	// Reject, if not nil, returns the error of a request, or nil to let it pass.
-	Reject    func(core.BucketOpKind) error
+	Reject func(core.BucketOpKind) error
+	// Intercept, if not nil, replaces all other faults. It returns the error of a request, or nil, and whether
+	// a put or delete takes effect despite the error.
+	Intercept func(*Node, *core.BucketOp) (takesEffect bool, err error)
 	misled    map[*Node]bool  // its next start has a wrong remote.url
 	corrupted map[string]bool // keys that have had a corrupt download
 	Pending   []*BucketChange // puts and deletes that have yet to take effect
@@ -101,13 +104,19 @@ func (d *bucketDriver) Start(op *core.BucketOp, finished func(*core.BucketOp)) {
 		})
 	}
 	latency, err := d.Between(100e3, d.latencyMax), d.failure(op.Kind)
+	takesEffect := func() bool { return err != core.ErrBucketDenied && !d.Chance(2) }
+	if d.Intercept != nil {
+		var anyway bool
+		anyway, err = d.Intercept(d.node, op)
+		takesEffect = func() bool { return anyway }
+	}
 	if d.faulty && d.Chance(30) {
 		latency = d.Between(0, BucketTimeout)
 	}
 	back := d.Between(50e3, d.latencyMax)
 	switch {
 	case op.Kind == core.BucketPut || op.Kind == core.BucketDelete:
-		d.write(op, latency, err)
+		d.write(op, latency, err, takesEffect)
 	case err == nil:
 		d.After(latency, func() {
 			if d.node.Life == d.life { // otherwise the request's memory is gone
@@ -144,7 +153,7 @@ func (d *bucketDriver) failure(kind core.BucketOpKind) error {
 }
 
 // write schedules the effect of a put or a delete. The effect outlives the process.
-func (d *bucketDriver) write(op *core.BucketOp, wait int64, err error) {
+func (d *bucketDriver) write(op *core.BucketOp, wait int64, err error, takesEffect func() bool) {
 	c := &BucketChange{Key: op.Key, ByClone: d.node.World != d.World, StartedAt: d.Clock.Elapsed}
 	late := eventLateDelete
 	if op.Kind == core.BucketPut {
@@ -154,7 +163,7 @@ func (d *bucketDriver) write(op *core.BucketOp, wait int64, err error) {
 	case d.wrong:
 		d.Fail("%v sends a %v of %s to a bucket without its cluster", d.node, op.Kind, op.Key)
 
-	case err == core.ErrBucketDenied, err != nil && d.Chance(2):
+	case err != nil && !takesEffect():
 		return
 	case err == mem.ErrTimeout && !d.Chance(3):
 		d.Count(late)

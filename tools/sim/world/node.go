@@ -160,7 +160,7 @@ func (n *Node) Start() {
 		n.startFailed(err)
 		return
 	}
-	n.Step = step
+	n.Step, step.OnJob = step, w.OnJob
 	for i, links := range step.Links {
 		for _, link := range links {
 			link.Reactor, link.Shard = &kicker{n, life, i}, shardKicker{n, link.Shard}

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"sync"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard/loop"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -65,7 +66,8 @@ type hooks struct {
 	OnTurn  []func(*Node)
 	OnLog   []func(*Node, slog.Record)
 	OnExit  []func(Exit)
-	OnView  func() // the metadata has a new epoch
+	OnJob   func(core.Job) // before a worker runs it
+	OnView  func()         // the metadata has a new epoch
 }
 
 // Exit is the way in which a process has ended.

@@ -1,0 +1,200 @@
+package diskfault
+
+import (
+	"fmt"
+	"hash/maphash"
+	"runtime"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	bucket "github.com/pulsemq/pulsemq/segment/bucket/mem"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/tools/sim/world"
+)
+
+// operation is something that a node asks of its disk or of the bucket.
+type operation struct {
+	node   core.NodeID
+	disk   mem.Op
+	bucket core.BucketOpKind // 0 for the disk
+	key    string
+}
+
+func (o operation) String() string {
+	if o.bucket != 0 {
+		return fmt.Sprintf("node %d: bucket %v %s", o.node, o.bucket, o.key)
+	}
+	return fmt.Sprintf("node %d: %v", o.node, o.disk)
+}
+
+func (o operation) changes() bool {
+	return o.bucket == core.BucketPut || o.bucket == core.BucketDelete || o.bucket == 0 && o.disk.Changes()
+}
+
+func (o operation) readsDisk() bool { return o.disk.Kind == core.DiskRead }
+
+// notClose is for the patterns of several failures. One that begins with a close is like one that begins with
+// the next operation.
+func (o operation) notClose() bool { return o.disk.Kind != core.DiskClose }
+
+func (o operation) sameDevice(other operation) bool {
+	return o.bucket != 0 && other.bucket != 0 || o.bucket == 0 && other.bucket == 0 && o.node == other.node
+}
+
+func (o operation) retries(first operation) bool {
+	return o.sameDevice(first) && o.bucket == first.bucket && o.disk.Kind == first.disk.Kind &&
+		o.disk.Path == first.disk.Path && o.key == first.key
+}
+
+// readsBlockOf reports whether the operation reads the block in the middle of another read.
+func (o operation) readsBlockOf(first operation) bool {
+	middle := (first.disk.Start + first.disk.End) / 2
+	return o.retries(first) && o.disk.Start <= middle && middle < o.disk.End
+}
+
+// pattern is a way in which an operation fails, alone or with later ones.
+type pattern struct {
+	name    string
+	suits   func(operation) bool              // the operations with which it can begin
+	follows func(later, first operation) bool // the later operations that fail too
+	count   int                               // how many of those fail, unless lasts is set
+	lasts   int64
+
+	takesEffect bool // the operation runs, and then reports an error
+	cutsPower   bool
+}
+
+const outageTime = 60e9
+
+var patterns = []pattern{
+	{name: "once", suits: func(operation) bool { return true }},
+	{name: "retry", suits: operation.notClose, follows: operation.retries, count: 1},
+	{name: "burst", suits: operation.notClose, follows: operation.sameDevice, count: 15},
+	{name: "block", suits: operation.readsDisk, follows: operation.readsBlockOf, count: 2},
+	{name: "outage", suits: operation.notClose, follows: operation.sameDevice, lasts: outageTime},
+	// A node whose writes fail too soon exits, which hides what its readers would do.
+	{name: "read-outage", suits: operation.readsDisk, lasts: outageTime,
+		follows: func(later, first operation) bool { return later.sameDevice(first) && later.readsDisk() }},
+	{name: "took-effect", suits: operation.changes, takesEffect: true},
+	{name: "power-cut", suits: operation.changes, cutsPower: true},
+}
+
+// fault is a pattern that begins with one of a scene's operations.
+type fault struct {
+	*pattern
+	number int
+	first  operation
+}
+
+func (f *fault) String() string { return fmt.Sprintf("%s:%d", f.name, f.number) }
+
+// injector numbers the operations of a run, and makes some of them fail.
+type injector struct {
+	*world.World
+	fault    *fault // nil in the run that lists the operations
+	victims  []*world.Node
+	watching bool
+	seen     int
+
+	hits       int
+	busyUntil  int64 // when the last failure or power cut happened, or will happen
+	listed     []listedOperation
+	repeats    map[repeat]int
+	stackSeeds maphash.Seed
+}
+
+type listedOperation struct {
+	operation
+	number int
+}
+
+// repeat identifies an operation together with the code that asks for it.
+type repeat struct {
+	operation
+	stack uint64
+}
+
+// repeatsMax limits the cases for code that polls. It applies only to operations that change nothing.
+const repeatsMax = 2
+
+func (in *injector) onDisk(n *world.Node, op mem.Op) *mem.Fault {
+	if !slices.Contains(in.victims, n) || !in.fails(n, operation{node: n.ID, disk: op}) {
+		return nil
+	}
+	if in.fault.takesEffect {
+		return &mem.Fault{Action: mem.FaultFailLate}
+	}
+	return &mem.Fault{}
+}
+
+func (in *injector) onBucket(n *world.Node, op *core.BucketOp) (takesEffect bool, err error) {
+	if !in.fails(n, operation{node: n.ID, bucket: op.Kind, key: op.Key}) {
+		return false, nil
+	}
+	return in.fault.takesEffect, bucket.ErrTimeout
+}
+
+func (in *injector) fails(n *world.Node, op operation) bool {
+	if !in.watching {
+		return false
+	}
+	in.seen++
+	switch f := in.fault; {
+	case f == nil:
+		in.list(op)
+		return false
+	case in.seen < f.number:
+		return false
+	case in.seen == f.number:
+		in.begin(n, op)
+	case f.follows == nil || !f.follows(op, f.first):
+		return false
+	case f.lasts > 0 && in.Clock.Elapsed >= in.busyUntil, f.lasts == 0 && in.hits > f.count:
+		return false
+	}
+	in.hits++
+	in.busyUntil = max(in.busyUntil, in.Clock.Elapsed)
+	if in.Trace.Loud {
+		fmt.Printf("%12.6fs FAULT %v\n", float64(in.Clock.Elapsed)/1e9, op)
+	}
+	return true
+}
+
+func (in *injector) begin(n *world.Node, op operation) {
+	f := in.fault
+	if op != f.first {
+		in.Fail("the scene is not deterministic: its operation is now %v", op)
+	}
+	in.busyUntil = in.Clock.Elapsed + f.lasts
+	if f.cutsPower {
+		// The cut comes before the failure is handled, during that, or after a retry.
+		wait := world.Pick[int64](in.World, 50e3, 1e6, 30e6, 1500e6)
+		in.busyUntil += wait
+		in.After(wait, func() { cutPower(n) })
+	}
+}
+
+func (in *injector) list(op operation) {
+	if !op.changes() {
+		var stack [32]uintptr
+		runtime.Callers(0, stack[:])
+		key := repeat{op, maphash.Comparable(in.stackSeeds, stack)}
+		if in.repeats[key]++; in.repeats[key] > repeatsMax {
+			return
+		}
+	}
+	in.listed = append(in.listed, listedOperation{op, in.seen})
+	if in.Trace.Loud {
+		fmt.Printf("%12.6fs operation %d: %v\n", float64(in.Clock.Elapsed)/1e9, in.seen, op)
+	}
+}
+
+// inOutage reports whether a lasting fault has begun and has not ended.
+func (in *injector) inOutage() bool {
+	return in.hits > 0 && in.fault.lasts > 0 && in.Clock.Elapsed < in.busyUntil
+}
+
+func cutPower(n *world.Node) {
+	n.Boots++
+	n.PowerCut()
+}

@@ -1,0 +1,107 @@
+package diskfault
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/sim/world"
+)
+
+var replicationScenes = []*scene{
+	{name: "replica-move-source", sizes: cluster, prepare: prepareOnlyReplica, play: func(r *run) { playReplicaMove(r, r.Nodes[0]) }},
+	{name: "replica-move-target", sizes: cluster, prepare: prepareOnlyReplica, play: func(r *run) { playReplicaMove(r, r.Nodes[1]) }},
+	{name: "catch-up-leader", sizes: cluster, prepare: leaveNodeBehind, play: func(r *run) { playCatchUp(r, r.leader) }},
+	{name: "catch-up-follower", sizes: cluster, prepare: leaveNodeBehind, play: func(r *run) {
+		playCatchUp(r, func(*topic) *world.Node { return r.Nodes[0] })
+	}},
+	{name: "copy-compacted", sizes: cluster, prepare: compactWithoutNode, play: func(r *run) { playCatchUp(r, r.leader) }},
+	{name: "truncation", sizes: cluster, prepare: divergeNode, play: func(r *run) {
+		r.start(r.Nodes[1:]...)
+		r.leader(r.topic("orders"))
+		r.watch(r.Nodes[0])
+		r.start()
+		r.checkMessages(r.topic("orders"), only(r.Nodes[0]))
+	}},
+}
+
+// move moves a topic's replicas, and waits until the first of them leads. It repeats the command, because the
+// controller cancels a move to a node that stays down.
+func (r *run) move(t *topic, to ...uint32) {
+	moved := func() bool {
+		p := r.partition(t.name)
+		return p != nil && slices.Equal(p.AppendReplicas(nil), to) && uint32(p.Leader) == to[0]
+	}
+	r.await(func() string {
+		_, e := r.try(r.anyNode(), &proto.AlterClusterRequest{Action: proto.ClusterActionMoveReplicas, Topic: t.name, Replicas: to})
+		for i := 0; i < 100 && e == nil && !moved(); i++ {
+			r.sleep(50e6)
+		}
+		return unless(moved(), fmt.Sprintf("%s has not moved (%v)", t.name, e))
+	})
+}
+
+// prepareOnlyReplica leaves a topic on the first node alone. Its first segment is deleted, so a move needs a copy.
+func prepareOnlyReplica(r *run) {
+	t := r.createWithReplicas("orders", 1)
+	r.move(t, 1)
+	r.fill(t)
+	r.trim(t, t.end()-2)
+	r.awaitDeletion(t)
+	r.fill(t)
+}
+
+func playReplicaMove(r *run, victim *world.Node) {
+	t := r.topic("orders")
+	r.start()
+	r.leader(t)
+	r.watch(victim)
+	r.move(t, 2)
+	r.await(func() string { return unless(r.segments(r.Nodes[0], t) == nil, "the old replica is not deleted") })
+}
+
+// leaveNodeBehind stores messages while the first node is down.
+func leaveNodeBehind(r *run) {
+	t := r.create("orders")
+	r.produce(t, "everywhere", 2, 100)
+	r.stop(r.Nodes[0])
+	r.fill(t)
+}
+
+// compactWithoutNode makes the first node miss tombstones that the others then remove.
+func compactWithoutNode(r *run) {
+	t := r.create("orders", compactedSettings...)
+	r.fillSegment(t, "deleted", 1)
+	r.stop(r.Nodes[0])
+	r.produce(t, "deleted0-", 4, 0)
+	r.fillSegment(t, "kept", 3)
+	r.endSegments(t)
+	r.alter(t, "min.compaction.lag.ms=0s")
+	r.awaitCompaction(t, r.Nodes[1:]...)
+}
+
+func playCatchUp(r *run, victim func(*topic) *world.Node) {
+	t := r.topic("orders")
+	r.start(r.Nodes[1:]...)
+	r.leader(t)
+	r.watch(victim(t))
+	r.start()
+	r.awaitReplica(r.Nodes[0], t)
+}
+
+// divergeNode leaves the first node with segments of batches that the others never got.
+func divergeNode(r *run) {
+	t, n := r.create("orders"), r.Nodes[0]
+	r.move(t, 1, 2, 3)
+	r.produce(t, "everywhere", 2, 100)
+	p := r.conn(n)
+	r.kill(r.Nodes[1:]...)
+	for range 3 {
+		batch := r.batch(proto.CodecNone, proto.Attributes{}, r.newMessages("uncommitted", 1, directBytes))
+		p.Request(&proto.ProduceRequest{TopicID: t.id, LeaderEpoch: -1, Acks: proto.AcksDurable, Batch: batch}, func(proto.Message, *proto.Error) {})
+	}
+	r.sleep(100e6)
+	r.kill(n)
+	r.start(r.Nodes[1:]...)
+	r.produce(t, "committed", 2, 100)
+}

@@ -1,0 +1,97 @@
+package diskfault
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+const tiered = "remote.storage.enable=true"
+
+var tieringScenes = []*scene{
+	{name: "upload-and-offload", sizes: anySize, bucket: true, prepare: fillOrders, play: func(r *run) {
+		t := r.startWatchingLeader("orders")
+		t.tiered = true
+		r.alter(t, tiered, "local.retention.bytes=0")
+		r.awaitOffload(t)
+	}},
+	{name: "read-from-bucket", sizes: anySize, bucket: true, prepare: offloadOrders, play: playReads},
+	{name: "verify-bucket", sizes: single, bucket: true, prepare: offloadOrders, play: func(r *run) {
+		r.verifyBucket(r.startWatchingLeader("orders"))
+	}},
+	{name: "trim-bucket", sizes: anySize, bucket: true, configureShard: frequentSweeps, prepare: offloadOrders, play: func(r *run) {
+		t := r.startWatchingLeader("orders")
+		r.trim(t, t.end()-5)
+		r.sleep(8e9)
+	}},
+	{name: "delete-from-bucket", sizes: single, bucket: true, configureShard: frequentSweeps,
+		prepare: func(r *run) {
+			offloadOrders(r)
+			kept := r.create("kept", tiered, "local.retention.bytes=0")
+			r.fill(kept)
+			r.awaitOffload(kept)
+		},
+		play: func(r *run) {
+			r.delete(r.startWatchingLeader("orders"))
+			r.sleep(8e9)
+		}},
+	{name: "rewrite-bucket", sizes: single, bucket: true, configureShard: frequentSweeps,
+		prepare: func(r *run) {
+			prepareTombstones(r)
+			r.alter(r.topic("table"), tiered)
+			r.sleep(10e9)
+		},
+		play: func(r *run) {
+			playCompaction(r)
+			r.sleep(5e9)
+		}},
+}
+
+func frequentSweeps(o *port.Options) {
+	remote := &o.Remote
+	remote.RestorePointInterval, remote.SnapshotInterval, remote.PurgeDelay = time.Second, time.Second, time.Second
+	remote.SweepInterval, remote.CompactionCheckInterval, remote.RewriteInterval = 3*time.Second, 2*time.Second, 2*time.Second
+}
+
+func offloadOrders(r *run) {
+	t := r.create("orders", tiered, "local.retention.bytes=0")
+	r.fill(t)
+	r.awaitOffload(t)
+}
+
+func (r *run) describeRemote(t *topic) (p proto.RemotePartition) {
+	r.await(func() string {
+		topics := ask[*proto.DescribeRemoteResponse](r, r.leaderOf(t.name), &proto.DescribeRemoteRequest{Topic: t.name}).Topics
+		if len(topics) == 0 || len(topics[0].Partitions) == 0 {
+			return t.name + " has no leader"
+		}
+		p = topics[0].Partitions[0]
+		return unless(!p.Error.Failed(), p.Error.Text)
+	})
+	return p
+}
+
+// awaitOffload waits until the first large batch is only in the bucket.
+func (r *run) awaitOffload(t *topic) {
+	large := t.messages[slices.IndexFunc(t.messages, func(m message) bool { return m.bytes > 1<<10 })]
+	r.await(func() string {
+		p := r.describeRemote(t)
+		return unless(p.LocalStartOffset > large.offset && p.RemoteEndOffset >= t.end(), fmt.Sprintf("%s is not offloaded: %+v", t.name, p))
+	})
+	r.sleep(100e6)
+}
+
+// verifyBucket has the leader download and check all of a topic's objects.
+func (r *run) verifyBucket(t *topic) {
+	r.ask(r.leaderOf(t.name), &proto.AlterRemoteRequest{Action: proto.RemoteActionVerify, Topic: t.name})
+	r.await(func() string {
+		p := r.describeRemote(t)
+		if p.MissingObjects > 0 {
+			r.fail("the bucket lacks objects of %s: %+v", t.name, p)
+		}
+		return unless(!p.Verifying, fmt.Sprintf("the verification has not finished: %+v", p))
+	})
+}
