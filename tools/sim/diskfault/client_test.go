@@ -182,22 +182,30 @@ func (r *run) trim(t *topic, before int64) {
 	t.start = before
 }
 
-// batch builds a batch whose messages have the same attributes, apart from their IDs.
-func (r *run) batch(codec proto.Codec, attributes proto.Attributes, messages []message) proto.Batch {
-	b := &r.clients.Builder
-	b.Reset(codec)
-	b.UseAttributes()
+// batch builds a batch of messages with IDs, and with a delay in milliseconds.
+func (r *run) batch(messages []message, delay int64) proto.Batch {
+	r.clients.Builder.Reset(proto.CodecNone)
+	r.clients.Builder.UseAttributes()
 	for _, m := range messages {
-		if attributes.ID = nil; m.hasID {
-			attributes.ID = m.id()
-		}
-		r.clients.AppendRecord(&proto.Record{Timestamp: m.timestamp(), Key: []byte(m.key), Value: m.value(),
-			Headers: attributes.AppendHeaders(nil, nil)})
+		attributes := proto.Attributes{ID: m.id(), Delay: delay}
+		r.clients.AppendRecord(m.record(attributes.AppendHeaders(nil, nil)))
 	}
 	return r.clients.BuildBatch()
 }
 
-// send produces a batch, and returns its base offset. Message IDs make its retries safe.
+// sequencedBatch builds the first batch of an idempotent producer. It removes the messages' IDs.
+func (r *run) sequencedBatch(codec proto.Codec, producer int64, epoch int16, messages []message) proto.Batch {
+	r.clients.Builder.Reset(codec)
+	for i := range messages {
+		messages[i].hasID = false
+		r.clients.AppendRecord(messages[i].record(nil))
+	}
+	batch := r.clients.BuildBatch()
+	batch.SetProducer(producer, epoch, 0)
+	return batch
+}
+
+// send produces a batch, and returns its base offset. Message IDs or a sequence number make its retries safe.
 func (r *run) send(name string, id [16]byte, batch proto.Batch) int64 {
 	response := ask[*proto.ProduceResponse](r, r.leaderOf(name),
 		&proto.ProduceRequest{TopicID: id, LeaderEpoch: -1, Acks: proto.AcksDurable, Batch: batch})
@@ -210,7 +218,13 @@ func (r *run) send(name string, id [16]byte, batch proto.Batch) int64 {
 // produce stores one batch with the keys prefix0, prefix1 and so on. A size of 0 makes them tombstones.
 func (r *run) produce(t *topic, prefix string, count, bytes int) {
 	messages := r.newMessages(prefix, count, bytes)
-	t.acknowledge(messages, r.send(t.name, t.id, r.batch(proto.CodecNone, proto.Attributes{}, messages)))
+	t.acknowledge(messages, r.send(t.name, t.id, r.batch(messages, 0)))
+}
+
+func (r *run) produceCompressed(t *topic, prefix string, count int) {
+	messages := r.newMessages(prefix, count, 1<<10)
+	producer := ask[*proto.InitProducerResponse](r, r.anyNode, &proto.InitProducerRequest{})
+	t.acknowledge(messages, r.send(t.name, t.id, r.sequencedBatch(proto.CodecSnappy, producer.ProducerID, producer.ProducerEpoch, messages)))
 }
 
 func (t *topic) acknowledge(messages []message, base int64) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"syscall"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -75,21 +76,21 @@ func (r *run) limitSpace(n *world.Node, free int64) (apply func(*mem.FS)) {
 	return func(files *mem.FS) { files.SetCapacity(total - available + free) }
 }
 
+const unlimitedSpace = 1 << 40
+
+// denyFiles keeps a node from opening a topic's files, and leaves its disk some free space.
+func (r *run) denyFiles(n *world.Node, t *topic, free int64) {
+	limit := r.limitSpace(n, free)
+	r.impair(n, func(files *mem.FS) {
+		limit(files)
+		files.Inject(&mem.Fault{Kind: core.DiskOpen, Path: t.dir() + "/*", Err: syscall.EACCES, Count: -1})
+	})
+}
+
 // removeFiles deletes a topic's files of one kind on a node that is down.
 func (r *run) removeFiles(n *world.Node, t *topic, extension string) {
 	for _, name := range r.files(n, t.dir(), extension) {
 		r.must(n.Files.Remove(name))
 	}
 	r.must(n.Files.SyncDir(t.dir()))
-}
-
-// flipBits corrupts a byte of a file on a node that is down.
-func (r *run) flipBits(n *world.Node, name string, position int64) {
-	f, err := n.Files.Open(name)
-	r.must(err)
-	var b [1]byte
-	_, err = f.ReadAt(b[:], position)
-	r.must(err)
-	_, err = f.WriteAt([]byte{^b[0]}, position)
-	r.must(errors.Join(err, f.Sync(), f.Close()))
 }

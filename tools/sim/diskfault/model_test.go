@@ -59,6 +59,10 @@ func (m message) value() []byte {
 	return value
 }
 
+func (m message) record(headers []proto.Header) *proto.Record {
+	return &proto.Record{Timestamp: m.timestamp(), Key: []byte(m.key), Value: m.value(), Headers: headers}
+}
+
 func (m message) String() string {
 	return fmt.Sprintf("message %d (key %s, offset %d)", m.number, m.key, m.offset)
 }

@@ -38,6 +38,10 @@ func (r *run) judge(crash bool) {
 	if !r.scene.corrupts {
 		r.checkNothingIsCorrupt()
 	}
+	if len(r.complaints) > 0 {
+		r.stage = "no data is lost, but"
+		r.fail("%s", r.complaints[0])
+	}
 }
 
 func (r *run) check() {
@@ -131,7 +135,7 @@ func (r *run) checkIDs(t *topic) {
 		again[i].bytes = 8
 	}
 	response := ask[*proto.ProduceResponse](r, r.leaderOf(t.name), &proto.ProduceRequest{TopicID: t.id, LeaderEpoch: -1,
-		Acks: proto.AcksDurable, Batch: r.batch(proto.CodecNone, proto.Attributes{}, again)})
+		Acks: proto.AcksDurable, Batch: r.batch(again, 0)})
 	for i, m := range again {
 		if response.Dropped == nil || !slices.Contains(response.Dropped.Duplicates, proto.DuplicateRecord{Position: uint32(i), Offset: m.offset}) {
 			r.fail("%s has forgotten the ID of %v, and stores it twice", t.name, m)
@@ -152,15 +156,15 @@ func (r *run) checkCommit(t *topic) {
 
 var corruptionWords = regexp.MustCompile(`corrupt|damage|quarantin|bad sector`)
 
-// checkLog collects the warnings that call data corrupt. They fail a run last, so that it reports lost data first.
+// checkLog collects the warnings that call data corrupt.
 func (r *run) checkLog(n *world.Node, line slog.Record) {
-	if line.Level >= slog.LevelWarn && corruptionWords.MatchString(line.Message) {
+	if !r.scene.corrupts && line.Level >= slog.LevelWarn && corruptionWords.MatchString(line.Message) {
 		r.complaints = append(r.complaints, fmt.Sprintf("%v logs %q", n, line.Message))
 	}
 }
 
 func (r *run) checkCounters(n *world.Node) {
-	if n.State != world.NodeUp {
+	if n.State != world.NodeUp || r.scene.corrupts {
 		return
 	}
 	for _, snapshot := range n.Step.Snapshots() {
@@ -181,9 +185,6 @@ func (r *run) checkNothingIsCorrupt() {
 		if len(entries) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
 			r.fail("%v has quarantined %v (%v); %v", n, entries, err, r.complaints)
 		}
-	}
-	if len(r.complaints) > 0 {
-		r.fail("nothing is corrupt, but %s", r.complaints[0])
 	}
 }
 

@@ -37,7 +37,7 @@ type run struct {
 
 	stage      string // for failure messages
 	conditions map[*world.Node]func(*mem.FS)
-	complaints []string        // log lines about corruption
+	complaints []string        // lesser failures, which are reported only if no data is lost
 	jobs       map[string]bool // the kinds of job that have run while faults were possible
 }
 
@@ -173,18 +173,27 @@ func (r *run) until(limit int64, done func() bool) bool {
 
 func (r *run) sleep(duration int64) { r.until(duration, nil) }
 
-// await calls missing, with growing pauses, until it returns "".
-func (r *run) await(missing func() string) {
+// poll calls missing, with growing pauses, until it returns "" or work should long have resumed.
+func (r *run) poll(missing func() string) string {
 	began := r.Clock.Elapsed
 	for pause := int64(2e6); ; pause = min(pause*3/2, 2e9) {
-		what := missing()
-		if what == "" {
-			return
-		}
-		if r.Clock.Elapsed > max(began, r.injector.busyUntil)+resumeTime {
-			r.fail("work does not resume: %s\n%s", what, r.Describe())
+		if what := missing(); what == "" || r.Clock.Elapsed > max(began, r.injector.busyUntil)+resumeTime {
+			return what
 		}
 		r.sleep(pause)
+	}
+}
+
+func (r *run) await(missing func() string) {
+	if what := r.poll(missing); what != "" {
+		r.fail("work does not resume: %s; %s", what, r.Describe())
+	}
+}
+
+// awaitCleanup is await for work that the rest of a run can do without.
+func (r *run) awaitCleanup(missing func() string) {
+	if what := r.poll(missing); what != "" {
+		r.complaints = append(r.complaints, "work does not resume: "+what)
 	}
 }
 

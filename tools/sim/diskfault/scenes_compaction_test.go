@@ -2,6 +2,7 @@ package diskfault
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
@@ -19,6 +20,7 @@ var compactionScenes = []*scene{
 			r.fillSegment(t, "a", 7)
 			r.fillSegment(t, "b", 3)
 			r.fillSegment(t, "c", 3)
+			r.produce(t, "d", 4, 3<<10) // too much for a merge with the third
 			r.fillSegment(t, "a", 4)
 			r.endSegments(t)
 		}},
@@ -62,24 +64,38 @@ func (r *run) endSegments(t *topic) {
 	r.sleep(3e9)
 }
 
+// roll begins a segment. After a startup, compaction waits for that, because it needs two state files that the
+// process has verified.
+func (r *run) roll(t *topic) { r.fillSegment(t, fmt.Sprint("newest", r.sent, "-"), 1) }
+
 func playCompaction(r *run) {
 	t := r.topic("table")
 	r.start()
-	r.fillSegment(t, "newest", 1) // compaction needs two state files that this process has verified
+	r.roll(t)
 	r.watch(r.leader(t))
 	r.alter(t, "min.compaction.lag.ms=0s")
 	r.awaitCompaction(t, r.Nodes...)
 }
 
-// awaitCompaction waits until no replica's segments have a tombstone or a value that was replaced.
+// awaitCompaction waits until the nodes' segments have no tombstone and no value that was replaced.
 func (r *run) awaitCompaction(t *topic, nodes ...*world.Node) {
+	incident := 0 // the abrupt exits that a roll has followed
 	for _, n := range nodes {
-		r.await(func() string {
-			r.sleep(300e6)
-			records, err := r.storedRecords(n, t)
-			r.must(err)
-			extra := len(records) - len(latestValues(records))
-			return unless(extra == 0, fmt.Sprintf("%v has not compacted %d messages", n, extra))
+		var examined []string
+		var problem string
+		r.awaitCleanup(func() string {
+			if r.sleep(300e6); r.Incident > incident {
+				incident = r.Incident
+				r.sleep(3e9)
+				r.roll(t)
+			}
+			if names := r.segments(n, t); !slices.Equal(names, examined) {
+				records, err := r.storedRecords(n, t)
+				extra := len(records) - len(latestValues(records))
+				examined, problem = names, unless(err == nil && extra == 0, fmt.Sprintf("%v has not compacted %d messages (%v)", n, extra, err))
+			}
+			return problem
 		})
 	}
+	r.sleep(1e9) // a pass that has failed halfway runs again
 }

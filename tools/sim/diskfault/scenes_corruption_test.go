@@ -1,6 +1,7 @@
 package diskfault
 
 import (
+	"bytes"
 	"fmt"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
+	simfault "github.com/pulsemq/pulsemq/tools/sim/fault"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
 
@@ -75,7 +77,7 @@ func (r *run) fillForDamage() *topic {
 func prepareCorruptSegment(r *run) {
 	t, n := r.fillForDamage(), r.Nodes[0]
 	r.stop(r.Nodes...)
-	r.flipBits(n, r.segments(n, t)[0], damagedPosition)
+	r.must(simfault.Overwrite(n.Files, r.segments(n, t)[0], damagedPosition, 0x55, 0x55))
 }
 
 // ruin corrupts the headers of the first node's segments and state files in a directory.
@@ -83,9 +85,7 @@ func (r *run) ruin(dir string) {
 	n := r.Nodes[0]
 	for _, extension := range []string{format.LogExtension, format.StateExtension} {
 		for _, name := range r.files(n, dir, extension) {
-			for position := range int64(4) {
-				r.flipBits(n, name, position*16)
-			}
+			r.must(simfault.Overwrite(n.Files, name, 0, bytes.Repeat([]byte{0x55}, format.FileHeaderBytes+core.DiskAlignment)...))
 		}
 	}
 }

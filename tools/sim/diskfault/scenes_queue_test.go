@@ -13,7 +13,7 @@ var queueScenes = []*scene{
 		r.fillQueue("dead.letter.topic=dead", "queue.priorities=2")
 	}},
 	{name: "queue-filter", sizes: single, play: playFilter, prepare: func(r *run) {
-		t := r.fillQueue()
+		t := r.fillQueue("queue.window.max=4")
 		r.ask(r.anyNode, &proto.AlterQueueRequest{Group: t.group(), Set: parseSettings([]string{"filter=key=job.*", "max.in.flight=2"})})
 	}},
 	{name: "queue-archive", sizes: anySize, play: playArchive, prepare: func(r *run) { r.fillQueue() }},
@@ -66,10 +66,10 @@ func playFilter(r *run) {
 	t := r.startWatchingLeader("jobs")
 	t.planJobs()
 	r.work(t)
-	for range 2 { // a backlog that the group has to count
-		r.produce(t, "job.", 8, 100)
-	}
+	r.produceCompressed(t, "job.", 8)
+	// The request makes the group count its backlog.
 	r.ask(r.leaderOf(t.name), &proto.DescribeQueueRequest{Group: t.group(), Items: []proto.TopicPartition{{TopicID: t.id}}})
+	r.sleep(10e6)
 	t.planJobs()
 	r.runJobs(t)
 	if state := r.findJob(&proto.FindJobRequest{Group: t.group(), TopicID: t.id, ID: t.messages[3].id()}, t.name); state != proto.JobStateDone {
@@ -105,7 +105,7 @@ func playDelays(r *run) {
 		Message: proto.ScheduledMessage{Value: []byte("new year")}}})
 	for i := range 5 {
 		messages := r.newMessages(fmt.Sprint("k", i, "-"), 2, 20<<10)
-		r.send(waiting, id, r.batch(proto.CodecNone, proto.Attributes{Delay: 1500}, messages))
+		r.send(waiting, id, r.batch(messages, 1500))
 		for _, m := range messages {
 			t.forward(m)
 		}

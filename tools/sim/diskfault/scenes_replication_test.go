@@ -11,6 +11,7 @@ import (
 var replicationScenes = []*scene{
 	{name: "replica-move-source", sizes: cluster, prepare: prepareOnlyReplica, play: func(r *run) { playReplicaMove(r, r.Nodes[0]) }},
 	{name: "replica-move-target", sizes: cluster, prepare: prepareOnlyReplica, play: func(r *run) { playReplicaMove(r, r.Nodes[1]) }},
+	{name: "copy-canceled", sizes: cluster, prepare: prepareOnlyReplica, play: playCanceledCopy},
 	{name: "catch-up-leader", sizes: cluster, prepare: leaveNodeBehind, play: func(r *run) { playCatchUp(r, r.leader) }},
 	{name: "catch-up-follower", sizes: cluster, prepare: leaveNodeBehind, play: func(r *run) {
 		playCatchUp(r, func(*topic) *world.Node { return r.Nodes[0] })
@@ -57,7 +58,22 @@ func playReplicaMove(r *run, victim *world.Node) {
 	r.leader(t)
 	r.watch(victim)
 	r.move(t, 2)
-	r.await(func() string { return unless(r.segments(r.Nodes[0], t) == nil, "the old replica is not deleted") })
+	r.awaitCleanup(func() string { return unless(r.segments(r.Nodes[0], t) == nil, "the old replica is not deleted") })
+}
+
+// playCanceledCopy takes back a move whose source can't open its segments, so that the target discards its copy.
+func playCanceledCopy(r *run) {
+	t := r.topic("orders")
+	r.start()
+	r.leader(t)
+	r.denyFiles(r.Nodes[0], t, unlimitedSpace)
+	r.ask(r.anyNode, &proto.AlterClusterRequest{Action: proto.ClusterActionMoveReplicas, Topic: t.name, Replicas: []uint32{2}})
+	r.sleep(2e9)
+	r.watch(r.Nodes[1])
+	r.ask(r.anyNode, &proto.AlterClusterRequest{Action: proto.ClusterActionMoveReplicas, Topic: t.name, Replicas: []uint32{1}})
+	r.sleep(2e9)
+	r.repair(r.Nodes[0])
+	r.move(t, 2)
 }
 
 // leaveNodeBehind stores messages while the first node is down.
@@ -93,15 +109,17 @@ func playCatchUp(r *run, victim func(*topic) *world.Node) {
 func divergeNode(r *run) {
 	t, n := r.create("orders"), r.Nodes[0]
 	r.move(t, 1, 2, 3)
-	r.produce(t, "everywhere", 2, 100)
+	r.fillSegment(t, "everywhere", 1)
 	p := r.conn(n)
-	r.kill(r.Nodes[1:]...)
+	for _, other := range r.Nodes[1:] {
+		r.Cut(n, other, 200e6)
+	}
 	for range 3 {
-		batch := r.batch(proto.CodecNone, proto.Attributes{}, r.newMessages("uncommitted", 1, directBytes))
+		batch := r.batch(r.newMessages("uncommitted", 1, directBytes), 0)
 		p.Request(&proto.ProduceRequest{TopicID: t.id, LeaderEpoch: -1, Acks: proto.AcksDurable, Batch: batch}, func(proto.Message, *proto.Error) {})
 	}
 	r.sleep(100e6)
-	r.kill(n)
+	r.kill(r.Nodes...)
 	r.start(r.Nodes[1:]...)
 	r.produce(t, "committed", 2, 100)
 }

@@ -2,10 +2,8 @@ package diskfault
 
 import (
 	"bytes"
-	"syscall"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -15,12 +13,19 @@ var startupScenes = []*scene{
 		r.produce(r.create("orders"), "k", 2, 100)
 	}},
 	{name: "startup-clean", sizes: anySize, play: playStartup, prepare: fillOrders},
-	{name: "startup-after-kill", sizes: single, play: playStartup, prepare: fillAndKill},
+	{name: "startup-after-kill", sizes: single, play: playStartup, prepare: func(r *run) {
+		t := r.create("orders", "segment.bytes=1MiB")
+		for range 3 { // recovery finds these only in the segment
+			r.produce(t, "large", 1, directBytes)
+		}
+		r.kill(r.Nodes...)
+	}},
 	{name: "startup-after-power-cut", sizes: anySize, play: playStartup, prepare: func(r *run) {
 		fillAndKill(r)
 		r.dropUnsynced(r.Nodes...)
 	}},
-	{name: "startup-reused-journal", sizes: single, play: playStartup, prepare: wrapJournal},
+	{name: "startup-reused-journal", sizes: single, play: playStartup, prepare: wrapJournal,
+		configure: func(c *core.Config) { c.Storage.JournalSize = 4 * c.Storage.JournalFileSize }}, // so that two files stay in use
 	{name: "startup-after-compaction", sizes: single, play: playStartup, prepare: interruptCompaction},
 	{name: "startup-after-shard-move", sizes: single, shards: 2, play: playStartup, prepare: func(r *run) {
 		fillOrders(r)
@@ -31,7 +36,7 @@ var startupScenes = []*scene{
 		r.Nodes[0].Shards = 2
 		playStartup(r)
 	}},
-	{name: "reopen", sizes: anySize, prepare: fillAndKill, play: func(r *run) { playReopen(r, 1<<40) }},
+	{name: "reopen", sizes: anySize, prepare: fillAndKill, play: func(r *run) { playReopen(r, unlimitedSpace) }},
 	{name: "reopen-on-a-full-disk", sizes: single, prepare: fillAndKill, play: func(r *run) { playReopen(r, 0) }},
 }
 
@@ -84,20 +89,13 @@ func playStartup(r *run) {
 // the space, and opens the partition later.
 func playReopen(r *run, free int64) {
 	t, n := r.topic("orders"), r.Nodes[0]
-	limit := r.limitSpace(n, free)
-	deny := func(files *mem.FS) {
-		files.Inject(&mem.Fault{Kind: core.DiskOpen, Path: t.dir() + "/*", Err: syscall.EACCES, Count: -1})
-	}
-	r.impair(n, func(files *mem.FS) {
-		limit(files)
-		deny(files)
-	})
+	r.denyFiles(n, t, free)
 	r.start()
 	r.watch(n)
 	r.repair(n)
 	r.checkMessages(t, only(n))
 	r.produce(t, "later", 1, 100)
-	r.await(func() string {
+	r.awaitCleanup(func() string {
 		return unless(len(r.files(n, format.QuarantinedFramesDir, ".frames")) == 0, "held/ is not empty")
 	})
 }

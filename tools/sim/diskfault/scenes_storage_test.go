@@ -68,7 +68,7 @@ var storageScenes = []*scene{
 	{name: "shard-move", sizes: anySize, shards: 2, prepare: fillOrders, play: playShardMove},
 }
 
-func createOrders(r *run) { r.create("orders") }
+func createOrders(r *run) { r.create("orders", "compression.validate=true") }
 func fillOrders(r *run)   { r.fill(r.create("orders")) }
 
 // fill leaves a finished segment, a large batch in the active one, and small ones that only the journal has.
@@ -96,8 +96,7 @@ func playAppends(r *run, victim func(*topic) *world.Node) {
 	r.start()
 	r.watch(victim(t))
 	r.fill(t)
-	compressed := r.newMessages("compressed", 4, 100)
-	t.acknowledge(compressed, r.send(t.name, t.id, r.batch(proto.CodecSnappy, proto.Attributes{}, compressed)))
+	r.produceCompressed(t, "compressed", 4)
 	r.sleep(500e6)
 }
 
@@ -152,7 +151,7 @@ func (r *run) awaitStart(t *topic, start int64) {
 // awaitDeletion waits until no node has a segment that ends before the log start, or any segment of a deleted topic.
 func (r *run) awaitDeletion(t *topic) {
 	for _, n := range r.Nodes {
-		r.await(func() string {
+		r.awaitCleanup(func() string {
 			names := r.segments(n, t)
 			obsolete := t.deleted && len(names) > 0
 			if len(names) > 1 {
@@ -181,7 +180,7 @@ func playReclaim(r *run) {
 	r.impair(n, r.limitSpace(n, 150<<10))
 	r.startWatchingLeader(t.name)
 	r.trim(t, 7*45)
-	r.await(func() string { return unless(r.segments(n, t)[0] != large, "the first segment was not rewritten") })
+	r.awaitCleanup(func() string { return unless(r.segments(n, t)[0] != large, "the first segment was not rewritten") })
 	r.repair(n)
 }
 

@@ -86,12 +86,15 @@ func (r *run) awaitOffload(t *topic) {
 
 // verifyBucket has the leader download and check all of a topic's objects.
 func (r *run) verifyBucket(t *topic) {
-	r.ask(r.leaderOf(t.name), &proto.AlterRemoteRequest{Action: proto.RemoteActionVerify, Topic: t.name})
+	since := r.leader(t).Now() / 1e6
 	r.await(func() string {
 		p := r.describeRemote(t)
 		if p.MissingObjects > 0 {
 			r.fail("the bucket lacks objects of %s: %+v", t.name, p)
 		}
-		return unless(!p.Verifying, fmt.Sprintf("the verification has not finished: %+v", p))
+		if !p.Verifying && p.VerifiedMs < since {
+			r.ask(r.leaderOf(t.name), &proto.AlterRemoteRequest{Action: proto.RemoteActionVerify, Topic: t.name})
+		}
+		return unless(!p.Verifying && p.VerifiedMs >= since, fmt.Sprintf("the verification has not finished: %+v", p))
 	})
 }

@@ -18,15 +18,14 @@ import (
 var (
 	all     = flag.Bool("all", false, "run all cases instead of a sample")
 	part    = flag.String("part", "1/1", "run only one of several equal parts of the cases, such as 2/4")
-	oneCase = flag.String("case", "", "run only one case, such as burst:17, or none for the run without a fault")
+	oneCase = flag.String("case", "", "run only one case (burst:17), one pattern (burst), or the run without a fault (none)")
 	seed    = flag.Uint64("seed", 1, "the seed of the simulation and of the sample")
 	trace   = flag.Bool("trace", false, "print every event, and the nodes' logs")
 )
 
 // TestMain trades memory for time. Every run allocates whole brokers, so the default pace would collect all the time.
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(1000)
-	debug.SetMemoryLimit(512 << 20)
+	debug.SetGCPercent(400)
 	os.Exit(m.Run())
 }
 
@@ -89,6 +88,9 @@ func (s *stagedScene) rehearse(t *testing.T) {
 				s.prepare(r)
 				r.stop(r.Nodes...)
 			}
+			if len(r.complaints) > 0 {
+				r.fail("%s", r.complaints[0])
+			}
 		}); s.err != nil {
 			s.err = fmt.Errorf("while preparing: %w", s.err)
 			return
@@ -143,7 +145,7 @@ func (s *stagedScene) selected() (list []*fault) {
 		faults := s.faults(&patterns[i])
 		switch {
 		case *oneCase != "":
-			faults = slices.DeleteFunc(faults, func(f *fault) bool { return f.String() != *oneCase })
+			faults = slices.DeleteFunc(faults, func(f *fault) bool { return f.String() != *oneCase && f.name != *oneCase })
 		case !*all:
 			random.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
 			faults = faults[:min(len(faults), samplesPerPattern)]

@@ -18,15 +18,11 @@ func (r *run) transactionCoordinator() *world.Node {
 // transact sends a batch in a transaction, and commits or aborts it. It starts over if the broker aborts it first.
 func (r *run) transact(t *topic, prefix string, commit bool) {
 	messages := r.newMessages(prefix, 4, 3<<10)
-	for i := range messages {
-		messages[i].hasID = false
-	}
 	r.await(func() string {
 		producer := ask[*proto.InitTransactionResponse](r, r.transactionCoordinator,
 			&proto.InitTransactionRequest{Name: transactionalID, TimeoutMs: 600_000})
 		ref := proto.TransactionRef{Name: transactionalID, ProducerID: producer.ProducerID, ProducerEpoch: producer.ProducerEpoch}
-		batch := r.batch(proto.CodecNone, proto.Attributes{}, messages)
-		batch.SetProducer(ref.ProducerID, ref.ProducerEpoch, 0)
+		batch := r.sequencedBatch(proto.CodecNone, ref.ProducerID, ref.ProducerEpoch, messages)
 		response, e := r.ask(r.leaderOf(t.name), &proto.ProduceRequest{TopicID: t.id, LeaderEpoch: -1, Acks: proto.AcksDurable,
 			Batch: batch, Transaction: &ref}, proto.CodeTransactionAborted)
 		if e == nil {
