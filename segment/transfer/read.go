@@ -17,8 +17,13 @@ type Read struct {
 	Entry            format.IndexEntry // where to begin; zero: at the first frame
 	End              int64             // end of the written data
 	From, IndexLimit core.Index
+	OffsetLimit      core.Offset // where the entry at IndexLimit begins, or 0 if that is unknown
 	BytesMax         int
 	BadSectors       format.BadSectors // any other unreadable block ends the read with an error
+	// Careful makes the read bypass the page cache. After corruption, it can resume at the frame positions in
+	// Anchors, and so skips no more than a consumer would.
+	Careful bool
+	Anchors []int64
 
 	Frames []byte
 	Last   core.Index    // index of the last frame read
@@ -38,12 +43,15 @@ func (r *Read) scan() error {
 		return err
 	}
 	defer f.Close()
+	if u, ok := f.(format.Uncacher); ok && r.Careful {
+		u.Uncache(r.Entry.Position, int64(r.BytesMax)+format.ScanWindowBytes)
+	}
 	var sc format.Scanner
 	sc.OpenAs(f, min(size, r.End), &r.Header)
 	if e := r.Entry; e.Position > 0 {
 		sc.Seek(format.SealedPoint{Position: e.Position, Index: e.Index - 1, NextOffset: e.Offset})
 	}
-	sc.IndexLimit, sc.Skip = r.IndexLimit, r.BadSectors
+	sc.IndexLimit, sc.Skip, sc.Anchors = r.IndexLimit, r.BadSectors, r.Anchors
 	var next Point
 	err = sc.ScanEntries(func(h *format.FrameHeader, payload []byte) error {
 		at := len(r.Frames)
@@ -65,7 +73,12 @@ func (r *Read) scan() error {
 		}
 		return nil
 	})
-	if r.Holes = sc.Holes; errors.Is(err, format.ErrUnreadable) {
+	r.Holes = sc.Holes
+	if h := sc.Tail; err == nil && sc.Torn && len(r.Frames) == 0 { // no entry follows this hole
+		h.IndexNext, h.OffsetNext = r.IndexLimit, max(h.OffsetNext, r.OffsetLimit)
+		r.Holes = append(r.Holes, h)
+	}
+	if errors.Is(err, format.ErrUnreadable) {
 		return fmt.Errorf("%s: %w", r.Path, err)
 	}
 	return err
