@@ -125,18 +125,6 @@ func TestEvictionInStepsIsInvisible(t *testing.T) {
 	}
 }
 
-func TestACountKeepsTheOldUsageUntilItEnds(t *testing.T) {
-	var usage Usage
-	usage.Add(core.TopicID{}, 50)
-	usage.BeginCount()
-	usage.Count(core.TopicID{}, 20)
-	usage.Add(core.TopicID{}, 1)
-	during := usage.Total()
-	if usage.EndCount(); during != 51 || usage.Total() != 21 {
-		t.Errorf("got %d IDs during the count and %d after it, want 51 and 21", during, usage.Total())
-	}
-}
-
 func FuzzRestore(f *testing.F) {
 	var seed Table
 	for i := range 3 {
@@ -159,6 +147,3 @@ func TestIDFromTheFutureDoesNotKeepLaterIDsAlive(t *testing.T) {
 	table.Evict(func(at int64) bool { return at < 5 }, math.MaxInt)
 	admit(t, &table, 6, 9, "[{1 6}] true", "a", "a")
 }
-
-// Total returns the number of IDs in all topics.
-func (s *Usage) Total() int { return s.total }

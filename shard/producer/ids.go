@@ -29,7 +29,7 @@ type IDs struct {
 	partition *port.Partition
 	// usage counts the IDs of all of the shard's partitions: those found by the last CountMemory, plus
 	// those admitted since.
-	usage *dedup.Usage
+	usage *ledger.IDUsage
 	table *dedup.Table
 	// On a single broker, a partition's committed state and the copy of it that serves requests
 	// share one table. This field is set in the committed state once that copy exists. The copy
@@ -41,7 +41,7 @@ type IDs struct {
 }
 
 // NewIDs returns a partition's empty table of IDs.
-func NewIDs(p *port.Partition, usage *dedup.Usage) IDs {
+func NewIDs(p *port.Partition, usage *ledger.IDUsage) IDs {
 	return IDs{partition: p, usage: usage, table: new(dedup.Table)}
 }
 
@@ -163,7 +163,7 @@ func (d *IDs) admit(batch proto.Batch, base core.Offset) ([]proto.DuplicateRecor
 	p, m := d.partition, d.partition.Shard
 	class := ledger.NewState.Holding(d.table.Len() * d.copies() * idMemoryBytes)
 	free := p.StateRoom(ledger.MessageIDs, class) / idMemoryBytes
-	room := min(d.usage.Available(p.Topic.ID, int(m.Options.MemoryBytes/idMemoryBytes)), max(0, free)) / d.copies()
+	room := min(d.usage.Available(p.Topic.ID, int(m.Options.NodeMemoryBytes()/idMemoryBytes)), max(0, free)) / d.copies()
 	found, ok := d.table.Admit(&m.Records, dedup.Admission{Batch: batch, Base: base, Time: m.Stamp,
 		Capacity: room})
 	if !ok {
