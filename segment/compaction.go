@@ -281,7 +281,7 @@ func (c *compactor) swapNext() {
 
 func (c *compactor) discard(outputs []*compact.Output) {
 	for _, o := range outputs {
-		c.removals.removeFiles("", o.Path()+format.TempSuffix, o.IndexPath())
+		c.removals.removeLogFiles(c.target, "", o.Path()+format.TempSuffix, o.IndexPath())
 	}
 }
 
@@ -314,7 +314,7 @@ func (c *compactor) swapped(err error) {
 		if l.state != logDropped {
 			l.compaction.leftovers = []string{o.Path() + format.TempSuffix, o.Path(), o.IndexPath()}
 			l.compaction.dropped = 0
-			c.removals.removeFiles(o.Dir, l.compaction.leftovers...)
+			c.removals.removeLogFiles(l, o.Dir, l.compaction.leftovers...)
 		}
 		c.discard(c.swaps[1:])
 		c.swaps = nil
