@@ -21,7 +21,11 @@ func (r *run) wrongJob(t *topic) string {
 
 // findJob follows a lookup from one topic's leader to the next.
 func (r *run) findJob(request *proto.FindJobRequest, name string) proto.JobState {
-	response := ask[*proto.FindJobResponse](r, r.leaderOf(name), request)
+	m, e := r.ask(r.leaderOf(name), request, proto.CodeUnknownGroup) // until its first lease
+	if e != nil {
+		return proto.JobStateUnknown
+	}
+	response := m.(*proto.FindJobResponse)
 	if response.NextTopic == "" {
 		return response.Job.State
 	}

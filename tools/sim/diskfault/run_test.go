@@ -58,6 +58,7 @@ func newRun(s *stagedScene) *run {
 		conns: map[*world.Node]*client.Conn{}, jobs: map[string]bool{}, conditions: map[*world.Node]func(*mem.FS){}}
 	r.injector = injector{World: w, repeats: map[repeat]int{}, stackSeeds: maphash.MakeSeed()}
 	w.Plan = world.Plan{Shards: 1, Reactors: 1, Light: true, LongOutage: true, DiskFaults: true,
+		RequestSlots: 32, ResponseSlots: 32, MessageSlots: 128,
 		IngestBytes: 4 << 20, LocalBytes: 16 << 20, HoldBytes: 16 << 20, CacheBytes: 32 << 10, WindowBudget: 32 << 20,
 		SegmentBytes: segmentBytes, FlushBytes: 8 << 10, Credit: 4 << 20, ScheduleBytes: 32 << 10}
 	w.Network.DelayMax = 100e3
@@ -130,7 +131,7 @@ func (r *run) execute(script func()) (err error) {
 func (r *run) save() *snapshot {
 	s := &snapshot{objects: map[string][]byte{}, elapsed: r.Clock.Elapsed, model: r.model}
 	for _, n := range r.Nodes {
-		s.disks, s.boots = append(s.disks, n.Files), append(s.boots, n.Boots)
+		s.disks, s.boots = append(s.disks, n.Files.Kill(0)), append(s.boots, n.Boots)
 	}
 	if r.Bucket != nil {
 		for _, key := range r.Bucket.Store.Keys("") {

@@ -25,7 +25,8 @@ var (
 
 // TestMain trades memory for time. Every run allocates whole brokers, so the default pace would collect all the time.
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400)
+	debug.SetGCPercent(-1)
+	debug.SetMemoryLimit(256 << 20)
 	os.Exit(m.Run())
 }
 
