@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"log/slog"
@@ -23,7 +24,7 @@ import (
 type UnopenedLog struct {
 	// Err is the reason why the latest attempt failed.
 	Err error
-	// Corrupt is set if that reason allows a copy of another replica to replace the log.
+	// Corrupt is set if a copy of another replica could overcome that reason. See Replaceable.
 	Corrupt *CorruptReplica
 
 	id LogIdentity
@@ -31,6 +32,35 @@ type UnopenedLog struct {
 	options LogOptions
 	logged  map[string]bool // the messages of earlier attempts
 	sectors sectorWatches
+
+	// Every attempt from failingSince to failingUntil has failed although the disk could read another file.
+	// They are monotonic, and 0 unless the latest attempt was one of those.
+	failingSince, failingUntil int64
+}
+
+// Replaceable reports whether a copy of another replica may replace the log. A disk error alone doesn't show that
+// the files are damaged. It must last as long as that of a bad sector, outside of an outage.
+func (u *UnopenedLog) Replaceable() bool {
+	return u.Corrupt != nil && (!isDiskError(u.Err) || u.failingUntil-u.failingSince >= format.BadSectorNanos)
+}
+
+// noteFailure records a failed attempt at a monotonic time.
+func (u *UnopenedLog) noteFailure(q *LogRequest, diskWorks bool, now int64) {
+	if u.Err, u.Corrupt = q.Err, q.Corrupt; diskWorks && isDiskError(u.Err) {
+		u.failingSince, u.failingUntil = cmp.Or(u.failingSince, now), now
+	} else {
+		u.failingSince, u.failingUntil = 0, 0
+	}
+}
+
+// diskReadable reports whether the disk can read a file that every data directory has. It blocks.
+func diskReadable(files core.FS) bool {
+	f, err := files.OpenRead(format.IdentityPath)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return format.BlockReadable(f, 0)
 }
 
 // Unopened returns the log of a request that has failed.
@@ -60,18 +90,20 @@ func (s *Store) Reopen(u *UnopenedLog, excerpt func([]byte, *format.FrameHeader,
 	scratch := s.newScratchStore(u.id.Partition, slog.New(messages))
 	q := LogRequest{Identity: u.id, Options: u.options, Owner: &recording{excerpt: excerpt}, badSectors: u.sectors.bad}
 	var recovered *RecoveredLog
+	var diskWorks bool
 	var checks map[string]format.SectorCheck
 	s.jobs.submit(&funcJob{
 		run: func() error {
 			recovered = scratch.recoverAlone(&q)
 			checks = checkSectors(s.workerFS.scrubbing, q.scans)
+			diskWorks = q.Corrupt != nil && diskReadable(s.workerFS.scrubbing)
 			return q.Err
 		},
 		done: func(err error) {
 			s.addRecoveryStats(scratch, err == nil)
 			u.sectors.observe(checks, s.mono)
 			if u.logged = messages.all(); err != nil {
-				u.Err, u.Corrupt = err, q.Corrupt
+				u.noteFailure(&q, diskWorks, s.mono)
 			}
 			done(recovered)
 		}})

@@ -358,3 +358,20 @@ func TestAnUnreadableStateFileIsATemporaryFailure(t *testing.T) {
 		t.Fatalf("restored %t, state %d; want state %d from a state file", again.restored, again.sum, o.sum)
 	}
 }
+
+func TestADiskErrorMakesAReplicaReplaceableOnlyIfItLastsOutsideOfAnOutage(t *testing.T) {
+	for failing, want := range map[string]bool{"topics/*.log": true, "*": false} {
+		r, u := unopenedReplica(t, nil)
+		r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: failing, Count: -1})
+		for waited := int64(0); waited <= format.BadSectorNanos; waited += 5e9 {
+			if u.Replaceable() {
+				t.Fatalf("with reads of %s failing, the replica may be replaced after %d s", failing, waited/1e9)
+			}
+			r.recoverLog(u, r)
+			r.tick(5e9)
+		}
+		if u.Replaceable() != want {
+			t.Errorf("with reads of %s failing, the replica may be replaced: %t, want %t", failing, !want, want)
+		}
+	}
+}

@@ -344,7 +344,9 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 	c.stats.ScrubRecords += uint64(records)
 	c.stats.ScrubFiles += uint64(added - records)
 	if j.HeaderErr != nil {
-		if c.recordHarmlessCorruption(l, j.Path, 0, j.HeaderErr, msgCorruptHeader) {
+		if errors.As(j.HeaderErr, new(*format.BlockError)) && j.HeaderRepaired {
+			c.log.Warn("the scrubber cannot read a segment's header; writing a new one", "file", j.Path, "error", j.HeaderErr)
+		} else if c.recordHarmlessCorruption(l, j.Path, 0, j.HeaderErr, msgCorruptHeader) {
 			c.stats.ScrubFiles++
 		}
 		if j.HeaderRepaired {

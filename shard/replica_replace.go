@@ -13,7 +13,7 @@ const replaceRetryDelay = int64(30 * time.Second)
 // request if the latest attempt to open the replica has failed for another reason.
 func (u *unopenedReplica) awaitReplacement() {
 	r := u.replica
-	if u.log.Corrupt != nil {
+	if u.log.Replaceable() {
 		r.replicas.replicator.AwaitReplacement(r.applied.ID, u.replace)
 	} else if r.machine().clustered() {
 		r.replicas.replicator.AwaitReplacement(r.applied.ID, nil)

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// badSectorNanos is how long a hole must fail every check. It is below the 30 seconds in which work must resume.
-	badSectorNanos = 20e9
+	// BadSectorNanos is how long a hole must fail every check. It is below the 30 seconds in which work must resume.
+	BadSectorNanos = 20e9
 	// outageBlocksMin unreadable blocks in one range look like an array's missing drive, whose stripes have at
 	// least 64 KiB. Only an operator's scrub confirms such a hole.
 	outageBlocksMin = 64 << 10 / core.DiskAlignment
@@ -119,7 +119,7 @@ func (w *SectorWatch) Observe(check SectorCheck, now int64) (BadSectors, SectorV
 	switch {
 	case len(check.Holes) == 0:
 		return BadSectors{}, SectorsUnsuspected
-	case now-w.since < badSectorNanos:
+	case now-w.since < BadSectorNanos:
 		return BadSectors{}, SectorsSuspect
 	case check.wide:
 		return BadSectors{}, SectorsTooWide

@@ -46,7 +46,7 @@ type Job struct {
 	// BytesRead is the number of bytes to charge to the budget.
 	BytesRead int64
 	// Err is set if the file can't be read as a segment at all: it is missing, belongs elsewhere,
-	// or has a format that this build does not know.
+	// is hit by an outage, or has a format that this build does not know.
 	Err error
 	// HeaderErr is the error in the segment's header. HeaderRepaired is set if it was rewritten.
 	HeaderErr      error
@@ -122,19 +122,47 @@ func (j *Job) readFrames() {
 	if !j.walk(f, s) || len(j.Holes)+len(j.Unused) == 0 {
 		return
 	}
-	j.BadSector, j.Unreadable = s.FailsLocally(), s.Skipped()
-	// After a corrupt entry header, the scan above skipped to the start of the next write. Readers
-	// can also start at any position in the index, so they may lose less. Scan again with those
-	// positions.
+	if !j.inOutage(s) {
+		j.scanAgain(f, min(size, format.AlignUp(j.End.Position)), from)
+	}
+}
+
+// inOutage reports whether a scan's holes say nothing about the file, because the disk can't read another one
+// either. It then fails the job.
+func (j *Job) inOutage(s *format.Scanner) bool {
+	if len(s.Skipped()) == 0 || DiskReadable(j.Files) {
+		return false
+	}
+	j.Holes, j.Unused, j.Finished = nil, nil, true
+	j.Err = fmt.Errorf("scrub %s: %w", j.Path, format.ErrUnreadable)
+	return true
+}
+
+// DiskReadable reports whether the disk can read the data directory's identity now. It blocks.
+func DiskReadable(files core.FS) bool {
+	f, err := files.OpenRead(format.IdentityPath)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	defer f.Close()
+	return format.BlockReadable(f, 0)
+}
+
+// scanAgain repeats a scan that has found holes, for two reasons. A few failed reads must not count as a hole.
+// And after a corrupt entry header, the first scan skipped to the start of the next write. Readers can also
+// start at any position in the index, so they may lose less.
+func (j *Job) scanAgain(f core.File, size int64, from format.SealedPoint) {
 	var again format.Scanner
-	if anchors := j.anchors(); len(anchors) > 0 {
-		again.OpenAs(f, min(size, format.AlignUp(j.End.Position)), &j.Header)
-		read := j.BytesRead
-		j.Next, j.Holes, j.Unused, j.Finished = from, nil, nil, false
-		again.Seek(from)
-		again.Anchors, again.IndexLimit = anchors, s.IndexLimit
-		j.walk(f, &again)
-		j.BytesRead += read
+	defer again.Release()
+	again.OpenAs(f, size, &j.Header)
+	read := j.BytesRead
+	j.Next, j.Holes, j.Unused, j.Finished = from, nil, nil, false
+	again.Seek(from)
+	again.Anchors, again.IndexLimit = j.anchors(), j.End.Index+1
+	j.walk(f, &again)
+	j.BytesRead += read
+	if !j.inOutage(&again) {
+		j.BadSector, j.Unreadable = again.FailsLocally(), again.Skipped()
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/format/formattest"
 )
@@ -179,5 +180,43 @@ func TestScrubIgnoresADiscardedFrame(t *testing.T) {
 		check("truncated entry of the log", 51, w.Bytes[:end], 1)
 		check("corrupt last entry", 50, flipped(end-kept-1), 1)
 		check("garbage instead of a frame", 50, flipped(end-kept), 1)
+	}
+}
+
+func store(files core.FS, name string, content []byte) error {
+	f, err := files.Create(name)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(content, 0)
+	return errors.Join(err, f.Close())
+}
+
+func TestFailedReadsAreHolesOnlyIfTheyLastOutsideOfAnOutage(t *testing.T) {
+	w := formattest.SmallSegment(t)
+	block := w.Positions[7].Position &^ (core.DiskAlignment - 1)
+	for name, c := range map[string]struct {
+		fault mem.Fault
+		holes int
+		err   error
+	}{
+		"three reads of a block": {fault: mem.Fault{Start: block, End: block + 1, Count: 3}},
+		"a bad sector":           {fault: mem.Fault{Start: block, End: block + 1, Count: -1}, holes: 1},
+		"an unreadable file":     {fault: mem.Fault{Path: "s.log", Count: -1}, holes: 1},
+		"an outage":              {fault: mem.Fault{Count: -1}, err: format.ErrUnreadable},
+	} {
+		files := mem.New()
+		err := errors.Join(files.MakeDir(format.MetaDir), store(files, format.IdentityPath, []byte("identity")), store(files, "s.log", w.Bytes))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.fault.Kind = core.DiskRead
+		files.Inject(&c.fault)
+		j := &Job{Files: files, Path: "s.log", Header: w.Header, BytesMax: 1 << 30,
+			End: format.SealedPoint{Segment: 4, Position: int64(len(w.Bytes)) - 2*core.DiskAlignment, Index: w.Index, NextOffset: w.Next}}
+		if j.Run(); c.fault.Hits() == 0 || len(j.Holes) != c.holes || !errors.Is(j.Err, c.err) {
+			t.Errorf("%s: %d failed reads give the holes %v and the error %v, want %d and %v",
+				name, c.fault.Hits(), j.Holes, j.Err, c.holes, c.err)
+		}
 	}
 }

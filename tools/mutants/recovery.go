@@ -63,7 +63,7 @@ var recovery = []mutant{
 	{
 		Name:  "bad-sector-time",
 		Rule:  "A block counts as a bad sector only after it has failed every check for a while.",
-		Find:  "case now-w.since < badSectorNanos:",
+		Find:  "case now-w.since < BadSectorNanos:",
 		Put:   "case false:",
 		Tests: []string{"TestNoOutageIsTakenForABadSector"},
 	},

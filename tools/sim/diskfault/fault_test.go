@@ -5,10 +5,12 @@ import (
 	"hash/maphash"
 	"runtime"
 	"slices"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
 	bucket "github.com/pulsemq/pulsemq/segment/bucket/mem"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
 
@@ -98,6 +100,7 @@ type injector struct {
 
 	hits       int
 	busyUntil  int64 // when the last failure or power cut happened, or will happen
+	listsMeta  bool
 	listed     []listedOperation
 	repeats    map[repeat]int
 	stackSeeds maphash.Seed
@@ -116,6 +119,11 @@ type repeat struct {
 
 // repeatsMax limits the cases for code that polls. It applies only to operations that change nothing.
 const repeatsMax = 2
+
+// attach intercepts a node's disk. Every exit of its process replaces that with a copy.
+func (in *injector) attach(n *world.Node) {
+	n.Files.Intercept(func(op mem.Op) *mem.Fault { return in.onDisk(n, op) })
+}
 
 func (in *injector) onDisk(n *world.Node, op mem.Op) *mem.Fault {
 	if !slices.Contains(in.victims, n) || !in.fails(n, operation{node: n.ID, disk: op}) {
@@ -141,7 +149,7 @@ func (in *injector) fails(n *world.Node, op operation) bool {
 	in.seen++
 	switch f := in.fault; {
 	case f == nil:
-		in.list(op)
+		in.list(n, op)
 		return false
 	case in.seen < f.number:
 		return false
@@ -174,7 +182,10 @@ func (in *injector) begin(n *world.Node, op operation) {
 	}
 }
 
-func (in *injector) list(op operation) {
+func (in *injector) list(n *world.Node, op operation) {
+	if !in.listsMeta && n.Step == nil && !op.changes() && strings.HasPrefix(op.disk.Path, format.MetaDir) {
+		return
+	}
 	if !op.changes() {
 		var stack [32]uintptr
 		runtime.Callers(0, stack[:])

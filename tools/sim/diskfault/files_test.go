@@ -78,12 +78,13 @@ func (r *run) limitSpace(n *world.Node, free int64) (apply func(*mem.FS)) {
 
 const unlimitedSpace = 1 << 40
 
-// denyFiles keeps a node from opening a topic's files, and leaves its disk some free space.
+// denyFiles keeps a node from opening a topic's files and its list of corrupt offsets. It also leaves its disk some free space.
 func (r *run) denyFiles(n *world.Node, t *topic, free int64) {
 	limit := r.limitSpace(n, free)
 	r.impair(n, func(files *mem.FS) {
 		limit(files)
 		files.Inject(&mem.Fault{Kind: core.DiskOpen, Path: t.dir() + "/*", Err: syscall.EACCES, Count: -1})
+		files.Inject(&mem.Fault{Kind: core.DiskOpen, Path: format.CorruptionPath(0), Err: syscall.EACCES, Count: -1})
 	})
 }
 

@@ -27,6 +27,7 @@ const (
 // jobsWithoutScene has the reason why a job needs no scene. Such a job must have no access to a disk or a bucket.
 var jobsWithoutScene = map[string]string{
 	"shard.balancer":             "it plans from lists of numbers; the moves that it starts have a scene",
+	"shard.displacedSearch":      "it compares the shard map with the metadata; the moves that it starts have a scene",
 	"shard/loop.finishedRequest": "its Run is empty and is never called; it only carries the bucket's response to a shard",
 	"shard/metadata.outlookJob":  "it computes a response from a copy of the metadata",
 	"shard/schedule.creatorJob":  "it looks up a permission in memory",

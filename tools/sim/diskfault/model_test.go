@@ -11,8 +11,9 @@ import (
 
 // model is what the broker has told the clients.
 type model struct {
-	topics []*topic
-	sent   int64 // the number of messages
+	topics    []*topic
+	clusterID string
+	sent      int64 // the number of messages
 }
 
 // topic has one partition.
@@ -68,7 +69,7 @@ func (m message) String() string {
 }
 
 func (m *model) clone() *model {
-	c := &model{sent: m.sent}
+	c := &model{sent: m.sent, clusterID: m.clusterID}
 	for _, t := range m.topics {
 		copied := *t
 		copied.messages, copied.jobs = slices.Clone(t.messages), maps.Clone(t.jobs)

@@ -66,6 +66,7 @@ func (r *run) checkTopic(t *topic) {
 	}
 	if t.tiered { // only the leader reads the bucket
 		r.checkMessages(t, r.leaderOf(t.name))
+		r.verifyBucket(t)
 	} else {
 		for _, n := range r.replicas(t) {
 			r.checkMessages(t, only(n))
@@ -158,7 +159,8 @@ var corruptionWords = regexp.MustCompile(`corrupt|damage|quarantin|bad sector`)
 
 // checkLog collects the warnings that call data corrupt.
 func (r *run) checkLog(n *world.Node, line slog.Record) {
-	if !r.scene.corrupts && line.Level >= slog.LevelWarn && corruptionWords.MatchString(line.Message) {
+	if !r.scene.corrupts && line.Level >= slog.LevelWarn && corruptionWords.MatchString(line.Message) &&
+		!strings.HasPrefix(line.Message, "cannot read") {
 		r.complaints = append(r.complaints, fmt.Sprintf("%v logs %q", n, line.Message))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"math/rand/v2"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -22,7 +23,8 @@ const (
 	resumeTime = 60e9
 	// restartDelay is how long a supervisor waits before it restarts a broker during an outage.
 	restartDelay = 10e9
-	segmentBytes = 128 << 10
+	// Small segments roll soon, and the smallest journal is quick to scan.
+	segmentBytes, journalFiles = 128 << 10, 3
 )
 
 // run is one execution of a scene's script. Its methods advance the simulated time until they have succeeded.
@@ -36,6 +38,7 @@ type run struct {
 	conns    map[*world.Node]*client.Conn
 
 	stage      string // for failure messages
+	started    []*world.Node
 	conditions map[*world.Node]func(*mem.FS)
 	complaints []string        // lesser failures, which are reported only if no data is lost
 	jobs       map[string]bool // the kinds of job that have run while faults were possible
@@ -56,7 +59,7 @@ func newRun(s *stagedScene) *run {
 	w := world.New(*seed, s.nodes)
 	r := &run{World: w, model: new(model), scene: s, stage: "during the scene",
 		conns: map[*world.Node]*client.Conn{}, jobs: map[string]bool{}, conditions: map[*world.Node]func(*mem.FS){}}
-	r.injector = injector{World: w, repeats: map[repeat]int{}, stackSeeds: maphash.MakeSeed()}
+	r.injector = injector{World: w, listsMeta: s.listsMeta, repeats: map[repeat]int{}, stackSeeds: maphash.MakeSeed()}
 	w.Plan = world.Plan{Shards: 1, Reactors: 1, Light: true, LongOutage: true, DiskFaults: true,
 		RequestSlots: 32, ResponseSlots: 32, MessageSlots: 128,
 		IngestBytes: 4 << 20, LocalBytes: 16 << 20, HoldBytes: 16 << 20, CacheBytes: 32 << 10, WindowBudget: 32 << 20,
@@ -85,7 +88,7 @@ func (r *run) configureNode(n *world.Node, o *loop.StepOptions) {
 		o.Cluster.RenewInterval = 0      // the default
 		c.Storage.SegmentSize = core.MiB // a cluster accepts no less, so its topics roll by age
 	}
-	c.Broker.BalanceShards, c.Storage.JournalSize = false, 3*c.Storage.JournalFileSize // the smallest journal
+	c.Broker.BalanceShards, c.Storage.JournalSize = false, journalFiles*c.Storage.JournalFileSize
 	c.Storage.SegmentTime, c.Storage.ScrubInterval = time.Hour, core.DurationUnlimited
 	c.Storage.RetentionInterval, c.Storage.CompactionInterval = 500*time.Millisecond, 500*time.Millisecond
 	c.Cluster.SuspectTimeout, c.Cluster.RebuildAfter, c.Cluster.CopyRate = time.Hour, 0, core.SizeUnlimited
@@ -95,7 +98,7 @@ func (r *run) configureNode(n *world.Node, o *loop.StepOptions) {
 	if apply := r.conditions[n]; apply != nil {
 		apply(n.Files)
 	}
-	n.Files.Intercept(func(op mem.Op) *mem.Fault { return r.injector.onDisk(n, op) })
+	r.injector.attach(n)
 	if r.injector.inOutage() {
 		n.DownUntil = min(r.Clock.Elapsed+restartDelay, r.injector.busyUntil)
 	}
@@ -221,7 +224,8 @@ func (r *run) start(nodes ...*world.Node) {
 		nodes = r.Nodes
 	}
 	for _, n := range nodes {
-		if n.KeptDown = false; n.Life == 0 {
+		if n.KeptDown = false; !slices.Contains(r.started, n) { // afterward, the world restarts it
+			r.started = append(r.started, n)
 			n.Start()
 		}
 	}

@@ -2,6 +2,7 @@ package diskfault
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"time"
 
@@ -47,17 +48,42 @@ var corruptionScenes = []*scene{
 	}},
 	{name: "replace-replica", sizes: cluster, corrupts: true,
 		prepare: func(r *run) { r.ruin(fillOrdersAndStop(r).dir()) },
-		play: func(r *run) {
-			r.watch(r.Nodes[0])
-			r.start()
-			r.awaitReplica(r.Nodes[0], r.topic("orders"))
-		}},
+		play:    playRebuild},
+	{name: "discard-replica", sizes: cluster, corrupts: true, play: playRebuild, prepare: func(r *run) {
+		fillOrders(r)
+		request, files := format.DiscardPath(r.partitionID(r.topic("orders"))), r.Nodes[0].Files
+		r.stop(r.Nodes...)
+		f, err := files.Create(request)
+		r.must(err)
+		r.must(errors.Join(f.Close(), files.SyncDir(".")))
+	}},
+	{name: "replace-disk", sizes: cluster, play: playRebuild, prepare: replaceDisk},
 	{name: "recover-metadata", sizes: cluster, corrupts: true,
 		prepare: func(r *run) {
 			fillOrdersAndStop(r)
 			r.ruin(format.PartitionDir(core.TopicID{}, 0))
 		},
 		play: playStartup},
+}
+
+// playRebuild starts a cluster whose first node must copy its replica from the others.
+func playRebuild(r *run) {
+	r.watch(r.Nodes[0])
+	r.start()
+	r.awaitReplica(r.Nodes[0], r.topic("orders"))
+}
+
+// replaceDisk gives the first node an empty disk, and tells the cluster.
+func replaceDisk(r *run) {
+	fillOrders(r)
+	n := r.Nodes[0]
+	r.kill(n)
+	r.await(func() string {
+		r.try(r.Nodes[1], &proto.AlterClusterRequest{Action: proto.ClusterActionReplace, NodeID: uint32(n.ID), MetadataEpoch: r.Epoch})
+		nodes := ask[*proto.DescribeClusterResponse](r, r.anyNode, &proto.DescribeClusterRequest{}).Nodes
+		return unless(nodes[0].State == proto.NodeStateVacant, "the node's place is not vacant")
+	})
+	n.Files = mem.New()
 }
 
 func fillOrdersAndStop(r *run) *topic {

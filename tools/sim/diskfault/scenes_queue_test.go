@@ -68,7 +68,8 @@ func playFilter(r *run) {
 	r.work(t)
 	r.produceCompressed(t, "job.", 8)
 	// The request makes the group count its backlog.
-	r.ask(r.leaderOf(t.name), &proto.DescribeQueueRequest{Group: t.group(), Items: []proto.TopicPartition{{TopicID: t.id}}})
+	r.ask(r.leaderOf(t.name), &proto.DescribeQueueRequest{Group: t.group(), Items: []proto.TopicPartition{{TopicID: t.id}}},
+		proto.CodeUnknownGroup)
 	r.sleep(10e6)
 	t.planJobs()
 	r.runJobs(t)

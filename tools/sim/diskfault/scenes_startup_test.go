@@ -12,7 +12,7 @@ var startupScenes = []*scene{
 		playStartup(r)
 		r.produce(r.create("orders"), "k", 2, 100)
 	}},
-	{name: "startup-clean", sizes: anySize, play: playStartup, prepare: fillOrders},
+	{name: "startup-clean", sizes: anySize, listsMeta: true, play: playStartup, prepare: fillOrders},
 	{name: "startup-after-kill", sizes: single, play: playStartup, prepare: func(r *run) {
 		t := r.create("orders", "segment.bytes=1MiB")
 		for range 3 { // recovery finds these only in the segment
@@ -32,7 +32,7 @@ var startupScenes = []*scene{
 		playShardMove(r)
 		r.kill(r.Nodes...)
 	}},
-	{name: "startup-with-more-shards", sizes: single, prepare: fillAndKill, play: func(r *run) {
+	{name: "startup-with-more-shards", sizes: single, listsMeta: true, prepare: fillAndKill, play: func(r *run) {
 		r.Nodes[0].Shards = 2
 		playStartup(r)
 	}},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
@@ -172,6 +173,9 @@ func prepareLargeSegment(r *run) {
 	}
 	r.fillSegment(t, "kept", 2)
 	r.endSegments(t)
+	// The kernel writes back the segments' final sizes. A power cut could otherwise overfill the disk with their extents.
+	r.stop(r.Nodes...)
+	r.Nodes[0].Files = r.Nodes[0].Files.Crash(0, mem.CrashOptions{Data: mem.FateKeep, Entries: mem.FateKeep})
 }
 
 func playReclaim(r *run) {

@@ -1,11 +1,16 @@
 package diskfault
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/pulsemq/pulsemq/cluster/restore"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/datadir"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -41,6 +46,7 @@ var tieringScenes = []*scene{
 	{name: "rewrite-bucket", sizes: single, bucket: true, configureShard: frequentSweeps,
 		prepare: func(r *run) {
 			prepareTombstones(r)
+			r.topic("table").tiered = true
 			r.alter(r.topic("table"), tiered)
 			r.sleep(10e9)
 		},
@@ -48,6 +54,11 @@ var tieringScenes = []*scene{
 			playCompaction(r)
 			r.sleep(5e9)
 		}},
+	{name: "restore", sizes: single, bucket: true, configureShard: frequentSweeps, play: playRestore, prepare: func(r *run) {
+		offloadOrders(r)
+		r.sleep(5e9) // a restore point covers everything
+		r.clusterID = r.NewestView().ClusterID()
+	}},
 }
 
 func frequentSweeps(o *port.Options) {
@@ -97,4 +108,38 @@ func (r *run) verifyBucket(t *topic) {
 		}
 		return unless(!p.Verifying && p.VerifiedMs >= since, fmt.Sprintf("the verification has not finished: %+v", p))
 	})
+}
+
+// playRestore runs "pulsemq remote restore" on an empty disk until the data directory is complete.
+func playRestore(r *run) {
+	n := r.Nodes[0]
+	n.Files = mem.New()
+	config := r.Plan.Config(n.ID)
+	config.Storage.JournalSize = journalFiles * config.Storage.JournalFileSize
+	r.watch(n)
+	r.await(func() string {
+		r.injector.attach(n)
+		plan, err := restore.NewPlan(context.Background(), restore.Options{Store: offlineBucket{r}, Cluster: r.clusterID, Config: &config})
+		if err == nil {
+			_, err = plan.Execute(context.Background(), restore.Target{Files: n.Files, Rand: r.Source(), Now: time.Unix(0, n.Now())})
+		}
+		// A restore whose last step reports an error may have finished. Only then is the directory not restorable.
+		_, finished := datadir.CheckRestorable(n.Files.Kill(0))
+		return unless(err == nil || finished != nil, fmt.Sprint("the restore fails: ", err))
+	})
+	r.injector.victims = nil // other scenes have the startup
+	r.start()
+}
+
+// offlineBucket is the bucket as a program outside of the broker sees it.
+type offlineBucket struct{ *run }
+
+func (b offlineBucket) Do(ctx context.Context, op *core.BucketOp) {
+	takesEffect, err := b.injector.onBucket(b.Nodes[0], op)
+	if err == nil || takesEffect {
+		b.Bucket.Store.Do(ctx, op)
+	}
+	if err != nil {
+		op.BucketResult = core.BucketResult{Err: err}
+	}
 }

@@ -26,7 +26,7 @@ var (
 // TestMain trades memory for time. Every run allocates whole brokers, so the default pace would collect all the time.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(-1)
-	debug.SetMemoryLimit(256 << 20)
+	debug.SetMemoryLimit(320 << 20)
 	os.Exit(m.Run())
 }
 
@@ -37,6 +37,7 @@ type scene struct {
 	shards         int   // 0 means 1
 	bucket         bool
 	corrupts       bool // it damages files on purpose
+	listsMeta      bool // its cases include startup's reads of meta/, which are the same in most scenes
 	configure      func(*core.Config)
 	configureShard func(*port.Options)
 
@@ -136,7 +137,8 @@ func (s *stagedScene) faults(p *pattern) (list []*fault) {
 	return list
 }
 
-// samplesPerPattern is the number of cases of each scene and pattern that run by default.
+// samplesPerPattern is the number of cases of each scene and pattern that run by default. With -short, only
+// one case of each scene runs.
 const samplesPerPattern = 2
 
 // selected returns the cases that the flags ask for.
@@ -152,6 +154,9 @@ func (s *stagedScene) selected() (list []*fault) {
 			faults = faults[:min(len(faults), samplesPerPattern)]
 		}
 		list = append(list, faults...)
+	}
+	if testing.Short() && !*all && *oneCase == "" {
+		return list[random.IntN(len(list)):][:1]
 	}
 	return list
 }
