@@ -10,6 +10,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/scrub"
 )
 
 // A running store opens a log that startup could not open in three steps (ADR 6):
@@ -53,16 +54,6 @@ func (u *UnopenedLog) noteFailure(q *LogRequest, diskWorks bool, now int64) {
 	}
 }
 
-// diskReadable reports whether the disk can read a file that every data directory has. It blocks.
-func diskReadable(files core.FS) bool {
-	f, err := files.OpenRead(format.IdentityPath)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	return format.BlockReadable(f, 0)
-}
-
 // Unopened returns the log of a request that has failed.
 func (q *LogRequest) Unopened() *UnopenedLog {
 	return &UnopenedLog{Err: q.Err, Corrupt: q.Corrupt, id: q.Identity, options: q.Options}
@@ -96,7 +87,7 @@ func (s *Store) Reopen(u *UnopenedLog, excerpt func([]byte, *format.FrameHeader,
 		run: func() error {
 			recovered = scratch.recoverAlone(&q)
 			checks = checkSectors(s.workerFS.scrubbing, q.scans)
-			diskWorks = q.Corrupt != nil && diskReadable(s.workerFS.scrubbing)
+			diskWorks = q.Corrupt != nil && scrub.DiskReadable(s.workerFS.scrubbing)
 			return q.Err
 		},
 		done: func(err error) {
