@@ -135,4 +135,25 @@ var reopening = []mutant{
 		Put:   "",
 		Tests: []string{"TestADropWaitsForARetriedRemoval"},
 	},
+	{
+		Name:  "brief-error-replaces-no-replica",
+		Rule:  "A replica is quarantined for a disk error only if that error lasts.",
+		Find:  "u.failingUntil-u.failingSince >= format.BadSectorNanos",
+		Put:   "true",
+		Tests: []string{"TestADiskErrorMakesAReplicaReplaceableOnlyIfItLastsOutsideOfAnOutage"},
+	},
+	{
+		Name:  "outage-replaces-no-replica",
+		Rule:  "A replica is not quarantined while its whole disk is failing.",
+		Find:  "diskWorks && isDiskError(u.Err) {",
+		Put:   "isDiskError(u.Err) {",
+		Tests: []string{"TestADiskErrorMakesAReplicaReplaceableOnlyIfItLastsOutsideOfAnOutage"},
+	},
+	{
+		Name:  "outage-is-no-scrub-finding",
+		Rule:  "The scrubber lists no corruption while its whole disk is failing.",
+		Find:  "len(s.Skipped()) == 0 || DiskReadable(j.Files) {",
+		Put:   "true {",
+		Tests: []string{"TestFailedReadsAreHolesOnlyIfTheyLastOutsideOfAnOutage"},
+	},
 }

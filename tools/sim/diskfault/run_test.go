@@ -39,9 +39,9 @@ type run struct {
 
 	stage      string // for failure messages
 	started    []*world.Node
-	conditions map[*world.Node]func(*mem.FS)
-	complaints []string        // lesser failures, which are reported only if no data is lost
-	jobs       map[string]bool // the kinds of job that have run while faults were possible
+	conditions map[*world.Node]func(*mem.FS) // see impair
+	complaints []string                      // lesser failures, which are reported only if no data is lost
+	jobs       map[string]bool               // the kinds of job that have run while faults were possible
 }
 
 var errFailed = errors.New("the run has failed")
