@@ -20,8 +20,6 @@ const (
 	scrubBytesPerSecondMin = 8 << 20
 	// scrubCountNanos is how often a pass adjusts the automatic rate to the stored bytes.
 	scrubCountNanos = 3600e9
-	// scrubRetryNanos is how long a range must be unreadable before it is listed. It is the same as for a bad sector.
-	scrubRetryNanos = 20e9
 )
 
 // scrubber rereads the sealed data of a store's logs to find corruption, at a limited rate. A pass
@@ -351,7 +349,7 @@ func (c *scrubber) retriesRange(g *segment, j *scrub.Job) bool {
 	if i < 0 {
 		return false
 	}
-	if c.failedAt = cmp.Or(c.failedAt, max(c.mono, 1)); c.mono-c.failedAt >= scrubRetryNanos {
+	if c.failedAt = cmp.Or(c.failedAt, max(c.mono, 1)); c.mono-c.failedAt >= format.BadSectorNanos {
 		return false
 	}
 	_ = c.readFailed(j.Path, j.Holes[i].Cause)
@@ -364,7 +362,9 @@ func (c *scrubber) reportHeader(l *Log, j *scrub.Job) {
 	if j.HeaderErr == nil {
 		return
 	}
-	if c.recordHarmlessCorruption(l, j.Path, 0, j.HeaderErr, msgCorruptHeader) {
+	if errors.As(j.HeaderErr, new(*format.BlockError)) && j.HeaderRepaired {
+		c.log.Warn("the scrubber cannot read a segment's header; writing a new one", "file", j.Path, "error", j.HeaderErr)
+	} else if c.recordHarmlessCorruption(l, j.Path, 0, j.HeaderErr, msgCorruptHeader) {
 		c.stats.ScrubFiles++
 	}
 	if j.HeaderRepaired {
