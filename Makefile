@@ -269,6 +269,13 @@ sim: ## Run the deterministic simulator: make sim NODES=3 WORKLOADS=any FAULTS=p
 outages: ## Check that work resumes after each kind of disk and bucket operation has failed, in the simulator
 	cd "$(ROOT)" && go test -count=1 -timeout 1h ./tools/sim/outage -all
 
+PARTS ?= 2
+
+.PHONY: disk-faults
+disk-faults: ## Fail each disk and bucket operation of every job and recovery in turn, in the simulator: make disk-faults PARTS=8
+	cd "$(ROOT)" && go test -c -o bin/diskfault.test ./tools/sim/diskfault && cd tools/sim/diskfault && \
+		seq $(PARTS) | GOMAXPROCS=1 xargs -P $(PARTS) -I {} "$(ROOT)/bin/diskfault.test" -test.run Fails -all -part {}/$(PARTS)
+
 .PHONY: cost
 cost: ## Count what each kind of client costs a simulated broker and its other clients: make cost ONLY=worker
 	@cd "$(ROOT)" && go run ./tools/sim/cost/instrument bin/cost && \

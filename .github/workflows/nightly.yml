@@ -22,6 +22,7 @@ jobs:
           - {target: memory-limit MEMORY_SETTINGS=storage.disk=posix}
           - {target: sim-reference}
           - {target: outages}
+          - {target: disk-faults}
           - {target: compatibility}
           - {target: sdks EARLIER=1 WHOLE=1}
           - {target: sdks EVERYDAY=all WHOLE=1}

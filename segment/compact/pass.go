@@ -121,6 +121,7 @@ type Pass struct {
 	records   proto.RecordIterator
 	filter    proto.BatchFilter
 	payload   []byte
+	streamed  int // counts the batches that were read as a stream
 }
 
 // Segment is one input.
@@ -264,8 +265,12 @@ func (c *Pass) writeOutputs(points format.CleanPoints) error {
 		}
 		return c.rewrite(c.Segments, 0, func() format.CleanPoints { return cmp.Or(c.TrimHistory, points) })
 	}
+	applied := highestApplied(c.Segments)
 	if c.excludeUndecided(); c.missedTransactions(points.Next()) {
 		return errNotClean
+	}
+	if c.RecordBounds && len(c.Skipped) == 0 && applied < points.Next() {
+		return errNotClean // the outputs' bounds would cover keys that no pass has collected
 	}
 	if len(c.Skipped) == 0 {
 		c.droppable = points.Droppable(c.Clock.Now(), c.TombstoneRetention)
@@ -530,6 +535,7 @@ func (c *Pass) eachRecord(b proto.Batch, each func(*proto.Record) bool) error {
 // stream calls read with a growing buffer, for a batch whose records don't fit in memory. Skipping the batch
 // instead would bring back deleted keys once their tombstones are gone.
 func (c *Pass) stream(b proto.Batch, read func(proto.BatchStream) error) error {
+	c.streamed++
 	err := format.WithinBudget(c.Decompress, b, func(bytesMax int) error {
 		return read(proto.BatchStream{Batch: b, BufferBytesMax: bytesMax, RecordBytesMax: format.RecordBytesMax})
 	}, func() {})

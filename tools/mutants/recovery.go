@@ -63,7 +63,7 @@ var recovery = []mutant{
 	{
 		Name:  "bad-sector-time",
 		Rule:  "A block counts as a bad sector only after it has failed every check for a while.",
-		Find:  "case now-w.since < badSectorNanos:",
+		Find:  "case now-w.since < BadSectorNanos:",
 		Put:   "case false:",
 		Tests: []string{"TestNoOutageIsTakenForABadSector"},
 	},
@@ -161,8 +161,8 @@ var recovery = []mutant{
 	{
 		Name:  "audit-changed-record",
 		Rule:  "The records that compaction keeps are those of its inputs.",
-		Find:  "if err == nil && found != expected {",
-		Put:   "if err == nil && found != expected && false {",
+		Find:  "if err == nil && (a.found.identity != a.expected.identity || hasContents && a.found.contents != a.expected.contents) {",
+		Put:   "if _ = hasContents; false {",
 		Tests: []string{"TestAuditRejectsAFaultyOutput"},
 	},
 	{
