@@ -1,4 +1,5 @@
-//! Fills an empty topic, reads it, works on it as a queue, and prints the seconds of each phase.
+//! Fills an empty topic, reads it, works on it as a queue and with a group's handler, and prints
+//! the seconds of each phase.
 //!
 //! `cargo run --release --example speed BROKERS TOPIC COUNT SIZE [keyed|latency]`
 //!
@@ -7,10 +8,11 @@
 
 use std::time::{Duration, Instant};
 
-use pulsemq::{Client, Message};
+use pulsemq::{Client, Message, Record};
 
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
+const BATCH_SIZE: usize = 1000;
 const USAGE: &str = "usage: speed BROKERS TOPIC COUNT SIZE [keyed|latency]";
 
 #[tokio::main]
@@ -94,5 +96,28 @@ async fn peaks(client: Client, topic: &str, count: usize, value: Vec<u8>) -> Res
     }
     ack.await?;
     println!("work {}", began.elapsed().as_secs_f64());
+    worker.close().await;
+    handle(client, topic, count, value.len()).await
+}
+
+async fn handle(client: Client, topic: &str, count: usize, size: usize) -> Result {
+    let group = client.group_consumer("handlers", &[topic], Default::default())?;
+    let (mut began, mut seen, done) = (None, 0, tokio::sync::Notify::new());
+    let handler = |batch: Vec<Record>| {
+        let began = *began.get_or_insert_with(Instant::now);
+        seen += batch.len();
+        for record in batch {
+            assert_eq!(record.value.map(|read| read.len()), Some(size));
+        }
+        if seen == count {
+            println!("handle {}", began.elapsed().as_secs_f64());
+            done.notify_one();
+        }
+        std::future::ready(Result::Ok(()))
+    };
+    tokio::select! {
+        ended = group.handle_batches(BATCH_SIZE, handler) => ended?,
+        () = done.notified() => {}
+    }
     Ok(())
 }

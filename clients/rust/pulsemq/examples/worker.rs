@@ -25,8 +25,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut terminate = signal(SignalKind::terminate())?;
     let shut_down = async {
         tokio::select! { _ = terminate.recv() => {}, _ = tokio::signal::ctrl_c() => {} }
-        // Jobs that are still running are then released. Kubernetes kills the process after 30 s.
-        worker.close_within(std::time::Duration::from_secs(20)).await;
+        // Running jobs are canceled and released after 25 s. Kubernetes kills a process after 30 s.
+        worker.close_within(std::time::Duration::from_secs(25)).await;
         Ok(())
     };
     tokio::try_join!(worker.handle_typed(Json, send_email), shut_down)?;

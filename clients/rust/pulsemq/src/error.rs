@@ -2,11 +2,12 @@
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
-use crate::TopicPartition;
 use crate::net::TriedLeader;
 use crate::protocol::{Code, Failure, Malformed};
+use crate::{PayloadError, TopicPartition};
 
 /// The result type of all fallible calls in this crate.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -40,6 +41,8 @@ pub enum ErrorKind {
     NoReply,
     /// A transaction may or may not have committed. It is still atomic.
     OutcomeUnknown,
+    /// A consumer group's handler failed or panicked. The error's `source` is the handler's error.
+    Handler,
 }
 
 /// The effect of an error on one partition. The other partitions are still being read.
@@ -61,6 +64,9 @@ pub struct Error {
     details: Option<Arc<Failure>>,
     notice: Option<Arc<PartitionNotice>>,
     reason: Option<Arc<Error>>,
+    source: Option<Arc<AssertUnwindSafe<PayloadError>>>,
+    /// The broker keeps rejecting a fixed password, so waiting can't help.
+    pub(crate) needs_new_credentials: bool,
     /// A newer leader is known than the one that was tried. The next call goes to it.
     pub(crate) redirected: bool,
     pub(crate) maybe_settled: bool,
@@ -79,6 +85,8 @@ impl ErrorKind {
             details: None,
             notice: None,
             reason: None,
+            source: None,
+            needs_new_credentials: false,
             redirected: false,
             maybe_settled: false,
             tried: None,
@@ -104,15 +112,16 @@ impl Error {
             ErrorKind::Refused(code) => code.info().is_some_and(|(_, again, _)| again),
             ErrorKind::Closed | ErrorKind::Unreadable | ErrorKind::Invalid => false,
             ErrorKind::Undecodable | ErrorKind::Reply | ErrorKind::OutcomeUnknown => false,
+            ErrorKind::Handler => false,
             _ => true,
         }
     }
 
     /// Returns whether the cause can end without a change to the application, as when a permission
     /// is granted again. Consumers keep trying after such an error, except for a group member that
-    /// has never joined.
+    /// has never joined. A password that has been wrong for 30 seconds is not temporary.
     pub fn temporary(&self) -> bool {
-        self.retriable() || self.code().is_temporary()
+        self.retriable() || (self.code().is_temporary() && !self.needs_new_credentials)
     }
 
     /// Returns whether a job's outcome may have been stored although the code is `LEASE_LOST`,
@@ -138,6 +147,10 @@ impl Error {
 
     pub(crate) fn caused_by(self, reason: Error) -> Self {
         Self { reason: Some(Arc::new(reason)), ..self }
+    }
+
+    pub(crate) fn with_source(self, source: PayloadError) -> Self {
+        Self { source: Some(Arc::new(AssertUnwindSafe(source))), ..self }
     }
 
     pub(crate) fn about(self, partition: TopicPartition, goes_on_at: Option<i64>) -> Self {
@@ -217,11 +230,15 @@ impl fmt::Display for Error {
     }
 }
 
-impl std::error::Error for Error {}
+impl std::error::Error for Error {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        Some(&*self.source.as_ref()?.0)
+    }
+}
 
 /// Runs application code where a panic would stop the client's own work.
 pub(crate) fn isolate(what: &str, callback: impl FnOnce()) {
-    if std::panic::catch_unwind(std::panic::AssertUnwindSafe(callback)).is_err() {
+    if std::panic::catch_unwind(AssertUnwindSafe(callback)).is_err() {
         log::error!("{what} panicked");
     }
 }

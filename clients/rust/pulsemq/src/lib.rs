@@ -29,6 +29,8 @@ mod scheduler;
 #[cfg(feature = "tracing")]
 mod spans;
 mod starts;
+#[cfg(test)]
+mod test_log;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod transaction;

@@ -54,9 +54,9 @@ pub trait Owner: Send + Sync + 'static {
     /// Stops at once; with a failure, for good.
     fn lose_all(&self, failure: Option<Error>);
 
-    /// Whether the application has asked for nothing for too long.
-    fn stuck(&self) -> bool {
-        false
+    /// Returns the cause if the application has exceeded the poll interval.
+    fn stuck(&self) -> Option<String> {
+        None
     }
 }
 
@@ -144,13 +144,17 @@ impl Member {
         loop {
             let began = Instant::now();
             if let Err(e) = self.live(owner, &mut outage).await {
+                let was_member = self.state.lock().joined.is_some();
                 if matches!(e.code(), Code::UNKNOWN_MEMBER | Code::UNKNOWN_GROUP) {
                     self.state.update(|state| (state.joining, state.joined) = (false, None));
                 } else if !self.survives(&e) {
                     return e;
                 }
-                if self.cluster.may_warn_of(&e) {
-                    log::warn!("{e}; rejoining group {:?}", self.join.group);
+                if was_member || self.cluster.may_warn_of(&e) {
+                    log::warn!(
+                        "{e}; the consumer is no longer a member, and is rejoining group {:?}",
+                        self.join.group
+                    );
                 }
             }
             owner.lose_all(None);
@@ -159,7 +163,7 @@ impl Member {
                 rejoins.reset();
             }
             sleep(rejoins.pause()).await;
-            while owner.stuck() {
+            while owner.stuck().is_some() {
                 sleep(rejoins.pause()).await;
             }
         }
@@ -234,7 +238,11 @@ impl Member {
         outage: &mut Outage,
     ) -> Result<()> {
         let usual = (self.session / 4).min(Duration::from_secs(5));
-        while !owner.stuck() {
+        loop {
+            if let Some(cause) = owner.stuck() {
+                log::warn!("leaving the consumer group {:?} because {cause}", who.group);
+                return Ok(());
+            }
             // Until the newest assignment is applied the broker would answer at once.
             _ = timeout(usual, self.state.until(|state| state.applied == state.newest.version))
                 .await;
@@ -263,7 +271,6 @@ impl Member {
                 self.state.update(|state| state.newest = newest);
             }
         }
-        Ok(())
     }
 
     async fn apply_all(&self, member_id: &str, owner: &impl Owner) {

@@ -59,7 +59,8 @@ pub trait Interceptor: Send + Sync {
     /// Observes a message just before the application receives it.
     fn on_receive(&self, _record: &Record, _group: Option<&str>) {}
 
-    /// Returns a scope for the handler of a job or a request to run in.
+    /// Returns a scope for the handler of a message, a job or a request to run in. For a batch, it
+    /// gets the first message.
     fn on_process(&self, _record: &Record, _group: &str) -> Option<Box<dyn HandlerScope>> {
         None
     }
@@ -193,9 +194,16 @@ options! {
         /// The options for group membership.
         member: MemberOptions = MemberOptions::default(),
         /// How long the consumer can go without requesting a message before it leaves the group.
+        /// It also limits each call of a handler.
         poll_interval: Duration = Duration::from_secs(300),
         /// The interval between background commits. With `None`, you must call `commit` yourself.
         commit_interval: Option<Duration> = Some(Duration::from_secs(1)),
+        /// Whether a group with manual commits stores its start at the latest message immediately.
+        /// Otherwise, it skips the messages that arrive during a restart before its first commit.
+        /// If unset, it doesn't store the start, and warns when it closes without an offset.
+        commit_start: Option<bool> = None,
+        /// How many partitions a [handler](crate::GroupConsumer::handle) processes at a time.
+        concurrency: u32 = 1,
         /// The callback for assigned, revoked and lost partitions.
         on_rebalance: Option<OnRebalance> = None,
     }

@@ -1,35 +1,16 @@
 //! Work resumes after a temporary fault, and no wait is silent.
 
-use std::cell::RefCell;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
 use crate::net::fake::{Fake, batch};
 use crate::protocol::*;
-use crate::{Consumer, Message, QueueConsumer, Requester};
-
-thread_local!(static LINES: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) });
-
-/// Collects each test's warnings. A test runs all of its tasks on one thread.
-struct Log;
-
-impl log::Log for Log {
-    fn enabled(&self, _: &log::Metadata<'_>) -> bool {
-        true
-    }
-
-    fn log(&self, record: &log::Record<'_>) {
-        LINES.with_borrow_mut(|lines| lines.push(record.args().to_string()));
-    }
-
-    fn flush(&self) {}
-}
+use crate::{Consumer, Message, QueueConsumer, QueueOptions, Requester, test_log};
 
 #[tokio::test(start_paused = true)]
 async fn a_lasting_fault_and_its_end_are_logged_once() {
-    log::set_logger(&Log).unwrap();
-    log::set_max_level(log::LevelFilter::Warn);
+    test_log::start();
     for (code, name) in [(Code::NOT_ALLOWED, "NOT_ALLOWED"), (Code::OVERLOADED, "OVERLOADED")] {
         let (fake, cluster) = Fake::start(1).await;
         let consumer = Consumer::open(&cluster, &["t"], Default::default(), false).await.unwrap();
@@ -44,7 +25,7 @@ async fn a_lasting_fault_and_its_end_are_logged_once() {
             assert!(e.temporary() && e.notice().unwrap().goes_on_at.is_none());
         }
         assert_eq!(consumer.recv().await.unwrap().unwrap().offset, 0);
-        let [cause, end] = LINES.take().try_into().expect("two warnings");
+        let [cause, end] = test_log::take().try_into().expect("two warnings");
         assert!(cause.starts_with(name), "{cause}");
         assert_eq!(end, r#"resumed reading topic "t" partition 0"#);
     }
@@ -101,4 +82,44 @@ async fn a_topic_that_the_user_may_no_longer_see_does_not_count_as_deleted() {
     let batches = batch(0, &Message::new("t", "v"));
     fake.next::<FetchRequest>().await.respond(&FetchResponse { batches, ..Default::default() });
     assert_eq!(consumer.recv().await.unwrap().unwrap().offset, 0);
+}
+
+/// Returns a worker whose broker has leased it one job for a minute.
+async fn worker_with_a_job(options: QueueOptions) -> (Fake, QueueConsumer) {
+    test_log::start();
+    let (fake, cluster) = Fake::start(1).await;
+    let worker = QueueConsumer::new(&cluster, "q", &["t"], options).unwrap();
+    fake.assign_all().await;
+    let subscription = fake.next::<LeaseRequest>().await;
+    subscription.respond(&LeaseResponse::default());
+    for _add_and_grant in 0..2 {
+        fake.next::<LeaseRequest>().await.respond(&LeaseResponse::default());
+    }
+    let mut push =
+        LeasedPush { leases: vec![Default::default()], timeout_ms: 60_000, ..Default::default() };
+    (push.leases[0].next_offset, push.batches) = (1, batch(0, &Message::new("t", "v")));
+    subscription.respond(&push);
+    (fake, worker)
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_handle_timeout_is_logged() {
+    let handle_timeout = Duration::from_secs(1);
+    let (_fake, worker) =
+        worker_with_a_job(QueueOptions { handle_timeout, ..Default::default() }).await;
+    worker.recv().await.unwrap().unwrap().lost().await;
+    assert_eq!(test_log::count("has lost its lease"), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_close_cancels_the_handlers_whose_jobs_it_releases() {
+    let (_fake, worker) = worker_with_a_job(Default::default()).await;
+    let handling = worker.handle(|_| std::future::pending::<crate::Result<()>>());
+    let closing = async {
+        sleep(Duration::from_secs(1)).await;
+        worker.close_within(Duration::from_secs(1)).await;
+    };
+    let both = async { tokio::join!(handling, closing).0 };
+    tokio::time::timeout(Duration::from_secs(10), both).await.unwrap().unwrap();
+    assert_eq!(test_log::count("has lost its lease"), 1);
 }

@@ -78,7 +78,7 @@ async fn send_email(email: Email) -> Result<(), PayloadError> {
 
 #[tokio::test]
 async fn the_readme_worker_retries_and_dead_letters() -> Result<()> {
-    let shown = include_str!("../../README.md").split("```rust\n").nth(2).unwrap();
+    let shown = include_str!("../../README.md").split("```rust\n").nth(4).unwrap();
     assert!(include_str!("client.rs").contains(shown.split("```").next().unwrap()));
     let broker = Broker::start(&[]).unwrap();
     let client = Client::connect(broker.address()).await?;
@@ -109,7 +109,7 @@ async fn deliver(job: Arc<QueueMessage>) -> Result<(), JobError> {
 
 #[tokio::test]
 async fn the_readme_handler_rejects_an_email_without_an_address() -> Result<()> {
-    let shown = include_str!("../../README.md").split("```rust\n").nth(4).unwrap();
+    let shown = include_str!("../../README.md").split("```rust\n").nth(6).unwrap();
     assert!(include_str!("client.rs").contains(shown.split("```").next().unwrap()));
     let broker = Broker::start(&[]).unwrap();
     let client = Client::connect(broker.address()).await?;
@@ -150,6 +150,44 @@ async fn the_readme_worker_stops_on_sigterm() -> Result<()> {
     let partitions =
         Client::connect(broker.address()).await?.admin().describe_queue("emails").await?;
     assert_eq!(partitions.values().map(|p| p.low_offset).sum::<i64>(), 1);
+    Ok(())
+}
+
+#[test]
+fn the_readme_group_handler_stops_on_sigterm() {
+    assert!(include_str!("../../README.md").contains(include_str!("../examples/group.rs")));
+    let broker = Broker::start(&[]).unwrap();
+    let mut group = start_example(&broker, "group");
+    let first = BufReader::new(group.stdout.take().unwrap()).lines().next();
+    Command::new("sh").args(["-c", &format!("kill {}", group.id())]).status().unwrap();
+    assert!(group.wait().unwrap().success());
+    assert_eq!(first.unwrap().unwrap(), "billed Some(b\"a table\")");
+}
+
+#[tokio::test]
+async fn an_aborted_transaction_in_a_group_handler_is_redelivered() -> Result<()> {
+    let broker = Broker::start(&[]).unwrap();
+    let client = Client::connect(broker.address()).await?;
+    client.admin().create_topic("t", TOPIC).await?;
+    for value in ["first", "second"] {
+        client.producer(Default::default())?.send(Message::new("t", value)).await?;
+    }
+    let group = Arc::new(client.group_consumer("g", &["t"], Default::default())?);
+    let mut offsets = Vec::new();
+    let handler = |record: Record| {
+        offsets.push(record.offset);
+        let (client, group, abort) = (client.clone(), group.clone(), offsets.len() == 1);
+        async move {
+            let work = async |tx: &mut Transaction| {
+                tx.ack_record(&group, &record)?;
+                if abort { Err(ErrorKind::Invalid.because("abort")) } else { Ok(()) }
+            };
+            assert_eq!(client.transact(work).await.is_err(), abort);
+            if record.offset == 1 { Err("the end") } else { Ok(()) }
+        }
+    };
+    assert!(group.handle(handler).await.unwrap_err().to_string().ends_with("the end"));
+    assert_eq!(offsets, [0, 0, 1]);
     Ok(())
 }
 
@@ -352,7 +390,7 @@ async fn bill(client: Client, job: Arc<QueueMessage>) -> pulsemq::Result<()> {
 
 #[tokio::test]
 async fn dropping_a_transaction_aborts_it_and_retries_its_job() -> Result<()> {
-    let shown = include_str!("../../README.md").split("```rust\n").nth(5).unwrap();
+    let shown = include_str!("../../README.md").split("```rust\n").nth(7).unwrap();
     assert!(include_str!("client.rs").contains(shown.split("```").next().unwrap()));
     let broker = Broker::start(&[]).unwrap();
     let client = Client::connect(broker.address()).await?;

@@ -131,6 +131,7 @@ impl Fields {
             commit_interval: (self.time("commit_interval").or(usual.commit_interval))
                 .filter(|_| self.text("auto_commit") != "false"),
             on_rebalance: Some(on_rebalance),
+            ..usual
         }
     }
 

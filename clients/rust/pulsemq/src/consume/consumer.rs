@@ -39,7 +39,7 @@ impl futures_core::Stream for Consumer {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
-        this.reader.poll_recv(&mut this.ticket, false, cx)
+        this.reader.poll_recv(&mut this.ticket, &mut None, false, cx)
     }
 }
 
@@ -48,10 +48,11 @@ impl Consumer {
         cluster: &Arc<Cluster>,
         topics: &[&str],
         options: ConsumerOptions,
-        one_partition: bool, // chosen at random
+        one_partition: bool, // chosen at random, for a requester's replies
     ) -> Result<Self> {
         require(!topics.is_empty(), "a consumer needs at least one topic")?;
         let (start, reader) = (options.start, Reader::new(cluster, None, options)?);
+        reader.0.state.lock().restartable = one_partition;
         let topics: Vec<_> = topics.iter().map(|name| name.to_string()).collect();
         let (begun, when_begun) = tokio::sync::oneshot::channel();
         let (ending, growing) = (reader.clone(), reader.clone());

@@ -6,8 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::Instant;
 
+use super::commit::send_commit;
 use super::delivering::{Credit, Delivering, Following};
-use super::group::send_commit;
 use super::prefetched::{Backlog, Content};
 use super::reader::Shared;
 use super::room::OVERHEAD_BYTES;
@@ -82,6 +82,10 @@ impl Fetcher<'_> {
         if self.shared.group.is_some() && !e.needs_seek() {
             self.state()?.errors.push_back(e.clone().about(self.place.name.clone(), None));
             self.shared.requests.update(|requests| requests.end = Some(e));
+        } else if e.needs_new_credentials && !self.state()?.restartable {
+            let mut state = self.state()?;
+            state.fail(e);
+            state.notify();
         } else {
             self.tell(e, None)?;
         }

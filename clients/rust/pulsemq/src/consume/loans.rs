@@ -3,22 +3,16 @@
 //! Combinators such as `buffered` request the next message before the previous one is processed.
 //! A message from a stream therefore stays on loan until its payload has been dropped and the
 //! stream is polled again. A pipeline that fails or is canceled drops its messages without polling.
+//! A loan never expires, because a slow handler looks the same as a cached value.
 
 use std::sync::Arc;
 use std::task::Waker;
-use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::time::Instant;
 
 use super::state::{PartitionId, State};
 use crate::Record;
 use crate::waiting::Watched;
-
-pub struct Loan {
-    pub offset: i64,
-    since: Instant,
-}
 
 #[derive(Default)]
 pub struct Lender {
@@ -58,34 +52,28 @@ impl Drop for Payload {
 impl State {
     /// Lends the record that was just taken.
     pub fn lend(&mut self, record: &mut Record) -> Option<()> {
-        let (id, lender, since) = (self.at_hand?, &mut self.lender, Instant::now());
+        let (id, lender) = (self.at_hand?, &mut self.lender);
         let loans = &mut self.partitions.get_mut(&id)?.loans;
         let payload = record.value.as_mut().or(record.key.as_mut())?;
         lender.last_loan += 1;
-        loans.insert(lender.last_loan, Loan { offset: record.offset, since });
+        loans.insert(lender.last_loan, record.offset);
         let (loan, returns) = ((id, lender.last_loan), lender.returns.clone());
         *payload = Bytes::from_owner(Payload { bytes: std::mem::take(payload), loan, returns });
         Some(())
     }
 
-    /// Ends the loans of payloads that have been kept for longer than `limit`, because a program
-    /// that caches them must still commit.
-    pub fn expire_loans(&mut self, ids: &[PartitionId], limit: Duration) {
-        for id in ids {
-            let Some(p) = self.partitions.get_mut(id) else { continue };
-            while let Some(old) = p.loans.first_entry()
-                && old.get().since.elapsed() > limit
-                && !self.lender.returns.lock().loans.contains(&(*id, *old.key()))
-            {
-                let delayed = old.remove().offset < p.processed.offset;
-                if delayed && !std::mem::replace(&mut self.lender.warned, true) {
-                    log::warn!(
-                        "a message of topic {:?} is still in use after poll_interval ({limit:?}) \
-                         and now counts as processed; copy the values that you keep",
-                        p.place.name.topic
-                    );
-                }
-            }
+    /// Warns once if the stream is polled while a message of this partition is still on loan.
+    pub fn warn_of_read_ahead(&mut self, id: PartitionId) {
+        if !self.lender.warned
+            && let Some(p) = self.partitions.get(&id).filter(|p| !p.loans.is_empty())
+        {
+            self.lender.warned = true;
+            log::warn!(
+                "a consumer group's stream is reading ahead in topic {:?}; it commits a message \
+                 once you drop it, even if its work has failed, and never while you keep it; use \
+                 GroupConsumer::handle instead",
+                p.place.name.topic
+            );
         }
     }
 

@@ -1,9 +1,19 @@
 //! Reading partitions in order, alone or as the member of a group.
 
+mod calls;
+mod commit;
 mod consumer;
 mod delivering;
+#[cfg(test)]
+mod fake_group;
 mod fetcher;
 mod group;
+mod handle;
+#[cfg(test)]
+mod handle_tests;
+mod handover;
+#[cfg(test)]
+mod handover_tests;
 mod loans;
 mod prefetched;
 mod reader;

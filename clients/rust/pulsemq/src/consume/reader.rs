@@ -73,33 +73,32 @@ impl Reader {
     /// An error with a [`notice`](crate::Error::notice) affects only one partition, and the
     /// consumer resumes by itself after a [temporary](crate::Error::temporary) one, so keep reading.
     pub async fn recv(&self) -> Option<Result<Record>> {
-        let mut waiter = self.0.state.watch();
-        poll_fn(|cx| self.poll_recv(&mut waiter.ticket, false, cx)).await
+        let (mut waiter, mut pending_since) = (self.0.state.watch(), None);
+        poll_fn(|cx| self.poll_recv(&mut waiter.ticket, &mut pending_since, false, cx)).await
     }
 
     /// With `lend`, the record is [on loan](super::loans).
     pub(super) fn poll_recv(
         &self,
         ticket: &mut Ticket,
+        pending_since: &mut Option<Instant>,
         lend: bool,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Record>>> {
         let budget = ready!(tokio::task::coop::poll_proceed(cx));
         let mut state = self.0.state.lock();
+        if state.calls.looping {
+            let text = "cannot read from a consumer while its handler is running";
+            budget.made_progress();
+            return Poll::Ready(Some(Err(ErrorKind::Invalid.because(text))));
+        }
         state.process_at_hand();
-        if state.rewinding {
-            self.rewind(&mut state);
-        }
         let (before, now) = (state.at_hand.take(), self.0.group.is_some().then(Instant::now));
-        let expired = state.session_ends.is_some() && now > state.session_ends;
-        let mut item = state.errors.pop_front().map(Err);
-        if item.is_none() && !expired {
-            item = state.take(self.0.options.fetch_bytes as usize);
-            if item.is_none() {
-                self.evict_paused(&mut state);
-            }
-        }
+        let mut item = self.take(&mut state, now);
         state.end_returned_loans(item.is_none().then(|| cx.waker()));
+        if lend && let Some(id) = before {
+            state.warn_of_read_ahead(id);
+        }
         if lend && let Some(Ok(record)) = &mut item {
             state.lend(record);
         }
@@ -108,14 +107,47 @@ impl Reader {
         }
         state.away_since = now.filter(|_| item.is_some());
         if item.is_none() && !state.closed {
+            if now.is_some_and(|now| state.becomes_idle(pending_since, now)) {
+                state.notify();
+            }
             return state.pending(ticket, cx);
         }
+        (*pending_since, state.read_is_idle) = (None, false);
         drop(state);
         budget.made_progress();
         if let Some(Ok(record)) = &item {
             self.0.cluster.received(record, self.0.group.as_deref());
         }
         Poll::Ready(item)
+    }
+
+    /// Returns the next record or error, if there is one. Only a group needs the time.
+    pub(super) fn take(&self, state: &mut State, now: Option<Instant>) -> Option<Result<Record>> {
+        if state.rewinding {
+            self.rewind(state);
+        }
+        if let Some(e) = state.errors.pop_front() {
+            return Some(Err(e));
+        }
+        if state.session_ends.is_some() && now > state.session_ends {
+            return None;
+        }
+        let item = state.take(self.0.options.fetch_bytes as usize);
+        if item.is_none() {
+            self.evict_paused(state);
+        }
+        item
+    }
+
+    /// Moves a partition back, so that its unfinished records are read again.
+    pub(super) fn return_unfinished(&self, state: &mut State, id: PartitionId) {
+        if let Some(p) = state.partitions.get_mut(&id)
+            && p.position.offset != p.processed.offset
+        {
+            p.move_to(p.processed, false);
+            state.stop(id);
+            self.start(state, id);
+        }
     }
 
     /// Moves the read position of a partition and discards its prefetched messages. This also
@@ -152,7 +184,8 @@ impl Reader {
     /// Returns the next offset to read in each partition, or -1 if it is not known yet.
     pub fn positions(&self) -> BTreeMap<TopicPartition, i64> {
         let state = self.0.state.lock();
-        state.partitions.values().map(|p| (p.place.name.clone(), p.position.offset)).collect()
+        let owned = state.partitions.values().filter(|_| !state.left);
+        owned.map(|p| (p.place.name.clone(), p.position.offset)).collect()
     }
 
     fn set_paused(&self, topic: &str, partition: u32, paused: bool) -> Result<()> {

@@ -1,11 +1,14 @@
 //! How far partitions are read, and what is read ahead.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::ops::Range;
+use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::calls::Calls;
 use super::delivering::Delivering;
-use super::loans::{Lender, Loan};
+use super::loans::Lender;
 use super::prefetched::Prefetched;
 use super::transaction::Acks;
 use crate::net::Place;
@@ -13,6 +16,9 @@ use crate::protocol::CommitOffsetItem;
 use crate::records::Batch;
 use crate::waiting::Task;
 use crate::{Error, Record, Result, TopicPartition};
+
+/// A read that has been pending for this long shows that the application is not about to commit.
+pub const IDLE_READ: Duration = Duration::from_secs(1);
 
 /// An offset with the leader epoch of the record before it; -1 is unknown.
 #[derive(Clone, Copy)]
@@ -49,7 +55,8 @@ pub struct Partition {
     pub held: bool,         // by the group, which is about to read it or to give it up
     pub fetcher: Option<Task>,
     pub acks: Acks,
-    pub loans: BTreeMap<u64, Loan>, // the oldest first
+    pub loans: BTreeMap<u64, i64>, // the offset of each loan
+    returned: Range<i64>, // the offsets that were returned, and are not going to be read again
     touched: bool,
     queued: bool, // in `State::ready`
 }
@@ -57,8 +64,13 @@ pub struct Partition {
 impl Partition {
     /// Returns the position before which the application has finished every message.
     pub fn committable(&self) -> Position {
-        let lent = self.loans.values().map(|loan| loan.offset).min();
+        let lent = self.loans.values().copied().min();
         lent.filter(|offset| *offset < self.processed.offset).map_or(self.processed, at)
+    }
+
+    /// Returns whether no successful commit covers a record that was returned.
+    pub fn has_uncommitted(&self) -> bool {
+        self.returned.end > self.returned.start.max(self.committed.unwrap_or(-1))
     }
 
     pub fn commit_item(&self, next: Position) -> CommitOffsetItem {
@@ -75,6 +87,24 @@ impl Partition {
     pub fn move_to(&mut self, position: Position, from_earliest: bool) {
         (self.position, self.processed, self.from_earliest) = (position, position, from_earliest);
         self.last_returned = -1;
+        self.returned.end = self.returned.end.min(position.offset);
+    }
+
+    /// Returns the next record of the current batch.
+    pub fn next_decoded(&mut self) -> Option<Record> {
+        while let Some(record) = self.prefetched.records.pop_front() {
+            if record.offset >= self.position.offset {
+                let epoch = self.prefetched.batch_end.map_or(-1, |end| end.epoch);
+                self.position = Position { offset: record.offset + 1, epoch };
+                self.last_returned = record.offset;
+                if self.returned.is_empty() {
+                    self.returned.start = record.offset;
+                }
+                self.returned.end = self.position.offset;
+                return Some(record);
+            }
+        }
+        None
     }
 
     /// Moves past any gap after the returned records. It counts as processed once they do.
@@ -105,7 +135,16 @@ pub struct State {
     pub at_hand: Option<PartitionId>,
     /// Since when it is the application's turn; none while it waits for records.
     pub away_since: Option<Instant>,
+    /// Whether the current read has been pending for [`IDLE_READ`].
+    pub read_is_idle: bool,
     pub closed: bool,
+    /// The error that has closed the consumer.
+    pub failure: Option<Error>,
+    /// The owner restarts stopped partitions, so rejected credentials don't close the consumer.
+    pub restartable: bool,
+    /// A close has given up the partitions. They remain here only for a later commit.
+    pub left: bool,
+    pub calls: Calls,
     pub auto_commit: bool,
     /// Whether the group is known to commit. Until then, the client commits nothing by itself,
     /// because the application may want only live messages after each start.
@@ -142,6 +181,7 @@ impl State {
             fetcher: None,
             acks: Acks::default(),
             loans: BTreeMap::new(),
+            returned: 0..0,
             touched: false,
         };
         (self.last_id, self.partitions.entry(self.last_id).or_insert(p))
@@ -150,7 +190,14 @@ impl State {
     pub fn remove(&mut self, id: PartitionId) -> Option<TopicPartition> {
         let name = self.partitions.remove(&id)?.place.name;
         self.by_name.remove(&name);
+        self.calls.cancel(&name);
         Some(name)
+    }
+
+    /// Gives up all partitions, but keeps their positions and owner epochs.
+    pub fn leave(&mut self) {
+        self.left = true;
+        self.by_name.clear();
     }
 
     pub fn find(&self, name: &TopicPartition) -> Option<PartitionId> {
@@ -215,8 +262,15 @@ impl State {
 
     /// Closes the consumer, and makes its next poll return the reason.
     pub fn fail(&mut self, e: Error) {
-        self.errors.push_back(e);
+        self.errors.push_back(e.clone());
+        self.failure = Some(e);
         self.close();
+    }
+
+    /// Notes that a read is still pending, and returns whether that has just made it idle.
+    pub fn becomes_idle(&mut self, pending_since: &mut Option<Instant>, now: Instant) -> bool {
+        now - *pending_since.get_or_insert(now) >= IDLE_READ
+            && !std::mem::replace(&mut self.read_is_idle, true)
     }
 
     /// Counts what is at hand as processed; false when its partition is lost.
@@ -230,20 +284,17 @@ impl State {
     pub fn take(&mut self, turn_bytes_max: usize) -> Option<Result<Record>> {
         loop {
             let id = *self.ready.front()?;
-            let Some(p) = self.partitions.get_mut(&id).filter(|p| !p.paused) else {
+            let readable = |p: &&mut Partition| !p.paused && !self.calls.has(&p.place.name);
+            let Some(p) = self.partitions.get_mut(&id).filter(readable) else {
                 self.end_turn();
                 continue;
             };
             if !std::mem::replace(&mut p.touched, true) {
                 self.touched.push(id);
             }
-            while let Some(record) = p.prefetched.records.pop_front() {
-                if record.offset >= p.position.offset {
-                    let epoch = p.prefetched.batch_end.map_or(-1, |end| end.epoch);
-                    p.position = Position { offset: record.offset + 1, epoch };
-                    (p.last_returned, self.at_hand) = (record.offset, Some(id));
-                    return Some(Ok(record));
-                }
+            if let Some(record) = p.next_decoded() {
+                self.at_hand = Some(id);
+                return Some(Ok(record));
             }
             p.skip_gap();
             if self.turn_bytes >= turn_bytes_max {
@@ -267,6 +318,31 @@ impl State {
                 return Some(Err(e));
             } else {
                 self.end_turn();
+            }
+        }
+    }
+
+    /// Adds a partition's buffered records to a batch, up to `size`, and ends the partition's turn.
+    pub fn fill_batch(&mut self, id: PartitionId, batch: &mut Vec<Record>, size: usize) {
+        self.end_turn();
+        let Some(p) = self.partitions.get_mut(&id) else { return };
+        loop {
+            let room = size - batch.len();
+            batch.reserve(room.min(p.prefetched.records.len()));
+            batch.extend(std::iter::from_fn(|| p.next_decoded()).take(room));
+            if batch.len() == size {
+                return;
+            }
+            p.skip_gap();
+            match p.prefetched.decode_next(&p.place.name) {
+                None => return,
+                Some(Ok(_)) => {}
+                Some(Err(e)) => {
+                    let e = e.about(p.place.name.clone(), None);
+                    log::warn!("{e}");
+                    self.errors.push_back(e);
+                    return self.stop(id);
+                }
             }
         }
     }

@@ -216,7 +216,7 @@ async fn member(records: i64, options: GroupOptions) -> (Fake, GroupConsumer) {
     (fake, group)
 }
 
-async fn next(group: &mut GroupConsumer) -> Record {
+pub async fn next(group: &mut GroupConsumer) -> Record {
     poll_fn(|cx| Pin::new(&mut *group).poll_next(cx)).await.unwrap().unwrap()
 }
 
@@ -248,12 +248,11 @@ async fn a_canceled_pipeline_commits_none_of_its_messages() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cached_message_delays_commits_only_for_the_poll_interval() {
-    let (fake, mut group) =
-        member(2, GroupOptions { poll_interval: SECOND, ..Default::default() }).await;
+async fn a_cached_message_delays_commits_until_an_explicit_commit() {
+    let (fake, mut group) = member(2, Default::default()).await;
     let _first = next(&mut group).await;
     let _second = next(&mut group).await;
-    assert_eq!(committed(&fake).await, 1);
+    assert!(timeout(3 * SECOND, committed(&fake)).await.is_err());
     assert_eq!(tokio::join!(group.commit(), committed(&fake)).1, 2);
     assert!(group.group.state().lock().unsettled().is_empty());
 }

@@ -221,10 +221,12 @@ impl StagedOffset {
 }
 
 impl Reader {
-    /// Moves back the partitions whose transactions did not commit.
+    /// Moves back the partitions whose transactions did not commit. A partition with a running
+    /// handler call is moved when that call ends.
     pub(super) fn rewind(&self, state: &mut State) {
         state.rewinding = false;
-        for id in state.select(|p| p.acks.failed.is_some() && p.acks.open.is_none()) {
+        let has_failed = |p: &Partition| p.acks.failed.is_some() && p.acks.open.is_none();
+        for id in state.select(|p| has_failed(p) && !state.calls.has(&p.place.name)) {
             state.partitions.entry(id).and_modify(|p| {
                 p.move_to(at(p.resume_offset()), false);
                 p.acks.failed = None;

@@ -36,6 +36,8 @@ struct State {
     links: HashMap<(Role, Address), Link>,
     answered: HashMap<u32, Address>,
     closed: Option<Error>,
+    #[cfg(feature = "security")]
+    rejections: super::login::Rejections,
 }
 
 pub struct Dialer {
@@ -142,7 +144,8 @@ impl Dialer {
             if let Some(login) = &self.options.login
                 && !live.hello().mechanisms.is_empty()
             {
-                login.present(&live, deadline, self.options.request_timeout).await?;
+                let outcome = login.present(&live, deadline, self.options.request_timeout).await;
+                self.state.lock().rejections.note(login, outcome)?;
             }
             Ok::<_, Error>(live)
         };

@@ -23,6 +23,10 @@ pub struct Call {
 }
 
 impl Call {
+    pub fn is<R: Message>(&self) -> bool {
+        self.command == R::COMMAND
+    }
+
     pub fn request<R: Message>(&self) -> R {
         decode(self.payload.clone()).unwrap()
     }
@@ -81,7 +85,7 @@ impl Fake {
     /// Waits for the next request of a type.
     pub async fn next<R: Message>(&self) -> Call {
         let found = self.0.wait(|state| {
-            let index = state.calls.iter().position(|call| call.command == R::COMMAND)?;
+            let index = state.calls.iter().position(|call| call.is::<R>())?;
             Some(state.calls.remove(index))
         });
         let found = tokio::time::timeout(Duration::from_secs(5), found).await;

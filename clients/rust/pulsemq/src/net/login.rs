@@ -12,10 +12,13 @@ use tokio::time::{Instant, Sleep, sleep, sleep_until};
 
 use super::Connection;
 use crate::protocol::AuthRequest;
-use crate::{Code, ErrorKind, Result};
+use crate::{Code, Error, ErrorKind, Result};
 
 /// A provider may return a cached token that is about to expire.
 const RENEWAL_DELAY_MIN: Duration = Duration::from_secs(1);
+
+/// An operator has this long to undo a password change before consumers give up.
+const WRONG_PASSWORD_GRACE: Duration = Duration::from_secs(30);
 
 type Provider = dyn Fn() -> Pin<Box<dyn Future<Output = Result<String>> + Send>> + Send + Sync;
 
@@ -85,7 +88,10 @@ impl Login {
         let random = rand::generate::<[u8; 32]>(&rand::SystemRandom::new());
         let nonce =
             BASE64.encode(random.map_err(|_| refuse("cannot generate a random nonce"))?.expose());
-        let explain = |e: crate::Error| match e.code() {
+        let explain = |e: Error| match e.code() {
+            _ if e.details().is_some_and(|d| d.principal_disabled) => {
+                e.reworded("the user is disabled")
+            }
             Code::UNAUTHENTICATED => e.reworded("wrong user name or password"),
             _ => e,
         };
@@ -98,6 +104,35 @@ impl Login {
             return Err(refuse("the broker's SCRAM signature is invalid"));
         }
         Ok(())
+    }
+}
+
+/// Since when the broker has rejected a client's password: "Rejected credentials" in
+/// `docs/protocol/behaviour.md`.
+#[derive(Default)]
+pub struct Rejections(Option<Instant>);
+
+impl Rejections {
+    /// Notes the outcome of a login, and makes a lasting rejection permanent.
+    pub fn note(&mut self, login: &Login, outcome: Result<()>) -> Result<()> {
+        match outcome {
+            Err(e) if e.code() != Code::UNAUTHENTICATED => Err(e),
+            Err(mut e)
+                if !login.is_token() && e.details().is_some_and(|d| d.credentials_invalid) =>
+            {
+                if self.0.get_or_insert_with(Instant::now).elapsed() >= WRONG_PASSWORD_GRACE {
+                    e.needs_new_credentials = true;
+                    e = e.reworded(
+                        "wrong user name or password; the broker has rejected it for 30 seconds",
+                    );
+                }
+                Err(e)
+            }
+            outcome => {
+                self.0 = None;
+                outcome
+            }
+        }
     }
 }
 
@@ -193,5 +228,29 @@ async fn a_provider_that_hangs_or_panics_is_named_in_a_retriable_error() {
     for provide in providers {
         let e = get_token(provide, sleep(RENEWAL_DELAY_MIN)).await.unwrap_err();
         assert!(e.retriable() && e.to_string().starts_with("the token provider"), "{e}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_password_that_stays_wrong_is_a_permanent_error() {
+    let password = Login::user("anna", "old");
+    let token = Login::token(|| async { Ok::<_, Error>(String::new()) });
+    let failure = |code, credentials_invalid| {
+        Err(crate::protocol::Failure { code, credentials_invalid, ..Default::default() }.into())
+    };
+    let wrong = || failure(Code::UNAUTHENTICATED, true);
+    for (login, in_between, permanent) in [
+        (&password, wrong(), true),
+        (&password, failure(Code::OVERLOADED, false), true),
+        (&password, failure(Code::UNAUTHENTICATED, false), false),
+        (&password, Ok(()), false),
+        (&token, wrong(), false),
+    ] {
+        let mut rejections = Rejections::default();
+        assert!(rejections.note(login, wrong()).unwrap_err().temporary());
+        sleep(WRONG_PASSWORD_GRACE / 2).await;
+        assert!(rejections.note(login, in_between).err().is_none_or(|e| e.temporary()));
+        sleep(WRONG_PASSWORD_GRACE / 2).await;
+        assert_eq!(rejections.note(login, wrong()).unwrap_err().temporary(), !permanent);
     }
 }

@@ -8,10 +8,10 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use tokio::sync::{Mutex, Notify};
-use tokio::time::{Instant, MissedTickBehavior, timeout, timeout_at};
+use tokio::time::{Instant, MissedTickBehavior, sleep_until, timeout, timeout_at};
 
 use super::QueueMessage;
-use super::leases::{Leases, Partition, TICK};
+use super::leases::{Leases, Partition, TICK, warn_of_lost_leases};
 use super::leasing::{Leasing, Subscriber};
 use super::settler::Settler;
 use crate::error::require;
@@ -34,6 +34,8 @@ pub struct Shared {
     pub subscriptions: Mutex<HashMap<(u32, String), Weak<Leasing>>>, // by node and member id
     /// There may be room for more leases.
     pub room: Notify,
+    /// When a close cancels the handlers that are still running.
+    cancel_at: Watched<Option<Instant>>,
 }
 
 /// A worker in a queue group. It is a `Stream` of leased jobs, and the application must ack, nack,
@@ -63,6 +65,7 @@ impl QueueConsumer {
             leases,
             subscriptions,
             room,
+            cancel_at: Watched::default(),
         });
         let member = Member::start(
             cluster,
@@ -100,13 +103,18 @@ impl QueueConsumer {
         self.shared.lose_all(None);
     }
 
+    /// Waits until a close has stopped waiting for the running handlers.
+    pub(super) async fn abandoned(&self) {
+        sleep_until(self.shared.cancel_at.wait(|at| **at).await).await;
+    }
+
     pub(super) fn concurrency(&self) -> usize {
         self.shared.options.concurrency as usize
     }
 
     /// Releases the prefetched jobs, waits for the running ones, and leaves the group. It waits up
-    /// to 30 seconds, and then releases the jobs of running handlers without counting an attempt.
-    /// An unsettled job from [`recv`](Self::recv) is released only when you drop it.
+    /// to 30 seconds, and then cancels the running handlers and releases their jobs without counting
+    /// an attempt. An unsettled job from [`recv`](Self::recv) is released only when you drop it.
     pub async fn close(&self) {
         self.close_within(CLOSE_TIMEOUT).await;
     }
@@ -204,6 +212,15 @@ impl Shared {
         };
         _ = timeout(time_to_close(deadline), told).await;
         let partitions = std::mem::take(&mut self.leases.lock().partitions);
+        let mut releases_running_jobs = false;
+        for p in partitions.values() {
+            let running = p.held.values().filter(|lease| lease.in_handler).count();
+            warn_of_lost_leases(&p.settler, running, "the close has stopped waiting for it");
+            releases_running_jobs |= running > 0;
+        }
+        // A handler can outlive its lease, as after a transaction. It then has until the deadline.
+        let cancel_at = if releases_running_jobs { work_ends } else { deadline };
+        self.cancel_at.update(|at| *at = Some(cancel_at));
         let mut closings = Vec::new();
         for s in &subscriptions {
             // The broker releases the jobs that are in a handler or in transit. Any other job may

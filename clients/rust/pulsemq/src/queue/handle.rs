@@ -7,6 +7,7 @@ use std::error::Error as StdError;
 use std::fmt::Display;
 use std::iter::successors;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,6 +38,7 @@ impl QueueConsumer {
     ///
     /// A job is acked if its handler returns `Ok`, and retried if it returns an error or panics.
     /// Canceling this call aborts the handlers and releases their jobs without counting an attempt.
+    /// A close that reaches its deadline does the same.
     /// To reject or snooze a job, return a [`JobError`].
     ///
     /// # Errors
@@ -106,6 +108,7 @@ impl QueueConsumer {
             })
         };
         let (mut running, mut tasks, mut ended) = (Running(HashMap::new()), JoinSet::new(), None);
+        let mut abandoned = pin!(self.abandoned());
         loop {
             let wanted = ended.is_none() && tasks.len() < self.concurrency();
             tokio::select! {
@@ -129,9 +132,11 @@ impl QueueConsumer {
                     let (id, outcome) = done.unwrap_or_else(|e| (e.id(), Err(e.to_string().into())));
                     finish(running.0.remove(&id).expect("every task has a job").borrow(), outcome);
                 }
+                () = &mut abandoned, if !wanted && !tasks.is_empty() => break,
                 else => break,
             }
         }
+        drop((tasks, running));
         if let Some(Err(_)) = ended {
             self.close().await;
         }

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use super::leasing::Leasing;
 use super::pace::Pace;
 use super::settler::Settler;
+use crate::net::Place;
 use crate::protocol::{LeaseRequest, LeasedPush, SettledRange, Settlement};
 use crate::records::Batch;
 use crate::waiting::{Task, millis};
@@ -38,6 +39,18 @@ pub fn range(offset: i64, attempt: u32, outcome: Settlement) -> SettledRange {
     }
 }
 
+pub fn warn_of_lost_leases(settler: &Settler, count: usize, cause: &str) {
+    if count > 0 {
+        let Settler { group, place: Place { name, .. }, .. } = settler;
+        log::warn!(
+            "a running job has lost its lease, and may run again: {cause} (group {group:?}, topic \
+             {:?} partition {}, count: {count})",
+            name.topic,
+            name.partition
+        );
+    }
+}
+
 pub struct Lease {
     offset: i64,
     pub attempt: u32,
@@ -48,6 +61,8 @@ pub struct Lease {
     pub expires: Instant, // unless the broker confirms an extension
     pub begun: Option<Instant>,
     pub in_handler: bool,
+    /// The broker holds the job for a transaction, so the end of the lease is expected.
+    pub in_transaction: bool,
     /// Dropping this with the lease wakes the calls of `QueueMessage::lost`.
     pub alive: Option<watch::Sender<()>>,
     extension: Option<oneshot::Receiver<Result<()>>>,
@@ -191,6 +206,7 @@ impl Leases {
                                 renewed,
                                 begun,
                                 in_handler: false,
+                                in_transaction: false,
                                 alive: None,
                                 extension,
                             },
@@ -285,13 +301,22 @@ impl Leases {
             let held = p.held.len();
             p.give_back(|_, lease| due(lease));
             let probing = p.task.is_none() && p.settler.cluster.nodes().len() > 1;
+            let mut losses = BTreeMap::<_, usize>::new();
             p.held.retain(|_, lease| {
                 // Without a subscription, the broker may be unable to report the loss.
                 let unsubscribed = p.task.is_none() || !p.attached;
-                if lease.found_lost()
-                    || (unsubscribed && now > lease.expires)
-                    || lease.begun.is_some_and(|at| now - at > options.handle_timeout)
-                {
+                let loss = if lease.found_lost() {
+                    Some("the broker returned LEASE_LOST")
+                } else if unsubscribed && now > lease.expires {
+                    Some("the broker did not extend it in time")
+                } else {
+                    let late = lease.begun.is_some_and(|at| now - at > options.handle_timeout);
+                    late.then_some("it has exceeded handle_timeout")
+                };
+                if let Some(cause) = loss {
+                    if lease.begun.is_some() && !lease.in_transaction {
+                        *losses.entry(cause).or_default() += 1;
+                    }
                     return false;
                 }
                 let extend = due(lease) || (probing && now - lease.renewed >= EXTEND_UNSUBSCRIBED);
@@ -303,6 +328,9 @@ impl Leases {
                 }
                 true
             });
+            for (cause, count) in losses {
+                warn_of_lost_leases(&p.settler, count, cause);
+            }
             removed |= p.held.len() < held;
         }
         if removed {

@@ -4,18 +4,23 @@ use std::future::poll_fn;
 use std::pin::pin;
 
 use super::QueueMessage;
-use crate::HandlerScope;
 use crate::error::isolate;
+use crate::net::Cluster;
+use crate::{HandlerScope, Record};
 
-/// The scopes of one job, outermost first.
+/// The scopes of one handler call, outermost first.
 pub struct Scopes(Vec<Box<dyn HandlerScope>>);
 
 impl Scopes {
     pub fn of(job: &QueueMessage) -> Self {
+        Self::new(&job.queue.cluster, &job.record, &job.queue.group)
+    }
+
+    pub fn new(cluster: &Cluster, record: &Record, group: &str) -> Self {
         let mut scopes = Vec::new();
-        for interceptor in &job.queue.cluster.options().interceptors {
+        for interceptor in &cluster.options().interceptors {
             isolate("an interceptor", || {
-                scopes.extend(interceptor.on_process(&job.record, &job.queue.group));
+                scopes.extend(interceptor.on_process(record, group));
             });
         }
         Self(scopes)

@@ -100,6 +100,12 @@ impl QueueMessage {
 }
 
 impl ReservedJob {
+    fn mark_lease(&self, in_transaction: bool) {
+        if let Some(lease) = self.queue.leases.lock().lease(self.id) {
+            lease.in_transaction = in_transaction;
+        }
+    }
+
     /// Settles the job after a commit. Otherwise the job is unsettled again.
     pub fn end(self, result: &Result<()>) {
         let dropped = self.reservation.update(|state| {
@@ -108,7 +114,7 @@ impl ReservedJob {
             state.dropped
         });
         if result.is_err() && !dropped {
-            return;
+            return self.mark_lease(false);
         }
         let mut leases = self.queue.leases.lock();
         leases.handled(&self.queue.options, self.id, self.bytes);
@@ -130,6 +136,7 @@ pub fn hold_jobs(
     let mut by_settler: HashMap<_, Vec<_>> = HashMap::new();
     for job in jobs {
         job.reservation.lock().held = true;
+        job.mark_lease(true);
         by_settler.entry(Arc::as_ptr(&job.settler)).or_default().push(job);
     }
     for mut jobs in by_settler.into_values() {

@@ -1,0 +1,122 @@
+//! A broker for one consumer group member, for tests on tokio's paused clock.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use crate::net::fake::{Call, Fake, batch};
+use crate::protocol::*;
+use crate::waiting::Watched;
+use crate::{GroupConsumer, GroupOptions, Message, test_log};
+
+pub const SECOND: Duration = Duration::from_secs(1);
+pub const MOMENT: Duration = Duration::from_millis(100);
+
+#[derive(Default)]
+pub struct State {
+    /// The number of records in each partition.
+    pub records: i64,
+    pub committed: BTreeMap<u32, i64>,
+    /// Whether another member has taken the partitions over.
+    pub fenced: bool,
+    /// The error of the next fetch.
+    pub fetch_error: Option<Code>,
+    pub is_member: bool,
+    assignment: GroupAssignment,
+    applied: i64,
+}
+
+#[derive(Clone, Default)]
+pub struct FakeGroup(pub Arc<Watched<State>>);
+
+impl FakeGroup {
+    /// Starts a member that owns all partitions of the topic `t`.
+    pub async fn start(
+        partitions: u32,
+        records: i64,
+        options: GroupOptions,
+    ) -> (Self, Arc<GroupConsumer>) {
+        test_log::start();
+        let ((fake, cluster), broker) = (Fake::start(partitions as usize).await, Self::default());
+        broker.0.lock().records = records;
+        broker.assign(0..partitions);
+        let server = broker.clone();
+        tokio::spawn(async move {
+            loop {
+                let call = fake.0.wait(|state| state.calls.pop()).await;
+                tokio::spawn(server.clone().serve(call));
+            }
+        });
+        (broker, Arc::new(GroupConsumer::new(&cluster, "g", &["t"], options).unwrap()))
+    }
+
+    pub fn assign(&self, partitions: std::ops::Range<u32>) {
+        let partitions = partitions
+            .map(|partition| AssignedPartition { partition, ..Default::default() })
+            .collect();
+        let assignment = &mut self.0.lock().assignment;
+        assignment.version += 1;
+        assignment.topics =
+            vec![AssignedTopic { name: "t".into(), partitions, ..Default::default() }];
+    }
+
+    /// Returns whether the member has confirmed the newest assignment.
+    pub fn has_handed_over(&self) -> bool {
+        let state = self.0.lock();
+        state.applied == state.assignment.version
+    }
+
+    /// Returns a partition's committed offset, which is 0 if it has none.
+    pub fn committed(&self, partition: u32) -> i64 {
+        self.0.lock().committed.get(&partition).copied().unwrap_or(0)
+    }
+
+    async fn serve(self, call: Call) {
+        if call.is::<FetchRequest>() {
+            return self.fetch(call).await;
+        } else if call.is::<HeartbeatRequest>() {
+            self.0.lock().applied = call.request::<HeartbeatRequest>().applied;
+            sleep(MOMENT).await;
+        }
+        let mut state = self.0.lock();
+        let assignment = state.assignment.clone();
+        if call.is::<JoinGroupRequest>() {
+            state.is_member = true;
+            call.respond(&JoinGroupResponse { assignment, ..Default::default() });
+        } else if call.is::<HeartbeatRequest>() {
+            call.respond(&HeartbeatResponse { assignment: Some(assignment), ..Default::default() });
+        } else if call.is::<LeaveGroupRequest>() {
+            state.is_member = false;
+            call.respond(&LeaveGroupResponse::default());
+        } else if call.is::<FetchOffsetsRequest>() {
+            let partition = call.request::<FetchOffsetsRequest>().items[0].partition;
+            let mut response =
+                FetchOffsetsResponse { items: vec![Default::default()], ..Default::default() };
+            response.items[0].committed = state.committed.get(&partition).copied().unwrap_or(-1);
+            call.respond(&response);
+        } else if call.is::<CommitOffsetRequest>() && state.fenced {
+            call.reject(Code::STALE_EPOCH);
+        } else if call.is::<CommitOffsetRequest>() {
+            let item = call.request::<CommitOffsetRequest>().items.remove(0);
+            state.committed.insert(item.partition, item.offset);
+            let items = vec![Default::default()];
+            call.respond(&CommitOffsetResponse { items, ..Default::default() });
+        } else {
+            call.reject(Code::UNKNOWN_COMMAND);
+        }
+    }
+
+    async fn fetch(&self, call: Call) {
+        if let Some(code) = self.0.lock().fetch_error.take() {
+            return call.reject(code);
+        }
+        let offsets = call.request::<FetchRequest>().offset..self.0.lock().records;
+        if offsets.is_empty() {
+            sleep(MOMENT).await;
+        }
+        let batches = offsets.flat_map(|offset| batch(offset, &Message::new("t", "v"))).collect();
+        call.respond(&FetchResponse { batches, ..Default::default() });
+    }
+}

@@ -1,0 +1,195 @@
+//! Running a handler for a group's messages: "Group handlers" in `docs/protocol/behaviour.md`.
+
+use std::future::poll_fn;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::pin::pin;
+use std::task::Poll;
+
+use tokio::time::Instant;
+
+use super::GroupConsumer;
+use super::calls::Call;
+use super::group::Group;
+use super::state::State;
+use crate::error::require;
+use crate::queue::Scopes;
+use crate::waiting::Guard;
+use crate::{Deserializer, Error, PayloadError, Record, Result};
+
+impl GroupConsumer {
+    /// Runs a handler for each message until the consumer is closed. A message is finished only
+    /// when its handler returns `Ok`.
+    ///
+    /// Each partition's messages are handled in order, and up to `concurrency` partitions at a
+    /// time. A rebalance or a close waits for the running calls, so a handler must not await
+    /// [`close`](Self::close). A call is canceled if its partition is lost, a close reaches its
+    /// deadline, or you drop this future. Its message is then redelivered.
+    ///
+    /// # Errors
+    ///
+    /// If a handler fails or panics, this method waits for the other calls and returns
+    /// [`ErrorKind::Handler`](crate::ErrorKind::Handler). The consumer stays open, and delivers that
+    /// message again. Close it to commit the finished messages.
+    ///
+    /// It also fails if the consumer cannot continue, or a partition needs a seek. Temporary
+    /// errors, gaps and deleted topics are only logged.
+    pub async fn handle<F, E>(&self, mut handler: impl FnMut(Record) -> F) -> Result<()>
+    where
+        F: Future<Output = Result<(), E>> + Send + 'static,
+        E: Into<PayloadError>,
+    {
+        self.run(1, |mut batch| Ok(handler(batch.remove(0)))).await
+    }
+
+    /// Like [`handle`](Self::handle), but deserializes each message first. A message that cannot be
+    /// deserialized counts as a failure of the handler.
+    pub async fn handle_typed<T, F, E>(
+        &self,
+        format: impl Deserializer<T>,
+        mut handler: impl FnMut(T, Record) -> F,
+    ) -> Result<()>
+    where
+        F: Future<Output = Result<(), E>> + Send + 'static,
+        E: Into<PayloadError>,
+    {
+        self.run(1, move |mut batch| Ok(handler(batch[0].decode(&format)?, batch.remove(0)))).await
+    }
+
+    /// Like [`handle`](Self::handle), but passes up to `batch_size` messages of one partition. A
+    /// batch is never empty, and doesn't wait to fill. After a failure, all of it is redelivered.
+    pub async fn handle_batches<F, E>(
+        &self,
+        batch_size: usize,
+        mut handler: impl FnMut(Vec<Record>) -> F,
+    ) -> Result<()>
+    where
+        F: Future<Output = Result<(), E>> + Send + 'static,
+        E: Into<PayloadError>,
+    {
+        require(batch_size > 0, "batch_size must be greater than 0")?;
+        self.run(batch_size, |batch| Ok(handler(batch))).await
+    }
+
+    /// `start` fails only if it cannot decode a message.
+    async fn run<F, E>(
+        &self,
+        batch_size: usize,
+        mut start: impl FnMut(Vec<Record>) -> Result<F>,
+    ) -> Result<()>
+    where
+        F: Future<Output = Result<(), E>> + Send + 'static,
+        E: Into<PayloadError>,
+    {
+        let (group, cluster) = (&*self.group, self.cluster());
+        let mut dispatcher = Dispatcher::new(group, batch_size)?;
+        while let Some((call, batch)) = dispatcher.next().await? {
+            batch.iter().for_each(|record| cluster.received(record, Some(&group.name)));
+            let scopes = Scopes::new(cluster, &batch[0], &group.name);
+            let started = catch_panic(|| scopes.call(|| start(batch)));
+            let running = call.run(async move {
+                let work = async { started??.await.map_err(Into::into) };
+                scopes.report(scopes.run(catch_future_panic(work)).await)
+            });
+            if group.options.concurrency == 1 {
+                running.await; // switching tasks would take longer than a quick call
+            } else {
+                tokio::spawn(running);
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(())
+    }
+}
+
+fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, PayloadError> {
+    catch_unwind(AssertUnwindSafe(work)).map_err(|_| "the handler panicked".into())
+}
+
+async fn catch_future_panic(
+    work: impl Future<Output = Result<(), PayloadError>>,
+) -> Result<(), PayloadError> {
+    let mut work = pin!(work);
+    poll_fn(|cx| catch_panic(|| work.as_mut().poll(cx)).unwrap_or_else(|e| Poll::Ready(Err(e))))
+        .await
+}
+
+/// Chooses the calls of one handler loop. Dropping it cancels those that are running.
+struct Dispatcher<'a> {
+    group: &'a Group,
+    batch_size: usize,
+    pending_since: Option<Instant>,
+}
+
+/// The next call and its records, or `None` once the consumer is closed.
+type Next = Result<Option<(Call, Vec<Record>)>>;
+
+impl<'a> Dispatcher<'a> {
+    fn new(group: &'a Group, batch_size: usize) -> Result<Self> {
+        group.state().update(|state| {
+            require(!state.calls.looping, "the consumer already has a running handler")?;
+            (state.calls.looping, state.calls.failure) = (true, None);
+            // Like any read, this finishes the previous read's message.
+            state.process_at_hand();
+            state.at_hand = None;
+            state.end_returned_loans(None);
+            Ok(Self { group, batch_size, pending_since: None })
+        })
+    }
+
+    async fn next(&mut self) -> Next {
+        self.pending_since = None;
+        self.group.state().wait(|state| self.try_next(state)).await
+    }
+
+    fn try_next(&mut self, state: &mut Guard<'_, State>) -> Option<Next> {
+        let (Group { reader, options, .. }, now) = (self.group, Instant::now());
+        state.away_since = None;
+        while state.calls.failure.is_none() && !state.closed {
+            if state.calls.count() >= options.concurrency as usize {
+                return None;
+            }
+            match reader.take(state, Some(now)) {
+                Some(Ok(first)) => return Some(Ok(Some(self.start_call(state, first)))),
+                Some(Err(e)) if needs_decision(&e) => state.calls.failure = Some(e),
+                Some(Err(e)) if is_gap(&e) => log::warn!("{e}"),
+                Some(Err(_)) => {} // already logged
+                None => {
+                    if state.calls.count() == 0 && state.becomes_idle(&mut self.pending_since, now)
+                    {
+                        state.notify();
+                    }
+                    return None;
+                }
+            }
+        }
+        if state.calls.count() > 0 && !state.left {
+            return None;
+        }
+        Some(state.calls.failure.take().or(state.failure.clone()).map_or(Ok(None), Err))
+    }
+
+    fn start_call(&self, state: &mut State, first: Record) -> (Call, Vec<Record>) {
+        let id = state.at_hand.take().expect("a record was just taken");
+        let mut batch = vec![first];
+        state.fill_batch(id, &mut batch, self.batch_size);
+        state.read_is_idle = false;
+        (Call::start(&self.group.reader, state, id, &batch[0]), batch)
+    }
+}
+
+impl Drop for Dispatcher<'_> {
+    fn drop(&mut self) {
+        self.group.state().update(|state| {
+            state.calls.looping = false;
+            state.calls.cancel_all();
+        });
+    }
+}
+
+fn is_gap(e: &Error) -> bool {
+    e.notice().is_some_and(|notice| notice.goes_on_at.is_some())
+}
+
+fn needs_decision(e: &Error) -> bool {
+    !(e.temporary() || e.topic_gone() || is_gap(e))
+}

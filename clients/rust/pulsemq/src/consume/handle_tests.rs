@@ -1,0 +1,233 @@
+//! Only a handler's successful return finishes its messages.
+
+use std::error::Error as _;
+use std::sync::Arc;
+
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
+
+use super::fake_group::{FakeGroup, MOMENT, SECOND};
+use crate::{Code, ErrorKind, GroupConsumer, GroupOptions, Record, Result, test_log};
+
+/// A running call, which the test ends.
+struct Call {
+    partition: u32,
+    offsets: Vec<i64>,
+    outcome: oneshot::Sender<std::io::Result<()>>,
+}
+
+impl Call {
+    fn succeed(self) {
+        self.outcome.send(Ok(())).expect("the call must not be canceled");
+    }
+
+    fn fail(self) {
+        self.outcome.send(Err(std::io::Error::other("the database is down"))).unwrap();
+    }
+
+    fn is_canceled(&self) -> bool {
+        self.outcome.is_closed()
+    }
+}
+
+struct Loop {
+    calls: mpsc::UnboundedReceiver<Call>,
+    task: JoinHandle<Result<()>>,
+}
+
+impl Loop {
+    fn start(group: &Arc<GroupConsumer>, batch_size: usize) -> Self {
+        let (group, (started, calls)) = (group.clone(), mpsc::unbounded_channel());
+        let handler = move |batch: Vec<Record>| {
+            let (outcome, ended) = oneshot::channel();
+            let offsets = batch.iter().map(|record| record.offset).collect();
+            _ = started.send(Call { partition: batch[0].partition, offsets, outcome });
+            async { ended.await.expect("the test keeps a running call") }
+        };
+        let task = tokio::spawn(async move { group.handle_batches(batch_size, handler).await });
+        Self { calls, task }
+    }
+
+    async fn next(&mut self) -> Call {
+        timeout(10 * SECOND, self.calls.recv()).await.expect("expected a call").unwrap()
+    }
+
+    async fn expect_no_call(&mut self) {
+        assert!(!matches!(timeout(2 * SECOND, self.calls.recv()).await, Ok(Some(_))));
+    }
+
+    async fn end(self) -> Result<()> {
+        timeout(10 * SECOND, self.task).await.expect("the loop must end").unwrap()
+    }
+}
+
+fn options(concurrency: u32) -> GroupOptions {
+    GroupOptions { concurrency, ..Default::default() }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_batch_ends_the_loop_and_is_redelivered() {
+    for concurrency in [1, 2] {
+        let (broker, group) = FakeGroup::start(1, 7, options(concurrency)).await;
+        let mut first = Loop::start(&group, 3);
+        first.next().await.succeed();
+        first.next().await.fail();
+        let e = first.end().await.unwrap_err();
+        assert_eq!(e.kind(), ErrorKind::Handler);
+        assert!(e.source().unwrap().is::<std::io::Error>());
+        group.commit().await.unwrap();
+        assert_eq!(broker.committed(0), 3);
+
+        let mut second = Loop::start(&group, 100);
+        assert_eq!(second.next().await.offsets, [3, 4, 5, 6]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_panic_finishes_nothing() {
+    for (concurrency, in_future) in [(1, false), (1, true), (2, false), (2, true)] {
+        let (broker, group) = FakeGroup::start(1, 3, options(concurrency)).await;
+        let handler = |record: Record| {
+            assert!(in_future || record.offset == 0);
+            async move {
+                assert_eq!(record.offset, 0);
+                Result::<()>::Ok(())
+            }
+        };
+        assert!(group.handle(handler).await.unwrap_err().to_string().contains("panicked"));
+        group.close().await;
+        assert_eq!(broker.committed(0), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_partition_delays_no_other_and_is_not_committed() {
+    let (broker, group) = FakeGroup::start(2, 3, options(3)).await;
+    let mut handling = Loop::start(&group, 1);
+    let slow = handling.next().await;
+    let (slow_partition, other) = (slow.partition, 1 - slow.partition);
+    for offset in 0..2 {
+        let call = handling.next().await;
+        assert_eq!((call.partition, call.offsets[0]), (other, offset));
+        call.succeed();
+    }
+    let failing = handling.next().await;
+    group.commit().await.unwrap();
+    assert_eq!((broker.committed(slow_partition), broker.committed(other)), (0, 2));
+
+    failing.fail();
+    handling.expect_no_call().await;
+    slow.succeed();
+    handling.expect_no_call().await;
+    handling.end().await.unwrap_err();
+    group.close().await;
+    assert_eq!((broker.committed(slow_partition), broker.committed(other)), (1, 2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn partitions_take_turns() {
+    let (_broker, group) = FakeGroup::start(2, 3, options(1)).await;
+    sleep(SECOND).await;
+    let (mut handling, mut previous) = (Loop::start(&group, 1), None);
+    for _ in 0..6 {
+        let call = handling.next().await;
+        assert_ne!(previous.replace(call.partition), Some(call.partition));
+        call.succeed();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_close_waits_for_a_call_until_its_deadline() {
+    for (concurrency, in_time) in [(1, true), (1, false), (2, true), (2, false)] {
+        let (broker, group) = FakeGroup::start(1, 3, options(concurrency)).await;
+        let mut handling = Loop::start(&group, 1);
+        let call = handling.next().await;
+        tokio::join!(group.close_within(5 * SECOND), async {
+            broker.assign(0..0);
+            sleep(4 * SECOND).await;
+            assert!(!broker.has_handed_over());
+            if in_time {
+                return call.succeed();
+            }
+            sleep(2 * SECOND).await;
+            assert!(call.is_canceled());
+        });
+        handling.expect_no_call().await;
+        handling.end().await.unwrap();
+        group.commit().await.unwrap();
+        assert_eq!(broker.committed(0), i64::from(in_time));
+        assert_eq!(test_log::count("canceled a running handler"), usize::from(!in_time));
+        test_log::take();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rebalance_waits_for_a_call_until_its_deadline() {
+    for in_time in [true, false] {
+        let (broker, group) = FakeGroup::start(1, 3, options(1)).await;
+        let mut handling = Loop::start(&group, 1);
+        let call = handling.next().await;
+        broker.assign(0..0);
+        sleep(44 * SECOND).await;
+        assert!(!broker.has_handed_over());
+        if in_time {
+            call.succeed();
+        } else {
+            sleep(2 * SECOND).await;
+            assert!(call.is_canceled());
+        }
+        handling.expect_no_call().await;
+        assert!(broker.has_handed_over());
+        assert_eq!(test_log::count("has moved before"), usize::from(!in_time));
+        broker.assign(0..1);
+        assert_eq!(handling.next().await.offsets, [i64::from(in_time)]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_poll_interval_applies_to_each_call() {
+    let options = GroupOptions { poll_interval: 2 * SECOND, ..options(2) };
+    let (broker, group) = FakeGroup::start(2, 100, options).await;
+    let mut handling = Loop::start(&group, 1);
+    let hung = handling.next().await;
+    for _ in 0..19 {
+        handling.next().await.succeed();
+        sleep(MOMENT).await;
+    }
+    assert!(!hung.is_canceled());
+    sleep(SECOND).await;
+    assert!(hung.is_canceled());
+    assert_eq!(test_log::count("a handler did not return in time"), 1);
+    assert_eq!(broker.committed(hung.partition), 0);
+    assert!(broker.0.lock().is_member && !handling.task.is_finished());
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropping_the_loop_cancels_its_calls() {
+    for concurrency in [1, 2] {
+        let (_broker, group) = FakeGroup::start(1, 3, options(concurrency)).await;
+        let mut handling = Loop::start(&group, 2);
+        let call = handling.next().await;
+        assert_eq!(group.recv().await.unwrap().unwrap_err().kind(), ErrorKind::Invalid);
+        assert_eq!(Loop::start(&group, 1).end().await.unwrap_err().kind(), ErrorKind::Invalid);
+        handling.task.abort();
+        sleep(MOMENT).await;
+        assert!(call.is_canceled());
+        assert_eq!(group.recv().await.unwrap().unwrap().offset, 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_an_error_that_needs_a_decision_ends_the_loop() {
+    for code in [Code::NOT_ALLOWED, Code::CORRUPT_RECORD, Code::INVALID_REQUEST] {
+        let (broker, group) = FakeGroup::start(1, 1, options(1)).await;
+        broker.0.lock().fetch_error = Some(code);
+        let mut handling = Loop::start(&group, 1);
+        if code == Code::NOT_ALLOWED {
+            assert_eq!(handling.next().await.offsets, [0]);
+        } else {
+            assert_eq!(handling.end().await.unwrap_err().code(), code);
+        }
+    }
+}

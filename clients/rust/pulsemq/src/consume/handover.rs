@@ -1,0 +1,111 @@
+//! Giving up partitions, in a rebalance or a close: "Handovers" in `docs/protocol/behaviour.md`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use super::group::Group;
+use super::state::{IDLE_READ, PartitionId, State};
+use crate::member::time_to_close;
+use crate::waiting::retry;
+use crate::{Rebalance, Start};
+
+impl Group {
+    /// Waits until the application is done with these partitions, or the consumer is closed.
+    pub async fn wait_for_application(&self, gone: &[PartitionId], limit: Duration) {
+        self.state().lock().read_is_idle = false;
+        let done =
+            |state: &State| state.closed || !gone.iter().any(|id| self.is_in_use(state, *id));
+        // Only a read that is polled can report that it is idle.
+        let wake_reads = async {
+            loop {
+                self.state().lock().notify();
+                sleep(IDLE_READ / 10).await;
+            }
+        };
+        tokio::select! {
+            _ = timeout(limit, self.state().until(done)) => {}
+            _ = wake_reads => {}
+        }
+    }
+
+    fn is_in_use(&self, state: &State, id: PartitionId) -> bool {
+        let Some(p) = state.partitions.get(&id) else { return false };
+        if state.at_hand == Some(id) || p.acks.open.is_some() || state.calls.has(&p.place.name) {
+            return true;
+        }
+        // A callback may discard the messages instead of committing them.
+        let awaits_commit = !state.auto_commit
+            && state.commits
+            && self.options.on_rebalance.is_none()
+            && p.has_uncommitted();
+        !state.read_is_idle && (awaits_commit || !p.loans.is_empty())
+    }
+
+    /// Commits for the last time before these partitions move.
+    pub async fn commit_last(self: &Arc<Self>, gone: &[PartitionId], limit: Duration) {
+        _ = timeout(limit, self.send_commits(self.unstored_starts(), false)).await;
+        if self.options.commit_interval.is_none() {
+            return;
+        }
+        if let Err(e) = retry(limit, || self.commit(gone, false)).await {
+            log::warn!("{e}; group {:?} will receive some messages again", self.name);
+        }
+        if self.state().lock().loans_delay(gone) {
+            log::warn!(
+                "group {:?} will receive messages again, because they were unfinished or still in \
+                 use; if you keep finished messages, copy their values or call commit",
+                self.name
+            );
+        }
+    }
+
+    pub fn warn_of_uncommitted(&self, state: &State, gone: &[PartitionId]) {
+        for p in gone.iter().filter_map(|id| state.partitions.get(id)) {
+            if state.commits && p.has_uncommitted() {
+                log::warn!(
+                    "a partition has moved before its messages were committed; its next consumer \
+                     repeats them (group {:?}, topic {:?} partition {}, from offset {})",
+                    self.name,
+                    p.place.name.topic,
+                    p.place.name.partition,
+                    p.resume_offset()
+                );
+            }
+        }
+    }
+
+    /// Stops reading and waits for the running handler calls. At the deadline, it cancels them.
+    pub async fn finish_calls(&self, deadline: Instant) {
+        self.reader.stop();
+        _ = timeout_at(deadline, self.state().until(|state| state.calls.count() == 0)).await;
+        if self.state().lock().calls.cancel_all() {
+            log::warn!(
+                "the close has canceled a running handler; group {:?} will receive its messages again",
+                self.name
+            );
+        }
+    }
+
+    /// Gives up all partitions of a consumer that is closing.
+    pub async fn give_up_all(self: &Arc<Self>, deadline: Instant) {
+        let _turn = timeout(time_to_close(deadline), self.moving.lock()).await;
+        let all = self.all();
+        _ = timeout(time_to_close(deadline), self.announce(Rebalance::Revoked, &all)).await;
+        self.state().update(State::leave);
+        self.commit_last(&all, time_to_close(deadline)).await;
+        if self.options.consumer.start == Start::Latest
+            && self.options.commit_interval.is_none()
+            && self.options.commit_start != Some(false)
+            && self.state().lock().partitions.values().any(|p| p.committed == Some(-1))
+        {
+            log::warn!(
+                "group {:?} has no committed offset, so its next consumer starts at the latest \
+                 message and skips those that arrive until then; set commit_start to Some(true) to \
+                 store the start, or to Some(false) if that is intended",
+                self.name
+            );
+        }
+    }
+}

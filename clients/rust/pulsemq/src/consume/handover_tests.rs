@@ -1,0 +1,160 @@
+//! Rebalances, closes and the poll interval finish no message, and a commit never succeeds falsely.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use futures_core::Stream;
+use tokio::time::{sleep, timeout};
+
+use super::fake_group::{FakeGroup, MOMENT, SECOND};
+use super::tests::next;
+use crate::{Code, GroupConsumer, GroupOptions, test_log};
+
+const MOVED: &str = "has moved before its messages were committed";
+
+fn manual() -> GroupOptions {
+    GroupOptions { commit_interval: None, ..Default::default() }
+}
+
+/// Reads as a bulk writer does, until a read times out.
+async fn collect(group: &GroupConsumer) {
+    group.recv().await.unwrap().unwrap();
+    while timeout(MOMENT, group.recv()).await.is_ok() {}
+}
+
+/// Polls the stream for a while, and expects no message.
+async fn poll_idle(group: &mut GroupConsumer, time: std::time::Duration) {
+    assert!(timeout(time, poll_fn(|cx| Pin::new(&mut *group).poll_next(cx))).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_in_progress_is_never_committed_by_a_timeout() {
+    let options = GroupOptions { poll_interval: SECOND, ..Default::default() };
+    let (broker, group) = FakeGroup::start(1, 2, options).await;
+    let mut group = Arc::into_inner(group).unwrap();
+    let _running = [next(&mut group).await, next(&mut group).await];
+    poll_idle(&mut group, 10 * SECOND).await;
+    group.close().await;
+    assert_eq!(broker.committed(0), 0);
+    assert_eq!(test_log::count("is reading ahead"), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rebalance_waits_for_the_messages_of_a_stream() {
+    let (broker, group) = FakeGroup::start(1, 2, Default::default()).await;
+    let mut group = Arc::into_inner(group).unwrap();
+    let running = [next(&mut group).await, next(&mut group).await];
+    poll_idle(&mut group, MOMENT).await;
+    broker.assign(0..0);
+    sleep(10 * SECOND).await;
+    drop(running);
+    poll_idle(&mut group, SECOND).await;
+    assert!(broker.has_handed_over());
+    assert_eq!(broker.committed(0), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rebalance_waits_for_a_manual_commit_after_reads_that_timed_out() {
+    let (broker, group) = FakeGroup::start(1, 3, manual()).await;
+    group.commit().await.unwrap();
+    collect(&group).await;
+    broker.assign(0..0);
+    for _ in 0..50 {
+        assert!(timeout(MOMENT, group.recv()).await.is_err());
+    }
+    sleep(10 * SECOND).await;
+    assert!(!broker.has_handed_over());
+    group.commit().await.unwrap();
+    sleep(SECOND).await;
+    assert!(broker.has_handed_over());
+    assert_eq!((broker.committed(0), test_log::count(MOVED)), (3, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rebalance_does_not_wait_for_a_commit_that_may_never_come() {
+    for case in ["never commits", "callback", "idle", "deadline"] {
+        let mut options = manual();
+        if case == "callback" {
+            options.on_rebalance = Some(Arc::new(|_, _, _| {}));
+        }
+        let (broker, group) = FakeGroup::start(1, 3, options).await;
+        if case != "never commits" {
+            group.commit().await.unwrap();
+        }
+        collect(&group).await;
+        broker.assign(0..0);
+        match case {
+            "idle" => assert!(timeout(2 * SECOND, group.recv()).await.is_err()),
+            "deadline" => sleep(46 * SECOND).await,
+            _ => sleep(SECOND).await,
+        }
+        assert!(broker.has_handed_over(), "{case}");
+        assert_eq!(broker.committed(0), 0, "{case}");
+        assert_eq!(test_log::count(MOVED), usize::from(case != "never commits"), "{case}");
+        test_log::take();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_poll_interval_runs_after_a_read_that_timed_out() {
+    let options = GroupOptions { poll_interval: 2 * SECOND, ..manual() };
+    let (broker, group) = FakeGroup::start(1, 3, options).await;
+    collect(&group).await;
+    assert!(timeout(10 * SECOND, group.recv()).await.is_err());
+    assert!(broker.0.lock().is_member, "a pending read stops the poll interval");
+    sleep(3 * SECOND).await;
+    assert!(!broker.0.lock().is_member);
+    assert_eq!(test_log::count("did not poll or commit in time"), 1);
+    assert_eq!(group.recv().await.unwrap().unwrap().offset, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_after_a_close_is_stored_or_fails() {
+    for case in ["stored", "successor", "callback", "nothing new"] {
+        let mut options = manual();
+        if case == "callback" {
+            options.on_rebalance = Some(Arc::new(|_, _, _| {}));
+        }
+        let (broker, group) = FakeGroup::start(1, 3, options).await;
+        collect(&group).await;
+        if case == "nothing new" {
+            group.commit().await.unwrap();
+        }
+        group.close().await;
+        assert!(group.positions().is_empty());
+        broker.0.lock().fenced = matches!(case, "successor" | "nothing new");
+        let stored = matches!(case, "stored" | "nothing new");
+        for _ in 0..2 {
+            let error = group.commit().await.err().map(|e| e.code());
+            assert_eq!(error, (!stored).then_some(Code::STALE_EPOCH), "{case}");
+        }
+        assert_eq!(broker.committed(0), if stored { 3 } else { 0 }, "{case}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_after_a_close_skips_the_message_of_a_loop_that_exited() {
+    let (broker, group) = FakeGroup::start(1, 3, manual()).await;
+    let mut records = group.records();
+    for _ in 0..2 {
+        records.recv().await.unwrap().unwrap();
+    }
+    group.close().await;
+    drop(records);
+    group.commit().await.unwrap();
+    assert_eq!(broker.committed(0), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_start_at_the_latest_message_is_stored_or_warned_of() {
+    for commit_start in [Some(true), Some(false), None] {
+        let mut options = GroupOptions { commit_start, ..manual() };
+        options.consumer.start = crate::Start::Latest;
+        let (broker, group) = FakeGroup::start(1, 0, options).await;
+        sleep(SECOND).await;
+        assert_eq!(broker.0.lock().committed.contains_key(&0), commit_start == Some(true));
+        group.close().await;
+        assert_eq!(test_log::count("commit_start"), usize::from(commit_start.is_none()));
+    }
+}
