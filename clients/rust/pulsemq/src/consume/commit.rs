@@ -69,6 +69,9 @@ impl Group {
         let (owned, blocked, commits) = self.state().update(|state| {
             state.away_since = state.away_since.and(Some(Instant::now()));
             self.reader.0.note_commit(state);
+            if state.last_read.is_some_and(|id| !state.partitions.contains_key(&id)) {
+                state.at_hand = state.last_read.take(); // commits now fail until the next read
+            }
             let mut ids = state.unsettled();
             if state.left {
                 ids.retain(|id| state.partitions[id].has_uncommitted());

@@ -130,7 +130,7 @@ impl<'a> Dispatcher<'a> {
             (state.calls.looping, state.calls.failure) = (true, None);
             // Like any read, this finishes the previous read's message.
             state.process_at_hand();
-            state.at_hand = None;
+            (state.at_hand, state.last_read) = (None, None);
             state.end_returned_loans(None);
             Ok(Self { group, batch_size, pending_since: None })
         })

@@ -40,7 +40,7 @@ impl Group {
             && state.commits
             && self.options.on_rebalance.is_none()
             && p.has_uncommitted();
-        !state.read_is_idle && (awaits_commit || !p.loans.is_empty())
+        !p.loans.is_empty() || (awaits_commit && !state.read_is_idle)
     }
 
     /// Commits for the last time before these partitions move.

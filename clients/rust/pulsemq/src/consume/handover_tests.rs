@@ -47,7 +47,7 @@ async fn a_rebalance_waits_for_the_messages_of_a_stream() {
     let running = [next(&mut group).await, next(&mut group).await];
     poll_idle(&mut group, MOMENT).await;
     broker.assign(0..0);
-    sleep(10 * SECOND).await;
+    poll_idle(&mut group, 10 * SECOND).await;
     drop(running);
     poll_idle(&mut group, SECOND).await;
     assert!(broker.has_handed_over());
@@ -107,6 +107,25 @@ async fn the_poll_interval_runs_after_a_read_that_timed_out() {
     assert!(!broker.0.lock().is_member);
     assert_eq!(test_log::count("did not poll or commit in time"), 1);
     assert_eq!(group.recv().await.unwrap().unwrap().offset, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_fails_if_its_batch_has_moved_although_the_last_read_timed_out() {
+    for committed in [false, true] {
+        let (broker, group) = FakeGroup::start(1, 3, manual()).await;
+        collect(&group).await;
+        if committed {
+            group.commit().await.unwrap();
+        }
+        broker.assign(0..0);
+        sleep(SECOND).await;
+        for _ in 0..2 {
+            let error = group.commit().await.err().map(|e| e.code());
+            assert_eq!(error, (!committed).then_some(Code::STALE_EPOCH));
+        }
+        assert!(timeout(MOMENT, group.recv()).await.is_err());
+        group.commit().await.unwrap();
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -102,6 +102,9 @@ impl Reader {
         if lend && let Some(Ok(record)) = &mut item {
             state.lend(record);
         }
+        if !state.auto_commit {
+            state.last_read = state.at_hand.or(state.last_read);
+        }
         if before != state.at_hand {
             state.notify();
         }

@@ -133,6 +133,8 @@ pub struct State {
     pub errors: VecDeque<Error>,
     /// Of what was returned last, until more is asked for.
     pub at_hand: Option<PartitionId>,
+    /// With manual commits, the partition of the last record. An empty read doesn't reset it.
+    pub last_read: Option<PartitionId>,
     /// Since when it is the application's turn; none while it waits for records.
     pub away_since: Option<Instant>,
     /// Whether the current read has been pending for [`IDLE_READ`].
@@ -188,7 +190,11 @@ impl State {
     }
 
     pub fn remove(&mut self, id: PartitionId) -> Option<TopicPartition> {
-        let name = self.partitions.remove(&id)?.place.name;
+        let p = self.partitions.remove(&id)?;
+        if self.last_read == Some(id) && !p.has_uncommitted() {
+            self.last_read = None;
+        }
+        let name = p.place.name;
         self.by_name.remove(&name);
         self.calls.cancel(&name);
         Some(name)
