@@ -1,5 +1,5 @@
 //! Handles messages until SIGTERM or Ctrl-C, and then finishes the running ones.
-use pulsemq::{Client, GroupOptions, Message, Record};
+use pulsemq::{Client, Message, Record};
 use tokio::signal::unix::{SignalKind, signal};
 
 async fn bill(sale: Record) -> std::io::Result<()> {
@@ -14,8 +14,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     client.admin().create_topic("orders", Default::default()).await?;
     client.producer(Default::default())?.send(Message::new("orders", "a table")).await?;
 
-    let options = GroupOptions { concurrency: 4, ..Default::default() };
-    let group = client.group_consumer("billing", &["orders"], options)?;
+    let group = client.group_consumer("billing", &["orders"], Default::default())?;
+    let group = group.with_concurrency(4);
     let mut terminate = signal(SignalKind::terminate())?;
     let shut_down = async {
         tokio::select! { _ = terminate.recv() => {}, _ = tokio::signal::ctrl_c() => {} }

@@ -198,12 +198,6 @@ options! {
         poll_interval: Duration = Duration::from_secs(300),
         /// The interval between background commits. With `None`, you must call `commit` yourself.
         commit_interval: Option<Duration> = Some(Duration::from_secs(1)),
-        /// Whether a group with manual commits stores its start at the latest message immediately.
-        /// Otherwise, it skips the messages that arrive during a restart before its first commit.
-        /// If unset, it doesn't store the start, and warns when it closes without an offset.
-        commit_start: Option<bool> = None,
-        /// How many partitions a [handler](crate::GroupConsumer::handle) processes at a time.
-        concurrency: u32 = 1,
         /// The callback for assigned, revoked and lost partitions.
         on_rebalance: Option<OnRebalance> = None,
     }

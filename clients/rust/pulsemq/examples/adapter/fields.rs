@@ -131,7 +131,6 @@ impl Fields {
             commit_interval: (self.time("commit_interval").or(usual.commit_interval))
                 .filter(|_| self.text("auto_commit") != "false"),
             on_rebalance: Some(on_rebalance),
-            ..usual
         }
     }
 

@@ -11,6 +11,8 @@ use crate::{Error, ErrorKind, PayloadError, Record, TopicPartition};
 
 #[derive(Default)]
 pub struct Calls {
+    /// The maximum number of running calls.
+    pub concurrency: usize,
     /// Whether a handler loop is running.
     pub looping: bool,
     /// The first error that ends the loop. No call starts after it.

@@ -37,7 +37,7 @@ impl FakeGroup {
         partitions: u32,
         records: i64,
         options: GroupOptions,
-    ) -> (Self, Arc<GroupConsumer>) {
+    ) -> (Self, GroupConsumer) {
         test_log::start();
         let ((fake, cluster), broker) = (Fake::start(partitions as usize).await, Self::default());
         broker.0.lock().records = records;
@@ -49,7 +49,7 @@ impl FakeGroup {
                 tokio::spawn(server.clone().serve(call));
             }
         });
-        (broker, Arc::new(GroupConsumer::new(&cluster, "g", &["t"], options).unwrap()))
+        (broker, GroupConsumer::new(&cluster, "g", &["t"], options).unwrap())
     }
 
     pub fn assign(&self, partitions: std::ops::Range<u32>) {

@@ -109,12 +109,12 @@ impl GroupConsumer {
             !times.contains(&Some(Duration::ZERO)),
             "commit_interval and poll_interval must be greater than 0",
         )?;
-        require(options.concurrency > 0, "concurrency must be greater than 0")?;
         options.consumer.reset.get_or_insert(Reset::Earliest);
         let reader = Reader::new(cluster, Some(name.into()), options.consumer.clone())?;
         reader.0.state.update(|state| {
             state.auto_commit = options.commit_interval.is_some();
-            state.commits = state.auto_commit || options.commit_start == Some(true);
+            state.commits = state.auto_commit;
+            state.calls.concurrency = 1;
         });
         let group = Arc::new(Group {
             name: name.into(),
@@ -140,6 +140,29 @@ impl GroupConsumer {
         };
         let lifetime = Lifetime::new(cluster, reader.on_shutdown(), end).into();
         Ok(Self { reader, group, lifetime, ticket: Ticket::default(), pending_since: None })
+    }
+
+    // These two are not in `GroupOptions`, because a new field breaks a literal that lists them all.
+
+    /// Sets how many partitions a [handler](Self::handle) processes at a time. The default is 1.
+    #[must_use]
+    pub fn with_concurrency(self, concurrency: u32) -> Self {
+        self.group.state().lock().calls.concurrency = concurrency as usize;
+        self
+    }
+
+    /// Sets whether a group with manual commits stores its start at the latest message immediately.
+    /// Otherwise, it skips the messages that arrive during a restart before its first commit. By
+    /// default, it doesn't store the start, and warns when it closes without an offset.
+    #[must_use]
+    pub fn with_commit_start(self, commit_start: bool) -> Self {
+        self.group.state().update(|state| {
+            state.wants_live_only = !commit_start;
+            if commit_start {
+                self.reader.0.note_commit(state);
+            }
+        });
+        self
     }
 
     /// Starts a loop that redelivers its current message if it exits early. Calling `recv` on the

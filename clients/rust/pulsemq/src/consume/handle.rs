@@ -20,10 +20,10 @@ impl GroupConsumer {
     /// Runs a handler for each message until the consumer is closed. A message is finished only
     /// when its handler returns `Ok`.
     ///
-    /// Each partition's messages are handled in order, and up to `concurrency` partitions at a
-    /// time. A rebalance or a close waits for the running calls, so a handler must not await
-    /// [`close`](Self::close). A call is canceled if its partition is lost, a close reaches its
-    /// deadline, or you drop this future. Its message is then redelivered.
+    /// Each partition's messages are handled in order, and several partitions can
+    /// [run at a time](Self::with_concurrency). A rebalance or a close waits for the running calls,
+    /// so a handler must not await [`close`](Self::close). A call is canceled if its partition is
+    /// lost, a close reaches its deadline, or you drop this future. Its message is then redelivered.
     ///
     /// # Errors
     ///
@@ -81,6 +81,8 @@ impl GroupConsumer {
         E: Into<PayloadError>,
     {
         let (group, cluster) = (&*self.group, self.cluster());
+        let concurrency = group.state().lock().calls.concurrency;
+        require(concurrency > 0, "concurrency must be greater than 0")?;
         let mut dispatcher = Dispatcher::new(group, batch_size)?;
         while let Some((call, batch)) = dispatcher.next().await? {
             batch.iter().for_each(|record| cluster.received(record, Some(&group.name)));
@@ -90,7 +92,7 @@ impl GroupConsumer {
                 let work = async { started??.await.map_err(Into::into) };
                 scopes.report(scopes.run(catch_future_panic(work)).await)
             });
-            if group.options.concurrency == 1 {
+            if concurrency == 1 {
                 running.await; // switching tasks would take longer than a quick call
             } else {
                 tokio::spawn(running);
@@ -142,10 +144,10 @@ impl<'a> Dispatcher<'a> {
     }
 
     fn try_next(&mut self, state: &mut Guard<'_, State>) -> Option<Next> {
-        let (Group { reader, options, .. }, now) = (self.group, Instant::now());
+        let (reader, now) = (&self.group.reader, Instant::now());
         state.away_since = None;
         while state.calls.failure.is_none() && !state.closed {
-            if state.calls.count() >= options.concurrency as usize {
+            if state.calls.count() >= state.calls.concurrency {
                 return None;
             }
             match reader.take(state, Some(now)) {

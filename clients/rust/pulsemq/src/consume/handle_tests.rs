@@ -62,14 +62,15 @@ impl Loop {
     }
 }
 
-fn options(concurrency: u32) -> GroupOptions {
-    GroupOptions { concurrency, ..Default::default() }
+async fn start(partitions: u32, records: i64, concurrency: u32) -> (FakeGroup, Arc<GroupConsumer>) {
+    let (broker, group) = FakeGroup::start(partitions, records, Default::default()).await;
+    (broker, group.with_concurrency(concurrency).into())
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_failed_batch_ends_the_loop_and_is_redelivered() {
     for concurrency in [1, 2] {
-        let (broker, group) = FakeGroup::start(1, 7, options(concurrency)).await;
+        let (broker, group) = start(1, 7, concurrency).await;
         let mut first = Loop::start(&group, 3);
         first.next().await.succeed();
         first.next().await.fail();
@@ -87,7 +88,7 @@ async fn a_failed_batch_ends_the_loop_and_is_redelivered() {
 #[tokio::test(start_paused = true)]
 async fn a_panic_finishes_nothing() {
     for (concurrency, in_future) in [(1, false), (1, true), (2, false), (2, true)] {
-        let (broker, group) = FakeGroup::start(1, 3, options(concurrency)).await;
+        let (broker, group) = start(1, 3, concurrency).await;
         let handler = |record: Record| {
             assert!(in_future || record.offset == 0);
             async move {
@@ -103,7 +104,7 @@ async fn a_panic_finishes_nothing() {
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_partition_delays_no_other_and_is_not_committed() {
-    let (broker, group) = FakeGroup::start(2, 3, options(3)).await;
+    let (broker, group) = start(2, 3, 3).await;
     let mut handling = Loop::start(&group, 1);
     let slow = handling.next().await;
     let (slow_partition, other) = (slow.partition, 1 - slow.partition);
@@ -127,7 +128,7 @@ async fn a_slow_partition_delays_no_other_and_is_not_committed() {
 
 #[tokio::test(start_paused = true)]
 async fn partitions_take_turns() {
-    let (_broker, group) = FakeGroup::start(2, 3, options(1)).await;
+    let (_broker, group) = start(2, 3, 1).await;
     sleep(SECOND).await;
     let (mut handling, mut previous) = (Loop::start(&group, 1), None);
     for _ in 0..6 {
@@ -140,7 +141,7 @@ async fn partitions_take_turns() {
 #[tokio::test(start_paused = true)]
 async fn a_close_waits_for_a_call_until_its_deadline() {
     for (concurrency, in_time) in [(1, true), (1, false), (2, true), (2, false)] {
-        let (broker, group) = FakeGroup::start(1, 3, options(concurrency)).await;
+        let (broker, group) = start(1, 3, concurrency).await;
         let mut handling = Loop::start(&group, 1);
         let call = handling.next().await;
         tokio::join!(group.close_within(5 * SECOND), async {
@@ -165,7 +166,7 @@ async fn a_close_waits_for_a_call_until_its_deadline() {
 #[tokio::test(start_paused = true)]
 async fn a_rebalance_waits_for_a_call_until_its_deadline() {
     for in_time in [true, false] {
-        let (broker, group) = FakeGroup::start(1, 3, options(1)).await;
+        let (broker, group) = start(1, 3, 1).await;
         let mut handling = Loop::start(&group, 1);
         let call = handling.next().await;
         broker.assign(0..0);
@@ -187,8 +188,9 @@ async fn a_rebalance_waits_for_a_call_until_its_deadline() {
 
 #[tokio::test(start_paused = true)]
 async fn the_poll_interval_applies_to_each_call() {
-    let options = GroupOptions { poll_interval: 2 * SECOND, ..options(2) };
+    let options = GroupOptions { poll_interval: 2 * SECOND, ..Default::default() };
     let (broker, group) = FakeGroup::start(2, 100, options).await;
+    let group = Arc::new(group.with_concurrency(2));
     let mut handling = Loop::start(&group, 1);
     let hung = handling.next().await;
     for _ in 0..19 {
@@ -206,7 +208,7 @@ async fn the_poll_interval_applies_to_each_call() {
 #[tokio::test(start_paused = true)]
 async fn dropping_the_loop_cancels_its_calls() {
     for concurrency in [1, 2] {
-        let (_broker, group) = FakeGroup::start(1, 3, options(concurrency)).await;
+        let (_broker, group) = start(1, 3, concurrency).await;
         let mut handling = Loop::start(&group, 2);
         let call = handling.next().await;
         assert_eq!(group.recv().await.unwrap().unwrap_err().kind(), ErrorKind::Invalid);
@@ -221,7 +223,7 @@ async fn dropping_the_loop_cancels_its_calls() {
 #[tokio::test(start_paused = true)]
 async fn only_an_error_that_needs_a_decision_ends_the_loop() {
     for code in [Code::NOT_ALLOWED, Code::CORRUPT_RECORD, Code::INVALID_REQUEST] {
-        let (broker, group) = FakeGroup::start(1, 1, options(1)).await;
+        let (broker, group) = start(1, 1, 1).await;
         broker.0.lock().fetch_error = Some(code);
         let mut handling = Loop::start(&group, 1);
         if code == Code::NOT_ALLOWED {

@@ -97,13 +97,13 @@ impl Group {
         self.commit_last(&all, time_to_close(deadline)).await;
         if self.options.consumer.start == Start::Latest
             && self.options.commit_interval.is_none()
-            && self.options.commit_start != Some(false)
+            && !self.state().lock().wants_live_only
             && self.state().lock().partitions.values().any(|p| p.committed == Some(-1))
         {
             log::warn!(
                 "group {:?} has no committed offset, so its next consumer starts at the latest \
-                 message and skips those that arrive until then; set commit_start to Some(true) to \
-                 store the start, or to Some(false) if that is intended",
+                 message and skips those that arrive until then; call with_commit_start(true) to \
+                 store the start, or with_commit_start(false) if that is intended",
                 self.name
             );
         }

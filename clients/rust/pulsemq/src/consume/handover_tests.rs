@@ -31,8 +31,7 @@ async fn poll_idle(group: &mut GroupConsumer, time: std::time::Duration) {
 #[tokio::test(start_paused = true)]
 async fn a_message_in_progress_is_never_committed_by_a_timeout() {
     let options = GroupOptions { poll_interval: SECOND, ..Default::default() };
-    let (broker, group) = FakeGroup::start(1, 2, options).await;
-    let mut group = Arc::into_inner(group).unwrap();
+    let (broker, mut group) = FakeGroup::start(1, 2, options).await;
     let _running = [next(&mut group).await, next(&mut group).await];
     poll_idle(&mut group, 10 * SECOND).await;
     group.close().await;
@@ -42,8 +41,7 @@ async fn a_message_in_progress_is_never_committed_by_a_timeout() {
 
 #[tokio::test(start_paused = true)]
 async fn a_rebalance_waits_for_the_messages_of_a_stream() {
-    let (broker, group) = FakeGroup::start(1, 2, Default::default()).await;
-    let mut group = Arc::into_inner(group).unwrap();
+    let (broker, mut group) = FakeGroup::start(1, 2, Default::default()).await;
     let running = [next(&mut group).await, next(&mut group).await];
     poll_idle(&mut group, MOMENT).await;
     broker.assign(0..0);
@@ -168,9 +166,12 @@ async fn a_commit_after_a_close_skips_the_message_of_a_loop_that_exited() {
 #[tokio::test(start_paused = true)]
 async fn a_start_at_the_latest_message_is_stored_or_warned_of() {
     for commit_start in [Some(true), Some(false), None] {
-        let mut options = GroupOptions { commit_start, ..manual() };
+        let mut options = manual();
         options.consumer.start = crate::Start::Latest;
-        let (broker, group) = FakeGroup::start(1, 0, options).await;
+        let (broker, mut group) = FakeGroup::start(1, 0, options).await;
+        if let Some(commit_start) = commit_start {
+            group = group.with_commit_start(commit_start);
+        }
         sleep(SECOND).await;
         assert_eq!(broker.0.lock().committed.contains_key(&0), commit_start == Some(true));
         group.close().await;

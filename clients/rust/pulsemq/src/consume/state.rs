@@ -151,6 +151,8 @@ pub struct State {
     /// Whether the group is known to commit. Until then, the client commits nothing by itself,
     /// because the application may want only live messages after each start.
     pub commits: bool,
+    /// The application has chosen not to store a start at the latest message.
+    pub wants_live_only: bool,
     pub session_ends: Option<Instant>,
     /// A transaction did not commit, so the next poll must rewind its partitions.
     pub rewinding: bool,
