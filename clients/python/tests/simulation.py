@@ -59,6 +59,7 @@ class Nodes:
             InitProducerRequest: lambda *_: InitProducerResponse(1, 0),
             ProduceRequest: lambda *_: STORED,
         }
+        self.delays: dict[type, float] = {}  # of the responses that take longer than 1 ms
         self.on_tell: Callable[[object], None] = lambda _: None
         self._clock = _Clock()
         self.reset_log()
@@ -128,7 +129,7 @@ class _Connection:
             elif response and not answer.done():
                 answer.set_result(response)
 
-        loop.call_later(0.001, respond)
+        loop.call_later(nodes.delays.get(type(request), 0.001), respond)
         return answer
 
     def flush(self) -> None:

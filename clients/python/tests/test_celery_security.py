@@ -379,3 +379,22 @@ def test_a_reconnect_uses_the_current_files(
         secure.kill()
         secure.start()
         queue.declare()
+
+
+def test_a_worker_that_starts_with_a_wrong_password_exits(
+    secure: SecureBroker, tmp_path: Path
+) -> None:
+    variables = {
+        "TEST_BROKER_URL": secure.url.replace("//", "//ops:mistyped@"),
+        "TEST_DIRECTORY": str(tmp_path),
+        "TEST_USE_SSL": json.dumps({"ca_certs": secure.ca}),
+    }
+    done = subprocess.run(
+        [sys.executable, "-m", "celery", "-A", "celery_app", "worker", "-P", "solo"],
+        cwd=Path(__file__).parent,
+        env=os.environ | variables,
+        capture_output=True,
+        text=True,
+        timeout=WAIT,
+    )
+    assert (done.returncode, "wrong user name or password" in done.stderr) == (1, True)

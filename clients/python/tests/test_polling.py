@@ -9,6 +9,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from scripted_group import Group
 from simulation import OK, Nodes, simulate
 from test_leader_moves import serve_group
 from test_wide_topic import Logs, read
@@ -60,7 +61,7 @@ def test_a_poll_returns_the_records_before_an_unreadable_batch() -> None:
 
 
 @pytest.mark.parametrize(("seconds", "second_poll"), [(0, 500), (0.02, 1500), (10, 500)])
-def test_polls_grow_if_that_helps_and_fits_the_poll_interval(
+def test_polls_with_a_limit_grow_if_that_helps_and_fits_the_poll_interval(
     seconds: float, second_poll: int
 ) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
@@ -70,11 +71,36 @@ def test_polls_grow_if_that_helps_and_fits_the_poll_interval(
         await asyncio.sleep(0.1)
         for _ in range(2000):
             logs.append(0, b"v")
-        assert len(await consumer.poll()) == 500
+        assert len(await consumer.poll(8192)) == 500
         await asyncio.sleep(seconds)
-        assert len(await consumer.poll()) == second_poll
+        assert len(await consumer.poll(8192)) == second_poll
         await consumer.close()
         assert commits(nodes) == {0: 500}
+
+    simulate(test)
+
+
+@pytest.mark.parametrize(
+    ("each", "fixed", "poll_interval", "sizes"),
+    [
+        (0, 0, 300, [1, 4, 16, 64, 256, 500, 500]),
+        (0.199, 0, 300, [1, 4, 16, 64, 150, 150]),
+        (0.199, 0, 20, [1, 4, 16, 25, 25]),
+        (0, 40, 300, [1, 2, 4, 8, 16]),
+        (40, 0, 300, [1, 2, 1, 1, 1]),
+    ],
+)
+def test_polls_without_a_limit_start_small_and_fit_a_rebalance(
+    each: float, fixed: float, poll_interval: float, sizes: list[int]
+) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group = Group(nodes)
+        consumer = await group.join(client, 2000, poll_interval=poll_interval)
+        polled = []
+        for _ in sizes:
+            polled.append(len(await consumer.poll()))
+            await asyncio.sleep(fixed + each * polled[-1])
+        assert polled == sizes
 
     simulate(test)
 

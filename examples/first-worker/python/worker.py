@@ -29,7 +29,7 @@ async def main() -> None:
     ):
         loop = asyncio.get_running_loop()
         for signum in (signal.SIGINT, signal.SIGTERM):
-            loop.add_signal_handler(signum, lambda: asyncio.create_task(worker.close()))
+            loop.add_signal_handler(signum, lambda: asyncio.create_task(worker.close(25)))
         await worker.handle(handle)
 
 

@@ -18,7 +18,7 @@ from pulsemq._backoff import Backoff
 from pulsemq._connection import Connection
 from pulsemq._tasks import log, shared
 from pulsemq._wire import Malformed
-from pulsemq.errors import Closed, Code, Disconnected, Error, Unreachable
+from pulsemq.errors import Closed, Code, Disconnected, Error, Refused, Unreachable
 from pulsemq.interceptor import Interceptor
 from pulsemq.options import Token
 
@@ -88,6 +88,7 @@ class Dialer:
         self._links: dict[tuple[Role, Address], _Link] = {}
         self._last_login: Connection | None = None  # the last connection that needed a token
         self.answered: dict[int, Address] = {}  # where each node was found last
+        self.rejections = _login.Rejections(fixed=not callable(settings.token))
         self.closed = False
         self.keepalive_fixed = False  # the application has chosen it
         self._keepalives = dict.fromkeys(get_args(Role), settings.keepalive)
@@ -162,9 +163,12 @@ class Dialer:
             if link.live and link.down != cause and not self.closed:
                 link.down = cause
                 log.warning("%s; lost the connection to this broker", _describe(e, peer))
-            if isinstance(e, Error) and (self.closed or e.code == Code.UNAUTHENTICATED):
+            if isinstance(e, Refused) and e.code == Code.UNAUTHENTICATED:
+                raise self.rejections.note(e) from None
+            if isinstance(e, Error) and self.closed:
                 raise
             raise Unreachable(_describe(e, peer)) from e
+        self.rejections.reset()
         if link.down:
             link.down = None
             log.info("reconnected to %s", peer)

@@ -57,6 +57,7 @@ class Fetcher:
         self.prefetched = Prefetched(self.buffer, fetch_bytes, self.arrived)
         self._subscriptions: dict[int, Delivering] = {}  # by node
         self.end_member: Callable[[PartitionError, Error], None] | None = None  # only in a group
+        self.end_consumer: Callable[[Error], None] = lambda _: None
 
     def start(self, p: Partition) -> None:
         """Read on from its position."""
@@ -130,6 +131,9 @@ class Fetcher:
         if self.end_member and isinstance(cause, Refused) and cause.code not in _NEEDS_SEEK:
             error = PartitionError(topic, number, p.next, True, cause, needs_seek=False)
             self.end_member(error, cause)
+        elif isinstance(cause, Error) and cause._permanent:
+            log.warning("%s; stopped reading topic %r partition %d", cause, topic, number)
+            self.end_consumer(cause)
         else:
             log.warning("%s; stopped reading topic %r partition %d", cause, topic, number)
             self._tell(p, cause, stopped=True)

@@ -119,7 +119,7 @@ class LeasedPartition:
                     await self._storage_recovery.wait(e)
                 elif queue._cluster.is_outage(e) or e.code in _WAIT:
                     await self._recovery.wait(e)
-                elif e.temporary:
+                elif queue._member.can_resume_after(e):
                     await self._suspend(e)
                 else:
                     # Later polls raise e, because applications continue after a PartitionError.
@@ -217,7 +217,7 @@ class LeasedPartition:
             if message._begun is None:
                 give_back([message])
             elif now - message._begun > self._queue._handle_timeout:
-                message._lose()
+                message._lose("it has outlasted handle_timeout")
             elif not self.attaching:
                 message._keep()
 

@@ -14,6 +14,7 @@ from time import monotonic
 
 from pulsemq._connection import Connection
 from pulsemq._protocol.auth import AuthRequest, AuthResponse
+from pulsemq._protocol.shared import Failure
 from pulsemq._tasks import log, spawn
 from pulsemq.errors import Code, Error, Refused, Unreachable
 from pulsemq.options import Token
@@ -23,6 +24,8 @@ TOKEN_TIMEOUT = f"{TOKEN_CALLBACK} did not return in time"
 
 _WRONG_PASSWORD = "wrong user name or password"
 _WRONG_TOKEN = "the broker rejected the token; its audit log has the reason"
+_DISABLED = "the user is disabled"
+_REJECTION_GRACE = 30.0  # seconds in which an operator can undo a mistake
 _RENEWAL_INTERVAL_MIN = 1.0  # a callback may return a cached token that is about to expire
 _ITERATIONS = range(4096, 65536 + 1)
 _CHALLENGE = re.compile(rb"r=([^,]+),s=([A-Za-z0-9+/]+=*),i=(\d{1,9})(?:,.*)?")
@@ -51,13 +54,43 @@ class Scram:
         return final + b",p=" + b64encode(proof), b"v=" + b64encode(expected)
 
 
+class Rejections:
+    """Decides when a client's rejected credentials become a permanent error."""
+
+    def __init__(self, *, fixed: bool) -> None:
+        self.fixed = fixed  # the next attempt presents the same credentials
+        self._since: float | None = None
+
+    def reset(self) -> None:
+        self._since = None
+
+    def note(self, error: Refused) -> Refused:
+        """Note that AUTH got UNAUTHENTICATED, and return the error to report."""
+        if not (self.fixed and error.details.credentials_invalid):
+            self._since = None
+        elif self._since is None:
+            self._since = monotonic()
+        elif monotonic() - self._since >= _REJECTION_GRACE:
+            text = f"the broker has rejected it for {_REJECTION_GRACE:.0f} seconds"
+            error = _reword(error, f"{error.details.text}; {text}")
+            error._permanent = True
+        return error
+
+
+def _reword(error: Refused, text: str) -> Refused:
+    details = Failure(error.details.code, text)
+    details.credentials_invalid = error.details.credentials_invalid
+    details.principal_disabled = error.details.principal_disabled
+    return Refused(details)
+
+
 async def _step(live: Connection, request: AuthRequest, rejected: str) -> AuthResponse:
-    """Send one AUTH request. The broker never says why it rejects one, so the caller words it."""
+    """Send one AUTH request. The broker's rejection has no useful text, so the caller words it."""
     try:
         return await live.ask(request, AuthResponse)
     except Refused as e:
         if e.code == Code.UNAUTHENTICATED:
-            raise Refused.of(Code.UNAUTHENTICATED, rejected) from None
+            raise _reword(e, _DISABLED if e.details.principal_disabled else rejected) from None
         raise
 
 

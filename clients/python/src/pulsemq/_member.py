@@ -44,8 +44,8 @@ class Owner(Protocol):
     def _interrupted(self, error: Error) -> None:
         """Report a temporary error. The member keeps trying."""
 
-    def _stuck(self) -> bool:
-        """Say whether the application has asked for nothing for too long."""
+    def _stuck(self) -> str | None:
+        """Return why the member has to stay out of its group, if the application is stuck."""
 
 
 class Member:
@@ -82,6 +82,7 @@ class Member:
         self._changed = Signal()
         self._recovery = Recovery(cluster, f"group {group!r}")
         self.keeps_trying = False  # after a temporary error; the first join sets it
+        self.in_background = False  # no caller could end the process after a rejected login
         self._ending = False
         self._doubted = self._reapply = False  # see doubt_assignment
         self.expires_at = 0.0  # the earliest time at which the coordinator may end the session
@@ -94,6 +95,9 @@ class Member:
     def start_of(self, place: Place, start: Start) -> Start:
         """Return where to start. A partition created after this member has only new records."""
         return "earliest" if start == "latest" and self._known.is_new(place) else start
+
+    def can_resume_after(self, e: Error) -> bool:
+        return e.temporary or (self.in_background and e.code == Code.UNAUTHENTICATED)
 
     async def _ask(self, request: Message, kind: type[M], wait: float = 0) -> M:
         return await self._cluster.ask_coordinator(self.group, request, kind, wait)
@@ -115,8 +119,8 @@ class Member:
                 return await attempt()
             except Error as e:
                 if not e.retriable:
-                    resumes = self._cluster.is_outage(e) or (e.temporary and self.keeps_trying)
-                    if self._ending or not resumes:
+                    resumes = self.keeps_trying and self.can_resume_after(e)
+                    if self._ending or not (resumes or self._cluster.is_outage(e)):
                         raise
                     if self._recovery.stop(e):
                         self._owner._interrupted(e)
@@ -157,6 +161,11 @@ class Member:
                 if e.code not in (Code.UNKNOWN_MEMBER, Code.UNKNOWN_GROUP):
                     self.fail(e)
                     return
+                log.warning(
+                    "the consumer is no longer in its group, and is rejoining (group %r): %s",
+                    self.group,
+                    e,
+                )
                 self._joining = None
             await self._withdraw(None)
             backoff = Backoff()
@@ -169,8 +178,9 @@ class Member:
         self._newest, self._applied = joined.assignment, -1
         applier = spawn(self._apply_all())
         try:
-            while not self._owner._stuck():
+            while not (reason := self._owner._stuck()):
                 await self._beat(joined.member_epoch)
+            log.warning("leaving the consumer group because %s (group %r)", reason, self.group)
         finally:
             applier.cancel()
 

@@ -57,6 +57,7 @@ class Partition:
     from_earliest: bool = False  # it wants the earliest record, and has read none yet
     paused: bool = False
     held: bool = False  # by the group, which is about to read it or to give it up
+    surrendered: bool = False  # it was lost, or a revoke callback may have discarded its records
     refetches: int = 0
     recovery: Recovery = field(init=False)  # of its task
     task: asyncio.Task[None] | None = None
@@ -73,6 +74,10 @@ class Partition:
     def resume_offset(self) -> int:
         """Return where reading continues after a transaction aborts."""
         return max(self.acks.began, self.acks.acked, min(self.committed, self.processed))
+
+    def uncommitted_before(self, offset: int) -> bool:
+        """Return whether a record before an offset was returned, and has not been committed."""
+        return self.before_gap(offset) > max(self.committed, self.acks.began)
 
     def move(self, offset: int, epoch: int = -1) -> None:
         self.next = self.position = self.processed = offset

@@ -1,10 +1,10 @@
-"""The size of a consumer's polls."""
+"""The size of a consumer's polls: "The size of a poll" in docs/protocol/behaviour.md."""
 
 import math
 import sys
 
-# A group's poll combines batches up to this many records, Kafka's default, until the application
-# has shown that it can process more in time.
+# A group's poll with an explicit limit combines batches up to this many records, Kafka's default,
+# until the application has shown that it can process more in time.
 _COMBINED_MIN = 500
 
 # An application that polls again within this many seconds gains nothing from combining more.
@@ -13,31 +13,59 @@ _QUICK_POLL = 0.005
 
 
 class PollLimit:
-    """Limits the size of polls once a batch has outlasted the poll interval.
+    """Sizes polls by the time that the application needed for earlier ones.
 
-    Such a batch cannot be committed, so it would repeat forever at the same size.
+    A batch that outlasts the poll interval cannot be committed, so it would repeat forever at the
+    same size. A batch that outlasts a rebalance is repeated by the partition's next owner.
     """
 
-    def __init__(self, interval: float) -> None:
-        self._interval, self._limit = interval, sys.maxsize
+    def __init__(self, interval: float = math.inf, rebalance_timeout: float = math.inf) -> None:
+        self._interval = interval
+        self._budget = min(rebalance_timeout / 2, interval / 4)  # seconds for one poll's records
+        self.most = sys.maxsize  # this limit can split a stored batch
+        self._combined: float = _COMBINED_MIN if interval < math.inf else math.inf
+        self._grown: float = 1 if self._budget < math.inf else math.inf
+        self._quick = self._scales = False
+        self._previous = 0, 0.0  # the last poll's records and seconds
         self._count, self._returned_at = 0, 0.0
-        # A poll that has this many records adds no further batch.
-        self.combined: float = _COMBINED_MIN if interval < math.inf else math.inf
 
-    def next(self, now: float) -> int:
-        """Return the limit for a poll that starts now."""
-        intervals = (now - self._returned_at) / self._interval
-        if self._count and intervals > 1:
-            self._limit = max(1, int(self._count / intervals / 4))
-        elif intervals < 1 / 4:
-            self._limit = max(self._limit, 2 * self._count)
-        if self._count and now - self._returned_at < _QUICK_POLL:
-            self.combined = _COMBINED_MIN
-        elif self._count:
-            fitting = self._count * self._interval / 4 / (now - self._returned_at)
-            self.combined = max(_COMBINED_MIN, fitting)
-        self._count = 0
-        return self._limit
+    def combined(self, *, explicit: bool) -> float:
+        """Return the number of records at which a poll adds no further batch."""
+        if explicit:
+            return self._combined
+        return min(self._grown, _COMBINED_MIN) if self._quick else self._grown
 
     def returned(self, count: int, now: float) -> None:
         self._count, self._returned_at = count, now
+
+    def polling(self, now: float) -> None:
+        """Note that a poll starts, which ends the work on the previous one."""
+        if self._count:
+            self.processed(self._count, now - self._returned_at)
+        self._count = 0
+
+    def processed(self, count: int, seconds: float) -> None:
+        """Adjust the limits after the application has worked on count records."""
+        seconds = max(seconds, 1e-6)  # a coarse clock may not have advanced
+        fitting = count * self._interval / 4 / seconds
+        if seconds > self._interval:
+            self.most = max(1, int(fitting))
+        elif seconds < self._interval / 4:
+            self.most = max(self.most, 2 * count)
+        self._quick = seconds < _QUICK_POLL
+        self._combined = _COMBINED_MIN if self._quick else max(_COMBINED_MIN, fitting)
+        if self._budget < math.inf:
+            self._grow(count, seconds)
+
+    def _grow(self, count: int, seconds: float) -> None:
+        fits = int(count * self._budget / seconds)
+        count_before, seconds_before = self._previous
+        self._previous = count, seconds
+        if count_before and count >= 1.25 * count_before:
+            self._scales = seconds / seconds_before - 1 > (count / count_before - 1) / 4
+            if self._scales and fits < count:
+                self._grown = max(count_before, fits)
+                return
+        if not self._scales and 2 * seconds < self._interval:
+            fits = max(fits, 2 * count)
+        self._grown = max(self._grown, min(fits, 4 * count))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import math
 from collections import deque
 from time import monotonic
 from typing import Any, Self
@@ -23,6 +22,8 @@ from pulsemq.record import Record
 # A loop that always finds a record lets the event loop run after so many seconds: for heartbeats.
 _TURN_MAX = 0.002
 
+_POLL_MAX = 8192  # records, unless the application gives a limit
+
 
 class Reading(Closing):
     """Reads partitions that a subclass chooses, in begin and later."""
@@ -33,6 +34,7 @@ class Reading(Closing):
         self._interceptors = cluster.settings.interceptors
         self._fetcher = Fetcher(cluster, self._locate, **options)
         self._prefetched = self._fetcher.prefetched
+        self._fetcher.end_consumer = self._fail
         self._partitions: dict[tuple[str, int], Partition] = {}
         self._errors: deque[Exception] = deque()  # to be raised once each
         self._failure: Exception | None = None  # to be raised from now on
@@ -41,7 +43,7 @@ class Reading(Closing):
         self._reader: asyncio.Task[Any] | None = None  # who asks
         self._asked = Signal()
         self._turn_ends = 0.0
-        self._poll_limit = PollLimit(math.inf)  # only a group has a poll interval
+        self._poll_limit = PollLimit()  # only a group has timeouts
         self._begun = self._closed = False
         self._rewinding = False  # a transaction did not commit
         cluster.users.add(self)
@@ -81,19 +83,23 @@ class Reading(Closing):
             notify_received(self._interceptors, record, self._group)
         return record
 
-    async def poll(self, most: int = 8192) -> list[Record]:
+    async def poll(self, most: int | None = None) -> list[Record]:
         """Wait for a record, and return up to most buffered records of one partition.
 
         Partitions take turns of about fetch_bytes. The list is empty if the consumer is closed.
         This raises the same errors as a loop over the consumer. A poll may stop at 500 records if
         larger ones would not be faster, or could outlast a group's poll_interval.
+
+        Without most, a poll returns up to 8192 records. A group's polls then start with one stored
+        batch, and grow as long as you process them in half of rebalance_timeout.
         """
         return await self._poll(most, yielding=True)
 
-    async def _poll(self, most: int, *, yielding: bool) -> list[Record]:
-        most = to_int("most", most, "the maximum number of messages, not a timeout")
-        require_positive(most=most)
-        most = min(most, self._poll_limit.next(monotonic()))
+    async def _poll(self, most: int | None, *, yielding: bool) -> list[Record]:
+        if most is not None:
+            most = to_int("most", most, "the maximum number of messages, not a timeout")
+            require_positive(most=most)
+        self._poll_limit.polling(monotonic())
         p = await self._next(yielding)
         if p is None:
             return []
@@ -103,10 +109,11 @@ class Reading(Closing):
             notify_received(self._interceptors, record, self._group)
         return records
 
-    def _collect(self, p: Partition, most: int) -> list[Record]:
+    def _collect(self, p: Partition, limit: int | None) -> list[Record]:
         """Take a partition's records until its turn ends, or up to its next error."""
         records: list[Record] = []
-        prefetched, enough = self._prefetched, min(most, self._poll_limit.combined)
+        prefetched, most = self._prefetched, min(limit or _POLL_MAX, self._poll_limit.most)
+        enough = min(most, self._poll_limit.combined(explicit=limit is not None))
         buffered_min = max(p.buffered - self._fetcher.fetch_bytes, 0)
         while True:
             room = most - len(records)
@@ -218,6 +225,10 @@ class Reading(Closing):
         p.acks.began = min(p.acks.began, offset)
         p.acks.acked = min(p.acks.acked, offset)
         self._touched.add(p)
+
+    def _fail(self, failure: Error | None) -> None:
+        self._failure = failure
+        self._fetcher.arrived.notify()
 
     def _raise_later(self, error: Exception) -> None:
         self._errors.append(error)

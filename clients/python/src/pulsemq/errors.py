@@ -44,14 +44,16 @@ class Error(Exception):
     retriable = False
     redirected = False
     maybe_settled = False
+    _permanent = False  # the code is usually temporary, but waiting can't help this time
 
     @property
     def temporary(self) -> bool:
         """Whether the cause can end without a change to the application.
 
-        This includes retriable errors, and others such as a missing permission.
+        This includes retriable errors, and others such as a missing permission. It excludes a
+        fixed password or token that the broker has rejected for 30 seconds.
         """
-        return self.retriable or self.code in TEMPORARY
+        return self.retriable or (self.code in TEMPORARY and not self._permanent)
 
     def __reduce__(self) -> tuple[object, ...]:
         # Process pools pickle errors. By default __init__ would be called with the text alone.
@@ -120,6 +122,7 @@ class BatchFailed(Error):
         super().__init__(f"{len(errors)} of {len(results)} messages failed: {text_of(errors[0])}")
         self.results, self.__cause__ = results, errors[0]
         self.code = errors[0].code if isinstance(errors[0], Error) else None
+        self._permanent = isinstance(errors[0], Error) and errors[0]._permanent
 
 
 class Closed(Error):
@@ -141,6 +144,7 @@ class TransactionAborted(Error):
         super().__init__(f"the transaction was aborted: {text_of(cause)}")
         if isinstance(cause, Error):
             self.code, self.retriable = cause.code, cause.retriable
+            self._permanent = cause._permanent
         self.__cause__ = cause
 
 
@@ -175,4 +179,5 @@ class PartitionError(Error):
         super().__init__(f"topic {topic!r} partition {partition}: {cause}; {fate}")
         self.topic, self.partition, self.offset, self.stopped = topic, partition, offset, stopped
         self.code = cause.code if isinstance(cause, Error) else None
+        self._permanent = isinstance(cause, Error) and cause._permanent
         self.__cause__ = cause

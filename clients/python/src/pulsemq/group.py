@@ -32,6 +32,9 @@ from pulsemq.options import Callback, ConsumerOptions, Start, require_positive
 # Refusals of a commit after which the next assignment tells more.
 _TOLD_OTHERWISE = {Code.STALE_EPOCH, *TOPIC_GONE}
 
+# An application whose read has been pending for this many seconds is not about to commit.
+_IDLE_READ = 1.0
+
 
 class GroupConsumer(Reading):
     """A member of a consumer group. Use it as `async for record in consumer`.
@@ -52,6 +55,7 @@ class GroupConsumer(Reading):
         rebalance_timeout: float = 60.0,
         poll_interval: float = 300.0,
         commit_interval: float | None = 1.0,
+        commit_start: bool | None = None,
         on_assigned: Callback | None = None,
         on_revoked: Callback | None = None,
         on_lost: Callback | None = None,
@@ -67,14 +71,19 @@ class GroupConsumer(Reading):
         super().__init__(cluster, group, {"reset": "earliest", **options})
         self._rebalance_timeout = rebalance_timeout
         self._poll_interval, self._commit_interval = poll_interval, commit_interval
-        self._poll_limit = PollLimit(poll_interval)
+        self._poll_limit = PollLimit(poll_interval, rebalance_timeout)
         self._commits = CommitRequests(group)
         # A group that never commits must start at the latest record every time. With manual
         # commits, the SDK therefore stores nothing until it knows that the group commits.
-        self._group_commits = commit_interval is not None
+        self._group_commits = commit_interval is not None or bool(commit_start)
+        self._wants_start = commit_interval is None and commit_start is not False
         self._member.on_renewed = self._fetcher.arrived.notify
         self._fetcher.end_member = self._end_member
         self._reads = 0  # calls that are waiting for a record
+        self._read_began = 0.0  # of the latest one
+        self._closed_with: list[Partition] = []  # what the member owned when close was called
+        self._abandoned: Partition | None = None  # of the last read, if close did not wait for it
+        self._revoking = self._warned_abandoned = False
         self._warned_late_ack = False
         self._on_assigned, self._on_revoked, self._on_lost = on_assigned, on_revoked, on_lost
         self._heard = 0.0  # when the application has begun or committed last
@@ -103,7 +112,9 @@ class GroupConsumer(Reading):
                 "another task or thread is reading from this consumer, and its message would be "
                 "committed before it is processed; create one group consumer for each"
             )
-        self._reads += 1
+        if self._abandoned and self._commit_interval:
+            self._warn_abandoned(self._abandoned)
+        self._reads, self._read_began = self._reads + 1, monotonic()
         try:
             return await super()._next(yielding)
         finally:
@@ -112,18 +123,18 @@ class GroupConsumer(Reading):
     def _session_expired(self) -> bool:
         return monotonic() >= self._member.expires_at
 
-    def _stuck(self) -> bool:
+    def _stuck(self) -> str | None:
         away = monotonic() - max(self._heard, self._turn_ends)
-        return not self._fetcher.arrived.waiting and away > self._poll_interval
+        if self._fetcher.arrived.waiting or away <= self._poll_interval:
+            return None
+        limit = f"poll_interval is {self._poll_interval:g} seconds"
+        return f"the application did not poll or commit in time; {limit}"
 
     async def _apply(self, given: dict[Place, int]) -> None:
         async with self._moving:
             gone = [p for p in self._partitions.values() if given.get(p.place) != p.owner_epoch]
             self._hold(gone)
-            finished = self._asked.until(
-                lambda: self._at_hand not in gone and not any(p.acks.open for p in gone)
-            )
-            await within(self._rebalance_timeout * 3 / 4, finished)
+            await within(self._rebalance_timeout * 3 / 4, self._wait_for_work(gone))
             await self._give_up(gone, self._rebalance_timeout / 5)
             new = [Partition(place, epoch, held=True) for place, epoch in given.items()]
             new = [p for p in new if _key(p) not in self._partitions and not self._closed]
@@ -133,8 +144,30 @@ class GroupConsumer(Reading):
                 p.held = self._closed
                 self._fetcher.start(p)
 
+    async def _wait_for_work(self, gone: list[Partition]) -> None:
+        """Wait until the application has finished with partitions that are about to move."""
+        await self._asked.until(
+            lambda: self._at_hand not in gone and not any(p.acks.open for p in gone)
+        )
+        if self._commit_interval or self._on_revoked or not self._group_commits:
+            return
+        while not self._closed and any(p.uncommitted_before(p.position) for p in self._owned(gone)):
+            idle = monotonic() - self._read_began if self._reads else 0
+            if idle >= _IDLE_READ:
+                return
+            await within(_IDLE_READ - idle, self._asked.wait())
+
+    async def _revoke(self, gone: list[Partition]) -> None:
+        self._revoking = True
+        try:
+            await self._call(self._on_revoked, gone)
+        finally:
+            self._revoking = False
+            for p in gone:
+                p.surrendered |= self._on_revoked is not None
+
     async def _give_up(self, gone: list[Partition], seconds: float) -> None:
-        await self._call(self._on_revoked, self._owned(gone))
+        await self._revoke(self._owned(gone))
         gone = self._forget(gone)
         if self._commit_interval:
             commits = (retry(partial(self._commit, p), seconds) for p in gone)
@@ -144,6 +177,31 @@ class GroupConsumer(Reading):
                     self._group,
                     error,
                 )
+        if not self._closed:
+            self._warn_moved(gone)
+
+    def _warn_moved(self, partitions: list[Partition]) -> None:
+        for p in partitions:
+            if self._group_commits and p.uncommitted_before(p.position):
+                log.warning(
+                    "a partition has moved before its messages were committed; "
+                    "its next consumer repeats them (%s)",
+                    self._describe(p),
+                )
+
+    def _warn_abandoned(self, p: Partition) -> None:
+        if not self._warned_abandoned and p.uncommitted_before(p.position):
+            self._warned_abandoned = True
+            log.warning(
+                "the consumer was closed before its current messages were finished; "
+                "the next consumer repeats them unless you commit first (%s)",
+                self._describe(p),
+            )
+
+    def _describe(self, p: Partition) -> str:
+        topic, number = _key(p)
+        offset = max(p.committed, p.acks.began)
+        return f"group {self._group!r}, topic {topic!r}, partition {number}, offset {offset}"
 
     def _owned(self, partitions: list[Partition]) -> list[Partition]:
         return [p for p in partitions if self._partitions.get(_key(p)) is p]
@@ -156,7 +214,15 @@ class GroupConsumer(Reading):
     def _lose(self, p: Partition) -> Coroutine[None, None, None]:
         """Stop reading a partition after STALE_EPOCH. The result calls on_lost."""
         self._member.doubt_assignment()
-        return self._call(self._on_lost, self._forget([p]))
+        return self._surrender([p])
+
+    def _surrender(self, partitions: list[Partition]) -> Coroutine[None, None, None]:
+        lost = self._forget(partitions)
+        for p in lost:
+            p.surrendered = True
+        self._warn_moved(lost)
+        self._asked.notify()  # a rebalance may be waiting for their commit
+        return self._call(self._on_lost, lost)
 
     def _interrupted(self, error: Error) -> None:
         if not self._cluster.is_outage(error):
@@ -168,9 +234,8 @@ class GroupConsumer(Reading):
         self._member.fail(cause)
 
     async def _lose_all(self, failure: Error | None) -> None:
-        await self._call(self._on_lost, self._forget(list(self._partitions.values())))
-        self._failure = failure
-        self._fetcher.arrived.notify()
+        await self._surrender(list(self._partitions.values()))
+        self._fail(failure)
 
     async def _call(self, callback: Callback | None, partitions: list[Partition]) -> None:
         if callback is None or not partitions:
@@ -227,7 +292,7 @@ class GroupConsumer(Reading):
 
     async def _continue_at(self, p: Partition, offset: int) -> None:
         """Commit the offset after a gap, so that a program that exits on the error can restart."""
-        uncommitted = p.before_gap(p.processed) > max(p.committed, p.acks.began)
+        uncommitted = p.uncommitted_before(p.processed)
         await super()._continue_at(p, offset)
         if self._commit_interval or (self._group_commits and not uncommitted):
             committing = shared(follow_redirects(partial(self._commit, p, offset)))
@@ -240,15 +305,19 @@ class GroupConsumer(Reading):
 
         It also stores the start position of partitions that have returned no message yet.
         This fails for a partition whose transaction is open, or has aborted since the last poll.
+        After close, it raises STALE_EPOCH if another member has taken over, or if on_revoked ran.
         """
-        self._heard, p = monotonic(), self._at_hand
+        # An exception may have interrupted the abandoned record, and on_revoked can't know that.
+        self._heard, p = monotonic(), self._at_hand or (None if self._revoking else self._abandoned)
         self._group_commits = True
         for touched in self._touched:
             self._prefetched.advance(touched)
         if p:
             p.processed, p.processed_epoch = p.position, p.position_epoch
-        blocked = [_key(q) for q in self._uncommitted() if q.acks.blocked]
-        for error in await self._commit_all():
+        late = [q for q in self._closed_with if q.uncommitted_before(q.processed)]
+        pending = list(dict.fromkeys(self._uncommitted() + [q for q in late if not q.surrendered]))
+        blocked = [_key(q) for q in pending if q.acks.blocked]
+        for error in await self._commit_all(pending):
             raise error
         for topic, number in blocked:
             raise Refused.of(
@@ -256,7 +325,9 @@ class GroupConsumer(Reading):
                 f"the offset of topic {topic!r} partition {number} was not committed, because "
                 "a transaction on its records is open or did not commit",
             )
-        if p and p.committed < p.processed and not self._owned([p]):
+        if any(q.surrendered and q.uncommitted_before(q.processed) for q in late):
+            raise Refused.of(Code.STALE_EPOCH, "the consumer gave up its partitions when it closed")
+        if p and p.committed < p.processed and not (self._owned([p]) or p in self._closed_with):
             raise Refused.of(Code.STALE_EPOCH, "the last message's partition was reassigned")
 
     def _uncommitted(self) -> list[Partition]:
@@ -271,9 +342,11 @@ class GroupConsumer(Reading):
         self._touched = set(pending)
         return pending
 
-    async def _commit_all(self, *, deferrable: bool = False) -> list[BaseException]:
+    async def _commit_all(
+        self, partitions: list[Partition], *, deferrable: bool = False
+    ) -> list[BaseException]:
         commit = partial(self._commit, deferrable=deferrable)
-        commits = (follow_redirects(partial(commit, p)) for p in self._uncommitted())
+        commits = (follow_redirects(partial(commit, p)) for p in partitions)
         return [error for error in await asyncio.gather(*commits, return_exceptions=True) if error]
 
     async def _commit(
@@ -292,13 +365,14 @@ class GroupConsumer(Reading):
             if not error.offsets or offset >= error.offsets.earliest:  # else nothing is before it
                 Refused.check(error)
         p.committed = max(p.committed, offset)
+        self._asked.notify()  # a rebalance may be waiting
 
     async def _commit_often(self, interval: float) -> None:
         recovery = Recovery(self._cluster, f"the commits of group {self._group!r}")
         seen: set[int | None] = set()  # the codes since all commits last succeeded
         while True:
             await asyncio.sleep(interval)
-            failures = await self._commit_all(deferrable=not self._closed)
+            failures = await self._commit_all(self._uncommitted(), deferrable=not self._closed)
             errors = {e.code: e for e in failures if isinstance(e, Error)}
             if not errors:
                 seen.clear()
@@ -326,15 +400,18 @@ class GroupConsumer(Reading):
     async def _close(self, timeout: float) -> None:
         if self._ending is None:
             self._stop_reading()
+            self._closed_with = list(self._partitions.values())
             self._ending = spawn(self._end(monotonic() + timeout))
         await asyncio.shield(self._ending)
 
     def _abandon(self) -> None:
-        self._at_hand = None
+        self._abandoned, self._at_hand = self._at_hand or self._abandoned, None
         self._asked.notify()
 
     async def _end(self, deadline: float) -> None:
         await within(deadline - monotonic(), self._asked.until(lambda: not self._at_hand))
+        if self._at_hand and self._group_commits:
+            self._warn_abandoned(self._at_hand)
         self._abandon()
         if self._committer:
             self._committer.cancel()
@@ -345,6 +422,13 @@ class GroupConsumer(Reading):
 
         await within(time_to_close(deadline), give_up_all())
         await self._member.close(deadline)
+        if self._wants_start and any(p.committed < 0 <= p.start for p in self._closed_with):
+            log.warning(
+                "the group has no committed offset, so its next consumer starts at the latest "
+                "message and skips those that arrive until then; set commit_start=True to store "
+                "the start, or False if that is intended (group %r)",
+                self._group,
+            )
         self._cluster.users.discard(self)
 
 

@@ -146,6 +146,12 @@ class GroupOptions(ConsumerOptions, MemberOptions, total=False):
     """How long the application may go without polling before it leaves the group. Default: 300."""
     commit_interval: float | None
     """The interval between automatic commits. None disables them. Default: 1."""
+    commit_start: bool | None
+    """Whether a group with manual commits and start="latest" stores its start immediately.
+
+    Otherwise, it skips the messages that arrive during a restart, until its first commit. The
+    default is like False, but logs a warning if the consumer closes without an offset.
+    """
     on_assigned: Callback | None
     """Called with newly assigned partitions before they are read. It may seek or pause them."""
     on_revoked: Callback | None

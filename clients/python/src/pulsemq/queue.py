@@ -15,6 +15,7 @@ from pulsemq._arguments import require_batch_size
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
 from pulsemq._leasing import LeasedPartition, Leasing, ack_unsettled, give_back
+from pulsemq._lost_leases import LostLeases
 from pulsemq._member import CLOSE_LEAST, Member, time_to_close
 from pulsemq._pace import Pace
 from pulsemq._protocol.describe_queue_config import (
@@ -95,6 +96,10 @@ class QueueConsumer(Closing):
         self._pace = Pace(concurrency)
         self._batch_size = 1  # of the latest poll
         self._running: dict[object, list[QueueMessage]] = {}  # by a loop's task or thread ID
+        self._handlers: set[asyncio.Task[None]] = (
+            set()
+        )  # handle's tasks, unless close canceled them
+        self._lost_leases = LostLeases(group)
         self._closed_by_exception = self._warned_read_ahead = False
         self._granting = False
         self._refill_at = 0  # ask for more jobs when no more than this many are ready
@@ -284,6 +289,8 @@ class QueueConsumer(Closing):
                     # A CancelledError can also come from a subtask that the handler awaited.
                     if isinstance(e, asyncio.CancelledError) and task and task.cancelling():
                         self._abandon(jobs, task)
+                        if task not in self._handlers:
+                            return
                         raise
                     log.warning(
                         "the handler of group %r raised an exception", self._group, exc_info=True
@@ -291,12 +298,14 @@ class QueueConsumer(Closing):
                     await self._fail(jobs, e)
 
         workers = [spawn(work()) for _ in range(self._concurrency)]
+        self._handlers.update(workers)
         try:
             await asyncio.gather(*workers)
         except Error:
             self._handling_failed = True
             raise
         finally:
+            self._handlers.difference_update(workers)
             for worker in workers:
                 worker.cancel()
 
@@ -353,8 +362,9 @@ class QueueConsumer(Closing):
         else:
             self._raise_later(error)
 
-    def _stuck(self) -> bool:
-        return self._handling_failed and not self._arrived.waiting and not self._running
+    def _stuck(self) -> str | None:
+        stuck = self._handling_failed and not self._arrived.waiting and not self._running
+        return "an error has ended its handler loop" if stuck else None
 
     async def _apply(self, given: dict[Place, int]) -> None:
         if given:
@@ -443,6 +453,7 @@ class QueueConsumer(Closing):
 
         A job that is still in a handler or loop at the timeout is released without counting an
         attempt. The attempt counts for a job from poll, or if an exception causes the close.
+        Handlers that are still running are canceled, and handle returns.
         """
         self._before_close(asyncio.current_task(), sys.exception())
         await asyncio.shield(self._begin_closing(timeout))
@@ -472,6 +483,17 @@ class QueueConsumer(Closing):
         if running:
             log.warning("group %r released %d unfinished jobs", self._group, len(running))
 
+    def _stop_waiting(self) -> None:
+        """Report the unfinished jobs, and cancel their handlers so that none runs twice at once."""
+        for job in (job for p in self._partitions for job in p.held if job._begun is not None):
+            self._lost_leases.add(job, "the worker was closed before the job finished")
+        for task in list(self._handlers):
+            jobs = self._running.get(task, [])
+            if not all(job.settled for job in jobs):
+                self._handlers.remove(task)
+                task.cancel()
+                self._abandon(jobs, None if self._closed_by_exception else task)
+
     async def _end(self, deadline: float, release: bool) -> None:
         await self._lose_all(None)
         # Leases that are still in transit have to arrive before they can be released.
@@ -481,6 +503,8 @@ class QueueConsumer(Closing):
         await within(deadline - monotonic(), worked)
         if release:
             self._release_running()
+        else:
+            self._stop_waiting()
         told = self._idle.until(lambda: not any(p.settler.busy for p in self._partitions))
         await within(time_to_close(deadline), told)
         if self._ticker:

@@ -198,12 +198,14 @@ class QueueMessage(LazyRecord):
         def done(error: Error | None) -> None:
             self._extending = False
             if error and error.code == Code.LEASE_LOST:
-                self._lose()
+                self._lose("the broker returned LEASE_LOST")
 
         self._extending = True
         self._settle(Settlement.EXTEND, done, self._lease_seconds)
 
-    def _lose(self) -> None:
+    def _lose(self, cause: str) -> None:
         if not self.settled and not self.lost and not self._holding:
             self.lost = True
+            if self._begun is not None:
+                self._source._queue._lost_leases.add(self, cause)
             self._source.forget(self)

@@ -291,7 +291,7 @@ class Consumer(_Closing):
             return record
         raise StopIteration
 
-    def poll(self, most: int = 8192, timeout: float | None = None) -> list[Record]:
+    def poll(self, most: int | None = None, timeout: float | None = None) -> list[Record]:
         """Wait for messages. The result is empty after the timeout or if the consumer is closed."""
         self._reader, poll = threading.current_thread(), self._consumer._poll
         return self._loop.wait(lambda: _or_none(poll(most, yielding=False), timeout)) or []

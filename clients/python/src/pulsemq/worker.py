@@ -52,7 +52,7 @@ class Worker:
         if not grace >= 0:
             raise ValueError(f"grace is {grace}; it must be 0 or more seconds")
         self._jobs = client.queue_consumer(group, *topics, **options)
-        self._jobs._consumer._waits_out = lambda e: e.temporary
+        self._jobs._consumer._waits_out = self._jobs._consumer._member.can_resume_after
         self._in_run = False
         self._group, self._grace = group, grace
         self._handler: Callable[[Any], object] = handler
@@ -69,7 +69,8 @@ class Worker:
         """Process jobs until SIGTERM, SIGINT or stop, and then shut down gracefully.
 
         Call this on the main thread. A second signal has its usual effect. run raises a permanent
-        error, and also a missing permission if the worker has never joined its group.
+        error, such as a password that has been wrong for 30 seconds. It also raises a missing
+        permission if the worker has never joined its group.
         """
         self._in_run = True
         numbers = (signal.SIGINT, signal.SIGTERM)
@@ -91,7 +92,8 @@ class Worker:
     def start(self) -> None:
         """Start processing jobs in the background. The worker stops when the interpreter exits."""
         if not self._in_run:  # no caller would get the error of the first join
-            self._jobs._consumer._member.keeps_trying = True
+            member = self._jobs._consumer._member
+            member.keeps_trying = member.in_background = True
         for thread in self._threads:
             thread.start()
         atexit.register(self.stop)

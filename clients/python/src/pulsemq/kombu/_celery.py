@@ -54,6 +54,7 @@ def extend_worker() -> None:
         if step:
             step.compatible_transports = {*step.compatible_transports, DRIVER_TYPE}
     consumer = _loaded("consumer.consumer", "Consumer")
+    _observe(consumer, "ensure_connected", _on_connect)
     _observe(consumer, "on_unknown_task", _on_unknown_task)
     _observe(consumer, "on_invalid_task", _on_invalid_task)
     _observe(_loaded("request", "Request"), "on_failure", _on_failure)
@@ -136,6 +137,11 @@ def _observe(cls: Any, name: str, observer: Callable[..., None]) -> None:
         return method(*arguments, **options)
 
     setattr(cls, name, observed)
+
+
+def _on_connect(consumer: Any, connection: Any) -> None:
+    if connection.transport.driver_type == DRIVER_TYPE:
+        connection.transport.worker_is_starting = consumer.first_connection_attempt
 
 
 def _on_start(_step: object, consumer: Any) -> None:

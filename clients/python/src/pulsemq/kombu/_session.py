@@ -83,6 +83,7 @@ class Session:
         async with self._connecting:
             if not self._host:
                 cluster = Cluster(_address.parse(self._settings.hosts), self._settings.for_dialer())
+                cluster.dialer.rejections.fixed = False  # Kombu decides when to stop retrying
                 try:
                     await _ping(cluster)
                 except BaseException:

@@ -11,11 +11,12 @@ from amqp.exceptions import ChannelError, ConnectionError, RecoverableConnection
 from kombu.transport import base
 
 from pulsemq._address import PORT_DEFAULT
+from pulsemq.errors import Refused
 from pulsemq.kombu._celery import DRIVER_TYPE, extend_rpc_backend, extend_worker
 from pulsemq.kombu._channel import Channel
 from pulsemq.kombu._connection import Connection
 from pulsemq.kombu._routing import EXCHANGE_TYPES
-from pulsemq.kombu._settings import apply_url, hosts_of
+from pulsemq.kombu._settings import Settings, apply_url, hosts_of
 
 
 class Transport(base.Transport):  # type: ignore[misc]
@@ -35,6 +36,8 @@ class Transport(base.Transport):  # type: ignore[misc]
     channel_errors = (ChannelError,)
     recoverable_connection_errors = (RecoverableConnectionError,)
     recoverable_channel_errors = ()
+
+    worker_is_starting = False  # a Celery worker is making its first connection
 
     def __init__(self, client: Any, **options: object) -> None:
         super().__init__(client, **options)
@@ -62,7 +65,20 @@ class Transport(base.Transport):  # type: ignore[misc]
         eventlet = sys.modules.get("eventlet.patcher")
         if eventlet and eventlet.is_monkey_patched("thread"):
             raise RuntimeError("PulseMQ does not support eventlet; use gevent or another pool")
-        return Connection(self.client)
+        try:
+            connection = Connection(self.client)
+        except RecoverableConnectionError as e:
+            cause = e.__cause__
+            if isinstance(cause, Refused) and self._ends_worker(cause):
+                raise cause from None  # Celery doesn't retry this type
+            raise
+        self.worker_is_starting = False
+        return connection
+
+    def _ends_worker(self, error: Refused) -> bool:
+        """Return whether a starting worker has a wrong password, and no other URL to try."""
+        can_change = len(self.client.alt) > 1 or Settings.of(self.client).token_file
+        return self.worker_is_starting and error.details.credentials_invalid and not can_change
 
     def verify_connection(self, connection: Connection) -> bool:
         return not connection.closed and not connection.inherited

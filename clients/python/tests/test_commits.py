@@ -1,0 +1,131 @@
+"""Explicit commits and handovers, in simulated time."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from typing import Any
+
+import pytest
+from scripted_group import Group
+from simulation import Nodes, simulate
+
+from pulsemq import Client, Refused
+from pulsemq._tasks import within
+
+
+@pytest.mark.parametrize("interval", [None, 1])
+@pytest.mark.parametrize("empty_read", [False, True])
+@pytest.mark.parametrize("obstacle", [None, "successor", "callback"])
+def test_a_commit_after_close_is_stored_or_fails(
+    interval: float | None, empty_read: bool, obstacle: str | None
+) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group, on_revoked = Group(nodes, 2), (lambda _: None) if obstacle == "callback" else None
+        consumer = await group.join(client, 3, commit_interval=interval, on_revoked=on_revoked)
+        for _ in range(2):
+            await consumer.poll(3)
+        await consumer.close()
+        assert group.offsets.get(1, 0) == 0
+        if empty_read:
+            assert await consumer.poll() == []
+        group.taken_over = obstacle == "successor"
+        if not obstacle:
+            await consumer.commit()
+            assert group.offsets == {0: 3, 1: 3}
+            group.taken_over = True
+            await consumer.commit()  # nothing is new
+            return
+        for _ in range(2):
+            with pytest.raises(Refused, match="STALE_EPOCH"):
+                await consumer.commit()
+        assert group.offsets.get(1, 0) == 0
+
+    simulate(test)
+
+
+def test_a_revoke_callback_does_not_commit_the_record_that_raised() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group = Group(nodes)
+        consumer: Any = await group.join(
+            client, 3, commit_interval=None, on_revoked=lambda _: consumer.commit()
+        )
+        with suppress(ValueError):
+            async with consumer:
+                async for record in consumer:
+                    if record.offset == 1:
+                        raise ValueError
+        assert group.offsets == {0: 1}
+
+    simulate(test)
+
+
+@pytest.mark.parametrize("closer", ["reader", "other task"])
+def test_a_close_that_abandons_a_record_warns(
+    closer: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group = Group(nodes)
+        consumer = await group.join(client, 3)
+        async for _ in consumer:
+            await (consumer.close() if closer == "reader" else asyncio.gather(consumer.close(5)))
+        assert group.offsets == {0: 0}
+        assert caplog.text.count("closed before its current messages were finished") == 1
+
+    simulate(test)
+
+
+@pytest.mark.parametrize(
+    ("ending", "seconds"), [("commit", 10), ("deadline", 45), ("idle read", 11)]
+)
+def test_a_rebalance_waits_for_a_manual_commit(
+    ending: str, seconds: float, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def poll_for(consumer: Any, seconds: float) -> None:
+        for _ in range(round(seconds * 2)):
+            await within(0.5, consumer.poll())
+
+    async def test(client: Client, nodes: Nodes) -> None:
+        group = Group(nodes)
+        group.offsets[0] = 0
+        consumer = await group.join(client, 3, commit_interval=None)
+        await consumer.poll(3)
+        group.assign()
+        await poll_for(consumer, seconds - 1)
+        assert consumer.positions()
+        if ending == "commit":
+            await consumer.commit()
+        await (within(2, consumer.poll()) if ending == "idle read" else poll_for(consumer, 2))
+        assert not consumer.positions()
+        assert group.offsets == {0: 3 if ending == "commit" else 0}
+        assert ("has moved before its messages" in caplog.text) == (ending != "commit")
+
+    simulate(test)
+
+
+@pytest.mark.parametrize("reason", ["never commits", "callback"])
+def test_a_rebalance_does_not_wait_for_a_commit_that_may_never_come(reason: str) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group, on_revoked = Group(nodes), (lambda _: None) if reason == "callback" else None
+        group.offsets |= {0: 0} if on_revoked else {}
+        consumer = await group.join(client, 3, commit_interval=None, on_revoked=on_revoked)
+        await consumer.poll(3)
+        group.assign()
+        await within(0.5, consumer.poll())
+        assert group.stable
+
+    simulate(test)
+
+
+@pytest.mark.parametrize("commit_start", [None, False, True])
+def test_a_start_at_the_latest_message_is_stored_or_reported(
+    commit_start: bool | None, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group, options = Group(nodes), {"start": "latest", "commit_interval": None}
+        given = {} if commit_start is None else {"commit_start": commit_start}
+        await (await group.join(client, 0, **options, **given)).close()
+        assert group.offsets == ({0: 0} if commit_start else {})
+        assert caplog.text.count("commit_start=True") == (commit_start is None)
+
+    simulate(test)
