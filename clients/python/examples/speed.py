@@ -1,4 +1,4 @@
-"""Fill an empty topic, read it, work on it as a queue, and print the seconds of each phase.
+"""Fill an empty topic, read it with a poll, a queue and a handler, and time each phase.
 
 python examples/speed.py BROKERS TOPIC COUNT SIZE [keyed|latency]
 
@@ -38,6 +38,22 @@ async def main(brokers: str, topic: str, count: int, size: int) -> None:
                 await job.ack()
                 break
         print("work", perf_counter() - began)
+
+        await handle(client.group_consumer("handlers", topic), count * size)
+
+
+async def handle(group: pulsemq.GroupConsumer, total: int) -> None:
+    left, began = total, 0.0
+
+    async def count_bytes(records: list[pulsemq.Record]) -> None:
+        nonlocal left, began
+        began = began or perf_counter()
+        left -= sum(len(record.value or b"") for record in records)
+        if left <= 0:
+            print("handle", perf_counter() - began)
+            await group.close()
+
+    await group.handle_batches(count_bytes)
 
 
 async def keyed(brokers: str, topic: str, count: int, size: int) -> None:

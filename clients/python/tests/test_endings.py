@@ -74,7 +74,7 @@ def test_a_close_cancels_the_handlers_that_outlast_it(
         push(nodes)
         await asyncio.sleep(0.1)
         await worker.close(25)
-        assert (handling.done(), await handling) == (True, None)
+        await asyncio.wait_for(handling, 0.1)
         ranges = [r for sent in nodes.sent(SettleRequest) for r in sent.request.ranges]
         outcomes = [r.outcome for r in ranges if r.outcome != Settlement.EXTEND]
         assert outcomes == [Settlement.ACK if job_seconds < 25 else Settlement.RELEASE]

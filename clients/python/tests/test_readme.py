@@ -25,6 +25,8 @@ def test_readme(broker: Broker) -> None:
     assert printed == [
         "b'anna' b'two chairs'\n",
         "Order(item='chair', count=2)\n",
+        "shipped b'two chairs'\n",
+        "[b'3.5', b'4.0']\n",
         "[b'17.5', b'18.0']\n",
         "sent to anna in attempt 2\n",
         "sent to anna\n",

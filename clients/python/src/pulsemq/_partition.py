@@ -58,6 +58,7 @@ class Partition:
     paused: bool = False
     held: bool = False  # by the group, which is about to read it or to give it up
     surrendered: bool = False  # it was lost, or a revoke callback may have discarded its records
+    moves: int = 0  # how often the position was set
     refetches: int = 0
     recovery: Recovery = field(init=False)  # of its task
     task: asyncio.Task[None] | None = None
@@ -83,6 +84,7 @@ class Partition:
         self.next = self.position = self.processed = offset
         self.next_epoch = self.position_epoch = self.processed_epoch = epoch
         self.from_earliest, self.gap = False, range(0)
+        self.moves += 1
 
     def skip_to(self, offset: int, epoch: int) -> None:
         """Pass a gap. It counts as processed when the record before it does."""

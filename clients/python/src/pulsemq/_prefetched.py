@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from typing import cast
 
 from pulsemq import _batch
+from pulsemq._cluster import Place
 from pulsemq._partition import Chunk, Partition
 from pulsemq._read_buffer import ReadBuffer
 from pulsemq._tasks import Signal
@@ -22,14 +23,16 @@ _SHARED_CHUNK_BYTES = 16 * _CHUNK_OVERHEAD
 class Prefetched:
     """Gives the partitions turns. A partition with chunks is in either _ready or paused.
 
-    Decoded records can be many times larger than their batch, so only one batch is kept decoded.
+    Decoded records can be many times larger than their batch, so only one batch is kept decoded,
+    and one more for each busy partition.
     """
 
     def __init__(self, buffer: ReadBuffer, turn_bytes: int, arrived: Signal) -> None:
         self._buffer, self._turn_bytes, self._arrived = buffer, turn_bytes, arrived
         self._ready: OrderedDict[Partition, None] = OrderedDict()
         self.paused: dict[Partition, None] = {}  # those that were paused when their turn came
-        self._decoded: Partition | None = None  # the one whose current batch is decoded
+        self._decoded: set[Partition] = set()  # those whose current batch is decoded
+        self.busy: Container[Place] = ()  # a handler has a call for these, so their turn waits
 
     def add(self, p: Partition, view: memoryview, release: Callable[[int], None] | None) -> None:
         """Buffer verified batches."""
@@ -66,11 +69,17 @@ class Prefetched:
 
     def current(self) -> Partition | None:
         """Return the partition whose turn it is. A turn excludes chunks that arrive during it."""
-        while p := next(iter(self._ready), None):
+        while p := self._first_idle():
             if not p.paused:
                 p.turn_bytes = p.turn_bytes or min(p.buffered, self._turn_bytes)
                 return p
             self.paused[p] = self._ready.pop(p)
+        return None
+
+    def _first_idle(self) -> Partition | None:
+        for p in self._ready:
+            if p.place not in self.busy:
+                return p
         return None
 
     def resume(self, p: Partition) -> None:
@@ -82,8 +91,8 @@ class Prefetched:
         """Move past finished and empty batches, up to the next record or error."""
         while not p.records:
             if batch := p.batch:
-                if p is self._decoded:
-                    self._decoded = None
+                if p in self._decoded:
+                    self._decoded.remove(p)
                 elif batch.count:
                     return
                 if batch.next > p.position:
@@ -99,7 +108,7 @@ class Prefetched:
         """Return whether the current partition has records. If not, its turn may have ended."""
         if p.records:
             return True
-        if not p.batch or p is self._decoded:
+        if not p.batch or p in self._decoded:
             self.advance(p)
         if not p.batch or not p.turn_bytes:
             return False
@@ -107,9 +116,11 @@ class Prefetched:
         records.reverse()
         while records and records[-1].offset < p.position:
             records.pop()
-        if self._decoded:  # it was paused, and will decode its batch again
-            self._decoded.records.clear()
-        self._decoded, p.records, p.records_epoch = p, records, p.batch.epoch
+        for other in [q for q in self._decoded if q.place not in self.busy]:
+            other.records.clear()  # it was paused, and will decode its batch again
+            self._decoded.remove(other)
+        self._decoded.add(p)
+        p.records, p.records_epoch = records, p.batch.epoch
         return bool(records)
 
     def finish(self, p: Partition) -> None:
@@ -133,7 +144,6 @@ class Prefetched:
     def drop(self, p: Partition) -> None:
         """Discard everything that is buffered for a partition."""
         p.batch, p.records = None, []
-        if p is self._decoded:
-            self._decoded = None
+        self._decoded.discard(p)
         while p.chunks:
             self.finish(p)

@@ -144,14 +144,20 @@ class Reading(Closing):
         return False
 
     async def _next(self, yielding: bool = True) -> Partition | None:
-        """Wait for a partition with decoded records. Return None if the consumer is closed.
-
-        Without yielding, records that have arrived are returned before any timeout can fire.
-        """
+        """Finish the last read, and wait for the partition of the next one."""
         if p := self._at_hand:
             p.processed, p.processed_epoch, self._at_hand = p.position, p.position_epoch, None
         self._reader = asyncio.current_task()
         self._asked.notify()
+        if p := await self._wait_for_records(yielding):
+            self._at_hand = p
+        return p
+
+    async def _wait_for_records(self, yielding: bool) -> Partition | None:
+        """Wait for a partition with decoded records. Return None if the consumer is closed.
+
+        Without yielding, records that have arrived are returned before any timeout can fire.
+        """
         try:
             if yielding and monotonic() >= self._turn_ends:
                 await asyncio.sleep(0)
@@ -176,7 +182,6 @@ class Reading(Closing):
                     if not error.stopped:
                         await self._continue_at(p, error.offset)
                 elif self._decode(p):
-                    self._at_hand = p
                     return p
             return None
         finally:
@@ -191,7 +196,7 @@ class Reading(Closing):
         """Move back the partitions whose transactions did not commit."""
         self._rewinding = False
         for p in self._partitions.values():
-            if not p.acks.rewind or p.acks.open:
+            if not p.acks.rewind or p.acks.open or p.place in self._prefetched.busy:
                 continue
             if p.acks.unknown is None:
                 p.acks.rewind = False

@@ -5,14 +5,16 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from functools import partial
 from time import monotonic
 from typing import Self, Unpack
 
+from pulsemq._arguments import to_int
 from pulsemq._backoff import follow_redirects, retry
 from pulsemq._cluster import TOPIC_GONE, Cluster, Place
 from pulsemq._commit_requests import CommitRequests
+from pulsemq._handler_loop import Call, HandlerLoop, current_call
 from pulsemq._member import Member, time_to_close
 from pulsemq._partition import Partition
 from pulsemq._poll_limit import PollLimit
@@ -28,6 +30,7 @@ from pulsemq._recovery import Recovery
 from pulsemq._tasks import log, shared, spawn, within
 from pulsemq.errors import Code, Error, PartitionError, Refused
 from pulsemq.options import Callback, ConsumerOptions, Start, require_positive
+from pulsemq.record import Record
 
 # Refusals of a commit after which the next assignment tells more.
 _TOLD_OTHERWISE = {Code.STALE_EPOCH, *TOPIC_GONE}
@@ -35,12 +38,18 @@ _TOLD_OTHERWISE = {Code.STALE_EPOCH, *TOPIC_GONE}
 # An application whose read has been pending for this many seconds is not about to commit.
 _IDLE_READ = 1.0
 
+_ONE_HANDLER_LOOP = (
+    "a handler loop can't share its consumer with another loop or poll; "
+    "use the concurrency option, or create one group consumer for each"
+)
+
 
 class GroupConsumer(Reading):
-    """A member of a consumer group. Use it as `async for record in consumer`.
+    """A member of a consumer group. Use handle, poll or `async for record in consumer`.
 
-    A message counts as processed when you ask for the next one. Processed messages are committed
-    periodically, during a rebalance and on close. The group resumes from the committed offsets.
+    A message counts as processed when its handler returns, or when you ask for the next one.
+    Processed messages are committed periodically, during a rebalance and on close. The group
+    resumes from the committed offsets.
     """
 
     def __init__(
@@ -52,6 +61,7 @@ class GroupConsumer(Reading):
         pattern: str = "",
         instance: str = "",
         session_timeout: float = 30.0,
+        concurrency: int = 1,
         rebalance_timeout: float = 60.0,
         poll_interval: float = 300.0,
         commit_interval: float | None = 1.0,
@@ -62,6 +72,7 @@ class GroupConsumer(Reading):
         **options: Unpack[ConsumerOptions],
     ) -> None:
         require_positive(poll_interval=poll_interval)
+        require_positive(concurrency=to_int("concurrency", concurrency, "a number of partitions"))
         if commit_interval is not None:
             require_positive(commit_interval=commit_interval)
         timeouts = session_timeout, rebalance_timeout
@@ -81,6 +92,10 @@ class GroupConsumer(Reading):
         self._fetcher.end_member = self._end_member
         self._reads = 0  # calls that are waiting for a record
         self._read_began = 0.0  # of the latest one
+        self._concurrency = concurrency
+        self._handler_loop: HandlerLoop | None = None
+        self._calls: dict[Place, Call] = {}  # the handler's running calls
+        self._prefetched.busy = self._calls
         self._closed_with: list[Partition] = []  # what the member owned when close was called
         self._abandoned: Partition | None = None  # of the last read, if close did not wait for it
         self._revoking = self._warned_abandoned = False
@@ -105,7 +120,53 @@ class GroupConsumer(Reading):
             self._restart(p, p.processed, p.processed_epoch)
         return self
 
+    async def handle(self, handler: Callable[[Record], object]) -> None:
+        """Call a handler for each message, until the consumer is closed.
+
+        Each partition's messages are handled in order, and up to concurrency partitions at a time.
+        A message is processed when the handler returns. If the handler raises an exception, this
+        waits for the other calls and raises it, and the message is redelivered.
+
+        Temporary errors, gaps and deleted topics are only logged. Canceling this call waits for the
+        running handlers, and canceling it again cancels them. A handler that is not async runs on
+        the event loop, so it must not block.
+        """
+        await self._handle(lambda records: handler(records[0]), 1)
+
+    async def handle_batches(
+        self, handler: Callable[[list[Record]], object], batch_size: int | None = None
+    ) -> None:
+        """Like handle, but call the handler with the buffered messages of one partition.
+
+        Batches have the size of poll(batch_size). If the handler raises an exception, its whole
+        batch is redelivered.
+        """
+        await self._handle(handler, batch_size)
+
+    async def _handle(
+        self,
+        handler: Callable[[list[Record]], object],
+        batch_size: int | None,
+        *,
+        interruptible: bool = True,
+    ) -> None:
+        if batch_size is not None:
+            require_positive(batch_size=to_int("batch_size", batch_size, "a number of messages"))
+        if self._handler_loop or self._reads:
+            raise Error(_ONE_HANDLER_LOOP)
+        self.__aiter__()  # which redelivers the last read's unfinished messages
+        self._at_hand = self._reader = None
+        self._poll_limit.polling(monotonic())
+        self._asked.notify()
+        self._handler_loop = HandlerLoop(self, handler, batch_size, interruptible=interruptible)
+        try:
+            await self._handler_loop.run(self._concurrency)
+        finally:
+            self._handler_loop, self._heard = None, monotonic()
+
     async def _next(self, yielding: bool = True) -> Partition | None:
+        if self._handler_loop:
+            raise Error(_ONE_HANDLER_LOOP)
         other = self._reader if self._reads else None
         if other and not other.cancelling() and self._commit_interval and not self._closed:
             raise Error(
@@ -114,9 +175,12 @@ class GroupConsumer(Reading):
             )
         if self._abandoned and self._commit_interval:
             self._warn_abandoned(self._abandoned)
+        return await super()._next(yielding)
+
+    async def _wait_for_records(self, yielding: bool) -> Partition | None:
         self._reads, self._read_began = self._reads + 1, monotonic()
         try:
-            return await super()._next(yielding)
+            return await super()._wait_for_records(yielding)
         finally:
             self._reads -= 1
 
@@ -124,10 +188,13 @@ class GroupConsumer(Reading):
         return monotonic() >= self._member.expires_at
 
     def _stuck(self) -> str | None:
-        away = monotonic() - max(self._heard, self._turn_ends)
-        if self._fetcher.arrived.waiting or away <= self._poll_interval:
-            return None
+        overdue = monotonic() - self._poll_interval
         limit = f"poll_interval is {self._poll_interval:g} seconds"
+        if any(call.began < overdue for call in self._calls.values()):
+            return f"a handler did not return in time; {limit}"
+        reading = self._handler_loop or self._fetcher.arrived.waiting
+        if reading or max(self._heard, self._turn_ends) >= overdue:
+            return None
         return f"the application did not poll or commit in time; {limit}"
 
     async def _apply(self, given: dict[Place, int]) -> None:
@@ -146,9 +213,7 @@ class GroupConsumer(Reading):
 
     async def _wait_for_work(self, gone: list[Partition]) -> None:
         """Wait until the application has finished with partitions that are about to move."""
-        await self._asked.until(
-            lambda: self._at_hand not in gone and not any(p.acks.open for p in gone)
-        )
+        await self._asked.until(lambda: not any(self._in_use(p) or p.acks.open for p in gone))
         if self._commit_interval or self._on_revoked or not self._group_commits:
             return
         while not self._closed and any(p.uncommitted_before(p.position) for p in self._owned(gone)):
@@ -156,6 +221,16 @@ class GroupConsumer(Reading):
             if idle >= _IDLE_READ:
                 return
             await within(_IDLE_READ - idle, self._asked.wait())
+
+    def _in_use(self, p: Partition) -> bool:
+        call = self._calls.get(p.place)
+        return p is self._at_hand or bool(call and not call.canceled)
+
+    def _cancel_calls(self, partitions: list[Partition]) -> None:
+        for p in partitions:
+            if call := self._calls.get(p.place):
+                call.cancel()
+        self._asked.notify()
 
     async def _revoke(self, gone: list[Partition]) -> None:
         self._revoking = True
@@ -167,6 +242,7 @@ class GroupConsumer(Reading):
                 p.surrendered |= self._on_revoked is not None
 
     async def _give_up(self, gone: list[Partition], seconds: float) -> None:
+        self._cancel_calls(self._owned(gone))
         await self._revoke(self._owned(gone))
         gone = self._forget(gone)
         if self._commit_interval:
@@ -194,7 +270,7 @@ class GroupConsumer(Reading):
             self._warned_abandoned = True
             log.warning(
                 "the consumer was closed before its current messages were finished; "
-                "the next consumer repeats them unless you commit first (%s)",
+                "the next consumer repeats them unless they are committed (%s)",
                 self._describe(p),
             )
 
@@ -221,7 +297,7 @@ class GroupConsumer(Reading):
         for p in lost:
             p.surrendered = True
         self._warn_moved(lost)
-        self._asked.notify()  # a rebalance may be waiting for their commit
+        self._cancel_calls(lost)
         return self._call(self._on_lost, lost)
 
     def _interrupted(self, error: Error) -> None:
@@ -303,6 +379,7 @@ class GroupConsumer(Reading):
         """Commit every message returned so far, including the current one, and wait until the
         commit is durable.
 
+        It never covers a handler's running calls, even from inside one.
         It also stores the start position of partitions that have returned no message yet.
         This fails for a partition whose transaction is open, or has aborted since the last poll.
         After close, it raises STALE_EPOCH if another member has taken over, or if on_revoked ran.
@@ -361,7 +438,7 @@ class GroupConsumer(Reading):
         async with self._cluster.leader("consume", p.place) as live:
             error = await self._commits.commit(live, item, deferrable)
             if error.code == Code.STALE_EPOCH:
-                await self._lose(p)
+                await asyncio.shield(spawn(self._lose(p)))  # it cancels a handler that commits
             if not error.offsets or offset >= error.offsets.earliest:  # else nothing is before it
                 Refused.check(error)
         p.committed = max(p.committed, offset)
@@ -390,6 +467,9 @@ class GroupConsumer(Reading):
         This waits for the current message to be processed, unless the reading task is the
         caller or has ended. In that case, the message is redelivered if it was not committed. A
         static member (see the instance option) keeps its partitions until its session times out.
+
+        It also waits for the running handlers, and cancels them at the timeout. If a handler calls
+        this, it only begins the close.
         """
         if not self._reader or self._reader is asyncio.current_task() or timeout == 0:
             self._abandon()
@@ -402,14 +482,32 @@ class GroupConsumer(Reading):
             self._stop_reading()
             self._closed_with = list(self._partitions.values())
             self._ending = spawn(self._end(monotonic() + timeout))
+            if self._handler_loop:
+                self._handler_loop.watch(self._ending)
+        if (caller := current_call.get()) and caller in self._calls.values():
+            if timeout > 0:
+                return
+            caller.task = None  # it has to finish closing the client
+        if timeout <= 0:
+            self._stop_waiting_for_calls()
         await asyncio.shield(self._ending)
+
+    def _stop_waiting_for_calls(self) -> None:
+        running = [call.partition for call in self._calls.values() if not call.canceled]
+        for p in running:
+            self._warn_abandoned(p)
+        self._cancel_calls(running)
 
     def _abandon(self) -> None:
         self._abandoned, self._at_hand = self._at_hand or self._abandoned, None
         self._asked.notify()
 
     async def _end(self, deadline: float) -> None:
-        await within(deadline - monotonic(), self._asked.until(lambda: not self._at_hand))
+        def finished() -> bool:
+            return not self._at_hand and all(call.canceled for call in self._calls.values())
+
+        await within(deadline - monotonic(), self._asked.until(finished))
+        self._stop_waiting_for_calls()
         if self._at_hand and self._group_commits:
             self._warn_abandoned(self._at_hand)
         self._abandon()

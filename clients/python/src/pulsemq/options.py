@@ -140,10 +140,15 @@ class MemberOptions(TypedDict, total=False):
 
 
 class GroupOptions(ConsumerOptions, MemberOptions, total=False):
+    concurrency: int
+    """How many partitions handle and handle_batches process at a time. Default: 1."""
     rebalance_timeout: float
     """How long the application may take to finish work on revoked partitions. Default: 60."""
     poll_interval: float
-    """How long the application may go without polling before it leaves the group. Default: 300."""
+    """How long the application may go without polling before it leaves the group. Default: 300.
+
+    It also limits each call of a handler.
+    """
     commit_interval: float | None
     """The interval between automatic commits. None disables them. Default: 1."""
     commit_start: bool | None

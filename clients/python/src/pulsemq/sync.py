@@ -22,6 +22,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack, 
 
 import pulsemq
 from pulsemq._blocking_token import BlockingToken
+from pulsemq._handler_threads import HandlerFailed, HandlerThreads
 from pulsemq._loop import Loop
 from pulsemq._protocol.settle import Settlement
 from pulsemq._reading import Reading
@@ -314,8 +315,42 @@ class GroupConsumer(Consumer):
         self._loop.call(self._member.__aiter__)
         return iter(self.__next__, None)  # iter() of this begins no further loop
 
+    def handle(self, handler: Callable[[Record], object]) -> None:
+        """Call a handler for each message, as pulsemq.GroupConsumer.handle does.
+
+        The handler runs on up to concurrency other threads. A signal handler may call close.
+        """
+        threads = HandlerThreads(self._loop, handler)
+        self._handle(threads, lambda records: threads.call(records[0]), 1)
+
+    def handle_batches(
+        self, handler: Callable[[list[Record]], object], batch_size: int | None = None
+    ) -> None:
+        """Like handle, but call the handler with the buffered messages of one partition."""
+        threads = HandlerThreads(self._loop, handler)
+        self._handle(threads, threads.call, batch_size)
+
+    def _handle(
+        self, threads: HandlerThreads, call: Callable[[list[Record]], object], size: int | None
+    ) -> None:
+        async def run() -> BaseException | None:
+            try:
+                await self._member._handle(call, size, interruptible=False)
+            except HandlerFailed as failed:
+                return failed.error
+            finally:
+                threads.end()
+            return None
+
+        if (error := self._loop.wait(run)) is not None:
+            raise error
+
     def close(self, timeout: float = 30.0) -> None:
-        """Commit and leave the group. From another thread, wait for the current message first."""
+        """Commit and leave the group.
+
+        This first waits for the running handlers, and for the current message of another thread's
+        loop. If a handler calls this, it only begins the close.
+        """
         reader = self._reader
         if not reader or reader is threading.current_thread() or not reader.is_alive():
             self._loop.post(self._member._abandon)

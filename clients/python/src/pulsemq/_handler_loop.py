@@ -1,0 +1,165 @@
+"""Calling a group's handler: "Group handlers" in docs/protocol/behaviour.md."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+from collections.abc import Callable
+from contextvars import ContextVar
+from dataclasses import dataclass
+from time import monotonic
+from typing import TYPE_CHECKING, Any
+
+from pulsemq._cluster import TOPIC_GONE
+from pulsemq._partition import Partition
+from pulsemq._tasks import Signal, log, spawn
+from pulsemq.errors import Error, PartitionError
+from pulsemq.interceptor import notify_received
+from pulsemq.record import Record
+
+if TYPE_CHECKING:
+    from pulsemq.group import GroupConsumer
+
+
+@dataclass(slots=True, eq=False)
+class Call:
+    """A running call. Its records lie between its partition's processed offset and position."""
+
+    partition: Partition
+    moves: int  # of the partition, which tells whether a seek has happened since
+    began: float
+    task: asyncio.Task[Any] | None  # None if the call can't be interrupted
+    canceled: bool = False  # its result no longer counts
+
+    def cancel(self) -> None:
+        if self.task and not self.canceled:
+            self.task.cancel()
+        self.canceled = True
+
+
+# The blocking client copies the context between threads, so this is set on a handler's thread too.
+current_call: ContextVar[Call | None] = ContextVar("pulsemq_call", default=None)
+
+
+class HandlerLoop:
+    """Runs one task for each unit of concurrency. A task reads, calls the handler, and repeats."""
+
+    def __init__(
+        self,
+        consumer: GroupConsumer,
+        handler: Callable[[list[Record]], object],
+        batch_size: int | None,
+        *,
+        interruptible: bool,
+    ) -> None:
+        self._consumer, self._handler, self._batch_size = consumer, handler, batch_size
+        self._interruptible = interruptible
+        self._tasks: list[asyncio.Task[None]] = []
+        self._reading: set[asyncio.Task[Any] | None] = set()
+        self._stopping = False
+        self._failure: BaseException | None = None
+        self._changed = Signal()  # a task or the consumer's close has ended
+
+    async def run(self, concurrency: int) -> None:
+        self._tasks = [spawn(self._work()) for _ in range(concurrency)]
+        for task in self._tasks:
+            self.watch(task)
+        if self._consumer._ending:
+            self.watch(self._consumer._ending)
+        try:
+            await self._changed.until(self._ended)
+        except asyncio.CancelledError:
+            self._stop()
+            await self._changed.until(self._ended)
+            if isinstance(self._failure, Exception):
+                log.warning("a canceled handler loop has also failed", exc_info=self._failure)
+            raise
+        finally:
+            for call in self._consumer._calls.values():  # left by a second cancellation
+                call.cancel()
+        if self._failure:
+            raise self._failure
+
+    def watch(self, task: asyncio.Task[None]) -> None:
+        """Check whether the loop has ended when a task is done."""
+        task.add_done_callback(lambda _: self._changed.notify())
+
+    def _ended(self) -> bool:
+        closing = self._consumer._ending
+        return closing.done() if closing else all(task.done() for task in self._tasks)
+
+    def _stop(self, failure: BaseException | None = None) -> None:
+        """Start no more calls."""
+        self._stopping, self._failure = True, self._failure or failure
+        for task in filter(None, self._reading):
+            task.cancel()
+
+    async def _work(self) -> None:
+        task = asyncio.current_task()
+        assert task
+        try:
+            while not self._stopping and (p := await self._read(task)):
+                await self._call(p, task)
+        except Exception as e:
+            self._stop(e)
+
+    async def _read(self, task: asyncio.Task[Any]) -> Partition | None:
+        """Wait for a partition that has records and no call. Return None after a close."""
+        consumer = self._consumer
+        self._reading.add(task)
+        try:
+            while True:
+                try:
+                    return await consumer._wait_for_records(yielding=True)
+                except Error as e:
+                    if e is consumer._failure or _needs_decision(e):
+                        raise
+                    if not (isinstance(e, PartitionError) and e.stopped):  # else already logged
+                        log.warning("%s; the handler of group %r continues", e, consumer._group)
+        finally:
+            self._reading.remove(task)
+
+    async def _call(self, p: Partition, task: asyncio.Task[Any]) -> None:
+        consumer = self._consumer
+        records = consumer._collect(p, self._batch_size)
+        count, succeeded = len(records), False
+        call = Call(p, p.moves, monotonic(), task if self._interruptible else None)
+        consumer._calls[p.place] = call
+        current_call.set(call)
+        try:
+            for record in records if consumer._interceptors else ():
+                notify_received(consumer._interceptors, record, consumer._group)
+            if inspect.isawaitable(outcome := self._handler(records)):
+                await outcome
+            succeeded = True
+        except (Exception, asyncio.CancelledError) as e:
+            if not call.canceled:
+                self._stop(e)
+            elif isinstance(e, Exception):
+                log.warning("a canceled call of group %r failed", consumer._group, exc_info=True)
+        finally:
+            if call.canceled and call.task:
+                task.uncancel()
+            self._finish(call, succeeded and not call.canceled)
+        if succeeded and self._batch_size != 1:
+            consumer._poll_limit.processed(count, monotonic() - call.began)
+
+    def _finish(self, call: Call, succeeded: bool) -> None:
+        consumer, p = self._consumer, call.partition
+        del consumer._calls[p.place]
+        if p.moves == call.moves:
+            if succeeded:
+                p.processed, p.processed_epoch = p.position, p.position_epoch
+                consumer._touched.add(p)
+            elif not p.held:
+                consumer._restart(p, p.processed, p.processed_epoch)
+        if p.acks.rewind:
+            consumer._rewind_soon()
+        consumer._asked.notify()
+        consumer._fetcher.arrived.notify()  # an idle task may now read this partition
+
+
+def _needs_decision(e: Error) -> bool:
+    if isinstance(e, PartitionError) and (not e.stopped or e.code in TOPIC_GONE):
+        return False
+    return not e.temporary
