@@ -57,6 +57,8 @@ class Partition:
     from_earliest: bool = False  # it wants the earliest record, and has read none yet
     paused: bool = False
     held: bool = False  # by the group, which is about to read it or to give it up
+    surrendered: bool = False  # it was lost, or a revoke callback may have discarded its records
+    moves: int = 0  # how often the position was set
     refetches: int = 0
     recovery: Recovery = field(init=False)  # of its task
     task: asyncio.Task[None] | None = None
@@ -74,10 +76,15 @@ class Partition:
         """Return where reading continues after a transaction aborts."""
         return max(self.acks.began, self.acks.acked, min(self.committed, self.processed))
 
+    def uncommitted_before(self, offset: int) -> bool:
+        """Return whether a record before an offset was returned, and has not been committed."""
+        return self.before_gap(offset) > max(self.committed, self.acks.began)
+
     def move(self, offset: int, epoch: int = -1) -> None:
         self.next = self.position = self.processed = offset
         self.next_epoch = self.position_epoch = self.processed_epoch = epoch
         self.from_earliest, self.gap = False, range(0)
+        self.moves += 1
 
     def skip_to(self, offset: int, epoch: int) -> None:
         """Pass a gap. It counts as processed when the record before it does."""
