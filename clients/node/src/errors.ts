@@ -40,6 +40,8 @@ export class PulseError extends Error {
    * resent after a connection loss or a leader change.
    */
   maybeSettled = false;
+  /** @internal Whether the cause can't end, although the code is usually temporary. */
+  declare permanent?: true;
 
   constructor(
     readonly code: Code,
@@ -52,7 +54,7 @@ export class PulseError extends Error {
 
   /** Whether the cause can end without a change to the application, like a missing permission. */
   get temporary(): boolean {
-    return this.retriable || temporaryCodes.has(this.code);
+    return !this.permanent && (this.retriable || temporaryCodes.has(this.code));
   }
 
   /** @internal */
@@ -93,6 +95,7 @@ export class PartitionError extends PulseError {
     super(cause.code, '', cause);
     this.topic = place.topic;
     this.partition = place.partition;
+    if (cause.permanent) this.permanent = true;
     if (!stopped) this.explain(`continuing at offset ${String(offset)}`);
     else if (this.temporary) this.explain('stopped until a retry succeeds');
     else this.explain('stopped until you call seek');

@@ -21,6 +21,9 @@ import { Backoff, Condition, followRedirects, ignore, limited, race, retry } fro
 export const timeToClose = (deadline: number): number =>
   Math.max(deadline - performance.now(), 1000);
 
+const wasRemoved = (e: PulseError): boolean =>
+  e.code === 'UNKNOWN_MEMBER' || e.code === 'UNKNOWN_GROUP';
+
 /** Partitions with their owner epochs, by idOf. */
 export type Assignment = Map<string, Place & { ownerEpoch: bigint }>;
 
@@ -34,8 +37,8 @@ export interface Owner {
   report(error: PulseError): void;
   /** Receives the earliest time at which the broker can end the session. */
   renewed?(sessionEnds: number): void;
-  /** The application has asked for nothing for too long. */
-  stuck(): boolean;
+  /** Returns why the member has to leave until the application continues, if it has to. */
+  stuck(): string | undefined;
 }
 
 export class Member {
@@ -109,7 +112,7 @@ export class Member {
         await this.live(await retry(join, Infinity, signal, this.retries), signal);
       } catch (thrown) {
         const e = PulseError.from(thrown);
-        if (e.code === 'UNKNOWN_MEMBER' || e.code === 'UNKNOWN_GROUP') this.joining = undefined;
+        if (wasRemoved(e)) this.joining = undefined;
         else if (!e.temporary || !this.hasJoined) this.fail(e);
         if (closed()) return;
         this.recovery.retrying(e);
@@ -152,6 +155,7 @@ export class Member {
   fail(error: PulseError): void {
     if (this.closing.signal.aborted) return;
     this.closing.abort();
+    this.recovery.forget(); // an earlier fault with the same code must not hide this one
     this.recovery.stopped(error);
     let failure = error;
     if (error instanceof PartitionError) {
@@ -173,7 +177,12 @@ export class Member {
     const membership = new AbortController();
     this.applyAll(membership.signal).catch(ignore);
     try {
-      while (!this.owner.stuck()) {
+      for (;;) {
+        const reason = this.owner.stuck();
+        if (reason) {
+          this.warnOfLeaving(`leaving the consumer group "${this.join.group}" because ${reason}`);
+          return;
+        }
         const fenced = [...this.fenced];
         this.fenced.clear();
         await this.beat(joined.memberEpoch, signal);
@@ -186,9 +195,22 @@ export class Member {
           return;
         }
       }
+    } catch (thrown) {
+      const e = PulseError.from(thrown);
+      if (!signal.aborted && (e.temporary || wasRemoved(e))) {
+        const cause = wasRemoved(e) ? 'the broker removed it' : 'its session expired';
+        this.warnOfLeaving(
+          `the consumer is no longer in its group "${this.join.group}", and is rejoining: ${cause} (${e.message})`,
+        );
+      }
+      throw thrown;
     } finally {
       membership.abort();
     }
+  }
+
+  private warnOfLeaving(text: string): void {
+    process.emitWarning(text, { code: 'PULSEMQ_LEFT_GROUP' });
   }
 
   private async beat(memberEpoch: bigint, signal: AbortSignal): Promise<void> {

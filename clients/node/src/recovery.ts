@@ -45,6 +45,7 @@ export class Recovery {
   /** Logs that the task has stopped, and returns whether the application has yet to be told. */
   stopped(e: PulseError): boolean {
     const text = e instanceof PartitionError ? e.message : `${this.name} stopped: ${e.message}`;
+    if (e.permanent) this.forget(); // the same code was reported while it was temporary
     if (this.note(e)) process.emitWarning(text, { code: 'PULSEMQ_STOPPED' });
     const isNew = this.reported !== e.code;
     this.reported = e.code;

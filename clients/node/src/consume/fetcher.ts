@@ -30,6 +30,8 @@ interface Owner {
   onGap: (p: Partition) => void;
   /** Ends a group's member. A consumer without a group has none. */
   endMember: ((error: PartitionError) => void) | undefined;
+  /** Makes every read throw an error. */
+  fail: (error: PulseError) => void;
 }
 
 /**
@@ -155,6 +157,10 @@ export class Fetcher {
       error.explain('stopped until the topic exists again');
     } else if (endMember && !e.temporary && !needsSeek.has(e.code)) {
       endMember(error.explain('the consumer is leaving its group'));
+      return false;
+    } else if (e.permanent) {
+      p.recovery?.stopped(e);
+      this.owner.fail(e);
       return false;
     } else {
       p.awaitsSeek = !e.temporary;

@@ -72,16 +72,20 @@ export class GroupConsumer extends Reading {
         this.sessionEnds = sessionEnds;
         this.inbox.arrived.notify();
       },
-      stuck: () => {
-        const away = performance.now() - Math.max(this.committedAt, this.turnEnds);
-        return !this.waiting && away > this.options.pollInterval;
-      },
+      stuck: this.stuck.bind(this),
     });
     if (this.options.commitInterval) void this.commitOften(this.options.commitInterval);
     this.refresher = setInterval(() => {
       this.refreshMetadata();
     }, cluster.settings.metadataAge).unref();
     cluster.users.add(this);
+  }
+
+  private stuck(): string | undefined {
+    const { pollInterval } = this.options;
+    const away = performance.now() - Math.max(this.committedAt, this.turnEnds);
+    if (this.waiting || away <= pollInterval) return undefined;
+    return `the application did not poll or commit in time; pollInterval is ${pollInterval} ms`;
   }
 
   /** Looks for new leaders. A partition that waits in a subscription doesn't do that itself. */

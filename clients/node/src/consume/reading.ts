@@ -45,6 +45,10 @@ export abstract class Reading {
       locate: (p, signal) => this.locate(p, signal),
       onGap: (p) => this.uncommitted.add(p),
       endMember: this.endMember?.bind(this),
+      fail: (error) => {
+        this.failure ??= error;
+        this.inbox.arrived.notify();
+      },
     });
     this.inbox = this.fetcher.inbox;
   }

@@ -13,6 +13,7 @@ import { type Address, show } from './address.js';
 import { Connection } from './connection.js';
 import { Keepalive } from './keepalive.js';
 import { logIn, tokenFailure } from './login.js';
+import { Rejections } from './rejections.js';
 
 /** A fetched megabyte must not stand before acknowledgements, nor a batch before a heartbeat. */
 const roles = ['produce', 'consume', 'coordinate'] as const;
@@ -59,6 +60,7 @@ export class Dialer {
   closed: PulseError | undefined;
   private readonly links = new Map<string, Link>();
   private readonly authentication = new Recovery(new FaultLog(), 'authentication');
+  private readonly rejections: Rejections;
   readonly #settings: Settings; // it has secrets, which console.log must not show
 
   /** onLost is called with the node of each connection that ends. */
@@ -67,6 +69,7 @@ export class Dialer {
     private readonly onLost: (node: number) => void,
   ) {
     this.#settings = settings;
+    this.rejections = new Rejections(settings);
     this.keepalives = {
       produce: new Keepalive(settings.keepalive),
       consume: new Keepalive(settings.keepalive),
@@ -151,15 +154,18 @@ export class Dialer {
       link.retryAt = performance.now() + link.backoff.next();
       link.down = true;
       live.end(error);
-      if (error.code === 'UNAUTHENTICATED' && this.answered.size)
-        this.authentication.retrying(error);
-      if (error.code === 'UNAUTHENTICATED' || error.code === 'CLOSED') throw error;
+      if (error.code === 'UNAUTHENTICATED') {
+        if (this.answered.size) this.authentication.retrying(error);
+        throw this.rejections.rejected(error);
+      }
+      if (error.code === 'CLOSED') throw error;
       const reason = live.awaitingToken
         ? `${tokenFailure}: ${messageOf(e).replace('UNREACHABLE: ', '')}`
         : describe(error, show(address));
       throw new PulseError('UNREACHABLE', reason, error.cause);
     }
     this.authentication.worked();
+    this.rejections.accepted();
     Object.assign(link, { ready: true, down: false, retryAt: 0 });
     if (!rejection) link.backoff.reset(); // otherwise this may be the wrong node again
     live.onEnd = () => {

@@ -30,11 +30,12 @@ export async function logIn(live: Connection, options: LoginOptions): Promise<vo
       lifetimeMs = Number(response.lifetimeMs ?? 0);
       return Buffer.from(response.data).toString();
     } catch (e) {
-      // The broker never says why it rejects credentials.
+      // The broker gives a reason only to a client whose credentials are valid.
       if (e instanceof PulseError && e.code === 'UNAUTHENTICATED') {
-        const text = credentials
+        const invalid = credentials
           ? 'wrong user name or password'
           : 'the broker rejected the token; its audit log has the reason';
+        const text = e.details?.principalDisabled ? 'the user is disabled' : invalid;
         throw Object.assign(new PulseError(e.code, text), { details: e.details });
       }
       throw e;

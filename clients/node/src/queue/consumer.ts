@@ -56,7 +56,10 @@ export class QueueConsumer {
         this.leases.stop();
       },
       report: this.leases.report.bind(this.leases),
-      stuck: () => this.abandoned && !this.leases.running.size && !this.leases.arrived.hasWaiters,
+      stuck: () =>
+        this.abandoned && !this.leases.running.size && !this.leases.arrived.hasWaiters
+          ? 'an error has ended handle(); call it again to rejoin'
+          : undefined,
     });
     cluster.users.add(this);
   }
@@ -220,7 +223,7 @@ export class QueueConsumer {
   /**
    * Releases prefetched jobs, waits for the running ones to finish, and leaves the group. A job
    * that is still in a handler or loop at the timeout is released without counting an attempt. For
-   * an unsettled job from `poll`, the attempt counts.
+   * an unsettled job from `poll`, the attempt counts. Either job's `signal` aborts.
    */
   close(timeout = 30_000): Promise<void> {
     return (this.ending ??= this.end(performance.now() + timeout));

@@ -179,6 +179,8 @@ export class Leases {
       s.close({ release: abandoned.every((p) => p.subscription !== s) }),
     );
     this.subscriptions.clear();
+    for (const p of partitions)
+      for (const message of p.held) message.lose('it was not settled when the worker closed');
     await limited(timeToClose(0), (signal) => race(Promise.all(closings), signal)).catch(ignore);
   }
 }

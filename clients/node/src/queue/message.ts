@@ -18,6 +18,7 @@ const reserved = 'an open transaction has acknowledged the job';
 interface Source {
   settler: Settler;
   forget(message: QueueMessage): void;
+  warnOfLoss(message: QueueMessage, cause: string): void;
 }
 
 /**
@@ -43,6 +44,7 @@ export class QueueMessage {
   /** @internal */
   extendAt: number;
   readonly #source: Source; // hidden from loggers, which would print the whole client
+  #canceled: AbortController | undefined; // created only if the application uses the signal
   #tx: object | undefined; // the open transaction that acknowledges it
   #holding = false; // the broker holds it for a transaction, so renewals are expected to fail
   #passed = false; // its loop or handler moved on while the transaction was open
@@ -60,6 +62,13 @@ export class QueueMessage {
     this.attempt = lease.attempt;
     this.last = lease.last ?? false;
     this.extendAt = this.arrivedAt + leaseMs / 2;
+  }
+
+  /** Aborts when the lease is lost, including at the timeout of a close. Stop the job then. */
+  get signal(): AbortSignal {
+    this.#canceled ??= new AbortController();
+    if (this.lost) this.#canceled.abort();
+    return this.#canceled.signal;
   }
 
   /** Deserializes the value, as JSON by default. It throws UNDECODABLE on failure. */
@@ -157,7 +166,7 @@ export class QueueMessage {
     this.extendAt = Infinity;
     const done: Done = (error) => {
       this.extendAt = again;
-      if (error?.code === 'LEASE_LOST' && !this.#holding) this.lose();
+      if (error?.code === 'LEASE_LOST' && !this.#holding) this.lose(error.message);
     };
     this.settle(Settlement.extend, done, this.leaseMs);
   }
@@ -195,8 +204,11 @@ export class QueueMessage {
   }
 
   /** @internal */
-  lose(): void {
+  lose(cause: string): void {
+    const running = this.begun !== undefined && !this.settled && !this.lost;
     this.lost = true;
     this.#source.forget(this);
+    if (running) this.#source.warnOfLoss(this, cause);
+    this.#canceled?.abort();
   }
 }

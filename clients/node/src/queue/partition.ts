@@ -39,6 +39,7 @@ export class LeasedPartition {
   private suspended = false; // it is waiting for the resume backoff
   private readonly recovery: Recovery;
   private renewAllAt = Infinity;
+  private lastLoss: string | undefined;
   private readonly running = new AbortController();
   private readonly backoff = new Backoff(50, 2000);
   private readonly storageBackoff = new Backoff(50, 2000); // only a delivery resets it
@@ -161,6 +162,17 @@ export class LeasedPartition {
     if (this.held.delete(message)) this.leases.forget(message);
   }
 
+  /** Jobs that lose their leases for one cause in one turn of the event loop share a warning. */
+  warnOfLoss({ record }: QueueMessage, cause: string): void {
+    if (cause === this.lastLoss) return;
+    this.lastLoss = cause;
+    setImmediate(() => (this.lastLoss = undefined));
+    const job = `group "${this.place.group}", ${nameOf(this.place)}, offset ${String(record.offset)}`;
+    process.emitWarning(`a running job has lost its lease, and may run again (${job}): ${cause}`, {
+      code: 'PULSEMQ_LEASE_LOST',
+    });
+  }
+
   /** Releases what the application has not been given. */
   private giveBack(): void {
     for (const message of this.held) if (!message.begun) message.settle(Settlement.release, ignore);
@@ -168,13 +180,15 @@ export class LeasedPartition {
 
   /** Sees to the leases of which half has passed. */
   tick(now: number): void {
+    const { handleTimeout } = this.leases.options;
     const renewAll = now >= this.renewAllAt;
     if (renewAll) this.renewAllAt = now + stoppedRenewal;
     for (const message of this.held) {
       const renewing = message.extendAt === Infinity;
       if (renewing || (now < message.extendAt && !renewAll)) continue;
       if (!message.begun) message.settle(Settlement.release, ignore);
-      else if (now - message.begun > this.leases.options.handleTimeout) message.lose();
+      else if (now - message.begun > handleTimeout)
+        message.lose(`it has outlasted handleTimeout, which is ${handleTimeout} ms`);
       else if (!this.attaching) message.keep();
     }
   }
