@@ -5,7 +5,10 @@ import { Duplex, Readable, Writable } from 'node:stream';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 
 /** A readable, writable or duplex stream. Node has no public list of a stream's destinations. */
-type Stream = Partial<Duplex> & { _readableState?: { pipes?: Stream[] | Stream | null } };
+type Stream = Partial<Duplex> & {
+  _readableState?: { pipes?: Stream[] | Stream | null };
+  _writableState?: { writelen?: number }; // the messages in the current write
+};
 
 const pollMsMax = 25;
 /** A sink that keeps one message for this many milliseconds may be waiting for a second one. */
@@ -82,6 +85,18 @@ export class Downstream {
   /** How many messages or bytes the streams are buffering or writing. */
   get length(): number {
     return this.all().reduce((sum, s) => sum + lengthOf(s), 0);
+  }
+
+  /**
+   * How many messages have not been handed to the sink yet. It is undefined unless the loop feeds
+   * one sink, either directly or through `Readable.from`.
+   */
+  get unwritten(): number | undefined {
+    const [sink, ...others] = this.all().filter((s) => s._writableState);
+    const writing = sink?._writableState?.writelen;
+    if (!sink?.writableObjectMode || others.length || writing === undefined) return undefined;
+    if (passesOn(sink) || this.hidden || this.hasListener || this.failed) return undefined;
+    return this.length - writing;
   }
 
   /** Whether the streams have a reader that doesn't report when it has finished. */

@@ -108,6 +108,7 @@ export const checkOptions = {
     rebalanceTimeout: 1,
     pollInterval: 1,
     commitInterval: 1,
+    commitStart: 1,
     onAssigned: 1,
     onRevoked: 1,
     onLost: 1,

@@ -134,6 +134,12 @@ export interface GroupOptions extends ConsumerOptions, MemberOptions {
   pollInterval?: number;
   /** The interval between automatic commits. false disables them. Default: 1 s. */
   commitInterval?: number | false;
+  /**
+   * Whether a group with manual commits stores a 'latest' start immediately, so that a restart
+   * skips nothing. If it is unset, the start is stored with the first commit, and closing without
+   * a committed offset causes a warning.
+   */
+  commitStart?: boolean;
   /** Called with newly assigned partitions before they are read. It may seek or pause them. */
   onAssigned?: PartitionCallback;
   /** Called with partitions that are being revoked, before their final commit. */

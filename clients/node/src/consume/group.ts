@@ -1,5 +1,6 @@
 /** Consumer groups, which divide partitions among their members and store committed offsets. */
 
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { setTimeout } from 'node:timers/promises';
 
 import { type Filled, withDefaults } from '../defaults.js';
@@ -15,13 +16,20 @@ import { FaultLog, Recovery } from '../recovery.js';
 import { Condition, followRedirects, ignore, limited, race, retry } from '../waiting.js';
 import { awaitedRetry, type RecordOwner, resumeOffset, type StagedOffset } from './acks.js';
 import { Commits } from './commits.js';
-import { ManualLoop } from './manual-loop.js';
+import { warnOfMissingStart, warnOfUncommitted, warnOfUnfinished } from './group-warnings.js';
+import { type Handed, ManualLoop } from './manual-loop.js';
 import { at, Partition, type Position } from './partition.js';
 import { PollLimit } from './poll-limit.js';
 import { keyOf, Reading } from './reading.js';
 
 const earlyCommit =
   'messages can be committed before they are processed; use one for await loop, or set commitInterval to false and call commitRecord()';
+
+/** An application whose read has waited this many milliseconds is not about to commit. */
+const idleReadMs = 1000;
+
+const movedError = (): PulseError =>
+  new PulseError('STALE_EPOCH', "the last message's partition was reassigned");
 
 const blockedError = ({ topic, partition }: TopicPartition): PulseError =>
   new PulseError(
@@ -47,13 +55,15 @@ export class GroupConsumer extends Reading {
   private committedAt = 0; // by the application
   private moving = Promise.resolve(); // the last assignment
   private ending: Promise<void> | undefined;
+  private stoppedWaiting = false; // a close no longer waits for the application
+  private readonly released: Partition[] = []; // given up by the close, and still committable
+  private readonly revokingOnClose = new AsyncLocalStorage<true>(); // set inside that callback
 
   /** @internal */
   constructor(cluster: Cluster, group: string, topics: string[], options: GroupOptions) {
     super(cluster, group, withDefaults(options, { reset: 'earliest' }));
     this.options = withDefaults(options, { pollInterval: 300_000, commitInterval: 1000 });
-    this.pollLimit = new PollLimit(this.options.pollInterval);
-    this.committing = Boolean(this.options.commitInterval);
+    this.committing = Boolean(this.options.commitInterval) || options.commitStart === true;
     this.commits = new Commits(group);
     this.owner = {
       group,
@@ -63,7 +73,7 @@ export class GroupConsumer extends Reading {
     this.member = new Member(cluster, { group, kind: GroupKind.stream, topics }, options, {
       apply: (given, signal) => (this.moving = this.apply(given, signal)),
       loseAll: async (failure) => {
-        await this.call(this.options.onLost, this.forget(this.all()));
+        await this.abandon(this.all());
         this.failure ??= failure;
         this.inbox.arrived.notify();
       },
@@ -74,6 +84,7 @@ export class GroupConsumer extends Reading {
       },
       stuck: this.stuck.bind(this),
     });
+    this.pollLimit = new PollLimit(this.options.pollInterval, this.member.join.rebalanceTimeoutMs);
     if (this.options.commitInterval) void this.commitOften(this.options.commitInterval);
     this.refresher = setInterval(() => {
       this.refreshMetadata();
@@ -129,10 +140,7 @@ export class GroupConsumer extends Reading {
     const gone = this.all().filter((p) => given.get(idOf(p.place))?.ownerEpoch !== p.ownerEpoch);
     if (this.ending) await new Condition().wait(signal); // nothing moves before the last commit
     this.hold(gone);
-    const finished = (): boolean => !gone.some((p) => p === this.atHand || p.acks.open);
-    const deadline = performance.now() + rebalanceTimeoutMs * 0.75;
-    if (gone.length) await this.manualLoop?.drain(deadline - performance.now());
-    await this.asked.within(deadline - performance.now(), finished, signal);
+    if (gone.length) await this.awaitHandover(gone, rebalanceTimeoutMs * 0.75, signal);
     await this.giveUp(gone, rebalanceTimeoutMs * 0.2);
     signal.throwIfAborted();
     const places = [...given.values()].filter(
@@ -148,19 +156,50 @@ export class GroupConsumer extends Reading {
     }
   }
 
+  /** Waits until the application is done with partitions that are about to move. */
+  private async awaitHandover(gone: Partition[], ms: number, signal: AbortSignal): Promise<void> {
+    const deadline = performance.now() + ms;
+    const inUse = (p: Partition): boolean =>
+      (p === this.atHand && !this.stoppedWaiting) || !!p.acks.open || this.expectsCommit(p);
+    const finished = (): boolean => !gone.some(inUse);
+    await this.manualLoop?.drain(ms);
+    // Nothing notifies of a read that has become idle, so this checks periodically.
+    for (let left; !finished() && (left = deadline - performance.now()) > 0; )
+      await this.asked.within(Math.min(left, idleReadMs / 10), finished, signal);
+  }
+
+  /** Returns whether the application is likely to commit a partition's records soon. */
+  private expectsCommit(p: Partition): boolean {
+    const { commitInterval, onRevoked } = this.options;
+    if (commitInterval || onRevoked || !this.committing || this.stoppedWaiting) return false;
+    if (this.waiting && performance.now() - this.waitingSince >= idleReadMs) return false;
+    return p.hasUncommitted && !p.acks.blocked && this.owns(p);
+  }
+
   private async giveUp(gone: Partition[], ms: number): Promise<void> {
-    await this.call(
-      this.options.onRevoked,
-      gone.filter((p) => this.owns(p)),
-    );
-    const open = this.forget(gone).filter(() => this.options.commitInterval);
+    const owned = gone.filter((p) => this.owns(p));
+    const revoke = (): Promise<void> => this.call(this.options.onRevoked, owned);
+    if (this.stoppedWaiting && this.options.onRevoked) await this.revokingOnClose.run(true, revoke);
+    else await revoke();
+    const given = this.forget(gone);
+    const { closed } = this;
+    if (closed) for (const p of given) this.released.push(p);
     const { onError } = this.cluster.settings;
-    await Promise.all(open.map((p) => retry(() => this.commitOne(p), ms).catch(onError)));
+    if (this.options.commitInterval)
+      await Promise.all(given.map((p) => retry(() => this.commitOne(p), ms).catch(onError)));
+    if (this.committing && !closed) warnOfUncommitted(this.owner.group, given);
   }
 
   private lose(p: Partition): Promise<void> {
     this.member.noteFenced(p.place, p.ownerEpoch);
-    return this.call(this.options.onLost, this.forget([p]));
+    return this.abandon([p]);
+  }
+
+  /** Gives up partitions that other members may already own. */
+  private abandon(partitions: Partition[]): Promise<void> {
+    const lost = this.forget(partitions);
+    if (this.committing) warnOfUncommitted(this.owner.group, lost);
+    return this.call(this.options.onLost, lost);
   }
 
   private forget(partitions: Partition[]): Partition[] {
@@ -363,23 +402,47 @@ export class GroupConsumer extends Reading {
   /**
    * Commits every message returned so far, including the current one, and waits until the commit is
    * durable. It throws INVALID_TRANSACTION_STATE if a transaction on a partition's records is open
-   * or has just failed. In a stream, use `commitRecord` instead.
+   * or has just failed. It also works after a close, but throws STALE_EPOCH if another member has
+   * taken over. In a stream, prefer `commitRecord`.
    */
   async commit(): Promise<void> {
-    if (this.manualLoop?.allowsCommit() === false) return;
+    const covered = this.manualLoop?.committable() ?? 'all';
+    if (covered === 'none') return;
+    const handed = covered === 'all' ? undefined : covered;
     this.committing = true;
-    const last = this.atHand;
+    // A close calls onRevoked even while the application is working on its last poll.
+    const last = handed || this.revokingOnClose.getStore() ? undefined : this.atHand;
     if (last) last.processed = last.position;
     this.committedAt = performance.now();
-    const partitions = this.toCommit();
+    const partitions = [...this.toCommit(), ...this.toCommitAfterClose()];
     const blocked = partitions.find((p) => p.acks.blocked)?.place;
-    const commits = partitions.map((p) => this.commitOne(p));
+    const commits = partitions.map((p) => {
+      const limit = handed?.limits.get(keyOf(p.place));
+      if (limit === undefined || limit >= p.processed.offset) return this.commitOne(p);
+      return followRedirects(() => this.sendCommit(p, at(limit)));
+    });
+    const moved = handed && this.hasMoved(handed);
     await Promise.allSettled(commits); // the healthy partitions finish before an error is thrown
     await Promise.all(commits);
     if (blocked) throw blockedError(blocked);
-    if (last && last.committed < last.processed.offset && !this.owns(last)) {
-      throw new PulseError('STALE_EPOCH', "the last message's partition was reassigned");
-    }
+    if (moved) throw movedError();
+    if (last && !this.owns(last) && last.hasUncommitted) throw movedError();
+  }
+
+  /** Returns the partitions of a closed consumer that have records to commit, or throws. */
+  private toCommitAfterClose(): Partition[] {
+    const left = this.released.filter((p) => p.hasUncommitted && p.processed.offset > resumeOffset(p));
+    if (!left.length || !this.options.onRevoked) return left;
+    throw new PulseError(
+      'STALE_EPOCH',
+      'the consumer is closed, and onRevoked may have discarded these messages; commit in onRevoked or before closing',
+    );
+  }
+
+  /** Returns whether the partition of a sink's current record has gone to another member. */
+  private hasMoved({ last }: Handed): boolean {
+    if (!last || this.partitions.has(keyOf(last))) return false;
+    return !this.released.some((p) => keyOf(p.place) === keyOf(last));
   }
 
   /**
@@ -420,6 +483,7 @@ export class GroupConsumer extends Reading {
       if (offset >= (item?.error.offsets?.earliest ?? 0n)) PulseError.check(item);
     });
     if (offset > p.committed) p.committed = offset;
+    this.asked.notify();
   }
 
   private async commitOften(interval: number): Promise<void> {
@@ -458,10 +522,15 @@ export class GroupConsumer extends Reading {
     this.stopReading();
     await this.manualLoop?.drain(deadline - performance.now());
     await this.asked.within(deadline - performance.now(), () => !this.atHand || !this.loops);
-    this.atHand = undefined;
+    if (this.atHand && this.loops) warnOfUnfinished(this.owner.group, [this.atHand]);
+    this.stoppedWaiting = true;
     this.asked.notify();
     const given = moved.then(() => this.giveUp(this.all(), timeToClose(deadline)));
     await limited(timeToClose(deadline), (signal) => race(given, signal)).catch(ignore);
+    this.revokingOnClose.disable();
+    const { start, commitInterval, commitStart } = this.options;
+    if (start === 'latest' && !commitInterval && commitStart !== false)
+      warnOfMissingStart(this.owner.group, this.released);
     await this.member.close(deadline);
     this.cluster.users.delete(this);
   }

@@ -10,6 +10,14 @@ import { keyOf } from './reading.js';
 
 const earlyCommit = 'commit() includes unprocessed messages; call commitRecord() instead';
 
+/** The part of a pipe's records that its sink has been handed, while others are still waiting. */
+export interface Handed {
+  /** The last record that the sink has been handed. */
+  last: ConsumerRecord | undefined;
+  /** The first offset that the sink has not been handed, by `keyOf` its partition. */
+  limits: Map<string, bigint>;
+}
+
 /** One loop over a group with manual commits. It does nothing unless a stream reads the loop. */
 export class ManualLoop {
   readonly records: Loop<ConsumerRecord>;
@@ -17,6 +25,7 @@ export class ManualLoop {
   private downstream: Downstream | undefined;
   /** Each partition's first record since the pipe was last empty. */
   private readonly unfinished = new Map<string, ConsumerRecord>();
+  private readonly recent: ConsumerRecord[] = []; // at least those that are in the pipe, in order
   private ahead = false; // the pipe got the last record before it had finished the others
   /** Whether the pipe gets one record at a time. */
   waits = false;
@@ -47,9 +56,13 @@ export class ManualLoop {
     const finished = (): void => {
       this.reading = false;
     };
+    const received = (step: IteratorResult<ConsumerRecord, void>): void => {
+      finished();
+      if (!step.done) this.recent.push(step.value);
+    };
     this.records = routeReads(loop, advance, () => {
       const step = read();
-      step.then(finished, finished); // runs just before the stream receives the record
+      step.then(received, finished); // runs just before the stream receives the record
       return step;
     });
   }
@@ -63,7 +76,9 @@ export class ManualLoop {
     const first = !this.downstream;
     const downstream = (this.downstream ??= new Downstream());
     downstream.follow(record);
-    this.ahead = downstream.length > 0;
+    const { length } = downstream;
+    while (this.recent.length > length) this.recent.shift();
+    this.ahead = length > 0;
     if (!this.ahead) this.unfinished.clear();
     if (!first && downstream.hidden) {
       this.unfinished.clear();
@@ -102,27 +117,36 @@ export class ManualLoop {
   }
 
   /**
-   * Returns whether every returned record can be committed. An application that commits this way
+   * Returns which of the returned records a commit can cover. An application that commits this way
    * relies on getting one record at a time, so its pipe waits from now on.
    */
-  allowsCommit(): boolean {
+  committable(): 'all' | 'none' | Handed {
     const { downstream } = this;
-    if (!downstream) return true;
+    if (!downstream) return 'all';
     this.endIfFailed();
     if (downstream.hidden) {
       if (downstream.unseen) throw readAheadError(earlyCommit);
       this.warn(`if this stream reads ahead, ${earlyCommit}`);
-      return true;
+      return 'all';
     }
     this.waits = true;
+    const { unwritten } = downstream;
+    if (unwritten !== undefined) return unwritten || this.inTransit ? this.handed(unwritten) : 'all';
     if (downstream.hasListener) this.warn(`if this stream reads ahead, ${earlyCommit}`);
     const { length } = downstream;
     const readAhead = this.inTransit ? length > 0 : this.ahead && length > 1;
-    if (!readAhead) return true;
+    if (!readAhead) return 'all';
     this.warn(
       'commit() has no effect until the stream has processed its buffered messages; call commitRecord() instead',
     );
-    return false;
+    return 'none';
+  }
+
+  private handed(unwritten: number): Handed {
+    const count = Math.max(this.recent.length - unwritten, 0);
+    const waiting = this.recent.slice(count).reverse(); // a partition's first record is set last
+    const limits = new Map(waiting.map((record) => [keyOf(record), record.offset]));
+    return { last: this.recent[count - 1], limits };
   }
 
   private warn(text: string): void {

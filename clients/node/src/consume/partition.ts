@@ -48,6 +48,11 @@ export class Partition {
     readonly ownerEpoch = -1n,
   ) {}
 
+  /** Whether a record was returned that no successful commit covers. */
+  get hasUncommitted(): boolean {
+    return this.acks.floor >= 0 && this.gapStart > this.acks.floor && this.gapStart > this.committed;
+  }
+
   /** Notes a successful read. */
   worked(): void {
     this.backoff.reset();

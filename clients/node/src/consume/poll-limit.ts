@@ -1,34 +1,71 @@
-/** A group's poll combines this many records, until the application has shown that more fit. */
+/** "The size of a poll" in docs/protocol/behaviour.md. */
+
+/** A group's poll with an explicit limit combines this many records, until more are known to fit. */
 const combinedMin = 500;
+const growthMax = 4;
+/** Only a poll that is this much larger than the last one shows how the time depends on the size. */
+const comparableGrowth = 1.25;
 
 /**
- * Limits the size of polls once a batch has outlasted the poll interval. Such a batch cannot be
- * committed, so it would repeat forever at the same size.
+ * Sizes a group's polls. A batch that outlasts the poll interval cannot be committed, and one that
+ * outlasts a rebalance is processed twice.
  */
 export class PollLimit {
-  private limit = Infinity;
+  /** No poll returns more records than this. */
+  most = Infinity;
+  private fitsInterval: number;
+  private fitsRebalance: number;
+  private scales = false; // the time of a poll grows with its size
+  private previous = { count: 0, ms: 0 };
   private count = 0;
   private returnedAt = 0;
-  /** A poll that has this many records adds no further batch. */
-  combined: number;
 
-  constructor(private readonly interval: number) {
-    this.combined = interval < Infinity ? combinedMin : Infinity;
+  /** Without a group, both times are infinite. */
+  constructor(
+    private readonly interval: number,
+    private readonly rebalanceTimeout: number,
+  ) {
+    this.fitsInterval = interval < Infinity ? combinedMin : Infinity;
+    this.fitsRebalance = interval < Infinity ? 1 : Infinity;
   }
 
-  /** Returns the limit for a poll that starts now. */
-  next(): number {
-    const intervals = (performance.now() - this.returnedAt) / this.interval;
-    if (this.count && intervals > 1)
-      this.limit = Math.max(1, Math.floor(this.count / intervals / 4));
-    else if (intervals < 0.25) this.limit = Math.max(this.limit, 2 * this.count);
-    if (this.count) this.combined = Math.max(combinedMin, this.count / intervals / 4);
-    this.count = 0;
-    return this.limit;
+  /** Returns the number of records at which a poll adds no further batch. */
+  combined(hasExplicitLimit: boolean): number {
+    return Math.min(this.fitsInterval, hasExplicitLimit ? Infinity : this.fitsRebalance);
   }
 
   returned(count: number): void {
     this.count = count;
     this.returnedAt = performance.now();
+  }
+
+  /** Measures the last poll, because the next one starts now. */
+  next(): void {
+    if (this.count) this.measured(this.count, performance.now() - this.returnedAt);
+    this.count = 0;
+  }
+
+  /** Notes how long the application took to process a number of records. */
+  measured(count: number, ms: number): void {
+    const intervals = ms / this.interval;
+    if (intervals > 1) this.most = Math.max(1, Math.floor(count / intervals / 4));
+    else if (intervals < 0.25) this.most = Math.max(this.most, 2 * count);
+    this.fitsInterval = Math.max(combinedMin, count / intervals / 4);
+    this.fitIntoRebalance(count, ms);
+    this.previous = { count, ms };
+  }
+
+  private fitIntoRebalance(count: number, ms: number): void {
+    const { previous } = this;
+    const fits = Math.floor((count * Math.min(this.rebalanceTimeout, this.interval)) / 2 / ms);
+    if (previous.count && count >= comparableGrowth * previous.count) {
+      this.scales = ms / previous.ms - 1 > (count / previous.count - 1) / 4;
+      if (this.scales && fits < count) {
+        this.fitsRebalance = Math.max(previous.count, fits);
+        return;
+      }
+    }
+    const target = !this.scales && 2 * ms < this.interval ? Math.max(fits, 2 * count) : fits;
+    this.fitsRebalance = Math.max(this.fitsRebalance, Math.min(target, growthMax * count));
   }
 }

@@ -14,6 +14,9 @@ import type { Inbox } from './inbox.js';
 import { at, type Partition } from './partition.js';
 import { PollLimit } from './poll-limit.js';
 
+/** The most records that a poll returns by default. */
+export const pollRecordsMax = 8192;
+
 export const keyOf = (p: TopicPartition): string => `${p.topic} ${p.partition}`;
 
 /** Reads the partitions that a subclass assigns. */
@@ -26,10 +29,11 @@ export abstract class Reading {
   protected atHand: Partition | undefined; // of what was returned last, until more is asked for
   protected loops = 0;
   protected waiting = 0; // calls that are waiting for records
+  protected waitingSince = 0; // when the last of those calls started
   protected sessionEnds = Infinity; // after this time, other members may own the partitions
   protected readonly asked = new Condition();
   protected turnEnds = performance.now();
-  protected pollLimit = new PollLimit(Infinity); // only a group has a poll interval
+  protected pollLimit = new PollLimit(Infinity, Infinity); // only a group has a poll interval
   protected closed = false;
   protected readonly rewinding = new Set<Partition>(); // their transactions did not commit
 
@@ -94,26 +98,33 @@ export abstract class Reading {
   /**
    * Waits for a message, and returns the buffered messages of one partition: at most `most`
    * (default: 8192), and about `fetchBytes`. It returns none if the consumer is closed or the signal
-   * aborts. A group returns fewer messages if more could outlast its `pollInterval`.
+   * aborts. A group returns fewer messages if more could outlast its `pollInterval`. Without
+   * `most`, its polls start with one stored batch, and grow while they fit its `rebalanceTimeout`.
    */
   async poll(options: Abortable & { most?: number } = {}): Promise<ConsumerRecord[]> {
-    const { most, signal } = withDefaults(options, { most: 8192 });
-    const count = Math.min(most, this.pollLimit.next());
+    const { most, signal } = withDefaults(options, { most: pollRecordsMax });
+    this.pollLimit.next();
+    const count = Math.min(most, this.pollLimit.most);
     this.finishAtHand();
     while (await this.wait(signal)) {
       const p = this.inbox.current;
       if (!p) continue; // it was sought, paused or given up since
-      const { turn } = p;
-      const records = this.inbox.take(count);
-      const enough = Math.min(count, this.pollLimit.combined);
-      while (records.length < enough && p.turn === turn && this.fetcher.open(p))
-        for (const record of this.inbox.take(count - records.length)) records.push(record);
+      const records = this.combine(p, count, this.pollLimit.combined(options.most !== undefined));
       this.handOut(p);
       this.pollLimit.returned(records.length);
       for (const record of records) this.cluster.received(record, this.group);
       return records;
     }
     return [];
+  }
+
+  /** Takes up to `most` records of the open partition. It adds no batch once it has `enough`. */
+  protected combine(p: Partition, most: number, enough: number): ConsumerRecord[] {
+    const { turn } = p;
+    const records = this.inbox.take(most);
+    while (records.length < Math.min(most, enough) && p.turn === turn && this.fetcher.open(p))
+      for (const record of this.inbox.take(most - records.length)) records.push(record);
+    return records;
   }
 
   /** Moves partitions back after their transactions. One that is being retried has to wait. */
@@ -158,6 +169,7 @@ export abstract class Reading {
     let yielded = performance.now() >= this.turnEnds;
     if (yielded) await setImmediate(); // for heartbeats
     this.waiting++;
+    this.waitingSince = performance.now();
     try {
       while (!this.closed && !signal?.aborted) {
         if (this.errors.length) throw this.errors.shift();

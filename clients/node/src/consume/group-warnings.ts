@@ -1,0 +1,39 @@
+/** Warnings about messages that a group's next consumer will repeat or skip. */
+
+import { nameOf } from '../recovery.js';
+import type { Partition } from './partition.js';
+
+/** Names only the first partition, because one cause can affect thousands. */
+function warnOf(group: string, partitions: Partition[], code: string, text: string): void {
+  const [first] = partitions;
+  if (!first) return;
+  const others = partitions.length > 1 ? `, and ${partitions.length - 1} more` : '';
+  process.emitWarning(`${text} (group "${group}", ${nameOf(first.place)}${others})`, { code });
+}
+
+export function warnOfUncommitted(group: string, moved: Partition[]): void {
+  warnOf(
+    group,
+    moved.filter((p) => p.hasUncommitted),
+    'PULSEMQ_UNCOMMITTED',
+    'a partition has moved before its messages were committed; its next consumer repeats them',
+  );
+}
+
+export function warnOfUnfinished(group: string, unfinished: Partition[]): void {
+  warnOf(
+    group,
+    unfinished,
+    'PULSEMQ_UNCOMMITTED',
+    'the consumer has closed before a message was finished; its next consumer repeats it',
+  );
+}
+
+export function warnOfMissingStart(group: string, released: Partition[]): void {
+  warnOf(
+    group,
+    released.filter((p) => p.located && p.committed < 0),
+    'PULSEMQ_NO_OFFSET',
+    'the group has no committed offset, so its next consumer starts at the latest message and skips those that arrive until then; set commitStart to true to store the start, or to false if that is intended',
+  );
+}
