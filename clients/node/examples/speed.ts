@@ -14,7 +14,7 @@ async function flush(): Promise<void> {
   if (await producer.flush()) throw new Error('some messages were not stored');
 }
 
-/** Fills the topic, reads it, and works on it as a queue. */
+/** Fills the topic, reads it, works on it as a queue, and reads it with a group's handler. */
 async function peaks(): Promise<void> {
   let began = performance.now();
   for (let i = 0; i < count; i++) await producer.submit(topic, value);
@@ -34,6 +34,16 @@ async function peaks(): Promise<void> {
   for (let i = 0; i < count / 4; i++) ack = (await worker.poll())?.ack();
   await ack;
   console.log('work', (performance.now() - began) / 1000);
+
+  const group = client.groupConsumer('handlers', topic);
+  let left = count * size;
+  await group.handleBatches((records) => {
+    if (left === count * size) began = performance.now();
+    for (const record of records) left -= record.value?.length ?? 0;
+    if (left > 0) return;
+    console.log('handle', (performance.now() - began) / 1000);
+    void group.close();
+  });
 }
 
 /** Sends messages with distinct keys, after a warm-up. */

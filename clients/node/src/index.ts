@@ -3,6 +3,7 @@ export { Admin, type CreateQueueOptions, type GroupOffset, type TopicOptions } f
 export { Client, connect } from './client.js';
 export { Consumer } from './consume/consumer.js';
 export { GroupConsumer } from './consume/group.js';
+export type { HandlerContext } from './consume/handlers.js';
 export * from './errors.js';
 export type * from './options.js';
 export type { Delivery } from './produce/delivery.js';

@@ -106,6 +106,7 @@ export const checkOptions = {
     ...reading,
     ...member,
     rebalanceTimeout: 1,
+    concurrency: 1,
     pollInterval: 1,
     commitInterval: 1,
     commitStart: 1,

@@ -29,7 +29,7 @@ export interface Interceptor {
   onSend?(topic: string, headers: Header[]): ((result: Result | PulseError) => void) | undefined;
   /** Observes a message just before the application receives it. */
   onReceive?(record: ConsumerRecord, group: string | undefined): void;
-  /** Surrounds a job's handler. It must await `next`. If it throws, the job fails. */
+  /** Surrounds the handler of a job or message. It must await `next`. If it throws, that fails. */
   onProcess?(record: ConsumerRecord, group: string, next: () => Promise<void>): Promise<void>;
 }
 
@@ -130,7 +130,12 @@ export interface MemberOptions {
 }
 
 export interface GroupOptions extends ConsumerOptions, MemberOptions {
-  /** How long the application may go without polling before it leaves the group. Default: 5 min. */
+  /** How many partitions `handle` and `handleBatches` process at a time. Default: 1. */
+  concurrency?: number;
+  /**
+   * How long a handler call may take, or the application may go without polling, before the
+   * consumer leaves the group. Default: 5 min.
+   */
   pollInterval?: number;
   /** The interval between automatic commits. false disables them. Default: 1 s. */
   commitInterval?: number | false;

@@ -42,7 +42,14 @@ void test('the package is installed and used', async (t) => {
   const blocks = readFileSync('README.md', 'utf8').match(/(?<=```js\n)[^]*?(?=```)/g) ?? [];
   assert.deepEqual(
     blocks.flatMap((block) => program(block)),
-    ['0n two chairs', 'sent to anna in attempt 2', 'sent to anna', 'billed two chairs'],
+    [
+      '0n two chairs',
+      'booked 20 euros',
+      'inserted /home',
+      'sent to anna in attempt 2',
+      'sent to anna',
+      'billed two chairs',
+    ],
   );
   const empty = await startBroker(); // the shop creates some of the same topics
   t.after(empty.stop);

@@ -11,8 +11,8 @@ import { calls } from '../src/protocol/tables.js';
 import { layout } from '../src/records/batch.js';
 import { crc32c } from '../src/records/crc.js';
 import { ignore } from '../src/waiting.js';
-import { batchAt, type Nodes, ok, topicId } from './simulation.js';
-import { batchBytes, open, read, start } from './topic.js';
+import { batchAt, ok, topicId } from './simulation.js';
+import { batchBytes, commits, open, read, start } from './topic.js';
 
 /** Returns a batch that covers one offset and has no record. */
 function gapAt(offset: bigint): Buffer {
@@ -22,11 +22,6 @@ function gapAt(offset: bigint): Buffer {
   batch.writeUInt32BE(crc32c(batch.subarray(layout.attributes)), layout.crc);
   return batch;
 }
-
-const commits = (nodes: Nodes): string[] =>
-  nodes
-    .sent(calls.commitOffset)
-    .flatMap(({ request }) => request.items.map((i) => [i.partition, i.offset].join(':')));
 
 for (const mode of ['pull', 'push'] as const) {
   void test(`a poll combines one partition's pushes, up to its limit: ${mode}`, async (t) => {
@@ -136,15 +131,15 @@ for (const [ms, second] of [
   [1, 700],
   [100, 500],
 ] as const) {
-  void test(`a group's polls grow only if they fit the poll interval: ${ms} ms`, async (t) => {
+  void test(`polls with a limit grow only if they fit the poll interval: ${ms} ms`, async (t) => {
     const [nodes, topic] = await start(t, 1);
     const group = nodes.client.groupConsumer('g', 't', { pollInterval: 300 });
     await nodes.run(50);
     const batches = Array.from({ length: 1200 }, (_, i) => batchAt(BigInt(i)));
     topic.push(0, { batches: Buffer.concat(batches) });
-    assert.equal((await read(nodes, group, 1)).length, 500);
+    assert.equal((await nodes.finish(group.poll({ most: 1000 }))).length, 500);
     await nodes.run(ms);
-    assert.equal((await read(nodes, group, 1)).length, second);
+    assert.equal((await nodes.finish(group.poll({ most: 1000 }))).length, second);
   });
 }
 

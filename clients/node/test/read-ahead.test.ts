@@ -206,10 +206,11 @@ for (const [name, run] of Object.entries(pipelines)) {
       });
       await assert.rejects(run(consumer, sink), /the sink failed/);
       const committed = (await client.admin.groupOffsets(group))[0]?.committed ?? -1n;
-      assert.equal(committed, method === 'commit' ? -1n : 1n);
+      const ignored = method === 'commit' && name === 'transformed';
+      assert.equal(committed, ignored ? -1n : 1n);
       const again: bigint[] = [];
       for await (const { offset } of consumer) if (again.push(offset) && offset === 2n) break;
-      assert.deepEqual(again, method === 'commit' ? [0n, 1n, 2n] : [1n, 2n]);
+      assert.deepEqual(again, ignored ? [0n, 1n, 2n] : [1n, 2n]);
     });
   }
 }

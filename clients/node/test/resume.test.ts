@@ -1,6 +1,6 @@
 // Work resumes after a temporary fault, and the log says so, in simulated time.
 import assert from 'node:assert/strict';
-import { test, type TestContext } from 'node:test';
+import { test } from 'node:test';
 
 import { connect } from '../src/client.js';
 import { PulseError } from '../src/errors.js';
@@ -9,14 +9,7 @@ import { calls, codes } from '../src/protocol/tables.js';
 import { Settler } from '../src/queue/settler.js';
 import { Condition, ignore } from '../src/waiting.js';
 import { ok, topicId } from './simulation.js';
-import { open, read, start } from './topic.js';
-
-/** Collects the SDK's warnings. */
-function warnings(t: TestContext): string[] {
-  const all: string[] = [];
-  t.mock.method(process, 'emitWarning', (text: unknown) => all.push(String(text)));
-  return all;
-}
+import { open, read, start, warnings } from './topic.js';
 
 void test('stopped partitions are reported once each, logged once, and resume', async (t) => {
   const [nodes, topic] = await start(t, 2);

@@ -45,6 +45,7 @@ type Handler<Request> = (request: Request, node: number) => unknown;
 export class Nodes {
   leaders = Array<number>(128).fill(1);
   epoch = 1;
+  stepMs = 1; // a test that waits for many seconds can make the clock coarser
   features: string[] = [];
   readonly down = new Set<number>(); // these nodes refuse connections
   readonly gone = new Set<number>(); // attempts to connect to these nodes hang
@@ -206,10 +207,10 @@ export class Nodes {
 
   /** Advances the clock, and lets the client run before each step. */
   async run(ms: number): Promise<void> {
-    for (; ms > 0; ms--) {
+    for (; ms > 0; ms -= this.stepMs) {
       for (let i = 0; i < 3; i++) await timers.setImmediate();
-      this.now += Math.min(ms, 1);
-      this.t.mock.timers.tick(Math.min(ms, 1));
+      this.now += Math.min(ms, this.stepMs);
+      this.t.mock.timers.tick(Math.min(ms, this.stepMs));
     }
   }
 
@@ -219,7 +220,7 @@ export class Nodes {
     void promise.catch(ignore).then(() => (state.settled = true));
     while (!state.settled) {
       if (this.ms > 60_000) throw new Error('expected to finish within a simulated minute');
-      await this.run(1);
+      await this.run(this.stepMs);
     }
     return promise;
   }

@@ -81,3 +81,23 @@ export async function read(nodes: Nodes, consumer: Reading, count: number): Prom
   while (records.length < count) records.push(...(await nodes.finish(consumer.poll())));
   return records.map((r) => `${r.partition}:${String(r.offset)}`);
 }
+
+/** Returns the commits so far as PARTITION:OFFSET. */
+export const commits = (nodes: Nodes): string[] =>
+  nodes
+    .sent(calls.commitOffset)
+    .flatMap(({ request }) => request.items.map((i) => [i.partition, i.offset].join(':')));
+
+/** Collects the SDK's warnings. */
+export function warnings(t: TestContext): string[] {
+  const all: string[] = [];
+  t.mock.method(process, 'emitWarning', (text: unknown) => all.push(String(text)));
+  return all;
+}
+
+/** Makes the next heartbeat assign these partitions, and later ones confirm that. */
+export function reassign(nodes: Nodes, kept: number[], version = 2n): void {
+  const partitions = kept.map((partition) => ({ partition, ownerEpoch: version - 1n }));
+  const assignment = { version, topics: [{ name: 't', topicId, partitions }] };
+  nodes.on(calls.heartbeat, () => ({ assignment }));
+}

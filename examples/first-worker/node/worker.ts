@@ -19,9 +19,12 @@ async function handle(job: QueueMessage): Promise<void> {
 
 const client = await connect('mq://127.0.0.1:9090');
 const worker = client.queueConsumer('senders', 'emails');
+async function shutDown(): Promise<void> {
+  await worker.close(25_000); // Running jobs get 25 seconds.
+  await client.close();
+  process.exit();
+}
 for (const signal of ['SIGINT', 'SIGTERM']) {
-  process.once(signal, () => void worker.close());
+  process.once(signal, () => void shutDown());
 }
 await worker.handle(handle);
-await worker.close();
-await client.close();

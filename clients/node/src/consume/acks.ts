@@ -34,6 +34,11 @@ export class Acks {
   /** The floor is the start position, or the offset that the last transaction committed. */
   constructor(public floor = -1n) {}
 
+  /** Whether the next read moves the partition back. It doesn't while a retry is open. */
+  get awaitsRewind(): boolean {
+    return this.failed !== undefined && this.open === undefined;
+  }
+
   /** Whether committing the processed offset could skip a transaction's record. */
   get blocked(): boolean {
     return this.open !== undefined || this.failed !== undefined;

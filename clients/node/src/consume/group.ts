@@ -12,11 +12,13 @@ import { GroupKind } from '../protocol/join-group.js';
 import { calls, codes } from '../protocol/tables.js';
 import { ReadAhead } from '../read-ahead.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
-import { FaultLog, Recovery } from '../recovery.js';
+import { FaultLog, nameOf, Recovery } from '../recovery.js';
 import { Condition, followRedirects, ignore, limited, race, retry } from '../waiting.js';
 import { awaitedRetry, type RecordOwner, resumeOffset, type StagedOffset } from './acks.js';
 import { Commits } from './commits.js';
 import { warnOfMissingStart, warnOfUncommitted, warnOfUnfinished } from './group-warnings.js';
+import { HandlerLoop, type Source } from './handler-loop.js';
+import { batchHandler, type Handler, type HandlerContext, recordHandler } from './handlers.js';
 import { type Handed, ManualLoop } from './manual-loop.js';
 import { at, Partition, type Position } from './partition.js';
 import { PollLimit } from './poll-limit.js';
@@ -38,15 +40,18 @@ const blockedError = ({ topic, partition }: TopicPartition): PulseError =>
   );
 
 /**
- * A member of a consumer group. A message counts as processed when you ask for the next one.
+ * A member of a consumer group. A message counts as processed when its handler returns. In a loop
+ * or with `poll`, it does when you ask for the next one.
+ *
  * Processed messages are committed periodically, during a rebalance and on close. If a loop exits
  * early, its current message is redelivered unless you committed it.
  */
 export class GroupConsumer extends Reading {
-  private readonly options: Filled<GroupOptions, 'pollInterval' | 'commitInterval'>;
+  private readonly options: Filled<GroupOptions, 'concurrency' | 'pollInterval' | 'commitInterval'>;
   private warnedLateAck = false;
   private readonly readAhead = new ReadAhead(earlyCommit); // all loops share the current message
   private manualLoop: ManualLoop | undefined; // the last one
+  private handlerLoop: HandlerLoop | undefined; // the running one
   private committing: boolean; // until the group is known to commit, the SDK stores no offset
   private readonly member: Member;
   private readonly owner: RecordOwner;
@@ -62,7 +67,11 @@ export class GroupConsumer extends Reading {
   /** @internal */
   constructor(cluster: Cluster, group: string, topics: string[], options: GroupOptions) {
     super(cluster, group, withDefaults(options, { reset: 'earliest' }));
-    this.options = withDefaults(options, { pollInterval: 300_000, commitInterval: 1000 });
+    this.options = withDefaults(options, {
+      concurrency: 1,
+      pollInterval: 300_000,
+      commitInterval: 1000,
+    });
     this.committing = Boolean(this.options.commitInterval) || options.commitStart === true;
     this.commits = new Commits(group);
     this.owner = {
@@ -94,6 +103,13 @@ export class GroupConsumer extends Reading {
 
   private stuck(): string | undefined {
     const { pollInterval } = this.options;
+    if (this.handlerLoop) {
+      const p = this.handlerLoop.overdue(pollInterval);
+      return (
+        p &&
+        `a handler did not return in time; pollInterval is ${pollInterval} ms (${nameOf(p.place)}, offset ${String(p.processed.offset)})`
+      );
+    }
     const away = performance.now() - Math.max(this.committedAt, this.turnEnds);
     if (this.waiting || away <= pollInterval) return undefined;
     return `the application did not poll or commit in time; pollInterval is ${pollInterval} ms`;
@@ -123,12 +139,14 @@ export class GroupConsumer extends Reading {
 
   protected override loopLeft(): void {
     const p = this.atHand;
-    if (p && p.position !== p.processed) {
-      this.fetcher.stop(p);
-      p.move(p.processed);
-      this.fetcher.start(p);
-    }
+    if (p && p.position !== p.processed) this.rereadUnprocessed(p);
     super.loopLeft();
+  }
+
+  private rereadUnprocessed(p: Partition): void {
+    this.fetcher.stop(p);
+    p.move(p.processed);
+    this.fetcher.start(p);
   }
 
   protected override endMember(error: PulseError): void {
@@ -160,11 +178,13 @@ export class GroupConsumer extends Reading {
   private async awaitHandover(gone: Partition[], ms: number, signal: AbortSignal): Promise<void> {
     const deadline = performance.now() + ms;
     const inUse = (p: Partition): boolean =>
-      (p === this.atHand && !this.stoppedWaiting) || !!p.acks.open || this.expectsCommit(p);
+      ((p === this.atHand || p.busy) && !this.stoppedWaiting) ||
+      !!p.acks.open ||
+      this.expectsCommit(p);
     const finished = (): boolean => !gone.some(inUse);
     await this.manualLoop?.drain(ms);
     // Nothing notifies of a read that has become idle, so this checks periodically.
-    for (let left; !finished() && (left = deadline - performance.now()) > 0; )
+    for (let left; !finished() && (left = deadline - performance.now()) > 0;)
       await this.asked.within(Math.min(left, idleReadMs / 10), finished, signal);
   }
 
@@ -204,7 +224,10 @@ export class GroupConsumer extends Reading {
 
   private forget(partitions: Partition[]): Partition[] {
     this.hold(partitions);
-    for (const p of partitions) this.uncommitted.delete(p);
+    for (const p of partitions) {
+      this.uncommitted.delete(p);
+      if (this.owns(p)) this.handlerLoop?.cancel(p);
+    }
     return partitions.filter((p) => this.owns(p) && this.partitions.delete(keyOf(p.place)));
   }
 
@@ -302,6 +325,80 @@ export class GroupConsumer extends Reading {
       () => this.atHand !== undefined,
     );
     return this.manualLoop.records;
+  }
+
+  /**
+   * Calls a handler for each message, until the consumer is closed or the signal aborts. Each
+   * partition has one call at a time, and up to `concurrency` partitions run at once.
+   *
+   * A message is processed only when its handler returns. If the handler throws, this waits for
+   * the other running calls and rejects with that error, and the message is redelivered. Temporary
+   * errors of the consumer are logged, and don't end the loop.
+   */
+  handle(
+    handler: (record: ConsumerRecord, context: HandlerContext) => unknown,
+    { signal }: Abortable = {},
+  ): Promise<void> {
+    return this.runHandler(recordHandler(this.cluster, this.owner.group, handler), signal);
+  }
+
+  /**
+   * Like `handle`, but each call gets the buffered messages of one partition, up to `batchSize`. By
+   * default, batches start small and grow while they fit the `rebalanceTimeout`. If the handler
+   * throws, its whole batch is redelivered.
+   */
+  async handleBatches(
+    handler: (records: ConsumerRecord[], context: HandlerContext) => unknown,
+    options: Abortable & { batchSize?: number } = {},
+  ): Promise<void> {
+    withDefaults(options, { batchSize: 1 }); // throws if the size is invalid
+    const { batchSize, signal } = options;
+    const { cluster, owner, pollLimit } = this;
+    await this.runHandler(batchHandler(cluster, owner.group, handler, pollLimit, batchSize), signal);
+  }
+
+  private async runHandler(handler: Handler, signal: AbortSignal | undefined): Promise<void> {
+    this.checkRead();
+    if (this.loops || this.waiting)
+      throw new TypeError(
+        'a loop or poll is reading from this consumer; end it before you start a handler',
+      );
+    this.finishAtHand();
+    this.handlerLoop = new HandlerLoop(this.source(), handler, this.options.concurrency, signal);
+    try {
+      await this.handlerLoop.run();
+    } finally {
+      this.handlerLoop = undefined;
+      this.turnEnds = performance.now(); // the poll interval starts now
+    }
+  }
+
+  protected override checkRead(): void {
+    if (!this.handlerLoop) return;
+    throw new TypeError(
+      'a handler is reading from this consumer; use concurrency or another consumer',
+    );
+  }
+
+  private source(): Source {
+    return {
+      wait: (signal) => this.wait(signal),
+      current: () => this.inbox.current,
+      take: (p, enough) => {
+        this.uncommitted.add(p);
+        return this.combine(p, Infinity, enough);
+      },
+      endedBy: (error) => error === this.failure,
+      sessionEnds: () => this.sessionEnds,
+      rewind: this.rereadUnprocessed.bind(this),
+      release: (last) => {
+        const p = this.partitions.get(keyOf(last.place)) ?? last;
+        p.busy = last.busy = false;
+        this.inbox.schedule(p);
+        if (!p.chunks.first) this.fetcher.start(p); // other partitions may have needed its space
+        this.asked.notify();
+      },
+    };
   }
 
   /** Moves back to a record, but not before the committed offset or the last seek. */
@@ -431,7 +528,9 @@ export class GroupConsumer extends Reading {
 
   /** Returns the partitions of a closed consumer that have records to commit, or throws. */
   private toCommitAfterClose(): Partition[] {
-    const left = this.released.filter((p) => p.hasUncommitted && p.processed.offset > resumeOffset(p));
+    const left = this.released.filter(
+      (p) => p.hasUncommitted && p.processed.offset > resumeOffset(p),
+    );
     if (!left.length || !this.options.onRevoked) return left;
     throw new PulseError(
       'STALE_EPOCH',
@@ -508,8 +607,10 @@ export class GroupConsumer extends Reading {
   }
 
   /**
-   * Waits for a loop to finish its current message, commits the processed messages and leaves the
-   * group. Do not await it inside the loop. A static member (see the `instance` option) keeps its
+   * Waits for the running handlers or a loop's current message, commits the processed messages and
+   * leaves the group. Do not await it inside a handler or loop.
+   *
+   * A static member (see the `instance` option) keeps its
    * partitions until its session times out.
    */
   close(timeout = 30_000): Promise<void> {
@@ -521,8 +622,11 @@ export class GroupConsumer extends Reading {
     clearInterval(this.refresher);
     this.stopReading();
     await this.manualLoop?.drain(deadline - performance.now());
-    await this.asked.within(deadline - performance.now(), () => !this.atHand || !this.loops);
-    if (this.atHand && this.loops) warnOfUnfinished(this.owner.group, [this.atHand]);
+    const unfinished = (): Partition[] =>
+      this.atHand && this.loops ? [this.atHand] : (this.handlerLoop?.running ?? []);
+    await this.asked.within(deadline - performance.now(), () => !unfinished().length);
+    warnOfUnfinished(this.owner.group, unfinished());
+    this.handlerLoop?.abandon();
     this.stoppedWaiting = true;
     this.asked.notify();
     const given = moved.then(() => this.giveUp(this.all(), timeToClose(deadline)));

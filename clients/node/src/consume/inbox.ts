@@ -37,7 +37,7 @@ interface OpenBatch {
 /** Keeps batches as they arrived, and decodes one at a time. Partitions take turns. */
 export class Inbox {
   readonly arrived = new Condition();
-  /** The paused partitions that have chunks and have missed their turn. */
+  /** The paused or busy partitions that have chunks and have missed their turn. */
   readonly parked = new Set<Partition>();
   private readonly turns = new Fifo<Partition>();
   private opened: OpenBatch | undefined;
@@ -91,7 +91,7 @@ export class Inbox {
 
   /** Returns the partition whose turn it is. A pause between two polls doesn't end a turn. */
   next(): Partition | undefined {
-    for (let p; (p = this.turns.first)?.paused;) {
+    for (let p; (p = this.turns.first) && (p.paused || p.busy);) {
       this.endTurn(p);
       this.parked.add(p);
     }
@@ -101,7 +101,7 @@ export class Inbox {
   /** The partition that `pop` and `take` return records of, if there is one. */
   get current(): Partition | undefined {
     const p = this.opened?.p;
-    return p?.paused ? undefined : p;
+    return p?.paused || p?.busy ? undefined : p;
   }
 
   /** Decodes a partition's first batch, and returns whether it has records. It may throw. */

@@ -131,7 +131,8 @@ export class ManualLoop {
     }
     this.waits = true;
     const { unwritten } = downstream;
-    if (unwritten !== undefined) return unwritten || this.inTransit ? this.handed(unwritten) : 'all';
+    if (unwritten !== undefined)
+      return unwritten || this.inTransit ? this.handed(unwritten) : 'all';
     if (downstream.hasListener) this.warn(`if this stream reads ahead, ${earlyCommit}`);
     const { length } = downstream;
     const readAhead = this.inTransit ? length > 0 : this.ahead && length > 1;

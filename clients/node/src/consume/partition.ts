@@ -29,6 +29,7 @@ export class Partition {
   located = false; // its start is known, and in a group it is taken over
   fromEarliest = false; // it wants the earliest record, and has read none yet
   paused = false;
+  busy = false; // a handler has its records, so it gets no turn
   held = false; // by the group, which is about to read it or to give it up
   refetches = 0;
   awaitsSeek = false;
@@ -50,7 +51,9 @@ export class Partition {
 
   /** Whether a record was returned that no successful commit covers. */
   get hasUncommitted(): boolean {
-    return this.acks.floor >= 0 && this.gapStart > this.acks.floor && this.gapStart > this.committed;
+    return (
+      this.acks.floor >= 0 && this.gapStart > this.acks.floor && this.gapStart > this.committed
+    );
   }
 
   /** Notes a successful read. */

@@ -60,6 +60,9 @@ export abstract class Reading {
   /** Ends a group's member after a permanent error. */
   protected endMember?(error: PartitionError): void;
 
+  /** Throws if the application may not read now. */
+  protected checkRead?(): void;
+
   protected async locate(p: Partition, signal?: AbortSignal): Promise<void> {
     const { start } = this.fetcher.options;
     if (p.position.offset < 0) {
@@ -79,6 +82,7 @@ export abstract class Reading {
    * partition throws a PartitionError, after which you can start a new loop.
    */
   async *records({ signal }: Abortable = {}): AsyncGenerator<ConsumerRecord, void> {
+    this.checkRead?.();
     this.loops++;
     try {
       for (;;) {
@@ -103,6 +107,7 @@ export abstract class Reading {
    */
   async poll(options: Abortable & { most?: number } = {}): Promise<ConsumerRecord[]> {
     const { most, signal } = withDefaults(options, { most: pollRecordsMax });
+    this.checkRead?.();
     this.pollLimit.next();
     const count = Math.min(most, this.pollLimit.most);
     this.finishAtHand();
@@ -130,7 +135,7 @@ export abstract class Reading {
   /** Moves partitions back after their transactions. One that is being retried has to wait. */
   private rewind(): void {
     for (const p of this.rewinding) {
-      if (p.acks.open) continue;
+      if (p.acks.open || p.busy) continue;
       this.rewinding.delete(p);
       if (p.acks.failed === undefined) continue; // the application has called seek
       this.fetcher.stop(p);
@@ -165,7 +170,7 @@ export abstract class Reading {
   }
 
   /** Waits until a batch is open. It returns false if no more records are wanted. */
-  private async wait(signal: AbortSignal | undefined): Promise<boolean> {
+  protected async wait(signal: AbortSignal | undefined): Promise<boolean> {
     let yielded = performance.now() >= this.turnEnds;
     if (yielded) await setImmediate(); // for heartbeats
     this.waiting++;
@@ -195,7 +200,7 @@ export abstract class Reading {
   }
 
   private hasUnpaused(): boolean {
-    for (const p of this.partitions.values()) if (!p.paused) return true;
+    for (const p of this.partitions.values()) if (!p.paused && !p.busy) return true;
     return false;
   }
 

@@ -1,0 +1,159 @@
+/** Calls a group's handler: "Group handlers" in docs/protocol/behaviour.md. */
+
+import { setImmediate } from 'node:timers/promises';
+
+import { PartitionError, PulseError } from '../errors.js';
+import { topicGone } from '../net/cluster.js';
+import type { ConsumerRecord } from '../records/record.js';
+import { warn } from '../thrown.js';
+import { Condition, turnMax } from '../waiting.js';
+import type { Acks } from './acks.js';
+import type { Handler } from './handlers.js';
+import type { Partition } from './partition.js';
+import { keyOf } from './reading.js';
+
+/** The consumer that a loop reads from. */
+export interface Source {
+  /** Waits until a partition has records. Returns false if the consumer or the loop ends. */
+  wait(signal: AbortSignal): Promise<boolean>;
+  /** Returns that partition, unless it was sought, paused or given up since. */
+  current(): Partition | undefined;
+  /** Takes that partition's records. It adds no stored batch once it has `enough`. */
+  take(p: Partition, enough: number): ConsumerRecord[];
+  /** Returns whether an error has ended the member. */
+  endedBy(error: PulseError): boolean;
+  /** Returns the time after which other members may own the partitions. */
+  sessionEnds(): number;
+  /** Makes a partition's unprocessed records arrive again. */
+  rewind(p: Partition): void;
+  /** Lets a partition take turns again. The member may have lost and regained it meanwhile. */
+  release(p: Partition): void;
+}
+
+/** Consecutive calls with records that were taken from one partition together. */
+interface Run {
+  p: Partition;
+  acks: Acks; // a seek replaces the partition's
+  calledAt: number;
+  cancel: AbortController;
+}
+
+/** One loop. Each partition has at most one run, and a run has one call at a time. */
+export class HandlerLoop {
+  private readonly runs = new Map<string, Run>(); // by keyOf the partition
+  private readonly runEnded = new Condition();
+  private readonly failed = new AbortController();
+  private readonly stop: AbortSignal;
+  private failure: { error: unknown } | undefined;
+  private abandoned = false;
+  private turnEnds = 0;
+
+  constructor(
+    private readonly source: Source,
+    private readonly handler: Handler,
+    private readonly concurrency: number,
+    signal: AbortSignal | undefined,
+  ) {
+    this.stop = signal ? AbortSignal.any([this.failed.signal, signal]) : this.failed.signal;
+  }
+
+  /** The partitions that have a running call. */
+  get running(): Partition[] {
+    return Array.from(this.runs.values(), (run) => run.p);
+  }
+
+  /** Returns a partition whose call has been running for longer than `ms`. */
+  overdue(ms: number): Partition | undefined {
+    const now = performance.now();
+    return [...this.runs.values()].find((run) => now - run.calledAt > ms)?.p;
+  }
+
+  /** Aborts a partition's running call, which then finishes nothing. */
+  cancel(p: Partition): void {
+    this.runs.get(keyOf(p.place))?.cancel.abort();
+  }
+
+  /** Cancels the running calls of a closed consumer, and ends the loop without them. */
+  abandon(): void {
+    this.abandoned = true;
+    for (const p of this.running) this.cancel(p);
+    this.runEnded.notify();
+  }
+
+  async run(): Promise<void> {
+    while (await this.wait()) {
+      const p = this.source.current();
+      if (!p) continue;
+      p.busy = true;
+      const key = keyOf(p.place);
+      if (this.runs.has(key)) continue; // it was lost and regained during a call
+      const run = { p, acks: p.acks, calledAt: performance.now(), cancel: new AbortController() };
+      this.runs.set(key, run);
+      void this.work(run);
+    }
+    await this.runEnded.until(() => !this.runs.size || this.abandoned);
+    if (this.failure) throw this.failure.error;
+  }
+
+  /** Waits until a call can start. Returns false if no more calls are wanted. */
+  private async wait(): Promise<boolean> {
+    await this.runEnded.until(() => this.runs.size < this.concurrency || this.abandoned);
+    for (;;) {
+      try {
+        return await this.source.wait(this.stop);
+      } catch (e) {
+        if (!this.continuesAfter(e)) this.fail(e);
+        else if (!(e instanceof PartitionError && e.stopped)) warn(e); // a stop is already logged
+      }
+    }
+  }
+
+  private continuesAfter(e: unknown): e is PulseError {
+    if (!(e instanceof PulseError) || this.source.endedBy(e)) return false;
+    return e.temporary || (e instanceof PartitionError && (!e.stopped || topicGone(e)));
+  }
+
+  private fail(error: unknown): void {
+    this.failure ??= { error };
+    this.failed.abort();
+  }
+
+  private async work(run: Run): Promise<void> {
+    const { p, acks, cancel } = run;
+    const records = this.source.take(p, this.handler.enough());
+    const context = { signal: cancel.signal };
+    let finished = 0;
+    try {
+      while (finished < records.length && this.mayCall(run)) {
+        const batch = records.slice(finished, finished + this.handler.size());
+        const end = finished + batch.length; // the handler may change its array
+        await this.handler.call(batch, context);
+        if (cancel.signal.aborted || p.acks !== acks) break;
+        finished = end;
+        const last = records[end - 1];
+        if (last) p.processed = p.after(last.offset);
+        await this.endCall(run);
+      }
+    } catch (e) {
+      if (!cancel.signal.aborted) this.fail(e);
+    }
+    if (finished < records.length && p.acks === acks) this.source.rewind(p);
+    this.runs.delete(keyOf(p.place));
+    this.source.release(p);
+    this.runEnded.notify();
+  }
+
+  /** Lets heartbeats and signals through, in case the handler never waits. */
+  private endCall(run: Run): Promise<void> | undefined {
+    run.calledAt = performance.now();
+    if (run.calledAt < this.turnEnds) return undefined;
+    return setImmediate().then(() => {
+      this.turnEnds = performance.now() + turnMax;
+    });
+  }
+
+  private mayCall({ p, acks, calledAt }: Run): boolean {
+    if (this.stop.aborted || p.held || p.paused || p.acks !== acks) return false;
+    return !p.acks.awaitsRewind && calledAt < this.source.sessionEnds();
+  }
+}

@@ -1,0 +1,67 @@
+/** Adapts an application's function for single records or for batches to a group's handler loop. */
+
+import type { Cluster } from '../net/cluster.js';
+import type { ConsumerRecord } from '../records/record.js';
+import type { PollLimit } from './poll-limit.js';
+import { pollRecordsMax } from './reading.js';
+
+/** The second argument of a group's handler. */
+export interface HandlerContext {
+  /**
+   * Aborts when the call's result can no longer count, because its partition has moved or a close
+   * has stopped waiting for it.
+   */
+  readonly signal: AbortSignal;
+}
+
+export interface Handler {
+  /** Returns the most records for the next call. */
+  size(): number;
+  /** Returns the number of records at which no more stored batches are combined. */
+  enough(): number;
+  call(records: ConsumerRecord[], context: HandlerContext): unknown;
+}
+
+/** @internal */
+export function recordHandler(
+  cluster: Cluster,
+  group: string,
+  handle: (record: ConsumerRecord, context: HandlerContext) => unknown,
+): Handler {
+  return {
+    size: () => 1,
+    enough: () => 1,
+    call([record], context) {
+      if (!record) return undefined;
+      cluster.received(record, group);
+      return cluster.process(record, group, async () => {
+        await handle(record, context);
+      });
+    },
+  };
+}
+
+/** @internal */
+export function batchHandler(
+  cluster: Cluster,
+  group: string,
+  handle: (records: ConsumerRecord[], context: HandlerContext) => unknown,
+  limit: PollLimit,
+  batchSize: number | undefined,
+): Handler {
+  const size = (): number => Math.min(batchSize ?? pollRecordsMax, limit.most);
+  return {
+    size,
+    enough: () => Math.min(size(), limit.combined(batchSize !== undefined)),
+    async call(records, context) {
+      for (const record of records) cluster.received(record, group);
+      const count = records.length;
+      const began = performance.now();
+      try {
+        await handle(records, context);
+      } finally {
+        limit.measured(count, performance.now() - began);
+      }
+    },
+  };
+}

@@ -1,0 +1,151 @@
+// commit() stores what it covers or fails, and repeated work is reported, in simulated time.
+import assert from 'node:assert/strict';
+import { Readable, Writable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { test } from 'node:test';
+
+import { PulseError } from '../src/errors.js';
+import { calls, codes } from '../src/protocol/tables.js';
+import type { ConsumerRecord } from '../src/records/record.js';
+import { ignore } from '../src/waiting.js';
+import { handedOver, join, sleep } from './group.js';
+import { ok, topicId } from './simulation.js';
+import { commits, reassign, start, warnings } from './topic.js';
+
+const manual = { commitInterval: false } as const;
+const stale = { code: 'STALE_EPOCH' };
+
+for (const commitInterval of [false, 1000] as const) {
+  void test(`commit() after a close stores the last poll: ${commitInterval}`, async (t) => {
+    const { nodes, group } = await join(t, [2], { commitInterval });
+    await nodes.finish(group.poll({ most: 2 }));
+    await nodes.finish(group.close());
+    assert.deepEqual(commits(nodes), []);
+    await nodes.finish(group.commit());
+    await nodes.finish(group.commit());
+    assert.deepEqual(commits(nodes), ['0:2']);
+  });
+}
+
+void test('commit() after a close keeps failing once a successor has taken over', async (t) => {
+  const { nodes, group } = await join(t, [1], manual);
+  await nodes.finish(group.poll());
+  await nodes.finish(group.close());
+  assert.deepEqual(await group.poll(), []);
+  const error = { code: codes.STALE_EPOCH.number, text: '' };
+  nodes.on(calls.commitOffset, () => ({ items: [{ error }] }));
+  for (let i = 0; i < 2; i++) await assert.rejects(nodes.finish(group.commit()), stale);
+});
+
+void test("a close's revoke callback commits no running poll, and a later commit fails", async (t) => {
+  const onRevoked = (): Promise<void> => group.commit();
+  const { nodes, group } = await join(t, [2], { ...manual, onRevoked });
+  for (let i = 0; i < 2; i++) await nodes.finish(group.poll({ most: 1 }));
+  await nodes.finish(group.close());
+  await assert.rejects(nodes.finish(group.commit()), stale);
+  assert.deepEqual(commits(nodes), ['0:1']);
+});
+
+void test('commit() after a close excludes the message at which a loop failed', async (t) => {
+  const { nodes, group } = await join(t, [2], manual);
+  const loop = async (): Promise<void> => {
+    for await (const { offset } of group) {
+      if (!offset) continue;
+      await group.close(5);
+      throw new Error('failed');
+    }
+  };
+  await assert.rejects(nodes.finish(loop()), /failed/);
+  await nodes.finish(group.commit());
+  assert.deepEqual(commits(nodes), ['0:1']);
+});
+
+for (const piped of [false, true]) {
+  for (const method of ['write', 'writev'] as const) {
+    const name = `${piped ? 'piped' : 'direct'}, ${method}`;
+    void test(`commit() stores exactly what a sink has been handed: ${name}`, async (t) => {
+      const { nodes, group, log } = await join(t, [40, 40], manual);
+      const handed: string[] = [];
+      const save = async (records: ConsumerRecord[]): Promise<void> => {
+        const ends = new Map(records.map((r) => [r.partition, r.offset + 1n]));
+        await sleep(2);
+        await group.commit();
+        for (const end of ends) handed.push(end.join(':'));
+      };
+      const sink = new Writable({
+        objectMode: true,
+        [method]: (input: ConsumerRecord | { chunk: ConsumerRecord }[], ...rest: (() => void)[]) =>
+          void save(Array.isArray(input) ? input.map((w) => w.chunk) : [input]).then(rest.at(-1)),
+      });
+      pipeline(piped ? Readable.from(group) : group, sink).catch(ignore);
+      await nodes.run(1500);
+      assert.equal(handed.at(-1), '1:40');
+      assert.deepEqual([commits(nodes), log], [handed, []]);
+    });
+  }
+}
+
+void test('a rebalance waits for a manual commit, across reads that time out', async (t) => {
+  const { nodes, group, log } = await join(t, [1], manual);
+  await nodes.finish(group.poll());
+  reassign(nodes, []);
+  for (let i = 0; i < 3; i++) {
+    const timeout = new AbortController();
+    void sleep(400).then(timeout.abort.bind(timeout));
+    await nodes.finish(group.poll({ signal: timeout.signal }));
+  }
+  assert.ok(!handedOver(nodes));
+  await nodes.finish(group.commit());
+  await nodes.run(10);
+  assert.deepEqual([handedOver(nodes), commits(nodes), log], [true, ['0:1'], []]);
+});
+
+for (const [ms, options] of [
+  [1200, manual],
+  [20, { ...manual, onRevoked: ignore }],
+] as const) {
+  void test(`a rebalance that gets no commit ends within ${ms} ms, and warns`, async (t) => {
+    const { nodes, group, log } = await join(t, [1], options);
+    await nodes.finish(group.poll());
+    reassign(nodes, []);
+    void group.poll();
+    await nodes.run(ms);
+    assert.ok(handedOver(nodes));
+    assert.match(log.join(), /moved before its messages were committed.*"g".*partition 0/);
+  });
+}
+
+for (const commitStart of [undefined, true, false]) {
+  void test(`a latest start is stored or reported: commitStart ${commitStart}`, async (t) => {
+    const [nodes] = await start(t, 1);
+    const log = warnings(t);
+    nodes.on(calls.describeTopic, () => ({ topicId, partitions: [{}] }));
+    nodes.on(calls.fetchOffsets, () => ({ items: [{ error: ok, committed: -1n, lastEpoch: -1 }] }));
+    const option = commitStart === undefined ? {} : { commitStart };
+    const group = nodes.client.groupConsumer('g', 't', { ...manual, start: 'latest', ...option });
+    await nodes.run(50);
+    await nodes.finish(group.close());
+    assert.deepEqual(commits(nodes), commitStart ? ['0:0'] : []);
+    assert.equal(/set commitStart/.test(log.join()), commitStart === undefined);
+  });
+}
+
+void test('a consumer that outlasts its poll interval warns', async (t) => {
+  const { nodes, group, log } = await join(t, [1], { pollInterval: 100 });
+  await nodes.finish(group.poll());
+  await nodes.run(150);
+  assert.match(log.join(), /group "g" because the application did not poll .* 100 ms/);
+});
+
+void test('a consumer that the broker removes warns', async (t) => {
+  const { nodes, log } = await join(t, [0]);
+  nodes.on(calls.heartbeat, () => new PulseError('UNKNOWN_MEMBER', ''));
+  await nodes.run(5);
+  assert.match(log.join(), /no longer in its group "g", and is rejoining: the broker removed it/);
+});
+
+void test("a group's first poll has one stored batch", async (t) => {
+  const { nodes, group } = await join(t, [600]);
+  assert.equal((await nodes.finish(group.poll())).length, 1);
+  assert.equal((await nodes.finish(group.poll())).length, 4);
+});
