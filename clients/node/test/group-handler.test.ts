@@ -158,7 +158,7 @@ for (const code of ['NOT_ALLOWED', 'UNKNOWN_TOPIC', 'CORRUPT_RECORD'] as const) 
     group.seek('t', 0, 0);
     const loop = nodes.finish(group.handle(() => void group.close()));
     if (code === 'CORRUPT_RECORD') return assert.rejects(loop, { code });
-    setTimeout(() => faults.map((heal) => heal()), 100);
+    for (const heal of faults) setTimeout(heal, 100);
     await loop;
     await nodes.finish(group.close());
     assert.deepEqual(commits(nodes), ['0:1']);

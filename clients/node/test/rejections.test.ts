@@ -17,7 +17,12 @@ const invalid = rejection({ credentialsInvalid: true });
 
 /** Drops the connections, and rejects every later login. */
 function rejectLogins(nodes: Nodes, error: PulseError): void {
-  nodes.on(calls.hello, ({ magic }, nodeId) => ({ magic, nodeId, limits: {}, mechanisms: ['BEARER'] }));
+  nodes.on(calls.hello, ({ magic }, nodeId) => ({
+    magic,
+    nodeId,
+    limits: {},
+    mechanisms: ['BEARER'],
+  }));
   nodes.on(calls.auth, () => error);
   for (const live of nodes.cluster.dialer.connections())
     live.end(new PulseError('DISCONNECTED', 'closed'));

@@ -354,7 +354,10 @@ export class GroupConsumer extends Reading {
     withDefaults(options, { batchSize: 1 }); // throws if the size is invalid
     const { batchSize, signal } = options;
     const { cluster, owner, pollLimit } = this;
-    await this.runHandler(batchHandler(cluster, owner.group, handler, pollLimit, batchSize), signal);
+    await this.runHandler(
+      batchHandler(cluster, owner.group, handler, pollLimit, batchSize),
+      signal,
+    );
   }
 
   private async runHandler(handler: Handler, signal: AbortSignal | undefined): Promise<void> {
