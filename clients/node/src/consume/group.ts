@@ -1,5 +1,6 @@
 /** Consumer groups, which divide partitions among their members and store committed offsets. */
 
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { setTimeout } from 'node:timers/promises';
 
 import { type Filled, withDefaults } from '../defaults.js';
@@ -11,17 +12,26 @@ import { GroupKind } from '../protocol/join-group.js';
 import { calls, codes } from '../protocol/tables.js';
 import { ReadAhead } from '../read-ahead.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
-import { FaultLog, Recovery } from '../recovery.js';
+import { FaultLog, nameOf, Recovery } from '../recovery.js';
 import { Condition, followRedirects, ignore, limited, race, retry } from '../waiting.js';
 import { awaitedRetry, type RecordOwner, resumeOffset, type StagedOffset } from './acks.js';
 import { Commits } from './commits.js';
-import { ManualLoop } from './manual-loop.js';
+import { warnOfMissingStart, warnOfUncommitted, warnOfUnfinished } from './group-warnings.js';
+import { HandlerLoop, type Source } from './handler-loop.js';
+import { batchHandler, type Handler, type HandlerContext, recordHandler } from './handlers.js';
+import { type Handed, ManualLoop } from './manual-loop.js';
 import { at, Partition, type Position } from './partition.js';
 import { PollLimit } from './poll-limit.js';
 import { keyOf, Reading } from './reading.js';
 
 const earlyCommit =
   'messages can be committed before they are processed; use one for await loop, or set commitInterval to false and call commitRecord()';
+
+/** An application whose read has waited this many milliseconds is not about to commit. */
+const idleReadMs = 1000;
+
+const movedError = (): PulseError =>
+  new PulseError('STALE_EPOCH', "the last message's partition was reassigned");
 
 const blockedError = ({ topic, partition }: TopicPartition): PulseError =>
   new PulseError(
@@ -30,15 +40,18 @@ const blockedError = ({ topic, partition }: TopicPartition): PulseError =>
   );
 
 /**
- * A member of a consumer group. A message counts as processed when you ask for the next one.
+ * A member of a consumer group. A message counts as processed when its handler returns. In a loop
+ * or with `poll`, it does when you ask for the next one.
+ *
  * Processed messages are committed periodically, during a rebalance and on close. If a loop exits
  * early, its current message is redelivered unless you committed it.
  */
 export class GroupConsumer extends Reading {
-  private readonly options: Filled<GroupOptions, 'pollInterval' | 'commitInterval'>;
+  private readonly options: Filled<GroupOptions, 'concurrency' | 'pollInterval' | 'commitInterval'>;
   private warnedLateAck = false;
   private readonly readAhead = new ReadAhead(earlyCommit); // all loops share the current message
   private manualLoop: ManualLoop | undefined; // the last one
+  private handlerLoop: HandlerLoop | undefined; // the running one
   private committing: boolean; // until the group is known to commit, the SDK stores no offset
   private readonly member: Member;
   private readonly owner: RecordOwner;
@@ -47,13 +60,19 @@ export class GroupConsumer extends Reading {
   private committedAt = 0; // by the application
   private moving = Promise.resolve(); // the last assignment
   private ending: Promise<void> | undefined;
+  private stoppedWaiting = false; // a close no longer waits for the application
+  private readonly released: Partition[] = []; // given up by the close, and still committable
+  private readonly revokingOnClose = new AsyncLocalStorage<true>(); // set inside that callback
 
   /** @internal */
   constructor(cluster: Cluster, group: string, topics: string[], options: GroupOptions) {
     super(cluster, group, withDefaults(options, { reset: 'earliest' }));
-    this.options = withDefaults(options, { pollInterval: 300_000, commitInterval: 1000 });
-    this.pollLimit = new PollLimit(this.options.pollInterval);
-    this.committing = Boolean(this.options.commitInterval);
+    this.options = withDefaults(options, {
+      concurrency: 1,
+      pollInterval: 300_000,
+      commitInterval: 1000,
+    });
+    this.committing = Boolean(this.options.commitInterval) || options.commitStart === true;
     this.commits = new Commits(group);
     this.owner = {
       group,
@@ -63,7 +82,7 @@ export class GroupConsumer extends Reading {
     this.member = new Member(cluster, { group, kind: GroupKind.stream, topics }, options, {
       apply: (given, signal) => (this.moving = this.apply(given, signal)),
       loseAll: async (failure) => {
-        await this.call(this.options.onLost, this.forget(this.all()));
+        await this.abandon(this.all());
         this.failure ??= failure;
         this.inbox.arrived.notify();
       },
@@ -72,16 +91,28 @@ export class GroupConsumer extends Reading {
         this.sessionEnds = sessionEnds;
         this.inbox.arrived.notify();
       },
-      stuck: () => {
-        const away = performance.now() - Math.max(this.committedAt, this.turnEnds);
-        return !this.waiting && away > this.options.pollInterval;
-      },
+      stuck: this.stuck.bind(this),
     });
+    this.pollLimit = new PollLimit(this.options.pollInterval, this.member.join.rebalanceTimeoutMs);
     if (this.options.commitInterval) void this.commitOften(this.options.commitInterval);
     this.refresher = setInterval(() => {
       this.refreshMetadata();
     }, cluster.settings.metadataAge).unref();
     cluster.users.add(this);
+  }
+
+  private stuck(): string | undefined {
+    const { pollInterval } = this.options;
+    if (this.handlerLoop) {
+      const p = this.handlerLoop.overdue(pollInterval);
+      return (
+        p &&
+        `a handler did not return in time; pollInterval is ${pollInterval} ms (${nameOf(p.place)}, offset ${String(p.processed.offset)})`
+      );
+    }
+    const away = performance.now() - Math.max(this.committedAt, this.turnEnds);
+    if (this.waiting || away <= pollInterval) return undefined;
+    return `the application did not poll or commit in time; pollInterval is ${pollInterval} ms`;
   }
 
   /** Looks for new leaders. A partition that waits in a subscription doesn't do that itself. */
@@ -108,12 +139,14 @@ export class GroupConsumer extends Reading {
 
   protected override loopLeft(): void {
     const p = this.atHand;
-    if (p && p.position !== p.processed) {
-      this.fetcher.stop(p);
-      p.move(p.processed);
-      this.fetcher.start(p);
-    }
+    if (p && p.position !== p.processed) this.rereadUnprocessed(p);
     super.loopLeft();
+  }
+
+  private rereadUnprocessed(p: Partition): void {
+    this.fetcher.stop(p);
+    p.move(p.processed);
+    this.fetcher.start(p);
   }
 
   protected override endMember(error: PulseError): void {
@@ -125,10 +158,7 @@ export class GroupConsumer extends Reading {
     const gone = this.all().filter((p) => given.get(idOf(p.place))?.ownerEpoch !== p.ownerEpoch);
     if (this.ending) await new Condition().wait(signal); // nothing moves before the last commit
     this.hold(gone);
-    const finished = (): boolean => !gone.some((p) => p === this.atHand || p.acks.open);
-    const deadline = performance.now() + rebalanceTimeoutMs * 0.75;
-    if (gone.length) await this.manualLoop?.drain(deadline - performance.now());
-    await this.asked.within(deadline - performance.now(), finished, signal);
+    if (gone.length) await this.awaitHandover(gone, rebalanceTimeoutMs * 0.75, signal);
     await this.giveUp(gone, rebalanceTimeoutMs * 0.2);
     signal.throwIfAborted();
     const places = [...given.values()].filter(
@@ -144,24 +174,60 @@ export class GroupConsumer extends Reading {
     }
   }
 
+  /** Waits until the application is done with partitions that are about to move. */
+  private async awaitHandover(gone: Partition[], ms: number, signal: AbortSignal): Promise<void> {
+    const deadline = performance.now() + ms;
+    const inUse = (p: Partition): boolean =>
+      ((p === this.atHand || p.busy) && !this.stoppedWaiting) ||
+      !!p.acks.open ||
+      this.expectsCommit(p);
+    const finished = (): boolean => !gone.some(inUse);
+    await this.manualLoop?.drain(ms);
+    // Nothing notifies of a read that has become idle, so this checks periodically.
+    for (let left; !finished() && (left = deadline - performance.now()) > 0;)
+      await this.asked.within(Math.min(left, idleReadMs / 10), finished, signal);
+  }
+
+  /** Returns whether the application is likely to commit a partition's records soon. */
+  private expectsCommit(p: Partition): boolean {
+    const { commitInterval, onRevoked } = this.options;
+    if (commitInterval || onRevoked || !this.committing || this.stoppedWaiting) return false;
+    if (this.waiting && performance.now() - this.waitingSince >= idleReadMs) return false;
+    return p.hasUncommitted && !p.acks.blocked && this.owns(p);
+  }
+
   private async giveUp(gone: Partition[], ms: number): Promise<void> {
-    await this.call(
-      this.options.onRevoked,
-      gone.filter((p) => this.owns(p)),
-    );
-    const open = this.forget(gone).filter(() => this.options.commitInterval);
+    const owned = gone.filter((p) => this.owns(p));
+    const revoke = (): Promise<void> => this.call(this.options.onRevoked, owned);
+    if (this.stoppedWaiting && this.options.onRevoked) await this.revokingOnClose.run(true, revoke);
+    else await revoke();
+    const given = this.forget(gone);
+    const { closed } = this;
+    if (closed) for (const p of given) this.released.push(p);
     const { onError } = this.cluster.settings;
-    await Promise.all(open.map((p) => retry(() => this.commitOne(p), ms).catch(onError)));
+    if (this.options.commitInterval)
+      await Promise.all(given.map((p) => retry(() => this.commitOne(p), ms).catch(onError)));
+    if (this.committing && !closed) warnOfUncommitted(this.owner.group, given);
   }
 
   private lose(p: Partition): Promise<void> {
     this.member.noteFenced(p.place, p.ownerEpoch);
-    return this.call(this.options.onLost, this.forget([p]));
+    return this.abandon([p]);
+  }
+
+  /** Gives up partitions that other members may already own. */
+  private abandon(partitions: Partition[]): Promise<void> {
+    const lost = this.forget(partitions);
+    if (this.committing) warnOfUncommitted(this.owner.group, lost);
+    return this.call(this.options.onLost, lost);
   }
 
   private forget(partitions: Partition[]): Partition[] {
     this.hold(partitions);
-    for (const p of partitions) this.uncommitted.delete(p);
+    for (const p of partitions) {
+      this.uncommitted.delete(p);
+      if (this.owns(p)) this.handlerLoop?.cancel(p);
+    }
     return partitions.filter((p) => this.owns(p) && this.partitions.delete(keyOf(p.place)));
   }
 
@@ -259,6 +325,83 @@ export class GroupConsumer extends Reading {
       () => this.atHand !== undefined,
     );
     return this.manualLoop.records;
+  }
+
+  /**
+   * Calls a handler for each message, until the consumer is closed or the signal aborts. Each
+   * partition has one call at a time, and up to `concurrency` partitions run at once.
+   *
+   * A message is processed only when its handler returns. If the handler throws, this waits for
+   * the other running calls and rejects with that error, and the message is redelivered. Temporary
+   * errors of the consumer are logged, and don't end the loop.
+   */
+  handle(
+    handler: (record: ConsumerRecord, context: HandlerContext) => unknown,
+    { signal }: Abortable = {},
+  ): Promise<void> {
+    return this.runHandler(recordHandler(this.cluster, this.owner.group, handler), signal);
+  }
+
+  /**
+   * Like `handle`, but each call gets the buffered messages of one partition, up to `batchSize`. By
+   * default, batches start small and grow while they fit the `rebalanceTimeout`. If the handler
+   * throws, its whole batch is redelivered.
+   */
+  async handleBatches(
+    handler: (records: ConsumerRecord[], context: HandlerContext) => unknown,
+    options: Abortable & { batchSize?: number } = {},
+  ): Promise<void> {
+    withDefaults(options, { batchSize: 1 }); // throws if the size is invalid
+    const { batchSize, signal } = options;
+    const { cluster, owner, pollLimit } = this;
+    await this.runHandler(
+      batchHandler(cluster, owner.group, handler, pollLimit, batchSize),
+      signal,
+    );
+  }
+
+  private async runHandler(handler: Handler, signal: AbortSignal | undefined): Promise<void> {
+    this.checkRead();
+    if (this.loops || this.waiting)
+      throw new TypeError(
+        'a loop or poll is reading from this consumer; end it before you start a handler',
+      );
+    this.finishAtHand();
+    this.handlerLoop = new HandlerLoop(this.source(), handler, this.options.concurrency, signal);
+    try {
+      await this.handlerLoop.run();
+    } finally {
+      this.handlerLoop = undefined;
+      this.turnEnds = performance.now(); // the poll interval starts now
+    }
+  }
+
+  protected override checkRead(): void {
+    if (!this.handlerLoop) return;
+    throw new TypeError(
+      'a handler is reading from this consumer; use concurrency or another consumer',
+    );
+  }
+
+  private source(): Source {
+    return {
+      wait: (signal) => this.wait(signal),
+      current: () => this.inbox.current,
+      take: (p, enough) => {
+        this.uncommitted.add(p);
+        return this.combine(p, Infinity, enough);
+      },
+      endedBy: (error) => error === this.failure,
+      sessionEnds: () => this.sessionEnds,
+      rewind: this.rereadUnprocessed.bind(this),
+      release: (last) => {
+        const p = this.partitions.get(keyOf(last.place)) ?? last;
+        p.busy = last.busy = false;
+        this.inbox.schedule(p);
+        if (!p.chunks.first) this.fetcher.start(p); // other partitions may have needed its space
+        this.asked.notify();
+      },
+    };
   }
 
   /** Moves back to a record, but not before the committed offset or the last seek. */
@@ -359,23 +502,49 @@ export class GroupConsumer extends Reading {
   /**
    * Commits every message returned so far, including the current one, and waits until the commit is
    * durable. It throws INVALID_TRANSACTION_STATE if a transaction on a partition's records is open
-   * or has just failed. In a stream, use `commitRecord` instead.
+   * or has just failed. It also works after a close, but throws STALE_EPOCH if another member has
+   * taken over. In a stream, prefer `commitRecord`.
    */
   async commit(): Promise<void> {
-    if (this.manualLoop?.allowsCommit() === false) return;
+    const covered = this.manualLoop?.committable() ?? 'all';
+    if (covered === 'none') return;
+    const handed = covered === 'all' ? undefined : covered;
     this.committing = true;
-    const last = this.atHand;
+    // A close calls onRevoked even while the application is working on its last poll.
+    const last = handed || this.revokingOnClose.getStore() ? undefined : this.atHand;
     if (last) last.processed = last.position;
     this.committedAt = performance.now();
-    const partitions = this.toCommit();
+    const partitions = [...this.toCommit(), ...this.toCommitAfterClose()];
     const blocked = partitions.find((p) => p.acks.blocked)?.place;
-    const commits = partitions.map((p) => this.commitOne(p));
+    const commits = partitions.map((p) => {
+      const limit = handed?.limits.get(keyOf(p.place));
+      if (limit === undefined || limit >= p.processed.offset) return this.commitOne(p);
+      return followRedirects(() => this.sendCommit(p, at(limit)));
+    });
+    const moved = handed && this.hasMoved(handed);
     await Promise.allSettled(commits); // the healthy partitions finish before an error is thrown
     await Promise.all(commits);
     if (blocked) throw blockedError(blocked);
-    if (last && last.committed < last.processed.offset && !this.owns(last)) {
-      throw new PulseError('STALE_EPOCH', "the last message's partition was reassigned");
-    }
+    if (moved) throw movedError();
+    if (last && !this.owns(last) && last.hasUncommitted) throw movedError();
+  }
+
+  /** Returns the partitions of a closed consumer that have records to commit, or throws. */
+  private toCommitAfterClose(): Partition[] {
+    const left = this.released.filter(
+      (p) => p.hasUncommitted && p.processed.offset > resumeOffset(p),
+    );
+    if (!left.length || !this.options.onRevoked) return left;
+    throw new PulseError(
+      'STALE_EPOCH',
+      'the consumer is closed, and onRevoked may have discarded these messages; commit in onRevoked or before closing',
+    );
+  }
+
+  /** Returns whether the partition of a sink's current record has gone to another member. */
+  private hasMoved({ last }: Handed): boolean {
+    if (!last || this.partitions.has(keyOf(last))) return false;
+    return !this.released.some((p) => keyOf(p.place) === keyOf(last));
   }
 
   /**
@@ -416,6 +585,7 @@ export class GroupConsumer extends Reading {
       if (offset >= (item?.error.offsets?.earliest ?? 0n)) PulseError.check(item);
     });
     if (offset > p.committed) p.committed = offset;
+    this.asked.notify();
   }
 
   private async commitOften(interval: number): Promise<void> {
@@ -440,8 +610,10 @@ export class GroupConsumer extends Reading {
   }
 
   /**
-   * Waits for a loop to finish its current message, commits the processed messages and leaves the
-   * group. Do not await it inside the loop. A static member (see the `instance` option) keeps its
+   * Waits for the running handlers or a loop's current message, commits the processed messages and
+   * leaves the group. Do not await it inside a handler or loop.
+   *
+   * A static member (see the `instance` option) keeps its
    * partitions until its session times out.
    */
   close(timeout = 30_000): Promise<void> {
@@ -453,11 +625,19 @@ export class GroupConsumer extends Reading {
     clearInterval(this.refresher);
     this.stopReading();
     await this.manualLoop?.drain(deadline - performance.now());
-    await this.asked.within(deadline - performance.now(), () => !this.atHand || !this.loops);
-    this.atHand = undefined;
+    const unfinished = (): Partition[] =>
+      this.atHand && this.loops ? [this.atHand] : (this.handlerLoop?.running ?? []);
+    await this.asked.within(deadline - performance.now(), () => !unfinished().length);
+    warnOfUnfinished(this.owner.group, unfinished());
+    this.handlerLoop?.abandon();
+    this.stoppedWaiting = true;
     this.asked.notify();
     const given = moved.then(() => this.giveUp(this.all(), timeToClose(deadline)));
     await limited(timeToClose(deadline), (signal) => race(given, signal)).catch(ignore);
+    this.revokingOnClose.disable();
+    const { start, commitInterval, commitStart } = this.options;
+    if (start === 'latest' && !commitInterval && commitStart !== false)
+      warnOfMissingStart(this.owner.group, this.released);
     await this.member.close(deadline);
     this.cluster.users.delete(this);
   }
