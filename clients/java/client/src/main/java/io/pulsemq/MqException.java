@@ -1,5 +1,6 @@
 package io.pulsemq;
 
+import io.pulsemq.internal.RejectedPassword;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Failure;
 import java.util.Arrays;
@@ -43,6 +44,9 @@ public class MqException extends RuntimeException {
   private final Kind kind;
   private final transient Failure details;
 
+  /** Whether this error or the one that it copies is permanent, although its code is temporary. */
+  private boolean permanent = this instanceof RejectedPassword.Permanent;
+
   /** Creates an exception for an error that did not come from a broker. */
   public MqException(Kind kind, String message) {
     super(message);
@@ -74,6 +78,7 @@ public class MqException extends RuntimeException {
     super(describe(context, failure), failure.getCause());
     this.kind = failure.kind;
     this.details = failure.details;
+    this.permanent = failure.permanent;
   }
 
   /** Returns the category of this error. */
@@ -104,10 +109,11 @@ public class MqException extends RuntimeException {
 
   /**
    * Returns whether the cause can end without a change to the application, as a revoked permission
-   * can. If a poll throws such an error, the consumer keeps trying, so you can poll again.
+   * can. If a poll throws such an error, the consumer keeps trying, so you can poll again. A wrong
+   * password is temporary until the broker has rejected it for 30 seconds.
    */
   public boolean temporary() {
-    return retriable() || kind == Kind.SECURITY || code().temporary();
+    return !permanent && (retriable() || kind == Kind.SECURITY || code().temporary());
   }
 
   private static Failure failure(Code code, String text) {

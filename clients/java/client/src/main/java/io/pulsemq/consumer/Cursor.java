@@ -17,6 +17,9 @@ final class Cursor {
   final Backoff backoff = Backoff.retry();
   final Deque<Buffered> batches = new ArrayDeque<>();
 
+  /** The remaining records of the first batch, if it is partly taken. */
+  @Nullable Deque<ConsumerRecord> decoded;
+
   /** The backoff after a temporary error has stopped the partition. It outlasts a seek. */
   Backoff resume = Backoff.resume();
 

@@ -26,6 +26,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -40,6 +41,7 @@ final class Fetcher {
   final Loop loop = new Loop("consumer", this);
   private final Cluster cluster;
   private final Transport transport;
+  private final UnaryOperator<MqException> classify;
   private final Map<Partition, Cursor> cursors = new LinkedHashMap<>();
 
   /** Those with records or a notice, in the order of their turns. */
@@ -48,7 +50,9 @@ final class Fetcher {
   private final ReadBuffer buffer;
   private Consumer<Cursor> gapListener = cursor -> {};
 
-  Fetcher(Cluster cluster, ReadBuilder.ReadSettings settings) {
+  /** Passes each error that stops a partition through {@code classify}. */
+  Fetcher(Cluster cluster, ReadBuilder.ReadSettings settings, UnaryOperator<MqException> classify) {
+    this.classify = classify;
     buffer = new ReadBuffer(cursor -> gapListener.accept(cursor));
     this.cluster = cluster;
     this.settings = settings;
@@ -114,7 +118,9 @@ final class Fetcher {
   synchronized void pause(Partition partition, boolean paused) {
     Cursor cursor = cursor(partition);
     cursor.paused = paused;
-    if (!paused) {
+    if (paused) {
+      buffer.stopDecoding(cursor);
+    } else {
       ready.add(cursor);
       if (cursor.parked) {
         cursor.parked = false;
@@ -167,10 +173,10 @@ final class Fetcher {
 
   /** Adds buffered records, up to a count, without waiting. A notice is thrown if it is first. */
   boolean take(List<ConsumerRecord> into, int max) {
-    while (into.size() < max && !ready.isEmpty()) {
-      Cursor cursor = ready.iterator().next();
-      if (cursor.paused || cursor.batches.isEmpty() && cursor.notice == null) {
-        ready.remove(cursor);
+    while (into.size() < max) {
+      Cursor cursor = nextReady(Set.of());
+      if (cursor == null) {
+        break;
       } else if (!cursor.batches.isEmpty()) {
         takeBatch(cursor, into, max);
       } else if (into.isEmpty()) {
@@ -183,6 +189,40 @@ final class Fetcher {
       evictPaused();
     }
     return !into.isEmpty();
+  }
+
+  /** Works like {@link #take}, but adds the records of only one partition, which is not busy. */
+  boolean takeOne(List<ConsumerRecord> into, int max, Set<Partition> busy) {
+    while (into.isEmpty()) {
+      Cursor cursor = nextReady(busy);
+      if (cursor == null) {
+        evictPaused();
+        return false;
+      }
+      if (cursor.batches.isEmpty()) {
+        throw takeNotice(cursor);
+      }
+      // Later batches must fit whole, or each waiting partition could keep one decoded.
+      do {
+        takeBatch(cursor, into, max);
+      } while (!cursor.batches.isEmpty()
+          && into.size() < max
+          && cursor.batches.getFirst().end().offset() - cursor.position.offset()
+              <= max - into.size());
+    }
+    return true;
+  }
+
+  private @Nullable Cursor nextReady(Set<Partition> busy) {
+    for (var each = ready.iterator(); each.hasNext(); ) {
+      Cursor cursor = each.next();
+      if (cursor.paused || cursor.batches.isEmpty() && cursor.notice == null) {
+        each.remove();
+      } else if (!busy.contains(cursor.partition)) {
+        return cursor;
+      }
+    }
+    return null;
   }
 
   private void takeBatch(Cursor cursor, List<ConsumerRecord> into, int max) {
@@ -220,7 +260,7 @@ final class Fetcher {
       return;
     }
     for (Cursor cursor : List.copyOf(cursors.values())) {
-      if (!cursor.batches.isEmpty() && transport.lacksRoom()) {
+      if (cursor.paused && !cursor.batches.isEmpty() && transport.lacksRoom()) {
         Position start = cursor.start == Position.EARLIEST ? Position.EARLIEST : null;
         restart(cursor, start, cursor.position).given = cursor.given;
         transport.refill();
@@ -325,7 +365,7 @@ final class Fetcher {
       return;
     }
     if (!retry) {
-      stop(cursor, failure);
+      stop(cursor, classify.apply(failure));
       return;
     }
     if (failure.kind() == Kind.CONNECTION) {

@@ -24,20 +24,21 @@ import java.util.stream.Collectors;
  * A consumer in a consumer group. Each partition is read by one consumer, in order, with
  * at-least-once delivery.
  *
- * <p>A message counts as processed when the next poll begins, and its offset is committed in the
- * background. Closing the consumer does not commit the current message. If processing fails, seek
- * back to the message before you poll again; {@link #iterator} and {@link #handle} do that for you.
+ * <p>A message counts as processed when its handler returns or the next poll begins, and its offset
+ * is committed in the background. Closing the consumer does not commit the current message. If
+ * processing fails, seek back to the message before you poll again; {@link #iterator}, {@link
+ * #handle} and {@link #handleBatches} do that for you.
  *
  * <p>Only one thread may poll at a time. All other methods are thread-safe. Seeking or pausing an
  * unassigned partition does nothing, because a rebalance can move a partition at any time.
  */
 public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   final Cluster cluster;
-  private final Settings settings;
+  final Settings settings;
   final Fetcher fetcher;
   final GroupOffsets offsets;
   final Handout handout;
-  private final StreamMember member;
+  final StreamMember member;
 
   record Settings(
       Membership.Settings membership,
@@ -45,13 +46,13 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
       Duration pollInterval,
       Duration commitInterval,
       boolean autoMark,
-      boolean retryFirstJoin,
+      int concurrency,
       RebalanceListener listener) {}
 
   private GroupConsumer(Cluster cluster, Settings settings, ReadBuilder.ReadSettings reading) {
     this.cluster = cluster;
     this.settings = settings;
-    fetcher = new Fetcher(cluster, reading);
+    fetcher = new Fetcher(cluster, reading, settings.membership::classify);
     offsets = new GroupOffsets(cluster, group(), fetcher);
     fetcher.onGap(offsets::noteGap);
     handout = new Handout(fetcher, offsets, settings.autoMark, settings.pollInterval);
@@ -67,7 +68,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
 
   /** Returns the partitions currently assigned to this consumer. */
   public Set<Partition> assignment() {
-    return offsets.where(progress -> !progress.lost);
+    return offsets.where(progress -> !progress.lost && !offsets.released);
   }
 
   /**
@@ -88,15 +89,23 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     try {
       records = handout.poll(Require.positive("max", max), Deadline.after(timeout));
     } catch (PartitionException e) {
-      if (!e.stopped()) {
-        member.commitSkipped(e.partition());
-      } else if (e.endsMember()) {
-        member.end(e);
-      }
+      partitionFailed(e);
       throw e;
     }
-    records.forEach(record -> cluster.settings().interceptor().onReceive(record, group()));
+    received(records);
     return records;
+  }
+
+  void partitionFailed(PartitionException error) {
+    if (!error.stopped()) {
+      member.commitSkipped(error.partition());
+    } else if (error.endsMember()) {
+      member.end(error);
+    }
+  }
+
+  void received(List<ConsumerRecord> records) {
+    records.forEach(record -> cluster.settings().interceptor().onReceive(record, group()));
   }
 
   /**
@@ -122,21 +131,33 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
 
   /**
    * Calls the handler for each message until the consumer is closed or the handler throws. A
-   * message whose handler throws is redelivered. If a temporary error from the broker ends this
-   * call, the consumer leaves its group until the next call or poll.
+   * message whose handler throws is redelivered.
+   *
+   * <p>With a {@linkplain Builder#concurrency concurrency} of 1, this is a loop on the calling
+   * thread, so {@link #commit} covers the current message and any error from a poll ends it. After
+   * a temporary error, the consumer leaves its group until the next call or poll. With a higher
+   * concurrency, it works like {@link #handleBatches}.
    */
   public void handle(Handler<ConsumerRecord> handler) throws Exception {
+    if (settings.concurrency > 1) {
+      handleBatches(1, batch -> process(batch.get(0), handler));
+      return;
+    }
     Iterator<ConsumerRecord> records = iterator();
     while (hasNextOrLeave(records)) {
       ConsumerRecord record = records.next();
       try {
-        cluster.settings().interceptor().onProcess(record, group(), () -> handler.handle(record));
+        process(record, handler);
       } catch (Exception | Error e) {
         handout.redeliver(record);
         handout.abandon();
         throw e;
       }
     }
+  }
+
+  private void process(ConsumerRecord record, Handler<ConsumerRecord> handler) throws Exception {
+    cluster.settings().interceptor().onProcess(record, group(), () -> handler.handle(record));
   }
 
   private boolean hasNextOrLeave(Iterator<ConsumerRecord> records) {
@@ -162,6 +183,24 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   }
 
   /**
+   * Calls the handler with up to {@code max} buffered messages of one partition, and blocks until
+   * the consumer is closed. The handler runs on {@linkplain Builder#concurrency concurrency}
+   * threads, with one call at a time for each partition. A batch counts as processed when its call
+   * returns, and {@link #commit} never covers a running call.
+   *
+   * <p>If the handler throws, this method waits for the other calls and throws that exception. The
+   * whole batch is redelivered. Interrupting the calling thread also ends the loop after the
+   * running calls. A call is itself interrupted if its partition moves or a close times out.
+   * Temporary errors, skipped offsets and deleted topics are only logged.
+   *
+   * @throws MqException if the consumer has failed permanently, or a partition needs a seek
+   * @throws IllegalStateException if another loop or a poll is running
+   */
+  public void handleBatches(int max, Handler<List<ConsumerRecord>> handler) throws Exception {
+    new HandlerLoop(this, Require.positive("max", max), handler).run();
+  }
+
+  /**
    * Marks this message and all earlier ones in its partition as processed, so the next commit
    * includes them. After an aborted transaction, this skips them.
    */
@@ -173,13 +212,17 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    * Commits every message returned so far, and waits for the commit to finish. It fails for a
    * partition whose transaction is open, or did not commit since the last poll.
    *
+   * <p>It fails with {@code STALE_EPOCH} if a partition of the last poll has moved. After a close,
+   * it still stores the offsets, unless another consumer has taken over or {@link
+   * RebalanceListener#onRevoked} may have discarded the messages.
+   *
    * <p>After a commit times out on an offline partition, later commits store the offsets of the
    * healthy partitions and report the timeout without waiting again.
    */
   public void commit() {
-    boolean owned = handout.markAll();
+    var covered = handout.markAll();
     commitMarked();
-    if (!owned || handout.lostUncommitted()) {
+    if (handout.lostUncommitted(covered)) {
       throw new MqException(
           Code.STALE_EPOCH, "a partition from the last poll was reassigned to another consumer");
     }
@@ -193,12 +236,17 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
 
   /** Commits only the messages marked as processed, and waits for the commit to finish. */
   public void commitMarked() {
-    handout.touch();
+    handout.noteCommit();
     try {
       offsets.commitAndWait();
     } catch (MqException e) {
       member.wake();
       throw e;
+    }
+    Set<Partition> unstored = offsets.lostAfterClose();
+    if (!unstored.isEmpty()) {
+      throw new MqException(
+          Code.STALE_EPOCH, "cannot commit " + unstored + ": the consumer closed and gave it up");
     }
   }
 
@@ -268,7 +316,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   }
 
   /**
-   * Waits for another thread to finish its current messages, then commits and leaves the group.
+   * Waits for other threads to finish their current messages, then commits and leaves the group.
    *
    * @throws MqException if the final commit failed; the consumer is closed anyway
    */
@@ -292,6 +340,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     private Duration rebalanceTimeout = Duration.ofMinutes(1);
     private Duration pollInterval = Duration.ofMinutes(5);
     private Duration commitInterval = Duration.ofSeconds(1);
+    private int concurrency = 1;
     private boolean autoMark = true;
     private boolean retryFirstJoin;
     private RebalanceListener listener = new RebalanceListener() {};
@@ -368,6 +417,15 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
       return this;
     }
 
+    /**
+     * Sets how many partitions {@code handle} and {@code handleBatches} process at a time. Each
+     * partition's messages stay in order. The default is 1.
+     */
+    public Builder concurrency(int count) {
+      concurrency = Require.positive("concurrency", count);
+      return this;
+    }
+
     /** Sets the interval between background commits. The default is 1 second. */
     public Builder commitInterval(Duration interval) {
       commitInterval = Require.positive("commitInterval", interval);
@@ -375,8 +433,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     }
 
     /**
-     * Sets whether each poll marks the previous messages as processed. If false, only {@code
-     * markProcessed} and {@code commit} do. The default is true.
+     * Sets whether a handler's return or the next poll marks messages as processed. If false, only
+     * {@code markProcessed} and {@code commit} do. The default is true.
      */
     public Builder autoMark(boolean on) {
       autoMark = on;
@@ -395,6 +453,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     /**
      * Sets whether the first attempt to join is retried after a {@linkplain MqException#temporary
      * temporary} error, such as a missing permission. By default, that error ends the consumer.
+     * This is meant for consumers that run in the background, so it also keeps a wrong password
+     * from ending the consumer after 30 seconds.
      */
     public Builder retryFirstJoin(boolean retry) {
       retryFirstJoin = retry;
@@ -411,11 +471,12 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
               pattern,
               instanceId,
               sessionTimeout,
-              rebalanceTimeout);
+              rebalanceTimeout,
+              retryFirstJoin);
       return new GroupConsumer(
           cluster,
           new Settings(
-              membership, start, pollInterval, commitInterval, autoMark, retryFirstJoin, listener),
+              membership, start, pollInterval, commitInterval, autoMark, concurrency, listener),
           readSettings());
     }
   }

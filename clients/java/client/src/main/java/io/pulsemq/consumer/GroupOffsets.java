@@ -52,6 +52,12 @@ final class GroupOffsets {
 
   private final Object monitor;
 
+  /** Whether the member has closed. It keeps its partitions' epochs, for a late commit. */
+  boolean released;
+
+  /** Whether the application has marked or committed, or a partition had a committed offset. */
+  boolean groupCommits;
+
   static final class Progress {
     final Ownership ownership;
     final Backoff backoff = Backoff.retry();
@@ -61,6 +67,15 @@ final class GroupOffsets {
 
     Place processed = Place.UNKNOWN;
     long committed = -1;
+
+    /** The lowest offset that was handed out. */
+    long firstGiven = Long.MAX_VALUE;
+
+    /** Whether the group had no offset at the takeover. */
+    boolean fromStart;
+
+    /** Whether a handler was still running when the member gave up the partition. */
+    boolean callCanceled;
 
     /** The last range of offsets in which the fetcher found no records. */
     long gapStart;
@@ -90,6 +105,11 @@ final class GroupOffsets {
 
     boolean needsCommit() {
       return !lost && !acks.blocked() && toCommit().offset() > committed;
+    }
+
+    /** Returns whether a record before this position was handed out, and is not committed. */
+    boolean uncommittedBefore(Place end) {
+      return end.offset() > Math.max(committed, firstGiven);
     }
 
     private boolean isIdle() {
@@ -169,6 +189,15 @@ final class GroupOffsets {
   Set<Partition> activeWhere(Predicate<Progress> condition) {
     synchronized (monitor) {
       return select(active(), condition);
+    }
+  }
+
+  /** Returns the partitions whose marked records can no longer be committed after a close. */
+  Set<Partition> lostAfterClose() {
+    synchronized (monitor) {
+      return released
+          ? where(each -> each.lost && each.uncommittedBefore(each.processed))
+          : Set.of();
     }
   }
 

@@ -3,18 +3,26 @@ package io.pulsemq.consumer;
 import io.pulsemq.MqException;
 import io.pulsemq.Partition;
 import io.pulsemq.Position;
+import io.pulsemq.consumer.HandlerCalls.Call;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.PollErrors;
 import io.pulsemq.protocol.Code;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** Hands a member's records to the application, and knows which ones it is working on. */
 final class Handout {
+  /** A read that has been pending for this long is not collecting a batch to commit. */
+  private static final Duration IDLE_READ = Duration.ofSeconds(1);
+
+  final HandlerCalls calls = new HandlerCalls();
   private final Fetcher fetcher;
   private final GroupOffsets offsets;
   private final boolean autoMark;
@@ -24,11 +32,20 @@ final class Handout {
   /** The partitions of the last poll's records, until the next poll. */
   private final Set<GroupOffsets.Progress> atHand = new LinkedHashSet<>();
 
+  /** The same partitions. They stay here after a close, because a commit still covers them. */
+  private final Set<GroupOffsets.Progress> lastRead = new LinkedHashSet<>();
+
   private @Nullable ConsumerRecord last;
   private @Nullable Thread holder;
   private Deadline sessionEnd = Deadline.never();
   private long activeNanos = System.nanoTime();
+  private long readBeganNanos;
   private boolean polling;
+
+  /** Whether a {@link HandlerLoop} is running. */
+  private boolean handling;
+
+  private boolean closed;
   private int withheld;
 
   /** Whether an error has ended the handler loop, and nothing has polled since. */
@@ -47,23 +64,11 @@ final class Handout {
   List<ConsumerRecord> poll(int max, Deadline deadline) {
     List<ConsumerRecord> records = new ArrayList<>();
     synchronized (fetcher) {
-      if (polling) {
-        throw new IllegalStateException(
-            "another thread is already polling this consumer: use one consumer per thread");
-      }
-      if (autoMark) {
-        atHand.forEach(Handout::markGiven);
-      }
-      abandon();
+      beginRead();
       int count = Math.min(max, limit.next(System.nanoTime()));
       polling = true;
       try {
-        deadline.await(
-            fetcher,
-            () -> {
-              errors.throwNext();
-              return rewindAll() && withheld == 0 && !sessionEnd.passed() && take(records, count);
-            });
+        deadline.await(fetcher, () -> take(() -> fetcher.take(records, count)));
       } finally {
         polling = false;
         touch();
@@ -72,10 +77,10 @@ final class Handout {
       holder = Thread.currentThread();
       for (ConsumerRecord record : records) {
         GroupOffsets.Progress progress = offsets.owned().get(record.partition());
-        progress.given = Place.after(record);
-        progress.acks.delivered(record.offset());
+        give(progress, record, record);
         last = record;
         if (atHand.add(progress)) {
+          lastRead.add(progress);
           offsets.activate(progress);
         }
       }
@@ -83,9 +88,94 @@ final class Handout {
     return records;
   }
 
-  private boolean take(List<ConsumerRecord> records, int count) {
+  private void checkNoReader() {
+    if (handling) {
+      throw new IllegalStateException(
+          "a handler loop is running on this consumer: to use more threads, set its concurrency");
+    }
+    if (polling) {
+      throw new IllegalStateException(
+          "another thread is already polling this consumer: use one consumer per thread");
+    }
+  }
+
+  private void beginRead() {
+    checkNoReader();
+    if (autoMark) {
+      atHand.forEach(this::markGiven);
+    }
+    abandon();
+    lastRead.clear();
+    readBeganNanos = System.nanoTime();
+  }
+
+  private static void give(
+      GroupOffsets.Progress progress, ConsumerRecord first, ConsumerRecord last) {
+    progress.given = Place.after(last);
+    progress.firstGiven = Math.min(progress.firstGiven, first.offset());
+    progress.acks.delivered(first.offset());
+  }
+
+  void beginLoop() {
+    synchronized (fetcher) {
+      checkNoReader();
+      takeBack();
+      beginRead();
+      handling = true;
+      loopEnded = false;
+    }
+  }
+
+  // The loop calls the next five methods while it holds the monitor.
+
+  void endLoop() {
+    handling = false;
+    touch();
+  }
+
+  boolean isClosed() {
+    return closed;
+  }
+
+  boolean takeForCall(List<ConsumerRecord> records, int max) {
+    return take(() -> fetcher.takeOne(records, max, calls.busy()));
+  }
+
+  Call beginCall(List<ConsumerRecord> records) {
+    GroupOffsets.Progress progress = offsets.owned().get(records.get(0).partition());
+    var call = new Call(progress, records);
+    calls.add(call);
+    give(progress, records.get(0), records.get(records.size() - 1));
+    offsets.activate(progress);
+    return call;
+  }
+
+  /** Finishes a call's records, or else delivers those again that no transaction acknowledged. */
+  void endCall(Call call, boolean succeeded) {
+    calls.remove(call);
+    GroupOffsets.Progress progress = call.progress;
+    if (succeeded && call.state == HandlerCalls.State.RUNNING) {
+      if (autoMark) {
+        markGiven(progress);
+      }
+    } else if (isOwned(progress) && !(succeeded && call.state == HandlerCalls.State.CLOSING)) {
+      long from = Math.max(call.firstOffset, progress.acks.coveredEnd());
+      if (from < progress.given.offset()) {
+        move(progress, Position.offset(from));
+      }
+    }
+    readBeganNanos = System.nanoTime();
+    fetcher.notifyAll();
+  }
+
+  /** Throws the next error, or else takes records from the fetcher if the member may have any. */
+  private boolean take(BooleanSupplier fromFetcher) {
+    errors.throwNext();
+    if (!rewindAll() || withheld > 0 || sessionEnd.passed()) {
+      return false;
+    }
     try {
-      return fetcher.take(records, count);
+      return fromFetcher.getAsBoolean();
     } catch (PartitionException e) {
       if (!e.stopped()) {
         markSkipped(offsets.owned().get(e.partition()), fetcher.cursor(e.partition()).given);
@@ -135,18 +225,21 @@ final class Handout {
       return true;
     }
     boolean known = true;
+    boolean delayed = false;
     for (GroupOffsets.Progress progress : offsets.owned().values()) {
       if (progress.lost || !progress.acks.rewind || progress.acks.open != null) {
         continue;
       }
-      if (progress.acks.unknown) {
+      if (calls.busy().contains(progress.ownership.partition())) {
+        delayed = true;
+      } else if (progress.acks.unknown) {
         known = false;
         learnOutcome(progress);
       } else {
         rewind(progress);
       }
     }
-    rewinding = !known;
+    rewinding = delayed || !known;
     return known;
   }
 
@@ -198,27 +291,44 @@ final class Handout {
     }
   }
 
-  private static void markGiven(GroupOffsets.Progress progress) {
-    if (progress.given.offset() >= 0) {
-      progress.processed = progress.given;
+  private void markGiven(GroupOffsets.Progress progress) {
+    Place end = calls.committable(progress);
+    if (end.offset() >= 0) {
+      progress.processed = end;
     }
   }
 
-  /**
-   * Marks all that was handed out; false if some of what is at hand is not the member's any more.
-   */
-  boolean markAll() {
+  /** Marks the records that a commit covers, and returns where they end in each partition. */
+  Map<GroupOffsets.Progress, Place> markAll() {
     synchronized (fetcher) {
-      offsets.active().forEach(Handout::markGiven);
-      return atHand.stream().allMatch(this::isOwned);
+      Set<GroupOffsets.Progress> covered = new LinkedHashSet<>(lastRead);
+      if (offsets.released) {
+        covered.addAll(offsets.owned().values());
+      } else {
+        offsets.active().stream().filter(this::isOwned).forEach(covered::add);
+      }
+      Map<GroupOffsets.Progress, Place> ends = new HashMap<>();
+      for (GroupOffsets.Progress progress : covered) {
+        markGiven(progress);
+        ends.put(progress, progress.processed);
+      }
+      return ends;
     }
   }
 
-  /** Returns whether a partition of the last poll was lost before its offset was committed. */
-  boolean lostUncommitted() {
+  /** Returns whether a partition has moved before the records up to its end were committed. */
+  boolean lostUncommitted(Map<GroupOffsets.Progress, Place> ends) {
     synchronized (fetcher) {
-      return atHand.stream()
-          .anyMatch(each -> !isOwned(each) && each.processed.offset() > each.committed);
+      return ends.keySet().stream()
+          .anyMatch(each -> !isOwned(each) && each.uncommittedBefore(ends.get(each)));
+    }
+  }
+
+  /** Notes that the application marks or commits. That also restarts the poll interval. */
+  void noteCommit() {
+    synchronized (fetcher) {
+      offsets.groupCommits = true;
+      touch();
     }
   }
 
@@ -228,7 +338,7 @@ final class Handout {
 
   void mark(ConsumerRecord record) {
     synchronized (fetcher) {
-      touch();
+      noteCommit();
       GroupOffsets.Progress progress = offsets.owned().get(record.partition());
       if (progress == null || record.offset() >= progress.given.offset()) {
         return;
@@ -356,6 +466,9 @@ final class Handout {
 
   boolean absentFor(Duration interval) {
     synchronized (fetcher) {
+      if (handling) {
+        return calls.anyOlderThan(interval);
+      }
       return !polling && (loopEnded || System.nanoTime() - activeNanos > interval.toNanos());
     }
   }
@@ -363,22 +476,43 @@ final class Handout {
   /** An open transaction counts as work, except when the consumer is closing. */
   boolean isWorkingOn(Set<Partition> partitions) {
     return atHand.stream().anyMatch(each -> partitions.contains(each.ownership.partition()))
+        || calls.anyRunning(partitions::contains)
         || !errors.hasEnded()
             && offsets.where(each -> each.acks.open != null).stream()
                 .anyMatch(partitions::contains);
+  }
+
+  /** Returns whether the application may be about to commit records of these partitions. */
+  boolean awaitsCommit(Set<Partition> partitions) {
+    boolean reading = polling || handling && calls.busy().isEmpty();
+    boolean idle = reading && System.nanoTime() - readBeganNanos >= IDLE_READ.toNanos();
+    if (autoMark || !offsets.groupCommits || idle || errors.hasEnded()) {
+      return false;
+    }
+    // The handover itself commits the records that are marked.
+    return offsets
+        .activeWhere(
+            each ->
+                !each.lost
+                    && each.given.offset() > each.processed.offset()
+                    && each.uncommittedBefore(each.given))
+        .stream()
+        .anyMatch(partitions::contains);
   }
 
   /** Returns whether a partition of the last poll's records is no longer being read. */
   boolean holdsRevoked() {
     synchronized (fetcher) {
       return !atHand.isEmpty() && sessionEnd.passed()
+          || calls.anyRunning(partition -> !fetcher.partitions().contains(partition))
           || atHand.stream()
               .anyMatch(each -> !fetcher.partitions().contains(each.ownership.partition()));
     }
   }
 
   boolean isWithAnotherThread() {
-    return !atHand.isEmpty() && holder != Thread.currentThread();
+    return !atHand.isEmpty() && holder != Thread.currentThread()
+        || calls.anyRunning(partition -> true);
   }
 
   /** Hands nothing out while the action runs, and nothing ever again if it throws. */
@@ -414,6 +548,7 @@ final class Handout {
   void end(MqException reason) {
     synchronized (fetcher) {
       errors.end(reason);
+      closed |= reason.kind() == MqException.Kind.CLOSED;
       fetcher.notifyAll();
     }
   }

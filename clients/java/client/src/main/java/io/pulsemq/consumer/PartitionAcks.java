@@ -56,6 +56,11 @@ final class PartitionAcks {
 
   /** Returns whether a committed or open transaction has acknowledged the offset. */
   boolean covers(long offset) {
-    return offset < acked || open != null && offset < staged.offset();
+    return offset < coveredEnd();
+  }
+
+  /** Returns the first offset that no committed or open transaction has acknowledged. */
+  long coveredEnd() {
+    return open == null ? acked : Math.max(acked, staged.offset());
   }
 }

@@ -7,6 +7,7 @@ import io.pulsemq.Position;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.PollingIterator;
+import io.pulsemq.internal.RejectedPassword;
 import io.pulsemq.internal.Require;
 import io.pulsemq.internal.Topic;
 import java.time.Duration;
@@ -14,6 +15,8 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Iterator;
 import java.util.List;
+import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A consumer that reads the partitions you assign to it and does not commit offsets. It is
@@ -24,9 +27,12 @@ public class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseabl
   private final Fetcher fetcher;
   private volatile boolean closed;
 
+  /** Makes polls fail after a wrong password has stopped the partitions, until they restart. */
+  private volatile @Nullable MqException rejected;
+
   private PartitionConsumer(Cluster cluster, ReadBuilder.ReadSettings settings) {
     this.cluster = cluster;
-    fetcher = new Fetcher(cluster, settings);
+    fetcher = new Fetcher(cluster, settings, UnaryOperator.identity());
     cluster.register(this, deadline -> close());
   }
 
@@ -39,6 +45,7 @@ public class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseabl
     for (Partition partition : partitions) {
       fetcher.add(new Cursor(partition, Topic.NO_ID, fetcher.pin(partition, from), Place.UNKNOWN));
     }
+    rejected = null;
   }
 
   /** Removes a partition from the assignment. */
@@ -49,6 +56,7 @@ public class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseabl
   /** Moves the read position of a partition and discards its prefetched messages. */
   public void seek(Partition partition, Position position) {
     fetcher.seek(partition, fetcher.pin(partition, position));
+    rejected = null;
   }
 
   /** Stops returning messages from a partition until it is resumed. */
@@ -71,6 +79,8 @@ public class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseabl
    * expires.
    *
    * @throws PartitionException if one partition failed; the others are still being read
+   * @throws MqException if the password is permanently wrong; every later poll also throws, until
+   *     you assign or seek
    */
   public List<ConsumerRecord> poll(int max, Duration timeout) {
     Require.positive("max", max);
@@ -80,10 +90,26 @@ public class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseabl
             fetcher,
             () -> {
               checkOpen();
-              return fetcher.take(records, max);
+              return take(records, max);
             });
     records.forEach(record -> cluster.settings().interceptor().onReceive(record, null));
     return records;
+  }
+
+  private boolean take(List<ConsumerRecord> records, int max) {
+    MqException failure = rejected;
+    if (failure != null) {
+      throw failure;
+    }
+    try {
+      return fetcher.take(records, max);
+    } catch (PartitionException e) {
+      if (RejectedPassword.isPermanent(e)) {
+        rejected = new MqException("the consumer has stopped", e);
+        throw rejected;
+      }
+      throw e;
+    }
   }
 
   /** Returns an iterator that waits for each message until the consumer is closed. */

@@ -2,6 +2,7 @@ package io.pulsemq.consumer;
 
 import io.pulsemq.MqException;
 import io.pulsemq.Partition;
+import io.pulsemq.protocol.Code;
 
 /** An error in one partition. Keep polling: if it ends the consumer, the next poll says so. */
 public final class PartitionException extends MqException {
@@ -28,9 +29,13 @@ public final class PartitionException extends MqException {
   boolean endsMember() {
     return switch (code()) {
       case OFFSET_OUT_OF_RANGE, LOG_TRUNCATED, CORRUPT_RECORD, CORRUPT_BATCH -> false;
-      case UNKNOWN_TOPIC, INVALID_PARTITION -> false;
-      default -> stopped && !temporary();
+      default -> stopped && !temporary() && !topicIsGone();
     };
+  }
+
+  /** Returns whether the topic was deleted. A group resumes by itself if it is recreated. */
+  boolean topicIsGone() {
+    return code() == Code.UNKNOWN_TOPIC || code() == Code.INVALID_PARTITION;
   }
 
   /** Returns the affected partition. */

@@ -28,6 +28,11 @@ final class PollLimit {
     return limit;
   }
 
+  /** Returns the current limit, or {@code max} if that is smaller. */
+  int atMost(int max) {
+    return Math.min(max, limit);
+  }
+
   void returned(int records, long nowNanos) {
     count = records;
     returnedNanos = nowNanos;

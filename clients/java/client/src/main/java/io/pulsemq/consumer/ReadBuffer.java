@@ -6,20 +6,14 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
 import java.util.function.Consumer;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Accounts for the prefetched batches of all partitions, and moves each partition's position as its
- * records are taken. Decoded records are several times larger than their batch, so only one batch
- * is decoded at a time. The fetcher's monitor guards it.
+ * records are taken. Decoded records are several times larger than their batch, so a partition
+ * keeps its turn until its decoded batch is finished. The fetcher's monitor guards it.
  */
 final class ReadBuffer {
   private final Consumer<Cursor> gapPassed;
-  private final Deque<ConsumerRecord> decoded = new ArrayDeque<>();
-
-  /** The cursor whose first batch is decoded. */
-  private @Nullable Cursor decoding;
-
   private long cost;
 
   ReadBuffer(Consumer<Cursor> gapPassed) {
@@ -60,12 +54,11 @@ final class ReadBuffer {
 
   /** Takes records from a cursor's first batch, and returns whether that batch is finished. */
   boolean take(Cursor cursor, List<ConsumerRecord> into, int max) {
-    if (decoding != cursor) {
+    if (cursor.decoded == null) {
       var records = cursor.batches.getFirst().records(cursor.partition, cursor.position.offset());
-      decoded.clear();
-      decoded.addAll(records);
-      decoding = cursor;
+      cursor.decoded = new ArrayDeque<>(records);
     }
+    Deque<ConsumerRecord> decoded = cursor.decoded;
     if (!decoded.isEmpty()) {
       while (into.size() < max && !decoded.isEmpty()) {
         into.add(decoded.remove());
@@ -77,7 +70,7 @@ final class ReadBuffer {
     if (!decoded.isEmpty()) {
       return false;
     }
-    decoding = null;
+    stopDecoding(cursor);
     finishBatch(cursor);
     skipEmpty(cursor);
     return true;
@@ -90,11 +83,9 @@ final class ReadBuffer {
     }
   }
 
-  private void stopDecoding(Cursor cursor) {
-    if (decoding == cursor) {
-      decoding = null;
-      decoded.clear();
-    }
+  /** Frees a cursor's decoded records. The next take decodes them again. */
+  void stopDecoding(Cursor cursor) {
+    cursor.decoded = null;
   }
 
   private void skipEmpty(Cursor cursor) {

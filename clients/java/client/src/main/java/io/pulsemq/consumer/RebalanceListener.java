@@ -16,7 +16,8 @@ public interface RebalanceListener {
 
   /**
    * Called before partitions move to another consumer. Messages marked as processed by the time it
-   * returns are committed first.
+   * returns are committed first. It is also called when the consumer closes, and a later commit
+   * of other messages then fails.
    */
   default void onRevoked(GroupConsumer consumer, Set<Partition> partitions) {}
 

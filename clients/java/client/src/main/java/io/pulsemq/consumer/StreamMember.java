@@ -25,11 +25,13 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
+import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -44,6 +46,9 @@ final class StreamMember implements Membership.Listener {
   /** How long the thread waits for one leader before it looks after the rest. */
   private static final Duration TAKE_OVER_PATIENCE = Duration.ofSeconds(1);
 
+  /** How often a handover that is waiting checks for a commit or an idle read. */
+  private static final Duration HANDOVER_CHECK = Duration.ofMillis(50);
+
   private final Cluster cluster;
   private final GroupConsumer.Settings settings;
   private final GroupConsumer consumer;
@@ -52,12 +57,14 @@ final class StreamMember implements Membership.Listener {
   private final Handout handout;
   private final GroupStart groupStart;
   private final Thread thread;
+  private final boolean hasRevokeCallback;
   private final Semaphore wakeups = new Semaphore(0);
   private final Backoff commitWarnings = Backoff.retry();
 
   // Only the member's thread changes these.
   private final Map<Ownership, TakeOver> takeOvers = new ConcurrentHashMap<>();
   private CompletableFuture<Void> committing = completedFuture(null);
+  private Deadline nextCommit;
   private volatile @Nullable Membership membership;
 
   private @Nullable Assignment assignment;
@@ -90,6 +97,17 @@ final class StreamMember implements Membership.Listener {
     this.handout = handout;
     groupStart = new GroupStart(cluster.metadata(), settings.start());
     thread = Loop.threads("group-" + group()).newThread(this::run);
+    hasRevokeCallback = overridesOnRevoked(settings.listener());
+    nextCommit = Deadline.after(settings.commitInterval());
+  }
+
+  private static boolean overridesOnRevoked(RebalanceListener listener) {
+    try {
+      var method = listener.getClass().getMethod("onRevoked", GroupConsumer.class, Set.class);
+      return method.getDeclaringClass() != RebalanceListener.class;
+    } catch (NoSuchMethodException e) {
+      return true; // A native image or an obfuscator can hide the method.
+    }
   }
 
   void start() {
@@ -177,30 +195,47 @@ final class StreamMember implements Membership.Listener {
 
   private void run() {
     try {
-      Deadline nextCommit = Deadline.after(settings.commitInterval());
       while (closeBy() == null) {
         followApplication();
         dropLost();
         Duration pause = applyAssignment();
-        if (nextCommit.passed()) {
-          nextCommit = Deadline.after(settings.commitInterval());
-          commitInBackground();
-        }
+        commitIfDue();
         Deadline next = nextCommit.atMost(pause).atMost(settings.pollInterval().dividedBy(4));
         wakeups.tryAcquire(next.timeoutMillis(), TimeUnit.MILLISECONDS);
         wakeups.drainPermits();
       }
       dropLost();
-      closeFailure = revoke(offsets.where(progress -> true), closeBy());
+      closeFailure = handOver(offsets.where(progress -> true), closeBy());
     } catch (InterruptedException | RuntimeException | Error e) {
       end(Loop.unwrap(e));
     } finally {
+      release();
       if (membership != null) {
         membership.leave(!hasFailed, Objects.requireNonNullElse(closeBy(), Deadline.never()));
       }
       synchronized (fetcher) {
         ended = true;
         fetcher.close();
+      }
+    }
+  }
+
+  /** Keeps the partitions for a late commit, unless the listener may have discarded records. */
+  private void release() {
+    synchronized (fetcher) {
+      offsets.released = true;
+      offsets.owned().values().forEach(progress -> progress.lost |= hasRevokeCallback);
+      handout.calls.cancel(partition -> true);
+    }
+    if (!settings.autoMark() && settings.start() == Position.LATEST) {
+      Set<Partition> unstored = offsets.where(each -> each.fromStart && each.committed < 0);
+      if (!unstored.isEmpty()) {
+        LOG.log(
+            Level.WARNING,
+            "group {0} has no committed offset for {1}, so its next consumer starts at the latest"
+                + " message and skips those that arrive until then",
+            group(),
+            unstored);
       }
     }
   }
@@ -215,19 +250,14 @@ final class StreamMember implements Membership.Listener {
   private void followApplication() {
     boolean absent = handout.absentFor(settings.pollInterval());
     if (membership == null && !absent) {
-      boolean persistent = hasJoined || settings.retryFirstJoin();
-      membership = new Membership(cluster, settings.membership(), this, persistent);
+      membership = new Membership(cluster, settings.membership(), this, hasJoined);
     } else if (membership != null && absent) {
       boolean loopEnded = handout.hasLoopEnded();
       if (loopEnded) {
         // Otherwise, each partition's error would end another call, long after the fault.
         handout.dropTemporaryErrors();
       }
-      LOG.log(
-          Level.WARNING,
-          "{1}; leaving group {0} until the next poll",
-          group(),
-          loopEnded ? "handle failed" : "no poll for " + settings.pollInterval());
+      warnOfLeaving(loopEnded);
       commit(partition -> true, Deadline.after(Membership.GRACE));
       // The partitions go first, so that the application cannot commit them after the leave.
       removed();
@@ -235,6 +265,25 @@ final class StreamMember implements Membership.Listener {
       membership = null;
       removed(); // The last heartbeat may have brought another assignment.
     }
+  }
+
+  private void warnOfLeaving(boolean loopEnded) {
+    synchronized (fetcher) {
+      if (!handout.calls.busy().isEmpty()) {
+        LOG.log(
+            Level.WARNING,
+            "leaving the consumer group because a handler did not return in time"
+                + " (group {0}, pollInterval {1})",
+            group(),
+            settings.pollInterval());
+        return;
+      }
+    }
+    LOG.log(
+        Level.WARNING,
+        "{1}; leaving group {0} until the next poll",
+        group(),
+        loopEnded ? "handle failed" : "no poll for " + settings.pollInterval());
   }
 
   private void dropLost() {
@@ -256,32 +305,59 @@ final class StreamMember implements Membership.Listener {
     Set<Partition> leaving =
         offsets.where(
             progress -> !progress.lost && !target.partitions().contains(progress.ownership));
-    revoke(
+    handOver(
         leaving,
         Deadline.after(settings.membership().rebalanceTimeout().multipliedBy(3).dividedBy(4)));
+    forget(leaving);
     target.applied().run();
     return takeOver(target);
   }
 
-  private @Nullable MqException revoke(Set<Partition> partitions, Deadline deadline) {
+  /** Stops reading partitions, waits for the application, and commits. */
+  private @Nullable MqException handOver(Set<Partition> partitions, Deadline deadline) {
     if (partitions.isEmpty()) {
       return null;
     }
     partitions.forEach(fetcher::remove);
-    deadline.await(fetcher, () -> !handout.isWorkingOn(partitions));
+    BooleanSupplier finished =
+        () ->
+            !handout.isWorkingOn(partitions)
+                && (hasRevokeCallback || !handout.awaitsCommit(partitions));
+    while (!deadline.atMost(HANDOVER_CHECK).await(fetcher, finished) && !deadline.passed()) {
+      commitIfDue();
+    }
+    synchronized (fetcher) {
+      handout.calls.cancel(partitions::contains);
+    }
     tell(partitions, settings.listener()::onRevoked);
-    MqException failure =
-        commit(
-            partitions::contains,
-            deadline.atMost(cluster.settings().connectTimeout()).atLeast(Membership.GRACE));
-    forget(partitions);
-    return failure;
+    return commit(
+        partitions::contains,
+        deadline.atMost(cluster.settings().connectTimeout()).atLeast(Membership.GRACE));
   }
 
   private void forget(Set<Partition> partitions) {
+    if (partitions.isEmpty()) {
+      return;
+    }
+    Set<Partition> uncommitted = new TreeSet<>();
     synchronized (fetcher) {
-      partitions.forEach(fetcher::remove);
-      offsets.owned().keySet().removeAll(partitions);
+      handout.calls.cancel(partitions::contains);
+      boolean commits = settings.autoMark() || offsets.groupCommits;
+      for (Partition partition : partitions) {
+        fetcher.remove(partition);
+        GroupOffsets.Progress progress = offsets.owned().remove(partition);
+        if (progress.callCanceled || commits && progress.uncommittedBefore(progress.given)) {
+          uncommitted.add(partition);
+        }
+      }
+    }
+    if (!uncommitted.isEmpty()) {
+      LOG.log(
+          Level.WARNING,
+          "a partition has moved before its messages were committed; its next consumer repeats"
+              + " them (group {0}, {1})",
+          group(),
+          uncommitted);
     }
   }
 
@@ -314,7 +390,7 @@ final class StreamMember implements Membership.Listener {
         if (e.kind() == Kind.TIMEOUT) {
           pause = Duration.ZERO;
         } else {
-          takeOverFailed(each.partition(), takeOver, e);
+          takeOverFailed(each.partition(), takeOver, settings.membership().classify(e));
         }
       }
     }
@@ -358,7 +434,9 @@ final class StreamMember implements Membership.Listener {
       taken.forEach(
           (ownership, cursor) -> {
             var progress = new GroupOffsets.Progress(ownership);
-            if (cursor.start != null) {
+            progress.fromStart = cursor.start != null;
+            offsets.groupCommits |= !progress.fromStart;
+            if (progress.fromStart) {
               // The start is committed: else the next owner would begin at a later "latest".
               progress.processed = cursor.given;
             }
@@ -382,7 +460,11 @@ final class StreamMember implements Membership.Listener {
     }
   }
 
-  private void commitInBackground() {
+  private void commitIfDue() {
+    if (!nextCommit.passed()) {
+      return;
+    }
+    nextCommit = Deadline.after(settings.commitInterval());
     if (committing.isDone()) {
       committing =
           offsets
@@ -423,9 +505,18 @@ final class StreamMember implements Membership.Listener {
   @Nullable MqException close(Deadline deadline, boolean waitForApplication) {
     synchronized (fetcher) {
       handout.end(new MqException(Kind.CLOSED, "the consumer is closed"));
+      handout.calls.closingFromCurrentThread();
       if (waitForApplication && Thread.currentThread() != thread) {
         deadline.awaitQuietly(fetcher, () -> !handout.isWithAnotherThread());
+        if (handout.isWithAnotherThread()) {
+          LOG.log(
+              Level.WARNING,
+              "a consumer is closing before its messages were processed; group {0} may receive"
+                  + " them again",
+              group());
+        }
       }
+      handout.calls.abandon();
       handout.abandon();
       if (closeBy == null) {
         closeBy = deadline;

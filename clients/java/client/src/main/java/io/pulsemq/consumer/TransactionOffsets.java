@@ -63,7 +63,7 @@ public final class TransactionOffsets {
       Require.sameClient(cluster, consumer.cluster);
       consumer.handout.touch();
       GroupOffsets.Progress progress = consumer.offsets.owned().get(record.partition());
-      if (progress == null || progress.lost) {
+      if (progress == null || progress.lost || consumer.offsets.released) {
         throw new MqException(
             Code.STALE_EPOCH,
             "cannot acknowledge " + record + ": the consumer does not own the partition");

@@ -3,6 +3,7 @@ package io.pulsemq.internal;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
+import io.pulsemq.Credentials;
 import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.protocol.HelloResponse;
@@ -35,6 +36,7 @@ final class ConnectionPool {
   private final Map<Long, Address> advertised = new HashMap<>();
   private final Map<Long, Address> answeredAt = new HashMap<>();
   private final Map<Lane, Duration> keepalives = new ConcurrentHashMap<>();
+  private final RejectedPassword rejected = new RejectedPassword();
   private boolean closed;
 
   private record Key(long node, Lane lane) {}
@@ -172,7 +174,7 @@ final class ConnectionPool {
     MqException failure = null;
     for (Address address : candidates(node)) {
       try {
-        return admit(Dialer.dial(address, settings), node, lane);
+        return admit(signIn(address), node, lane);
       } catch (MqException e) {
         // A refused login says more than an address where nobody listens.
         if (failure == null || failure.retriable()) {
@@ -184,6 +186,18 @@ final class ConnectionPool {
       throw new MqException(Kind.CONNECTION, "the address of node " + node + " is unknown");
     }
     throw node == ANY ? failure : DialErrors.ofNode(node, failure, reachedBefore(node));
+  }
+
+  private Connection signIn(Address address) {
+    try {
+      Connection connection = Dialer.dial(address, settings);
+      rejected.accepted();
+      return connection;
+    } catch (MqException e) {
+      // Tokens and certificates are loaded again for each attempt, so only a password is fixed.
+      boolean fixed = settings.credentials() instanceof Credentials.User;
+      throw fixed ? rejected.failed(e, System.nanoTime()) : e;
+    }
   }
 
   synchronized boolean hasConnected() {

@@ -9,6 +9,7 @@ import io.pulsemq.protocol.AuthRequest;
 import io.pulsemq.protocol.AuthResponse;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
+import io.pulsemq.protocol.Failure;
 import io.pulsemq.protocol.MetadataRequest;
 import io.pulsemq.protocol.MetadataResponse;
 import io.pulsemq.protocol.TopicSelection;
@@ -61,10 +62,19 @@ final class Login {
       String challenge = text(step(connection, "SCRAM-SHA-256", scram.first(), deadline));
       scram.verify(text(step(connection, "", scram.proof(challenge), deadline)));
     } catch (MqException e) {
-      throw e.code() == Code.UNAUTHENTICATED
-          ? new MqException(Code.UNAUTHENTICATED, "wrong user name or password")
-          : e;
+      if (e.code() != Code.UNAUTHENTICATED) {
+        throw e;
+      }
+      boolean disabled = e.details().principalDisabled();
+      throw new MqException(
+          rejection(disabled ? "the user is disabled" : "wrong user name or password")
+              .withCredentialsInvalid(e.details().credentialsInvalid())
+              .withPrincipalDisabled(disabled));
     }
+  }
+
+  static Failure rejection(String text) {
+    return new Failure(Code.UNAUTHENTICATED.number, text);
   }
 
   /** A late call is not interrupted, because the provider may cache its token for the next one. */

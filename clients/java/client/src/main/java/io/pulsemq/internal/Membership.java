@@ -45,7 +45,7 @@ public final class Membership {
   /** Whether the member outlasts temporary errors, as it always does once it has joined. */
   private volatile boolean persistent;
 
-  /** What a member joins with. */
+  /** What a member joins with. A background member outlasts a rejected first join or password. */
   public record Settings(
       String group,
       int kind,
@@ -53,13 +53,21 @@ public final class Membership {
       String pattern,
       String instanceId,
       Duration sessionTimeout,
-      Duration rebalanceTimeout) {
+      Duration rebalanceTimeout,
+      boolean background) {
     /** Refuses a member that would read nothing. */
     public Settings {
       if (topics.isEmpty() && pattern.isEmpty()) {
         throw new IllegalArgumentException(
             "a consumer in group '" + group + "' needs at least one topic or a pattern");
       }
+    }
+
+    /** Returns the error as this member treats it. */
+    public MqException classify(MqException failure) {
+      return background && RejectedPassword.isPermanent(failure)
+          ? new MqException(failure.details())
+          : failure;
     }
   }
 
@@ -106,9 +114,9 @@ public final class Membership {
     }
   }
 
-  /** Starts to join. A persistent member also retries its first join after a temporary error. */
-  public Membership(Cluster cluster, Settings settings, Listener listener, boolean persistent) {
-    this.persistent = persistent;
+  /** Starts to join. A member that has joined before also retries after a temporary error. */
+  public Membership(Cluster cluster, Settings settings, Listener listener, boolean joinedBefore) {
+    persistent = joinedBefore || settings.background;
     this.cluster = cluster;
     this.settings = settings;
     this.listener = listener;
@@ -203,7 +211,7 @@ public final class Membership {
         if (e.kind() == Kind.CONNECTION) {
           warn(e);
         }
-        pause(e, Deadline.never());
+        pause(settings.classify(e), Deadline.never());
       }
     }
   }
@@ -231,7 +239,7 @@ public final class Membership {
         announce(current, answer.assignment());
       } catch (MqException e) {
         wait = 0;
-        pause(e, expiry);
+        pause(settings.classify(e), expiry);
       }
     }
   }

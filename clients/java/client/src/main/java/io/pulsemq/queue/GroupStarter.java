@@ -22,7 +22,8 @@ public final class GroupStarter {
   public static void start(
       Cluster cluster, String group, String topic, Deadline deadline, BooleanSupplier started) {
     var joining =
-        new Membership.Settings(group, GroupKind.QUEUE, List.of(topic), "", "", SESSION, SESSION);
+        new Membership.Settings(
+            group, GroupKind.QUEUE, List.of(topic), "", "", SESSION, SESSION, false);
     // With a concurrency of 0 and no poll, the member never asks for a job.
     var member =
         new QueueMember(

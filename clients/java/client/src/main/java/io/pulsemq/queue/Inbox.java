@@ -5,6 +5,7 @@ import static java.util.concurrent.CompletableFuture.failedFuture;
 
 import io.pulsemq.MqException;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.PollErrors;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Settlement;
@@ -245,8 +246,45 @@ final class Inbox {
     }
     message.lease = length;
     message.renewAt = Deadline.after(length.dividedBy(2));
-    return message.settler.add(
-        message.record().offset(), message.attempt(), Settlement.EXTEND, length, "");
+    CompletableFuture<Void> result =
+        message.settler.add(
+            message.record().offset(), message.attempt(), Settlement.EXTEND, length, "");
+    result.exceptionally(
+        error -> {
+          extensionFailed(message, Loop.unwrap(error));
+          return null;
+        });
+    return result;
+  }
+
+  private synchronized void extensionFailed(QueueMessage message, MqException failure) {
+    if (failure.code() == Code.LEASE_LOST && working.contains(message)) {
+      warnOfLoss(message, failure.getMessage());
+    }
+  }
+
+  private void warnOfLoss(QueueMessage message, String cause) {
+    if (!message.lossLogged) {
+      message.lossLogged = true;
+      LOG.log(
+          Level.WARNING,
+          "a running job has lost its lease, and may run again: {0} ({1}, group {2})",
+          cause,
+          message,
+          settings.membership().group());
+    }
+  }
+
+  /** Reports the jobs that other threads still have after a close, and interrupts handlers. */
+  void interruptLateJobs() {
+    for (QueueMessage message : working) {
+      if (message.holder != Thread.currentThread()) {
+        warnOfLoss(message, "the worker's close timed out");
+        if (message.inHandler) {
+          message.holder.interrupt();
+        }
+      }
+    }
   }
 
   /** After a new connection: asks for the leases that ended with the old one. */
@@ -282,9 +320,12 @@ final class Inbox {
    */
   void renew() {
     release(message -> message.renewAt.passed());
-    working.removeIf(message -> message.handleBy.passed());
-    for (QueueMessage message : working) {
-      if (message.renewAt.passed() && !message.held && !message.settler.disconnected) {
+    for (var each = working.iterator(); each.hasNext(); ) {
+      QueueMessage message = each.next();
+      if (message.handleBy.passed()) {
+        each.remove();
+        warnOfLoss(message, "it outlasted the handleTimeout of " + settings.handleTimeout());
+      } else if (message.renewAt.passed() && !message.held && !message.settler.disconnected) {
         extend(message, message.lease);
       }
     }

@@ -23,10 +23,12 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Iterator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Spliterator;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A worker in a queue group. Each job is leased to one worker and acknowledged individually.
@@ -41,6 +43,9 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
   private final Membership membership;
   private final ThreadLocal<List<QueueMessage>> loopAtHand = ThreadLocal.withInitial(List::of);
 
+  /** The deadline of the application's close, which {@link #handle} must not shorten. */
+  private volatile @Nullable Deadline closeBy;
+
   /** A prefetch of 0 follows the pace of the application; an ack timeout of 0 is the topic's. */
   record Settings(
       Membership.Settings membership,
@@ -51,11 +56,11 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
       Duration handleTimeout,
       boolean releaseOnClose) {}
 
-  private QueueConsumer(Cluster cluster, Settings settings, boolean retryFirstJoin) {
+  private QueueConsumer(Cluster cluster, Settings settings) {
     this.cluster = cluster;
     this.settings = settings;
     member = new QueueMember(cluster, settings);
-    membership = new Membership(cluster, settings.membership, member, retryFirstJoin);
+    membership = new Membership(cluster, settings.membership, member, false);
     member.fatalError.thenRunAsync(
         () -> membership.leave(false, Deadline.never()),
         task -> Loop.threads("leave-" + group()).newThread(task).start());
@@ -131,7 +136,7 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
       // Only one thread gets a partition's own error, and it may not be the first to end.
       throw member.fatalError.join() instanceof PartitionException cause ? cause : e;
     } finally {
-      close();
+      close(Objects.requireNonNullElse(closeBy, Deadline.after(Deadline.CLOSE_TIMEOUT)), true);
     }
   }
 
@@ -208,11 +213,14 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
    * Releases the prefetched jobs, waits for the jobs running on other threads, and leaves the
    * group. An interrupt does not shorten the wait.
    *
-   * <p>A job that is still in a handler at the timeout is released without counting an attempt. For
-   * jobs from a loop or {@link #poll}, see {@link Builder#releaseOnClose}.
+   * <p>A job that is still in a handler at the timeout is released without counting an attempt, and
+   * its handler is interrupted. For jobs from a loop or {@link #poll}, see {@link
+   * Builder#releaseOnClose}.
    */
   public void close(Duration timeout) {
-    close(Deadline.after(timeout), true);
+    Deadline deadline = Deadline.after(timeout);
+    closeBy = deadline;
+    close(deadline, true);
   }
 
   private void close(Deadline deadline, boolean waitForApplication) {
@@ -318,6 +326,8 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
     /**
      * Sets whether the first attempt to join is retried after a {@linkplain MqException#temporary
      * temporary} error, such as a missing permission. By default, that error ends the consumer.
+     * This is meant for consumers that run in the background, so it also keeps a wrong password
+     * from ending the consumer after 30 seconds.
      */
     public Builder retryFirstJoin(boolean retry) {
       retryFirstJoin = retry;
@@ -328,12 +338,18 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
     public QueueConsumer build() {
       var membership =
           new Membership.Settings(
-              group, GroupKind.QUEUE, topics, pattern, "", sessionTimeout, Duration.ofMinutes(1));
+              group,
+              GroupKind.QUEUE,
+              topics,
+              pattern,
+              "",
+              sessionTimeout,
+              Duration.ofMinutes(1),
+              retryFirstJoin);
       return new QueueConsumer(
           cluster,
           new Settings(
-              membership, start, concurrency, prefetch, ackTimeout, handleTimeout, releaseOnClose),
-          retryFirstJoin);
+              membership, start, concurrency, prefetch, ackTimeout, handleTimeout, releaseOnClose));
     }
   }
 }

@@ -356,7 +356,7 @@ final class QueueMember implements Membership.Listener {
           context.cluster().metadata().recover(source.partition(), failure, source.backoff);
       loop.after(source.pause, () -> revisit(source));
     } else if (source.wanted != null) {
-      stop(source, failure);
+      stop(source, context.settings().membership().classify(failure));
     }
     revisit(source);
   }
@@ -492,6 +492,10 @@ final class QueueMember implements Membership.Listener {
           .awaitUninterruptibly(
               inbox, () -> sources.values().stream().allMatch(QueueMember::isDrained));
       sources.values().forEach(source -> source.settler.close());
+      // Another thread may have finished closing during the wait.
+      if (waitForApplication && !sources.isEmpty()) {
+        inbox.interruptLateJobs();
+      }
       sources.clear();
       unwanted.clear();
       // The broker releases the jobs that are still running or in transit.

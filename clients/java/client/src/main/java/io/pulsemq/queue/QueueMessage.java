@@ -48,6 +48,7 @@ public class QueueMessage {
   @Nullable CompletableFuture<Void> outcome;
 
   boolean ackedByLoop;
+  boolean lossLogged;
 
   /** The open transaction that acknowledges the job. */
   @Nullable TransactionJobs transaction;

@@ -82,6 +82,13 @@ final class Settler {
           : new MqException(failure);
     }
 
+    /** Returns whether a job's lease had ended before the application finished the job. */
+    boolean cameTooLate(Failure failure) {
+      boolean finished =
+          range.outcome() != Settlement.EXTEND && range.outcome() != Settlement.RELEASE;
+      return failure.code() == Code.LEASE_LOST.number && finished && !maybeStored;
+    }
+
     boolean isSnooze() {
       return range.outcome() == Settlement.RELEASE && range.delayMs() > 0;
     }
@@ -205,8 +212,19 @@ final class Settler {
     List<Outcome> outcomes = slot.sent;
     slot.sent = List.of();
     slot.backoff.reset();
+    int lost = 0;
     for (int i = 0; i < outcomes.size(); i++) {
-      resolve(outcomes.get(i), answer.ranges().get(i));
+      SettledResult result = answer.ranges().get(i);
+      resolve(outcomes.get(i), result);
+      lost += outcomes.get(i).cameTooLate(result.error()) ? 1 : 0;
+    }
+    if (lost > 0) {
+      LOG.log(
+          Level.WARNING,
+          "LEASE_LOST: jobs from {1} finished too late, and may run again (count: {0}, group {2})",
+          lost,
+          ownership.partition(),
+          context.group());
     }
     complete(outcomes);
     send(slot);

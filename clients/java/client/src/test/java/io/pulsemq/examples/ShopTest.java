@@ -1,6 +1,7 @@
 package io.pulsemq.examples;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.pulsemq.Handler;
 import io.pulsemq.MqClient;
@@ -53,6 +54,39 @@ class ShopTest {
           .containsExactly(1L);
       assertThat(client.admin().describeGroup("billing").members()).isEmpty();
     }
+  }
+
+  static void bill(String address, Handler<ConsumerRecord> billOrder) throws Exception {
+    try (MqClient client = MqClient.connect(address);
+        var group = client.newGroupConsumer("billing").topics("orders").concurrency(4).build()) {
+      Runtime.getRuntime().addShutdownHook(new Thread(() -> group.close(Duration.ofSeconds(25))));
+      group.handle(billOrder);
+    }
+  }
+
+  interface Database {
+    void insert(List<ConsumerRecord> rows) throws IOException;
+  }
+
+  @Test
+  void anOrderThatFailsIsRedelivered() {
+    try (TestBroker broker = TestBroker.start();
+        MqClient client = MqClient.connect(broker.address())) {
+      client.admin().createTopic("orders", 4);
+      client.producer("orders").send("2 books").join();
+      Database database =
+          rows -> {
+            throw new IOException("cannot insert " + rows.get(0).text());
+          };
+      assertThatThrownBy(() -> bill(broker.address(), order -> database.insert(List.of(order))))
+          .hasMessage("cannot insert 2 books");
+      assertThatThrownBy(() -> insertAll(client.groupConsumer("billing", "orders"), database))
+          .hasMessage("cannot insert 2 books");
+    }
+  }
+
+  private static void insertAll(GroupConsumer group, Database database) throws Exception {
+    group.handleBatches(1000, orders -> database.insert(orders));
   }
 
   @Test

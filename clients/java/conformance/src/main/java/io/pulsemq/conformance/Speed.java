@@ -1,8 +1,10 @@
 package io.pulsemq.conformance;
 
+import io.pulsemq.Handler;
 import io.pulsemq.MqClient;
 import io.pulsemq.Position;
 import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.PartitionConsumer;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.producer.SendResult;
@@ -19,12 +21,13 @@ import java.util.function.BiConsumer;
 /** Produces, consumes and works on messages, and prints the seconds that each phase took. */
 public final class Speed {
   private static final long SEND_INTERVAL_NANOS = 5_000_000;
+  private static final int BATCH_MAX = 1000;
   private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
   private Speed() {}
 
   /** Takes BROKERS TOPIC COUNT SIZE [keyed | latency | warm]; the topic exists and is empty. */
-  public static void main(String[] args) {
+  public static void main(String[] args) throws Exception {
     int count = Integer.parseInt(args[2]);
     byte[] value = new byte[Integer.parseInt(args[3])];
     new Random(1).nextBytes(value);
@@ -40,7 +43,8 @@ public final class Speed {
     }
   }
 
-  private static void stream(MqClient client, String topic, int count, byte[] value) {
+  private static void stream(MqClient client, String topic, int count, byte[] value)
+      throws Exception {
     Producer producer = client.producer(topic);
     long began = System.nanoTime();
     send(producer, count, value);
@@ -54,6 +58,31 @@ public final class Speed {
     System.out.println("produce " + (sent - began) / 1e9);
     System.out.println("consume " + (System.nanoTime() - sent) / 1e9);
     work(client, topic, count / 4);
+    handle(client, topic, (long) count * value.length);
+  }
+
+  private static void handle(MqClient client, String topic, long bytes) throws Exception {
+    GroupConsumer consumer = client.groupConsumer("handlers", topic);
+    consumer.handleBatches(
+        BATCH_MAX,
+        new Handler<>() {
+          private long left = bytes;
+          private long began;
+
+          @Override
+          public void handle(List<ConsumerRecord> records) {
+            if (left == bytes) {
+              began = System.nanoTime();
+            }
+            for (var record : records) {
+              left -= record.value().length;
+            }
+            if (left <= 0) {
+              System.out.println("handle " + (System.nanoTime() - began) / 1e9);
+              consumer.close();
+            }
+          }
+        });
   }
 
   private static void warm(Producer producer, int count, byte[] value) {
@@ -71,7 +100,7 @@ public final class Speed {
   }
 
   private static List<ConsumerRecord> poll(PartitionConsumer consumer) {
-    var records = consumer.poll(1000, TIMEOUT);
+    var records = consumer.poll(BATCH_MAX, TIMEOUT);
     if (records.isEmpty()) {
       throw new IllegalStateException("some messages did not arrive");
     }

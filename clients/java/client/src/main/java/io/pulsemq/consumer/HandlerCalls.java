@@ -1,0 +1,133 @@
+package io.pulsemq.consumer;
+
+import io.pulsemq.Partition;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.Predicate;
+
+/**
+ * The running calls of a {@link HandlerLoop}, at most one for each partition. A partition stays
+ * busy until its call returns, even if it has moved and come back. The fetcher's monitor guards it.
+ */
+final class HandlerCalls {
+  private final Map<Partition, Call> running = new HashMap<>();
+
+  enum State {
+    /** A successful return finishes the call's records. In the other states, it doesn't. */
+    RUNNING,
+    /** The call has closed its own consumer. */
+    CLOSING,
+    /** The partition has moved, and the thread was interrupted. */
+    CANCELED,
+    /** A close has interrupted the thread, and the loop no longer waits for it. */
+    ABANDONED
+  }
+
+  /** One call of the handler, on the thread that created this object. */
+  static final class Call {
+    final GroupOffsets.Progress progress;
+    final Thread thread = Thread.currentThread();
+    final long startedNanos = System.nanoTime();
+
+    // The handler may change its list.
+    final long firstOffset;
+    final int count;
+
+    /** The position after the records of the partition's earlier calls. */
+    final Place before;
+
+    State state = State.RUNNING;
+
+    Call(GroupOffsets.Progress progress, List<ConsumerRecord> records) {
+      this.progress = progress;
+      firstOffset = records.get(0).offset();
+      count = records.size();
+      before = progress.given;
+    }
+
+    boolean wasInterrupted() {
+      return state == State.CANCELED || state == State.ABANDONED;
+    }
+
+    private void interrupt(State next) {
+      if (!wasInterrupted()) {
+        thread.interrupt();
+      }
+      state = next;
+    }
+  }
+
+  void add(Call call) {
+    running.put(call.progress.ownership.partition(), call);
+  }
+
+  void remove(Call call) {
+    running.remove(call.progress.ownership.partition());
+  }
+
+  /** Returns a live view of the partitions that have a call. */
+  Set<Partition> busy() {
+    return running.keySet();
+  }
+
+  /** Returns the position after a partition's returned records, except those of a running call. */
+  Place committable(GroupOffsets.Progress progress) {
+    Call call = running.get(progress.ownership.partition());
+    if (call == null || call.progress != progress) {
+      return progress.given;
+    }
+    long before = call.before.offset();
+    boolean movedBack = before > Math.min(call.firstOffset, progress.given.offset());
+    return movedBack || before < progress.processed.offset() ? Place.UNKNOWN : call.before;
+  }
+
+  boolean anyOlderThan(Duration interval) {
+    long now = System.nanoTime();
+    return any(call -> now - call.startedNanos > interval.toNanos());
+  }
+
+  /** Returns whether one of the selected partitions has a call whose result can still count. */
+  boolean anyRunning(Predicate<Partition> selected) {
+    return any(
+        call -> call.state == State.RUNNING && selected.test(call.progress.ownership.partition()));
+  }
+
+  /** Returns whether the loop has a call to wait for. */
+  boolean anyAwaited() {
+    return any(call -> call.state != State.ABANDONED);
+  }
+
+  private boolean any(Predicate<Call> condition) {
+    return running.values().stream().anyMatch(condition);
+  }
+
+  void cancel(Predicate<Partition> selected) {
+    running.forEach(
+        (partition, call) -> {
+          if (call.state == State.RUNNING && selected.test(partition)) {
+            call.progress.callCanceled = true;
+            call.interrupt(State.CANCELED);
+          }
+        });
+  }
+
+  /** Keeps a close from waiting for the handler that has called it. */
+  void closingFromCurrentThread() {
+    for (Call call : running.values()) {
+      if (call.thread == Thread.currentThread() && call.state == State.RUNNING) {
+        call.state = State.CLOSING;
+      }
+    }
+  }
+
+  void abandon() {
+    for (Call call : running.values()) {
+      if (call.state != State.CLOSING) {
+        call.interrupt(State.ABANDONED);
+      }
+    }
+  }
+}

@@ -1,0 +1,149 @@
+package io.pulsemq.consumer;
+
+import io.pulsemq.Handler;
+import io.pulsemq.MqException;
+import io.pulsemq.MqException.Kind;
+import io.pulsemq.consumer.HandlerCalls.Call;
+import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Loop;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * "Group handlers" of docs/protocol/behaviour.md. Each of the loop's threads takes the records of a
+ * partition that has no call, and handles them. The fetcher's monitor guards the fields.
+ */
+final class HandlerLoop {
+  private static final Logger LOG = System.getLogger(GroupConsumer.class.getName());
+
+  private final GroupConsumer consumer;
+  private final Fetcher fetcher;
+  private final Handout handout;
+  private final Duration pollInterval;
+  private final Handler<List<ConsumerRecord>> handler;
+  private final int max;
+  private final PollLimit limit;
+  private boolean stopped;
+  private @Nullable Throwable failure;
+
+  HandlerLoop(GroupConsumer consumer, int max, Handler<List<ConsumerRecord>> handler) {
+    this.consumer = consumer;
+    this.max = max;
+    this.handler = handler;
+    fetcher = consumer.fetcher;
+    handout = consumer.handout;
+    pollInterval = consumer.settings.pollInterval();
+    limit = new PollLimit(pollInterval);
+  }
+
+  /** Blocks until the loop has ended, and throws its first failure. */
+  void run() throws Exception {
+    handout.beginLoop();
+    consumer.member.wake();
+    try {
+      for (int i = 0; i < consumer.settings.concurrency(); i++) {
+        Loop.threads("handler-" + consumer.group()).newThread(this::work).start();
+      }
+      Deadline.never().await(fetcher, () -> stopped || handout.isClosed());
+      stop(null);
+    } catch (MqException | Error e) {
+      stop(e);
+    }
+    synchronized (fetcher) {
+      Deadline.never().awaitUninterruptibly(fetcher, () -> !handout.calls.anyAwaited());
+      handout.endLoop();
+      if (failure instanceof Exception exception) {
+        throw exception;
+      } else if (failure instanceof Error error) {
+        throw error;
+      } else if (failure != null) {
+        throw new IllegalStateException("the handler failed", failure);
+      }
+    }
+  }
+
+  private void stop(@Nullable Throwable cause) {
+    synchronized (fetcher) {
+      stopped = true;
+      if (failure == null) {
+        failure = cause;
+      }
+      fetcher.notifyAll();
+    }
+  }
+
+  private void work() {
+    try {
+      boolean more = true;
+      while (more) {
+        try {
+          more = handleNext();
+        } catch (MqException e) {
+          readFailed(e);
+        }
+      }
+    } catch (RuntimeException | Error e) {
+      stop(e);
+    }
+  }
+
+  /** Waits for records and calls the handler. Returns false once the loop has stopped. */
+  private boolean handleNext() {
+    List<ConsumerRecord> records = new ArrayList<>();
+    Call call;
+    synchronized (fetcher) {
+      Deadline.never()
+          .await(fetcher, () -> stopped || handout.takeForCall(records, limit.atMost(max)));
+      if (stopped) {
+        return false;
+      }
+      call = handout.beginCall(records);
+    }
+    Throwable thrown = null;
+    try {
+      consumer.received(records);
+      handler.handle(records);
+    } catch (Throwable e) {
+      thrown = e;
+    }
+    finish(call, thrown);
+    return true;
+  }
+
+  private void finish(Call call, @Nullable Throwable thrown) {
+    synchronized (fetcher) {
+      // The call's interrupt must not reach the next one.
+      Thread.interrupted();
+      if (handout.absentFor(pollInterval)) {
+        consumer.member.wake();
+      }
+      limit.returned(call.count, call.startedNanos);
+      limit.next(System.nanoTime());
+      handout.endCall(call, thrown == null);
+      if (thrown != null && !call.wasInterrupted()) {
+        stop(thrown);
+      }
+    }
+  }
+
+  /** Ends the loop, unless reading continues without a decision by the application. */
+  private void readFailed(MqException error) {
+    if (error.kind() == Kind.CLOSED) {
+      stop(null);
+    } else if (error instanceof PartitionException inPartition) {
+      consumer.partitionFailed(inPartition);
+      // A partition has already logged why it stopped.
+      if (!inPartition.stopped()) {
+        LOG.log(Level.WARNING, "{1} in group {0}", consumer.group(), error.getMessage());
+      } else if (!error.temporary() && !inPartition.topicIsGone()) {
+        stop(error);
+      }
+    } else if (!error.temporary()) {
+      stop(error);
+    }
+  }
+}

@@ -1,0 +1,53 @@
+package io.pulsemq;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.pulsemq.queue.QueueConsumer;
+import java.time.Duration;
+import java.util.concurrent.CountDownLatch;
+import org.junit.jupiter.api.Test;
+
+/** Tests that a worker reports whatever ends a running job's lease. */
+class LostLeaseTest extends GroupFixture {
+  private static final String WARNING = "lost its lease, and may run again: ";
+
+  private QueueConsumer.Builder worker() {
+    send(0, "job");
+    return client.newQueueConsumer(topic).topics(topic);
+  }
+
+  @Test
+  void theHandleTimeoutIsLogged() throws Exception {
+    worker().handleTimeout(Duration.ofMillis(1)).build().poll(1, TIMEOUT);
+    warnings.await(WARNING + "it outlasted the handleTimeout");
+  }
+
+  @Test
+  void aRejectedOutcomeIsLogged() throws Exception {
+    var worker =
+        worker().handleTimeout(Duration.ofMillis(1)).ackTimeout(Duration.ofMillis(500)).build();
+    var job = worker.poll(1, TIMEOUT).get(0);
+    worker.poll(1, TIMEOUT).get(0).ack().join();
+    job.nack();
+    warnings.await("LEASE_LOST");
+  }
+
+  @Test
+  void theDeadlineOfACloseInterruptsAndReleasesAJob() throws Exception {
+    QueueConsumer worker = worker().build();
+    var started = new CountDownLatch(1);
+    var loop =
+        start(
+            () ->
+                worker.handle(
+                    job -> {
+                      started.countDown();
+                      new CountDownLatch(1).await();
+                    }));
+    started.await();
+    worker.close(Duration.ofMillis(1));
+    assertThat(loop).succeedsWithin(TIMEOUT);
+    warnings.await(WARNING + "the worker's close timed out");
+    assertThat(client.queueConsumer(topic, topic).poll(1, TIMEOUT).get(0).attempt()).isOne();
+  }
+}

@@ -1,0 +1,73 @@
+package io.pulsemq.internal;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.pulsemq.Credentials;
+import io.pulsemq.MqClient;
+import io.pulsemq.MqException;
+import io.pulsemq.Partition;
+import io.pulsemq.consumer.PartitionException;
+import io.pulsemq.protocol.Code;
+import io.pulsemq.protocol.Command;
+import io.pulsemq.protocol.Failure;
+import io.pulsemq.protocol.GroupKind;
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class RejectedPasswordTest {
+  private static final Failure WRONG = Login.rejection("").withCredentialsInvalid(true);
+  private static final Failure DISABLED = Login.rejection("").withPrincipalDisabled(true);
+
+  private final RejectedPassword rejected = new RejectedPassword();
+
+  private MqException failAt(int seconds, Failure failure) {
+    return rejected.failed(new MqException(failure), Duration.ofSeconds(seconds).toNanos());
+  }
+
+  @Test
+  void aWrongPasswordIsPermanentAfter30Seconds() {
+    assertThat(failAt(0, WRONG).temporary()).isTrue();
+    failAt(10, new Failure(Code.OVERLOADED.number, ""));
+    assertThat(failAt(29, WRONG).temporary()).isTrue();
+    var error = new PartitionException(new Partition("t", 0), failAt(30, WRONG), true);
+    assertThat(error.temporary()).isFalse();
+    assertThat(error.code()).isEqualTo(Code.UNAUTHENTICATED);
+  }
+
+  @Test
+  void aSuccessOrAnotherRejectionRestartsTheTime() {
+    failAt(0, WRONG);
+    rejected.accepted();
+    assertThat(failAt(40, WRONG).temporary()).isTrue();
+    assertThat(failAt(80, DISABLED).temporary()).isTrue();
+    assertThat(failAt(120, DISABLED).temporary()).isTrue();
+    assertThat(failAt(160, WRONG).temporary()).isTrue();
+  }
+
+  @Test
+  void aBackgroundMemberKeepsTrying() {
+    failAt(0, WRONG);
+    MqException error = failAt(30, WRONG);
+    Duration hour = Duration.ofHours(1);
+    for (boolean background : List.of(true, false)) {
+      var member =
+          new Membership.Settings("g", GroupKind.QUEUE, List.of(), "t", "", hour, hour, background);
+      assertThat(member.classify(error).temporary()).isEqualTo(background);
+    }
+  }
+
+  @Test
+  void theErrorOfASignInKeepsItsCause() throws Exception {
+    try (var fake = new FakeCluster()) {
+      fake.on(Command.HELLO, each -> FakeCluster.hello(each, List.of(), List.of("SCRAM-SHA-256")));
+      var builder = MqClient.builder(fake.address(1)).credentials(Credentials.user("u", "p"));
+      fake.on(Command.AUTH, request -> request.fail(DISABLED));
+      assertThatThrownBy(builder::connect).hasMessageContaining("the user is disabled");
+      fake.on(Command.AUTH, request -> request.fail(WRONG));
+      assertThatThrownBy(builder::connect)
+          .matches(e -> ((MqException) e).details().credentialsInvalid());
+    }
+  }
+}
