@@ -86,7 +86,7 @@ class ShopTest {
   }
 
   private static void insertAll(GroupConsumer group, Database database) throws Exception {
-    group.handleBatches(1000, orders -> database.insert(orders));
+    group.handleBatches(100, orders -> database.insert(orders));
   }
 
   @Test
