@@ -70,6 +70,7 @@ internal sealed class HostedWorker(
         {
             // The host may keep running, so the jobs must go to other workers.
             services.GetRequiredService<MqHealthCheck>().WorkerFailed(group, e);
+            SetExitCode();
             await Close().ConfigureAwait(false);
             throw;
         }
@@ -78,6 +79,17 @@ internal sealed class HostedWorker(
     internal static TimeSpan CloseTimeout(TimeSpan shutdown) => shutdown == Timeout.InfiniteTimeSpan
         ? shutdown
         : shutdown - (shutdown > 2 * Reserve ? Reserve : shutdown / 2);
+
+    /// <summary>A host that stops because a service has failed would exit with status 0.</summary>
+    private void SetExitCode()
+    {
+        var host = services.GetRequiredService<IOptions<HostOptions>>().Value;
+        if (host.BackgroundServiceExceptionBehavior == BackgroundServiceExceptionBehavior.StopHost
+            && Environment.ExitCode == 0)
+        {
+            Environment.ExitCode = 1;
+        }
+    }
 
     private Task Close() => closing ??= worker?.CloseAsync(closeTimeout) ?? Task.CompletedTask;
 

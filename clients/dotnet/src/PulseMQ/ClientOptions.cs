@@ -62,6 +62,9 @@ public sealed record ClientOptions
     /// <summary>Gets the serializer for objects. The default writes JSON.</summary>
     public ISerializer Serializer { get; init; } = new JsonMessageSerializer();
 
+    /// <summary>How long a wrong password is a temporary error. Only tests set it.</summary>
+    internal TimeSpan PasswordPatience { get; init; } = TimeSpan.FromSeconds(30);
+
     internal void Validate()
     {
         Require.Within(Encoding.UTF8.GetByteCount(Name), 0, 255, "Name.Length");

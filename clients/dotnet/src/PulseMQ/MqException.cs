@@ -68,6 +68,7 @@ public class MqException : Exception
         {
         Kind = failure.Kind;
         Details = failure.Details;
+        PasswordOutdated = failure.PasswordOutdated;
     }
 
     /// <summary>Gets the category of this error.</summary>
@@ -89,11 +90,16 @@ public class MqException : Exception
     /// <summary>
     /// Gets whether the cause can end without a change to the application, as when a permission is
     /// granted again. A consumer that throws such an error resumes by itself, so keep polling. It is
-    /// false for the errors of a consumer that has ended.
+    /// false for the errors of a consumer that has ended, and for a password that the broker has
+    /// rejected for 30 seconds.
     /// </summary>
-    public bool Temporary => !EndedMember && (Retriable || Tables.Temporary(Code));
+    public bool Temporary =>
+        !EndedMember && !PasswordOutdated && (Retriable || Tables.Temporary(Code));
 
     internal bool EndedMember { get; init; }
+
+    /// <summary>Whether the password has been wrong for so long that waiting won't help.</summary>
+    internal bool PasswordOutdated { get; init; }
 
     internal static MqException Closed(string what) =>
         new(ErrorKind.Closed, $"the {what} is closed");

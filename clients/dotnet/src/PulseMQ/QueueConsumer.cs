@@ -106,6 +106,11 @@ public sealed class QueueConsumer : IQueueConsumer
         bool inBackground,
         CancellationToken cancel)
     {
+        lock (cluster.Loop.Gate)
+        {
+            member.Inbox.Status.InBackground = inBackground;
+        }
+
         var parallel = new ParallelOptions
         {
             MaxDegreeOfParallelism = concurrency,
@@ -166,7 +171,7 @@ public sealed class QueueConsumer : IQueueConsumer
             {
                 cluster.Loop.Warn($"group {Group} could not read some jobs", e);
             }
-            catch (MqException e) when (inBackground && e.Temporary)
+            catch (MqException e) when (inBackground && member.Inbox.Status.Survives(e))
             {
                 // The member has logged the error, and keeps trying.
             }

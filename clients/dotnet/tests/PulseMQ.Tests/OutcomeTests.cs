@@ -188,6 +188,20 @@ internal static class OutcomeTests
         Assert.Equal(Code.LeaseLost, (await Assert.Fails<MqException>(await ack.Task)).Code);
     });
 
+    public static Task AnOverdueJobInATransactionIsLogged() => GroupFixture.With(1, 1, async test =>
+    {
+        var brief = TimeSpan.FromSeconds(1);
+        var worker = test.Client.CreateQueueConsumer(
+            "q", ["t"], new() { AckTimeout = brief, HandleTimeout = brief });
+        var job = (await worker.PollAsync(1, Assert.Patience))[0];
+        await Assert.Fails<IOException>(test.Client.TransactAsync(async tx =>
+        {
+            tx.Ack(job);
+            await test.Warned("longer than HandleTimeout");
+            throw new IOException();
+        }));
+    });
+
     public static Task ARejectedRenewalCancelsTheJob() => With(1, 1, async client =>
     {
         var job = (await client.CreateQueueConsumer("q", ["t"]).PollAsync(1, Assert.Patience))[0];

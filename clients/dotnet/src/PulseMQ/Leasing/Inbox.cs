@@ -212,7 +212,15 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 
         foreach (var message in overdue.Where(HasExpired).ToList())
         {
-            Lose(message, $"it ran longer than HandleTimeout ({options.HandleTimeout})");
+            var reason = $"it ran longer than HandleTimeout ({options.HandleTimeout})";
+            if (message.Transaction is not null)
+            {
+                loop.Warn(
+                    $"stopped extending the lease of {message.Record}, so it may run again unless "
+                    + $"its transaction commits: {reason}");
+            }
+
+            Lose(message, reason);
         }
 
         foreach (var message in working.Where(m => m.RenewAt.Passed && !m.Settler.Disconnected))

@@ -114,6 +114,11 @@ internal sealed class QueueMember
         }
         else if (membership is not null && absent)
         {
+            if (Inbox.Status.Failure is null)
+            {
+                cluster.Loop.Warn($"an error ended the handler loop; leaving group {join.Group}");
+            }
+
             Assigned(null);
             Inbox.Status.DropStaleErrors();
             departure = membership.Leave(false, Deadline.Never);

@@ -70,7 +70,7 @@ internal sealed class Cluster
             Options.Credentials?.Provider is not null || Options.Tls?.CertificateFile is not null;
         var mayPass =
             failure.Kind == ErrorKind.Security || (failure.Code == Code.Unauthenticated && renewable);
-        return failure.Retriable || (mayPass && Pool.HasConnected);
+        return failure.Retriable || (mayPass && Pool.HasConnected && !failure.PasswordOutdated);
     }
 
     /// <summary>Allows one warning a minute per cause, however many partitions it affects.</summary>

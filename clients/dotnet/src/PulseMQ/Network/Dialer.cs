@@ -11,6 +11,8 @@ internal sealed class Dialer(Loop loop, ClientOptions options)
 {
     private const uint Magic = 0x504D5131;
 
+    private readonly PasswordRejections rejections = new(options.PasswordPatience);
+
     public async Task<Connection> Dial(Address address)
     {
         var deadline = Deadline.After(options.ConnectTimeout);
@@ -33,6 +35,7 @@ internal sealed class Dialer(Loop loop, ClientOptions options)
             if (hello.Mechanisms.Count > 0)
             {
                 await LogIn(connection, deadline);
+                rejections.Accepted();
             }
 
             return connection;
@@ -42,9 +45,7 @@ internal sealed class Dialer(Loop loop, ClientOptions options)
             connection.Close(e);
             if (e.Code == Code.Unauthenticated)
             {
-                throw options.Credentials?.Scram is null
-                    ? e
-                    : new MqException(e.Code, "wrong user name or password");
+                throw options.Credentials?.Scram is null ? e : rejections.Rejected(e.Details);
             }
 
             var context = $"cannot connect to {address}";

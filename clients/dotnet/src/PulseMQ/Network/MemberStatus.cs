@@ -10,7 +10,11 @@ internal sealed class MemberStatus(Loop loop, Signal polls)
     private readonly List<MqException> unreported = [];
     private Deadline sessionEnd = Deadline.Never;
     private MqException? lastThrown;
-    private bool closed;
+
+    public bool Closed { get; private set; }
+
+    /// <summary>Whether the member is a hosted worker, which has no caller to get an error.</summary>
+    public bool InBackground { get; set; }
 
     public bool HasJoined => sessionEnd != Deadline.Never;
 
@@ -25,6 +29,10 @@ internal sealed class MemberStatus(Loop loop, Signal polls)
     /// the next poll.
     /// </summary>
     public bool Unattended { get; set; }
+
+    /// <summary>Returns whether the member keeps trying after an error.</summary>
+    public bool Survives(MqException failure) =>
+        failure.Temporary || (InBackground && failure is { PasswordOutdated: true, EndedMember: false });
 
     public void RenewSession(Deadline end)
     {
@@ -53,12 +61,12 @@ internal sealed class MemberStatus(Loop loop, Signal polls)
             Report(new PartitionException(partition, failure, stopped: true));
         }
 
-        if (!failure.Temporary)
+        if (!Survives(failure))
         {
             Fail(failure);
         }
 
-        return failure.Temporary;
+        return Survives(failure);
     }
 
     public void Fail(MqException failure)
@@ -85,14 +93,14 @@ internal sealed class MemberStatus(Loop loop, Signal polls)
 
     public void Close()
     {
-        closed = true;
+        Closed = true;
         polls.Pulse();
     }
 
     /// <summary>Throws the error that the next poll must return, if any.</summary>
     public void ThrowPending()
     {
-        if (closed)
+        if (Closed)
         {
             throw new MqException("cannot poll", MqException.Closed("consumer"));
         }

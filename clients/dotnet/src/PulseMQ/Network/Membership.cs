@@ -231,7 +231,7 @@ internal sealed class Membership(
     }
 
     private bool KeepsTrying(MqException failure) =>
-        !left && (cluster.Retries(failure) || (failure.Temporary && status.HasJoined));
+        !left && (cluster.Retries(failure) || (status.Survives(failure) && status.HasJoined));
 
     private async Task Pause(MqException failure, Backoff backoff, Deadline expiry)
     {

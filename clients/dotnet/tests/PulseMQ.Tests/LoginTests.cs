@@ -1,0 +1,63 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using PulseMQ.Hosting;
+using static PulseMQ.Tests.FakeCluster;
+
+namespace PulseMQ.Tests;
+
+/// <summary>A password that stays wrong ends a consumer, and other rejections don't.</summary>
+internal static class LoginTests
+{
+    private static readonly Failure Rejected = Ok with { Code = Code.Unauthenticated };
+    private static readonly Failure Invalid = Rejected with { CredentialsInvalid = true };
+    private static readonly Failure Disabled = Rejected with { PrincipalDisabled = true };
+    private static readonly ClientOptions Impatient =
+        new() { Credentials = Credentials.User("ann", "old"), PasswordPatience = TimeSpan.Zero };
+
+    public static async Task OnlyAnUnbrokenRunOfInvalidPasswordsIsPermanent()
+    {
+        var patience = TimeSpan.FromSeconds(1);
+        var rejections = Enumerable.Range(0, 4).Select(_ => new PasswordRejections(patience)).ToList();
+        Assert.True(rejections.All(each => each.Rejected(Invalid).Temporary), "expected Temporary");
+        await Task.Delay(1.1 * patience);
+        rejections[1].Accepted();
+        Assert.True(rejections[2].Rejected(Rejected).Temporary, "expected Temporary");
+        Assert.Equal("the user is disabled", rejections[3].Rejected(Disabled).Details.Text);
+        Assert.Equal([false, true, true, true], rejections.Select(each => each.Rejected(Invalid).Temporary));
+    }
+
+    public static async Task APlainConsumerGetsThePermanentError()
+    {
+        using var cluster = RejectingLogins();
+        await using var client = new MqClient(cluster.Address(1), Impatient);
+        var consumer = client.CreateConsumer();
+        await consumer.AssignAsync(new Partition("t", 0), Position.At(0));
+        var error = await Assert.Fails<MqException>(consumer.FirstAsync().AsTask());
+        Assert.True(error is { Code: Code.Unauthenticated, Temporary: false }, $"got {error}");
+    }
+
+    public static async Task AHostedWorkerThatStopsItsHostSetsTheExitCode()
+    {
+        using var cluster = RejectingLogins();
+        var builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Services.AddPulseMQ(mq => (mq.Brokers, mq.Client) = (cluster.Address(1), Impatient))
+            .AddWorker<string, Idle>("t");
+        Environment.ExitCode = 0;
+        await builder.Build().RunAsync();
+        Assert.Equal(1, Environment.ExitCode);
+    }
+
+    private static FakeCluster RejectingLogins()
+    {
+        var cluster = new FakeCluster();
+        cluster.On<HelloRequest>(r => r.Respond(Hello(r.Node) with { Mechanisms = ["SCRAM-SHA-256"] }));
+        cluster.On<AuthRequest>(request => request.Fail(Invalid));
+        return cluster;
+    }
+
+    private sealed class Idle : IJobHandler<string>
+    {
+        public Task HandleAsync(string value, QueueMessage job, CancellationToken cancel) =>
+            Task.CompletedTask;
+    }
+}
