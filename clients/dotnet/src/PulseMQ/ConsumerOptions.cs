@@ -84,7 +84,7 @@ public sealed record GroupOptions : ConsumerOptions
 
     /// <summary>
     /// Gets how long the consumer can go without polling, marking or committing before it leaves
-    /// the group. The default is 5 minutes.
+    /// the group. It also limits each call of a handler. The default is 5 minutes.
     /// </summary>
     public TimeSpan PollInterval { get; init; } = TimeSpan.FromMinutes(5);
 
@@ -92,8 +92,14 @@ public sealed record GroupOptions : ConsumerOptions
     public TimeSpan CommitInterval { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Gets whether requesting the next message marks the previous one as processed. The default is
-    /// true.
+    /// Gets how many partitions a handler processes at a time. Each partition's messages stay in
+    /// order. The default is 1.
+    /// </summary>
+    public int Concurrency { get; init; } = 1;
+
+    /// <summary>
+    /// Gets whether a message is marked as processed when its handler returns, or when you request
+    /// the next one. The default is true.
     /// </summary>
     public bool AutoMark { get; init; } = true;
 
@@ -118,6 +124,7 @@ public sealed record GroupOptions : ConsumerOptions
     internal override void Validate()
     {
         base.Validate();
+        Require.Positive(Concurrency, nameof(Concurrency));
         Require.Positive(RebalanceTimeout, nameof(RebalanceTimeout));
         Require.Positive(PollInterval, nameof(PollInterval));
         Require.Positive(CommitInterval, nameof(CommitInterval));

@@ -7,10 +7,10 @@ namespace PulseMQ;
 /// at-least-once delivery.
 /// </summary>
 /// <remarks>
-/// A message counts as processed when you request the next one, and its offset is committed in the
-/// background. Only one task may read at a time; all other members are thread-safe. Seeking or
-/// pausing an unassigned partition does nothing, because a rebalance can move a partition at any
-/// time.
+/// A message counts as processed when its handler returns, or when you request the next one. Its
+/// offset is committed in the background. Only one task may read at a time; all other members are
+/// thread-safe. Seeking or pausing an unassigned partition does nothing, because a rebalance can
+/// move a partition at any time.
 /// </remarks>
 public sealed class GroupConsumer : IGroupConsumer
 {
@@ -19,11 +19,11 @@ public sealed class GroupConsumer : IGroupConsumer
     private readonly GroupOffsets offsets;
     private readonly Handout handout;
     private readonly StreamMember member;
-    private readonly bool autoMark;
+    private readonly GroupOptions options;
 
     internal GroupConsumer(Cluster cluster, string group, string[] topics, GroupOptions options)
     {
-        (this.cluster, Group, autoMark) = (cluster, group, options.AutoMark);
+        (this.cluster, Group, this.options) = (cluster, group, options);
         var join = Membership.Request(
             GroupKind.Stream, group, topics, options.Pattern, options.SessionTimeout);
         join = join with
@@ -52,7 +52,7 @@ public sealed class GroupConsumer : IGroupConsumer
         {
             lock (cluster.Loop.Gate)
             {
-                return offsets.Where(owned => !owned.Lost);
+                return offsets.Where(owned => !owned.Lost && !offsets.Closed);
             }
         }
     }
@@ -77,7 +77,7 @@ public sealed class GroupConsumer : IGroupConsumer
     /// </summary>
     public IAsyncEnumerator<ConsumerRecord> GetAsyncEnumerator(
         CancellationToken cancellationToken = default) =>
-        autoMark
+        options.AutoMark
             ? ReadAhead.Guard(
                 cluster.Loop,
                 Read(cancellationToken),
@@ -87,22 +87,15 @@ public sealed class GroupConsumer : IGroupConsumer
             : Read(cancellationToken);
 
     /// <inheritdoc/>
-    public async Task HandleAsync(
+    public Task HandleAsync(
         Func<ConsumerRecord, CancellationToken, Task> handler, CancellationToken cancel = default)
     {
-        try
-        {
-            await foreach (var record in this.WithCancellation(cancel).ConfigureAwait(false))
-            {
-                await Telemetry.Process(record, Group, () => handler(record, cancel))
-                    .ConfigureAwait(false);
-            }
-        }
-        catch (MqException e) when (e.Temporary)
-        {
-            handout.Status.HandlerLoopEnded(e);
-            throw;
-        }
+        return options.Concurrency == 1
+            ? HandleInLoop(Process, cancel)
+            : HandleBatchesAsync(1, (records, stop) => Process(records[0], stop), cancel);
+
+        Task Process(ConsumerRecord record, CancellationToken stop) =>
+            Telemetry.Process(record, Group, () => handler(record, stop));
     }
 
     /// <inheritdoc/>
@@ -112,6 +105,16 @@ public sealed class GroupConsumer : IGroupConsumer
         HandleAsync(
             (record, stop) => handler(cluster.Options.Serializer.Decode<T>(record), record, stop),
             cancel);
+
+    /// <inheritdoc/>
+    public Task HandleBatchesAsync(
+        int max,
+        Func<IReadOnlyList<ConsumerRecord>, CancellationToken, Task> handler,
+        CancellationToken cancel = default)
+    {
+        Require.Positive(max, nameof(max));
+        return new HandlerLoop(cluster, Group, options, handout, max, handler).Run(cancel);
+    }
 
     /// <inheritdoc/>
     public void MarkProcessed(ConsumerRecord record)
@@ -125,11 +128,10 @@ public sealed class GroupConsumer : IGroupConsumer
     /// <inheritdoc/>
     public async Task CommitAsync(CancellationToken cancel = default)
     {
-        bool owned;
         List<OwnedPartition> blocked;
         lock (cluster.Loop.Gate)
         {
-            owned = handout.MarkAll();
+            handout.MarkAll();
             blocked = offsets.Active()
                 .FindAll(each => each.Committable.Offset < each.Processed.Offset);
         }
@@ -137,12 +139,10 @@ public sealed class GroupConsumer : IGroupConsumer
         await CommitMarkedAsync(cancel).ConfigureAwait(false);
         lock (cluster.Loop.Gate)
         {
-            owned &= !handout.LostUncommitted;
-        }
-
-        if (!owned)
-        {
-            throw new MqException(Code.StaleEpoch, "a partition was reassigned to another consumer");
+            if (handout.LostUncommitted)
+            {
+                throw new MqException(Code.StaleEpoch, "a partition was reassigned to another consumer");
+            }
         }
 
         if (blocked is [{ Partition: var first }, ..])
@@ -190,6 +190,32 @@ public sealed class GroupConsumer : IGroupConsumer
 
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+
+    /// <summary>Runs a handler as the body of a loop, so a commit covers its message.</summary>
+    private async Task HandleInLoop(
+        Func<ConsumerRecord, CancellationToken, Task> handler, CancellationToken cancel)
+    {
+        using var work = CancellationTokenSource.CreateLinkedTokenSource(cancel, handout.GaveUp);
+        try
+        {
+            await foreach (var record in this.WithCancellation(cancel).ConfigureAwait(false))
+            {
+                await handler(record, work.Token).ConfigureAwait(false);
+
+                // A canceled handler may have returned early.
+                handout.GaveUp.ThrowIfCancellationRequested();
+            }
+        }
+        catch (OperationCanceledException) when (work.IsCancellationRequested)
+        {
+            cancel.ThrowIfCancellationRequested();
+        }
+        catch (MqException e) when (e.Temporary)
+        {
+            handout.Status.HandlerLoopEnded(e);
+            throw;
+        }
+    }
 
     private async IAsyncEnumerator<ConsumerRecord> Read(CancellationToken cancel)
     {

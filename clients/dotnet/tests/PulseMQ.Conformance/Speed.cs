@@ -40,6 +40,9 @@ internal static class Speed
 
         await ack;
         Console.WriteLine(FormattableString.Invariant($"work {watch.Elapsed.TotalSeconds}"));
+        await worker.DisposeAsync();
+        time = await Handle(client, topic, count);
+        Console.WriteLine(FormattableString.Invariant($"handle {time.TotalSeconds}"));
     }
 
     /// <summary>Returns the time that it takes to send and flush the messages.</summary>
@@ -52,6 +55,30 @@ internal static class Speed
         }
 
         await producer.FlushAsync();
+        return watch.Elapsed;
+    }
+
+    /// <summary>Returns the time from a batch handler's first call to its last message.</summary>
+    private static async Task<TimeSpan> Handle(MqClient client, string topic, int count)
+    {
+        await using var group = client.CreateGroupConsumer("handlers", [topic]);
+        var (watch, read) = (new Stopwatch(), 0);
+        await group.HandleBatchesAsync(1000, (records, cancel) =>
+        {
+            if (read == 0)
+            {
+                watch.Start();
+            }
+
+            read += records.Count;
+            if (read >= count)
+            {
+                watch.Stop();
+                _ = group.CloseAsync(TimeSpan.FromSeconds(25));
+            }
+
+            return Task.CompletedTask;
+        });
         return watch.Elapsed;
     }
 }

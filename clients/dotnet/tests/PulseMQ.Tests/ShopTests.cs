@@ -8,22 +8,43 @@ internal static class ShopTests
     public static async Task OrdersAreBilled()
     {
         using var broker = await TestBroker.StartAsync();
-        var address = broker.Address;
+        using var host = new CancellationTokenSource();
+        var (address, stopping) = (broker.Address, host.Token);
 
         await using var client = await MqClient.ConnectAsync(address);
         await client.Admin.CreateTopicAsync(new("orders", Partitions: 4));
         var producer = client.CreateProducer();
         await producer.SendAsync("orders", "2 books", key: "customer-7");
 
-        var billing = client.CreateGroupConsumer("billing", ["orders"]);
-        await foreach (var order in billing)
+        var rows = 0;
+        var running = Task.WhenAll(Bill(), Archive());
+        await Assert.Eventually(() => rows == 1, "expected the order to be archived");
+        while ((await client.Admin.GetGroupOffsetsAsync("billing")).All(each => each.Committed < 1))
         {
-            Console.WriteLine($"{order.KeyText} ordered {order.Text}");
-            await billing.CommitAsync();
-            break;
+            await Task.Delay(20);
         }
 
-        Assert.Equal(1, (await client.Admin.GetGroupOffsetsAsync("billing")).Single().Committed);
+        await host.CancelAsync();
+        await running;
+        Assert.Equal(1, (await client.Admin.GetGroupOffsetsAsync("archive")).Single().Committed);
+
+        async Task Bill()
+        {
+            await using var billing = client.CreateGroupConsumer("billing", ["orders"], new() { Concurrency = 4 });
+            using var stop = stopping.Register(() => billing.CloseAsync(TimeSpan.FromSeconds(25)));
+            await billing.HandleAsync(
+                (order, cancel) => Console.Out.WriteLineAsync($"{order.KeyText} ordered {order.Text}"));
+        }
+
+        async Task Archive()
+        {
+            await using var archive = client.CreateGroupConsumer("archive", ["orders"]);
+            using var stop = stopping.Register(() => archive.CloseAsync(TimeSpan.FromSeconds(25)));
+            await archive.HandleBatchesAsync(100, (orders, cancel) => InsertRows(orders, cancel));
+        }
+
+        Task InsertRows(IReadOnlyList<ConsumerRecord> orders, CancellationToken cancel) =>
+            Task.Run(() => rows += orders.Count, cancel);
     }
 
     public static async Task EmailsAreRetriedAndReplayed()
@@ -124,7 +145,7 @@ internal static class ShopTests
             File.ReadAllText("tests/PulseMQ.Tests/ShopTests.cs")
             + File.ReadAllText("tests/PulseMQ.Tests/HostingTests.cs"));
         var blocks = File.ReadAllText("README.md").Split("```csharp")[1..];
-        Assert.Equal(5, blocks.Length);
+        Assert.Equal(6, blocks.Length);
 
         // A complete program's directives, statements and types are in different places here.
         var parts = blocks.SelectMany(block => block.Split("```")[0].Split("\n\n"))

@@ -6,6 +6,9 @@ internal sealed class Fetcher
     private readonly Dictionary<Partition, Cursor> cursors = [];
     private readonly Queue<Cursor> ready = new();
     private readonly HashSet<Cursor> paused = [];
+
+    // The partitions that have a running handler call. They outlast their cursors.
+    private readonly HashSet<Partition> reserved = [];
     private readonly Cluster cluster;
     private long bytes;
 
@@ -147,7 +150,7 @@ internal sealed class Fetcher
     {
         while (into.Count < max && ready.TryPeek(out var cursor))
         {
-            if (cursor.Paused)
+            if (cursor.Paused || (reserved.Count > 0 && reserved.Contains(cursor.Partition)))
             {
                 ready.Dequeue().Queued = false;
             }
@@ -199,6 +202,56 @@ internal sealed class Fetcher
         }
 
         return into.Count > 0;
+    }
+
+    /// <summary>
+    /// Adds the buffered records of one partition, and skips that partition until it is released.
+    /// </summary>
+    public bool TakeAndReserve(List<ConsumerRecord> into, Func<Partition, int> limitOf)
+    {
+        if (!Take(into, 1))
+        {
+            return false;
+        }
+
+        var cursor = cursors[into[0].Partition];
+        for (var max = limitOf(cursor.Partition); into.Count < max;)
+        {
+            if (cursor.Buffer.Decoded.TryDequeue(out var record))
+            {
+                into.Add(record);
+                cursor.Given = Place.After(record);
+                Advance(cursor);
+            }
+            else if (cursor.Buffer.Next is not null)
+            {
+                Decode(cursor, cursor.Buffer.OpenNext());
+            }
+            else
+            {
+                break;
+            }
+        }
+
+        // The partitions take turns.
+        if (ready.Peek() == cursor)
+        {
+            ready.Enqueue(ready.Dequeue());
+        }
+
+        reserved.Add(cursor.Partition);
+        return true;
+    }
+
+    public void Release(Partition partition)
+    {
+        reserved.Remove(partition);
+        if (cursors.TryGetValue(partition, out var cursor))
+        {
+            Enqueue(cursor);
+        }
+
+        Changed.Pulse();
     }
 
     public void Close()

@@ -26,7 +26,7 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
     /// <summary>Returns the staged offset if it is new to the transaction.</summary>
     public StagedOffset? Claim(Transaction transaction, ConsumerRecord record)
     {
-        if (!offsets.Owned.TryGetValue(record.Partition, out var owned) || owned.Lost)
+        if (!offsets.Owned.TryGetValue(record.Partition, out var owned) || owned.Lost || offsets.Closed)
         {
             throw new MqException(
                 Code.StaleEpoch,
@@ -170,7 +170,7 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
             return true;
         }
 
-        if (owned.Staged is not null || owned.OutcomeUnknown)
+        if (owned.Staged is not null || owned.OutcomeUnknown || owned.Call is not null)
         {
             return false;
         }

@@ -19,6 +19,12 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
 
     public bool NeedsCommit => !Lost && Committable.Offset > Committed;
 
+    /// <summary>Whether no commit covers some record that the application was given.</summary>
+    public bool HasUncommitted => Given.Offset > Committed;
+
+    /// <summary>The handler call that is running, if there is one.</summary>
+    public HandlerCall? Call { get; set; }
+
     /// <summary>Somebody else has it.</summary>
     public bool Lost { get; set; }
 
@@ -54,7 +60,18 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
             && Processed.Offset <= Committed
             && this is { Staged: null, Aborted: null, OutcomeUnknown: false };
 
-    public void MarkGiven() => Processed = Given.Offset >= 0 ? Given : Processed;
+    /// <summary>Marks the records that were given, except those of a running call.</summary>
+    public void MarkGiven()
+    {
+        if (Call is { Before: var before } && before.Offset < Given.Offset)
+        {
+            Processed = before.Offset > Processed.Offset ? before : Processed;
+        }
+        else if (Given.Offset >= 0)
+        {
+            Processed = Given;
+        }
+    }
 
     /// <summary>Counts a gap as processed as soon as the records before it are.</summary>
     public void AddGap(long from, Place to)
@@ -111,6 +128,17 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
 
     public Dictionary<Partition, OwnedPartition> Owned { get; } = [];
 
+    /// <summary>
+    /// Whether the member has ended. Its last partitions stay in Owned, so that the application can
+    /// still commit them with their owner epochs.
+    /// </summary>
+    public bool Closed { get; set; }
+
+    /// <summary>
+    /// Whether the application has marked or committed, or a partition had a committed offset.
+    /// </summary>
+    public bool KnownToCommit { get; set; }
+
     public List<Partition> Where(Func<OwnedPartition, bool> condition) =>
         [.. Owned.Values.Where(condition).Select(each => each.Partition)];
 
@@ -139,6 +167,7 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
     public async Task<OwnedPartition> TakeOver(Ownership ownership, Position start)
     {
         var found = await FetchOnce(ownership);
+        KnownToCommit |= found.Offset >= 0;
 
         // The start is committed: else the next owner would begin at a later "latest".
         var place = found.Offset >= 0 || start == Position.Earliest
@@ -204,6 +233,12 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
         {
             throw new MqException(
                 ErrorKind.Timeout, "a partition is still unavailable after a timeout", e);
+        }
+
+        if (Closed && Where(each => each.Lost && each.Processed.Offset > each.Committed) is [var lost, ..])
+        {
+            throw new MqException(
+                Code.StaleEpoch, $"cannot commit {lost}: the consumer is closed and has given it up");
         }
     }
 

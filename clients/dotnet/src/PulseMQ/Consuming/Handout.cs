@@ -1,11 +1,22 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace PulseMQ.Consuming;
 
 /// <summary>Hands a member's records to the application, and knows which it works on.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The source has no timer or wait handle.")]
 internal sealed class Handout(
     Loop loop, Fetcher fetcher, GroupOffsets offsets, bool autoMark, PollLimit limit)
 {
+    private static readonly TimeSpan IdleAfter = TimeSpan.FromSeconds(1);
+
+    // Like AtHand, but a close keeps them, because a later commit still covers their records.
+    private readonly List<OwnedPartition> lastPolled = [];
+    private readonly HashSet<HandlerCall> calls = [];
+    private readonly CancellationTokenSource gaveUp = new();
     private TimeSpan activeAt = Deadline.Now;
-    private bool polling;
+    private TimeSpan? pollingSince;
+    private TimeSpan? idleAt;
+    private bool handling;
 
     public Loop Loop => loop;
 
@@ -23,59 +34,146 @@ internal sealed class Handout(
     public bool Withheld { get; set; }
 
     /// <summary>Whether a partition of the last poll was lost before it was committed.</summary>
-    public bool LostUncommitted =>
-        AtHand.Any(owned => owned.Lost && owned.Processed.Offset > owned.Committed);
+    public bool LostUncommitted => lastPolled.Exists(owned => owned.Lost && owned.HasUncommitted);
 
-    public TimeSpan Absence => polling ? TimeSpan.Zero : Deadline.Now - activeAt;
+    /// <summary>Canceled when a close stops waiting for a handler or a loop.</summary>
+    public CancellationToken GaveUp => gaveUp.Token;
+
+    public bool HasCalls => calls.Count > 0;
+
+    /// <summary>Whether a close has to wait for a handler or a loop.</summary>
+    public bool IsWorking =>
+        !gaveUp.IsCancellationRequested && (HasCalls || (Enumerating && AtHand.Count > 0));
+
+    /// <summary>The age of the oldest running call, or else the time since the last read.</summary>
+    public TimeSpan Absence =>
+        HasCalls ? Deadline.Now - calls.Min(call => call.StartedAt)
+            : pollingSince is null ? Deadline.Now - activeAt
+            : TimeSpan.Zero;
 
     public async ValueTask<List<ConsumerRecord>> Poll(
         int max, Deadline deadline, CancellationToken cancel)
     {
         lock (loop.Gate)
         {
-            if (polling)
-            {
-                throw new InvalidOperationException("Another task is already polling this consumer.");
-            }
-
-            foreach (var owned in autoMark ? AtHand : [])
-            {
-                owned.MarkGiven();
-            }
-
-            Abandon();
+            FinishLastPoll();
             max = Math.Min(max, limit.Next());
-            polling = true;
-            Status.Unattended = false;
+            pollingSince = Deadline.Now;
         }
 
         List<ConsumerRecord> records = [];
         try
         {
-            await fetcher.Changed.Until(() => Take(records, max), deadline, cancel)
-                .ConfigureAwait(false);
+            await Read(() => TakeForPoll(records, max), deadline, cancel).ConfigureAwait(false);
             return records;
-        }
-        catch (PartitionException gap) when (!gap.Stopped)
-        {
-            // If this commit fails, the periodic or final commit covers the gap.
-            await loop.Run(() => offsets.CommitGap(gap.Partition), cancel)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            throw;
         }
         finally
         {
             lock (loop.Gate)
             {
                 limit.Returned(records.Count);
-                (polling, activeAt) = (false, Deadline.Now);
+                EndRead();
             }
         }
     }
 
+    /// <summary>Reserves the consumer for a handler loop, whose start counts as a read.</summary>
+    public void BeginHandling()
+    {
+        lock (loop.Gate)
+        {
+            if (Enumerating)
+            {
+                throw new InvalidOperationException("Another loop is already reading this consumer.");
+            }
+
+            FinishLastPoll();
+            limit.Returned(0);
+            handling = true;
+        }
+    }
+
+    public void EndHandling()
+    {
+        lock (loop.Gate)
+        {
+            handling = false;
+        }
+    }
+
+    /// <summary>Waits for the records of a partition that has no running call.</summary>
+    public async ValueTask<HandlerCall> BeginCall(Func<Partition, int> limitOf, CancellationToken stop)
+    {
+        lock (loop.Gate)
+        {
+            pollingSince = Deadline.Now;
+        }
+
+        HandlerCall? call = null;
+        try
+        {
+            await Read(() => (call = TakeForCall(limitOf, stop)) is not null, Deadline.Never, stop)
+                .ConfigureAwait(false);
+            return call!;
+        }
+        finally
+        {
+            lock (loop.Gate)
+            {
+                EndRead();
+            }
+        }
+    }
+
+    /// <summary>Finishes a call's records, or makes the unmarked ones come again.</summary>
+    public void EndCall(HandlerCall call, bool succeeded)
+    {
+        var owned = call.Owned;
+        (owned.Call, activeAt) = (null, Deadline.Now);
+        calls.Remove(call);
+        if (succeeded && !call.IsCanceled)
+        {
+            if (autoMark)
+            {
+                owned.MarkGiven();
+            }
+        }
+        else if (!owned.Lost)
+        {
+            // An open transaction decides whether its records come again.
+            var finished = Math.Max(owned.Processed.Offset, owned.Staged?.Next.Offset ?? 0);
+            var first = Math.Max(call.FirstOffset, finished);
+            if (first < owned.Given.Offset)
+            {
+                MoveTo(owned.Partition, new(first));
+            }
+        }
+        else if (call.FirstOffset < owned.Given.Offset)
+        {
+            owned.Given = call.Before;
+        }
+
+        fetcher.Release(owned.Partition);
+    }
+
+    /// <summary>Cancels the running handlers, because a close has stopped waiting for them.</summary>
+    public void GiveUp()
+    {
+        foreach (var call in calls)
+        {
+            call.Cancel();
+        }
+
+        Loop.Forget(gaveUp.CancelAsync());
+    }
+
+    /// <summary>Returns whether a read has been pending for a second at or after a time.</summary>
+    public bool WasIdleSince(TimeSpan time) =>
+        idleAt >= time || Deadline.Now - pollingSince >= IdleAfter;
+
     public void Mark(ConsumerRecord record)
     {
-        activeAt = Deadline.Now;
+        (activeAt, offsets.KnownToCommit) = (Deadline.Now, true);
         if (Unprocessed(record) is { } owned)
         {
             owned.Processed = Place.After(record);
@@ -99,16 +197,14 @@ internal sealed class Handout(
         }
     }
 
-    /// <summary>Marks all that was handed out; false if some that is at hand has moved.</summary>
-    public bool MarkAll()
+    /// <summary>Marks all records that were handed out, except those of running calls.</summary>
+    public void MarkAll()
     {
-        activeAt = Deadline.Now;
+        (activeAt, offsets.KnownToCommit) = (Deadline.Now, true);
         foreach (var owned in offsets.Active())
         {
             owned.MarkGiven();
         }
-
-        return !AtHand.Any(owned => owned.Lost);
     }
 
     /// <summary>A loop was left: its record comes again, unless it is marked.</summary>
@@ -123,6 +219,7 @@ internal sealed class Handout(
         }
 
         Enumerating = false;
+        lastPolled.Clear();
         Abandon();
     }
 
@@ -170,15 +267,97 @@ internal sealed class Handout(
             ? owned
             : null;
 
-    private bool Take(List<ConsumerRecord> records, int max)
+    /// <summary>Starts a read, which finishes the last poll's records with AutoMark.</summary>
+    private void FinishLastPoll()
+    {
+        if (handling)
+        {
+            throw new InvalidOperationException(
+                "A handler is already running on this consumer. To process partitions in parallel, "
+                + "set Concurrency.");
+        }
+
+        if (pollingSince is not null)
+        {
+            throw new InvalidOperationException("Another task is already polling this consumer.");
+        }
+
+        foreach (var owned in autoMark ? AtHand : [])
+        {
+            owned.MarkGiven();
+        }
+
+        Abandon();
+        lastPolled.Clear();
+        Status.Unattended = false;
+    }
+
+    private async ValueTask Read(Func<bool> take, Deadline deadline, CancellationToken cancel)
+    {
+        try
+        {
+            await fetcher.Changed.Until(take, deadline, cancel).ConfigureAwait(false);
+        }
+        catch (PartitionException gap) when (!gap.Stopped)
+        {
+            // If this commit fails, the periodic or final commit covers the gap.
+            await loop.Run(() => offsets.CommitGap(gap.Partition), cancel)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw;
+        }
+    }
+
+    private void EndRead()
+    {
+        activeAt = Deadline.Now;
+        idleAt = activeAt - pollingSince >= IdleAfter ? activeAt : idleAt;
+        pollingSince = null;
+    }
+
+    private bool TakeForPoll(List<ConsumerRecord> records, int max)
+    {
+        if (!Take(() => fetcher.Take(records, max)))
+        {
+            return false;
+        }
+
+        foreach (var record in records)
+        {
+            var owned = offsets.Owned[record.Partition];
+            Give(owned, record);
+            if (AtHand.Add(owned))
+            {
+                lastPolled.Add(owned);
+            }
+        }
+
+        return true;
+    }
+
+    private HandlerCall? TakeForCall(Func<Partition, int> limitOf, CancellationToken stop)
+    {
+        // Checked under the gate, so that a failed call's records start no second call.
+        stop.ThrowIfCancellationRequested();
+        List<ConsumerRecord> records = [];
+        if (!Take(() => fetcher.TakeAndReserve(records, limitOf)))
+        {
+            return null;
+        }
+
+        var owned = offsets.Owned[records[0].Partition];
+        var call = owned.Call = new(owned, records, owned.Given);
+        calls.Add(call);
+        Give(owned, records[0]);
+        Give(owned, records[^1]);
+        return call;
+    }
+
+    private bool Take(Func<bool> takeBuffered)
     {
         Status.ThrowPending();
         try
         {
-            if (Withheld || Status.SessionExpired || !Acks.Rewind() || !fetcher.Take(records, max))
-            {
-                return false;
-            }
+            return !Withheld && !Status.SessionExpired && Acks.Rewind() && takeBuffered();
         }
         catch (PartitionException gap) when (gap.Next is { } next)
         {
@@ -190,20 +369,16 @@ internal sealed class Handout(
             Status.Fail(e);
             throw;
         }
+    }
 
-        foreach (var record in records)
+    private static void Give(OwnedPartition owned, ConsumerRecord record)
+    {
+        if (record.Offset < owned.Resume.Offset)
         {
-            var owned = offsets.Owned[record.Partition];
-            if (record.Offset < owned.Resume.Offset)
-            {
-                // The log was truncated, or the reader was reset to an earlier offset.
-                (owned.Resume, owned.AckFrom) = (new(record.Offset), record.Offset);
-            }
-
-            owned.Given = Place.After(record);
-            AtHand.Add(owned);
+            // The log was truncated, or the reader was reset to an earlier offset.
+            (owned.Resume, owned.AckFrom) = (new(record.Offset), record.Offset);
         }
 
-        return true;
+        owned.Given = Place.After(record);
     }
 }

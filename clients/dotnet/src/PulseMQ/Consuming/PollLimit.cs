@@ -7,13 +7,18 @@ namespace PulseMQ.Consuming;
 internal sealed class PollLimit(TimeSpan interval)
 {
     private int limit = int.MaxValue;
-    private int count;
+    private int returned;
     private TimeSpan returnedAt;
 
+    public int Current => limit;
+
     /// <summary>Returns the limit for a poll that starts now.</summary>
-    public int Next()
+    public int Next() => After(returned, Deadline.Now - returnedAt);
+
+    /// <summary>Adapts the limit to the time that a batch took, and returns it.</summary>
+    public int After(int count, TimeSpan took)
     {
-        var intervals = (Deadline.Now - returnedAt) / interval;
+        var intervals = took / interval;
         if (count > 0 && intervals > 1)
         {
             limit = Math.Max(1, (int)(count / intervals / 4));
@@ -26,5 +31,5 @@ internal sealed class PollLimit(TimeSpan interval)
         return limit;
     }
 
-    public void Returned(int records) => (count, returnedAt) = (records, Deadline.Now);
+    public void Returned(int records) => (returned, returnedAt) = (records, Deadline.Now);
 }

@@ -63,6 +63,14 @@ internal sealed class StreamMember(
             closeBy ??= Deadline.After(Deadline.CloseTimeout);
             await DropLost();
             failure = await Revoke(offsets.Where(_ => true), closeBy.Value);
+
+            // The revoke callback may have discarded records, so no later commit may cover them.
+            if (options.OnRevoked is not null)
+            {
+                Assigned(null);
+            }
+
+            offsets.Closed = true;
         }
         catch (Exception e)
         {
@@ -81,9 +89,15 @@ internal sealed class StreamMember(
     public async Task<MqException?> Close(Deadline deadline, bool waitForApplication)
     {
         handout.Status.Close();
-        await fetcher.Changed.Until(
-            () => !waitForApplication || !handout.Enumerating || handout.AtHand.Count == 0,
-            deadline);
+        await fetcher.Changed.Until(() => !waitForApplication || !handout.IsWorking, deadline);
+        if (handout.IsWorking)
+        {
+            cluster.Loop.Warn(
+                $"closing a consumer of group {join.Group} while it is processing messages; "
+                + "the next consumer repeats them");
+            handout.GiveUp();
+        }
+
         handout.Abandon();
         closeBy ??= deadline;
         changed.Pulse();
@@ -100,7 +114,7 @@ internal sealed class StreamMember(
     private void Assigned(Assignment? next)
     {
         assignment = next;
-        if (next is null)
+        if (next is null && !offsets.Closed)
         {
             foreach (var owned in offsets.Owned.Values)
             {
@@ -114,6 +128,7 @@ internal sealed class StreamMember(
     private void Lose(OwnedPartition owned)
     {
         owned.Lost = true;
+        owned.Call?.Cancel();
         fetcher.Remove(owned.Partition);
     }
 
@@ -128,8 +143,8 @@ internal sealed class StreamMember(
         }
         else if (membership is not null && absent)
         {
-            var reason = handout.Status.Unattended
-                ? "an error ended the handler loop"
+            var reason = handout.Status.Unattended ? "an error ended the handler loop"
+                : handout.HasCalls ? $"a handler did not return within PollInterval ({options.PollInterval})"
                 : $"no poll for {options.PollInterval}";
             cluster.Loop.Warn($"{reason}; leaving group {join.Group}");
             await Commit(default);
@@ -143,14 +158,26 @@ internal sealed class StreamMember(
     private Task DropLost()
     {
         var lost = offsets.Where(owned => owned.Lost);
-        lost.ForEach(Forget);
+        Forget(lost);
         return Tell(options.OnLost, lost);
     }
 
-    private void Forget(Partition partition)
+    private void Forget(List<Partition> partitions)
     {
-        Lose(offsets.Owned[partition]);
-        offsets.Owned.Remove(partition);
+        var repeated = partitions.FindAll(each => offsets.Owned[each].HasUncommitted);
+        if (repeated is [var first, ..] && (options.AutoMark || offsets.KnownToCommit))
+        {
+            var others = repeated.Count > 1 ? $" and {repeated.Count - 1} more" : "";
+            cluster.Loop.Warn(
+                "a partition has moved before its messages were committed; its next consumer "
+                + $"repeats them (group {join.Group}, {first}{others})");
+        }
+
+        foreach (var partition in partitions)
+        {
+            Lose(offsets.Owned[partition]);
+            offsets.Owned.Remove(partition);
+        }
     }
 
     private async Task<Assignment?> Apply()
@@ -164,6 +191,7 @@ internal sealed class StreamMember(
         var leaving =
             offsets.Where(each => !each.Lost && !target.Partitions.Contains(each.Ownership));
         await Revoke(leaving, Deadline.After(0.75 * options.RebalanceTimeout));
+        Forget(leaving);
         target.Applied();
         takingOver.IntersectWith(target.Partitions);
         var missing = target.Partitions.Where(each => !offsets.Owned.ContainsKey(each.Partition));
@@ -185,16 +213,45 @@ internal sealed class StreamMember(
         }
 
         partitions.ForEach(fetcher.Remove);
-        await fetcher.Changed.Until(() => !partitions.Any(IsInProgress), deadline);
+        var began = Deadline.Now;
+        while (!IsReady() && !deadline.Passed)
+        {
+            // Nothing signals a mark, or a read that has become idle.
+            await fetcher.Changed.Until(IsReady, deadline.AtMost(Tick));
+        }
+
+        partitions.ForEach(CancelCall);
         await Tell(options.OnRevoked, partitions);
-        var failure = await Commit(deadline, [.. partitions]);
-        partitions.ForEach(Forget);
-        return failure;
+        return await Commit(deadline, [.. partitions]);
+
+        bool IsReady() =>
+            !partitions.Any(IsInProgress)
+                && (!partitions.Any(AwaitsCommit) || handout.WasIdleSince(began));
     }
+
+    private void CancelCall(Partition partition)
+    {
+        if (offsets.Owned[partition].Call is { IsCanceled: false } call)
+        {
+            cluster.Loop.Warn(
+                $"a handler of group {join.Group} did not return in time; the next consumer of "
+                + $"{partition} repeats its messages from offset {call.FirstOffset}");
+            call.Cancel();
+        }
+    }
+
+    /// <summary>Whether a rebalance waits for the application to mark or commit a partition.</summary>
+    private bool AwaitsCommit(Partition partition) =>
+        options is { AutoMark: false, OnRevoked: null }
+            && offsets.KnownToCommit
+            && closeBy is null
+            && offsets.Owned[partition] is { Lost: false } owned
+            && owned.Processed.Offset < owned.Given.Offset;
 
     /// <summary>A rebalance waits for an open transaction, but closing does not.</summary>
     private bool IsInProgress(Partition partition) =>
         handout.AtHand.Contains(offsets.Owned[partition])
+            || offsets.Owned[partition].Call is { IsCanceled: false }
             || (closeBy is null && offsets.Owned[partition].Staged is not null);
 
     private bool IsAssigned(Ownership ownership) =>

@@ -25,8 +25,14 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
 
     /// <summary>
     /// Calls the handler for each message, inside an activity that continues the sender's trace.
-    /// If a temporary error ends this call, the consumer leaves its group until you read again.
+    /// If the handler throws, so does this call, and the message is redelivered.
     /// </summary>
+    /// <remarks>
+    /// With a <c>Concurrency</c> above 1, it works like <see cref="HandleBatchesAsync"/>. Otherwise,
+    /// it works like a loop: a commit includes the running handler's message, and any error from a
+    /// read ends this call. After a temporary error, the consumer leaves its group until you read
+    /// again.
+    /// </remarks>
     Task HandleAsync(
         Func<ConsumerRecord, CancellationToken, Task> handler, CancellationToken cancel = default);
 
@@ -39,12 +45,31 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
         CancellationToken cancel = default);
 
     /// <summary>
+    /// Calls the handler with up to <c>max</c> buffered messages of one partition, until the
+    /// consumer is closed. Up to <c>Concurrency</c> partitions run at a time. If a handler throws,
+    /// this call waits for the other handlers and throws, and the whole batch is redelivered.
+    /// </summary>
+    /// <remarks>
+    /// Temporary errors, skipped offsets and deleted topics are only logged. A commit never includes
+    /// a running batch. The handler's token is canceled with <c>cancel</c>, when the partition moves
+    /// to another consumer, or when a close runs out of time.
+    /// </remarks>
+    Task HandleBatchesAsync(
+        int max,
+        Func<IReadOnlyList<ConsumerRecord>, CancellationToken, Task> handler,
+        CancellationToken cancel = default) =>
+        throw new NotSupportedException($"{GetType().Name} does not implement HandleBatchesAsync.");
+
+    /// <summary>
     /// Marks this message and all earlier ones in its partition as processed, so the next commit
     /// includes them.
     /// </summary>
     void MarkProcessed(ConsumerRecord record);
 
-    /// <summary>Commits every message returned so far.</summary>
+    /// <summary>
+    /// Commits every message returned so far, even after a close. It throws <c>StaleEpoch</c> if
+    /// another consumer has taken over a partition of the last poll, or of a closed consumer.
+    /// </summary>
     /// <remarks>
     /// After a commit times out on an offline partition, later commits store the offsets of the
     /// healthy partitions and report the timeout without waiting again.
@@ -69,8 +94,9 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
     void Resume(Partition partition);
 
     /// <summary>
-    /// Waits for the loop to finish its current message, then commits and leaves the group. It
-    /// throws if the commit fails. Do not await it from inside the loop.
+    /// Waits for the running handlers or the loop's current message, then commits and leaves the
+    /// group. At the timeout, it cancels the handlers' tokens. It throws if the commit fails. Do not
+    /// await it from inside a handler or the loop.
     /// </summary>
     Task CloseAsync(TimeSpan timeout);
 }

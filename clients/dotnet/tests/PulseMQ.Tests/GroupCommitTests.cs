@@ -1,0 +1,117 @@
+using static PulseMQ.Tests.GroupFixture;
+
+namespace PulseMQ.Tests;
+
+/// <summary>A commit stores what it covers or fails, and a handover waits for it.</summary>
+internal static class GroupCommitTests
+{
+    private static readonly GroupOptions Manual = new() { AutoMark = false };
+
+    public static Task ACommitAfterACloseIsStored() => With(1, 2, async test =>
+    {
+        foreach (var (options, before) in new[] { (new GroupOptions(), 0), (Manual, 1) })
+        {
+            var group = test.Join(options);
+            await group.PollAsync(1, Assert.Patience);
+            await group.CloseAsync(Assert.Patience);
+            Assert.Equal([], group.Assignment);
+            Assert.Equal(before, await test.Committed(), "after the close:");
+            await group.CommitAsync();
+            Assert.Equal(before + 1, await test.Committed(), "after the commit:");
+        }
+    });
+
+    public static Task ACommitAfterATakeoverKeepsFailing() => With(1, 1, async test =>
+    {
+        var group = test.Join(Manual);
+        await group.PollAsync(1, Assert.Patience);
+        await group.PollAsync(1, TimeSpan.Zero);
+        await group.CloseAsync(Assert.Patience);
+        await test.Join().PollAsync(1, Assert.Patience);
+        await AssertStale(group.CommitAsync());
+        await AssertStale(group.CommitAsync());
+        await AssertStale(group.CommitMarkedAsync());
+    });
+
+    public static Task ACommitAfterARevokeCallbackFailsIfItHasNewOffsets() => With(1, 1, async test =>
+    {
+        var discarding = test.Join(new() { OnRevoked = (_, _) => Task.CompletedTask });
+        await discarding.PollAsync(1, Assert.Patience);
+        await discarding.CloseAsync(Assert.Patience);
+        await AssertStale(discarding.CommitAsync());
+        Assert.Equal(0, await test.Committed());
+
+        var committing = test.Join(new() { OnRevoked = (group, _) => group.CommitAsync() });
+        await committing.PollAsync(1, Assert.Patience);
+        await committing.CloseAsync(Assert.Patience);
+        await committing.CommitAsync();
+        Assert.Equal(1, await test.Committed());
+    });
+
+    public static Task ACommitAfterTheClientHasClosedFails() => With(1, 1, async test =>
+    {
+        var group = test.Join();
+        await group.PollAsync(1, Assert.Patience);
+        await test.Client.DisposeAsync();
+        Assert.Equal(ErrorKind.Closed, (await Assert.Fails<MqException>(group.CommitAsync())).Kind);
+    });
+
+    public static Task ARebalanceWaitsForAManualCommit() => With(2, 1, async test =>
+    {
+        var group = await ReadBothPartitions(test);
+        var second = test.Join();
+
+        // The partition would move within these short polls if the rebalance didn't wait.
+        for (var i = 0; i < 15; i++)
+        {
+            await group.PollAsync(1, TimeSpan.FromMilliseconds(100));
+        }
+
+        await group.CommitAsync();
+        Assert.Equal(2, await test.Committed());
+        await Assert.Eventually(() => second.Assignment.Count == 1, "expected a partition to move");
+    });
+
+    public static Task AnIdlePollEndsTheWaitWithAWarning() => With(2, 1, async test =>
+    {
+        var group = await ReadBothPartitions(test);
+        Loop.Forget(group.PollAsync(1, Assert.Patience).AsTask());
+        Assert.Equal(1, (await test.Join().PollAsync(1, TimeSpan.FromSeconds(30))).Count);
+        await test.Warned("has moved before its messages were committed");
+    });
+
+    public static Task AGroupThatNeverCommitsDelaysNoRebalance() => With(2, 1, async test =>
+    {
+        var group = test.Join(Manual with { RebalanceTimeout = TimeSpan.FromMinutes(5) });
+        await group.Take(2).ToListAsync();
+        Assert.Equal(1, (await test.Join().PollAsync(1, TimeSpan.FromSeconds(30))).Count);
+    });
+
+    public static Task ACloseCancelsAHandlerAtItsTimeout() => With(1, 1, async test =>
+    {
+        var (group, started) = (test.Join(), Gate());
+        var handling = group.HandleAsync(async (_, cancel) =>
+        {
+            started.SetResult();
+            await Task.WhenAny(Task.Delay(Timeout.Infinite, cancel));
+        });
+        await started.Task;
+        await group.CloseAsync(TimeSpan.Zero);
+        await handling.WaitAsync(TimeSpan.FromSeconds(20));
+        await group.CommitAsync();
+        Assert.Equal(0, await test.Committed());
+        await test.Warned("while it is processing messages");
+    });
+
+    private static async Task<GroupConsumer> ReadBothPartitions(GroupFixture test)
+    {
+        var group = test.Join(Manual with { RebalanceTimeout = TimeSpan.FromMinutes(5) });
+        await group.CommitAsync();
+        await group.PollAsync(1, Assert.Patience);
+        await group.PollAsync(1, Assert.Patience);
+        return group;
+    }
+
+    private static async Task AssertStale(Task commit) =>
+        Assert.Equal(Code.StaleEpoch, (await Assert.Fails<MqException>(commit)).Code);
+}

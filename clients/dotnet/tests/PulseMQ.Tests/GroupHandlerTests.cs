@@ -1,0 +1,217 @@
+using System.Collections.Concurrent;
+using static PulseMQ.Tests.GroupFixture;
+
+namespace PulseMQ.Tests;
+
+/// <summary>Only a handler's successful return finishes its messages.</summary>
+internal static class GroupHandlerTests
+{
+    private static readonly GroupOptions Two = new() { Concurrency = 2 };
+
+    public static Task AFailedMessageIsRedeliveredAndNotCommitted() => With(1, 5, async test =>
+    {
+        var group = test.Join(Two);
+        List<long> offsets = [];
+        for (var loop = 0; loop < 2; loop++)
+        {
+            await Assert.Fails<IOException>(group.HandleAsync((record, _) =>
+            {
+                offsets.Add(record.Offset);
+                return record.Offset == 3 ? throw new IOException() : Task.CompletedTask;
+            }));
+        }
+
+        Assert.Equal([0, 1, 2, 3, 3], offsets);
+        await group.CloseAsync(Assert.Patience);
+        await group.CommitAsync();
+        Assert.Equal(3, await test.Committed());
+    });
+
+    public static Task AFailedBatchIsRedeliveredWhole() => With(1, 5, async test =>
+    {
+        var group = test.Join();
+        List<long> offsets = [];
+        for (var loop = 0; loop < 2; loop++)
+        {
+            await Assert.Fails<IOException>(group.HandleBatchesAsync(3, async (records, cancel) =>
+            {
+                offsets.AddRange(records.Select(record => record.Offset));
+                await group.CommitAsync(cancel);
+                throw new IOException();
+            }));
+        }
+
+        Assert.Equal([0, 1, 2, 0, 1, 2], offsets);
+        await group.CloseAsync(Assert.Patience);
+        Assert.Equal(0, await test.Committed());
+    });
+
+    public static Task PartitionsTakeTurns() => With(2, 50, async test =>
+    {
+        var group = test.Join();
+        await group.FirstAsync();
+        List<int> partitions = [];
+        await group.HandleBatchesAsync(1, async (records, cancel) =>
+        {
+            partitions.Add(records[0].Partition.Number);
+            await Task.Delay(partitions.Distinct().Count() == 1 ? 100 : 0, cancel);
+            if (partitions.Count == 100)
+            {
+                _ = group.CloseAsync(Assert.Patience);
+            }
+        });
+        var afterBothBegan = partitions.SkipWhile(each => each == partitions[0]).Take(10).ToList();
+        Assert.Equal(5, afterBothBegan.Count(each => each == 0));
+        Assert.Equal(100, partitions.Count);
+    });
+
+    public static Task AHungPartitionDelaysNoOtherAndIsNotCommitted() => With(2, 5, async test =>
+    {
+        var (group, release) = (test.Join(Two), Gate());
+        var (calls, token) = (new int[2], CancellationToken.None);
+        var handling = group.HandleAsync((record, cancel) =>
+        {
+            Interlocked.Increment(ref calls[record.Partition.Number]);
+            if (record.Partition.Number == 1)
+            {
+                return Task.CompletedTask;
+            }
+
+            token = cancel;
+            return release.Task;
+        });
+        await Assert.Eventually(() => calls is [1, 5], "expected partition 1 to continue");
+        await Assert.Fails<InvalidOperationException>(group.PollAsync(1, TimeSpan.Zero).AsTask());
+        await Assert.Fails<InvalidOperationException>(group.HandleAsync((_, _) => release.Task));
+        await group.CommitAsync();
+
+        await group.CloseAsync(TimeSpan.FromSeconds(1));
+        await handling;
+        await Assert.Eventually(() => token.IsCancellationRequested, "expected a canceled token");
+        release.SetResult();
+        await Assert.Eventually(() => !group.Handout.HasCalls, "expected the call to end");
+        await group.CommitAsync();
+        Assert.Equal(5, await test.Committed());
+        Assert.Equal([1, 5], calls);
+    });
+
+    public static Task AFailureWaitsForTheOtherCalls() => With(2, 2, async test =>
+    {
+        var (group, started) = (test.Join(Two), Gate());
+        await Assert.Fails<IOException>(group.HandleAsync(async (record, cancel) =>
+        {
+            if (record.Partition.Number == 1)
+            {
+                await started.Task;
+                throw new IOException();
+            }
+
+            started.SetResult();
+            await Task.Delay(1000, cancel);
+        }));
+        await group.CloseAsync(Assert.Patience);
+        Assert.Equal(1, await test.Committed());
+    });
+
+    public static Task ACloseOrACancellationFinishesOnlyTheRunningCall() => With(1, 5, async test =>
+    {
+        var group = test.Join(Two);
+        using var stopping = new CancellationTokenSource();
+        await Assert.Fails<OperationCanceledException>(
+            group.HandleAsync((_, _) => stopping.CancelAsync(), stopping.Token));
+
+        var closing = Task.CompletedTask;
+        await group.HandleAsync((_, cancel) =>
+        {
+            closing = group.CloseAsync(Assert.Patience);
+            return Assert.Eventually(() => group.Handout.Status.Closed, "expected the close to begin");
+        });
+        await closing;
+        Assert.Equal(2, await test.Committed());
+    });
+
+    public static Task WithoutAutoMarkOnlyACommitStoresReturnedCalls() => With(1, 3, async test =>
+    {
+        var group = test.Join(Two with { AutoMark = false });
+        await Assert.Fails<IOException>(group.HandleAsync(
+            (record, _) => record.Offset == 2 ? throw new IOException() : Task.CompletedTask));
+        await group.CommitMarkedAsync();
+        Assert.Equal(0, await test.Committed());
+        await group.CommitAsync();
+        Assert.Equal(2, await test.Committed());
+    });
+
+    public static Task ARebalanceWaitsForRunningCalls() => With(2, 1, async test =>
+    {
+        var (calls, release) = (0, Gate());
+        _ = test.Join(Two).HandleAsync((_, _) =>
+        {
+            Interlocked.Increment(ref calls);
+            return release.Task;
+        });
+        await Assert.Eventually(() => calls == 2, "expected two calls");
+        var second = test.Join();
+        Assert.Equal([], await second.PollAsync(1, TimeSpan.FromSeconds(1.5)));
+        release.SetResult();
+        await Assert.Eventually(() => second.Assignment.Count == 1, "expected a partition to move");
+        Assert.Equal([], await second.PollAsync(1, TimeSpan.FromSeconds(0.5)));
+    });
+
+    public static Task ARebalanceCancelsACallAtItsDeadline() => With(2, 1, async test =>
+    {
+        var calls = 0;
+        var group = test.Join(Two with { RebalanceTimeout = TimeSpan.FromSeconds(4) });
+        var handling = group.HandleAsync((_, cancel) =>
+        {
+            Interlocked.Increment(ref calls);
+            return Task.Delay(Timeout.Infinite, cancel);
+        });
+        await Assert.Eventually(() => calls == 2, "expected two calls");
+        Assert.Equal(0, (await test.Join().FirstAsync()).Offset);
+        await test.Warned("did not return in time");
+        Assert.True(!handling.IsCompleted, "expected the loop to continue");
+    });
+
+    public static Task AnOverlongBatchLeavesTheGroupAndComesBackSmaller() => With(1, 8, async test =>
+    {
+        ConcurrentQueue<int> sizes = [];
+        var group = test.Join(Two with { PollInterval = TimeSpan.FromSeconds(2) });
+        _ = group.HandleBatchesAsync(8, (records, cancel) =>
+        {
+            sizes.Enqueue(records.Count);
+            return Task.Delay(sizes.Count == 1 ? Timeout.Infinite : 0, cancel);
+        });
+        await test.Warned("did not return within PollInterval");
+        await Assert.Eventually(() => sizes.Skip(1).Sum() == 8, "expected the batch again");
+        Assert.Equal([8, 1], sizes.Take(2));
+    });
+
+    public static Task TheLoopSurvivesADeletedTopic() => With(1, 1, async test =>
+    {
+        var seen = 0;
+        var handling = test.Join().HandleBatchesAsync(9, (records, _) => Task.FromResult(seen += records.Count));
+        await Assert.Eventually(() => seen == 1, "expected the first record");
+        await test.Client.Admin.DeleteTopicAsync("t");
+        await test.CreateTopic(1, 2);
+        await Assert.Eventually(() => seen == 3 || handling.IsCompleted, "expected the new records");
+        Assert.Equal(3, seen);
+    });
+
+    public static Task AnAbortedTransactionRewindsAfterItsCall() => With(1, 2, async test =>
+    {
+        var group = test.Join(Two);
+        ConcurrentQueue<long> offsets = [];
+        _ = group.HandleAsync((record, cancel) => Task.WhenAny(test.Client.TransactAsync(
+            tx =>
+            {
+                offsets.Enqueue(record.Offset);
+                tx.Ack(group, record);
+                return offsets.Count == 1 ? throw new IOException() : Task.CompletedTask;
+            },
+            cancel: cancel)));
+        await Assert.Eventually(() => offsets.Count == 3, "expected a redelivery");
+        await group.CloseAsync(Assert.Patience);
+        Assert.Equal([0, 0, 1], offsets.ToList());
+        Assert.Equal(2, await test.Committed());
+    });
+}
