@@ -360,18 +360,21 @@ func TestAnUnreadableStateFileIsATemporaryFailure(t *testing.T) {
 }
 
 func TestADiskErrorMakesAReplicaReplaceableOnlyIfItLastsOutsideOfAnOutage(t *testing.T) {
-	for failing, want := range map[string]bool{"topics/*.log": true, "*": false} {
+	for _, outage := range []bool{false, true} {
 		r, u := unopenedReplica(t, nil)
-		r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: failing, Count: -1})
+		r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: "topics/*.log", Count: -1})
+		if outage {
+			r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: format.IdentityPath, Count: -1})
+		}
 		for waited := int64(0); waited <= format.BadSectorNanos; waited += 5e9 {
 			if u.Replaceable() {
-				t.Fatalf("with reads of %s failing, the replica may be replaced after %d s", failing, waited/1e9)
+				t.Fatalf("outage %t: the replica may be replaced after %d s", outage, waited/1e9)
 			}
 			r.recoverLog(u, r)
 			r.tick(5e9)
 		}
-		if u.Replaceable() != want {
-			t.Errorf("with reads of %s failing, the replica may be replaced: %t, want %t", failing, !want, want)
+		if u.Corrupt == nil || u.Replaceable() == outage {
+			t.Errorf("outage %t: after %v, the replica may be replaced: %t", outage, u.Err, u.Replaceable())
 		}
 	}
 }
