@@ -1,12 +1,14 @@
 package format_test
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -51,6 +53,43 @@ func TestScanSkipsOnlyConfirmedSectors(t *testing.T) {
 	}
 	if _, err := scan(confirmed, map[int64]bool{first: true, second: true}); !errors.Is(err, format.ErrUnreadable) {
 		t.Errorf("got %v with another unreadable block, want a read error", err)
+	}
+}
+
+// flaky is an intact file whose reads fail in a cycle, whichever block they are for.
+type flaky struct {
+	bytes         []byte
+	fails         uint // a bit for each read of the cycle
+	period, reads int
+}
+
+func (f *flaky) ReadAt(b []byte, at int64) (int, error) {
+	if f.reads++; f.fails&(1<<(f.reads%f.period)) != 0 {
+		return 0, syscall.EIO
+	}
+	return bytes.NewReader(f.bytes).ReadAt(b, at)
+}
+
+func TestAFlakyDiskHasNoBadSector(t *testing.T) {
+	w, skipping := formattest.SmallSegment(t), 0
+	for period := 2; period <= 4; period++ {
+		for fails := range uint(1) << period {
+			var s format.Scanner
+			s.OpenAs(&flaky{bytes: w.Bytes, fails: fails, period: period}, int64(len(w.Bytes)), &w.Header)
+			s.Skip = format.EverySector()
+			if err := s.Scan(func(*format.FrameHeader, []byte) error { return nil }); err != nil || len(s.Skipped()) == 0 {
+				continue
+			}
+			skipping++
+			for range period {
+				if s.FailsLocally() {
+					t.Fatalf("reads that fail in the cycle %0*b look like a bad sector", period, fails)
+				}
+			}
+		}
+	}
+	if skipping == 0 {
+		t.Fatal("no scan has skipped a block")
 	}
 }
 

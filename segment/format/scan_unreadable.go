@@ -111,7 +111,7 @@ func (s *Scanner) SkipError() error {
 }
 
 // FailsLocally reports whether the first unreadable block fails again, between two successful reads of the file's
-// first or last block. It tells an outage of the whole disk from other errors, but doesn't confirm a bad sector.
+// first or last block, and no skipped block recovers. It tells an outage of the whole disk from other errors, but doesn't confirm a bad sector.
 // The missing end of a truncated file counts as local.
 func (s *Scanner) FailsLocally() bool {
 	w := &s.window
@@ -121,5 +121,19 @@ func (s *Scanner) FailsLocally() bool {
 	}
 	return slices.ContainsFunc([]int64{0, AlignUp(w.Size) - core.DiskAlignment}, func(other int64) bool {
 		return BlockReadable(w.r, other) && !BlockReadable(w.r, w.failed[i].position) && BlockReadable(w.r, other)
+	}) && !s.Recovers()
+}
+
+// Recovers reports whether a skipped block is readable after all. It tries each one twice in a row, because a disk
+// that fails every second read would otherwise fail the same blocks in every check.
+func (s *Scanner) Recovers() bool {
+	w := &s.window
+	return slices.ContainsFunc(w.failed, func(b failedBlock) bool {
+		for try := 0; try < 2 && !b.missing; try++ {
+			if BlockReadable(w.r, b.position) {
+				return true
+			}
+		}
+		return false
 	})
 }

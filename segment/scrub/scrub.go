@@ -133,9 +133,14 @@ func (j *Job) inOutage(s *format.Scanner) bool {
 	if len(s.Skipped()) == 0 || DiskReadable(j.Files) {
 		return false
 	}
+	j.failUnreadable()
+	return true
+}
+
+// failUnreadable ends the job without findings.
+func (j *Job) failUnreadable() {
 	j.Holes, j.Unused, j.Finished = nil, nil, true
 	j.Err = fmt.Errorf("scrub %s: %w", j.Path, format.ErrUnreadable)
-	return true
 }
 
 // DiskReadable reports whether the disk can read the data directory's identity now. It blocks.
@@ -161,9 +166,14 @@ func (j *Job) scanAgain(f core.File, size int64, from format.SealedPoint) {
 	again.Anchors, again.IndexLimit = j.anchors(), j.End.Index+1
 	j.walk(f, &again)
 	j.BytesRead += read
-	if !j.inOutage(&again) {
-		j.BadSector, j.Unreadable = again.FailsLocally(), again.Skipped()
+	if j.inOutage(&again) {
+		return
 	}
+	if j.BadSector = again.FailsLocally(); !j.BadSector && again.Recovers() {
+		j.failUnreadable()
+		return
+	}
+	j.Unreadable = again.Skipped()
 }
 
 // anchors returns the frame positions listed in the segment's index.
