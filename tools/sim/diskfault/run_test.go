@@ -259,13 +259,6 @@ func (r *run) kill(nodes ...*world.Node) {
 	}
 }
 
-func (r *run) cutPower(nodes ...*world.Node) {
-	for _, n := range nodes {
-		n.KeptDown = true
-		cutPower(n)
-	}
-}
-
 // dropUnsynced reboots the machines of nodes that are down. Everything that was not fsynced is lost.
 func (r *run) dropUnsynced(nodes ...*world.Node) {
 	for _, n := range nodes {
