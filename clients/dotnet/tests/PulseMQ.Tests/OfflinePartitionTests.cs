@@ -26,7 +26,15 @@ internal static class OfflinePartitionTests
         var consumer = client.CreateGroupConsumer(
             "g",
             ["t", "replicated"],
-            new() { AutoMark = false, CommitInterval = Long, RebalanceTimeout = Long });
+            new()
+            {
+                AutoMark = false,
+                CommitInterval = Long,
+                RebalanceTimeout = Long,
+
+                // Without a callback, the rebalance would wait for the record that is never marked.
+                OnRevoked = (_, _) => Task.CompletedTask,
+            });
         var records = await Read(7);
         records.RemoveAll(record => record.Partition.Topic != "t");
         await consumer.PollAsync(1, TimeSpan.Zero);
