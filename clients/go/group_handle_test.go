@@ -150,3 +150,39 @@ func TestClosingWithoutAStoredStartIsLogged(t *testing.T) {
 		b.wantLoggedOnce("the group has no committed offset")
 	})
 }
+
+// handledAfterFailure stores offsets 0 to 4 in one batch. The handler for offset 2 calls before, and then fails. It
+// returns the offsets that the next Handle gets.
+func handledAfterFailure(b *bubble, before func(context.Context, *GroupConsumer, *Record)) (offsets []int64) {
+	store(b.broker, "t", 0, 1, CompressionNone, "a", "b", "c", "d", "e")
+	g, failure := b.group(), errors.New("failed")
+	if err := g.Handle(within(b), func(ctx context.Context, r *Record) error {
+		if r.Offset < 2 {
+			return nil
+		}
+		before(ctx, g, r)
+		return failure
+	}); !errors.Is(err, failure) {
+		b.Fatalf("got %v, want the handler's error", err)
+	}
+	if err := g.Handle(within(b), func(_ context.Context, r *Record) error {
+		offsets = append(offsets, r.Offset)
+		return nil
+	}); !errors.Is(err, context.DeadlineExceeded) {
+		b.Fatalf("got %v, want Handle to keep waiting", err)
+	}
+	return offsets
+}
+
+func TestAHandlerThatCommitsAndFailsSkipsNoLaterMessage(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		got := handledAfterFailure(b, func(ctx context.Context, g *GroupConsumer, r *Record) {
+			if err := g.CommitRecord(ctx, r); err != nil {
+				b.Error(err)
+			}
+		})
+		if want := []int64{3, 4}; !slices.Equal(got, want) {
+			b.Errorf("got offsets %v, want %v", got, want)
+		}
+	})
+}

@@ -133,10 +133,11 @@ func (k *Consumer) handOutRange(t *taken, n int) bool {
 }
 
 // redeliver moves a partition back to an offset. The records are fetched again, because their handler may have changed them.
+// It restarts even if the position stays the same, because the turn has taken the records after it.
 func (k *Consumer) redeliver(p *part, offset int64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !p.removed && offset < p.position {
-		p.start(p.id, offset, false)
+	if !p.removed {
+		p.start(p.id, min(offset, p.position), false)
 	}
 }
