@@ -186,3 +186,22 @@ func TestAHandlerThatCommitsAndFailsSkipsNoLaterMessage(t *testing.T) {
 		}
 	})
 }
+
+func TestAFailedHandlerIsRepeatedUnlessItsSeekSucceeded(t *testing.T) {
+	for seekFails, want := range map[bool][]int64{true: {2, 3, 4}, false: {4}} {
+		inBubble(t, 1, func(b *bubble) {
+			got := handledAfterFailure(b, func(ctx context.Context, g *GroupConsumer, _ *Record) {
+				to := StartOffset(4)
+				if seekFails {
+					to = StartOffset(-5)
+				}
+				if err := g.Seek(ctx, "t", 0, to); (err != nil) != seekFails {
+					b.Errorf("Seek returned %v, want a failure: %t", err, seekFails)
+				}
+			})
+			if !slices.Equal(got, want) {
+				b.Errorf("the seek fails: %t; got offsets %v, want %v", seekFails, got, want)
+			}
+		})
+	}
+}

@@ -14,9 +14,10 @@ type handlerTurn struct {
 	ctx    context.Context // of the handler
 	cancel context.CancelCauseFunc
 
+	starts  int       // the reader partition's count when the turn began
 	since   time.Time // when the current call began
 	through handedOut // the position after the current call's records
-	// void is set by a seek or a cancellation. The current call's result then changes no position.
+	// void is set by a seek or a cancellation. The current call's success then doesn't count.
 	void bool
 }
 
@@ -28,7 +29,7 @@ func (g *GroupConsumer) beginTurn(ctx context.Context, t taken) *handlerTurn {
 	turn.part = g.owned[t.key()]
 	g.atHand.turns[t.key()] = turn
 	g.atHand.polling = false
-	g.reader.reserve(t.key())
+	turn.starts = g.reader.reserve(&t)
 	return turn
 }
 
@@ -70,9 +71,9 @@ func (g *GroupConsumer) endCall(turn *handlerTurn, first int64, succeeded bool) 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch p := turn.part; {
-	case turn.void:
 	case !succeeded:
-		g.reader.redeliver(turn.taken.part, max(first, p.processed)) // the handler may have committed some
+		g.reader.redeliver(turn, max(first, p.processed)) // the handler may have committed some
+	case turn.void:
 	case turn.through.offset > p.processed:
 		p.processed, p.epoch = turn.through.offset, turn.through.epoch
 	}
@@ -104,11 +105,12 @@ func (h *atHand) hasOverdueCall(pollInterval time.Duration) bool {
 }
 
 // reserve keeps polls from returning a partition's records, which are still prefetched. It lasts until release, even
-// if the partition is unassigned and assigned again.
-func (k *Consumer) reserve(key partKey) {
+// if the partition is unassigned and assigned again. It returns how often the partition has been started.
+func (k *Consumer) reserve(t *taken) (starts int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.reserved[key] = true
+	k.reserved[t.key()] = true
+	return t.part.starts
 }
 
 func (k *Consumer) release(key partKey) {
@@ -134,10 +136,11 @@ func (k *Consumer) handOutRange(t *taken, n int) bool {
 
 // redeliver moves a partition back to an offset. The records are fetched again, because their handler may have changed them.
 // It restarts even if the position stays the same, because the turn has taken the records after it.
-func (k *Consumer) redeliver(p *part, offset int64) {
+// It does nothing if a seek has repositioned the partition during the turn.
+func (k *Consumer) redeliver(turn *handlerTurn, offset int64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !p.removed {
+	if p := turn.taken.part; !p.removed && p.starts == turn.starts {
 		p.start(p.id, min(offset, p.position), false)
 	}
 }
