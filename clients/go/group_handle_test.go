@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pulsemq/pulsemq/clients/go/internal/fakebroker"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -201,6 +202,30 @@ func TestAFailedHandlerIsRepeatedUnlessItsSeekSucceeded(t *testing.T) {
 			})
 			if !slices.Equal(got, want) {
 				b.Errorf("the seek fails: %t; got offsets %v, want %v", seekFails, got, want)
+			}
+		})
+	}
+}
+
+// The SDK stores a start at the latest record, so that offset doesn't show that the application commits.
+func TestAStoredStartDoesNotDelayAHandover(t *testing.T) {
+	for start, want := range map[Start]bool{StartLatest(): false, StartEarliest(): true} {
+		inBubble(t, 1, func(b *bubble) {
+			b.broker.SetFault(func(m proto.Message) fakebroker.Fault {
+				f := b.respond(m)
+				if r, ok := f.Respond.(*proto.FetchOffsetsResponse); ok {
+					r.Items[0].Committed, r.Items[0].LastEpoch = 0, -1
+				}
+				return f
+			})
+			g := b.group(GroupAutoCommit(0), GroupStart(start))
+			b.send(0, 1, 10)
+			b.must(pollOf(g.Poll)(within(b)))
+			b.wantNothing(pollOf(g.Poll))
+			g.mu.Lock()
+			defer g.mu.Unlock()
+			if got := g.delaysHandover(partKey{"t", 0}); got != want {
+				b.Errorf("start %v: a handover waits for a commit: %t, want %t", start, got, want)
 			}
 		})
 	}

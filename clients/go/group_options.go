@@ -105,6 +105,7 @@ func GroupMaxPoll(d time.Duration) GroupOption { return GroupMaxPollInterval(d) 
 // An interval of 0 disables all automatic commits, including those during a rebalance and in Close.
 // In that case, call Commit yourself, including from [GroupOnRevoked]. Without that callback, a rebalance waits for
 // your next commit, unless the group has never committed or a Poll has waited for a second.
+// With [StartLatest], it waits only if this consumer has committed before.
 func GroupAutoCommit(every time.Duration) GroupOption {
 	return func(c *groupConfig) { c.commit = every }
 }
