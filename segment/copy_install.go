@@ -46,7 +46,7 @@ func (s *Store) stepInstalls() {
 // closeFiles closes a log's files once nothing uses them or is about to.
 func (s *Store) closeFiles(l *Log) bool {
 	s.states.cancel(l)
-	return l.state == logServing && s.quiesce(l, 0) && !l.states.busy && s.removals.repeats[l].running == 0 &&
+	return l.state == logServing && s.quiesce(l, 0) && !l.states.busy && s.removals.unfinished[l].running == 0 &&
 		s.compactor.target != l && !slices.ContainsFunc(l.segments, func(g *segment) bool {
 		return g.file != 0 && !s.files.close(g)
 	})

@@ -43,7 +43,7 @@ func (s *Store) dropStep(l *Log) bool {
 		(r.unsyncedCheckpoints > 0 || r.paused || r.copy != nil || s.compactor.target == l) {
 		return false
 	}
-	if l.writing.writer != nil || l.journal.groups > 0 || l.writing.finalizing > 0 || s.removals.repeats[l].running > 0 ||
+	if l.writing.writer != nil || l.journal.groups > 0 || l.writing.finalizing > 0 || s.removals.unfinished[l].running > 0 ||
 		l.states.busy && l.chunkWithSnapshot() == nil {
 		return false
 	}

@@ -35,7 +35,7 @@ func (s *Store) CanMove(l *Log) bool {
 	if slices.ContainsFunc(l.segments, func(g *segment) bool { return len(g.suspectHoles) > 0 }) {
 		return false // only this store checks those holes
 	}
-	if _, failed := s.removals.repeats[l]; failed {
+	if s.removals.unfinished[l].waiting > 0 {
 		return false // only this store retries those removals
 	}
 	return s.CanClaim() && l.state == logServing && l.writing.retryAt == 0 && len(l.corruptRanges) == 0 && !l.stateLost

@@ -16,25 +16,25 @@ type removals struct {
 	positions *positionCache
 	retries   []*segment // segments whose file could not be closed yet
 
-	repeats map[*Log]repeatedRemovals // only the logs that have any
+	unfinished map[*Log]removalCounts // only the logs that have any
 }
 
-// repeatedRemovals counts the removals in a log's directory that have failed and not finished yet. The directory can't
-// be replaced while one is running, because the new files may have the same names.
-type repeatedRemovals struct{ waiting, running int }
+// removalCounts counts the removals in a log's directory that wait for a retry, and those that are submitted. The
+// directory can't be replaced while one is running, because the new files may have the same names.
+type removalCounts struct{ waiting, running int }
 
-// countRepeats adds to a log's counts.
-func (s *removals) countRepeats(l *Log, waiting, running int) {
-	n := s.repeats[l]
+// count adds to a log's counts.
+func (s *removals) count(l *Log, waiting, running int) {
+	n := s.unfinished[l]
 	n.waiting, n.running = n.waiting+waiting, n.running+running
-	if l == nil || n == (repeatedRemovals{}) {
-		delete(s.repeats, l)
+	if l == nil || n == (removalCounts{}) {
+		delete(s.unfinished, l)
 		return
 	}
-	if s.repeats == nil {
-		s.repeats = make(map[*Log]repeatedRemovals)
+	if s.unfinished == nil {
+		s.unfinished = make(map[*Log]removalCounts)
 	}
-	s.repeats[l] = n
+	s.unfinished[l] = n
 }
 
 // removalRetriesMax limits the failed jobs that wait for a retry. Files beyond it stay until the next startup.
@@ -46,7 +46,13 @@ func (s *removals) removeFiles(dir string, names ...string) { s.removeLogFiles(n
 
 // removeLogFiles is removeFiles for files in a log's directory, whose names a later replica may reuse.
 func (s *removals) removeLogFiles(l *Log, dir string, names ...string) {
-	s.jobs.submit(&removeFilesJob{removals: s, log: l, dir: dir, names: names})
+	s.submit(l, &removeFilesJob{removals: s, log: l, dir: dir, names: names})
+}
+
+// submit starts the first attempt of a removal in a log's directory.
+func (s *removals) submit(l *Log, j fileJob) {
+	s.count(l, 0, 1)
+	s.jobs.submit(j)
 }
 
 // removeSegment removes a segment's files once no read uses them.
@@ -77,7 +83,7 @@ func (s *removals) removeIfUnused(g *segment) {
 	if g.removal != nil {
 		g.removal.start()
 	} else {
-		s.jobs.submit(s.newJob(g))
+		s.submit(g.log, s.newJob(g))
 	}
 }
 
@@ -126,23 +132,19 @@ func (j *removeFilesJob) Done() {
 	}
 	j.logFailure()
 	if s := j.removals; len(s.jobs.failed) < removalRetriesMax {
-		s.countRepeats(j.log, 1, 0)
+		s.count(j.log, 1, 0)
 		s.jobs.retry(j)
 	}
 }
 
 // beginRetry is called when the job is submitted again.
 func (j *removeFilesJob) beginRetry() {
-	j.removals.countRepeats(j.log, -1, 1)
+	j.removals.count(j.log, -1, 1)
 	j.dropStaleWork()
 }
 
 // endAttempt is called when the job has run.
-func (j *removeFilesJob) endAttempt() {
-	if j.failed {
-		j.removals.countRepeats(j.log, 0, -1)
-	}
-}
+func (j *removeFilesJob) endAttempt() { j.removals.count(j.log, 0, -1) }
 
 // logFailure logs the job's first error.
 func (j *removeFilesJob) logFailure() {
@@ -195,7 +197,7 @@ func (j *orderedRemoval) start() {
 	if j.log.state == logDropped {
 		j.dropStaleWork()
 	}
-	j.removals.jobs.submit(j)
+	j.removals.submit(j.log, j)
 }
 
 // Done starts the next removal, or retries this one.
@@ -203,7 +205,7 @@ func (j *orderedRemoval) Done() {
 	s, l := j.removals, j.segment.log
 	if j.endAttempt(); j.err != nil && l.state != logDropped {
 		j.logFailure()
-		s.countRepeats(l, 1, 0)
+		s.count(l, 1, 0)
 		s.jobs.retry(j)
 		return
 	}

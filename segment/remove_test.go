@@ -100,3 +100,30 @@ func TestALogMovesOnlyAfterItsFailedRemovals(t *testing.T) {
 		t.Error("the log can't move after the removal")
 	}
 }
+
+// A removal's first attempt can be as slow as a retry. Installing a copy waits in the same way as a move.
+func TestASlowRemovalDelaysADropAndAMove(t *testing.T) {
+	r := newFixture(t, nil)
+	o := r.serve(16)[0]
+	o.append(1, 100<<10)
+	r.settle()
+	r.store.removals.removeLogFiles(o.log, "", o.log.segments[0].path+format.TempSuffix)
+	i := slices.IndexFunc(r.workers.jobs, func(j core.Job) bool { _, ok := j.(*removeFilesJob); return ok })
+	removal, dropped := r.workers.jobs[i], false
+	r.workers.jobs = slices.Delete(r.workers.jobs, i, i+1)
+	for range 10 {
+		if r.tick(writerRetryNanos); !r.store.CanMove(o.log) || r.store.Settle(o.log) {
+			t.Error("a move must be able to start, and must wait for the removal")
+			break
+		}
+	}
+	r.store.DropLog(o.log, func() { dropped = true })
+	if r.tick(writerRetryNanos); dropped {
+		t.Fatal("the directory can be used again while a removal is running in it")
+	}
+	removal.Run()
+	removal.Done()
+	if r.tick(writerRetryNanos); !dropped {
+		t.Error("the drop has not finished")
+	}
+}

@@ -130,10 +130,10 @@ var reopening = []mutant{
 	},
 	{
 		Name:  "drop-waits-for-retried-removal",
-		Rule:  "A dropped log's directory is not used again while a retried removal is running in it.",
-		Find:  " || s.removals.repeats[l].running > 0",
+		Rule:  "A dropped log's directory is not used again while a removal is running in it.",
+		Find:  " || s.removals.unfinished[l].running > 0",
 		Put:   "",
-		Tests: []string{"TestADropWaitsForARetriedRemoval"},
+		Tests: []string{"TestADropWaitsForARetriedRemoval", "TestASlowRemovalDelaysADropAndAMove"},
 	},
 	{
 		Name:  "brief-error-replaces-no-replica",
