@@ -19,6 +19,8 @@ const (
 	savedRangesMax = 16
 	// corruptionSaveNanos is how often the list is compared with the file. New ranges don't wait.
 	corruptionSaveNanos = 1e9
+	// rescanNanos is the delay before a log with saved ranges is scrubbed again, after its scrub has failed.
+	rescanNanos = 60e9
 )
 
 var errFoundEarlier = errors.New("found before the last restart; the partition is being scrubbed again")
@@ -29,6 +31,7 @@ type savedCorruption struct {
 	found     uint64 // Stats.Corruptions at checkedAt
 	checkedAt int64  // monotonic
 	busy      bool   // the file is being written, or has not been read yet
+	rescanAt  int64  // monotonic; when the logs with unchecked ranges are scrubbed again, or 0
 }
 
 // ListedCorruption returns the corrupt ranges to show to an operator, in ascending order: those of
@@ -82,6 +85,27 @@ func (c *scrubber) remember(body []byte) {
 		}
 		l.scrub.remembered = append(l.scrub.remembered, d)
 		c.requestLog(l)
+	}
+}
+
+// rescanLater schedules another scrub if a log still has ranges from before the restart. Until they are checked, the
+// replica can't tell its leader which offsets it has lost, so uploads and moves wait.
+func (c *scrubber) rescanLater(l *Log) {
+	if len(l.scrub.remembered) > 0 && c.saved.rescanAt == 0 {
+		c.saved.rescanAt = c.mono + rescanNanos
+	}
+}
+
+// rescanRemembered requests those scrubs when they are due.
+func (c *scrubber) rescanRemembered() {
+	if c.saved.rescanAt == 0 || c.mono < c.saved.rescanAt {
+		return
+	}
+	c.saved.rescanAt = 0
+	for _, id := range c.ids {
+		if l := c.logs.byID[id]; l != nil && len(l.scrub.remembered) > 0 {
+			c.requestLog(l)
+		}
 	}
 }
 

@@ -147,6 +147,7 @@ func (s *Store) Attach(d *DetachedLog, owner LogOwner) *Log {
 	l.usedAt = s.mono
 	s.logs.byID[l.id.Partition] = l
 	s.scrubber.add(l.id.Partition)
+	s.scrubber.rescanLater(l)
 	s.logs.activate(l)
 	s.logs.markLater(l) // a later write lets recovery tell a corrupt claim from a torn one
 	return l

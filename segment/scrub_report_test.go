@@ -376,6 +376,34 @@ func TestCorruptionStaysListedAfterARestartUntilItIsRepaired(t *testing.T) {
 	restart(0)
 }
 
+func TestAFailedScrubOfSavedCorruptionIsRepeated(t *testing.T) {
+	r, owners, _ := scrubFixture(t, nil)
+	g := owners[1].log.segments[1]
+	r.flip(g.path, g.position/2)
+	owners[1].verify()
+	r.tick(1e6)
+	r.stop()
+	r.flip(g.path, g.position/2) // as if the operator had restored the file
+	r.start()
+	r.open(16)
+	l := r.open(17).log
+	r.store.Start()
+	fault := r.fs.Inject(&mem.Fault{Kind: core.DiskOpen, Path: g.path, Count: -1})
+	for range 150 {
+		r.tick(1e9)
+	}
+	if hits := fault.Hits(); hits == 0 || hits > 5 || !l.MayLackMore() {
+		t.Fatalf("got %d failed opens and the ranges %+v, want a few and an unchecked range", hits, l.ListedCorruption())
+	}
+	r.fs.ClearFaults()
+	for range 100 {
+		r.tick(1e9)
+	}
+	if l.MayLackMore() {
+		t.Errorf("still unchecked after the outage: %+v", l.ListedCorruption())
+	}
+}
+
 func TestCorruptionStaysListedWhenTheShardCountChanges(t *testing.T) {
 	r, owners, _ := scrubFixture(t, nil)
 	g := owners[1].log.segments[1]

@@ -126,6 +126,7 @@ func (c *scrubber) bytesPerSecond() int64 {
 // tick starts scrubbing the next range, if there is one and the rate limit allows it.
 func (c *scrubber) tick() {
 	c.saveCorruption()
+	c.rescanRemembered()
 	c.retryUnreadable()
 	c.checkSuspects()
 	if c.running || c.stopping {
@@ -190,6 +191,7 @@ func (c *scrubber) selectNext() bool {
 		if l != nil {
 			l.scrub.requested, l.scrub.confirms = false, false
 			c.finishLog(l, &c.request)
+			c.rescanLater(l)
 		}
 		c.requested = c.requested[1:]
 		c.request = scrubCursor{}
