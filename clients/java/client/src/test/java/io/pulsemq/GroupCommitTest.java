@@ -10,6 +10,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.Test;
 
 /** Tests that a commit stores what it covers or fails, also across a close or a rebalance. */
@@ -124,6 +125,40 @@ class GroupCommitTest extends GroupFixture {
     while (consumer.assignment().size() == 2) {
       assertThat(consumer.poll(1, Duration.ofMillis(50))).isEmpty();
     }
+  }
+
+  @Test
+  void aCommitDoesNotCoverAHandlerThatOutlastedTheClose() throws Exception {
+    send(0, "finished", "running");
+    GroupConsumer consumer = group().autoMark(false).build();
+    var started = new CountDownLatch(2);
+    var finish = new CountDownLatch(1);
+    Handler<ConsumerRecord> handler =
+        record -> {
+          started.countDown();
+          if (record.offset() == 1) {
+            finish.await();
+          }
+        };
+    var handling = start(() -> consumer.handle(handler));
+    started.await();
+    consumer.close(Duration.ZERO);
+    consumer.commit();
+    finish.countDown();
+    handling.join();
+    assertThat(committed(0)).isOne();
+  }
+
+  @Test
+  void aHandlerThatClosesItsConsumerCanCommitItsMessage() throws Exception {
+    send(0, "a");
+    GroupConsumer consumer = group().build();
+    consumer.handle(
+        record -> {
+          consumer.close();
+          consumer.commit();
+        });
+    assertThat(committed(0)).isOne();
   }
 
   @Test

@@ -137,12 +137,23 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    * thread, so {@link #commit} covers the current message and any error from a poll ends it. After
    * a temporary error, the consumer leaves its group until the next call or poll. With a higher
    * concurrency, it works like {@link #handleBatches}.
+   *
+   * <p>If a close times out while the handler is running, no later commit covers its message.
    */
   public void handle(Handler<ConsumerRecord> handler) throws Exception {
     if (settings.concurrency > 1) {
       handleBatches(1, batch -> process(batch.get(0), handler));
       return;
     }
+    handout.setHandlingInline(true);
+    try {
+      handleInline(handler);
+    } finally {
+      handout.setHandlingInline(false);
+    }
+  }
+
+  private void handleInline(Handler<ConsumerRecord> handler) throws Exception {
     Iterator<ConsumerRecord> records = iterator();
     while (hasNextOrLeave(records)) {
       ConsumerRecord record = records.next();

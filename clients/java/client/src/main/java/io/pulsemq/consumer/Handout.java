@@ -45,6 +45,9 @@ final class Handout {
   /** Whether a {@link HandlerLoop} is running. */
   private boolean handling;
 
+  /** Whether {@link GroupConsumer#handle} is polling, and calling its handler on that thread. */
+  private boolean handlingInline;
+
   private boolean closed;
   private int withheld;
 
@@ -427,6 +430,21 @@ final class Handout {
       GroupOffsets.Progress progress = last == null ? null : offsets.owned().get(last.partition());
       if (atHand.contains(progress) && progress.processed.offset() <= last.offset()) {
         redeliver(last);
+      }
+    }
+  }
+
+  void setHandlingInline(boolean running) {
+    synchronized (fetcher) {
+      handlingInline = running;
+    }
+  }
+
+  /** Keeps later commits from covering the record of a handler that a close no longer waits for. */
+  void abandonInlineCall() {
+    synchronized (fetcher) {
+      if (handlingInline && isWithAnotherThread()) {
+        takeBack();
       }
     }
   }

@@ -517,6 +517,7 @@ final class StreamMember implements Membership.Listener {
         }
       }
       handout.calls.abandon();
+      handout.abandonInlineCall();
       handout.abandon();
       if (closeBy == null) {
         closeBy = deadline;
