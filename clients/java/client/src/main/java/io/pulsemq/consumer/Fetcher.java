@@ -119,7 +119,7 @@ final class Fetcher {
     Cursor cursor = cursor(partition);
     cursor.paused = paused;
     if (paused) {
-      buffer.stopDecoding(cursor);
+      buffer.pause(cursor);
     } else {
       ready.add(cursor);
       if (cursor.parked) {

@@ -6,6 +6,7 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Accounts for the prefetched batches of all partitions, and moves each partition's position as its
@@ -15,6 +16,10 @@ import java.util.function.Consumer;
 final class ReadBuffer {
   private final Consumer<Cursor> gapPassed;
   private long cost;
+  private @Nullable Cursor lastTaken;
+
+  /** The only cursor that may have decoded records while it is paused. */
+  private @Nullable Cursor keptDecoded;
 
   ReadBuffer(Consumer<Cursor> gapPassed) {
     this.gapPassed = gapPassed;
@@ -54,6 +59,7 @@ final class ReadBuffer {
 
   /** Takes records from a cursor's first batch, and returns whether that batch is finished. */
   boolean take(Cursor cursor, List<ConsumerRecord> into, int max) {
+    lastTaken = cursor;
     if (cursor.decoded == null) {
       var records = cursor.batches.getFirst().records(cursor.partition, cursor.position.offset());
       cursor.decoded = new ArrayDeque<>(records);
@@ -83,8 +89,26 @@ final class ReadBuffer {
     }
   }
 
+  /**
+   * Limits the decoded records of paused cursors to one batch. The batch that was read last is
+   * kept, so that an application that pauses after every poll decodes it only once.
+   */
+  void pause(Cursor cursor) {
+    if (cursor.decoded == null || cursor == keptDecoded) {
+      return;
+    }
+    if (cursor != lastTaken) {
+      stopDecoding(cursor);
+      return;
+    }
+    if (keptDecoded != null) {
+      stopDecoding(keptDecoded);
+    }
+    keptDecoded = cursor;
+  }
+
   /** Frees a cursor's decoded records. The next take decodes them again. */
-  void stopDecoding(Cursor cursor) {
+  private void stopDecoding(Cursor cursor) {
     cursor.decoded = null;
   }
 
