@@ -196,6 +196,7 @@ public sealed class GroupConsumer : IGroupConsumer
         Func<ConsumerRecord, CancellationToken, Task> handler, CancellationToken cancel)
     {
         using var work = CancellationTokenSource.CreateLinkedTokenSource(cancel, handout.GaveUp);
+        handout.HandlingInLoop = true;
         try
         {
             await foreach (var record in this.WithCancellation(cancel).ConfigureAwait(false))
@@ -214,6 +215,10 @@ public sealed class GroupConsumer : IGroupConsumer
         {
             handout.Status.HandlerLoopEnded(e);
             throw;
+        }
+        finally
+        {
+            handout.HandlingInLoop = false;
         }
     }
 

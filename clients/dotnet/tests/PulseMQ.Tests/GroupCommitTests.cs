@@ -103,6 +103,25 @@ internal static class GroupCommitTests
         await test.Warned("while it is processing messages");
     });
 
+    public static Task ACommitDoesNotCoverAHandlerThatOutlastedTheClose() => With(1, 2, async test =>
+    {
+        var (group, started, finish) = (test.Join(Manual), Gate(), Gate());
+        var handling = group.HandleAsync(async (record, _) =>
+        {
+            if (record.Offset == 1)
+            {
+                started.SetResult();
+                await finish.Task;
+            }
+        });
+        await started.Task;
+        await group.CloseAsync(TimeSpan.Zero);
+        await group.CommitAsync();
+        finish.SetResult();
+        await handling;
+        Assert.Equal(1, await test.Committed());
+    });
+
     private static async Task<GroupConsumer> ReadBothPartitions(GroupFixture test)
     {
         var group = test.Join(Manual with { RebalanceTimeout = TimeSpan.FromMinutes(5) });

@@ -16,6 +16,7 @@ internal sealed class Handout(
     private TimeSpan activeAt = Deadline.Now;
     private TimeSpan? pollingSince;
     private TimeSpan? idleAt;
+    private ConsumerRecord? lastRecord;
     private bool handling;
 
     public Loop Loop => loop;
@@ -29,6 +30,9 @@ internal sealed class Handout(
 
     /// <summary>Whether a loop of the application runs, which will come back.</summary>
     public bool Enumerating { get; set; }
+
+    /// <summary>Whether the body of that loop is the handler of <c>HandleAsync</c>.</summary>
+    public bool HandlingInLoop { get; set; }
 
     /// <summary>Whether a callback runs.</summary>
     public bool Withheld { get; set; }
@@ -156,12 +160,20 @@ internal sealed class Handout(
         fetcher.Release(owned.Partition);
     }
 
-    /// <summary>Cancels the running handlers, because a close has stopped waiting for them.</summary>
+    /// <summary>
+    /// Cancels the running handlers, because a close has stopped waiting for them. No later commit
+    /// covers their records.
+    /// </summary>
     public void GiveUp()
     {
         foreach (var call in calls)
         {
             call.Cancel();
+        }
+
+        if (HandlingInLoop)
+        {
+            TakeBack(lastRecord);
         }
 
         Loop.Forget(gaveUp.CancelAsync());
@@ -210,14 +222,7 @@ internal sealed class Handout(
     /// <summary>A loop was left: its record comes again, unless it is marked.</summary>
     public void Leave(ConsumerRecord? record)
     {
-        // An open transaction decides whether its record comes again.
-        if (record is not null
-            && Unprocessed(record) is { } owned
-            && record.Offset >= (owned.Staged?.Next.Offset ?? 0))
-        {
-            MoveTo(record.Partition, new(record.Offset));
-        }
-
+        TakeBack(record);
         Enumerating = false;
         lastPolled.Clear();
         Abandon();
@@ -241,6 +246,17 @@ internal sealed class Handout(
     {
         AtHand.Clear();
         fetcher.Changed.Pulse();
+    }
+
+    private void TakeBack(ConsumerRecord? record)
+    {
+        // An open transaction decides whether its record comes again.
+        if (record is not null
+            && Unprocessed(record) is { } owned
+            && record.Offset >= (owned.Staged?.Next.Offset ?? 0))
+        {
+            MoveTo(record.Partition, new(record.Offset));
+        }
     }
 
     /// <summary>
@@ -289,6 +305,7 @@ internal sealed class Handout(
 
         Abandon();
         lastPolled.Clear();
+        lastRecord = null;
         Status.Unattended = false;
     }
 
@@ -331,6 +348,7 @@ internal sealed class Handout(
             }
         }
 
+        lastRecord = records[^1];
         return true;
     }
 
