@@ -10,12 +10,18 @@ public sealed class Consumer : IConsumer
     private readonly Fetcher fetcher;
     private bool closed;
 
+    // Makes polls fail after a wrong password has stopped the partitions, until they restart.
+    private MqException? rejected;
+
     internal Consumer(Cluster cluster, ConsumerOptions options)
     {
         this.cluster = cluster;
         fetcher = new(cluster, options);
         cluster.Register(this, _ => DisposeAsync().AsTask());
     }
+
+    /// <summary>Whether a wrong password only stops partitions, which the caller restarts.</summary>
+    internal bool SurvivesOutdatedPassword { get; set; }
 
     private Fetcher Open => closed ? throw MqException.Closed("consumer") : fetcher;
 
@@ -35,6 +41,7 @@ public sealed class Consumer : IConsumer
         {
             fetcher.Outages.ReportAgain(partition);
             Open.Add(new(partition, Guid.Empty, place));
+            rejected = null;
         }
     }
 
@@ -46,6 +53,7 @@ public sealed class Consumer : IConsumer
         lock (cluster.Loop.Gate)
         {
             Open.Seek(partition, place);
+            rejected = null;
         }
     }
 
@@ -82,7 +90,7 @@ public sealed class Consumer : IConsumer
     {
         Require.Positive(max, nameof(max));
         List<ConsumerRecord> records = [];
-        await fetcher.Changed.Until(() => Open.Take(records, max), Deadline.After(timeout), cancel)
+        await fetcher.Changed.Until(() => Take(records, max), Deadline.After(timeout), cancel)
             .ConfigureAwait(false);
         records.ForEach(record => Telemetry.Received(cluster, record, null));
         return records;
@@ -114,4 +122,22 @@ public sealed class Consumer : IConsumer
 
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+
+    private bool Take(List<ConsumerRecord> records, int max)
+    {
+        if (rejected is null || closed)
+        {
+            try
+            {
+                return Open.Take(records, max);
+            }
+            catch (PartitionException e) when (e.PasswordOutdated && !SurvivesOutdatedPassword)
+            {
+                rejected = e;
+                fetcher.Changed.Pulse();
+            }
+        }
+
+        throw new MqException("cannot poll", rejected);
+    }
 }

@@ -26,6 +26,7 @@ public sealed class Requester : IRequester
     {
         (this.producer, this.consumer) = (producer, consumer);
         (this.serializer, this.replies) = (serializer, replies);
+        consumer.SurvivesOutdatedPassword = true;
         _ = Task.Run(Read);
     }
 

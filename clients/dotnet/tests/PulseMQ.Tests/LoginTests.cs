@@ -36,6 +36,34 @@ internal static class LoginTests
         Assert.True(error is { Code: Code.Unauthenticated, Temporary: false }, $"got {error}");
     }
 
+    public static async Task APlainConsumerKeepsFailingUntilAnAssignOrASeek()
+    {
+        using var cluster = RejectingLogins();
+        await using var client = new MqClient(cluster.Address(1), Impatient);
+        var (consumer, partition) = (client.CreateConsumer(), new Partition("t", 0));
+        await consumer.AssignAsync(partition, Position.Earliest);
+        foreach (var restart in new Func<Task>[]
+        {
+            () => consumer.AssignAsync(partition, Position.Earliest),
+            () => consumer.SeekAsync(partition, Position.Earliest),
+        })
+        {
+            foreach (var timeout in new[] { Assert.Patience, TimeSpan.Zero })
+            {
+                var error = await Assert.Fails<MqException>(consumer.PollAsync(1, timeout).AsTask());
+                Assert.True(
+                    error is not PartitionException and { Code: Code.Unauthenticated, Temporary: false },
+                    $"got {error}");
+            }
+
+            // Without the pause, the next rejection could arrive before the poll.
+            await restart();
+            consumer.Pause(partition);
+            Assert.Equal(0, (await consumer.PollAsync(1, TimeSpan.Zero)).Count);
+            consumer.Resume(partition);
+        }
+    }
+
     public static async Task AHostedWorkerThatStopsItsHostSetsTheExitCode()
     {
         using var cluster = RejectingLogins();

@@ -31,7 +31,8 @@ public interface IConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposable,
     /// <summary>
     /// Waits for at least one message and returns up to <c>max</c>. The list is empty if the
     /// timeout expires. After a <see cref="PartitionException"/>, the other partitions are still
-    /// being read.
+    /// being read. If the password is permanently wrong, every poll throws until you assign or
+    /// seek.
     /// </summary>
     ValueTask<IReadOnlyList<ConsumerRecord>> PollAsync(
         int max, TimeSpan timeout, CancellationToken cancel = default);
