@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from typing import Any
 
 import pytest
@@ -11,6 +11,7 @@ from scripted_group import Group
 from simulation import Nodes, simulate
 
 from pulsemq import Client, Refused
+from pulsemq._protocol.commit_offset import CommitOffsetRequest
 from pulsemq._tasks import within
 
 
@@ -40,6 +41,30 @@ def test_a_commit_after_close_is_stored_or_fails(
             with pytest.raises(Refused, match="STALE_EPOCH"):
                 await consumer.commit()
         assert group.offsets.get(1, 0) == 0
+
+    simulate(test)
+
+
+@pytest.mark.parametrize("callback_commits", [False, True])
+@pytest.mark.parametrize("taken_over", [False, True])
+def test_a_commit_waits_for_the_final_commit_of_a_close(
+    callback_commits: bool, taken_over: bool
+) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group = Group(nodes)
+        consumer: Any = await group.join(
+            client, 3, on_revoked=lambda _: consumer.commit() if callback_commits else None
+        )
+        nodes.delays[CommitOffsetRequest], group.taken_over = 0.1, taken_over
+        async for _ in consumer:
+            closing = asyncio.create_task(consumer.close())
+            await asyncio.sleep(0.01)
+        await asyncio.sleep(0.01)
+        async with asyncio.timeout(1):
+            with pytest.raises(Refused, match="STALE_EPOCH") if taken_over else nullcontext():
+                await consumer.commit()
+        assert group.offsets == ({} if taken_over else {0: 1})
+        await closing
 
     simulate(test)
 

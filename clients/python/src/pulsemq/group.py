@@ -99,6 +99,7 @@ class GroupConsumer(Reading):
         self._closed_with: list[Partition] = []  # what the member owned when close was called
         self._abandoned: Partition | None = None  # of the last read, if close did not wait for it
         self._revoking = self._warned_abandoned = False
+        self._committing_revoked = False  # the last commit of revoked partitions is in flight
         self._warned_late_ack = False
         self._on_assigned, self._on_revoked, self._on_lost = on_assigned, on_revoked, on_lost
         self._heard = 0.0  # when the application has begun or committed last
@@ -246,6 +247,13 @@ class GroupConsumer(Reading):
         await self._revoke(self._owned(gone))
         gone = self._forget(gone)
         if self._commit_interval:
+            await self._commit_revoked(gone, seconds)
+        if not self._closed:
+            self._warn_moved(gone)
+
+    async def _commit_revoked(self, gone: list[Partition], seconds: float) -> None:
+        self._committing_revoked = True
+        try:
             commits = (retry(partial(self._commit, p), seconds) for p in gone)
             for error in filter(None, await asyncio.gather(*commits, return_exceptions=True)):
                 log.warning(
@@ -253,8 +261,9 @@ class GroupConsumer(Reading):
                     self._group,
                     error,
                 )
-        if not self._closed:
-            self._warn_moved(gone)
+        finally:
+            self._committing_revoked = False
+            self._asked.notify()
 
     def _warn_moved(self, partitions: list[Partition]) -> None:
         for p in partitions:
@@ -384,6 +393,8 @@ class GroupConsumer(Reading):
         This fails for a partition whose transaction is open, or has aborted since the last poll.
         After close, it raises STALE_EPOCH if another member has taken over, or if on_revoked ran.
         """
+        if self._closed:  # the final commit may be storing the same offsets
+            await self._asked.until(lambda: not self._committing_revoked)
         # An exception may have interrupted the abandoned record, and on_revoked can't know that.
         self._heard, p = monotonic(), self._at_hand or (None if self._revoking else self._abandoned)
         self._group_commits = True
