@@ -105,6 +105,20 @@ def test_polls_without_a_limit_start_small_and_fit_a_rebalance(
     simulate(test)
 
 
+def test_polls_without_a_limit_shrink_when_the_application_slows_down() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group = Group(nodes)
+        consumer = await group.join(client, 1, poll_interval=20)
+        for size, seconds in [(4**n, 0.02) for n in range(6)] + [(1024, 8)]:
+            assert len(await consumer.poll()) == size
+            for _ in range(min(4 * size, 1024)):
+                group.logs.append(0, b"v")
+            await asyncio.sleep(seconds)
+        assert len(await consumer.poll()) == pytest.approx(1024 * 5 / 8, abs=1)
+
+    simulate(test)
+
+
 @both_modes
 @pytest.mark.parametrize(("size", "count"), [(10, 4000), (30_000, 40)])
 def test_a_stalled_consumer_retains_at_most_twice_its_buffer(

@@ -25,15 +25,13 @@ class PollLimit:
         self.most = sys.maxsize  # this limit can split a stored batch
         self._combined: float = _COMBINED_MIN if interval < math.inf else math.inf
         self._grown: float = 1 if self._budget < math.inf else math.inf
-        self._quick = self._scales = False
+        self._scales = False
         self._previous = 0, 0.0  # the last poll's records and seconds
         self._count, self._returned_at = 0, 0.0
 
     def combined(self, *, explicit: bool) -> float:
         """Return the number of records at which a poll adds no further batch."""
-        if explicit:
-            return self._combined
-        return min(self._grown, _COMBINED_MIN) if self._quick else self._grown
+        return self._combined if explicit else min(self._grown, self._combined)
 
     def returned(self, count: int, now: float) -> None:
         self._count, self._returned_at = count, now
@@ -52,8 +50,7 @@ class PollLimit:
             self.most = max(1, int(fitting))
         elif seconds < self._interval / 4:
             self.most = max(self.most, 2 * count)
-        self._quick = seconds < _QUICK_POLL
-        self._combined = _COMBINED_MIN if self._quick else max(_COMBINED_MIN, fitting)
+        self._combined = _COMBINED_MIN if seconds < _QUICK_POLL else max(_COMBINED_MIN, fitting)
         if self._budget < math.inf:
             self._grow(count, seconds)
 
