@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 
 import { PulseError } from '../src/errors.js';
 import { calls, codes } from '../src/protocol/tables.js';
@@ -45,6 +46,28 @@ void test("a close's revoke callback commits no running poll, and a later commit
   await assert.rejects(nodes.finish(group.commit()), stale);
   assert.deepEqual(commits(nodes), ['0:1']);
 });
+
+for (const outcome of ['stored', 'stored by the callback', 'taken over']) {
+  void test(`commit() waits for the final commit of a close: ${outcome}`, async (t) => {
+    const onRevoked = (): unknown => outcome === 'stored by the callback' && group.commit();
+    const { nodes, group } = await join(t, [1], { onRevoked });
+    const error = outcome === 'taken over' ? { code: codes.STALE_EPOCH.number, text: '' } : ok;
+    nodes.on(calls.commitOffset, () => ({ items: [{ error }] }));
+    const loop = async (): Promise<void> => {
+      for await (const { offset } of group) {
+        assert.equal(offset, 0n);
+        void group.close();
+        await sleep(5);
+      }
+      while (!commits(nodes).length) await setImmediate();
+      await group.commit();
+    };
+    if (outcome === 'taken over') await assert.rejects(nodes.finish(loop()), stale);
+    else await nodes.finish(loop());
+    await nodes.finish(group.close());
+    assert.deepEqual(new Set(commits(nodes)), new Set(['0:1']));
+  });
+}
 
 void test('commit() after a close excludes the message at which a loop failed', async (t) => {
   const { nodes, group } = await join(t, [2], manual);

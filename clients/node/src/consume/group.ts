@@ -60,6 +60,7 @@ export class GroupConsumer extends Reading {
   private committedAt = 0; // by the application
   private moving = Promise.resolve(); // the last assignment
   private ending: Promise<void> | undefined;
+  private finalCommit: Promise<unknown> | undefined; // starts after the close's revoke callback
   private stoppedWaiting = false; // a close no longer waits for the application
   private readonly released: Partition[] = []; // given up by the close, and still committable
   private readonly revokingOnClose = new AsyncLocalStorage<true>(); // set inside that callback
@@ -205,8 +206,11 @@ export class GroupConsumer extends Reading {
     const { closed } = this;
     if (closed) for (const p of given) this.released.push(p);
     const { onError } = this.cluster.settings;
-    if (this.options.commitInterval)
-      await Promise.all(given.map((p) => retry(() => this.commitOne(p), ms).catch(onError)));
+    if (this.options.commitInterval) {
+      const commits = given.map((p) => retry(() => this.commitOne(p), ms));
+      if (closed) this.finalCommit = Promise.allSettled(commits);
+      await Promise.all(commits.map((commit) => commit.catch(onError)));
+    }
     if (this.committing && !closed) warnOfUncommitted(this.owner.group, given);
   }
 
@@ -506,6 +510,7 @@ export class GroupConsumer extends Reading {
    * taken over. In a stream, prefer `commitRecord`.
    */
   async commit(): Promise<void> {
+    if (this.finalCommit) await this.finalCommit; // it may be storing the same offsets
     const covered = this.manualLoop?.committable() ?? 'all';
     if (covered === 'none') return;
     const handed = covered === 'all' ? undefined : covered;
