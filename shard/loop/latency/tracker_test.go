@@ -31,6 +31,7 @@ func newScene(t *testing.T, settings ...string) *scene {
 	s.partition = s.Create("orders", 1, settings...).Partitions[0].ID
 	s.detector = NewPauseDetector(s.Clock)
 	s.tracker = NewTracker(s.Machines[0], s.detector, NewReporter(slog.New(slog.NewTextHandler(&s.log, nil))))
+	s.run(time.Second) // the scrubber's first pass would be reported as background work
 	s.produce(1)
 	s.run(50 * ms)
 	return s
