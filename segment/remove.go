@@ -102,7 +102,7 @@ type removeFilesJob struct {
 	files    [3]string // backing array for names when removing a segment
 	dir      string
 	err      error
-	failed   bool // an earlier attempt has failed
+	logged   string // the last error that was logged
 }
 
 // newJob makes the job that removes a segment's files.
@@ -146,12 +146,12 @@ func (j *removeFilesJob) beginRetry() {
 // endAttempt is called when the job has run.
 func (j *removeFilesJob) endAttempt() { j.removals.count(j.log, 0, -1) }
 
-// logFailure logs the job's first error.
+// logFailure logs the job's error, unless the previous attempt had the same one.
 func (j *removeFilesJob) logFailure() {
-	if !j.failed {
+	if text := j.err.Error(); text != j.logged {
+		j.logged = text
 		j.removals.log.Warn("files could not be removed", "files", j.names, "error", j.err)
 	}
-	j.failed = true
 }
 
 // dropStaleWork empties the job if its names may belong to other files by now. The old files go with their
