@@ -355,7 +355,10 @@ func (c *scrubber) retriesRange(g *segment, j *scrub.Job) bool {
 		return false
 	}
 	_ = c.readFailed(j.Path, j.Holes[i].Cause)
-	c.retryAt = c.mono + sectorCheckNanos
+	// A scan can take hundreds of failed reads, so there is one retry for brief errors, and one at the end.
+	if c.retryAt = c.failedAt + sectorCheckNanos; c.retryAt <= c.mono {
+		c.retryAt = c.failedAt + format.BadSectorNanos
+	}
 	return true
 }
 
