@@ -319,6 +319,6 @@ func TestAdminFileDoesNotUndoADisable(t *testing.T) {
 	s.Crash()
 	s.Start()
 	_, err := s.connect(pulsemq.ClientUser("ops", secret))
-	s.says(err, "wrong user name or password")
+	s.says(err, "the user is disabled")
 	s.says(s.Said(), "there is no administrator")
 }
