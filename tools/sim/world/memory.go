@@ -149,6 +149,19 @@ func (n *Node) StateInUse(kinds ...ledger.StateKind) string {
 	return ""
 }
 
+// lentForTiering returns what the ledgers borrow from the arenas for tiered storage. A shard keeps that memory for as
+// long as it has a tiered partition, and it can exceed the shard's part of the pool.
+func (n *Node) lentForTiering() int64 {
+	tiering := 0
+	for i := range n.pressures {
+		tiering += n.shard(i).Ledger.Used(ledger.Tiering)
+	}
+	if tiering == 0 {
+		return 0
+	}
+	return min(int64(tiering), n.state.Lent())
+}
+
 // Reservations describes the memory that the node still holds for clients, or returns "".
 func (n *Node) Reservations() string {
 	for i, r := range n.reactors {
@@ -161,7 +174,7 @@ func (n *Node) Reservations() string {
 			return fmt.Sprintf("leak: shard %d of %v has %d bytes for subscriptions", i, n, bytes)
 		}
 	}
-	if bytes := n.ArenasLent(); bytes != 0 {
+	if bytes := n.ArenasLent() - n.lentForTiering(); bytes > 0 {
 		return fmt.Sprintf("leak: the arenas of %v still lend %d bytes to the heap", n, bytes)
 	}
 	for use := range memory.Uses {
