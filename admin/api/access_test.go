@@ -31,7 +31,8 @@ func everyRequest() map[string]string {
 		"setSchedule": `{"name":"s","cron":"@yearly","message":{}}`, "createQueue": `{"name":"n"}`,
 		"alterACLs": `{"create":[{"principal":"User:n","effect":"allow","operation":"all","resource":"cluster"}]}`,
 		"retryNow":  `{"all":true}`, "cancelRetries": `{"all":true}`, "runScheduled": `{"id":"i"}`,
-		"retryFailedJobs": `{"all":true}`, "discardFailedJobs": `{"all":true}`}
+		"retryFailedJobs": `{"all":true}`, "discardFailedJobs": `{"all":true}`,
+		"balanceShards": `{"action":"off"}`}
 	names := strings.NewReplacer(Prefix, "", "{topic}", "t", "{group}", "g", "{partition}", "0",
 		"{schedule}", "s", "{alert}", "JobsDeleted", "{user}", "viewer", "{principal}", "user:viewer",
 		"{offset}", "0", "{node}", "1", "{id}", "1.0.0.1", "/history",
@@ -167,7 +168,7 @@ func TestAuthenticatedCallersUseTheirOwnPermissions(t *testing.T) {
 		case "tail":
 			viewer.expect(request, "(?s)(403|200.*event: problem.*NOT_ALLOWED)")
 		case "searchMessages", "getValue", "countReasons", "replay", "leaseJobs", "produce",
-			"createTopic", "alterTopic", "verifyTopic", "balance", "drainNode", "undrainNode",
+			"createTopic", "alterTopic", "verifyTopic", "balance", "balanceShards", "drainNode", "undrainNode",
 			"decommissionNode", "replaceNode", "setReplicas", "movePartition", "transferLeader",
 			"createUser", "createRole", "rotateSecret", "alterPrincipal", "deletePrincipal", "listACLs", "alterACLs",
 			"listScheduled", "getSchedule", "cancelScheduled", "runScheduled", "setSchedule", "alterQueue",
