@@ -7,11 +7,13 @@ import io.pulsemq.admin.GroupOffset;
 import io.pulsemq.admin.NewTopic;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
+import io.pulsemq.consumer.RebalanceListener;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.test.TestBroker;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -52,6 +54,7 @@ class OfflinePartitionTest {
               .autoMark(false)
               .commitInterval(LONG)
               .rebalanceTimeout(LONG)
+              .listener(new IgnoresRevocations())
               .build();
       List<ConsumerRecord> records =
           Stream.generate(consumer.iterator()::next)
@@ -82,6 +85,12 @@ class OfflinePartitionTest {
       consumer.commitMarked();
       assertThat(fullyCommitted(setup)).hasSize(3);
     }
+  }
+
+  /** Without a revoke callback, the rebalance would wait for the record that is never marked. */
+  private static final class IgnoresRevocations implements RebalanceListener {
+    @Override
+    public void onRevoked(GroupConsumer consumer, Set<Partition> partitions) {}
   }
 
   private static List<GroupOffset> fullyCommitted(MqClient client) {
