@@ -14,13 +14,14 @@ type removals struct {
 	jobs      *jobQueue
 	files     *fileCache
 	positions *positionCache
-	retries   []*segment // segments whose file could not be closed yet
+	retries   []*segment // segments without readers whose files are still in use
 
 	unfinished map[*Log]removalCounts // only the logs that have any
 }
 
-// removalCounts counts the removals in a log's directory that wait for a retry, and those that are submitted. The
-// directory can't be replaced while one is running, because the new files may have the same names.
+// removalCounts counts the removals in a log's directory that wait for a retry, and those that are running: they are
+// submitted, or wait for a reader. The directory can't be replaced while one is running, because the new files may have
+// the same names.
 type removalCounts struct{ waiting, running int }
 
 // count adds to a log's counts.
@@ -59,6 +60,10 @@ func (s *removals) submit(l *Log, j fileJob) {
 func (s *removals) removeSegment(g *segment) {
 	g.removing = true
 	s.removeIfUnused(g)
+	if g.removal == nil && !g.removed && !g.removalCounted {
+		g.removalCounted = true
+		s.count(g.log, 0, 1) // the log no longer lists the segment, so nothing else waits for its readers
+	}
 }
 
 // unpin ends a reader's use of a segment.
@@ -69,11 +74,10 @@ func (s *removals) unpin(g *segment) {
 
 // removeIfUnused removes a segment that waited for its last reader.
 func (s *removals) removeIfUnused(g *segment) {
-	if !g.removing || g.readers > 0 || g.users > 0 || g.indexJob != nil || g.removed ||
-		g.removal != nil && g.removal.waits {
+	if !g.removing || g.readers > 0 || g.removed || g.removal != nil && g.removal.waits {
 		return
 	}
-	if g.file != 0 && !s.files.close(g) {
+	if g.users > 0 || g.indexJob != nil || g.file != 0 && !s.files.close(g) {
 		s.retries = append(s.retries, g)
 		return
 	}
@@ -82,9 +86,12 @@ func (s *removals) removeIfUnused(g *segment) {
 	s.positions.invalidate(g)
 	if g.removal != nil {
 		g.removal.start()
-	} else {
-		s.submit(g.log, s.newJob(g))
+		return
 	}
+	if !g.removalCounted {
+		s.count(g.log, 0, 1)
+	}
+	s.jobs.submit(s.newJob(g))
 }
 
 // removeSegmentNow synchronously removes a segment at startup.

@@ -3,6 +3,7 @@ package segment
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
@@ -125,5 +126,43 @@ func TestASlowRemovalDelaysADropAndAMove(t *testing.T) {
 	removal.Done()
 	if r.tick(writerRetryNanos); !dropped {
 		t.Error("the drop has not finished")
+	}
+}
+
+// Compaction removes its inputs even while a read uses them. A later log in that directory has the same file names.
+func TestARemovalThatWaitsForAReaderSparesTheNextLog(t *testing.T) {
+	r, o := compactedFixture(t, LogOptions{RetentionNanos: -1})
+	o.appendKeyed("first", make([]byte, 100<<10))
+	r.settle()
+	g := o.log.segments[0]
+	g.readers++
+	o.overwrite()
+	if r.pass(time.Minute); !g.removing {
+		t.Fatal("compaction has not replaced the segment")
+	}
+	dropped := false
+	r.store.DropLog(o.log, func() { dropped = true })
+	if r.tick(writerRetryNanos); dropped {
+		t.Fatalf("the directory can be used again, although %s is still to be removed", g.path)
+	}
+	r.store.removals.unpin(g)
+	if r.pass(time.Minute); !dropped {
+		t.Error("the drop has not finished")
+	}
+}
+
+func TestARemovalContinuesAfterItsSegmentsIndexIsLoaded(t *testing.T) {
+	r, o := compactedFixture(t, LogOptions{RetentionNanos: -1})
+	r.store.PauseCompaction(o.log)
+	o.overwrite()
+	g := o.log.segments[0]
+	r.store.indexes.drop(g)
+	r.store.indexes.load(g, noopIndexWaiter{})
+	o.log.segments = o.log.segments[1:]
+	if r.store.removals.removeSegment(g); g.removed {
+		t.Fatal("the removal has not waited for the index")
+	}
+	if r.pass(2 * time.Minute); r.exists(g.path) || len(r.store.removals.unfinished) > 0 {
+		t.Errorf("the removal of %s has not finished", g.path)
 	}
 }

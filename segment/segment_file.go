@@ -62,6 +62,7 @@ type segment struct {
 	indexSkipped []int64
 
 	stateTempName   string     // cached result of format.StateTempPath
+	removalCounted  bool       // in removals.unfinished, while it waits for its readers
 	statePoint      core.Index // index of its .state file, or 0
 	stateVerified   bool       // written and read back by this process, or found valid
 	ended           bool       // nothing is written to it any more
