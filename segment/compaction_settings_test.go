@@ -172,3 +172,15 @@ func TestLookupContinuesAfterCompactedSegment(t *testing.T) {
 		t.Errorf("found offset %d, want %d", got, want)
 	}
 }
+
+func TestAnIdleLogIsCompactedAfterARestart(t *testing.T) {
+	r, o := compactedFixture(t, LogOptions{RetentionNanos: -1})
+	r.store.PauseCompaction(o.log)
+	written := o.overwrite()
+	r.stop()
+	o = r.restart()
+	r.pass(2 * time.Minute)
+	if keys, records := o.keys(); len(keys) != 10 || records > written/2 {
+		t.Errorf("%d of %d records are left, with %d of 10 keys", records, written, len(keys))
+	}
+}

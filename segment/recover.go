@@ -146,7 +146,20 @@ func (r *recovery) loadState() (*format.State, error) {
 	}
 	s, l := r.store, r.log
 	want := s.newSegment(l, 0, 0, 0, 0).header
-	state, bad, err := format.LatestValidState(s.ports.FS, l.id.dir(), &want, r.usable)
+	// Compaction needs two verified state files, and an idle log writes none. The search has read them all anyway.
+	var newest *format.State
+	state, bad, err := format.LatestValidState(s.ports.FS, l.id.dir(), &want, func(st *format.State) bool {
+		if newest != nil {
+			return r.verifyOlderState(st)
+		}
+		if r.usable(st) {
+			newest = st
+		}
+		return newest != nil && !l.options.Compact
+	})
+	if newest != nil {
+		state, err = newest, nil
+	}
 	for _, c := range bad {
 		if isFileError(c.Err) {
 			r.stateErr = c.Err
@@ -158,6 +171,16 @@ func (r *recovery) loadState() (*format.State, error) {
 			l.id.String(), "file", c.Name, "error", c.Err)
 	}
 	return state, err
+}
+
+// verifyOlderState records that recovery could also start from a state, and reports whether that is so.
+func (r *recovery) verifyOlderState(st *format.State) bool {
+	g := r.log.segmentByNumber(st.Segment)
+	if g == nil || st.Position > g.position || r.journal.Discarded(st.Index, st.Generation) {
+		return false
+	}
+	g.statePoint, g.stateVerified = st.Index, true
+	return true
 }
 
 // restore passes the loaded state, or nil, to the owner's Restore.

@@ -113,9 +113,10 @@ func (r *RecoveredLog) Restore(owner LogOwner) error {
 	l := r.detached.log
 	l.owner = owner
 	err := owner.Restore(r.recorded.state)
-	for _, g := range l.segments {
+	for _, g := range slices.Backward(l.segments) {
 		if g.statePoint != 0 {
 			g.stateOffloadLimit = l.offloadLimit()
+			break // an older state has another manifest
 		}
 	}
 	return err

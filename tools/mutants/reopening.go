@@ -136,6 +136,20 @@ var reopening = []mutant{
 		Tests: []string{"TestADropWaitsForARetriedRemoval", "TestASlowRemovalDelaysADropAndAMove"},
 	},
 	{
+		Name:  "drop-waits-for-pinned-removal",
+		Rule:  "A dropped log's directory is not used again while a removal in it waits for a reader.",
+		Find:  "!g.removed && !g.removalCounted {",
+		Put:   "!g.removed && g.removalCounted {",
+		Tests: []string{"TestARemovalThatWaitsForAReaderSparesTheNextLog"},
+	},
+	{
+		Name:  "recovery-verifies-two-states",
+		Rule:  "An idle log is compacted after a restart.",
+		Find:  "return newest != nil && !l.options.Compact",
+		Put:   "return newest != nil",
+		Tests: []string{"TestAnIdleLogIsCompactedAfterARestart"},
+	},
+	{
 		Name:  "brief-error-replaces-no-replica",
 		Rule:  "A replica is quarantined for a disk error only if that error lasts.",
 		Find:  "u.failingUntil-u.failingSince >= format.BadSectorNanos",
