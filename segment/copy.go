@@ -29,9 +29,10 @@ type Copy struct {
 	done  func(installed bool, err error)
 	err   error
 
-	freesSpace bool // it may be written to a full disk; see resetTrimmed
-	cancelled  bool
-	swapping   bool // the log has released its files, so the copy cannot be undone
+	freesSpace  bool // it may be written to a full disk; see resetTrimmed
+	quarantines bool // its directory has a quarantineMarker
+	cancelled   bool
+	swapping    bool // the log has released its files, so the copy cannot be undone
 }
 
 // BeginCopy starts a copy into a follower's replicated log. ErrStoreBusy is temporary.

@@ -3,10 +3,14 @@ package segment
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/inspect"
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
@@ -85,5 +89,40 @@ func TestACopyKeepsRecordsThatAreMissingFromTheBucket(t *testing.T) {
 	})
 	if r.wantStarts("after the copy", 0, 0); err != nil || copied() != 40 {
 		t.Errorf("%d records were copied, want each of 40 once; the error is %v", copied(), err)
+	}
+}
+
+// The follower ends before the leader's local log begins. The power fails at each step of its copy.
+func TestALaggingReplicaIsQuarantinedIfTheBucketLacksItsRecords(t *testing.T) {
+	for _, missingNext := range []core.Offset{0, 4} {
+		leader, r := newTieredLeader(t, 9, tiered(-1, 0)), newReplica(t, tiered(-1, -1))
+		r.catchUp(leader.fixtureReplica)
+		r.commitAll()
+		leader.produce(31)
+		leader.upload(30)
+		leader.idle()
+		leader.manifest.MissingNext = missingNext
+		leader.upload(30)
+		saved := func(f *fixtureReplica) (records int) {
+			o := inspect.ExportOptions{Partition: replicaID, Quarantined: fmt.Sprintf("quarantine/partition-%d-before-9", replicaID)}
+			if _, err := inspect.Export(f.fs, f.fs, o, func(proto.Batch) error { records++; return nil }); format.IgnoreMissing(err) != nil {
+				t.Fatal(err)
+			}
+			return records
+		}
+		want, seed := 9*min(int(missingNext), 1), uint64(0)
+		r.fs.Inject(&mem.Fault{Kind: core.DiskRename, Path: r.log.id.dir()})
+		r.fs.Inject(&mem.Fault{Kind: core.DiskRemove, Path: format.CopyDir(replicaID) + "/" + quarantineMarker})
+		err := r.copyFrom(leader.fixtureReplica, func() {
+			r.tick(500e6)
+			seed++
+			if f := r.fork(seed); f.log.LocalStart() > 0 && saved(f) != want {
+				t.Fatalf("cut %d: %d records are in quarantine, want %d", seed, saved(f), want)
+			}
+		})
+		if err != nil || r.log.LocalStart() != 30 || saved(r) != want {
+			t.Errorf("the copy begins at %d (%v), and %d records are in quarantine, want %d", r.log.LocalStart(), err, saved(r), want)
+		}
+		r.verify()
 	}
 }

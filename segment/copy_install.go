@@ -76,6 +76,10 @@ func (c *Copy) swap() {
 		c.fail(err)
 		return
 	}
+	if last := c.lastCopies(remote); len(last) > 0 && !c.quarantines && s.hasLevel(core.LevelIntegrity) {
+		c.markForQuarantine(last)
+		return
+	}
 	s.tails.freeChunks(l)
 	for _, g := range l.segments {
 		s.positions.invalidate(g)
@@ -106,6 +110,7 @@ func swapDirs(files core.FS, copied, dir string) error {
 	if _, err := files.List(copied); err == nil {
 		if err := runSteps(
 			func() error { return transfer.MoveKept(files, dir, copied) },
+			func() error { return quarantineIfMarked(files, dir, copied) },
 			func() error { return removeDir(files, dir) },
 			func() error { return files.MakeDir(path.Dir(dir)) },
 			func() error { return files.SyncDir(format.TopicsDir) },

@@ -65,6 +65,16 @@ func (l *Log) HasMissingRecords() bool {
 	return m != nil && l.LocalStart() < m.MissingNext
 }
 
+// DoubtedOffsets returns the uploaded offsets that the bucket may lack, because the leader has missed an object. While
+// the leader uploads such records again, the manifest doesn't say which they are.
+func (l *Log) DoubtedOffsets() OffsetSet {
+	r := l.remoteOffsets()
+	if m := l.manifest(); r.Next > 0 && l.options.Tiered && m.Verified == object.Unverified && !m.Fenced {
+		return OffsetsIn(l.start, r.Next)
+	}
+	return OffsetsIn(l.start, r.First)
+}
+
 // LocalStart returns the first offset that this replica can read from its own disk. The offsets from
 // StartOffset up to it are only in the bucket.
 func (l *Log) LocalStart() core.Offset { return max(l.start, l.firstStored()) }

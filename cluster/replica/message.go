@@ -75,6 +75,9 @@ const (
 	// messageLosses is the response: the same fields, count u32, and count ranges: first offset u64, next
 	// offset u64.
 	messageLosses
+	// messageLocalStart also responds to messageLossRequest. It has the fields of
+	// messageLogStart, with the first offset on the follower's disk, and 0 as the commit index.
+	messageLocalStart
 )
 
 const (

@@ -43,6 +43,7 @@ var testMessages = []struct {
 	{"intact", messageIntact, appendCorruptionReport(nil, corruptionReport{17, 9})},
 	{"loss-request", messageLossRequest, appendPromiseRequest(nil, promiseRequest{17, 5})},
 	{"losses", messageLosses, appendLossReport(nil, lossReport{promiseRequest{17, 5}, segment.OffsetsIn(9, 12)})},
+	{"local-start", messageLocalStart, appendLogStart(nil, logStart{promiseRequest{17, 5}, 0, 9})},
 }
 
 func testFrame(partition core.PartitionID, at Position, payload string) []byte {
@@ -92,6 +93,8 @@ func again(kind link.MessageKind, body []byte) (b []byte, err error) {
 		err = each(body, parseCorruptionReport, func(d corruptionReport) { b = appendCorruptionReport(b, d) })
 	case messageLosses:
 		b, err = body, each(body, parseLossReport, func(lossReport) {}) // parsing merges the ranges
+	case messageLocalStart:
+		err = each(body, parseLogStart, func(s logStart) { b = appendLogStart(b, s) })
 	case messagePieceRequest:
 		err = each(body, parsePieceRequest, func(w pieceRequest) { b = appendPieceRequest(b, w) })
 	case messagePieceWindow:
@@ -142,5 +145,5 @@ func FuzzMessage(f *testing.F) {
 // HandlesKind reports whether a kind of message is meant for a replicator.
 func HandlesKind(kind link.MessageKind) bool {
 	return kind >= messagePromiseRequest && kind <= messagePieceWindow || kind == messageLossRequest ||
-		kind == messageLosses
+		kind == messageLosses || kind == messageLocalStart
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"math"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -18,6 +19,9 @@ type followerLosses struct {
 	lost                  segment.OffsetSet
 	requestAt, validUntil int64 // monotonic
 	offered               bool  // a repair, since the last response
+
+	localStart      core.Offset
+	startValidUntil int64 // monotonic
 }
 
 // MoveCheck is the result of CheckMove.
@@ -38,6 +42,9 @@ func (l *Replicated) CheckMove(target []core.NodeID) MoveCheck {
 	p, own := l.partition(), l.log.LostOffsets()
 	for i := range p.followers {
 		l.requestLosses(&p.followers[i])
+	}
+	if check := l.checkOffloaded(target); !check.Ready {
+		return check
 	}
 	var common segment.OffsetSet // the offsets that all targets lack
 	responses := 0
@@ -82,6 +89,50 @@ func (l *Replicated) checkLeaving(target []core.NodeID, common segment.OffsetSet
 	return MoveCheck{Ready: true, Offsets: common}
 }
 
+// checkOffloaded checks that no replica outside the target has records that all targets have offloaded, and that the
+// bucket may lack. Such a replica takes over and uploads them again.
+func (l *Replicated) checkOffloaded(target []core.NodeID) MoveCheck {
+	doubted := l.log.DoubtedOffsets()
+	if len(doubted) == 0 {
+		return MoveCheck{Ready: true}
+	}
+	kept := core.Offset(math.MaxInt64) // the first offset that a target has
+	for _, node := range target {
+		start, known := l.localStartOn(node)
+		if !known {
+			return MoveCheck{}
+		}
+		kept = min(kept, start)
+	}
+	voters := l.State().Voters()
+	for _, node := range voters[:voters.Count()] {
+		if slices.Contains(target, node) || !l.InSync(node) {
+			continue
+		}
+		start, known := l.localStartOn(node)
+		if !known {
+			return MoveCheck{}
+		}
+		if only := doubted.Intersect(segment.OffsetsIn(start, kept)); len(only) > 0 {
+			return MoveCheck{Holder: node, Offsets: only}
+		}
+	}
+	return MoveCheck{Ready: true}
+}
+
+// localStartOn returns the first offset on a node's disk, if the node has reported it recently.
+func (l *Replicated) localStartOn(node core.NodeID) (start core.Offset, known bool) {
+	p := l.partition()
+	if node == p.Node {
+		return l.log.LocalStart(), true
+	}
+	f := p.followers[p.followerIndex(node)].losses
+	if f == nil || l.replicator.now >= f.startValidUntil {
+		return 0, false
+	}
+	return f.localStart, true
+}
+
 // lostOn returns the offsets that a node has lost, and whether the rest of its log counts as intact.
 func (l *Replicated) lostOn(node core.NodeID) (lost segment.OffsetSet, known bool) {
 	p := l.partition()
@@ -121,10 +172,14 @@ func (l *Replicated) offerRepair(node core.NodeID, offset core.Offset) {
 	r.send(f.peer, messageIntact, appendCorruptionReport(f.peer.outbox.body, corruptionReport{p.id, offset}))
 }
 
-// handleLossRequest responds with this replica's lost offsets, unless it may have lost more.
+// handleLossRequest responds with this replica's local start, and with its lost offsets unless it may have lost more.
 func (r *Replicator) handleLossRequest(c *peer, q promiseRequest) {
 	_, p := r.find(q.partition)
-	if p == nil || p.stored == nil || p.Promise != (Promise{Epoch: q.epoch, Leader: c.Node}) || p.stored.log.MayLackMore() {
+	if p == nil || p.stored == nil || p.Promise != (Promise{Epoch: q.epoch, Leader: c.Node}) {
+		return
+	}
+	r.respond(c, messageLocalStart, appendLogStart(c.responses.body, logStart{promiseRequest: q, offset: p.stored.log.LocalStart()}))
+	if p.stored.log.MayLackMore() {
 		return
 	}
 	p.stored.comparedUntil = r.now + int64(CorruptionReportDelay)
@@ -138,4 +193,13 @@ func (r *Replicator) handleLosses(node core.NodeID, report lossReport) {
 	}
 	f := p.followers[at].losses
 	f.lost, f.validUntil, f.offered = report.lost, r.now+int64(CorruptionReportDelay), false
+}
+
+func (r *Replicator) handleLocalStart(node core.NodeID, s logStart) {
+	_, p, at := r.findFollower(s.partition, node)
+	if at < 0 || s.epoch != p.Promise.Epoch || p.followers[at].losses == nil {
+		return
+	}
+	f := p.followers[at].losses
+	f.localStart, f.startValidUntil = s.offset, r.now+int64(CorruptionReportDelay)
 }

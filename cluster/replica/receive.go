@@ -51,6 +51,8 @@ func (r *Replicator) Message(m *link.Message) error {
 		return each(m.Body, parsePromiseRequest, func(q promiseRequest) { r.handleLossRequest(c, q) })
 	case messageLosses:
 		return each(m.Body, parseLossReport, func(report lossReport) { r.handleLosses(c.Node, report) })
+	case messageLocalStart:
+		return each(m.Body, parseLogStart, func(s logStart) { r.handleLocalStart(c.Node, s) })
 	case messageDiskFull:
 		return each(m.Body, parseLogRange, func(s logRange) { r.handleDiskFull(c, s) })
 	case messageLogStart:

@@ -22,7 +22,7 @@ import (
 
 func newDebugExport(s *session) *cobra.Command {
 	var id, from uint64
-	var journalDir string
+	var journalDir, quarantined string
 	var includeOpen bool
 	cmd := &cobra.Command{
 		Use:   "export DIR --partition-id ID",
@@ -56,7 +56,7 @@ the command prints the remaining messages and exits with 1.`,
 			out := &exportedLines{out: bufio.NewWriterSize(s.out, outputBufferBytes),
 				from: core.Offset(min(from, math.MaxInt64))}
 			summary, err := inspect.Export(dir.FS(), journal.FS(), inspect.ExportOptions{
-				Partition: core.PartitionID(id), From: out.from, Undecided: includeOpen}, out.print)
+				Partition: core.PartitionID(id), From: out.from, Undecided: includeOpen, Quarantined: quarantined}, out.print)
 			if err := errors.Join(err, out.out.Flush()); err != nil {
 				return err
 			}
@@ -81,6 +81,8 @@ the command prints the remaining messages and exits with 1.`,
 	cmd.Flags().Uint64Var(&id, "partition-id", 0, "the partition's `ID` in the node's log, which is not its number in the topic")
 	cmd.Flags().Uint64Var(&from, "from", 0, "first `offset` to export")
 	cmd.Flags().BoolVar(&includeOpen, "include-open", false, "also export transactions whose outcome this replica doesn't have")
+	cmd.Flags().StringVar(&quarantined, "quarantined", "",
+		"export a quarantined replica instead; `path` is relative to DIR, such as quarantine/NAME")
 	cmd.Flags().StringVar(&journalDir, "journal-dir", "",
 		"`directory` of the journal, if it has moved since the broker last ran")
 	return cmd

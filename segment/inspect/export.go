@@ -22,6 +22,8 @@ type ExportOptions struct {
 	From      core.Offset
 	// Undecided includes the transactions whose outcome the replica doesn't have.
 	Undecided bool
+	// Quarantined is a directory, relative to the data directory, that is read instead of the current replica.
+	Quarantined string
 }
 
 // ExportSummary counts what Export has left out.
@@ -44,10 +46,11 @@ func Export(files, journalFiles core.FS, o ExportOptions, each func(proto.Batch)
 	e.segments.Location = &replay.Location{Files: files}
 	defer e.source.Close()
 	defer e.segments.Close()
-	for _, step := range []func() error{
-		func() error { return e.readJournal(journalFiles) }, e.readSegments, e.selectFrames, e.readMarkers,
-		func() error { return e.emit(each) },
-	} {
+	steps := []func() error{func() error { return e.readJournal(journalFiles) }, e.readSegments}
+	if o.Quarantined != "" {
+		steps = []func() error{func() error { return e.readQuarantined(o.Quarantined) }}
+	}
+	for _, step := range append(steps, e.selectFrames, e.readMarkers, func() error { return e.emit(each) }) {
 		if err := step(); err != nil {
 			return e.summary, err
 		}
@@ -189,6 +192,15 @@ func (e *exporter) readSegments() error {
 		return fmt.Errorf("the directory has no replica of partition ID %d", e.id)
 	}
 	return nil
+}
+
+// readQuarantined reads the segments of a former replica. The journal describes its successor.
+func (e *exporter) readQuarantined(dir string) error {
+	e.journal = new(replay.Partition)
+	if err := e.readDir(dir); err != nil || e.found {
+		return err
+	}
+	return fmt.Errorf("%s has no segments of partition ID %d", dir, e.id)
 }
 
 // readDir scans a directory's segments, if they are the partition's.

@@ -283,6 +283,20 @@ var tiering = []mutant{
 		Tests: []string{"TestACopyKeepsRecordsThatAreMissingFromTheBucket"},
 	},
 	{
+		Name:  "replace-copy-quarantines-missing",
+		Rule:  "A copy quarantines a lagging replica that has records which are missing from the bucket.",
+		Find:  "len(last) > 0 && !c.quarantines",
+		Put:   "len(last) < 0 && !c.quarantines",
+		Tests: []string{"TestALaggingReplicaIsQuarantinedIfTheBucketLacksItsRecords"},
+	},
+	{
+		Name:  "replace-move-keeps-missing",
+		Rule:  "A move waits while only an old replica has records that are missing from the bucket.",
+		Find:  "doubted := l.log.DoubtedOffsets()",
+		Put:   "doubted := l.log.DoubtedOffsets()[:0]",
+		Tests: []string{"TestAMoveKeepsTheLastCopyOfMissingObjects"},
+	},
+	{
 		Name:  "replace-upload-skips-shared-gaps",
 		Rule:  "An upload skips only records that every voter has lost.",
 		Find:  "!s.MayRegainRecords()",

@@ -2,12 +2,14 @@ package main
 
 import (
 	"errors"
+	"log/slog"
 	"math"
 	"slices"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -17,7 +19,12 @@ import (
 
 // withTieredTopic runs a test in a healthy cluster of three, whose topic has one partition and offloads at once.
 func withTieredTopic(t *testing.T, test func(*client.Cluster, *client.Topic)) {
-	c := client.NewCluster(world.New(1, 3))
+	withTieredTopicOn(t, 3, test)
+}
+
+// withTieredTopicOn is withTieredTopic with any number of nodes. The partition has three replicas.
+func withTieredTopicOn(t *testing.T, nodes int, test func(*client.Cluster, *client.Topic)) {
+	c := client.NewCluster(world.New(1, nodes))
 	c.AddBucket(world.Unwatched{})
 	c.OnShard = append(c.OnShard, func(o *port.Options) {
 		o.Remote = port.RemoteOptions{MemoryBytes: o.Remote.MemoryBytes, ObjectAge: 200e6, RestorePointInterval: 250e6,
@@ -45,12 +52,40 @@ func withTieredTopic(t *testing.T, test func(*client.Cluster, *client.Topic)) {
 }
 
 func TestFollowerUploadsTheLastCopyOfMissingObjects(t *testing.T) {
-	withTieredTopic(t, func(c *client.Cluster, topic *client.Topic) {
+	withLastCopyOnAFollower(t, 3, func(*client.Cluster, *client.Topic, *world.Node) {})
+}
+
+func TestAMoveKeepsTheLastCopyOfMissingObjects(t *testing.T) {
+	withLastCopyOnAFollower(t, 4, func(c *client.Cluster, topic *client.Topic, follower *world.Node) {
+		s := &repairScene{deposedScene: deposedScene{Cluster: c, t: t, topic: topic}}
+		s.OnLog = append(s.OnLog, func(_ *world.Node, r slog.Record) { s.logged = append(s.logged, r.Message) })
+		move := proto.AlterClusterRequest{Action: proto.ClusterActionMoveReplicas, Topic: topic.Name}
+		for _, n := range s.Nodes {
+			if n != follower {
+				move.Replicas = append(move.Replicas, uint32(n.ID))
+			}
+		}
+		s.call(s.replicas()[0], &move)
+		moved := func() bool { return !slices.Contains(s.replicas(), follower) }
+		if s.Sleep(10e9); moved() || s.count("a replica move is waiting") != 1 {
+			t.Fatalf("the move has finished: %t, and %d lines say why not", moved(), s.count("a replica move is waiting"))
+		}
+		c.Heal()
+		if !s.Until(s.Clock.Elapsed+120e9, moved) {
+			t.Fatalf("the move has not finished (%v): %s", s.Failed, s.Describe())
+		}
+	})
+}
+
+// withLastCopyOnAFollower loses an object whose records only a follower still has, and calls meanwhile before that
+// follower can reach the bucket. The records must end up in the bucket again.
+func withLastCopyOnAFollower(t *testing.T, nodes int, meanwhile func(c *client.Cluster, topic *client.Topic, follower *world.Node)) {
+	withTieredTopicOn(t, nodes, func(c *client.Cluster, topic *client.Topic) {
 		p := c.NewestView().TopicByName(topic.Name).Partitions[0]
 		leader := c.Nodes[p.Leader-1]
 		// A node that can't reach the bucket offloads nothing.
 		follower := c.Nodes[slices.IndexFunc(c.Nodes, func(n *world.Node) bool {
-			return n != leader && !n.Step.RemoteStatus.Load().Controller
+			return n != leader && slices.Contains(p.Voters, n.ID) && !n.Step.RemoteStatus.Load().Controller
 		})]
 		c.Bucket.Deny(follower)
 		c.Sleep(1e9)
@@ -73,6 +108,7 @@ func TestFollowerUploadsTheLastCopyOfMissingObjects(t *testing.T) {
 			return ""
 		})
 		c.Sleep(1e9) // the follower applies that manifest
+		meanwhile(c, topic, follower)
 		c.Heal()
 		c.Await(world.HealTime, func() string {
 			for _, n := range c.Nodes {
@@ -119,7 +155,8 @@ func TestControllerThatCannotReachTheBucketHandsOver(t *testing.T) {
 	}
 }
 
-// Every replica has lost a batch, and the leader has lost another one.
+// Every replica has lost a batch. The leader has lost a second one and the followers a third, which they can't repair
+// for a while, so none of them takes over.
 func TestAnUploadSkipsOnlyRecordsThatEveryReplicaHasLost(t *testing.T) {
 	withTieredTopic(t, func(c *client.Cluster, topic *client.Topic) {
 		s := &repairScene{deposedScene: deposedScene{Cluster: c, t: t, topic: topic}, valueBytes: 100 << 10}
@@ -129,9 +166,17 @@ func TestAnUploadSkipsOnlyRecordsThatEveryReplicaHasLost(t *testing.T) {
 		s.shareAGap(3)
 		leader := s.replicas()[0]
 		s.corruptBatch(leader, 13)
+		for _, n := range s.replicas()[1:] {
+			s.corruptBatch(n, 18)
+			s.Inject(n, &mem.Fault{Kind: core.DiskWrite, Path: "copies/*", Count: -1})
+		}
 		s.call(leader, &proto.VerifyTopicRequest{TopicID: topic.ID})
-		s.Sleep(1e9)
+		s.Sleep(15e9)
 		c.Bucket.Reject = nil
+		s.Sleep(15e9)
+		for _, n := range s.Nodes {
+			n.Files.ClearFaults()
+		}
 		manifest := func() *object.Manifest {
 			if parts := s.replicas()[0].Step.Parts(c.NewestView().TopicByName(topic.Name).Partitions[0].ID); parts.Partition != nil {
 				return parts.Manifest.Clone()
