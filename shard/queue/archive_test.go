@@ -111,6 +111,7 @@ func TestABatchThatLacksADeadJobReplacesNone(t *testing.T) {
 	if left := part.ArchiveAllButOne(w.Group); left != 3 {
 		t.Fatalf("%d of 3 dead jobs are still in the window", left)
 	}
+	passSlowly(n, 2*time.Second) // a replacement would be applied by now
 	wantDead(w, 3, 4, 6)
 }
 
