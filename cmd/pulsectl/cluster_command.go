@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
@@ -157,6 +159,7 @@ func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterCommand
 	defer s.err.hide()
 	began, reported, most := time.Now(), time.Now(), uint64(0)
 	failures := 0 // consecutive
+	stall := stalledMoves{checkedAt: began}
 	for pause(ctx, lookEvery) {
 		c, err := s.lookAtCluster(ctx, a)
 		text := "waiting for the cluster to elect a controller"
@@ -183,6 +186,12 @@ func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterCommand
 			if info := c.Info(); info.Up < info.Nodes {
 				text += fmt.Sprintf(" (%s down)", counted(info.Nodes-info.Up, "node"))
 			}
+			text += stall.reason(time.Now(), bytes, func() []alert.Finding {
+				within, cancel := context.WithTimeout(ctx, progressLineEvery)
+				defer cancel()
+				overview, _ := operate.GetOverview(within, a) // without it, the line only lacks the reason
+				return overview.Findings
+			})
 		}
 		if s.err.terminal {
 			s.err.show(text)
@@ -193,6 +202,33 @@ func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterCommand
 	}
 	return "", fmt.Errorf("%w; the change continues in the background", ctx.Err())
 }
+
+// stalledMoves explains why the bytes that are left to copy don't change.
+type stalledMoves struct {
+	checkedAt time.Time
+	bytes     uint64
+	text      string
+}
+
+// reason returns the end of a progress line. It asks for the alerts only while the bytes stay the same.
+func (m *stalledMoves) reason(now time.Time, bytes uint64, alerts func() []alert.Finding) string {
+	switch {
+	case bytes != m.bytes:
+		*m = stalledMoves{checkedAt: now, bytes: bytes}
+	case now.Sub(m.checkedAt) >= progressLineEvery:
+		m.checkedAt, m.text = now, ""
+		for _, f := range alerts() {
+			if slices.Contains(moveAlerts, f.Alert) {
+				m.text = fmt.Sprintf("; possible cause: %s (see pulsectl health)", printable(f.Summary))
+				break
+			}
+		}
+	}
+	return m.text
+}
+
+// moveAlerts are the alerts whose cause can hold up a move.
+var moveAlerts = []string{"DiskUnreadable", "DiskStalled", "DiskFull", "Damage", "RemoteObjectsMissing", "ShardStalled", "ReplicationStalled"}
 
 // movesLeft describes progress, estimating the remaining time from the rate so far.
 func movesLeft(moves int, bytes, copied uint64, took time.Duration) string {

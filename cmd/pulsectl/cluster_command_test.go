@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
@@ -23,6 +24,21 @@ func TestProgressOfAMove(t *testing.T) {
 	got := movesLeft(len(moves), bytes, 80e6, 8*time.Second)
 	if want := "1 move, 120.0 MB to copy at 10.0 MB/s, about 12s left"; got != want {
 		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+func TestAStalledMoveNamesItsPossibleCause(t *testing.T) {
+	alerts := func() []alert.Finding {
+		return []alert.Finding{{Alert: "GroupStopped", Summary: "unrelated"}, {Alert: "DiskUnreadable", Summary: "reads fail"}}
+	}
+	var stall stalledMoves
+	for i, step := range []struct {
+		bytes uint64
+		want  string
+	}{{9, ""}, {8, ""}, {8, "; possible cause: reads fail (see pulsectl health)"}, {7, ""}} {
+		if got := stall.reason(time.Unix(int64(i)*10, 0), step.bytes, alerts); got != step.want {
+			t.Errorf("step %d: got %q, want %q", i, got, step.want)
+		}
 	}
 }
 

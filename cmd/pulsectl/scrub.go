@@ -131,6 +131,7 @@ could not check.`,
 		ValidArgsFunction: s.moreTopicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			topics, bytes, failed := []string{}, uint64(0), error(nil)
+			unscrubbed := map[topicPartition]bool{}
 			err := s.eachTopicName(cmd.Context(), args,
 				func(ctx context.Context, a *pulsemq.Admin, name string) error {
 					started, err := a.VerifyTopic(ctx, name)
@@ -141,6 +142,7 @@ could not check.`,
 					for _, v := range started {
 						bytes += v.SealedBytes
 						if v.Err != nil {
+							unscrubbed[topicPartition{name, v.Partition}] = true
 							failed = errors.Join(failed,
 								fmt.Errorf("cannot scrub topic %s partition %d: %w", name,
 									v.Partition, v.Err))
@@ -164,7 +166,7 @@ could not check.`,
 			if err != nil || !wait {
 				return errors.Join(failed, err)
 			}
-			return errors.Join(failed, s.awaitScrub(cmd.Context(), topics))
+			return errors.Join(failed, s.awaitScrub(cmd.Context(), topics, unscrubbed))
 		},
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false,
@@ -172,8 +174,14 @@ could not check.`,
 	return cmd
 }
 
-// awaitScrub waits for the topics' scrubs to finish, and lists any corruption.
-func (s *session) awaitScrub(ctx context.Context, topics []string) error {
+type topicPartition struct {
+	topic  string
+	number uint32
+}
+
+// awaitScrub waits for the topics' scrubs to finish, and lists any corruption. The caller reports the
+// partitions that are in unscrubbed at first.
+func (s *session) awaitScrub(ctx context.Context, topics []string, unscrubbed map[topicPartition]bool) error {
 	var found []corruption
 	var skipped []string
 	var done, left atomic.Int64
@@ -187,6 +195,7 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 			busy := int64(0)
 			var here []corruption
 			var unchecked []string
+			var partitions []pulsemq.PartitionDescription
 			if err := s.eachTopic(ctx, []string{topic}, func(d *pulsemq.TopicDescription) error {
 				for i := range d.Partitions {
 					if storage := d.Partitions[i].Storage; storage != nil && storage.Verifying {
@@ -194,6 +203,7 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 					}
 				}
 				left.Store(busy)
+				partitions = d.Partitions
 				here, unchecked = append(corruptionsOf(d), followerCorruptionsOf(d)...), uncheckedReplicas(d)
 				return nil
 			}); err != nil {
@@ -201,6 +211,12 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 			}
 			if busy == 0 {
 				done.Add(1)
+				for _, p := range partitions {
+					if id := (topicPartition{topic, p.Number}); p.Err != nil && !unscrubbed[id] {
+						unscrubbed[id] = true
+						s.warnUnchecked(topic, &p)
+					}
+				}
 				found, skipped = append(found, here...), append(skipped, unchecked...)
 				break
 			}
@@ -219,6 +235,10 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 	if len(found) == 0 {
 		if s.output == outputJSON {
 			return nil
+		}
+		if len(unscrubbed) > 0 {
+			_, err := fmt.Fprintf(s.out, "the scrub is incomplete: %s could not be checked\n", counted(len(unscrubbed), "partition"))
+			return err
 		}
 		_, err := fmt.Fprintf(s.out, "%s verified: no corruption found\n",
 			counted(len(topics), "topic"))
@@ -245,13 +265,14 @@ func followerCorruptionsOf(d *pulsemq.TopicDescription) (found []corruption) {
 	return found
 }
 
-// uncheckedReplicas names the replicas of a cluster for which the latest scrub has no result.
+// uncheckedReplicas names the replicas of a cluster for which the latest scrub has no result. It leaves out
+// the partitions that are unavailable.
 func uncheckedReplicas(d *pulsemq.TopicDescription) (names []string) {
 	for _, p := range d.Partitions {
 		for _, node := range p.Replicas {
 			checked := p.Storage != nil && (node == p.Leader || slices.ContainsFunc(p.Storage.Followers,
 				func(f pulsemq.FollowerVerification) bool { return f.Node == node }))
-			if !checked {
+			if !checked && p.Err == nil {
 				names = append(names, fmt.Sprintf("partition %d of %s on node %d", p.Number, d.Name, node))
 			}
 		}

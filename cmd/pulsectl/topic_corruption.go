@@ -41,21 +41,30 @@ check now, run pulsectl scrub start. In a cluster, only the leaders' replicas ar
 		ValidArgsFunction: s.moreTopicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var found []corruption
+			unchecked := 0
 			if err := s.eachTopic(cmd.Context(), args, func(d *pulsemq.TopicDescription) error {
 				found = append(found, corruptionsOf(d)...)
 				for _, p := range d.Partitions {
 					if p.Err != nil {
-						fmt.Fprintf(s.err, "pulsectl: warning: could not check topic %s partition %d: %s\n",
-							d.Name, p.Number, s.formatError(p.Err))
+						unchecked++
+						s.warnUnchecked(d.Name, &p)
 					}
 				}
 				return nil
 			}); err != nil {
 				return err
 			}
+			if unchecked > 0 && len(found) == 0 && s.output != outputJSON {
+				_, err := fmt.Fprintf(s.out, "no known corruption, but %s could not be checked\n", counted(unchecked, "partition"))
+				return err
+			}
 			return s.printCorruptions(found)
 		},
 	}
+}
+
+func (s *session) warnUnchecked(topic string, p *pulsemq.PartitionDescription) {
+	fmt.Fprintf(s.err, "pulsectl: warning: could not check topic %s partition %d: %s\n", topic, p.Number, s.formatError(p.Err))
 }
 
 func corruptionsOf(d *pulsemq.TopicDescription) (found []corruption) {
