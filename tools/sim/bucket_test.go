@@ -155,8 +155,8 @@ func TestControllerThatCannotReachTheBucketHandsOver(t *testing.T) {
 	}
 }
 
-// Every replica has lost a batch. The leader has lost a second one and the followers a third, which they can't repair
-// for a while, so none of them takes over.
+// Every replica has lost a batch. The leader has lost a second one and the followers a third, and no replica can be
+// repaired for a while. Whichever leads then lacks a batch that another one has.
 func TestAnUploadSkipsOnlyRecordsThatEveryReplicaHasLost(t *testing.T) {
 	withTieredTopic(t, func(c *client.Cluster, topic *client.Topic) {
 		s := &repairScene{deposedScene: deposedScene{Cluster: c, t: t, topic: topic}, valueBytes: 100 << 10}
@@ -168,6 +168,8 @@ func TestAnUploadSkipsOnlyRecordsThatEveryReplicaHasLost(t *testing.T) {
 		s.corruptBatch(leader, 13)
 		for _, n := range s.replicas()[1:] {
 			s.corruptBatch(n, 18)
+		}
+		for _, n := range s.Nodes {
 			s.Inject(n, &mem.Fault{Kind: core.DiskWrite, Path: "copies/*", Count: -1})
 		}
 		s.call(leader, &proto.VerifyTopicRequest{TopicID: topic.ID})
