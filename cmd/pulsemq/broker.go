@@ -66,8 +66,8 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 		return err
 	}
 	b.share.capConnections(b.config, log)
-	if machine, err := config.Machine(); err == nil {
-		if err := checkMemoryFits(cfg, machine.MemoryBytes); err != nil {
+	if available, err := config.HostMemory(); err == nil {
+		if err := checkMemoryFits(cfg, available.Max); err != nil {
 			return err
 		}
 	}
@@ -249,7 +249,7 @@ func (b *broker) start(ctx context.Context) error {
 		"node", int(b.config.Broker.NodeID), "cluster", node.Views.Load().ClusterID(), "data_dir",
 		b.config.Storage.DataDir,
 		"disk", b.dir.Choice().Driver.String(), "shards", b.config.Broker.Shards, "reactors",
-		b.config.Broker.Reactors,
+		b.config.Broker.Reactors, "memory_limit", b.config.Memory.Limit.String(),
 		"start_ms", time.Since(began).Milliseconds(), "extra_flushes", b.dir.AvoidsFUA()),
 		b.progress.stageFields()...)...)
 	return nil

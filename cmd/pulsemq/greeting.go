@@ -43,7 +43,8 @@ func greeting(c *core.Config, clients, admin, kafka, program string) string {
 PulseMQ %s is listening on %s
 
   data      %s (the journal uses %v)
-  metrics   http://%s/metrics%[7]s
+  memory    up to %[8]v (memory.limit)
+  metrics   http://%[5]s/metrics%[7]s
 
 Try it in another terminal:
 
@@ -53,7 +54,7 @@ Try it in another terminal:
 
 Press Ctrl-C to stop.
 
-`, core.Version, clients, dataDir, core.Size(c.Broker.Shards)*c.Storage.JournalSize, admin, pulsectl, more)
+`, core.Version, clients, dataDir, core.Size(c.Broker.Shards)*c.Storage.JournalSize, admin, pulsectl, more, c.Memory.Limit)
 }
 
 // here returns an address that can be dialed locally, which a wildcard address cannot.

@@ -27,11 +27,11 @@ func TestHumanReadableLog(t *testing.T) {
 }
 
 func TestGreeting(t *testing.T) {
-	c := &core.Config{Broker: core.BrokerConfig{Shards: 2},
+	c := &core.Config{Broker: core.BrokerConfig{Shards: 2}, Memory: core.MemoryConfig{Limit: 2 * core.GiB},
 		Storage: core.StorageConfig{DataDir: "/d", JournalSize: 512 * core.MiB}}
 	text := greeting(c, "[::]:9090", "127.0.0.1:9080", "", "pulsemq")
 	for _, want := range []string{"is listening on 127.0.0.1:9090\n",
-		" /d (the journal uses 1GiB)\n", " http://127.0.0.1:9080/metrics\n",
+		" /d (the journal uses 1GiB)\n", " up to 2GiB (memory.limit)\n", " http://127.0.0.1:9080/metrics\n",
 		"\n  pulsectl topic create hello\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in %s", want, text)

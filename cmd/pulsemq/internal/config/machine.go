@@ -6,12 +6,20 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
+// Memory describes how much memory a process may use.
+type Memory struct {
+	// Max is the machine's memory, or less if a cgroup or a NUMA binding limits it. The process can't exceed it.
+	Max core.Size
+	// Usable is Max, or less if the kernel throttles the process earlier, as it does at systemd's MemoryHigh=.
+	Usable core.Size
+}
+
 // Machine describes the broker's host. GOMAXPROCS reflects the affinity mask and the cgroup CPU
 // quota, so it is read before it is changed.
 func Machine() (core.Machine, error) {
-	memory, err := memoryBytes()
+	memory, err := HostMemory()
 	if err != nil {
 		return core.Machine{}, err
 	}
-	return core.Machine{CPUs: runtime.GOMAXPROCS(0), MemoryBytes: memory}, nil
+	return core.Machine{CPUs: runtime.GOMAXPROCS(0), MemoryBytes: memory.Usable}, nil
 }

@@ -8,12 +8,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func memoryBytes() (core.Size, error) {
+// HostMemory returns the memory that this process may use.
+func HostMemory() (Memory, error) {
 	bytes, err := unix.SysctlUint64("hw.memsize")
 	if err != nil {
-		return 0, fmt.Errorf("cannot determine the machine's memory size: %w", err)
+		return Memory{}, fmt.Errorf("cannot determine the machine's memory size: %w", err)
 	}
-	return core.Size(bytes), nil
+	return Memory{Max: core.Size(bytes), Usable: core.Size(bytes)}, nil
 }
 
 // Processors returns the CPUs that the process may run on, and whether it has a CPU quota.

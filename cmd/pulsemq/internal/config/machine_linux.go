@@ -12,11 +12,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func memoryBytes() (core.Size, error) { return MemoryBytes(os.DirFS("/")) }
+// HostMemory returns the memory that this process may use.
+func HostMemory() (Memory, error) { return ReadMemory(os.DirFS("/")) }
 
-// MemoryBytes returns the machine's memory, or less if this process's cgroups or NUMA binding
-// limit it. root holds /proc and /sys.
-func MemoryBytes(root fs.FS) (core.Size, error) {
+// ReadMemory is like HostMemory for a root that holds /proc and /sys.
+func ReadMemory(root fs.FS) (Memory, error) {
+	memory, err := installedMemory(root)
+	if err != nil {
+		return Memory{}, err
+	}
+	if bound := boundMemory(root); bound > 0 {
+		memory = min(memory, bound)
+	}
+	memory = capByControlGroups(root, memory, "memory.max", "memory.limit_in_bytes")
+	// Version 1 doesn't throttle: its soft limit applies only while the whole machine is short of memory.
+	return Memory{Max: memory, Usable: capByControlGroups(root, memory, "memory.high", "")}, nil
+}
+
+func installedMemory(root fs.FS) (core.Size, error) {
 	text, err := fs.ReadFile(root, "proc/meminfo")
 	if err != nil {
 		return 0, fmt.Errorf("cannot determine the machine's memory size: %w", err)
@@ -34,18 +47,20 @@ func MemoryBytes(root fs.FS) (core.Size, error) {
 	if memory == 0 {
 		return 0, fmt.Errorf("cannot determine the machine's memory size: /proc/meminfo has no MemTotal")
 	}
-	if bound := boundMemory(root); bound > 0 {
-		memory = min(memory, bound)
-	}
+	return memory, nil
+}
+
+// capByControlGroups returns the smallest of memory and the limits in a file of this process's cgroups.
+func capByControlGroups(root fs.FS, memory core.Size, unified, legacy string) core.Size {
 	for _, g := range controlGroups(root, "memory") {
 		// "max" is no limit, and version 1 writes a number near 2^63.
-		g.each(root, "memory.max", "memory.limit_in_bytes", func(_, text string) {
+		g.each(root, unified, legacy, func(_, text string) {
 			if bytes, err := strconv.ParseInt(text, 10, 64); err == nil && bytes > 0 {
 				memory = min(memory, core.Size(bytes))
 			}
 		})
 	}
-	return memory, nil
+	return memory
 }
 
 // Processors returns the CPUs that the process may run on, and whether a cgroup CPU quota keeps
@@ -113,10 +128,14 @@ func controlGroups(root fs.FS, controller string) (list []controlGroup) {
 
 // each reads a file, whose name depends on the cgroup version, at every level up to the root,
 // because each level limits its descendants. In a container, the lower directories may be hidden.
+// An empty name means that the version has no such file.
 func (g controlGroup) each(root fs.FS, unified, legacy string, read func(dir, text string)) {
 	file := legacy
 	if g.unified {
 		file = unified
+	}
+	if file == "" {
+		return
 	}
 	for group := g.path; ; group = path.Dir(group) {
 		dir := path.Join(g.mount, group)

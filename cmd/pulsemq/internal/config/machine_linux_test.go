@@ -25,6 +25,22 @@ func TestMemoryIsTheLowestLimit(t *testing.T) {
 			"proc/self/cgroup":         file("0::/\n"),
 			"sys/fs/cgroup/memory.max": file("536870912\n"),
 		}, 512 * core.MiB},
+		"MemoryHigh= of the service": {fstest.MapFS{
+			"proc/self/cgroup":                            file("0::/a.slice/b.service\n"),
+			"sys/fs/cgroup/a.slice/memory.high":           file("max\n"),
+			"sys/fs/cgroup/a.slice/b.service/memory.high": file("1073741824\n"),
+			"sys/fs/cgroup/a.slice/b.service/memory.max":  file("2147483648\n"),
+		}, core.GiB},
+		"MemoryHigh= of a slice": {fstest.MapFS{
+			"proc/self/cgroup":                            file("0::/a.slice/b.service\n"),
+			"sys/fs/cgroup/a.slice/memory.high":           file("536870912\n"),
+			"sys/fs/cgroup/a.slice/b.service/memory.high": file("1073741824\n"),
+		}, 512 * core.MiB},
+		"MemoryHigh= above MemoryMax=": {fstest.MapFS{
+			"proc/self/cgroup":          file("0::/\n"),
+			"sys/fs/cgroup/memory.high": file("2147483648\n"),
+			"sys/fs/cgroup/memory.max":  file("1073741824\n"),
+		}, core.GiB},
 		"version 1": {fstest.MapFS{
 			"proc/self/cgroup":                                    file("9:cpu,cpuacct:/x\n8:memory:/docker/1\n0::/\n"),
 			"sys/fs/cgroup/memory/memory.limit_in_bytes":          file("9223372036854771712\n"),
@@ -40,15 +56,28 @@ func TestMemoryIsTheLowestLimit(t *testing.T) {
 		}, 4 * core.GiB},
 	} {
 		c.root["proc/meminfo"] = file("MemFree:          100 kB\nMemTotal:        4194304 kB\nHugePages_Total:       0\n")
-		if got, err := MemoryBytes(c.root); err != nil || got != c.want {
+		if got, err := ReadMemory(c.root); err != nil || got.Usable != c.want {
 			t.Errorf("%s: got %v, %v, want %v", name, got, err, c.want)
 		}
 	}
-	if _, err := MemoryBytes(fstest.MapFS{"proc/meminfo": file("x\n")}); err == nil {
+	if _, err := ReadMemory(fstest.MapFS{"proc/meminfo": file("x\n")}); err == nil {
 		t.Error("a meminfo without MemTotal is accepted")
 	}
 	if machine, err := Machine(); err != nil || machine.CPUs < 1 || machine.MemoryBytes < core.MiB {
 		t.Errorf("this machine is %+v, %v", machine, err)
+	}
+}
+
+// A broker refuses to start without the memory that it needs, but MemoryHigh= only slows it down.
+func TestMemoryHighIsNotAHardLimit(t *testing.T) {
+	got, err := ReadMemory(fstest.MapFS{
+		"proc/meminfo":              {Data: []byte("MemTotal:        4194304 kB\n")},
+		"proc/self/cgroup":          {Data: []byte("0::/\n")},
+		"sys/fs/cgroup/memory.high": {Data: []byte("1073741824\n")},
+		"sys/fs/cgroup/memory.max":  {Data: []byte("2147483648\n")},
+	})
+	if want := (Memory{Max: 2 * core.GiB, Usable: core.GiB}); err != nil || got != want {
+		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
 }
 

@@ -23,7 +23,7 @@ func TestMemoryFollowsANUMABinding(t *testing.T) {
 		{"2-3", "default", 8 * core.GiB}, // the size of node 3 is unknown
 		{"", "", 8 * core.GiB},
 	} {
-		got, err := MemoryBytes(fstest.MapFS{
+		got, err := ReadMemory(fstest.MapFS{
 			"proc/meminfo":                          file("MemTotal:        8388608 kB"),
 			"proc/self/status":                      file("Mems_allowed:\t0f\nMems_allowed_list:\t" + c.cpuset + "\nThreads:\t1"),
 			"proc/self/numa_maps":                   file("00400000 " + c.policy + " file=/bin/pulsemq mapped=9\n7f000000 bind:3 anon=1"),
@@ -32,7 +32,7 @@ func TestMemoryFollowsANUMABinding(t *testing.T) {
 			"sys/devices/system/node/node1/meminfo": file("Node 1 MemTotal:        2097152 kB"),
 			"sys/devices/system/node/node2/meminfo": file("Node 2 MemTotal:        4194304 kB"),
 		})
-		if err != nil || got != c.want {
+		if err != nil || got != (Memory{Max: c.want, Usable: c.want}) {
 			t.Errorf("cpuset %q, policy %q: got %v, %v, want %v", c.cpuset, c.policy, got, err, c.want)
 		}
 	}

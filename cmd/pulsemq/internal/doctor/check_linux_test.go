@@ -196,6 +196,7 @@ func TestAdvice(t *testing.T) {
 		{"container", func(h *host) { h.config.Broker.Shards, h.config.Broker.Reactors = 16, 8 }, "memory", Warning,
 			"fewer threads"},
 		{"server", withFile(cgroup+"memory.max", "536870912\n"), "memory", Failed, "of 512 MiB"},
+		{"server", withFile(cgroup+"memory.high", "536870912\n"), "memory", Warning, "of 512 MiB (MemoryHigh="},
 		{"container", nil, "huge-pages", Warning, "Write madvise"},
 		{"server", withFile(status, "THP_enabled:\t0\n"), "huge-pages", Warning, "this process"},
 		{"container", nil, "open-files", Warning, "2048 of 10000 connections"},

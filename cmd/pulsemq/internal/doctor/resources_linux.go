@@ -62,16 +62,19 @@ func (h *host) checkCPUQuota() Check {
 }
 
 func (h *host) checkMemory() Check {
-	available, err := config.MemoryBytes(h.root)
+	available, err := config.ReadMemory(h.root)
 	if err != nil {
 		return skipped("unknown")
 	}
 	limit := h.config.Memory.Limit
-	detail := fmt.Sprintf("memory.limit is %s of %s", size(limit), size(available))
+	detail := fmt.Sprintf("memory.limit is %s of %s", size(limit), size(available.Usable))
+	if available.Usable < available.Max {
+		detail += " (MemoryHigh=, or the cgroup's memory.high)"
+	}
 	switch advice := "Lower memory.limit to three quarters of the memory or less, or add memory."; {
-	case limit > available:
+	case limit > available.Max:
 		return failed(detail, advice)
-	case limit > available/4*3:
+	case limit > available.Usable/4*3:
 		return warning(detail, advice)
 	}
 	if needed := core.MemoryLimitNeeded(*h.config); needed > limit {
