@@ -23,7 +23,7 @@ func headlineBlock(r *results) string {
 	}
 	rows := []row{
 		{"**1,000,000 messages/s** in prebuilt batches of 1,000, 128 partitions", million, ""},
-		{"Peak with the same batches", rate(r.figure("batch-sync", "broker")), ""},
+		{"One broker's peak with the same batches", rate(r.figure("batch-sync", "broker")), ""},
 		{"One message at a time", latencies(r.figure("one-sync", "p50"), r.figure("one-sync", "p99")),
 			"One write and fsync: p50 " + number(r.figure("one-sync", rawSync).Median) + " ms"},
 		{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync")), ""},

@@ -11,14 +11,16 @@ type StealCounts struct {
 	Kept      int `json:"kept"` // because they were the last attempt
 }
 
-// StealNote returns a line break and a sentence that sums up the counts. It returns "" if no run was checked.
-func StealNote(environments ...Environment) (note string) {
+// StealNote returns a line break and a sentence that sums up the counts. It returns "" if no run was affected.
+func StealNote(environments ...Environment) string {
 	var discarded, kept int
 	for _, e := range environments {
 		if e.Steal != nil {
 			discarded, kept = discarded+e.Steal.Discarded, kept+e.Steal.Kept
-			note = fmt.Sprintf("\nRuns with over %g%% CPU steal time: %d discarded, %d kept.", 100*StealShareMax, discarded, kept)
 		}
 	}
-	return note
+	if discarded == 0 && kept == 0 {
+		return ""
+	}
+	return fmt.Sprintf("\nRuns with over %g%% CPU steal time: %d discarded, %d kept.", 100*StealShareMax, discarded, kept)
 }
