@@ -15,12 +15,14 @@ import (
 // take that producer's sequence numbers, and a new leader would join it to that producer's transaction.
 //
 // A shard delays a producer's first writes until the coordinator has confirmed that the producer ID
-// belongs to the transactional ID. That fact never changes, so the shard caches it.
+// belongs to the transactional ID. That fact never changes, so the shard caches it. If a batch gets no
+// memory for that wait, it is rejected, but its producer is still checked. The retry then doesn't have to wait,
+// so a coordinator that is down doesn't stop the producers of the others.
 
 const (
 	// ownersMax is the size of each of the cache's two generations.
 	ownersMax = 4096
-	// uncheckedMax limits the writes that wait for one coordinator. Further writes get OVERLOADED.
+	// uncheckedMax limits both the writes and the checks that wait for one coordinator. Further writes get OVERLOADED.
 	uncheckedMax = 4096
 )
 
@@ -61,7 +63,7 @@ func (c *ownerCache) add(o owner) {
 
 // ownerChecks are a shard's checks with one coordinator. It sends them one request at a time.
 //
-// Invariant: a check that has writes is in byTransaction, and in either queued or sent.
+// Invariant: a check that has not ended is in byTransaction, and in either queued or sent.
 type ownerChecks struct {
 	rpc           port.RPC
 	retry         port.Timer // after an error
@@ -95,7 +97,7 @@ func (m *Shard) AwaitOwner(r *mail.Request, t *mail.Transaction) bool {
 	case TransactionsTopic(m.Shard) == nil:
 		m.RejectAndFree(r, errNoTransactionsTopic)
 		return true
-	case c.writes >= uncheckedMax:
+	case c.writes >= uncheckedMax || check == nil && len(c.byTransaction) >= uncheckedMax:
 		m.RejectAndFree(r, errTooManyUnchecked)
 		return true
 	case check == nil:
@@ -105,6 +107,10 @@ func (m *Shard) AwaitOwner(r *mail.Request, t *mail.Transaction) bool {
 		check = &ownerCheck{Transaction: *t, checks: c}
 		c.byTransaction[*t], c.queued, m.due = check, append(c.queued, check), true
 		m.Wheel.Arm(&check.timer, check, m.Deadline(r))
+	}
+	if !m.unchecked.reserve(r, m.Options.MemoryBytes/uncheckedMemoryShare) {
+		m.RejectAndFree(r, errUncheckedMemory)
+		return true
 	}
 	check.writes = append(check.writes, *r)
 	c.writes++
@@ -156,18 +162,19 @@ func (c *ownerChecks) Expire() {
 	c.sent, c.shard.due = nil, true
 }
 
-func (k *ownerCheck) ended() bool { return len(k.writes) == 0 }
+func (k *ownerCheck) ended() bool { return k.checks.byTransaction[k.Transaction] != k }
 
 // end dispatches the check's writes, or rejects them if there is an error.
 func (k *ownerCheck) end(err *proto.Error) {
 	c, writes := k.checks, k.writes
-	if c.byTransaction[k.Transaction] != k {
+	if k.ended() {
 		return
 	}
 	delete(c.byTransaction, k.Transaction)
 	c.shard.Wheel.Disarm(&k.timer)
 	c.writes, k.writes = c.writes-len(writes), nil
 	for i := range writes {
+		c.shard.unchecked.release(&writes[i])
 		if err == nil {
 			c.shard.Dispatch(&writes[i])
 		} else {
@@ -182,7 +189,7 @@ func (k *ownerCheck) Expire() {
 	k.checks.dropEnded()
 }
 
-// dropEnded forgets the checks that have no writes left.
+// dropEnded forgets the checks that have ended.
 func (c *ownerChecks) dropEnded() {
 	if c.queued = slices.DeleteFunc(c.queued, (*ownerCheck).ended); len(c.byTransaction) == 0 {
 		c.rpc.Cancel()
@@ -212,18 +219,19 @@ func (m *Shard) HasWaitingWrites(p *port.Partition) bool {
 func (m *Shard) FailUnchecked(partition core.PartitionID, why *proto.Error) {
 	for i := range m.coordinators {
 		c := &m.coordinators[i].owners
-		if c.writes == 0 {
+		if len(c.byTransaction) == 0 {
 			continue
 		}
 		for _, check := range slices.Concat(c.sent, c.queued) {
 			check.writes = slices.DeleteFunc(check.writes, func(r mail.Request) bool {
 				if r.Partition == partition {
 					c.writes--
+					m.unchecked.release(&r)
 					m.RejectAndFree(&r, why)
 				}
 				return r.Partition == partition
 			})
-			if check.ended() {
+			if len(check.writes) == 0 {
 				check.end(why)
 			}
 		}

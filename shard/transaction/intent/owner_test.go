@@ -1,6 +1,7 @@
 package intent_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -89,6 +90,106 @@ func TestWritesThatWaitForTheirCheckEndWithoutALeak(t *testing.T) {
 		end(f)
 		if f.expect(f.Responses(), code); m.PendingRPCs() != 0 {
 			t.Errorf("after %v, %d RPCs are left", code, m.PendingRPCs())
+		}
+	}
+}
+
+// floodWhileDown sends large first writes for a quarter of a shard's memory, while their coordinator is down.
+// It returns how many of them wait.
+func floodWhileDown(f *fixture, p *shardtest.TransactionalProducer) (waiting int) {
+	f.t.Helper()
+	f.Intercept = func(m *mail.Message) bool { return dropJoins(m) && m.Partition == p.Coordinator() }
+	memory := int(f.Owner(f.id).Options.MemoryBytes)
+	for range memory / largeValueBytes / 4 {
+		if responses := f.send(largeWrite(f, p)); len(responses) == 0 {
+			waiting++
+		} else {
+			f.expect(responses, proto.CodeOverloaded)
+		}
+	}
+	if waiting == 0 || waiting*largeValueBytes > memory/8 {
+		f.t.Fatalf("%d writes of %d bytes wait, want some and at most an eighth of %d bytes", waiting, largeValueBytes, memory)
+	}
+	return waiting
+}
+
+const largeValueBytes = 900 << 10
+
+// largeWrite returns a producer's first batch.
+func largeWrite(f *fixture, p *shardtest.TransactionalProducer) mail.Request {
+	r := f.requestFor(p.Producer, f.Batch(shardtest.BatchSpec{Records: 1, Value: largeValueBytes,
+		Producer: int64(p.Producer.ID), Epoch: p.Producer.Epoch, Timestamp: shardtest.Start.UnixMilli()}))
+	r.Body = &mail.Transaction{ID: p.ID, Producer: p.Producer}
+	return r
+}
+
+func TestACoordinatorThatIsDownLeavesMemoryForOtherProducers(t *testing.T) {
+	f, stuck := withCoordinator(t)
+	healthy := stuck
+	for name := "q"; healthy.Coordinator() == stuck.Coordinator(); name += "q" {
+		healthy = f.NewTransactionalProducer(name)
+	}
+	floodWhileDown(f, stuck)
+	f.plain()
+	// The rejected write starts its producer's check, so the retry doesn't have to wait.
+	f.expect(f.send(largeWrite(f, healthy)), proto.CodeOverloaded)
+	f.expect(f.send(largeWrite(f, healthy)), ok)
+}
+
+func TestWritesThatWaitForTheirCheckGiveTheirMemoryBack(t *testing.T) {
+	for name, end := range map[string]func(*fixture){
+		"timeout":  func(f *fixture) { f.pass(time.Minute) },
+		"deletion": func(f *fixture) { f.Drop(f.id) },
+	} {
+		f, p := withCoordinator(t)
+		m := f.Owner(f.id)
+		others := f.Create("invoices", 4).Partitions
+		other := others[slices.IndexFunc(others, func(o core.TopicPartition) bool { return f.Owner(o.ID) == m })].ID
+		before := floodWhileDown(f, p)
+		end(f)
+		f.Responses()
+		f.id = other
+		if after := floodWhileDown(f, p); after != before {
+			t.Errorf("after a %s, %d writes can wait, want %d as before", name, after, before)
+		}
+	}
+}
+
+func TestSmallWritesCountTheSlabThatTheyKeepInUseOnce(t *testing.T) {
+	f, p := withCoordinator(t)
+	f.Intercept = dropJoins
+	const slabBytes = 4 << 20
+	slabsMax := int(f.Owner(f.id).Options.MemoryBytes/8) / slabBytes
+	inLargeSlab := func() mail.Request {
+		r := p.ProduceRequest(f.id, shardtest.BatchSpec{Records: 1, Value: 10})
+		small := r.Slab
+		r.Slab = core.HeapSlabs{}.Get(slabBytes)
+		copy(r.Slab.Bytes, small.Bytes)
+		return r
+	}
+	for range slabsMax {
+		r := inLargeSlab()
+		r.Slab.Retain()
+		f.expect(f.send(r, r))
+	}
+	f.expect(f.send(inLargeSlab()), proto.CodeOverloaded)
+}
+
+func TestTheCheckOfARejectedWriteEndsWithoutALeak(t *testing.T) {
+	for name, end := range map[string]func(*fixture){
+		"timeout":  func(f *fixture) { f.pass(time.Minute) },
+		"shutdown": func(f *fixture) { f.Stop() },
+	} {
+		f, first := withCoordinator(t)
+		second, m := first, f.Owner(f.id)
+		for id := "q"; second.Coordinator() == first.Coordinator() || f.Owner(second.Coordinator()) == m; id += "q" {
+			second = f.NewTransactionalProducer(id)
+		}
+		floodWhileDown(f, first)
+		f.Intercept = dropJoins
+		f.expect(f.send(largeWrite(f, second)), proto.CodeOverloaded)
+		if end(f); m.PendingRPCs() != 0 {
+			t.Errorf("after a %s, %d RPCs are left", name, m.PendingRPCs())
 		}
 	}
 }

@@ -26,6 +26,7 @@ type Shard struct {
 	Dispatch func(*mail.Request)
 
 	owners       ownerCache
+	unchecked    uncheckedMemory
 	coordinators [core.TransactionsPartitions]coordinator
 	queued       int      // joins in all queues
 	dirty        []*State // partitions with markers to write
