@@ -134,7 +134,7 @@ var keys = append([]Key{
 		func(c *Config) any { return &c.Broker.ShutdownTimeout }},
 
 	{"memory.limit", "auto", orAuto(sizeRange(memoryLimitMin, 16*TiB)),
-		"Memory budget of the broker. At the limit, it evicts what it safely can, and rejects requests that need more with OVERLOADED. `auto` is half of the cgroup's memory limit, or half of the machine's memory if there is no limit. A NUMA binding limits that memory too. It is higher if the thread counts that you set need more.",
+		"Memory budget of the broker. At the limit, it evicts what it safely can, and rejects requests that need more with OVERLOADED. `auto` is half of the cgroup's memory limit, or half of the machine's memory if there is no limit. A NUMA binding and systemd's MemoryHigh= limit that memory too. It is higher if the thread counts that you set need more.",
 		func(c *Config) any { return &c.Memory.Limit }},
 
 	{"network.host", "127.0.0.1", hostDomain,
