@@ -215,7 +215,7 @@ func writeVerified(files core.FS, name string, b, room []byte) error {
 	}
 	got, err := readInto(files, name, room, int64(len(room)))
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrStateReadBack, err)
+		return fmt.Errorf("state file: cannot read back %s: %w", name, err)
 	}
 	if string(got) != string(b) {
 		return fmt.Errorf("%w: %s", ErrStateReadBack, name)

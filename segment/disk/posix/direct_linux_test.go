@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"unsafe"
 
@@ -38,6 +39,21 @@ func TestAFileSystemWithoutDirectIOIsDetected(t *testing.T) {
 	defer root.Close()
 	if err := directProblem(root, "status"); !errors.Is(err, unix.EINVAL) {
 		t.Errorf("got %v, want EINVAL", err)
+	}
+}
+
+func TestAFailedOpenIsNoLackOfDirectIO(t *testing.T) {
+	for _, failures := range []int{1, directOpenAttempts} {
+		attempts := 0
+		_, err := openDirect("data", func() (*os.File, error) {
+			if attempts++; attempts <= failures {
+				return nil, unix.EIO
+			}
+			return nil, nil
+		})
+		if (err == nil) != (failures == 1) || err != nil && strings.Contains(err.Error(), "rejects") {
+			t.Errorf("after %d I/O errors, got %v", failures, err)
+		}
 	}
 }
 

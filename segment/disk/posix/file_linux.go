@@ -1,6 +1,7 @@
 package posix
 
 import (
+	"errors"
 	"fmt"
 	"os"
 
@@ -27,9 +28,9 @@ func uncache(file *File, length int64) { file.Uncache(0, length) }
 func directProblem(root *os.Root, name string) error {
 	// Only an open reaches the file system below an overlay. The overlay accepts the flag from setDirect
 	// in any case, and then fails every operation on the file.
-	file, err := root.OpenFile(name, os.O_RDONLY|unix.O_DIRECT, 0)
+	file, err := openDirect(root.Name(), func() (*os.File, error) { return root.OpenFile(name, os.O_RDONLY|unix.O_DIRECT, 0) })
 	if err != nil {
-		return fmt.Errorf("the file system of %q rejects O_DIRECT: %w", root.Name(), err)
+		return err
 	}
 	defer file.Close()
 	var stat unix.Statx_t
@@ -38,6 +39,22 @@ func directProblem(root *os.Root, name string) error {
 		return nil
 	}
 	return checkAlignment(&stat)
+}
+
+// directOpenAttempts is how often an open with O_DIRECT must fail before the broker uses the page cache.
+const directOpenAttempts = 3
+
+// openDirect repeats an open with O_DIRECT, because only EINVAL shows that the file system of dir rejects the flag.
+func openDirect(dir string, open func() (*os.File, error)) (file *os.File, err error) {
+	for range directOpenAttempts {
+		if file, err = open(); err == nil {
+			return file, nil
+		}
+		if errors.Is(err, unix.EINVAL) {
+			return nil, fmt.Errorf("the file system of %q rejects O_DIRECT: %w", dir, err)
+		}
+	}
+	return nil, fmt.Errorf("cannot open a file in %q with O_DIRECT; check the disk, and restart to try again: %w", dir, err)
 }
 
 func checkAlignment(stat *unix.Statx_t) error {
