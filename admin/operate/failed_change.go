@@ -35,8 +35,7 @@ const permanentDiscard = "A discarded job can't be retried later."
 
 var storeEffects = []struct{ store, retry, discard string }{
 	{StoreQueue, "Each job keeps its offset, and no other group receives it.", permanentDiscard},
-	{StoreArchive, "Each job is appended to its topic, so consumer groups read it again. If the broker crashes meanwhile, a job can run and stay listed.",
-		permanentDiscard},
+	{StoreArchive, "Each job is appended to its topic, so consumer groups read it again.", permanentDiscard},
 	{StoreDeadLetterTopic, "Each job is appended to its topic exactly once, so consumer groups read it again.",
 		"A discarded job stays in the dead-letter topic until retention deletes it, so you can still replay it."},
 }
@@ -89,7 +88,7 @@ func (c *failedChange) result() (FailedChange, error) {
 	done := FailedChange{Group: c.Group, Jobs: c.jobs, Executed: c.execute}
 	switch {
 	case c.problem != nil && c.execute:
-		return done, fmt.Errorf("%w (changed %s so far)", c.problem, words.Counted(int(c.jobs), "job"))
+		return done, fmt.Errorf("%w (changed %s for certain, and possibly more before the error; list the failed jobs to see which are left)", c.problem, words.Counted(int(c.jobs), "job"))
 	case c.problem != nil && c.jobs == 0:
 		return done, c.problem
 	case c.jobs == 0 && (c.Job != nil || c.ID != ""):
