@@ -9,6 +9,9 @@ type CorruptRange struct {
 	File                  string      // the file that should contain them; empty if unknown
 	FoundAt               int64       // wall clock when this process first found it
 	Cause                 error
+	// outage is set if only the background scrub has failed to read the range, and it is too wide for a bad sector.
+	// Another replica takes over and repairs it, but operators see it as a read error.
+	outage bool
 }
 
 // harmlessCorruption is corruption that affects no record: in a header, a write mark, padding, or a

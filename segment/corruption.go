@@ -15,6 +15,7 @@ const (
 	msgCorruptLog     = "a log is damaged below its durable point"
 	msgCorruptSegment = "a sealed segment is damaged"
 	msgCorruptRead    = "a read met damage"
+	msgScrubOutage    = "the scrubber cannot read part of a segment; will retry"
 	msgMissingRecords = "stored records are missing"
 	msgCorruptHeader  = "a segment's header was corrupt; rewriting it"
 	msgCorruptIndex   = "an index file is damaged and is made again from its segment"
@@ -42,7 +43,11 @@ func (s *environment) recordCorruption(l *Log, d CorruptRange, message string) (
 		if known.Start <= d.Start && known.Next >= d.Next &&
 			(d.Start < d.Next || known.IndexFirst <= d.IndexFirst &&
 				known.IndexNext >= d.IndexNext) {
-			return false
+			if !known.outage || d.outage {
+				return false
+			}
+			known.outage = false
+			return s.reportCorruption(l, d, message, true)
 		}
 		if known.Start < d.Next && d.Start < known.Next {
 			d.Start, d.Next = min(d.Start, known.Start), max(d.Next, known.Next)
@@ -53,8 +58,8 @@ func (s *environment) recordCorruption(l *Log, d CorruptRange, message string) (
 				d.IndexFirst, d.IndexNext = min(d.IndexFirst, known.IndexFirst),
 					max(d.IndexNext, known.IndexNext)
 			}
+			isNew, d.outage = isNew && known.outage && !d.outage, d.outage && known.outage
 			l.corruptRanges = slices.Delete(l.corruptRanges, i, i+1)
-			isNew = false
 			i--
 		}
 	}
@@ -62,6 +67,11 @@ func (s *environment) recordCorruption(l *Log, d CorruptRange, message string) (
 	at, _ := slices.BinarySearchFunc(l.corruptRanges, d.Start,
 		func(k CorruptRange, start core.Offset) int { return cmp.Compare(k.Start, start) })
 	l.corruptRanges = slices.Insert(l.corruptRanges, at, d)
+	return s.reportCorruption(l, d, message, isNew && !d.outage)
+}
+
+// reportCorruption logs a range, and counts it if it is new.
+func (s *environment) reportCorruption(l *Log, d CorruptRange, message string, isNew bool) bool {
 	if isNew {
 		s.stats.Corruptions++
 	}
@@ -91,6 +101,17 @@ func (s *environment) recordHoles(l *Log, file string, holes []format.Hole, mess
 		}
 	}
 	return added, records
+}
+
+// recordOutage records the holes of a scan that may be an outage.
+func (s *environment) recordOutage(l *Log, file string, holes []format.Hole) {
+	for _, h := range holes {
+		if h.OffsetFirst < h.OffsetNext || h.IndexFirst < h.IndexNext && l.transactional() {
+			s.recordCorruption(l, CorruptRange{Start: h.OffsetFirst, Next: h.OffsetNext, IndexFirst: h.IndexFirst,
+				IndexNext: h.IndexNext, File: file, Cause: h.Cause, outage: true}, msgScrubOutage)
+		}
+		_ = s.readFailed(file, h.Cause)
+	}
 }
 
 // recordLostMarker records that entries are missing before an offset, unless a corrupt range already

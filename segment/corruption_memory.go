@@ -35,10 +35,13 @@ type savedCorruption struct {
 }
 
 // ListedCorruption returns the corrupt ranges to show to an operator, in ascending order: those of
-// CorruptRanges, and those from before a restart that have not been checked again. The caller must
+// CorruptRanges except for outages, and those from before a restart that have not been checked again. The caller must
 // not modify the result.
 func (l *Log) ListedCorruption() []CorruptRange {
 	all := l.corruptRanges
+	if isOutage := func(d CorruptRange) bool { return d.outage }; slices.ContainsFunc(all, isOutage) {
+		all = slices.DeleteFunc(slices.Clone(all), isOutage)
+	}
 	for _, d := range l.scrub.remembered {
 		at := 0
 		for at < len(all) && all[at].Next <= d.Start {

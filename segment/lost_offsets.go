@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"slices"
 	"syscall"
 
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -28,7 +29,7 @@ func (l *Log) LostOffsets() OffsetSet {
 // explained yet.
 func (l *Log) MayLackMore() bool {
 	var listed []format.OffsetRange
-	for _, d := range l.ListedCorruption() {
+	for _, d := range slices.Concat(l.corruptRanges, l.ListedCorruption()) {
 		listed = append(listed, format.OffsetRange{First: max(d.Start, l.start), Next: d.Next})
 	}
 	return l.swapping() || len(NewOffsetSet(listed...).Without(l.LostOffsets())) > 0

@@ -171,8 +171,14 @@ func TestAnOperatorsScrubConfirmsAWideHole(t *testing.T) {
 	if err := o.retryReads(60); !errors.Is(err, ErrReadFailed) {
 		t.Fatalf("got %v after an automatic scrub, want a read error", err)
 	}
+	if listed, stats := o.log.ListedCorruption(), r.store.Stats(); len(listed) > 0 || stats.Corruptions+stats.ScrubRecords > 0 {
+		t.Errorf("an automatic scrub has listed %v and counted %d corrupt ranges", listed, stats.Corruptions)
+	}
+	if !r.store.Stats().ReadsFailing || len(o.log.CorruptRanges()) != 1 || !o.log.MayLackMore() {
+		t.Error("the range must raise the alert, start a repair and hold up a move")
+	}
 	o.verify()
-	if _, ok := errors.AsType[*CorruptError](o.retryReads(1)); !ok {
+	if _, ok := errors.AsType[*CorruptError](o.retryReads(1)); !ok || len(o.log.ListedCorruption()) != 1 || r.store.Stats().Corruptions != 1 {
 		t.Error("the range is not reported as corrupt")
 	}
 }

@@ -387,7 +387,13 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 	if j.BadSector && l.scrub.confirms {
 		g.badSectors = g.badSectors.With(format.DeclareBadSectors(slices.Concat(j.Holes, j.Unused)))
 	}
-	added, records := c.recordHoles(l, j.Path, j.Holes, msgCorruptSegment)
+	var check format.SectorCheck
+	holes := j.Holes
+	if check.Add(holes, j.Unreadable); check.Wide() && !l.scrub.confirms {
+		c.recordOutage(l, j.Path, slices.DeleteFunc(slices.Clone(holes), func(h format.Hole) bool { return !g.isUnconfirmed(h) }))
+		holes = slices.DeleteFunc(slices.Clone(holes), g.isUnconfirmed)
+	}
+	added, records := c.recordHoles(l, j.Path, holes, msgCorruptSegment)
 	c.stats.ScrubRecords += uint64(records)
 	c.stats.ScrubFiles += uint64(added - records)
 	switch {

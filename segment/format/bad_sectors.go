@@ -90,6 +90,9 @@ func (c *SectorCheck) Add(found []Hole, skipped []int64) {
 	}
 }
 
+// Wide reports whether a hole is too wide to be confirmed without an operator.
+func (c *SectorCheck) Wide() bool { return c.wide }
+
 // SectorVerdict says what the checks of a file have shown so far.
 type SectorVerdict uint8
 
