@@ -21,15 +21,20 @@ func (c *Copy) checkCoverage(remote format.OffsetRange) error {
 	if l.replica.appliedOffset < c.dataDir.Segments[0].Header.BaseOffset {
 		remote.First = 0 // the log ends before the copy begins, and the offsets in between would read as corrupt
 	}
+	intact := OffsetsIn(l.LocalStart(), l.replica.appliedOffset).Without(l.LostOffsets())
+	if lacking := intact.Without(c.covered(remote)); len(lacking) > 0 {
+		return fmt.Errorf("%w: offsets %v", errCopyIncomplete, lacking)
+	}
+	return nil
+}
+
+// covered returns the offsets that a finished copy has, or that are trimmed or remote.
+func (c *Copy) covered(remote format.OffsetRange) OffsetSet {
 	covered := []format.OffsetRange{{Next: c.piece.State.LogStart}, remote}
 	for _, g := range c.dataDir.Segments {
 		covered = append(covered, format.OffsetRange{First: g.Header.BaseOffset, Next: g.End.NextOffset})
 	}
-	intact := OffsetsIn(l.LocalStart(), l.replica.appliedOffset).Without(l.LostOffsets())
-	if lacking := intact.Without(NewOffsetSet(covered...)); len(lacking) > 0 {
-		return fmt.Errorf("%w: offsets %v", errCopyIncomplete, lacking)
-	}
-	return nil
+	return NewOffsetSet(covered...)
 }
 
 // startEarlier makes the copy begin where the local log does, if the source has lost its first segments, or an

@@ -3,14 +3,11 @@ package segment
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
-	"github.com/pulsemq/pulsemq/segment/inspect"
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
@@ -103,12 +100,8 @@ func TestALaggingReplicaIsQuarantinedIfTheBucketLacksItsRecords(t *testing.T) {
 		leader.idle()
 		leader.manifest.MissingNext = missingNext
 		leader.upload(30)
-		saved := func(f *fixtureReplica) (records int) {
-			o := inspect.ExportOptions{Partition: replicaID, Quarantined: fmt.Sprintf("quarantine/partition-%d-before-9", replicaID)}
-			if _, err := inspect.Export(f.fs, f.fs, o, func(proto.Batch) error { records++; return nil }); format.IgnoreMissing(err) != nil {
-				t.Fatal(err)
-			}
-			return records
+		saved := func(f *fixtureReplica) int {
+			return len(f.quarantinedOffsets())
 		}
 		want, seed := 9*min(int(missingNext), 1), uint64(0)
 		r.fs.Inject(&mem.Fault{Kind: core.DiskRename, Path: r.log.id.dir()})

@@ -76,8 +76,8 @@ func (c *Copy) swap() {
 		c.fail(err)
 		return
 	}
-	if last := c.lastCopies(remote); len(last) > 0 && !c.quarantines && s.hasLevel(core.LevelIntegrity) {
-		c.markForQuarantine(last)
+	if last, message := c.lastCopies(remote); len(last) > 0 && !c.quarantines && s.hasLevel(core.LevelIntegrity) {
+		c.markForQuarantine(last, message)
 		return
 	}
 	s.tails.freeChunks(l)

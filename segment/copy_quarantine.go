@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"fmt"
 	"math"
 	"path"
 
@@ -11,26 +10,37 @@ import (
 )
 
 // A replica that ends before its leader's local log begins can't keep its records in a copy, and can't lead to upload
-// them. If the bucket is known to lack some of them, the copy moves the old directory to quarantine/.
+// them. If the bucket is known to lack some of them, the copy moves the old directory to quarantine/. So does
+// a copy that lacks the records in one of the replica's bad sectors.
 
 // quarantineMarker is the file in a copy's directory that names the old directory's destination. It needs
 // core.LevelIntegrity.
 const quarantineMarker = "quarantine"
 
-// lastCopies returns the log's offsets that a finished copy lacks, and that the bucket may lack too. The remote
-// argument is the same as for checkCoverage.
-func (c *Copy) lastCopies(remote format.OffsetRange) OffsetSet {
+const msgQuarantineLagging = "quarantining a lagging replica, because it may have the only copy of messages that are missing from the bucket"
+
+// lastCopies returns the log's offsets that a finished copy lacks, and that may exist nowhere else. The message says
+// why. The remote argument is the same as for checkCoverage.
+func (c *Copy) lastCopies(remote format.OffsetRange) (_ OffsetSet, message string) {
 	l := c.log
-	if c.Diverged || l.replica.appliedOffset >= c.dataDir.Segments[0].Header.BaseOffset {
-		return nil
+	if c.Diverged {
+		return nil, ""
 	}
-	return OffsetsIn(max(l.LocalStart(), c.piece.State.LogStart), min(l.replica.appliedOffset, remote.First))
+	missing := OffsetsIn(max(l.LocalStart(), c.piece.State.LogStart), min(l.replica.appliedOffset, remote.First))
+	if len(missing) > 0 && l.replica.appliedOffset < c.dataDir.Segments[0].Header.BaseOffset {
+		return missing, msgQuarantineLagging
+	}
+	var unreadable []format.OffsetRange
+	for _, g := range l.segments {
+		unreadable = append(unreadable, g.unreadableOffsets()...)
+	}
+	return NewOffsetSet(unreadable...).Without(c.covered(remote)), msgQuarantineUnreadable
 }
 
 // markForQuarantine writes the marker, and then continues the installation.
-func (c *Copy) markForQuarantine(offsets OffsetSet) {
+func (c *Copy) markForQuarantine(offsets OffsetSet, message string) {
 	s, l, files := c.store, c.log, c.dataDir.Files
-	to := path.Join(datadir.QuarantineDir, fmt.Sprintf("partition-%d-before-%d", l.id.Partition, l.replica.appliedOffset))
+	to := s.newQuarantineDir(l)
 	s.jobs.submit(&funcJob{
 		run: func() error {
 			return runSteps(
@@ -45,8 +55,7 @@ func (c *Copy) markForQuarantine(offsets OffsetSet) {
 				c.fail(err)
 				return
 			}
-			s.log.Error("quarantining a lagging replica, because it may have the only copy of messages that are missing from the bucket",
-				append(l.logAttrs(), "partition_id", l.id.Partition, "offsets", offsets.String(), "to", to)...)
+			s.reportQuarantine(l, message, offsets, to)
 			c.quarantines = true
 			s.installing = append(s.installing, c)
 		}})

@@ -169,6 +169,7 @@ func (r *pieceRead) Done() {
 		r.fail(j.Err)
 		return
 	}
+	g.noteSkipped(j.BadSectors)
 	s.recordHoles(l, g.path, j.Holes, msgCorruptSegment)
 	switch {
 	case len(j.Frames) > 0:

@@ -27,7 +27,7 @@
 //	  copies/<partition id>/                   an incoming copy of another replica
 //	  held/partition-<id>-<number>.frames      journal data of a partition that failed to open
 //	  discard-<partition id>                   a request to discard a replica at the next startup
-//	  quarantine/                              unknown partitions, and replicas that were replaced
+//	  quarantine/                              unknown partitions, replaced replicas, unreadable segments
 //	  alerts.json                              unacknowledged alerts about lost data
 //	  oidc-keys*.json                          a cache of the identity providers' public keys
 //	  ORIGIN                                   detects a copied directory; only with remote.url

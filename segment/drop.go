@@ -54,10 +54,16 @@ func (s *Store) dropStep(l *Log) bool {
 	}
 	s.tails.freeChunks(l)
 	s.tails.release(l)
+	var kept []quarantinedSegment
+	for _, g := range l.segments {
+		if g.quarantineDir != "" {
+			kept = append(kept, g.quarantined())
+		}
+	}
 	l.chunks, l.pending, l.segments = chunkDeque{}, pendingRing{}, nil
 	l.leaveJournal()
 	s.logs.writeback.dropped(l)
-	s.removeDropped(l)
+	s.removeDropped(l, kept)
 	return true
 }
 
@@ -99,9 +105,16 @@ func removeDir(files core.FS, dir string) error {
 
 // removeDropped removes a dropped log's files, and retries until they are gone. The drop of a replica is reported only
 // then, and any other after the first attempt.
-func (s *Store) removeDropped(l *Log) {
+func (s *Store) removeDropped(l *Log, kept []quarantinedSegment) {
 	reported := false
-	job := &funcJob{run: func() error { return removePartitionDir(s.workerFS.deletion, l.id.dir()) }}
+	job := &funcJob{run: func() error {
+		for _, q := range kept {
+			if err := q.move(s.workerFS.deletion); err != nil {
+				return err
+			}
+		}
+		return removePartitionDir(s.workerFS.deletion, l.id.dir())
+	}}
 	job.done = func(err error) {
 		switch {
 		case err != nil && l.replica != nil:

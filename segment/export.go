@@ -242,6 +242,7 @@ func (j *exportJob) Done() {
 		if l.state != logDropped && !f.segment.removing {
 			s.recordHoles(l, f.path, f.holes, msgCorruptSegment)
 		}
+		f.segment.noteSkipped(f.badSectors)
 		s.removals.unpin(f.segment)
 	}
 	s.stats.ReadBytes += uint64(j.readBytes)

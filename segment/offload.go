@@ -29,6 +29,7 @@ func (s *Store) offload(l *Log) {
 	}
 	last := len(l.segments) - 1
 	if n > 0 {
+		s.keepUnreadable(l, l.segments[:n])
 		s.retention.removeFirst(l, n)
 	}
 	if wanted > last {

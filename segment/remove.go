@@ -106,7 +106,8 @@ type removeFilesJob struct {
 	removals *removals
 	log      *Log // the log whose directory has the files, or nil
 	names    []string
-	files    [3]string // backing array for names when removing a segment
+	files    [3]string          // backing array for names when removing a segment
+	kept     quarantinedSegment // moved before anything is unlinked
 	dir      string
 	err      error
 	logged   string // the last error that was logged
@@ -114,7 +115,7 @@ type removeFilesJob struct {
 
 // newJob makes the job that removes a segment's files.
 func (s *removals) newJob(g *segment) *removeFilesJob {
-	j := &removeFilesJob{removals: s, log: g.log, dir: g.dir(),
+	j := &removeFilesJob{removals: s, log: g.log, dir: g.dir(), kept: g.quarantined(),
 		files: [3]string{g.statePath(), g.stem() + format.IndexExtension, g.path}}
 	j.names = j.files[:]
 	return j
@@ -123,7 +124,9 @@ func (s *removals) newJob(g *segment) *removeFilesJob {
 // Run unlinks the files. A missing file is not an error.
 func (j *removeFilesJob) Run() {
 	files := j.removals.workerFS.deletion
-	j.err = nil
+	if j.err = j.kept.move(files); j.err != nil {
+		return
+	}
 	for _, name := range j.names {
 		j.err = errors.Join(j.err, format.RemoveIfExists(files, name))
 	}
@@ -172,7 +175,7 @@ func (j *removeFilesJob) dropStaleWork() {
 		return slices.ContainsFunc(j.names, func(name string) bool { return strings.HasPrefix(name, g.stem()) })
 	})
 	if reused || l.state == logDropped || l.swapping() {
-		j.names, j.dir = nil, ""
+		j.names, j.dir, j.kept = nil, "", quarantinedSegment{}
 	}
 }
 

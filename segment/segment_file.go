@@ -58,10 +58,13 @@ type segment struct {
 	badSectors format.BadSectors
 	// suspectHoles are the unreadable holes that are still being checked, in order.
 	suspectHoles []format.Hole
+	// quarantineDir receives the segment's file when it is removed, unless it is "".
+	quarantineDir string
 	// indexSkipped has the unreadable blocks whose entries the index and its cached statistics lack.
 	indexSkipped []int64
 
 	stateTempName   string     // cached result of format.StateTempPath
+	skippedSectors  bool       // see noteSkipped
 	removalCounted  bool       // in removals.unfinished, while it waits for its readers
 	statePoint      core.Index // index of its .state file, or 0
 	stateVerified   bool       // written and read back by this process, or found valid

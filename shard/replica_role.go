@@ -88,6 +88,14 @@ func (r *localReplica) stepDown() {
 	r.scheduleAdvance()
 }
 
+// leave removes a replica of a partition that still exists. Its segments with bad sectors are quarantined.
+func (r *localReplica) leave() {
+	if log := r.applied.Log; log != nil {
+		r.machine().Store.KeepUnreadable(log)
+	}
+	r.remove()
+}
+
 // remove deletes the replica with its files.
 func (r *localReplica) remove() {
 	s := r.replicas

@@ -188,4 +188,4 @@ func (s *replicas) LeadershipConfirmed(slot replica.Slot, round uint32) {
 }
 
 // Left removes a replica that has moved to another node.
-func (s *replicas) Left(slot replica.Slot) { s.bySlot[slot].remove() }
+func (s *replicas) Left(slot replica.Slot) { s.bySlot[slot].leave() }

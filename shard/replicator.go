@@ -108,7 +108,7 @@ func (s *replicas) Outdated(slot replica.Slot) {
 	}
 	s.machine.Ports.Log.Warn("deleting an outdated replica to free disk space; it will be copied from its leader",
 		"topic", p.Topic.Name, "partition", int(p.Number))
-	old.remove()
+	old.leave()
 	s.create(Placement{Topic: p.Topic, Number: p.Number}).assignLeader(a)
 }
 

@@ -290,6 +290,27 @@ var tiering = []mutant{
 		Tests: []string{"TestALaggingReplicaIsQuarantinedIfTheBucketLacksItsRecords"},
 	},
 	{
+		Name:  "replace-move-quarantines-unreadable",
+		Rule:  "A move quarantines the old replica's segments that have bad sectors.",
+		Find:  "s.bySlot[slot].leave()",
+		Put:   "s.bySlot[slot].remove()",
+		Tests: []string{"TestAMoveLosesOnlyTheMessagesInBadSectors"},
+	},
+	{
+		Name:  "replace-offload-quarantines-unreadable",
+		Rule:  "Offloading quarantines a segment that has a bad sector.",
+		Find:  "s.keepUnreadable(l, l.segments[:n])",
+		Put:   "s.keepUnreadable(l, nil)",
+		Tests: []string{"TestOffloadQuarantinesASegmentWithABadSector"},
+	},
+	{
+		Name:  "replace-copy-quarantines-unreadable",
+		Rule:  "A copy quarantines a replica if it lacks the records in one of its bad sectors.",
+		Find:  "unreadable = append(unreadable, g.unreadableOffsets()...)",
+		Put:   "unreadable = append(unreadable, g.unreadableOffsets()[:0]...)",
+		Tests: []string{"TestACopyQuarantinesOnlyUnreadableRecordsThatItLacks"},
+	},
+	{
 		Name:  "replace-move-keeps-missing",
 		Rule:  "A move waits while only an old replica has records that are missing from the bucket.",
 		Find:  "doubted := l.log.DoubtedOffsets()",

@@ -3,13 +3,16 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"path"
 	"slices"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/inspect"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
 
@@ -147,7 +150,29 @@ func TestAMoveLosesOnlyTheMessagesInBadSectors(t *testing.T) {
 			s.t.Error("the move has finished before the bad sectors were confirmed")
 		}
 		s.expectMoved(lost...)
+		s.from.Files.ClearFaults()
+		for _, offset := range lost {
+			if !s.quarantined(offset) {
+				s.t.Errorf("offset %d is readable again, but the old replica has not kept it", offset)
+			}
+		}
 	})
+}
+
+// quarantined reports whether a batch can be exported from the old replica's quarantine.
+func (s *moveScene) quarantined(offset int) (found bool) {
+	id, files := s.NewestView().TopicByName(s.topic.Name).Partitions[0].ID, s.from.Files.Kill(0)
+	dirs, err := files.List(datadir.QuarantineDir)
+	s.must(format.IgnoreMissing(err))
+	for _, dir := range dirs {
+		o := inspect.ExportOptions{Partition: id, Quarantined: path.Join(datadir.QuarantineDir, dir.Name)}
+		_, err := inspect.Export(files, files, o, func(b proto.Batch) error {
+			found = found || bytes.Equal(b.Records(), s.batches[offset].Records())
+			return nil
+		})
+		s.must(err)
+	}
+	return found
 }
 
 func TestAMoveLosesOnlyCorruptMessages(t *testing.T) {
@@ -157,7 +182,9 @@ func TestAMoveLosesOnlyCorruptMessages(t *testing.T) {
 			s.corruptBatch(s.from, offset)
 		}
 		s.move()
-		s.expectMoved(lost...)
+		if s.expectMoved(lost...); s.count("quarantining") > 0 {
+			s.t.Error("a segment was quarantined, although it is proven corrupt")
+		}
 	})
 }
 

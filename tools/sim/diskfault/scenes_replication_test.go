@@ -2,15 +2,21 @@ package diskfault
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/datadir"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
 
 var replicationScenes = []*scene{
 	{name: "replica-move-source", sizes: cluster, prepare: prepareOnlyReplica, play: func(r *run) { playReplicaMove(r, r.Nodes[0]) }},
 	{name: "replica-move-target", sizes: cluster, prepare: prepareOnlyReplica, play: func(r *run) { playReplicaMove(r, r.Nodes[1]) }},
+	{name: "replica-move-bad-sector", sizes: cluster, corrupts: true, prepare: prepareOnlyReplicaForDamage, play: playMovePastBadSector},
 	{name: "copy-canceled", sizes: cluster, prepare: prepareOnlyReplica, play: playCanceledCopy},
 	{name: "catch-up-leader", sizes: cluster, prepare: leaveNodeBehind, play: func(r *run) { playCatchUp(r, r.leader) }},
 	{name: "catch-up-follower", sizes: cluster, prepare: leaveNodeBehind, play: func(r *run) {
@@ -59,6 +65,32 @@ func playReplicaMove(r *run, victim *world.Node) {
 	r.watch(victim)
 	r.move(t, 2)
 	r.awaitCleanup(func() string { return unless(r.segments(r.Nodes[0], t) == nil, "the old replica is not deleted") })
+}
+
+func prepareOnlyReplicaForDamage(r *run) {
+	t := r.createWithReplicas("orders", 1, rollEverySecond)
+	r.move(t, 1)
+	r.fillSegment(t, "k", 3)
+	r.endSegments(t)
+}
+
+// playMovePastBadSector moves an only replica without the messages in a bad sector. Their segment must survive.
+func playMovePastBadSector(r *run) {
+	t, n := r.topic("orders"), r.Nodes[0]
+	name := r.segments(n, t)[0]
+	r.impair(n, func(files *mem.FS) {
+		files.Inject(&mem.Fault{Kind: core.DiskRead, Path: name, Start: damagedPosition, End: damagedPosition + 1, Count: -1})
+	})
+	t.lost = damagedOffsets
+	playReplicaMove(r, n)
+	for _, dir := range r.files(n, datadir.QuarantineDir, "") {
+		if slices.Contains(r.files(n, dir, format.LogExtension), path.Join(dir, path.Base(name))) {
+			return
+		}
+	}
+	if r.segments(n, t) == nil {
+		r.fail("lost: %s was deleted, although some of its messages were only unreadable", name)
+	}
 }
 
 // playCanceledCopy takes back a move whose source can't open its segments, so that the target discards its copy.
