@@ -123,7 +123,9 @@ func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterCommand)
 		r.Result = "the change has started; follow it with pulsectl cluster partitions --moving"
 	default:
 		r.Result, err = s.await(ctx, a, o)
-		r.Done = true
+		if r.Done = true; err == nil {
+			s.warnLeftBehind(ctx, a, r.Moves)
+		}
 	}
 	return r, err
 }

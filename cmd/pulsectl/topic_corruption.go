@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -65,6 +67,39 @@ check now, run pulsectl scrub start. In a cluster, only the leaders' replicas ar
 
 func (s *session) warnUnchecked(topic string, p *pulsemq.PartitionDescription) {
 	fmt.Fprintf(s.err, "pulsectl: warning: could not check topic %s partition %d: %s\n", topic, p.Number, s.formatError(p.Err))
+}
+
+// warnLeftBehind reports the offsets that partitions lack after their replicas have moved.
+func (s *session) warnLeftBehind(ctx context.Context, a *pulsemq.Admin, moves []operate.PlannedMove) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	byTopic := map[string][]corruption{}
+	for _, m := range moves {
+		if m.NextLeader != 0 {
+			continue
+		}
+		if _, known := byTopic[m.Topic]; !known {
+			d, _ := a.DescribeTopic(ctx, m.Topic) // the move has succeeded, and an alert reports the loss too
+			byTopic[m.Topic] = corruptionsOf(&d)
+		}
+		fmt.Fprint(s.err, leftBehindWarning(m, byTopic[m.Topic]))
+	}
+}
+
+// leftBehindWarning returns a line about a moved partition's corrupt ranges, or "" if it has none.
+func leftBehindWarning(m operate.PlannedMove, inTopic []corruption) string {
+	var ranges []string
+	for _, c := range inTopic {
+		if c.Partition == m.Partition && c.BaseOffset < c.NextOffset {
+			ranges = append(ranges, fmt.Sprintf("[%d, %d)", c.BaseOffset, c.NextOffset))
+		}
+	}
+	if len(ranges) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("pulsectl: warning: the move of topic %s partition %d left behind corrupt or unreadable messages at offsets %s. "+
+		"Look for unreadable ones in quarantine/ on the old nodes (%s), and see pulsectl topic damage.\n",
+		m.Topic, m.Partition, strings.Join(ranges, ", "), nodeList(m.Replicas...))
 }
 
 func corruptionsOf(d *pulsemq.TopicDescription) (found []corruption) {
