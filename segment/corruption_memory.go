@@ -32,6 +32,9 @@ type savedCorruption struct {
 	checkedAt int64  // monotonic
 	busy      bool   // the file is being written, or has not been read yet
 	rescanAt  int64  // monotonic; when the logs with unchecked ranges are scrubbed again, or 0
+	// leaving has the dropped logs whose segments are not in quarantine yet. After a crash, their ranges make startup
+	// quarantine their directories.
+	leaving []*Log
 }
 
 // ListedCorruption returns the corrupt ranges to show to an operator, in ascending order: those of
@@ -125,6 +128,9 @@ func (c *scrubber) saveCorruption() {
 		if l := c.logs.byID[id]; l != nil {
 			b = appendCorruption(b, l)
 		}
+	}
+	for _, l := range s.leaving {
+		b = appendCorruption(b, l)
 	}
 	if bytes.Equal(b, s.body) {
 		return

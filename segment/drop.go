@@ -141,6 +141,7 @@ func (s *Store) removeDropped(l *Log, kept []quarantinedSegment) {
 // finishRemoval allows a partition's next log to write, now that the previous log's directory is
 // gone.
 func (s *Store) finishRemoval(l *Log) {
+	s.scrubber.saved.leaving = slices.DeleteFunc(s.scrubber.saved.leaving, func(other *Log) bool { return other == l })
 	if s.removing[l.id.Partition] == l {
 		delete(s.removing, l.id.Partition)
 	}

@@ -3,6 +3,7 @@ package segment
 import (
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/datadir"
@@ -29,6 +30,15 @@ func (g *segment) noteSkipped(skippable format.BadSectors) {
 	g.skippedSectors = g.skippedSectors || len(skippable.Holes()) > 0
 }
 
+// mayHaveSkippedRecords reports whether a replacement may lack records that the segment has. The ranges from before a
+// restart count until a scrub has checked them, because their causes are unknown.
+func (g *segment) mayHaveSkippedRecords() bool {
+	unchecked := slices.ContainsFunc(g.log.scrub.remembered, func(d CorruptRange) bool {
+		return d.Start < g.next && d.Next > g.header.BaseOffset
+	})
+	return g.next > g.log.start && (unchecked || g.skippedSectors || len(g.unreadableOffsets()) > 0)
+}
+
 // newQuarantineDir returns an unused path for some of a log's files.
 func (s *environment) newQuarantineDir(l *Log) string {
 	return path.Join(datadir.QuarantineDir, fmt.Sprintf("partition-%d-%d", l.id.Partition, s.wall))
@@ -36,17 +46,39 @@ func (s *environment) newQuarantineDir(l *Log) string {
 
 // KeepUnreadable makes the DropLog that follows quarantine the segments that have had bad sectors. It is for a
 // replica whose partition still exists.
-func (s *Store) KeepUnreadable(l *Log) { s.keepUnreadable(l, l.segments) }
+func (s *Store) KeepUnreadable(l *Log) {
+	s.keepUnreadable(l, l.segments)
+	if slices.ContainsFunc(l.segments, func(g *segment) bool { return g.quarantineDir != "" }) {
+		s.scrubber.saved.leaving = append(s.scrubber.saved.leaving, l)
+	}
+}
 
 // keepUnreadable marks the segments that must be quarantined when they are removed.
 func (s *environment) keepUnreadable(l *Log, segments []*segment) {
 	for _, g := range segments {
-		if g.next <= l.start || !g.skippedSectors && len(g.unreadableOffsets()) == 0 {
+		if !g.mayHaveSkippedRecords() {
 			continue
 		}
 		g.quarantineDir = s.newQuarantineDir(l)
 		s.reportQuarantine(l, msgQuarantineUnreadable, OffsetsIn(g.header.BaseOffset, g.next), g.quarantineDir)
 	}
+}
+
+// finishDrop removes the directory of a replica whose drop a crash has interrupted. It is no longer known which
+// segments had bad sectors, so it quarantines them all if the replica had any corrupt range.
+func (s *Store) finishDrop(id LogIdentity) error {
+	entries, err := s.ports.FS.List(id.dir())
+	if format.IgnoreMissing(err) != nil {
+		return err
+	}
+	if len(entries) == 0 || !s.dataDir.MayListCorruption(id.Partition) {
+		return removeDir(s.ports.FS, id.dir())
+	}
+	to, err := s.dataDir.QuarantineLog(id.dir(), id.Partition, uint64(s.ports.Clock.Now()))
+	if err == nil {
+		s.log.Error(msgQuarantineUnreadable, "log", id.String(), "offsets", "unknown", "to", to)
+	}
+	return err
 }
 
 func (s *environment) reportQuarantine(l *Log, message string, offsets OffsetSet, to string) {

@@ -18,7 +18,7 @@ func (r *recovery) finishDirChange() error {
 	case flags&format.CheckpointCopied != 0:
 		return swapDirs(files, format.CopyDir(id.Partition), id.dir())
 	case flags&format.CheckpointDropped != 0:
-		return removeDir(files, id.dir())
+		return r.store.finishDrop(id)
 	}
 	return nil
 }
