@@ -11,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -54,6 +55,20 @@ var tieringScenes = []*scene{
 			playCompaction(r)
 			r.sleep(5e9)
 		}},
+	{name: "copy-quarantines", sizes: cluster, bucket: true, corrupts: true, configureShard: frequentSweeps,
+		prepare: loseObjectOfLaggingNode, play: func(r *run) {
+			r.start(r.Nodes[1:]...)
+			t, n := r.topic("orders"), r.Nodes[0]
+			r.leader(t)
+			r.watch(n)
+			r.start()
+			r.await(func() string {
+				entries, _ := n.Files.List(datadir.QuarantineDir)
+				return unless(len(entries) == 1, "the lagging replica is not quarantined")
+			})
+			r.trim(t, t.end()-5) // the bucket still lacks the first messages
+			r.sleep(2e9)
+		}},
 	{name: "restore", sizes: single, bucket: true, configureShard: frequentSweeps, play: playRestore, prepare: func(r *run) {
 		offloadOrders(r)
 		r.sleep(5e9) // a restore point covers everything
@@ -71,6 +86,28 @@ func offloadOrders(r *run) {
 	t := r.create("orders", tiered, "local.retention.bytes=0")
 	r.fill(t)
 	r.awaitOffload(t)
+}
+
+// loseObjectOfLaggingNode leaves the first messages only on the first node, whose log ends before the others' begin.
+func loseObjectOfLaggingNode(r *run) {
+	t := r.create("orders", tiered)
+	r.fill(t)
+	r.sleep(2e9)
+	r.stop(r.Nodes[0])
+	behind := t.end()
+	for i := range 30 {
+		r.produce(t, fmt.Sprint("later", i, "-"), 1, 100<<10)
+	}
+	r.alter(t, "local.retention.bytes=0")
+	r.awaitOffload(t)
+	r.await(func() string {
+		return unless(r.describeRemote(t).LocalStartOffset > behind, "the leader still has the first node's end")
+	})
+	r.sleep(5e9) // the follower offloads too
+	r.Bucket.Store.Delete(r.Bucket.Store.Keys(object.DataPrefix(r.NewestView().ClusterID(), r.partitionID(t)))[0])
+	r.ask(r.leaderOf(t.name), &proto.AlterRemoteRequest{Action: proto.RemoteActionVerify, Topic: t.name})
+	r.await(func() string { return unless(r.describeRemote(t).MissingObjects > 0, "no object is missing") })
+	r.sleep(2e9)
 }
 
 func (r *run) describeRemote(t *topic) (p proto.RemotePartition) {
