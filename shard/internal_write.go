@@ -23,9 +23,9 @@ import (
 // sent only once the batch is durable, because the sender then releases the only other copy.
 type internalWrite struct {
 	partition *partition
-	bytes     int64 // counted against the shard's memory
-	records   int   // reported in the response
-	next      int64 // the offset after the batch if this is an archive, and otherwise 0
+	bytes     int64       // counted against the shard's memory
+	records   int         // reported in the response
+	next      core.Offset // the offset after the batch if this is an archive, and otherwise 0
 
 	caller port.Caller
 }
@@ -34,7 +34,9 @@ type internalWrite struct {
 func (m *Machine) appendInternal(r *mail.Message) {
 	if p := m.addressee(r, kindData); p != nil {
 		if err := p.storeInternal(r); err != nil {
-			m.RespondToRPC(r.From, r.RequestID, mail.Message{Code: err.Code, Owner: int64(err.Limit), Body: []byte(err.Text)})
+			response := mail.Message{Code: err.Code, Body: []byte(err.Text)}
+			response.SetErrorLimit(err.Limit)
+			m.RespondToRPC(r.From, r.RequestID, response)
 		}
 	}
 }
@@ -67,7 +69,7 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 	if p.Topic.Config.Mirror && !finishing { // the sender retries until the topic is promoted
 		return port.MirrorTopic(p.Topic)
 	}
-	if r.Kind == mail.MessageRequeue && r.Owner >= 0 && r.Owner != int64(p.Replica.LogEndOffset()) {
+	if r.Kind == mail.MessageRequeue && r.ExpectedLogEnd() >= 0 && r.ExpectedLogEnd() != p.Replica.LogEndOffset() {
 		m.RespondToRPC(r.From, r.RequestID, mail.Message{})
 		return nil
 	}
@@ -81,7 +83,7 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 		return appendError(err)
 	}
 	if core.IsArchiveTopic(p.Topic.Name) {
-		w.next = int64(b.Next())
+		w.next = b.Next()
 	} else if r.Kind != mail.MessageRequeue && !schedule.IsProducer(b.Producer) {
 		p.Stats.DeadLetters += b.Records - int64(len(b.Dropped))
 	}
@@ -100,5 +102,7 @@ func (w *internalWrite) Failed(err *proto.Error) { w.respond(err.Code) }
 func (w *internalWrite) respond(code proto.Code) {
 	p := w.partition
 	p.acker.addPendingBytes(-w.bytes)
-	p.Shard.RespondToRPC(w.caller.From, w.caller.RequestID, mail.Message{Records: uint32(w.records), Owner: w.next, Code: code})
+	response := mail.Message{Records: uint32(w.records), Code: code}
+	response.SetNextOffset(w.next)
+	p.Shard.RespondToRPC(w.caller.From, w.caller.RequestID, response)
 }

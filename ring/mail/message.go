@@ -19,21 +19,21 @@ const (
 	// MessageResponse is the response to any request. Code has the reason if the request failed.
 	MessageResponse MessageKind = 1
 	// MessageFindOffsets asks a shard about Group's commits to its partitions. In the response,
-	// Time is the time of the latest commit, and Owner the highest owner epoch. For a queue group,
+	// Time is the time of the latest commit, and OwnerEpoch the highest owner epoch. For a queue group,
 	// Records counts the partitions that need its progress. In a cluster, a shard responds to this
 	// message and to MessageDeleteOffsets only if it can cover all partitions that it led in the
 	// metadata of Epoch.
 	MessageFindOffsets MessageKind = 2
 	// MessageDeleteOffsets asks a shard to durably delete Group's commits to its partitions, except
-	// where the owner epoch is higher than Owner.
+	// where the owner epoch is higher than OwnerEpoch.
 	MessageDeleteOffsets MessageKind = 3
 	// MessageFindGroup asks Group's coordinator whether the group exists. If it doesn't, the
 	// response has UNKNOWN_GROUP.
 	MessageFindGroup MessageKind = 4
 	// MessageAppendInternal asks a partition to store a Batch of dead-lettered or scheduled
 	// messages. In the response, Records is the number of leading records that are durable. An archive
-	// also returns the offset after the batch in Owner, unless the batch is a duplicate. After an error,
-	// Owner has the error's limit.
+	// also returns the offset after the batch in NextOffset, unless the batch is a duplicate. After an error,
+	// ErrorLimit has the error's limit.
 	MessageAppendInternal MessageKind = 5
 	// MessageAwaitMetadata asks a node to respond once its clients see the metadata of Epoch.
 	MessageAwaitMetadata MessageKind = 6
@@ -55,7 +55,7 @@ const (
 	// MessageShareGroup sends a ShareGroup request to Group's coordinator.
 	MessageShareGroup MessageKind = 12
 	// MessageSetOffset asks a partition to durably store the offset in Body for Group, unless its
-	// owner epoch is higher than Owner.
+	// owner epoch is higher than OwnerEpoch.
 	MessageSetOffset MessageKind = 13
 	// MessageGetOffset asks a partition for the offset of Group; the response has it in Body.
 	MessageGetOffset MessageKind = 14
@@ -86,7 +86,7 @@ const MessageWrote MessageKind = 0x8180
 // Messages that enforce a queue group's limits.
 const (
 	// MessageQueueReport asks Group's coordinator for permits, with a limit.Report in Body. The
-	// response has the permits in Records, and a proto.QueueHold in Owner.
+	// response has the permits in Records, and a QueueHold.
 	MessageQueueReport MessageKind = 0x40
 	// MessageQueuePermits notifies a partition that its next report for Group will get permits. It
 	// has no response.
@@ -94,7 +94,7 @@ const (
 )
 
 // MessageStartQueue asks a partition that was added to a topic to start the queue group Group at its
-// first record, under the epoch Owner. It needs core.LevelJobs.
+// first record, under OwnerEpoch. It needs core.LevelJobs.
 const MessageStartQueue MessageKind = 0x42
 
 // MessageFindSubscriber asks Group's coordinator whether a member subscribes to the topic whose name is Body.
@@ -108,7 +108,7 @@ const (
 	SubscriberNone
 )
 
-// MessageOffsetReset tells Group's coordinator that a native client is about to seek or take over under the epoch Owner.
+// MessageOffsetReset tells Group's coordinator that a native client is about to seek or take over under OwnerEpoch.
 // Body is a progress.Reset. The response follows once the coordinator has stored that. It needs core.LevelRecovery.
 const MessageOffsetReset MessageKind = 0x4d
 
@@ -116,7 +116,7 @@ const MessageOffsetReset MessageKind = 0x4d
 // It needs core.LevelRecovery.
 const MessageTakeover MessageKind = 0x4e
 
-// MessageIsolate asks Group's coordinator to let the partition with the ID Owner run last attempts alone.
+// MessageIsolate asks Group's coordinator to let RequestingPartition run last attempts alone.
 // Records is 1 in the response if it may. With a byte in Body, the partition gives its turn up instead.
 // It needs core.LevelJobs.
 const MessageIsolate MessageKind = 0x43
@@ -124,16 +124,16 @@ const MessageIsolate MessageKind = 0x43
 // Messages for the archive of a partition's dead jobs. They need core.LevelOperations.
 const (
 	// MessageReadArchive asks a partition of a core.ArchiveTopic for its batches from the offset in Body, a
-	// u64. The response has them in Body, and the offset after them in Owner.
+	// u64. The response has them in Body, and the offset after them in NextOffset.
 	MessageReadArchive MessageKind = 0x44
 	// MessageTrimArchive asks such a partition to delete its records below the offset in Body. The
-	// response has the end of the log in Owner, and the remaining bytes in Time. Its Body is a u64 with the
+	// response has the end of the log in NextOffset, and the remaining bytes in Time. Its Body is a u64 with the
 	// deleted bytes that stay on disk. Release 0.5 sets none of them.
 	MessageTrimArchive MessageKind = 0x45
 	// MessageCreateArchive asks this node's metadata shard to create or grow the archive of Topic.
 	MessageCreateArchive MessageKind = 0x8182
 	// MessageRequeue is a MessageAppendInternal with requeued jobs, which a partition sends to itself. It
-	// stores no records unless Owner is -1 or the end of the log.
+	// stores no records unless ExpectedLogEnd is -1 or the end of the log.
 	MessageRequeue MessageKind = 0x8183
 )
 
@@ -208,8 +208,9 @@ type Message struct {
 	Base, Target []core.NodeID
 
 	Group string
-	Owner int64 // epoch; -1 none
-	Time  int64 // wall clock, milliseconds; 0 none
+	// operand is read and written through the accessors in message_operand.go.
+	operand int64
+	Time    int64 // wall clock, milliseconds; 0 none
 
 	// Batch uses an internal producer ID, so that retries are recognized as duplicates. It is
 	// read-only, and the sender keeps it until the response arrives.

@@ -21,11 +21,11 @@ var ErrMessage = errors.New("malformed message between shards")
 // AppendBody appends the encoding of a message, except for its kind and addresses, which the
 // connection between the nodes carries. All integers are big-endian.
 //
-//	ANSWER               request u64 | code u16 | records u32 | owner i64 | time i64 [| map version u64] | body
+//	ANSWER               request u64 | code u16 | records u32 | operand i64 | time i64 [| map version u64] | body
 //	FIND_OFFSETS         request u64 | group [| 0 u8 | epoch u64]
-//	DELETE_OFFSETS       request u64 | owner i64 | group [| 0 u8 | epoch u64]
+//	DELETE_OFFSETS       request u64 | operand i64 | group [| 0 u8 | epoch u64]
 //	FIND_GROUP           request u64 | partition u64 | group
-//	SET_OFFSET           request u64 | partition u64 | owner i64 | length u16 | body | group
+//	SET_OFFSET           request u64 | partition u64 | operand i64 | length u16 | body | group
 //	SHARE_GROUP          as SET_OFFSET
 //	QUEUE_REPORT         as SET_OFFSET
 //	QUEUE_PERMITS        as SET_OFFSET
@@ -69,7 +69,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 		MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageCheckFilter, MessageFindSubscriber,
 		MessageOffsetReset, MessageTakeover:
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Partition))
-		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
+		b = binary.BigEndian.AppendUint64(b, uint64(m.operand))
 		b = binary.BigEndian.AppendUint16(b, uint16(len(m.Body)))
 		return append(append(b, m.Body...), m.Group...)
 	case MessageListLagging:
@@ -77,7 +77,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 	case MessageFindOffsets, MessageListOffsets:
 		return m.appendGroupAndEpoch(b)
 	case MessageDeleteOffsets:
-		return m.appendGroupAndEpoch(binary.BigEndian.AppendUint64(b, uint64(m.Owner)))
+		return m.appendGroupAndEpoch(binary.BigEndian.AppendUint64(b, uint64(m.operand)))
 	case MessageFindGroup:
 		return m.appendTopicsAndGroup(binary.BigEndian.AppendUint64(b, uint64(m.Partition)))
 	case MessageGetOffset:
@@ -105,7 +105,7 @@ func (m *Message) appendResponse(b []byte) []byte {
 	}
 	b = binary.BigEndian.AppendUint16(b, code)
 	b = binary.BigEndian.AppendUint32(b, m.Records)
-	b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.operand))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.Time))
 	if m.MapVersion != 0 {
 		b = binary.BigEndian.AppendUint64(b, m.MapVersion)
@@ -154,7 +154,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	case MessageResponse:
 		code := r.U16()
 		m.Code, m.Records = proto.Code(code&^codeHasMapVersion), r.U32()
-		m.Owner, m.Time = int64(r.U64()), int64(r.U64())
+		m.operand, m.Time = int64(r.U64()), int64(r.U64())
 		if code&codeHasMapVersion != 0 {
 			m.MapVersion = r.U64()
 			r.Require(m.MapVersion != 0)
@@ -165,14 +165,14 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
 		MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageCheckFilter, MessageFindSubscriber,
 		MessageOffsetReset, MessageTakeover:
-		m.Partition, m.Owner = core.PartitionID(r.U64()), int64(r.U64())
+		m.Partition, m.operand = core.PartitionID(r.U64()), int64(r.U64())
 		m.Body = r.Take(int(r.U16()))
 	case MessageListLagging:
 		r.Require(len(r.Rest) == 0)
 	case MessageFindOffsets, MessageListOffsets:
 		m.Body, m.Epoch = r.topicsBeforeGroup(), r.epochAfterGroup()
 	case MessageDeleteOffsets:
-		m.Owner, m.Body, m.Epoch = int64(r.U64()), r.topicsBeforeGroup(), r.epochAfterGroup()
+		m.operand, m.Body, m.Epoch = int64(r.U64()), r.topicsBeforeGroup(), r.epochAfterGroup()
 	case MessageFindGroup:
 		m.Partition, m.Body = core.PartitionID(r.U64()), r.topicsBeforeGroup()
 	case MessageGetOffset, MessageAppendInternal:

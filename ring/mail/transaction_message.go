@@ -23,7 +23,7 @@ const (
 	// defines its Body.
 	MessageStageOffset MessageKind = 0x73
 	// MessageGetStableOffset is a MessageGetOffset that first waits for the transactions that have
-	// staged an offset for Group. It gets TRANSACTION_BUSY if they take too long. If Owner is not 0,
+	// staged an offset for Group. It gets TRANSACTION_BUSY if they take too long. If OwnerEpoch is not 0,
 	// the partition then raises the group's owner epoch to it.
 	MessageGetStableOffset MessageKind = 0x74
 	// MessageFindProducers asks a shard which SDK producers are still connected to it from when it was

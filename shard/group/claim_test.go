@@ -72,8 +72,8 @@ func TestLateClaimLeavesANewGroupAlone(t *testing.T) {
 	id := n.Create("orders", 1).Partitions[0].ID
 	m := n.Machines[0]
 	deleteOffsets := func(owner int64) {
-		m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), RequestID: 1,
-			Group: "g", Owner: owner})
+		m.Message(shardtest.WithOwnerEpoch(owner, &mail.Message{Kind: mail.MessageDeleteOffsets,
+			From: m.Address(), RequestID: 1, Group: "g"}))
 	}
 	n.Own(id, "g", 4)
 	own := mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1,

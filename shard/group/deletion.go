@@ -184,7 +184,7 @@ func (d *deletion) OnResponse(response *mail.Message) {
 	}
 	m := c.shard()
 	if !d.deleting {
-		d.owner, d.latest = max(d.owner, response.Owner), progress.Later(m.Shard, d.latest, response.Time)
+		d.owner, d.latest = max(d.owner, response.OwnerEpoch()), progress.Later(m.Shard, d.latest, response.Time)
 		d.needed = d.needed || e.Kind == Queue && response.Records > 0
 		switch response.Code {
 		case proto.CodeTransactionBusy:
@@ -206,7 +206,9 @@ func (d *deletion) OnResponse(response *mail.Message) {
 	needed := expiring && d.needed
 	if !d.deleting && !kept && !needed && d.busy == nil {
 		d.deleting = true
-		d.broadcast(mail.Message{Kind: mail.MessageDeleteOffsets, Group: d.name, Owner: d.owner})
+		request := mail.Message{Kind: mail.MessageDeleteOffsets, Group: d.name}
+		request.SetOwnerEpoch(d.owner)
+		d.broadcast(request)
 		return
 	}
 	e.deletion = nil

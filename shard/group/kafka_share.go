@@ -52,7 +52,7 @@ func (m *Shard) ForwardShareGroup(r *mail.Request) {
 				response.Code))
 			return
 		}
-		b.Epoch = response.Owner
+		b.Epoch = response.OwnerEpoch()
 		b.Settings, _ = parseShareSettings(response.Body)
 		m.Reply(&request, b)
 	})
@@ -69,7 +69,8 @@ func (m *Shard) ForwardShareGroup(r *mail.Request) {
 // until the change is durable. The sender keeps retrying, and a later retry gets the response.
 func (c *Coordinator) ShareGroup(r *mail.Message) {
 	change, member := parseShareSettings(r.Body)
-	response := mail.Message{Owner: -1}
+	var response mail.Message
+	response.SetOwnerEpoch(-1)
 	if change.Earliest >= 0 || change.LeaseMillis >= 0 {
 		e, err := c.getOrCreate(r.Group, Queue)
 		switch {
@@ -87,7 +88,7 @@ func (c *Coordinator) ShareGroup(r *mail.Message) {
 	if e := c.ByName[r.Group]; e != nil && e.Kind == Queue {
 		settings = e.shareSettings
 		if m := e.Member(string(member)); m != nil {
-			response.Owner = m.Epoch
+			response.SetOwnerEpoch(m.Epoch)
 		}
 	}
 	response.Body = appendShareSettings(nil, settings)

@@ -356,8 +356,8 @@ func TestADeletionWaitsForAnOffsetThatIsStagedMeanwhile(t *testing.T) {
 	n := newNativeNode(t)
 	n.stage(5, "")()
 	m := n.Owner(n.id)
-	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, Group: "g", Owner: n.owner, From: m.Address(),
-		RequestID: 1, Epoch: n.View.Epoch()})
+	m.Message(shardtest.WithOwnerEpoch(n.owner, &mail.Message{Kind: mail.MessageDeleteOffsets,
+		Group: "g", From: m.Address(), RequestID: 1, Epoch: n.View.Epoch()}))
 	n.pass(time.Second)
 	expect(t, "intents", n.intents(), 1)
 	n.p.Commit()

@@ -20,8 +20,9 @@ func TestOffsetsOfALostGroupCanBeFetched(t *testing.T) {
 	partition := n.Owner(id)
 	// The group existed when the partition asked about it.
 	n.Intercept = func(m *mail.Message) bool { return m.Kind == mail.MessageFindGroup }
-	partition.Message(&mail.Message{Kind: mail.MessageSetOffset, From: partition.Address(), To: partition.Address(),
-		Partition: id, Group: "g", Owner: 1, Body: progress.AppendOffset(7, -1, "")})
+	partition.Message(shardtest.WithOwnerEpoch(1, &mail.Message{Kind: mail.MessageSetOffset,
+		From: partition.Address(), To: partition.Address(), Partition: id,
+		Group: "g", Body: progress.AppendOffset(7, -1, "")}))
 	n.pass(time.Second)
 	expect(t, "in the partition", n.committed(), 7)
 	n.coordinator().Restored(1)

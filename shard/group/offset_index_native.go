@@ -44,7 +44,7 @@ func (c *Coordinator) OffsetReset(r *mail.Message) {
 		x := e.index
 		if n := x.entry(reset.Partition); n != nil && n.state == entryDeferred {
 			code := proto.CodePartitionUnavailable
-			if n.epoch >= r.Owner {
+			if n.epoch >= r.OwnerEpoch() {
 				code = proto.CodeStaleEpoch
 			}
 			c.shard().RespondToRPC(r.From, r.RequestID, mail.Message{Code: code})
@@ -52,7 +52,7 @@ func (c *Coordinator) OffsetReset(r *mail.Message) {
 		}
 		if x != nil {
 			x.record(reset.Partition, indexEntry{indexedOffset: indexedOffset{state: entryListed},
-				partition: topicPartition{reset.Topic, int32(reset.Number)}, epoch: r.Owner})
+				partition: topicPartition{reset.Topic, int32(reset.Number)}, epoch: r.OwnerEpoch()})
 			x.scheduleRefresh(refreshDelay)
 		}
 	}

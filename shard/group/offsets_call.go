@@ -187,14 +187,15 @@ func (c *offsetsCall) query(o *mail.GroupOffset) {
 	case c.transaction != nil:
 		message.Kind, message.Body = mail.MessageStageOffset, c.transaction.stageBody(o)
 	case epoch != 0:
-		message.Kind, message.Owner = mail.MessageSetOffset, epoch
+		message.Kind = mail.MessageSetOffset
+		message.SetOwnerEpoch(epoch)
 		message.Body = progress.AppendOffset(o.Offset, o.LastEpoch, o.Metadata)
 	case c.unstable && !c.background: // the client will ask again, so do not add more waits
 		o.Code = proto.CodeTransactionBusy
 		return
 	case c.body.Stable && c.shard.HasLevel(core.LevelTransactions):
 		if message.Kind = mail.MessageGetStableOffset; c.claimEpochs != nil {
-			message.Owner = c.claimEpochs[c.next]
+			message.SetOwnerEpoch(c.claimEpochs[c.next])
 		}
 	}
 	c.send(o, epoch, &message)

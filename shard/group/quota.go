@@ -48,7 +48,7 @@ func (m *Shard) CheckQuota(r *mail.Request, group string) *proto.Error {
 	m.quotaChecks = append(m.quotaChecks, c)
 	counts := m.NewFanout(func(response *mail.Message) {
 		c.existing += int(response.Records)
-		c.waiting += int(response.Owner)
+		c.waiting += response.WaitingGroups()
 	})
 	body := mail.AppendGroupCount(nil, group, &command.Quota.GroupScope)
 	for i := range coordinators {
@@ -81,7 +81,7 @@ func (m *Shard) CountGroups(of *Coordinator, r *mail.Message) {
 			waiting[c.group] = true
 		}
 	}
-	response.Owner = int64(len(waiting))
+	response.SetWaitingGroups(len(waiting))
 	m.RespondToRPC(r.From, r.RequestID, response)
 }
 

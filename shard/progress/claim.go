@@ -139,8 +139,10 @@ func (c *claimCheck) OnResponse(response *mail.Message) {
 func (m *Shard) deleteOnAllShards(of claim) {
 	f := m.NewFanout(nil)
 	for shard := range core.ShardID(m.Options.Shards) {
-		f.Send(&mail.Message{Kind: mail.MessageDeleteOffsets, To: mail.Address{Node: m.Options.Rules.Node, Shard: shard},
-			Group: of.group, Owner: of.epoch, Epoch: m.Ports.View().Epoch(), Body: of.topics.Body()})
+		request := mail.Message{Kind: mail.MessageDeleteOffsets, To: mail.Address{Node: m.Options.Rules.Node, Shard: shard},
+			Group: of.group, Epoch: m.Ports.View().Epoch(), Body: of.topics.Body()}
+		request.SetOwnerEpoch(of.epoch)
+		f.Send(&request)
 	}
 	m.checking++
 	f.Await(nodeDeletionTimeout, func(complete bool) {

@@ -17,13 +17,14 @@ func (m *Shard) FindOffsets(r *mail.Message) {
 	if !accepted {
 		return
 	}
-	response := mail.Message{Owner: -1}
+	var response mail.Message
+	response.SetOwnerEpoch(-1)
 	for _, cs := range m.logs {
 		s, ok := cs.Table.Get(r.Group)
 		if !ok || cs.Retired {
 			continue
 		}
-		response.Owner = max(response.Owner, s.Owner, cs.Table.StartEpoch(r.Group))
+		response.SetOwnerEpoch(max(response.OwnerEpoch(), s.Owner, cs.Table.StartEpoch(r.Group)))
 		if s.Offset != -1 {
 			response.Time = Later(m.Shard, response.Time, s.Time)
 		}
@@ -73,7 +74,7 @@ func (m *Shard) DeleteOffsets(r *mail.Message) {
 	if !accepted {
 		return
 	}
-	d := &offsetDeletion{shard: m, query: query, claim: claim{group: r.Group, epoch: r.Owner}}
+	d := &offsetDeletion{shard: m, query: query, claim: claim{group: r.Group, epoch: r.OwnerEpoch()}}
 	m.deletions = append(m.deletions, d)
 	d.begin()
 }

@@ -83,7 +83,7 @@ func (cs *Log) GetOffset(r *mail.Message) {
 func (cs *Log) SetOffset(r *mail.Message) {
 	m := cs.shard
 	w := &offsetWrite{log: cs, caller: port.CallerOf(r)}
-	w.Entry = offsetstate.Entry{Kind: offsetstate.Seek, Group: r.Group, Epoch: r.Owner, Time: m.StampMillis()}
+	w.Entry = offsetstate.Entry{Kind: offsetstate.Seek, Group: r.Group, Epoch: r.OwnerEpoch(), Time: m.StampMillis()}
 	e := &w.Entry
 	var code proto.Code
 	e.Offset, e.LastEpoch, e.Metadata, code = ParseOffset(r.Body)
@@ -188,11 +188,11 @@ func (w *offsetWrite) respond(code proto.Code) {
 // It returns false if there is no owner to fence. The group must have no staged offset, because a
 // new owner epoch would discard it.
 func (cs *Log) claimForFetch(r *mail.Message) bool {
-	if known, _ := cs.Table.Get(r.Group); r.Owner <= max(known.Owner, 0) || cs.Table.Window(r.Group) != nil {
+	if known, _ := cs.Table.Get(r.Group); r.OwnerEpoch() <= max(known.Owner, 0) || cs.Table.Window(r.Group) != nil {
 		return false
 	}
 	fetch := *r
-	w := &Write{Entry: offsetstate.Entry{Kind: offsetstate.Own, Group: r.Group, Epoch: r.Owner}}
+	w := &Write{Entry: offsetstate.Entry{Kind: offsetstate.Own, Group: r.Group, Epoch: r.OwnerEpoch()}}
 	w.Growth = cs.Table.Growth(&w.Entry)
 	w.Waiter = WaiterFunc(func(_ offsetstate.Outcome, err *proto.Error) {
 		if err != nil {

@@ -85,8 +85,9 @@ func (cs *Log) reportReset(r *mail.Request, e *offsetstate.Entry) bool {
 	reset := Reset{cs.ID, cs.Number, cs.Topic.ID, mail.OnlyTopic(cs.Topic.Name)}
 	cs.countResets(e.Group, 1)
 	report := m.NewFanout(func(response *mail.Message) { code = response.Code })
-	report.Send(&mail.Message{Kind: mail.MessageOffsetReset, Partition: coordinator,
-		Group: e.Group, Owner: e.Epoch, Body: reset.body()})
+	message := mail.Message{Kind: mail.MessageOffsetReset, Partition: coordinator, Group: e.Group, Body: reset.body()}
+	message.SetOwnerEpoch(e.Epoch)
+	report.Send(&message)
 	report.Await(time.Duration(m.Deadline(r)-m.Now), func(responded bool) {
 		cs.countResets(group, -1)
 		switch {

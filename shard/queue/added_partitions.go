@@ -82,8 +82,9 @@ func (s *groupStarter) proceed() {
 			s.retryLater()
 			return
 		}
-		p.shard.SendRPC(&s.rpc, s, &mail.Message{Kind: mail.MessageStartQueue, Partition: partitions[s.next].ID,
-			Group: s.groups[0], Owner: table.StartEpoch(s.groups[0])})
+		request := mail.Message{Kind: mail.MessageStartQueue, Partition: partitions[s.next].ID, Group: s.groups[0]}
+		request.SetOwnerEpoch(table.StartEpoch(s.groups[0]))
+		p.shard.SendRPC(&s.rpc, s, &request)
 		return
 	}
 }
@@ -128,7 +129,7 @@ func (s *groupStarter) stop() {
 // startGroup handles mail.MessageStartQueue. If the group has been deleted meanwhile, the progress log
 // finds that out and deletes it here too.
 func (p *Partition) startGroup(r *mail.Message) {
-	b := &mail.Lease{Group: r.Group, Owner: r.Owner, Start: p.Replica.LogStartOffset()}
+	b := &mail.Lease{Group: r.Group, Owner: r.OwnerEpoch(), Start: p.Replica.LogStartOffset()}
 	from, requestID := r.From, r.RequestID
 	respond := func(_ offsetstate.Outcome, err *proto.Error) {
 		var response mail.Message

@@ -83,15 +83,15 @@ func (c *archiveCall) OnResponse(response *mail.Message) {
 	case proto.CodeOverloaded:
 		m.Wheel.Arm(&c.timer, c, m.Now+int64(archivePause))
 	default:
-		c.fail(response.Code, response.Owner, cmp.Or(string(response.Body), "their archive is unavailable"))
+		c.fail(response.Code, response.ErrorLimit(), cmp.Or(string(response.Body), "their archive is unavailable"))
 	}
 }
 
-func (c *archiveCall) fail(code proto.Code, limit int64, text string) {
+func (c *archiveCall) fail(code proto.Code, limit uint64, text string) {
 	p := c.archiver.partition
 	c.cancel()
 	err := code.Errorf("dead jobs in partition %d of topic %s: %s", p.Number, p.Topic.Name, text)
-	err.Limit = uint64(limit)
+	err.Limit = limit
 	c.archiver.finish(err)
 }
 
@@ -145,7 +145,7 @@ func (a *archiver) trim(before int64, next func(archiveSize)) {
 	a.ask(mail.Message{Kind: mail.MessageTrimArchive, Body: binary.BigEndian.AppendUint64(nil, uint64(before))},
 		func(response *mail.Message) {
 			a.trimmed = before
-			size := archiveSize{end: response.Owner, bytes: response.Time}
+			size := archiveSize{end: int64(response.NextOffset()), bytes: response.Time}
 			if len(response.Body) == 8 {
 				size.pinned = int64(binary.BigEndian.Uint64(response.Body))
 			}

@@ -145,8 +145,9 @@ func (t *archiveEnd) endPage(page *archivePage, batch proto.Batch, at int64) {
 		t.replace(parts, ended, next)
 	case t.continues(p.checkRequeueRoom(batch)):
 		t.planRequeue(t.number(batch), parts, ended)
-		t.call.send(mail.Message{Kind: mail.MessageRequeue, To: p.shard.Address(), Partition: p.ID, Owner: at,
-			Batch: batch}, func(response *mail.Message) {
+		request := mail.Message{Kind: mail.MessageRequeue, To: p.shard.Address(), Partition: p.ID, Batch: batch}
+		request.SetExpectedLogEnd(core.Offset(at))
+		t.call.send(request, func(response *mail.Message) {
 			if response.Records == 0 { // other messages came first
 				t.kept, t.skipped = kept, skipped
 				t.keys.schedule()

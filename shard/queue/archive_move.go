@@ -223,11 +223,12 @@ func (t *archiveMove) leave(next int64, why error) {
 // append is a step that stores a batch in the archive. It calls next with a span that has no jobs yet.
 func (a *archiver) append(batch proto.Batch, next func(window.ArchiveSpan)) {
 	a.ask(mail.Message{Kind: mail.MessageAppendInternal, Batch: a.number(batch)}, func(response *mail.Message) {
-		if response.Owner == 0 { // the first response was lost, and with it the offsets
+		end := int64(response.NextOffset())
+		if end == 0 { // the first response was lost, and with it the offsets
 			a.finish(errArchiveBusy)
 			return
 		}
-		span := window.ArchiveSpan{From: response.Owner - int64(batch.Count()), To: response.Owner}
+		span := window.ArchiveSpan{From: end - int64(batch.Count()), To: end}
 		if a.cleanBytes += len(batch); span.From != a.clean.Next || a.cleanBytes > spanBytesMax {
 			a.clean, a.cleanBytes = window.Range{Base: span.From, Next: span.From}, len(batch)
 		}

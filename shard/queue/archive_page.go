@@ -39,7 +39,7 @@ func (a *archiver) read(page *archivePage, next func()) {
 	request := mail.Message{Kind: mail.MessageReadArchive, Body: binary.BigEndian.AppendUint64(nil, uint64(page.from))}
 	a.ask(request, func(response *mail.Message) {
 		batches := bytes.Clone(response.Body)
-		page.to = min(page.to, response.Owner)
+		page.to = min(page.to, int64(response.NextOffset()))
 		a.decode(page, batches, next)
 	})
 }

@@ -50,8 +50,10 @@ func (r *archiveRequest) trim(before core.Offset) {
 			return
 		}
 	}
-	r.respond(mail.Message{Owner: int64(p.StableOffset()), Time: p.Replica.TotalBytesFrom(before),
-		Body: binary.BigEndian.AppendUint64(nil, uint64(p.Replica.PinnedBytes(before)))})
+	response := mail.Message{Time: p.Replica.TotalBytesFrom(before),
+		Body: binary.BigEndian.AppendUint64(nil, uint64(p.Replica.PinnedBytes(before)))}
+	response.SetNextOffset(p.StableOffset())
+	r.respond(response)
 }
 
 // ReadDone responds with the batches.
@@ -66,14 +68,20 @@ func (r *archiveRequest) ReadDone(read *segment.Read) {
 	case read.Next <= read.Offset:
 		r.respond(mail.Message{Code: proto.CodeOverloaded})
 	default:
-		r.respond(mail.Message{Owner: int64(read.Next), Body: bytes.Join(read.Slices, nil)})
+		response := mail.Message{Body: bytes.Join(read.Slices, nil)}
+		response.SetNextOffset(read.Next)
+		r.respond(response)
 	}
 	read.Release()
 	r.partition.shard.Memory.Responses -= queueGrantBytes
 }
 
 // Committed responds that the archive has no more records.
-func (r *archiveRequest) Committed() { r.respond(mail.Message{Owner: math.MaxInt64}) }
+func (r *archiveRequest) Committed() {
+	var response mail.Message
+	response.SetNextOffset(math.MaxInt64)
+	r.respond(response)
+}
 
 // Failed responds with an error.
 func (r *archiveRequest) Failed(err *proto.Error) {

@@ -20,8 +20,8 @@ func TestForgottenQueue(t *testing.T) {
 	w.NewDeliveries()
 	m := n.Machines[0]
 	n.Held = true
-	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), RequestID: 1,
-		Group: "g", Owner: 1 << 40})
+	m.Message(shardtest.WithOwnerEpoch(1<<40, &mail.Message{Kind: mail.MessageDeleteOffsets,
+		From: m.Address(), RequestID: 1, Group: "g"}))
 	n.Turn()
 	settle := w.Request(mail.RequestSettle)
 	settle.ID, settle.Body = 5, &mail.Settle{Group: "g", Member: "m1",
@@ -118,18 +118,18 @@ func TestLeaseAfterItsGroupWasDeleted(t *testing.T) {
 	w := n.Worker(id, 1)
 	w.Lease(0) // there is no coordinator to ask, so it stays
 	m := n.Machines[0]
-	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), RequestID: 1,
-		Epoch: n.View.Epoch(), Group: "g", Owner: 0})
+	m.Message(shardtest.WithOwnerEpoch(0, &mail.Message{Kind: mail.MessageDeleteOffsets,
+		From: m.Address(), RequestID: 1, Epoch: n.View.Epoch(), Group: "g"}))
 	w.RunUntilIdle()
 	w.WantState(0, 0, 5, 0, 0, 0)
 	shardtest.PowerLoss(n)
 	m = n.Machines[0]
-	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), RequestID: 1,
-		Epoch: n.View.Epoch(), Group: "g", Owner: 0})
+	m.Message(shardtest.WithOwnerEpoch(0, &mail.Message{Kind: mail.MessageDeleteOffsets,
+		From: m.Address(), RequestID: 1, Epoch: n.View.Epoch(), Group: "g"}))
 	w.RunUntilIdle()
 	w.WantState(0, 0, 5, 0, 0, 0)
-	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), RequestID: 1,
-		Epoch: n.View.Epoch(), Group: "g", Owner: 1})
+	m.Message(shardtest.WithOwnerEpoch(1, &mail.Message{Kind: mail.MessageDeleteOffsets,
+		From: m.Address(), RequestID: 1, Epoch: n.View.Epoch(), Group: "g"}))
 	w.RunUntilIdle()
 	n.Groups()
 	w.Lease(0)
@@ -171,8 +171,8 @@ func TestShortLivedQueues(t *testing.T) {
 		for g := range core.QueuesPerPartitionMax + 1 {
 			m.Receive(&mail.Request{Kind: mail.RequestDisconnect,
 				Conn: mail.ConnRef{Slot: uint32(g)}})
-			m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(),
-				RequestID: uint64(g + 1), Group: fmt.Sprint("g", round, "-", g), Owner: 1 << 40})
+			m.Message(shardtest.WithOwnerEpoch(1<<40, &mail.Message{Kind: mail.MessageDeleteOffsets,
+				From: m.Address(), RequestID: uint64(g + 1), Group: fmt.Sprint("g", round, "-", g)}))
 		}
 		n.RunUntilIdle()
 		n.Responses()

@@ -53,8 +53,10 @@ func (t *isolationTurn) message() *mail.Message {
 	if groups == nil {
 		return nil
 	}
-	return &mail.Message{Kind: mail.MessageIsolate, Group: q.name, Owner: int64(q.partition.ID),
+	request := &mail.Message{Kind: mail.MessageIsolate, Group: q.name,
 		Partition: groups.Partitions[proto.PartitionForKey([]byte(q.name), uint32(len(groups.Partitions)))].ID}
+	request.SetRequestingPartition(q.partition.ID)
+	return request
 }
 
 func (t *isolationTurn) ask() {
@@ -108,7 +110,7 @@ func (q *queueGroup) endTurn() {
 
 // grantedTurn is the coordinator's side.
 type grantedTurn struct {
-	partition int64
+	partition core.PartitionID
 	until     int64 // monotonic
 }
 
@@ -117,14 +119,14 @@ func (m *Shard) Isolate(r *mail.Message) {
 	maps.DeleteFunc(m.turns, func(_ string, t grantedTurn) bool { return m.Now >= t.until })
 	var response mail.Message
 	switch t, taken := m.turns[r.Group]; {
-	case taken && t.partition != r.Owner:
+	case taken && t.partition != r.RequestingPartition():
 	case len(r.Body) > 0:
 		delete(m.turns, r.Group)
 	default:
 		if m.turns == nil {
 			m.turns = map[string]grantedTurn{}
 		}
-		m.turns[r.Group], response.Records = grantedTurn{r.Owner, m.Now + int64(turnLifetime)}, 1
+		m.turns[r.Group], response.Records = grantedTurn{r.RequestingPartition(), m.Now + int64(turnLifetime)}, 1
 	}
 	m.RespondToRPC(r.From, r.RequestID, response)
 }

@@ -25,11 +25,12 @@ type limiter struct {
 
 // Report handles a partition's report about a group that this shard coordinates.
 func (m *Shard) Report(coordinator *port.Partition, r *mail.Message) {
-	response := mail.Message{Owner: int64(proto.QueueHoldCoordinator)}
+	var response mail.Message
+	response.SetQueueHold(proto.QueueHoldCoordinator)
 	report, ok := limit.ParseReport(r.Body)
 	if l := m.limiterFor(coordinator, r.Group); ok && l != nil {
 		response.Records = uint32(l.Report(m.Now, r.RequestID, report))
-		response.Owner = int64(l.Hold(m.Now))
+		response.SetQueueHold(l.Hold(m.Now))
 		l.Expire()
 	}
 	m.RespondToRPC(r.From, r.RequestID, response)

@@ -144,7 +144,7 @@ func (t *permits) report() {
 // OnResponse accepts the permits granted in response to a report.
 func (t *permits) OnResponse(response *mail.Message) {
 	m := t.queue.shard()
-	if t.reporting, t.hold = false, proto.QueueHold(response.Owner); response.Code != proto.CodeNone {
+	if t.reporting, t.hold = false, response.QueueHold(); response.Code != proto.CodeNone {
 		t.hold = proto.QueueHoldCoordinator
 	}
 	if t.hold != proto.QueueHoldCoordinator {

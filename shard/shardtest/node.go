@@ -347,3 +347,9 @@ func must(t testing.TB, err error) {
 		t.Fatal(err)
 	}
 }
+
+// WithOwnerEpoch sets a message's owner epoch, and returns the message.
+func WithOwnerEpoch(epoch int64, m *mail.Message) *mail.Message {
+	m.SetOwnerEpoch(epoch)
+	return m
+}

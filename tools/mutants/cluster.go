@@ -82,8 +82,8 @@ var cluster = []mutant{
 	{
 		Name:  "message-late-deletion",
 		Rule:  "Deleting a group's offsets late takes nothing from the next group of the name.",
-		Find:  "Group: d.name, Owner: d.owner}",
-		Put:   "Group: d.name, Owner: 1 << 62}",
+		Find:  "request.SetOwnerEpoch(d.owner)",
+		Put:   "request.SetOwnerEpoch(1 << 62)",
 		Tests: []string{"TestGroupsWithFaultyMessages"},
 	},
 	{
