@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue/limit"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -24,7 +25,7 @@ func busyWorker(t *testing.T, groupSettings ...string) (*shardtest.Node, *shardt
 	w.Lease(0)
 	w.Credit(3)
 	sendJobs(w, "ab")
-	wantOffsets(t, "the jobs", w.Wait(4*limit.WarmUp), 0, 1)
+	queuetest.WantOffsets(t, "the jobs", w.Wait(4*limit.WarmUp), 0, 1)
 	return n, w
 }
 

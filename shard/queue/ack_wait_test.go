@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -51,7 +52,7 @@ func TestAnAckSharesTheNextJobsCommit(t *testing.T) {
 	wantAckConfirmed(w, false)
 	sendJobs(w, ".")
 	wantAckConfirmed(w, true)
-	wantOffsets(t, "the jobs", w.NewDeliveries(), 0, 1, 2)
+	queuetest.WantOffsets(t, "the jobs", w.NewDeliveries(), 0, 1, 2)
 	wantCommits(n, before, 1)
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -23,9 +24,9 @@ func TestRetentionWaitsInAPartitionThatWasAddedWithoutWorkers(t *testing.T) {
 	for _, p := range added {
 		shardtest.ProduceN(n, p.ID, 1, 5, 10)
 	}
-	pass(n, 10*time.Second) // in a cluster, the new partitions first need a leader
+	queuetest.Pass(n, 10*time.Second) // in a cluster, the new partitions first need a leader
 	shardtest.PowerLoss(n)
-	pass(n, 5*time.Minute)
+	queuetest.Pass(n, 5*time.Minute)
 	for i, p := range added {
 		w := n.Worker(p.ID, uint32(i+2))
 		w.Lease(5) // a worker that would start a new group at the end
@@ -44,14 +45,14 @@ func TestAGroupStartsInAnAddedPartitionAfterACrash(t *testing.T) {
 		t.Fatal(a.Err)
 	}
 	partitions := n.View.TopicByName("jobs").Partitions
-	pass(n, 10*time.Second)
+	queuetest.Pass(n, 10*time.Second)
 	for _, p := range partitions[1:] {
 		shardtest.ProduceN(n, p.ID, 1, 5, 10)
 	}
 	n.Intercept = nil
 	shardtest.PowerLoss(n)
-	pass(n, 5*time.Minute)
-	wantLogStart(n, partitions[2].ID, "the added partition", 0)
+	queuetest.Pass(n, 5*time.Minute)
+	queuetest.WantLogStart(n, partitions[2].ID, "the added partition", 0)
 	if older := partitions[1].ID; n.Owner(older).Parts(older).Queue != nil {
 		t.Error("the group was started in a partition in which its workers choose the offset")
 	}
@@ -59,7 +60,7 @@ func TestAGroupStartsInAnAddedPartitionAfterACrash(t *testing.T) {
 
 func TestRetentionWaitsForTheFirstWorkerOfAQueue(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5, "retention.ms", "1m", "retention.unfinished", "reject-producers")
-	pass(n, 5*time.Minute)
+	queuetest.Pass(n, 5*time.Minute)
 	reported := func() bool {
 		return slices.ContainsFunc(n.Owner(id).Snapshot().Partitions, func(p shard.PartitionSnapshot) bool { return p.AwaitsWorkers })
 	}
@@ -69,6 +70,6 @@ func TestRetentionWaitsForTheFirstWorkerOfAQueue(t *testing.T) {
 	}
 	shardtest.WantRecords(t, "past the retention", w.Credit(5), shardtest.Records(1, 0, 5))
 	w.Ack(1, 0, 5)
-	pass(n, 5*time.Minute)
-	wantLogStart(n, id, "after the last ack", 5)
+	queuetest.Pass(n, 5*time.Minute)
+	queuetest.WantLogStart(n, id, "after the last ack", 5)
 }

@@ -3,6 +3,7 @@ package queue_test
 import (
 	"testing"
 
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -14,7 +15,7 @@ func TestACaughtUpQueueReportsItsWindowLimit(t *testing.T) {
 	if d := w.Describe(); d.WindowRecords != 5 || d.WindowRecordsMax != 20 {
 		t.Errorf("the window has %d of %d jobs, want 5 of 20", d.WindowRecords, d.WindowRecordsMax)
 	}
-	if full := queueMetrics(n, id).WindowsFull; full != 0 {
+	if full := queuetest.QueueMetrics(n, id).WindowsFull; full != 0 {
 		t.Errorf("%d windows are full, want none", full)
 	}
 }

@@ -1,12 +1,11 @@
 package queue
 
 import (
-	"hash/fnv"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/expiry"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
 // runKind says how one priority level treats a range of records.
@@ -82,7 +81,7 @@ func (s *classifier) classifyRecords(b proto.Batch, records *proto.RecordIterato
 		if one.unmatched && r.Offset >= s.selectFrom || prioritized && s.levelOf(r) != s.level {
 			one.kind, one.unmatched = runOther, false
 		} else if s.keyed && len(r.Key) > 0 {
-			if one.key = keyHash(r.Key); b.HasAttributes() {
+			if one.key = window.KeyHash(r.Key); b.HasAttributes() {
 				attributes, _ := proto.AttributesOf(r.Headers)
 				one.expiresAt = attributes.ExpiresAt
 			}
@@ -121,11 +120,4 @@ func (s *classifier) add(r run) {
 		}
 	}
 	s.runs = append(s.runs, r)
-}
-
-// keyHash returns a key's nonzero hash. Colliding keys wait for each other but keep their order.
-func keyHash(key []byte) uint64 {
-	h := fnv.New64a()
-	_, _ = h.Write(key)
-	return max(h.Sum64(), 1)
 }

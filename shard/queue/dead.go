@@ -3,7 +3,7 @@ package queue
 import "github.com/pulsemq/pulsemq/shard/queue/window"
 
 // A job is dead if it has failed permanently and can't be dead-lettered. It is kept until an operator
-// requeues or discards it: first in its window (ADR 21), and later in the archive (archiver.go).
+// requeues or discards it: first in its window (ADR 21), and later in the archive (package archive).
 
 // discard queues the ops that settle the dead jobs in [from, next), and returns their number.
 func (v *level) discard(from, next int64) int64 {

@@ -13,6 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -153,7 +154,7 @@ func TestAGroupIsNotResetOrDeletedBeforeItsDeadLettersArrive(t *testing.T) {
 		n.Send(&mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1,
 			Body: &mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 3, Offset: 2}})
 		n.RunUntilIdle()
-		wantOffsets(t, "while the reset waits", w.Credit(1))
+		queuetest.WantOffsets(t, "while the reset waits", w.Credit(1))
 		n.Clock.Advance(wait)
 		responses := w.RunUntilIdle()
 		if len(responses) != 1 {
@@ -164,7 +165,7 @@ func TestAGroupIsNotResetOrDeletedBeforeItsDeadLettersArrive(t *testing.T) {
 	if err := seek(2100 * time.Millisecond); err != progress.ErrDeadLettering {
 		t.Fatalf("the reset got %v, want %v", err, progress.ErrDeadLettering)
 	}
-	wantOffsets(t, "after the reset has failed", w.NewDeliveries(), 1)
+	queuetest.WantOffsets(t, "after the reset has failed", w.NewDeliveries(), 1)
 
 	n.Intercept = nil
 	if err := cmp.Or(seek(time.Second), remove()); err != nil || len(n.ReadAll(dead)) != 1 {

@@ -331,7 +331,7 @@ func (b *deadLetterWriter) compose() {
 		made.Batch = bytes.Clone(made.Batch)
 	}
 	b.state = deadLetterComposing
-	if !m.Ports.Workers.Submit(&workerStep{run: build, done: func() { b.composed(made, to) }}) {
+	if !m.Ports.Workers.Submit(&port.WorkerStep{Work: build, Then: func() { b.composed(made, to) }}) {
 		b.finish()
 		b.pause(deadLetterPause)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -487,7 +488,7 @@ func TestSkippedRecordIsDeadLetteredAfterTheLimitIsRaised(t *testing.T) {
 			t.Fatal(a.Err)
 		}
 	}
-	n.Owner(id).Ports.View = func() core.View { return olderView{n.View, core.LevelMirroring} }
+	n.Owner(id).Ports.View = func() core.View { return queuetest.OlderView(n.View, core.LevelMirroring) }
 	before := deadLetteringWindow(n, id, window.New(0, 1))
 	before.die(0, 1, 2)
 	n.RunUntilIdle()

@@ -7,11 +7,12 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
 func TestADeadJobIsRequeuedInPlace(t *testing.T) {
-	eachQueueKind(t, func(t *testing.T, settings ...string) {
+	queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
 		n, id := shardtest.NewQueue(t, 10, append(settings, "retention.ms", "10m")...)
 		w := n.Worker(id, 1)
 		w.Lease(0)
@@ -20,8 +21,8 @@ func TestADeadJobIsRequeuedInPlace(t *testing.T) {
 		w.Ack(1, 0, 3)
 		w.Ack(1, 5, 10)
 		shardtest.PowerLoss(n)
-		pass(n, 5*time.Minute)
-		if g := queueMetrics(n, id); g.DeadNow != 2 || g.Ready != 0 {
+		queuetest.Pass(n, 5*time.Minute)
+		if g := queuetest.QueueMetrics(n, id); g.DeadNow != 2 || g.Ready != 0 {
 			t.Errorf("got %+v, want 2 dead jobs", g)
 		}
 		if s, _ := n.Owner(id).Parts(id).Offsets.Table.Get("g"); s.Offset != 10 {
@@ -42,15 +43,15 @@ func TestADeadJobIsRequeuedInPlace(t *testing.T) {
 		shardtest.WantRecords(t, "after a power loss", append(w.Credit(10), w.Wait(2*time.Second)...),
 			shardtest.Records(2, 3, 4))
 		w.Ack(2, 3, 4)
-		pass(n, 10*time.Minute)
-		wantLogStart(n, id, "after the last ack", 10)
+		queuetest.Pass(n, 10*time.Minute)
+		queuetest.WantLogStart(n, id, "after the last ack", 10)
 	})
 }
 
 func TestARequeuedJobWaitsForItsKey(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0)
 	alter(n, "order=key")
-	produce(n, id, proto.CodecNone, "aba")
+	queuetest.Produce(n, id, proto.CodecNone, "aba")
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	for _, offset := range []int64{0, 2} {
@@ -59,9 +60,9 @@ func TestARequeuedJobWaitsForItsKey(t *testing.T) {
 	}
 	w.NewDeliveries()
 	w.TrySettle(shardtest.Outcome(proto.SettlementRequeue, 0, 0, 3))
-	wantOffsets(t, "the first", w.Wait(time.Second), 0)
+	queuetest.WantOffsets(t, "the first", w.Wait(time.Second), 0)
 	w.Ack(1, 0, 1)
-	wantOffsets(t, "the second", w.Wait(time.Second), 2)
+	queuetest.WantOffsets(t, "the second", w.Wait(time.Second), 2)
 }
 
 // The dead jobs that don't fit in the window are archived, unless the topic allows them to be deleted.
@@ -82,14 +83,14 @@ func TestDeadJobsBeyondTheCapacityDoNotStopTheGroup(t *testing.T) {
 			}
 			w.MustSettle(ranges...)
 		}
-		d, g := w.Describe(), queueMetrics(n, id)
+		d, g := w.Describe(), queuetest.QueueMetrics(n, id)
 		if unfinished == "keep" && (d.Dead != jobs || d.LowOffset != 0 || d.DeadPlaces[0].BaseOffset != 0 ||
 			d.HighOffset != jobs || g.WindowsFull != 0) ||
 			unfinished == "delete" && (d.HighOffset != jobs || d.Dead < capacity/2 || g.WindowsFull != 0) {
 			t.Errorf("%s: %d jobs are dead from %d to %d, and the metrics are %+v", unfinished, d.Dead, d.LowOffset,
 				d.HighOffset, g)
 		}
-		endDead(w, proto.SettlementRequeue, 0, jobs, int(d.Dead))
+		queuetest.EndDead(w, proto.SettlementRequeue, 0, jobs, int(d.Dead))
 		if after := w.Describe(); after.Dead != 0 || after.Ready != d.Dead {
 			t.Errorf("%s: after requeuing %d jobs, %d are dead and %d ready", unfinished, d.Dead, after.Dead, after.Ready)
 		}

@@ -186,7 +186,7 @@ func (p *Partition) Start() {
 	}
 	for w := range p.Offsets.Table.AllWindows {
 		if w.Requeueable() > 0 || len(w.Spans) > 0 {
-			p.archive().checkAfter(0)
+			p.Archiver().CheckSoon()
 			break
 		}
 	}
@@ -203,7 +203,7 @@ func (p *Partition) LogAdvanced() {
 		}
 	}
 	if p.archiver != nil {
-		p.archiver.logAdvanced()
+		p.archiver.LogAdvanced()
 	}
 }
 

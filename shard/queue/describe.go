@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue/archive"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -20,7 +21,7 @@ const (
 	queueDeadMin     = 5
 
 	// deadRangesMax limits the ranges of dead records that it lists for a partition.
-	deadRangesMax = 1000
+	deadRangesMax = archive.ListedRangesMax
 
 	// queueRetryingMax limits the retrying jobs that it lists for a partition.
 	queueRetryingMax = 100
@@ -79,7 +80,7 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 	}
 	d.LowOffset, d.HighOffset = p.reportable(d.LowOffset), p.reportable(d.HighOffset)
 	d.HighWatermark = int64(p.LagEnd(core.Offset(d.HighOffset)))
-	d.DeadPlaces = append(d.DeadPlaces, q.listed.shown...)
+	d.DeadPlaces = append(d.DeadPlaces, q.archived.Listed()...)
 	for _, dead := range ranges {
 		d.DeadPlaces = append(d.DeadPlaces,
 			proto.QueuePlace{BaseOffset: dead.Base, NextOffset: dead.Next,
@@ -94,7 +95,7 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 // they are not allowed to crowd out the others.
 func (q *queueGroup) blockers(deadInWindows bool) []proto.QueueBlocker {
 	living := q.oldest(window.RecordInfo.IsLive, 0, queueBlockersMax)
-	dead := q.archivedBlockers()
+	dead := archive.OldestJobs(archiveGroup{q}, queueBlockersMax)
 	if deadInWindows { // otherwise the search would visit every waiting job
 		dead = append(dead, q.oldest(window.RecordInfo.IsDead, 0, queueBlockersMax)...)
 		slices.SortFunc(dead, byOffset)

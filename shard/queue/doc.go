@@ -27,7 +27,7 @@
 // which asks a partition of the dead-letter topic to store it.
 //
 // Without a dead-letter topic, the record stays in the window (dead.go) until it would hold something back,
-// and then moves to an archive (archiver.go). An ack in a transaction holds
+// and then moves to an archive (package archive). An ack in a transaction holds
 // the record until the transaction ends (reserve.go). Leases exist only in memory, except for those of
 // HTTP workers (hand_off.go). After a planned move, the old leader sends its leases and rate limits to the new
 // one (handover.go), and forwards the outcomes of Kafka share consumers (forward.go).
@@ -44,14 +44,4 @@
 //	limiter.go            the coordinator's side of both; wraps package limit
 //
 // A group without settings on a topic without priorities has one level, no scanner and no permits.
-//
-// # Limits of the archive
-//
-// A requeue that has no room fails, because waiting for workers would block the partition's other archive tasks.
-// It can't see a newer value or tombstone that has left the log. An interrupted rewrite can change the order in
-// which jobs are requeued. Spans share the state file with waiting jobs, and about 200,000 fit.
-//
-// A new leader lists archived jobs only after it has read up to 32 MiB of the archive, and a search by ID reads all of it.
-// If a single broker stops right after a topic's last queue group is deleted, the archive is trimmed only when
-// another group starts or the topic's settings change.
 package queue

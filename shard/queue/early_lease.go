@@ -18,8 +18,8 @@ const earlyWritesMax = grantsPerSubscriptionMax / 2
 
 // BatchAppended implements port.BatchWatcher.
 func (p *Partition) BatchAppended(b *port.Batch) {
-	if a := p.archiver; a != nil && b.Producer == a.producer {
-		a.call.requeueAppended(b.Sequence)
+	if p.archiver != nil {
+		p.archiver.BatchAppended(b)
 	}
 	p.appending = int64(b.Span)
 	p.refreshSettings() // a filter that has just been replaced must end before this batch

@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -22,7 +23,7 @@ func waitingWorker(t *testing.T, settings ...string) (*shardtest.Node, *shardtes
 
 // sendJobs is like produce, but runs no turn.
 func sendJobs(w *shardtest.Worker, records string) {
-	r := w.N.ProduceBatch(w.ID, jobBatch(w.N, proto.CodecNone, records))
+	r := w.N.ProduceBatch(w.ID, queuetest.JobBatch(w.N, proto.CodecNone, records))
 	w.N.Send(&r)
 }
 
@@ -72,14 +73,14 @@ func TestANewJobNeedsOneCommit(t *testing.T) {
 			n.Held = true
 			sendJobs(w, c.jobs)
 			w.RunUntilIdle()
-			wantOffsets(t, "before the commit", w.NewDeliveries())
+			queuetest.WantOffsets(t, "before the commit", w.NewDeliveries())
 			if d := w.Describe(); d.HighOffset != 0 || len(d.Blockers) != 0 ||
 				d.WindowRecords+d.Available+d.Ready+d.Leased+d.KeyWaiting != 0 {
 				t.Errorf("before the commit, the queue is described as %+v, want it empty", d)
 			}
 			n.Held = false
 			w.RunUntilIdle()
-			wantOffsets(t, "after the commit", w.NewDeliveries(), c.want...)
+			queuetest.WantOffsets(t, "after the commit", w.NewDeliveries(), c.want...)
 			wantCommits(n, before, 1)
 		})
 	}
@@ -158,7 +159,7 @@ func TestALeaseDoesNotWaitForAnAck(t *testing.T) {
 	}
 	n.Held = false
 	w.RunUntilIdle()
-	wantOffsets(t, "after the commits", w.NewDeliveries(), 1)
+	queuetest.WantOffsets(t, "after the commits", w.NewDeliveries(), 1)
 }
 
 func TestRelaxedAttemptsDeliverOnlyCommittedJobs(t *testing.T) {
@@ -166,10 +167,10 @@ func TestRelaxedAttemptsDeliverOnlyCommittedJobs(t *testing.T) {
 	n.Held = true
 	sendJobs(w, ".")
 	w.RunUntilIdle()
-	wantOffsets(t, "before the commit", w.NewDeliveries())
+	queuetest.WantOffsets(t, "before the commit", w.NewDeliveries())
 	n.Held = false
 	w.RunUntilIdle()
-	wantOffsets(t, "after the commit", w.NewDeliveries(), 0)
+	queuetest.WantOffsets(t, "after the commit", w.NewDeliveries(), 0)
 }
 
 func TestAnOnlyAttemptIsNotLeasedEarly(t *testing.T) {
@@ -180,7 +181,7 @@ func TestAnOnlyAttemptIsNotLeasedEarly(t *testing.T) {
 	wantClaims(w, 0)
 	n.Held = false
 	w.RunUntilIdle()
-	wantOffsets(t, "after the commit", w.NewDeliveries(), 0)
+	queuetest.WantOffsets(t, "after the commit", w.NewDeliveries(), 0)
 }
 
 func TestEarlyLeasesStopAtAnOpenTransaction(t *testing.T) {
@@ -189,9 +190,9 @@ func TestEarlyLeasesStopAtAnOpenTransaction(t *testing.T) {
 	producer.Produce(w.ID, 2)
 	sendJobs(w, ".")
 	w.RunUntilIdle()
-	wantOffsets(t, "while the transaction is open", w.NewDeliveries())
+	queuetest.WantOffsets(t, "while the transaction is open", w.NewDeliveries())
 	producer.Abort()
-	wantOffsets(t, "after the abort", w.Wait(time.Second), 2)
+	queuetest.WantOffsets(t, "after the abort", w.Wait(time.Second), 2)
 
 	n.Held = true
 	sendJobs(w, ".")
@@ -199,7 +200,7 @@ func TestEarlyLeasesStopAtAnOpenTransaction(t *testing.T) {
 	wantClaims(w, 1)
 	n.Held = false
 	w.RunUntilIdle()
-	wantOffsets(t, "the next job", w.NewDeliveries(), 3)
+	queuetest.WantOffsets(t, "the next job", w.NewDeliveries(), 3)
 }
 
 func TestAGroupReportsNoUncommittedOffset(t *testing.T) {
@@ -240,7 +241,7 @@ func TestAnEarlyLeaseIsLostWithItsJob(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "a cluster elects a new leader after a lost write")
 	n, w := waitingWorker(t)
 	w.Take(n.LoseWrite(w.ID))
-	wantOffsets(t, "the lost job", w.NewDeliveries())
+	queuetest.WantOffsets(t, "the lost job", w.NewDeliveries())
 	other := n.Worker(w.ID, 2)
 	other.Lease(-1)
 	other.Credit(5)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -16,9 +17,9 @@ func TestARecordThatExpiresBeforeItsRetryFreesItsKey(t *testing.T) {
 	n.ProduceAttributes(id, soon, soon, proto.Attributes{})
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	wantOffsets(t, "in time", w.Credit(10), 0)
+	queuetest.WantOffsets(t, "in time", w.Credit(10), 0)
 	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
-	wantOffsets(t, "after the back-off", w.Wait(11*time.Second), 2)
+	queuetest.WantOffsets(t, "after the back-off", w.Wait(11*time.Second), 2)
 	if expired := n.Owner(id).Snapshot().Queue.Expired; expired != 2 {
 		t.Errorf("%d are counted as expired", expired)
 	}
@@ -37,7 +38,7 @@ func TestADisputedClockExpiresNoJobEarly(t *testing.T) {
 	n.ProduceAttributes(id, ago(61*time.Minute), ago(59*time.Minute))
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	wantOffsets(t, "while the clocks disagree", w.Credit(10), 1)
+	queuetest.WantOffsets(t, "while the clocks disagree", w.Credit(10), 1)
 }
 
 func TestAnExpiredBacklogIsPassedInFewReads(t *testing.T) {
@@ -48,8 +49,8 @@ func TestAnExpiredBacklogIsPassedInFewReads(t *testing.T) {
 	shardtest.ProduceN(n, id, 1, 2, 1)
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	wantOffsets(t, "one at a time", w.Credit(1), 5000)
-	wantOffsets(t, "the next", w.Credit(1), 5001)
+	queuetest.WantOffsets(t, "one at a time", w.Credit(1), 5000)
+	queuetest.WantOffsets(t, "the next", w.Credit(1), 5001)
 	if s := n.Owner(id).Snapshot().Store; s.ReadsCached+s.ReadsDisk > 50 {
 		t.Errorf("%d reads", s.ReadsCached+s.ReadsDisk)
 	}
@@ -66,7 +67,7 @@ func TestExpiredJobsFailWithoutAWorker(t *testing.T) {
 		w := n.Worker(id, 1)
 		w.Lease(0)
 		w.Disconnect()
-		produce(n, id, proto.CodecNone, strings.Repeat("aB.", 10))
+		queuetest.Produce(n, id, proto.CodecNone, strings.Repeat("aB.", 10))
 		wait := func(seconds int, dead uint64) {
 			t.Helper()
 			for range seconds {
@@ -77,7 +78,7 @@ func TestExpiredJobsFailWithoutAWorker(t *testing.T) {
 			}
 		}
 		wait(50, 0)
-		produce(n, id, proto.CodecNone, "c")
+		queuetest.Produce(n, id, proto.CodecNone, "c")
 		shardtest.PowerLoss(n)
 		wait(30, c.dead)
 	}

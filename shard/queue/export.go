@@ -4,6 +4,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue/archive"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -74,12 +75,12 @@ func (q *queueGroup) exportSpans(from int64, page *proto.ExportJobsResponse) {
 func (q *queueGroup) exportArchived(r *mail.Request, m *proto.ExportJobsRequest, page *proto.ExportJobsResponse) {
 	waiting := new(port.RequestTimeout)
 	q.shard().StartTimeout(waiting, r)
-	q.readArchived(m.FromOffset, func(batch proto.Batch, jobs []archivedJob, next int64, err *proto.Error) {
+	q.partition.Archiver().Export(archiveGroup{q}, m.FromOffset, func(batch proto.Batch, jobs []archive.Job, next int64, err *proto.Error) {
 		page.Archived, page.NextOffset, page.More, page.ArchivedJobs = batch, next, batch != nil, q.spans().Jobs()
 		if m.View == proto.ArchiveViewEntries {
 			page.Archived = nil
 			for _, job := range jobs {
-				page.Entries = append(page.Entries, proto.ArchiveEntry{Position: job.at, Offset: job.Offset})
+				page.Entries = append(page.Entries, proto.ArchiveEntry{Position: job.Position, Offset: job.Offset})
 			}
 		}
 		waiting.Respond(page, err)

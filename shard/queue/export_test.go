@@ -70,14 +70,6 @@ type Grant = grant
 var DeadLetterProducer = deadLetterProducer
 var NewDeadLetterWriter = newDeadLetterWriter
 
-func (x *queueGroup) ReadArchived(from int64, done func(proto.Batch, int64, *proto.Error)) {
-	x.readArchived(from, func(b proto.Batch, _ []archivedJob, next int64, err *proto.Error) { done(b, next, err) })
-}
-
-func (x *queueGroup) WriteArchived(batch proto.Batch, done func(*proto.Error)) {
-	x.writeArchived(batch, done)
-}
-
 // ListCapacity returns the capacity of the lists of a consumer's subscription.
 func (s *consumer) ListCapacity() int {
 	return cap(s.subscription.parked) + cap(s.subscription.unparked) + cap(s.subscription.departed)
@@ -90,15 +82,4 @@ func (x *queueGroup) TakeOverFromItself() {
 		x.levels[0].window.AbandonLeases(s.holder, x.shard().Now, 0, func(uint16) int64 { return int64(failoverGrace) }, 0)
 	}
 	x.adopt(&sections[0], true)
-}
-
-// ArchiveAllButOne ends a move of a group's dead jobs as if its batch had lacked one. It returns how many dead jobs
-// stay in the window.
-func (p *Partition) ArchiveAllButOne(group string) int64 {
-	v := p.byName[group].levels[0]
-	t := &archiveMove{archiver: p.archive(), level: v, jobs: v.window.ListRequeueable(0, v.window.High(), archiveRecordsMax)}
-	t.tasks = append(t.tasks, archiveTask{done: func(*proto.Error) {}})
-	p.shard.archivers++
-	t.commit(window.ArchiveSpan{To: int64(len(t.jobs) - 1)})
-	return int64(v.window.Requeueable())
 }

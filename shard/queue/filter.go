@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -66,7 +67,7 @@ func (p *Partition) Selector(group string) func(proto.Batch, *proto.Record) (sel
 	s := p.byName[group].newSelector()
 	return func(b proto.Batch, r *proto.Record) (selected, surely bool) {
 		selected = s.selects(b, r)
-		return selected, selected && (len(s.history) == 0 || len(replayGroup(b, r)) > 0 || s.inHistory(r, r.Offset))
+		return selected, selected && (len(s.history) == 0 || len(deadletter.ReplayGroup(b, r)) > 0 || s.inHistory(r, r.Offset))
 	}
 }
 
@@ -82,7 +83,7 @@ func (p *Partition) HasJob(group string, offset int64) bool {
 // selects reports whether a record is a job. A replayed dead letter is one for the group that it names,
 // even if that group's filter has changed.
 func (s *selector) selects(b proto.Batch, r *proto.Record) bool {
-	if only := replayGroup(b, r); len(only) > 0 {
+	if only := deadletter.ReplayGroup(b, r); len(only) > 0 {
 		return string(only) == s.group
 	}
 	return matches(s.filter, r) || r.Offset < s.othersUntil && s.inHistory(r, math.MaxInt64)
@@ -96,13 +97,6 @@ func (s *selector) inHistory(r *proto.Record, scanned int64) bool {
 		}
 	}
 	return false
-}
-
-func replayGroup(b proto.Batch, r *proto.Record) []byte {
-	if !b.HasAttributes() {
-		return nil
-	}
-	return proto.ReplayGroupOf(r.Headers)
 }
 
 func matches(filter core.QueueFilter, r *proto.Record) bool {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -19,25 +20,25 @@ func runAll(w *shardtest.Worker, log string) map[byte]int {
 		for _, d := range got {
 			counts[log[d.Offset]]++
 		}
-		w.MustSettle(ackEach(got)...)
+		w.MustSettle(queuetest.AckEach(got)...)
 	}
 	return counts
 }
 
 func TestChangedFilterKeepsItsWholeBacklog(t *testing.T) {
-	eachQueueKind(t, func(t *testing.T, settings ...string) {
+	queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
 		for _, restart := range []bool{false, true} {
 			n, id, w := idleQueue(t, "key=a", settings...)
 			backlog := strings.Repeat("ax", 3000) + "b"
-			produce(n, id, proto.CodecNone, backlog)
+			queuetest.Produce(n, id, proto.CodecNone, backlog)
 			alter(n, "filter=key=b")
-			produce(n, id, proto.CodecNone, "ab")
+			queuetest.Produce(n, id, proto.CodecNone, "ab")
 			alter(n, "filter=key=c")
 			if restart {
 				shardtest.PowerLoss(n)
 			}
-			produce(n, id, proto.CodecNone, "abc")
-			if ready := queueMetrics(n, id).Ready; ready < 3003 {
+			queuetest.Produce(n, id, proto.CodecNone, "abc")
+			if ready := queuetest.QueueMetrics(n, id).Ready; ready < 3003 {
 				t.Errorf("%d jobs are ready, want at least 3003", ready)
 			}
 			if got := runAll(w, backlog+"ababc"); got['a'] != 3000 || got['b'] != 2 || got['c'] != 1 || got['x'] != 0 {
@@ -51,7 +52,7 @@ func TestOperatorDropsTheOldFiltersBacklog(t *testing.T) {
 	for _, changes := range [][]string{{"filter=key=b filter.backlog=drop"}, {"filter=key=b", "filter.backlog=drop"}} {
 		n, id, w := idleQueue(t, "key=a or key=b")
 		backlog := strings.Repeat("ab", 2000)
-		produce(n, id, proto.CodecNone, backlog)
+		queuetest.Produce(n, id, proto.CodecNone, backlog)
 		w.Lease(-1)
 		w.Credit(1)
 		w.Disconnect()
@@ -62,7 +63,7 @@ func TestOperatorDropsTheOldFiltersBacklog(t *testing.T) {
 			t.Errorf("%v: got %v, want every b and only the a that had started", changes, got)
 		}
 		w.Disconnect()
-		produce(n, id, proto.CodecNone, backlog)
+		queuetest.Produce(n, id, proto.CodecNone, backlog)
 		alter(n, "filter=key=c")
 		if got := runAll(w, backlog+backlog); got['b'] != 2000 {
 			t.Errorf("%v: got %v, want the next change to keep every b", changes, got)
@@ -73,10 +74,10 @@ func TestOperatorDropsTheOldFiltersBacklog(t *testing.T) {
 func TestAnEarlierDropSkipsNoRequeuedJob(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		n, id, w := idleQueue(t, "key=a")
-		produce(n, id, proto.CodecNone, "aa")
-		failJobs(n, id, 0, 2, 0)
+		queuetest.Produce(n, id, proto.CodecNone, "aa")
+		queuetest.FailJobs(n, id, 0, 2, 0)
 		alter(n, "filter=key=b", "filter.backlog=drop")
-		endDead(w, proto.SettlementRequeue, 0, 1, 1)
+		queuetest.EndDead(w, proto.SettlementRequeue, 0, 1, 1)
 		if restart {
 			shardtest.PowerLoss(n)
 		} else {
@@ -92,8 +93,8 @@ func TestFirstFilterKeepsTheBacklogOfAGroupThatHasRun(t *testing.T) {
 	for finished, want := range []int{0, 2999} {
 		n, id, w := idleQueue(t, "")
 		backlog := strings.Repeat("a", 3000)
-		if produce(n, id, proto.CodecNone, backlog); finished > 0 {
-			failJobs(n, id, 0, 1)
+		if queuetest.Produce(n, id, proto.CodecNone, backlog); finished > 0 {
+			queuetest.FailJobs(n, id, 0, 1)
 		}
 		shardtest.PowerLoss(n)
 		alter(n, "filter=key=b")
@@ -106,10 +107,10 @@ func TestFirstFilterKeepsTheBacklogOfAGroupThatHasRun(t *testing.T) {
 func TestManyFilterChangesDropNoJob(t *testing.T) {
 	n, id, w := idleQueue(t, "key=a", "queue.window.max", "10")
 	log := strings.Repeat("a", 100)
-	produce(n, id, proto.CodecNone, log)
+	queuetest.Produce(n, id, proto.CodecNone, log)
 	for i := range 50 {
 		alter(n, fmt.Sprint("filter=key=b or key=", i))
-		produce(n, id, proto.CodecNone, "b")
+		queuetest.Produce(n, id, proto.CodecNone, "b")
 		log += "b"
 	}
 	shardtest.PowerLoss(n)
@@ -121,14 +122,14 @@ func TestManyFilterChangesDropNoJob(t *testing.T) {
 func TestAFilterIsRejectedIfTheBacklogHasTooMany(t *testing.T) {
 	n, id, w := idleQueue(t, "key=a")
 	log := strings.Repeat("ax", 3000)
-	produce(n, id, proto.CodecNone, log)
+	queuetest.Produce(n, id, proto.CodecNone, log)
 	for i := range 50 {
 		err := n.Admin(&proto.AlterQueueRequest{Group: "g",
 			Set: []proto.TopicConfig{{Key: "filter", Value: fmt.Sprint("key=b or key=", i)}}}).Err
 		if (err != nil) != (i >= 31) || err != nil && err.Code != proto.CodeInvalidConfig {
 			t.Errorf("change %d: got %v, want the first 31 to succeed", i, err)
 		}
-		produce(n, id, proto.CodecNone, "b")
+		queuetest.Produce(n, id, proto.CodecNone, "b")
 		log += "b"
 	}
 	shardtest.PowerLoss(n)
@@ -141,7 +142,7 @@ func TestAFilterIsRejectedIfTheBacklogHasTooMany(t *testing.T) {
 func TestDroppingTheBacklogMakesRoomForAFilter(t *testing.T) {
 	n, id, w := idleQueue(t, "key=a")
 	log := strings.Repeat("a", 3000) + "xb"
-	produce(n, id, proto.CodecNone, log)
+	queuetest.Produce(n, id, proto.CodecNone, log)
 	for i := range 31 {
 		alter(n, fmt.Sprint("filter=key=", i))
 	}
@@ -155,10 +156,10 @@ func TestFirstFilterKeepsTheBacklogOfALeaderlessPartition(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "it replaces the shard's view")
 	for _, level := range []core.Level{core.LevelProgress, core.LevelHandover} {
 		n, id, w := idleQueue(t, "")
-		n.Owner(id).Ports.View = func() core.View { return olderView{n.View, level} }
+		n.Owner(id).Ports.View = func() core.View { return queuetest.OlderView(n.View, level) }
 		backlog := strings.Repeat("a", 3000)
-		produce(n, id, proto.CodecNone, backlog)
-		failJobs(n, id, 0, 1)
+		queuetest.Produce(n, id, proto.CodecNone, backlog)
+		queuetest.FailJobs(n, id, 0, 1)
 		before := n.View
 		n.Owner(id).Ports.View = func() core.View { return before } // only the next leader sees the filter
 		if level < core.LevelProgress {
@@ -169,7 +170,7 @@ func TestFirstFilterKeepsTheBacklogOfALeaderlessPartition(t *testing.T) {
 		}
 		alter(n, "filter=key=b")
 		shardtest.PowerLoss(n)
-		produce(n, id, proto.CodecNone, "xb")
+		queuetest.Produce(n, id, proto.CodecNone, "xb")
 		if got := runAll(w, backlog+"xb"); got['a'] != 2999 || got['b'] != 1 || got['x'] != 0 {
 			t.Errorf("after a job at %v: got %v, want 2999 a and 1 b", level, got)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -63,7 +64,7 @@ func TestFilterSelectsByKeyAndHeader(t *testing.T) {
 			n.One(n.ProduceBatch(id, batch))
 			w.Lease(-1)
 			got := w.Credit(100)
-			wantOffsets(t, filter, got, want...)
+			queuetest.WantOffsets(t, filter, got, want...)
 			settleAll(w, proto.SettlementAck, got)
 			w.Wait(skipDelay)
 			w.WantState(7, 7, 0, 0, 0, 0)
@@ -73,10 +74,10 @@ func TestFilterSelectsByKeyAndHeader(t *testing.T) {
 
 func TestOtherMessagesAreNoBacklogWithoutWorkers(t *testing.T) {
 	n, id, w := idleQueue(t, "key=a", "queue.window.max", "10")
-	produce(n, id, proto.CodecNone, strings.Repeat("b", 5000))
+	queuetest.Produce(n, id, proto.CodecNone, strings.Repeat("b", 5000))
 	w.Wait(skipDelay)
 	w.WantState(5000, 5000, 0, 0, 0, 0)
-	produce(n, id, proto.CodecZstd, "bbabb")
+	queuetest.Produce(n, id, proto.CodecZstd, "bbabb")
 	if d := w.Describe(); d.Ready != 1 || d.LowOffset != 5002 {
 		t.Fatalf("want one job, at offset 5002: %+v", d)
 	}
@@ -90,9 +91,9 @@ func TestSkippingAddsNoFsyncToAProduce(t *testing.T) {
 		fsyncs := func() uint64 { return n.Owner(id).Snapshot().Store.JournalSyncs }
 		before := fsyncs()
 		for range 200 {
-			produce(n, id, proto.CodecNone, "b")
+			queuetest.Produce(n, id, proto.CodecNone, "b")
 		}
-		if g, lag := queueMetrics(n, id), n.Owner(id).Snapshot().Lags[0].Records; g.Ready != 0 || lag != g.LagWithoutJobs {
+		if g, lag := queuetest.QueueMetrics(n, id), n.Owner(id).Snapshot().Lags[0].Records; g.Ready != 0 || lag != g.LagWithoutJobs {
 			t.Errorf("%d jobs are ready and the backlog is %d, want 0", g.Ready, lag-g.LagWithoutJobs)
 		}
 		w.Wait(skipDelay)
@@ -113,12 +114,12 @@ func TestMessagesThatWereJustSkippedStaySkippedAfterARestart(t *testing.T) {
 		},
 	} {
 		n, id, w := idleQueue(t, "key=a", "retention.ms", "1h", "retention.unfinished", "delete")
-		produce(n, id, proto.CodecNone, "bbb")
+		queuetest.Produce(n, id, proto.CodecNone, "bbb")
 		event(n, id)
 		shardtest.PowerLoss(n)
-		pass(n, 2*time.Minute)
+		queuetest.Pass(n, 2*time.Minute)
 		w.Lease(-1)
-		if got, lost := w.Credit(9), queueMetrics(n, id).Trimmed; len(got) > 0 || lost > 0 {
+		if got, lost := w.Credit(9), queuetest.QueueMetrics(n, id).Trimmed; len(got) > 0 || lost > 0 {
 			t.Errorf("after %s, %v were delivered and %d jobs reported as lost", name, got, lost)
 		}
 	}
@@ -130,11 +131,11 @@ func TestDepthCountsOnlyMatchingJobs(t *testing.T) {
 		n, id, w := idleQueue(t, "key=a")
 		for _, keys := range parts {
 			for range 4 {
-				produce(n, id, proto.CodecNone, strings.Repeat(keys, 2000/len(keys)))
+				queuetest.Produce(n, id, proto.CodecNone, strings.Repeat(keys, 2000/len(keys)))
 			}
 		}
 		for range 2 {
-			if ready := queueMetrics(n, id).Ready; ready != 24_000 {
+			if ready := queuetest.QueueMetrics(n, id).Ready; ready != 24_000 {
 				t.Fatalf("%v: %d jobs are ready, want 24000", parts, ready)
 			}
 			shardtest.PowerLoss(n)
@@ -142,26 +143,19 @@ func TestDepthCountsOnlyMatchingJobs(t *testing.T) {
 		w.Lease(-1)
 		for left := int64(24_000); left > 0; {
 			got := w.Credit(500)
-			w.MustSettle(ackEach(got)...)
+			w.MustSettle(queuetest.AckEach(got)...)
 			left -= int64(len(got))
-			if ready := queueMetrics(n, id).Ready; len(got) == 0 || ready < left || ready > min(left+4000, 2*left) {
+			if ready := queuetest.QueueMetrics(n, id).Ready; len(got) == 0 || ready < left || ready > min(left+4000, 2*left) {
 				t.Fatalf("%v: after %d deliveries, %d jobs are ready, want about %d", parts, len(got), ready, left)
 			}
 		}
 	}
 }
 
-func ackEach(jobs []shardtest.Delivered) (ranges []proto.SettledRange) {
-	for _, d := range jobs {
-		ranges = append(ranges, shardtest.Outcome(proto.SettlementAck, d.Attempt, d.Offset, d.Offset+1))
-	}
-	return ranges
-}
-
 func TestDepthIsEstimatedUntilTheBacklogIsRead(t *testing.T) {
 	n, id, w := idleQueue(t, "key=a")
 	for range 20 {
-		produce(n, id, proto.CodecNone, strings.Repeat("abbbbbbbbb", 200))
+		queuetest.Produce(n, id, proto.CodecNone, strings.Repeat("abbbbbbbbb", 200))
 	}
 	if ready := w.Describe().Ready; ready < 3960 || ready > 4040 {
 		t.Fatalf("the first estimate is %d, want 4000 within 1%%", ready)
@@ -172,23 +166,23 @@ func TestChangedFilterKeepsTheJobsThatWereFound(t *testing.T) {
 	for _, order := range []string{"none", "key"} {
 		n, id, w := idleQueue(t, "key=a or key=b or key=c", "queue.backoff.ms", "10s")
 		alter(n, "order="+order)
-		produce(n, id, proto.CodecNone, "abxc")
+		queuetest.Produce(n, id, proto.CodecNone, "abxc")
 		w.Lease(-1)
-		wantOffsets(t, "under the first filter", w.Credit(2), 0, 1)
+		queuetest.WantOffsets(t, "under the first filter", w.Credit(2), 0, 1)
 		w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
 		alter(n, "filter=key=x")
-		produce(n, id, proto.CodecNone, "ax")
+		queuetest.Produce(n, id, proto.CodecNone, "ax")
 		shardtest.PowerLoss(n)
 		w.Lease(-1)
 		got := append(w.Credit(9), w.Wait(11*time.Second)...)
 		slices.SortFunc(got, func(a, b shardtest.Delivered) int { return int(a.Offset - b.Offset) })
-		wantOffsets(t, "under the second filter", got, 0, 1, 3, 5)
+		queuetest.WantOffsets(t, "under the second filter", got, 0, 1, 3, 5)
 		settleAll(w, proto.SettlementAck, got)
 		w.Disconnect()
 		alter(n, "filter=")
-		produce(n, id, proto.CodecNone, "z")
+		queuetest.Produce(n, id, proto.CodecNone, "z")
 		w.Lease(-1)
-		wantOffsets(t, "without a filter", w.Credit(9), 6)
+		queuetest.WantOffsets(t, "without a filter", w.Credit(9), 6)
 	}
 }
 
@@ -209,16 +203,16 @@ func TestReplayedJobGoesToItsGroupWhateverTheFilter(t *testing.T) {
 		t.Errorf("%d jobs are ready, want 1", ready)
 	}
 	w.Lease(-1)
-	wantOffsets(t, "the replay", w.Credit(9), 1)
+	queuetest.WantOffsets(t, "the replay", w.Credit(9), 1)
 }
 
 func TestIdleOrderedGroupLeavesItsBacklogInTheLog(t *testing.T) {
 	n, id, w := idleQueue(t, "key=a")
 	alter(n, "order=key")
 	for range 5 {
-		produce(n, id, proto.CodecNone, strings.Repeat("ab", 1000))
+		queuetest.Produce(n, id, proto.CodecNone, strings.Repeat("ab", 1000))
 	}
-	if ready, d := queueMetrics(n, id).Ready, w.Describe(); d.KeyWaiting > 1100 || ready < 5000 || ready > 6000 {
+	if ready, d := queuetest.QueueMetrics(n, id).Ready, w.Describe(); d.KeyWaiting > 1100 || ready < 5000 || ready > 6000 {
 		t.Fatalf("%d of about 5000 jobs are in memory, and the depth is %d", d.KeyWaiting, ready)
 	}
 }
@@ -226,13 +220,13 @@ func TestIdleOrderedGroupLeavesItsBacklogInTheLog(t *testing.T) {
 // The source's group may still need what the mirror's copy of the filter rejects.
 func TestGroupOnAMirrorSkipsNothingUntilItIsPromoted(t *testing.T) {
 	n, id, w := idleQueue(t, "")
-	produce(n, id, proto.CodecNone, "bbab")
+	queuetest.Produce(n, id, proto.CodecNone, "bbab")
 	setMirror := func(value string) {
 		n.Admin(&proto.AlterTopicRequest{Name: "jobs", Set: []proto.TopicConfig{{Key: "mirror", Value: value}}})
 	}
 	setMirror("true")
 	alter(n, "filter=key=a")
-	if ready, low := queueMetrics(n, id).Ready, w.Describe().LowOffset; ready != 1 || low != 0 {
+	if ready, low := queuetest.QueueMetrics(n, id).Ready, w.Describe().LowOffset; ready != 1 || low != 0 {
 		t.Fatalf("the mirror has %d jobs from offset %d, want 1 from 0", ready, low)
 	}
 	setMirror("false")
@@ -248,23 +242,23 @@ func TestFilteredGroupsTakeTurnsCounting(t *testing.T) {
 		w.Lease(0)
 		w.Disconnect()
 		for _, keys := range "aabbbb" {
-			produce(n, p.ID, proto.CodecNone, strings.Repeat(string(keys), 4000))
+			queuetest.Produce(n, p.ID, proto.CodecNone, strings.Repeat(string(keys), 4000))
 		}
 	}
-	if ready := queueMetrics(n, partitions[0].ID).Ready; ready != 3*8000 {
+	if ready := queuetest.QueueMetrics(n, partitions[0].ID).Ready; ready != 3*8000 {
 		t.Fatalf("%d jobs are ready, want 24000", ready)
 	}
 }
 
 func TestSeekReturnsToSkippedMessages(t *testing.T) {
 	n, id, w := idleQueue(t, "key=a")
-	produce(n, id, proto.CodecNone, "bbab")
+	queuetest.Produce(n, id, proto.CodecNone, "bbab")
 	alter(n, "filter=key=b")
 	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 2, Offset: 0})
 	if err := w.TryLease(2, -1); err != nil {
 		t.Fatal(err)
 	}
-	wantOffsets(t, "after the seek", w.Credit(9), 0, 1, 3)
+	queuetest.WantOffsets(t, "after the seek", w.Credit(9), 0, 1, 3)
 }
 
 // Whatever the group's other settings and the crashes, it runs each matching job and no other.
@@ -314,7 +308,7 @@ func TestFilterThroughRandomHistories(t *testing.T) {
 					}
 				}
 				end += int64(len(keys))
-				r := n.ProduceBatch(id, jobBatch(n, proto.CodecNone, keys))
+				r := n.ProduceBatch(id, queuetest.JobBatch(n, proto.CodecNone, keys))
 				n.Send(&r)
 				w.RunUntilIdle()
 			}
@@ -331,7 +325,7 @@ func TestFilterThroughRandomHistories(t *testing.T) {
 
 func TestSkippedMessagesDoNotExpireIntoDeadJobs(t *testing.T) {
 	n, id, w := idleQueue(t, "key=a", "message.ttl.ms", "1m", "queue.expired", "dead-letter")
-	produce(n, id, proto.CodecNone, strings.Repeat("abb", 10))
+	queuetest.Produce(n, id, proto.CodecNone, strings.Repeat("abb", 10))
 	for range 80 {
 		w.Wait(time.Second)
 	}
@@ -342,10 +336,10 @@ func TestSkippedMessagesDoNotExpireIntoDeadJobs(t *testing.T) {
 
 func TestSkippedMessagesDoNotFillTheQueue(t *testing.T) {
 	n, id, _ := idleQueue(t, "key=a", "retention.bytes", "1MiB", "retention.unfinished", "reject-producers")
-	if stored := fillQueue(n, id); stored != 100 {
+	if stored := queuetest.FillQueue(n, id); stored != 100 {
 		t.Fatalf("the producer was rejected after %d messages, although the group has no job", stored)
 	}
-	pass(n, 2*time.Minute)
+	queuetest.Pass(n, 2*time.Minute)
 	if start := n.Owner(id).Parts(id).Replica.LogStartOffset(); start < 50 {
 		t.Errorf("the log starts at %d, want the skipped messages beyond the limit deleted", start)
 	}
@@ -353,7 +347,7 @@ func TestSkippedMessagesDoNotFillTheQueue(t *testing.T) {
 
 func TestSkippedMessagesUseNoRateLimit(t *testing.T) {
 	m := newTeam(t, "filter=key=a", "max.rate=10")
-	produce(m.Node, m.workers[0].ID, proto.CodecNone, strings.Repeat(strings.Repeat("b", 99)+"a", 50))
+	queuetest.Produce(m.Node, m.workers[0].ID, proto.CodecNone, strings.Repeat(strings.Repeat("b", 99)+"a", 50))
 	m.pass(2 * time.Second)
 	if got := len(m.workers[0].NewDeliveries()); got < 18 || got > 23 {
 		t.Fatalf("%d jobs were delivered in 2 seconds, want about 20", got)
@@ -363,33 +357,33 @@ func TestSkippedMessagesUseNoRateLimit(t *testing.T) {
 func TestTrimReportsOnlyTheMatchingMessagesAsLost(t *testing.T) {
 	n, id, _ := idleQueue(t, "key=a")
 	for range 20 {
-		produce(n, id, proto.CodecNone, strings.Repeat("abbbbbbbbb", 200))
+		queuetest.Produce(n, id, proto.CodecNone, strings.Repeat("abbbbbbbbb", 200))
 	}
 	n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 40_000})
-	if lost := queueMetrics(n, id).Trimmed; lost < 3960 || lost > 4040 {
+	if lost := queuetest.QueueMetrics(n, id).Trimmed; lost < 3960 || lost > 4040 {
 		t.Fatalf("%d jobs are reported as lost, want about 4000", lost)
 	}
 }
 
 func TestWaitingJobsSurviveANewFilterAndARestart(t *testing.T) {
 	n, id, w := idleQueue(t, "key=a")
-	produce(n, id, proto.CodecNone, "baa")
+	queuetest.Produce(n, id, proto.CodecNone, "baa")
 	alter(n, "filter=key=b")
 	shardtest.PowerLoss(n)
 	w.Lease(-1)
-	wantOffsets(t, "after the restart", w.Credit(9), 1, 2)
+	queuetest.WantOffsets(t, "after the restart", w.Credit(9), 1, 2)
 }
 
 // The backlog, on which GroupFallsBehind fires, is the lag minus LagWithoutJobs.
 func TestMessagesAfterARetryingJobAreNoBacklog(t *testing.T) {
 	for filter, waiting := range map[string]int64{"key=a": 0, "": 2} {
 		n, id, w := idleQueue(t, filter, "queue.backoff.ms", "1h")
-		produce(n, id, proto.CodecNone, "aaabb")
+		queuetest.Produce(n, id, proto.CodecNone, "aaabb")
 		w.Lease(-1)
 		w.Credit(3)
 		w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
 		w.Ack(1, 1, 3)
-		if g, lag := queueMetrics(n, id), n.Owner(id).Snapshot().Lags[0].Records; lag-g.LagWithoutJobs != waiting {
+		if g, lag := queuetest.QueueMetrics(n, id), n.Owner(id).Snapshot().Lags[0].Records; lag-g.LagWithoutJobs != waiting {
 			t.Errorf("filter %q: the lag is %d, of which %d are not waiting; want a backlog of %d", filter, lag, g.LagWithoutJobs, waiting)
 		}
 	}

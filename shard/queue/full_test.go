@@ -5,25 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
-
-// fillQueue sends jobs of 50 kB until one is rejected, and returns how many were stored.
-func fillQueue(n *shardtest.Node, id core.PartitionID) (stored int64) {
-	n.T.Helper()
-	for ; stored < 100; stored++ {
-		err := n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Value: 50_000, Producer: -1})).Err
-		if err != nil && (err.Code != proto.CodeStorageFull || !strings.Contains(err.Text, "the queue is full")) {
-			n.T.Fatal(err)
-		} else if err != nil {
-			break
-		}
-	}
-	return stored
-}
 
 func TestAFullQueueRejectsProducersUntilItsJobsAreDone(t *testing.T) {
 	for _, ttl := range []string{"unlimited", "2h"} { // with a TTL, retention by age doesn't wait for jobs
@@ -33,11 +19,11 @@ func TestAFullQueueRejectsProducersUntilItsJobsAreDone(t *testing.T) {
 		w.Lease(0)
 		w.Disconnect()
 		for round, next := 0, int64(0); round < 4; round++ {
-			stored := fillQueue(n, id)
+			stored := queuetest.FillQueue(n, id)
 			if stored < 18 || stored > 22 {
 				t.Fatalf("round %d stored %d jobs, want about 1 MiB", round, stored)
 			}
-			pass(n, 2*time.Minute)
+			queuetest.Pass(n, 2*time.Minute)
 			w = n.Worker(id, uint32(round+2))
 			w.Lease(-1)
 			shardtest.WantRecords(t, "the jobs", w.Credit(uint32(stored)), shardtest.Records(1, next, next+stored))
@@ -45,7 +31,7 @@ func TestAFullQueueRejectsProducersUntilItsJobsAreDone(t *testing.T) {
 			w.Disconnect()
 			next += stored
 		}
-		pass(n, 2*time.Minute)
+		queuetest.Pass(n, 2*time.Minute)
 		if start := n.Owner(id).Parts(id).Replica.LogStartOffset(); start < 40 {
 			t.Errorf("the log starts at %d, want the finished jobs beyond the limit deleted", start)
 		}
@@ -53,7 +39,7 @@ func TestAFullQueueRejectsProducersUntilItsJobsAreDone(t *testing.T) {
 }
 
 func TestFinishedJobsAfterAWaitingJobDoNotFillTheQueue(t *testing.T) {
-	eachQueueKind(t, func(t *testing.T, settings ...string) {
+	queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
 		n, id := shardtest.NewQueue(t, 0, append(settings, "retention.bytes", "1MiB", "queue.backoff.ms", "1h",
 			"retention.unfinished", "reject-producers")...)
 		shardtest.ProduceN(n, id, 1, 1, 50_000)
@@ -63,8 +49,8 @@ func TestFinishedJobsAfterAWaitingJobDoNotFillTheQueue(t *testing.T) {
 		w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
 		w.Disconnect()
 		for round, next := 0, int64(1); round < 4; round++ {
-			stored := fillQueue(n, id)
-			if g := queueMetrics(n, id); stored < 17 || stored > 21 || g.AtRisk != 1 {
+			stored := queuetest.FillQueue(n, id)
+			if g := queuetest.QueueMetrics(n, id); stored < 17 || stored > 21 || g.AtRisk != 1 {
 				t.Fatalf("round %d stored %d jobs, want about 1 MiB and a partition at risk: %+v", round, stored, g)
 			}
 			w = n.Worker(id, uint32(round+2))
@@ -73,8 +59,8 @@ func TestFinishedJobsAfterAWaitingJobDoNotFillTheQueue(t *testing.T) {
 			w.Ack(1, next, next+stored)
 			w.Disconnect()
 			next += stored
-			pass(n, 2*time.Minute)
-			if g := queueMetrics(n, id); g.AtRisk != 0 || g.Trimmed != 0 || g.Delayed != 1 {
+			queuetest.Pass(n, 2*time.Minute)
+			if g := queuetest.QueueMetrics(n, id); g.AtRisk != 0 || g.Trimmed != 0 || g.Delayed != 1 {
 				t.Fatalf("round %d: got %+v, want only the waiting job", round, g)
 			}
 		}
@@ -89,15 +75,15 @@ func TestAQueueThatIsOverItsLimitKeepsItsJobs(t *testing.T) {
 		t.Fatal(a.Err)
 	}
 	shardtest.PowerLoss(n)
-	pass(n, 10*time.Minute)
-	if g, stored := queueMetrics(n, id), fillQueue(n, id); g.Trimmed != 0 || g.Ready != 93 || stored != 0 {
+	queuetest.Pass(n, 10*time.Minute)
+	if g, stored := queuetest.QueueMetrics(n, id), queuetest.FillQueue(n, id); g.Trimmed != 0 || g.Ready != 93 || stored != 0 {
 		t.Errorf("got %+v and stored %d more, want 93 ready jobs and no more", g, stored)
 	}
 }
 
 func TestAQueueWithoutAGroupRejectsProducersToo(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB", "retention.unfinished", "reject-producers")
-	if stored := fillQueue(n, id); stored < 18 || stored > 22 {
+	if stored := queuetest.FillQueue(n, id); stored < 18 || stored > 22 {
 		t.Errorf("stored %d jobs, want about 1 MiB", stored)
 	}
 }
@@ -109,7 +95,7 @@ func TestRetriesDoNotFillTheQueue(t *testing.T) {
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	for n.Owner(id).Parts(id).Replica.TotalBytes() < 3<<20 {
-		nacks := ackEach(w.Credit(jobs))
+		nacks := queuetest.AckEach(w.Credit(jobs))
 		for i := range nacks {
 			nacks[i].Outcome, nacks[i].Reason = proto.SettlementNack, strings.Repeat("x", 900+i)
 		}
@@ -117,7 +103,7 @@ func TestRetriesDoNotFillTheQueue(t *testing.T) {
 		w.Wait(100 * time.Millisecond)
 	}
 	w.Disconnect()
-	if g, stored := queueMetrics(n, id), fillQueue(n, id); stored < 18 || stored > 22 || g.AtRisk != 0 {
+	if g, stored := queuetest.QueueMetrics(n, id), queuetest.FillQueue(n, id); stored < 18 || stored > 22 || g.AtRisk != 0 {
 		t.Errorf("stored %d more jobs with %d partitions at risk, want about 1 MiB and none", stored, g.AtRisk)
 	}
 }

@@ -4,17 +4,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// eachQueueKind runs a test with plain deliveries and with a scanner that reads ahead.
-func eachQueueKind(t *testing.T, test func(t *testing.T, settings ...string)) {
-	t.Run("plain", func(t *testing.T) { test(t) })
-	t.Run("priorities", func(t *testing.T) { test(t, "queue.priorities", "2") })
-}
-
 func TestJobsWaitForAnOpenTransaction(t *testing.T) {
-	eachQueueKind(t, func(t *testing.T, settings ...string) {
+	queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
 		n, id := shardtest.NewQueue(t, 5, settings...)
 		tx := n.NewTransactionalProducer("a")
 		tx.Produce(id, 3)
@@ -22,7 +17,7 @@ func TestJobsWaitForAnOpenTransaction(t *testing.T) {
 		w := n.Worker(id, 1)
 		w.Lease(0)
 		shardtest.WantRecords(t, "open", w.Credit(20), shardtest.Records(1, 0, 5))
-		if d, g := w.Describe(), queueMetrics(n, id); d.HighWatermark != 5 || d.Available != 0 || g.Ready != 0 {
+		if d, g := w.Describe(), queuetest.QueueMetrics(n, id); d.HighWatermark != 5 || d.Available != 0 || g.Ready != 0 {
 			t.Errorf("blocked jobs count as ready: %+v, %+v", d, g)
 		}
 		tx.Commit()
@@ -32,7 +27,7 @@ func TestJobsWaitForAnOpenTransaction(t *testing.T) {
 }
 
 func TestWorkerPassesAnAbortedTransactionLargerThanTheWindow(t *testing.T) {
-	eachQueueKind(t, func(t *testing.T, settings ...string) {
+	queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
 		n, id := shardtest.NewQueue(t, 0, append(settings, "queue.window.max", "1000")...)
 		w, tx := n.Worker(id, 1), n.NewKafkaTransactionalProducer("k")
 		tx.Produce(id, 2500)
@@ -50,18 +45,18 @@ func TestWorkerPassesAnAbortedTransactionLargerThanTheWindow(t *testing.T) {
 }
 
 func TestFinalGapIsNoBacklogAndTakesNoRoom(t *testing.T) {
-	eachQueueKind(t, func(t *testing.T, settings ...string) {
+	queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
 		n, id := shardtest.NewQueue(t, 5, append(settings, "queue.window.max", "10")...)
 		w, tx := n.Worker(id, 1), n.NewKafkaTransactionalProducer("k")
 		tx.Produce(id, 30)
 		tx.Abort()
 		w.Lease(0)
-		if d, g := w.Describe(), queueMetrics(n, id); d.HighWatermark != max(5, d.HighOffset) ||
+		if d, g := w.Describe(), queuetest.QueueMetrics(n, id); d.HighWatermark != max(5, d.HighOffset) ||
 			d.Available != 5 || g.Ready != 5 {
 			t.Errorf("got %+v and %d ready jobs, want 5 and none after the window", d, g.Ready)
 		}
 		shardtest.WantRecords(t, "before the gap", w.Credit(20), shardtest.Records(1, 0, 5))
-		if g := queueMetrics(n, id); g.Ready != 0 || g.Records != 5 || g.WindowsFull != 0 {
+		if g := queuetest.QueueMetrics(n, id); g.Ready != 0 || g.Records != 5 || g.WindowsFull != 0 {
 			t.Errorf("got %+v, want 5 jobs in the window and none ready", g)
 		}
 		w.Ack(1, 0, 5)
@@ -78,9 +73,9 @@ func TestRetentionDeletesAFinalGapWithoutWorkers(t *testing.T) {
 	w.Disconnect()
 	tx.Produce(id, 3)
 	tx.Abort()
-	pass(n, 70*time.Minute)
-	wantLogStart(n, id, "past the retention", 9)
-	if g := queueMetrics(n, id); g.Retaining != 0 || g.Trimmed != 0 || g.Ready != 0 {
+	queuetest.Pass(n, 70*time.Minute)
+	queuetest.WantLogStart(n, id, "past the retention", 9)
+	if g := queuetest.QueueMetrics(n, id); g.Retaining != 0 || g.Trimmed != 0 || g.Ready != 0 {
 		t.Errorf("got %+v, want no retained, deleted or ready jobs", g)
 	}
 }
@@ -95,7 +90,7 @@ func TestAbortedJobsDoNotCountAsExpired(t *testing.T) {
 	shardtest.ProduceN(n, id, 1, 1, 10)
 	w.Lease(0)
 	shardtest.WantRecords(t, "after the gap", w.Credit(10), shardtest.Records(1, 4, 5))
-	if g := queueMetrics(n, id); g.Expired != 0 {
+	if g := queuetest.QueueMetrics(n, id); g.Expired != 0 {
 		t.Errorf("%d aborted jobs count as expired", g.Expired)
 	}
 }
@@ -114,7 +109,7 @@ func TestGapsDoNotCountTowardTheDepth(t *testing.T) {
 	w.Describe() // starts the count
 	for _, want := range []uint64{10, 7} {
 		w.RunUntilIdle()
-		if d, g := w.Describe(), queueMetrics(n, id); d.Ready != want || d.Available != want || g.Ready != int64(want) {
+		if d, g := w.Describe(), queuetest.QueueMetrics(n, id); d.Ready != want || d.Available != want || g.Ready != int64(want) {
 			t.Errorf("got %+v and %d ready jobs, want %d", d, g.Ready, want)
 		}
 		w.Credit(3)

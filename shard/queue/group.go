@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/push"
+	"github.com/pulsemq/pulsemq/shard/queue/archive"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -102,9 +103,7 @@ type queueGroup struct {
 	readBackoff time.Duration // after the latest disk error
 	readRetryAt int64         // when that backoff ends; monotonic
 
-	resets    int  // how often its windows have been reset or deleted
-	archiving bool // ops in flight change its spans
-	listed    archiveList
+	archived archive.GroupState
 
 	download  deliveryDownload
 	gaps      *gapCounter // nil until the partition has transactions or the group has a filter

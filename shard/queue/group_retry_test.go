@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -51,7 +52,7 @@ func TestAGroupOverridesTheAttemptsAndBackoffOfItsTopic(t *testing.T) {
 	w.Credit(5)
 	w.Ack(1, 1, 5)
 	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
-	wantOffsets(t, "too early", append(w.Credit(5), w.Wait(9900*time.Millisecond)...))
+	queuetest.WantOffsets(t, "too early", append(w.Credit(5), w.Wait(9900*time.Millisecond)...))
 	shardtest.WantRecords(t, "after the group's backoff", w.Wait(200*time.Millisecond), shardtest.Records(2, 0, 1))
 	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 2, 0, 1))
 	shardtest.WantRecords(t, "without a backoff", w.NewDeliveries(), shardtest.Records(3, 0, 1))
@@ -114,7 +115,7 @@ func TestAGroupsAttemptLimitAppliesToJobsThatAreRetrying(t *testing.T) {
 	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
 	alter(n, "queue.max.deliveries=1", "dead.letter.topic=own")
 	w.Credit(5)
-	wantOffsets(t, "over the new limit", w.Wait(11*time.Second))
+	queuetest.WantOffsets(t, "over the new limit", w.Wait(11*time.Second))
 	wantDeadLetters(n, "own", "0 1 attempts-used-up")
 }
 
@@ -153,7 +154,7 @@ func TestAGroupsPolicyAppliesFromTheStartAfterAPowerLoss(t *testing.T) {
 		}
 		shardtest.PowerLoss(n)
 		w.Lease(-1)
-		wantOffsets(t, "before the group's backoff", append(w.Credit(5), w.Wait(30*time.Second)...))
+		queuetest.WantOffsets(t, "before the group's backoff", append(w.Credit(5), w.Wait(30*time.Second)...))
 		got := w.Wait(31 * time.Second)
 		if len(got) == 2 { // the rejection was not durable
 			w.MustSettle(shardtest.Outcome(proto.SettlementReject, 2, 0, 1))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -21,7 +22,7 @@ func receipt(outcome proto.Settlement, offset int64, token uint64) proto.Settled
 func TestAHandedOffLeaseOutlastsItsGatewayAndTheBroker(t *testing.T) {
 	for _, attempts := range []string{"durable", "relaxed"} {
 		for _, crash := range []bool{false, true} {
-			eachQueueKind(t, func(t *testing.T, settings ...string) {
+			queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
 				n, id := shardtest.NewQueue(t, 5, append(settings, "queue.attempts", attempts)...)
 				gateway := n.Worker(id, 1)
 				gateway.Lease(0)
@@ -34,9 +35,9 @@ func TestAHandedOffLeaseOutlastsItsGatewayAndTheBroker(t *testing.T) {
 				}
 				other := n.Worker(id, 2)
 				other.Lease(-1)
-				wantOffsets(t, "without the gateway", append(other.Credit(10), other.Wait(10*time.Second)...), 4)
+				queuetest.WantOffsets(t, "without the gateway", append(other.Credit(10), other.Wait(10*time.Second)...), 4)
 				other.MustSettle(shardtest.Outcome(proto.SettlementAck, other.Describe().Blockers[4].Attempt, 4, 5))
-				wantOffsets(t, "halfway through the leases", other.Wait(5*time.Minute))
+				queuetest.WantOffsets(t, "halfway through the leases", other.Wait(5*time.Minute))
 				if b := other.Describe().Blockers[0]; b.MemberID != gateway.Name || b.Attempt != 1 {
 					t.Errorf("got %+v, want the gateway's lease", b)
 				}
@@ -91,6 +92,6 @@ func TestAGatewayThatLeavesCleanlyKeepsItsHandedOffLeases(t *testing.T) {
 	n.Owner(id).Receive(&r)
 	gateway.Disconnect()
 	other.Lease(-1)
-	wantOffsets(t, "after the gateway left", append(other.Credit(5), other.Wait(time.Second)...), 1, 2, 3, 4)
+	queuetest.WantOffsets(t, "after the gateway left", append(other.Credit(5), other.Wait(time.Second)...), 1, 2, 3, 4)
 	gateway.MustSettle(receipt(proto.SettlementAck, 0, 7))
 }

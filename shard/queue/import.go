@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
+	"github.com/pulsemq/pulsemq/shard/queue/archive"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -74,7 +75,7 @@ func (q *queueGroup) checkImport(m *proto.ImportJobsRequest) *proto.Error {
 	switch owner := q.header().Owner; {
 	case !p.Topic.Config.Mirror:
 		return mail.NotMirror(p.Topic)
-	case m.Archived != nil && p.Topic.Config.MirrorState.Source == "" && p.discardsArchived(): // a restore
+	case m.Archived != nil && p.Topic.Config.MirrorState.Source == "" && archive.FollowsRetention(&p.Topic.Config, p): // a restore
 		return proto.CodeInvalidRequest.Errorf("topic %s has retention.unfinished=delete, which would delete its archived dead jobs right after the restore: delete the topic, and restore it with pulsectl 0.6 or later",
 			p.Topic.Name)
 	case m.OwnerEpoch != owner:
@@ -221,7 +222,7 @@ func (q *queueGroup) importArchived(r *mail.Request, m *proto.ArchivedBatch) *pr
 	waiting := new(port.RequestTimeout)
 	q.shard().StartTimeout(waiting, r)
 	q.importing = true
-	q.writeArchived(batch, func(err *proto.Error) {
+	q.partition.Archiver().Import(archiveGroup{q}, batch, func(err *proto.Error) {
 		q.importing = false
 		q.enqueue()
 		waiting.Respond(&proto.ImportJobsResponse{}, err)

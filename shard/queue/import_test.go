@@ -6,19 +6,13 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-func alterTopic(n *shardtest.Node, key, value string) {
-	n.T.Helper()
-	if err := n.Admin(&proto.AlterTopicRequest{Name: "jobs", Set: []proto.TopicConfig{{Key: key, Value: value}}}).Err; err != nil {
-		n.T.Fatal(err)
-	}
-}
-
 func TestAMirroredGroupImportsItsPriorityLevelsAfterAWorkerHasLeft(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10, "queue.priorities", "2")
-	alterTopic(n, proto.TopicConfigMirror, "true")
+	queuetest.AlterTopic(n, proto.TopicConfigMirror, "true")
 	w := n.Worker(id, 1)
 	w.Lease(10)
 	w.Disconnect()
@@ -32,34 +26,34 @@ func TestAMirroredGroupImportsItsPriorityLevelsAfterAWorkerHasLeft(t *testing.T)
 
 func TestAMirroredTrimThatOvertakesTheAcksLosesNoJobs(t *testing.T) {
 	n, id := sevenOfTwentyAcked(t)
-	alterTopic(n, proto.TopicConfigMirror, "true")
+	queuetest.AlterTopic(n, proto.TopicConfigMirror, "true")
 	n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 15})
-	wantLogStart(n, id, "after the trim", 15)
-	if g := queueMetrics(n, id); len(n.Alerts) > 0 || g.Trimmed != 0 || g.Ready != 5 {
+	queuetest.WantLogStart(n, id, "after the trim", 15)
+	if g := queuetest.QueueMetrics(n, id); len(n.Alerts) > 0 || g.Trimmed != 0 || g.Ready != 5 {
 		t.Errorf("got %+v and the alerts %v, want 5 ready jobs and no lost ones", g, n.Alerts)
 	}
 }
 
 func TestAStandbyReportsLostJobsOnlyOnceItsWorkersRunJobs(t *testing.T) {
 	n, id := sevenOfTwentyAcked(t)
-	alterTopic(n, proto.TopicConfigMirror, "true")
+	queuetest.AlterTopic(n, proto.TopicConfigMirror, "true")
 	w := n.Worker(id, 2)
 	w.Lease(0)
 	n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 10})
-	if g := queueMetrics(n, id); g.Trimmed != 0 || g.Ready != 10 {
+	if g := queuetest.QueueMetrics(n, id); g.Trimmed != 0 || g.Ready != 10 {
 		t.Errorf("with a worker that has only joined: %+v", g)
 	}
 	w.Credit(1)
 	n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 15})
-	if g := queueMetrics(n, id); g.Trimmed == 0 {
+	if g := queuetest.QueueMetrics(n, id); g.Trimmed == 0 {
 		t.Errorf("with a worker that has a job: %+v", g)
 	}
 }
 
 func TestAHeldGroupGetsNoJobsUntilThePromotion(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10)
-	alterTopic(n, proto.TopicConfigMirror, "true")
-	alterTopic(n, proto.TopicConfigMirrorHeldGroups, "other,g")
+	queuetest.AlterTopic(n, proto.TopicConfigMirror, "true")
+	queuetest.AlterTopic(n, proto.TopicConfigMirrorHeldGroups, "other,g")
 	w := n.Worker(id, 1)
 	for range 2 { // the first request starts the group
 		shardtest.WantCode(t, w.TryLease(1, 10), proto.CodePartitionUnavailable)
@@ -67,7 +61,7 @@ func TestAHeldGroupGetsNoJobsUntilThePromotion(t *testing.T) {
 	if got := w.Credit(10); len(got) > 0 {
 		t.Fatalf("a held group got the jobs %v", got)
 	}
-	alterTopic(n, proto.TopicConfigMirror, "false")
+	queuetest.AlterTopic(n, proto.TopicConfigMirror, "false")
 	w.Lease(10)
 	w.Credit(10)
 	w.WantState(0, 10, 0, 10, 0, 0) // it started at the oldest job, whatever its worker asked for
@@ -75,7 +69,7 @@ func TestAHeldGroupGetsNoJobsUntilThePromotion(t *testing.T) {
 
 func TestAWorkerStopsWhenAMirrorBeginsToHoldItsGroup(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10)
-	alterTopic(n, proto.TopicConfigMirror, "true")
+	queuetest.AlterTopic(n, proto.TopicConfigMirror, "true")
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	if got := w.Credit(1); len(got) == 0 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -17,31 +18,31 @@ func crashWith(t *testing.T, w *shardtest.Worker, jobs int64) {
 }
 
 func TestLastAttemptAfterACrashRunsAlone(t *testing.T) {
-	eachQueueKind(t, func(t *testing.T, settings ...string) {
+	queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
 		n, id := shardtest.NewQueue(t, 5, append(settings, "queue.max.deliveries", "2")...)
 		crashWith(t, n.Worker(id, 1), 3)
 		w := n.Worker(id, 2)
 		w.Lease(-1)
-		wantOffsets(t, "the first suspect", w.Credit(10), 0)
+		queuetest.WantOffsets(t, "the first suspect", w.Credit(10), 0)
 		w.Ack(2, 0, 1)
-		wantOffsets(t, "the second suspect", w.Wait(100*time.Millisecond), 1)
+		queuetest.WantOffsets(t, "the second suspect", w.Wait(100*time.Millisecond), 1)
 		w.MustSettle(shardtest.Outcome(proto.SettlementNack, 2, 1, 2))
-		wantOffsets(t, "the third suspect", w.Wait(100*time.Millisecond), 2)
+		queuetest.WantOffsets(t, "the third suspect", w.Wait(100*time.Millisecond), 2)
 		other := n.Worker(id, 3)
 		other.Lease(-1)
-		wantOffsets(t, "another worker continues, with the nacked job's extra attempt", other.Credit(10), 1, 3, 4)
+		queuetest.WantOffsets(t, "another worker continues, with the nacked job's extra attempt", other.Credit(10), 1, 3, 4)
 	})
 }
 
 func TestLastAttemptRunsAloneAfterABrokerRestart(t *testing.T) {
-	eachQueueKind(t, func(t *testing.T, settings ...string) {
+	queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
 		n, id := shardtest.NewQueue(t, 5, append(settings, "queue.max.deliveries", "2")...)
 		crashWith(t, n.Worker(id, 1), 3)
 		shardtest.PowerLoss(n)
 		w := n.Worker(id, 2)
 		w.Lease(-1)
 		w.Wait(2 * time.Second)
-		wantOffsets(t, "the first suspect", w.Credit(10), 0)
+		queuetest.WantOffsets(t, "the first suspect", w.Credit(10), 0)
 	})
 }
 
@@ -52,18 +53,18 @@ func TestJobsRunAloneAfterTwoCrashes(t *testing.T) {
 		crashWith(t, n.Worker(id, 1), 2)
 		w := n.Worker(id, 2)
 		w.Lease(-1)
-		wantOffsets(t, "after one crash", w.Credit(3), 0, 1, 2)
+		queuetest.WantOffsets(t, "after one crash", w.Credit(3), 0, 1, 2)
 		w.Disconnect()
 		w = n.Worker(id, 3)
 		w.Lease(-1)
-		wantOffsets(t, "the poison job", w.Credit(10), 0)
+		queuetest.WantOffsets(t, "the poison job", w.Credit(10), 0)
 		w.Disconnect()
 		w = n.Worker(id, 4)
 		w.Lease(-1)
-		wantOffsets(t, "ordinary jobs go first", w.Credit(10), 2, 3, 4)
+		queuetest.WantOffsets(t, "ordinary jobs go first", w.Credit(10), 2, 3, 4)
 		w.Ack(2, 2, 3)
 		w.Ack(1, 3, 5)
-		wantOffsets(t, "then the other suspect", w.Wait(time.Second), 1)
+		queuetest.WantOffsets(t, "then the other suspect", w.Wait(time.Second), 1)
 		w.MustSettle(shardtest.Outcome(proto.SettlementNack, 3, 1, 2))
 		if got, d := w.Wait(20*time.Second), w.Describe(); len(got) != 2 || d.Suspects != 1 {
 			t.Fatalf("got %v and %d suspects, want both jobs, of which the nacked one is no suspect", got, d.Suspects)
@@ -82,14 +83,14 @@ func TestLastAttemptsInTwoPartitionsDoNotShareAWorker(t *testing.T) {
 	w.Lease(-1)
 	w.ID = partitions[0].ID
 	w.Lease(-1)
-	wantOffsets(t, "one of the two", append(w.Credit(10), w.Wait(time.Second)...), 0)
+	queuetest.WantOffsets(t, "one of the two", append(w.Credit(10), w.Wait(time.Second)...), 0)
 	for _, p := range partitions {
 		if w.ID = p.ID; w.Describe().Leased == 1 {
 			break
 		}
 	}
 	w.Ack(2, 0, 1)
-	wantOffsets(t, "the other", w.Wait(time.Second), 0)
+	queuetest.WantOffsets(t, "the other", w.Wait(time.Second), 0)
 }
 
 // crashedOnTwoShards returns a worker for each of two shards. On each shard, a job has crashed with an
@@ -118,10 +119,10 @@ func TestLastAttemptsOnTwoShardsTakeTurns(t *testing.T) {
 	for _, crashes := range []bool{false, true} {
 		m := crashedOnTwoShards(t, true)
 		first, second := m.workers[0], m.workers[1]
-		wantOffsets(t, "the first turn", first.Credit(1), 0)
+		queuetest.WantOffsets(t, "the first turn", first.Credit(1), 0)
 		second.Credit(1)
 		m.pass(5 * time.Second)
-		wantOffsets(t, "during the first turn", second.NewDeliveries())
+		queuetest.WantOffsets(t, "during the first turn", second.NewDeliveries())
 		if second.Describe().Leased != 0 {
 			t.Fatal("both jobs are running")
 		}
@@ -131,7 +132,7 @@ func TestLastAttemptsOnTwoShardsTakeTurns(t *testing.T) {
 			first.Ack(2, 0, 1)
 		}
 		m.pass(200 * time.Millisecond)
-		wantOffsets(t, "the second turn", second.NewDeliveries(), 0)
+		queuetest.WantOffsets(t, "the second turn", second.NewDeliveries(), 0)
 	}
 }
 
@@ -140,10 +141,10 @@ func TestALastAttemptWaitsForTheCoordinatorForOneLeaseTimeout(t *testing.T) {
 	w := m.workers[0]
 	m.Send(new(m.ProduceRequest(w.ID, shardtest.BatchSpec{Records: 1, Value: 10, Producer: -1})))
 	w.RunUntilIdle()
-	wantOffsets(t, "other jobs continue", w.Credit(5), 1)
+	queuetest.WantOffsets(t, "other jobs continue", w.Credit(5), 1)
 	w.Ack(1, 1, 2)
-	wantOffsets(t, "while it waits", w.Wait(9*time.Second))
-	wantOffsets(t, "after the timeout", w.Wait(2*time.Second), 0)
+	queuetest.WantOffsets(t, "while it waits", w.Wait(9*time.Second))
+	queuetest.WantOffsets(t, "after the timeout", w.Wait(2*time.Second), 0)
 }
 
 // A busy worker is drained for a last attempt, but a slow job delays that only by a second.
@@ -154,59 +155,59 @@ func TestWorkerIsDrainedForALastAttempt(t *testing.T) {
 		crashed.Lease(0)
 		crashed.Credit(1)
 		w.Lease(-1)
-		wantOffsets(t, "the busy worker", w.Credit(1), 1)
+		queuetest.WantOffsets(t, "the busy worker", w.Credit(1), 1)
 		crashed.Disconnect()
 		extend := shardtest.Outcome(proto.SettlementExtend, 1, 1, 2)
 		extend.DelayMs = 3600_000
 		w.MustSettle(extend)
-		wantOffsets(t, "while it drains", append(w.Credit(10), w.Wait(500*time.Millisecond)...))
+		queuetest.WantOffsets(t, "while it drains", append(w.Credit(10), w.Wait(500*time.Millisecond)...))
 		if slow {
-			wantOffsets(t, "after the quiet period", w.Wait(time.Second), 0, 2, 3, 4)
+			queuetest.WantOffsets(t, "after the quiet period", w.Wait(time.Second), 0, 2, 3, 4)
 			continue
 		}
 		w.Ack(1, 1, 2)
-		wantOffsets(t, "the last attempt", w.Wait(100*time.Millisecond), 0)
+		queuetest.WantOffsets(t, "the last attempt", w.Wait(100*time.Millisecond), 0)
 		w.Ack(2, 0, 1)
-		wantOffsets(t, "the rest", w.Wait(time.Second), 2, 3, 4)
+		queuetest.WantOffsets(t, "the rest", w.Wait(time.Second), 2, 3, 4)
 	}
 }
 
 // The suspects fill the window, and are more than a scanner reads ahead.
 func TestSuspectsDoNotHoldBackOtherJobs(t *testing.T) {
-	eachQueueKind(t, func(t *testing.T, settings ...string) {
+	queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
 		const suspects = 1100
 		n, id := shardtest.NewQueue(t, suspects+5, append(settings, "queue.max.deliveries", "2",
 			"queue.ack.timeout.ms", "10s", "queue.window.max", "1100")...)
 		crashWith(t, n.Worker(id, 1), suspects)
 		w := n.Worker(id, 2)
 		w.Lease(-1)
-		wantOffsets(t, "the first suspect", w.Credit(10), 0)
+		queuetest.WantOffsets(t, "the first suspect", w.Credit(10), 0)
 		extend := shardtest.Outcome(proto.SettlementExtend, 2, 0, 1)
 		extend.DelayMs = 3600_000
 		w.MustSettle(extend)
-		wantOffsets(t, "the other jobs", w.Wait(1100*time.Millisecond), suspects, suspects+1, suspects+2, suspects+3, suspects+4)
+		queuetest.WantOffsets(t, "the other jobs", w.Wait(1100*time.Millisecond), suspects, suspects+1, suspects+2, suspects+3, suspects+4)
 		w.Ack(1, suspects, suspects+5)
 		if d := w.Describe(); d.Suspects != suspects {
 			t.Errorf("got %d suspects, want %d", d.Suspects, suspects)
 		}
-		wantOffsets(t, "while the first suspect runs", w.Wait(8*time.Second))
-		wantOffsets(t, "after a lease timeout", w.Wait(2*time.Second), 1)
+		queuetest.WantOffsets(t, "while the first suspect runs", w.Wait(8*time.Second))
+		queuetest.WantOffsets(t, "after a lease timeout", w.Wait(2*time.Second), 1)
 	})
 }
 
 func TestSuspectsFollowPrioritiesAndTakeTurnsWithOtherJobs(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5, "queue.max.deliveries", "2", "queue.priorities", "2")
 	crashWith(t, n.Worker(id, 1), 3)
-	produce(n, id, proto.CodecNone, "11")
+	queuetest.Produce(n, id, proto.CodecNone, "11")
 	w := n.Worker(id, 2)
 	w.Lease(-1)
 	var order []shardtest.Delivered
 	for range 7 {
 		got := append(w.Credit(1), w.Wait(1500*time.Millisecond)...)
-		w.MustSettle(ackEach(got)...)
+		w.MustSettle(queuetest.AckEach(got)...)
 		order = append(order, got...)
 	}
-	wantOffsets(t, "a worker that runs one job at a time", order, 5, 6, 0, 3, 1, 4, 2)
+	queuetest.WantOffsets(t, "a worker that runs one job at a time", order, 5, 6, 0, 3, 1, 4, 2)
 }
 
 // Otherwise two shards would keep taking the worker's credit from each other.
@@ -215,7 +216,7 @@ func TestAnIsolatedWorkerAsksForNoCredit(t *testing.T) {
 	crashWith(t, n.Worker(id, 1), 1)
 	w := n.Worker(id, 2)
 	w.Lease(-1)
-	wantOffsets(t, "the last attempt", w.Credit(10), 0)
+	queuetest.WantOffsets(t, "the last attempt", w.Credit(10), 0)
 	w.More = 0
 	recall := w.Request(mail.RequestLeaseRecall)
 	n.Send(&recall)

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -393,7 +394,7 @@ func TestExtendKeepsAJobBeforeItsWorkerHasSubscribedAgain(t *testing.T) {
 		extend := shardtest.Outcome(proto.SettlementExtend, 1, 0, 1)
 		a.MustSettle(extend)
 		b.Lease(-1)
-		wantOffsets(t, "during the extension", append(b.Credit(1), b.Wait(9*time.Second)...))
+		queuetest.WantOffsets(t, "during the extension", append(b.Credit(1), b.Wait(9*time.Second)...))
 		a.Lease(-1)
 		a.MustSettle(extend)
 		a.WantState(0, 1, 0, 1, 0, 0)

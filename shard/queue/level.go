@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/queue/archive"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -41,7 +42,7 @@ type level struct {
 	expiredRun  int               // length of the current streak of expired records
 
 	expiries jobExpiries
-	dead     deadJobs
+	dead     archive.LevelState
 
 	stranded int // due retries that wait for a download, and so don't count toward queue.window.max
 }

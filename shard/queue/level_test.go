@@ -8,21 +8,22 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
 func TestUrgentRecordsOvertakeABacklog(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "3", "queue.window.max", "100")
-	produce(n, id, proto.CodecZstd, strings.Repeat(".", 3000))
-	produce(n, id, proto.CodecNone, "1.23")
+	queuetest.Produce(n, id, proto.CodecZstd, strings.Repeat(".", 3000))
+	queuetest.Produce(n, id, proto.CodecNone, "1.23")
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	wantOffsets(t, "thirty windows ahead", w.Credit(4), 3002, 3003, 3000, 0)
+	queuetest.WantOffsets(t, "thirty windows ahead", w.Credit(4), 3002, 3003, 3000, 0)
 	w.Ack(1, 3002, 3003)
 	w.Ack(1, 0, 1)
 	shardtest.PowerLoss(n)
 	w.Lease(-1)
-	wantOffsets(t, "after a power cut", w.Credit(3), 3003, 3000, 1)
+	queuetest.WantOffsets(t, "after a power cut", w.Credit(3), 3003, 3000, 1)
 	if s, _ := n.Owner(id).Parts(id).Offsets.Table.Get("g"); s.Offset != 1 {
 		t.Fatalf("committed is %d, which is not that of the level furthest behind", s.Offset)
 	}
@@ -31,7 +32,7 @@ func TestUrgentRecordsOvertakeABacklog(t *testing.T) {
 func TestLowPrioritiesDoNotStarve(t *testing.T) {
 	for _, credit := range []uint32{1, 400} {
 		n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
-		produce(n, id, proto.CodecNone, strings.Repeat(".1", 500))
+		queuetest.Produce(n, id, proto.CodecNone, strings.Repeat(".1", 500))
 		w := n.Worker(id, 1)
 		w.Lease(0)
 		var byLevel [2]int
@@ -50,18 +51,18 @@ func TestLowPrioritiesDoNotStarve(t *testing.T) {
 // already reached keep their old priority.
 func TestPrioritiesAreAddedWhileTheGroupRuns(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0)
-	produce(n, id, proto.CodecNone, "11..1")
+	queuetest.Produce(n, id, proto.CodecNone, "11..1")
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	wantOffsets(t, "with one level", w.Credit(2), 0, 1)
+	queuetest.WantOffsets(t, "with one level", w.Credit(2), 0, 1)
 	w.Ack(1, 1, 2)
 	n.Admin(&proto.AlterTopicRequest{Name: "jobs",
 		Set: []proto.TopicConfig{{Key: "queue.priorities", Value: "2"}}})
-	wantOffsets(t, "with two", w.Credit(1), 4)
+	queuetest.WantOffsets(t, "with two", w.Credit(1), 4)
 	shardtest.PowerLoss(n)
 	w.Lease(-1)
 	got := w.Credit(9)
-	wantOffsets(t, "after a power cut", got, 4, 0, 2, 3)
+	queuetest.WantOffsets(t, "after a power cut", got, 4, 0, 2, 3)
 	settleAll(w, proto.SettlementAck, got)
 	w.WantState(5, 5, 0, 0, 0, 0)
 }
@@ -73,7 +74,7 @@ func TestPriorityIsChargedForItsDeliveries(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
 	for range 6 {
 		shardtest.ProduceN(n, id, 1, 1, 100<<10)
-		produce(n, id, proto.CodecNone, strings.Repeat("1", 10))
+		queuetest.Produce(n, id, proto.CodecNone, strings.Repeat("1", 10))
 	}
 	w := n.Worker(id, 1)
 	w.Lease(0)
@@ -87,7 +88,7 @@ func TestPriorityIsChargedForItsDeliveries(t *testing.T) {
 
 func TestSeekRestartsAllPriorities(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
-	produce(n, id, proto.CodecNone, "1.1.1")
+	queuetest.Produce(n, id, proto.CodecNone, "1.1.1")
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	settleAll(w, proto.SettlementAck, w.Credit(4))
@@ -96,18 +97,18 @@ func TestSeekRestartsAllPriorities(t *testing.T) {
 	if err := w.TryLease(2, -1); err != nil {
 		t.Fatal(err)
 	}
-	wantOffsets(t, "after the seek", w.Credit(9), 2, 4, 1, 3)
+	queuetest.WantOffsets(t, "after the seek", w.Credit(9), 2, 4, 1, 3)
 }
 
 func TestPrioritiesTakeTurnsWithAKey(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
 	alter(n, "order=key")
-	produce(n, id, proto.CodecNone, "aaAAA")
+	queuetest.Produce(n, id, proto.CodecNone, "aaAAA")
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	got := w.Credit(9)
 	for _, want := range []int64{2, 0, 3, 1, 4} {
-		wantOffsets(t, "one at a time", got, want)
+		queuetest.WantOffsets(t, "one at a time", got, want)
 		settleAll(w, proto.SettlementAck, got)
 		got = w.NewDeliveries()
 	}
@@ -118,25 +119,25 @@ func TestPrioritiesTakeTurnsWithAKey(t *testing.T) {
 func TestKeyStaysLockedThroughAPowerLoss(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2", "queue.backoff.ms", "10s")
 	alter(n, "order=key")
-	produce(n, id, proto.CodecZstd, strings.Repeat("a", 50))
+	queuetest.Produce(n, id, proto.CodecZstd, strings.Repeat("a", 50))
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	wantOffsets(t, "the first", w.Credit(1), 0)
-	produce(n, id, proto.CodecNone, "AB")
+	queuetest.WantOffsets(t, "the first", w.Credit(1), 0)
+	queuetest.Produce(n, id, proto.CodecNone, "AB")
 	shardtest.PowerLoss(n)
 	w.Lease(-1)
-	wantOffsets(t, "after a power cut", w.Credit(9), 51)
-	wantOffsets(t, "the retry", w.Wait(11*time.Second), 0)
+	queuetest.WantOffsets(t, "after a power cut", w.Credit(9), 51)
+	queuetest.WantOffsets(t, "the retry", w.Wait(11*time.Second), 0)
 	w.Ack(2, 0, 1)
-	wantOffsets(t, "the urgent one", w.NewDeliveries(), 50)
+	queuetest.WantOffsets(t, "the urgent one", w.NewDeliveries(), 50)
 }
 
 func TestDistantUrgentRecordsRunConcurrently(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2", "queue.window.max", "20")
-	produce(n, id, proto.CodecNone, "1"+strings.Repeat(".", 99)+"1")
+	queuetest.Produce(n, id, proto.CodecNone, "1"+strings.Repeat(".", 99)+"1")
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	wantOffsets(t, "both", append(w.Credit(1), w.Credit(1)...), 0, 100)
+	queuetest.WantOffsets(t, "both", append(w.Credit(1), w.Credit(1)...), 0, 100)
 }
 
 // Each priority level has to move past the records that the other levels have settled. Here the
@@ -144,11 +145,11 @@ func TestDistantUrgentRecordsRunConcurrently(t *testing.T) {
 // anyway.
 func TestPrioritiesCatchUpWithoutWorkers(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2", "queue.window.max", "1")
-	produce(n, id, proto.CodecNone, "1.....")
+	queuetest.Produce(n, id, proto.CodecNone, "1.....")
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	wantOffsets(t, "the urgent one", w.Credit(1), 0)
-	wantOffsets(t, "the others", ackAll(w, w.Credit(5)), 1, 2, 3, 4, 5)
+	queuetest.WantOffsets(t, "the urgent one", w.Credit(1), 0)
+	queuetest.WantOffsets(t, "the others", ackAll(w, w.Credit(5)), 1, 2, 3, 4, 5)
 	w.Disconnect()
 	w.Ack(1, 0, 1)
 	w.WantState(6, 6, 0, 0, 0, 0)

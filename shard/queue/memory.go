@@ -18,7 +18,7 @@ func (p *Partition) CountMemory(to *ledger.Usage) {
 // noteMemory brings the group's share of Partition.notedMemory up to date. It is called when the group is created
 // or dropped, when a window's memory is charged, and by the ledger's periodic count.
 func (q *queueGroup) noteMemory() {
-	bytes := q.listed.memory + q.pieces.Len()
+	bytes := q.archived.MemoryBytes() + q.pieces.Len()
 	for _, v := range q.levels {
 		bytes += v.window.MemoryBytes()
 	}
@@ -35,7 +35,7 @@ func (p *Partition) StateMemory() (bytes int) {
 		bytes += w.MemoryBytes()
 	}
 	for _, q := range p.list {
-		bytes += q.listed.memory + q.pieces.Len()
+		bytes += q.archived.MemoryBytes() + q.pieces.Len()
 	}
 	return bytes + max(0, len(p.byName)-p.Offsets.Table.Queues())*window.MemoryBytesMin
 }

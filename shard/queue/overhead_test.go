@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -20,7 +21,7 @@ func TestEndlessRetriesAreReportedAndDeleteNoJob(t *testing.T) {
 			w.Lease(0)
 			size := func() int64 { return n.Owner(id).Parts(id).Replica.TotalBytes() }
 			for size() < 3<<20 {
-				nacks := ackEach(w.Credit(jobs))
+				nacks := queuetest.AckEach(w.Credit(jobs))
 				if len(nacks) != jobs {
 					t.Fatalf("got %d jobs, want all %d", len(nacks), jobs)
 				}
@@ -32,16 +33,16 @@ func TestEndlessRetriesAreReportedAndDeleteNoJob(t *testing.T) {
 			}
 			w.Disconnect()
 			shardtest.PowerLoss(n)
-			pass(n, 3*time.Minute)
-			if g := queueMetrics(n, id); g.Ready != jobs || g.Oversized != 1 || g.AtRisk != 0 {
+			queuetest.Pass(n, 3*time.Minute)
+			if g := queuetest.QueueMetrics(n, id); g.Ready != jobs || g.Oversized != 1 || g.AtRisk != 0 {
 				t.Fatalf("after a restart: got %+v, want all jobs, oversized and not at risk", g)
 			}
 
 			w = n.Worker(id, 2)
 			w.Lease(-1)
-			w.MustSettle(ackEach(w.Credit(jobs))...)
-			pass(n, 3*time.Minute)
-			if g := queueMetrics(n, id); g.Oversized != 0 || g.Trimmed != 0 || size() > 5<<19 {
+			w.MustSettle(queuetest.AckEach(w.Credit(jobs))...)
+			queuetest.Pass(n, 3*time.Minute)
+			if g := queuetest.QueueMetrics(n, id); g.Oversized != 0 || g.Trimmed != 0 || size() > 5<<19 {
 				t.Fatalf("after the acks: got %+v and %d bytes, want the space freed", g, size())
 			}
 		})

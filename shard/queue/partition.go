@@ -11,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/push"
+	"github.com/pulsemq/pulsemq/shard/queue/archive"
 )
 
 // Partition is the port.Part for a partition's queue groups. Each group's progress (its window) is
@@ -30,10 +31,9 @@ type Partition struct {
 	registered bool          // in Shard.partitions
 	awaitsView bool          // Start is postponed until there is metadata
 	starter    groupStarter
-	archiver   *archiver // nil until there are dead jobs, or a replay's keys are checked
+	archiver   *archive.Archiver // nil until there are dead jobs, or a replay's keys are checked
 	replayed   replayedBacklog
 
-	heldReplays int // batches that wait for CheckReplayKeys
 	// archiveSettles counts the requests that are requeuing or discarding archived jobs. One that started over on
 	// another shard would report too few.
 	archiveSettles int
@@ -121,7 +121,7 @@ func (p *Partition) Message(r *mail.Message) {
 	case mail.MessageSettle:
 		p.settleForwarded(r)
 	default:
-		p.serveArchive(r)
+		archive.Serve(p.Partition, p, r)
 	}
 }
 
@@ -147,7 +147,7 @@ func (p *Partition) Resume(group string) {
 // wait out the next leader's failoverGrace. A permit that is neither used nor returned would lower the group's rate.
 // A worker that has left must have its leases ended here, because the next leader doesn't know that it left.
 func (p *Partition) Drained() bool {
-	if a := p.archiver; a != nil && a.call.request.Kind == mail.MessageRequeue && !a.call.late {
+	if p.archiver != nil && p.archiver.HoldsDrain() {
 		return false // before core.LevelIntegrity, the jobs would be requeued, and also stay dead
 	}
 	return len(p.dirty) == 0 && p.writing == 0 && !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
@@ -176,7 +176,7 @@ func (p *Partition) Stop(why *proto.Error) {
 	p.failPending(why)
 	p.starter.stop()
 	if p.archiver != nil {
-		p.archiver.stop(why)
+		p.archiver.Stop(why)
 	}
 	if p.Retired && p.registered {
 		i := slices.Index(m.partitions, p)

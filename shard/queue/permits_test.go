@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/queue/limit"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -29,7 +30,7 @@ func newTeam(t *testing.T, settings ...string) *team {
 		shardtest.ProduceN(m.Node, p.ID, 2, 100, 1)
 		w := m.Worker(p.ID, uint32(i+1))
 		w.Lease(0)
-		wantOffsets(t, "from a new limiter", w.Credit(1000))
+		queuetest.WantOffsets(t, "from a new limiter", w.Credit(1000))
 		m.workers = append(m.workers, w)
 	}
 	m.pass(limit.WarmUp + limit.Burst)

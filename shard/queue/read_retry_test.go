@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -74,7 +75,7 @@ func TestAQueuePassesABadSector(t *testing.T) {
 			t.Errorf("%s priorities: %d jobs ran and %d are dead, want only one batch of 10 dead", priorities, before+after, dead)
 		}
 		disk.ClearFaults()
-		tryRequeue(w, 0, coldJobs)
+		queuetest.TryRequeue(w, 0, coldJobs)
 		if jobs, _ := keepLeasing(t, w, 2); jobs != 10 || w.Describe().Dead > 0 {
 			t.Errorf("%s priorities: %d requeued jobs ran once the sector was readable, want 10", priorities, jobs)
 		}

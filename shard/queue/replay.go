@@ -1,8 +1,6 @@
 package queue
 
 import (
-	"slices"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -30,22 +28,6 @@ func hasReplayHeaders(batch proto.Batch) (found bool) {
 	return found
 }
 
-// replayKeyCheck is a task that keeps a replayed batch from replacing a newer value or an unfinished job in a
-// compacted topic (ADR 21).
-type replayKeyCheck struct {
-	keyScan
-	replay   mail.Replay
-	claims   []keyClaim
-	from     core.Offset
-	deadline int64 // monotonic; it is before the default timeout of the replay's transaction
-}
-
-// keyClaim is a replayed message, which would become its key's value.
-type keyClaim struct {
-	key uint64
-	keyValue
-}
-
 // ReplayKeysFrom returns the offset from which a replay's keys must be checked. The client's own check has missed
 // the jobs of the groups that it may not see.
 func (p *Partition) ReplayKeysFrom(replay mail.Replay) core.Offset {
@@ -61,88 +43,5 @@ func (p *Partition) ReplayKeysFrom(replay mail.Replay) core.Offset {
 // CheckReplayKeys reads the log to check a replayed batch. If done gets no error, it must append the batch before it
 // returns, so that no producer comes first.
 func (p *Partition) CheckReplayKeys(batch proto.Batch, replay mail.Replay, done func(*proto.Error)) {
-	c := &replayKeyCheck{replay: replay, from: max(p.ReplayKeysFrom(replay), p.Replica.LogStartOffset()), deadline: p.shard.Now + int64(archiveCallTimeout)}
-	c.init(p.archive(), c)
-	c.next = c.from
-	records := &p.shard.Records
-	err := records.Reset(batch, core.DecompressedBytesMax)
-	for err == nil && records.Next() {
-		r := records.Record()
-		if claim := (keyClaim{fieldHash(r.Key), valueOf(batch, r)}); replay.Marked || claim.source == valueReplayed {
-			c.claims, c.values[claim.key] = append(c.claims, claim), keyValue{}
-		}
-	}
-	if err != nil {
-		done(proto.AsError(err))
-		return
-	}
-	p.heldReplays++
-	c.archiver.add(nil, c.begin, func(err *proto.Error) {
-		p.heldReplays--
-		done(err)
-	})
-}
-
-func (c *replayKeyCheck) overdue() *proto.Error {
-	switch p := c.partition; {
-	case p.shard.Now <= c.deadline:
-		return nil
-	case c.from < c.next && c.next < c.target: // another attempt would get no further
-		return proto.CodeInvalidRequest.Errorf("the replay was rejected, because partition %d of the compacted topic %s is too large to check for newer values within %v: use pulsectl dlq replay with the consume permission on that topic and the see permission on its queue groups",
-			p.Number, p.Topic.Name, archiveCallTimeout)
-	default:
-		return proto.CodePartitionUnavailable.Errorf("partition %d of the compacted topic %s is too busy to check a replay for newer values: try again, or pause its producers",
-			p.Number, p.Topic.Name)
-	}
-}
-
-func (c *replayKeyCheck) caughtUp() {
-	var err *proto.Error
-	for i := 0; i < len(c.claims) && err == nil; i++ {
-		claim := &c.claims[i]
-		err = c.check(c.values[claim.key], claim.keyValue)
-		claim.offset = int64(c.next) + int64(i)
-		c.values[claim.key] = claim.keyValue
-	}
-	c.archiver.finish(err)
-}
-
-// check returns an error if a replayed message must not replace a key's newest value.
-func (c *replayKeyCheck) check(old, next keyValue) *proto.Error {
-	if old.source == valueNone {
-		return nil
-	}
-	p := c.partition
-	// One transaction may replay several jobs with the same key, in their order.
-	own := old.producer == next.producer && old.offset >= int64(p.StableOffset()) && old.timestamp <= next.timestamp
-	// In the job's own topic, any ordinary message that has outlived the job is newer. A message that names no group
-	// may come from another topic.
-	older := own || old.timestamp < next.timestamp && (old.source == valueReplayed || next.group == 0)
-	clientChecked := old.offset < int64(c.replay.KeysFrom)
-	if old.hash != next.hash && !older && !clientChecked {
-		return proto.CodeInvalidRequest.Errorf("the replay was rejected, because it would replace a newer value at offset %d in partition %d of the compacted topic %s: discard the dead letter, or replay it to another topic",
-			old.offset, p.Number, p.Topic.Name)
-	}
-	displaced := slices.IndexFunc(p.list, func(q *queueGroup) bool {
-		// The client also checks the group that a message names, even if it may not see that group.
-		if clientChecked && (!c.replay.Hides(q.name) || next.group != 0 && next.isFor(q)) {
-			return false
-		}
-		getsCopy := (own || old.hash == next.hash) && next.isFor(q)
-		return old.isFor(q) && q.mayNeed(old.offset) && !getsCopy
-	})
-	if displaced < 0 {
-		return nil
-	}
-	group := "a group that you may not see"
-	if name := p.list[displaced].name; !c.replay.Hides(name) {
-		group = "group " + core.Quote(name)
-	}
-	return proto.CodeInvalidRequest.Errorf("the replay was rejected, because it would replace the unfinished job at offset %d in partition %d of the compacted topic %s: try again when %s has finished that job",
-		old.offset, p.Number, p.Topic.Name, group)
-}
-
-// isFor reports whether a group may run the message.
-func (v keyValue) isFor(q *queueGroup) bool {
-	return v.group == 0 || v.group == keyHash([]byte(q.name))
+	p.Archiver().CheckReplayKeys(batch, replay, p.ReplayKeysFrom(replay), done)
 }

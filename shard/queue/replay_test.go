@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -29,7 +30,7 @@ func TestAReplayedJobGoesOnlyToItsGroup(t *testing.T) {
 		n.One(n.ProduceBatch(id, batch))
 		w := n.Worker(id, 1)
 		w.Lease(0)
-		wantOffsets(t, order, w.Credit(10), 0, 2)
+		queuetest.WantOffsets(t, order, w.Credit(10), 0, 2)
 		w.Ack(1, 0, 1)
 		w.Ack(1, 2, 3)
 		w.WantState(5, 5, 0, 0, 0, 0)

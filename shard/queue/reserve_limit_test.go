@@ -5,12 +5,13 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/queue"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
 func TestDelayedSettlesCountTowardTheLimit(t *testing.T) {
 	w, p := newHolder(t)
-	mustHold(w, p, acks(1, 0, 2))
+	mustHold(w, p, queuetest.Acks(1, 0, 2))
 	waiting := w.N.Owner(w.ID).Parts(w.ID).Queue.Settles()
 	*waiting = queue.SettleRangesWaitMax - 1
 	for offset := range int64(2) {

@@ -8,12 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/queue"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
-
-func acks(attempt uint32, base, next int64) proto.SettledRange {
-	return shardtest.Outcome(proto.SettlementAck, attempt, base, next)
-}
 
 func settleRequest(w *shardtest.Worker, t *mail.Transaction, ranges ...proto.SettledRange) mail.Request {
 	r := w.Request(mail.RequestSettle)
@@ -45,7 +42,7 @@ func newHolder(t *testing.T, settings ...string) (*shardtest.Worker, *shardtest.
 	n, id := shardtest.NewQueue(t, 5, settings...)
 	w, p := n.Worker(id, 1), n.NewTransactionalProducer("p")
 	w.Lease(0)
-	wantOffsets(t, "the first delivery", w.Credit(100), 0, 1, 2, 3, 4)
+	queuetest.WantOffsets(t, "the first delivery", w.Credit(100), 0, 1, 2, 3, 4)
 	return w, p
 }
 
@@ -59,11 +56,11 @@ func wantIntents(t *testing.T, w *shardtest.Worker, want int) {
 func TestCommitAcknowledgesReservedJobs(t *testing.T) {
 	for _, attempts := range []string{"durable", "relaxed"} {
 		w, p := newHolder(t, "queue.attempts", attempts)
-		mustHold(w, p, acks(1, 0, 2), acks(1, 3, 4))
+		mustHold(w, p, queuetest.Acks(1, 0, 2), queuetest.Acks(1, 3, 4))
 		w.WantState(0, 5, 0, 5, 0, 0)
 		shardtest.PowerLoss(w.N)
 		w.Lease(-1)
-		wantOffsets(t, "after a restart", w.Credit(100), 2, 4)
+		queuetest.WantOffsets(t, "after a restart", w.Credit(100), 2, 4)
 		p.Commit()
 		w.WantState(2, 5, 0, 2, 0, 0)
 		if acked := w.N.Owner(w.ID).Parts(w.ID).Queues.Counts.Acked; acked != 3 {
@@ -71,15 +68,15 @@ func TestCommitAcknowledgesReservedJobs(t *testing.T) {
 		}
 		shardtest.PowerLoss(w.N)
 		w.Lease(-1)
-		wantOffsets(t, "after another restart", w.Credit(100), 2, 4)
+		queuetest.WantOffsets(t, "after another restart", w.Credit(100), 2, 4)
 	}
 }
 
 func TestReservedJobCannotBeLeasedOrChanged(t *testing.T) {
 	w, p := newHolder(t, "queue.ack.timeout.ms", "1s")
 	w.Ack(1, 1, 5)
-	mustHold(w, p, acks(1, 0, 1))
-	for _, r := range []proto.SettledRange{acks(1, 0, 1),
+	mustHold(w, p, queuetest.Acks(1, 0, 1))
+	for _, r := range []proto.SettledRange{queuetest.Acks(1, 0, 1),
 		shardtest.Outcome(proto.SettlementExtend, 1, 0, 1),
 		shardtest.Outcome(proto.SettlementRetry, 0, 0, 1),
 		shardtest.Outcome(proto.SettlementDiscard, 0, 0, 1)} {
@@ -87,13 +84,13 @@ func TestReservedJobCannotBeLeasedOrChanged(t *testing.T) {
 			t.Errorf("%v: got %+v and %v, want no effect", r.Outcome, results, err)
 		}
 	}
-	shardtest.WantCode(t, tryHold(w, w.N.NewTransactionalProducer("other"), acks(1, 0, 1)),
+	shardtest.WantCode(t, tryHold(w, w.N.NewTransactionalProducer("other"), queuetest.Acks(1, 0, 1)),
 		proto.CodeLeaseLost)
 	other := w.N.Worker(w.ID, 2)
 	other.Lease(-1)
 	other.Credit(10)
 	w.Disconnect()
-	wantOffsets(t, "after a disconnect and the lease timeout", other.Wait(20*time.Second))
+	queuetest.WantOffsets(t, "after a disconnect and the lease timeout", other.Wait(20*time.Second))
 	if b := other.Describe().Blockers; len(b) != 1 || b[0].State != proto.QueueRecordStateLeased ||
 		b[0].UntilMs != -1 || !strings.Contains(b[0].Reason, "transaction") {
 		t.Errorf("the job is described as %+v, want in flight in a transaction", b)
@@ -108,8 +105,8 @@ func TestReservedJobCannotBeLeasedOrChanged(t *testing.T) {
 func TestOnlyOneOfTwoSimultaneousTransactionsReservesAJob(t *testing.T) {
 	w, p := newHolder(t)
 	other := w.N.NewTransactionalProducer("other")
-	w.N.Send(new(settleRequest(w, p.Current(), acks(1, 0, 1)))) // it is not in the log yet
-	w.N.Send(new(settleRequest(w, other.Current(), acks(1, 0, 1))))
+	w.N.Send(new(settleRequest(w, p.Current(), queuetest.Acks(1, 0, 1)))) // it is not in the log yet
+	w.N.Send(new(settleRequest(w, other.Current(), queuetest.Acks(1, 0, 1))))
 	responses := w.RunUntilIdle()
 	if len(responses) != 2 || responses[1].Err != nil {
 		t.Fatalf("got %+v, want an error and then a success", responses)
@@ -121,8 +118,8 @@ func TestOnlyOneOfTwoSimultaneousTransactionsReservesAJob(t *testing.T) {
 func TestLostLeaseReservesNothing(t *testing.T) {
 	w, p := newHolder(t)
 	w.Ack(1, 3, 4)
-	shardtest.WantCode(t, tryHold(w, p, acks(1, 0, 2), acks(1, 2, 4)), proto.CodeLeaseLost)
-	shardtest.WantCode(t, tryHold(w, p, acks(2, 0, 2)), proto.CodeLeaseLost)
+	shardtest.WantCode(t, tryHold(w, p, queuetest.Acks(1, 0, 2), queuetest.Acks(1, 2, 4)), proto.CodeLeaseLost)
+	shardtest.WantCode(t, tryHold(w, p, queuetest.Acks(2, 0, 2)), proto.CodeLeaseLost)
 	shardtest.WantCode(t, tryHold(w, p, shardtest.Outcome(proto.SettlementNack, 1, 0, 2)),
 		proto.CodeInvalidRequest)
 	wantIntents(t, w, 0)
@@ -132,15 +129,15 @@ func TestLostLeaseReservesNothing(t *testing.T) {
 func TestRetriedReservationSucceeds(t *testing.T) {
 	w, p := newHolder(t)
 	for range 2 {
-		w.N.Send(new(settleRequest(w, p.Current(), acks(1, 0, 2))))
+		w.N.Send(new(settleRequest(w, p.Current(), queuetest.Acks(1, 0, 2))))
 	}
 	if responses := w.RunUntilIdle(); len(responses) != 2 || responses[0].Err != nil || responses[1].Err != nil {
 		t.Fatalf("got %+v, want two successes", responses)
 	}
 	shardtest.PowerLoss(w.N)
-	mustHold(w, p, acks(1, 0, 2))
+	mustHold(w, p, queuetest.Acks(1, 0, 2))
 	wantIntents(t, w, 1)
-	mustHold(w, p, acks(1, 1, 5)) // the other leases were lost, but nobody else has the jobs
+	mustHold(w, p, queuetest.Acks(1, 1, 5)) // the other leases were lost, but nobody else has the jobs
 	p.Commit()
 	w.WantState(5, 5, 0, 0, 0, 0)
 }
@@ -150,7 +147,7 @@ func TestReservationInAnEndedTransactionReleasesTheJob(t *testing.T) {
 	ended := *p
 	p.Produce(w.N.Create("out", 1).Partitions[0].ID, 1)
 	p.Abort()
-	shardtest.WantCode(t, tryHold(w, &ended, acks(1, 0, 1)), proto.CodeInvalidProducerEpoch)
+	shardtest.WantCode(t, tryHold(w, &ended, queuetest.Acks(1, 0, 1)), proto.CodeInvalidProducerEpoch)
 	shardtest.WantRecords(t, "redelivered", w.NewDeliveries(), shardtest.Records(2, 0, 1))
 }
 
@@ -160,19 +157,19 @@ func TestAbortsUseUpAttempts(t *testing.T) {
 			w, p := newHolder(t, "queue.backoff.ms", "3s", "queue.attempts", attempts)
 			w.Ack(1, 1, 5)
 			for attempt := uint32(1); attempt <= 3; attempt++ {
-				mustHold(w, p, acks(attempt, 0, 1))
+				mustHold(w, p, queuetest.Acks(attempt, 0, 1))
 				if p.Abort(); restart {
 					shardtest.PowerLoss(w.N)
 					w.Lease(-1)
 					w.Credit(10)
 				}
-				wantOffsets(t, "during the backoff", w.Wait(time.Second))
+				queuetest.WantOffsets(t, "during the backoff", w.Wait(time.Second))
 				if got := w.Wait(20 * time.Second); attempt < 3 {
 					shardtest.WantRecords(t, "after the backoff", got, shardtest.Records(attempt+1, 0, 1))
 				}
 			}
 			if restart {
-				wantOffsets(t, "after the last attempt", w.Wait(queue.FinalAttemptGrace))
+				queuetest.WantOffsets(t, "after the last attempt", w.Wait(queue.FinalAttemptGrace))
 			}
 			if d := w.Describe(); d.Dead != 1 || d.Leased != 0 {
 				t.Fatalf("got %+v, want one dead job", d)
@@ -183,7 +180,7 @@ func TestAbortsUseUpAttempts(t *testing.T) {
 
 func TestWorkerReportsAnOutcomeAfterAnAbort(t *testing.T) {
 	w, p := newHolder(t, "queue.backoff.ms", "3s")
-	mustHold(w, p, acks(1, 0, 3))
+	mustHold(w, p, queuetest.Acks(1, 0, 3))
 	reject := shardtest.Outcome(proto.SettlementReject, 1, 0, 1)
 	w.N.Send(new(settleRequest(w, nil, reject)))
 	if responses := w.RunUntilIdle(); len(responses) > 0 {
@@ -195,7 +192,7 @@ func TestWorkerReportsAnOutcomeAfterAnAbort(t *testing.T) {
 		t.Fatalf("got %+v, want one dead job", responses)
 	}
 	w.Ack(1, 1, 2)
-	mustHold(w, p, acks(1, 2, 3))
+	mustHold(w, p, queuetest.Acks(1, 2, 3))
 
 	w.N.Send(new(settleRequest(w, nil, shardtest.Outcome(proto.SettlementNack, 1, 2, 3))))
 	w.RunUntilIdle()
@@ -211,11 +208,11 @@ func TestReservedJobKeepsItsKeyLocked(t *testing.T) {
 	for _, priorities := range []string{"1", "2"} {
 		n, id := shardtest.NewQueue(t, 0, "queue.priorities", priorities, "queue.window.max", "100")
 		alter(n, "order=key")
-		produce(n, id, proto.CodecNone, "aa"+strings.Repeat(".", 500))
+		queuetest.Produce(n, id, proto.CodecNone, "aa"+strings.Repeat(".", 500))
 		w, p := n.Worker(id, 1), n.NewTransactionalProducer("p")
 		w.Lease(0)
-		wantOffsets(t, "the first job", w.Credit(1), 0)
-		mustHold(w, p, acks(1, 0, 1))
+		queuetest.WantOffsets(t, "the first job", w.Credit(1), 0)
+		mustHold(w, p, queuetest.Acks(1, 0, 1))
 		finished := 0 // more than a window, so the window is compacted
 		for got := w.Credit(1000); len(got) > 0; got = w.NewDeliveries() {
 			w.Ack(1, got[0].Offset, got[len(got)-1].Offset+1)
@@ -226,20 +223,20 @@ func TestReservedJobKeepsItsKeyLocked(t *testing.T) {
 		}
 		shardtest.PowerLoss(n)
 		w.Lease(-1)
-		wantOffsets(t, "after a restart", w.Credit(10))
+		queuetest.WantOffsets(t, "after a restart", w.Credit(10))
 		p.Commit()
-		wantOffsets(t, "after the commit", w.Wait(0), 1)
+		queuetest.WantOffsets(t, "after the commit", w.Wait(0), 1)
 	}
 }
 
 func TestReservationCoversSeveralPriorities(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
-	produce(n, id, proto.CodecNone, ".1.1")
+	queuetest.Produce(n, id, proto.CodecNone, ".1.1")
 	w, p := n.Worker(id, 1), n.NewTransactionalProducer("p")
 	w.Lease(0)
-	wantOffsets(t, "the jobs", w.Credit(10), 1, 3, 0, 2)
-	mustHold(w, p, acks(1, 0, 4))
-	mustHold(w, p, acks(1, 0, 4))
+	queuetest.WantOffsets(t, "the jobs", w.Credit(10), 1, 3, 0, 2)
+	mustHold(w, p, queuetest.Acks(1, 0, 4))
+	mustHold(w, p, queuetest.Acks(1, 0, 4))
 	p.Commit()
 	w.WantState(4, 4, 0, 0, 0, 0)
 }
@@ -260,7 +257,7 @@ func TestReservedJobCountsTowardTheConcurrencyLimit(t *testing.T) {
 	if jobs != 1 {
 		t.Fatalf("%d jobs were delivered, want 1", jobs)
 	}
-	mustHold(w, p, acks(1, 0, 1))
+	mustHold(w, p, queuetest.Acks(1, 0, 1))
 	if jobs, _ := deliveries(); jobs != 0 {
 		t.Fatalf("%d jobs were delivered while one is held, want none", jobs)
 	}
@@ -272,21 +269,21 @@ func TestReservedJobCountsTowardTheConcurrencyLimit(t *testing.T) {
 
 func TestResetWaitsForReservedJobs(t *testing.T) {
 	w, p := newHolder(t)
-	mustHold(w, p, acks(1, 0, 5))
+	mustHold(w, p, queuetest.Acks(1, 0, 5))
 	if got := w.Take(w.N.Ask(mail.Request{Kind: mail.RequestGroupOffset, Partition: w.ID, LeaderEpoch: -1,
 		Body: &mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 1, Offset: 0}})); len(got) > 0 {
 		t.Fatalf("got %+v, want the reset to wait", got)
 	}
 	wantIntents(t, w, 1)
 	p.Commit()
-	wantOffsets(t, "after the commit and the reset", w.Wait(0), 0, 1, 2, 3, 4)
+	queuetest.WantOffsets(t, "after the commit and the reset", w.Wait(0), 0, 1, 2, 3, 4)
 	shardtest.PowerLoss(w.N)
 	w.WantState(0, 5, 5, 0, 0, 0)
 }
 
 func TestTrimRemovesReservedJobs(t *testing.T) {
 	w, p := newHolder(t)
-	mustHold(w, p, acks(1, 0, 4))
+	mustHold(w, p, queuetest.Acks(1, 0, 4))
 	if a := w.N.One(mail.Request{Kind: mail.RequestTrim, Partition: w.ID, LeaderEpoch: -1, Offset: 2}); a.Err != nil {
 		t.Fatal(a.Err)
 	}
@@ -297,13 +294,13 @@ func TestTrimRemovesReservedJobs(t *testing.T) {
 func TestLostWriteOfAReservationKeepsTheLease(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "a lost write ends the leadership in a cluster")
 	w, p := newHolder(t)
-	mustHold(w, p, acks(1, 0, 2))
-	for _, a := range w.Take(w.N.LoseWrite(w.ID, settleRequest(w, p.Current(), acks(1, 2, 5)))) {
+	mustHold(w, p, queuetest.Acks(1, 0, 2))
+	for _, a := range w.Take(w.N.LoseWrite(w.ID, settleRequest(w, p.Current(), queuetest.Acks(1, 2, 5)))) {
 		shardtest.WantCode(t, a.Err, proto.CodeStorageError)
 	}
 	wantIntents(t, w, 1)
 	w.WantState(0, 5, 0, 5, 0, 0)
-	mustHold(w, p, acks(1, 0, 5))
+	mustHold(w, p, queuetest.Acks(1, 0, 5))
 	p.Commit()
 	w.WantState(5, 5, 0, 0, 0, 0)
 }

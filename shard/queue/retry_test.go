@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -45,7 +46,7 @@ func listRetrying(w *shardtest.Worker, from core.Offset, limit uint32) (offsets 
 func TestASnoozeUsesNoAttempt(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.max.deliveries", "1")
 	alter(n, "order=key")
-	produce(n, id, proto.CodecNone, "aa")
+	queuetest.Produce(n, id, proto.CodecNone, "aa")
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	w.Credit(1)
@@ -55,8 +56,8 @@ func TestASnoozeUsesNoAttempt(t *testing.T) {
 		w.MustSettle(snooze)
 		exhausted := shardtest.PowerLoss(n)
 		w.Lease(0)
-		wantOffsets(t, "at once", w.Credit(2))
-		wantOffsets(t, "too early", w.Wait(59*time.Second-exhausted))
+		queuetest.WantOffsets(t, "at once", w.Credit(2))
+		queuetest.WantOffsets(t, "too early", w.Wait(59*time.Second-exhausted))
 		shardtest.WantRecords(t, "after a minute", w.Wait(time.Second+exhausted),
 			shardtest.Records(1, 0, 1))
 	}
@@ -148,14 +149,14 @@ func TestAJobFreesItsKeyWhenItExpiresDuringItsBackoff(t *testing.T) {
 			n.ProduceAttributes(id, first)
 			w := n.Worker(id, 1)
 			w.Lease(0)
-			wantOffsets(t, "the first job", w.Credit(10), 0)
+			queuetest.WantOffsets(t, "the first job", w.Credit(10), 0)
 			later := n.Clock.Monotonic() + int64(4*time.Second) // a cluster takes time to restart
 			fail(w)
 			w.Credit(10)
 			w.Wait(time.Duration(later - n.Clock.Monotonic()))
 			n.ProduceAttributes(id, proto.Attributes{})
-			wantOffsets(t, name+": before it expires", w.Wait(time.Second))
-			wantOffsets(t, name+": after it expires", w.Wait(2*time.Second), 1)
+			queuetest.WantOffsets(t, name+": before it expires", w.Wait(time.Second))
+			queuetest.WantOffsets(t, name+": after it expires", w.Wait(2*time.Second), 1)
 		}
 	}
 }

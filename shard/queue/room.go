@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
 // A requeue or a replay appends old jobs. This file keeps them from making retention.bytes delete other jobs (ADR 21).
@@ -44,9 +45,9 @@ func (p *Partition) slowestOf(groups []*queueGroup) (group string, oldest core.O
 	return group, oldest
 }
 
-// checkRequeueRoom returns an error if a batch would bring an unfinished job close to being deleted by
+// CheckRequeueRoom returns an error if a batch would bring an unfinished job close to being deleted by
 // retention.bytes. It leaves a quarter of that size for producers. A topic that rejects producers has its own check.
-func (p *Partition) checkRequeueRoom(batch proto.Batch) *proto.Error {
+func (p *Partition) CheckRequeueRoom(batch proto.Batch) *proto.Error {
 	c := &p.Topic.Config
 	if !deletesJobsBySize(c) {
 		return nil
@@ -69,18 +70,18 @@ func (q *queueGroup) makeRoomForRequeue(oldest int64) string {
 	switch {
 	case i < 0:
 		return fmt.Sprintf("requeue them when the workers of group %s have caught up", group)
-	case !q.partition.Topic.Config.KeepsUnfinished() || oldest < q.levels[i].dead.stuckBelow:
+	case !q.partition.Topic.Config.KeepsUnfinished() || q.levels[i].dead.IsStuck(oldest):
 		return fmt.Sprintf("first requeue or discard the dead job at offset %d of group %s", oldest, group)
 	}
 	for _, other := range q.partition.list {
 		for _, v := range other.levels {
-			v.dead.urgentBelow = v.window.High()
+			v.dead.MoveEarly(v.window.High())
 		}
 	}
 	return fmt.Sprintf("try again in a moment, when the dead jobs of group %s have been archived", group)
 }
 
-// CheckReplayRoom is like checkRequeueRoom for a replayed batch that is about to be appended. Replays may also use
+// CheckReplayRoom is like CheckRequeueRoom for a replayed batch that is about to be appended. Replays may also use
 // half of the free room, so that a small one fits in a nearly full queue. The error is not STORAGE_FULL, because
 // clients would retry that while their transaction holds back the workers.
 func (p *Partition) CheckReplayRoom(batch proto.Batch) *proto.Error {
@@ -132,7 +133,7 @@ func (q *queueGroup) receives(batch proto.Batch) bool {
 	}
 	records := &q.shard().Records
 	for records.Reset(batch, core.DecompressedBytesMax); records.Next(); {
-		if only := replayGroup(batch, records.Record()); len(only) == 0 || string(only) == q.name {
+		if only := deadletter.ReplayGroup(batch, records.Record()); len(only) == 0 || string(only) == q.name {
 			return true
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -24,13 +25,13 @@ func TestNewJobsDoNotWaitWhileTheKeysOfOlderOnesAreRead(t *testing.T) {
 		n, id := shardtest.NewQueue(t, 0, "queue.backoff.ms", "1h")
 		alter(n, limit)
 		for range waiting / 4000 {
-			produce(n, id, proto.CodecNone, strings.Repeat("a", 4000))
+			queuetest.Produce(n, id, proto.CodecNone, strings.Repeat("a", 4000))
 		}
 		w := n.Worker(id, 1)
 		w.Lease(0)
 		settleAll(w, proto.SettlementNack, append(w.Credit(1), w.Wait(time.Second)...))
 		shardtest.PowerLoss(n)
-		produce(n, id, proto.CodecNone, "a.")
+		queuetest.Produce(n, id, proto.CodecNone, "a.")
 		lease, credit := w.Request(mail.RequestLease), w.Request(mail.RequestLeaseCredit)
 		lease.Body, credit.Records = &mail.Lease{Group: "g", Member: w.Name, Owner: 1, Start: -1}, 10
 		n.Send(&lease)
@@ -42,7 +43,7 @@ func TestNewJobsDoNotWaitWhileTheKeysOfOlderOnesAreRead(t *testing.T) {
 		if read := windowOf(n, id).Unread(); read > waiting/2 {
 			t.Errorf("%s: the first delivery came after %d waiting jobs were read, want it before half of them", limit, read)
 		}
-		wantOffsets(t, limit, w.NewDeliveries(), waiting+1)
+		queuetest.WantOffsets(t, limit, w.NewDeliveries(), waiting+1)
 		w.RunUntilIdle()
 		early := slices.ContainsFunc(w.Got, func(d shardtest.Delivered) bool { return d.Offset > 1 }) // a new leader gives the key a token
 		if d := w.Describe(); early || int(d.KeyWaiting)+len(w.Got) != waiting {
@@ -56,16 +57,16 @@ func TestKeysStayInOrderWhileOlderJobsAreRead(t *testing.T) {
 	for _, requeue := range []bool{false, true} {
 		n, id := shardtest.NewQueue(t, 0, "queue.backoff.ms", "1h", "queue.window.max", "20")
 		alter(n, "order=key")
-		produce(n, id, proto.CodecNone, "c")
+		queuetest.Produce(n, id, proto.CodecNone, "c")
 		w := n.Worker(id, 1)
 		w.Lease(0)
 		settleAll(w, proto.SettlementReject, w.Credit(1))
-		produce(n, id, proto.CodecNone, strings.Repeat("a", 99))
+		queuetest.Produce(n, id, proto.CodecNone, strings.Repeat("a", 99))
 		settleAll(w, proto.SettlementNack, w.Credit(1))
 		if below := windowOf(n, id).KeyFilter.Below; below != 100 {
 			t.Fatalf("the filter covers %d jobs, want 100", below)
 		}
-		if produce(n, id, proto.CodecNone, "a"); windowOf(n, id).KeyFilter.Below != 101 {
+		if queuetest.Produce(n, id, proto.CodecNone, "a"); windowOf(n, id).KeyFilter.Below != 101 {
 			t.Fatal("the filter of an idle group lacks its newest waiting job")
 		}
 		want := []int64{101, 103}
@@ -74,9 +75,9 @@ func TestKeysStayInOrderWhileOlderJobsAreRead(t *testing.T) {
 			want = []int64{0, 101}
 		}
 		shardtest.PowerLoss(n)
-		produce(n, id, proto.CodecNone, "bbca")
+		queuetest.Produce(n, id, proto.CodecNone, "bbca")
 		w.Lease(-1)
-		wantOffsets(t, "after the restart", w.Credit(200), want...)
+		queuetest.WantOffsets(t, "after the restart", w.Credit(200), want...)
 		for _, offset := range want {
 			w.Ack(1, offset, offset+1)
 		}
@@ -91,13 +92,13 @@ func TestKeysStayInOrderWhileOlderJobsAreRead(t *testing.T) {
 func TestADeadJobFromBeforeARestartDoesNotPreventAFilter(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.backoff.ms", "1h", "queue.window.max", "20")
 	alter(n, "order=key")
-	produce(n, id, proto.CodecNone, "c")
+	queuetest.Produce(n, id, proto.CodecNone, "c")
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	settleAll(w, proto.SettlementReject, w.Credit(1))
 	shardtest.PowerLoss(n)
 	w.Lease(-1)
-	produce(n, id, proto.CodecNone, strings.Repeat("a", 99))
+	queuetest.Produce(n, id, proto.CodecNone, strings.Repeat("a", 99))
 	settleAll(w, proto.SettlementNack, w.Credit(1))
 	if below := windowOf(n, id).KeyFilter.Below; below != 100 {
 		t.Errorf("the filter covers %d jobs, want 100", below)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -15,11 +16,11 @@ func TestOrderByKey(t *testing.T) {
 	for _, codec := range []proto.Codec{proto.CodecNone, proto.CodecZstd} {
 		n, id := shardtest.NewQueue(t, 0, "queue.backoff.ms", "10s")
 		alter(n, "order=key")
-		produce(n, id, codec, "abab..")
-		produce(n, id, codec, "ba")
+		queuetest.Produce(n, id, codec, "abab..")
+		queuetest.Produce(n, id, codec, "ba")
 		w := n.Worker(id, 1)
 		w.Lease(0)
-		wantOffsets(t, "the first of each key, and all without", w.Credit(100), 0, 1, 4, 5)
+		queuetest.WantOffsets(t, "the first of each key, and all without", w.Credit(100), 0, 1, 4, 5)
 		if waiting := w.Describe().KeyWaiting; waiting != 4 {
 			t.Fatalf("%d wait for their key", waiting)
 		}
@@ -28,39 +29,39 @@ func TestOrderByKey(t *testing.T) {
 		w.Ack(1, 1, 2)
 		w.Ack(1, 3, 4)
 		w.Ack(1, 6, 7)
-		wantOffsets(t, "a key that fails waits alone", w.NewDeliveries(), 3, 6)
+		queuetest.WantOffsets(t, "a key that fails waits alone", w.NewDeliveries(), 3, 6)
 		shardtest.PowerLoss(n)
 		w.Lease(-1)
-		wantOffsets(t, "after a power cut", w.Credit(100))
-		wantOffsets(t, "the retry", w.Wait(11*time.Second), 0)
+		queuetest.WantOffsets(t, "after a power cut", w.Credit(100))
+		queuetest.WantOffsets(t, "the retry", w.Wait(11*time.Second), 0)
 		w.MustSettle(shardtest.Outcome(proto.SettlementReject, 2, 0, 1))
-		wantOffsets(t, "behind a dead record", w.NewDeliveries(), 2)
+		queuetest.WantOffsets(t, "behind a dead record", w.NewDeliveries(), 2)
 	}
 }
 
 func TestKeyLimitsChangeWhileTheGroupRuns(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0)
-	produce(n, id, proto.CodecNone, "aaaaaaa")
+	queuetest.Produce(n, id, proto.CodecNone, "aaaaaaa")
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	wantOffsets(t, "without a limit", w.Credit(3), 0, 1, 2)
+	queuetest.WantOffsets(t, "without a limit", w.Credit(3), 0, 1, 2)
 	alter(n, "key.max.in.flight=2")
 	w.Credit(1)
 	w.Ack(1, 2, 3)
-	wantOffsets(t, "two are out", w.NewDeliveries())
+	queuetest.WantOffsets(t, "two are out", w.NewDeliveries())
 	w.Ack(1, 0, 1)
-	wantOffsets(t, "one is out", w.NewDeliveries(), 3)
+	queuetest.WantOffsets(t, "one is out", w.NewDeliveries(), 3)
 	alter(n, "key.max.in.flight=unlimited")
-	wantOffsets(t, "without it again", w.Credit(9), 4, 5, 6)
+	queuetest.WantOffsets(t, "without it again", w.Credit(9), 4, 5, 6)
 }
 
 func TestPerKeyRateLimit(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.window.max", "10000")
 	alter(n, "key.max.rate=10")
-	produce(n, id, proto.CodecNone, strings.Repeat("a", 5000)+strings.Repeat("b", 100)+".")
+	queuetest.Produce(n, id, proto.CodecNone, strings.Repeat("a", 5000)+strings.Repeat("b", 100)+".")
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	wantOffsets(t, "at once", w.Credit(1000), 5100)
+	queuetest.WantOffsets(t, "at once", w.Credit(1000), 5100)
 	for range 305 {
 		n.Clock.Advance(10 * time.Millisecond)
 		w.RunUntilIdle()
@@ -69,19 +70,19 @@ func TestPerKeyRateLimit(t *testing.T) {
 	for i := range int64(30) {
 		want = append(want, i, 5000+i)
 	}
-	wantOffsets(t, "in three seconds", w.NewDeliveries(), want...)
+	queuetest.WantOffsets(t, "in three seconds", w.NewDeliveries(), want...)
 }
 
 func TestSlowPerKeyRateLimit(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0)
 	alter(n, "key.max.rate=6/m")
-	produce(n, id, proto.CodecNone, "aaab")
+	queuetest.Produce(n, id, proto.CodecNone, "aaab")
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	w.Credit(10)
-	wantOffsets(t, "within a second", w.Wait(time.Second), 0, 3)
-	wantOffsets(t, "9 seconds later", w.Wait(9*time.Second))
-	wantOffsets(t, "11 seconds later", w.Wait(2*time.Second), 1)
+	queuetest.WantOffsets(t, "within a second", w.Wait(time.Second), 0, 3)
+	queuetest.WantOffsets(t, "9 seconds later", w.Wait(9*time.Second))
+	queuetest.WantOffsets(t, "11 seconds later", w.Wait(2*time.Second), 1)
 }
 
 func TestTheBacklogOfALimitedKeyDoesNotBlockOtherKeys(t *testing.T) {
@@ -92,7 +93,7 @@ func TestTheBacklogOfALimitedKeyDoesNotBlockOtherKeys(t *testing.T) {
 		n, id := shardtest.NewQueue(t, 0, "queue.window.max", c.window)
 		alter(n, c.limit)
 		for part := range slices.Chunk([]byte(c.jobs), 4000) {
-			produce(n, id, proto.CodecNone, string(part))
+			queuetest.Produce(n, id, proto.CodecNone, string(part))
 		}
 		w := n.Worker(id, 1)
 		w.Lease(0)
@@ -121,11 +122,11 @@ func ackAll(w *shardtest.Worker, got []shardtest.Delivered) (all []shardtest.Del
 func TestFailingKeyDoesNotBlockOthersBeyondTheWindow(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.backoff.ms", "1m", "queue.window.max", "20")
 	alter(n, "order=key")
-	produce(n, id, proto.CodecNone, strings.Repeat("a"+strings.Repeat("bc.", 33), 3))
-	produce(n, id, proto.CodecNone, strings.Repeat("a", 20)+"b")
+	queuetest.Produce(n, id, proto.CodecNone, strings.Repeat("a"+strings.Repeat("bc.", 33), 3))
+	queuetest.Produce(n, id, proto.CodecNone, strings.Repeat("a", 20)+"b")
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	wantOffsets(t, "the first", w.Credit(1), 0)
+	queuetest.WantOffsets(t, "the first", w.Credit(1), 0)
 	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
 	passed := len(ackAll(w, w.Credit(150)))
 	shardtest.PowerLoss(n)
@@ -136,18 +137,9 @@ func TestFailingKeyDoesNotBlockOthersBeyondTheWindow(t *testing.T) {
 	if d := w.Describe(); d.KeyWaiting != 22 || d.LowOffset != 0 || d.Available != 0 {
 		t.Fatalf("only the key's own records wait, and the group is described as %+v", d)
 	}
-	wantOffsets(t, "after the retry", ackAll(w, w.Wait(61*time.Second))[:2], 0, 100)
+	queuetest.WantOffsets(t, "after the retry", ackAll(w, w.Wait(61*time.Second))[:2], 0, 100)
 	w.WantState(321, 321, 0, 0, 0, 0)
 }
-
-// olderView is the view of a broker whose upgrade is not finalized.
-type olderView struct {
-	core.View
-	level core.Level
-}
-
-func (v olderView) Level() core.Level { return v.level }
-func (v olderView) Epoch() uint64     { return v.View.Epoch() - uint64(core.LevelNewest-v.level) }
 
 // A window changes its format only when the feature level allows that.
 func TestWindowsAreCompactedOnlyAtTheirFeatureLevel(t *testing.T) {
@@ -157,11 +149,11 @@ func TestWindowsAreCompactedOnlyAtTheirFeatureLevel(t *testing.T) {
 	}{{"key", core.LevelWindows}, {"key", core.LevelJobs}, {"none", core.LevelJobs}} {
 		n, id := shardtest.NewQueue(t, 0, "queue.window.max", "20")
 		alter(n, "order="+c.order)
-		produce(n, id, proto.CodecNone, strings.Repeat(".", 50))
+		queuetest.Produce(n, id, proto.CodecNone, strings.Repeat(".", 50))
 		ports := &n.Owner(id).Parts(id).Shard.Ports
 		newest := ports.View()
 		publish := func(level core.Level) {
-			view := olderView{newest, level}
+			view := queuetest.OlderView(newest, level)
 			ports.View = func() core.View { return view }
 			if shardtest.Clustered() {
 				ports.Members.Publish(view)

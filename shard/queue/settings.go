@@ -85,7 +85,7 @@ func (p *Partition) refreshSettings() {
 		}
 	}
 	if upgraded && p.archiver != nil {
-		p.archiver.logAdvanced() // archived jobs may expire now
+		p.archiver.LogAdvanced() // archived jobs may expire now
 	}
 	if p.awaitsView {
 		p.Start()

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
+	"github.com/pulsemq/pulsemq/shard/queue/archive"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -17,8 +18,8 @@ type settlement struct {
 	port.RequestTimeout
 	queue    *queueGroup
 	results  []proto.SettledResult
-	archived []*archiveEnd // tasks that follow the outcomes in the windows; nil if there never were any
-	worker   *consumer     // the sender, if the request is deferrable
+	archived []*archive.EndTask // tasks that follow the outcomes in the windows; nil if there never were any
+	worker   *consumer          // the sender, if the request is deferrable
 	// forwarded replaces the request if another node has forwarded the outcomes.
 	forwarded func(*proto.Error)
 }
@@ -57,7 +58,7 @@ func (p *Partition) settleNow(r *mail.Request) {
 	}
 	results := emptyResults(b)
 	written := false
-	var archived []*archiveEnd
+	var archived []*archive.EndTask
 	for i := range b.Ranges {
 		failed := q.failed
 		n, wrote := q.settle(b.Member, &b.Ranges[i])

@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/push"
+	"github.com/pulsemq/pulsemq/shard/queue/archive"
 )
 
 // Shard holds a shard's state for queue groups.
@@ -30,9 +31,8 @@ type Shard struct {
 
 	jobs          int // unfinished jobs in all windows
 	publishedJobs int // see PublishJobs
-	archivers     int // those that are running a task
 
-	keyScans []*keyScan // those that continue in the next RunSenders; at most one for each archiver
+	archivers archive.Shard
 
 	warningsUntil int64 // when warnIfNoBackoff may log a full burst again; monotonic
 
@@ -48,7 +48,7 @@ type DeadLetters struct {
 
 // RunSenders runs the work that sends messages to partitions.
 func (m *Shard) RunSenders() {
-	m.runKeyScans()
+	m.archivers.RunKeyScans()
 	m.RunDeadLetterWriters()
 }
 

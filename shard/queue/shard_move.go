@@ -51,7 +51,7 @@ func (p *Partition) CanMove() bool {
 	for w := range p.Offsets.Table.AllWindows {
 		jobs += w.Size() - w.Delayed()
 	}
-	return jobs <= movedJobsMax && p.heldReplays == 0 && p.archiveSettles == 0 &&
+	return jobs <= movedJobsMax && (p.archiver == nil || !p.archiver.HoldsReplays()) && p.archiveSettles == 0 &&
 		!slices.ContainsFunc(p.list, func(q *queueGroup) bool { return q.turn != nil || q.lostAcksDue != 0 || q.importing })
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -47,7 +48,7 @@ func TestWaitingJobsDoNotBlockOthers(t *testing.T) {
 			w := n.Worker(id, 1)
 			for round := range 2 {
 				n.Drop(dead)
-				produce(n, id, proto.CodecNone, strings.Repeat("a.", 200))
+				queuetest.Produce(n, id, proto.CodecNone, strings.Repeat("a.", 200))
 				w.Lease(core.Offset(-round))
 				passed := 0
 				for got := append(w.Credit(1000), w.Wait(time.Second)...); len(got) > 0; got = w.NewDeliveries() {
@@ -83,7 +84,7 @@ func TestRetriesThatAreDueTogetherStayWithinTheWindow(t *testing.T) {
 	}
 	w.N.Clock.Advance(time.Minute)
 	shardtest.WantRecords(t, "the first retries", w.Wait(time.Second), shardtest.Records(2, 0, 10))
-	if g := queueMetrics(n, id); g.WindowsFull != 1 {
+	if g := queuetest.QueueMetrics(n, id); g.WindowsFull != 1 {
 		t.Errorf("got %+v, want a full window", g)
 	}
 	w.Ack(2, 0, 4)
@@ -91,7 +92,7 @@ func TestRetriesThatAreDueTogetherStayWithinTheWindow(t *testing.T) {
 }
 
 func TestAbortedJobsAfterASlowJobTakeNoRoom(t *testing.T) {
-	eachQueueKind(t, func(t *testing.T, settings ...string) {
+	queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
 		n, id := shardtest.NewQueue(t, 0, append(settings, "queue.window.max", "100")...)
 		shardtest.ProduceN(n, id, 1, 1, 10)
 		w, tx := n.Worker(id, 1), n.NewKafkaTransactionalProducer("k")
@@ -99,14 +100,14 @@ func TestAbortedJobsAfterASlowJobTakeNoRoom(t *testing.T) {
 		tx.Abort()
 		shardtest.ProduceN(n, id, 1, 3, 10)
 		w.Lease(0)
-		wantOffsets(t, "while the first job runs", w.Credit(4), 0, 1202, 1203, 1204)
+		queuetest.WantOffsets(t, "while the first job runs", w.Credit(4), 0, 1202, 1203, 1204)
 	})
 }
 
 func TestExpiredJobsAfterASlowJobTakeNoRoom(t *testing.T) {
 	for _, policy := range []string{"drop", "dead-letter"} { // without a dead-letter topic, they become dead
 		t.Run(policy, func(t *testing.T) {
-			eachQueueKind(t, func(t *testing.T, settings ...string) {
+			queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
 				n, id := shardtest.NewQueue(t, 0, append(settings, "queue.window.max", "10", "queue.expired", policy)...)
 				shardtest.ProduceN(n, id, 1, 1, 10)
 				n.ProduceAttributes(id, slices.Repeat([]proto.Attributes{{ExpiresAt: n.Clock.Wall/1e6 + 1000}}, 120)...)
@@ -114,8 +115,8 @@ func TestExpiredJobsAfterASlowJobTakeNoRoom(t *testing.T) {
 				w := n.Worker(id, 1)
 				w.Wait(2 * time.Second)
 				w.Lease(0)
-				wantOffsets(t, "while the first job runs", append(w.Credit(4), w.Wait(2*time.Second)...), 0, 121, 122, 123)
-				if g := queueMetrics(n, id); g.Expired != 120 || g.Leased != 4 || g.WindowsFull != 0 {
+				queuetest.WantOffsets(t, "while the first job runs", append(w.Credit(4), w.Wait(2*time.Second)...), 0, 121, 122, 123)
+				if g := queuetest.QueueMetrics(n, id); g.Expired != 120 || g.Leased != 4 || g.WindowsFull != 0 {
 					t.Errorf("got %+v, want 120 expired jobs and 4 in flight", g)
 				}
 			})
@@ -186,7 +187,7 @@ func BenchmarkMillionWaitingJobs(b *testing.B) {
 	for _, name := range []string{"retries-baseline", "retries", "key-baseline", "key", "ordered-baseline", "ordered"} {
 		b.Run(name, func(b *testing.B) {
 			q := newNullQueue(b, "queue.backoff.ms", "1h", "queue.backoff.jitter.percent", "20")
-			others, baseline := jobBatch(q.Node, proto.CodecNone, "...."), strings.HasSuffix(name, "baseline")
+			others, baseline := queuetest.JobBatch(q.Node, proto.CodecNone, "...."), strings.HasSuffix(name, "baseline")
 			q.UseBatch(others)
 			if strings.HasPrefix(name, "key") {
 				alter(q.Node, "key.max.rate=1/h")
@@ -199,11 +200,11 @@ func BenchmarkMillionWaitingJobs(b *testing.B) {
 			}
 			before, table := heapMiB(), &q.Machines[0].Parts(q.ID).Offsets.Table
 			if q.nackEven = name == "retries" || name == "ordered"; name == "key" {
-				q.UseBatch(jobBatch(q.Node, proto.CodecNone, "a.a."))
+				q.UseBatch(queuetest.JobBatch(q.Node, proto.CodecNone, "a.a."))
 			}
 			for turns := 0; !baseline && table.Window("g").Size() < jobs; turns++ {
 				if q.turn(64); turns > jobs/100 {
-					b.Fatalf("deliveries stopped with %d jobs waiting: %+v", table.Window("g").Size(), queueMetrics(q.Node, q.ID))
+					b.Fatalf("deliveries stopped with %d jobs waiting: %+v", table.Window("g").Size(), queuetest.QueueMetrics(q.Node, q.ID))
 				}
 			}
 			q.nackEven, q.settled = false, 0

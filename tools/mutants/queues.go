@@ -119,8 +119,8 @@ var queues = []mutant{
 	{
 		Name:  "triage-archive",
 		Rule:  "A dead job does not hold back retention.",
-		Find:  "if move := v.nextMove(); move != nil && (move.urgent || !onlyUrgent) {",
-		Put:   "if move := v.nextMove(); move != nil && move.urgent {",
+		Find:  "if move := a.nextMove(q, v); move != nil && (move.urgent || !onlyUrgent) {",
+		Put:   "if move := a.nextMove(q, v); move != nil && move.urgent {",
 		Tests: []string{"TestDeadJobsFilterChangesAndSuspects"},
 	},
 	{
@@ -196,7 +196,7 @@ var queues = []mutant{
 	{
 		Name:  "requeue-plan-first",
 		Rule:  "A requeue's plan precedes its batch in the log.",
-		Find:  "case p.Offsets.FlushNow():",
+		Find:  "case c.archiver.offsets.FlushNow():",
 		Put:   "case p != nil:",
 		Tests: []string{"TestACrashLeavesEachJobEitherListedOrRequeued"},
 	},
@@ -226,8 +226,8 @@ var queues = []mutant{
 	{
 		Name:  "requeue-dead-backlog",
 		Rule:  "Dead jobs that keep a requeue from getting room move to the archive.",
-		Find:  "v.dead.urgentBelow = v.window.High()",
-		Put:   "v.dead.urgentBelow = 0",
+		Find:  "v.dead.MoveEarly(v.window.High())",
+		Put:   "v.dead.MoveEarly(0)",
 		Tests: []string{"TestADeadJobInAWindowDoesNotBlockARequeueForever"},
 	},
 }

@@ -1,6 +1,7 @@
 package window
 
 import (
+	"hash/fnv"
 	"math/bits"
 	"time"
 
@@ -212,4 +213,11 @@ func (w *Window) unthrottle(now int64) {
 		g.due = min(g.due, b.throttleDue)
 	}
 	g.refunded = false
+}
+
+// KeyHash returns a key's nonzero hash. Colliding keys wait for each other but keep their order.
+func KeyHash(key []byte) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write(key)
+	return max(h.Sum64(), 1)
 }

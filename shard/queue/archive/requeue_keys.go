@@ -1,4 +1,4 @@
-package queue
+package archive
 
 import (
 	"maps"
@@ -16,42 +16,42 @@ const checkedKeysMax = 16 << 10
 // that it has read up to.
 type keyCheck struct {
 	keyScan
-	task    *archiveEnd
-	page    *archivePage
+	task    *EndTask
+	page    *jobPage
 	pending map[uint64]keyValue // of the batch that is being appended
 }
 
 // checkKeys is a step that calls endPage with those of a page's jobs that may be requeued.
-func (t *archiveEnd) checkKeys(page *archivePage) {
+func (t *EndTask) checkKeys(page *jobPage) {
 	if t.keys != nil && !slices.ContainsFunc(page.jobs, t.keys.lacks) {
 		t.keys.page = page
 		t.keys.begin()
 		return
 	}
 	t.keys = &keyCheck{task: t, page: page}
-	t.keys.init(t.archiver, t.keys)
+	t.keys.init(t.Archiver, t.keys)
 	t.keys.collect(page)
 }
 
-func (c *keyCheck) lacks(job archivedJob) bool {
+func (c *keyCheck) lacks(job Job) bool {
 	_, known := c.values[job.key]
 	return job.key != 0 && !known
 }
 
 // collect adds the keys of a page and of the following ones, and then begins the check.
-func (c *keyCheck) collect(page *archivePage) {
+func (c *keyCheck) collect(page *jobPage) {
 	for _, job := range page.jobs {
 		if job.key != 0 {
 			c.values[job.key] = keyValue{}
 		}
 	}
 	t := c.task
-	span, more := t.queue.spans().From(page.to).Find(t.jobs.Base, t.jobs.Next)
+	span, more := t.group.Spans().From(page.to).Find(t.jobs.Base, t.jobs.Next)
 	if !more || len(c.values) >= checkedKeysMax {
 		c.begin()
 		return
 	}
-	ahead := &archivePage{group: page.group, from: max(page.to, span.From), to: span.To, requeue: t.jobs, hashes: true}
+	ahead := &jobPage{group: page.group, from: max(page.to, span.From), to: span.To, requeue: t.jobs, hashes: true}
 	t.onCorrupt = c.begin // the task reports that when it gets there
 	t.read(ahead, func() {
 		t.onCorrupt = nil
@@ -64,7 +64,7 @@ func (c *keyCheck) caughtUp() { c.task.endPage(c.page, c.allowedJobs(), int64(c.
 // overdue returns an error if producers have kept the scan from reaching the end of the log.
 func (c *keyCheck) overdue() *proto.Error {
 	p := c.partition
-	if p.shard.Now <= c.progressed+int64(archiveCallTimeout) {
+	if p.Shard.Now <= c.progressed+int64(callTimeout) {
 		return nil
 	}
 	return proto.CodePartitionUnavailable.Errorf("the requeue has stopped, because partition %d of the compacted topic %s is too busy to check for newer values of the jobs' keys: try again, or pause its producers",
@@ -99,7 +99,7 @@ func (c *keyCheck) allowedJobs() proto.Batch {
 }
 
 // allows reports whether a job may become its key's value.
-func (c *keyCheck) allows(job *archivedJob) bool {
+func (c *keyCheck) allows(job *Job) bool {
 	v, inBatch := c.pending[job.key]
 	if !inBatch {
 		v = c.values[job.key]
@@ -107,7 +107,7 @@ func (c *keyCheck) allows(job *archivedJob) bool {
 	switch {
 	case v.source == valueNone:
 		return true
-	case v.source != valueRequeued && c.task.partition.mayBeUnfinished(v.offset):
+	case v.source != valueRequeued && c.task.mayBeUnfinished(v.offset):
 		return false
 	}
 	return v.offset < job.Offset || v.hash == job.value || v.source == valueReplayed && v.timestamp < job.Timestamp
@@ -120,12 +120,6 @@ func (c *keyCheck) stored(batch proto.Batch) {
 }
 
 // mayBeUnfinished reports whether any group has a job at an offset, or has yet to reach it.
-func (p *Partition) mayBeUnfinished(offset int64) bool {
-	return slices.ContainsFunc(p.list, func(q *queueGroup) bool { return q.mayNeed(offset) })
-}
-
-// mayNeed reports whether the group has a job at an offset, or has yet to reach it.
-func (q *queueGroup) mayNeed(offset int64) bool {
-	return q.partition.HasJob(q.name, offset) ||
-		slices.ContainsFunc(q.levels, func(v *level) bool { return v.window.High() <= offset })
+func (a *Archiver) mayBeUnfinished(offset int64) bool {
+	return a.findGroup(func(q Group) bool { return q.MayNeed(offset) }) != nil
 }

@@ -1,4 +1,4 @@
-package queue_test
+package archive_test
 
 import (
 	"strings"
@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -72,7 +73,7 @@ var largeValue = "k=" + strings.Repeat("x", 50_000)
 // queueWithWaitingJobs returns a queue of 1 MiB, whose group has no workers.
 func queueWithWaitingJobs(t *testing.T, jobs int) *replayer {
 	n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB")
-	failJobs(n, id, 0, 0)
+	queuetest.FailJobs(n, id, 0, 0)
 	shardtest.ProduceN(n, id, jobs, 1, 50_000)
 	return newReplayer(n, id)
 }
@@ -96,7 +97,7 @@ func TestAReplayStopsBeforeRetentionWouldDeleteJobs(t *testing.T) {
 	if passSlowly(r.n, 2*time.Minute); r.n.Alerts[port.LossOfJobs] > 0 || accepted < 7 || accepted > 10 {
 		t.Fatalf("%d jobs were replayed and %d deleted, want the queue to be three quarters full", accepted, r.n.Alerts[port.LossOfJobs])
 	}
-	failJobs(r.n, r.id, 0, int64(5+accepted))
+	queuetest.FailJobs(r.n, r.id, 0, int64(5+accepted))
 	r.want("", largeValue)
 }
 
@@ -134,14 +135,14 @@ func TestAReplayDoesNotReplaceANewerValue(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "cleanup.policy", "compact")
 	r := newReplayer(n, id)
 	n.One(valuesRequest(n, id, "a=1 b=1 c=1 a=2 c"))
-	failJobs(n, id, 0, 5)
+	queuetest.FailJobs(n, id, 0, 5)
 	r.want("newer value at offset 3", "b=1 a=1")
 	r.want("newer value at offset 4", "c=1")
 	r.want("", "b=1")
 	r.want("", "d=1 d=2", "d=3")
 	r.failed++
 	r.want("unfinished job at offset 8", "d=4")
-	failJobs(n, id, 5, 9)
+	queuetest.FailJobs(n, id, 5, 9)
 	r.want("", "d=4")
 	r.failed--
 	r.want("newer value at offset 9", "d=3")
@@ -153,11 +154,11 @@ func TestAReplayDoesNotReplaceANewerValue(t *testing.T) {
 func TestAReplayDoesNotReplaceAnotherGroupsJob(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "cleanup.policy", "compact")
 	r := newReplayer(n, id)
-	failJobs(n, id, 0, 0)
+	queuetest.FailJobs(n, id, 0, 0)
 	n.One(valuesRequest(n, id, "a=1"))
 	r.headers[0].Value = []byte("other")
 	r.want(`group "g" has finished`, "a=1")
-	failJobs(n, id, 0, 1)
+	queuetest.FailJobs(n, id, 0, 1)
 	r.want("", "a=1")
 }
 
@@ -169,13 +170,13 @@ func TestAReplayDoesNotReplaceAHiddenGroupsJob(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "cleanup.policy", "compact")
 	r := newReplayer(n, id)
 	n.One(valuesRequest(n, id, "dead=1 done=1 waiting=1"))
-	failJobs(n, id, 0, 2, 0)
+	queuetest.FailJobs(n, id, 0, 2, 0)
 	r.headers[0].Value = []byte("other")
 	r.checks = mail.Replay{Marked: true, KeysFrom: 3, Groups: seesOnly("other")}
 	r.want("unfinished job at offset 0", "dead=1")
 	r.want("a group that you may not see", "waiting=1")
 	r.want("", "done=2") // the client has decided which value is newer
-	failJobs(n, id, 2, 3)
+	queuetest.FailJobs(n, id, 2, 3)
 	r.want("", "waiting=1")
 }
 
@@ -183,7 +184,7 @@ func TestAReplayDoesNotReplaceAHiddenGroupsJob(t *testing.T) {
 func TestAReplayMayReplaceTheJobsThatItsClientHasChecked(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "cleanup.policy", "compact")
 	r := newReplayer(n, id)
-	failJobs(n, id, 0, 0)
+	queuetest.FailJobs(n, id, 0, 0)
 	r.want("", "a=1")
 	r.checks = mail.Replay{Marked: true, KeysFrom: 1, Groups: seesOnly("other")}
 	r.want("", "a=2")

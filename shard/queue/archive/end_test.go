@@ -1,4 +1,4 @@
-package queue_test
+package archive_test
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -21,25 +22,16 @@ func offsetsIn(base, next int64) (offsets []int64) {
 	return offsets
 }
 
-func tryRequeue(w *shardtest.Worker, base, next int64) proto.SettledResult {
-	w.N.T.Helper()
-	results, err := w.TrySettle(shardtest.Outcome(proto.SettlementRequeue, 0, base, next))
-	if err != nil {
-		w.N.T.Fatal(err)
-	}
-	return results[0]
-}
-
 func TestARequeueStopsBeforeRetentionWouldDeleteJobs(t *testing.T) {
 	for _, policy := range []string{"keep", "reject-producers"} {
 		const jobs = 80
 		n, id := shardtest.NewQueue(t, 0, "retention.ms", "10s", "retention.unfinished", policy)
 		shardtest.ProduceN(n, id, jobs, 1, 50_000)
-		w := failJobs(n, id, 0, jobs, offsetsIn(0, jobs)...)
+		w := queuetest.FailJobs(n, id, 0, jobs, offsetsIn(0, jobs)...)
 		passSlowly(n, 2*time.Minute)
-		alterTopic(n, "retention.bytes", "1MiB")
+		queuetest.AlterTopic(n, "retention.bytes", "1MiB")
 		for done := int64(0); done < jobs; {
-			r := tryRequeue(w, 0, jobs)
+			r := queuetest.TryRequeue(w, 0, jobs)
 			next := done + int64(r.Settled)
 			if passSlowly(n, 2*time.Minute); n.Alerts[port.LossOfJobs] > 0 {
 				t.Fatalf("%s: retention has deleted %d jobs", policy, n.Alerts[port.LossOfJobs])
@@ -47,7 +39,7 @@ func TestARequeueStopsBeforeRetentionWouldDeleteJobs(t *testing.T) {
 			if next < jobs && (r.Settled < 10 || r.Error.Code != proto.CodeStorageFull || r.Error.Limit != 1<<20) {
 				t.Fatalf("%s: got %+v, want at least 10 jobs and then a full queue", policy, r)
 			}
-			failJobs(n, id, jobs+done, jobs+next)
+			queuetest.FailJobs(n, id, jobs+done, jobs+next)
 			if d := w.Describe(); d.Ready != 0 || int64(d.Dead) != jobs-next || next < jobs && d.Blockers[0].Offset != next {
 				t.Fatalf("%s: got %+v, want the jobs from %d on to be dead", policy, d, next)
 			}
@@ -82,9 +74,9 @@ func archivedValues(t *testing.T, values string) (*shardtest.Node, core.Partitio
 	n, id := shardtest.NewQueue(t, 0, "retention.ms", "1m", "cleanup.policy", "compact,delete")
 	jobs := int64(len(strings.Fields(values)))
 	n.One(valuesRequest(n, id, values))
-	w := failJobs(n, id, 0, jobs, offsetsIn(0, jobs)...)
+	w := queuetest.FailJobs(n, id, 0, jobs, offsetsIn(0, jobs)...)
 	passSlowly(n, 3*time.Minute)
-	wantLogStart(n, id, "past the retention", core.Offset(jobs))
+	queuetest.WantLogStart(n, id, "past the retention", core.Offset(jobs))
 	return n, id, w
 }
 
@@ -104,8 +96,8 @@ func TestARequeueDoesNotReplaceANewerValue(t *testing.T) {
 	n.One(valuesRequest(n, id, "a=2"))
 	shardtest.ProduceN(n, id, 10, 1, 100_000)
 	n.One(valuesRequest(n, id, "c"))
-	failJobs(n, id, 5, 17)
-	r := tryRequeue(w, 0, 5)
+	queuetest.FailJobs(n, id, 5, 17)
+	r := queuetest.TryRequeue(w, 0, 5)
 	if got := valuesFrom(n, id, 17); got != "b=1 d=1 d=2" || r.Settled != 3 || r.Error.Code != proto.CodeInvalidRequest ||
 		!strings.Contains(r.Error.Text, "skipped 2 ") {
 		t.Errorf("requeued %q with the result %+v, want a and c to be skipped", got, r)
@@ -115,12 +107,12 @@ func TestARequeueDoesNotReplaceANewerValue(t *testing.T) {
 
 func TestARequeueDoesNotReplaceAJobThatWasRequeuedBefore(t *testing.T) {
 	n, id, w := archivedValues(t, "a=1 a=2 a=2")
-	endDead(w, proto.SettlementRequeue, 1, 2, 1)
-	if r := tryRequeue(w, 0, 3); r.Settled != 0 {
+	queuetest.EndDead(w, proto.SettlementRequeue, 1, 2, 1)
+	if r := queuetest.TryRequeue(w, 0, 3); r.Settled != 0 {
 		t.Fatalf("got %+v, want the waiting job to keep the others dead", r)
 	}
-	failJobs(n, id, 3, 4)
-	tryRequeue(w, 0, 3)
+	queuetest.FailJobs(n, id, 3, 4)
+	queuetest.TryRequeue(w, 0, 3)
 	wantDead(w, 0)
 }
 
@@ -130,12 +122,12 @@ func TestARequeueReplacesAnOlderJobDespiteItsAppendTime(t *testing.T) {
 		n.One(valuesRequest(n, id, value))
 		n.Clock.Advance(time.Second)
 	}
-	w := failJobs(n, id, 0, 3, 0, 1, 2)
+	w := queuetest.FailJobs(n, id, 0, 3, 0, 1, 2)
 	passSlowly(n, 3*time.Minute)
-	wantLogStart(n, id, "past the retention", 3)
-	endDead(w, proto.SettlementRequeue, 1, 2, 1)
-	failJobs(n, id, 3, 4)
-	tryRequeue(w, 0, 3)
+	queuetest.WantLogStart(n, id, "past the retention", 3)
+	queuetest.EndDead(w, proto.SettlementRequeue, 1, 2, 1)
+	queuetest.FailJobs(n, id, 3, 4)
+	queuetest.TryRequeue(w, 0, 3)
 	wantDead(w, 0)
 }
 
@@ -199,7 +191,7 @@ func TestAMoveBetweenShardsDoesNotInterruptARequeue(t *testing.T) {
 	n := shardtest.New(t, 2)
 	id := n.Create("jobs", 1, "retention.ms", "10s").Partitions[0].ID
 	shardtest.ProduceN(n, id, jobs, 1, 50_000)
-	w := failJobs(n, id, 0, jobs, offsetsIn(0, jobs)...)
+	w := queuetest.FailJobs(n, id, 0, jobs, offsetsIn(0, jobs)...)
 	passSlowly(n, 2*time.Minute)
 	n.AllowMoves()
 	owner := n.Owner(id)
@@ -237,7 +229,7 @@ func TestAMoveBetweenShardsDoesNotInterruptARequeue(t *testing.T) {
 func TestArchivedJobsExpireIfTheTopicDeletesUnfinishedJobs(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB")
 	shardtest.ProduceN(n, id, 16, 1, 50_000)
-	w := failJobs(n, id, 0, 16, 0, 1, 2)
+	w := queuetest.FailJobs(n, id, 0, 16, 0, 1, 2)
 	passSlowly(n, time.Minute)
 	trim := func(before core.Offset) {
 		n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: before})
@@ -245,21 +237,21 @@ func TestArchivedJobsExpireIfTheTopicDeletesUnfinishedJobs(t *testing.T) {
 	}
 	trim(1)
 	wantDead(w, 0, 1, 2)
-	alterTopic(n, "retention.unfinished", "delete")
+	queuetest.AlterTopic(n, "retention.unfinished", "delete")
 	passSlowly(n, time.Minute)
 	wantDead(w, 1, 2)
 	trim(16)
 	wantDead(w)
-	wantLogStart(n, archiveOf(n).Partitions[0].ID, "the archive", 3)
+	queuetest.WantLogStart(n, archiveOf(n).Partitions[0].ID, "the archive", 3)
 }
 
 func TestDeadJobsThatATopicTTLDeletesAreReported(t *testing.T) {
 	for policy, want := range map[string]uint64{"keep": 2, "delete": 0} {
 		n, id := shardtest.NewQueue(t, 10, "message.ttl.ms", "1m", "retention.unfinished", policy)
-		w := failJobs(n, id, 0, 5, 1, 3)
+		w := queuetest.FailJobs(n, id, 0, 5, 1, 3)
 		passSlowly(n, 5*time.Minute)
-		if wantDead(w); n.Alerts[port.LossOfJobs] != want || queueMetrics(n, id).Expired != 5 {
-			t.Errorf("%s: got %v and %+v, want %d lost jobs and 5 expired ones", policy, n.Alerts, queueMetrics(n, id), want)
+		if wantDead(w); n.Alerts[port.LossOfJobs] != want || queuetest.QueueMetrics(n, id).Expired != 5 {
+			t.Errorf("%s: got %v and %+v, want %d lost jobs and 5 expired ones", policy, n.Alerts, queuetest.QueueMetrics(n, id), want)
 		}
 	}
 }
@@ -268,8 +260,8 @@ func TestArchivedJobsExpireOnlyOnceTheUpgradeIsFinalized(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "the test replaces the broker's view")
 	n, id, w := archivedValues(t, "a=1 b=1")
 	view := n.Owner(id).Ports.View
-	n.Owner(id).Ports.View = func() core.View { return olderView{n.View, core.LevelOperations} }
-	alterTopic(n, "retention.unfinished", "delete")
+	n.Owner(id).Ports.View = func() core.View { return queuetest.OlderView(n.View, core.LevelOperations) }
+	queuetest.AlterTopic(n, "retention.unfinished", "delete")
 	passSlowly(n, time.Minute)
 	wantDead(w, 0, 1)
 	n.Owner(id).Ports.View = view

@@ -1,4 +1,4 @@
-package queue
+package archive
 
 import (
 	"github.com/pulsemq/pulsemq/core"
@@ -6,6 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/expiry"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
 // inlineScanBytesMax is how much of the log's end is decoded on the shard, so that a scan can catch up
@@ -14,21 +16,21 @@ const inlineScanBytesMax = 64 << 10
 
 // keyScan is a part of an archiver's task. It reads the log to find the newest values of some keys.
 type keyScan struct {
-	archiver   *archiver
-	partition  *Partition
+	archiver   *Archiver
+	partition  *port.Partition
 	owner      keyScanOwner
 	values     map[uint64]keyValue // by the key's hash, as of next
 	next       core.Offset
 	target     core.Offset // the end of the log when the scan began
 	progressed int64       // when it last came closer to target; monotonic
-	stepping   bool        // a read that ends now is a part of runKeyScans
+	stepping   bool        // a read that ends now is a part of RunKeyScans
 	read       segment.Read
 	timer      port.Timer
 }
 
 // keyScanOwner is the check that needs the values.
 type keyScanOwner interface {
-	// caughtUp is called in runKeyScans, when the scan has reached the end of the log.
+	// caughtUp is called in RunKeyScans, when the scan has reached the end of the log.
 	caughtUp()
 	// overdue returns an error if the scan has taken too long, which ends the task.
 	overdue() *proto.Error
@@ -58,46 +60,46 @@ func fieldHash(field []byte) uint64 {
 	if field == nil {
 		return 0
 	}
-	return keyHash(field)
+	return window.KeyHash(field)
 }
 
 // valueOf describes a record of a batch.
 func valueOf(b proto.Batch, r *proto.Record) keyValue {
 	v := keyValue{source: valueProduced, offset: r.Offset, timestamp: r.Timestamp, hash: fieldHash(r.Value),
 		producer: core.ProducerID(b.ProducerID())}
-	if only := replayGroup(b, r); len(only) > 0 {
-		v.source, v.group = valueReplayed, keyHash(only)
+	if only := deadletter.ReplayGroup(b, r); len(only) > 0 {
+		v.source, v.group = valueReplayed, window.KeyHash(only)
 	}
 	return v
 }
 
-func (c *keyScan) init(a *archiver, owner keyScanOwner) {
+func (c *keyScan) init(a *Archiver, owner keyScanOwner) {
 	c.archiver, c.partition, c.owner, c.values = a, a.partition, owner, map[uint64]keyValue{}
 }
 
 // begin reads from next to the end of the log.
 func (c *keyScan) begin() {
-	c.target, c.progressed = c.partition.Replica.LogEndOffset(), c.partition.shard.Now
+	c.target, c.progressed = c.partition.Replica.LogEndOffset(), c.partition.Shard.Now
 	c.schedule()
 }
 
 // schedule has the shard continue the scan.
 func (c *keyScan) schedule() {
-	m := c.partition.shard
-	m.keyScans = append(m.keyScans, c)
-	m.Wheel.Arm(&c.timer, c, m.Now+int64(archivePause))
+	m := c.partition.Shard
+	c.archiver.shared.keyScans = append(c.archiver.shared.keyScans, c)
+	m.Wheel.Arm(&c.timer, c, m.Now+int64(busyPause))
 }
 
 // Expire does nothing. The timer only makes sure that the shard takes another turn.
 func (c *keyScan) Expire() {}
 
-// runKeyScans continues the scheduled scans. It runs after the turn's requests and before the shard's messages
+// RunKeyScans continues the scheduled scans. It runs after the turn's requests and before the shard's messages
 // to itself, so no producer comes between a scan's last read and its append.
-func (m *Shard) runKeyScans() {
-	scans := m.keyScans
-	m.keyScans = nil
+func (s *Shard) RunKeyScans() {
+	scans := s.keyScans
+	s.keyScans = nil
 	for _, c := range scans {
-		if m.Wheel.Disarm(&c.timer); c.archiver.continues(nil) {
+		if c.partition.Shard.Wheel.Disarm(&c.timer); c.archiver.continues(nil) {
 			c.step()
 		}
 	}
@@ -111,11 +113,11 @@ func (c *keyScan) step() {
 	case c.next >= p.Replica.LogEndOffset():
 		c.owner.caughtUp()
 	case !a.continues(c.owner.overdue()):
-	case a.download.Waiting(), !p.shard.HasReadMemory(queueGrantBytes), undecided && !p.Replica.TryCloseFrame(p.shard.Now):
+	case a.download.Waiting(), !p.Shard.HasReadMemory(readBytesMax), undecided && !p.Replica.TryCloseFrame(p.Shard.Now):
 		c.schedule()
 	default:
-		p.shard.Memory.Responses += queueGrantBytes
-		c.read = segment.Read{Offset: c.next, Limit: p.StableOffset(), BytesMax: queueGrantBytes, Owner: c, Internal: true}
+		p.Shard.Memory.Responses += readBytesMax
+		c.read = segment.Read{Offset: c.next, Limit: p.StableOffset(), BytesMax: readBytesMax, Owner: c, Internal: true}
 		if undecided { // these messages count, because they may still be committed
 			c.read.Limit, c.read.Uncommitted = p.Replica.LogEndOffset(), true
 		}
@@ -144,8 +146,8 @@ func (c *keyScan) ReadDone(r *segment.Read) {
 		}
 		c.endRead(r.Next, c.scan(), then)
 		return
-	case p.shard.Ports.Workers.Submit(&workerStep{run: func() { err = c.scan() },
-		done: func() { c.endRead(r.Next, err, c.schedule) }}):
+	case p.Shard.Ports.Workers.Submit(&port.WorkerStep{Work: func() { err = c.scan() },
+		Then: func() { c.endRead(r.Next, err, c.schedule) }}):
 		return
 	}
 	c.endRead(c.next, err, c.schedule)
@@ -153,12 +155,12 @@ func (c *keyScan) ReadDone(r *segment.Read) {
 
 // endRead frees the read, which has covered the log up to next.
 func (c *keyScan) endRead(next core.Offset, err *proto.Error, then func()) {
-	m := c.partition.shard
+	m := c.partition.Shard
 	if c.next < min(next, c.target) {
 		c.progressed = m.Now
 	}
 	c.read.Release()
-	m.Memory.Responses -= queueGrantBytes
+	m.Memory.Responses -= readBytesMax
 	if c.next = next; c.archiver.continues(err) {
 		then()
 	}

@@ -1,4 +1,4 @@
-package queue
+package archive
 
 import (
 	"bytes"
@@ -7,21 +7,22 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// archivedJob is a dead job in the archive.
-type archivedJob struct {
+// Job is a dead job in the archive.
+type Job struct {
 	deadletter.Provenance
-	at int64 // its offset in the archive
+	Position int64 // its offset in the archive
 
 	key, value uint64 // hashes; 0 if the field is null, or the page has no hashes
 	superseded bool   // it must not be requeued; see keyCheck
 }
 
-// archivePage is a group's jobs in the archive offsets [from, to).
-type archivePage struct {
+// jobPage is a group's jobs in the archive offsets [from, to).
+type jobPage struct {
 	group    string
 	from, to int64        // decode lowers to if the page is full
 	requeue  window.Range // the original offsets of the jobs to put in batch, as new messages
@@ -29,13 +30,13 @@ type archivePage struct {
 	compress bool         // batch gets the codec that its first job is stored with
 	hashes   bool         // the jobs in batch get the hashes of their keys and values
 
-	jobs  []archivedJob
+	jobs  []Job
 	batch proto.Batch // nil if it would be empty
 	bytes int         // read from the archive
 }
 
 // read is a step that fills a page.
-func (a *archiver) read(page *archivePage, next func()) {
+func (a *Archiver) read(page *jobPage, next func()) {
 	request := mail.Message{Kind: mail.MessageReadArchive, Body: binary.BigEndian.AppendUint64(nil, uint64(page.from))}
 	a.ask(request, func(response *mail.Message) {
 		batches := bytes.Clone(response.Body)
@@ -45,23 +46,23 @@ func (a *archiver) read(page *archivePage, next func()) {
 }
 
 // decode is a step that fills a page from batches.
-func (a *archiver) decode(page *archivePage, batches []byte, next func()) {
+func (a *Archiver) decode(page *jobPage, batches []byte, next func()) {
 	var failure *proto.Error
-	if !a.partition.shard.Ports.Workers.Submit(&workerStep{run: func() {
+	if !a.partition.Shard.Ports.Workers.Submit(&port.WorkerStep{Work: func() {
 		if err := page.decode(batches); err != nil {
 			failure = proto.CodeCorruptRecord.Errorf("archived dead jobs cannot be decoded: %v", err)
 		}
-	}, done: func() {
+	}, Then: func() {
 		if a.continues(failure) {
 			next()
 		}
 	}}) {
-		a.finish(errArchiveBusy)
+		a.finish(errBusy)
 	}
 }
 
 // decode runs on a worker goroutine.
-func (p *archivePage) decode(batches []byte) (err error) {
+func (p *jobPage) decode(batches []byte) (err error) {
 	var builder proto.BatchBuilder
 	builder.Reset(proto.CodecNone)
 	if !p.export {
@@ -79,7 +80,7 @@ func (p *archivePage) decode(batches []byte) (err error) {
 	return err
 }
 
-func (p *archivePage) decodeBatch(batch proto.Batch, builder *proto.BatchBuilder) error {
+func (p *jobPage) decodeBatch(batch proto.Batch, builder *proto.BatchBuilder) error {
 	if err := batch.ValidateCRC(); err != nil {
 		return err
 	}
@@ -96,7 +97,7 @@ func (p *archivePage) decodeBatch(batch proto.Batch, builder *proto.BatchBuilder
 		if r.Offset < p.from || job.Group != p.group {
 			continue
 		}
-		found := archivedJob{Provenance: job, at: r.Offset}
+		found := Job{Provenance: job, Position: r.Offset}
 		if p.export || p.requeue.Base <= job.Offset && job.Offset < p.requeue.Next {
 			message := *r
 			if !p.export {
@@ -105,7 +106,7 @@ func (p *archivePage) decodeBatch(batch proto.Batch, builder *proto.BatchBuilder
 			if p.compress && builder.Count() == 0 {
 				builder.Reset(batch.Codec())
 			}
-			if builder.Count() > 0 && builder.BytesWith(&message) > queueGrantBytes {
+			if builder.Count() > 0 && builder.BytesWith(&message) > readBytesMax {
 				p.to = r.Offset
 				break
 			}

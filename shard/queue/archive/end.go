@@ -1,4 +1,4 @@
-package queue
+package archive
 
 import (
 	"math"
@@ -10,11 +10,11 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// archiveEnd is a task that requeues or discards the archived jobs in one range of a SETTLE. It continues
+// EndTask is a task that requeues or discards the archived jobs in one range of a SETTLE. It continues
 // if the request times out.
-type archiveEnd struct {
-	*archiver
-	queue   *queueGroup
+type EndTask struct {
+	*Archiver
+	group   Group
 	jobs    window.Range // original offsets
 	requeue bool
 	result  *proto.SettledResult
@@ -26,62 +26,50 @@ type archiveEnd struct {
 	kept window.ArchiveSpan // the part of span that has been read
 }
 
-// planEnd returns the task for a range's archived jobs, or nil if it can't have any.
-func (q *queueGroup) planEnd(r *proto.SettledRange, result *proto.SettledResult) *archiveEnd {
-	if r.Outcome != proto.SettlementRequeue && r.Outcome != proto.SettlementDiscard {
-		return nil
-	}
-	if _, found := q.spans().Find(r.BaseOffset, r.NextOffset); !found && !q.archiving {
-		return nil
-	}
-	return &archiveEnd{archiver: q.partition.archive(), queue: q, result: result,
-		jobs:    window.Range{Base: r.BaseOffset, Next: min(r.NextOffset, q.high())},
+// PlanEnd returns the task that requeues or discards a group's archived jobs in a range. The task adds their number
+// to result.Settled.
+func (a *Archiver) PlanEnd(q Group, r *proto.SettledRange, result *proto.SettledResult) *EndTask {
+	return &EndTask{Archiver: a, group: q, result: result,
+		jobs:    window.Range{Base: r.BaseOffset, Next: min(r.NextOffset, q.High())},
 		requeue: r.Outcome == proto.SettlementRequeue}
 }
 
-// discardsArchived reports whether the topic's settings delete archived jobs with their messages.
+// Run queues the task. After a CORRUPT_RECORD error, another Run continues with the next span.
+func (t *EndTask) Run(done func(*proto.Error)) { t.add(t.group, t.nextSpan, done) }
+
+// StoppedBy reports whether an error from Run means that the partition has stopped.
+func (t *EndTask) StoppedBy(err *proto.Error) bool { return err != nil && err == t.stopped }
+
+// Result returns the result that PlanEnd was given.
+func (t *EndTask) Result() *proto.SettledResult { return t.result }
+
+// FollowsRetention reports whether the topic's settings delete archived jobs with their messages.
 // Release 0.5 kept these jobs, so they stay while the upgrade can be rolled back.
-func (p *Partition) discardsArchived() bool {
-	return p.Topic.Config.RetentionUnfinished == core.UnfinishedDelete && p.shard.levelEnabled(core.LevelRecovery)
+func FollowsRetention(c *core.TopicConfig, host Host) bool {
+	return c.RetentionUnfinished == core.UnfinishedDelete && levelEnabled(host, core.LevelRecovery)
 }
 
-// expiresArchived is like discardsArchived, except that a mirror follows its source.
-func (p *Partition) expiresArchived() bool { return p.discardsArchived() && !p.Topic.Config.Mirror }
+// expiresJobs is like FollowsRetention, except that a mirror follows its source.
+func (a *Archiver) expiresJobs() bool {
+	c := &a.partition.Topic.Config
+	return FollowsRetention(c, a.host) && !c.Mirror
+}
 
 // planExpiry returns the task that discards the archived jobs that retention has passed, or nil.
-func (q *queueGroup) planExpiry() *archiveEnd {
-	p := q.partition
-	if !p.expiresArchived() {
+func (a *Archiver) planExpiry(q Group) *EndTask {
+	if !a.expiresJobs() {
 		return nil
 	}
-	passed := window.Range{Next: int64(p.Replica.LogStartOffset())}
-	if _, found := q.spans().Find(passed.Base, passed.Next); !found {
+	passed := window.Range{Next: int64(a.partition.Replica.LogStartOffset())}
+	if _, found := q.Spans().Find(passed.Base, passed.Next); !found {
 		return nil
 	}
-	return &archiveEnd{archiver: p.archive(), queue: q, jobs: passed, result: new(proto.SettledResult)}
-}
-
-// endArchived runs the request's next task. A corrupt span doesn't keep it from the later ones.
-func (st *settlement) endArchived() {
-	t := st.archived[0]
-	t.add(t.queue, t.nextSpan, func(err *proto.Error) {
-		if err != nil && err == t.stopped {
-			st.fail(err)
-			return
-		}
-		if err != nil {
-			t.result.Error = *err
-		}
-		if err == nil || err.Code != proto.CodeCorruptRecord {
-			st.archived = st.archived[1:]
-		}
-		st.stored(false)
-	})
+	return &EndTask{Archiver: a, group: q, jobs: passed, result: new(proto.SettledResult)}
 }
 
 // nextSpan starts on the next span that may have some of the jobs.
-func (t *archiveEnd) nextSpan() {
-	span, found := t.queue.spans().From(t.span.To).Find(t.jobs.Base, t.jobs.Next)
+func (t *EndTask) nextSpan() {
+	span, found := t.group.Spans().From(t.span.To).Find(t.jobs.Base, t.jobs.Next)
 	if !found {
 		t.finish(t.skippedError())
 		return
@@ -94,8 +82,8 @@ func (t *archiveEnd) nextSpan() {
 	}
 }
 
-func (t *archiveEnd) nextPage() {
-	page := &archivePage{group: t.queue.name, from: t.kept.To, to: t.span.To}
+func (t *EndTask) nextPage() {
+	page := &jobPage{group: t.group.Name(), from: t.kept.To, to: t.span.To}
 	if t.requeue {
 		page.requeue, page.hashes = t.jobs, t.partition.Topic.Config.Cleanup.Compacts()
 	}
@@ -109,13 +97,13 @@ func (t *archiveEnd) nextPage() {
 }
 
 // selects reports whether a job is in the task's range.
-func (t *archiveEnd) selects(job *archivedJob) bool {
+func (t *EndTask) selects(job *Job) bool {
 	return t.jobs.Base <= job.Offset && job.Offset < t.jobs.Next
 }
 
 // endPage removes a page's jobs from the span. The batch of requeued jobs is stored in the topic first, so
 // that a crash loses none. It must get the offset at, unless that is -1.
-func (t *archiveEnd) endPage(page *archivePage, batch proto.Batch, at int64) {
+func (t *EndTask) endPage(page *jobPage, batch proto.Batch, at int64) {
 	kept, skipped := t.kept, t.skipped
 	parts, ended := t.split(page)
 	rest := t.span
@@ -130,7 +118,7 @@ func (t *archiveEnd) endPage(page *archivePage, batch proto.Batch, at int64) {
 			ended.Next = t.span.Next
 		}
 		rest, next = t.kept, func() {
-			t.queue.reportLostArchive(lost)
+			t.reportLost(t.group, lost)
 			t.nextSpan()
 		}
 	}
@@ -140,12 +128,12 @@ func (t *archiveEnd) endPage(page *archivePage, batch proto.Batch, at int64) {
 	switch p := t.partition; {
 	case rest == t.span:
 		next()
-	case !t.hasRoom(t.queue, (len(parts)-1)*window.ArchiveSpanBytes):
+	case !t.hasRoom(t.group, (len(parts)-1)*window.ArchiveSpanBytes):
 	case batch == nil:
 		t.replace(parts, ended, next)
-	case t.continues(p.checkRequeueRoom(batch)):
+	case t.continues(t.host.CheckRequeueRoom(batch)):
 		t.planRequeue(t.number(batch), parts, ended)
-		request := mail.Message{Kind: mail.MessageRequeue, To: p.shard.Address(), Partition: p.ID, Batch: batch}
+		request := mail.Message{Kind: mail.MessageRequeue, To: p.Shard.Address(), Partition: p.ID, Batch: batch}
 		request.SetExpectedLogEnd(core.Offset(at))
 		t.call.send(request, func(response *mail.Message) {
 			if response.Records == 0 { // other messages came first
@@ -163,15 +151,15 @@ func (t *archiveEnd) endPage(page *archivePage, batch proto.Batch, at int64) {
 
 // planRequeue logs what replace will do once a numbered batch is stored, so that a crash between the two leaves no job
 // both requeued and dead. Nothing waits for the entry, because the batch commits after it.
-func (t *archiveEnd) planRequeue(batch proto.Batch, parts window.ArchiveSpans, ended window.ArchiveSpan) {
-	if t.partition.shard.levelEnabled(core.LevelIntegrity) {
+func (t *EndTask) planRequeue(batch proto.Batch, parts window.ArchiveSpans, ended window.ArchiveSpan) {
+	if levelEnabled(t.host, core.LevelIntegrity) {
 		op, header := window.ReplaceSpans(t.span.From, t.span.To, ended.Next, parts), port.HeaderOf(batch)
-		t.queue.storeAtomically([]window.Op{op.OnceStored(header.Producer, header.Sequence)}, 0, func(*proto.Error) {})
+		t.group.StoreAtomically([]window.Op{op.OnceStored(header.Producer, header.Sequence)}, 0, func(*proto.Error) {})
 	}
 }
 
 // skippedError reports the jobs that were not requeued because of their keys. It returns nil if there are none.
-func (t *archiveEnd) skippedError() *proto.Error {
+func (t *EndTask) skippedError() *proto.Error {
 	if t.skipped.Jobs == 0 {
 		return nil
 	}
@@ -181,7 +169,7 @@ func (t *archiveEnd) skippedError() *proto.Error {
 
 // split moves t.kept through a page. It returns the parts that are left before the jobs that end, and a
 // summary of those jobs.
-func (t *archiveEnd) split(page *archivePage) (parts window.ArchiveSpans, ended window.ArchiveSpan) {
+func (t *EndTask) split(page *jobPage) (parts window.ArchiveSpans, ended window.ArchiveSpan) {
 	for _, job := range page.jobs {
 		if job.superseded {
 			t.skipped.Add(job.Offset)
@@ -190,10 +178,10 @@ func (t *archiveEnd) split(page *archivePage) (parts window.ArchiveSpans, ended 
 			t.kept.Add(job.Offset)
 			continue
 		}
-		if t.kept.To = job.at; t.kept.Jobs > 0 {
+		if t.kept.To = job.Position; t.kept.Jobs > 0 {
 			parts = append(parts, t.kept)
 		}
-		t.kept = window.ArchiveSpan{From: job.at + 1}
+		t.kept = window.ArchiveSpan{From: job.Position + 1}
 		ended.Add(job.Offset)
 	}
 	t.kept.To = page.to
@@ -201,13 +189,13 @@ func (t *archiveEnd) split(page *archivePage) (parts window.ArchiveSpans, ended 
 }
 
 // replace is a step that replaces t.span with what is left of it.
-func (t *archiveEnd) replace(parts window.ArchiveSpans, ended window.ArchiveSpan, next func()) {
+func (t *EndTask) replace(parts window.ArchiveSpans, ended window.ArchiveSpan, next func()) {
 	t.clean.Base, t.spansEnd = t.clean.Next, max(t.spansEnd, t.span.To)
 	op := window.ReplaceSpans(t.span.From, t.span.To, ended.Next, parts)
-	t.store(t.queue, []window.Op{op}, len(parts)-1, func() {
+	t.store(t.group, []window.Op{op}, len(parts)-1, func() {
 		t.result.Settled = uint32(min(int64(t.result.Settled)+ended.Jobs, math.MaxUint32))
-		if t.surveyLater(); ended.Next > 0 {
-			t.queue.listed.remove(ended.Base, ended.Next)
+		if t.SurveyLater(); ended.Next > 0 {
+			t.group.State().listed.remove(ended.Base, ended.Next)
 		}
 		next()
 	})

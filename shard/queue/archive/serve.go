@@ -1,4 +1,4 @@
-package queue
+package archive
 
 import (
 	"bytes"
@@ -12,16 +12,17 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// archiveRequest is a request that a partition of a core.ArchiveTopic is handling.
-type archiveRequest struct {
-	partition *Partition
+// servedRequest is a request that a partition of a core.ArchiveTopic is handling.
+type servedRequest struct {
+	partition *port.Partition
+	host      Host
 	caller    port.Caller
 	read      segment.Read
 }
 
-// serveArchive handles mail.MessageReadArchive and mail.MessageTrimArchive.
-func (p *Partition) serveArchive(m *mail.Message) {
-	r := &archiveRequest{partition: p, caller: port.CallerOf(m)}
+// Serve handles mail.MessageReadArchive and mail.MessageTrimArchive.
+func Serve(p *port.Partition, host Host, m *mail.Message) {
+	r := &servedRequest{partition: p, host: host, caller: port.CallerOf(m)}
 	if len(m.Body) != 8 || !core.IsArchiveTopic(p.Topic.Name) {
 		r.respond(mail.Message{Code: proto.CodeInvalidRequest})
 		return
@@ -32,17 +33,17 @@ func (p *Partition) serveArchive(m *mail.Message) {
 	case offset >= p.Replica.LogEndOffset() && p.Confirmations.Len() == 0:
 		// The caller will conclude that its jobs are lost, so a deposed leader must not respond.
 		p.Confirm(0, r)
-	case offset >= p.StableOffset(), !p.shard.HasReadMemory(queueGrantBytes):
+	case offset >= p.StableOffset(), !p.Shard.HasReadMemory(readBytesMax):
 		r.respond(mail.Message{Code: proto.CodeOverloaded})
 	default:
-		p.shard.Memory.Responses += queueGrantBytes
-		r.read = segment.Read{Offset: offset, Limit: p.StableOffset(), BytesMax: queueGrantBytes,
-			RecordsMax: archiveRecordsMax, Owner: r, Internal: true}
+		p.Shard.Memory.Responses += readBytesMax
+		r.read = segment.Read{Offset: offset, Limit: p.StableOffset(), BytesMax: readBytesMax,
+			RecordsMax: recordsMax, Owner: r, Internal: true}
 		p.Read(&r.read)
 	}
 }
 
-func (r *archiveRequest) trim(before core.Offset) {
+func (r *servedRequest) trim(before core.Offset) {
 	p := r.partition
 	if p.Replica.LogStartOffset() < before && before <= p.StableOffset() {
 		if _, err := p.Replica.MoveLogStart(before); err != nil {
@@ -57,10 +58,10 @@ func (r *archiveRequest) trim(before core.Offset) {
 }
 
 // ReadDone responds with the batches.
-func (r *archiveRequest) ReadDone(read *segment.Read) {
+func (r *servedRequest) ReadDone(read *segment.Read) {
 	switch p, d := r.partition, port.PendingDownload(read.Err); {
 	case d != nil && !p.Retired:
-		a := p.archive()
+		a := r.host.Archiver()
 		a.download.Await(d, a) // keeps the download going until the caller asks again
 		r.respond(mail.Message{Code: proto.CodeOverloaded})
 	case read.Err != nil:
@@ -73,21 +74,21 @@ func (r *archiveRequest) ReadDone(read *segment.Read) {
 		r.respond(response)
 	}
 	read.Release()
-	r.partition.shard.Memory.Responses -= queueGrantBytes
+	r.partition.Shard.Memory.Responses -= readBytesMax
 }
 
 // Committed responds that the archive has no more records.
-func (r *archiveRequest) Committed() {
+func (r *servedRequest) Committed() {
 	var response mail.Message
 	response.SetNextOffset(math.MaxInt64)
 	r.respond(response)
 }
 
 // Failed responds with an error.
-func (r *archiveRequest) Failed(err *proto.Error) {
+func (r *servedRequest) Failed(err *proto.Error) {
 	r.respond(mail.Message{Code: err.Code, Body: []byte(err.Text)})
 }
 
-func (r *archiveRequest) respond(response mail.Message) {
-	r.partition.shard.RespondToRPC(r.caller.From, r.caller.RequestID, response)
+func (r *servedRequest) respond(response mail.Message) {
+	r.partition.Shard.RespondToRPC(r.caller.From, r.caller.RequestID, response)
 }

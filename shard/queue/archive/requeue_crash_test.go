@@ -1,4 +1,4 @@
-package queue_test
+package archive_test
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -24,9 +25,9 @@ func archivePages(t *testing.T, cleanup string) (*shardtest.Node, core.Partition
 	for job := range archivedJobs {
 		n.One(valuesRequest(n, id, fmt.Sprintf("%d=%s", job, strings.Repeat("x", 60_000))))
 	}
-	w := failJobs(n, id, 0, archivedJobs, offsetsIn(0, archivedJobs)...)
+	w := queuetest.FailJobs(n, id, 0, archivedJobs, offsetsIn(0, archivedJobs)...)
 	passSlowly(n, 3*time.Minute)
-	wantLogStart(n, id, "past the retention", archivedJobs)
+	queuetest.WantLogStart(n, id, "past the retention", archivedJobs)
 	return n, id, w
 }
 
@@ -44,7 +45,7 @@ func wantListedOrRequeued(w *shardtest.Worker, id core.PartitionID, when string)
 	n.T.Helper()
 	w.Wait(2 * time.Second)
 	dead := int(w.Describe().Dead)
-	endDead(w, proto.SettlementRequeue, 0, archivedJobs, dead)
+	queuetest.EndDead(w, proto.SettlementRequeue, 0, archivedJobs, dead)
 	var keys []string
 	for _, r := range n.ReadAll(id) {
 		keys = append(keys, string(r.Key))
@@ -144,7 +145,7 @@ func TestARequeueIsPlannedOnlyOnceTheUpgradeIsFinalized(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "the test replaces the broker's view")
 	for level, want := range map[core.Level]bool{core.LevelProgress: false, core.LevelIntegrity: true} {
 		n, id, w := archivePages(t, "delete")
-		n.Owner(id).Ports.View = func() core.View { return olderView{n.View, level} }
+		n.Owner(id).Ports.View = func() core.View { return queuetest.OlderView(n.View, level) }
 		sendRequeue(w, 0, archivedJobs)
 		planned := false
 		for n.Turn() {

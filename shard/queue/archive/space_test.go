@@ -1,4 +1,4 @@
-package queue_test
+package archive_test
 
 import (
 	"testing"
@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -17,11 +18,11 @@ func mixedArchive(t *testing.T) (n *shardtest.Node, id core.PartitionID, w, othe
 	id = n.Create("jobs", 1, "retention.ms", "10s").Partitions[0].ID
 	shardtest.ProduceN(n, id, 1, 30, 10)
 	shardtest.ProduceN(n, id, 20, 1, 100_000)
-	produce(n, id, proto.CodecZstd, "a")
+	queuetest.Produce(n, id, proto.CodecZstd, "a")
 	w, other = n.Worker(id, 1), n.Worker(id, 2)
 	other.Group = "other"
-	failJobsOf(w, 0, 51, offsetsIn(0, 51)...)
-	failJobsOf(other, 0, 51, offsetsIn(0, 30)...)
+	queuetest.FailJobsOf(w, 0, 51, offsetsIn(0, 51)...)
+	queuetest.FailJobsOf(other, 0, 51, offsetsIn(0, 30)...)
 	passSlowly(n, 2*time.Minute)
 	wantArchived(n, 0, 81)
 	return n, id, w, other
@@ -38,15 +39,15 @@ func wantArchived(n *shardtest.Node, start, end core.Offset) {
 
 func TestTheArchiveIsRewrittenOnceMostOfItsBytesAreObsolete(t *testing.T) {
 	n, _, w, other := mixedArchive(t)
-	endDead(w, proto.SettlementDiscard, 30, 33, 3)
+	queuetest.EndDead(w, proto.SettlementDiscard, 30, 33, 3)
 	passSlowly(n, time.Minute)
 	wantArchived(n, 0, 81)
-	endDead(w, proto.SettlementDiscard, 33, 50, 17)
+	queuetest.EndDead(w, proto.SettlementDiscard, 33, 50, 17)
 	passSlowly(n, time.Minute)
 	wantArchived(n, 81, 81+61)
 	wantDead(w, append(offsetsIn(0, 30), 50)...)
 	wantDead(other, offsetsIn(0, 30)...)
-	endDead(w, proto.SettlementRequeue, 0, 51, 31)
+	queuetest.EndDead(w, proto.SettlementRequeue, 0, 51, 31)
 }
 
 func TestOneArchivedJobDoesNotKeepItsSegment(t *testing.T) {
@@ -54,10 +55,10 @@ func TestOneArchivedJobDoesNotKeepItsSegment(t *testing.T) {
 		n := shardtest.New(t, 2)
 		id := n.Create("jobs", 1, "retention.ms", "10s").Partitions[0].ID
 		shardtest.ProduceN(n, id, 30, 1, 130_000)
-		w := failJobs(n, id, 0, 30, offsetsIn(0, 30)...)
+		w := queuetest.FailJobs(n, id, 0, 30, offsetsIn(0, 30)...)
 		passSlowly(n, 2*time.Minute)
 		wantArchived(n, 0, 30)
-		endDead(w, proto.SettlementDiscard, discarded[0], discarded[1], 29)
+		queuetest.EndDead(w, proto.SettlementDiscard, discarded[0], discarded[1], 29)
 		passSlowly(n, 2*time.Minute)
 		archive := archiveOf(n).Partitions[0].ID
 		if r := n.Owner(archive).Parts(archive).Replica; r.TotalBytes() > 1<<20 || r.LogEndOffset() > 32 {
@@ -73,7 +74,7 @@ func TestARewriteOfTheArchiveSurvivesAPowerLossInAnyTurn(t *testing.T) {
 	for turns := 0; turns < 150; turns += 7 {
 		n, _, w, other := mixedArchive(t)
 		archive := archiveOf(n).Partitions[0].ID
-		endDead(w, proto.SettlementDiscard, 30, 50, 20)
+		queuetest.EndDead(w, proto.SettlementDiscard, 30, 50, 20)
 		n.Clock.Advance(11 * time.Second)
 		for range turns {
 			n.Turn()
@@ -95,7 +96,7 @@ func TestARewriteOfTheArchiveSurvivesAPowerLossInAnyTurn(t *testing.T) {
 
 func TestARewriteOfTheArchiveWaitsForABackup(t *testing.T) {
 	n, id, w, _ := mixedArchive(t)
-	endDead(w, proto.SettlementDiscard, 30, 50, 20)
+	queuetest.EndDead(w, proto.SettlementDiscard, 30, 50, 20)
 	jobs := 0
 	for page := (&proto.ExportJobsResponse{More: true}); page.More; passSlowly(n, 20*time.Second) {
 		page = n.One(mail.Request{Kind: mail.RequestCopyJobs, Partition: id, LeaderEpoch: -1,
@@ -113,12 +114,12 @@ func TestARewriteOfTheArchiveWaitsForABackup(t *testing.T) {
 // An open console asks for the first page again and again.
 func TestARewriteOfTheArchiveWaitsForReadersForAtMostAnHour(t *testing.T) {
 	n, id, w, _ := mixedArchive(t)
-	endDead(w, proto.SettlementDiscard, 30, 50, 20)
+	queuetest.EndDead(w, proto.SettlementDiscard, 30, 50, 20)
 	poll := func(d time.Duration) {
 		for range d / (20 * time.Second) {
 			n.One(mail.Request{Kind: mail.RequestCopyJobs, Partition: id, LeaderEpoch: -1,
 				Body: &proto.ExportJobsRequest{Group: "g", Archive: true}})
-			pass(n, 20*time.Second)
+			queuetest.Pass(n, 20*time.Second)
 		}
 	}
 	poll(55 * time.Minute)

@@ -1,4 +1,4 @@
-package queue
+package archive
 
 import (
 	"errors"
@@ -17,72 +17,63 @@ import (
 )
 
 const (
-	// archiveRecordsMax bounds the jobs that are moved or read at a time.
-	archiveRecordsMax = 1024
+	// recordsMax bounds the jobs that are moved or read at a time.
+	recordsMax = 1024
 
-	// archiveBatchBytesMax leaves room for the header of the response that returns the batch.
-	archiveBatchBytesMax = core.BatchBytesMax - 64
+	// readBytesMax bounds the bytes that are read at a time, unless the first batch is larger.
+	readBytesMax = 256 << 10
+
+	// batchBytesMax leaves room for the header of the response that returns the batch.
+	batchBytesMax = core.BatchBytesMax - 64
 
 	// spanBytesMax is about how much of the archive one span covers, and so how much is read to find a job.
 	spanBytesMax = 8 << 20
 )
 
-// deadJobs is what a level has learned about the dead jobs in its window.
-type deadJobs struct {
-	appendTime int64 // of the job at offset; 0 if it is unknown
-	offset     int64
-	stuckBelow int64 // earlier jobs could not be copied
-	stuckUntil int64 // when to try them again; monotonic
-
-	urgentBelow int64 // earlier jobs keep a requeue from getting room
-}
-
-// watchDead is called after the level may have got dead jobs.
-func (v *level) watchDead() {
-	if v.window.Requeueable() == 0 {
-		return
-	}
-	if a := v.queue.partition.archive(); v.crowded() {
+// Watch is called after a level may have got dead jobs. It moves them now if they crowd the window.
+func (a *Archiver) Watch(v Level) {
+	if crowded(v) {
 		a.advance()
 	} else {
-		a.checkAfter(archiveCheckInterval)
+		a.checkAfter(checkInterval)
 	}
 }
 
 // crowded reports whether the window's dead jobs take more room than is left for other jobs.
-func (v *level) crowded() bool { return v.window.Requeueable() > v.capacity() }
+func crowded(v Level) bool { return v.Window().Requeueable() > v.Capacity() }
 
 // fillsQueue reports whether the window's oldest job is halfway to the size at which the topic deletes it or
 // rejects producers.
-func (v *level) fillsQueue() bool {
-	p, c := v.queue.partition, &v.queue.partition.Topic.Config
+func (a *Archiver) fillsQueue(v Level) bool {
+	p, c := a.partition, &a.partition.Topic.Config
 	limited := c.KeepsUnfinished() && c.RetentionBytes != core.SizeUnlimited && c.Cleanup != core.CleanupCompact
 	return (limited || c.RejectsProducers()) && p.Replica.TotalBytesFrom(
-		max(core.Offset(v.window.Start()), p.Replica.LogStartOffset())) >= int64(c.RetentionBytes)/2
+		max(core.Offset(v.Window().Start()), p.Replica.LogStartOffset())) >= int64(c.RetentionBytes)/2
 }
 
-// archiveMove is a task that moves dead jobs from a window to the archive. The jobs stay dead, and can be
+// moveTask is a task that moves dead jobs from a window to the archive. The jobs stay dead, and can be
 // requeued or discarded, until their copies are durable.
-type archiveMove struct {
-	*archiver
-	level  *level
+type moveTask struct {
+	*Archiver
+	group  Group
+	level  Level
 	jobs   []window.RecordInfo
 	urgent bool // the jobs move even if retention.ms has not passed
 	source segment.Read
 }
 
 // nextMove returns the move that is or may be due, or nil.
-func (v *level) nextMove() *archiveMove {
-	p, w, d := v.queue.partition, v.window, &v.dead
+func (a *Archiver) nextMove(q Group, v Level) *moveTask {
+	p, w, d := a.partition, v.Window(), v.State()
 	c := &p.Topic.Config
-	if !w.Sparse || c.Mirror || !p.shard.levelEnabled(core.LevelOperations) {
+	if !w.Sparse || c.Mirror || !levelEnabled(a.host, core.LevelOperations) {
 		return nil
 	}
-	if p.shard.Now >= d.stuckUntil {
+	if p.Shard.Now >= d.stuckUntil {
 		d.stuckBelow = 0
 	}
 	from, next := max(d.stuckBelow, int64(p.Replica.LogStartOffset())), w.High()
-	urgent := c.KeepsUnfinished() && v.crowded() || v.fillsQueue()
+	urgent := c.KeepsUnfinished() && crowded(v) || a.fillsQueue(v)
 	if below := min(next, d.urgentBelow); !urgent && from < below && c.KeepsUnfinished() && w.RequeueableIn(from, below) > 0 {
 		urgent, next = true, below
 	}
@@ -92,49 +83,49 @@ func (v *level) nextMove() *archiveMove {
 		}
 		next = w.Low() // retention can't reach the later jobs anyway
 		first := w.ListRequeueable(from, next, 1)
-		if len(first) == 0 || d.appendTime != 0 && d.offset == first[0].Offset && v.overdue() < 0 {
+		if len(first) == 0 || d.appendTime != 0 && d.offset == first[0].Offset && a.overdue(v) < 0 {
 			return nil
 		}
 	}
-	if jobs := w.ListRequeueable(from, next, archiveRecordsMax); len(jobs) > 0 {
-		return &archiveMove{archiver: p.archive(), level: v, jobs: jobs, urgent: urgent}
+	if jobs := w.ListRequeueable(from, next, recordsMax); len(jobs) > 0 {
+		return &moveTask{Archiver: a, group: q, level: v, jobs: jobs, urgent: urgent}
 	}
 	return nil
 }
 
-// overdue returns how long ago retention.ms passed for the job at v.dead.offset.
-func (v *level) overdue() time.Duration {
-	p := v.queue.partition
-	return time.Duration(max(0, p.shard.Age(v.dead.appendTime))) - p.Topic.Config.RetentionTime
+// overdue returns how long ago retention.ms passed for the job at the offset in the level's state.
+func (a *Archiver) overdue(v Level) time.Duration {
+	p := a.partition
+	return time.Duration(max(0, p.Shard.Age(v.State().appendTime))) - p.Topic.Config.RetentionTime
 }
 
-func (t *archiveMove) begin() {
+func (t *moveTask) begin() {
 	p, first := t.partition, t.jobs[0].Offset
-	if !p.shard.HasReadMemory(queueGrantBytes) {
-		t.finish(errArchiveBusy)
+	if !p.Shard.HasReadMemory(readBytesMax) {
+		t.finish(errBusy)
 		return
 	}
-	p.shard.Memory.Responses += queueGrantBytes
-	t.source = segment.Read{Offset: core.Offset(first), Limit: p.StableOffset(), BytesMax: queueGrantBytes,
+	p.Shard.Memory.Responses += readBytesMax
+	t.source = segment.Read{Offset: core.Offset(first), Limit: p.StableOffset(), BytesMax: readBytesMax,
 		RecordsMax: int(t.jobs[len(t.jobs)-1].Offset + 1 - first), Owner: t, Internal: true}
 	p.Read(&t.source)
 }
 
-// release frees the read, and then works like archiver.continues.
-func (t *archiveMove) release(err *proto.Error) bool {
+// release frees the read, and then works like Archiver.continues.
+func (t *moveTask) release(err *proto.Error) bool {
 	t.source.Release()
-	t.partition.shard.Memory.Responses -= queueGrantBytes
+	t.partition.Shard.Memory.Responses -= readBytesMax
 	return t.continues(err)
 }
 
 // ReadDone copies the jobs that are due.
-func (t *archiveMove) ReadDone(r *segment.Read) {
+func (t *moveTask) ReadDone(r *segment.Read) {
 	switch d := port.PendingDownload(r.Err); {
 	case t.stopped != nil, r.Err == nil && r.Next <= r.Offset:
-		t.release(errArchiveBusy)
+		t.release(errBusy)
 	case d != nil:
-		t.download.Await(d, t.archiver)
-		t.release(errArchiveBusy)
+		t.download.Await(d, t.Archiver)
+		t.release(errBusy)
 	case r.Err != nil:
 		if err := t.partition.ReadError(r); err.Damage == nil {
 			t.release(err)
@@ -150,14 +141,14 @@ func (t *archiveMove) ReadDone(r *segment.Read) {
 
 // keepOverdue drops the jobs that are younger than retention.ms, and reports whether any are left. A read
 // has only its first batch's append time, so the timestamps say how much younger the others are.
-func (t *archiveMove) keepOverdue() bool {
-	v := t.level
-	if v.dead.offset, v.dead.appendTime = t.jobs[0].Offset, t.source.FirstAppendTime; v.overdue() < 0 {
+func (t *moveTask) keepOverdue() bool {
+	v, d := t.level, t.level.State()
+	if d.offset, d.appendTime = t.jobs[0].Offset, t.source.FirstAppendTime; t.overdue(v) < 0 {
 		return false
 	}
-	newest, end := proto.Batch(t.source.Slices[0]).MaxTimestamp()+v.overdue().Milliseconds(), int64(math.MaxInt64)
+	newest, end := proto.Batch(t.source.Slices[0]).MaxTimestamp()+t.overdue(v).Milliseconds(), int64(math.MaxInt64)
 	for b := range expiry.Batches(&t.source) {
-		if b.MaxTimestamp() > newest && b.BaseOffset() > v.dead.offset {
+		if b.MaxTimestamp() > newest && b.BaseOffset() > d.offset {
 			end = min(end, b.BaseOffset())
 		}
 	}
@@ -166,12 +157,12 @@ func (t *archiveMove) keepOverdue() bool {
 }
 
 // compose builds the copies on a worker goroutine.
-func (t *archiveMove) compose() {
+func (t *moveTask) compose() {
 	p := t.partition
-	origin := deadletter.Origin{Topic: p.Topic.Name, Partition: uint32(p.Number), Group: t.level.queue.name}
-	now := p.shard.WallMillis()
+	origin := deadletter.Origin{Topic: p.Topic.Name, Partition: uint32(p.Number), Group: t.group.Name()}
+	now := p.Shard.WallMillis()
 	var made deadletter.Result
-	if !p.shard.Ports.Workers.Submit(&workerStep{run: func() { made = t.copies(origin, now) }, done: func() {
+	if !p.Shard.Ports.Workers.Submit(&port.WorkerStep{Work: func() { made = t.copies(origin, now) }, Then: func() {
 		switch first := t.jobs[0].Offset; {
 		case !t.release(nil):
 		case made.Obstacle == deadletter.NoObstacle:
@@ -179,33 +170,33 @@ func (t *archiveMove) compose() {
 				t.append(made.Batch, t.commit)
 			}
 		case made.Obstacle == deadletter.Compacted, made.Obstacle == deadletter.NotRead:
-			t.level.discard(first, first+1) // the message no longer exists
+			t.level.Discard(first, first+1) // the message no longer exists
 			t.finish(nil)
 		default:
 			t.leave(first+1, made.Err)
 		}
 	}}) {
-		t.release(errArchiveBusy)
+		t.release(errBusy)
 	}
 }
 
-// fits is archiver.hasRoom for a span that replaces the jobs.
-func (t *archiveMove) fits() bool {
-	return t.hasRoom(t.level.queue, window.ArchiveSpanBytes-len(t.jobs)*window.EntryBytes)
+// fits is Archiver.hasRoom for a span that replaces the jobs.
+func (t *moveTask) fits() bool {
+	return t.hasRoom(t.group, window.ArchiveSpanBytes-len(t.jobs)*window.EntryBytes)
 }
 
 var errTooLargeToRequeue = errors.New("a dead job exceeds 16 MiB without compression")
 
-func (t *archiveMove) copies(origin deadletter.Origin, now int64) deadletter.Result {
+func (t *moveTask) copies(origin deadletter.Origin, now int64) deadletter.Result {
 	failures := make([]deadletter.Failure, len(t.jobs))
 	for i, job := range t.jobs {
 		failures[i] = deadletter.Failure{Offset: job.Offset, Attempts: uint32(job.Attempts),
 			Reason: job.Reason.String(), Text: job.Text}
 	}
-	made := new(deadletter.Composer).Compose(t.source.Slices, origin, failures, now, archiveBatchBytesMax)
+	made := new(deadletter.Composer).Compose(t.source.Slices, origin, failures, now, batchBytesMax)
 	if made.Count == 1 && made.Batch.Codec() != proto.CodecNone {
-		trial := archivePage{group: origin.Group, to: math.MaxInt64, requeue: window.Range{Next: math.MaxInt64}}
-		if trial.decode(made.Batch) != nil || len(trial.batch) > archiveBatchBytesMax {
+		trial := jobPage{group: origin.Group, to: math.MaxInt64, requeue: window.Range{Next: math.MaxInt64}}
+		if trial.decode(made.Batch) != nil || len(trial.batch) > batchBytesMax {
 			return deadletter.Result{Obstacle: deadletter.TooLarge, Err: errTooLargeToRequeue}
 		}
 	}
@@ -213,19 +204,19 @@ func (t *archiveMove) copies(origin deadletter.Origin, now int64) deadletter.Res
 }
 
 // leave passes over the jobs below an offset, which are corrupt or too large to copy.
-func (t *archiveMove) leave(next int64, why error) {
-	d := &t.level.dead
-	d.stuckBelow, d.stuckUntil = max(next, t.jobs[0].Offset+1), t.partition.shard.Now+int64(archiveRetryInterval)
+func (t *moveTask) leave(next int64, why error) {
+	d := t.level.State()
+	d.stuckBelow, d.stuckUntil = max(next, t.jobs[0].Offset+1), t.partition.Shard.Now+int64(retryInterval)
 	t.warn(why)
-	t.finish(errArchiveBusy)
+	t.finish(errBusy)
 }
 
 // append is a step that stores a batch in the archive. It calls next with a span that has no jobs yet.
-func (a *archiver) append(batch proto.Batch, next func(window.ArchiveSpan)) {
+func (a *Archiver) append(batch proto.Batch, next func(window.ArchiveSpan)) {
 	a.ask(mail.Message{Kind: mail.MessageAppendInternal, Batch: a.number(batch)}, func(response *mail.Message) {
 		end := int64(response.NextOffset())
 		if end == 0 { // the first response was lost, and with it the offsets
-			a.finish(errArchiveBusy)
+			a.finish(errBusy)
 			return
 		}
 		span := window.ArchiveSpan{From: end - int64(batch.Count()), To: end}
@@ -240,9 +231,9 @@ var errCopiesIncomplete = errors.New("the archived batch does not have one copy 
 
 // commit replaces the jobs with their copies. If an operator has ended one of them meanwhile, all of the
 // copies are obsolete.
-func (t *archiveMove) commit(span window.ArchiveSpan) {
+func (t *moveTask) commit(span window.ArchiveSpan) {
 	v := t.level
-	if slices.ContainsFunc(t.jobs, func(job window.RecordInfo) bool { return !v.window.IsRequeueable(job.Offset) }) {
+	if slices.ContainsFunc(t.jobs, func(job window.RecordInfo) bool { return !v.Window().IsRequeueable(job.Offset) }) {
 		t.finish(nil)
 		return
 	}
@@ -255,17 +246,17 @@ func (t *archiveMove) commit(span window.ArchiveSpan) {
 	}
 	var ops []window.Op
 	for _, job := range t.jobs {
-		base, next := v.window.TakeRequeueable(job.Offset, job.Offset+1)
-		ops = window.Add(ops, window.Op{Kind: window.Archive, Level: v.number, Base: base, Next: next})
+		base, next := v.Window().TakeRequeueable(job.Offset, job.Offset+1)
+		ops = window.Add(ops, window.Op{Kind: window.Archive, Level: v.Number(), Base: base, Next: next})
 		span.Add(job.Offset)
 	}
-	t.addSpan(v.queue, span, ops, 0)
+	t.addSpan(t.group, span, ops, 0)
 }
 
 // addSpan is a task's last step. It stores the span of the batch that was just appended, together with ops. It
 // then reports the lost jobs that ops remove, which a deposed leader must not do.
-func (a *archiver) addSpan(q *queueGroup, span window.ArchiveSpan, ops []window.Op, lost int64) {
-	spans, with := q.spans(), window.ArchiveSpans{span}
+func (a *Archiver) addSpan(q Group, span window.ArchiveSpan, ops []window.Op, lost int64) {
+	spans, with := q.Spans(), window.ArchiveSpans{span}
 	var ended int64
 	if stale := spans.From(span.From); len(stale) > 0 { // the archive was restored to an earlier point
 		a.space.rewriteBelow = 0
@@ -274,22 +265,22 @@ func (a *archiver) addSpan(q *queueGroup, span window.ArchiveSpan, ops []window.
 			with = window.ArchiveSpans{s, span}
 		}
 		lost += stale.Jobs() + span.Jobs - with.Jobs()
-		q.listed, ended = archiveList{}, q.high()
+		q.State().listed, ended = jobList{}, q.High()
 	} else if n := len(spans); n > 0 && spans[n-1].To > a.clean.Base {
 		last := spans[n-1]
 		with[0] = window.ArchiveSpan{From: last.From, To: span.To, Jobs: last.Jobs + span.Jobs,
 			Base: min(last.Base, span.Base), Next: max(last.Next, span.Next)}
 	}
 	a.store(q, append(ops, window.ReplaceSpans(with[0].From, math.MaxInt64, ended, with)), 1, func() {
-		q.reportLostArchive(lost)
+		a.reportLost(q, lost)
 		a.clean.Next, a.spansEnd, a.trimmed = span.To, span.To, min(a.trimmed, span.From)
 		a.finish(nil)
 	})
 }
 
-// reportLostArchive raises an alert for jobs that should be in the archive, but are not.
-func (q *queueGroup) reportLostArchive(jobs int64) {
+// reportLost raises an alert for jobs that should be in the archive, but are not.
+func (a *Archiver) reportLost(q Group, jobs int64) {
 	if jobs > 0 {
-		q.shard().ReportLoss(port.LossOfJobs, q.name, uint64(jobs))
+		a.partition.Shard.ReportLoss(port.LossOfJobs, q.Name(), uint64(jobs))
 	}
 }

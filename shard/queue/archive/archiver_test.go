@@ -1,4 +1,4 @@
-package queue_test
+package archive_test
 
 import (
 	"fmt"
@@ -12,28 +12,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue/archive"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
-
-// failJobs has a new worker run the jobs in [base, next). It rejects the given ones, acks the others and
-// disconnects.
-func failJobs(n *shardtest.Node, id core.PartitionID, base, next int64, dead ...int64) *shardtest.Worker {
-	return failJobsOf(n.Worker(id, 1), base, next, dead...)
-}
-
-func failJobsOf(w *shardtest.Worker, base, next int64, dead ...int64) *shardtest.Worker {
-	w.Lease(core.Offset(base))
-	ranges := ackEach(w.Credit(uint32(next - base)))
-	for i := range ranges {
-		if r := &ranges[i]; slices.Contains(dead, r.BaseOffset) {
-			r.Outcome, r.Reason = proto.SettlementReject, fmt.Sprint("error ", r.BaseOffset)
-		}
-	}
-	slices.SortFunc(ranges, func(a, b proto.SettledRange) int { return int(a.BaseOffset - b.BaseOffset) })
-	w.MustSettle(ranges...)
-	w.Disconnect()
-	return w
-}
 
 // wantDead checks that exactly the given jobs from failJobs are counted and listed.
 func wantDead(w *shardtest.Worker, offsets ...int64) {
@@ -45,14 +27,6 @@ func wantDead(w *shardtest.Worker, offsets ...int64) {
 	if d := w.Describe(); !slices.Equal(d.DeadPlaces, want) || d.Dead != uint64(len(want)) ||
 		len(want) > 0 && (d.LowOffset != offsets[0] || d.Blockers[0].Offset != offsets[0]) {
 		w.N.T.Fatalf("got %+v, want the dead jobs %v", d, offsets)
-	}
-}
-
-func endDead(w *shardtest.Worker, outcome proto.Settlement, base, next int64, want int) {
-	w.N.T.Helper()
-	results, err := w.TrySettle(shardtest.Outcome(outcome, 0, base, next))
-	if err != nil || results[0].Error.Failed() || int(results[0].Settled) != want {
-		w.N.T.Fatalf("%v of [%d, %d): got %+v and %v, want %d jobs", outcome, base, next, results, err, want)
 	}
 }
 
@@ -69,14 +43,14 @@ func archiveOf(n *shardtest.Node) *core.Topic {
 }
 
 func TestADeadJobOutlivesRetentionAndCanBeRequeued(t *testing.T) {
-	eachQueueKind(t, func(t *testing.T, settings ...string) {
+	queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
 		n, id := shardtest.NewQueue(t, 0, append(settings, "retention.ms", "1m")...)
-		produce(n, id, proto.CodecZstd, "cdefg")
-		produce(n, id, proto.CodecNone, "hAijk")
-		w := failJobs(n, id, 0, 10, 3, 4, 6)
+		queuetest.Produce(n, id, proto.CodecZstd, "cdefg")
+		queuetest.Produce(n, id, proto.CodecNone, "hAijk")
+		w := queuetest.FailJobs(n, id, 0, 10, 3, 4, 6)
 		shardtest.PowerLoss(n)
 		passSlowly(n, 5*time.Minute)
-		wantLogStart(n, id, "past the retention", 10)
+		queuetest.WantLogStart(n, id, "past the retention", 10)
 		wantDead(w, 3, 4, 6)
 		shardtest.PowerLoss(n)
 		if d := w.Describe(); d.Dead != 3 || len(d.Blockers) == 0 || d.Blockers[0].Offset != d.LowOffset {
@@ -84,31 +58,31 @@ func TestADeadJobOutlivesRetentionAndCanBeRequeued(t *testing.T) {
 		}
 		w.Wait(time.Second)
 		wantDead(w, 3, 4, 6)
-		if g := queueMetrics(n, id); g.DeadNow != 3 || g.Ready != 0 || g.Trimmed != 0 {
+		if g := queuetest.QueueMetrics(n, id); g.DeadNow != 3 || g.Ready != 0 || g.Trimmed != 0 {
 			t.Errorf("got %+v, want 3 dead jobs and no lost ones", g)
 		}
 
-		endDead(w, proto.SettlementDiscard, 4, 6, 1)
+		queuetest.EndDead(w, proto.SettlementDiscard, 4, 6, 1)
 		wantDead(w, 3, 6)
-		endDead(w, proto.SettlementRequeue, 0, 10, 2)
+		queuetest.EndDead(w, proto.SettlementRequeue, 0, 10, 2)
 		shardtest.PowerLoss(n)
-		endDead(w, proto.SettlementRequeue, 0, 10, 0)
+		queuetest.EndDead(w, proto.SettlementRequeue, 0, 10, 0)
 		w.Lease(-1)
 		got := w.Credit(10)
 		if len(settings) > 0 { // the second job has kept its priority
 			slices.Reverse(got)
 		}
 		shardtest.WantRecords(t, "the requeued jobs", got, shardtest.Records(1, 10, 12))
-		wantLogStart(n, archiveOf(n).Partitions[0].ID, "the archive", 3)
+		queuetest.WantLogStart(n, archiveOf(n).Partitions[0].ID, "the archive", 3)
 	})
 }
 
 func TestABatchThatLacksADeadJobReplacesNone(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "the test calls the partition directly")
 	n, id := shardtest.NewQueue(t, 10, "retention.ms", "1m")
-	w := failJobs(n, id, 0, 10, 3, 4, 6)
+	w := queuetest.FailJobs(n, id, 0, 10, 3, 4, 6)
 	part := n.Owner(id).Parts(id).Queue
-	if left := part.ArchiveAllButOne(w.Group); left != 3 {
+	if left := part.Archiver().MoveAllButOne(part.GroupAt(0)); left != 3 {
 		t.Fatalf("%d of 3 dead jobs are still in the window", left)
 	}
 	wantDead(w, 3, 4, 6)
@@ -118,27 +92,27 @@ func TestDeadJobsAreArchivedOnceTheUpgradeIsFinalized(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "the test replaces the broker's view")
 	n, id := shardtest.NewQueue(t, 10, "retention.ms", "1m")
 	view := n.Owner(id).Ports.View
-	n.Owner(id).Ports.View = func() core.View { return olderView{n.View, core.LevelJobs} }
-	w := failJobs(n, id, 0, 10, 3)
+	n.Owner(id).Ports.View = func() core.View { return queuetest.OlderView(n.View, core.LevelJobs) }
+	w := queuetest.FailJobs(n, id, 0, 10, 3)
 	passSlowly(n, 5*time.Minute)
-	wantLogStart(n, id, "at level 9", 3)
+	queuetest.WantLogStart(n, id, "at level 9", 3)
 	n.Owner(id).Ports.View = view
 	passSlowly(n, 5*time.Minute)
-	wantLogStart(n, id, "at level 10", 10)
+	queuetest.WantLogStart(n, id, "at level 10", 10)
 	wantDead(w, 3)
 }
 
 func TestAYoungerDeadJobKeepsItsOffset(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "retention.ms", "10m")
-	produce(n, id, proto.CodecNone, "ab")
+	queuetest.Produce(n, id, proto.CodecNone, "ab")
 	passSlowly(n, 8*time.Minute)
-	produce(n, id, proto.CodecNone, "cd")
-	w := failJobs(n, id, 0, 4, 0, 3)
+	queuetest.Produce(n, id, proto.CodecNone, "cd")
+	w := queuetest.FailJobs(n, id, 0, 4, 0, 3)
 	passSlowly(n, 5*time.Minute)
 	wantDead(w, 0, 3)
-	endDead(w, proto.SettlementRequeue, 0, 4, 2)
+	queuetest.EndDead(w, proto.SettlementRequeue, 0, 4, 2)
 	w.Lease(-1)
-	wantOffsets(t, "the requeued jobs", w.Credit(9), 3, 4)
+	queuetest.WantOffsets(t, "the requeued jobs", w.Credit(9), 3, 4)
 }
 
 func TestGroupsShareAnArchive(t *testing.T) {
@@ -146,19 +120,19 @@ func TestGroupsShareAnArchive(t *testing.T) {
 	w, other := n.Worker(id, 1), n.Worker(id, 2)
 	other.Group = "other"
 	for base := int64(0); base < 6; base += 2 {
-		produce(n, id, proto.CodecNone, "ab")
-		failJobsOf(w, base, base+2, base)
-		failJobsOf(other, base, base+2, base, base+1)
+		queuetest.Produce(n, id, proto.CodecNone, "ab")
+		queuetest.FailJobsOf(w, base, base+2, base)
+		queuetest.FailJobsOf(other, base, base+2, base, base+1)
 		passSlowly(n, 3*time.Minute)
 	}
 	if spans := n.Owner(id).Parts(id).Offsets.Table.Window("g").Spans; len(spans) != 1 {
 		t.Errorf("got %+v, want one span for all three moves", spans)
 	}
 	wantDead(w, 0, 2, 4)
-	endDead(w, proto.SettlementRequeue, 0, 6, 3)
+	queuetest.EndDead(w, proto.SettlementRequeue, 0, 6, 3)
 	shardtest.PowerLoss(n)
 	other.Lease(-1)
-	wantOffsets(t, "the other group", append(other.Credit(9), other.Wait(time.Second)...))
+	queuetest.WantOffsets(t, "the other group", append(other.Credit(9), other.Wait(time.Second)...))
 	wantDead(other, 0, 1, 2, 3, 4, 5)
 }
 
@@ -167,13 +141,13 @@ func TestDeadJobsDoNotFillTheQueue(t *testing.T) {
 	var dead []int64
 	for range 3 {
 		base := int64(len(dead))
-		for range fillQueue(n, id) {
+		for range queuetest.FillQueue(n, id) {
 			dead = append(dead, int64(len(dead)))
 		}
 		if int64(len(dead)) < base+10 {
 			t.Fatalf("with %d dead jobs, the queue accepts only %d more", base, int64(len(dead))-base)
 		}
-		w := failJobs(n, id, base, int64(len(dead)), dead...)
+		w := queuetest.FailJobs(n, id, base, int64(len(dead)), dead...)
 		w.Wait(2 * time.Second)
 		wantDead(w, dead...)
 	}
@@ -181,9 +155,9 @@ func TestDeadJobsDoNotFillTheQueue(t *testing.T) {
 
 func TestADeadJobOutlivesRetentionBySize(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB")
-	produce(n, id, proto.CodecNone, "a")
-	w := failJobs(n, id, 0, 1, 0)
-	failJobs(n, id, 1, 1+fillQueue(n, id)).Wait(2 * time.Second)
+	queuetest.Produce(n, id, proto.CodecNone, "a")
+	w := queuetest.FailJobs(n, id, 0, 1, 0)
+	queuetest.FailJobs(n, id, 1, 1+queuetest.FillQueue(n, id)).Wait(2 * time.Second)
 	if passSlowly(n, 2*time.Minute); n.Owner(id).Parts(id).Replica.LogStartOffset() == 0 {
 		t.Error("retention has deleted nothing")
 	}
@@ -203,7 +177,7 @@ func TestArchivedJobsThroughRandomHistories(t *testing.T) {
 					dead = append(dead, end-1)
 				}
 			}
-			w := failJobs(n, id, base, end, dead...)
+			w := queuetest.FailJobs(n, id, base, end, dead...)
 			base = end
 			if random.IntN(2) == 0 {
 				n.Clock.Advance(20 * time.Second)
@@ -221,7 +195,7 @@ func TestArchivedJobsThroughRandomHistories(t *testing.T) {
 			if random.IntN(2) == 0 {
 				outcome, end = proto.SettlementRequeue, end+int64(before-len(dead))
 			}
-			endDead(w, outcome, from, to, before-len(dead))
+			queuetest.EndDead(w, outcome, from, to, before-len(dead))
 			if wantDead(w, dead...); w.Describe().HighWatermark != end {
 				t.Fatalf("seed %d: got %+v, want %d messages", seed, w.Describe(), end)
 			}
@@ -231,16 +205,16 @@ func TestArchivedJobsThroughRandomHistories(t *testing.T) {
 
 func TestAJobThatIsDiscardedWhileItIsCopiedStaysDiscarded(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "retention.ms", "1m")
-	produce(n, id, proto.CodecNone, "abc")
-	w := failJobs(n, id, 0, 3, 0)
+	queuetest.Produce(n, id, proto.CodecNone, "abc")
+	w := queuetest.FailJobs(n, id, 0, 3, 0)
 	passSlowly(n, 2*time.Minute)
-	produce(n, id, proto.CodecNone, "abc")
-	failJobs(n, id, 3, 6, 3, 4)
+	queuetest.Produce(n, id, proto.CodecNone, "abc")
+	queuetest.FailJobs(n, id, 3, 6, 3, 4)
 	for _, workers := range n.Workers {
 		workers.Held = true
 	}
 	passSlowly(n, 2*time.Minute)
-	endDead(w, proto.SettlementDiscard, 3, 4, 1)
+	queuetest.EndDead(w, proto.SettlementDiscard, 3, 4, 1)
 	for _, workers := range n.Workers {
 		workers.Held = false
 	}
@@ -249,16 +223,16 @@ func TestAJobThatIsDiscardedWhileItIsCopiedStaysDiscarded(t *testing.T) {
 		t.Fatalf("the archive has %d records, want 2 jobs and 2 obsolete copies", end)
 	}
 	wantDead(w, 0, 4)
-	endDead(w, proto.SettlementRequeue, 0, 6, 2)
+	queuetest.EndDead(w, proto.SettlementRequeue, 0, 6, 2)
 }
 
 func TestTheArchiveFollowsItsTopicAndGroup(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "retention.ms", "1m")
-	produce(n, id, proto.CodecNone, "abc")
-	w := failJobs(n, id, 0, 3, 1)
+	queuetest.Produce(n, id, proto.CodecNone, "abc")
+	w := queuetest.FailJobs(n, id, 0, 3, 1)
 	passSlowly(n, 2*time.Minute)
 	archive := archiveOf(n).Partitions[0].ID
-	for _, r := range []mail.Request{n.ProduceBatch(archive, jobBatch(n, proto.CodecNone, "a")),
+	for _, r := range []mail.Request{n.ProduceBatch(archive, queuetest.JobBatch(n, proto.CodecNone, "a")),
 		{Kind: mail.RequestTrim, Partition: archive, LeaderEpoch: -1, Offset: -1}} {
 		if err := n.One(r).Err; err == nil || !strings.Contains(err.Text, "is internal") {
 			t.Errorf("a client's change to the archive: got %v, want it rejected", err)
@@ -267,14 +241,14 @@ func TestTheArchiveFollowsItsTopicAndGroup(t *testing.T) {
 
 	n.Admin(&proto.AlterTopicRequest{Name: "jobs", Partitions: 2})
 	added := n.View.TopicByName("jobs").Partitions[1].ID
-	produce(n, added, proto.CodecNone, "ab")
-	other := failJobs(n, added, 0, 2, 0)
+	queuetest.Produce(n, added, proto.CodecNone, "ab")
+	other := queuetest.FailJobs(n, added, 0, 2, 0)
 	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 2, Offset: 3})
 	passSlowly(n, 5*time.Minute)
 	wantDead(w)
-	wantLogStart(n, archive, "the archive after a reset", 1)
+	queuetest.WantLogStart(n, archive, "the archive after a reset", 1)
 	wantDead(other, 0)
-	wantLogStart(n, added, "the added partition", 2)
+	queuetest.WantLogStart(n, added, "the added partition", 2)
 
 	name := archiveOf(n).Name
 	n.Admin(&proto.DeleteTopicRequest{Name: "jobs"})
@@ -285,20 +259,22 @@ func TestTheArchiveFollowsItsTopicAndGroup(t *testing.T) {
 
 func TestArchivedJobsCanBeCopiedToAnotherBroker(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5, "retention.ms", "1m")
-	w := failJobs(n, id, 0, 5, 1, 2, 3)
+	w := queuetest.FailJobs(n, id, 0, 5, 1, 2, 3)
 	passSlowly(n, 2*time.Minute)
-	endDead(w, proto.SettlementDiscard, 2, 3, 1)
+	queuetest.EndDead(w, proto.SettlementDiscard, 2, 3, 1)
 	standby, to := shardtest.NewQueue(t, 5)
-	copied := failJobs(standby, to, 0, 5)
+	copied := queuetest.FailJobs(standby, to, 0, 5)
 	for from := int64(0); from < math.MaxInt64; copied.Wait(time.Second) {
-		n.Owner(id).Parts(id).Queue.ByName()["g"].ReadArchived(from, func(batch proto.Batch, next int64, err *proto.Error) {
+		source := n.Owner(id).Parts(id).Queue
+		source.Archiver().Export(source.GroupAt(0), from, func(batch proto.Batch, _ []archive.Job, next int64, err *proto.Error) {
 			if from = next; err != nil {
 				t.Fatal(err)
 			} else if batch == nil {
 				from = math.MaxInt64
 				return
 			}
-			standby.Owner(to).Parts(to).Queue.ByName()["g"].WriteArchived(batch, func(err *proto.Error) {
+			target := standby.Owner(to).Parts(to).Queue
+			target.Archiver().Import(target.GroupAt(0), batch, func(err *proto.Error) {
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -307,5 +283,5 @@ func TestArchivedJobsCanBeCopiedToAnotherBroker(t *testing.T) {
 		n.RunUntilIdle()
 	}
 	wantDead(copied, 1, 3)
-	endDead(copied, proto.SettlementRequeue, 0, 5, 2)
+	queuetest.EndDead(copied, proto.SettlementRequeue, 0, 5, 2)
 }

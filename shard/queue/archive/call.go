@@ -1,4 +1,4 @@
-package queue
+package archive
 
 import (
 	"cmp"
@@ -11,12 +11,12 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// archiveCallTimeout keeps an unavailable archive from occupying one of the shard's archivers for long.
-const archiveCallTimeout = 5 * time.Second
+// callTimeout keeps an unavailable archive from occupying one of the shard's archivers for long.
+const callTimeout = 5 * time.Second
 
-// archiveCall is an archiver's request to another partition. It is repeated while that one is overloaded.
-type archiveCall struct {
-	archiver *archiver
+// call is an archiver's request to another partition. It is repeated while that one is overloaded.
+type call struct {
+	archiver *Archiver
 	request  mail.Message
 	next     func(response *mail.Message)
 	deadline int64 // monotonic
@@ -26,15 +26,15 @@ type archiveCall struct {
 }
 
 // send is a step that calls next with a successful response.
-func (c *archiveCall) send(request mail.Message, next func(*mail.Message)) {
-	c.request, c.next, c.deadline = request, next, c.archiver.partition.shard.Now+int64(archiveCallTimeout)
+func (c *call) send(request mail.Message, next func(*mail.Message)) {
+	c.request, c.next, c.deadline = request, next, c.archiver.partition.Shard.Now+int64(callTimeout)
 	c.late = c.archiver.partition.Draining
 	c.Expire()
 }
 
 // Expire sends the request, or fails the task at the deadline.
-func (c *archiveCall) Expire() {
-	p, m := c.archiver.partition, c.archiver.partition.shard
+func (c *call) Expire() {
+	m := c.archiver.partition.Shard
 	if c.rpc.Cancel(); m.Now >= c.deadline {
 		c.fail(proto.CodePartitionUnavailable, 0, "their archive does not respond; try again")
 		return
@@ -43,51 +43,63 @@ func (c *archiveCall) Expire() {
 	case c.request.Kind != mail.MessageRequeue:
 		m.Wheel.Arm(&c.timer, c, c.deadline)
 		m.SendRPC(&c.rpc, c, &c.request)
-	case p.Offsets.FlushNow(): // the plan precedes the batch
+	case c.archiver.offsets.FlushNow(): // the plan precedes the batch
 		m.SendRPC(&c.rpc, c, &c.request) // without a timeout, because the task must learn the outcome
 	default:
-		m.Wheel.Arm(&c.timer, c, m.Now+int64(archivePause))
+		m.Wheel.Arm(&c.timer, c, m.Now+int64(busyPause))
 	}
+}
+
+// BatchAppended must be called for each batch that is appended to the partition.
+func (a *Archiver) BatchAppended(b *port.Batch) {
+	if b.Producer == a.producer {
+		a.call.requeueAppended(b.Sequence)
+	}
+}
+
+// HoldsDrain reports whether a drain must wait for a requeue that began before it.
+func (a *Archiver) HoldsDrain() bool {
+	return a.call.request.Kind == mail.MessageRequeue && !a.call.late
 }
 
 // requeueAppended waits for the requeued jobs' commit instead of the response. A repeated request could be rejected
 // although they are stored, and the next requeue would then store them again.
-func (c *archiveCall) requeueAppended(sequence int32) {
+func (c *call) requeueAppended(sequence int32) {
 	if p := c.archiver.partition; c.request.Kind == mail.MessageRequeue && port.HeaderOf(c.request.Batch).Sequence == sequence {
 		c.rpc.Cancel()
-		p.shard.Wheel.Disarm(&c.timer)
+		p.Shard.Wheel.Disarm(&c.timer)
 		p.Commits.Wait(p.Replica.LastIndex(), port.CommitDurable, c)
 	}
 }
 
 // Committed continues the task, because the requeued jobs are durable.
-func (c *archiveCall) Committed() {
+func (c *call) Committed() {
 	if c.archiver.stopped == nil {
 		c.OnResponse(&mail.Message{Records: uint32(c.request.Batch.Count())})
 	}
 }
 
 // Failed ends the task, because the partition has stopped.
-func (c *archiveCall) Failed(err *proto.Error) {
+func (c *call) Failed(err *proto.Error) {
 	c.cancel()
 	c.archiver.continues(err)
 }
 
 // OnResponse continues the task. The Body of a failed response has the error's text.
-func (c *archiveCall) OnResponse(response *mail.Message) {
-	switch m, next := c.archiver.partition.shard, c.next; response.Code {
+func (c *call) OnResponse(response *mail.Message) {
+	switch m, next := c.archiver.partition.Shard, c.next; response.Code {
 	case proto.CodeNone:
 		if c.cancel(); c.archiver.continues(nil) {
 			next(response)
 		}
 	case proto.CodeOverloaded:
-		m.Wheel.Arm(&c.timer, c, m.Now+int64(archivePause))
+		m.Wheel.Arm(&c.timer, c, m.Now+int64(busyPause))
 	default:
 		c.fail(response.Code, response.ErrorLimit(), cmp.Or(string(response.Body), "their archive is unavailable"))
 	}
 }
 
-func (c *archiveCall) fail(code proto.Code, limit uint64, text string) {
+func (c *call) fail(code proto.Code, limit uint64, text string) {
 	p := c.archiver.partition
 	c.cancel()
 	err := code.Errorf("dead jobs in partition %d of topic %s: %s", p.Number, p.Topic.Name, text)
@@ -95,31 +107,32 @@ func (c *archiveCall) fail(code proto.Code, limit uint64, text string) {
 	c.archiver.finish(err)
 }
 
-func (c *archiveCall) cancel() {
+func (c *call) cancel() {
 	c.rpc.Cancel()
-	c.archiver.partition.shard.Wheel.Disarm(&c.timer)
+	c.archiver.partition.Shard.Wheel.Disarm(&c.timer)
 	c.request, c.next = mail.Message{}, nil
 }
 
 // archiveID returns the ID of the partition's archive, or 0 if there is none yet.
-func (p *Partition) archiveID() core.PartitionID {
-	if t := p.shard.view().TopicByName(core.ArchiveTopic(p.Topic.ID)); t != nil && int(p.Number) < len(t.Partitions) {
+func (a *Archiver) archiveID() core.PartitionID {
+	p := a.partition
+	if t := a.host.View().TopicByName(core.ArchiveTopic(p.Topic.ID)); t != nil && int(p.Number) < len(t.Partitions) {
 		return t.Partitions[p.Number].ID
 	}
 	return 0
 }
 
 // ask is a step that sends a request to the archive. It creates the archive if necessary.
-func (a *archiver) ask(request mail.Message, next func(*mail.Message)) {
+func (a *Archiver) ask(request mail.Message, next func(*mail.Message)) {
 	p := a.partition
-	if request.Partition = p.archiveID(); request.Partition != 0 {
+	if request.Partition = a.archiveID(); request.Partition != 0 {
 		a.call.send(request, next)
 		return
 	}
-	a.call.send(mail.Message{Kind: mail.MessageCreateArchive, To: p.shard.LocalAddress(core.MetadataPartition),
+	a.call.send(mail.Message{Kind: mail.MessageCreateArchive, To: p.Shard.LocalAddress(core.MetadataPartition),
 		Topic: p.Topic}, func(*mail.Message) {
-		if p.archiveID() == 0 { // the change is not visible yet
-			a.finish(errArchiveBusy)
+		if a.archiveID() == 0 { // the change is not visible yet
+			a.finish(errBusy)
 		} else {
 			a.ask(request, next)
 		}
@@ -127,7 +140,7 @@ func (a *archiver) ask(request mail.Message, next func(*mail.Message)) {
 }
 
 // number gives a batch the next sequence numbers, so that a repeated request stores it once.
-func (a *archiver) number(batch proto.Batch) proto.Batch {
+func (a *Archiver) number(batch proto.Batch) proto.Batch {
 	batch.SetProducer(int64(a.producer), 0, int32(a.sequence&0x7fffffff))
 	batch.MarkStored()
 	a.sequence += uint32(batch.Count())
@@ -141,7 +154,7 @@ type archiveSize struct {
 }
 
 // trim is a step that deletes the archive's records below an offset.
-func (a *archiver) trim(before int64, next func(archiveSize)) {
+func (a *Archiver) trim(before int64, next func(archiveSize)) {
 	a.ask(mail.Message{Kind: mail.MessageTrimArchive, Body: binary.BigEndian.AppendUint64(nil, uint64(before))},
 		func(response *mail.Message) {
 			a.trimmed = before

@@ -1,4 +1,4 @@
-package queue
+package archive
 
 import (
 	"cmp"
@@ -36,94 +36,87 @@ const (
 	readersMax = 64
 )
 
-// archiveSpace schedules an archiver's surveys and rewrites. Its times are monotonic.
-type archiveSpace struct {
+// spaceSchedule schedules an archiver's surveys and rewrites. Its times are monotonic.
+type spaceSchedule struct {
 	surveyAt     int64 // 0 if no survey is needed
 	restUntil    int64
 	rewriteBelow int64 // the spans before this offset are being rewritten
-	readers      []archiveReader
+	readers      []reader
 	waitUntil    int64 // when this rewrite stops waiting for readers; 0 if it has not waited
 }
 
-// archiveReader is a client that has not reached its last page. A rewrite would give it some jobs twice.
-type archiveReader struct{ next, until int64 }
+// reader is a client that has not reached its last page. A rewrite would give it some jobs twice.
+type reader struct{ next, until int64 }
 
 // noteReader records that a client has asked for the jobs at an offset, and has got a page.
-func (a *archiver) noteReader(from int64, page *archivePage) {
+func (a *Archiver) noteReader(from int64, page *jobPage) {
 	s := &a.space
-	if i := slices.IndexFunc(s.readers, func(r archiveReader) bool { return r.next == from }); i >= 0 {
+	if i := slices.IndexFunc(s.readers, func(r reader) bool { return r.next == from }); i >= 0 {
 		s.readers = slices.Delete(s.readers, i, i+1)
 	}
 	if page.batch != nil {
 		s.readers = append(s.readers[max(0, len(s.readers)+1-readersMax):],
-			archiveReader{page.to, a.partition.shard.Now + int64(readerTimeout)})
+			reader{page.to, a.partition.Shard.Now + int64(readerTimeout)})
 	}
 }
 
-// surveyArchive makes a new leader free the space that its predecessor has not.
-func (p *Partition) surveyArchive() {
-	if p.shard.HasArchive(p.Topic) {
-		p.archive().surveyLater()
-	}
+// SurveyLater schedules a survey. It is called when archived jobs may have ended.
+func (a *Archiver) SurveyLater() {
+	a.space.surveyAt = cmp.Or(a.space.surveyAt, a.partition.Shard.Now+int64(surveyDelay))
+	a.checkAfter(checkInterval)
 }
 
-// surveyLater is called when archived jobs may have ended.
-func (a *archiver) surveyLater() {
-	a.space.surveyAt = cmp.Or(a.space.surveyAt, a.partition.shard.Now+int64(surveyDelay))
-	a.checkAfter(archiveCheckInterval)
-}
-
-func (a *archiver) surveyDue() bool {
+func (a *Archiver) surveyDue() bool {
 	s := &a.space
 	if s.surveyAt == 0 {
 		return false
 	}
-	a.checkAfter(archiveCheckInterval)
-	return s.rewriteBelow == 0 && a.partition.shard.Now >= max(s.surveyAt, s.restUntil)
+	a.checkAfter(checkInterval)
+	return s.rewriteBelow == 0 && a.partition.Shard.Now >= max(s.surveyAt, s.restUntil)
 }
 
 // spaceTaskDone starts over with a later survey if a task has failed. Corrupt jobs must be discarded first.
-func (a *archiver) spaceTaskDone(err *proto.Error) {
+func (a *Archiver) spaceTaskDone(err *proto.Error) {
 	s := &a.space
 	switch a.backOff(err); {
 	case err == nil:
-	case err == errArchiveBusy, err == progress.ErrLeasesEnded:
-		a.surveyLater()
+	case err == errBusy, err == progress.ErrLeasesEnded:
+		a.SurveyLater()
 	case err.Code == proto.CodeCorruptRecord:
 		s.rewriteBelow = 0
 	default:
-		s.rewriteBelow, s.surveyAt = 0, a.partition.shard.Now+int64(archiveRetryInterval)
+		s.rewriteBelow, s.surveyAt = 0, a.partition.Shard.Now+int64(retryInterval)
 	}
 }
 
-// archiveSurvey is a task that finds the obsolete records at the archive's end, and decides on a rewrite.
-type archiveSurvey struct {
-	*archiver
+// surveyTask is a task that finds the obsolete records at the archive's end, and decides on a rewrite.
+type surveyTask struct {
+	*Archiver
 	archiveSize
 	jobs      int64
 	liveBytes int64 // the estimated size of the jobs that the pages so far stand for
 }
 
-func (a *archiver) survey() {
+func (a *Archiver) survey() {
 	p := a.partition
 	// If entries were lost, the archive may have jobs that the spans lack until the replica is repaired.
-	if a.space.surveyAt = 0; p.archiveID() == 0 || p.CorruptUntil != 0 {
+	if a.space.surveyAt = 0; a.archiveID() == 0 || p.CorruptUntil != 0 {
 		a.finish(nil)
 		return
 	}
-	a.trim(a.trimmed, func(size archiveSize) { p.Confirm(0, &archiveSurvey{archiver: a, archiveSize: size}) })
+	a.trim(a.trimmed, func(size archiveSize) { p.Confirm(0, &surveyTask{Archiver: a, archiveSize: size}) })
 }
 
 // Failed ends the task, because the partition has lost its leadership.
-func (t *archiveSurvey) Failed(err *proto.Error) { t.continues(err) }
+func (t *surveyTask) Failed(err *proto.Error) { t.continues(err) }
 
 // Committed is called when it is certain that no later leader has jobs below t.end.
-func (t *archiveSurvey) Committed() {
+func (t *surveyTask) Committed() {
 	if !t.continues(nil) {
 		return
 	}
-	for _, q := range t.partition.list {
-		t.jobs += q.spans().Jobs()
+	for q := range t.groups {
+		t.jobs += q.Spans().Jobs()
 	}
 	dense := t.jobs >= t.end-t.trimmed && t.pinned < t.bytes
 	// An archive that ends before its spans was restored to an earlier point.
@@ -135,14 +128,14 @@ func (t *archiveSurvey) Committed() {
 }
 
 // sample reads the page that stands for the i-th part of the jobs, unless the outcome is clear.
-func (t *archiveSurvey) sample(i int64) {
+func (t *surveyTask) sample(i int64) {
 	pages := min(surveyPages, t.jobs)
 	switch page := t.pageAt((2*i + 1) * t.jobs / (2 * pages)); {
 	case t.pinned+t.bytes < 2*t.liveBytes+wastedBytesMin:
 		t.finish(nil)
 	case i == pages:
 		t.space.rewriteBelow, t.clean.Base = t.end, t.clean.Next // the copies must not extend an old span
-		t.surveyLater()                                          // they may share a segment with the obsolete records
+		t.SurveyLater()                                          // they may share a segment with the obsolete records
 		t.finish(nil)
 	case page == nil: // a group was reset, so another survey follows
 		t.finish(nil)
@@ -155,11 +148,11 @@ func (t *archiveSurvey) sample(i int64) {
 }
 
 // pageAt returns a page that begins near the n-th of all archived jobs, or nil if there are fewer.
-func (t *archiveSurvey) pageAt(n int64) *archivePage {
-	for _, q := range t.partition.list {
-		for _, s := range q.spans() {
+func (t *surveyTask) pageAt(n int64) *jobPage {
+	for q := range t.groups {
+		for _, s := range q.Spans() {
 			if n < s.Jobs {
-				return &archivePage{group: q.name, from: s.From + n*(s.To-s.From)/s.Jobs, to: s.To, export: true, compress: true}
+				return &jobPage{group: q.Name(), from: s.From + n*(s.To-s.From)/s.Jobs, to: s.To, export: true, compress: true}
 			}
 			n -= s.Jobs
 		}
@@ -168,19 +161,19 @@ func (t *archiveSurvey) pageAt(n int64) *archivePage {
 }
 
 // nextRewrite returns the group whose first span is to be rewritten now, or nil.
-func (a *archiver) nextRewrite() (oldest *queueGroup) {
+func (a *Archiver) nextRewrite() (oldest Group) {
 	s, from := &a.space, a.space.rewriteBelow
-	for _, q := range a.partition.list {
-		if spans := q.spans(); len(spans) > 0 && spans[0].From < from {
+	for q := range a.groups {
+		if spans := q.Spans(); len(spans) > 0 && spans[0].From < from {
 			oldest, from = q, spans[0].From
 		}
 	}
 	if n := len(s.readers); oldest == nil {
 		s.rewriteBelow, s.waitUntil = 0, 0
-	} else if now := a.partition.shard.Now; n > 0 && now < s.readers[n-1].until {
+	} else if now := a.partition.Shard.Now; n > 0 && now < s.readers[n-1].until {
 		s.waitUntil = cmp.Or(s.waitUntil, now+int64(readersWaitMax))
 		if now < s.waitUntil {
-			a.checkAfter(archiveCheckInterval)
+			a.checkAfter(checkInterval)
 			return nil
 		}
 	}
@@ -189,9 +182,9 @@ func (a *archiver) nextRewrite() (oldest *queueGroup) {
 
 // rewrite is a task that copies a group's first page of jobs to the end of the archive. One entry then shortens
 // the old span and adds the new one.
-func (a *archiver) rewrite(q *queueGroup) {
-	old := q.spans()[0]
-	page := &archivePage{group: q.name, from: old.From, to: old.To, export: true, compress: true}
+func (a *Archiver) rewrite(q Group) {
+	old := q.Spans()[0]
+	page := &jobPage{group: q.Name(), from: old.From, to: old.To, export: true, compress: true}
 	a.read(page, func() {
 		rest, lost, ended := window.ArchiveSpans{old}, int64(0), int64(0)
 		if rest[0].From, rest[0].Jobs = page.to, old.Jobs-int64(len(page.jobs)); page.to == old.To || rest[0].Jobs <= 0 {
@@ -200,14 +193,14 @@ func (a *archiver) rewrite(q *queueGroup) {
 			}
 		}
 		ops := []window.Op{window.ReplaceSpans(old.From, old.To, ended, rest)}
-		a.space.restUntil = max(a.space.restUntil, a.partition.shard.Now) + int64(page.bytes)*int64(rewriteRestPerByte)
-		switch q.listed = (archiveList{shown: q.listed.shown}); {
+		a.space.restUntil = max(a.space.restUntil, a.partition.Shard.Now) + int64(page.bytes)*int64(rewriteRestPerByte)
+		switch q.State().listed = (jobList{shown: q.State().listed.shown}); {
 		case page.batch == nil:
 			a.store(q, ops, 0, func() {
-				q.reportLostArchive(lost)
+				a.reportLost(q, lost)
 				a.finish(nil)
 			})
-		case len(page.batch) > archiveBatchBytesMax:
+		case len(page.batch) > batchBytesMax:
 			a.finish(proto.CodeCorruptRecord.Errorf("the archived job at offset %d is too large to copy", page.jobs[0].Offset))
 		case a.hasRoom(q, len(rest)*window.ArchiveSpanBytes):
 			a.append(page.batch, func(span window.ArchiveSpan) {

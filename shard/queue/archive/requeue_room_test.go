@@ -1,4 +1,4 @@
-package queue_test
+package archive_test
 
 import (
 	"slices"
@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -20,9 +21,9 @@ func TestARequeueThatFillsTheTopicReportsItsJobsDespiteAMove(t *testing.T) {
 		n := shardtest.New(t, 2)
 		id := n.Create("jobs", 1, "retention.ms", "10s").Partitions[0].ID
 		shardtest.ProduceN(n, id, jobs, 1, 50_000)
-		w := failJobs(n, id, 0, jobs, offsetsIn(0, jobs)...)
+		w := queuetest.FailJobs(n, id, 0, jobs, offsetsIn(0, jobs)...)
 		passSlowly(n, time.Minute)
-		alterTopic(n, "retention.bytes", "1MiB")
+		queuetest.AlterTopic(n, "retention.bytes", "1MiB")
 		n.AllowMoves()
 		r := sendRequeue(w, 0, jobs)
 		for range turns {
@@ -40,7 +41,7 @@ func TestARequeueThatFillsTheTopicReportsItsJobsDespiteAMove(t *testing.T) {
 		if body, ok := responses[0].Body.(*proto.SettleResponse); ok {
 			result = body.Ranges[0]
 		} else { // the reactor sends the request to the new shard
-			result = tryRequeue(w, 0, jobs)
+			result = queuetest.TryRequeue(w, 0, jobs)
 		}
 		requeued := n.Owner(id).Parts(id).Replica.LogEndOffset() - jobs
 		if result.Error.Code != proto.CodeStorageFull || requeued == 0 || core.Offset(result.Settled) != requeued {
@@ -53,7 +54,7 @@ func TestARequeueThatFillsTheTopicReportsItsJobsDespiteAMove(t *testing.T) {
 func archivedLargeJob(t *testing.T, settings ...string) (*shardtest.Node, core.PartitionID, *shardtest.Worker) {
 	n, id := shardtest.NewQueue(t, 0, append(settings, "retention.bytes", "1MiB")...)
 	shardtest.ProduceN(n, id, 1, 1, 600_000)
-	w := failJobs(n, id, 0, 1, 0)
+	w := queuetest.FailJobs(n, id, 0, 1, 0)
 	passSlowly(n, 10*time.Second)
 	if archiveOf(n) == nil {
 		t.Fatal("the job was not archived")
@@ -62,16 +63,16 @@ func archivedLargeJob(t *testing.T, settings ...string) (*shardtest.Node, core.P
 }
 
 func TestADeadJobInAWindowDoesNotBlockARequeueForever(t *testing.T) {
-	eachQueueKind(t, func(t *testing.T, settings ...string) {
+	queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
 		n, id, w := archivedLargeJob(t, settings...)
 		shardtest.ProduceN(n, id, 6, 1, 50_000)
-		failJobs(n, id, 1, 7, 1, 4)
+		queuetest.FailJobs(n, id, 1, 7, 1, 4)
 		passSlowly(n, time.Minute)
-		if r := tryRequeue(w, 0, 1); r.Error.Code != proto.CodeStorageFull || !strings.Contains(r.Error.Text, "try again") {
+		if r := queuetest.TryRequeue(w, 0, 1); r.Error.Code != proto.CodeStorageFull || !strings.Contains(r.Error.Text, "try again") {
 			t.Errorf("got %+v, want the advice to try again", r)
 		}
 		passSlowly(n, 2*time.Second)
-		endDead(w, proto.SettlementRequeue, 0, 1, 1)
+		queuetest.EndDead(w, proto.SettlementRequeue, 0, 1, 1)
 		passSlowly(n, time.Minute)
 		wantDead(w, 1, 4)
 	})
@@ -79,14 +80,14 @@ func TestADeadJobInAWindowDoesNotBlockARequeueForever(t *testing.T) {
 
 func TestARequeueNamesTheDeadJobThatItWouldDelete(t *testing.T) {
 	n, id, w := archivedLargeJob(t)
-	alterTopic(n, "retention.unfinished", "delete")
+	queuetest.AlterTopic(n, "retention.unfinished", "delete")
 	shardtest.ProduceN(n, id, 6, 1, 50_000)
-	failJobs(n, id, 1, 7, 1)
-	if r := tryRequeue(w, 0, 1); !strings.Contains(r.Error.Text, "discard the dead job at offset 1 ") {
+	queuetest.FailJobs(n, id, 1, 7, 1)
+	if r := queuetest.TryRequeue(w, 0, 1); !strings.Contains(r.Error.Text, "discard the dead job at offset 1 ") {
 		t.Errorf("got %+v, want the advice to end job 1, because no worker can make room", r)
 	}
-	endDead(w, proto.SettlementDiscard, 1, 2, 1)
-	endDead(w, proto.SettlementRequeue, 0, 1, 1)
+	queuetest.EndDead(w, proto.SettlementDiscard, 1, 2, 1)
+	queuetest.EndDead(w, proto.SettlementRequeue, 0, 1, 1)
 }
 
 func TestAnAbandonedGroupDoesNotBlockARequeue(t *testing.T) {
@@ -100,8 +101,8 @@ func TestAnAbandonedGroupDoesNotBlockARequeue(t *testing.T) {
 			t.Fatal("retention has deleted none of the abandoned group's jobs")
 		}
 		shardtest.ProduceN(n, id, 4, 1, 50_000)
-		failJobs(n, id, next, next+4)
+		queuetest.FailJobs(n, id, next, next+4)
 		passSlowly(n, time.Minute)
 	}
-	endDead(w, proto.SettlementRequeue, 0, 1, 1)
+	queuetest.EndDead(w, proto.SettlementRequeue, 0, 1, 1)
 }
