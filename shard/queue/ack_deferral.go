@@ -36,7 +36,7 @@ func (p *Partition) acksWait(acksDue, deferredDue bool) bool {
 // are ordered or limited, its next job would have to wait for the ack's commit.
 func (q *queueGroup) hasAwaitedOps() bool {
 	byKey := q.settings.Order == core.QueueOrderKey || q.settings.KeyInFlightMax != core.CountUnlimited
-	return len(q.settles) == 0 || byKey || q.hasUrgentOps() || slices.ContainsFunc(q.settles, (*settlement).awaited)
+	return len(q.pending.settles) == 0 || byKey || q.hasUrgentOps() || slices.ContainsFunc(q.pending.settles, (*settlement).awaited)
 }
 
 // awaited reports whether the sender is waiting for the response. A worker that has stopped leasing is, because

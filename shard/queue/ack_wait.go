@@ -47,7 +47,7 @@ func (p *Partition) awaitNextJob() bool {
 func (q *queueGroup) hasUrgentOps() bool {
 	return q.permits != nil || slices.ContainsFunc(q.levels, func(v *level) bool {
 		return v.window.Ready()+v.window.KeyWaiting() > 0 || v.window.High() < q.jobsEnd()
-	}) || slices.ContainsFunc(q.ops, func(op window.Op) bool { return op.Kind != window.Settle })
+	}) || slices.ContainsFunc(q.pending.ops, func(op window.Op) bool { return op.Kind != window.Settle })
 }
 
 // FlushDue returns the monotonic time at which Flush must write the waiting acks, or math.MaxInt64 if there

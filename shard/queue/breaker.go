@@ -16,7 +16,7 @@ func (q *queueGroup) countOutcomes(succeeded, failed int) {
 	if t := q.permits; t != nil && q.settings.HasBreaker() && succeeded+failed > 0 {
 		t.next.Succeeded += succeeded
 		t.next.Failed += failed
-		q.failing = failed > 0
+		q.breaker.failing = failed > 0
 	}
 }
 
@@ -25,7 +25,7 @@ func (q *queueGroup) countOutcomes(succeeded, failed int) {
 // attempts go first. An outage then costs many records one attempt each, instead of exhausting the
 // retries of a few.
 func (q *queueGroup) attemptsBelow() int {
-	if !q.failing || !q.settings.HasBreaker() {
+	if !q.breaker.failing || !q.settings.HasBreaker() {
 		return 0
 	}
 	least := q.levels[0].leastAttempts()
@@ -39,13 +39,13 @@ func (q *queueGroup) attemptsBelow() int {
 // can start in that state. Otherwise every restart during an outage would close the breaker, and
 // the waiting jobs would use up their attempts.
 func (q *queueGroup) noteBreaker(open bool) {
-	q.breakerOpen = open
-	if open == q.breakerStored || !q.started() || q.partition.Retired || q.shard().Stopping ||
+	q.breaker.open = open
+	if open == q.breaker.stored || !q.started() || q.partition.Retired || q.shard().Stopping ||
 		!q.shard().levelEnabled(core.LevelWindows) {
 		return
 	}
 	op := window.Op{Kind: window.CloseBreaker}
-	if q.breakerStored = open; open {
+	if q.breaker.stored = open; open {
 		op.Kind = window.OpenBreaker
 	}
 	q.levels[0].add(op)

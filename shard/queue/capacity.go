@@ -85,8 +85,8 @@ func (m *Shard) PublishJobs() {
 
 // makeSparse converts the windows of a group that started before core.LevelJobs.
 func (q *queueGroup) makeSparse() {
-	if !q.levels[0].window.Sparse && !q.makingSparse && q.shard().levelEnabled(core.LevelJobs) {
-		q.makingSparse = true
+	if !q.levels[0].window.Sparse && !q.storing.sparse && q.shard().levelEnabled(core.LevelJobs) {
+		q.storing.sparse = true
 		q.levels[0].add(window.Op{Kind: window.MakeSparse, Next: int64(q.partition.partitionCount())})
 	}
 }

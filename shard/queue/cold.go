@@ -102,7 +102,7 @@ func (q *queueGroup) failIdleConsumers(err *proto.Error) {
 	if slices.ContainsFunc(q.levels, func(v *level) bool { return v.window.Claims() > 0 }) {
 		return // the error would cancel the deliveries of readable jobs, again at each retry
 	}
-	for _, s := range slices.Clone(q.consumers) {
+	for _, s := range slices.Clone(q.workers.consumers) {
 		if s.started && s.leaseDeadline <= q.shard().Now {
 			s.fail(err)
 		}

@@ -24,7 +24,7 @@ func (p *Partition) GroupStats(name string) (progress.QueueStats, bool) {
 // HasWorkers reports whether a worker of the group leases from the partition.
 func (p *Partition) HasWorkers(name string) bool {
 	q := p.byName[name]
-	return q != nil && len(q.consumers) > 0
+	return q != nil && len(q.workers.consumers) > 0
 }
 
 // stats returns the group's statistics in the partition.
@@ -47,8 +47,8 @@ func (q *queueGroup) stats() progress.QueueStats {
 		}
 	}
 	g.Ready += unread
-	if len(q.consumers) == 0 {
-		g.IdleNanos = q.shard().Now - q.idleSince
+	if len(q.workers.consumers) == 0 {
+		g.IdleNanos = q.shard().Now - q.workers.idleSince
 	}
 	if q.keepsTooMuchOverhead() {
 		g.Oversized = 1

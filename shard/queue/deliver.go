@@ -13,16 +13,16 @@ import (
 
 // NextReadSize returns the expected size of the next delivery.
 func (q *queueGroup) NextReadSize() int64 {
-	if q.ready.Len() == 0 || q.ready.Front().gone() {
+	if q.workers.ready.Len() == 0 || q.workers.ready.Front().gone() {
 		return queueGrantBytes
 	}
-	return q.ready.Front().subscription.Client.ExpectedSize(queueGrantBytes)
+	return q.workers.ready.Front().subscription.Client.ExpectedSize(queueGrantBytes)
 }
 
 // Serve starts deliveries to the waiting workers, round-robin.
 func (q *queueGroup) Serve() push.Next {
 	p, m := q.partition, q.shard()
-	if p.refreshSettings(); p.Retired || m.Stopping || q.stalled || !q.started() {
+	if p.refreshSettings(); p.Retired || m.Stopping || q.wakeup.stalled || !q.started() {
 		return push.Done
 	}
 	p.ChargeRead(0) // begins the time slice, so that it also limits groups that have nothing to read
@@ -47,21 +47,21 @@ func (q *queueGroup) Serve() push.Next {
 		for _, v := range q.levels {
 			v.noteKeys()
 		}
-		if q.ready.Len() <= without || !q.claimable() || q.stalled {
+		if q.workers.ready.Len() <= without || !q.claimable() || q.wakeup.stalled {
 			return q.afterServing(more)
 		}
-		s := q.ready.Front()
+		s := q.workers.ready.Front()
 		l := s.subscription
 		switch {
 		case s.gone():
-			q.ready.Pop()
+			q.workers.ready.Pop()
 			continue
 		case s.makesWay(): // it must not ask for credit, which it would take from other shards in vain
-			q.ready.Push(q.ready.Pop())
+			q.workers.ready.Push(q.workers.ready.Pop())
 			without++
 			continue
 		case !l.CanDeliver():
-			q.ready.Pop()
+			q.workers.ready.Pop()
 			s.park()
 			l.announceMore()
 			continue
@@ -71,7 +71,7 @@ func (q *queueGroup) Serve() push.Next {
 		case p.ReadBudgetExhausted():
 			return push.Requeue
 		case !l.Fits(queueGrantBytes):
-			q.ready.Pop()
+			q.workers.ready.Pop()
 			s.park()
 			continue
 		case !m.MayRead(q.NextReadSize()):
@@ -81,7 +81,7 @@ func (q *queueGroup) Serve() push.Next {
 		if span.Records == 0 && changed {
 			continue
 		}
-		q.ready.Push(q.ready.Pop())
+		q.workers.ready.Push(q.workers.ready.Pop())
 		if span.Records == 0 {
 			// This worker can't take any of the remaining records: they are not visible yet or
 			// are on their final attempt.
@@ -153,7 +153,7 @@ func (v *level) deliverySize(credit int64) int64 {
 	} else if available >= readAheadRecords {
 		available += v.newRecords() // the scanner stopped only because it has admitted enough
 	}
-	even := (available + int64(q.ready.Len()) - 1) / int64(q.ready.Len())
+	even := (available + int64(q.workers.ready.Len()) - 1) / int64(q.workers.ready.Len())
 	return min(credit, max(even, deliveryRecordsMin))
 }
 
@@ -167,8 +167,8 @@ func (p *Partition) Start() {
 			q.stall()
 			continue
 		}
-		q.stalled = false
-		p.shard.Wheel.Disarm(&q.timer)
+		q.wakeup.stalled = false
+		p.shard.Wheel.Disarm(&q.wakeup.timer)
 		for _, v := range q.levels {
 			v.window.RecoverHandOffs(p.shard.Now, q.delayTime())
 			v.window.Recover(p.shard.Now, q.delayTime(), q.attemptsMax(), int64(finalAttemptGrace), func(attempts uint16) int64 {
@@ -210,7 +210,7 @@ func (p *Partition) LogAdvanced() {
 // finished reports whether the group has finished all jobs in the log, and has nothing to write or to report.
 // Only a new job gives it work, and neither a new worker nor another group's entry does.
 func (q *queueGroup) finished() bool {
-	if len(q.levels) != 1 || len(q.ops) > 0 || q.permits != nil || q.lacksLevels() {
+	if len(q.levels) != 1 || len(q.pending.ops) > 0 || q.permits != nil || q.lacksLevels() {
 		return false
 	}
 	w := q.levels[0].window
@@ -226,7 +226,7 @@ func (q *queueGroup) trim() {
 	}
 	start := q.partition.Replica.LogStartOffset()
 	var unsettled, unexpired, dead int64
-	if q.skipsDue != 0 && slices.ContainsFunc(q.ops, func(op window.Op) bool { return op.Base < int64(start) }) {
+	if q.wakeup.skipsDue != 0 && slices.ContainsFunc(q.pending.ops, func(op window.Op) bool { return op.Base < int64(start) }) {
 		q.writeSkips() // a restart would report the skipped records as lost jobs
 	}
 	for _, v := range q.levels {
@@ -249,7 +249,7 @@ func (q *queueGroup) trim() {
 
 // Expire ends the leases and delays that have run out.
 func (q *queueGroup) Expire() {
-	q.stalled, q.drain.polls = false, false
+	q.wakeup.stalled, q.drain.polls = false, false
 	m := q.shard()
 	if !q.started() || q.partition.Retired || m.Stopping {
 		return
@@ -258,7 +258,7 @@ func (q *queueGroup) Expire() {
 		q.stall()
 		return
 	}
-	if q.skipsDue <= m.Now {
+	if q.wakeup.skipsDue <= m.Now {
 		q.writeSkips()
 	}
 	q.searching() // ends the search if it has timed out
@@ -269,7 +269,7 @@ func (q *queueGroup) Expire() {
 		if e.TimedOut+e.Unclaimed > 0 {
 			v.shortenBackoffs(0, v.window.High())
 		}
-		q.unclaimed += e.Unclaimed
+		q.takeover.unclaimed += e.Unclaimed
 		q.count(progress.QueueCounts{TimedOut: uint64(e.TimedOut)})
 		q.countOutcomes(0, e.TimedOut)
 		v.failAllPermanently(e.Exhausted, window.TimedOut)
@@ -281,7 +281,7 @@ func (q *queueGroup) Expire() {
 	q.writeDeadLetters()
 	q.enqueue()
 	if due := q.nextDue(); due != math.MaxInt64 {
-		q.due = max(due, m.Now+int64(expiryCheckInterval))
-		m.Wheel.Arm(&q.timer, q, q.due)
+		q.wakeup.due = max(due, m.Now+int64(expiryCheckInterval))
+		m.Wheel.Arm(&q.wakeup.timer, q, q.wakeup.due)
 	}
 }

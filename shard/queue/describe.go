@@ -158,7 +158,7 @@ func (q *queueGroup) blocker(info *window.RecordInfo) proto.QueueBlocker {
 
 // holderOf returns the member ID for a holder ID.
 func (q *queueGroup) holderOf(holder uint32) string {
-	for _, list := range [][]*consumer{q.consumers, q.departed} {
+	for _, list := range [][]*consumer{q.workers.consumers, q.workers.departed} {
 		for _, s := range list {
 			if s.holder == holder {
 				return s.member

@@ -34,7 +34,7 @@ func (p *Partition) BatchAppended(b *port.Batch) {
 // With queue.attempts=relaxed, a delivery waits for no commit. Below durability sync, only the lease needs
 // an fsync. A job with a single attempt must not lose it to an outage that began before the job was sent.
 func (q *queueGroup) leasesEarly() bool {
-	return len(q.consumers) > 0 && q.config().Attempts != core.QueueAttemptsRelaxed &&
+	return len(q.workers.consumers) > 0 && q.config().Attempts != core.QueueAttemptsRelaxed &&
 		q.partition.Topic.Config.Durability == core.DurabilitySync && q.attemptsMax() != 1
 }
 

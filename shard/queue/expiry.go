@@ -110,7 +110,7 @@ func (v *level) jobsBelow(offset core.Offset) int64 {
 	}
 	jobs := v.window.Unsettled(int64(offset)) - v.window.Unsettled(int64(v.trimmed))
 	// With a filter, only some of the unscanned records were jobs. An estimate never hides a loss.
-	skipped := v.queue.sample.skipped(int64(offset) - max(v.window.High(), int64(v.trimmed)))
+	skipped := v.queue.filter.sample.skipped(int64(offset) - max(v.window.High(), int64(v.trimmed)))
 	return max(jobs-skipped, min(jobs, 1))
 }
 

@@ -91,7 +91,7 @@ func (q *queueGroup) layout() (l proto.JobLayout) {
 	for _, v := range q.levels {
 		l.Levels = append(l.Levels, v.window.Since)
 	}
-	for _, f := range q.filters.list {
+	for _, f := range q.filter.history.list {
 		l.Filters = append(l.Filters, proto.JobFilter{Text: f.Text, FromOffset: f.From, UntilOffset: f.Until})
 	}
 	return l

@@ -9,7 +9,7 @@ import (
 // Reserve begins a delivery to a member, and reads nothing for it yet.
 func (p *Partition) Reserve(group, member string, records int) *grant {
 	q := p.byName[group]
-	s := q.members[member]
+	s := q.workers.members[member]
 	s.subscription.Credit = int64(records)
 	limits := q.levels[0].claimLimits(int64(records))
 	span, _ := q.levels[0].window.Claim(&limits, nil)
@@ -26,12 +26,12 @@ func (p *Partition) FailRead(group, member string, records int, err *proto.Error
 // of consumers that are listed under the member.
 func (p *Partition) Kept(group, member string) (ofGroup, ofSubscription, ofMember int) {
 	q := p.byName[group]
-	for s := q.members[member]; s != nil; s = s.older {
+	for s := q.workers.members[member]; s != nil; s = s.older {
 		if ofMember++; ofMember == 1 {
 			ofSubscription = len(s.subscription.departed)
 		}
 	}
-	return len(q.departed), ofSubscription, ofMember
+	return len(q.workers.departed), ofSubscription, ofMember
 }
 
 const DeadLetterRecordsMax = deadLetterRecordsMax
@@ -56,10 +56,10 @@ func (x *Partition) Machine() *Shard                   { return x.shard }
 func (x *Partition) Settles() *int                     { return &x.settles }
 func (x *Shard) DeadLetterWriters() *deadLetterWriters { return &x.deadLetterWriters }
 func (x *deadLetterWriters) Active() int               { return x.active }
-func (x *queueGroup) Left() []*consumer                { return x.departed }
-func (x *queueGroup) Members() map[string]*consumer    { return x.members }
+func (x *queueGroup) Left() []*consumer                { return x.workers.departed }
+func (x *queueGroup) Members() map[string]*consumer    { return x.workers.members }
 func (x *queueGroup) Paused() bool                     { return x.settings.Paused }
-func (x *queueGroup) Shares() []*consumer              { return x.consumers }
+func (x *queueGroup) Shares() []*consumer              { return x.workers.consumers }
 func (x *queueGroup) Window() *window.Window {
 	return x.partition.Offsets.Table.Window(x.name)
 }
@@ -78,7 +78,7 @@ func (s *consumer) ListCapacity() int {
 // TakeOverFromItself leaves the group as a planned move would: no worker has claimed its leases yet.
 func (x *queueGroup) TakeOverFromItself() {
 	sections := x.handOver(false)
-	for _, s := range x.consumers {
+	for _, s := range x.workers.consumers {
 		x.levels[0].window.AbandonLeases(s.holder, x.shard().Now, 0, func(uint16) int64 { return int64(failoverGrace) }, 0)
 	}
 	x.adopt(&sections[0], true)

@@ -41,21 +41,21 @@ type parsedFilter struct {
 // every produce would otherwise be followed by a second fsync. After a restart, they are just scanned again.
 func (v *level) addSkip(base, next int64) {
 	q, op := v.queue, window.Op{Kind: window.Settle, Level: v.number, Base: base, Next: next}
-	q.ops = window.Add(q.ops, op)
-	if q.selector != nil && !q.dirty {
+	q.pending.ops = window.Add(q.pending.ops, op)
+	if q.filter.selector != nil && !q.pending.dirty {
 		sortOps(q) // merges each priority level's skips
 	}
-	if q.selector == nil || len(q.ops) >= skipOpsMax {
+	if q.filter.selector == nil || len(q.pending.ops) >= skipOpsMax {
 		q.markDirty()
-	} else if q.skipsDue == 0 {
-		q.skipsDue = q.shard().Now + int64(skipDelay)
+	} else if q.wakeup.skipsDue == 0 {
+		q.wakeup.skipsDue = q.shard().Now + int64(skipDelay)
 		q.arm()
 	}
 }
 
 // writeSkips ends the delay of the skips that have not been written yet.
 func (q *queueGroup) writeSkips() {
-	if q.skipsDue = 0; len(q.ops) > 0 {
+	if q.wakeup.skipsDue = 0; len(q.pending.ops) > 0 {
 		q.markDirty()
 	}
 }

@@ -29,8 +29,8 @@ var emptyFilter = window.Filters{{Until: math.MaxInt64}}
 
 // loadFilters is called when the group's windows are new to it.
 func (q *queueGroup) loadFilters() {
-	if q.filters = (filterHistory{}); q.started() {
-		q.filters.list, q.filters.written = q.levels[0].window.Filters, q.levels[0].window.Filters
+	if q.filter.history = (filterHistory{}); q.started() {
+		q.filter.history.list, q.filter.history.written = q.levels[0].window.Filters, q.levels[0].window.Filters
 	}
 	q.applyFilters()
 	q.syncFilters()
@@ -38,7 +38,7 @@ func (q *queueGroup) loadFilters() {
 
 // syncFilters follows a change of the group's filter. A mirror's history comes from its source instead.
 func (q *queueGroup) syncFilters() {
-	p, h := q.partition, &q.filters
+	p, h := q.partition, &q.filter.history
 	list, drops := h.list, false
 	stores := q.started() && !p.Retired && !p.shard.Stopping && !p.Topic.Config.Mirror &&
 		p.shard.levelEnabled(core.LevelOperations)
@@ -66,11 +66,11 @@ func (q *queueGroup) syncFilters() {
 
 // changedFilters returns the history that the group's settings call for.
 func (q *queueGroup) changedFilters() window.Filters {
-	p, list, text, low := q.partition, q.filters.list, q.settings.Filter, int64(math.MaxInt64)
+	p, list, text, low := q.partition, q.filter.history.list, q.settings.Filter, int64(math.MaxInt64)
 	for _, v := range q.levels {
 		low = min(low, v.window.Low())
 	}
-	if q.filters.unfiltered && text != "" && q.hasRun() {
+	if q.filter.history.unfiltered && text != "" && q.hasRun() {
 		list = emptyFilter
 	}
 	switch n := len(list); {
@@ -78,7 +78,7 @@ func (q *queueGroup) changedFilters() window.Filters {
 		if q.needsEmptyFilter() {
 			list = emptyFilter
 		}
-	case n == 0 && q.filters.unfiltered: // the queue is still being set up
+	case n == 0 && q.filter.history.unfiltered: // the queue is still being set up
 		list = window.Filters{{Text: text, Until: math.MaxInt64}}
 	case n == 0 || list[n-1].Text != text:
 		list = list.Change(text, low, q.high(), int64(p.Replica.LogEndOffset())-p.appending)
@@ -116,11 +116,11 @@ func (q *queueGroup) filtersOverflow(text string) bool {
 	for _, v := range q.levels {
 		low, unscanned = min(low, v.window.Low()), min(unscanned, v.window.High())
 	}
-	return q.filters.list.Overflows(text, low, unscanned, q.high(), int64(q.partition.Replica.LogEndOffset()))
+	return q.filter.history.list.Overflows(text, low, unscanned, q.high(), int64(q.partition.Replica.LogEndOffset()))
 }
 
 // hasRun reports whether the group has workers, or has reached a job.
-func (q *queueGroup) hasRun() bool { return len(q.consumers) > 0 || q.hasReachedJob() }
+func (q *queueGroup) hasRun() bool { return len(q.workers.consumers) > 0 || q.hasReachedJob() }
 
 // hasReachedJob reports whether the group has reached any job since it started or was reset.
 func (q *queueGroup) hasReachedJob() bool {
@@ -134,18 +134,18 @@ func (q *queueGroup) needsEmptyFilter() bool {
 
 // addEmptyFilter stores emptyFilter in the same entry as the group's first job. It returns how many bytes that adds.
 func (q *queueGroup) addEmptyFilter() (growth int) {
-	h := &q.filters
+	h := &q.filter.history
 	if !h.unfiltered || !q.needsEmptyFilter() || !q.hasRoom(emptyFilter.Bytes()) {
 		return 0
 	}
 	h.list, h.written, h.unfiltered = emptyFilter, emptyFilter, false
-	q.ops = slices.Insert(q.ops, 0, emptyFilter.Op())
+	q.pending.ops = slices.Insert(q.pending.ops, 0, emptyFilter.Op())
 	return emptyFilter.Bytes()
 }
 
 // storeFilters writes the history if it has changed. Without room, it is called again after the next write.
 func (q *queueGroup) storeFilters() {
-	h := &q.filters
+	h := &q.filter.history
 	if growth := h.list.Bytes() - h.written.Bytes(); !slices.Equal(h.list, h.written) && q.hasRoom(growth) {
 		h.written = h.list
 		q.storeAtomically([]window.Op{h.list.Op()}, growth, func(*proto.Error) {}) // loadFilters follows a failure
@@ -154,12 +154,12 @@ func (q *queueGroup) storeFilters() {
 
 // applyFilters applies the filters to the records after the group's windows. The jobs in them stay jobs.
 func (q *queueGroup) applyFilters() {
-	before := q.selector
-	if q.selector, q.filters.applied = nil, q.settings.Filter; q.settings.Filter != "" {
-		q.selector = q.newSelector()
+	before := q.filter.selector
+	if q.filter.selector, q.filter.history.applied = nil, q.settings.Filter; q.settings.Filter != "" {
+		q.filter.selector = q.newSelector()
 	}
-	if q.selector != before {
-		q.sample, q.gaps = matchSample{}, nil
+	if q.filter.selector != before {
+		q.filter.sample, q.gaps = matchSample{}, nil
 		q.writeSkips()
 		q.rescan()
 	}
@@ -172,7 +172,7 @@ func (q *queueGroup) newSelector() *selector {
 		return filter
 	}
 	s := &selector{group: q.name, filter: parse(q.settings.Filter)}
-	for _, f := range q.filters.list {
+	for _, f := range q.filter.history.list {
 		s.history = append(s.history, parsedFilter{f, parse(f.Text)})
 		if f.Text != q.settings.Filter {
 			s.othersUntil = max(s.othersUntil, f.Until)

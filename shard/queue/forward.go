@@ -87,6 +87,6 @@ func (p *Partition) settleForwarded(r *mail.Message) {
 		}
 		respond(code)
 	}
-	q.settles = append(q.settles, st)
+	q.pending.settles = append(q.pending.settles, st)
 	q.markDirty()
 }

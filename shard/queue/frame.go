@@ -49,16 +49,16 @@ func sortOps(q *queueGroup) {
 		}
 		return cmp.Compare(a.Base, b.Base)
 	}
-	if slices.IsSortedFunc(q.ops, byBase) {
+	if slices.IsSortedFunc(q.pending.ops, byBase) {
 		return
 	}
-	slices.SortStableFunc(q.ops, byBase)
-	merged := q.ops[:0]
-	for _, op := range q.ops {
+	slices.SortStableFunc(q.pending.ops, byBase)
+	merged := q.pending.ops[:0]
+	for _, op := range q.pending.ops {
 		merged = window.Add(merged, op)
 	}
-	clear(q.ops[len(merged):])
-	q.ops = merged
+	clear(q.pending.ops[len(merged):])
+	q.pending.ops = merged
 }
 
 // header returns the header for the turn's ops.
@@ -77,11 +77,11 @@ func (m *Shard) Flush() {
 		}
 		p.leasedEarly = false
 		p.dirty = slices.DeleteFunc(p.dirty, func(q *queueGroup) bool {
-			if len(q.ops) > 0 && !p.Retired { // it has none if its window has been replaced
+			if len(q.pending.ops) > 0 && !p.Retired { // it has none if its window has been replaced
 				q.write()
 			}
-			q.dirty = len(q.ops) > 0 && !p.Retired
-			return !q.dirty
+			q.pending.dirty = len(q.pending.ops) > 0 && !p.Retired
+			return !q.pending.dirty
 		})
 		return len(p.dirty) == 0
 	})
@@ -90,7 +90,7 @@ func (m *Shard) Flush() {
 // holdsOps reports whether the partition's ops wait for a write in flight, so that they share one frame
 // instead of needing one per turn. A lease waits only for other leases, and an early lease never waits.
 func (p *Partition) holdsOps() bool {
-	if slices.ContainsFunc(p.dirty, func(q *queueGroup) bool { return len(q.grants) > 0 }) {
+	if slices.ContainsFunc(p.dirty, func(q *queueGroup) bool { return len(q.pending.grants) > 0 }) {
 		return p.leasing > 0 && !p.leasedEarly
 	}
 	return p.writing > 0
@@ -99,26 +99,26 @@ func (p *Partition) holdsOps() bool {
 // write writes an entry with as many of the group's ops as fit in a frame.
 func (q *queueGroup) write() {
 	sortOps(q)
-	if n := q.config().FailureRanges; n > core.QueueFailureRangesMin && slices.ContainsFunc(q.ops, fails) {
-		q.ops = slices.Insert(q.ops, 0, window.Op{Kind: window.AllowFailures, Next: int64(n)})
+	if n := q.config().FailureRanges; n > core.QueueFailureRangesMin && slices.ContainsFunc(q.pending.ops, fails) {
+		q.pending.ops = slices.Insert(q.pending.ops, 0, window.Op{Kind: window.AllowFailures, Next: int64(n)})
 	}
 	p := q.partition
 	t := opBatches.Get(p.Shard)
 	t.queue, t.Waiter, t.Header = q, t, q.header()
 	t.Growth = q.addEmptyFilter()
 	body, previous, n := t.Header.Append(t.Entry.Queue), int64(0), 0
-	for ; n < len(q.ops) && len(body) < progress.FrameBytesMax; n++ {
-		body = q.ops[n].Append(body, previous)
-		previous = q.ops[n].Next
+	for ; n < len(q.pending.ops) && len(body) < progress.FrameBytesMax; n++ {
+		body = q.pending.ops[n].Append(body, previous)
+		previous = q.pending.ops[n].Next
 	}
 	t.Entry = offsetstate.Entry{Kind: offsetstate.Queue, Group: q.name, Queue: body}
-	if n == len(q.ops) {
-		t.Ops, q.ops = q.ops, t.Ops
-		t.settles, q.settles = q.settles, t.settles
-		t.grants, q.grants = q.grants, t.grants
+	if n == len(q.pending.ops) {
+		t.Ops, q.pending.ops = q.pending.ops, t.Ops
+		t.settles, q.pending.settles = q.pending.settles, t.settles
+		t.grants, q.pending.grants = q.pending.grants, t.grants
 	} else { // waiters stay with the group until its last op is written
-		t.Ops = append(t.Ops, q.ops[:n]...)
-		q.ops = slices.Delete(q.ops, 0, n)
+		t.Ops = append(t.Ops, q.pending.ops[:n]...)
+		q.pending.ops = slices.Delete(q.pending.ops, 0, n)
 	}
 	t.countWriting(1)
 	p.Offsets.Write(&t.Write)
@@ -218,9 +218,9 @@ func failWaiters(settles []*settlement, grants []*grant, err *proto.Error) {
 // failPending drops all ops that are not in a frame yet, and fails their waiters.
 func (p *Partition) failPending(err *proto.Error) {
 	for _, q := range slices.Clone(p.list) {
-		q.noteLostAcks(q.ops)
-		settles, grants := q.settles, q.grants
-		q.ops, q.settles, q.grants = nil, nil, nil
+		q.noteLostAcks(q.pending.ops)
+		settles, grants := q.pending.settles, q.pending.grants
+		q.pending.ops, q.pending.settles, q.pending.grants = nil, nil, nil
 		failWaiters(settles, grants, err)
 	}
 }
@@ -228,8 +228,8 @@ func (p *Partition) failPending(err *proto.Error) {
 // discardOps drops the ops that are not in a frame yet because their window is gone, and ends their
 // waiters.
 func (q *queueGroup) discardOps() {
-	settles, grants := q.settles, q.grants
-	q.ops, q.settles, q.grants = nil, nil, nil
+	settles, grants := q.pending.settles, q.pending.grants
+	q.pending.ops, q.pending.settles, q.pending.grants = nil, nil, nil
 	for _, g := range grants {
 		g.stored(true)
 	}
@@ -269,7 +269,7 @@ func (p *Partition) Changed(e *offsetstate.Entry) {
 		}
 		q.levels[0].trimmed, q.levels[0].shedding, q.levels[0].notingKeys = 0, false, false
 		q.levels[0].expiries = jobExpiries{}
-		for _, s := range slices.Clone(q.consumers) {
+		for _, s := range slices.Clone(q.workers.consumers) {
 			if s.started && s.owner < e.Epoch {
 				s.fail(progress.StaleOwner(q.name, p.Partition, s.owner, e.Epoch))
 			}
@@ -283,7 +283,7 @@ func (p *Partition) Changed(e *offsetstate.Entry) {
 
 // failConsumers ends the group's consumers and sends their workers the error.
 func (q *queueGroup) failConsumers(err *proto.Error) {
-	for _, s := range slices.Clone(q.consumers) {
+	for _, s := range slices.Clone(q.workers.consumers) {
 		if s.started {
 			s.fail(err)
 		}

@@ -48,18 +48,18 @@ func (v *level) jobsAfterWindow() int64 {
 		for _, g := range c.gaps {
 			jobs -= max(0, g.offsets-max(0, from-g.base)-max(0, g.next-to))
 		}
-		jobs -= v.queue.sample.skipped(to-max(from, c.next)) + v.queue.sample.skipped(min(c.first, to)-from)
+		jobs -= v.queue.filter.sample.skipped(to-max(from, c.next)) + v.queue.filter.sample.skipped(min(c.first, to)-from)
 	}
 	return jobs
 }
 
 // countGaps continues the search for gaps in the background.
 func (q *queueGroup) countGaps() {
-	if q.partition.Transactions == nil && q.selector == nil {
+	if q.partition.Transactions == nil && q.filter.selector == nil {
 		return
 	}
 	if q.gaps == nil {
-		q.gaps = &gapCounter{queue: q, selector: q.selector}
+		q.gaps = &gapCounter{queue: q, selector: q.filter.selector}
 	}
 	c, from := q.gaps, int64(math.MaxInt64)
 	for _, v := range q.levels {
@@ -154,7 +154,7 @@ func (c *gapCounter) Run() {
 // Done notes the records that the filter skips as a single gap.
 func (c *gapCounter) Done() {
 	if r := &c.read; c.queue.gaps == c {
-		c.queue.sample.add(matchSample{offsets: int64(r.Next - r.Offset), matched: c.matched})
+		c.queue.filter.sample.add(matchSample{offsets: int64(r.Next - r.Offset), matched: c.matched})
 		c.add(int64(r.Next), int64(r.Next)-c.next-c.matched)
 	}
 	c.endRead()

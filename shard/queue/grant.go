@@ -16,7 +16,7 @@ import (
 // grant is one delivery to a worker. Its records are reserved in the window and read from the log.
 // Their attempt counts are then stored, and finally the records are pushed to the worker.
 //
-// Invariant: a grant is in exactly one place: the store (being read), queue.grants, a pending
+// Invariant: a grant is in exactly one place: the store (being read), queue.pending.grants, a pending
 // frame, or the reactor.
 type grant struct {
 	push.Delivery
@@ -102,7 +102,7 @@ func (g *grant) ReadDone(r *segment.Read) {
 		g.stored(false)
 		return
 	}
-	q.grants = append(q.grants, g)
+	q.pending.grants = append(q.pending.grants, g)
 	p.leasedEarly = p.leasedEarly || g.span.Next > int64(p.StableOffset())
 	q.markDirty()
 }

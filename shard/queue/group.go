@@ -9,7 +9,6 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
-	"github.com/pulsemq/pulsemq/shard/push"
 	"github.com/pulsemq/pulsemq/shard/queue/archive"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
@@ -57,72 +56,40 @@ const (
 )
 
 // queueGroup is a queue group in one partition: its windows and the workers that lease from them.
-//
-// Invariants: ops, settles and grants are not in a frame yet, and belong to the current window;
-// consumers holds only consumers that have not ended; dirty is set while the group is in
-// partition.dirty.
+// The types of its parts are in group_parts.go.
 type queueGroup struct {
 	partition *Partition
 	name      string
+	index     int      // in partition.list
 	levels    []*level // by priority; empty before the group starts and after deletion
+	settings  core.QueueGroupConfig
 	clock     port.DelayClock
 
-	settings      core.QueueGroupConfig
-	selector      *selector // nil without a filter
-	filters       filterHistory
-	sample        matchSample // of the records that were last compared with the filter
-	skipsDue      int64       // when to write the delayed skips; 0 if there are none
-	lostAcksDue   int64       // when to write the lost acks again; 0 if there are none
-	permits       *permits    // nil without group-wide limits
-	failing       bool        // it has a circuit breaker, and the latest outcome was a failure
-	breakerOpen   bool        // as last reported by the limiter
-	breakerStored bool        // the window's value once the ops in flight are stored
-	tookOver      bool        // it has adopted all of the previous leader's leases
-	unknownLeases bool        // the previous leader didn't know all of them
-	unclaimed     int         // adopted leases that ran out, although their jobs may still be running
-	claimsUntil   int64       // until then, those jobs count toward max.in.flight; monotonic
-	addingLevels  bool        // AddLevel ops are in flight
-	importing     bool        // the entry of an IMPORT_JOBS is in flight
-	pieces        port.Pieces // of a large archived job that is being imported
-	makingSparse  bool        // a MakeSparse op has been written
-	failed        int64       // jobs passed to failPermanently
-	searchUntil   int64       // see searching; 0 when the search is over
-
-	ops     []window.Op
-	settles []*settlement // requests to respond to once ops are durable
-	grants  []*grant      // deliveries to push once ops are durable
-
-	consumers []*consumer
-	departed  []*consumer                // ended consumers that may still hold leases
-	stopped   []*consumer                // departed when the partition stopped; see Partition.Inherit
-	members   map[string]*consumer       // each member's newest entry in consumers or departed
-	ready     push.RoundRobin[*consumer] // consumers that are waiting for records
-	holders   uint32                     // the last holder ID issued
-	idleSince int64                      // when a consumer last ended, or the group was loaded; monotonic
-
-	readBackoff time.Duration // after the latest disk error
-	readRetryAt int64         // when that backoff ends; monotonic
-
+	workers  groupWorkers
+	pending  pendingFrame
+	wakeup   wakeup
+	filter   groupFilter
+	takeover takeover
 	archived archive.GroupState
+	download deliveryDownload
+	drain    drain
+	pieces   port.Pieces // of a large archived job that is being imported
 
-	download  deliveryDownload
-	gaps      *gapCounter // nil until the partition has transactions or the group has a filter
-	drain     drain
-	turn      *isolationTurn // nil unless jobs run alone or wait to
-	sweeper   *sweeper       // nil until it is needed
-	timer     port.Timer
-	due       int64 // the timer's deadline if armed; monotonic
-	stalled   bool  // paused until the timer fires
-	dirty     bool
-	dropped   bool
-	warned    bool           // see warnIfNoBackoff
-	exhausted []window.Range // reused buffer
-	counts    progress.QueueCounts
-	index     int // index in partition.list
+	permits *permits       // nil without group-wide limits
+	gaps    *gapCounter    // nil until the partition has transactions or the group has a filter
+	turn    *isolationTurn // nil unless jobs run alone or wait to
+	sweeper *sweeper       // nil until it is needed
 
-	notedMemory int // see noteMemory
-	membersPeak int // see core.ShrinkMap
-	pruneAt     int // length of departed at which pruneDeparted scans the window
+	counts      progress.QueueCounts
+	failed      int64          // jobs passed to failPermanently
+	exhausted   []window.Range // reused buffer
+	notedMemory int            // see noteMemory
+
+	// These fields are only flags, and share one word.
+	breaker breakerState
+	storing changesInFlight
+	dropped bool
+	warned  bool // see warnIfNoBackoff
 }
 
 // queueFor returns a group's state in the partition, creating it if needed.
@@ -138,12 +105,12 @@ func (p *Partition) queueFor(group string) *queueGroup {
 	if p.byName == nil {
 		p.byName = make(map[string]*queueGroup)
 	}
-	q := &queueGroup{partition: p, name: group, members: make(map[string]*consumer),
-		settings: core.QueueGroupDefaults(), index: len(p.list), clock: p.Shard.NewDelayClock()}
-	q.idleSince = p.Shard.Now
-	q.ready.Init(p.Shard, &p.shard.Leasable, q)
+	q := &queueGroup{partition: p, name: group, settings: core.QueueGroupDefaults(),
+		index: len(p.list), clock: p.Shard.NewDelayClock()}
+	q.workers.members, q.workers.idleSince = make(map[string]*consumer), p.Shard.Now
+	q.workers.ready.Init(p.Shard, &p.shard.Leasable, q)
 	q.loadLevels()
-	q.breakerOpen, q.failing = q.breakerStored, q.breakerStored
+	q.breaker.open, q.breaker.failing = q.breaker.stored, q.breaker.stored
 	q.configure(p.shard.settingsOf(group))
 	q.loadFilters()
 	q.noteMemory()
@@ -154,8 +121,8 @@ func (p *Partition) queueFor(group string) *queueGroup {
 
 // release drops the group if it has no windows, consumers or pending work.
 func (q *queueGroup) release() {
-	if q.dropped || q.started() || len(q.consumers) > 0 || len(q.ops) > 0 || len(q.settles) > 0 ||
-		len(q.grants) > 0 {
+	if q.dropped || q.started() || len(q.workers.consumers) > 0 || len(q.pending.ops) > 0 || len(q.pending.settles) > 0 ||
+		len(q.pending.grants) > 0 {
 		return
 	}
 	q.dropped = true
@@ -166,7 +133,7 @@ func (q *queueGroup) release() {
 	q.download.wait.Cancel()
 	q.shard().Wheel.Disarm(&q.download.timer)
 	m, p := q.shard(), q.partition
-	m.Wheel.Disarm(&q.timer)
+	m.Wheel.Disarm(&q.wakeup.timer)
 	delete(p.byName, q.name)
 	p.byName = core.ShrinkMap(p.byName, &p.peak)
 	last := len(p.list) - 1
@@ -221,8 +188,8 @@ func (q *queueGroup) enqueue() {
 	if q.needsSweep() {
 		q.armSweep(sweepInterval)
 	}
-	if !q.stalled && !q.dropped && q.started() && (q.ready.Len() > 0 || q.needsScan()) {
-		q.ready.Enqueue()
+	if !q.wakeup.stalled && !q.dropped && q.started() && (q.workers.ready.Len() > 0 || q.needsScan()) {
+		q.workers.ready.Enqueue()
 	}
 }
 
@@ -230,7 +197,7 @@ func (q *queueGroup) enqueue() {
 func (q *queueGroup) onHold() bool {
 	return q.partition.Draining || q.partition.Retired || q.settings.Paused || q.lacksLevels() || q.awaitsPermits() ||
 		q.backedUp() || q.searching() || q.recoveringLocks() || q.download.holdsAll() ||
-		q.partition.Offsets.ChangeWaits(q.name) || q.importing || port.Demoted(q.partition.Topic)
+		q.partition.Offsets.ChangeWaits(q.name) || q.storing.imported || port.Demoted(q.partition.Topic)
 }
 
 // claimable reports whether any record can be leased now.
@@ -243,34 +210,34 @@ func (q *queueGroup) claimable() bool {
 
 // markDirty marks the group dirty, so that the partition writes a frame in this turn.
 func (q *queueGroup) markDirty() {
-	if p := q.partition; !q.dirty {
+	if p := q.partition; !q.pending.dirty {
 		if len(p.dirty) == 0 {
 			p.shard.dirty = append(p.shard.dirty, p)
 		}
-		q.dirty, p.dirty = true, append(p.dirty, q)
+		q.pending.dirty, p.dirty = true, append(p.dirty, q)
 	}
 }
 
 // arm sets the timer for the next deadline.
 func (q *queueGroup) arm() {
 	at := q.nextDue()
-	if q.stalled || at == math.MaxInt64 || q.timer.Armed && q.due <= at {
+	if q.wakeup.stalled || at == math.MaxInt64 || q.wakeup.timer.Armed && q.wakeup.due <= at {
 		return
 	}
-	q.due = at
-	q.shard().Wheel.Arm(&q.timer, q, at)
+	q.wakeup.due = at
+	q.shard().Wheel.Arm(&q.wakeup.timer, q, at)
 }
 
 // nextDue returns when Expire may next have work, or math.MaxInt64 if there is no deadline.
 func (q *queueGroup) nextDue() int64 {
-	m, at := q.shard(), min(cmp.Or(q.searchUntil, math.MaxInt64), cmp.Or(q.skipsDue, math.MaxInt64))
-	if q.lostAcksDue != 0 {
-		at = min(at, q.lostAcksDue)
+	m, at := q.shard(), min(cmp.Or(q.wakeup.searchUntil, math.MaxInt64), cmp.Or(q.wakeup.skipsDue, math.MaxInt64))
+	if q.wakeup.lostAcksDue != 0 {
+		at = min(at, q.wakeup.lostAcksDue)
 	}
 	if q.drain.polls {
 		at = min(at, m.Now+int64(isolationCheckInterval))
 	}
-	if q.settings.Paused && len(q.consumers) > 0 {
+	if q.settings.Paused && len(q.workers.consumers) > 0 {
 		at = min(at, m.Now+int64(pausedCheckInterval))
 	}
 	for _, v := range q.levels {
@@ -278,7 +245,7 @@ func (q *queueGroup) nextDue() int64 {
 		if at = min(at, lease); delay != math.MaxInt64 {
 			at = min(at, q.clock.Due(delay))
 		}
-		if q.ready.Len() > 0 && v.outOfCapacity() {
+		if q.workers.ready.Len() > 0 && v.outOfCapacity() {
 			at = min(at, m.Now+int64(capacityCheckInterval))
 		}
 	}
@@ -288,7 +255,7 @@ func (q *queueGroup) nextDue() int64 {
 // stall pauses the group for stallDuration, or until the backoff after a disk error ends.
 func (q *queueGroup) stall() {
 	m := q.shard()
-	q.stalled = true
-	q.due = max(m.Now+int64(stallDuration), q.readRetryAt)
-	m.Wheel.Arm(&q.timer, q, q.due)
+	q.wakeup.stalled = true
+	q.wakeup.due = max(m.Now+int64(stallDuration), q.wakeup.readRetryAt)
+	m.Wheel.Arm(&q.wakeup.timer, q, q.wakeup.due)
 }

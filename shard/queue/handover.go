@@ -55,7 +55,7 @@ func (m *Shard) HandOver(p *port.Partition, queues *Partition, epoch core.Leader
 func (q *queueGroup) handOver(stopping bool) (sections []handover.Section) {
 	now, needed := q.shard().Now, q.settings.Coordinated() || q.settings.KeyRateMax != core.RateUnlimited
 	shares := map[uint32]bool{}
-	for _, s := range slices.Concat(q.consumers, q.departed) {
+	for _, s := range slices.Concat(q.workers.consumers, q.workers.departed) {
 		shares[s.holder] = s.share
 	}
 	for _, v := range q.levels {
@@ -155,15 +155,15 @@ func (q *queueGroup) adopt(s *handover.Section, exact bool) {
 	for _, jobs := range s.Jobs {
 		v.window.AdoptJobs(jobs, now, q.attemptsMax())
 		v.shortenBackoffs(jobs.Base, jobs.Next)
-		q.unknownLeases = q.unknownLeases || jobs.State == window.MovedUnknown
+		q.takeover.unknownLeases = q.takeover.unknownLeases || jobs.State == window.MovedUnknown
 	}
 	v.window.AdoptKeys(s.Keys, exact, now)
 	if s.Last && exact {
 		v.window.ReleaseKeys(s.OtherKeyWait, now)
 		// With relaxed attempts, the log doesn't show the leased jobs, so this leader can't count them.
-		q.tookOver = int(s.Level) == len(q.levels)-1 && !q.unknownLeases &&
+		q.takeover.complete = int(s.Level) == len(q.levels)-1 && !q.takeover.unknownLeases &&
 			q.config().Attempts != core.QueueAttemptsRelaxed
-		q.claimsUntil = now + int64(limit.HandoverTime)
+		q.takeover.claimsUntil = now + int64(limit.HandoverTime)
 		if q.permits != nil {
 			q.permits.due = true
 		}

@@ -26,13 +26,13 @@ var errImportBusy = &proto.Error{Code: proto.CodePartitionUnavailable,
 // passive reports whether the group must leave its windows alone, because another cluster decides what
 // happens to its jobs.
 func (q *queueGroup) passive() bool {
-	return q.importing || q.partition.Topic.Config.Mirror && len(q.consumers) == 0 || port.Demoted(q.partition.Topic)
+	return q.storing.imported || q.partition.Topic.Config.Mirror && len(q.workers.consumers) == 0 || port.Demoted(q.partition.Topic)
 }
 
 // runsJobsHere is like !passive, but ignores workers that have had no job. A mirror starts a group with one of those.
 func (q *queueGroup) runsJobsHere() bool {
 	hasHadJob := func(s *consumer) bool { return s.leaseDeadline != 0 }
-	return !q.importing && (!q.partition.Topic.Config.Mirror || slices.ContainsFunc(q.consumers, hasHadJob))
+	return !q.storing.imported && (!q.partition.Topic.Config.Mirror || slices.ContainsFunc(q.workers.consumers, hasHadJob))
 }
 
 // jobImport is an IMPORT_JOBS whose entry is being written.
@@ -64,7 +64,7 @@ func (p *Partition) importJobs(r *mail.Request, m *proto.ImportJobsRequest) *pro
 		return proto.CodeGroupFull.Errorf("partition %d of topic %s has no room for more unfinished jobs of group %s: raise memory.limit, or delete unused groups",
 			p.Number, p.Topic.Name, core.Quote(q.name))
 	}
-	q.importing = true
+	q.storing.imported = true
 	p.shard.StartTimeout(&w.RequestTimeout, r)
 	p.Offsets.Write(&w.Write)
 	return nil
@@ -82,7 +82,7 @@ func (q *queueGroup) checkImport(m *proto.ImportJobsRequest) *proto.Error {
 		return progress.StaleOwner(q.name, p.Partition, m.OwnerEpoch, owner)
 	case slices.ContainsFunc(q.levels, func(v *level) bool { return v.window.Leased() > 0 }):
 		return proto.CodeGroupNotEmpty.Errorf("group %s has jobs in flight: stop its workers first", core.Quote(q.name))
-	case len(q.consumers) > 0 || q.importing || q.addingLevels || p.Offsets.Writes >= progress.WritesMax:
+	case len(q.workers.consumers) > 0 || q.storing.imported || q.storing.levels || p.Offsets.Writes >= progress.WritesMax:
 		return errImportBusy
 	case len(levels) < len(q.levels) || len(levels) > core.QueuePrioritiesMax || !slices.IsSorted(levels) ||
 		!slices.Equal(levels[:len(q.levels)], q.layout().Levels):
@@ -124,7 +124,7 @@ func (w *jobImport) addLayout(l *proto.JobLayout) *proto.Error {
 	for _, f := range l.Filters {
 		filters = append(filters, window.Filter{Text: f.Text, From: f.FromOffset, Until: f.UntilOffset})
 	}
-	if slices.Equal(filters, q.filters.list) {
+	if slices.Equal(filters, q.filter.history.list) {
 		return nil
 	}
 	op := filters.Op()
@@ -186,7 +186,7 @@ func (w *jobImport) addRange(r *proto.JobRange) {
 // Written responds once the entry has been applied.
 func (w *jobImport) Written(_ *progress.Write, outcome offsetstate.Outcome) {
 	q := w.queue
-	if q.importing = false; q.started() {
+	if q.storing.imported = false; q.started() {
 		q.loadLevels()
 		q.loadFilters()
 		q.windowsChanged()
@@ -200,7 +200,7 @@ func (w *jobImport) Written(_ *progress.Write, outcome offsetstate.Outcome) {
 
 // Failed responds with an error.
 func (w *jobImport) Failed(_ *progress.Write, err *proto.Error) {
-	w.queue.importing = false
+	w.queue.storing.imported = false
 	w.Respond(nil, err)
 }
 
@@ -221,9 +221,9 @@ func (q *queueGroup) importArchived(r *mail.Request, m *proto.ArchivedBatch) *pr
 	}
 	waiting := new(port.RequestTimeout)
 	q.shard().StartTimeout(waiting, r)
-	q.importing = true
+	q.storing.imported = true
 	q.partition.Archiver().Import(archiveGroup{q}, batch, func(err *proto.Error) {
-		q.importing = false
+		q.storing.imported = false
 		q.enqueue()
 		waiting.Respond(&proto.ImportJobsResponse{}, err)
 	})

@@ -81,8 +81,8 @@ func (t *isolationTurn) OnResponse(response *mail.Message) {
 // Expire asks again, or gives the turn up if no job runs alone or could do so.
 func (t *isolationTurn) Expire() {
 	q := t.queue
-	if q.aloneLevel() != nil && len(q.consumers) > 0 && !q.settings.Paused ||
-		slices.ContainsFunc(q.consumers, func(s *consumer) bool {
+	if q.aloneLevel() != nil && len(q.workers.consumers) > 0 && !q.settings.Paused ||
+		slices.ContainsFunc(q.workers.consumers, func(s *consumer) bool {
 			return s.subscription.runsAlone() && s.subscription.level.queue == q
 		}) {
 		t.ask()

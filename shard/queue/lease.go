@@ -54,7 +54,7 @@ type consumer struct {
 	older         *consumer // the same member's previous consumer
 	share         bool      // see mail.Lease.Share
 	started       bool      // its group has a window
-	waiting       bool      // in queue.ready
+	waiting       bool      // in queue.workers.ready
 	served        bool      // has had a delivery since it started waiting
 	tokens        fencingTokens
 }
@@ -76,7 +76,7 @@ func (m *Shard) leaseSubscription(r *mail.Request) *leaseSubscription {
 func (l *leaseSubscription) consumerOf(p *Partition) *consumer {
 	if p != nil && len(l.Partitions) > 0 {
 		if q := p.byName[l.Partitions[0].queue.name]; q != nil {
-			return l.Find(p.ID, q.consumers)
+			return l.Find(p.ID, q.workers.consumers)
 		}
 	}
 	return nil
@@ -112,15 +112,15 @@ func (p *Partition) Lease(r *mail.Request) {
 		return
 	}
 	q := p.queueFor(b.Group)
-	q.holders++
+	q.workers.holders++
 	s := &consumer{subscription: l, queue: q, member: b.Member, owner: b.Owner,
-		timeout: int64(b.TimeoutMillis) * int64(time.Millisecond), holder: q.holders,
-		concurrency: int(min(b.Workers, core.QueueWindowMax)), older: q.members[b.Member], share: b.Share}
+		timeout: int64(b.TimeoutMillis) * int64(time.Millisecond), holder: q.workers.holders,
+		concurrency: int(min(b.Workers, core.QueueWindowMax)), older: q.workers.members[b.Member], share: b.Share}
 	if s.bytesMax = queueGrantBytes; b.BytesMax > 0 {
 		s.bytesMax = min(s.bytesMax, int64(b.BytesMax))
 	}
-	q.members[b.Member] = s
-	if l.Add(s, &q.consumers); len(q.consumers) == 1 {
+	q.workers.members[b.Member] = s
+	if l.Add(s, &q.workers.consumers); len(q.workers.consumers) == 1 {
 		q.beginSearch()
 	}
 	q.pruneDeparted()
@@ -365,7 +365,7 @@ func (s *consumer) markReady() {
 	}
 	if !s.waiting {
 		s.waiting = true
-		s.queue.ready.Push(s)
+		s.queue.workers.ready.Push(s)
 	}
 	if !s.queue.finished() {
 		s.queue.enqueue()
@@ -394,7 +394,7 @@ func (s *consumer) leave() {
 // finishLeaving ends a member's consumers whose subscriptions have ended. Otherwise a worker that has reconnected
 // could extend a lease that its earlier subscription is about to abandon.
 func (q *queueGroup) finishLeaving(member string) {
-	for s := q.members[member]; s != nil; s = s.older {
+	for s := q.workers.members[member]; s != nil; s = s.older {
 		if s.subscription.Ended() {
 			s.leave()
 		}
@@ -420,23 +420,23 @@ func (s *consumer) fail(err *proto.Error) {
 // end removes the consumer from its group and subscription. If abandon is set, its leases end too,
 // and their attempts count.
 func (s *consumer) end(abandon bool) {
-	s.queue.idleSince = s.queue.shard().Now
+	s.queue.workers.idleSince = s.queue.shard().Now
 	q, l := s.queue, s.subscription
-	if !l.Remove(s, &q.consumers) {
+	if !l.Remove(s, &q.workers.consumers) {
 		return
 	}
 	switch {
 	case abandon:
 		s.abandonLeases()
 	case s.leaseDeadline > q.shard().Now && q.started():
-		q.departed, l.departed = append(q.departed, s), append(l.departed, s)
+		q.workers.departed, l.departed = append(q.workers.departed, s), append(l.departed, s)
 		q.pruneDeparted()
 	default:
 		s.forget()
 	}
-	q.ready.Purge(len(q.consumers))
+	q.workers.ready.Purge(len(q.workers.consumers))
 	l.parked, l.unparked = l.purge(l.parked), l.purge(l.unparked)
-	if len(q.consumers) == 0 {
+	if len(q.workers.consumers) == 0 {
 		for _, v := range q.levels {
 			if v.window.Shrink(); v.window.Size() == 0 {
 				v.expiries = jobExpiries{}
@@ -471,15 +471,15 @@ func (s *consumer) abandonLeases() {
 // forget drops a consumer that has no leases.
 func (s *consumer) forget() {
 	q, l := s.queue, s.subscription
-	q.departed, l.departed = s.removeFrom(q.departed), s.removeFrom(l.departed)
-	if q.members[s.member] == s {
-		if q.members[s.member] = s.older; s.older == nil {
-			delete(q.members, s.member)
-			q.members = core.ShrinkSmallMap(q.members, &q.membersPeak)
+	q.workers.departed, l.departed = s.removeFrom(q.workers.departed), s.removeFrom(l.departed)
+	if q.workers.members[s.member] == s {
+		if q.workers.members[s.member] = s.older; s.older == nil {
+			delete(q.workers.members, s.member)
+			q.workers.members = core.ShrinkSmallMap(q.workers.members, &q.workers.membersPeak)
 		}
 		return
 	}
-	for other := q.members[s.member]; other != nil; other = other.older {
+	for other := q.workers.members[s.member]; other != nil; other = other.older {
 		if other.older == s {
 			other.older = s.older
 			return
@@ -499,31 +499,31 @@ func (s *consumer) removeFrom(list []*consumer) []*consumer {
 
 // pruneDeparted drops ended consumers whose leases have expired. It also drops those whose leases
 // have all been settled. Finding them takes a scan of the whole window, so it looks for them only
-// when q.departed has doubled in size.
+// when q.workers.departed has doubled in size.
 func (q *queueGroup) pruneDeparted() {
 	var holders map[uint32]bool
-	scan := len(q.departed) >= q.pruneAt
+	scan := len(q.workers.departed) >= q.workers.pruneAt
 	if scan {
 		holders = map[uint32]bool{}
 		for _, v := range q.levels {
 			v.window.AddHolders(holders)
 		}
 	}
-	for i := len(q.departed) - 1; i >= 0; i-- {
-		s := q.departed[i]
+	for i := len(q.workers.departed) - 1; i >= 0; i-- {
+		s := q.workers.departed[i]
 		if s.leaseDeadline <= q.shard().Now || scan && !holders[s.holder] {
 			s.forget()
 		}
 	}
 	if scan {
-		q.pruneAt = 2*len(q.departed) + departedSlack
+		q.workers.pruneAt = 2*len(q.workers.departed) + departedSlack
 	}
 }
 
 // dropDeparted drops all ended consumers, once no leases remain.
 func (q *queueGroup) dropDeparted() {
-	for len(q.departed) > 0 {
-		q.departed[len(q.departed)-1].forget()
+	for len(q.workers.departed) > 0 {
+		q.workers.departed[len(q.workers.departed)-1].forget()
 	}
 }
 

@@ -59,8 +59,8 @@ func (q *queueGroup) loadLevels() {
 		windows[i].NoExtraAttempts = q.shard().Options.NoExtraAttempts
 		q.levels = append(q.levels, &level{queue: q, number: uint8(i), window: windows[i]})
 	}
-	q.addingLevels, q.makingSparse = false, false
-	q.breakerStored = q.started() && q.levels[0].window.BreakerOpen
+	q.storing.levels, q.storing.sparse = false, false
+	q.breaker.stored = q.started() && q.levels[0].window.BreakerOpen
 	q.gaps = nil
 	q.rescan()
 	q.beginSearch()
@@ -70,34 +70,34 @@ func (q *queueGroup) loadLevels() {
 // the topic's priority levels. New levels start at the highest offset that the existing ones have
 // reached.
 func (q *queueGroup) lacksLevels() bool {
-	return q.addingLevels || len(q.levels) < q.config().Priorities
+	return q.storing.levels || len(q.levels) < q.config().Priorities
 }
 
 // addLevels writes ops for the topic's priority levels that the group does not have yet. A passive group
 // imports them instead, because they must begin where they do in the other cluster.
 func (q *queueGroup) addLevels() {
-	if q.addingLevels || q.passive() {
+	if q.storing.levels || q.passive() {
 		return
 	}
-	q.addingLevels = true
+	q.storing.levels = true
 	since := q.high()
 	for i := len(q.levels); i < q.config().Priorities; i++ {
-		q.ops = append(q.ops, window.Op{Kind: window.AddLevel, Level: uint8(i), Base: since,
+		q.pending.ops = append(q.pending.ops, window.Op{Kind: window.AddLevel, Level: uint8(i), Base: since,
 			Next: since, Identity: q.partition.queueIdentity(q.name) + uint64(i)})
 	}
 	q.markDirty()
 }
 
 func (q *queueGroup) beginSearch() {
-	if q.searchUntil = 0; len(q.levels) > 1 {
-		q.searchUntil = q.shard().Now + int64(searchTimeout)
+	if q.wakeup.searchUntil = 0; len(q.levels) > 1 {
+		q.wakeup.searchUntil = q.shard().Now + int64(searchTimeout)
 	}
 }
 
 // searching reports whether deliveries are on hold because there may be urgent records that the
 // scan has not found yet.
 func (q *queueGroup) searching() bool {
-	if q.searchUntil != 0 && q.shard().Now < q.searchUntil {
+	if q.wakeup.searchUntil != 0 && q.shard().Now < q.wakeup.searchUntil {
 		for _, v := range q.levels[1:] {
 			if w := v.window; w.Ready()+w.Leased()+w.Delayed()+w.KeyWaiting() == 0 &&
 				w.Unread() < int64(q.partition.RecordsEnd()) {
@@ -105,7 +105,7 @@ func (q *queueGroup) searching() bool {
 			}
 		}
 	}
-	q.searchUntil = 0
+	q.wakeup.searchUntil = 0
 	return false
 }
 
@@ -185,7 +185,7 @@ func (v *level) leastAttempts() int {
 // add puts an op into the turn's frame.
 func (v *level) add(op window.Op) {
 	op.Level = v.number
-	v.queue.ops = window.Add(v.queue.ops, op)
+	v.queue.pending.ops = window.Add(v.queue.pending.ops, op)
 	v.queue.markDirty()
 }
 

@@ -49,14 +49,14 @@ func (q *queueGroup) inheritLostAcks(old *queueGroup) {
 		maps.DeleteFunc(acks, func(offset int64, _ lostAck) bool { return offset >= end })
 		if len(acks) > 0 {
 			q.levels[i].lostAcks = acks
-			q.lostAcksDue = cmp.Or(old.lostAcksDue, q.shard().Now+int64(disconnectGrace))
+			q.wakeup.lostAcksDue = cmp.Or(old.wakeup.lostAcksDue, q.shard().Now+int64(disconnectGrace))
 		}
 	}
 }
 
 // retryLostAcks writes the lost acks again. It must be called before leases expire or are abandoned.
 func (q *queueGroup) retryLostAcks() {
-	if q.lostAcksDue == 0 || q.partition.Retired || q.shard().Stopping {
+	if q.wakeup.lostAcksDue == 0 || q.partition.Retired || q.shard().Stopping {
 		return
 	}
 	for _, v := range q.levels {
@@ -72,7 +72,7 @@ func (q *queueGroup) retryLostAcks() {
 }
 
 func (q *queueGroup) dropLostAcks() {
-	q.lostAcksDue = 0
+	q.wakeup.lostAcksDue = 0
 	for _, v := range q.levels {
 		v.lostAcks = nil
 	}

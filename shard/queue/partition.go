@@ -151,8 +151,8 @@ func (p *Partition) Drained() bool {
 		return false // before core.LevelIntegrity, the jobs would be requeued, and also stay dead
 	}
 	return len(p.dirty) == 0 && p.writing == 0 && !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
-		return q.permits.outstanding() || slices.ContainsFunc(q.consumers, (*consumer).gone) ||
-			slices.ContainsFunc(q.departed, (*consumer).mustRelease) ||
+		return q.permits.outstanding() || slices.ContainsFunc(q.workers.consumers, (*consumer).gone) ||
+			slices.ContainsFunc(q.workers.departed, (*consumer).mustRelease) ||
 			slices.ContainsFunc(q.levels, func(v *level) bool { return v.window.Claims() > 0 })
 	})
 }
@@ -161,11 +161,11 @@ func (p *Partition) Drained() bool {
 func (p *Partition) Stop(why *proto.Error) {
 	m := p.shard
 	for _, q := range slices.Clone(p.list) {
-		m.Wheel.Disarm(&q.timer)
+		m.Wheel.Disarm(&q.wakeup.timer)
 		q.endPermits()
 		q.endDeadLetters()
 		q.failConsumers(why)
-		q.stopped = slices.Clone(q.departed)
+		q.workers.stopped = slices.Clone(q.workers.departed)
 		q.dropDeparted()
 		q.endSweep()
 		q.endTurn()
@@ -205,13 +205,13 @@ func (p *Partition) Inherit(previous port.Part) {
 // inheritHolders is called when q replaces old. It copies the consumers of old that may still hold
 // leases, and marks the copies as ended.
 func (q *queueGroup) inheritHolders(old *queueGroup) {
-	q.holders = old.holders
-	for _, was := range old.stopped {
+	q.workers.holders = old.workers.holders
+	for _, was := range old.workers.stopped {
 		l := was.subscription
 		s := &consumer{SubscribedPartition: push.SubscribedPartition{Ended: true}, subscription: l,
 			queue: q, member: was.member, timeout: was.timeout, holder: was.holder,
-			leaseDeadline: was.leaseDeadline, older: q.members[was.member]}
-		q.members[s.member] = s
-		q.departed, l.departed = append(q.departed, s), append(l.departed, s)
+			leaseDeadline: was.leaseDeadline, older: q.workers.members[was.member]}
+		q.workers.members[s.member] = s
+		q.workers.departed, l.departed = append(q.workers.departed, s), append(l.departed, s)
 	}
 }

@@ -67,7 +67,7 @@ func (q *queueGroup) requestPermits() {
 	for _, v := range q.levels {
 		records += v.available()
 	}
-	for _, s := range q.consumers {
+	for _, s := range q.workers.consumers {
 		credit += s.subscription.Credit
 	}
 	t := q.permits
@@ -116,8 +116,8 @@ func (t *permits) report() {
 	for _, v := range q.levels {
 		r.Held += v.window.Leased()
 	}
-	if q.tookOver && m.Now < q.claimsUntil { // after a failover, the limiter would count them this long
-		r.Held += q.unclaimed
+	if q.takeover.complete && m.Now < q.takeover.claimsUntil { // after a failover, the limiter would count them this long
+		r.Held += q.takeover.unclaimed
 	}
 	if !t.due && r.Held == t.counted && r.Unused+r.Succeeded+r.Failed == 0 {
 		return
@@ -128,11 +128,11 @@ func (t *permits) report() {
 		m.Wheel.Arm(&t.timer, t, m.Now+int64(limit.Burst))
 		return
 	}
-	if len(q.consumers) == 0 {
+	if len(q.workers.consumers) == 0 {
 		r.Wanted = 0
 	}
-	r.Partition, r.Epoch, r.BreakerOpen = q.partition.ID, q.partition.LeaderEpoch(), q.breakerOpen
-	r.TookOver = q.tookOver
+	r.Partition, r.Epoch, r.BreakerOpen = q.partition.ID, q.partition.LeaderEpoch(), q.breaker.open
+	r.TookOver = q.takeover.complete
 	t.reporting, t.reportedAt, t.due, t.counted = true, m.Now, false, r.Held
 	coordinator := proto.PartitionForKey([]byte(q.name), uint32(len(groups.Partitions)))
 	m.SendRPC(&t.rpc, t, &mail.Message{Kind: mail.MessageQueueReport, Group: q.name,
@@ -159,7 +159,7 @@ func (t *permits) OnResponse(response *mail.Message) {
 	switch {
 	case t.left > 0:
 		m.Wheel.Arm(&t.timer, t, t.until)
-	case t.counted+t.next.Wanted > 0 || t.queue.breakerOpen:
+	case t.counted+t.next.Wanted > 0 || t.queue.breaker.open:
 		m.Wheel.Arm(&t.timer, t, m.Now+int64(limit.ReportInterval))
 	default:
 		m.Wheel.Disarm(&t.timer)

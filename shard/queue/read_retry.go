@@ -12,12 +12,12 @@ const readRetryMax = time.Second
 // awaitDisk makes the group read again after a disk error. As during an outage of the bucket, no
 // attempt is counted and no job is skipped. The wait doubles while errors keep coming.
 func (q *queueGroup) awaitDisk(err *proto.Error) {
-	if now := q.shard().Now; now >= q.readRetryAt { // all reads of one round count as one error
-		if now-q.readRetryAt > int64(readRetryMax) {
-			q.readBackoff = 0
+	if now := q.shard().Now; now >= q.wakeup.readRetryAt { // all reads of one round count as one error
+		if now-q.wakeup.readRetryAt > int64(readRetryMax) {
+			q.wakeup.readBackoff = 0
 		}
-		q.readBackoff = min(max(2*q.readBackoff, stallDuration), readRetryMax)
-		q.readRetryAt = now + int64(q.readBackoff)
+		q.wakeup.readBackoff = min(max(2*q.wakeup.readBackoff, stallDuration), readRetryMax)
+		q.wakeup.readRetryAt = now + int64(q.wakeup.readBackoff)
 	}
 	q.stall()
 	q.failIdleConsumers(err)

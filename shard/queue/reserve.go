@@ -61,7 +61,7 @@ func (q *queueGroup) hold(r *mail.Request, b *mail.Settle) {
 func (q *queueGroup) planHold(b *mail.Settle) (retried []*offsetstate.Entry, ops []window.Op,
 	err *proto.Error) {
 	holders := []uint32{window.NoHolder} // a lost lease counts until the job is leased again
-	for s := q.members[b.Member]; s != nil; s = s.older {
+	for s := q.workers.members[b.Member]; s != nil; s = s.older {
 		holders = append(holders, s.holder)
 	}
 	missing := make([]int64, len(b.Ranges))

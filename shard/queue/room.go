@@ -122,7 +122,7 @@ func (p *Partition) groupsForReplay(batch proto.Batch) []*queueGroup {
 func (q *queueGroup) abandoned() bool {
 	p := q.partition
 	start := p.Replica.LogStartOffset()
-	return len(q.consumers) == 0 && start > 0 && q.oldestJob() == start &&
+	return len(q.workers.consumers) == 0 && start > 0 && q.oldestJob() == start &&
 		p.Replica.TotalBytesFrom(start) >= int64(p.Topic.Config.RetentionBytes)
 }
 

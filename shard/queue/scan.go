@@ -56,14 +56,14 @@ func (q *queueGroup) rescan() {
 	for _, v := range q.levels {
 		// With locks, a job may be delivered only once the keys of all levels are known.
 		v.filtersKeys = limits != window.NoKeyLimits && locks == nil
-		if v.scanner, v.ahead = nil, nil; limits == window.NoKeyLimits && len(q.levels) == 1 && q.selector == nil {
+		if v.scanner, v.ahead = nil, nil; limits == window.NoKeyLimits && len(q.levels) == 1 && q.filter.selector == nil {
 			v.window.Ungate()
 			continue
 		}
 		v.window.Gate(limits, locks, q.shard().Now)
 		v.scanner = &scanner{level: v,
 			classifier: classifier{level: v.number, since: since,
-				keyed: limits != window.NoKeyLimits, selector: q.selector, selectFrom: v.window.High()}}
+				keyed: limits != window.NoKeyLimits, selector: q.filter.selector, selectFrom: v.window.High()}}
 		if locks != nil {
 			v.scanner.locksUntil = v.window.High()
 		}
@@ -86,7 +86,7 @@ func (q *queueGroup) recoveringLocks() bool {
 // that an urgent record has been found by the time a worker is free.
 func (q *queueGroup) needsScan() bool {
 	return q.levels[0].scanner != nil && !q.passive() &&
-		(len(q.consumers) > 0 || slices.ContainsFunc(q.levels, (*level).scansWithoutConsumers))
+		(len(q.workers.consumers) > 0 || slices.ContainsFunc(q.levels, (*level).scansWithoutConsumers))
 }
 
 // scansWithoutConsumers reports whether the level reads ahead although its group has no members.
@@ -97,7 +97,7 @@ func (v *level) scansWithoutConsumers() bool {
 // admitsWithoutConsumers reports whether jobs must be found although nobody can take them.
 func (s *scanner) admitsWithoutConsumers() bool {
 	q := s.level.queue
-	return (q.selector != nil || q.needsSweep()) && !s.unreadable
+	return (q.filter.selector != nil || q.needsSweep()) && !s.unreadable
 }
 
 // lagsOtherLevels reports whether this priority level has yet to scan past records that other
@@ -130,7 +130,7 @@ func (q *queueGroup) scan() (admitted, more bool) {
 func (s *scanner) advance() (admitted, more bool) {
 	v, q := s.level, s.level.queue
 	before, size := v.window.Unread(), v.window.Size()
-	for !s.busy && s.mayRead() && !q.stalled && q.needsScan() && s.admit() {
+	for !s.busy && s.mayRead() && !q.wakeup.stalled && q.needsScan() && s.admit() {
 		if more = q.partition.ReadBudgetExhausted() || !q.shard().HasReadMemory(queueGrantBytes); more {
 			break
 		}
@@ -139,7 +139,7 @@ func (s *scanner) advance() (admitted, more bool) {
 			break
 		}
 	}
-	if w := v.window; q.selector != nil && w.Sparse && w.Size() > size {
+	if w := v.window; q.filter.selector != nil && w.Sparse && w.Size() > size {
 		v.add(window.Op{Kind: window.Keep, Base: w.High() - 1, Next: w.High()})
 	}
 	return v.window.Unread() > before, more
@@ -187,7 +187,7 @@ func (s *scanner) admit() bool {
 // wants reports whether the next record should be admitted.
 func (s *scanner) wants(offset int64) bool {
 	q, w := s.level.queue, s.level.window
-	if len(q.consumers) == 0 && (!s.admitsWithoutConsumers() || !q.needsSweep() && w.KeyWaiting() >= readAheadRecords) {
+	if len(q.workers.consumers) == 0 && (!s.admitsWithoutConsumers() || !q.needsSweep() && w.KeyWaiting() >= readAheadRecords) {
 		return s.level.lagsOtherLevels()
 	}
 	return w.Ready()-w.ReadyAlone()-s.level.stranded < readAheadRecords || offset < s.locksUntil || s.download.returned ||
@@ -270,8 +270,8 @@ func (s *scanner) Run() { s.classifier.classify(&s.read, new(proto.RecordIterato
 // Done releases the read. The classified records then wait to be admitted to the window.
 func (s *scanner) Done() {
 	q := s.level.queue
-	if q.selector != nil && s.level.number == 0 && !s.replaced() {
-		q.sample.add(s.classifier.sample)
+	if q.filter.selector != nil && s.level.number == 0 && !s.replaced() {
+		q.filter.sample.add(s.classifier.sample)
 	}
 	s.read.Release()
 	q.shard().Memory.Responses -= queueGrantBytes

@@ -108,7 +108,7 @@ func (q *queueGroup) configure(settings core.QueueGroupConfig) {
 		q.permits = &permits{queue: q, due: true}
 	}
 	if !settings.HasBreaker() {
-		q.failing = false
+		q.breaker.failing = false
 		q.noteBreaker(false)
 	}
 	q.enqueue()

@@ -91,9 +91,9 @@ func (p *Partition) settleNow(r *mail.Request) {
 		return
 	}
 	if b.Deferrable {
-		st.worker = q.members[b.Member]
+		st.worker = q.workers.members[b.Member]
 	}
-	q.settles = append(q.settles, st)
+	q.pending.settles = append(q.pending.settles, st)
 	q.markDirty()
 }
 
@@ -161,7 +161,7 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 		}
 	}
 	var live *consumer
-	for s := v.queue.members[member]; s != nil; s = s.older {
+	for s := v.queue.workers.members[member]; s != nil; s = s.older {
 		if live == nil && s.started && !s.Ended {
 			live = s
 		}

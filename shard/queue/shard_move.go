@@ -28,10 +28,10 @@ type movedGroup struct {
 	held      [][]window.HeldJob // by level
 	sections  []handover.Section
 
-	tookOver, unknownLeases, failing, warned bool
-	unclaimed                                int
-	claimsUntil, idleSince                   int64
-	counts                                   progress.QueueCounts
+	takeover        takeover
+	failing, warned bool
+	idleSince       int64
+	counts          progress.QueueCounts
 }
 
 type movedConsumer struct {
@@ -52,21 +52,20 @@ func (p *Partition) CanMove() bool {
 		jobs += w.Size() - w.Delayed()
 	}
 	return jobs <= movedJobsMax && (p.archiver == nil || !p.archiver.HoldsReplays()) && p.archiveSettles == 0 &&
-		!slices.ContainsFunc(p.list, func(q *queueGroup) bool { return q.turn != nil || q.lostAcksDue != 0 || q.importing })
+		!slices.ContainsFunc(p.list, func(q *queueGroup) bool { return q.turn != nil || q.wakeup.lostAcksDue != 0 || q.storing.imported })
 }
 
 // Detach returns the state of a drained partition that is about to stop with mail.ErrMoved.
 func (p *Partition) Detach() *Moved {
 	moved := new(Moved)
 	for _, q := range p.list {
-		g := movedGroup{name: q.name, holders: q.holders, sections: q.handOver(false), tookOver: q.tookOver,
-			unknownLeases: q.unknownLeases, failing: q.failing, warned: q.warned, unclaimed: q.unclaimed,
-			claimsUntil: q.claimsUntil, idleSince: q.idleSince, counts: q.counts}
+		g := movedGroup{name: q.name, holders: q.workers.holders, sections: q.handOver(false), takeover: q.takeover,
+			failing: q.breaker.failing, warned: q.warned, idleSince: q.workers.idleSince, counts: q.counts}
 		for _, v := range q.levels {
 			g.held = append(g.held, v.window.HeldJobs())
 			moved.jobs += v.charged
 		}
-		for _, s := range slices.Concat(q.consumers, q.departed) {
+		for _, s := range slices.Concat(q.workers.consumers, q.workers.departed) {
 			g.consumers = append(g.consumers, s.detach())
 		}
 		slices.SortFunc(g.consumers, func(a, b movedConsumer) int { return cmp.Compare(a.holder, b.holder) })
@@ -101,7 +100,7 @@ func (p *Partition) InheritMoved(moved *Moved) {
 			}
 		}
 		q := p.queueFor(g.name)
-		q.holders, q.idleSince, q.counts = g.holders, g.idleSince, g.counts
+		q.workers.holders, q.workers.idleSince, q.counts = g.holders, g.idleSince, g.counts
 		for j := range g.consumers {
 			q.attachConsumer(&g.consumers[j])
 		}
@@ -112,12 +111,12 @@ func (q *queueGroup) attachConsumer(moved *movedConsumer) {
 	s, l := new(moved.consumer), q.shard().leaseSubscription(&moved.subscription)
 	now := q.shard().Now
 	l.transit.lag, l.transit.lagAt = max(l.transit.recentLag(now), moved.lag), now
-	s.subscription, s.queue, s.older = l, q, q.members[s.member]
-	if q.members[s.member] = s; s.Ended {
-		q.departed, l.departed = append(q.departed, s), append(l.departed, s)
+	s.subscription, s.queue, s.older = l, q, q.workers.members[s.member]
+	if q.workers.members[s.member] = s; s.Ended {
+		q.workers.departed, l.departed = append(q.workers.departed, s), append(l.departed, s)
 		return
 	}
-	l.Add(s, &q.consumers)
+	l.Add(s, &q.workers.consumers)
 	if s.share { // a share session lends credit only to the shards that have confirmed a partition
 		l.NewResponse(mail.ResponseLease).Partition = q.partition.ID
 		l.Send()
@@ -135,9 +134,8 @@ func (p *Partition) ResumeMoved(moved *Moved) {
 		for j := range g.sections {
 			q.adopt(&g.sections[j], true)
 		}
-		q.tookOver, q.unknownLeases, q.failing, q.warned = g.tookOver, g.unknownLeases, g.failing, g.warned
-		q.unclaimed, q.claimsUntil = g.unclaimed, g.claimsUntil
-		for _, s := range q.consumers {
+		q.takeover, q.breaker.failing, q.warned = g.takeover, g.failing, g.warned
+		for _, s := range q.workers.consumers {
 			s.markReady()
 		}
 		q.release()

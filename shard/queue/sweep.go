@@ -30,7 +30,7 @@ type sweeper struct {
 // needsSweep reports whether the group must be checked for expired jobs without a worker.
 func (q *queueGroup) needsSweep() bool {
 	p := q.partition
-	return len(q.consumers) == 0 && p.Topic.Config.Message.Expired == core.ExpiredDeadLetter &&
+	return len(q.workers.consumers) == 0 && p.Topic.Config.Message.Expired == core.ExpiredDeadLetter &&
 		!q.settings.Paused && !q.passive() && !p.Retired && !p.awaitsView && !q.shard().Stopping &&
 		slices.ContainsFunc(q.levels, func(v *level) bool {
 			return v.window.Low() < int64(p.RecordsEnd())

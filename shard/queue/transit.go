@@ -94,7 +94,7 @@ func (t *transit) recentLag(now int64) int64 { return max(0, t.lag-(now-t.lagAt)
 
 // confirmPushes notes that the jobs of a member's outcomes have reached it.
 func (q *queueGroup) confirmPushes(member string, outcomes []proto.SettledRange) {
-	for s := q.members[member]; s != nil; s = s.older {
+	for s := q.workers.members[member]; s != nil; s = s.older {
 		for i, t := 0, &s.subscription.transit; i < len(outcomes) && len(t.marks) > 0; i++ {
 			t.confirm(q.partition, &outcomes[i], q.shard().Now)
 		}
@@ -125,8 +125,8 @@ type lagging struct {
 func (l *lagging) end(holder uint32, deadline int64) int64 {
 	if !l.searched {
 		l.searched = true
-		l.add(l.queue.consumers)
-		l.add(l.queue.departed)
+		l.add(l.queue.workers.consumers)
+		l.add(l.queue.workers.departed)
 	}
 	if s := l.byHolder[holder]; s != nil {
 		deadline += s.transitGrace()

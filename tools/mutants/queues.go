@@ -42,8 +42,8 @@ var queues = []mutant{
 	{
 		Name:  "queue-early-lease-relaxed",
 		Rule:  "An uncommitted job is leased only if its delivery waits for a commit.",
-		Find:  "len(q.consumers) > 0 && q.config().Attempts != core.QueueAttemptsRelaxed",
-		Put:   "len(q.consumers) > 0",
+		Find:  "len(q.workers.consumers) > 0 && q.config().Attempts != core.QueueAttemptsRelaxed",
+		Put:   "len(q.workers.consumers) > 0",
 		Tests: []string{"TestRelaxedAttemptsDeliverOnlyCommittedJobs"},
 	},
 	{
@@ -161,7 +161,7 @@ var queues = []mutant{
 	{
 		Name:  "jobs-first-filter",
 		Rule:  "A group that runs a job without a filter stores the empty filter.",
-		Find:  "q.ops = slices.Insert(q.ops, 0, emptyFilter.Op())",
+		Find:  "q.pending.ops = slices.Insert(q.pending.ops, 0, emptyFilter.Op())",
 		Put:   "_ = emptyFilter.Op()",
 		Tests: []string{"TestFirstFilterKeepsTheBacklogOfALeaderlessPartition"},
 	},
@@ -197,7 +197,7 @@ var queues = []mutant{
 		Name:  "requeue-plan-first",
 		Rule:  "A requeue's plan precedes its batch in the log.",
 		Find:  "case c.archiver.offsets.FlushNow():",
-		Put:   "case p != nil:",
+		Put:   "case m != nil:",
 		Tests: []string{"TestACrashLeavesEachJobEitherListedOrRequeued"},
 	},
 	{
