@@ -21,9 +21,9 @@
 // reject or release it.
 //
 // group.go holds the shared state: a group in one partition, with its window, which tracks the
-// unfinished records (package window) within the limits of capacity.go. The state
-// changes of one turn go to the partition's progress log (package progress) as a single
-// entry. A record that fails permanently then goes to dead_letter_writer.go,
+// unfinished records (package window) within the limits of capacity.go. Package window's
+// documentation draws a job's states. The state changes of one turn go to the partition's progress log
+// (package progress) as a single entry. A record that fails permanently then goes to dead_letter_writer.go,
 // which asks a partition of the dead-letter topic to store it.
 //
 // Without a dead-letter topic, the record stays in the window (dead.go) until it would hold something back,

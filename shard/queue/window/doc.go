@@ -16,6 +16,69 @@
 // record therefore has at most one op in flight, and the ops of a frame can be sorted and merged.
 // Only a hand-off sets no mark, so it must be sorted before the other ops.
 //
+// # States
+//
+// The arrows are ops. A record starts as Available.
+//
+//	           retry or fail, with a delay
+//	Available ─────────────────────────────> Delayed
+//	 │ │ │ │  <─────────────────────────────
+//	 │ │ │ │   lease, or retry without a delay
+//	 │ │ │ │
+//	 │ │ │ └── settle ─────────────────────────────────────────────> Settled
+//	 │ │ │                                                            ^ ^ ^
+//	 │ │ └──── hold ──────────────────> Reserved ──── commit ─────────┘ │ │
+//	 │ │                                 └─ abort: Available            │ │
+//	 │ │                                                                │ │
+//	 │ └────── mark dead-lettering ───> DeadLettering ── settle ────────┘ │
+//	 │                                   │ mark dead                      │
+//	 │                                   v                                │
+//	 └──────── mark dead ─────────────> Dead ──────── settle or archive ──┘
+//	                                     └─ requeue: Available
+//
+// Commit and abort are the end of a transaction, and not ops. A Delayed record can take the same ops as an
+// Available one. The end of its delay only makes it ready, and it stays Delayed until its next op. A leased
+// record is Available, because only its attempt count is stored.
+//
+// # Marks
+//
+//	     Claim            Grant           Take
+//	free ─────> claimed ────────> leased ──────> settling ── the outcome's op ──> free
+//	                               │  ^
+//	       timeout or disconnect   v  │ Resume
+//	                            backingOff ── the backoff ends ──> free
+//
+// Unclaim frees a claimed record. A lost lease without a backoff also frees its record. Until the record is
+// claimed again, its last worker can still Take or Resume it. The mark closing is for an op that is not a worker's
+// outcome: for example, the record has no attempts left, or an operator requeues it. That op frees the record.
+//
+// The meaning of a record's tag and at fields depends on its mark, and then on its state:
+//
+//	                   tag                  at
+//	claimed            the claim            unchanged
+//	leased, settling   the holder           the lease's deadline
+//	backingOff         NoHolder             the end of the backoff
+//	Delayed            NoHolder             the end of the delay
+//	DeadLettering      an index in causes   the dead letter's sequence number
+//	Dead               an index in causes   0
+//
+// A holder is a consumer, or one of the special values in hand_off.go and handover.go.
+//
+// # Classes
+//
+// Each block of 64 slots has one bit per record and class (slot.go). The first four classes are indexes for
+// searches. The others describe a record's earlier attempts.
+//
+//	classReady       free, Available or due, and not held back by the gate
+//	classLeased      marked leased or settling
+//	classSettled     Settled
+//	classThrottled   waits for its key's rate limit
+//	classCrashed     its worker disconnected, and no worker has survived it since (alone.go)
+//	classAlone       a suspect, which must run alone (alone.go)
+//	classHistory     four bits from which its extra attempts follow (extra_attempts.go)
+//
+// # Ops
+//
 // Ops are stored in the bodies of offset entries of kind 5:
 //
 //	body  owner epoch varint | time varint | ops to the end
@@ -41,12 +104,15 @@
 //	18 archive                                                as settle, for dead records that are now in the archive
 //	19 set spans length uvarint, from, count uvarint, spans   their outcomes are unknown; replaces the spans in a range of the archive (archive_span.go)
 //	20 set filters length uvarint, filters                    none; replaces the history of filters (filters.go)
+//	21 to 23                                                  unused
 //	24 import                                                 none; whether the jobs up to their end have failed is unknown (failures.go)
 //	25 allow failures (records is a number of ranges)         none; the entry's later ops may grow the failures to that size
 //	26 fail shared as fail                                    as with fail, and the window stores equal texts once
 //	27 plan requeue producer u64, sequence uvarint, as set spans  none yet; that batch sets the spans, if it follows in the log
 //
 // An op that does not apply to a record's state is ignored. A settled record stays settled.
+//
+// # Levels and keys
 //
 // A group has a window for each priority level. If it has several levels, per-key limits or a filter, a
 // gate (gate.go, key.go, lock.go) decides which of the available records may be claimed.

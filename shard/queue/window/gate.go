@@ -222,12 +222,12 @@ func (w *Window) setHold(i slot, h hold) {
 	w.setReady(i, s.ready && h == open)
 }
 
-// setGated updates the gate when Window.set changes a record. It returns whether the record was
-// ready before the call, regardless of whether the gate was blocking it.
-func (w *Window) setGated(i slot, state State, ready bool) (was bool) {
+// setGated updates the gate when Window.set changes a record.
+func (w *Window) setGated(i slot, state State, ready bool) {
 	s := w.gated(i)
-	switch was, s.ready = s.ready, ready; {
-	case s.hold != unread || was == ready:
+	wasReady := s.ready
+	switch s.ready = ready; {
+	case s.hold != unread || wasReady == ready:
 	case ready:
 		w.gate.unadmitted++
 	default:
@@ -240,7 +240,6 @@ func (w *Window) setGated(i slot, state State, ready bool) (was bool) {
 	if state.ended() && s.key != 0 {
 		w.leaveKey(i)
 	}
-	return was
 }
 
 // gatherTime is how long newly unblocked records may wait to be batched into one delivery.

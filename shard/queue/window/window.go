@@ -211,7 +211,12 @@ func (w *Window) Restored(era int64) { w.identity = (w.identity + uint64(era)) *
 
 // set is the only way in which a record changes its state, its mark or its readiness.
 func (w *Window) set(i slot, r *record, s State, m mark, ready bool) {
-	delayed := r.state == Delayed && r.mark == free
+	if r.state == Delayed && w.isDelayed(i, r) { // the first test saves most records a call
+		w.waiting--
+	}
+	if s == Delayed && m == free && !ready {
+		w.waiting++
+	}
 	b, bit := w.block(i), i.bit()
 	if r.state != s {
 		w.byState[r.state]--
@@ -228,39 +233,32 @@ func (w *Window) set(i slot, r *record, s State, m mark, ready bool) {
 		}
 	}
 	r.state, r.mark = s, m
-	var was bool
 	if w.gate != nil {
-		was = w.setGated(i, s, ready)
-	} else if was = b.bits[classReady]&bit != 0; was || ready {
+		w.setGated(i, s, ready)
+	} else if ready || b.bits[classReady]&bit != 0 {
 		w.setReady(i, ready)
-	}
-	if delayed && !was {
-		w.waiting--
-	}
-	if s == Delayed && m == free && !ready {
-		w.waiting++
 	}
 }
 
 // setReady sets whether a record can be claimed, and returns the previous value.
-func (w *Window) setReady(i slot, ready bool) (was bool) {
+func (w *Window) setReady(i slot, ready bool) (wasReady bool) {
 	b := w.block(i)
-	was = b.bits[classReady]&i.bit() != 0
+	wasReady = b.bits[classReady]&i.bit() != 0
 	if ready {
 		b.attempts = min(b.attempts, b.records[uint(i)%blockSlots].attempts)
 	}
 	switch {
-	case ready && !was:
+	case ready && !wasReady:
 		b.bits[classReady] |= i.bit()
 		w.readyCount++
 		w.readyAlone += bits.OnesCount64(b.bits[classAlone] & i.bit())
 		w.first = min(w.first, i)
-	case !ready && was:
+	case !ready && wasReady:
 		b.bits[classReady] &^= i.bit()
 		w.readyCount--
 		w.readyAlone -= bits.OnesCount64(b.bits[classAlone] & i.bit())
 	}
-	return was
+	return wasReady
 }
 
 // isDelayed reports whether a record waits for its retry delay to end.
