@@ -105,7 +105,7 @@ func TestRevocationTakesOneTick(t *testing.T) {
 	}
 }
 
-func TestOwnAccessChangeDelaysTheEndOfALogin(t *testing.T) {
+func TestAnExpiredLoginStaysConnectedWhileItsAccessChangeIsPending(t *testing.T) {
 	g := newGuardedFixture(proto.AccessQuota{})
 	responded, _, _ := g.connect(true)
 	pending, _, _ := g.connect(true)

@@ -363,7 +363,8 @@ func (l *leasing) retire() {
 	l.idle()
 }
 
-// idle closes a retired subscription at the broker once nothing is held or in flight.
+// idle is called when some of the subscription's work has ended. It closes a retired subscription once it holds no
+// messages, and has no requests left to send or to wait for. It also wakes a consumer that is closing.
 func (l *leasing) idle() {
 	if l.consumer.closed {
 		l.consumer.some.fire() // for awaitRemovals

@@ -149,8 +149,9 @@ func (p *planning) Run() {
 	}
 }
 
-// awaitUnfitTargets keeps a move unchanged until its new node has been unfit for nodeTimeout. A node that has just
-// restarted is still unfit because of its shutdown, and nothing would repeat an operator's move once it is canceled.
+// awaitUnfitTargets keeps a move from being canceled until its new node has been unfit (dead or ineligible) for
+// nodeTimeout. A node that restarts is unfit for a short time. Without this wait, the restart would cancel an
+// operator's move, and the controller would not start that move again.
 func (p *planning) awaitUnfitTargets(moves []cluster.Move) {
 	earlier := p.unfitSince
 	p.unfitSince = map[core.PartitionID]int64{}

@@ -72,7 +72,7 @@ func readVectors(t testing.TB) map[string][]byte {
 	return vectors
 }
 
-func TestVectors(t *testing.T) {
+func TestFramesMatchTheGoldenVectors(t *testing.T) {
 	vectors := readVectors(t)
 	for _, f := range frames {
 		got := f.append(nil)
@@ -88,7 +88,7 @@ func TestVectors(t *testing.T) {
 }
 
 // The golden vectors decode to the values that they were encoded from.
-func TestVectorsAreRead(t *testing.T) {
+func TestFramesMatchTheGoldenVectorsAreRead(t *testing.T) {
 	vectors := readVectors(t)
 	head := func(name string) []byte {
 		frame := vectors[name]

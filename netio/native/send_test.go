@@ -586,7 +586,7 @@ func TestFetchLimits(t *testing.T) {
 	wantError(t, b.ask(s, c, 12, fetch(8, 0)), 12, proto.CodeInvalidPartition)
 }
 
-func TestFetchFails(t *testing.T) {
+func TestAFetchThatFailsMidwayGetsOneResponseAndReturnsItsBatches(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
 	b.shards[0].mute = true

@@ -248,7 +248,7 @@ func vectorIndex(t *testing.T) (format.FileHeader, *format.Index) {
 	return w.Header, x
 }
 
-func TestVectors(t *testing.T) {
+func TestFilesMatchTheGoldenVectors(t *testing.T) {
 	segment, compacted, journal := vectorSegment(t), vectorCompacted(t), vectorJournal()
 	stateHeader, state := vectorState()
 	indexHeader, index := vectorIndex(t)

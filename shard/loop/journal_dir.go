@@ -51,10 +51,10 @@ func (n *Node) journalSharesDrive() bool {
 // A running node keeps replacing the token that ties its journal directory to its data directory. After a
 // crash, a copy of either one with an earlier token is rejected.
 const (
-	// journalTokenInterval is the time between two tokens of an idle node.
+	// journalTokenInterval is how often the token is replaced while no shard writes to disk.
 	journalTokenInterval = time.Minute
-	// journalTokenIntervalBusy applies once a shard has written to disk. A new token takes 13 fsyncs, so a
-	// much shorter interval would delay commits.
+	// journalTokenIntervalBusy is how often the token is replaced while shards write to disk. A new token
+	// takes 13 fsyncs, so a much shorter interval would delay commits.
 	journalTokenIntervalBusy = 5 * time.Second
 )
 

@@ -414,7 +414,7 @@ func TestDeadLettersFollowAChangedTopic(t *testing.T) {
 }
 
 // Deleting the source topic frees all resources of its dead-letter writer, in any state.
-func TestDeadLetterOfADeletedTopic(t *testing.T) {
+func TestDeletingATopicFreesItsDeadLetterWriter(t *testing.T) {
 	for turns := range 12 {
 		n := shardtest.New(t, 2)
 		n.Create("dead", 1)

@@ -100,7 +100,7 @@ func TestANackReplacesALostAck(t *testing.T) {
 	shardtest.WantRecords(t, "after the nack", w.Credit(2), shardtest.Records(2, 0, 1))
 }
 
-func TestALostNackIsNotALostAck(t *testing.T) {
+func TestAJobRunsAgainIfTheDiskLosesItsNack(t *testing.T) {
 	w := runTwoJobs(t)
 	loseOutcome(t, w, proto.SettlementNack)
 	w.Wait(2 * time.Minute)

@@ -166,8 +166,8 @@ func (p *plan) flipReads(ctx context.Context) error {
 		if err := p.surfaced(mark, s.path[1:]); err != nil {
 			return err
 		}
-		// Bytes that were wrong twice are called corrupt from then on, also when the fault was of
-		// the reading.
+		// The broker treats a range as corrupt once it has read wrong bytes there twice, even if the
+		// file itself is intact. Later checks must therefore accept these gaps.
 		s.ledger.mu.Lock()
 		s.ledger.hurt = true
 		s.ledger.mu.Unlock()
