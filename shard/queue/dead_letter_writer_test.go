@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -413,7 +414,7 @@ func TestDeadLettersFollowAChangedTopic(t *testing.T) {
 }
 
 // Deleting the source topic frees all resources of its dead-letter writer, in any state.
-func TestDeadLetterOfADeletedTopic(t *testing.T) {
+func TestDeletingATopicFreesItsDeadLetterWriter(t *testing.T) {
 	for turns := range 12 {
 		n := shardtest.New(t, 2)
 		n.Create("dead", 1)
@@ -487,7 +488,7 @@ func TestSkippedRecordIsDeadLetteredAfterTheLimitIsRaised(t *testing.T) {
 			t.Fatal(a.Err)
 		}
 	}
-	n.Owner(id).Ports.View = func() core.View { return olderView{n.View, core.LevelMirroring} }
+	n.Owner(id).Ports.View = func() core.View { return queuetest.OlderView(n.View, core.LevelMirroring) }
 	before := deadLetteringWindow(n, id, window.New(0, 1))
 	before.die(0, 1, 2)
 	n.RunUntilIdle()

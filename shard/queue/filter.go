@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -40,21 +41,21 @@ type parsedFilter struct {
 // every produce would otherwise be followed by a second fsync. After a restart, they are just scanned again.
 func (v *level) addSkip(base, next int64) {
 	q, op := v.queue, window.Op{Kind: window.Settle, Level: v.number, Base: base, Next: next}
-	q.ops = window.Add(q.ops, op)
-	if q.selector != nil && !q.dirty {
+	q.pending.ops = window.Add(q.pending.ops, op)
+	if q.filter.selector != nil && !q.pending.dirty {
 		sortOps(q) // merges each priority level's skips
 	}
-	if q.selector == nil || len(q.ops) >= skipOpsMax {
+	if q.filter.selector == nil || len(q.pending.ops) >= skipOpsMax {
 		q.markDirty()
-	} else if q.skipsDue == 0 {
-		q.skipsDue = q.shard().Now + int64(skipDelay)
+	} else if q.wakeup.skipsDue == 0 {
+		q.wakeup.skipsDue = q.shard().Now + int64(skipDelay)
 		q.arm()
 	}
 }
 
 // writeSkips ends the delay of the skips that have not been written yet.
 func (q *queueGroup) writeSkips() {
-	if q.skipsDue = 0; len(q.ops) > 0 {
+	if q.wakeup.skipsDue = 0; len(q.pending.ops) > 0 {
 		q.markDirty()
 	}
 }
@@ -66,7 +67,7 @@ func (p *Partition) Selector(group string) func(proto.Batch, *proto.Record) (sel
 	s := p.byName[group].newSelector()
 	return func(b proto.Batch, r *proto.Record) (selected, surely bool) {
 		selected = s.selects(b, r)
-		return selected, selected && (len(s.history) == 0 || len(replayGroup(b, r)) > 0 || s.inHistory(r, r.Offset))
+		return selected, selected && (len(s.history) == 0 || len(deadletter.ReplayGroup(b, r)) > 0 || s.inHistory(r, r.Offset))
 	}
 }
 
@@ -82,7 +83,7 @@ func (p *Partition) HasJob(group string, offset int64) bool {
 // selects reports whether a record is a job. A replayed dead letter is one for the group that it names,
 // even if that group's filter has changed.
 func (s *selector) selects(b proto.Batch, r *proto.Record) bool {
-	if only := replayGroup(b, r); len(only) > 0 {
+	if only := deadletter.ReplayGroup(b, r); len(only) > 0 {
 		return string(only) == s.group
 	}
 	return matches(s.filter, r) || r.Offset < s.othersUntil && s.inHistory(r, math.MaxInt64)
@@ -96,13 +97,6 @@ func (s *selector) inHistory(r *proto.Record, scanned int64) bool {
 		}
 	}
 	return false
-}
-
-func replayGroup(b proto.Batch, r *proto.Record) []byte {
-	if !b.HasAttributes() {
-		return nil
-	}
-	return proto.ReplayGroupOf(r.Headers)
 }
 
 func matches(filter core.QueueFilter, r *proto.Record) bool {

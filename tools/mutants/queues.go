@@ -42,8 +42,8 @@ var queues = []mutant{
 	{
 		Name:  "queue-early-lease-relaxed",
 		Rule:  "An uncommitted job is leased only if its delivery waits for a commit.",
-		Find:  "len(q.consumers) > 0 && q.config().Attempts != core.QueueAttemptsRelaxed",
-		Put:   "len(q.consumers) > 0",
+		Find:  "len(q.workers.consumers) > 0 && q.config().Attempts != core.QueueAttemptsRelaxed",
+		Put:   "len(q.workers.consumers) > 0",
 		Tests: []string{"TestRelaxedAttemptsDeliverOnlyCommittedJobs"},
 	},
 	{
@@ -119,8 +119,8 @@ var queues = []mutant{
 	{
 		Name:  "triage-archive",
 		Rule:  "A dead job does not hold back retention.",
-		Find:  "if move := v.nextMove(); move != nil && (move.urgent || !onlyUrgent) {",
-		Put:   "if move := v.nextMove(); move != nil && move.urgent {",
+		Find:  "if move := a.nextMove(q, v); move != nil && (move.urgent || !onlyUrgent) {",
+		Put:   "if move := a.nextMove(q, v); move != nil && move.urgent {",
 		Tests: []string{"TestDeadJobsFilterChangesAndSuspects"},
 	},
 	{
@@ -161,7 +161,7 @@ var queues = []mutant{
 	{
 		Name:  "jobs-first-filter",
 		Rule:  "A group that runs a job without a filter stores the empty filter.",
-		Find:  "q.ops = slices.Insert(q.ops, 0, emptyFilter.Op())",
+		Find:  "q.pending.ops = slices.Insert(q.pending.ops, 0, emptyFilter.Op())",
 		Put:   "_ = emptyFilter.Op()",
 		Tests: []string{"TestFirstFilterKeepsTheBacklogOfALeaderlessPartition"},
 	},
@@ -196,8 +196,8 @@ var queues = []mutant{
 	{
 		Name:  "requeue-plan-first",
 		Rule:  "A requeue's plan precedes its batch in the log.",
-		Find:  "case p.Offsets.FlushNow():",
-		Put:   "case p != nil:",
+		Find:  "case c.archiver.offsets.FlushNow():",
+		Put:   "case m != nil:",
 		Tests: []string{"TestACrashLeavesEachJobEitherListedOrRequeued"},
 	},
 	{
@@ -226,8 +226,8 @@ var queues = []mutant{
 	{
 		Name:  "requeue-dead-backlog",
 		Rule:  "Dead jobs that keep a requeue from getting room move to the archive.",
-		Find:  "v.dead.urgentBelow = v.window.High()",
-		Put:   "v.dead.urgentBelow = 0",
+		Find:  "v.dead.MoveEarly(v.window.High())",
+		Put:   "v.dead.MoveEarly(0)",
 		Tests: []string{"TestADeadJobInAWindowDoesNotBlockARequeueForever"},
 	},
 }
