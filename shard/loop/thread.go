@@ -98,7 +98,8 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 			if view := n.Views.Load(); view != nil {
 				return view.Level()
 			}
-			return core.LevelFirst
+			// A restarted node follows its leaders before it has a view.
+			return max(n.level, core.LevelFirst)
 		},
 	}, n.storeOptions())
 	if err != nil {
