@@ -104,6 +104,8 @@ func loseObjectOfLaggingNode(r *run) {
 		return unless(r.describeRemote(t).LocalStartOffset > behind, "the leader still has the first node's end")
 	})
 	r.sleep(5e9) // the follower offloads too
+	// The first node's manifest is older than the loss, so this setting would make it offload the messages when it returns.
+	r.alter(t, "local.retention.bytes=1073741824")
 	r.Bucket.Store.Delete(r.Bucket.Store.Keys(object.DataPrefix(r.NewestView().ClusterID(), r.partitionID(t)))[0])
 	r.ask(r.leaderOf(t.name), &proto.AlterRemoteRequest{Action: proto.RemoteActionVerify, Topic: t.name})
 	r.await(func() string { return unless(r.describeRemote(t).MissingObjects > 0, "no object is missing") })
