@@ -9,7 +9,7 @@ import (
 // Reserve begins a delivery to a member, and reads nothing for it yet.
 func (p *Partition) Reserve(group, member string, records int) *grant {
 	q := p.byName[group]
-	s := q.members[member]
+	s := q.workers.members[member]
 	s.subscription.Credit = int64(records)
 	limits := q.levels[0].claimLimits(int64(records))
 	span, _ := q.levels[0].window.Claim(&limits, nil)
@@ -26,12 +26,12 @@ func (p *Partition) FailRead(group, member string, records int, err *proto.Error
 // of consumers that are listed under the member.
 func (p *Partition) Kept(group, member string) (ofGroup, ofSubscription, ofMember int) {
 	q := p.byName[group]
-	for s := q.members[member]; s != nil; s = s.older {
+	for s := q.workers.members[member]; s != nil; s = s.older {
 		if ofMember++; ofMember == 1 {
 			ofSubscription = len(s.subscription.departed)
 		}
 	}
-	return len(q.departed), ofSubscription, ofMember
+	return len(q.workers.departed), ofSubscription, ofMember
 }
 
 const DeadLetterRecordsMax = deadLetterRecordsMax
@@ -56,10 +56,10 @@ func (x *Partition) Machine() *Shard                   { return x.shard }
 func (x *Partition) Settles() *int                     { return &x.settles }
 func (x *Shard) DeadLetterWriters() *deadLetterWriters { return &x.deadLetterWriters }
 func (x *deadLetterWriters) Active() int               { return x.active }
-func (x *queueGroup) Left() []*consumer                { return x.departed }
-func (x *queueGroup) Members() map[string]*consumer    { return x.members }
+func (x *queueGroup) Left() []*consumer                { return x.workers.departed }
+func (x *queueGroup) Members() map[string]*consumer    { return x.workers.members }
 func (x *queueGroup) Paused() bool                     { return x.settings.Paused }
-func (x *queueGroup) Shares() []*consumer              { return x.consumers }
+func (x *queueGroup) Shares() []*consumer              { return x.workers.consumers }
 func (x *queueGroup) Window() *window.Window {
 	return x.partition.Offsets.Table.Window(x.name)
 }
@@ -70,14 +70,6 @@ type Grant = grant
 var DeadLetterProducer = deadLetterProducer
 var NewDeadLetterWriter = newDeadLetterWriter
 
-func (x *queueGroup) ReadArchived(from int64, done func(proto.Batch, int64, *proto.Error)) {
-	x.readArchived(from, func(b proto.Batch, _ []archivedJob, next int64, err *proto.Error) { done(b, next, err) })
-}
-
-func (x *queueGroup) WriteArchived(batch proto.Batch, done func(*proto.Error)) {
-	x.writeArchived(batch, done)
-}
-
 // ListCapacity returns the capacity of the lists of a consumer's subscription.
 func (s *consumer) ListCapacity() int {
 	return cap(s.subscription.parked) + cap(s.subscription.unparked) + cap(s.subscription.departed)
@@ -86,19 +78,8 @@ func (s *consumer) ListCapacity() int {
 // TakeOverFromItself leaves the group as a planned move would: no worker has claimed its leases yet.
 func (x *queueGroup) TakeOverFromItself() {
 	sections := x.handOver(false)
-	for _, s := range x.consumers {
+	for _, s := range x.workers.consumers {
 		x.levels[0].window.AbandonLeases(s.holder, x.shard().Now, 0, func(uint16) int64 { return int64(failoverGrace) }, 0)
 	}
 	x.adopt(&sections[0], true)
-}
-
-// ArchiveAllButOne ends a move of a group's dead jobs as if its batch had lacked one. It returns how many dead jobs
-// stay in the window.
-func (p *Partition) ArchiveAllButOne(group string) int64 {
-	v := p.byName[group].levels[0]
-	t := &archiveMove{archiver: p.archive(), level: v, jobs: v.window.ListRequeueable(0, v.window.High(), archiveRecordsMax)}
-	t.tasks = append(t.tasks, archiveTask{done: func(*proto.Error) {}})
-	p.shard.archivers++
-	t.commit(window.ArchiveSpan{To: int64(len(t.jobs) - 1)})
-	return int64(v.window.Requeueable())
 }

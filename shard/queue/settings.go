@@ -85,7 +85,7 @@ func (p *Partition) refreshSettings() {
 		}
 	}
 	if upgraded && p.archiver != nil {
-		p.archiver.logAdvanced() // archived jobs may expire now
+		p.archiver.LogAdvanced() // archived jobs may expire now
 	}
 	if p.awaitsView {
 		p.Start()
@@ -108,7 +108,7 @@ func (q *queueGroup) configure(settings core.QueueGroupConfig) {
 		q.permits = &permits{queue: q, due: true}
 	}
 	if !settings.HasBreaker() {
-		q.failing = false
+		q.breaker.failing = false
 		q.noteBreaker(false)
 	}
 	q.enqueue()

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
+	"github.com/pulsemq/pulsemq/shard/queue/archive"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -17,8 +18,8 @@ type settlement struct {
 	port.RequestTimeout
 	queue    *queueGroup
 	results  []proto.SettledResult
-	archived []*archiveEnd // tasks that follow the outcomes in the windows; nil if there never were any
-	worker   *consumer     // the sender, if the request is deferrable
+	archived []*archive.EndTask // tasks that follow the outcomes in the windows; nil if there never were any
+	worker   *consumer          // the sender, if the request is deferrable
 	// forwarded replaces the request if another node has forwarded the outcomes.
 	forwarded func(*proto.Error)
 }
@@ -57,7 +58,7 @@ func (p *Partition) settleNow(r *mail.Request) {
 	}
 	results := emptyResults(b)
 	written := false
-	var archived []*archiveEnd
+	var archived []*archive.EndTask
 	for i := range b.Ranges {
 		failed := q.failed
 		n, wrote := q.settle(b.Member, &b.Ranges[i])
@@ -90,9 +91,9 @@ func (p *Partition) settleNow(r *mail.Request) {
 		return
 	}
 	if b.Deferrable {
-		st.worker = q.members[b.Member]
+		st.worker = q.workers.members[b.Member]
 	}
-	q.settles = append(q.settles, st)
+	q.pending.settles = append(q.pending.settles, st)
 	q.markDirty()
 }
 
@@ -160,7 +161,7 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 		}
 	}
 	var live *consumer
-	for s := v.queue.members[member]; s != nil; s = s.older {
+	for s := v.queue.workers.members[member]; s != nil; s = s.older {
 		if live == nil && s.started && !s.Ended {
 			live = s
 		}
