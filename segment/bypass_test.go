@@ -31,7 +31,7 @@ var unscheduled = map[string]string{
 		Store.OpenLogWithoutFiles Store.awaitSectors Store.createSegmentFileNow Store.createSegmentNow Store.flushNow Store.syncFile
 		Store.truncateNow Store.Quarantine Store.encodeQuarantined Store.quarantineReplica Store.readQuarantined
 		Store.releaseQuarantined Store.saveHeld Store.writeQuarantined
-		Store.findInterruptedReplacement Store.newScratchStore Store.recoverAlone Store.removeCopy`,
+		Store.findInterruptedReplacement Store.newScratchStore Store.recoverAlone Store.removeCopy Store.finishDrop`,
 }
 
 var (

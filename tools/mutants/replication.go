@@ -250,8 +250,8 @@ var replication = []mutant{
 	{
 		Name:  "replace-install-covers-log",
 		Rule:  "A copy replaces a log only if it has all of the log's intact records.",
-		Find:  "intact.Without(NewOffsetSet(covered...)); len(lacking) > 0 {",
-		Put:   "intact.Without(NewOffsetSet(covered...)); len(lacking) < 0 {",
+		Find:  "intact.Without(c.covered(remote)); len(lacking) > 0 {",
+		Put:   "intact.Without(c.covered(remote)); len(lacking) < 0 {",
 		Tests: []string{"TestACopyThatLacksRecordsReplacesNoLog"},
 	},
 	{
