@@ -313,6 +313,9 @@ func TestRealBrokerARebalanceWaitsForAManualCommit(t *testing.T) {
 			if warned := strings.Contains(f.log.String(), "its next consumer repeats them"); warned != (c.commits && !c.waits) {
 				t.Errorf("the log is %q", f.log.String())
 			}
+			if err := g.Commit(within(t)); err != nil {
+				t.Errorf("a commit failed for the messages of an earlier poll: %v", err)
+			}
 		})
 	}
 }

@@ -10,7 +10,7 @@ import { calls, codes } from '../src/protocol/tables.js';
 import type { ConsumerRecord } from '../src/records/record.js';
 import { ignore } from '../src/waiting.js';
 import { handedOver, join, sleep } from './group.js';
-import { ok, topicId } from './simulation.js';
+import { batchAt, ok, topicId } from './simulation.js';
 import { commits, reassign, start, warnings } from './topic.js';
 
 const manual = { commitInterval: false } as const;
@@ -137,6 +137,23 @@ for (const [ms, options] of [
     assert.match(log.join(), /moved before its messages were committed.*"g".*partition 0/);
   });
 }
+
+void test("a new group's first commit succeeds after an earlier poll's partition has moved", async (t) => {
+  const [nodes, topic] = await start(t, 1);
+  nodes.on(calls.heartbeat, () => ({}));
+  nodes.on(calls.fetchOffsets, () => ({ items: [{ error: ok, committed: -1n, lastEpoch: -1 }] }));
+  const group = nodes.client.groupConsumer('g', 't', manual);
+  await nodes.run(50);
+  topic.ends.set(0, 1n);
+  topic.push(0, { batches: batchAt(0n) });
+  assert.equal((await nodes.finish(group.poll())).length, 1);
+  reassign(nodes, []);
+  const timeout = new AbortController();
+  void sleep(400).then(timeout.abort.bind(timeout));
+  await nodes.finish(group.poll({ signal: timeout.signal }));
+  assert.ok(handedOver(nodes));
+  await nodes.finish(group.commit());
+});
 
 for (const commitStart of [undefined, true, false]) {
   void test(`a latest start is stored or reported: commitStart ${commitStart}`, async (t) => {

@@ -138,6 +138,7 @@ def test_a_rebalance_does_not_wait_for_a_commit_that_may_never_come(reason: str)
         group.assign()
         await within(0.5, consumer.poll())
         assert group.stable
+        await consumer.commit()  # an earlier poll's messages don't make it fail
 
     simulate(test)
 

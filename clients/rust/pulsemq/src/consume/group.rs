@@ -175,8 +175,9 @@ impl GroupConsumer {
     /// is durable. It fails if a transaction on those messages is open or has just been aborted.
     /// It never covers a [handler](Self::handle) call that is still running.
     ///
-    /// It fails with `STALE_EPOCH` if the last message's partition has moved. After a close, it works
-    /// until another consumer takes over, unless the close has called `on_rebalance`.
+    /// It fails with `STALE_EPOCH` if the last message's partition was lost, or has moved because a
+    /// rebalance reached its deadline. After a close, it works until another consumer takes over,
+    /// unless the close has called `on_rebalance`.
     pub async fn commit(&self) -> Result<()> {
         self.group.commit_returned().await
     }

@@ -24,9 +24,15 @@ impl Group {
                 sleep(IDLE_READ / 10).await;
             }
         };
-        tokio::select! {
-            _ = timeout(limit, self.state().until(done)) => {}
-            _ = wake_reads => {}
+        let in_time = tokio::select! {
+            waited = timeout(limit, self.state().until(done)) => waited.is_ok(),
+            never = wake_reads => never,
+        };
+        // The application has missed no deadline, so these partitions don't fail its next commit.
+        let mut state = self.state().lock();
+        let moves = |id| gone.contains(&id) && state.partitions.contains_key(&id);
+        if in_time && !state.closed && state.last_read.is_some_and(moves) {
+            state.last_read = None;
         }
     }
 
@@ -35,9 +41,10 @@ impl Group {
         if state.at_hand == Some(id) || p.acks.open.is_some() || state.calls.has(&p.place.name) {
             return true;
         }
-        // A callback may discard the messages instead of committing them.
+        // A group that starts at the latest message may never commit, and would skip the messages
+        // that arrive during the wait. A callback may discard messages instead of committing them.
         let awaits_commit = !state.auto_commit
-            && state.commits
+            && (state.commits || self.options.consumer.start != Start::Latest)
             && self.options.on_rebalance.is_none()
             && p.has_uncommitted();
         !p.loans.is_empty() || (awaits_commit && !state.read_is_idle)

@@ -54,44 +54,69 @@ async fn a_rebalance_waits_for_the_messages_of_a_stream() {
 
 #[tokio::test(start_paused = true)]
 async fn a_rebalance_waits_for_a_manual_commit_after_reads_that_timed_out() {
-    let (broker, group) = FakeGroup::start(1, 3, manual()).await;
-    group.commit().await.unwrap();
-    collect(&group).await;
-    broker.assign(0..0);
-    for _ in 0..50 {
-        assert!(timeout(MOMENT, group.recv()).await.is_err());
-    }
-    sleep(10 * SECOND).await;
-    assert!(!broker.has_handed_over());
-    group.commit().await.unwrap();
-    sleep(SECOND).await;
-    assert!(broker.has_handed_over());
-    assert_eq!((broker.committed(0), test_log::count(MOVED)), (3, 0));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_rebalance_does_not_wait_for_a_commit_that_may_never_come() {
-    for case in ["never commits", "callback", "idle", "deadline"] {
-        let mut options = manual();
-        if case == "callback" {
-            options.on_rebalance = Some(Arc::new(|_, _, _| {}));
-        }
-        let (broker, group) = FakeGroup::start(1, 3, options).await;
-        if case != "never commits" {
+    for first_batch in [false, true] {
+        let (broker, group) = FakeGroup::start(1, 3, manual()).await;
+        if !first_batch {
             group.commit().await.unwrap();
         }
         collect(&group).await;
         broker.assign(0..0);
-        match case {
-            "idle" => assert!(timeout(2 * SECOND, group.recv()).await.is_err()),
-            "deadline" => sleep(46 * SECOND).await,
-            _ => sleep(SECOND).await,
+        for _ in 0..50 {
+            assert!(timeout(MOMENT, group.recv()).await.is_err());
         }
-        assert!(broker.has_handed_over(), "{case}");
-        assert_eq!(broker.committed(0), 0, "{case}");
-        assert_eq!(test_log::count(MOVED), usize::from(case != "never commits"), "{case}");
-        test_log::take();
+        sleep(10 * SECOND).await;
+        assert!(!broker.has_handed_over(), "first batch: {first_batch}");
+        group.commit().await.unwrap();
+        sleep(SECOND).await;
+        assert!(broker.has_handed_over());
+        assert_eq!((broker.committed(0), test_log::count(MOVED)), (3, 0));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rebalance_does_not_wait_for_a_commit_that_may_never_come() {
+    for case in ["callback", "idle", "deadline"] {
+        for has_committed in [false, true] {
+            let mut options = manual();
+            if case == "callback" {
+                options.on_rebalance = Some(Arc::new(|_, _, _| {}));
+            }
+            let (broker, group) = FakeGroup::start(1, 3, options).await;
+            if has_committed {
+                group.commit().await.unwrap();
+            }
+            collect(&group).await;
+            broker.assign(0..0);
+            match case {
+                "idle" => assert!(timeout(2 * SECOND, group.recv()).await.is_err()),
+                "deadline" => sleep(46 * SECOND).await,
+                _ => sleep(SECOND).await,
+            }
+            assert!(broker.has_handed_over(), "{case}");
+            assert_eq!(broker.committed(0), 0, "{case}");
+            assert_eq!(test_log::count(MOVED), usize::from(has_committed), "{case}");
+            test_log::take();
+            if case != "deadline" {
+                group.commit().await.unwrap(); // the application did nothing wrong
+            }
+        }
+    }
+}
+
+/// Its successor starts at the latest message, so a wait would make the group skip messages.
+#[tokio::test(start_paused = true)]
+async fn a_rebalance_does_not_wait_for_a_group_that_reads_only_live_messages() {
+    let mut options = manual();
+    options.consumer.start = crate::Start::Latest;
+    let (broker, group) = FakeGroup::start(1, 0, options).await;
+    sleep(SECOND).await;
+    broker.0.lock().records = 3;
+    collect(&group).await;
+    broker.assign(0..0);
+    sleep(SECOND).await;
+    assert!(broker.has_handed_over());
+    assert!(broker.0.lock().committed.is_empty());
+    group.commit().await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -116,7 +141,7 @@ async fn a_commit_fails_if_its_batch_has_moved_although_the_last_read_timed_out(
             group.commit().await.unwrap();
         }
         broker.assign(0..0);
-        sleep(SECOND).await;
+        sleep(46 * SECOND).await;
         for _ in 0..2 {
             let error = group.commit().await.err().map(|e| e.code());
             assert_eq!(error, (!committed).then_some(Code::STALE_EPOCH));

@@ -133,7 +133,8 @@ pub struct State {
     pub errors: VecDeque<Error>,
     /// Of what was returned last, until more is asked for.
     pub at_hand: Option<PartitionId>,
-    /// With manual commits, the partition of the last record. An empty read doesn't reset it.
+    /// With manual commits, the partition of the last record. An empty read doesn't reset it,
+    /// but a rebalance that ends before its deadline does.
     pub last_read: Option<PartitionId>,
     /// Since when it is the application's turn; none while it waits for records.
     pub away_since: Option<Instant>,
