@@ -107,3 +107,7 @@ class Chunk:
     release: Callable[[int], None] | None = None  # returns its credit in push mode
     error: PartitionError | None = None
     batches: Iterator[Batch] | None = None  # the remaining ones, once reading has begun
+
+
+def key_of(p: Partition) -> tuple[str, int]:
+    return p.place.topic, p.place.number

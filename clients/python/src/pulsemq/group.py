@@ -3,40 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import inspect
-from collections.abc import Callable, Coroutine
-from functools import partial
+from collections.abc import Callable
 from time import monotonic
 from typing import Self, Unpack
 
 from pulsemq._arguments import to_int
-from pulsemq._backoff import follow_redirects, retry
-from pulsemq._cluster import TOPIC_GONE, Cluster, Place
-from pulsemq._commit_requests import CommitRequests
-from pulsemq._handler_loop import Call, HandlerLoop, current_call
+from pulsemq._cluster import Cluster
+from pulsemq._handler_loop import HandlerLoop, current_call
+from pulsemq._handover import HandingOver
 from pulsemq._member import Member, time_to_close
-from pulsemq._partition import Partition
+from pulsemq._partition import Partition, key_of
 from pulsemq._poll_limit import PollLimit
-from pulsemq._protocol.commit_offset import CommitOffsetItem
-from pulsemq._protocol.fetch_offsets import (
-    FetchOffsetsItem,
-    FetchOffsetsRequest,
-    FetchOffsetsResponse,
-)
 from pulsemq._protocol.join_group import GroupKind
-from pulsemq._reading import Reading
-from pulsemq._recovery import Recovery
-from pulsemq._tasks import log, shared, spawn, within
+from pulsemq._tasks import log, spawn, within
 from pulsemq.errors import Code, Error, PartitionError, Refused
-from pulsemq.options import Callback, ConsumerOptions, Start, require_positive
+from pulsemq.options import Callback, ConsumerOptions, require_positive
 from pulsemq.record import Record
-
-# Refusals of a commit after which the next assignment tells more.
-_TOLD_OTHERWISE = {Code.STALE_EPOCH, *TOPIC_GONE}
-
-# An application whose read has been pending for this many seconds is not about to commit.
-_IDLE_READ = 1.0
 
 _ONE_HANDLER_LOOP = (
     "a handler loop can't share its consumer with another loop or poll; "
@@ -44,7 +26,7 @@ _ONE_HANDLER_LOOP = (
 )
 
 
-class GroupConsumer(Reading):
+class GroupConsumer(HandingOver):
     """A member of a consumer group. Use handle, poll or `async for record in consumer`.
 
     A message counts as processed when its handler returns, or when you ask for the next one.
@@ -79,31 +61,29 @@ class GroupConsumer(Reading):
         self._member = Member(
             cluster, self, group, GroupKind.STREAM, topics, pattern, instance, *timeouts
         )
-        super().__init__(cluster, group, {"reset": "earliest", **options})
-        self._rebalance_timeout = rebalance_timeout
-        self._poll_interval, self._commit_interval = poll_interval, commit_interval
+        super().__init__(
+            cluster,
+            group,
+            {"reset": "earliest", **options},
+            rebalance_timeout,
+            commit_interval,
+            commit_start,
+            on_assigned,
+            on_revoked,
+            on_lost,
+        )
+        self._poll_interval = poll_interval
         self._poll_limit = PollLimit(poll_interval, rebalance_timeout)
-        self._commits = CommitRequests(group)
-        # A group that never commits must start at the latest record every time. With manual
-        # commits, the SDK therefore stores nothing until it knows that the group commits.
-        self._group_commits = commit_interval is not None or bool(commit_start)
         self._wants_start = commit_interval is None and commit_start is not False
         self._member.on_renewed = self._fetcher.arrived.notify
         self._fetcher.end_member = self._end_member
-        self._reads = 0  # calls that are waiting for a record
-        self._read_began = 0.0  # of the latest one
         self._concurrency = concurrency
         self._handler_loop: HandlerLoop | None = None
-        self._calls: dict[Place, Call] = {}  # the handler's running calls
-        self._prefetched.busy = self._calls
         self._closed_with: list[Partition] = []  # what the member owned when close was called
         self._abandoned: Partition | None = None  # of the last read, if close did not wait for it
-        self._revoking = self._warned_abandoned = False
-        self._committing_revoked = False  # the last commit of revoked partitions is in flight
+        self._warned_abandoned = False
         self._warned_late_ack = False
-        self._on_assigned, self._on_revoked, self._on_lost = on_assigned, on_revoked, on_lost
         self._heard = 0.0  # when the application has begun or committed last
-        self._moving = asyncio.Lock()  # an assignment, or the end
         self._committer: asyncio.Task[None] | None = None
         self._ending: asyncio.Task[None] | None = None
 
@@ -178,13 +158,6 @@ class GroupConsumer(Reading):
             self._warn_abandoned(self._abandoned)
         return await super()._next(yielding)
 
-    async def _wait_for_records(self, yielding: bool) -> Partition | None:
-        self._reads, self._read_began = self._reads + 1, monotonic()
-        try:
-            return await super()._wait_for_records(yielding)
-        finally:
-            self._reads -= 1
-
     def _session_expired(self) -> bool:
         return monotonic() >= self._member.expires_at
 
@@ -198,82 +171,6 @@ class GroupConsumer(Reading):
             return None
         return f"the application did not poll or commit in time; {limit}"
 
-    async def _apply(self, given: dict[Place, int]) -> None:
-        async with self._moving:
-            gone = [p for p in self._partitions.values() if given.get(p.place) != p.owner_epoch]
-            self._hold(gone)
-            await within(self._rebalance_timeout * 3 / 4, self._wait_for_work(gone))
-            await self._give_up(gone, self._rebalance_timeout / 5)
-            new = [Partition(place, epoch, held=True) for place, epoch in given.items()]
-            new = [p for p in new if _key(p) not in self._partitions and not self._closed]
-            self._partitions.update({_key(p): p for p in new})
-            await self._call(self._on_assigned, new)
-            for p in new:
-                p.held = self._closed
-                self._fetcher.start(p)
-
-    async def _wait_for_work(self, gone: list[Partition]) -> None:
-        """Wait until the application has finished with partitions that are about to move."""
-        await self._asked.until(lambda: not any(self._in_use(p) or p.acks.open for p in gone))
-        if self._commit_interval or self._on_revoked or not self._group_commits:
-            return
-        while not self._closed and any(p.uncommitted_before(p.position) for p in self._owned(gone)):
-            idle = monotonic() - self._read_began if self._reads else 0
-            if idle >= _IDLE_READ:
-                return
-            await within(_IDLE_READ - idle, self._asked.wait())
-
-    def _in_use(self, p: Partition) -> bool:
-        call = self._calls.get(p.place)
-        return p is self._at_hand or bool(call and not call.canceled)
-
-    def _cancel_calls(self, partitions: list[Partition]) -> None:
-        for p in partitions:
-            if call := self._calls.get(p.place):
-                call.cancel()
-        self._asked.notify()
-
-    async def _revoke(self, gone: list[Partition]) -> None:
-        self._revoking = True
-        try:
-            await self._call(self._on_revoked, gone)
-        finally:
-            self._revoking = False
-            for p in gone:
-                p.surrendered |= self._on_revoked is not None
-
-    async def _give_up(self, gone: list[Partition], seconds: float) -> None:
-        self._cancel_calls(self._owned(gone))
-        await self._revoke(self._owned(gone))
-        gone = self._forget(gone)
-        if self._commit_interval:
-            await self._commit_revoked(gone, seconds)
-        if not self._closed:
-            self._warn_moved(gone)
-
-    async def _commit_revoked(self, gone: list[Partition], seconds: float) -> None:
-        self._committing_revoked = True
-        try:
-            commits = (retry(partial(self._commit, p), seconds) for p in gone)
-            for error in filter(None, await asyncio.gather(*commits, return_exceptions=True)):
-                log.warning(
-                    "group %r could not commit, so messages will be redelivered: %s",
-                    self._group,
-                    error,
-                )
-        finally:
-            self._committing_revoked = False
-            self._asked.notify()
-
-    def _warn_moved(self, partitions: list[Partition]) -> None:
-        for p in partitions:
-            if self._group_commits and p.uncommitted_before(p.position):
-                log.warning(
-                    "a partition has moved before its messages were committed; "
-                    "its next consumer repeats them (%s)",
-                    self._describe(p),
-                )
-
     def _warn_abandoned(self, p: Partition) -> None:
         if not self._warned_abandoned and p.uncommitted_before(p.position):
             self._warned_abandoned = True
@@ -283,106 +180,10 @@ class GroupConsumer(Reading):
                 self._describe(p),
             )
 
-    def _describe(self, p: Partition) -> str:
-        topic, number = _key(p)
-        offset = max(p.committed, p.acks.began)
-        return f"group {self._group!r}, topic {topic!r}, partition {number}, offset {offset}"
-
-    def _owned(self, partitions: list[Partition]) -> list[Partition]:
-        return [p for p in partitions if self._partitions.get(_key(p)) is p]
-
-    def _forget(self, partitions: list[Partition]) -> list[Partition]:
-        self._hold(partitions)
-        self._touched.difference_update(partitions)
-        return [self._partitions.pop(_key(p)) for p in self._owned(partitions)]
-
-    def _lose(self, p: Partition) -> Coroutine[None, None, None]:
-        """Stop reading a partition after STALE_EPOCH. The result calls on_lost."""
-        self._member.doubt_assignment()
-        return self._surrender([p])
-
-    def _surrender(self, partitions: list[Partition]) -> Coroutine[None, None, None]:
-        lost = self._forget(partitions)
-        for p in lost:
-            p.surrendered = True
-        self._warn_moved(lost)
-        self._cancel_calls(lost)
-        return self._call(self._on_lost, lost)
-
-    def _interrupted(self, error: Error) -> None:
-        if not self._cluster.is_outage(error):
-            self._raise_later(error)
-
     def _end_member(self, error: PartitionError, cause: Error) -> None:
         # Later polls raise the cause, because applications continue after a PartitionError.
         self._raise_later(error)
         self._member.fail(cause)
-
-    async def _lose_all(self, failure: Error | None) -> None:
-        await self._surrender(list(self._partitions.values()))
-        self._fail(failure)
-
-    async def _call(self, callback: Callback | None, partitions: list[Partition]) -> None:
-        if callback is None or not partitions:
-            return
-        try:
-            outcome = callback([_key(p) for p in partitions])
-            if inspect.isawaitable(outcome):
-                await outcome
-        except Exception as e:  # the application's own: its loop gets it
-            self._raise_later(e)
-
-    def _start_of(self, p: Partition) -> Start:
-        return self._member.start_of(p.place, self._fetcher.start_at)
-
-    async def _locate(self, p: Partition) -> None:
-        """Learn how far a partition was read, which ends the right of its former owner."""
-        item = FetchOffsetsItem(p.place.topic_id, p.place.number, p.owner_epoch)
-        async with self._cluster.leader("consume", p.place) as live:
-            request = FetchOffsetsRequest(self._member.group, False, [item])
-            found = (await live.ask(request, FetchOffsetsResponse)).items[0]
-            if found.error.code == Code.STALE_EPOCH:
-                spawn(self._lose(p))
-                await asyncio.Future()  # _lose has canceled this task
-            if found.error.code != Code.OFFSET_OUT_OF_RANGE:
-                Refused.check(found.error)
-        p.committed = found.committed
-        if found.committed >= 0:
-            self._begin_committing()
-        new = found.committed < 0 and p.position < 0
-        if p.position < 0:  # else the application has sought
-            p.move(found.committed, found.last_epoch)
-        if p.acks.unknown is not None:  # the broker has waited for that transaction to end
-            p.acks.acked = max(p.acks.acked, min(found.committed, p.acks.unknown))
-            p.acks.unknown, p.acks.rewind = None, False
-            p.move(p.resume_offset())
-        await super()._locate(p)
-        if p.acks.began < 0:
-            p.acks.began = p.position
-        if new and self._fetcher.start_at == "latest":
-            p.start = p.position
-            self._commit_start(p)
-
-    def _begin_committing(self) -> None:
-        if not self._group_commits:
-            self._group_commits = True
-            for p in self._partitions.values():
-                self._commit_start(p)
-
-    def _commit_start(self, p: Partition) -> None:
-        """Store the start, or the next owner would skip the messages that arrive until then."""
-        if self._group_commits and p.start > p.committed:
-            commit = partial(self._commit, p, p.start)
-            shared(retry(commit, self._rebalance_timeout, retriable=lambda e: e.temporary))
-
-    async def _continue_at(self, p: Partition, offset: int) -> None:
-        """Commit the offset after a gap, so that a program that exits on the error can restart."""
-        uncommitted = p.uncommitted_before(p.processed)
-        await super()._continue_at(p, offset)
-        if self._commit_interval or (self._group_commits and not uncommitted):
-            committing = shared(follow_redirects(partial(self._commit, p, offset)))
-            with contextlib.suppress(Error):  # a restart then reports the gap again
-                await within(self._rebalance_timeout / 4, asyncio.shield(committing))
 
     async def commit(self) -> None:
         """Commit every message returned so far, including the current one, and wait until the
@@ -404,7 +205,7 @@ class GroupConsumer(Reading):
             p.processed, p.processed_epoch = p.position, p.position_epoch
         late = [q for q in self._closed_with if q.uncommitted_before(q.processed)]
         pending = list(dict.fromkeys(self._uncommitted() + [q for q in late if not q.surrendered]))
-        blocked = [_key(q) for q in pending if q.acks.blocked]
+        blocked = [key_of(q) for q in pending if q.acks.blocked]
         for error in await self._commit_all(pending):
             raise error
         for topic, number in blocked:
@@ -417,60 +218,6 @@ class GroupConsumer(Reading):
             raise Refused.of(Code.STALE_EPOCH, "the consumer gave up its partitions when it closed")
         if p and p.committed < p.processed and not (self._owned([p]) or p in self._closed_with):
             raise Refused.of(Code.STALE_EPOCH, "the last message's partition was reassigned")
-
-    def _uncommitted(self) -> list[Partition]:
-        """Return the partitions that may need a commit, without visiting the idle ones."""
-        pending = self._owned(
-            [
-                p
-                for p in self._touched
-                if p.processed > p.committed or p.acks.blocked or p is self._at_hand
-            ]
-        )
-        self._touched = set(pending)
-        return pending
-
-    async def _commit_all(
-        self, partitions: list[Partition], *, deferrable: bool = False
-    ) -> list[BaseException]:
-        commit = partial(self._commit, deferrable=deferrable)
-        commits = (follow_redirects(partial(commit, p)) for p in partitions)
-        return [error for error in await asyncio.gather(*commits, return_exceptions=True) if error]
-
-    async def _commit(
-        self, p: Partition, start: int | None = None, *, deferrable: bool = False
-    ) -> None:
-        """Commit the processed offset, or else the offset where reading starts."""
-        offset, epoch = (p.processed, p.processed_epoch) if start is None else (start, -1)
-        if not p.located or offset <= p.committed or (p.acks.blocked and start != p.start):
-            return
-        item = CommitOffsetItem(*p.place[1:], p.owner_epoch, offset, epoch, "")
-        await self._cluster.fail_if_down("consume", p.place)  # waiting would delay the others
-        async with self._cluster.leader("consume", p.place) as live:
-            error = await self._commits.commit(live, item, deferrable)
-            if error.code == Code.STALE_EPOCH:
-                await asyncio.shield(spawn(self._lose(p)))  # it cancels a handler that commits
-            if not error.offsets or offset >= error.offsets.earliest:  # else nothing is before it
-                Refused.check(error)
-        p.committed = max(p.committed, offset)
-        self._asked.notify()  # a rebalance may be waiting
-
-    async def _commit_often(self, interval: float) -> None:
-        recovery = Recovery(self._cluster, f"the commits of group {self._group!r}")
-        seen: set[int | None] = set()  # the codes since all commits last succeeded
-        while True:
-            await asyncio.sleep(interval)
-            failures = await self._commit_all(self._uncommitted(), deferrable=not self._closed)
-            errors = {e.code: e for e in failures if isinstance(e, Error)}
-            if not errors:
-                seen.clear()
-                recovery.succeeded()
-            for code, e in errors.items():
-                if code in seen:
-                    recovery.warn(e)
-                elif isinstance(e, Refused) and code not in _TOLD_OTHERWISE:
-                    self._interrupted(e)
-                seen.add(code)
 
     async def close(self, timeout: float = 30.0) -> None:
         """Commit the processed messages and leave the group.
@@ -539,7 +286,3 @@ class GroupConsumer(Reading):
                 self._group,
             )
         self._cluster.users.discard(self)
-
-
-def _key(p: Partition) -> tuple[str, int]:
-    return p.place.topic, p.place.number

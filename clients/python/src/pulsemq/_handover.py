@@ -1,0 +1,166 @@
+"""Taking and giving up a group's partitions: "Handovers" in docs/protocol/behaviour.md."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+from collections.abc import Coroutine
+from functools import partial
+from time import monotonic
+
+from pulsemq._backoff import retry
+from pulsemq._cluster import Cluster, Place
+from pulsemq._committing import Committing
+from pulsemq._handler_loop import Call
+from pulsemq._partition import Partition, key_of
+from pulsemq._tasks import log, within
+from pulsemq.errors import Error
+from pulsemq.options import Callback, ConsumerOptions
+
+# An application whose read has been pending for this many seconds is not about to commit.
+_IDLE_READ = 1.0
+
+
+class HandingOver(Committing):
+    """Applies a group's assignments, and waits for the application before a partition moves."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        group: str,
+        options: ConsumerOptions,
+        rebalance_timeout: float,
+        commit_interval: float | None,
+        commit_start: bool | None,
+        on_assigned: Callback | None,
+        on_revoked: Callback | None,
+        on_lost: Callback | None,
+    ) -> None:
+        super().__init__(cluster, group, options, rebalance_timeout, commit_interval, commit_start)
+        self._on_assigned, self._on_revoked, self._on_lost = on_assigned, on_revoked, on_lost
+        self._reads = 0  # calls that are waiting for a record
+        self._read_began = 0.0  # of the latest one
+        self._calls: dict[Place, Call] = {}  # the handler's running calls
+        self._prefetched.busy = self._calls
+        self._moving = asyncio.Lock()  # an assignment, or the end
+        self._revoking = False
+        self._committing_revoked = False  # the last commit of revoked partitions is in flight
+
+    async def _wait_for_records(self, yielding: bool) -> Partition | None:
+        self._reads, self._read_began = self._reads + 1, monotonic()
+        try:
+            return await super()._wait_for_records(yielding)
+        finally:
+            self._reads -= 1
+
+    async def _apply(self, given: dict[Place, int]) -> None:
+        async with self._moving:
+            gone = [p for p in self._partitions.values() if given.get(p.place) != p.owner_epoch]
+            self._hold(gone)
+            await within(self._rebalance_timeout * 3 / 4, self._wait_for_work(gone))
+            await self._give_up(gone, self._rebalance_timeout / 5)
+            new = [Partition(place, epoch, held=True) for place, epoch in given.items()]
+            new = [p for p in new if key_of(p) not in self._partitions and not self._closed]
+            self._partitions.update({key_of(p): p for p in new})
+            await self._call(self._on_assigned, new)
+            for p in new:
+                p.held = self._closed
+                self._fetcher.start(p)
+
+    async def _wait_for_work(self, gone: list[Partition]) -> None:
+        """Wait until the application has finished with partitions that are about to move."""
+        await self._asked.until(lambda: not any(self._in_use(p) or p.acks.open for p in gone))
+        if self._commit_interval or self._on_revoked or not self._group_commits:
+            return
+        while not self._closed and any(p.uncommitted_before(p.position) for p in self._owned(gone)):
+            idle = monotonic() - self._read_began if self._reads else 0
+            if idle >= _IDLE_READ:
+                return
+            await within(_IDLE_READ - idle, self._asked.wait())
+
+    def _in_use(self, p: Partition) -> bool:
+        call = self._calls.get(p.place)
+        return p is self._at_hand or bool(call and not call.canceled)
+
+    def _cancel_calls(self, partitions: list[Partition]) -> None:
+        for p in partitions:
+            if call := self._calls.get(p.place):
+                call.cancel()
+        self._asked.notify()
+
+    async def _revoke(self, gone: list[Partition]) -> None:
+        self._revoking = True
+        try:
+            await self._call(self._on_revoked, gone)
+        finally:
+            self._revoking = False
+            for p in gone:
+                p.surrendered |= self._on_revoked is not None
+
+    async def _give_up(self, gone: list[Partition], seconds: float) -> None:
+        self._cancel_calls(self._owned(gone))
+        await self._revoke(self._owned(gone))
+        gone = self._forget(gone)
+        if self._commit_interval:
+            await self._commit_revoked(gone, seconds)
+        if not self._closed:
+            self._warn_moved(gone)
+
+    async def _commit_revoked(self, gone: list[Partition], seconds: float) -> None:
+        self._committing_revoked = True
+        try:
+            commits = (retry(partial(self._commit, p), seconds) for p in gone)
+            for error in filter(None, await asyncio.gather(*commits, return_exceptions=True)):
+                log.warning(
+                    "group %r could not commit, so messages will be redelivered: %s",
+                    self._group,
+                    error,
+                )
+        finally:
+            self._committing_revoked = False
+            self._asked.notify()
+
+    def _warn_moved(self, partitions: list[Partition]) -> None:
+        for p in partitions:
+            if self._group_commits and p.uncommitted_before(p.position):
+                log.warning(
+                    "a partition has moved before its messages were committed; "
+                    "its next consumer repeats them (%s)",
+                    self._describe(p),
+                )
+
+    def _describe(self, p: Partition) -> str:
+        topic, number = key_of(p)
+        offset = max(p.committed, p.acks.began)
+        return f"group {self._group!r}, topic {topic!r}, partition {number}, offset {offset}"
+
+    def _forget(self, partitions: list[Partition]) -> list[Partition]:
+        self._hold(partitions)
+        self._touched.difference_update(partitions)
+        return [self._partitions.pop(key_of(p)) for p in self._owned(partitions)]
+
+    def _lose(self, p: Partition) -> Coroutine[None, None, None]:
+        self._member.doubt_assignment()
+        return self._surrender([p])
+
+    def _surrender(self, partitions: list[Partition]) -> Coroutine[None, None, None]:
+        lost = self._forget(partitions)
+        for p in lost:
+            p.surrendered = True
+        self._warn_moved(lost)
+        self._cancel_calls(lost)
+        return self._call(self._on_lost, lost)
+
+    async def _lose_all(self, failure: Error | None) -> None:
+        await self._surrender(list(self._partitions.values()))
+        self._fail(failure)
+
+    async def _call(self, callback: Callback | None, partitions: list[Partition]) -> None:
+        if callback is None or not partitions:
+            return
+        try:
+            outcome = callback([key_of(p) for p in partitions])
+            if inspect.isawaitable(outcome):
+                await outcome
+        except Exception as e:  # the application's own: its loop gets it
+            self._raise_later(e)
