@@ -1,0 +1,119 @@
+/** Taking and giving up a group's partitions: "Handovers" in docs/protocol/behaviour.md. */
+
+import { AsyncLocalStorage } from 'node:async_hooks';
+
+import type { Assignment } from '../member.js';
+import { idOf } from '../net/cluster.js';
+import type { PartitionCallback } from '../options.js';
+import { Condition, retry } from '../waiting.js';
+import { Committing } from './committing.js';
+import { warnOfUncommitted } from './group-warnings.js';
+import type { HandlerLoop } from './handler-loop.js';
+import type { ManualLoop } from './manual-loop.js';
+import { Partition } from './partition.js';
+import { keyOf } from './reading.js';
+
+/** An application whose read has waited this many milliseconds is not about to commit. */
+const idleReadMs = 1000;
+
+/** Applies a group's assignments, and waits for the application before a partition moves. */
+export abstract class HandingOver extends Committing {
+  protected manualLoop: ManualLoop | undefined; // the last one
+  protected handlerLoop: HandlerLoop | undefined; // the running one
+  protected ending: Promise<void> | undefined;
+  protected finalCommit: Promise<unknown> | undefined; // starts after the close's revoke callback
+  protected stoppedWaiting = false; // a close no longer waits for the application
+  protected readonly released: Partition[] = []; // given up by the close, and still committable
+  /** @internal Set inside the revoke callback of a close. */
+  protected readonly revokingOnClose = new AsyncLocalStorage<true>();
+
+  protected async apply(given: Assignment, signal: AbortSignal): Promise<void> {
+    const { rebalanceTimeoutMs } = this.member.join;
+    const gone = this.all().filter((p) => given.get(idOf(p.place))?.ownerEpoch !== p.ownerEpoch);
+    if (this.ending) await new Condition().wait(signal); // nothing moves before the last commit
+    this.hold(gone);
+    if (gone.length) await this.awaitHandover(gone, rebalanceTimeoutMs * 0.75, signal);
+    await this.giveUp(gone, rebalanceTimeoutMs * 0.2);
+    signal.throwIfAborted();
+    const places = [...given.values()].filter(
+      (p) => !this.closed && !this.partitions.has(keyOf(p)),
+    );
+    const added = places.map((place) => new Partition(place, place.ownerEpoch));
+    this.hold(added);
+    for (const p of added) this.partitions.set(keyOf(p.place), p);
+    await this.call(this.options.onAssigned, added);
+    for (const p of added) {
+      p.held = this.closed || !this.owns(p);
+      this.fetcher.start(p);
+    }
+  }
+
+  /** Waits until the application is done with partitions that are about to move. */
+  private async awaitHandover(gone: Partition[], ms: number, signal: AbortSignal): Promise<void> {
+    const deadline = performance.now() + ms;
+    const inUse = (p: Partition): boolean =>
+      ((p === this.atHand || p.busy) && !this.stoppedWaiting) ||
+      !!p.acks.open ||
+      this.expectsCommit(p);
+    const finished = (): boolean => !gone.some(inUse);
+    await this.manualLoop?.drain(ms);
+    // Nothing notifies of a read that has become idle, so this checks periodically.
+    for (let left; !finished() && (left = deadline - performance.now()) > 0;)
+      await this.asked.within(Math.min(left, idleReadMs / 10), finished, signal);
+  }
+
+  /** Returns whether the application is likely to commit a partition's records soon. */
+  private expectsCommit(p: Partition): boolean {
+    const { commitInterval, onRevoked } = this.options;
+    if (commitInterval || onRevoked || !this.committing || this.stoppedWaiting) return false;
+    if (this.waiting && performance.now() - this.waitingSince >= idleReadMs) return false;
+    return p.hasUncommitted && !p.acks.blocked && this.owns(p);
+  }
+
+  protected async giveUp(gone: Partition[], ms: number): Promise<void> {
+    const owned = gone.filter((p) => this.owns(p));
+    const revoke = (): Promise<void> => this.call(this.options.onRevoked, owned);
+    if (this.stoppedWaiting && this.options.onRevoked) await this.revokingOnClose.run(true, revoke);
+    else await revoke();
+    const given = this.forget(gone);
+    const { closed } = this;
+    if (closed) for (const p of given) this.released.push(p);
+    const { onError } = this.cluster.settings;
+    if (this.options.commitInterval) {
+      const commits = given.map((p) => retry(() => this.commitOne(p), ms));
+      if (closed) this.finalCommit = Promise.allSettled(commits);
+      await Promise.all(commits.map((commit) => commit.catch(onError)));
+    }
+    if (this.committing && !closed) warnOfUncommitted(this.groupName, given);
+  }
+
+  protected lose(p: Partition): Promise<void> {
+    this.member.noteFenced(p.place, p.ownerEpoch);
+    return this.abandon([p]);
+  }
+
+  /** Gives up partitions that other members may already own. */
+  protected abandon(partitions: Partition[]): Promise<void> {
+    const lost = this.forget(partitions);
+    if (this.committing) warnOfUncommitted(this.groupName, lost);
+    return this.call(this.options.onLost, lost);
+  }
+
+  private forget(partitions: Partition[]): Partition[] {
+    this.hold(partitions);
+    for (const p of partitions) {
+      this.uncommitted.delete(p);
+      if (this.owns(p)) this.handlerLoop?.cancel(p);
+    }
+    return partitions.filter((p) => this.owns(p) && this.partitions.delete(keyOf(p.place)));
+  }
+
+  private async call(callback: PartitionCallback | undefined, about: Partition[]): Promise<void> {
+    const places = about.map(({ place: { topic, partition } }) => ({ topic, partition }));
+    try {
+      if (places.length) await callback?.(places);
+    } catch (e) {
+      this.throwLater(e); // the application's own: its loop gets it
+    }
+  }
+}
