@@ -7,12 +7,11 @@ const producer = client.producer();
 
 async function bill(orders: number): Promise<void> {
   await using billing = client.groupConsumer('billing', 'orders');
-  for await (const order of billing) {
+  await billing.handle(async (order) => {
     console.log(`billed ${String(order.key)} for ${String(order.value)}`);
     await producer.send('emails', order.key);
-    await billing.commit();
-    if (--orders === 0) break; // a real service would keep running
-  }
+    if (--orders === 0) void billing.close(); // a real service would keep running
+  });
 }
 
 async function mail(known: string[], deliveries: number): Promise<void> {

@@ -12,12 +12,14 @@ ORDERS = {"anna": "two chairs", "bert": "a table"}
 
 
 async def bill(client: pulsemq.Client, producer: pulsemq.Producer) -> None:
+    async def handle(order: pulsemq.Record) -> None:
+        print("billed", (order.key or b"").decode(), "for", (order.value or b"").decode())
+        await producer.send("emails", order.key)
+        if order.offset == len(ORDERS) - 1:  # a real service would keep running
+            await billing.close()
+
     async with client.group_consumer("billing", "orders") as billing:
-        for _ in ORDERS:  # a real service would use: async for order in billing
-            order = await anext(billing)
-            print("billed", (order.key or b"").decode(), "for", (order.value or b"").decode())
-            await producer.send("emails", order.key)
-        await billing.commit()
+        await billing.handle(handle)
 
 
 async def mail(client: pulsemq.Client, known: set[str], deliveries: int) -> None:

@@ -11,15 +11,23 @@ fn text(bytes: &Option<Bytes>) -> String {
     String::from_utf8_lossy(bytes.as_deref().unwrap_or_default()).into()
 }
 
-async fn bill(client: &Client, producer: &Producer, orders: usize) -> Result<()> {
+async fn bill(client: &Client, producer: &Producer, orders: i64) -> Result<()> {
     let billing = client.group_consumer("billing", &["orders"], Default::default())?;
-    // A service would say: while let Some(order) = billing.recv().await
-    for _ in 0..orders {
-        let Some(order) = billing.recv().await.transpose()? else { break };
+    let last_order = tokio::sync::Notify::new();
+    let handling = billing.handle(|order| {
+        if order.offset == orders - 1 {
+            last_order.notify_one(); // a real service would keep running
+        }
         println!("billed {} for {}", text(&order.key), text(&order.value));
-        producer.send(Message::new("emails", &text(&order.key))).await?;
-    }
-    billing.commit().await
+        let (producer, email) = (producer.clone(), Message::new("emails", &text(&order.key)));
+        async move { producer.send(email).await.map(drop) }
+    });
+    let closing = async {
+        last_order.notified().await;
+        billing.close().await; // waits for the running handler, and commits
+        Ok(())
+    };
+    tokio::try_join!(handling, closing).map(drop)
 }
 
 async fn mail(client: &Client, known: &[&str], deliveries: usize) -> Result<()> {
