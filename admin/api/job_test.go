@@ -202,6 +202,8 @@ func TestJobsAreSnoozedListedAndRetriedNow(t *testing.T) {
 	if again := u.lease("g", "t", 1)[0]; *again.Text != "b" || again.Attempt != 1 {
 		t.Errorf("got attempt %d of %s, want attempt 1 of b", again.Attempt, *again.Text)
 	}
+	u.expect("POST /groups/g/cancel "+fmt.Sprintf(job, 1), `422 .*is in flight on worker \S+.*cancel the job if it fails`)
+	u.expect(`POST /groups/g/cancel {"job":{"topic":"t","partition":0,"offset":1}}`, `422 .*is in flight on worker`)
 	u.expect("POST /groups/g/cancel "+fmt.Sprintf(job, 0), `200 {"jobs":1,"executed":true}`)
 	u.expect(`POST /topics/t/messages {"messages":[{"value":"later","delay_seconds":3600}]}`, "20")
 	u.await("GET /queues",

@@ -82,7 +82,7 @@ func (e EndRetries) Run(ctx context.Context, a *pulsemq.Admin) (int64, error) {
 	case e.Job != nil && e.Execute:
 		n, err := end(ctx, e.Group, e.Job.Topic, e.Job.Partition, e.Job.Offset, e.Job.Offset+1)
 		if err == nil && n == 0 {
-			err = e.notRetrying()
+			err = e.notRetrying(ctx, a)
 		}
 		return int64(n), err
 	case e.Job != nil:
@@ -94,7 +94,7 @@ func (e EndRetries) Run(ctx context.Context, a *pulsemq.Admin) (int64, error) {
 				return 1, nil
 			}
 		}
-		return 0, e.notRetrying()
+		return 0, e.notRetrying(ctx, a)
 	}
 	partitions, err := a.DescribeQueue(ctx, e.Group)
 	total := int64(0)
@@ -112,7 +112,21 @@ func (e EndRetries) Run(ctx context.Context, a *pulsemq.Admin) (int64, error) {
 	return total, err
 }
 
-func (e EndRetries) notRetrying() error {
+// notRetrying explains why the job was not changed.
+func (e EndRetries) notRetrying(ctx context.Context, a *pulsemq.Admin) error {
+	// A job in flight is found at once. For a finished one, FindJob could search the whole dead-letter topic.
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	job, err := a.FindJob(ctx, pulsemq.JobQuery{Group: e.Group, Topic: e.Job.Topic,
+		Partition: e.Job.Partition, Offset: e.Job.Offset})
+	if err == nil && job.State == pulsemq.JobInFlight && job.MemberID != "" {
+		advice := "wait for this attempt to end"
+		if e.Cancel {
+			advice = "the broker cannot stop a running handler, so cancel the job if it fails, or stop that worker and cancel the job while it waits for its retry"
+		}
+		return pulsemq.ErrInvalidRequest.Errorf("job %v is not waiting for a retry in group %q; it is in flight on worker %s: %s",
+			e.Job, e.Group, job.MemberID, advice)
+	}
 	return pulsemq.ErrInvalidRequest.Errorf("job %v is not waiting for a retry in group %q; it may have run in the meantime, or be dead and need a requeue",
 		e.Job, e.Group)
 }

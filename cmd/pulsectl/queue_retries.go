@@ -78,7 +78,9 @@ func newQueueCancel(s *session) *cobra.Command {
 		Short: "Dead-letter jobs that are waiting for a retry",
 		Long: `Shows how many pending retries would be canceled. Add --execute to cancel them. The jobs are
 dead-lettered as if a worker had rejected them. Without a dead-letter topic, they are dead
-until you run pulsectl queue requeue.`,
+until you run pulsectl queue requeue.
+
+A job that is in flight cannot be canceled, because the broker cannot stop its handler.`,
 		Example: "  pulsectl queue cancel mailer --job emails/0@17 --execute",
 	})
 }
