@@ -87,6 +87,29 @@ internal static class GroupCommitTests
         Assert.Equal(1, (await test.Join().PollAsync(1, TimeSpan.FromSeconds(30))).Count);
     });
 
+    public static async Task AStoredStartDelaysNoRebalance()
+    {
+        foreach (var start in new[] { Position.Latest, Position.At(0) })
+        {
+            await With(2, 0, async test =>
+            {
+                var options = Manual with { Start = start, RebalanceTimeout = TimeSpan.FromMinutes(5) };
+                var first = test.Join(options);
+                await Assert.Eventually(() => first.Assignment.Count == 2, "expected both partitions");
+                await first.CloseAsync(Assert.Patience);
+                await using var producer = test.Client.CreateProducer();
+                await producer.SendAsync(new("t", []) { Partition = 0 });
+                await producer.SendAsync(new("t", []) { Partition = 1 });
+
+                var group = test.Join(options);
+                await group.PollAsync(1, Assert.Patience);
+                await group.PollAsync(1, Assert.Patience);
+                await group.PollAsync(1, TimeSpan.Zero);
+                Assert.Equal(1, (await test.Join(options).PollAsync(1, TimeSpan.FromSeconds(20))).Count);
+            });
+        }
+    }
+
     public static Task ACloseCancelsAHandlerAtItsTimeout() => With(1, 1, async test =>
     {
         var (group, started) = (test.Join(), Gate());

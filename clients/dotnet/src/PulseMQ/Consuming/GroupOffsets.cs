@@ -135,7 +135,7 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
     public bool Closed { get; set; }
 
     /// <summary>
-    /// Whether the application has marked or committed, or a partition had a committed offset.
+    /// Whether the application has marked or committed, here or in an earlier member.
     /// </summary>
     public bool KnownToCommit { get; set; }
 
@@ -167,7 +167,6 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
     public async Task<OwnedPartition> TakeOver(Ownership ownership, Position start)
     {
         var found = await FetchOnce(ownership);
-        KnownToCommit |= found.Offset >= 0;
 
         // The start is committed: else the next owner would begin at a later "latest".
         var place = found.Offset >= 0 || start == Position.Earliest

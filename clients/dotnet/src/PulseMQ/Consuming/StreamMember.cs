@@ -304,6 +304,9 @@ internal sealed class StreamMember(
                 fetcher.Add(new(owned.Partition, owned.Ownership.TopicId, owned.Processed));
                 offsets.Activate(owned);
                 begun.Add(owned.Partition);
+
+                // A member stores any other start by itself, so that offset proves nothing.
+                offsets.KnownToCommit |= owned.Committed >= 0 && options.Start == Position.Earliest;
             }
         }
 

@@ -7,9 +7,12 @@ import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.RebalanceListener;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.UUID;
 import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.Test;
 
@@ -124,6 +127,38 @@ class GroupCommitTest extends GroupFixture {
     group().build();
     while (consumer.assignment().size() == 2) {
       assertThat(consumer.poll(1, Duration.ofMillis(50))).isEmpty();
+    }
+  }
+
+  @Test
+  void aStoredStartDoesNotDelayARebalance() throws Exception {
+    for (Position start :
+        List.of(Position.LATEST, new Position.Time(Instant.now()), Position.offset(0))) {
+      String name = UUID.randomUUID().toString();
+      var builder =
+          client
+              .newGroupConsumer(name)
+              .topics(topic)
+              .start(start)
+              .autoMark(false)
+              .rebalanceTimeout(Duration.ofHours(1));
+      try (GroupConsumer first = builder.build()) {
+        await(() -> first.assignment().size() == 2);
+      }
+      assertThat(client.admin().groupOffsets(name)).filteredOn(o -> o.committed() >= 0).hasSize(2);
+      send(0, "a");
+      send(1, "b");
+      try (GroupConsumer consumer = builder.build()) {
+        Set<Partition> read = new HashSet<>();
+        while (read.size() < 2) {
+          consumer.poll(9, TIMEOUT).forEach(record -> read.add(record.partition()));
+        }
+        builder.build();
+        for (int i = 0; i < 200 && consumer.assignment().size() == 2; i++) {
+          consumer.poll(9, Duration.ofMillis(50));
+        }
+        assertThat(consumer.assignment()).as("the partitions with start %s", start).hasSize(1);
+      }
     }
   }
 

@@ -55,7 +55,7 @@ final class GroupOffsets {
   /** Whether the member has closed. It keeps its partitions' epochs, for a late commit. */
   boolean released;
 
-  /** Whether the application has marked or committed, or a partition had a committed offset. */
+  /** Whether the application has marked or committed, here or in an earlier member. */
   boolean groupCommits;
 
   static final class Progress {

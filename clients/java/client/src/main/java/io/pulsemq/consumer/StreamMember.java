@@ -435,7 +435,8 @@ final class StreamMember implements Membership.Listener {
           (ownership, cursor) -> {
             var progress = new GroupOffsets.Progress(ownership);
             progress.fromStart = cursor.start != null;
-            offsets.groupCommits |= !progress.fromStart;
+            // A member stores any other start by itself, so that offset proves nothing.
+            offsets.groupCommits |= !progress.fromStart && settings.start() == Position.EARLIEST;
             if (progress.fromStart) {
               // The start is committed: else the next owner would begin at a later "latest".
               progress.processed = cursor.given;
