@@ -131,6 +131,16 @@ class GroupCommitTest extends GroupFixture {
   }
 
   @Test
+  void pollsThatTimeOutAfterASecondEndTheWaitForAManualCommit() {
+    GroupConsumer consumer =
+        rebalancingWithUncommitted(group().rebalanceTimeout(Duration.ofHours(1)));
+    for (int i = 0; i < 10 && consumer.assignment().size() == 2; i++) {
+      consumer.poll(1, Duration.ofSeconds(1));
+    }
+    assertThat(consumer.assignment()).hasSize(1);
+  }
+
+  @Test
   void aStoredStartDoesNotDelayARebalance() throws Exception {
     for (Position start :
         List.of(Position.LATEST, new Position.Time(Instant.now()), Position.offset(0))) {

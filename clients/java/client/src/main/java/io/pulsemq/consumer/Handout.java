@@ -42,6 +42,9 @@ final class Handout {
   private long readBeganNanos;
   private boolean polling;
 
+  /** Whether an idle poll has ended since the last handover began. */
+  private boolean wasIdle;
+
   /** Whether a {@link HandlerLoop} is running. */
   private boolean handling;
 
@@ -73,6 +76,7 @@ final class Handout {
       try {
         deadline.await(fetcher, () -> take(() -> fetcher.take(records, count)));
       } finally {
+        wasIdle |= isIdle();
         polling = false;
         touch();
       }
@@ -500,11 +504,20 @@ final class Handout {
                 .anyMatch(partitions::contains);
   }
 
+  private boolean isIdle() {
+    boolean reading = polling || handling && calls.busy().isEmpty();
+    return reading && System.nanoTime() - readBeganNanos >= IDLE_READ.toNanos();
+  }
+
+  void beginHandover() {
+    synchronized (fetcher) {
+      wasIdle = false;
+    }
+  }
+
   /** Returns whether the application may be about to commit records of these partitions. */
   boolean awaitsCommit(Set<Partition> partitions) {
-    boolean reading = polling || handling && calls.busy().isEmpty();
-    boolean idle = reading && System.nanoTime() - readBeganNanos >= IDLE_READ.toNanos();
-    if (autoMark || !offsets.groupCommits || idle || errors.hasEnded()) {
+    if (autoMark || !offsets.groupCommits || wasIdle || isIdle() || errors.hasEnded()) {
       return false;
     }
     // The handover itself commits the records that are marked.

@@ -319,6 +319,7 @@ final class StreamMember implements Membership.Listener {
       return null;
     }
     partitions.forEach(fetcher::remove);
+    handout.beginHandover();
     BooleanSupplier finished =
         () ->
             !handout.isWorkingOn(partitions)
