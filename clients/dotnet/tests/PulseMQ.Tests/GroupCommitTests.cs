@@ -87,6 +87,17 @@ internal static class GroupCommitTests
         Assert.Equal(1, (await test.Join().PollAsync(1, TimeSpan.FromSeconds(30))).Count);
     });
 
+    public static Task ARebalanceThatWaitsInVainWarns() => With(2, 1, async test =>
+    {
+        var group = test.Join(Manual with { RebalanceTimeout = TimeSpan.FromSeconds(4) });
+        await group.CommitAsync();
+        await group.PollAsync(1, Assert.Patience);
+        await group.PollAsync(1, Assert.Patience);
+        await group.PollAsync(1, TimeSpan.Zero);
+        test.Join();
+        await test.Warned("was delayed by messages that were not marked or committed");
+    });
+
     public static async Task AStoredStartDelaysNoRebalance()
     {
         foreach (var start in new[] { Position.Latest, Position.At(0) })

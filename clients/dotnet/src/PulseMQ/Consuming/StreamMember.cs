@@ -220,6 +220,13 @@ internal sealed class StreamMember(
             await fetcher.Changed.Until(IsReady, deadline.AtMost(Tick));
         }
 
+        if (!IsReady() && !partitions.Any(IsInProgress))
+        {
+            cluster.Loop.Warn(
+                $"a rebalance of group {join.Group} was delayed by messages that were not marked or "
+                + "committed; call MarkProcessed or CommitAsync sooner, or set OnRevoked to skip this wait");
+        }
+
         partitions.ForEach(CancelCall);
         await Tell(options.OnRevoked, partitions);
         return await Commit(deadline, [.. partitions]);

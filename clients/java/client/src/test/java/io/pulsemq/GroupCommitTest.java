@@ -141,6 +141,14 @@ class GroupCommitTest extends GroupFixture {
   }
 
   @Test
+  void aRebalanceThatWaitsInVainForAManualCommitWarns() throws Exception {
+    GroupConsumer consumer =
+        rebalancingWithUncommitted(group().rebalanceTimeout(Duration.ofSeconds(4)));
+    consumer.poll(1, Duration.ZERO);
+    warnings.await("was delayed by messages that were not marked or committed");
+  }
+
+  @Test
   void aStoredStartDoesNotDelayARebalance() throws Exception {
     for (Position start :
         List.of(Position.LATEST, new Position.Time(Instant.now()), Position.offset(0))) {

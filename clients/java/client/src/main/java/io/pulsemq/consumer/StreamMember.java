@@ -327,8 +327,18 @@ final class StreamMember implements Membership.Listener {
     while (!deadline.atMost(HANDOVER_CHECK).await(fetcher, finished) && !deadline.passed()) {
       commitIfDue();
     }
+    boolean awaitedCommit;
     synchronized (fetcher) {
+      awaitedCommit =
+          deadline.passed() && !handout.isWorkingOn(partitions) && !finished.getAsBoolean();
       handout.calls.cancel(partitions::contains);
+    }
+    if (awaitedCommit) {
+      LOG.log(
+          Level.WARNING,
+          "a rebalance of group {0} was delayed by messages that were not marked or committed;"
+              + " call markProcessed or commit sooner, or override onRevoked to skip this wait",
+          group());
     }
     tell(partitions, settings.listener()::onRevoked);
     return commit(
