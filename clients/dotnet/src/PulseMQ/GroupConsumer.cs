@@ -197,6 +197,7 @@ public sealed class GroupConsumer : IGroupConsumer
     {
         using var work = CancellationTokenSource.CreateLinkedTokenSource(cancel, handout.GaveUp);
         handout.HandlingInLoop = true;
+        handout.InsideHandler.Value = true;
         try
         {
             await foreach (var record in this.WithCancellation(cancel).ConfigureAwait(false))

@@ -121,6 +121,28 @@ internal static class GroupCommitTests
         }
     }
 
+    public static Task AHandlerThatOutlastedTheCloseCanCommitItsMessage() => With(1, 2, async test =>
+    {
+        for (var offset = 0; offset < 2; offset++)
+        {
+            var group = test.Join(Manual);
+            await group.HandleAsync(async (record, _) =>
+            {
+                await group.CloseAsync(TimeSpan.Zero);
+                if (record.Offset == 0)
+                {
+                    await group.CommitAsync(CancellationToken.None);
+                }
+                else
+                {
+                    group.MarkProcessed(record);
+                    await group.CommitMarkedAsync(CancellationToken.None);
+                }
+            });
+            Assert.Equal(offset + 1, await test.Committed());
+        }
+    });
+
     public static Task ACloseCancelsAHandlerAtItsTimeout() => With(1, 1, async test =>
     {
         var (group, started) = (test.Join(), Gate());

@@ -17,6 +17,9 @@ internal sealed class Handout(
     private TimeSpan? pollingSince;
     private TimeSpan? idleAt;
     private ConsumerRecord? lastRecord;
+
+    // The record that a close has taken back while its handler was still running in the loop.
+    private ConsumerRecord? abandoned;
     private bool handling;
 
     public Loop Loop => loop;
@@ -33,6 +36,9 @@ internal sealed class Handout(
 
     /// <summary>Whether the body of that loop is the handler of <c>HandleAsync</c>.</summary>
     public bool HandlingInLoop { get; set; }
+
+    /// <summary>Whether the calling code is part of that handler.</summary>
+    public AsyncLocal<bool> InsideHandler { get; } = new();
 
     /// <summary>Whether a callback runs.</summary>
     public bool Withheld { get; set; }
@@ -162,7 +168,7 @@ internal sealed class Handout(
 
     /// <summary>
     /// Cancels the running handlers, because a close has stopped waiting for them. No later commit
-    /// covers their records.
+    /// covers their records, unless the handler in a loop marks or commits its own.
     /// </summary>
     public void GiveUp()
     {
@@ -171,9 +177,9 @@ internal sealed class Handout(
             call.Cancel();
         }
 
-        if (HandlingInLoop)
+        if (HandlingInLoop && TakeBack(lastRecord))
         {
-            TakeBack(lastRecord);
+            abandoned = lastRecord;
         }
 
         Loop.Forget(gaveUp.CancelAsync());
@@ -186,6 +192,11 @@ internal sealed class Handout(
     public void Mark(ConsumerRecord record)
     {
         (activeAt, offsets.KnownToCommit) = (Deadline.Now, true);
+        if (abandoned?.Partition == record.Partition && abandoned.Offset == record.Offset)
+        {
+            RestoreAbandoned();
+        }
+
         if (Unprocessed(record) is { } owned)
         {
             owned.Processed = Place.After(record);
@@ -213,6 +224,11 @@ internal sealed class Handout(
     public void MarkAll()
     {
         (activeAt, offsets.KnownToCommit) = (Deadline.Now, true);
+        if (InsideHandler.Value)
+        {
+            RestoreAbandoned();
+        }
+
         foreach (var owned in offsets.Active())
         {
             owned.MarkGiven();
@@ -248,7 +264,17 @@ internal sealed class Handout(
         fetcher.Changed.Pulse();
     }
 
-    private void TakeBack(ConsumerRecord? record)
+    private void RestoreAbandoned()
+    {
+        if (abandoned is not null && offsets.Owned.TryGetValue(abandoned.Partition, out var owned))
+        {
+            owned.Given = Place.After(abandoned);
+        }
+
+        abandoned = null;
+    }
+
+    private bool TakeBack(ConsumerRecord? record)
     {
         // An open transaction decides whether its record comes again.
         if (record is not null
@@ -256,7 +282,10 @@ internal sealed class Handout(
             && record.Offset >= (owned.Staged?.Next.Offset ?? 0))
         {
             MoveTo(record.Partition, new(record.Offset));
+            return true;
         }
+
+        return false;
     }
 
     /// <summary>
@@ -264,6 +293,11 @@ internal sealed class Handout(
     /// </summary>
     private void MoveTo(Partition partition, Place to)
     {
+        if (abandoned?.Partition == partition)
+        {
+            abandoned = null;
+        }
+
         if (offsets.Owned.TryGetValue(partition, out var owned))
         {
             owned.Given = to.Offset < owned.Given.Offset ? to : owned.Given;

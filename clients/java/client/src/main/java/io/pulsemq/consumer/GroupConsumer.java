@@ -138,7 +138,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    * a temporary error, the consumer leaves its group until the next call or poll. With a higher
    * concurrency, it works like {@link #handleBatches}.
    *
-   * <p>If a close times out while the handler is running, no later commit covers its message.
+   * <p>If a close times out while the handler is running, another thread's commit doesn't cover its
+   * message until the handler has marked it or returned.
    */
   public void handle(Handler<ConsumerRecord> handler) throws Exception {
     if (settings.concurrency > 1) {
@@ -148,6 +149,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     handout.setHandlingInline(true);
     try {
       handleInline(handler);
+      handout.restoreAbandoned();
     } finally {
       handout.setHandlingInline(false);
     }

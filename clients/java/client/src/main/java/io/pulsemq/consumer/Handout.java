@@ -36,6 +36,10 @@ final class Handout {
   private final Set<GroupOffsets.Progress> lastRead = new LinkedHashSet<>();
 
   private @Nullable ConsumerRecord last;
+
+  /** The record that a close has taken back while its inline handler was still running. */
+  private @Nullable ConsumerRecord abandoned;
+
   private @Nullable Thread holder;
   private Deadline sessionEnd = Deadline.never();
   private long activeNanos = System.nanoTime();
@@ -308,6 +312,9 @@ final class Handout {
   /** Marks the records that a commit covers, and returns where they end in each partition. */
   Map<GroupOffsets.Progress, Place> markAll() {
     synchronized (fetcher) {
+      if (holder == Thread.currentThread()) {
+        restoreAbandoned();
+      }
       Set<GroupOffsets.Progress> covered = new LinkedHashSet<>(lastRead);
       if (offsets.released) {
         covered.addAll(offsets.owned().values());
@@ -346,6 +353,11 @@ final class Handout {
   void mark(ConsumerRecord record) {
     synchronized (fetcher) {
       noteCommit();
+      if (abandoned != null
+          && abandoned.offset() == record.offset()
+          && abandoned.partition().equals(record.partition())) {
+        restoreAbandoned();
+      }
       GroupOffsets.Progress progress = offsets.owned().get(record.partition());
       if (progress == null || record.offset() >= progress.given.offset()) {
         return;
@@ -419,6 +431,9 @@ final class Handout {
     if (last != null && last.partition().equals(partition)) {
       last = null;
     }
+    if (abandoned != null && abandoned.partition().equals(partition)) {
+      abandoned = null;
+    }
     Place to = position instanceof Position.Offset at ? Place.at(at.offset()) : Place.UNKNOWN;
     if (to.offset() < progress.given.offset()) {
       progress.given = to;
@@ -441,15 +456,30 @@ final class Handout {
   void setHandlingInline(boolean running) {
     synchronized (fetcher) {
       handlingInline = running;
+      abandoned = null;
     }
   }
 
   /** Keeps later commits from covering the record of a handler that a close no longer waits for. */
   void abandonInlineCall() {
     synchronized (fetcher) {
-      if (handlingInline && isWithAnotherThread()) {
+      if (handlingInline && last != null && isWithAnotherThread()) {
+        ConsumerRecord running = last;
         takeBack();
+        abandoned = running;
       }
+    }
+  }
+
+  /** Lets commits cover the abandoned record again, because its handler has finished it. */
+  void restoreAbandoned() {
+    synchronized (fetcher) {
+      if (abandoned != null && offsets.owned().containsKey(abandoned.partition())) {
+        GroupOffsets.Progress progress = offsets.owned().get(abandoned.partition());
+        progress.given = Place.after(abandoned);
+        offsets.activate(progress);
+      }
+      abandoned = null;
     }
   }
 
