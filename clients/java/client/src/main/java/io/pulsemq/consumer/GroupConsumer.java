@@ -66,6 +66,16 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     return settings.membership.group();
   }
 
+  /** Returns the consumer's {@linkplain Builder#rebalanceTimeout rebalance timeout}. */
+  public Duration rebalanceTimeout() {
+    return settings.membership.rebalanceTimeout();
+  }
+
+  /** Returns the consumer's {@linkplain Builder#pollInterval poll interval}. */
+  public Duration pollInterval() {
+    return settings.pollInterval;
+  }
+
   /** Returns the partitions currently assigned to this consumer. */
   public Set<Partition> assignment() {
     return offsets.where(progress -> !progress.lost && !offsets.released);

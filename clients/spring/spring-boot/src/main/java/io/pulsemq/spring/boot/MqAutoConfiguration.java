@@ -34,6 +34,7 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnExpression;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.context.properties.ConfigurationPropertiesBindHandlerAdvisor;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
+import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.health.autoconfigure.contributor.ConditionalOnEnabledHealthIndicator;
 import org.springframework.boot.health.contributor.HealthIndicator;
 import org.springframework.boot.ssl.SslBundles;
@@ -193,7 +194,8 @@ public final class MqAutoConfiguration implements SmartInitializingSingleton {
       ObjectProvider<RebalanceListener> rebalanceListener) {
     return factory -> {
       ContainerProperties containers = factory.getContainerProperties();
-      MqPropertiesMapper.consumer(properties.consumer(), containers, client);
+      MqPropertiesMapper.consumer(
+          properties.consumer(), containers, client, Binder.get(environment));
       MqPropertiesMapper.listener(properties.listener(), containers);
       if (environment.getProperty("spring.threads.virtual.enabled", Boolean.class, false)
           && Runtime.version().feature() >= 21) {

@@ -11,6 +11,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
+import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.context.properties.source.InvalidConfigurationPropertyValueException;
 import org.springframework.util.backoff.BackOff;
 import org.springframework.util.backoff.BackOffExecution;
@@ -43,10 +44,14 @@ final class MqPropertiesMapper {
     set("producer.delivery-timeout", from.deliveryTimeout(), to::deliveryTimeout);
   }
 
-  static void consumer(MqProperties.Consumer from, ContainerProperties to, MqClient client) {
+  static void consumer(
+      MqProperties.Consumer from, ContainerProperties to, MqClient client, Binder binder) {
     set("consumer.group", from.group(), to::setGroup);
     set("consumer.instance-id", from.instanceId(), to::setInstanceId);
-    set("consumer.max-poll-records", from.maxPollRecords(), to::setMaxPollRecords);
+    // Batches start small only with the default, which the record can't tell from an explicit 500.
+    if (binder.bind("mq.consumer.max-poll-records", Integer.class).isBound()) {
+      set("consumer.max-poll-records", from.maxPollRecords(), to::setMaxPollRecords);
+    }
     to.customizeStream(builder -> stream(from, builder));
     to.customizeQueue(builder -> queue(from, builder));
     // Builders that are thrown away: a wrong value fails now, not when a listener starts later.

@@ -61,4 +61,22 @@ class SecondFactoryTest {
                   .containsExactly("shop", false, handler, 3);
             });
   }
+
+  @Test
+  void theDefaultBatchSizeDiffersFromAnExplicitOne() {
+    assertBatchSizeIsSet(runner, false);
+    assertBatchSizeIsSet(runner.withPropertyValues("mq.consumer.maxPollRecords=500"), true);
+  }
+
+  private static void assertBatchSizeIsSet(ApplicationContextRunner runner, boolean set) {
+    runner
+        .withUserConfiguration(Factories.class)
+        .run(
+            context -> {
+              var factory = context.getBean("second", MqListenerContainerFactory.class);
+              assertThat(factory.getContainerProperties())
+                  .extracting("maxPollRecords", "maxPollRecordsSet")
+                  .containsExactly(500, set);
+            });
+  }
 }

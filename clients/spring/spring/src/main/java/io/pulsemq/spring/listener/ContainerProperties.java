@@ -22,6 +22,7 @@ public final class ContainerProperties implements Cloneable {
   String instanceId = "";
   int concurrency = 1;
   int maxPollRecords = 500;
+  boolean maxPollRecordsSet;
   AckMode ackMode = AckMode.BATCH;
   boolean autoStartup = true;
   boolean missingTopicsFatal;
@@ -59,10 +60,14 @@ public final class ContainerProperties implements Cloneable {
     concurrency = count;
   }
 
-  /** Sets the maximum number of messages per poll or batch. The default is 500. */
+  /**
+   * Sets the maximum number of messages per poll or batch. The default is 500. Unless you set it, a
+   * consumer group's batches start at 100 messages, and grow while they fit a rebalance.
+   */
   public void setMaxPollRecords(int count) {
     Assert.isTrue(count > 0, "maxPollRecords is " + count + ": must be at least 1");
     maxPollRecords = count;
+    maxPollRecordsSet = true;
   }
 
   /** Sets the ack mode. The default is {@code BATCH}. */

@@ -35,6 +35,7 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
   private final MqListenerContainer container;
   private final ContainerProperties properties;
   private final AsyncCalls asyncCalls = new AsyncCalls();
+  private final @Nullable BatchLimit batchLimit;
 
   /** The partitions that this worker has paused, and until when on the monotonic clock. */
   private final Map<Partition, Long> pausedUntil = new HashMap<>();
@@ -66,17 +67,27 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
             .autoMark(false)
             .listener(this)
             .build();
+    // A listener for single records needs no limit, because a rebalance can interrupt its poll.
+    batchLimit =
+        endpoint.batch() && !properties.maxPollRecordsSet
+            ? new BatchLimit(
+                properties.maxPollRecords, consumer.rebalanceTimeout(), consumer.pollInterval())
+            : null;
   }
 
   @Override
   public void poll(BooleanSupplier proceed) {
-    List<ConsumerRecord> records =
-        container.tryPoll(() -> consumer.poll(properties.maxPollRecords, applyPauses()));
+    int max = batchLimit == null ? properties.maxPollRecords : batchLimit.get();
+    List<ConsumerRecord> records = container.tryPoll(() -> consumer.poll(max, applyPauses()));
+    long began = System.nanoTime();
     lastPoll = records;
     rewound = new ConcurrentHashMap<>();
     List<Polled> polled = records.stream().map(Polled::new).toList();
     container.dispatcher.dispatch(
         polled, () -> proceed.getAsBoolean() && !consumer.isRebalanceWaiting());
+    if (batchLimit != null && !records.isEmpty() && rewound.isEmpty()) {
+      batchLimit.processed(records.size(), Duration.ofNanos(System.nanoTime() - began));
+    }
     asyncCalls.add(polled);
     lastPoll = List.of();
     if (properties.ackMode == AckMode.BATCH && !records.isEmpty()) {
