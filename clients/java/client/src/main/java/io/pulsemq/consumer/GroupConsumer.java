@@ -56,7 +56,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     offsets = new GroupOffsets(cluster, group(), fetcher);
     fetcher.onGap(offsets::noteGap);
     handout = new Handout(fetcher, offsets, settings.autoMark, settings.pollInterval);
-    member = new StreamMember(cluster, settings, this, fetcher, offsets, handout);
+    member = new StreamMember(this);
     cluster.register(this, deadline -> member.close(deadline, false));
     member.start();
   }
@@ -90,9 +90,9 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    *     MqException#temporary temporary}, the consumer has left and every later poll also throws
    */
   public List<ConsumerRecord> poll(int max, Duration timeout) {
-    if (handout.absentFor(settings.pollInterval)) {
-      handout.setLoopEnded(false);
-      handout.touch();
+    if (handout.activity.absentFor(settings.pollInterval)) {
+      handout.activity.setLoopEnded(false);
+      handout.activity.touch();
       member.wake();
     }
     List<ConsumerRecord> records;
@@ -159,7 +159,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     handout.setHandlingInline(true);
     try {
       handleInline(handler);
-      handout.restoreAbandoned();
+      handout.positions.restoreAbandoned();
     } finally {
       handout.setHandlingInline(false);
     }
@@ -172,7 +172,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
       try {
         process(record, handler);
       } catch (Exception | Error e) {
-        handout.redeliver(record);
+        handout.positions.redeliver(record);
         handout.abandon();
         throw e;
       }
@@ -188,7 +188,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
       return records.hasNext();
     } catch (MqException e) {
       if (e.temporary()) {
-        handout.setLoopEnded(true);
+        handout.activity.setLoopEnded(true);
         member.wake();
       }
       throw e;
@@ -278,7 +278,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    * Admin.seekGroup} for that.
    */
   public void seek(Partition partition, Position position) {
-    handout.seek(partition, fetcher.pin(partition, position));
+    handout.positions.seek(partition, fetcher.pin(partition, position));
   }
 
   /**
@@ -290,7 +290,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     records.stream()
         .collect(Collectors.groupingBy(ConsumerRecord::partition))
         .values()
-        .forEach(handout::putBack);
+        .forEach(handout.positions::putBack);
   }
 
   /**

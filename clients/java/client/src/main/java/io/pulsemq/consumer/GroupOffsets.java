@@ -163,6 +163,10 @@ final class GroupOffsets {
     return owned;
   }
 
+  boolean isOwned(GroupOffsets.Progress progress) {
+    return !progress.lost && owned.get(progress.ownership.partition()) == progress;
+  }
+
   /** Makes commits look at a partition until it is idle again. The caller holds the monitor. */
   void activate(Progress progress) {
     active.add(progress);

@@ -55,7 +55,7 @@ final class HandlerLoop {
     }
     synchronized (fetcher) {
       Deadline.never().awaitUninterruptibly(fetcher, () -> !handout.calls.anyAwaited());
-      handout.endLoop();
+      handout.activity.endLoop();
       if (failure instanceof Exception exception) {
         throw exception;
       } else if (failure instanceof Error error) {
@@ -118,7 +118,7 @@ final class HandlerLoop {
     synchronized (fetcher) {
       // The call's interrupt must not reach the next one.
       Thread.interrupted();
-      if (handout.absentFor(pollInterval)) {
+      if (handout.activity.absentFor(pollInterval)) {
         consumer.member.wake();
       }
       limit.returned(call.count, call.startedNanos);

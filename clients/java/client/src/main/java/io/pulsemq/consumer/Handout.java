@@ -6,7 +6,6 @@ import io.pulsemq.Position;
 import io.pulsemq.consumer.HandlerCalls.Call;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.PollErrors;
-import io.pulsemq.protocol.Code;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -19,10 +18,10 @@ import org.jspecify.annotations.Nullable;
 
 /** Hands a member's records to the application, and knows which ones it is working on. */
 final class Handout {
-  /** A read that has been pending for this long is not collecting a batch to commit. */
-  private static final Duration IDLE_READ = Duration.ofSeconds(1);
-
   final HandlerCalls calls = new HandlerCalls();
+  final ReadActivity activity;
+  final ReadPositions positions;
+  final Rewinds rewinds;
   private final Fetcher fetcher;
   private final GroupOffsets offsets;
   private final boolean autoMark;
@@ -35,22 +34,8 @@ final class Handout {
   /** The same partitions. They stay here after a close, because a commit still covers them. */
   private final Set<GroupOffsets.Progress> lastRead = new LinkedHashSet<>();
 
-  private @Nullable ConsumerRecord last;
-
-  /** The record that a close has taken back while its inline handler was still running. */
-  private @Nullable ConsumerRecord abandoned;
-
   private @Nullable Thread holder;
   private Deadline sessionEnd = Deadline.never();
-  private long activeNanos = System.nanoTime();
-  private long readBeganNanos;
-  private boolean polling;
-
-  /** Whether an idle poll has ended since the last handover began. */
-  private boolean wasIdle;
-
-  /** Whether a {@link HandlerLoop} is running. */
-  private boolean handling;
 
   /** Whether {@link GroupConsumer#handle} is polling, and calling its handler on that thread. */
   private boolean handlingInline;
@@ -58,17 +43,14 @@ final class Handout {
   private boolean closed;
   private int withheld;
 
-  /** Whether an error has ended the handler loop, and nothing has polled since. */
-  private boolean loopEnded;
-
-  /** Whether a partition may have to go back because its transaction did not commit. */
-  private boolean rewinding;
-
   Handout(Fetcher fetcher, GroupOffsets offsets, boolean autoMark, Duration pollInterval) {
     this.fetcher = fetcher;
     this.offsets = offsets;
     this.autoMark = autoMark;
     limit = new PollLimit(pollInterval);
+    activity = new ReadActivity(fetcher, calls);
+    positions = new ReadPositions(fetcher, offsets);
+    rewinds = new Rewinds(fetcher, offsets, positions, calls);
   }
 
   List<ConsumerRecord> poll(int max, Deadline deadline) {
@@ -76,20 +58,18 @@ final class Handout {
     synchronized (fetcher) {
       beginRead();
       int count = Math.min(max, limit.next(System.nanoTime()));
-      polling = true;
+      activity.beginPoll();
       try {
         deadline.await(fetcher, () -> take(() -> fetcher.take(records, count)));
       } finally {
-        wasIdle |= isIdle();
-        polling = false;
-        touch();
+        activity.endPoll();
       }
-      limit.returned(records.size(), activeNanos);
+      limit.returned(records.size(), activity.activeNanos());
       holder = Thread.currentThread();
       for (ConsumerRecord record : records) {
         GroupOffsets.Progress progress = offsets.owned().get(record.partition());
-        give(progress, record, record);
-        last = record;
+        positions.give(progress, record, record);
+        positions.last = record;
         if (atHand.add(progress)) {
           lastRead.add(progress);
           offsets.activate(progress);
@@ -99,50 +79,26 @@ final class Handout {
     return records;
   }
 
-  private void checkNoReader() {
-    if (handling) {
-      throw new IllegalStateException(
-          "a handler loop is running on this consumer: to use more threads, set its concurrency");
-    }
-    if (polling) {
-      throw new IllegalStateException(
-          "another thread is already polling this consumer: use one consumer per thread");
-    }
-  }
-
   private void beginRead() {
-    checkNoReader();
+    activity.checkNoReader();
     if (autoMark) {
       atHand.forEach(this::markGiven);
     }
     abandon();
     lastRead.clear();
-    readBeganNanos = System.nanoTime();
-  }
-
-  private static void give(
-      GroupOffsets.Progress progress, ConsumerRecord first, ConsumerRecord last) {
-    progress.given = Place.after(last);
-    progress.firstGiven = Math.min(progress.firstGiven, first.offset());
-    progress.acks.delivered(first.offset());
+    activity.beginRead();
   }
 
   void beginLoop() {
     synchronized (fetcher) {
-      checkNoReader();
+      activity.checkNoReader();
       takeBack();
       beginRead();
-      handling = true;
-      loopEnded = false;
+      activity.beginLoop();
     }
   }
 
-  // The loop calls the next five methods while it holds the monitor.
-
-  void endLoop() {
-    handling = false;
-    touch();
-  }
+  // The loop calls the next four methods while it holds the monitor.
 
   boolean isClosed() {
     return closed;
@@ -156,7 +112,7 @@ final class Handout {
     GroupOffsets.Progress progress = offsets.owned().get(records.get(0).partition());
     var call = new Call(progress, records);
     calls.add(call);
-    give(progress, records.get(0), records.get(records.size() - 1));
+    positions.give(progress, records.get(0), records.get(records.size() - 1));
     offsets.activate(progress);
     return call;
   }
@@ -169,136 +125,31 @@ final class Handout {
       if (autoMark) {
         markGiven(progress);
       }
-    } else if (isOwned(progress) && !(succeeded && call.state == HandlerCalls.State.CLOSING)) {
+    } else if (offsets.isOwned(progress)
+        && !(succeeded && call.state == HandlerCalls.State.CLOSING)) {
       long from = Math.max(call.firstOffset, progress.acks.coveredEnd());
       if (from < progress.given.offset()) {
-        move(progress, Position.offset(from));
+        positions.move(progress, Position.offset(from));
       }
     }
-    readBeganNanos = System.nanoTime();
+    activity.beginRead();
     fetcher.notifyAll();
   }
 
   /** Throws the next error, or else takes records from the fetcher if the member may have any. */
   private boolean take(BooleanSupplier fromFetcher) {
     errors.throwNext();
-    if (!rewindAll() || withheld > 0 || sessionEnd.passed()) {
+    if (!rewinds.rewindAll() || withheld > 0 || sessionEnd.passed()) {
       return false;
     }
     try {
       return fromFetcher.getAsBoolean();
     } catch (PartitionException e) {
       if (!e.stopped()) {
-        markSkipped(offsets.owned().get(e.partition()), fetcher.cursor(e.partition()).given);
+        Place next = fetcher.cursor(e.partition()).given;
+        positions.markSkipped(offsets.owned().get(e.partition()), next);
       }
       throw e;
-    }
-  }
-
-  /** Marks a gap in the log as processed, unless a record before it is still unprocessed. */
-  private void markSkipped(GroupOffsets.Progress progress, Place next) {
-    long processed = progress.processed.offset();
-    boolean finished = !progress.acks.blocked() && progress.given.offset() <= processed;
-    if (finished && next.offset() > processed) {
-      progress.given = next;
-      progress.processed = next;
-      offsets.activate(progress);
-    }
-  }
-
-  /** Makes the next poll look for partitions to rewind. The caller holds the monitor. */
-  void checkRewinds() {
-    rewinding = true;
-  }
-
-  /**
-   * Makes the next poll rewind every partition that has unprocessed records. An aborted
-   * transaction's function may have failed before it acknowledged them. A partition with an open
-   * transaction is left to that transaction.
-   */
-  void rewindUnprocessed() {
-    synchronized (fetcher) {
-      for (GroupOffsets.Progress progress : offsets.owned().values()) {
-        boolean sought = progress.acks.began < 0;
-        boolean unprocessed = progress.processed.offset() < progress.given.offset();
-        if (unprocessed && !sought && !progress.acks.blocked()) {
-          progress.needRewind(-1); // No record has failed, so any of them can be acknowledged.
-          rewinding = true;
-        }
-      }
-      fetcher.notifyAll();
-    }
-  }
-
-  /** Returns false while the poll has to wait for the outcome of a transaction. */
-  private boolean rewindAll() {
-    if (!rewinding) {
-      return true;
-    }
-    boolean known = true;
-    boolean delayed = false;
-    for (GroupOffsets.Progress progress : offsets.owned().values()) {
-      if (progress.lost || !progress.acks.rewind || progress.acks.open != null) {
-        continue;
-      }
-      if (calls.busy().contains(progress.ownership.partition())) {
-        delayed = true;
-      } else if (progress.acks.unknown) {
-        known = false;
-        learnOutcome(progress);
-      } else {
-        rewind(progress);
-      }
-    }
-    rewinding = delayed || !known;
-    return known;
-  }
-
-  private void rewind(GroupOffsets.Progress progress) {
-    long offset = progress.resume();
-    progress.acks.rewind = false;
-    progress.acks.first = Long.MAX_VALUE;
-    progress.processed = Place.at(offset);
-    move(progress, Position.offset(offset));
-  }
-
-  private void learnOutcome(GroupOffsets.Progress progress) {
-    PartitionAcks acks = progress.acks;
-    MqException failed = acks.askFailure;
-    if (failed != null) {
-      acks.askFailure = null;
-      throw new PartitionException(progress.ownership.partition(), failed, false);
-    }
-    if (acks.askingBroker) {
-      return;
-    }
-    acks.askingBroker = true;
-    fetcher.loop.when(
-        offsets.fetch(progress.ownership),
-        found -> {
-          acks.askingBroker = false;
-          acks.unknown = false;
-          if (progress.acks == acks && found.committed() >= acks.staged.offset()) {
-            progress.transactionCommitted();
-          }
-        },
-        failure -> {
-          if (failure.code() == Code.STALE_EPOCH) {
-            lose(progress);
-          } else if (!offsets.shouldRetry(failure)) {
-            acks.askFailure = failure;
-          }
-          fetcher.loop.after(offsets.recover(progress, failure), () -> acks.askingBroker = false);
-        });
-  }
-
-  /** Stops reading a partition that the broker has given to another member. */
-  void lose(GroupOffsets.Progress progress) {
-    synchronized (fetcher) {
-      if (isOwned(progress)) {
-        progress.lost = true;
-        fetcher.remove(progress.ownership.partition());
-      }
     }
   }
 
@@ -313,13 +164,13 @@ final class Handout {
   Map<GroupOffsets.Progress, Place> markAll() {
     synchronized (fetcher) {
       if (holder == Thread.currentThread()) {
-        restoreAbandoned();
+        positions.restoreAbandoned();
       }
       Set<GroupOffsets.Progress> covered = new LinkedHashSet<>(lastRead);
       if (offsets.released) {
         covered.addAll(offsets.owned().values());
       } else {
-        offsets.active().stream().filter(this::isOwned).forEach(covered::add);
+        offsets.active().stream().filter(offsets::isOwned).forEach(covered::add);
       }
       Map<GroupOffsets.Progress, Place> ends = new HashMap<>();
       for (GroupOffsets.Progress progress : covered) {
@@ -334,7 +185,7 @@ final class Handout {
   boolean lostUncommitted(Map<GroupOffsets.Progress, Place> ends) {
     synchronized (fetcher) {
       return ends.keySet().stream()
-          .anyMatch(each -> !isOwned(each) && each.uncommittedBefore(ends.get(each)));
+          .anyMatch(each -> !offsets.isOwned(each) && each.uncommittedBefore(ends.get(each)));
     }
   }
 
@@ -342,113 +193,27 @@ final class Handout {
   void noteCommit() {
     synchronized (fetcher) {
       offsets.groupCommits = true;
-      touch();
+      activity.touch();
     }
-  }
-
-  private boolean isOwned(GroupOffsets.Progress progress) {
-    return !progress.lost && offsets.owned().get(progress.ownership.partition()) == progress;
   }
 
   void mark(ConsumerRecord record) {
     synchronized (fetcher) {
       noteCommit();
-      if (abandoned != null
-          && abandoned.offset() == record.offset()
-          && abandoned.partition().equals(record.partition())) {
-        restoreAbandoned();
-      }
-      GroupOffsets.Progress progress = offsets.owned().get(record.partition());
-      if (progress == null || record.offset() >= progress.given.offset()) {
-        return;
-      }
-      if (record.offset() >= progress.processed.offset()) {
-        progress.processed = Place.after(record);
-      }
-      PartitionAcks acks = progress.acks;
-      if (!acks.rewind || acks.open != null || acks.unknown) {
-        return;
-      }
-      if (acks.failed < 0) {
-        // The abort happened in another partition. The rewind need not repeat this record.
-        acks.acked = Math.max(acks.acked, record.offset() + 1);
-        acks.first = acks.acked;
-      } else if (record.offset() >= acks.first) {
-        // The application skips a record whose transaction was aborted.
-        acks.acked = record.offset() + 1;
-        rewind(progress);
-      }
-    }
-  }
-
-  void seek(Partition partition, Position position) {
-    synchronized (fetcher) {
-      GroupOffsets.Progress progress = offsets.owned().get(partition);
+      GroupOffsets.Progress progress = positions.mark(record);
       if (progress != null) {
-        progress.acks = new PartitionAcks();
-        move(progress, position);
+        rewinds.skip(progress, record);
       }
-    }
-  }
-
-  /** Delivers a record again, unless a transaction has acknowledged it. */
-  void redeliver(ConsumerRecord record) {
-    synchronized (fetcher) {
-      GroupOffsets.Progress progress = offsets.owned().get(record.partition());
-      if (progress != null && !progress.acks.covers(record.offset())) {
-        move(progress, Position.offset(record.offset()));
-      }
-    }
-  }
-
-  /** Puts back the last records that one partition returned, or else seeks to the first one. */
-  void putBack(List<ConsumerRecord> records) {
-    synchronized (fetcher) {
-      ConsumerRecord first = records.get(0);
-      Position position = Position.offset(first.offset());
-      GroupOffsets.Progress progress = offsets.owned().get(first.partition());
-      if (progress != null && !progress.acks.blocked() && fetcher.putBack(records)) {
-        unmark(progress, position);
-      } else {
-        seek(first.partition(), position);
-      }
-    }
-  }
-
-  private void move(GroupOffsets.Progress progress, Position position) {
-    unmark(progress, position);
-    Partition partition = progress.ownership.partition();
-    if (fetcher.partitions().contains(partition)) {
-      fetcher.seek(partition, position);
-    }
-  }
-
-  /** Records from the new position on come again, so they must not count as processed. */
-  private void unmark(GroupOffsets.Progress progress, Position position) {
-    progress.moved = true;
-    progress.gapEnd = Place.UNKNOWN;
-    Partition partition = progress.ownership.partition();
-    if (last != null && last.partition().equals(partition)) {
-      last = null;
-    }
-    if (abandoned != null && abandoned.partition().equals(partition)) {
-      abandoned = null;
-    }
-    Place to = position instanceof Position.Offset at ? Place.at(at.offset()) : Place.UNKNOWN;
-    if (to.offset() < progress.given.offset()) {
-      progress.given = to;
-    }
-    if (to.offset() < progress.processed.offset()) {
-      progress.processed = to;
     }
   }
 
   /** The last record comes again, if it is at hand and not marked. */
   void takeBack() {
     synchronized (fetcher) {
+      ConsumerRecord last = positions.last;
       GroupOffsets.Progress progress = last == null ? null : offsets.owned().get(last.partition());
       if (atHand.contains(progress) && progress.processed.offset() <= last.offset()) {
-        redeliver(last);
+        positions.redeliver(last);
       }
     }
   }
@@ -456,30 +221,18 @@ final class Handout {
   void setHandlingInline(boolean running) {
     synchronized (fetcher) {
       handlingInline = running;
-      abandoned = null;
+      positions.abandoned = null;
     }
   }
 
   /** Keeps later commits from covering the record of a handler that a close no longer waits for. */
   void abandonInlineCall() {
     synchronized (fetcher) {
-      if (handlingInline && last != null && isWithAnotherThread()) {
-        ConsumerRecord running = last;
+      ConsumerRecord running = positions.last;
+      if (handlingInline && running != null && isWithAnotherThread()) {
         takeBack();
-        abandoned = running;
+        positions.abandoned = running;
       }
-    }
-  }
-
-  /** Lets commits cover the abandoned record again, because its handler has finished it. */
-  void restoreAbandoned() {
-    synchronized (fetcher) {
-      if (abandoned != null && offsets.owned().containsKey(abandoned.partition())) {
-        GroupOffsets.Progress progress = offsets.owned().get(abandoned.partition());
-        progress.given = Place.after(abandoned);
-        offsets.activate(progress);
-      }
-      abandoned = null;
     }
   }
 
@@ -491,37 +244,10 @@ final class Handout {
     }
   }
 
-  void touch() {
-    synchronized (fetcher) {
-      activeNanos = System.nanoTime();
-    }
-  }
-
-  void setLoopEnded(boolean ended) {
-    synchronized (fetcher) {
-      loopEnded = ended;
-    }
-  }
-
-  boolean hasLoopEnded() {
-    synchronized (fetcher) {
-      return loopEnded;
-    }
-  }
-
   void renewSession(Deadline end) {
     synchronized (fetcher) {
       sessionEnd = end;
       fetcher.notifyAll();
-    }
-  }
-
-  boolean absentFor(Duration interval) {
-    synchronized (fetcher) {
-      if (handling) {
-        return calls.anyOlderThan(interval);
-      }
-      return !polling && (loopEnded || System.nanoTime() - activeNanos > interval.toNanos());
     }
   }
 
@@ -534,20 +260,10 @@ final class Handout {
                 .anyMatch(partitions::contains);
   }
 
-  private boolean isIdle() {
-    boolean reading = polling || handling && calls.busy().isEmpty();
-    return reading && System.nanoTime() - readBeganNanos >= IDLE_READ.toNanos();
-  }
-
-  void beginHandover() {
-    synchronized (fetcher) {
-      wasIdle = false;
-    }
-  }
-
   /** Returns whether the application may be about to commit records of these partitions. */
   boolean awaitsCommit(Set<Partition> partitions) {
-    if (autoMark || !offsets.groupCommits || wasIdle || isIdle() || errors.hasEnded()) {
+    boolean idle = activity.wasIdleDuringHandover();
+    if (autoMark || !offsets.groupCommits || idle || errors.hasEnded()) {
       return false;
     }
     // The handover itself commits the records that are marked.

@@ -61,7 +61,7 @@ public final class TransactionOffsets {
     synchronized (consumer.fetcher) {
       consumers.add(consumer);
       Require.sameClient(cluster, consumer.cluster);
-      consumer.handout.touch();
+      consumer.handout.activity.touch();
       GroupOffsets.Progress progress = consumer.offsets.owned().get(record.partition());
       if (progress == null || progress.lost || consumer.offsets.released) {
         throw new MqException(
@@ -133,7 +133,7 @@ public final class TransactionOffsets {
 
   private static void staged(Claim claim, Failure error) {
     if (error.code() == Code.STALE_EPOCH.number) {
-      claim.consumer.handout.lose(claim.progress);
+      claim.consumer.handout.positions.lose(claim.progress);
     }
     Require.success(error);
   }
@@ -143,7 +143,7 @@ public final class TransactionOffsets {
     for (Claim claim : claims) {
       Fetcher fetcher = claim.consumer.fetcher;
       synchronized (fetcher) {
-        claim.consumer.handout.touch();
+        claim.consumer.handout.activity.touch();
         fetcher.notifyAll();
         GroupOffsets.Progress progress = claim.progress;
         PartitionAcks acks = claim.acks;
@@ -157,11 +157,11 @@ public final class TransactionOffsets {
           acks.unknown = unknown;
           progress.needRewind(acks.staged.offset() - 1);
         }
-        claim.consumer.handout.checkRewinds();
+        claim.consumer.handout.rewinds.check();
       }
     }
     if (!committed && !unknown) {
-      consumers.forEach(consumer -> consumer.handout.rewindUnprocessed());
+      consumers.forEach(consumer -> consumer.handout.rewinds.rewindUnprocessed());
     }
   }
 }

@@ -1,0 +1,153 @@
+package io.pulsemq.consumer;
+
+import io.pulsemq.MqException;
+import io.pulsemq.Partition;
+import io.pulsemq.Position;
+import io.pulsemq.internal.Cluster;
+import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Membership;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.BiConsumer;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * "Handovers" of docs/protocol/behaviour.md. It gives up a member's partitions and calls the
+ * rebalance listener, on the member's thread.
+ */
+final class Handover {
+  private static final Logger LOG = System.getLogger(StreamMember.class.getName());
+
+  /** How often a handover that is waiting checks for a commit or an idle read. */
+  private static final Duration HANDOVER_CHECK = Duration.ofMillis(50);
+
+  private final Cluster cluster;
+  private final GroupConsumer.Settings settings;
+  private final GroupConsumer consumer;
+  private final Fetcher fetcher;
+  private final GroupOffsets offsets;
+  private final Handout handout;
+  private final MemberCommits commits;
+  private final boolean hasRevokeCallback;
+
+  Handover(GroupConsumer consumer, MemberCommits commits) {
+    this.consumer = consumer;
+    this.commits = commits;
+    cluster = consumer.cluster;
+    settings = consumer.settings;
+    fetcher = consumer.fetcher;
+    offsets = consumer.offsets;
+    handout = consumer.handout;
+    hasRevokeCallback = overridesOnRevoked(settings.listener());
+  }
+
+  private static boolean overridesOnRevoked(RebalanceListener listener) {
+    try {
+      var method = listener.getClass().getMethod("onRevoked", GroupConsumer.class, Set.class);
+      return method.getDeclaringClass() != RebalanceListener.class;
+    } catch (NoSuchMethodException e) {
+      return true; // A native image or an obfuscator can hide the method.
+    }
+  }
+
+  /** Stops reading partitions, waits for the application, and commits. */
+  @Nullable MqException handOver(Set<Partition> partitions, Deadline deadline) {
+    if (partitions.isEmpty()) {
+      return null;
+    }
+    partitions.forEach(fetcher::remove);
+    handout.activity.beginHandover();
+    BooleanSupplier finished =
+        () ->
+            !handout.isWorkingOn(partitions)
+                && (hasRevokeCallback || !handout.awaitsCommit(partitions));
+    while (!deadline.atMost(HANDOVER_CHECK).await(fetcher, finished) && !deadline.passed()) {
+      commits.commitIfDue();
+    }
+    boolean awaitedCommit;
+    synchronized (fetcher) {
+      awaitedCommit =
+          deadline.passed() && !handout.isWorkingOn(partitions) && !finished.getAsBoolean();
+      handout.calls.cancel(partitions::contains);
+    }
+    if (awaitedCommit) {
+      LOG.log(
+          Level.WARNING,
+          "a rebalance of group {0} was delayed by messages that were not marked or committed;"
+              + " call markProcessed or commit sooner, or override onRevoked to skip this wait",
+          consumer.group());
+    }
+    tell(partitions, settings.listener()::onRevoked);
+    return commits.commit(
+        partitions::contains,
+        deadline.atMost(cluster.settings().connectTimeout()).atLeast(Membership.GRACE));
+  }
+
+  void dropLost() {
+    Set<Partition> lost = offsets.where(progress -> progress.lost);
+    forget(lost);
+    tell(lost, settings.listener()::onLost);
+  }
+
+  void forget(Set<Partition> partitions) {
+    if (partitions.isEmpty()) {
+      return;
+    }
+    Set<Partition> uncommitted = new TreeSet<>();
+    synchronized (fetcher) {
+      handout.calls.cancel(partitions::contains);
+      boolean storesOffsets = settings.autoMark() || offsets.groupCommits;
+      for (Partition partition : partitions) {
+        fetcher.remove(partition);
+        GroupOffsets.Progress progress = offsets.owned().remove(partition);
+        if (progress.callCanceled || storesOffsets && progress.uncommittedBefore(progress.given)) {
+          uncommitted.add(partition);
+        }
+      }
+    }
+    if (!uncommitted.isEmpty()) {
+      LOG.log(
+          Level.WARNING,
+          "a partition has moved before its messages were committed; its next consumer repeats"
+              + " them (group {0}, {1})",
+          consumer.group(),
+          uncommitted);
+    }
+  }
+
+  /** Keeps the partitions for a late commit, unless the listener may have discarded records. */
+  void release() {
+    synchronized (fetcher) {
+      offsets.released = true;
+      offsets.owned().values().forEach(progress -> progress.lost |= hasRevokeCallback);
+      handout.calls.cancel(partition -> true);
+    }
+    if (!settings.autoMark() && settings.start() == Position.LATEST) {
+      Set<Partition> unstored = offsets.where(each -> each.fromStart && each.committed < 0);
+      if (!unstored.isEmpty()) {
+        LOG.log(
+            Level.WARNING,
+            "group {0} has no committed offset for {1}, so its next consumer starts at the latest"
+                + " message and skips those that arrive until then",
+            consumer.group(),
+            unstored);
+      }
+    }
+  }
+
+  void tell(Set<Partition> partitions, BiConsumer<GroupConsumer, Set<Partition>> callback) {
+    if (!partitions.isEmpty()) {
+      try {
+        handout.withhold(() -> callback.accept(consumer, partitions));
+      } catch (Exception | Error e) {
+        LOG.log(Level.ERROR, "the rebalance listener of group " + consumer.group() + " failed", e);
+      }
+      // An interrupt flag that the listener restored would end this thread.
+      Thread.interrupted();
+    }
+  }
+}

@@ -1,0 +1,110 @@
+package io.pulsemq.consumer;
+
+import java.time.Duration;
+
+/** Tracks whether the application is reading, idle or absent. The fetcher's monitor guards it. */
+final class ReadActivity {
+  /** A read that has been pending for this long is not collecting a batch to commit. */
+  private static final Duration IDLE_READ = Duration.ofSeconds(1);
+
+  private final Fetcher fetcher;
+  private final HandlerCalls calls;
+  private long activeNanos = System.nanoTime();
+  private long readBeganNanos;
+  private boolean polling;
+
+  /** Whether an idle poll has ended since the last handover began. */
+  private boolean wasIdle;
+
+  /** Whether a {@link HandlerLoop} is running. */
+  private boolean handling;
+
+  /** Whether an error has ended the handler loop, and nothing has polled since. */
+  private boolean loopEnded;
+
+  ReadActivity(Fetcher fetcher, HandlerCalls calls) {
+    this.fetcher = fetcher;
+    this.calls = calls;
+  }
+
+  void checkNoReader() {
+    if (handling) {
+      throw new IllegalStateException(
+          "a handler loop is running on this consumer: to use more threads, set its concurrency");
+    }
+    if (polling) {
+      throw new IllegalStateException(
+          "another thread is already polling this consumer: use one consumer per thread");
+    }
+  }
+
+  void beginRead() {
+    readBeganNanos = System.nanoTime();
+  }
+
+  void beginPoll() {
+    polling = true;
+  }
+
+  void endPoll() {
+    wasIdle |= isIdle();
+    polling = false;
+    touch();
+  }
+
+  void beginLoop() {
+    handling = true;
+    loopEnded = false;
+  }
+
+  void endLoop() {
+    handling = false;
+    touch();
+  }
+
+  long activeNanos() {
+    return activeNanos;
+  }
+
+  void touch() {
+    synchronized (fetcher) {
+      activeNanos = System.nanoTime();
+    }
+  }
+
+  void setLoopEnded(boolean ended) {
+    synchronized (fetcher) {
+      loopEnded = ended;
+    }
+  }
+
+  boolean hasLoopEnded() {
+    synchronized (fetcher) {
+      return loopEnded;
+    }
+  }
+
+  boolean absentFor(Duration interval) {
+    synchronized (fetcher) {
+      if (handling) {
+        return calls.anyOlderThan(interval);
+      }
+      return !polling && (loopEnded || System.nanoTime() - activeNanos > interval.toNanos());
+    }
+  }
+
+  void beginHandover() {
+    synchronized (fetcher) {
+      wasIdle = false;
+    }
+  }
+
+  boolean wasIdleDuringHandover() {
+    return wasIdle || isIdle();
+  }
+
+  private boolean isIdle() {
+    boolean reading = polling || handling && calls.busy().isEmpty();
+    return reading && System.nanoTime() - readBeganNanos >= IDLE_READ.toNanos();
+  }
+}
