@@ -83,7 +83,7 @@ public sealed class GroupConsumer : IGroupConsumer
                 Read(cancellationToken),
                 "commit messages before they are processed. Use PollAsync, and finish each batch "
                 + "before the next poll.",
-                handout.IsMarked)
+                handout.Positions.IsMarked)
             : Read(cancellationToken);
 
     /// <inheritdoc/>
@@ -164,7 +164,7 @@ public sealed class GroupConsumer : IGroupConsumer
         var place = await cluster.Pin(partition, to, cancel).ConfigureAwait(false);
         lock (cluster.Loop.Gate)
         {
-            handout.Seek(partition, place);
+            handout.Positions.Seek(partition, place);
         }
     }
 

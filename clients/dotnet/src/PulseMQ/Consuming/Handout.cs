@@ -7,24 +7,19 @@ namespace PulseMQ.Consuming;
 internal sealed class Handout(
     Loop loop, Fetcher fetcher, GroupOffsets offsets, bool autoMark, PollLimit limit)
 {
-    private static readonly TimeSpan IdleAfter = TimeSpan.FromSeconds(1);
-
     // Like AtHand, but a close keeps them, because a later commit still covers their records.
     private readonly List<OwnedPartition> lastPolled = [];
-    private readonly HashSet<HandlerCall> calls = [];
     private readonly CancellationTokenSource gaveUp = new();
-    private TimeSpan activeAt = Deadline.Now;
-    private TimeSpan? pollingSince;
-    private TimeSpan? idleAt;
     private ConsumerRecord? lastRecord;
-
-    // The record that a close has taken back while its handler was still running in the loop.
-    private ConsumerRecord? abandoned;
     private bool handling;
 
     public Loop Loop => loop;
 
     public MemberStatus Status { get; } = new(loop, fetcher.Changed);
+
+    public ReadActivity Activity { get; } = new();
+
+    public ReadPositions Positions { get; } = new(loop, fetcher, offsets);
 
     public GroupAcks Acks { get; } = new(loop, fetcher, offsets);
 
@@ -49,17 +44,11 @@ internal sealed class Handout(
     /// <summary>Canceled when a close stops waiting for a handler or a loop.</summary>
     public CancellationToken GaveUp => gaveUp.Token;
 
-    public bool HasCalls => calls.Count > 0;
+    public bool HasCalls => Activity.Calls.Count > 0;
 
     /// <summary>Whether a close has to wait for a handler or a loop.</summary>
     public bool IsWorking =>
         !gaveUp.IsCancellationRequested && (HasCalls || (Enumerating && AtHand.Count > 0));
-
-    /// <summary>The age of the oldest running call, or else the time since the last read.</summary>
-    public TimeSpan Absence =>
-        HasCalls ? Deadline.Now - calls.Min(call => call.StartedAt)
-            : pollingSince is null ? Deadline.Now - activeAt
-            : TimeSpan.Zero;
 
     public async ValueTask<List<ConsumerRecord>> Poll(
         int max, Deadline deadline, CancellationToken cancel)
@@ -68,7 +57,7 @@ internal sealed class Handout(
         {
             FinishLastPoll();
             max = Math.Min(max, limit.Next());
-            pollingSince = Deadline.Now;
+            Activity.BeginRead();
         }
 
         List<ConsumerRecord> records = [];
@@ -82,7 +71,7 @@ internal sealed class Handout(
             lock (loop.Gate)
             {
                 limit.Returned(records.Count);
-                EndRead();
+                Activity.EndRead();
             }
         }
     }
@@ -116,7 +105,7 @@ internal sealed class Handout(
     {
         lock (loop.Gate)
         {
-            pollingSince = Deadline.Now;
+            Activity.BeginRead();
         }
 
         HandlerCall? call = null;
@@ -130,7 +119,7 @@ internal sealed class Handout(
         {
             lock (loop.Gate)
             {
-                EndRead();
+                Activity.EndRead();
             }
         }
     }
@@ -139,8 +128,9 @@ internal sealed class Handout(
     public void EndCall(HandlerCall call, bool succeeded)
     {
         var owned = call.Owned;
-        (owned.Call, activeAt) = (null, Deadline.Now);
-        calls.Remove(call);
+        owned.Call = null;
+        Activity.Touch();
+        Activity.Calls.Remove(call);
         if (succeeded && !call.IsCanceled)
         {
             if (autoMark)
@@ -155,7 +145,7 @@ internal sealed class Handout(
             var first = Math.Max(call.FirstOffset, finished);
             if (first < owned.Given.Offset)
             {
-                MoveTo(owned.Partition, new(first));
+                Positions.MoveTo(owned.Partition, new(first));
             }
         }
         else if (call.FirstOffset < owned.Given.Offset)
@@ -172,61 +162,32 @@ internal sealed class Handout(
     /// </summary>
     public void GiveUp()
     {
-        foreach (var call in calls)
+        foreach (var call in Activity.Calls)
         {
             call.Cancel();
         }
 
-        if (HandlingInLoop && TakeBack(lastRecord))
+        if (HandlingInLoop)
         {
-            abandoned = lastRecord;
+            Positions.Abandon(lastRecord);
         }
 
         Loop.Forget(gaveUp.CancelAsync());
     }
 
-    /// <summary>Returns whether a read has been pending for a second at or after a time.</summary>
-    public bool WasIdleSince(TimeSpan time) =>
-        idleAt >= time || Deadline.Now - pollingSince >= IdleAfter;
-
     public void Mark(ConsumerRecord record)
     {
-        (activeAt, offsets.KnownToCommit) = (Deadline.Now, true);
-        if (abandoned?.Partition == record.Partition && abandoned.Offset == record.Offset)
-        {
-            RestoreAbandoned();
-        }
-
-        if (Unprocessed(record) is { } owned)
-        {
-            owned.Processed = Place.After(record);
-        }
-
-        // Marking a record after its transaction has aborted skips it.
-        if (offsets.Owned.GetValueOrDefault(record.Partition)
-                is { Aborted: not null, Staged: null, OutcomeUnknown: false } aborted
-            && record.Offset >= aborted.Resume.Offset
-            && record.Offset < aborted.Given.Offset)
-        {
-            aborted.Resume = Place.After(record);
-        }
-    }
-
-    public bool IsMarked(ConsumerRecord record)
-    {
-        lock (loop.Gate)
-        {
-            return Unprocessed(record) is null;
-        }
+        NoteCommit();
+        Positions.Mark(record);
     }
 
     /// <summary>Marks all records that were handed out, except those of running calls.</summary>
     public void MarkAll()
     {
-        (activeAt, offsets.KnownToCommit) = (Deadline.Now, true);
+        NoteCommit();
         if (InsideHandler.Value)
         {
-            RestoreAbandoned();
+            Positions.RestoreAbandoned();
         }
 
         foreach (var owned in offsets.Active())
@@ -238,23 +199,10 @@ internal sealed class Handout(
     /// <summary>A loop was left: its record comes again, unless it is marked.</summary>
     public void Leave(ConsumerRecord? record)
     {
-        TakeBack(record);
+        Positions.TakeBack(record);
         Enumerating = false;
         lastPolled.Clear();
         Abandon();
-    }
-
-    /// <summary>The application's seek overrides any rewind after a transaction.</summary>
-    public void Seek(Partition partition, Place to)
-    {
-        if (offsets.Owned.TryGetValue(partition, out var owned))
-        {
-            (owned.Resume, owned.AckFrom) = (to, to.Offset);
-            (owned.Staged, owned.Aborted, owned.OutcomeUnknown) = (null, null, false);
-            fetcher.Changed.Pulse();
-        }
-
-        MoveTo(partition, to);
     }
 
     /// <summary>Nobody waits for the records at hand any more, and no poll marks them.</summary>
@@ -264,58 +212,11 @@ internal sealed class Handout(
         fetcher.Changed.Pulse();
     }
 
-    private void RestoreAbandoned()
+    private void NoteCommit()
     {
-        if (abandoned is not null && offsets.Owned.TryGetValue(abandoned.Partition, out var owned))
-        {
-            owned.Given = Place.After(abandoned);
-        }
-
-        abandoned = null;
+        Activity.Touch();
+        offsets.KnownToCommit = true;
     }
-
-    private bool TakeBack(ConsumerRecord? record)
-    {
-        // An open transaction decides whether its record comes again.
-        if (record is not null
-            && Unprocessed(record) is { } owned
-            && record.Offset >= (owned.Staged?.Next.Offset ?? 0))
-        {
-            MoveTo(record.Partition, new(record.Offset));
-            return true;
-        }
-
-        return false;
-    }
-
-    /// <summary>
-    /// Records from the place on come again, so they must not count as processed.
-    /// </summary>
-    private void MoveTo(Partition partition, Place to)
-    {
-        if (abandoned?.Partition == partition)
-        {
-            abandoned = null;
-        }
-
-        if (offsets.Owned.TryGetValue(partition, out var owned))
-        {
-            owned.Given = to.Offset < owned.Given.Offset ? to : owned.Given;
-            owned.Processed = to.Offset < owned.Processed.Offset ? to : owned.Processed;
-        }
-
-        if (fetcher.Has(partition))
-        {
-            fetcher.Seek(partition, to);
-        }
-    }
-
-    private OwnedPartition? Unprocessed(ConsumerRecord record) =>
-        offsets.Owned.TryGetValue(record.Partition, out var owned)
-            && record.Offset < owned.Given.Offset
-            && record.Offset >= owned.Processed.Offset
-            ? owned
-            : null;
 
     /// <summary>Starts a read, which finishes the last poll's records with AutoMark.</summary>
     private void FinishLastPoll()
@@ -327,7 +228,7 @@ internal sealed class Handout(
                 + "set Concurrency.");
         }
 
-        if (pollingSince is not null)
+        if (Activity.IsReading)
         {
             throw new InvalidOperationException("Another task is already polling this consumer.");
         }
@@ -358,13 +259,6 @@ internal sealed class Handout(
         }
     }
 
-    private void EndRead()
-    {
-        activeAt = Deadline.Now;
-        idleAt = activeAt - pollingSince >= IdleAfter ? activeAt : idleAt;
-        pollingSince = null;
-    }
-
     private bool TakeForPoll(List<ConsumerRecord> records, int max)
     {
         if (!Take(() => fetcher.Take(records, max)))
@@ -375,7 +269,7 @@ internal sealed class Handout(
         foreach (var record in records)
         {
             var owned = offsets.Owned[record.Partition];
-            Give(owned, record);
+            ReadPositions.Give(owned, record);
             if (AtHand.Add(owned))
             {
                 lastPolled.Add(owned);
@@ -398,9 +292,9 @@ internal sealed class Handout(
 
         var owned = offsets.Owned[records[0].Partition];
         var call = owned.Call = new(owned, records, owned.Given);
-        calls.Add(call);
-        Give(owned, records[0]);
-        Give(owned, records[^1]);
+        Activity.Calls.Add(call);
+        ReadPositions.Give(owned, records[0]);
+        ReadPositions.Give(owned, records[^1]);
         return call;
     }
 
@@ -421,16 +315,5 @@ internal sealed class Handout(
             Status.Fail(e);
             throw;
         }
-    }
-
-    private static void Give(OwnedPartition owned, ConsumerRecord record)
-    {
-        if (record.Offset < owned.Resume.Offset)
-        {
-            // The log was truncated, or the reader was reset to an earlier offset.
-            (owned.Resume, owned.AckFrom) = (new(record.Offset), record.Offset);
-        }
-
-        owned.Given = Place.After(record);
     }
 }

@@ -135,7 +135,7 @@ internal sealed class StreamMember(
     /// <summary>Is in the group as long as the application polls.</summary>
     private async Task FollowApplication()
     {
-        var absent = handout.Status.Unattended || handout.Absence > options.PollInterval;
+        var absent = handout.Status.Unattended || handout.Activity.Absence > options.PollInterval;
         if (membership is null && !absent)
         {
             membership = new(cluster, join, starts, Assigned, handout.Status, groupOutages);
@@ -233,7 +233,7 @@ internal sealed class StreamMember(
 
         bool IsReady() =>
             !partitions.Any(IsInProgress)
-                && (!partitions.Any(AwaitsCommit) || handout.WasIdleSince(began));
+                && (!partitions.Any(AwaitsCommit) || handout.Activity.WasIdleSince(began));
     }
 
     private void CancelCall(Partition partition)
