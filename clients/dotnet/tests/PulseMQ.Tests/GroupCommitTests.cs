@@ -87,6 +87,62 @@ internal static class GroupCommitTests
         Assert.Equal(1, (await test.Join().PollAsync(1, TimeSpan.FromSeconds(30))).Count);
     });
 
+    public static Task ARebalanceThatWaitsInVainWarns() => With(2, 1, async test =>
+    {
+        var group = test.Join(Manual with { RebalanceTimeout = TimeSpan.FromSeconds(4) });
+        await group.CommitAsync();
+        await group.PollAsync(1, Assert.Patience);
+        await group.PollAsync(1, Assert.Patience);
+        await group.PollAsync(1, TimeSpan.Zero);
+        test.Join();
+        await test.Warned("was delayed by messages that were not marked or committed");
+    });
+
+    public static async Task AStoredStartDelaysNoRebalance()
+    {
+        foreach (var start in new[] { Position.Latest, Position.At(0) })
+        {
+            await With(2, 0, async test =>
+            {
+                var options = Manual with { Start = start, RebalanceTimeout = TimeSpan.FromMinutes(5) };
+                var first = test.Join(options);
+                await Assert.Eventually(() => first.Assignment.Count == 2, "expected both partitions");
+                await first.CloseAsync(Assert.Patience);
+                await using var producer = test.Client.CreateProducer();
+                await producer.SendAsync(new("t", []) { Partition = 0 });
+                await producer.SendAsync(new("t", []) { Partition = 1 });
+
+                var group = test.Join(options);
+                await group.PollAsync(1, Assert.Patience);
+                await group.PollAsync(1, Assert.Patience);
+                await group.PollAsync(1, TimeSpan.Zero);
+                Assert.Equal(1, (await test.Join(options).PollAsync(1, TimeSpan.FromSeconds(20))).Count);
+            });
+        }
+    }
+
+    public static Task AHandlerThatOutlastedTheCloseCanCommitItsMessage() => With(1, 2, async test =>
+    {
+        for (var offset = 0; offset < 2; offset++)
+        {
+            var group = test.Join(Manual);
+            await group.HandleAsync(async (record, _) =>
+            {
+                await group.CloseAsync(TimeSpan.Zero);
+                if (record.Offset == 0)
+                {
+                    await group.CommitAsync(CancellationToken.None);
+                }
+                else
+                {
+                    group.MarkProcessed(record);
+                    await group.CommitMarkedAsync(CancellationToken.None);
+                }
+            });
+            Assert.Equal(offset + 1, await test.Committed());
+        }
+    });
+
     public static Task ACloseCancelsAHandlerAtItsTimeout() => With(1, 1, async test =>
     {
         var (group, started) = (test.Join(), Gate());

@@ -135,7 +135,7 @@ internal sealed class StreamMember(
     /// <summary>Is in the group as long as the application polls.</summary>
     private async Task FollowApplication()
     {
-        var absent = handout.Status.Unattended || handout.Absence > options.PollInterval;
+        var absent = handout.Status.Unattended || handout.Activity.Absence > options.PollInterval;
         if (membership is null && !absent)
         {
             membership = new(cluster, join, starts, Assigned, handout.Status, groupOutages);
@@ -220,13 +220,20 @@ internal sealed class StreamMember(
             await fetcher.Changed.Until(IsReady, deadline.AtMost(Tick));
         }
 
+        if (!IsReady() && !partitions.Any(IsInProgress))
+        {
+            cluster.Loop.Warn(
+                $"a rebalance of group {join.Group} was delayed by messages that were not marked or "
+                + "committed; call MarkProcessed or CommitAsync sooner, or set OnRevoked to skip this wait");
+        }
+
         partitions.ForEach(CancelCall);
         await Tell(options.OnRevoked, partitions);
         return await Commit(deadline, [.. partitions]);
 
         bool IsReady() =>
             !partitions.Any(IsInProgress)
-                && (!partitions.Any(AwaitsCommit) || handout.WasIdleSince(began));
+                && (!partitions.Any(AwaitsCommit) || handout.Activity.WasIdleSince(began));
     }
 
     private void CancelCall(Partition partition)
@@ -304,6 +311,9 @@ internal sealed class StreamMember(
                 fetcher.Add(new(owned.Partition, owned.Ownership.TopicId, owned.Processed));
                 offsets.Activate(owned);
                 begun.Add(owned.Partition);
+
+                // A member stores any other start by itself, so that offset proves nothing.
+                offsets.KnownToCommit |= owned.Committed >= 0 && options.Start == Position.Earliest;
             }
         }
 

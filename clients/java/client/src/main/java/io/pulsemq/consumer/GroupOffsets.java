@@ -55,7 +55,7 @@ final class GroupOffsets {
   /** Whether the member has closed. It keeps its partitions' epochs, for a late commit. */
   boolean released;
 
-  /** Whether the application has marked or committed, or a partition had a committed offset. */
+  /** Whether the application has marked or committed, here or in an earlier member. */
   boolean groupCommits;
 
   static final class Progress {
@@ -161,6 +161,10 @@ final class GroupOffsets {
 
   Map<Partition, Progress> owned() {
     return owned;
+  }
+
+  boolean isOwned(GroupOffsets.Progress progress) {
+    return !progress.lost && owned.get(progress.ownership.partition()) == progress;
   }
 
   /** Makes commits look at a partition until it is idle again. The caller holds the monitor. */
