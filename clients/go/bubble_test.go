@@ -49,10 +49,18 @@ func (b *bubble) respond(m proto.Message) (f fakebroker.Fault) {
 	}
 	switch m := m.(type) {
 	case *proto.FetchOffsetsRequest:
-		f.Respond = &proto.FetchOffsetsResponse{Items: []proto.FetchOffsetsResult{{TopicID: m.Items[0].TopicID, Committed: -1}}}
+		response := new(proto.FetchOffsetsResponse)
+		for _, item := range m.Items {
+			response.Items = append(response.Items, proto.FetchOffsetsResult{TopicID: item.TopicID, Partition: item.Partition, Committed: -1})
+		}
+		f.Respond = response
 	case *proto.CommitOffsetRequest:
 		b.committed.Store(m.Items[0].Offset)
-		f.Respond = &proto.CommitOffsetResponse{Items: []proto.CommitOffsetResult{{Committed: m.Items[0].Offset}}}
+		response := new(proto.CommitOffsetResponse)
+		for _, item := range m.Items {
+			response.Items = append(response.Items, proto.CommitOffsetResult{Committed: item.Offset})
+		}
+		f.Respond = response
 	}
 	return f
 }

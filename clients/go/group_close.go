@@ -13,8 +13,9 @@ import (
 // partitions until its session times out.
 const closeLeast = time.Second
 
-// closeRetries is how long Close retries an unreachable broker, which may be restarting. After a
-// cancellation, it is also how long Close waits for a slow broker.
+// closeRetries is how long Close retries an unreachable broker, which may be restarting. If Close has
+// a deadline, the final commit is retried until then instead. After a cancellation, closeRetries is also how long
+// Close waits for a slow broker.
 const closeRetries = 5 * time.Second
 
 // Close shuts the consumer down gracefully. It waits for running handlers, or for a Records loop's current
@@ -26,6 +27,8 @@ const closeRetries = 5 * time.Second
 // anyway, which can take another second or two. If ctx was canceled, a slow broker gets up to five
 // seconds for that. An unfinished message is redelivered. A static member keeps its partitions
 // until its session times out.
+//
+// During an outage, Close retries the commit until the deadline of ctx, or for five seconds if ctx has none.
 //
 // Additional calls wait for the first one. When called from a handler, a Records loop or a callback, Close
 // does not wait for its caller, whose message is redelivered.
@@ -51,6 +54,10 @@ func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
 	g.closed = true
 	g.settling.fire()
 	g.mu.Unlock()
+	commitRetries := closeRetries
+	if _, ok := ctx.Deadline(); ok {
+		commitRetries = max(closeRetries, g.config.rebalance) // ctx ends by then
+	}
 	// An application that hangs must not block the group forever.
 	ctx, forget := context.WithTimeout(ctx, g.config.rebalance)
 	defer forget()
@@ -82,13 +89,13 @@ func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
 	defer g.stopJoin()
 	defer context.AfterFunc(patience, g.stopJoin)()
 	g.goroutines.Wait()
-	g.overErr = errors.Join(unfinished, g.part(ctx, patience, inCallback), g.reader.Close())
+	g.overErr = errors.Join(unfinished, g.part(ctx, patience, commitRetries, inCallback), g.reader.Close())
 	g.client.leave(g)
 	return g.overErr
 }
 
 // part releases all partitions and leaves the group.
-func (g *GroupConsumer) part(ctx, patience context.Context, inCallback bool) error {
+func (g *GroupConsumer) part(ctx, patience context.Context, commitRetries time.Duration, inCallback bool) error {
 	g.mu.Lock()
 	member, epoch, joined := g.memberID, g.epoch, g.joined
 	g.mu.Unlock()
@@ -111,17 +118,19 @@ func (g *GroupConsumer) part(ctx, patience context.Context, inCallback bool) err
 	begun := time.Now()
 	var err error
 	if g.config.commit > 0 {
-		err = insist(last, begun, func() error { return g.commit(last, nil) })
+		err = insist(last, begun, commitRetries, func() error { return g.commit(last, nil) })
 	}
-	left := insist(last, begun, func() error { return g.config.leave(last, g.client, g.group, member, epoch) })
+	left := insist(last, begun, closeRetries, func() error { return g.config.leave(last, g.client, g.group, member, epoch) })
 	return errors.Join(hangs, err, left)
 }
 
-// insist retries do while the error is retriable and time remains.
-func insist(ctx context.Context, begun time.Time, do func() error) error {
+// insist retries do while the error is retriable and time remains. A topic that stays unknown for closeRetries
+// was deleted, so waiting longer would not help.
+func insist(ctx context.Context, begun time.Time, limit time.Duration, do func() error) error {
 	for failures := 1; ; failures++ {
 		err := do()
-		if err == nil || !memberMayGoOn(err) || time.Since(begun) > closeRetries {
+		waited := time.Since(begun)
+		if err == nil || !memberMayGoOn(err) || waited > limit || waited > closeRetries && errors.Is(err, ErrUnknownTopic) {
 			return err
 		}
 		if !sleep(ctx, groupRetry.After(failures)) {

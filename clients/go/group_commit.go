@@ -253,7 +253,7 @@ func (g *GroupConsumer) commitStarts(ctx context.Context, got []taking) {
 	g.mu.Lock()
 	for _, t := range got {
 		// Skip partitions that were repositioned by a seek.
-		if p := g.owned[t.key]; p != nil && p.owner == t.owner && p.committed < 0 &&
+		if p := g.owned[t.key]; p != nil && p.owner == t.owner && p.committed < 0 && !p.sought &&
 			p.processed >= 0 && (p.began > t.found.LogStartOffset || p.began >= 0 && g.config.start.kind == startLatest) {
 			commits = append(commits, commit{key: t.key, owner: p.owner, offset: p.began, epoch: -1})
 		}

@@ -83,7 +83,7 @@ type groupPart struct {
 
 	starting   bool // GroupOnAssigned is running; reading has not started
 	unresolved bool // the lookup of its start offset is being retried
-	sought     bool // by GroupOnAssigned
+	sought     bool // Seek was called
 	paused     bool // by GroupOnAssigned
 	leaving    bool // the partition is being released
 	offline    bool // the last commit gave up waiting for a leader
@@ -105,10 +105,7 @@ func (g *GroupConsumer) pastGap(c commit) commit {
 
 // groupPlace returns the member's position in the partition, for status reports and callbacks.
 func (p *groupPart) groupPlace(key partKey) GroupPartition {
-	at := p.processed
-	if at < 0 {
-		at = p.began
-	}
+	at := max(p.processed, p.began)
 	if p.acks.blocked() {
 		at = p.resume()
 	}
@@ -196,7 +193,7 @@ func (g *GroupConsumer) waitsFor() string {
 
 // Seek moves to another position in an assigned partition. Call it from [GroupOnAssigned] to choose
 // where the partition starts. It never rewinds the committed offset; use [Admin.SeekGroup] for
-// that.
+// that. The next commit still covers the processed messages before the new position.
 func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32, to Start) error {
 	key := partKey{topic, partition}
 	g.mu.Lock()
@@ -216,20 +213,42 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 	if turn := g.atHand.turns[key]; turn != nil {
 		turn.void = true
 	}
+	finished := p.finished()
 	p.processed, p.began, p.acks = -1, -1, groupAcks{}
-	p.gapBase = -1
+	p.gapBase, p.sought = -1, true
 	g.mu.Unlock()
-	if err := g.reader.assign(ctx, topic, []uint32{partition}, to, true); err != nil {
-		return err
-	}
+	err := g.reader.assign(ctx, topic, []uint32{partition}, to, true)
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	position := g.reader.positionOf(key)
+	p.restore(finished, position)
+	if err != nil {
+		return err
+	}
 	if g.owned[key] != p { // it was revoked in the meantime
 		g.reader.Unassign(topic, partition)
 		return notAssigned(topic, partition)
 	}
-	p.began = g.reader.positionOf(key)
+	p.began = position
 	return nil
+}
+
+// finished returns the end of the processed records that a commit may cover. Its offset is -1 if there are none.
+func (p *groupPart) finished() handedOut {
+	if atStart := !p.sought && p.processed == p.began; atStart || p.acks.blocked() {
+		return handedOut{-1, -1}
+	}
+	return handedOut{p.processed, p.epoch}
+}
+
+// restore counts the finished records as processed again after a seek, except those that will be read again.
+func (p *groupPart) restore(finished handedOut, position int64) {
+	if position < finished.offset {
+		finished = handedOut{position, -1}
+	}
+	if p.processed < 0 {
+		p.processed, p.epoch = finished.offset, finished.epoch
+	}
 }
 
 // beginAt sets the start position of a partition that is not being read yet. It returns false if

@@ -170,9 +170,10 @@ func (l *handlerLoop) process(turn *handlerTurn) {
 		size = len(records)
 	}
 	handled := 0
-	defer func() { g.endTurn(turn, handled, time.Since(began)) }()
+	defer func() { g.endTurn(turn, l.batches, handled, time.Since(began)) }()
 	for ; handled < len(records); handled += size {
-		if l.ctx.Err() != nil || !g.beginCall(turn, handled, size) {
+		overdue := handled > 0 && time.Since(began) >= turnTimeMax
+		if overdue || l.ctx.Err() != nil || !g.beginCall(turn, handled, size) {
 			g.reader.putBack(&turn.taken, handled)
 			return
 		}

@@ -230,3 +230,95 @@ func TestAStoredStartDoesNotDelayAHandover(t *testing.T) {
 		})
 	}
 }
+
+func TestABacklogDoesNotStarveAnotherPartition(t *testing.T) {
+	for name, c := range map[string]struct {
+		batches   bool
+		stored    int   // messages in each stored batch
+		quickOnes int64 // the handler slows down after this many messages
+		want      time.Duration
+	}{
+		"small stored batches":      {false, 1, 0, 2 * time.Second},
+		"a large stored batch":      {false, 3000, 0, 2 * time.Second},
+		"a handler that slows down": {false, 3000, 600, 2 * time.Second},
+		"a batch handler":           {true, 1, 0, 11 * time.Second},
+	} {
+		inBubble(t, 2, func(b *bubble) {
+			for range 3000 / c.stored {
+				store(b.broker, "t", 0, 1, CompressionNone, slices.Repeat([]string{"x"}, c.stored)...)
+			}
+			g, handled, next := b.group(), make(chan struct{}), int64(0)
+			go g.handle(b.Context(), c.batches, func(_ context.Context, records []Record) error {
+				for _, r := range records {
+					if r.Partition == 1 {
+						close(handled)
+						continue
+					}
+					if r.Offset != next {
+						b.Errorf("%s: got offset %d, want %d", name, r.Offset, next)
+					}
+					if next++; next > c.quickOnes {
+						time.Sleep(50 * time.Millisecond)
+					}
+				}
+				return nil
+			})
+			time.Sleep(6 * time.Second)
+			b.send(1, 1, 1000)
+			select {
+			case <-handled:
+			case <-time.After(c.want):
+				b.Errorf("%s: the other partition's message is still waiting after %v", name, c.want)
+			}
+			b.must(g.Close(context.Background()))
+		})
+	}
+}
+
+func TestASeekKeepsFinishedMessages(t *testing.T) {
+	for _, c := range []struct{ to, want int64 }{{3, 3}, {1, 1}, {5, 3}, {-5, 3}} {
+		inBubble(t, 1, func(b *bubble) {
+			store(b.broker, "t", 0, 1, CompressionNone, "a", "b", "c", "d", "e")
+			g := b.group()
+			handleInBackground(b.Context(), g, func(ctx context.Context, r *Record) error {
+				if r.Offset < 3 {
+					return nil
+				}
+				for range 2 {
+					if err := g.Seek(ctx, "t", 0, StartOffset(c.to)); (err != nil) != (c.to < 0) {
+						b.Errorf("seeking to %d: %v", c.to, err)
+					}
+				}
+				return g.Pause("t", 0)
+			})
+			if at := g.Assignment()[0].Offset; c.to >= 0 && at != c.to {
+				b.Errorf("got the position %d, want %d", at, c.to)
+			}
+			b.must(g.Close(within(b)))
+			if got := b.committed.Load(); got != c.want {
+				b.Errorf("after a seek to %d, got the committed offset %d, want %d", c.to, got, c.want)
+			}
+		})
+	}
+}
+
+// Without a deadline, a program that exits during an outage must not hang.
+func TestCloseRetriesTheLastCommitUntilItsDeadline(t *testing.T) {
+	for _, hasDeadline := range []bool{true, false} {
+		inBubble(t, 1, func(b *bubble) {
+			b.send(0, 1, 10)
+			g := b.group()
+			b.reject(ErrShuttingDown, proto.CommandCommitOffset)
+			handleInBackground(b.Context(), g, func(context.Context, *Record) error { return nil })
+			defer time.AfterFunc(18*time.Second, b.heal).Stop()
+			ctx, cancel := context.WithTimeout(b.Context(), 25*time.Second)
+			defer cancel()
+			if !hasDeadline {
+				ctx = b.Context()
+			}
+			if err := g.Close(ctx); (err == nil) != hasDeadline || (b.committed.Load() == 1) != hasDeadline {
+				b.Errorf("with a deadline: %t; got %v and offset %d", hasDeadline, err, b.committed.Load())
+			}
+		})
+	}
+}

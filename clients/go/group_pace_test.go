@@ -17,15 +17,15 @@ func pollSizes(s *pollSize, polls int, fixed, each time.Duration) (sizes []int) 
 	return sizes
 }
 
-func TestPollsGrowOnlyWhileARebalanceWouldWaitForThem(t *testing.T) {
+func TestPollsGrowOnlyWhileARebalanceOrAShutdownWouldWaitForThem(t *testing.T) {
 	for name, c := range map[string]struct {
 		fixed, each time.Duration
 		explicit    bool
 		want        []int
 	}{
 		"quick":             {0, time.Microsecond, false, []int{100, 400, 1600, 6400, 8192}},
-		"40 ms a message":   {0, 40 * time.Millisecond, false, []int{100, 400, 750, 750, 750}},
-		"0.2 s a message":   {0, 200 * time.Millisecond, false, []int{100, 200, 150, 150, 150}},
+		"40 ms a message":   {0, 40 * time.Millisecond, false, []int{100, 250, 250, 250, 250}},
+		"0.2 s a message":   {0, 200 * time.Millisecond, false, []int{100, 200, 100, 100, 100}},
 		"2 s a message":     {0, 2 * time.Second, false, []int{100, 37, 37, 37, 37}},
 		"40 s a poll":       {40 * time.Second, 0, false, []int{100, 187, 350, 656, 1230}},
 		"an explicit limit": {0, 200 * time.Millisecond, true, []int{100, 375, 375, 375, 375}},

@@ -68,7 +68,8 @@ func (h *atHand) delivered(key partKey) int64 {
 
 // Poll waits for a message, and returns the buffered messages of one partition, in order. It also marks
 // the messages from the previous Poll as processed. The first batch has up to 100 messages. Later ones are
-// sized to finish well within [GroupMaxPollInterval] and, unless [ConsumerPollRecords] is set, [GroupRebalanceTimeout].
+// sized to finish well within [GroupMaxPollInterval] and, unless [ConsumerPollRecords] is set, [GroupRebalanceTimeout]
+// and a shutdown of 25 seconds.
 //
 // Poll returns the same errors as [Consumer.Poll], as well as failures to join or stay in the group.
 // It returns a temporary failure once, and a permanent one from every call.

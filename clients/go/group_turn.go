@@ -2,8 +2,12 @@ package pulsemq
 
 import (
 	"context"
+	"slices"
 	"time"
 )
+
+// turnTimeMax is how long a handler loop starts calls for one partition before the others get their turns.
+const turnTimeMax = time.Second
 
 // handlerTurn reserves a partition for the handler calls that process one poll's records. The reader returns nothing else
 // from the partition until the turn ends. A turn's records are never in atHand.handed, so neither a poll nor a commit
@@ -34,20 +38,24 @@ func (g *GroupConsumer) beginTurn(ctx context.Context, t taken) *handlerTurn {
 }
 
 // endTurn frees the partition, and sizes the next poll from the time that the handled records took.
-func (g *GroupConsumer) endTurn(turn *handlerTurn, handled int, took time.Duration) {
+func (g *GroupConsumer) endTurn(turn *handlerTurn, batches bool, handled int, took time.Duration) {
 	turn.cancel(nil)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	h := &g.atHand
-	if handled > 0 {
+	switch {
+	case handled == 0:
+	case batches:
 		h.size.measured(handled, took, &g.config)
+	default:
+		h.size.fitTurn(handled, took)
 	}
 	delete(h.turns, turn.taken.key())
 	h.moved.fire()
 	if g.rewinding {
 		g.event() // the rewind has waited for this turn
 	}
-	g.reader.release(turn.taken.key())
+	g.reader.release(turn.taken.key(), took)
 }
 
 // beginCall marks n of a turn's records as delivered, starting at index from. It returns false if they may no longer be
@@ -113,14 +121,27 @@ func (k *Consumer) reserve(t *taken) (starts int) {
 	return t.part.starts
 }
 
-func (k *Consumer) release(key partKey) {
+// release ends a reservation, during which the handler ran for took.
+func (k *Consumer) release(key partKey, took time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	delete(k.reserved, key)
 	if p := k.parts[key]; p != nil {
 		p.list()
+		if p.handledFor += took; p.handledFor >= turnTimeMax {
+			p.yield()
+		}
 	}
 	k.some.fire() // the consumer may have reached its end
+}
+
+// yield lets all other ready partitions go first, even if their records are newer.
+func (p *part) yield() {
+	k := p.consumer
+	p.handledFor = 0
+	if i := slices.Index(k.ready, p); i >= 0 {
+		k.ready = append(slices.Delete(k.ready, i, i+1), p)
+	}
 }
 
 // handOutRange marks the first n records as returned, unless the partition has been repositioned or paused.

@@ -109,3 +109,12 @@ func TestADisabledUserIsNotCalledAWrongPassword(t *testing.T) {
 		}
 	}, fixedPassword)
 }
+
+func TestARejectedPasswordIsNotLoggedAsAnUnreachableBroker(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.group()
+		b.rejectLogins(rejectedAsInvalid)
+		time.Sleep(20 * time.Second)
+		b.wantLoggedOnce("a broker has rejected the credentials")
+	}, fixedPassword, usualReconnects)
+}

@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"time"
 
@@ -45,7 +46,11 @@ func (o *outages) due(e cluster.Event, now time.Time) bool {
 func (c *clientConfig) watchOutages() func(cluster.Event) {
 	o := outages{byAddress: map[string]outage{}}
 	return func(e cluster.Event) { // the cluster reports one event at a time
-		if o.due(e, time.Now()) {
+		switch {
+		case !o.due(e, time.Now()):
+		case errors.Is(e.Err, ErrUnauthenticated):
+			go c.warn("pulsemq: a broker has rejected the credentials", "broker", e.Address, "error", e.Err)
+		default:
 			go c.warn("pulsemq: a broker is unreachable; still trying", "broker", e.Address, "error", e.Err)
 		}
 	}

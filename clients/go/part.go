@@ -50,13 +50,14 @@ type part struct {
 	refetches int
 
 	items      []*item
-	bytes      int64 // size of items, as received
-	listed     bool  // in the consumer's ready
-	turnsAhead int   // consecutive turns taken ahead of others
-	turnBytes  int   // decoded since it last went to the back of the line
-	batchBytes int64 // the largest batch in its last frame; 0 before the first
-	hungry     bool  // in the consumer's hungry
-	fed        bool  // just removed from hungry; it has the turn
+	bytes      int64         // size of items, as received
+	listed     bool          // in the consumer's ready
+	turnsAhead int           // consecutive turns taken ahead of others
+	turnBytes  int           // decoded since it last went to the back of the line
+	handledFor time.Duration // by a handler loop, since the partition last yielded
+	batchBytes int64         // the largest batch in its last frame; 0 before the first
+	hungry     bool          // in the consumer's hungry
+	fed        bool          // just removed from hungry; it has the turn
 
 	leaving  *delivering // the subscription that is removing it, and may still push; nil if none
 	fetching bool
