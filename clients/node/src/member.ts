@@ -1,6 +1,7 @@
 /** Belonging to a group of either kind: "The member's loop" in docs/protocol/behaviour.md. */
 
 import { randomUUID } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
 
 import { withDefaults } from './defaults.js';
 import { PartitionError, PulseError } from './errors.js';
@@ -264,8 +265,9 @@ export class Member {
     if (leaving) await limited(ms, (signal) => race(leaving, signal)).catch(ignore);
   }
 
-  close(deadline: number): Promise<void> {
+  async close(deadline: number): Promise<void> {
     this.closing.abort();
-    return this.leave(true, timeToClose(deadline));
+    await this.leave(true, timeToClose(deadline));
+    await setImmediate(); // prints the warnings of the close, because the process may exit next
   }
 }

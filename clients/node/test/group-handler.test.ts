@@ -2,7 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { prepare } from '../src/produce/message.js';
 import { calls } from '../src/protocol/tables.js';
+import { Builder } from '../src/records/builder.js';
+import { codecFor } from '../src/records/codec.js';
 import type { ConsumerRecord } from '../src/records/record.js';
 import { ignore, Latch } from '../src/waiting.js';
 import { handedOver, join, sleep } from './group.js';
@@ -165,3 +168,49 @@ for (const code of ['NOT_ALLOWED', 'UNKNOWN_TOPIC', 'CORRUPT_RECORD'] as const) 
     assert.match(log.join(), new RegExp(code));
   });
 }
+
+for (const [name, stored, quickOnes, batchSize] of [
+  ['small stored batches', 'singly', 0, 0],
+  ['a large stored batch', 'together', 0, 0],
+  ['a handler that slows down', 'together', 100, 0],
+  ['a batch handler', 'together', 0, 4],
+] as const) {
+  void test(`a backlog does not starve another partition: ${name}`, async (t) => {
+    const { nodes, topic, group } = await join(t, [stored === 'singly' ? 300 : 0, 0]);
+    if (stored === 'together') {
+      const builder = new Builder();
+      for (let i = 0; i < 300; i++) builder.add(prepare('v', {}), 1 << 20);
+      topic.ends.set(0, 300n);
+      const batches = builder.build(codecFor('none'), { producerId: -1n, producerEpoch: -1 }, -1);
+      topic.push(0, { batches });
+    }
+    const seen: string[] = [];
+    const handler = async (record: ConsumerRecord): Promise<void> => {
+      if (seen.push(label(record)) > quickOnes) await sleep(50);
+    };
+    const each = async (records: ConsumerRecord[]): Promise<void> => {
+      for (const record of records) await handler(record);
+    };
+    void (batchSize ? group.handleBatches(each, { batchSize }) : group.handle(handler));
+    nodes.stepMs = 5;
+    await nodes.run(200);
+    topic.append(1);
+    await nodes.run(1500);
+    assert.ok(seen.includes('1:0'));
+    const backlog = seen.filter((text) => text !== '1:0');
+    assert.ok(backlog.length > quickOnes + 20, `handled only ${backlog.length} messages`);
+    assert.deepEqual(
+      backlog,
+      backlog.map((_, offset) => `0:${offset}`),
+    );
+  });
+}
+
+void test('a close warns before it returns if the last commit gets no response', async (t) => {
+  const { nodes, group, log } = await join(t, [1]);
+  nodes.on(calls.commitOffset, () => undefined);
+  void group.handle(ignore);
+  await nodes.run(10);
+  await nodes.finish(group.close(20));
+  assert.match(log.join(), /closed before its finished messages were committed/);
+});

@@ -11,9 +11,10 @@ import type { QueueConsumer } from '../src/queue/consumer.js';
 import { Builder } from '../src/records/builder.js';
 import { codecFor } from '../src/records/codec.js';
 import { prepare } from '../src/produce/message.js';
-import { Backoff } from '../src/waiting.js';
+import { Backoff, ignore } from '../src/waiting.js';
 import { Reader, Writer } from '../src/wire.js';
 import { Nodes, ok, topicId } from './simulation.js';
+import { warnings } from './topic.js';
 
 mock.method(Backoff.prototype, 'next', () => 3_600_000);
 
@@ -163,6 +164,19 @@ for (const [name, failure] of Object.entries({
     void job?.ack();
     await nodes.finish(closing);
     assert.deepEqual(route(nodes, calls.settle), [1, 2]);
+  });
+}
+
+for (const settle of ['ack', 'release'] as const) {
+  void test(`a close warns only of unconfirmed work: ${settle}`, async (t) => {
+    const nodes = await Nodes.start(t);
+    const worker = await startWorker(nodes);
+    const log = warnings(t);
+    push(nodes);
+    nodes.on(calls.settle, () => undefined);
+    if (settle === 'ack') void (await nodes.finish(worker.poll()))?.ack().catch(ignore);
+    await nodes.finish(worker.close(20));
+    assert.equal(log.join().includes('before the broker confirmed'), settle === 'ack');
   });
 }
 

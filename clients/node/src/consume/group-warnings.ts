@@ -29,6 +29,15 @@ export function warnOfUnfinished(group: string, unfinished: Partition[]): void {
   );
 }
 
+export function warnOfFailedCommit(group: string, uncommitted: Partition[]): void {
+  warnOf(
+    group,
+    uncommitted,
+    'PULSEMQ_UNCOMMITTED',
+    'the consumer has closed before its finished messages were committed; its next consumer may repeat them',
+  );
+}
+
 export function warnOfMissingStart(group: string, released: Partition[]): void {
   warnOf(
     group,

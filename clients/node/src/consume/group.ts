@@ -11,7 +11,7 @@ import type { ConsumerRecord, TopicPartition } from '../records/record.js';
 import { nameOf } from '../recovery.js';
 import { followRedirects, ignore, limited, race } from '../waiting.js';
 import { resumeOffset, type StagedOffset } from './acks.js';
-import { warnOfMissingStart, warnOfUnfinished } from './group-warnings.js';
+import { warnOfFailedCommit, warnOfMissingStart, warnOfUnfinished } from './group-warnings.js';
 import { HandlerLoop, type Source } from './handler-loop.js';
 import { batchHandler, type Handler, type HandlerContext, recordHandler } from './handlers.js';
 import { HandingOver } from './handover.js';
@@ -23,6 +23,9 @@ import { TransactionOffsets } from './transaction-offsets.js';
 
 const earlyCommit =
   'messages can be committed before they are processed; use one for await loop, or set commitInterval to false and call commitRecord()';
+
+const awaitsCommit = (p: Partition): boolean =>
+  p.hasUncommitted && p.processed.offset > resumeOffset(p);
 
 const movedError = (): PulseError =>
   new PulseError('STALE_EPOCH', "the last message's partition was reassigned");
@@ -159,7 +162,7 @@ export class GroupConsumer extends HandingOver {
 
   /**
    * Like `handle`, but each call gets the buffered messages of one partition, up to `batchSize`. By
-   * default, batches start small and grow while they fit the `rebalanceTimeout`. If the handler
+   * default, batches start small and grow to at most 10 seconds of work. If the handler
    * throws, its whole batch is redelivered.
    */
   async handleBatches(
@@ -199,9 +202,9 @@ export class GroupConsumer extends HandingOver {
     return {
       wait: (signal) => this.wait(signal),
       current: () => this.inbox.current,
-      take: (p, enough) => {
+      take: (p, most, enough) => {
         this.uncommitted.add(p);
-        return this.combine(p, Infinity, enough);
+        return this.combine(p, most, enough);
       },
       endedBy: (error) => error === this.failure,
       sessionEnds: () => this.sessionEnds,
@@ -209,7 +212,7 @@ export class GroupConsumer extends HandingOver {
       release: (last) => {
         const p = this.partitions.get(keyOf(last.place)) ?? last;
         p.busy = last.busy = false;
-        this.inbox.schedule(p);
+        this.inbox.yieldTurn(p);
         if (!p.chunks.first) this.fetcher.start(p); // other partitions may have needed its space
         this.asked.notify();
       },
@@ -271,9 +274,7 @@ export class GroupConsumer extends HandingOver {
 
   /** Returns the partitions of a closed consumer that have records to commit, or throws. */
   private toCommitAfterClose(): Partition[] {
-    const left = this.released.filter(
-      (p) => p.hasUncommitted && p.processed.offset > resumeOffset(p),
-    );
+    const left = this.released.filter(awaitsCommit);
     if (!left.length || !this.options.onRevoked) return left;
     throw new PulseError(
       'STALE_EPOCH',
@@ -336,6 +337,8 @@ export class GroupConsumer extends HandingOver {
     await limited(timeToClose(deadline), (signal) => race(given, signal)).catch(ignore);
     this.revokingOnClose.disable();
     const { start, commitInterval, commitStart } = this.options;
+    if (commitInterval)
+      warnOfFailedCommit(this.groupName, [...this.released, ...this.all()].filter(awaitsCommit));
     if (start === 'latest' && !commitInterval && commitStart !== false)
       warnOfMissingStart(this.groupName, this.released);
     await this.member.close(deadline);

@@ -12,14 +12,17 @@ import type { Handler } from './handlers.js';
 import type { Partition } from './partition.js';
 import { keyOf } from './reading.js';
 
+/** How long a loop starts calls for one partition before the others get their turns. */
+const runMsMax = 1000;
+
 /** The consumer that a loop reads from. */
 export interface Source {
   /** Waits until a partition has records. Returns false if the consumer or the loop ends. */
   wait(signal: AbortSignal): Promise<boolean>;
   /** Returns that partition, unless it was sought, paused or given up since. */
   current(): Partition | undefined;
-  /** Takes that partition's records. It adds no stored batch once it has `enough`. */
-  take(p: Partition, enough: number): ConsumerRecord[];
+  /** Takes up to `most` of its records. It adds no stored batch once it has `enough`. */
+  take(p: Partition, most: number, enough: number): ConsumerRecord[];
   /** Returns whether an error has ended the member. */
   endedBy(error: PulseError): boolean;
   /** Returns the time after which other members may own the partitions. */
@@ -47,6 +50,7 @@ export class HandlerLoop {
   private failure: { error: unknown } | undefined;
   private abandoned = false;
   private turnEnds = 0;
+  private runRecords = 1; // aims at half of runMsMax, because leftover records are fetched again
 
   constructor(
     private readonly source: Source,
@@ -120,7 +124,10 @@ export class HandlerLoop {
 
   private async work(run: Run): Promise<void> {
     const { p, acks, cancel } = run;
-    const records = this.source.take(p, this.handler.enough());
+    const began = run.calledAt;
+    const size = this.handler.size();
+    const most = Math.ceil(this.runRecords / size) * size;
+    const records = this.source.take(p, most, this.handler.enough());
     const context = { signal: cancel.signal };
     let finished = 0;
     try {
@@ -133,14 +140,21 @@ export class HandlerLoop {
         const last = records[end - 1];
         if (last) p.processed = p.after(last.offset);
         await this.endCall(run);
+        if (run.calledAt - began >= runMsMax) break;
       }
     } catch (e) {
       if (!cancel.signal.aborted) this.fail(e);
     }
+    if (finished) this.sizeRuns(finished, run.calledAt - began);
     if (finished < records.length && p.acks === acks) this.source.rewind(p);
     this.runs.delete(keyOf(p.place));
     this.source.release(p);
     this.runEnded.notify();
+  }
+
+  private sizeRuns(count: number, ms: number): void {
+    const fits = Math.floor((count * runMsMax) / 2 / ms);
+    this.runRecords = Math.max(1, Math.min(fits, Math.max(this.runRecords, 4 * count)));
   }
 
   /** Lets heartbeats and signals through, in case the handler never waits. */

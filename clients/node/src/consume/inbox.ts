@@ -83,6 +83,12 @@ export class Inbox {
     this.arrived.notify();
   }
 
+  /** Lets the other waiting partitions go first. */
+  yieldTurn(p: Partition): void {
+    this.endTurn(p);
+    this.schedule(p);
+  }
+
   private endTurn(p: Partition): void {
     this.turns.remove(p.turn);
     p.turn = undefined;
@@ -140,9 +146,7 @@ export class Inbox {
     p.turnBytes += Math.max(batch.bytes, batch.unpackedBytes);
     this.finishBatch(p, batch);
     this.skipGaps(p);
-    if (p.turnBytes < this.turnBytes) return;
-    this.endTurn(p);
-    this.schedule(p);
+    if (p.turnBytes >= this.turnBytes) this.yieldTurn(p);
   }
 
   /** Passes empty batches without waiting for a poll, so that the next commit includes them. */

@@ -3,12 +3,14 @@
 /** A group's poll with an explicit limit combines this many records, until more are known to fit. */
 const combinedMin = 500;
 const growthMax = 4;
+/** The longest processing time that polls grow to. It leaves room in a shutdown of 25 seconds. */
+const pollMsMax = 10_000;
 /** Only a poll that is this much larger than the last one shows how the time depends on the size. */
 const comparableGrowth = 1.25;
 
 /**
  * Sizes a group's polls. A batch that outlasts the poll interval cannot be committed, and one that
- * outlasts a rebalance is processed twice.
+ * outlasts a rebalance or a shutdown is processed twice.
  */
 export class PollLimit {
   /** No poll returns more records than this. */
@@ -57,7 +59,9 @@ export class PollLimit {
 
   private fitIntoRebalance(count: number, ms: number): void {
     const { previous } = this;
-    const fits = Math.floor((count * Math.min(this.rebalanceTimeout, this.interval)) / 2 / ms);
+    if (this.rebalanceTimeout === Infinity) return; // only a group repeats an unfinished poll
+    const budget = Math.min(this.rebalanceTimeout / 2, this.interval / 2, pollMsMax);
+    const fits = Math.floor((count * budget) / ms);
     if (previous.count && count >= comparableGrowth * previous.count) {
       this.scales = ms / previous.ms - 1 > (count / previous.count - 1) / 4;
       if (this.scales && fits < count) {

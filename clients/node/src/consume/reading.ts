@@ -103,7 +103,7 @@ export abstract class Reading {
    * Waits for a message, and returns the buffered messages of one partition: at most `most`
    * (default: 8192), and about `fetchBytes`. It returns none if the consumer is closed or the signal
    * aborts. A group returns fewer messages if more could outlast its `pollInterval`. Without
-   * `most`, its polls start with one stored batch, and grow while they fit its `rebalanceTimeout`.
+   * `most`, its polls start with one stored batch, and grow to at most 10 seconds of work.
    */
   async poll(options: Abortable & { most?: number } = {}): Promise<ConsumerRecord[]> {
     const { most, signal } = withDefaults(options, { most: pollRecordsMax });

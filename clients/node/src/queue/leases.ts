@@ -182,5 +182,16 @@ export class Leases {
     for (const p of partitions)
       for (const message of p.held) message.lose('it was not settled when the worker closed');
     await limited(timeToClose(0), (signal) => race(Promise.all(closings), signal)).catch(ignore);
+    warnOfUnconfirmed(partitions);
   }
+}
+
+function warnOfUnconfirmed(partitions: LeasedPartition[]): void {
+  const count = partitions.reduce((sum, p) => sum + p.settler.unconfirmed, 0);
+  const [first] = partitions;
+  if (!first || !count) return;
+  process.emitWarning(
+    `the worker has closed before the broker confirmed its acks or nacks; those jobs may run again (group "${first.place.group}", jobs: ${count})`,
+    { code: 'PULSEMQ_LEASE_LOST' },
+  );
 }

@@ -22,6 +22,10 @@ const invalid = new Set(['INVALID_REQUEST', 'INVALID_TIMEOUT']);
 /** After any other error, the broker may have stored the outcomes. */
 const notApplied = new Set(['OVERLOADED', ...invalid]);
 
+/** Whether an outcome is the result of work, which is repeated if the outcome is lost. */
+const isResult = ({ outcome }: Outcome): boolean =>
+  outcome !== Settlement.extend && outcome !== Settlement.release;
+
 export type Done = (error: PulseError | undefined) => void;
 
 type Outcome = Pick<SettledRange, (typeof alike)[number]>;
@@ -40,6 +44,8 @@ interface Range extends SettledRange {
 export class Settler {
   /** Whether new credit waits for the outcomes. They are then not deferrable. */
   resuming = false;
+  /** The number of acks, nacks and rejects that have neither succeeded nor failed. */
+  unconfirmed = 0;
   /** The removal of a stopped partition, which the broker has to confirm first. */
   private after: Promise<unknown> | undefined;
   private waiting: Range[] = [];
@@ -65,6 +71,7 @@ export class Settler {
     const { attempt, outcome, delayMs, reason } = what; // spreading it is much slower
     const [baseOffset, nextOffset] = [offset, offset + 1n];
     this.waiting.push({ baseOffset, nextOffset, attempt, outcome, delayMs, reason, done: [done] });
+    if (isResult(what)) this.unconfirmed++;
     if (!deferrable || this.after) this.urgent = true;
     if (!this.running && this.due) void this.run();
   }
@@ -115,7 +122,10 @@ export class Settler {
       }
       errors = ranges.map(() => e);
     }
-    for (const [i, range] of ranges.entries()) for (const done of range.done) done(errors[i]);
+    for (const [i, range] of ranges.entries()) {
+      if (isResult(range)) this.unconfirmed -= range.done.length;
+      for (const done of range.done) done(errors[i]);
+    }
   }
 
   /** Joins neighbours with one outcome. A record's second one waits for the next request. */
