@@ -21,6 +21,7 @@ from pulsemq._login import with_secret
 from pulsemq._protocol.heartbeat import HeartbeatRequest
 from pulsemq._protocol.settle import Settlement, SettleRequest
 from pulsemq._protocol.shared import Failure
+from pulsemq._tasks import within
 
 
 def test_outlasting_the_poll_interval_is_logged(caplog: pytest.LogCaptureFixture) -> None:
@@ -79,6 +80,23 @@ def test_a_close_cancels_the_handlers_that_outlast_it(
         outcomes = [r.outcome for r in ranges if r.outcome != Settlement.EXTEND]
         assert outcomes == [Settlement.ACK if job_seconds < 25 else Settlement.RELEASE]
         assert ("has lost its lease" in caplog.text) == (job_seconds > 25)
+
+    simulate(test)
+
+
+@pytest.mark.parametrize("handled", [False, True])
+def test_a_close_warns_of_unconfirmed_acks(handled: bool, caplog: pytest.LogCaptureFixture) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        serve_group(nodes)
+        nodes.delays[SettleRequest] = 20
+        worker = client.queue_consumer("g", "t")
+        await within(0.1, worker.poll())
+        push(nodes)
+        await asyncio.sleep(0.1)
+        if handled:
+            await within(0.1, worker.handle(lambda _: None))
+        await worker.close(5)  # it releases a job that wasn't handled, which repeats no work
+        assert ("before the broker confirmed" in caplog.text) == handled
 
     simulate(test)
 

@@ -296,3 +296,35 @@ async def test_a_blocking_loop_commits_only_the_calls_that_returned(
     assert raised == {"exception": [ValueError], "exit": [SystemExit]}.get(ending, [])
     record = await anext(client.group_consumer(topic, topic))
     assert record.offset == (2 if ending in ("close", "signal") else 1)
+
+
+@pytest.mark.parametrize("batches", [False, True])
+def test_a_backlog_does_not_starve_another_partition(batches: bool) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group = Group(nodes, 2)
+        consumer = await group.join(client, 0)
+        for _ in range(300):
+            group.logs.append(0, b"v")
+        seen: list[tuple[int, int]] = []
+
+        async def one(record: Record) -> None:
+            seen.append((record.partition, record.offset))
+            await asyncio.sleep(0.05)
+
+        async def each(records: list[Record]) -> None:
+            for record in records:
+                await one(record)
+
+        handling = asyncio.create_task(
+            consumer.handle_batches(each, 4) if batches else consumer.handle(one)
+        )
+        await asyncio.sleep(0.2)
+        group.logs.append(1, b"v")
+        await asyncio.sleep(1.5)
+        assert (1, 0) in seen
+        await asyncio.sleep(15)
+        assert [offset for partition, offset in seen if partition == 0] == [*range(300)]
+        await consumer.close()
+        await handling
+
+    simulate(test)

@@ -84,13 +84,13 @@ def test_polls_with_a_limit_grow_if_that_helps_and_fits_the_poll_interval(
     ("each", "fixed", "poll_interval", "sizes"),
     [
         (0, 0, 300, [1, 4, 16, 64, 256, 500, 500]),
-        (0.199, 0, 300, [1, 4, 16, 64, 150, 150]),
+        (0.199, 0, 300, [1, 4, 16, 50, 50, 50]),
         (0.199, 0, 20, [1, 4, 16, 25, 25]),
         (0, 40, 300, [1, 2, 4, 8, 16]),
         (40, 0, 300, [1, 2, 1, 1, 1]),
     ],
 )
-def test_polls_without_a_limit_start_small_and_fit_a_rebalance(
+def test_polls_without_a_limit_start_small_and_fit_a_rebalance_and_a_shutdown(
     each: float, fixed: float, poll_interval: float, sizes: list[int]
 ) -> None:
     async def test(client: Client, nodes: Nodes) -> None:

@@ -141,8 +141,10 @@ class HandlerLoop:
             if call.canceled and call.task:
                 task.uncancel()
             self._finish(call, succeeded and not call.canceled)
+        seconds = monotonic() - call.began
+        consumer._prefetched.handled(p, seconds)
         if succeeded and self._batch_size != 1:
-            consumer._poll_limit.processed(count, monotonic() - call.began)
+            consumer._poll_limit.processed(count, seconds)
 
     def _finish(self, call: Call, succeeded: bool) -> None:
         consumer, p = self._consumer, call.partition

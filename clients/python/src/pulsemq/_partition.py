@@ -70,6 +70,7 @@ class Partition:
     records: list[Record] = field(default_factory=list)  # the rest of that batch, in reverse
     records_epoch: int = -1
     turn_bytes: int = 0  # what is left of its turn
+    handled_seconds: float = 0  # by a handler loop, since the partition last yielded its turn
     acks: Acks = field(default_factory=Acks)
 
     def resume_offset(self) -> int:

@@ -11,17 +11,22 @@ _COMBINED_MIN = 500
 # Having more records alive at once only costs it CPU time.
 _QUICK_POLL = 0.005
 
+# The longest processing time that polls grow to. It leaves room in a shutdown of 25 seconds.
+_POLL_SECONDS_MAX = 10
+
 
 class PollLimit:
     """Sizes polls by the time that the application needed for earlier ones.
 
     A batch that outlasts the poll interval cannot be committed, so it would repeat forever at the
-    same size. A batch that outlasts a rebalance is repeated by the partition's next owner.
+    same size. A batch that outlasts a rebalance or a shutdown is repeated by the next consumer.
     """
 
     def __init__(self, interval: float = math.inf, rebalance_timeout: float = math.inf) -> None:
         self._interval = interval
         self._budget = min(rebalance_timeout / 2, interval / 4)  # seconds for one poll's records
+        if self._budget < math.inf:
+            self._budget = min(self._budget, _POLL_SECONDS_MAX)
         self.most = sys.maxsize  # this limit can split a stored batch
         self._combined: float = _COMBINED_MIN if interval < math.inf else math.inf
         self._grown: float = 1 if self._budget < math.inf else math.inf

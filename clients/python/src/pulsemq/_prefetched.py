@@ -19,6 +19,9 @@ _CHUNK_OVERHEAD = 512
 # Smaller pushes are copied into a shared chunk until it has this size, to save that overhead.
 _SHARED_CHUNK_BYTES = 16 * _CHUNK_OVERHEAD
 
+# How long a handler loop starts calls for one partition before the others get their turns.
+_TURN_SECONDS_MAX = 1
+
 
 class Prefetched:
     """Gives the partitions turns. A partition with chunks is in either _ready or paused.
@@ -81,6 +84,14 @@ class Prefetched:
             if p.place not in self.busy:
                 return p
         return None
+
+    def handled(self, p: Partition, seconds: float) -> None:
+        """Count a handler call's time toward the partition's turn."""
+        p.handled_seconds += seconds
+        if p.handled_seconds >= _TURN_SECONDS_MAX:
+            p.handled_seconds = 0
+            if p in self._ready:
+                self._ready.move_to_end(p)
 
     def resume(self, p: Partition) -> None:
         if p in self.paused:

@@ -91,7 +91,7 @@ class Reading(Closing):
         larger ones would not be faster, or could outlast a group's poll_interval.
 
         Without most, a poll returns up to 8192 records. A group's polls then start with one stored
-        batch, and grow as long as you process them in half of rebalance_timeout.
+        batch, and grow to 10 seconds of work, or half of rebalance_timeout if that is less.
         """
         return await self._poll(most, yielding=True)
 

@@ -26,6 +26,9 @@ _ONE_INVALID = (Code.INVALID_REQUEST, Code.INVALID_TIMEOUT)
 # After any other error, the broker may have stored the outcomes.
 _NOT_APPLIED = (Code.OVERLOADED, *_ONE_INVALID)
 
+# Losing one of these outcomes repeats no work.
+_NO_RESULT = (Settlement.EXTEND, Settlement.RELEASE)
+
 What = tuple[int, int, int, str]  # attempt, settlement, delay in milliseconds, reason
 Done = Callable[[Error | None], None]
 
@@ -44,6 +47,7 @@ class Settler:
         self._waiting: list[tuple[int, int, What, Done]] = []  # starts with [base, next)
         self.after: asyncio.Future[Any] | None = None  # the partition's removal, once stopped
         self.resuming = False  # new credit waits for the outcomes, so none is deferrable
+        self.unconfirmed = 0  # jobs whose ack, nack or reject has neither succeeded nor failed
         self._running = False
         self._deferring = False  # a deferrable request is in flight
         self._urgent = False  # the waiting outcomes must not be deferred
@@ -57,6 +61,8 @@ class Settler:
         self, offset: int, what: What, done: Done, count: int = 1, deferrable: bool = False
     ) -> None:
         self._waiting.append((offset, offset + count, what, done))
+        if what[1] not in _NO_RESULT:
+            self.unconfirmed += count
         if not deferrable or self.after:
             self._urgent = True
         if not self._running and (self._urgent or not self._deferring):
@@ -79,7 +85,7 @@ class Settler:
             ranges, runs = self._take()
             if self._urgent or self.after:
                 self._urgent = bool(self._waiting)
-                _complete(runs, await self._settle(ranges))
+                self._complete(ranges, runs, await self._settle(ranges))
             else:
                 self._deferring = True
                 spawn(self._defer(ranges, runs))
@@ -87,11 +93,20 @@ class Settler:
         self._idle.notify()
 
     async def _defer(self, ranges: list[SettledRange], runs: list[list[Done]]) -> None:
-        _complete(runs, await self._settle(ranges, deferrable=True))
+        self._complete(ranges, runs, await self._settle(ranges, deferrable=True))
         self._deferring = False
         if not self._running:
             self._running = True
             await self._run()
+
+    def _complete(
+        self, ranges: list[SettledRange], runs: list[list[Done]], errors: list[Error | None]
+    ) -> None:
+        for sent, run, error in zip(ranges, runs, errors, strict=False):
+            if sent.outcome not in _NO_RESULT:
+                self.unconfirmed -= sent.next_offset - sent.base_offset
+            for done in run:
+                done(error)
 
     def _take(self) -> tuple[list[SettledRange], list[list[Done]]]:
         """Merge adjacent equal outcomes into ranges. A job's second outcome has to wait."""
@@ -159,9 +174,3 @@ def _error_of(sent: SettledRange, failure: Failure, maybe_stored: bool) -> Error
     )
     error.maybe_settled = True
     return error
-
-
-def _complete(runs: list[list[Done]], errors: list[Error | None]) -> None:
-    for run, error in zip(runs, errors, strict=False):
-        for done in run:
-            done(error)

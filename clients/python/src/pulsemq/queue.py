@@ -507,6 +507,13 @@ class QueueConsumer(Closing):
             self._stop_waiting()
         told = self._idle.until(lambda: not any(p.settler.busy for p in self._partitions))
         await within(time_to_close(deadline), told)
+        if unconfirmed := sum(p.settler.unconfirmed for p in self._partitions):
+            log.warning(
+                "the worker has closed before the broker confirmed its acks or nacks; "
+                "those jobs may run again (group %r, jobs: %d)",
+                self._group,
+                unconfirmed,
+            )
         if self._ticker:
             self._ticker.cancel()
         # The broker releases the jobs that are running or in transit. Any other unsettled job may
