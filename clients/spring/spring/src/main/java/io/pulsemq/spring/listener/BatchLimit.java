@@ -4,10 +4,14 @@ import java.time.Duration;
 
 /**
  * The size of a consumer group's batches if the application has not set one. It starts small, so
- * that a batch doesn't outlast a rebalance. See "The size of a poll" in docs/protocol/behaviour.md.
+ * that a batch doesn't outlast a rebalance or a shutdown. See "The size of a poll" in
+ * docs/protocol/behaviour.md.
  */
 final class BatchLimit {
   private static final int FIRST_LIMIT = 100;
+
+  /** The longest time that batches grow to. It leaves room in a shutdown of 25 seconds. */
+  private static final double SECONDS_MAX = 10;
 
   private final double budgetSeconds;
   private final double pollIntervalSeconds;
@@ -22,7 +26,7 @@ final class BatchLimit {
   BatchLimit(int max, Duration rebalanceTimeout, Duration pollInterval) {
     this.max = max;
     limit = Math.min(max, FIRST_LIMIT);
-    budgetSeconds = seconds(rebalanceTimeout) / 2;
+    budgetSeconds = Math.min(seconds(rebalanceTimeout) / 2, SECONDS_MAX);
     pollIntervalSeconds = seconds(pollInterval);
   }
 

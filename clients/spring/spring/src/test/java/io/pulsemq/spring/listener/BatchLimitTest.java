@@ -27,8 +27,8 @@ class BatchLimitTest {
   }
 
   @Test
-  void aSlowListenerSettlesAtHalfTheRebalanceTimeout() {
-    assertThat(sizes(0, 200)).containsExactly(100, 200, 150, 150, 150);
+  void aSlowListenerSettlesAtTenSeconds() {
+    assertThat(sizes(0, 40)).containsExactly(100, 250, 250, 250, 250);
   }
 
   @Test
