@@ -19,8 +19,8 @@ async fn bill(client: &Client, producer: &Producer, orders: i64) -> Result<()> {
             last_order.notify_one(); // a real service would keep running
         }
         println!("billed {} for {}", text(&order.key), text(&order.value));
-        let (producer, email) = (producer.clone(), Message::new("emails", &text(&order.key)));
-        async move { producer.send(email).await.map(drop) }
+        let (producer, customer) = (producer.clone(), text(&order.key));
+        async move { producer.send(Message::new("emails", &customer)).await.map(drop) }
     });
     let closing = async {
         last_order.notified().await;
