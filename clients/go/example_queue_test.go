@@ -99,7 +99,7 @@ func ExampleQueueConsumer_Handle_typed() {
 		closing, cancel := context.WithTimeout(ctx, 25*time.Second)
 		defer cancel()
 		if err := worker.Close(closing); err != nil {
-			log.Print(err)
+			log.Fatal(err) // exits even if a handler ignores its context
 		}
 	})
 	err = worker.Handle(running, pulsemq.TypedHandler(pulsemq.JSON[Email]{},
