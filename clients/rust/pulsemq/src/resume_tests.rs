@@ -123,3 +123,15 @@ async fn a_close_cancels_the_handlers_whose_jobs_it_releases() {
     tokio::time::timeout(Duration::from_secs(10), both).await.unwrap().unwrap();
     assert_eq!(test_log::count("has lost its lease"), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_close_warns_of_unconfirmed_acks() {
+    let (_fake, worker) = worker_with_a_job(Default::default()).await;
+    let handling = worker.handle(|_| async { Ok::<_, crate::Error>(()) });
+    let closing = async {
+        sleep(Duration::from_secs(1)).await;
+        worker.close_within(Duration::from_secs(1)).await;
+    };
+    tokio::join!(handling, closing).0.unwrap();
+    assert_eq!(test_log::count("before the broker confirmed"), 1);
+}

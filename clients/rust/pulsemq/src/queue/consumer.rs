@@ -210,7 +210,13 @@ impl Shared {
                 settler.idle().await;
             }
         };
-        _ = timeout(time_to_close(deadline), told).await;
+        if timeout(time_to_close(deadline), told).await.is_err() {
+            log::warn!(
+                "the worker has closed before the broker confirmed its outcomes; those jobs may \
+                 run again (group {:?})",
+                self.group
+            );
+        }
         let partitions = std::mem::take(&mut self.leases.lock().partitions);
         let mut releases_running_jobs = false;
         for p in partitions.values() {
