@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using static PulseMQ.Tests.ClientTests;
 
@@ -48,6 +49,23 @@ internal static class OutcomeTests
         await job.AckAsync();
         Assert.Equal(Settlement.Nack, job.Outcome);
     });
+
+    public static async Task ACloseWarnsOfUnconfirmedAcks()
+    {
+        ConcurrentQueue<string> log = [];
+        using var broker = await TestBroker.StartAsync();
+        await using var client =
+            new MqClient(broker.Address, new() { OnWarning = (text, _) => log.Enqueue(text) });
+        await client.Admin.CreateTopicAsync(new("t", 1));
+        await client.CreateProducer().SendAsync("t", "one");
+        var worker = client.CreateQueueConsumer("q", ["t"]);
+        var job = (await worker.PollAsync(1, Assert.Patience))[0];
+        broker.Dispose();
+        _ = job.AckAsync();
+        await worker.CloseAsync(TimeSpan.Zero);
+        await Assert.Eventually(
+            () => log.Any(text => text.Contains("before the broker confirmed")), "expected a warning");
+    }
 
     public static Task SequentialLoopsWorkInsideParallel() => With(1, 4, async client =>
     {

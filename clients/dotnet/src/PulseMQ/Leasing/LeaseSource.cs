@@ -22,6 +22,8 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
 
     public bool IsDrained => subscription is null && !settler.IsBusy;
 
+    public bool IsSettling => settler.IsBusy;
+
     public bool HoldsMessages => inbox.HeldOf(settler).Count > 0;
 
     public bool IsReclaimingIn(LeaseSubscription given) => IsReclaiming && subscription == given;

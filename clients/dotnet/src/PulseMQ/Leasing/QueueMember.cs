@@ -77,6 +77,12 @@ internal sealed class QueueMember
         await Inbox.Changed.Until(
             () => sessions.SelectMany(session => session.Sources).All(source => source.IsDrained),
             deadline.AtLeast(Deadline.Grace));
+        if (sessions.SelectMany(session => session.Sources).Any(source => source.IsSettling))
+        {
+            cluster.Loop.Warn(
+                $"a worker of group {join.Group} has closed before the broker confirmed its " +
+                "outcomes; those jobs may run again");
+        }
 
         // The broker releases the jobs that are still running or in transit.
         var release = !Inbox.HasAbandonedJobs;
