@@ -56,7 +56,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     offsets = new GroupOffsets(cluster, group(), fetcher);
     fetcher.onGap(offsets::noteGap);
     handout = new Handout(fetcher, offsets, settings.autoMark, settings.pollInterval);
-    member = new StreamMember(cluster, settings, this, fetcher, offsets, handout);
+    member = new StreamMember(this);
     cluster.register(this, deadline -> member.close(deadline, false));
     member.start();
   }
@@ -64,6 +64,16 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   /** Returns the group name. */
   public String group() {
     return settings.membership.group();
+  }
+
+  /** Returns the consumer's {@linkplain Builder#rebalanceTimeout rebalance timeout}. */
+  public Duration rebalanceTimeout() {
+    return settings.membership.rebalanceTimeout();
+  }
+
+  /** Returns the consumer's {@linkplain Builder#pollInterval poll interval}. */
+  public Duration pollInterval() {
+    return settings.pollInterval;
   }
 
   /** Returns the partitions currently assigned to this consumer. */
@@ -80,9 +90,9 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    *     MqException#temporary temporary}, the consumer has left and every later poll also throws
    */
   public List<ConsumerRecord> poll(int max, Duration timeout) {
-    if (handout.absentFor(settings.pollInterval)) {
-      handout.setLoopEnded(false);
-      handout.touch();
+    if (handout.activity.absentFor(settings.pollInterval)) {
+      handout.activity.setLoopEnded(false);
+      handout.activity.touch();
       member.wake();
     }
     List<ConsumerRecord> records;
@@ -138,7 +148,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    * a temporary error, the consumer leaves its group until the next call or poll. With a higher
    * concurrency, it works like {@link #handleBatches}.
    *
-   * <p>If a close times out while the handler is running, no later commit covers its message.
+   * <p>If a close times out while the handler is running, another thread's commit doesn't cover its
+   * message until the handler has marked it or returned.
    */
   public void handle(Handler<ConsumerRecord> handler) throws Exception {
     if (settings.concurrency > 1) {
@@ -148,6 +159,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     handout.setHandlingInline(true);
     try {
       handleInline(handler);
+      handout.positions.restoreAbandoned();
     } finally {
       handout.setHandlingInline(false);
     }
@@ -160,7 +172,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
       try {
         process(record, handler);
       } catch (Exception | Error e) {
-        handout.redeliver(record);
+        handout.positions.redeliver(record);
         handout.abandon();
         throw e;
       }
@@ -176,7 +188,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
       return records.hasNext();
     } catch (MqException e) {
       if (e.temporary()) {
-        handout.setLoopEnded(true);
+        handout.activity.setLoopEnded(true);
         member.wake();
       }
       throw e;
@@ -266,7 +278,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    * Admin.seekGroup} for that.
    */
   public void seek(Partition partition, Position position) {
-    handout.seek(partition, fetcher.pin(partition, position));
+    handout.positions.seek(partition, fetcher.pin(partition, position));
   }
 
   /**
@@ -278,7 +290,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     records.stream()
         .collect(Collectors.groupingBy(ConsumerRecord::partition))
         .values()
-        .forEach(handout::putBack);
+        .forEach(handout.positions::putBack);
   }
 
   /**
