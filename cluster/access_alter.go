@@ -12,13 +12,22 @@ import (
 // the history of permissions is replicated too.
 //
 //	by | at u64 | key 32 bytes | the payload of an ALTER_ACCESS request, as a string
+//	| with kindAccessAlterChecked: the sign-in methods u8
 type AccessAlter struct{ access.Alteration }
 
-func (*AccessAlter) kind() uint8 { return kindAccessAlter }
+func (c *AccessAlter) kind() uint8 {
+	if c.SignIn != 0 {
+		return kindAccessAlterChecked
+	}
+	return kindAccessAlter
+}
 
 func (c *AccessAlter) append(b []byte) []byte {
 	b = append(binary.BigEndian.AppendUint64(appendText(b, c.By), c.AtMs), c.Key[:]...)
-	return appendText(b, c.changes())
+	if b = appendText(b, c.changes()); c.SignIn != 0 {
+		b = append(b, byte(c.SignIn))
+	}
+	return b
 }
 
 func (c *AccessAlter) changes() string {
@@ -35,6 +44,10 @@ func (c *AccessAlter) decode(r *reader) {
 	// Encoding the changes again and comparing the bytes detects that.
 	c.Changes = request.Changes
 	r.Require(err == nil && c.changes() == payload)
+	if c.SignIn != 0 {
+		c.SignIn = access.SignIn(r.U8())
+		r.Require(c.SignIn&^access.AnySignIn == 0)
+	}
 }
 
 // accessAlterBytesMax keeps the command small enough for one message between nodes.
@@ -48,6 +61,9 @@ func (m *Metadata) PlanAccess(a *access.Alteration) (c *AccessAlter, firstUser b
 	if m.FeatureLevel() < core.LevelSafeguards {
 		c.Changes = access.WithoutExtraVerifiers(c.Changes)
 	}
+	if m.FeatureLevel() < core.LevelIntegrity {
+		c.SignIn = 0 // only this node checks it, so concurrent changes on two nodes can still lock everyone out
+	}
 	if err := m.Allowed(c); err != nil {
 		return nil, false, err
 	}
@@ -60,7 +76,9 @@ func (m *Metadata) PlanAccess(a *access.Alteration) (c *AccessAlter, firstUser b
 			"the changes total %d bytes, but the limit is %d: split them into several requests", n,
 			accessAlterBytesMax)
 	}
-	next, err := m.access.Apply(&c.Alteration)
+	checked := c.Alteration
+	checked.SignIn = a.SignIn
+	next, err := m.access.Apply(&checked)
 	if err != nil {
 		return nil, false, err
 	}

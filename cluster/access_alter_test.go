@@ -80,3 +80,43 @@ func TestExtraVerifiersWaitForTheirLevel(t *testing.T) {
 		}
 	}
 }
+
+// Two nodes each plan to delete one of the last two administrators. Older levels must replay as they always did.
+func TestConcurrentChangesLeaveAnAdministrator(t *testing.T) {
+	secret, err := sasl.Verifier("a password that is long enough", []byte("sixteen bytes..."))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for level, kept := range map[core.Level]bool{core.LevelProgress: false, core.LevelIntegrity: true} {
+		m := newTestMetadata(t)
+		m.Apply(&FeatureFinalize{Level: level})
+		users := []string{"user:a", "user:b"}
+		for _, user := range users {
+			m.Apply(&AccessAlter{access.Alteration{Changes: []proto.AccessChange{
+				{Op: proto.AccessOpCreate, Principal: user},
+				{Op: proto.AccessOpAssign, Principal: user, Role: access.RoleAdmin},
+				{Op: proto.AccessOpSetSecret, Principal: user, Secret: secret}}}})
+		}
+		deleteA, deleteB := proto.AccessChange{Op: proto.AccessOpDelete, Principal: users[0]},
+			proto.AccessChange{Op: proto.AccessOpDelete, Principal: users[1]}
+		plan := func(changes ...proto.AccessChange) (*AccessAlter, *proto.Error) {
+			c, _, e := m.PlanAccess(&access.Alteration{SignIn: access.Passwords, Changes: changes})
+			return c, e
+		}
+		if _, e := plan(deleteA, deleteB); e != access.ErrLockout {
+			t.Errorf("%v: deleting both returns %v, want the lockout error", level, e)
+		}
+		first, _ := plan(deleteA)
+		second, _ := plan(deleteB)
+		for _, planned := range []*AccessAlter{first, second} {
+			logged, err := ParseCommand(AppendCommand(nil, planned))
+			if err != nil {
+				t.Fatal(err)
+			}
+			m.Apply(logged)
+		}
+		if p := access.Of(m.View()); p.Entry(users[0]) != nil || p.HasAdministrator() != kept {
+			t.Errorf("%v: the principals are %v, want an administrator: %v", level, p.Entries(), kept)
+		}
+	}
+}

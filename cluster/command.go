@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 )
 
@@ -39,18 +40,19 @@ const (
 	// instead, release 0.1 refuses to start.
 	kindFeatureFinalizeLater = 23
 
-	kindNodeStartHistory  = 24 // NodeStart with a history
-	kindNodeDowntime      = 27
-	kindNodeMaintenance   = 28
-	kindTopicCreatePinned = 29 // TopicCreate with a placement that has pins
-	kindTopicAlterPinned  = 30 // TopicAlter with a placement that has pins
-	kindPartitionRepin    = 31
-	kindAccessAlter       = 32
-	kindLeaderRacksSet    = 33
-	kindTopicUnpin        = 34
-	kindGuarded           = 40
-	kindQueueAlter        = 56
-	kindRemoteSet         = 64
+	kindNodeStartHistory   = 24 // NodeStart with a history
+	kindNodeDowntime       = 27
+	kindNodeMaintenance    = 28
+	kindTopicCreatePinned  = 29 // TopicCreate with a placement that has pins
+	kindTopicAlterPinned   = 30 // TopicAlter with a placement that has pins
+	kindPartitionRepin     = 31
+	kindAccessAlter        = 32
+	kindLeaderRacksSet     = 33
+	kindTopicUnpin         = 34
+	kindAccessAlterChecked = 39 // AccessAlter that must leave an administrator who can sign in
+	kindGuarded            = 40
+	kindQueueAlter         = 56
+	kindRemoteSet          = 64
 )
 
 // commandKinds has the lowest feature level of each kind, and a function that returns an empty command
@@ -88,6 +90,7 @@ var commandKinds = map[uint8]struct {
 	kindAccessAlter:             {core.LevelCluster, func() Command { return new(AccessAlter) }},
 	kindLeaderRacksSet:          {core.LevelHandover, func() Command { return new(LeaderRacksSet) }},
 	kindTopicUnpin:              {core.LevelHandover, func() Command { return new(TopicUnpin) }},
+	kindAccessAlterChecked:      {core.LevelIntegrity, func() Command { return &AccessAlter{access.Alteration{SignIn: access.Passwords}} }},
 	kindGuarded:                 {core.LevelSafeguards, func() Command { return new(Guarded) }},
 	kindQueueAlter:              {core.LevelQueues, func() Command { return new(QueueAlter) }},
 	kindRemoteSet:               {core.LevelTiering, func() Command { return new(RemoteSet) }},

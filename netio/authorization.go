@@ -96,6 +96,18 @@ func (g *authState) hasDenies() bool { return g.policy != nil && g.policy.HasDen
 // Unrestricted reports whether the connection is anonymous and no deny applies to it.
 func (c *Conn) Unrestricted() bool { return c.Principal == Anonymous && c.login.authorization == nil }
 
+// SignIn returns the value of access.Alteration.SignIn for the connection's changes.
+func (c *Conn) SignIn() access.SignIn {
+	switch security := c.reactor.auth.Security; {
+	case c.Identity().Via == viaSocket:
+		return 0
+	case security == nil:
+		return access.Passwords
+	default:
+		return access.Passwords | security.SignIn
+	}
+}
+
 func (c *Conn) identityWithHost() *access.Identity {
 	l := &c.login
 	id := *c.Identity()

@@ -36,6 +36,8 @@ type Security struct {
 	Audit  core.Auditor
 	// Timeout limits the time from accepting a connection until it has authenticated.
 	Timeout time.Duration
+	// SignIn has the methods besides passwords that at least one listener accepts.
+	SignIn access.SignIn
 
 	steps   atomic.Int32 // authentication steps in progress
 	meters  meters

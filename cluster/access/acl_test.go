@@ -172,14 +172,14 @@ func TestStoredACLs(t *testing.T) {
 }
 
 func TestDeletingAUserRemovesOnlyItsAllows(t *testing.T) {
-	p, _ := NewPolicy([]Entry{{Name: alice.Name}})
+	p, _ := NewPolicy([]Entry{{Name: alice.Name, Secrets: password}})
 	acls := accesstest.ACLs("allow User:alice all on cluster", "deny User:alice read on topic:t", "allow User:bob all on cluster")
-	if p = p.WithACLs(acls); !p.Manageable() {
+	if p = p.WithACLs(acls); !p.Manageable(Passwords) {
 		t.Error("a user with All on the cluster does not count as an administrator")
 	}
 	p, _ = p.Apply(&Alteration{Changes: []proto.AccessChange{{Op: proto.AccessOpDelete, Principal: alice.Name}}})
-	if !slices.Equal(p.ACLs(), acls[1:]) || p.Manageable() {
-		t.Errorf("got %v (manageable: %v), want %v and no administrator", p.ACLs(), p.Manageable(), acls[1:])
+	if !slices.Equal(p.ACLs(), acls[1:]) || p.Manageable(Passwords) {
+		t.Errorf("got %v (manageable: %v), want %v and no administrator", p.ACLs(), p.Manageable(Passwords), acls[1:])
 	}
 	p, err := p.Apply(&Alteration{Changes: []proto.AccessChange{{Op: proto.AccessOpDelete, Principal: "user:bob"}}})
 	if err != nil || p.HasACL(acls[2]) {

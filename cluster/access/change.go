@@ -35,6 +35,9 @@ type Alteration struct {
 	AtMs    uint64
 	Key     Key // random; the first alteration's key becomes the cluster's
 	Changes []proto.AccessChange
+	// SignIn has the methods that the receiving node accepts. An administrator must still be able to sign in
+	// with one of them. It is 0 for the admin socket, which is exempt.
+	SignIn SignIn
 
 	MetadataEpoch uint64 // the epoch that the client has seen; not stored
 	Exact         bool   // the changes imply no others (see Expand); not stored
@@ -42,6 +45,9 @@ type Alteration struct {
 
 // Level returns the feature level that is needed to store the alteration.
 func (a *Alteration) Level() core.Level {
+	if a.SignIn != 0 {
+		return core.LevelIntegrity
+	}
 	level := core.LevelCluster
 	for _, c := range a.Changes {
 		if setsQuota(c.Op) && HasMembers(c.Principal) { // release 0.7 would reject the change
@@ -113,6 +119,8 @@ func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
 			d.Bytes(), policyBytesMax)
 	case d.hadUser && !p.hadUser && !d.HasAdministrator():
 		return nil, invalid("creating the first user turns authentication on, so that user must be an administrator (pulsectl user create NAME --admin)")
+	case a.SignIn != 0 && !d.Manageable(a.SignIn):
+		return nil, ErrLockout
 	}
 	next := d.Policy
 	return &next, nil

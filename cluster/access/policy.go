@@ -86,27 +86,6 @@ func (p *Policy) find(name string) (int, bool) {
 
 func compareName(e *Entry, name string) int { return strings.Compare(e.Name, name) }
 
-// HasAdministrator reports whether an enabled principal has the admin role.
-func (p *Policy) HasAdministrator() bool {
-	return slices.ContainsFunc(p.entries, func(e *Entry) bool {
-		return !e.Disabled && slices.Contains(e.Roles, RoleAdmin)
-	})
-}
-
-// Manageable reports whether any enabled principal can manage users and grants, as an
-// administrator or through the secure permission.
-func (p *Policy) Manageable() bool {
-	return p.HasAdministrator() || slices.ContainsFunc(p.entries, func(e *Entry) bool {
-		return Kind(e.Name) != Role && !e.Disabled &&
-			p.Permissions(&Identity{Name: e.Name}).IsAdmin()
-	}) || slices.ContainsFunc(p.acls.buckets, func(b *aclBucket) bool {
-		e := p.Entry(b.principal)
-		missingUser := e == nil && Kind(b.principal) == User && NameProblem(b.principal) == ""
-		return (canAuthenticate(Kind(b.principal)) || Kind(b.principal) == Group) && !missingUser &&
-			(e == nil || !e.Disabled) && p.Permissions(&Identity{Name: b.principal, Host: b.network.Addr()}).IsAdmin()
-	})
-}
-
 // size returns the approximate size of an entry in a snapshot.
 func size(e *Entry) int {
 	return (&proto.DescribeAccessResponse{Principals: []Entry{*e}}).Size()

@@ -57,6 +57,7 @@ func openSecurity(c *core.Config, log *slog.Logger) (*security, error) {
 	if err := addExtraIssuers(s.Logins, c.OIDC.ExtraIssuersFile, log); err != nil {
 		return nil, fmt.Errorf("oidc.extra-issuers-file %s: %w", c.OIDC.ExtraIssuersFile, err)
 	}
+	s.SignIn = externalSignIn(c)
 	s.Logins.StoreKeysIn(c.Storage.DataDir)
 	if s.sso, err = sso.New(c.OIDC, issuerCAs, log); err != nil {
 		return nil, err
@@ -84,6 +85,18 @@ func openSecurity(c *core.Config, log *slog.Logger) (*security, error) {
 	s.TLSLogins, s.PlaintextLogins = s.Logins, s.Logins.With(c.LoginMode(), c.PlaintextTrusted())
 	go s.Logins.WatchKeys(ctx)
 	return s, nil
+}
+
+// externalSignIn returns the authentication methods that the configuration adds to passwords.
+func externalSignIn(c *core.Config) (methods access.SignIn) {
+	if c.OIDC.Issuer != "" {
+		methods |= access.Tokens
+	}
+	if c.TLS.ClientCAFile != "" ||
+		slices.ContainsFunc(c.NamedListeners(), func(l core.ListenerConfig) bool { return l.ClientCAFile != "" }) {
+		methods |= access.Certificates
+	}
+	return methods
 }
 
 func (s *security) close() {

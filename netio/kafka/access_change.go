@@ -12,13 +12,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-var (
-	errSecurityDisabled = &proto.Error{Code: proto.CodeInvalidRequest,
-		Text: "authentication is not enabled: manage users and grants with pulsectl, through " +
-			netio.SocketName + " in the data directory"}
-	errLockout = &proto.Error{Code: proto.CodeInvalidRequest,
-		Text: "this change would remove the last administrator: create another one first"}
-)
+var errSecurityDisabled = &proto.Error{Code: proto.CodeInvalidRequest,
+	Text: "authentication is not enabled: manage users and grants with pulsectl, through " +
+		netio.SocketName + " in the data directory"}
 
 // allowAccess checks that the client is authenticated and has a permission on the cluster.
 func (s *session) allowAccess(permission proto.Right) *proto.Error {
@@ -89,17 +85,11 @@ func (s *session) applyEdit(edit *accessEdit, done func(failed map[string]*proto
 func (s *session) alterAccess(changes []proto.AccessChange, next func(*proto.Error)) {
 	r := s.reactor
 	a := &access.Alteration{By: s.conn.Principal.Name, AtMs: uint64(r.Wall().UnixMilli()),
-		Changes: changes, Exact: true} // a filter has already selected both grants and ACLs
+		Changes: changes, SignIn: s.conn.SignIn(), Exact: true} // a filter has already selected both grants and ACLs
 	rand.Read(a.Key[:])
 	if !s.mayApply(changes) { // lost by an earlier step
 		next(errClusterNotAllowed)
 		return
-	}
-	if slices.ContainsFunc(changes, revokesSecure) {
-		if after, e := s.policy().Apply(a); e == nil && !after.Manageable() {
-			next(errLockout)
-			return
-		}
 	}
 	result, p := errShuttingDown, &plan{session: s}
 	s.conn.BeginAccessChange()
@@ -128,14 +118,6 @@ func (s *session) mayApply(changes []proto.AccessChange) bool {
 		return c.Op != proto.AccessOpCreate && !access.SetsRate(c.Op)
 	})
 	return s.conn.Permissions().IsAdmin() || onlyQuotas && s.conn.May(proto.ResourceCluster, "", access.AlterQuotas)
-}
-
-// revokesSecure reports whether a change can take the secure permission away.
-func revokesSecure(c proto.AccessChange) bool {
-	if c.ACL != nil {
-		return c.ACL.Resource == proto.ACLResourceCluster && c.ACL.Deny == (c.Op == proto.AccessOpAddACL)
-	}
-	return c.Op == proto.AccessOpRevoke && c.Grant.Right == proto.RightSecure
 }
 
 // auditAccess writes the pending changes to users and grants to the audit log, now that their

@@ -337,6 +337,10 @@ func (b *bench) admin(q *mail.Request) {
 	}
 	a := mail.Response{Kind: mail.ResponseAdmin}
 	switch m := q.Body.(type) {
+	case *access.Alteration:
+		if b.locksOut(m) {
+			a = mail.Response{Kind: mail.ResponseError, Err: access.ErrLockout}
+		}
 	case *proto.MetadataRequest:
 		for _, name := range m.Names {
 			create(name)

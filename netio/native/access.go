@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
-	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -13,35 +12,19 @@ import (
 func (s *session) alterAccess(id uint64, m *proto.AlterAccessRequest) *proto.Error {
 	r := s.reactor
 	a := &access.Alteration{By: s.conn.Principal.Name, AtMs: uint64(r.Wall().UnixMilli()),
-		Changes: m.Changes, MetadataEpoch: m.MetadataEpoch}
+		Changes: m.Changes, MetadataEpoch: m.MetadataEpoch, SignIn: s.conn.SignIn()}
 	rand.Read(a.Key[:])
 	// The shard expands the changes again, because this node's policy may be out of date.
-	expected := *a
+	expected := m.Changes
 	if changes, e := r.Policy().Expand(a); e == nil {
-		expected.Changes = changes
+		expected = changes
 	}
-	if s.locksOut(&expected) {
-		return proto.CodeInvalidRequest.Errorf(
-			"this change would remove the last administrator: create another one first, or make the change through %s in the data directory",
-			netio.SocketName)
-	}
-	c := &change{message: "users or grants were changed", attrs: []any{"changes", accessChanges(expected.Changes)}}
+	c := &change{message: "users or grants were changed", attrs: []any{"changes", accessChanges(expected)}}
 	if e := s.forwardAdmin(id, a, m.TimeoutMs, c); e != nil {
 		return e
 	}
 	s.conn.BeginAccessChange()
 	return nil
-}
-
-// locksOut reports whether a change would leave nobody who can manage users. This check only guards
-// against a mistake. It is not repeated when the change is applied to the metadata, so two
-// concurrent changes can still lock everyone out.
-func (s *session) locksOut(a *access.Alteration) bool {
-	if s.conn.Permissions() == access.Everything { // the admin socket always works
-		return false
-	}
-	next, err := s.reactor.Policy().Apply(a)
-	return err == nil && !next.Manageable()
 }
 
 // describeAccess responds from the current policy.
