@@ -22,8 +22,10 @@ type Access struct {
 
 // AccessOptions allow the changes that Access.Changes otherwise leaves out.
 type AccessOptions struct {
-	// Prune deletes the principals and ACLs that are not wanted.
+	// Prune deletes the principals and ACLs that are not wanted. Without it, no deny ends.
 	Prune bool
+	// Ignore names the principals that Prune leaves alone, with their roles and ACLs.
+	Ignore Patterns
 	// Enable lifts lockouts. Without it, a disabled principal stays disabled.
 	Enable bool
 }
@@ -42,48 +44,37 @@ func AccessOf(p *access.Policy) Access {
 	return a
 }
 
-// Changes lists the changes that make a policy match a, in the order in which to apply them.
+// Changes lists the changes that make a policy match a, in the order in which to apply them. It leaves out
+// those that the options don't allow, which Lockouts, KeptDenies and KeptRoles report.
 func (a Access) Changes(actual *access.Policy, o AccessOptions) []proto.AccessChange {
-	if !o.Enable {
-		a = a.keepingLockouts(actual, o.Prune)
-	}
+	a, prunes := a.keepingRestrictions(actual, o), o.Prunes(actual)
 	// Deleting a principal also deletes its allows, so the wanted ones must be added again.
 	remaining := slices.DeleteFunc(slices.Clone(actual.ACLs()), func(acl access.ACL) bool {
 		name := access.PrincipalOf(acl.Principal)
-		return o.Prune && !acl.Deny && actual.Entry(name) != nil && a.Principals[name] == nil && !access.BuiltIn(name)
+		return prunes(name) && !acl.Deny && actual.Entry(name) != nil && a.Principals[name] == nil && !access.BuiltIn(name)
 	})
-	narrowing, widening := a.aclChanges(remaining, o.Prune)
-	return actual.KeepingACLs(slices.Concat(narrowing, a.principalChanges(actual, o.Prune), widening))
+	narrowing, widening := a.aclChanges(remaining, prunes)
+	return actual.KeepingACLs(slices.Concat(narrowing, a.principalChanges(actual, prunes), widening))
 }
 
-// Lockouts lists the disabled principals that only AccessOptions.Enable would let in again. Deleting a
-// disabled certificate or token lets it in, because it needs no entry to authenticate.
-func (a Access) Lockouts(actual *access.Policy, prune bool) (names []string) {
+// Prunes returns a function that reports whether pruning applies to a principal.
+func (o AccessOptions) Prunes(actual *access.Policy) func(name string) bool {
+	neededRoles := map[string]bool{}
 	for _, e := range actual.Entries() {
-		wanted := a.Principals[e.Name]
-		enabled := wanted != nil && !wanted.Disabled
-		deleted := wanted == nil && prune && !access.MustBeCreated(e.Name)
-		if e.Disabled && (enabled || deleted) {
-			names = append(names, e.Name)
+		for _, role := range e.Roles {
+			neededRoles[role] = neededRoles[role] || o.ignores(e.Name)
 		}
 	}
-	return names
+	return func(name string) bool { return o.Prune && !o.ignores(name) && !neededRoles[name] }
 }
 
-func (a Access) keepingLockouts(actual *access.Policy, prune bool) Access {
-	kept := make(map[string]*access.Entry)
-	maps.Copy(kept, a.Principals)
-	for _, name := range a.Lockouts(actual, prune) {
-		e := *cmp.Or(kept[name], &access.Entry{Name: name})
-		e.Disabled = true
-		kept[name] = &e
-	}
-	a.Principals = kept
-	return a
+// ignores accepts an ACL's spelling of a principal too.
+func (o AccessOptions) ignores(name string) bool {
+	return slices.ContainsFunc(o.Ignore, func(pattern string) bool { return Patterns{access.PrincipalOf(pattern)}.Match(name) })
 }
 
 // principalChanges creates roles before it assigns them.
-func (a Access) principalChanges(actual *access.Policy, prune bool) []proto.AccessChange {
+func (a Access) principalChanges(actual *access.Policy, prunes func(name string) bool) []proto.AccessChange {
 	var first, rest []proto.AccessChange
 	for _, name := range slices.Sorted(maps.Keys(a.Principals)) {
 		has := actual.Entry(name)
@@ -93,7 +84,7 @@ func (a Access) principalChanges(actual *access.Policy, prune bool) []proto.Acce
 		rest = append(rest, entryChanges(cmp.Or(has, new(access.Entry)), a.Principals[name])...)
 	}
 	for _, e := range actual.Entries() {
-		if prune && a.Principals[e.Name] == nil && !access.BuiltIn(e.Name) {
+		if prunes(e.Name) && a.Principals[e.Name] == nil && !access.BuiltIn(e.Name) {
 			rest = append(rest, proto.AccessChange{Op: proto.AccessOpDelete, Principal: e.Name})
 		}
 	}
@@ -132,12 +123,11 @@ func entryChanges(has, wanted *access.Entry) (changes []proto.AccessChange) {
 	return changes
 }
 
-// aclChanges lists the changes that give the wanted principals exactly their wanted ACLs. With prune,
-// other principals lose theirs. A deny is removed only if its principal has wanted ACLs, or with prune
-// and AllDenies.
+// aclChanges lists the changes that give the wanted principals exactly their wanted allows. With pruning,
+// other principals lose theirs. A deny is removed only by pruning with AllDenies.
 //
 // A long plan is not atomic, so the changes that narrow access are separate from those that widen it.
-func (a Access) aclChanges(stored []access.ACL, prune bool) (narrowing, widening []proto.AccessChange) {
+func (a Access) aclChanges(stored []access.ACL, prunes func(name string) bool) (narrowing, widening []proto.AccessChange) {
 	add := func(op proto.AccessOp, acl access.ACL) {
 		if c := (proto.AccessChange{Op: op, ACL: &acl}); acl.Deny == (op == proto.AccessOpAddACL) {
 			narrowing = append(narrowing, c)
@@ -157,11 +147,16 @@ func (a Access) aclChanges(stored []access.ACL, prune bool) (narrowing, widening
 		}
 	}
 	for _, acl := range stored {
-		listed := a.ACLs[acl.Principal] != nil || !acl.Deny && a.Principals[access.PrincipalOf(acl.Principal)] != nil
+		pruned := prunes(access.PrincipalOf(acl.Principal))
 		_, kept := slices.BinarySearchFunc(all, acl, access.CompareACLs)
-		if !kept && (listed || prune && (a.AllDenies || !acl.Deny)) {
+		if !kept && (acl.Deny && pruned && a.AllDenies || !acl.Deny && (pruned || a.lists(acl.Principal))) {
 			add(proto.AccessOpRemoveACL, acl)
 		}
 	}
 	return narrowing, widening
+}
+
+// lists reports whether an ACL's principal is wanted, in either spelling.
+func (a Access) lists(principal string) bool {
+	return a.ACLs[principal] != nil || a.Principals[access.PrincipalOf(principal)] != nil
 }

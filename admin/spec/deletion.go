@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // planDeletions deletes the topics that are pruned. The broker refuses to delete a dead-letter topic that is
@@ -14,8 +16,19 @@ func (p *planner) planDeletions() {
 		func(name string) string { return p.actual.topics[name].own[keyDeadLetter] })
 	for _, name := range slices.Backward(pruned) {
 		id := p.actual.topics[name].id
-		p.add(Change{Kind: KindTopic, Name: name, Text: "delete", Loss: "it deletes the topic's messages",
+		needs := []need{onTopic(name, access.Delete)}
+		if p.actual.topics[name].own[keyDeadLetter] != "" {
+			needs = append(needs, onTopic(name, proto.RightConsume).unlessDenied())
+		}
+		p.add(Change{Kind: KindTopic, Name: name, Text: "delete", Loss: "it deletes the topic's messages", needs: needs,
 			send: func(ctx context.Context, a *pulsemq.Admin) error { return a.DeleteTopicID(ctx, id) }})
+	}
+	for _, name := range sortedKeys(p.actual.topics) {
+		target := p.actual.topics[name].own[keyDeadLetter]
+		if _, wanted := p.wanted.Topics[name]; !wanted && p.remains(name) && slices.Contains(pruned, target) {
+			p.problems.add(nil, "--prune can't delete topic %s, because it is the dead-letter topic of topic %s: add it to the file, or ignore it too",
+				target, name)
+		}
 	}
 	for _, name := range sortedKeys(p.actual.groups) {
 		target := p.actual.groups[name].own[keyDeadLetter]

@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // planGroups never deletes a group or makes it leave a topic, because that would delete the states of its jobs.
@@ -15,7 +17,8 @@ func (p *planner) planGroups() {
 	for _, name := range sortedKeys(p.wanted.Groups) {
 		g := p.wanted.Groups[name]
 		settings := p.checkGroup(name)
-		if p.groupLeftToMirror(name) {
+		if p.groupLeftToMirror(name) || !p.mayCompare(KindGroup, name, "the group", g.path,
+			onGroup(name, proto.RightSee), onGroup(name, access.DescribeConfigs)) {
 			continue
 		}
 		p.alterGroup(name, g.path, compareSettings(settings, p.actual.groups[name].own, core.QueueGroupKeyNames()))
@@ -24,16 +27,38 @@ func (p *planner) planGroups() {
 				p.startGroup(name, topic, g.path.to("topics", fmt.Sprint(i+1)))
 			}
 		}
+		extra := slices.DeleteFunc(p.remainingTopics(name), func(topic string) bool { return slices.Contains(g.Topics, topic) })
+		if p.prunesGroup(name) && g.Topics != nil && len(extra) > 0 {
+			p.leave(KindGroup, name, g.path.to("topics"), "stays on %s, which the file doesn't list for it (see pulsectl group leave)",
+				strings.Join(extra, ", "))
+		}
 	}
 	for _, name := range sortedKeys(p.actual.groups) {
-		if _, wanted := p.wanted.Groups[name]; !wanted && p.resetsGroup(name) {
+		switch _, wanted := p.wanted.Groups[name]; {
+		case wanted:
+		case p.resetsGroup(name):
 			p.alterGroup(name, nil, compareSettings(nil, p.actual.groups[name].own, core.QueueGroupKeyNames()))
+		case p.prunesGroup(name):
+			p.leave(KindGroup, name, nil, "stays with its settings, because it still reads %s; stop its workers, and run pulsectl group delete",
+				strings.Join(p.remainingTopics(name), ", "))
 		}
 	}
 }
 
-// resetsGroup reports whether the plan resets the settings of a group that is not wanted.
-func (p *planner) resetsGroup(name string) bool { return p.prunesGroups && !p.groupLeftToMirror(name) }
+func (p *planner) prunesGroup(name string) bool {
+	return p.prunesGroups && !p.groupLeftToMirror(name) && !p.Ignore.Groups.Match(name)
+}
+
+// resetsGroup reports whether the plan resets the settings of a group that is not wanted. A group that
+// reads a topic may have workers, which depend on its filter, order and limits.
+func (p *planner) resetsGroup(name string) bool {
+	return p.prunesGroup(name) && len(p.remainingTopics(name)) == 0
+}
+
+// remainingTopics returns the topics on which a group has started, and that the plan doesn't delete.
+func (p *planner) remainingTopics(group string) []string {
+	return slices.DeleteFunc(slices.Clone(p.actual.groups[group].topics), func(topic string) bool { return !p.remains(topic) })
+}
 
 // groupLeftToMirror reports whether a mirror may be copying a group.
 func (p *planner) groupLeftToMirror(name string) bool {
@@ -75,11 +100,21 @@ func (p *planner) alterGroup(name string, at path, change settingsChange) {
 		}
 	}
 	c := Change{Kind: KindGroup, Name: name, Text: strings.Join(parts, ", "), at: at,
+		needs:    append(p.groupDeadLetterNeeds(name, change), onGroup(name, access.AlterConfigs)),
 		validate: alter(p.validatable(change), true), send: alter(change, false)}
-	if change.set["filter"] != "" && len(actual.topics) > 0 {
+	switch {
+	case !change.touches("filter") || len(actual.topics) == 0 && !p.mayHideTopics(actual):
+	case change.set["filter"] == "":
+		c.Loss = "the group gets the jobs that its filter excluded"
+	default:
 		c.Loss = "the group skips the jobs that its new filter doesn't select"
 	}
 	p.add(c)
+}
+
+// mayHideTopics reports whether a group may read topics that the caller can't see.
+func (p *planner) mayHideTopics(g groupState) bool {
+	return g.started && !p.Caller.has(onTopic("", proto.RightSee))
 }
 
 // startGroup starts a group on a topic, or on its new partitions, so that retention waits for its jobs there.
@@ -96,6 +131,8 @@ func (p *planner) startGroup(name, topic string, at path) {
 	}
 	if !started && p.wanted.Groups[name].implied {
 		p.checkOnlyGroup(topic, at)
+	} else if !started {
+		p.warnOfRename(name, topic, at)
 	}
 	text := "start on topic " + topic
 	if _, exists := p.actual.topics[topic]; started {
@@ -104,10 +141,22 @@ func (p *planner) startGroup(name, topic string, at path) {
 		text += ", at its oldest message"
 	}
 	p.add(Change{Kind: KindGroup, Name: name, Text: text, at: at,
+		needs: []need{onGroup(name, proto.RightJoin), onTopic(topic, proto.RightConsume)},
 		send: func(ctx context.Context, a *pulsemq.Admin) error {
 			_, err := a.CreateQueue(ctx, pulsemq.QueueSpec{Name: topic, Group: name})
 			return err
 		}})
+}
+
+// warnOfRename warns if a group starts on a topic whose current group is missing from the file.
+func (p *planner) warnOfRename(name, topic string, at path) {
+	for _, other := range sortedKeys(p.actual.groups) {
+		_, wanted := p.wanted.Groups[other]
+		if !wanted && !p.Ignore.Groups.Match(other) && slices.Contains(p.actual.groups[other].topics, topic) {
+			p.warnings.add(at, "group %s will run every retained job of topic %s, including those that group %s has finished; a group can't be renamed",
+				core.Quote(name), topic, core.Quote(other))
+		}
+	}
 }
 
 // checkOnlyGroup keeps a queue from getting a second group by accident, which would run every job again.

@@ -3,7 +3,6 @@ package spec
 import (
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -66,18 +65,4 @@ func (s *state) lossOf(t topicState, change settingsChange) string {
 		}
 	}
 	return strings.Join(reasons, ", and ")
-}
-
-// defaultOf returns a topic setting's default. One that the broker's configuration sets is known only if
-// some topic has it.
-func (s *state) defaultOf(name string) (value string, known bool) {
-	if value, known = s.defaults[name]; known {
-		return value, true
-	}
-	keys := core.TopicKeys()
-	key := keys[slices.IndexFunc(keys, func(k core.TopicKey) bool { return k.Name == name })]
-	if key.Broker != "" {
-		return "", false
-	}
-	return key.Fixed(), true
 }

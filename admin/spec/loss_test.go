@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -99,5 +100,16 @@ func TestTieringOfADeadLetterTopicIsNotDrift(t *testing.T) {
 	plan := newPlanner(Cluster{Topics: map[string]Topic{"a": {Config: settingsOf(own)}, "dead": {}}}, Options{}).plan(actual)
 	if len(plan.Changes)+len(plan.Problems) > 0 {
 		t.Errorf("the plan is %+v, want an empty one", plan)
+	}
+}
+
+// A mirror turns defaults into overrides, so after a promotion no topic reveals the broker's default.
+func TestAPromotedTopicsOverrideIsNeverIgnoredSilently(t *testing.T) {
+	topic := topicWith(t, "retention.ms=1h")
+	topic.promoted = true
+	options := Options{Mirrored: func(string) bool { return true }}
+	plan := newPlanner(Cluster{Topics: map[string]Topic{"a": {}}}, options).plan(&state{topics: map[string]topicState{"a": topic}})
+	if !strings.Contains(fmt.Sprintf("%+v", plan), "retention.ms") {
+		t.Errorf("the plan is %+v, want it to report retention.ms", plan)
 	}
 }

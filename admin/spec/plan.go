@@ -2,21 +2,27 @@ package spec
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
 // Options say how a cluster is compared with its wanted state.
 type Options struct {
-	// Prune deletes the topics and schedules that are not wanted, and resets the settings of such groups.
-	Prune bool
+	// Prune deletes the topics and schedules that are not wanted, and resets the settings of such groups
+	// once they read no topic.
+	Prune  bool
+	Ignore Ignore
 	// Standby leaves the topics, groups and schedules to a mirror that has yet to start.
 	Standby bool
 	// Mirrored reports whether a mirror copies a topic setting from its source.
 	Mirrored func(key string) bool
+	// Caller is the principal that would apply the changes.
+	Caller Caller
 }
 
 // The kinds of things that a Change is about.
@@ -33,8 +39,13 @@ type Change struct {
 	Text string `json:"change"`
 	// Loss says how the change can lose messages or jobs. It is empty if the change is safe.
 	Loss string `json:"data_loss,omitempty"`
+	// Unresolved marks a difference that applying leaves as it is, or something that could not be compared.
+	Unresolved bool `json:"unresolved,omitempty"`
+	// Cron is the expression of the schedule that the change sets, if any.
+	Cron string `json:"-"`
 
 	at       path
+	needs    []need
 	validate request // nil if the broker can't validate the change in advance
 	send     request
 }
@@ -46,9 +57,12 @@ func (c *Change) Path() []string { return c.at }
 
 // Plan is the difference between a cluster and its wanted state.
 type Plan struct {
-	Changes  []Change  // in the order in which to apply them
-	Problems []Problem // if there are any, the changes must not be applied
-	Notes    []string  // the parts of the wanted state that are left to a mirror
+	Changes    []Change  // in the order in which to apply them
+	Unresolved []Change  // if there are any, the cluster may still differ after the changes
+	Problems   []Problem // mistakes in the wanted state; if there are any, the changes must not be applied
+	Denials    []Problem // the permissions that the caller lacks; if there are any, the changes must not be applied
+	Warnings   []Problem // effects that the file's author may not expect
+	Notes      []string  // the parts of the wanted state that are left to a mirror
 }
 
 // planner makes a Plan without any I/O.
@@ -61,12 +75,27 @@ type planner struct {
 	standby                    bool            // a mirror fills the cluster, or is going to
 	changing                   map[string]bool // the topics that the changes so far create or alter
 
-	changes  []Change
-	problems problems
-	notes    []string
+	changes, unresolved         []Change
+	problems, denials, warnings problems
+	notes                       []string
 }
 
 func (p *planner) add(c Change) { p.changes = append(p.changes, c) }
+
+func (p *planner) leave(kind, name string, at path, format string, args ...any) {
+	p.unresolved = append(p.unresolved, Change{Kind: kind, Name: name, Text: fmt.Sprintf(format, args...), Unresolved: true, at: at})
+}
+
+// mayCompare reports whether the caller may read a part of a topic or group. If not, the plan can be neither
+// clean nor applied.
+func (p *planner) mayCompare(kind, name, part string, at path, needs ...need) bool {
+	missing := p.Caller.lacks(needs...)
+	if len(missing) > 0 {
+		p.leave(kind, name, at, "%s was not compared, because %s", part, missing[0])
+		p.denials.add(at, "%s", missing[0])
+	}
+	return len(missing) == 0
+}
 
 func newPlanner(c Cluster, o Options) *planner {
 	p := &planner{Options: o, changing: map[string]bool{},
@@ -83,6 +112,7 @@ func (t Target) Plan(ctx context.Context, wanted Cluster, o Options) (*Plan, err
 	if err != nil {
 		return nil, err
 	}
+	t.readDefaults(ctx, actual)
 	plan := p.plan(actual)
 	if len(plan.Problems) > 0 { // the broker would repeat them
 		return plan, nil
@@ -93,7 +123,9 @@ func (t Target) Plan(ctx context.Context, wanted Cluster, o Options) (*Plan, err
 			continue
 		}
 		c := &plan.Changes[i]
-		if _, rejected := proto.CodeOf(err); rejected && !pulsemq.Retriable(err) {
+		if errors.Is(err, pulsemq.ErrNotAllowed) {
+			plan.Denials = append(plan.Denials, Problem{c.at, err.Error()})
+		} else if _, rejected := proto.CodeOf(err); rejected && !pulsemq.Retriable(err) {
 			plan.Problems = append(plan.Problems, Problem{c.at, err.Error()})
 		} else {
 			return nil, fmt.Errorf("validate the change of %s %s: %w", c.Kind, c.Name, err)
@@ -114,10 +146,7 @@ func (t Target) send(ctx context.Context, r request) error {
 }
 
 func (p *planner) scope() scope {
-	impliesGroups := false
-	for _, g := range p.wanted.Groups {
-		impliesGroups = impliesGroups || g.implied
-	}
+	listsGroups := len(p.wanted.Groups) > 0 // a new group is compared with the other groups of its topics
 	return scope{
 		schedules: func(name string) bool {
 			t, wanted := p.wanted.Topics[name]
@@ -125,8 +154,9 @@ func (p *planner) scope() scope {
 		},
 		group: func(name string) bool {
 			_, wanted := p.wanted.Groups[name]
-			return wanted || impliesGroups || p.Prune
+			return (wanted || listsGroups || p.Prune) && p.Caller.has(onGroup(name, access.DescribeConfigs).unlessDenied())
 		},
+		messages: func(topic string) bool { return p.Caller.has(onTopic(topic, proto.RightConsume)) },
 	}
 }
 
@@ -137,6 +167,8 @@ func (p *planner) plan(actual *state) *Plan {
 	for name := range p.wanted.Topics {
 		p.standby = p.standby || actual.topics[name].isMirror()
 	}
+	p.translateKafkaSettings()
+	p.inheritDenies()
 	topics := deadLettersFirst(sortedKeys(p.wanted.Topics),
 		func(name string) string { return p.wanted.Topics[name].Config[keyDeadLetter] })
 	for _, name := range topics {
@@ -153,7 +185,15 @@ func (p *planner) plan(actual *state) *Plan {
 	if p.standby {
 		p.notes = append(p.notes, "this cluster is a standby, so creating topics is left to its mirror, along with their groups, schedules and copied settings")
 	}
-	return &Plan{p.changes, p.problems, p.notes}
+	for i := range p.changes {
+		c := &p.changes[i]
+		for _, text := range p.Caller.lacks(c.needs...) {
+			p.denials.add(c.at, "%s", text)
+			c.validate = nil // the broker would repeat it
+		}
+	}
+	return &Plan{Changes: p.changes, Unresolved: p.unresolved, Problems: p.problems, Denials: p.denials,
+		Warnings: p.warnings, Notes: p.notes}
 }
 
 // leftToMirror reports whether a topic is a mirror, or will be one.

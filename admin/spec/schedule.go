@@ -120,6 +120,7 @@ func (p *planner) planSchedules(topic string) {
 		if _, wanted := t.Schedules[name]; !wanted && p.Prune {
 			delete(after, name)
 			p.add(Change{Kind: KindTopic, Name: topic, Text: "delete schedule " + name, at: t.path,
+				needs: []need{onTopic(topic, proto.RightManage)},
 				send: func(ctx context.Context, a *pulsemq.Admin) error {
 					_, err := a.DeleteSchedule(ctx, topic, name)
 					return err
@@ -131,6 +132,10 @@ func (p *planner) planSchedules(topic string) {
 		s := t.Schedules[name].parse(topic, name, at, &p.problems)
 		after[name] = s
 		old, exists := stored[name]
+		if exists && !p.leftToMirror(topic) &&
+			!p.mayCompare(KindTopic, topic, "the message of schedule "+name, at, onTopic(topic, proto.RightConsume)) {
+			old.Message = s.Message // the times can still be compared
+		}
 		if exists && reflect.DeepEqual(scheduleOf(s), scheduleOf(old)) {
 			continue
 		}
@@ -144,8 +149,9 @@ func (p *planner) planSchedules(topic string) {
 		if exists {
 			verb = "replace"
 		}
-		p.add(Change{Kind: KindTopic, Name: topic, at: at,
-			Text: fmt.Sprintf("%s schedule %s: %s in %s", verb, name, s.Cron, cmp.Or(s.TimeZone, "UTC")),
+		p.add(Change{Kind: KindTopic, Name: topic, at: at, Cron: s.Cron,
+			needs: []need{onTopic(topic, proto.RightManage), onTopic(topic, proto.RightProduce)},
+			Text:  fmt.Sprintf("%s schedule %s: %s in %s", verb, name, s.Cron, cmp.Or(s.TimeZone, "UTC")),
 			send: func(ctx context.Context, a *pulsemq.Admin) error {
 				_, err := a.SetSchedule(ctx, s)
 				return err

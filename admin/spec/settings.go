@@ -39,6 +39,12 @@ func (c settingsChange) without(drop func(key string) bool) settingsChange {
 	return settingsChange{set, slices.DeleteFunc(slices.Clone(c.unset), drop)}
 }
 
+// touches reports whether the change sets or unsets a key.
+func (c settingsChange) touches(key string) bool {
+	_, set := c.set[key]
+	return set || slices.Contains(c.unset, key)
+}
+
 // describe lists each setting with the override that it replaces.
 func (c settingsChange) describe(own map[string]string) (parts []string) {
 	for _, key := range sortedKeys(c.set) {
@@ -113,7 +119,7 @@ func (p *planner) configAfter(name string) core.TopicConfig {
 func (p *planner) remains(name string) bool {
 	_, wanted := p.wanted.Topics[name]
 	t, exists := p.actual.topics[name]
-	return wanted || exists && (!p.prunesTopics || t.isMirror())
+	return wanted || exists && (!p.prunesTopics || t.isMirror() || p.Ignore.Topics.Match(name))
 }
 
 // checkReference reports whether a topic that the file refers to will exist.

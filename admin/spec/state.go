@@ -23,8 +23,7 @@ type Target struct {
 type state struct {
 	topics map[string]topicState
 	groups map[string]groupState
-	// defaults has the default of each topic setting that some topic doesn't override. The broker has no
-	// other way to report them.
+	// defaults has the default of each topic setting that some topic doesn't override, or that readDefaults found.
 	defaults map[string]string
 }
 
@@ -42,6 +41,7 @@ func (t topicState) isMirror() bool { return t.effective[proto.TopicConfigMirror
 
 type groupState struct {
 	consumer bool // the name belongs to a consumer group
+	started  bool // it has more than settings, even if the caller sees none of its topics
 	topics   []string
 	own      map[string]string // the group's overrides, except for operationalKeys
 }
@@ -53,6 +53,7 @@ var operationalKeys = []string{"paused", "filter.backlog"}
 // scope selects the topics whose schedules are read, and the groups. Those need more permissions and requests.
 type scope struct {
 	schedules, group func(name string) bool
+	messages         func(topic string) bool // the schedules include their messages
 }
 
 func within[R any](ctx context.Context, t Target, request func(context.Context) (R, error)) (R, error) {
@@ -77,7 +78,7 @@ func (t Target) readTopics(ctx context.Context, s *state, only scope) error {
 	listed = slices.DeleteFunc(listed, func(topic pulsemq.Topic) bool { return core.TopicReserved(topic.Name) })
 	topics, errs := operate.InParallel(listed, func(topic pulsemq.Topic) (topicState, error) {
 		return within(ctx, t, func(ctx context.Context) (topicState, error) {
-			return readTopic(ctx, t.Admin, topic.Name, only.schedules(topic.Name))
+			return readTopic(ctx, t.Admin, topic.Name, only)
 		})
 	})
 	for i, topic := range topics {
@@ -98,7 +99,7 @@ func (t Target) readTopics(ctx context.Context, s *state, only scope) error {
 	return nil
 }
 
-func readTopic(ctx context.Context, a *pulsemq.Admin, name string, withSchedules bool) (topicState, error) {
+func readTopic(ctx context.Context, a *pulsemq.Admin, name string, only scope) (topicState, error) {
 	d, err := a.DescribeTopic(ctx, name)
 	if err != nil {
 		return topicState{}, err
@@ -115,10 +116,14 @@ func readTopic(ctx context.Context, a *pulsemq.Admin, name string, withSchedules
 			t.own[c.Key] = c.Value
 		}
 	}
-	if !withSchedules {
+	if !only.schedules(name) {
 		return t, nil
 	}
-	scheduled, err := a.DescribeScheduled(ctx, name, 1, nil) // a limit of 0 would omit the schedules' messages
+	limit := 0 // which omits the schedules' messages
+	if only.messages(name) {
+		limit = 1
+	}
+	scheduled, err := a.DescribeScheduled(ctx, name, limit, nil)
 	for _, s := range scheduled.Schedules {
 		t.schedules[s.Name] = s
 	}
@@ -173,6 +178,7 @@ func readGroup(ctx context.Context, a *pulsemq.Admin, name string, kind pulsemq.
 	if err != nil && !errors.Is(err, pulsemq.ErrUnknownGroup) {
 		return g, err
 	}
+	g.started = err == nil
 	for _, p := range partitions {
 		if p.Topic != "" && !core.TopicReserved(p.Topic) && !slices.Contains(g.topics, p.Topic) {
 			g.topics = append(g.topics, p.Topic)

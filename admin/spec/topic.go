@@ -8,6 +8,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/words"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -34,6 +35,7 @@ func (p *planner) planTopic(name string) {
 	case p.Standby && actual.promoted:
 		p.problems.add(t.path, "topic %s has been promoted, so this cluster is no longer a standby: remove --standby", name)
 	case p.leftToMirror(name) && !actual.isMirror():
+	case !p.mayCompare(KindTopic, name, "the topic", t.path, onTopic(name, proto.RightSee), onTopic(name, access.DescribeConfigs).unlessDenied()):
 	case exists:
 		p.alterTopic(name, settings)
 		p.changeReplicas(name)
@@ -59,7 +61,8 @@ func (p *planner) createTopic(name string, settings map[string]string) {
 		text += fmt.Sprintf(", replication factor %d", *t.Replicas)
 	}
 	p.add(Change{Kind: KindTopic, Name: name, Text: strings.Join(append([]string{text}, change.describe(nil)...), ", "),
-		at: t.path, validate: create(p.validatable(change), true), send: create(change, false)})
+		needs: append(p.topicDeadLetterNeeds(name, change), onTopic(name, access.Create)),
+		at:    t.path, validate: create(p.validatable(change), true), send: create(change, false)})
 	p.changing[name] = true
 }
 
@@ -67,6 +70,7 @@ func (p *planner) alterTopic(name string, settings map[string]string) {
 	t, actual := p.wanted.Topics[name], p.actual.topics[name]
 	change := compareSettings(settings, actual.own, core.TopicKeyNames())
 	change.unset = slices.DeleteFunc(change.unset, func(key string) bool { return p.setAutomatically(name, key) })
+	change.unset = p.leaveUnknownDefaults(name, change.unset)
 	if actual.isMirror() {
 		change = change.without(p.Mirrored)
 	}
@@ -93,7 +97,14 @@ func (p *planner) alterTopic(name string, settings map[string]string) {
 			return err
 		}
 	}
-	p.add(Change{Kind: KindTopic, Name: name, Text: strings.Join(parts, ", "), Loss: loss,
+	needs := p.topicDeadLetterNeeds(name, change)
+	if partitions != 0 {
+		needs = append(needs, onTopic(name, access.Alter))
+	}
+	if len(change.set)+len(change.unset) > 0 {
+		needs = append(needs, onTopic(name, access.AlterConfigs))
+	}
+	p.add(Change{Kind: KindTopic, Name: name, Text: strings.Join(parts, ", "), Loss: loss, needs: needs,
 		at: t.path, validate: alter(p.validatable(change), true), send: alter(change, false)})
 	p.changing[name] = true
 }
@@ -106,7 +117,26 @@ func (p *planner) setAutomatically(name, key string) bool {
 		return true
 	}
 	value, known := p.actual.defaultOf(key)
-	return actual.promoted && p.Mirrored(key) && (!known || value == actual.own[key])
+	return actual.promoted && p.Mirrored(key) && known && value == actual.own[key]
+}
+
+// leaveUnknownDefaults reports the overrides of a promoted topic that may be either drift or a copied default.
+// It returns the other keys.
+func (p *planner) leaveUnknownDefaults(name string, keys []string) (others []string) {
+	actual := p.actual.topics[name]
+	var unknown []string
+	for _, key := range keys {
+		if _, known := p.actual.defaultOf(key); actual.promoted && p.Mirrored(key) && !known {
+			unknown = append(unknown, key+"="+actual.own[key])
+		} else {
+			others = append(others, key)
+		}
+	}
+	if len(unknown) > 0 {
+		p.leave(KindTopic, name, p.wanted.Topics[name].path,
+			"keeps %s, which may not be the default; reading the broker's defaults needs the operate permission", strings.Join(unknown, ", "))
+	}
+	return others
 }
 
 // grows reports whether the plan adds partitions to an existing topic. A mirror follows its source instead.
@@ -136,7 +166,8 @@ func (p *planner) changeReplicas(name string) {
 	}
 	change := pulsemq.SetReplicas(name, *t.Replicas)
 	c := Change{Kind: KindTopic, Name: name, at: t.path.to("replicas"),
-		Text: fmt.Sprintf("change the replication factor from %d to %d", has, *t.Replicas),
+		needs: []need{{resource: proto.ResourceCluster, permission: proto.RightManage}},
+		Text:  fmt.Sprintf("change the replication factor from %d to %d", has, *t.Replicas),
 		validate: func(ctx context.Context, a *pulsemq.Admin) error {
 			_, err := a.PlanCluster(ctx, change)
 			return err

@@ -1,18 +1,20 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	"github.com/pulsemq/pulsemq/admin/spec"
+	"github.com/pulsemq/pulsemq/admin/spec/yamlfile"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -20,7 +22,7 @@ import (
 // declaration is a principal's entry in an access file, keyed by name. It contains no secrets, so
 // the file can be kept in Git.
 type declaration struct {
-	Disabled bool      `yaml:"disabled,omitempty" json:"disabled,omitempty"`
+	Disabled *bool     `yaml:"disabled,omitempty" json:"disabled,omitempty"`
 	Roles    []string  `yaml:"roles,omitempty,flow" json:"roles,omitempty"`
 	Grants   []string  `yaml:"grants,omitempty" json:"grants,omitempty"`
 	Quota    quotaText `yaml:"quota,omitempty,flow" json:"quota,omitzero"`
@@ -28,6 +30,8 @@ type declaration struct {
 	// ACLs are listed under their own spelling of the principal, such as User:shop.
 	ACLs []operate.ACLRule `yaml:"acls,omitempty" json:"acls,omitempty"`
 }
+
+func (d declaration) disabled() bool { return d.Disabled != nil && *d.Disabled }
 
 func (d declaration) addTo(f *spec.Access, name string) (err error) {
 	if d.ACLs != nil {
@@ -38,7 +42,7 @@ func (d declaration) addTo(f *spec.Access, name string) (err error) {
 				return fmt.Errorf("ACL %d: %w", i+1, err)
 			}
 		}
-		onlyACLs := !d.Disabled && len(d.Roles)+len(d.Grants) == 0 && d.Quota == quotaText{}
+		onlyACLs := !d.disabled() && len(d.Roles)+len(d.Grants) == 0 && d.Quota == quotaText{}
 		if onlyACLs && access.NameProblem(name) != "" {
 			return nil
 		}
@@ -48,7 +52,10 @@ func (d declaration) addTo(f *spec.Access, name string) (err error) {
 }
 
 func declare(e *access.Entry) declaration {
-	d := declaration{Disabled: e.Disabled, Quota: quotaTextOf(e.Quota)}
+	d := declaration{Quota: quotaTextOf(e.Quota)}
+	if e.Disabled {
+		d.Disabled = new(true)
+	}
 	for _, role := range e.Roles {
 		d.Roles = append(d.Roles, role[len(access.Role):])
 	}
@@ -79,7 +86,7 @@ func (d declaration) entry(name string) (e *access.Entry, err error) {
 	if problem := access.NameProblem(name); problem != "" {
 		return nil, errors.New(problem)
 	}
-	e = &access.Entry{Name: name, Disabled: d.Disabled}
+	e = &access.Entry{Name: name, Disabled: d.disabled()}
 	for _, role := range d.Roles {
 		e.Roles = append(e.Roles, principalOf(access.Role, role))
 	}
@@ -108,9 +115,11 @@ func newAccessExport(s *session) *cobra.Command {
 			if s.output == outputJSON {
 				return printJSON(s, all)
 			}
-			out := yaml.NewEncoder(s.out)
-			out.SetIndent(2)
-			return errors.Join(out.Encode(all), out.Close())
+			var document yaml.Node
+			if err := document.Encode(all); err != nil {
+				return err
+			}
+			return yamlfile.Write(s.out, &document)
 		},
 	}
 }
@@ -129,24 +138,22 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("%s: %w", file, err)
 			}
-			p, err := s.wholePolicy(cmd.Context())
+			p, err := s.planAccessFile(cmd.Context(), all, wanted, options)
 			if err != nil {
 				return err
 			}
-			changes := wanted.Changes(p, options)
-			if err := checkDeclaredRoleLimits(all, p, changes); err != nil {
-				return fmt.Errorf("%s: %w", file, err)
-			}
-			s.warnOfUnmatchedACLs(changes)
-			var lockouts []string
-			if !options.Enable {
-				lockouts = wanted.Lockouts(p, options.Prune)
-			}
-			s.warnOfLockouts(lockouts)
 			if verb == "apply" {
-				return s.alterAccess(cmd.Context(), changes...)
+				p.problems = append(p.problems, p.refusals...)
 			}
-			if err := s.printChanges(changes); err != nil || len(changes)+len(lockouts) == 0 {
+			if len(p.problems) > 0 {
+				return fmt.Errorf("%s: %s", strings.Join(append([]string{file}, p.problems[0].Path[1:]...), ": "), p.problems[0].Text)
+			}
+			s.warn(&clusterFile{name: file}, slices.Concat(p.warnings, p.refusals))
+			s.warnOfUnresolved(p.unresolved)
+			if verb == "apply" {
+				return s.alterAccess(cmd.Context(), p.changes...)
+			}
+			if err := s.printChanges(p.changes); err != nil || len(p.changes)+len(p.unresolved) == 0 {
 				return err
 			}
 			return fmt.Errorf("the cluster differs from %s", file)
@@ -162,46 +169,39 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 	return cmd
 }
 
-// checkDeclaredRoleLimits runs checkRoleLimits against the policy that the changes lead to. If the changes
-// are invalid, it leaves the error to the broker.
-func checkDeclaredRoleLimits(all map[string]declaration, actual *access.Policy, changes []proto.AccessChange) error {
-	after := (&accessPlan{changes: changes}).rehearse(actual)
+// planAccessFile compares an access file with the cluster.
+func (s *session) planAccessFile(ctx context.Context, all map[string]declaration, wanted *spec.Access,
+	o spec.AccessOptions) (p accessPlan, _ error) {
+	reported, actual, err := s.describeAccess(ctx)
+	if err != nil {
+		return p, err
+	} else if !reported.Complete {
+		return p, lacksSecure(reported)
+	}
+	caller, err := spec.CallerOf(reported)
+	if err != nil {
+		return p, err
+	}
+	p.compare(all, wanted, actual, o)
+	after := p.rehearse(actual, &caller)
 	if after == nil {
-		return nil
+		return p, nil
+	}
+	if !caller.UsesAdminSocket() {
+		p.checkAdministrator(actual, after, &caller)
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if err := checkRoleLimits(all[name].Quota, roleLimitsFor(after, name)); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
+		p.addProblem(checkRoleLimits(all[name].Quota, roleLimitsFor(after, name)), name)
 	}
-	return nil
-}
-
-func (s *session) warnOfUnmatchedACLs(changes []proto.AccessChange) {
-	for _, c := range changes {
-		if c.Op != proto.AccessOpAddACL {
-			continue
-		}
-		if err := operate.CheckACLMatches(*c.ACL); err != nil { // an export can contain such an ACL
-			fmt.Fprintf(s.err, "warning: %v\n", err)
-		}
-	}
-}
-
-func (s *session) warnOfLockouts(names []string) {
-	for _, name := range names {
-		fmt.Fprintf(s.err, "warning: %s stays disabled; list it with disabled: true, or lift the lockout with --%s\n",
-			printable(name), enableFlag)
-	}
+	return p, nil
 }
 
 func readDeclarations(path string) (map[string]declaration, *spec.Access, error) {
-	file, err := os.Open(path)
+	data, err := readYAMLFile(path)
 	if err != nil {
 		return nil, nil, err
 	}
-	defer file.Close()
-	in := yaml.NewDecoder(file)
+	in := yaml.NewDecoder(strings.NewReader(yamlfile.Text(data)))
 	in.KnownFields(true)
 	var all map[string]declaration
 	if err := in.Decode(&all); err != nil && err != io.EOF {

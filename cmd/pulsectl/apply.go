@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -28,7 +29,7 @@ func (f *applyFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVarP(&f.file, "file", "f", "", "YAML `file` in the format that export prints, or - for standard input")
 	_ = cmd.MarkFlagRequired("file")
-	flags.BoolVar(&f.prune, "prune", false, "remove the topics, schedules, group settings, principals and ACLs that the file's sections don't list")
+	flags.BoolVar(&f.prune, "prune", false, "remove the topics, schedules, group settings, principals and ACLs that the file's sections don't list or ignore")
 	flags.BoolVar(&f.standby, "standby", false, "leave topics, groups and schedules to a mirror")
 	flags.BoolVar(&f.allowLoss, allowLossFlag, false, "allow changes that can lose messages or jobs, such as a shorter retention")
 	flags.BoolVar(&f.enable, enableFlag, false, enableUsage)
@@ -58,7 +59,8 @@ func newApply(s *session) *cobra.Command {
 that the file leaves out of a topic or group returns to its default.
 
 If a change can lose messages or jobs, nothing is changed without --` + allowLossFlag + `.
-A disabled principal stays disabled without --` + enableFlag + `.
+Nothing is changed if you lack a permission, either. A deny stays without --prune, and a
+disabled principal stays disabled without --` + enableFlag + `.
 
 The file has no passwords. Give each new user one with pulsectl user rotate.`,
 		Example: `  pulsectl apply -f cluster.yaml
@@ -88,6 +90,7 @@ func (s *session) withPlan(cmd *cobra.Command, run func(context.Context, *filePl
 		for _, note := range plan.Notes {
 			fmt.Fprintln(s.err, "note:", note)
 		}
+		s.warn(file, plan.warnings())
 		return run(cmd.Context(), plan, &flags)
 	}
 	return cmd
@@ -95,29 +98,47 @@ func (s *session) withPlan(cmd *cobra.Command, run func(context.Context, *filePl
 
 func (s *session) planFile(ctx context.Context, a *pulsemq.Admin, file *clusterFile, flags *applyFlags) (_ *filePlan, err error) {
 	p := &filePlan{file: file, target: spec.Target{Admin: a, Timeout: s.timeout}, Plan: new(spec.Plan)}
+	reported, policy, err := s.describeAccess(ctx)
+	if err != nil {
+		return nil, err
+	}
+	caller, err := spec.CallerOf(reported)
+	if err != nil {
+		return nil, err
+	}
 	if file.Topics != nil || file.Queues != nil || file.Groups != nil {
-		p.Plan, err = p.target.Plan(ctx, file.Cluster,
-			spec.Options{Prune: flags.prune, Standby: flags.standby, Mirrored: mirror.CopiesSetting})
+		p.Plan, err = p.target.Plan(ctx, file.Cluster, spec.Options{Prune: flags.prune, Ignore: file.Ignore,
+			Standby: flags.standby, Mirrored: mirror.CopiesSetting, Caller: caller})
 		if err != nil {
 			return nil, err
 		}
 	}
-	if file.Access != nil {
-		policy, err := s.wholePolicy(ctx)
-		if err != nil {
-			return nil, err
-		}
-		p.access = planFileAccess(file.Access, policy, spec.AccessOptions{Prune: flags.prune, Enable: flags.enable})
+	switch {
+	case file.Access == nil:
+	case reported.Complete:
+		p.access = planFileAccess(file.Access, policy, &caller,
+			spec.AccessOptions{Prune: flags.prune, Ignore: file.Ignore.Principals, Enable: flags.enable})
+	default:
+		p.access.declared(file.Access, func(string) bool { return true })
+		p.access.leave("access", "not compared, because "+reported.Caller+" lacks the secure permission on the cluster")
+		p.Denials = append(p.Denials, spec.Problem{Path: []string{"access"}, Text: lacksSecure(reported).Error()})
 	}
 	return p, s.reportProblems(file, append(p.Problems, p.access.problems...))
 }
 
-func (s *session) diff(_ context.Context, p *filePlan, _ *applyFlags) error {
-	changes := append(p.Changes, describeAccessChanges(p.access.changes)...)
-	for _, name := range p.access.lockouts {
-		changes = append(changes, spec.Change{Kind: spec.KindPrincipal, Name: name,
-			Text: "stays disabled, although the file doesn't disable it (see --" + enableFlag + ")"})
+func (p *filePlan) warnings() []spec.Problem {
+	warnings := slices.Concat(p.Warnings, p.access.warnings)
+	for _, c := range p.Changes {
+		if caveat := cronCaveat(c.Cron); caveat != "" {
+			warnings = append(warnings, spec.Problem{Path: c.Path(), Text: caveat})
+		}
 	}
+	return warnings
+}
+
+func (s *session) diff(_ context.Context, p *filePlan, _ *applyFlags) error {
+	s.warn(p.file, slices.Concat(p.Denials, p.access.refusals))
+	changes := slices.Concat(p.Changes, describeAccessChanges(p.access.changes), p.Unresolved, p.access.unresolved)
 	if err := s.printPlanned(changes...); err != nil || len(changes) == 0 {
 		return err
 	}
@@ -126,14 +147,14 @@ func (s *session) diff(_ context.Context, p *filePlan, _ *applyFlags) error {
 
 // apply changes access last, because that can end the caller's own permissions.
 func (s *session) apply(ctx context.Context, p *filePlan, flags *applyFlags) error {
-	var losses []spec.Problem
+	refusals := slices.Concat(p.Denials, p.access.refusals)
 	for _, c := range p.Changes {
 		if c.Loss != "" && !flags.allowLoss {
-			losses = append(losses, spec.Problem{Path: c.Path(),
+			refusals = append(refusals, spec.Problem{Path: c.Path(),
 				Text: fmt.Sprintf("%s %s can lose data: %s; to allow that, add --%s", c.Kind, c.Name, c.Loss, allowLossFlag)})
 		}
 	}
-	if err := s.reportProblems(p.file, losses); err != nil {
+	if err := s.reportProblems(p.file, refusals); err != nil {
 		return err
 	}
 	for _, c := range p.Changes {
@@ -145,7 +166,21 @@ func (s *session) apply(ctx context.Context, p *filePlan, flags *applyFlags) err
 			return err
 		}
 	}
+	s.warnOfUnresolved(slices.Concat(p.Unresolved, p.access.unresolved))
 	return s.applyAccess(ctx, p.target.Admin, &p.access)
+}
+
+func (s *session) warnOfUnresolved(differences []spec.Change) {
+	for _, c := range differences {
+		fmt.Fprintln(s.err, "warning:", printable(subjectOf(c)+" "+c.Text))
+	}
+}
+
+func subjectOf(c spec.Change) string {
+	if c.Kind == spec.KindPrincipal { // a principal's name includes its kind
+		return c.Name
+	}
+	return c.Kind + " " + c.Name
 }
 
 func (s *session) printPlanned(changes ...spec.Change) (err error) {
@@ -153,10 +188,7 @@ func (s *session) printPlanned(changes ...spec.Change) (err error) {
 		return printJSON(s, changes...)
 	}
 	for _, c := range changes {
-		line := c.Name + ": " + c.Text
-		if c.Kind != spec.KindPrincipal { // a principal's name includes its kind
-			line = c.Kind + " " + line
-		}
+		line := subjectOf(c) + ": " + c.Text
 		if c.Loss != "" {
 			line += " [can lose data: " + c.Loss + "]"
 		}

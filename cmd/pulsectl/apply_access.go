@@ -16,35 +16,51 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// accessPlan is the difference between a policy and the access section of a file.
+// accessPlan is the difference between a policy and an access file, or the access section of a cluster file.
 type accessPlan struct {
-	changes  []proto.AccessChange
-	lockouts []string // see spec.Access.Lockouts
-	problems []spec.Problem
+	changes    []proto.AccessChange
+	unresolved []spec.Change  // the differences that the changes leave
+	problems   []spec.Problem // mistakes in the file
+	refusals   []spec.Problem // reasons why the file can be compared, but not applied with these flags
+	warnings   []spec.Problem
+}
+
+func accessProblem(text string, keys ...string) spec.Problem {
+	return spec.Problem{Path: append([]string{"access"}, keys...), Text: text}
 }
 
 func (p *accessPlan) addProblem(err error, keys ...string) {
 	if err != nil {
-		p.problems = append(p.problems, spec.Problem{Path: append([]string{"access"}, keys...), Text: err.Error()})
+		p.problems = append(p.problems, accessProblem(err.Error(), keys...))
 	}
 }
 
-func planFileAccess(all map[string]declaration, actual *access.Policy, o spec.AccessOptions) (p accessPlan) {
+func (p *accessPlan) leave(name, text string) {
+	p.unresolved = append(p.unresolved, spec.Change{Kind: spec.KindPrincipal, Name: name, Text: text, Unresolved: true})
+}
+
+// declared checks a file's principals, and returns them. roleRemains judges the roles that the file doesn't list.
+func (p *accessPlan) declared(all map[string]declaration, roleRemains func(role string) bool) *spec.Access {
 	wanted := newWantedAccess()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		before := len(p.problems)
-		p.checkLists(all, name, actual, o.Prune)
+		p.checkLists(all, name, roleRemains)
 		if err := addDeclaration(wanted, all, name); len(p.problems) == before {
 			p.addProblem(err, name)
 		}
 	}
+	return wanted
+}
+
+func planFileAccess(all map[string]declaration, actual *access.Policy, caller *spec.Caller, o spec.AccessOptions) (p accessPlan) {
+	prunes := o.Prunes(actual)
+	wanted := p.declared(all, func(role string) bool { return actual.Entry(role) != nil && !prunes(role) })
 	if len(p.problems) > 0 {
 		return p
 	}
-	if p.changes = wanted.Changes(actual, o); !o.Enable {
-		p.lockouts = wanted.Lockouts(actual, o.Prune)
-	}
-	if after := p.rehearse(actual); after != nil {
+	p.compare(all, wanted, actual, o)
+	if after := p.rehearse(actual, caller); after != nil {
+		p.checkAdministrator(actual, after, caller)
 		for name, d := range all {
 			p.addProblem(cmp.Or(checkRoleLimits(d.Quota, roleLimitsFor(after, name)),
 				d.Quota.checkUnlimited(defaultsFor(after, name))), name, "quota")
@@ -53,12 +69,55 @@ func planFileAccess(all map[string]declaration, actual *access.Policy, o spec.Ac
 	return p
 }
 
+// compare finds the changes, and the restrictions that stay because the options don't end them.
+func (p *accessPlan) compare(all map[string]declaration, wanted *spec.Access, actual *access.Policy, o spec.AccessOptions) {
+	p.changes = wanted.Changes(actual, o)
+	p.checkNewACLs(wanted, actual)
+	for _, name := range wanted.Lockouts(actual, o) {
+		p.leave(name, "stays disabled, although the file doesn't disable it (see --"+enableFlag+")")
+		if all[name].Disabled != nil {
+			p.refusals = append(p.refusals, accessProblem(
+				name+" is disabled, and the file has disabled: false; to enable it, add --"+enableFlag, name, "disabled"))
+		}
+	}
+	remedy := "add --prune"
+	if !wanted.AllDenies {
+		remedy = "use --prune with a file that has an acls key, such as acls: []"
+	}
+	for _, acl := range wanted.KeptDenies(actual, o) {
+		p.leave(acl.Principal, fmt.Sprintf("keeps the ACL %q, which the file doesn't list; to remove it, %s", access.ACLText(&acl), remedy))
+	}
+	for _, k := range wanted.KeptRoles(actual, o) {
+		p.leave(k.Principal, "keeps "+k.Role+", because that role has a deny; to remove it, add --prune")
+		if k.Allows {
+			p.refusals = append(p.refusals, accessProblem(fmt.Sprintf(
+				"taking %s from %s would end a deny, and keeping it would leave its permissions: add --prune, or use pulsectl revoke",
+				k.Role, k.Principal), k.Principal, "roles"))
+		}
+	}
+}
+
+// checkNewACLs rejects a new deny that matches nothing. Such an allow is harmless, and an export can contain one.
+func (p *accessPlan) checkNewACLs(wanted *spec.Access, actual *access.Policy) {
+	for _, name := range slices.Sorted(maps.Keys(wanted.ACLs)) {
+		for i, acl := range wanted.ACLs[name] {
+			switch err := operate.CheckACLMatches(acl); {
+			case err == nil || actual.HasACL(acl):
+			case acl.Deny:
+				p.addProblem(err, name, "acls", strconv.Itoa(i+1))
+			default:
+				p.warnings = append(p.warnings, accessProblem(err.Error(), name, "acls", strconv.Itoa(i+1)))
+			}
+		}
+	}
+}
+
 // checkLists checks each of a principal's roles, grants and ACLs, so that an error has the item's line.
-func (p *accessPlan) checkLists(all map[string]declaration, name string, actual *access.Policy, prune bool) {
+func (p *accessPlan) checkLists(all map[string]declaration, name string, roleRemains func(role string) bool) {
 	d := all[name]
 	for i, role := range d.Roles {
 		role = principalOf(access.Role, role)
-		if _, listed := all[role]; !listed && !access.BuiltIn(role) && (prune || actual.Entry(role) == nil) {
+		if _, listed := all[role]; !listed && !access.BuiltIn(role) && !roleRemains(role) {
 			p.addProblem(fmt.Errorf("%s is not in the file: correct the name, or add the role", role), name, "roles", strconv.Itoa(i+1))
 		}
 	}
@@ -76,12 +135,17 @@ func (p *accessPlan) checkLists(all map[string]declaration, name string, actual 
 
 // rehearse applies the changes to a copy of the policy, because the broker has no dry run for them.
 // It returns nil if a change is rejected.
-func (p *accessPlan) rehearse(actual *access.Policy) *access.Policy {
+func (p *accessPlan) rehearse(actual *access.Policy, caller *spec.Caller) *access.Policy {
 	if len(p.changes) == 0 {
 		return actual
 	}
 	policy := afterFirstUser(actual)
+	mayContinue := func(p *access.Policy) bool { return p.Permissions(&caller.Identity).IsAdmin() }
 	for _, some := range pulsemq.SplitAccessChanges(p.changes) {
+		if mayContinue(actual) && !mayContinue(policy) {
+			p.refusals = append(p.refusals, accessProblem("the changes need several requests, and "+caller.Name+
+				" would lose the secure permission before the last one: apply the file as an administrator that it keeps"))
+		}
 		next, err := policy.Apply(&access.Alteration{Changes: some})
 		if err != nil {
 			p.addProblem(err, rejectedPrincipal(policy, some))
@@ -89,10 +153,19 @@ func (p *accessPlan) rehearse(actual *access.Policy) *access.Policy {
 		}
 		policy = next
 	}
-	if hasUsers(policy) && !hasUsers(actual) && !policy.HasAdministrator() || actual.Manageable() && !policy.Manageable() {
-		p.addProblem(errors.New("the cluster would have no administrator: give a principal roles: [admin]"))
-	}
 	return policy
+}
+
+// checkAdministrator rejects a lockout before anything is changed. Only the broker knows whether it accepts
+// certificates and tokens. A caller on the admin socket can still set an administrator's password afterward.
+func (p *accessPlan) checkAdministrator(before, after *access.Policy, caller *spec.Caller) {
+	switch {
+	case hasUsers(after) && !hasUsers(before) && !after.HasAdministrator(),
+		len(spec.Administrators(before)) > 0 && len(spec.Administrators(after)) == 0:
+		p.addProblem(errors.New("the cluster would have no administrator: give a principal roles: [admin]"))
+	case before.Manageable(access.AnySignIn) && !after.Manageable(access.AnySignIn) && !caller.UsesAdminSocket():
+		p.addProblem(errors.New("the cluster would have no administrator who can sign in: keep the current one in the file until the new one has a password"))
+	}
 }
 
 func hasUsers(p *access.Policy) bool {
@@ -136,7 +209,6 @@ func describeAccessChanges(changes []proto.AccessChange) (described []spec.Chang
 }
 
 func (s *session) applyAccess(ctx context.Context, a *pulsemq.Admin, p *accessPlan) error {
-	s.warnOfUnmatchedACLs(p.changes)
 	for _, some := range pulsemq.SplitAccessChanges(p.changes) {
 		request, cancel := context.WithTimeout(ctx, s.timeout)
 		err := a.AlterAccess(request, some...)
@@ -152,6 +224,5 @@ func (s *session) applyAccess(ctx context.Context, a *pulsemq.Admin, p *accessPl
 			fmt.Fprintf(s.err, "note: %s has no password yet; to set one, run pulsectl user rotate %s\n", name, name[len(access.User):])
 		}
 	}
-	s.warnOfLockouts(p.lockouts)
 	return nil
 }

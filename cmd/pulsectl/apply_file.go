@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 type clusterFile struct {
 	spec.Cluster
 	Access map[string]declaration `json:"access,omitempty"`
+	Ignore spec.Ignore            `json:"ignore,omitzero"`
 
 	name  string
 	lines yamlfile.Lines
@@ -25,17 +25,29 @@ type clusterFile struct {
 
 func (s *session) readClusterFile(name string) (*clusterFile, error) {
 	f := &clusterFile{name: name}
-	read := func() ([]byte, error) { return os.ReadFile(name) }
+	read := readYAMLFile
 	if name == "-" {
-		f.name, read = "stdin", func() ([]byte, error) { return io.ReadAll(s.in) }
+		f.name, read = "stdin", func(string) ([]byte, error) { return yamlfile.Read(s.in) }
 	}
-	data, err := read()
+	data, err := read(name)
 	if err != nil {
 		return nil, err
 	}
 	var errs []yamlfile.Error
 	f.lines, errs = yamlfile.Decode(data, f)
-	return f, s.reportErrors(f, errs)
+	if len(errs) > 0 {
+		return nil, s.reportErrors(f, errs)
+	}
+	return f, s.reportProblems(f, f.Ignore.Problems())
+}
+
+func readYAMLFile(name string) ([]byte, error) {
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return yamlfile.Read(file)
 }
 
 // position names a line as compilers do, so that editors and CI systems can link to it.
@@ -52,6 +64,17 @@ func (s *session) reportProblems(f *clusterFile, problems []spec.Problem) error 
 		errs = append(errs, yamlfile.Error{Line: f.lines.Of(p.Path...), Text: p.Text})
 	}
 	return s.reportErrors(f, errs)
+}
+
+// warn prints each distinct warning with its line.
+func (s *session) warn(f *clusterFile, warnings []spec.Problem) {
+	printed := map[string]bool{}
+	for _, w := range warnings {
+		if line := f.position(f.lines.Of(w.Path...)) + ": " + printable(w.Text); !printed[line] {
+			printed[line] = true
+			fmt.Fprintln(s.err, "warning:", line)
+		}
+	}
 }
 
 // reportErrors prints a file's errors by line. It returns nil if there are none.

@@ -63,6 +63,10 @@ func TestOneFileServesAPrimaryAndItsStandby(t *testing.T) {
 	standby.Ctl.Run("mirror promote --execute --quiet-period 0s" + from)
 	expect(standby, "apply --standby", exitFailure, "has been promoted")
 	expect(standby, "diff --prune", exitOK, "")
+	// Every topic now overrides retention.bytes, so only the broker's configuration has its default.
+	standby.Ctl.Run("topic alter orders --config retention.bytes=1MiB")
+	expect(standby, "diff", exitFindings, "unset retention.bytes (was 1MiB)")
+	expect(standby, "apply", exitOK, "unset retention.bytes")
 	if got := standby.Ctl.Run("consume emails -g emails --queue -n 1"); got != "welcome\n" {
 		t.Fatalf("the promoted queue delivered %q, want its one job", got)
 	}

@@ -173,7 +173,7 @@ func (s *session) printPrincipals(entries []*access.Entry) error {
 
 func (l *principalLine) state() string {
 	switch {
-	case l.Disabled:
+	case l.disabled():
 		return "disabled"
 	case access.Kind(l.Name) != access.User:
 		return "-"

@@ -49,12 +49,19 @@ func Decode(data []byte, target any) (Lines, []Error) {
 	}
 	d := decoder{lines: Lines{}, merged: map[*yaml.Node][]entry{}, merging: map[*yaml.Node]bool{}}
 	d.decode(root, reflect.ValueOf(target).Elem(), nil)
+	if d.values > valuesMax {
+		return nil, []Error{{0, fmt.Sprintf("with its aliases expanded, the file has more than %d values: split it into several files", valuesMax)}}
+	}
 	return d.lines, d.errors
 }
+
+// valuesMax limits the values of a file, because aliases multiply them without making it larger.
+const valuesMax = 2_000_000
 
 type decoder struct {
 	lines  Lines
 	errors []Error
+	values int
 
 	merged  map[*yaml.Node][]entry // the results of entries, so that each mapping is read once
 	merging map[*yaml.Node]bool    // the mappings that entries is reading
@@ -79,6 +86,9 @@ func followAlias(n *yaml.Node) *yaml.Node {
 }
 
 func (d *decoder) decode(n *yaml.Node, v reflect.Value, path []string) {
+	if d.values++; d.values > valuesMax {
+		return
+	}
 	n = followAlias(n)
 	collection := v.Kind() == reflect.Struct || v.Kind() == reflect.Map || v.Kind() == reflect.Slice
 	switch tag := n.ShortTag(); {
@@ -105,12 +115,18 @@ func (d *decoder) decode(n *yaml.Node, v reflect.Value, path []string) {
 
 var booleans = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
 
+// ParseBool reads any of YAML's spellings of a boolean.
+func ParseBool(text string) (value, known bool) {
+	value, known = booleans[strings.ToLower(text)]
+	return value, known
+}
+
 func (d *decoder) decodeScalar(n *yaml.Node, v reflect.Value, path []string) {
 	switch v.Kind() {
 	case reflect.String:
 		v.SetString(n.Value)
 	case reflect.Bool:
-		value, known := booleans[strings.ToLower(n.Value)]
+		value, known := ParseBool(n.Value)
 		if v.SetBool(value); !known {
 			d.fail(n, path, "%s must be true or false", core.Quote(n.Value))
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -20,19 +21,36 @@ func Encode(w io.Writer, value any) error {
 		return err
 	}
 	useBlockStyle(&document)
-	out := yaml.NewEncoder(w)
-	out.SetIndent(2)
-	return errors.Join(out.Encode(&document), out.Close())
+	return Write(w, &document)
 }
 
-// useBlockStyle lets the library choose which strings to quote. It keeps the quotes of text with several
-// lines, and of the words that older parsers read as booleans or as a merge.
+// Write writes a document, with quotes around the strings that YAML 1.1 would read as another type.
+func Write(w io.Writer, document *yaml.Node) error {
+	quoteAmbiguous(document)
+	out := yaml.NewEncoder(w)
+	out.SetIndent(2)
+	return errors.Join(out.Encode(document), out.Close())
+}
+
+// useBlockStyle lets the library choose which strings to quote, except for text with several lines.
 func useBlockStyle(n *yaml.Node) {
-	_, boolean := booleans[strings.ToLower(n.Value)]
-	if !boolean && n.Value != "<<" && !strings.Contains(n.Value, "\n") {
+	if !strings.Contains(n.Value, "\n") {
 		n.Style = 0
 	}
 	for _, child := range n.Content {
 		useBlockStyle(child)
+	}
+}
+
+// ambiguous matches YAML 1.1's special keys, short booleans, numbers in base 60 or 16, and timestamps.
+var ambiguous = regexp.MustCompile(`^(=|<<|[yYnN]|[-+]?\d[\d_]*(:[0-5]?\d)+(\.[\d_]*)?|[-+]?0x[\da-fA-F_]+|\d{4}-\d\d?-\d\d?([Tt \t].*)?)$`)
+
+func quoteAmbiguous(n *yaml.Node) {
+	_, boolean := ParseBool(n.Value)
+	if n.Tag == "!!str" && (boolean || ambiguous.MatchString(n.Value)) {
+		n.Style = yaml.DoubleQuotedStyle
+	}
+	for _, child := range n.Content {
+		quoteAmbiguous(child)
 	}
 }

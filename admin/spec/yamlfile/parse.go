@@ -1,14 +1,11 @@
 package yamlfile
 
 import (
-	"bytes"
-	"encoding/binary"
 	"io"
 	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
@@ -16,7 +13,7 @@ import (
 
 // parse returns the root of a file's only document. It ignores empty documents.
 func parse(data []byte) (*yaml.Node, *Error) {
-	lines := strings.Split(textOf(data), "\n")
+	lines := strings.Split(Text(data), "\n")
 	for i, line := range lines {
 		if !utf8.ValidString(line) || strings.ContainsFunc(line, isForbidden) {
 			return nil, &Error{i + 1, "the line has a control character or is not UTF-8; save the file as UTF-8"}
@@ -35,23 +32,6 @@ func parse(data []byte) (*yaml.Node, *Error) {
 }
 
 func isForbidden(r rune) bool { return unicode.IsControl(r) && r != '\t' }
-
-var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
-
-// textOf removes a byte order mark, converts UTF-16 that has one, and ends each line with \n.
-func textOf(data []byte) string {
-	text := string(data)
-	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
-		if bytes.HasPrefix(data, []byte(mark)) && len(data)%2 == 0 {
-			units := make([]uint16, len(data)/2)
-			for i := range units {
-				units[i] = order.Uint16(data[2*i:])
-			}
-			text = string(utf16.Decode(units))
-		}
-	}
-	return lineEnds.Replace(strings.TrimPrefix(text, "\ufeff"))
-}
 
 func parseLines(lines []string) (documents []*yaml.Node, _ error) {
 	for in := yaml.NewDecoder(strings.NewReader(strings.Join(lines, "\n"))); ; {

@@ -57,6 +57,7 @@ func TestSpellingsOfOneFileAreEqual(t *testing.T) {
 		"UTF-16LE":        inUTF16(binary.LittleEndian, "\ufeff"+sample),
 		"UTF-16BE":        inUTF16(binary.BigEndian, "\ufeff"+sample),
 		"empty documents": "---\n# nothing\n---\n" + sample + "---\n",
+		"YAML 1.2":        "# generated\n%YAML 1.2\n---\n" + sample,
 		"tab after colon": strings.ReplaceAll(sample, "count: ", "count:\t"),
 		"leading zero":    strings.ReplaceAll(sample, "10", "010"),
 		"quoted number":   strings.ReplaceAll(sample, "10", `"10"`),
@@ -125,5 +126,31 @@ func TestErrorsHaveTheirLine(t *testing.T) {
 		if len(errs) != 1 || errs[0].Line != c.line || !strings.Contains(errs[0].Text, c.want) {
 			t.Errorf("%q has the errors %v, want %q on line %d", c.text, errs, c.want, c.line)
 		}
+	}
+}
+
+func TestJSONEscapes(t *testing.T) {
+	f := mustDecode(t, `{"items": {"a": {"names": ["\ud83d\uDE00", "\\ud83d\\ude00", "a\/b", "\u00e9"]}}}`)
+	if got, want := f.Items["a"].Names, []string{"😀", `\ud83d\ude00`, "a/b", "é"}; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestTextThatYAML11ReadsAsAnotherTypeIsQuoted(t *testing.T) {
+	for _, text := range []string{"=", "<<", "y", "N", "Off", "1:30", "2001-12-14 21:59:43.10 -5", "0x10000000000000000"} {
+		var out bytes.Buffer
+		if err := Encode(&out, []string{text}); err != nil || out.String() != fmt.Sprintf("- %q\n", text) {
+			t.Errorf("%s was written as %q, want it in quotes: %v", text, &out, err)
+		}
+	}
+}
+
+func TestAliasesCannotMultiplyWithoutLimit(t *testing.T) {
+	text := "[&row [&cell [" + strings.Repeat("x,", 200) + "]" + strings.Repeat(",*cell", 200) + "]" + strings.Repeat(",*row", 200) + "]"
+	var f struct {
+		Cube [][][]string `json:"cube"`
+	}
+	if _, errs := Decode([]byte("cube: "+text), &f); len(errs) != 1 || !strings.Contains(errs[0].Text, "aliases expanded") {
+		t.Errorf("got the errors %v, want one about the aliases", errs)
 	}
 }

@@ -1,0 +1,144 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Caller is the principal that reads and changes a cluster. The broker has no dry run for some changes, so a
+// plan evaluates the caller's permissions itself. The zero value may do everything.
+type Caller struct {
+	access.Identity
+	permissions *access.Permissions
+	anyDenies   bool // the cluster has a deny, as far as the caller can see
+}
+
+// CallerOf returns the caller that a broker has described. A client doesn't know its address as the broker
+// sees it, so the caller gets the allows of every host, and only the denies that apply to all hosts.
+func CallerOf(reported *pulsemq.Access) (Caller, error) {
+	c := Caller{Identity: access.Identity{Name: reported.Caller, Groups: reported.CallerGroups, Subject: reported.CallerSubject}}
+	var acls []access.ACL
+	for _, acl := range reported.ACLs {
+		c.anyDenies = c.anyDenies || acl.Deny
+		if acl.Host == access.Wildcard || !acl.Deny {
+			acl.Host = access.Wildcard
+			acls = append(acls, acl)
+		}
+	}
+	policy, err := PolicyOf(reported.Principals, acls)
+	switch {
+	case err != nil, c.UsesAdminSocket():
+	case c.Name == access.Anonymous:
+		c.permissions = policy.AnonymousPermissions(&c.Identity)
+	default:
+		c.permissions = policy.Permissions(&c.Identity)
+	}
+	return c, err
+}
+
+// UsesAdminSocket reports whether the caller is a local user, to whom no policy applies.
+func (c *Caller) UsesAdminSocket() bool { return access.Kind(c.Name) == "local:" }
+
+// need is a permission that a change or a comparison needs. An empty name stands for all resources of the type.
+type need struct {
+	resource   proto.Resource
+	name       string
+	permission proto.Right
+	notDenied  bool // it is enough that no ACL denies it
+}
+
+func onTopic(name string, permission proto.Right) need {
+	return need{resource: proto.ResourceTopic, name: name, permission: permission}
+}
+
+func onGroup(name string, permission proto.Right) need {
+	return need{resource: proto.ResourceGroup, name: name, permission: permission}
+}
+
+func (n need) unlessDenied() need {
+	n.notDenied = true
+	return n
+}
+
+func (c *Caller) has(n need) bool {
+	switch {
+	case c.permissions == nil:
+		return true
+	case n.notDenied:
+		return !c.permissions.Denies(n.resource, n.name, n.permission)
+	}
+	return c.permissions.On(n.resource, n.name).Has(n.permission)
+}
+
+// lacks describes each of the needs that the caller doesn't have.
+func (c *Caller) lacks(needs ...need) (texts []string) {
+	for _, n := range needs {
+		if c.has(n) {
+			continue
+		}
+		object := fmt.Sprintf("%v %s", n.resource, core.Quote(cmp.Or(n.name, "*")))
+		if n.resource == proto.ResourceCluster {
+			object = "the cluster"
+		}
+		texts = append(texts, fmt.Sprintf("%s lacks the %v permission on %s", c.Name, access.GrantFor(n.resource, n.permission), object))
+	}
+	return texts
+}
+
+// inheritDenies extends the caller's denies to the dead-letter topics, as they will be after the plan.
+func (p *planner) inheritDenies() {
+	if p.Caller.permissions == nil || !p.Caller.anyDenies {
+		return
+	}
+	var routes []access.DeadLetterRoute
+	for _, name := range slices.Concat(sortedKeys(p.actual.topics), sortedKeys(p.wanted.Topics)) {
+		routes = append(routes, access.DeadLetterRoute{From: name, To: p.configAfter(name).Queue.DeadLetterTopic})
+	}
+	for _, g := range p.actual.groups {
+		routes = append(routes, access.DeadLetterRoute{To: g.own[keyDeadLetter]})
+	}
+	for _, g := range p.wanted.Groups {
+		routes = append(routes, access.DeadLetterRoute{To: g.Config[keyDeadLetter]})
+	}
+	routes = slices.DeleteFunc(routes, func(r access.DeadLetterRoute) bool { return r.To == "" || r.To == core.FollowTopic })
+	slices.SortFunc(routes, func(a, b access.DeadLetterRoute) int { return cmp.Compare(a.From, b.From) })
+	p.Caller.permissions = p.Caller.permissions.WithDeadLetters(routes)
+}
+
+// topicDeadLetterNeeds returns what the broker requires to change a topic's dead-letter topic.
+func (p *planner) topicDeadLetterNeeds(topic string, change settingsChange) []need {
+	if !change.touches(keyDeadLetter) {
+		return nil
+	}
+	return append(p.deadLetterTargetNeeds(change.set[keyDeadLetter]), onTopic(topic, proto.RightConsume).unlessDenied())
+}
+
+// groupDeadLetterNeeds is like topicDeadLetterNeeds for a group, whose failed jobs can come from any topic.
+func (p *planner) groupDeadLetterNeeds(group string, change settingsChange) []need {
+	needs := p.deadLetterTargetNeeds(change.set[keyDeadLetter])
+	if readAll := onTopic("", proto.RightConsume); needs != nil && p.Caller.has(onTopic("", proto.RightManage)) {
+		needs = append(needs, readAll.unlessDenied())
+	} else if needs != nil {
+		needs = append(needs, readAll)
+	}
+	if old := p.actual.groups[group].own[keyDeadLetter]; old != "" && change.touches(keyDeadLetter) {
+		needs = append(needs, onTopic(old, proto.RightConsume).unlessDenied())
+	}
+	return needs
+}
+
+func (p *planner) deadLetterTargetNeeds(target string) []need {
+	switch {
+	case target == "":
+		return nil
+	case p.Caller.anyDenies && !p.isDeadLetterTopic(target):
+		return []need{onTopic(target, proto.RightProduce), onTopic(target, access.AlterConfigs)}
+	}
+	return []need{onTopic(target, proto.RightProduce)}
+}
