@@ -18,7 +18,7 @@ func (p *planner) planGroups() {
 		g := p.wanted.Groups[name]
 		settings := p.checkGroup(name)
 		if p.groupLeftToMirror(name) || !p.mayCompare(KindGroup, name, "the group", g.path,
-			onGroup(name, proto.RightSee), onGroup(name, access.DescribeConfigs)) {
+			onGroup(name, proto.RightSee), onGroup(name, access.DescribeConfigs).unlessDenied()) {
 			continue
 		}
 		p.alterGroup(name, g.path, compareSettings(settings, p.actual.groups[name].own, core.QueueGroupKeyNames()))

@@ -146,15 +146,21 @@ func (t Target) send(ctx context.Context, r request) error {
 }
 
 func (p *planner) scope() scope {
-	listsGroups := len(p.wanted.Groups) > 0 // a new group is compared with the other groups of its topics
+	impliesGroups := false
+	for _, g := range p.wanted.Groups {
+		impliesGroups = impliesGroups || g.implied
+	}
 	return scope{
 		schedules: func(name string) bool {
 			t, wanted := p.wanted.Topics[name]
 			return len(t.Schedules) > 0 || wanted && p.Prune
 		},
-		group: func(name string) bool {
+		group: func(name string) bool { // a new group is compared with the other groups of its topics
+			return (len(p.wanted.Groups) > 0 || p.Prune) && p.Caller.has(onGroup(name, access.DescribeConfigs).unlessDenied())
+		},
+		needsGroup: func(name string) bool {
 			_, wanted := p.wanted.Groups[name]
-			return (wanted || listsGroups || p.Prune) && p.Caller.has(onGroup(name, access.DescribeConfigs).unlessDenied())
+			return wanted || impliesGroups || p.Prune
 		},
 		messages: func(topic string) bool { return p.Caller.has(onTopic(topic, proto.RightConsume)) },
 	}

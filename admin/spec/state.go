@@ -53,6 +53,7 @@ var operationalKeys = []string{"paused", "filter.backlog"}
 // scope selects the topics whose schedules are read, and the groups. Those need more permissions and requests.
 type scope struct {
 	schedules, group func(name string) bool
+	needsGroup       func(name string) bool  // otherwise a group that can't be read is left out
 	messages         func(topic string) bool // the schedules include their messages
 }
 
@@ -142,10 +143,11 @@ func (t Target) readGroups(ctx context.Context, s *state, only scope) error {
 		})
 	})
 	for i, name := range names {
-		if errs[i] != nil {
+		if errs[i] == nil {
+			s.groups[name] = groups[i]
+		} else if only.needsGroup(name) {
 			return fmt.Errorf("read group %s: %w", core.Quote(name), errs[i])
 		}
-		s.groups[name] = groups[i]
 	}
 	return nil
 }
