@@ -91,9 +91,12 @@ type groupState struct {
 type groupReply struct {
 	request mail.Request
 	group   *groupState
-	body    any // or another shard's port.Caller, or an *offsetsCall, which then continues and sends its own response
+	body    any // or another shard's port.Caller, or a continuation
 	err     *proto.Error
 }
+
+// continuation is the next step of a request that has waited for the disk. It sends its own response.
+type continuation func()
 
 // Committed sends the response.
 func (a *groupReply) Committed() {
@@ -310,6 +313,14 @@ func (c *Coordinator) reply(r *mail.Request, e *groupState, body any, err *proto
 	c.respond(&groupReply{request: *r, body: body, err: err})
 }
 
+// onceStored stores the group if it has changed, and continues a request once the group's record is durable.
+func (c *Coordinator) onceStored(r *mail.Request, e *groupState, next continuation) {
+	if e.Dirty {
+		c.Changed(e)
+	}
+	c.reply(r, e, next, nil)
+}
+
 // inFlight reports whether the group has an appended record, or a change to its index, that is not yet durable.
 func (c *Coordinator) inFlight(e *groupState) bool {
 	return e.stored > c.partition.Replica.CommittedIndex(core.DurabilitySync) || e.index != nil && len(e.index.unlogged) > 0
@@ -323,8 +334,8 @@ func (c *Coordinator) overloaded() bool {
 func (c *Coordinator) respond(a *groupReply) {
 	if a.err != nil {
 		c.shard().Reject(&a.request, a.err)
-	} else if call, ok := a.body.(*offsetsCall); ok {
-		call.proceed()
+	} else if next, ok := a.body.(continuation); ok {
+		next()
 	} else if rpc, ok := a.body.(port.Caller); ok {
 		c.shard().RespondToRPC(rpc.From, rpc.RequestID, mail.Message{})
 	} else {

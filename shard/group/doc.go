@@ -8,7 +8,7 @@
 //	subscription.go what members read; names.go and packed.go keep each topic name once
 //	deletion.go     deletes a group and its offsets on all shards; leave_topic.go, those in one topic
 //	kafka.go        Kafka requests; classic.go implements client-side assignment
-//	offsets_call.go reads and writes offsets for Kafka clients; offset_index.go covers offline partitions
+//	offsets_call.go lists the procedures that read and write offsets; offset_index.go covers offline partitions
 //
 // A Group does no I/O and reads no clock. Its coordinator passes in the time, stores its record
 // after a change, and responds only when the record is durable.

@@ -7,7 +7,6 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
 // Kafka clients send offsets to the coordinator, which forwards them to the partition leaders
@@ -31,44 +30,21 @@ const (
 func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	command *mail.GroupCommand) (err *proto.Error) {
 	name := command.Kafka.Group
-	call := &offsetsCall{shard: c.shard(), request: *r, group: name, body: b}
-	e := c.ByName[name]
+	if b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll {
+		c.fetchOffsets(r, name, b)
+		return nil
+	}
+	var transaction *transactionalCommit
 	if b.Transaction != nil {
-		if call.transaction, err = c.newTransactionalCommit(call); err != nil {
+		if transaction, err = c.newTransactionalCommit(b.Transaction.ID); err != nil {
 			return err
 		}
-	}
-	if b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll {
-		if e == nil && c.epochFloor >= epochsPerEra {
-			// The coordinator may have lost the group with its log, for example in a restore from the bucket. The
-			// partitions may still have its offsets. This state is not stored, because a fetch creates no group.
-			call.state = &groupState{Group: &Group{Name: name}, coordinator: c}
-			call.proceed()
-			return nil
-		}
-		if e == nil {
-			c.reply(r, nil, b, nil)
-			return nil
-		}
-		call.state = e
-		e.startIndexIfKafka()
-		if call.claimEpochs = e.claimEpochs(b); call.claimEpochs != nil {
-			if e.Dirty {
-				c.Changed(e)
-			}
-			c.reply(r, e, call, nil) // an epoch may be used only once it is durable
-		} else {
-			call.proceed()
-		}
-		return nil
 	}
 	kind := Stream
 	if b.Op == mail.OffsetsSeekQueue || b.Op == mail.OffsetsDeleteQueue {
 		kind = Queue
-		for i := range b.Offsets {
-			b.Offsets[i].LastEpoch = progress.LastEpochOfQueues
-		}
 	}
+	var e *groupState
 	if b.Op == mail.OffsetsCommit && b.Generation < 0 || b.Op == mail.OffsetsSeekQueue {
 		e, err = c.getOrCreate(name, kind)
 	} else {
@@ -87,21 +63,13 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	case kind == Queue && len(e.Members) > 0, kind == Stream && !e.checkDelete(b):
 		return notEmpty(e)
 	}
-	if kind == Stream && b.Transaction == nil && (b.Op != mail.OffsetsCommit || len(e.Members) == 0) {
-		for i := range b.Offsets {
-			// An admin client sends no epoch. A consumer outside any group does, and must keep it.
-			if o := &b.Offsets[i]; o.LastEpoch < 0 {
-				o.LastEpoch = progress.ResetMark
-			}
-		}
-	}
-	call.state = e
 	e.startIndex()
 	e.useTopicsOf(b.Offsets)
-	if call.epoch = e.commitEpoch(); e.Dirty {
-		c.Changed(e)
+	if transaction != nil {
+		transaction.start(e, r, b)
+	} else {
+		e.writeOffsets(r, b)
 	}
-	c.reply(r, e, call, nil)
 	return nil
 }
 

@@ -48,41 +48,59 @@ func (c *Coordinator) deleteOffsets(r *mail.Request, b *proto.DeleteOffsetsReque
 	} else if !known {
 		return notEmpty(e)
 	}
-	body, mark := &mail.GroupOffsets{Op: mail.OffsetsDelete}, int32(progress.ResetMark)
-	if e.Kind == Queue {
-		body.Op, mark = mail.OffsetsDeleteQueue, progress.LastEpochOfQueues
-	}
+	body := &mail.GroupOffsets{Op: mail.OffsetsDelete}
 	for i := range topic.Partitions {
-		body.Offsets = append(body.Offsets, mail.GroupOffset{Topic: topic, Number: core.PartitionNumber(i), Offset: -1, LastEpoch: mark})
+		body.Offsets = append(body.Offsets, mail.GroupOffset{Topic: topic, Number: core.PartitionNumber(i), Offset: -1, LastEpoch: -1})
 	}
-	call := &offsetsCall{shard: c.shard(), request: *r, group: b.Group, body: body, state: e, native: true}
-	if call.epoch = e.commitEpoch(); e.Dirty {
-		c.Changed(e)
-	}
-	c.reply(r, e, call, nil)
+	l := &topicLeave{epoch: e.commitEpoch()}
+	l.offsetsCall = e.newCall(l, r, body)
+	c.onceStored(r, e, l.advance)
 	return nil
 }
 
-// confirmDeletion responds to a DELETE_OFFSETS.
-func (c *offsetsCall) confirmDeletion() {
+// topicLeave is the offsetsProcedure that deletes a group's state in all partitions of a topic.
+type topicLeave struct {
+	offsetsCall
+	epoch int64
+}
+
+func (l *topicLeave) visit(o *mail.GroupOffset) {
+	change := progress.OffsetChange{Kind: progress.OffsetReset, Offset: -1}
+	if l.state.Kind == Queue {
+		change.Kind = progress.QueueReset
+	}
+	if !l.shard.offline(partitionOf(o)) {
+		l.write(o, l.epoch, change)
+	} else if !l.state.neverUsed(o.Topic) {
+		o.Code = proto.CodePartitionUnavailable
+	}
+}
+
+// substitute returns false, because only commits can be deferred.
+func (l *topicLeave) substitute(*mail.GroupOffset) bool { return false }
+
+func (l *topicLeave) end() { l.onceIndexed(l.confirm) }
+
+// confirm responds to the DELETE_OFFSETS.
+func (l *topicLeave) confirm() {
 	var offline []core.PartitionNumber
-	for _, o := range c.body.Offsets {
+	for _, o := range l.body.Offsets {
 		switch {
 		case o.Code == proto.CodeNone:
-		case c.shard.offline(partitionOf(&o)):
+		case l.shard.offline(partitionOf(&o)):
 			offline = append(offline, o.Number)
 		default:
-			c.shard.Reject(&c.request, o.Code.Errorf(
+			l.shard.Reject(&l.request, o.Code.Errorf(
 				"the offset of group %s in partition %d was not deleted: try again when the group has no consumers, open transactions or jobs being dead-lettered there",
-				core.Quote(c.group), o.Number))
+				core.Quote(l.state.Name), o.Number))
 			return
 		}
 	}
 	if len(offline) > 0 {
-		c.shard.Reject(&c.request, proto.CodePartitionUnavailable.Errorf(
+		l.shard.Reject(&l.request, proto.CodePartitionUnavailable.Errorf(
 			"group %s has left %d of the topic's %d partitions, but partition %d is offline: try again when all partitions are back",
-			core.Quote(c.group), len(c.body.Offsets)-len(offline), len(c.body.Offsets), offline[0]))
+			core.Quote(l.state.Name), len(l.body.Offsets)-len(offline), len(l.body.Offsets), offline[0]))
 		return
 	}
-	c.shard.Reply(&c.request, &proto.DeleteOffsetsResponse{Partitions: uint32(len(c.body.Offsets))})
+	l.shard.Reply(&l.request, &proto.DeleteOffsetsResponse{Partitions: uint32(len(l.body.Offsets))})
 }

@@ -28,10 +28,10 @@ type offsetIndex struct {
 	unlogged []byte // operations for the next frame
 
 	group     *groupState
-	timer     port.Timer   // starts the next refresh
-	refreshAt int64        // when the timer fires
-	refresh   *offsetsCall // nil unless one is running
-	viewEpoch uint64       // of the last refresh
+	timer     port.Timer    // starts the next refresh
+	refreshAt int64         // when the timer fires
+	refresh   *indexRefresh // nil unless one is running
+	viewEpoch uint64        // of the last refresh
 	outcomes  outcomePoll
 }
 
@@ -62,6 +62,7 @@ type indexedOffset struct {
 	offset    int64
 	lastEpoch int32
 	metadata  string
+	reset     bool // the deferred commit is a progress.OffsetReset
 }
 
 type indexEntry struct {

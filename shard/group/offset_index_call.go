@@ -45,9 +45,6 @@ func entryFor(o *mail.GroupOffset, state entryState, epoch int64) indexEntry {
 	if n.state = state; state == entryCopied || state == entryDeferred {
 		n.offset, n.lastEpoch, n.metadata = o.Offset, o.LastEpoch, o.Metadata
 	}
-	if state == entryCopied {
-		n.lastEpoch = max(n.lastEpoch, -1) // as the partition stores a progress.ResetMark
-	}
 	return n
 }
 
@@ -66,61 +63,9 @@ func (c *offsetsCall) index() *offsetIndex {
 	return c.state.index
 }
 
-// resolve handles an offset without its partition, if that is possible or necessary.
-func (c *offsetsCall) resolve(o *mail.GroupOffset) bool {
-	p := partitionOf(o)
-	if c.found != nil && !c.found[p.ID] && !c.background {
-		o.Offset, o.LastEpoch = -1, -1
-		return true
-	}
-	offline, deferred := c.shard.offline(p), c.index().deferred(p)
-	switch {
-	case c.background:
-		return offline && c.substitute(o)
-	case c.native:
-		if offline && !c.state.neverUsed(o.Topic) {
-			o.Code = proto.CodePartitionUnavailable
-		}
-		return offline
-	case !offline && deferred == nil:
-		return false
-	case !offline && c.epoch != 0 && c.transaction == nil: // the write replaces the deferred commit
-		return !deferred.reachable && c.substitute(o)
-	case c.substitute(o):
-	case c.body.Op == mail.OffsetsFetch && c.body.Stable:
-		o.Code = proto.CodeTransactionBusy // the one error that such clients retry for a single partition
-	default:
-		o.Code = proto.CodePartitionUnavailable
-	}
-	return true
-}
-
-// substitute handles an offset whose partition is unavailable. It returns false if the index can't.
-func (c *offsetsCall) substitute(o *mail.GroupOffset) bool {
-	x, p := c.index(), partitionOf(o)
-	n := x.entry(p.ID)
-	switch {
-	case c.background:
-		if n == nil && x != nil {
-			x.record(p.ID, entryFor(o, entryListed, 0))
-		}
-	case c.transaction != nil, c.claimEpochs != nil:
-		return false
-	case c.epoch != 0:
-		if c.body.Op != mail.OffsetsCommit || !x.on() || n != nil && n.epoch >= c.epoch || c.state.fenceEpoch > c.epoch ||
-			!x.put(p.ID, entryFor(o, entryDeferred, c.epoch)) {
-			return false
-		}
-		x.scheduleRefresh(refreshRetryDelay)
-	case n == nil && (x.complete() || c.state.neverUsed(o.Topic)):
-		o.Offset, o.LastEpoch = -1, -1
-	case n == nil || n.state == entryListed || n.state == entryStaged || n.uncertain || n.outdated(p):
-		return false
-	default:
-		o.Offset, o.LastEpoch, o.Metadata = n.offset, max(n.lastEpoch, -1), n.metadata
-	}
-	o.Code = proto.CodeNone
-	return true
+// isCurrent reports whether a partition is online and has the group's latest offset.
+func (c *offsetsCall) isCurrent(p *core.TopicPartition) bool {
+	return !c.shard.offline(p) && c.index().deferred(p) == nil
 }
 
 // updateIndex records a partition's response, which is already in q.offset.
@@ -130,24 +75,13 @@ func (q *offsetRPC) updateIndex() {
 	if x == nil {
 		return
 	}
-	if o.Code == proto.CodePartitionUnavailable || o.Code == proto.CodeStorageError ||
-		c.background && q.epoch == 0 && o.Code != proto.CodeNone {
-		c.substitute(o)
+	if o.Code == proto.CodePartitionUnavailable || o.Code == proto.CodeStorageError {
+		c.procedure.substitute(o)
 		return
 	}
 	if n := x.deferred(partitionOf(o)); n != nil {
-		if c.background && !n.reachable && o.Code == proto.CodeGroupFull {
-			c.shard.Ports.Log.Warn("a partition has no room for an offset that was committed while it was offline: delete unused groups",
-				"group", c.group, "topic", o.Topic.Name, "partition", o.Number)
-		}
-		n.reachable = true
-		switch {
-		case q.epoch < n.epoch:
+		if n.reachable = true; q.epoch < n.epoch {
 			return
-		case c.transaction != nil && o.Code == proto.CodeNone: // the transaction may abort, so the entry must stay
-			o.Code = proto.CodePartitionUnavailable
-		case c.background && o.Code == proto.CodeStaleEpoch: // a later write has replaced the commit
-			q.record(entryListed)
 		}
 	}
 	switch {
@@ -163,7 +97,7 @@ func (q *offsetRPC) recordWrite(x *offsetIndex) {
 	id := partitionOf(q.offset).ID
 	if n := x.entry(id); x.changedSince(id, q.changes) || n != nil && n.epoch > q.epoch {
 		q.record(entryListed)
-	} else if q.call.transaction != nil {
+	} else if q.call.body.Transaction != nil {
 		q.recordStaged(x)
 	} else {
 		q.record(q.stateOfResult())
@@ -188,7 +122,7 @@ func (q *offsetRPC) recordRead(x *offsetIndex) {
 // stateOfResult returns the state of an entry for the offset that the partition has confirmed.
 func (q *offsetRPC) stateOfResult() entryState {
 	switch {
-	case !q.mayCopy, q.offset.LastEpoch <= progress.LostHistoryMark: // the partition may have lowered that offset
+	case !q.mayCopy, q.kind == progress.CommitBeforeLoss: // the partition may have lowered that offset
 		return entryListed
 	case q.offset.Offset == -1 && q.offset.Metadata == "":
 		return entryAbsent

@@ -16,8 +16,9 @@ import (
 //	entry  entryState u8 | partition ID u64 | topic ID | number u32 | leader epoch i32 | epoch i64 |
 //	       offset i64 | last epoch i32 | metadata: length u16, bytes
 //
-// An uncertain entry has storedUncertain in place of entryDeferred.
+// An uncertain entry has storedUncertain in place of entryDeferred. A reset has storedReset as its last epoch.
 const (
+	storedReset     = -3
 	storedUncertain = entryDecided + 1
 	indexModeFlag   = 0x80
 	indexEntryBytes = 1 + 8 + 16 + 4 + 4 + 8 + 8 + 4 + 2
@@ -36,7 +37,10 @@ func (n *indexEntry) size() int {
 func appendIndexMode(b []byte, mode indexMode) []byte { return append(b, indexModeFlag|byte(mode)) }
 
 func (n *indexEntry) appendTo(b []byte, id core.PartitionID) []byte {
-	state := n.state
+	state, lastEpoch := n.state, n.lastEpoch
+	if n.reset {
+		lastEpoch = storedReset
+	}
 	if n.uncertain {
 		state = storedUncertain
 	}
@@ -45,7 +49,7 @@ func (n *indexEntry) appendTo(b []byte, id core.PartitionID) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(n.leaderEpoch))
 	b = binary.BigEndian.AppendUint64(b, uint64(n.epoch))
 	b = binary.BigEndian.AppendUint64(b, uint64(n.offset))
-	b = binary.BigEndian.AppendUint32(b, uint32(n.lastEpoch))
+	b = binary.BigEndian.AppendUint32(b, uint32(lastEpoch))
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(n.metadata))), n.metadata...)
 }
 
@@ -55,6 +59,9 @@ func parseIndexEntry(b []byte) (id core.PartitionID, n indexEntry) {
 	n.leaderEpoch = core.LeaderEpoch(binary.BigEndian.Uint32(b[29:]))
 	n.epoch, n.offset = int64(binary.BigEndian.Uint64(b[33:])), int64(binary.BigEndian.Uint64(b[41:]))
 	n.lastEpoch, n.metadata = int32(binary.BigEndian.Uint32(b[49:])), string(b[indexEntryBytes:])
+	if n.lastEpoch == storedReset {
+		n.lastEpoch, n.reset = -1, true
+	}
 	if n.state == storedUncertain {
 		n.state, n.uncertain = entryDeferred, true
 	}

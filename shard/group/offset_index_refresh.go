@@ -1,14 +1,21 @@
 package group
 
 import (
+	"maps"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
-// A refresh is an offsetsCall without a client. It forwards an index's deferred commits, and reads the
+// indexRefresh is the offsetsProcedure without a client. It forwards an index's deferred commits, and reads the
 // offsets that need a copy. For a partial index, it also searches the group's topics for offsets.
+type indexRefresh struct {
+	offsetsCall
+	searching bool // it covers all partitions that may have an offset
+}
 
 const (
 	refreshDelay      = 10 * time.Millisecond
@@ -56,17 +63,17 @@ func (x *offsetIndex) Expire() {
 	}
 	x.viewEpoch = view.Epoch()
 	offsets, waiting := x.dueOffsets(view)
-	call := &offsetsCall{shard: m, group: e.Name, state: e, view: view, background: true,
-		body:      &mail.GroupOffsets{Op: mail.OffsetsFetch, Stable: true, Offsets: offsets},
-		searching: x.mode == indexPartial && !x.overflowed}
-	if call.searching {
+	r := &indexRefresh{searching: x.mode == indexPartial && !x.overflowed}
+	r.offsetsCall = offsetsCall{procedure: r, shard: m, state: e, rpcsMax: refreshRPCsMax,
+		body: &mail.GroupOffsets{Op: mail.OffsetsFetch, Stable: true, Offsets: offsets}}
+	if r.searching {
 		// The shards also list offsets in topics that the group's record lacks after a crash or a gap.
-		call.findOffsets()
-		call.assumeUsedTopics()
+		r.findOffsets(r.addUnindexed)
+		r.assumeUsedTopics()
 	}
-	if len(offsets) > 0 || call.searching {
-		x.refresh = call
-		call.advance()
+	if len(offsets) > 0 || r.searching {
+		x.refresh = r
+		r.advance()
 	} else if waiting {
 		x.scheduleRefresh(refreshRetryDelay)
 	}
@@ -107,9 +114,63 @@ func (x *offsetIndex) dueOffsets(view core.View) (offsets []mail.GroupOffset, wa
 	return offsets, waiting
 }
 
-// endRefresh is called once each partition of the refresh has responded or timed out.
-func (x *offsetIndex) endRefresh() {
-	if x.refresh.searching && !x.overflowed {
+// addUnindexed adds the found partitions that have no entry to those that the refresh reads.
+func (r *indexRefresh) addUnindexed() {
+	maps.DeleteFunc(r.found, func(id core.PartitionID, _ bool) bool { return r.state.index.entry(id) != nil })
+	r.addFound()
+}
+
+func (r *indexRefresh) visit(o *mail.GroupOffset) {
+	switch p := partitionOf(o); {
+	case r.shard.offline(p):
+		r.substitute(o)
+	case r.index().deferred(p) != nil:
+		r.forward(o, r.index().deferred(p))
+	default:
+		r.readStable(o, 0)
+	}
+}
+
+// forward sends a deferred commit to its partition.
+func (r *indexRefresh) forward(o *mail.GroupOffset, n *indexEntry) {
+	o.Offset, o.LastEpoch, o.Metadata = n.offset, n.lastEpoch, n.metadata
+	change := progress.OffsetChange{Offset: n.offset, LastEpoch: n.lastEpoch, Metadata: n.metadata}
+	if n.outdated(partitionOf(o)) {
+		change.Kind, change.CommittedIn = progress.CommitBeforeLoss, n.leaderEpoch
+	} else if n.reset {
+		change.Kind = progress.OffsetReset
+	}
+	r.write(o, n.epoch, change)
+}
+
+// substitute lists a partition that could not be read, so that a later refresh reads it.
+func (r *indexRefresh) substitute(o *mail.GroupOffset) bool {
+	if x, id := r.index(), partitionOf(o).ID; x != nil && x.entry(id) == nil {
+		x.record(id, entryFor(o, entryListed, 0))
+	}
+	o.Code = proto.CodeNone
+	return true
+}
+
+func (r *indexRefresh) onResponse(q *offsetRPC, _ *mail.Message) {
+	o := q.offset
+	switch n := r.index().deferred(partitionOf(o)); {
+	case q.epoch == 0 && o.Code != proto.CodeNone:
+		r.substitute(o)
+		return
+	case n != nil && o.Code == proto.CodeStaleEpoch && q.epoch >= n.epoch: // a later write has replaced the commit
+		q.record(entryListed)
+		return
+	case n != nil && o.Code == proto.CodeGroupFull && !n.reachable:
+		r.shard.Ports.Log.Warn("a partition has no room for an offset that was committed while it was offline: delete unused groups",
+			"group", r.state.Name, "topic", o.Topic.Name, "partition", o.Number)
+	}
+	q.updateIndex()
+}
+
+func (r *indexRefresh) end() {
+	x := r.state.index
+	if r.searching && !x.overflowed {
 		x.setMode(indexComplete)
 	}
 	x.refresh = nil

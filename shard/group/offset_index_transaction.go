@@ -132,7 +132,7 @@ func (x *offsetIndex) applyOutcome(query *mail.Join, result mail.JoinResult) {
 	next := *n
 	next.indexedOffset = indexedOffset{state: entryListed}
 	if offset, lastEpoch, metadata, code := progress.ParseOffset(encoded); code == proto.CodeNone {
-		next.indexedOffset = indexedOffset{entryDecided, offset, lastEpoch, metadata}
+		next.indexedOffset = indexedOffset{state: entryDecided, offset: offset, lastEpoch: lastEpoch, metadata: metadata}
 	}
 	x.put(query.Partition, next) // the entry shrinks, so it fits
 	n.changedAt = next.changedAt // an outcome doesn't invalidate the response for the next transaction

@@ -11,33 +11,48 @@ import (
 	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
-// offsetsCall queries the partitions for one request. Each connection's limit on requests in flight
-// bounds the number of calls.
+// offsetsProcedure is the purpose of an offsetsCall. There are five:
+//
+//	offsetFetch          OffsetFetch (offset_fetch.go)
+//	offsetWrite          OffsetCommit, OffsetDelete and their share group equivalents (offset_write.go)
+//	transactionalCommit  TxnOffsetCommit (kafka_transaction.go)
+//	topicLeave           DELETE_OFFSETS (leave_topic.go)
+//	indexRefresh         keeps the offsetIndex up to date, without a client (offset_index_refresh.go)
+//
+// Each embeds the call, whose own onResponse and onTimeout are the defaults.
+type offsetsProcedure interface {
+	// visit sends the request for an offset to its partition, or handles the offset without the partition.
+	visit(o *mail.GroupOffset)
+	// substitute uses the index in place of an unavailable partition. It returns false if the index can't serve.
+	substitute(o *mail.GroupOffset) bool
+	// onResponse is called once a partition's response is in q.offset.
+	onResponse(q *offsetRPC, response *mail.Message)
+	// onTimeout is called if some partitions or shards have not responded in time.
+	onTimeout()
+	// end is called when every offset has a result.
+	end()
+}
+
+// offsetsCall visits the partitions of a group's offsets, a limited number at a time. Each connection's limit on
+// requests in flight bounds the number of calls.
 type offsetsCall struct {
-	shard   *Shard
-	request mail.Request
-	group   string
-	state   *groupState
-	view    core.View // for calls that look for the partitions with an offset
-	body    *mail.GroupOffsets
-	epoch   int64 // epoch for writes; 0 for reads
-	native  bool  // the request is a DELETE_OFFSETS
-
-	background bool // the call is a refresh of the index, and has no request
-	searching  bool // the refresh covers all partitions that may have an offset
-
-	claimEpochs []int64              // for each of body.Offsets; nil unless a fetch claims partitions
-	transaction *transactionalCommit // nil except for TxnOffsetCommit
-	unstable    bool                 // a partition's wait for a stable offset has timed out
+	procedure offsetsProcedure
+	shard     *Shard
+	request   mail.Request // zero for an indexRefresh
+	state     *groupState
+	body      *mail.GroupOffsets
+	rpcsMax   int
 
 	timer       port.Timer
 	rpcs        []*offsetRPC
-	outstanding int                       // responses outstanding
-	next        int                       // next index in body.Offsets to query
-	listing     bool                      // shards are being queried
-	coverage    port.Coverage             // of their responses
-	found       map[core.PartitionID]bool // the partitions that may have an offset; nil for all
-	queried     bool                      // the call only waits for the index to be durable
+	outstanding int // responses outstanding
+	next        int // next index in body.Offsets to visit
+
+	// These fields belong to findOffsets.
+	view     core.View
+	onFound  func()                    // nil unless shards are being queried
+	coverage port.Coverage             // of their responses
+	found    map[core.PartitionID]bool // the partitions that may have an offset; nil for all
 }
 
 // offsetRPC is one request of an offsetsCall. It goes to the partition that the offset field names,
@@ -46,36 +61,28 @@ type offsetRPC struct {
 	port.RPC
 	call    *offsetsCall
 	offset  *mail.GroupOffset
-	epoch   int64  // 0 for a read
-	changes uint64 // offsetIndex.changes when it was sent
+	epoch   int64               // 0 for a read
+	kind    progress.ChangeKind // of a write
+	changes uint64              // offsetIndex.changes when it was sent
 	done    bool
 	mayCopy bool   // see progress.MayCopy
 	report  string // a progress.StagedReport, if the response has one
 }
 
-// proceed continues the call once the group's state is durable.
-func (c *offsetsCall) proceed() {
-	switch {
-	case c.queried:
-		c.finish()
-		return
-	case c.transaction != nil:
-		c.transaction.begin()
-		return
-	case c.body.Op == mail.OffsetsFetchAll, c.body.Scan:
-		c.findOffsets()
-	}
-	c.advance()
+// newCall returns the call for a procedure that serves a request.
+func (e *groupState) newCall(p offsetsProcedure, r *mail.Request, body *mail.GroupOffsets) offsetsCall {
+	return offsetsCall{procedure: p, shard: e.coordinator.shard(), request: *r, state: e, body: body, rpcsMax: offsetRPCsMax}
 }
 
-// findOffsets looks for the partitions in which the group may have an offset.
-func (c *offsetsCall) findOffsets() {
+// findOffsets looks for the partitions in which the group may have an offset. The call runs onFound before it
+// visits any offset.
+func (c *offsetsCall) findOffsets(onFound func()) {
 	// Leaders may have changed while the request waited, so its own view is not used. The
 	// leaders, their shards and the epoch must all come from one view.
 	c.view = c.shard.Ports.View()
 	offline := false
 	c.eachPartition(c.state.usedTopics, func(t *core.Topic, i int) { offline = offline || c.shard.offline(&t.Partitions[i]) })
-	c.listing, c.found = true, make(map[core.PartitionID]bool)
+	c.onFound, c.found = onFound, make(map[core.PartitionID]bool)
 	if offline { // its shard would not respond
 		c.assumeUsedTopics()
 	} else {
@@ -101,7 +108,7 @@ func (c *offsetsCall) askShards() {
 	})
 	for _, to := range c.shard.shardsToAsk(c.view, used) {
 		if leads[to.Node] {
-			c.send(nil, 0, &mail.Message{Kind: mail.MessageListOffsets, To: to, Epoch: c.view.Epoch(), Body: used.Body()})
+			c.send(&offsetRPC{}, &mail.Message{Kind: mail.MessageListOffsets, To: to, Epoch: c.view.Epoch(), Body: used.Body()})
 		}
 	}
 }
@@ -117,99 +124,74 @@ func (c *offsetsCall) eachPartition(topics mail.TopicFilter, visit func(t *core.
 	})
 }
 
-// addFound adds the found partitions to those that the call reads. A refresh skips those in the index.
+// addFound adds the found partitions to those that the call visits.
 func (c *offsetsCall) addFound() {
 	c.eachPartition(mail.TopicFilter{}, func(t *core.Topic, i int) {
-		if id := t.Partitions[i].ID; c.found[id] && (!c.searching || c.state.index.entry(id) == nil) {
+		if c.found[t.Partitions[i].ID] {
 			c.body.Offsets = append(c.body.Offsets,
 				mail.GroupOffset{Topic: t, Number: core.PartitionNumber(i), Offset: -1, LastEpoch: -1})
 		}
 	})
 }
 
-func (c *offsetsCall) send(o *mail.GroupOffset, epoch int64, message *mail.Message) {
-	q := &offsetRPC{call: c, offset: o, epoch: epoch}
-	if x := c.index(); x != nil {
-		q.changes = x.changes
-	}
-	c.rpcs, message.Group = append(c.rpcs, q), c.group
-	c.outstanding++
-	c.shard.SendRPC(&q.RPC, q, message)
-}
-
-// advance queries the next partitions, and responds after the last.
+// advance visits the next offsets, and ends the procedure after the last response.
 func (c *offsetsCall) advance() {
-	m, b, e := c.shard, c.body, c.state
-	if c.listing && c.outstanding == 0 {
-		c.listing = false
-		if c.searching || b.Op == mail.OffsetsFetchAll {
-			c.addFound()
-		}
+	m, b := c.shard, c.body
+	if onFound := c.onFound; onFound != nil && c.outstanding == 0 {
+		c.onFound = nil
+		onFound()
 	}
-	limit := offsetRPCsMax
-	if c.background {
-		limit = refreshRPCsMax
-	}
-	for ; c.next < len(b.Offsets) && (c.outstanding == 0 ||
-		!c.listing && c.outstanding < limit && m.CanSendRPC()); c.next++ {
-		if o := &b.Offsets[c.next]; o.RejectCode == kafkaNone && !c.resolve(o) {
-			c.query(o)
+	for ; c.next < len(b.Offsets) && c.mayVisit(); c.next++ {
+		if o := &b.Offsets[c.next]; o.RejectCode == kafkaNone {
+			c.procedure.visit(o)
 		}
 	}
 	if c.outstanding > 0 {
-		m.Wheel.Arm(&c.timer, c, m.Now+int64(offsetsTimeout))
+		c.armTimeout()
 		return
 	}
 	m.Wheel.Disarm(&c.timer)
-	switch p := e.coordinator.partition; {
-	case c.background:
-		e.index.endRefresh()
-	case p.Retired && m.IndexesOffsets(): // the index lacks the responses
-		m.Reject(&c.request, p.RetiredErr)
-	case e.index != nil:
-		c.queried = true
-		e.coordinator.reply(&c.request, e, c, nil)
-	default:
-		c.finish()
-	}
+	c.procedure.end()
 }
 
-// query sends the request for the next offset to its partition.
-func (c *offsetsCall) query(o *mail.GroupOffset) {
-	message, epoch := mail.Message{Kind: mail.MessageGetOffset, Partition: partitionOf(o).ID}, c.epoch
-	if n := c.index().deferred(partitionOf(o)); n != nil && c.background {
-		epoch, o.Offset, o.LastEpoch, o.Metadata = n.epoch, n.offset, n.lastEpoch, n.metadata
-		if n.outdated(partitionOf(o)) {
-			o.LastEpoch = progress.LostHistoryMark - int32(n.leaderEpoch)
-		}
-	}
-	switch {
-	case c.transaction != nil:
-		message.Kind, message.Body = mail.MessageStageOffset, c.transaction.stageBody(o)
-	case epoch != 0:
-		message.Kind, message.Owner = mail.MessageSetOffset, epoch
-		message.Body = progress.AppendOffset(o.Offset, o.LastEpoch, o.Metadata)
-	case c.unstable && !c.background: // the client will ask again, so do not add more waits
-		o.Code = proto.CodeTransactionBusy
+func (c *offsetsCall) mayVisit() bool {
+	return c.outstanding == 0 || c.onFound == nil && c.outstanding < c.rpcsMax && c.shard.CanSendRPC()
+}
+
+func (c *offsetsCall) armTimeout() { c.shard.Wheel.Arm(&c.timer, c, c.shard.Now+int64(offsetsTimeout)) }
+
+// read asks a partition for its offset.
+func (c *offsetsCall) read(o *mail.GroupOffset) {
+	c.send(&offsetRPC{offset: o}, &mail.Message{Kind: mail.MessageGetOffset})
+}
+
+// readStable asks a partition for its offset once no transaction can change it. The partition first raises its
+// owner epoch to claimEpoch, unless that is 0.
+func (c *offsetsCall) readStable(o *mail.GroupOffset, claimEpoch int64) {
+	if !c.shard.HasLevel(core.LevelTransactions) {
+		c.read(o)
 		return
-	case c.body.Stable && c.shard.HasLevel(core.LevelTransactions):
-		if message.Kind = mail.MessageGetStableOffset; c.claimEpochs != nil {
-			message.Owner = c.claimEpochs[c.next]
-		}
 	}
-	c.send(o, epoch, &message)
+	c.send(&offsetRPC{offset: o}, &mail.Message{Kind: mail.MessageGetStableOffset, Owner: claimEpoch})
 }
 
-func (c *offsetsCall) finish() {
-	switch m := c.shard; {
-	case c.transaction != nil:
-		m.Wheel.Arm(&c.timer, c, m.Now+int64(offsetsTimeout))
-		c.transaction.confirm()
-	case c.native:
-		c.confirmDeletion()
-	default:
-		m.Reply(&c.request, c.body)
+// write asks a partition to change its offset under an epoch.
+func (c *offsetsCall) write(o *mail.GroupOffset, epoch int64, change progress.OffsetChange) {
+	c.send(&offsetRPC{offset: o, epoch: epoch, kind: change.Kind},
+		&mail.Message{Kind: mail.MessageSetOffset, Owner: epoch, Body: change.Body()})
+}
+
+func (c *offsetsCall) send(q *offsetRPC, message *mail.Message) {
+	if x := c.index(); x != nil {
+		q.changes = x.changes
 	}
+	if q.offset != nil {
+		message.Partition = partitionOf(q.offset).ID
+	}
+	q.call, message.Group = c, c.state.Name
+	c.rpcs = append(c.rpcs, q)
+	c.outstanding++
+	c.shard.SendRPC(&q.RPC, q, message)
 }
 
 // OnResponse handles the response of a partition or shard.
@@ -223,16 +205,12 @@ func (q *offsetRPC) OnResponse(response *mail.Message) {
 		}
 	case response.Code != proto.CodeNone || q.epoch != 0:
 		o.Code = response.Code
-		c.unstable = c.unstable || o.Code == proto.CodeTransactionBusy
 	default:
 		o.Offset, o.LastEpoch, o.Metadata, o.Code = progress.ParseOffset(response.Body)
 	}
 	q.done, q.mayCopy = true, response.Records == progress.MayCopy
-	if c.transaction != nil {
-		q.report = string(response.Body)
-	}
 	if o != nil {
-		q.updateIndex()
+		c.procedure.onResponse(q, response)
 	}
 	if c.outstanding--; o == nil && c.outstanding == 0 && !c.coverage.Complete() {
 		c.coverage = port.Coverage{}
@@ -241,23 +219,42 @@ func (q *offsetRPC) OnResponse(response *mail.Message) {
 	c.advance()
 }
 
-// Expire treats the partitions that have not responded as offline. If the index can't replace one of them,
-// the request fails with a timeout.
+func (c *offsetsCall) onResponse(q *offsetRPC, _ *mail.Message) { q.updateIndex() }
+
+// Expire ends the wait for responses.
 func (c *offsetsCall) Expire() {
 	c.cancelRPCs()
-	fails := func(q *offsetRPC) bool { return !q.done && !c.substitute(q.offset) }
-	if c.transaction != nil {
-		c.transaction.cancel()
-	} else if c.listing || !slices.ContainsFunc(c.rpcs, fails) {
-		if c.listing {
-			c.assumeUsedTopics()
-		}
-		c.rpcs, c.outstanding = nil, 0
-		c.advance()
+	c.procedure.onTimeout()
+}
+
+// onTimeout treats the partitions that have not responded as offline. If the index can't replace one of them,
+// the request fails with a timeout.
+func (c *offsetsCall) onTimeout() {
+	fails := func(q *offsetRPC) bool { return !q.done && !c.procedure.substitute(q.offset) }
+	if c.onFound != nil {
+		c.assumeUsedTopics()
+	} else if slices.ContainsFunc(c.rpcs, fails) {
+		c.shard.Reject(&c.request, port.ErrTimedOutRequest)
 		return
 	}
-	c.shard.Reject(&c.request, port.ErrTimedOutRequest)
+	c.rpcs, c.outstanding = nil, 0
+	c.advance()
 }
+
+// onceIndexed calls respond once the group's index durably reflects the partitions' responses.
+func (c *offsetsCall) onceIndexed(respond continuation) {
+	switch e, p := c.state, c.state.coordinator.partition; {
+	case p.Retired && c.shard.IndexesOffsets(): // the index lacks the responses
+		c.shard.Reject(&c.request, p.RetiredErr)
+	case e.index != nil:
+		e.coordinator.reply(&c.request, e, respond, nil)
+	default:
+		respond()
+	}
+}
+
+// respond returns the offsets and their results to a Kafka client.
+func (c *offsetsCall) respond() { c.shard.Reply(&c.request, c.body) }
 
 func (c *offsetsCall) cancelRPCs() {
 	c.shard.Wheel.Disarm(&c.timer)

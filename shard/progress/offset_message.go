@@ -15,19 +15,6 @@ import (
 //	offset i64 | last epoch i32 | metadata to the end
 const offsetHeadBytes = 8 + 4
 
-// LastEpochOfQueues marks a request that sets a queue group's offset. It is sent in the last epoch
-// field, which queue groups do not otherwise use.
-const LastEpochOfQueues = -2
-
-// ResetMark is the last epoch of a request that resets or deletes an offset, as opposed to a member's
-// commit. Release 0.3 reads it as -1.
-const ResetMark = -3
-
-// LostHistoryMark is like ResetMark, for a commit that the coordinator accepted before the partition lost history.
-// The offset may now belong to a message that the group has not seen. The request carries this mark minus the
-// partition's leader epoch at the time of the commit. It needs core.LevelRecovery.
-const LostHistoryMark = -4
-
 func AppendOffset(offset int64, lastEpoch int32, metadata string) []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, offsetHeadBytes+len(metadata)),
 		uint64(offset))
@@ -85,13 +72,12 @@ func (cs *Log) SetOffset(r *mail.Message) {
 	w := &offsetWrite{log: cs, caller: port.CallerOf(r)}
 	w.Entry = offsetstate.Entry{Kind: offsetstate.Seek, Group: r.Group, Epoch: r.Owner, Time: m.StampMillis()}
 	e := &w.Entry
-	var code proto.Code
-	e.Offset, e.LastEpoch, e.Metadata, code = ParseOffset(r.Body)
-	if e.LastEpoch <= LostHistoryMark {
-		e.Offset = min(e.Offset, int64(cs.endOfHistory(core.Term(LostHistoryMark-e.LastEpoch))))
+	change, code := parseOffsetChange(r.Body)
+	e.Offset, e.LastEpoch, e.Metadata = change.Offset, change.LastEpoch, change.Metadata
+	if change.Kind == CommitBeforeLoss {
+		e.Offset = min(e.Offset, int64(cs.endOfHistory(core.Term(change.CommittedIn))))
 	}
-	queue, reset := e.LastEpoch == LastEpochOfQueues, e.LastEpoch < -1
-	e.LastEpoch = max(e.LastEpoch, -1)
+	queue := change.Kind == QueueReset
 	w.Growth, w.Waiter = cs.Table.Growth(e), w
 	known, _ := cs.Table.Get(r.Group)
 	switch {
@@ -104,7 +90,7 @@ func (cs *Log) SetOffset(r *mail.Message) {
 		w.respond(proto.CodeOffsetOutOfRange)
 	case !queue && cs.Table.Window(r.Group) != nil:
 		w.respond(proto.CodeGroupKindMismatch)
-	case reset && cs.mustDelayChange(r.Group):
+	case change.Kind != MemberCommit && cs.mustDelayChange(r.Group):
 		cs.delaySetOffset(*r)
 	case !queue && cs.unchanged(&known, e):
 		w.Written(nil, offsetstate.Done)
