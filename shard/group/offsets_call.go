@@ -172,13 +172,16 @@ func (c *offsetsCall) readStable(o *mail.GroupOffset, claimEpoch int64) {
 		c.read(o)
 		return
 	}
-	c.send(&offsetRPC{offset: o}, &mail.Message{Kind: mail.MessageGetStableOffset, Owner: claimEpoch})
+	message := mail.Message{Kind: mail.MessageGetStableOffset}
+	message.SetOwnerEpoch(claimEpoch)
+	c.send(&offsetRPC{offset: o}, &message)
 }
 
 // write asks a partition to change its offset under an epoch.
 func (c *offsetsCall) write(o *mail.GroupOffset, epoch int64, change progress.OffsetChange) {
-	c.send(&offsetRPC{offset: o, epoch: epoch, kind: change.Kind},
-		&mail.Message{Kind: mail.MessageSetOffset, Owner: epoch, Body: change.Body()})
+	message := mail.Message{Kind: mail.MessageSetOffset, Body: change.Body()}
+	message.SetOwnerEpoch(epoch)
+	c.send(&offsetRPC{offset: o, epoch: epoch, kind: change.Kind}, &message)
 }
 
 func (c *offsetsCall) send(q *offsetRPC, message *mail.Message) {
