@@ -205,7 +205,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 		}
 		return full
 	}
-	e.noteNativeMember()
+	e.noteNativeMember(member)
 	c.Changed(e)
 	c.reply(r, e, &proto.JoinGroupResponse{MemberEpoch: member.Epoch, GroupEpoch: e.Epoch,
 		Assignment: e.nativeAssignment(member)}, nil)
@@ -252,7 +252,7 @@ func (c *Coordinator) heartbeat(r *mail.Request, b *proto.HeartbeatRequest,
 		old.end(nil)
 	}
 	e.Heartbeat(member, b.Applied, m.Now)
-	e.noteNativeMember() // it may have joined before transactions were in use
+	e.noteNativeMember(member) // it may have joined an earlier coordinator
 	if e.setAccess(member, command.Readable) {
 		c.configure(e)
 		e.reassign(m.Now)

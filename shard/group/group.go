@@ -57,11 +57,9 @@ type Group struct {
 	classic       *classic
 	shareSettings mail.ShareSettings // for a queue group
 
-	// fetchesClaim is set for a stream group that has had a native member, once transactions are in
-	// use. Fetches of stable offsets then claim their partitions (mixed_group.go).
+	// fetchesClaim is set for a stream group whose native members, past or present, may not be fenced yet.
+	// Fetches of offsets then claim their partitions (mixed_group.go).
 	fetchesClaim bool
-	// hadNativeMember is set even if transactions are not in use. It is not stored.
-	hadNativeMember bool
 
 	deadLetters deadLetterMatching
 
@@ -128,6 +126,8 @@ type Member struct {
 
 	classic  *classicMember  // in a classic group
 	consumer *consumerMember // for Kafka's consumer protocol
+	// claimsItself is set once this coordinator has had a native request from the member.
+	claimsItself bool
 
 	access memberAccess
 	topics []uint64 // subscription.topics without those that it may not read; valid during a rebalance

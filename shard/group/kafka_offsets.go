@@ -83,8 +83,9 @@ func (c *Coordinator) NeedsConfirmation(r *mail.Request) bool {
 		return ok && len(describe.CheckTopics) > 0
 	}
 	b, ok := command.Request.(*mail.GroupOffsets)
+	e := c.ByName[command.Group]
 	return ok && (b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll) &&
-		(c.ByName[command.Group] == nil || b.Op == mail.OffsetsFetchAll || c.shard().IndexesOffsets() ||
+		(e == nil || e.fetchesClaim || b.Op == mail.OffsetsFetchAll || c.shard().IndexesOffsets() ||
 			b.Stable && c.shard().transactionsInUse())
 }
 

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -80,14 +82,85 @@ func TestStableFetchClaimsNothingInAKafkaGroup(t *testing.T) {
 	}
 }
 
-func TestStableFetchClaimsOnlyOnceTransactionsAreInUse(t *testing.T) {
-	n := newKafkaNode(t, 2)
-	n.Join("g", "a", "", "orders")
+// commitLate sends the commit of a native member that has stalled.
+func (n *kafkaNode) commitLate(owner int64) *proto.Error {
+	_, err := n.CommittedOffset(n.topic.Partitions[0].ID, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: owner})
+	return err
+}
+
+// stallNativeMember lets a native member take over partition 0 and time out. It returns the owner epoch.
+func (n *kafkaNode) stallNativeMember() int64 {
+	owner := n.Join("g", "stalled", "", n.topic.Name).Assignment.Topics[0].Partitions[0].OwnerEpoch
+	n.Own(n.topic.Partitions[0].ID, "g", owner)
 	n.expireNativeMember()
-	n.consume("k", "", 0)
-	n.fetchStable(mail.OffsetsFetch)
-	expect(t, "the owner without transactions", n.ownerEpoch(n.topic), -1)
-	n.NewKafkaTransactionalProducer("p")
-	n.fetchStable(mail.OffsetsFetch)
-	expect(t, "claimed with transactions", n.ownerEpoch(n.topic) > 0, true)
+	return owner
+}
+
+func TestEveryFetchFencesANativeMemberWithoutTransactions(t *testing.T) {
+	for protocol, join := range kafkaProtocols {
+		for name, fetch := range map[string]mail.GroupOffsets{"plain": {}, "stable": {Stable: true}, "wide": {Scan: true}} {
+			t.Run(protocol+"/"+name, func(t *testing.T) {
+				n := newKafkaNode(t, 2)
+				owner := n.stallNativeMember()
+				shardtest.PowerLoss(n.Node)
+				join(n)
+				fetch.Offsets = []mail.GroupOffset{{Topic: n.topic}}
+				later[mail.GroupOffsets](n, "", &fetch)
+				shardtest.WantCode(t, n.commitLate(owner), proto.CodeStaleEpoch)
+			})
+		}
+	}
+}
+
+func TestPlainFetchWaitsForATransactionOnlyToClaim(t *testing.T) {
+	n := newNativeNode(t)
+	expect(t, "staging", n.stage(5, "")().Err, nil)
+	expect(t, "a lag tool's fetch", n.offsets(mail.OffsetsFetch, "", 0, 0)[0].Offset, -1)
+	n.expireNativeMember()
+	generation := n.consume("k", "", 0).MemberEpoch
+	fetched := n.offsets(mail.OffsetsFetch, "", 0, 0)
+	n.pass(3 * time.Second)
+	expect(t, "the successor's fetch", fetched[0].Code, proto.CodePartitionUnavailable)
+	n.p.Commit()
+	expect(t, "where the successor starts", n.offsets(mail.OffsetsFetch, "", 0, 0)[0].Offset, 5)
+
+	p := n.NewKafkaTransactionalProducer("k")
+	n.mustCommitIn(p, "k", generation, 7)
+	expect(t, "a lag tool's fetch", n.offsets(mail.OffsetsFetch, "", 0, 0)[0].Offset, 5)
+	p.Commit()
+	expect(t, "the successor's offset", n.committed(), 7)
+}
+
+// After a restart, the coordinator doesn't know which protocol a member uses.
+func TestPlainFetchDoesNotFenceTheCurrentOwner(t *testing.T) {
+	n := newNativeNode(t)
+	n.Join("g", "b", "", "orders") // raises the group's epoch
+	shardtest.PowerLoss(n.Node)
+	n.offsets(mail.OffsetsFetch, "", 0, -1)
+	expect(t, "the owner's commit", n.commitLate(n.owner), nil)
+}
+
+func TestOffsetCopyIsUsedOnceNativeMembersAreFenced(t *testing.T) {
+	for name, unread := range map[string]bool{"same topics": false, "an offset in another topic": true} {
+		t.Run(name, func(t *testing.T) {
+			n := newCopyingNode(t)
+			owner := n.stallNativeMember()
+			expect(t, "the last commit", n.commitLate(owner), nil)
+			if unread {
+				later[mail.GroupOffsets](n, "", &mail.GroupOffsets{Op: mail.OffsetsCommit, Generation: -1,
+					Offsets: []mail.GroupOffset{{Topic: n.Create("unread", 1), Offset: 3}}})
+			}
+			later[kmsg.ConsumerGroupHeartbeatResponse](n, "", &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "k",
+				RebalanceTimeoutMillis: 20_000, SubscribedTopicNames: []string{n.topic.Name}})
+			expect(t, "the copy before the claim", n.copied(), -2)
+			n.pass(8 * time.Second)
+			shardtest.PowerLoss(n.Node)
+			if unread {
+				expect(t, "the copy while the member may read the other topic", n.copied(), -2)
+				return
+			}
+			expect(t, "the copy", n.copied(), 0)
+			shardtest.WantCode(t, n.commitLate(owner), proto.CodeStaleEpoch)
+		})
+	}
 }

@@ -8,8 +8,8 @@ import (
 // offsetFetch is the offsetsProcedure that reads offsets for a Kafka client.
 type offsetFetch struct {
 	offsetsCall
-	claimEpochs []int64 // for each of body.Offsets; nil unless the fetch claims partitions
-	unstable    bool    // a partition's wait for a stable offset has timed out
+	claims   claims
+	unstable bool // a partition's wait for a stable offset has timed out
 }
 
 // fetchOffsets handles OffsetFetch.
@@ -18,7 +18,9 @@ func (c *Coordinator) fetchOffsets(r *mail.Request, name string, b *mail.GroupOf
 	switch {
 	case e != nil:
 		e.startIndexIfKafka()
-		f.claimEpochs = e.claimEpochs(b)
+		if f.claims = e.claimsOfFetch(b); f.claims != nil && e.mayEndClaims() {
+			e.index.scheduleRefresh(refreshRetryDelay)
+		}
 	case c.epochFloor >= epochsPerEra:
 		// The coordinator may have lost the group with its log, for example in a restore from the bucket. The
 		// partitions may still have its offsets. This state is not stored, because a fetch creates no group.
@@ -28,7 +30,7 @@ func (c *Coordinator) fetchOffsets(r *mail.Request, name string, b *mail.GroupOf
 		return
 	}
 	f.offsetsCall = e.newCall(f, r, b)
-	if f.claimEpochs == nil {
+	if f.claims == nil {
 		f.begin()
 	} else {
 		c.onceStored(r, e, f.begin) // an epoch may be used only once it is durable
@@ -46,7 +48,7 @@ func (f *offsetFetch) begin() {
 
 func (f *offsetFetch) visit(o *mail.GroupOffset) {
 	switch p := partitionOf(o); {
-	case f.found != nil && !f.found[p.ID]:
+	case f.found != nil && !f.found[p.ID] && f.claims[p.ID] == 0:
 		o.Offset, o.LastEpoch = -1, -1
 	case f.isCurrent(p):
 		f.ask(o)
@@ -59,23 +61,32 @@ func (f *offsetFetch) visit(o *mail.GroupOffset) {
 }
 
 func (f *offsetFetch) ask(o *mail.GroupOffset) {
-	switch {
+	switch epoch := f.claims[partitionOf(o).ID]; {
 	case f.unstable: // the client will ask again, so do not add more waits
-		o.Code = proto.CodeTransactionBusy
-	case f.claimEpochs != nil:
-		f.readStable(o, f.claimEpochs[f.next])
+		o.Code = f.unstableCode()
 	case f.body.Stable:
-		f.readStable(o, 0)
+		f.readStable(o, epoch)
+	case epoch != 0:
+		f.claim(o, epoch)
 	default:
 		f.read(o)
 	}
+}
+
+// unstableCode is the error for an offset that waits for a transaction. Only a client that has asked for stable
+// offsets retries TRANSACTION_BUSY.
+func (f *offsetFetch) unstableCode() proto.Code {
+	if f.body.Stable {
+		return proto.CodeTransactionBusy
+	}
+	return proto.CodePartitionUnavailable
 }
 
 // substitute returns the index's copy of the offset, if that is reliable.
 func (f *offsetFetch) substitute(o *mail.GroupOffset) bool {
 	x, p := f.index(), partitionOf(o)
 	switch n := x.entry(p.ID); {
-	case f.claimEpochs != nil:
+	case f.claims[p.ID] != 0:
 		return false
 	case n == nil && (x.complete() || f.state.neverUsed(o.Topic)):
 		o.Offset, o.LastEpoch = -1, -1
@@ -89,8 +100,9 @@ func (f *offsetFetch) substitute(o *mail.GroupOffset) bool {
 }
 
 func (f *offsetFetch) onResponse(q *offsetRPC, _ *mail.Message) {
-	f.unstable = f.unstable || q.offset.Code == proto.CodeTransactionBusy
-	q.updateIndex()
+	if q.updateIndex(); q.offset.Code == proto.CodeTransactionBusy {
+		f.unstable, q.offset.Code = true, f.unstableCode()
+	}
 }
 
 func (f *offsetFetch) end() { f.onceIndexed(f.respond) }

@@ -11,10 +11,12 @@ import (
 )
 
 // indexRefresh is the offsetsProcedure without a client. It forwards an index's deferred commits, and reads the
-// offsets that need a copy. For a partial index, it also searches the group's topics for offsets.
+// offsets that need a copy. For a partial index, it also searches the group's topics for offsets. Once nothing
+// else is due, it claims the partitions of a group whose native members have left.
 type indexRefresh struct {
 	offsetsCall
-	searching bool // it covers all partitions that may have an offset
+	searching bool   // it covers all partitions that may have an offset
+	claims    claims // those of finalClaims that have not succeeded yet; nil if there were none
 }
 
 const (
@@ -48,6 +50,9 @@ func (e *groupState) reviewIndex() {
 		x.overflowed = false
 		x.scheduleRefresh(refreshRetryDelay)
 	}
+	if e.mayEndClaims() {
+		e.index.scheduleRefresh(refreshRetryDelay)
+	}
 }
 
 // Expire starts a refresh if there is work for one.
@@ -64,6 +69,9 @@ func (x *offsetIndex) Expire() {
 	x.viewEpoch = view.Epoch()
 	offsets, waiting := x.dueOffsets(view)
 	r := &indexRefresh{searching: x.mode == indexPartial && !x.overflowed}
+	if len(offsets) == 0 {
+		offsets, r.claims = e.finalClaims(view)
+	}
 	r.offsetsCall = offsetsCall{procedure: r, shard: m, state: e, rpcsMax: refreshRPCsMax,
 		body: &mail.GroupOffsets{Op: mail.OffsetsFetch, Stable: true, Offsets: offsets}}
 	if r.searching {
@@ -127,7 +135,7 @@ func (r *indexRefresh) visit(o *mail.GroupOffset) {
 	case r.index().deferred(p) != nil:
 		r.forward(o, r.index().deferred(p))
 	default:
-		r.readStable(o, 0)
+		r.readStable(o, r.claims[p.ID])
 	}
 }
 
@@ -158,6 +166,8 @@ func (r *indexRefresh) onResponse(q *offsetRPC, _ *mail.Message) {
 	case q.epoch == 0 && o.Code != proto.CodeNone:
 		r.substitute(o)
 		return
+	case q.epoch == 0:
+		delete(r.claims, partitionOf(o).ID)
 	case n != nil && o.Code == proto.CodeStaleEpoch && q.epoch >= n.epoch: // a later write has replaced the commit
 		q.record(entryListed)
 		return
@@ -172,6 +182,10 @@ func (r *indexRefresh) end() {
 	x := r.state.index
 	if r.searching && !x.overflowed {
 		x.setMode(indexComplete)
+	}
+	if e := r.state; r.claims != nil && len(r.claims) == 0 {
+		e.fetchesClaim, e.Dirty = false, true
+		e.coordinator.Changed(e)
 	}
 	x.refresh = nil
 	x.scheduleRefresh(refreshRetryDelay)

@@ -177,6 +177,13 @@ func (c *offsetsCall) readStable(o *mail.GroupOffset, claimEpoch int64) {
 	c.send(&offsetRPC{offset: o}, &message)
 }
 
+// claim is like readStable, but the partition waits for a transaction only if it has to raise its owner epoch.
+func (c *offsetsCall) claim(o *mail.GroupOffset, epoch int64) {
+	message := mail.Message{Kind: mail.MessageGetStableOffset, Body: []byte{progress.ClaimOnly}}
+	message.SetOwnerEpoch(epoch)
+	c.send(&offsetRPC{offset: o}, &message)
+}
+
 // write asks a partition to change its offset under an epoch.
 func (c *offsetsCall) write(o *mail.GroupOffset, epoch int64, change progress.OffsetChange) {
 	message := mail.Message{Kind: mail.MessageSetOffset, Body: change.Body()}

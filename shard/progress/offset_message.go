@@ -48,9 +48,14 @@ func (m *Shard) ListOffsets(r *mail.Message, unopened []core.PartitionID) {
 	m.RespondToQuery(query, mail.Message{Body: ids})
 }
 
+// ClaimOnly is the body of a mail.MessageGetStableOffset whose client has not asked for a stable offset. The request
+// then waits for a staged offset only if it has to claim the partition. It needs core.LevelIntegrity.
+const ClaimOnly = 1
+
 // GetOffset responds with a group's committed offset.
 func (cs *Log) GetOffset(r *mail.Message) {
-	if r.Kind == mail.MessageGetStableOffset && cs.hasStagedOffset(r.Group) {
+	stable := r.Kind == mail.MessageGetStableOffset && len(r.Body) == 0
+	if (stable || cs.mustClaim(r)) && cs.hasStagedOffset(r.Group) {
 		cs.delayGetOffset(*r)
 		return
 	}
@@ -58,7 +63,7 @@ func (cs *Log) GetOffset(r *mail.Message) {
 		return
 	}
 	s := cs.position(r.Group)
-	if r.Kind == mail.MessageGetStableOffset { // consumers ask for stable offsets, and lag exporters don't
+	if stable { // consumers ask for stable offsets, and lag exporters don't
 		cs.logLateStart(r.Group)
 		cs.Table.SwapReported(r.Group, false)
 	}
@@ -170,11 +175,17 @@ func (w *offsetWrite) respond(code proto.Code) {
 	w.log.shard.RespondToRPC(w.caller.From, w.caller.RequestID, response)
 }
 
+// mustClaim reports whether a fetch has a higher owner epoch than its consumer group has here.
+func (cs *Log) mustClaim(r *mail.Message) bool {
+	known, _ := cs.Table.Get(r.Group)
+	return r.OwnerEpoch() > max(known.Owner, 0) && cs.Table.Window(r.Group) == nil
+}
+
 // claimForFetch raises the group's owner epoch to that of the fetch, and then handles the fetch again.
 // It returns false if there is no owner to fence. The group must have no staged offset, because a
 // new owner epoch would discard it.
 func (cs *Log) claimForFetch(r *mail.Message) bool {
-	if known, _ := cs.Table.Get(r.Group); r.OwnerEpoch() <= max(known.Owner, 0) || cs.Table.Window(r.Group) != nil {
+	if !cs.mustClaim(r) {
 		return false
 	}
 	fetch := *r

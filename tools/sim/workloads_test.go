@@ -35,7 +35,7 @@ func checkEvents(t *testing.T, name string, short, all int, wanted []world.Count
 }
 
 func TestKafkaClients(t *testing.T) {
-	checkWorkload(t, "kafka", 1, 2, client.CountKafkaAcks, client.CountKafkaCommits)
+	checkWorkload(t, "kafka", 1, 2, client.CountKafkaAcks, client.CountKafkaCommits, client.CountKafkaTakeovers)
 }
 
 func TestExpiryAndDeduplication(t *testing.T) { checkWorkload(t, "attributes", 3, 3, client.CountAcks) }

@@ -14,6 +14,7 @@ type StreamGroup struct {
 	fence     int64                  // the highest epoch with a confirmed takeover
 	Committed int64                  // the highest offset that was acknowledged or shown
 	Tried     map[int64]bool         // offsets that members have sent
+	rewinds   bool                   // a late Kafka commit may lower the offset
 }
 
 // ownership is a partition that a member has under one epoch.
@@ -26,7 +27,8 @@ type ownership struct {
 	acknowledged int64
 }
 
-func (c *Cluster) NewStreamGroup(t *Topic) {
+// NewStreamGroup starts a group of SDK consumers, and returns its partitions.
+func (c *Cluster) NewStreamGroup(t *Topic) []*StreamGroup {
 	var groups []*StreamGroup
 	for _, h := range t.Partitions {
 		groups = append(groups, &StreamGroup{History: h, Owners: map[int64]*GroupMember{},
@@ -57,6 +59,7 @@ func (c *Cluster) NewStreamGroup(t *Topic) {
 		}
 		return true
 	})
+	return groups
 }
 
 func (g *StreamGroup) give(m *GroupMember, epoch int64) *ownership {
@@ -83,7 +86,7 @@ func (g *StreamGroup) ask(p *Conn, owner int64,
 				return
 			}
 			r := &response.Items[0]
-			if r.Committed < committed || fence > 0 && r.OwnerEpoch < fence {
+			if r.Committed < committed && !g.rewinds || fence > 0 && r.OwnerEpoch < fence {
 				g.Fail("stale read: %v says that the group is at %d under epoch %d; it was at %d under %d",
 					p.Node, r.Committed, r.OwnerEpoch, committed, fence)
 			}

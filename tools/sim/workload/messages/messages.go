@@ -60,6 +60,7 @@ func (c *Run) Start() {
 	if c.extras.Kafka {
 		c.addKafkaTopic()
 		c.addExpiringTopic()
+		c.addMixedTopic()
 	}
 	if !c.Clustered {
 		c.startOnOneNode()
@@ -176,6 +177,19 @@ func (c *Run) addKafkaTopic() {
 		}
 		c.FollowKafka(all...)
 		c.NewKafkaGroup(t)
+	})
+}
+
+// addMixedTopic creates a topic whose partitions move between SDK and Kafka consumers.
+func (c *Run) addMixedTopic() {
+	t := c.NewTopic()
+	t.Name, t.Grouped = "mixed", true
+	t.Resize(3)
+	c.Create(t, func() {
+		for _, h := range t.Partitions {
+			c.NewProducer(h)
+		}
+		c.NewMixedGroup(t)
 	})
 }
 
