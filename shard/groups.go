@@ -69,6 +69,11 @@ func (m *Machine) handleOffsetMessage(r *mail.Message) {
 		p.committedOffsets().SetOffset(r)
 	case r.Kind == mail.MessageStageOffset:
 		p.committedOffsets().StageOffset(r)
+	case r.Kind == mail.MessageListGroups:
+		r.Body = slices.Clone(r.Body) // the request waits
+		p.respondConfirmed(r, func(p *partition, r *mail.Message) {
+			m.progress.ListGroups(existing[*progress.Log](&p.partitionState), r)
+		})
 	default:
 		p.respondConfirmed(r, func(p *partition, r *mail.Message) { p.committedOffsets().GetOffset(r) })
 	}

@@ -182,6 +182,7 @@ func (m *Machine) partTypes() []partType {
 				mail.MessageStageOffset:     m.handleOffsetMessage,
 				mail.MessageGetOffset:       m.handleOffsetMessage,
 				mail.MessageGetStableOffset: m.handleOffsetMessage,
+				mail.MessageListGroups:      m.handleOffsetMessage,
 			},
 			Turn: port.Turn{port.Sends: m.progress.CheckClaims, port.Appends: m.progress.Flush},
 			Busy: m.progress.Busy, Idle: m.progress.Idle,

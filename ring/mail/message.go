@@ -116,6 +116,10 @@ const MessageOffsetReset MessageKind = 0x4d
 // It needs core.LevelRecovery.
 const MessageTakeover MessageKind = 0x4e
 
+// MessageListGroups asks a partition which groups of one coordinator have state in it. Package shard/progress defines
+// the bodies. It needs core.LevelIntegrity.
+const MessageListGroups MessageKind = 0x4f
+
 // MessageIsolate asks Group's coordinator to let RequestingPartition run last attempts alone.
 // Records is 1 in the response if it may. With a byte in Body, the partition gives its turn up instead.
 // It needs core.LevelJobs.

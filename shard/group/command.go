@@ -94,8 +94,11 @@ func (c *Coordinator) getOrCreate(name string, kind Kind) (*groupState, *proto.E
 		return nil, err
 	}
 	g := New(name, kind, c.epochFloor, c.stampMillis())
-	if c.shard().TracksGroupTopics() && c.epochFloor < epochsPerEra { // a lost group may have had this name
+	if c.shard().TracksGroupTopics() && !c.mayLackGroups() { // a lost group may have had this name
 		g.usedTopics = mail.NoTopics()
+	}
+	if c.survey != nil {
+		g.surveyedTopics = mail.NoTopics()
 	}
 	e = c.add(g)
 	e.hasNoOffsets = c.shard().IndexesOffsets() && e.possibleTopics() == mail.NoTopics()

@@ -16,7 +16,7 @@ import (
 // A frame has the full record, or a tombstone, of each group that changed in a turn.
 //
 //	payload  version u8 (1) | entries to the end
-//	entry    kind u8 (1 record, 2 tombstone, 3 index) | name: length uvarint, bytes | body: length uvarint, bytes
+//	entry    kind u8 (1 record, 2 tombstone, 3 index, 4 surveyed) | name: length uvarint, bytes | body: length uvarint, bytes
 //
 // A command takes effect in memory immediately, but its response waits until the record is durable.
 // Anything a member is told therefore survives the coordinator.
@@ -32,6 +32,9 @@ type Coordinator struct {
 	size       int      // total size of ByName
 	Tally      tally
 	epochFloor int64
+
+	surveyedEra int64   // of the last survey whose end is logged
+	survey      *survey // nil unless one is running
 
 	indexes, indexBytes int            // the number of offset indexes, and their size in a state file
 	dirtyIndexes        []*offsetIndex // those with unlogged operations
@@ -136,6 +139,7 @@ const (
 	groupEntryRecord    = 1
 	groupEntryTombstone = 2
 	groupEntryIndex     = 3 // it needs core.LevelRecovery
+	groupEntrySurveyed  = 4 // it has no name, and its body is the era as an i64; it needs core.LevelIntegrity
 
 	// groupFrameBytesMax bounds a frame of several records; a record alone may be larger.
 	groupFrameBytesMax = core.GatherFrameBytesMax / 2

@@ -35,6 +35,7 @@ func (c *Coordinator) Start() {
 		}
 	}
 	c.armSweep()
+	c.startSurvey()
 }
 
 // Restored is called when the log may have lost committed entries. Partitions may still store owner
@@ -104,6 +105,9 @@ func (c *Coordinator) flush() bool {
 	if err := c.flushIndexes(); err != nil {
 		return c.abandonFlush(err)
 	}
+	if err := c.flushSurvey(); err != nil {
+		return c.abandonFlush(err)
+	}
 	// Replies stay in log order. Each waits at most for this turn's last frame.
 	for _, a := range c.newReplies {
 		p.Commits.Wait(p.Replica.LastIndex(), port.CommitDurable, a)
@@ -113,6 +117,26 @@ func (c *Coordinator) flush() bool {
 	p.Commits.Advance(&p.Replica)
 	// An offsetsCall that has just continued may have changed an index.
 	return len(c.dirty)+len(c.dirtyIndexes)+len(c.newReplies) == 0 || c.flush()
+}
+
+// flushSurvey logs the end of a finished survey. The groups that it has recreated must be in the log.
+func (c *Coordinator) flushSurvey() error {
+	s, m := c.survey, c.shard()
+	if s == nil || !s.finished {
+		return nil
+	}
+	m.payload = appendSurveyed(append(m.payload[:0], groupFrameVersion), s.era)
+	if _, err := c.partition.Replica.AppendControl(format.FrameState, m.payload, core.DurabilitySync); err != nil {
+		return err
+	}
+	c.surveyedEra, c.survey = s.era, nil
+	m.Ports.Log.Info("a coordinator that had lost history has found all its groups",
+		"coordinator", c.partition.Number, "recreated", s.recreated)
+	return nil
+}
+
+func appendSurveyed(b []byte, era int64) []byte {
+	return appendGroupEntry(b, groupEntrySurveyed, "", binary.BigEndian.AppendUint64(nil, uint64(era)))
 }
 
 // abandonFlush fails the waiting responses if an append can never succeed, and reports whether it did.
@@ -141,6 +165,7 @@ func (c *Coordinator) failNewReplies(err *proto.Error) {
 func (c *Coordinator) Stop(why *proto.Error) {
 	m := c.shard()
 	m.Wheel.Disarm(&c.sweep)
+	c.survey.stop()
 	c.rememberGroups()
 	for _, name := range c.sorted {
 		e := c.ByName[name]
@@ -187,6 +212,8 @@ func (c *Coordinator) Replay(_ *format.FrameHeader, payload []byte) error {
 			if err := c.replayIndex(string(name), body); err != nil {
 				return err
 			}
+		case kind == groupEntrySurveyed && len(body) == 8:
+			c.surveyedEra = int64(binary.BigEndian.Uint64(body))
 		case kind == groupEntryTombstone && len(body) == 8:
 			if e := c.ByName[string(name)]; e != nil {
 				c.remove(e)
@@ -204,6 +231,9 @@ func (c *Coordinator) Replay(_ *format.FrameHeader, payload []byte) error {
 func (c *Coordinator) AppendState(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(c.epochFloor))
 	b = append(b, groupFrameVersion)
+	if c.surveyedEra != 0 {
+		b = appendSurveyed(b, c.surveyedEra)
+	}
 	for _, name := range c.sorted {
 		if record := c.ByName[name].record; record != nil {
 			b = appendGroupEntry(b, groupEntryRecord, name, record)

@@ -230,6 +230,7 @@ func (d *deletion) OnResponse(response *mail.Message) {
 	}
 	c.epochFloor = max(c.epochFloor, e.LastEpoch)
 	c.remove(e)
+	c.survey.noteDeletion(e.Name)
 	m.Wheel.Disarm(&e.timer)
 	e.Dirty = true
 	if !e.dirty {

@@ -7,6 +7,7 @@
 //	group.go        one group: its members, and which partitions each of them has
 //	subscription.go what members read; names.go and packed.go keep each topic name once
 //	deletion.go     deletes a group and its offsets on all shards; leave_topic.go, those in one topic
+//	survey.go       finds the groups that a coordinator has lost with its history
 //	kafka.go        Kafka requests; classic.go implements client-side assignment
 //	offsets_call.go lists the procedures that read and write offsets; offset_index.go covers offline partitions
 //

@@ -18,6 +18,8 @@ func (x *Coordinator) Dirty() []*groupState       { return x.dirty }
 func (x *Coordinator) Looks() *int                { return &x.scanBudget }
 func (x *Coordinator) MayLook() bool              { return x.canScanTopics() }
 func (x *Coordinator) Partition() *port.Partition { return x.partition }
+func (x *Coordinator) MayLackGroups() bool        { return x.mayLackGroups() }
+func (x *Coordinator) StartSurvey()               { x.startSurvey() }
 func (x *Coordinator) Peak() int                  { return x.peak }
 func (x *Coordinator) Sorted() []string           { return x.sorted }
 func (x *Coordinator) StampMillis() int64         { return x.stampMillis() }

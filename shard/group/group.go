@@ -65,6 +65,8 @@ type Group struct {
 
 	// usedTopics has every topic in which the group may have state.
 	usedTopics mail.TopicFilter
+	// surveyedTopics has the topics that the group has used, or a survey has found, since that survey began.
+	surveyedTopics mail.TopicFilter
 
 	// Dirty: the record has changed since the coordinator stored it.
 	Dirty bool

@@ -4,26 +4,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
 // A restore from the bucket can have a partition's commit, and a coordinator's log from before the group existed.
 func TestOffsetsOfALostGroupCanBeFetched(t *testing.T) {
 	n := newSplitNode(t)
-	id := n.topic.Partitions[0].ID
-	partition := n.Owner(id)
-	// The group existed when the partition asked about it.
-	n.Intercept = func(m *mail.Message) bool { return m.Kind == mail.MessageFindGroup }
-	partition.Message(shardtest.WithOwnerEpoch(1, &mail.Message{Kind: mail.MessageSetOffset,
-		From: partition.Address(), To: partition.Address(), Partition: id,
-		Group: "g", Body: progress.AppendOffset(7, -1, "")}))
-	n.pass(time.Second)
+	n.storeUnknownOffset(1)
 	expect(t, "in the partition", n.committed(), 7)
 	n.coordinator().Restored(1)
 	named := n.offsets(mail.OffsetsFetch, "", 0, -1, -1)

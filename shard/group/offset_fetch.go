@@ -21,7 +21,7 @@ func (c *Coordinator) fetchOffsets(r *mail.Request, name string, b *mail.GroupOf
 		if f.claims = e.claimsOfFetch(b); f.claims != nil && e.mayEndClaims() {
 			e.index.scheduleRefresh(refreshRetryDelay)
 		}
-	case c.epochFloor >= epochsPerEra:
+	case c.mayLackGroups():
 		// The coordinator may have lost the group with its log, for example in a restore from the bucket. The
 		// partitions may still have its offsets. This state is not stored, because a fetch creates no group.
 		e = &groupState{Group: &Group{Name: name}, coordinator: c}

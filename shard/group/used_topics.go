@@ -13,6 +13,7 @@ import (
 
 // useTopics records that the group may have state in more topics.
 func (g *Group) useTopics(topics mail.TopicFilter) {
+	g.surveyedTopics = g.surveyedTopics.Union(topics)
 	if all := g.usedTopics.Union(topics); all != g.usedTopics {
 		g.usedTopics, g.Dirty = all, true
 	}
@@ -20,17 +21,41 @@ func (g *Group) useTopics(topics mail.TopicFilter) {
 
 // useTopicsOf records the topics of the offsets that a request writes.
 func (g *Group) useTopicsOf(offsets []mail.GroupOffset) {
-	for i := 0; i < len(offsets) && !g.usedTopics.HasAll(); i++ {
+	for i := 0; i < len(offsets) && !(g.usedTopics.HasAll() && g.surveyedTopics.HasAll()); i++ {
 		if i == 0 || offsets[i].Topic != offsets[i-1].Topic {
 			g.useTopics(mail.OnlyTopic(offsets[i].Topic.Name))
 		}
 	}
 }
 
-// possibleTopics returns the topics in which the group may have an offset. If the coordinator's log has ever
-// lost entries, a group that looks new may have older offsets in any topic.
+// adoptSurveyedTopics replaces "any topic" with the topics that a survey has found, and those that the group may be
+// about to write to.
+func (e *groupState) adoptSurveyedTopics() {
+	c, topics := e.coordinator, e.surveyedTopics
+	e.surveyedTopics = mail.TopicFilter{}
+	if !c.shard().TracksGroupTopics() || !e.usedTopics.HasAll() || e.deletion != nil || e.Size()+len(topics) > c.recordRoom(e) {
+		return
+	}
+	for _, t := range e.Topics {
+		topics = topics.Union(mail.OnlyTopic(t.Name))
+	}
+	if e.index.hasDeferred() { // no partition has reported that offset
+		for _, n := range e.index.entries { // the order doesn't matter
+			o, exists := n.lookUp(c.shard().Ports.View())
+			if !exists {
+				return
+			}
+			topics = topics.Union(mail.OnlyTopic(o.Topic.Name))
+		}
+	}
+	e.usedTopics, e.Dirty = topics, true
+	c.Changed(e)
+}
+
+// possibleTopics returns the topics in which the group may have an offset. Between a loss of history and the end of
+// the survey, a group that looks new may have older offsets in any topic.
 func (e *groupState) possibleTopics() mail.TopicFilter {
-	if e.coordinator.epochFloor >= epochsPerEra {
+	if e.coordinator.mayLackGroups() {
 		return mail.TopicFilter{}
 	}
 	return e.usedTopics

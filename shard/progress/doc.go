@@ -6,6 +6,7 @@
 //	offset_request.go  a native client's offsets; offset_message.go serves Kafka clients
 //	intents.go         stages offsets and job acks in transactions
 //	deletion.go        deletes a group's entries; claim.go finds those of groups that are gone
+//	group_list.go      lists a partition's groups for a coordinator that has lost history
 //	expiry.go          deletes the offsets in topics that a group no longer reads
 //	dead_letters.go    the states of a dead-letter topic's messages
 //	lag.go             consumer lag metrics

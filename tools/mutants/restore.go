@@ -3,6 +3,20 @@ package main
 // restore holds the rules for flushes, clones and restoring from the bucket.
 var restore = []mutant{
 	{
+		Name:  "survey-skips-a-partition",
+		Rule:  "A coordinator that has lost history finishes its survey only when every partition has responded.",
+		Find:  "case s.incomplete || len(s.lost) > 0:",
+		Put:   "case len(s.lost) > 0:",
+		Tests: []string{"TestSurveyWaitsForEveryPartition"},
+	},
+	{
+		Name:  "survey-revives-a-group",
+		Rule:  "A survey doesn't recreate a group that was deleted while it ran.",
+		Find:  "c.survey.noteDeletion(e.Name)",
+		Put:   "",
+		Tests: []string{"TestSurveyDoesNotReviveADeletedGroup"},
+	},
+	{
 		Name:  "remote-resume-permission",
 		Rule:  "Only a manager of the cluster resumes a fenced topic.",
 		Find:  "if resume || m.Topic == \"\" {",

@@ -38,7 +38,6 @@ type application struct {
 	partitions       uint32
 	deadLetterTopics []string
 	temporaryTopics  []string
-	coordinatorsLag  bool     // they may have been restored from before a group that its partitions know
 	groupNames       []string // including those of deleted groups
 
 	doing     string   // the current step, for a failure's text
@@ -183,9 +182,11 @@ func (a *application) describe() pulsemq.TopicDescription {
 }
 
 // await polls until a promised state is reached. read returns the result of process.Want.
-func (a *application) await(kind string, read func() error) {
-	if err := process.Poll(a.ctx, patience, read); err != nil {
-		check(a.ctx.Err())
+func (a *application) await(kind string, read func() error) { await(a.ctx, kind, read) }
+
+func await(ctx context.Context, kind string, read func() error) {
+	if err := process.Poll(ctx, patience, read); err != nil {
+		check(ctx.Err())
 		fail(kind, "%v", err)
 	}
 }

@@ -155,11 +155,13 @@ func (b *batch) restoreBucket() *broker {
 	client := source.connect()
 	defer client.Close()
 	must(client.Admin().CreateTopic(b.ctx, pulsemq.TopicSpec{Name: "empty"}))
+	b.createLateTopic(client.Admin())
 	b.play(source, 0, 1)
+	b.postponeLatePoints(client.Admin())
 	succeed("flush", b.pulsectl(source.address(), "remote flush --wait"))
 	b.each(source, func(a *application) {
 		a.play(2, func() {})
-		a.transactions, a.coordinatorsLag = nil, true // partitions come back from different moments
+		a.transactions = nil // partitions come back from different moments
 		for _, f := range a.facts {
 			if changesTopic(f) {
 				f.allow(absent)
@@ -174,6 +176,7 @@ func (b *batch) restoreBucket() *broker {
 		b.beginOutage(source)
 		succeed("flush", b.pulsectl(source.address(), "remote flush __groups --wait"))
 	}
+	b.uploadLateGroups(client.Admin())
 	source.kill()
 	for _, a := range b.applications {
 		a.dropPreferences()
@@ -190,6 +193,7 @@ func (b *batch) restoreBucket() *broker {
 	}
 	succeed("restore after a passing dry run", b.command("pulsemq", append(restore, "--execute")...))
 	b.awaitHealthy(b.start(target))
+	b.deleteLateGroups(target)
 	return target
 }
 

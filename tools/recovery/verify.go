@@ -18,6 +18,7 @@ func (a *application) verify(keepsOffsets bool) {
 	a.doing = "draining the recovered broker"
 	found := observed{}
 	a.observeTopics(found)
+	a.awaitListedGroups()
 	a.observeGroups(found)
 	a.observeMessages(found, keepsOffsets)
 	if a.hasEvents() {
@@ -61,6 +62,9 @@ func (a *application) verify(keepsOffsets bool) {
 	a.send(r)
 	a.replay(a.groups[0], r)
 	a.finishAll(ack)
+	if a.route == "bucket" {
+		a.deleteConsumerGroups()
+	}
 }
 
 func (a *application) lookUp(topic string) (_ pulsemq.TopicDescription, exists bool) {
@@ -102,10 +106,6 @@ func (a *application) observeGroups(found observed) {
 			found.add("group "+name, present)
 		}
 		if f := a.facts.get("group " + name); f.allows(absent) {
-			if err != nil && f.allows(present) && a.coordinatorsLag && a.partitionsHave(name) {
-				a.rejoin(name) // as disaster-recovery.md advises
-				err = nil
-			}
 			a.groups = slices.DeleteFunc(a.groups, func(g *group) bool { return g.name == name })
 			maps.DeleteFunc(a.facts, func(fact string, _ *fact) bool { return strings.HasSuffix(fact, " of "+name) })
 			if err == nil {
@@ -124,28 +124,6 @@ func (a *application) observeGroups(found observed) {
 			a.setting(name, c.Key).now = []string{c.Value}
 		}
 	}
-}
-
-// partitionsHave reports whether one of the topic's partitions keeps jobs for a queue group.
-func (a *application) partitionsHave(group string) bool {
-	partitions, err := a.admin.DescribeQueueIn(a.ctx, group, a.name)
-	if !errors.Is(err, pulsemq.ErrUnknownGroup) {
-		check(err)
-	}
-	return slices.ContainsFunc(partitions, func(p pulsemq.QueuePartition) bool { return p.Err == nil })
-}
-
-// rejoin makes the coordinator list a queue group again, so that it can be deleted.
-func (a *application) rejoin(group string) {
-	worker := must(a.client.NewQueueConsumer(group, pulsemq.QueueTopics(a.name), pulsemq.QueueOnDemand()))
-	defer worker.Close(a.ctx)
-	a.await("lost group", func() error {
-		_, err := a.admin.DescribeGroup(a.ctx, group)
-		if !errors.Is(err, pulsemq.ErrUnknownGroup) {
-			check(err)
-		}
-		return process.Want(err == nil, "%s is not listed, although a worker has started", group)
-	})
 }
 
 // read returns all messages of a topic.
