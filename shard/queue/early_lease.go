@@ -18,8 +18,8 @@ const earlyWritesMax = grantsPerSubscriptionMax / 2
 
 // BatchAppended implements port.BatchWatcher.
 func (p *Partition) BatchAppended(b *port.Batch) {
-	if a := p.archiver; a != nil && b.Producer == a.producer {
-		a.call.requeueAppended(b.Sequence)
+	if p.archiver != nil {
+		p.archiver.BatchAppended(b)
 	}
 	p.appending = int64(b.Span)
 	p.refreshSettings() // a filter that has just been replaced must end before this batch
@@ -34,7 +34,7 @@ func (p *Partition) BatchAppended(b *port.Batch) {
 // With queue.attempts=relaxed, a delivery waits for no commit. Below durability sync, only the lease needs
 // an fsync. A job with a single attempt must not lose it to an outage that began before the job was sent.
 func (q *queueGroup) leasesEarly() bool {
-	return len(q.consumers) > 0 && q.config().Attempts != core.QueueAttemptsRelaxed &&
+	return len(q.workers.consumers) > 0 && q.config().Attempts != core.QueueAttemptsRelaxed &&
 		q.partition.Topic.Config.Durability == core.DurabilitySync && q.attemptsMax() != 1
 }
 
