@@ -24,6 +24,13 @@ var regressions = []mutant{
 		Tests: []string{"TestKafkaFetchOfAllOffsetsReportsAPartitionThatCannotBeOpened"},
 	},
 	{
+		Name:  "plain-fetch-claims",
+		Rule:  "A Kafka consumer's offset fetch fences a former SDK consumer, even without RequireStable.",
+		Find:  "f.claim(o, epoch)",
+		Put:   "f.read(o)",
+		Tests: []string{"TestEveryFetchFencesANativeMemberWithoutTransactions"},
+	},
+	{
 		Name:  "planning-is-resubmitted",
 		Rule:  "The controller submits a rejected planning job again in its next step.",
 		Find:  "p.submitted = c.Workers.Submit(p)",
