@@ -176,14 +176,14 @@ var transactions = []mutant{
 	{
 		Name:  "member-is-checked-after-staging",
 		Rule:  "The group coordinator checks the member again after the offsets are staged.",
-		Find:  "e.checkCommit(call.body)",
+		Find:  "e.checkCommit(t.body)",
 		Put:   "",
 		Tests: []string{"TestKafkaMemberIsCheckedAgainAfterStaging"},
 	},
 	{
 		Name:  "stable-fetch-waits-for-staged-offsets",
 		Rule:  "An OffsetFetch that requires stable offsets waits while the group has a staged offset.",
-		Find:  "if r.Kind == mail.MessageGetStableOffset && cs.hasStagedOffset(r.Group) {",
+		Find:  "if (stable || cs.mustClaim(r)) && cs.hasStagedOffset(r.Group) {",
 		Put:   "if false {",
 		Tests: []string{"TestStableFetchWaitsForStagedOffsets"},
 	},
