@@ -60,6 +60,8 @@ func TestStateFilesAreUnchanged(t *testing.T) {
 	want = strings.NewReplacer("0000010c0002", "000001180002", "030000004b", "0300000057", "0000003601", "0000004201",
 		"001801"+"8899a6e5b7330001070101",
 		"009801"+"8899a6e5b7330001070101"+"01"+"00"+"ffffffffffffffff7f"+"00").Replace(want)
+	// It also sets the flag which says that the group has had an SDK consumer.
+	want = strings.Replace(want, "6d656d626572733a"+"0100", "6d656d626572733a"+"0180", 1)
 	if got := writeStateFiles(t, shardtest.NewWithStore(t, options)); fromID.ReplaceAllString(got, "$1") != want {
 		t.Errorf("at the newest feature level, the state files differ from the golden file:\n%s", got)
 	}

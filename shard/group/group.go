@@ -60,6 +60,8 @@ type Group struct {
 	// fetchesClaim is set for a stream group whose native members, past or present, may not be fenced yet.
 	// Fetches of offsets then claim their partitions (mixed_group.go).
 	fetchesClaim bool
+	// hadNativeMember is set even if the feature level delays fetchesClaim. It is not stored.
+	hadNativeMember bool
 
 	deadLetters deadLetterMatching
 

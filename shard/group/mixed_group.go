@@ -21,11 +21,20 @@ func (m *Shard) transactionsInUse() bool { return m.FindTopic(core.TransactionsT
 
 // noteNativeMember records that a member is a native client. The caller must store the changed group.
 func (e *groupState) noteNativeMember(m *Member) {
-	m.claimsItself = true
+	m.claimsItself, e.hadNativeMember = true, e.Kind == Stream
 	e.stopIndex()
-	if e.Kind == Stream && !e.fetchesClaim && e.coordinator.shard().HasLevel(core.LevelTransactions) {
-		e.fetchesClaim, e.Dirty = true, true
+	e.startClaims()
+}
+
+// startClaims sets fetchesClaim if it is needed, and reports whether the caller must store the group. Below
+// core.LevelIntegrity it waits for the first transaction, because an earlier release would never clear the flag.
+func (e *groupState) startClaims() (changed bool) {
+	m := e.coordinator.shard()
+	if !e.hadNativeMember || e.fetchesClaim || !m.HasLevel(core.LevelIntegrity) && !m.transactionsInUse() {
+		return false
 	}
+	e.fetchesClaim, e.Dirty = true, true
+	return true
 }
 
 // claimsOfFetch returns the claims that a fetch must make.

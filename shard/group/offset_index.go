@@ -162,7 +162,7 @@ func (e *groupState) startIndex() {
 // startIndexIfKafka starts the index if Kafka clients seem to use the group. An empty group's record doesn't
 // name the consumer protocol, but Kafka commits leave a high epoch. A native commit corrects a wrong guess.
 func (e *groupState) startIndexIfKafka() {
-	usedByKafka := e.classic != nil || e.LastEpoch >= commitEpochsReserved && !e.fetchesClaim
+	usedByKafka := e.classic != nil || e.LastEpoch >= commitEpochsReserved && !e.hadNativeMember
 	if len(e.Members) > 0 || usedByKafka && e.index == nil {
 		e.startIndex()
 	}

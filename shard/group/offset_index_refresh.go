@@ -184,7 +184,7 @@ func (r *indexRefresh) end() {
 		x.setMode(indexComplete)
 	}
 	if e := r.state; r.claims != nil && len(r.claims) == 0 {
-		e.fetchesClaim, e.Dirty = false, true
+		e.fetchesClaim, e.hadNativeMember, e.Dirty = false, false, true
 		e.coordinator.Changed(e)
 	}
 	x.refresh = nil
