@@ -1,7 +1,11 @@
 package group
 
 import (
+	"encoding/binary"
+
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -26,7 +30,16 @@ func (x *Coordinator) StampMillis() int64         { return x.stampMillis() }
 func (x *Coordinator) Wanted(name string, kind Kind) (*groupState, *proto.Error) {
 	return x.getOrCreate(name, kind)
 }
-func (x *Coordinator) Weight() int      { return x.size }
-func (x *Coordinator) IndexBytes() *int { return &x.indexBytes }
+func (x *Coordinator) Weight() int          { return x.size }
+func (x *Coordinator) Remove(e *groupState) { x.remove(e) }
+func (x *Coordinator) IndexBytes() *int     { return &x.indexBytes }
 
 const IndexBytesMax = indexBytesMax
+
+// LogEra appends an entry that leaves the coordinator's successors in an era, as a restore does.
+func (x *Coordinator) LogEra(era int64) error {
+	floor := binary.BigEndian.AppendUint64(nil, uint64(era*epochsPerEra))
+	payload := appendGroupEntry([]byte{groupFrameVersion}, groupEntryTombstone, "gone", floor)
+	_, err := x.partition.Replica.AppendControl(format.FrameState, payload, core.DurabilitySync)
+	return err
+}

@@ -1,6 +1,7 @@
 package group_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -198,4 +199,79 @@ func TestSurveyedGroupDependsOnlyOnItsOwnTopics(t *testing.T) {
 	n.takeOffline(unused)
 	expect(t, "offsets in all topics", len(n.offsets(mail.OffsetsFetchAll, "", 0)), 2)
 	expect(t, "the deletion", n.tryDeletion(), nil)
+}
+
+func TestSurveyWaitsForRoom(t *testing.T) {
+	n := newSplitNode(t)
+	n.storeUnknownOffset(1)
+	c := n.coordinator()
+	filler := c.Add(group.New(strings.Repeat("x", core.GroupsBytesMax-128), group.Queue, 0, c.StampMillis()))
+	n.loseHistory()
+	n.pass(5 * time.Second)
+	expect(t, "listed without room", n.listed(), false)
+	expect(t, "unfinished", c.MayLackGroups(), true)
+	expect(t, "the offset meanwhile", n.offsets(mail.OffsetsFetch, "", 0, -1)[0].Offset, 7)
+
+	c.Remove(filler)
+	n.pass(5 * time.Second)
+	expect(t, "listed", n.listed(), true)
+	expect(t, "still unfinished", c.MayLackGroups(), false)
+}
+
+// changeLeader deposes the coordinator of group g, and then elects this node again.
+func (n *kafkaNode) changeLeader() {
+	if !shardtest.Clustered() {
+		shardtest.PowerLoss(n.Node)
+		return
+	}
+	old := n.coordinator().Partition()
+	groups, epoch := n.View.TopicByName(core.GroupsTopic), old.LeaderEpoch()
+	n.Depose(groups, old.Number)
+	n.pass(time.Second)
+	if !old.Retired {
+		n.T.Fatal("the coordinator still leads")
+	}
+	groups.Partitions[old.Number].LeaderEpoch = epoch + 2
+	n.Configure(old.ID, groups)
+	n.pass(time.Second)
+}
+
+func TestNextLeaderFinishesASurvey(t *testing.T) {
+	n := newSplitNode(t)
+	n.storeUnknownOffset(1)
+	expect(t, "logging the loss", n.coordinator().LogEra(1), nil)
+	n.pass(time.Second)
+	queries, silent := 0, true
+	n.Intercept = func(m *mail.Message) bool {
+		if m.Kind != mail.MessageListGroups || m.Partition != n.topic.Partitions[0].ID {
+			return false
+		}
+		queries++
+		return silent
+	}
+	shardtest.PowerLoss(n.Node)
+	n.pass(time.Second)
+	expect(t, "waiting for the partition", queries > 0 && !n.listed(), true)
+
+	n.changeLeader()
+	silent = false
+	n.pass(10 * time.Second)
+	expect(t, "listed", n.listed(), true)
+	expect(t, "unfinished", n.coordinator().MayLackGroups(), false)
+
+	queries = 0
+	shardtest.PowerLoss(n.Node)
+	n.pass(10 * time.Second)
+	expect(t, "queries after another restart", queries, 0)
+	expect(t, "listed after another restart", n.listed(), true)
+}
+
+func TestSurveyIgnoresAGroupThatWasDeletedBeforeTheLoss(t *testing.T) {
+	n := newSplitNode(t)
+	n.offsets(mail.OffsetsCommit, "", -1, 7)
+	expect(t, "the deletion", n.tryDeletion(), nil)
+	n.loseHistory()
+	n.pass(time.Second)
+	expect(t, "unfinished", n.coordinator().MayLackGroups(), false)
+	expect(t, "listed", n.listed(), false)
 }
