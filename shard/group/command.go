@@ -75,6 +75,7 @@ func (c *Coordinator) getOrCreate(name string, kind Kind) (*groupState, *proto.E
 		if e.deletion != nil {
 			e.deletion.cancel(errDeletionCanceled)
 		}
+		e.decideKind(kind)
 		return e, nil
 	case c.hasQuota:
 		c.unchecked = name

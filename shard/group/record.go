@@ -44,6 +44,9 @@ const flagUsedTopics = 0x40
 // flagWide is the bit of the kind byte for Group.wide. It needs core.LevelOperations.
 const flagWide = 0x10
 
+// flagKindGuessed is the bit of the kind byte for Group.kindGuessed. It needs core.LevelIntegrity.
+const flagKindGuessed = 0x08
+
 // AppendRecord appends the record to b.
 func (g *Group) AppendRecord(b []byte) []byte {
 	kind, wide := byte(g.Kind), g.wide && !g.storesOutline()
@@ -52,6 +55,9 @@ func (g *Group) AppendRecord(b []byte) []byte {
 	}
 	if g.fetchesClaim {
 		kind |= flagFetchesClaim
+	}
+	if g.kindGuessed {
+		kind |= flagKindGuessed
 	}
 	if g.deadLetters.inherited && g.deadLetters.mayStore {
 		kind |= flagDeadLetters
@@ -163,10 +169,10 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 			core.Quote(name), version, recordVersion)
 	}
 	kind := r.byte()
-	g := &Group{Name: name, Kind: Kind(kind &^ (flagFetchesClaim | flagUsedTopics | flagDeadLetters | flagWide)),
+	g := &Group{Name: name, Kind: Kind(kind &^ (flagFetchesClaim | flagUsedTopics | flagDeadLetters | flagWide | flagKindGuessed)),
 		wide: kind&flagWide != 0, mayStoreWide: kind&flagWide != 0,
-		fetchesClaim: kind&flagFetchesClaim != 0,
-		SizeMax:      core.GroupRecordBytesMax, AssignmentsMax: core.GroupAssignmentsMax}
+		fetchesClaim: kind&flagFetchesClaim != 0, kindGuessed: kind&flagKindGuessed != 0,
+		SizeMax: core.GroupRecordBytesMax, AssignmentsMax: core.GroupAssignmentsMax}
 	if kind&flagUsedTopics != 0 {
 		copy(g.usedTopics[:], r.bytes(uint64(len(g.usedTopics))))
 	}

@@ -177,7 +177,9 @@ func (s *survey) addGroups(groups []progress.ListedGroup, topic mail.TopicFilter
 		lost := s.lost[g.Name]
 		switch e := s.coordinator.ByName[g.Name]; {
 		case e != nil:
-			e.useTopics(topic)
+			if e.useTopics(topic); g.Queue {
+				e.decideKind(Queue)
+			}
 			continue
 		case s.deleted[g.Name], g.Epoch/epochsPerEra >= s.era: // the log has lost no group that had such an epoch
 			continue
@@ -226,11 +228,25 @@ func (s *survey) recreateGroup(name string, lost *lostGroup) {
 			}
 			return
 		}
+		e.kindGuessed = lost.kind == Stream
 		s.recreated++
 		c.Changed(e)
 	}
 	e.useTopics(lost.topics)
 	delete(s.lost, name)
+}
+
+// decideKind replaces a guessed kind. A queue group has only an offset in a partition until a worker has leased from
+// it, so a survey can mistake it for a consumer group.
+func (e *groupState) decideKind(kind Kind) {
+	if !e.kindGuessed {
+		return
+	}
+	if kind == Queue {
+		e.stopIndex()
+	}
+	e.Kind, e.kindGuessed, e.Dirty = kind, false, true
+	e.coordinator.Changed(e)
 }
 
 // narrowTopics stores the topics that the groups have used, a few groups at a time, and then finishes the survey.

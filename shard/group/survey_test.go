@@ -275,3 +275,40 @@ func TestSurveyIgnoresAGroupThatWasDeletedBeforeTheLoss(t *testing.T) {
 	expect(t, "unfinished", n.coordinator().MayLackGroups(), false)
 	expect(t, "listed", n.listed(), false)
 }
+
+// A queue group has only an offset in a partition until a worker has leased from it.
+func TestFirstClientDecidesTheKindOfAGroupWithOnlyOffsets(t *testing.T) {
+	for first, second := range map[group.Kind]group.Kind{group.Queue: group.Stream, group.Stream: group.Queue} {
+		n := newSplitNode(t)
+		join := func(kind group.Kind) *proto.Error {
+			return n.One(n.GroupRequest("g", &proto.JoinGroupRequest{Group: "g", MemberID: "a", Kind: proto.GroupKind(kind),
+				Topics: []string{n.topic.Name}, SessionTimeoutMs: 10_000, RebalanceTimeoutMs: 10_000})).Err
+		}
+		n.storeUnknownOffset(1)
+		n.loseHistory()
+		n.pass(2 * time.Minute) // a sweep starts the offset index
+		shardtest.PowerLoss(n.Node)
+		expect(t, "the first join", join(first), nil)
+		shardtest.PowerLoss(n.Node)
+		shardtest.WantCode(t, join(second), proto.CodeGroupKindMismatch)
+		expect(t, "the offset", n.committed(), 7)
+	}
+}
+
+func TestSurveyCorrectsTheKindOnceAQueuesPartitionResponds(t *testing.T) {
+	n := newSplitNode(t)
+	n.storeUnknownOffset(1)
+	jobs := n.createInterceptable("jobs")
+	n.Intercept = func(m *mail.Message) bool { return m.Kind == mail.MessageFindGroup }
+	n.Worker(jobs.Partitions[0].ID, 1).Lease(0)
+	n.Intercept = func(m *mail.Message) bool {
+		return m.Kind == mail.MessageFindGroup || m.Partition == jobs.Partitions[0].ID
+	}
+	n.loseHistory()
+	n.pass(6 * time.Second)
+	expect(t, "listed", n.listed(), true)
+	n.Intercept = nil
+	n.pass(10 * time.Second)
+	shardtest.PowerLoss(n.Node)
+	expect(t, "the kind", n.coordinator().ByName["g"].Kind, group.Queue)
+}
