@@ -50,7 +50,7 @@ type survey struct {
 }
 
 type surveyedPartition struct {
-	id    core.PartitionID
+	*core.TopicPartition
 	topic string
 }
 
@@ -121,12 +121,8 @@ func (s *survey) beginPass() {
 	s.incomplete, s.deleted = false, make(map[string]bool)
 	view.TopicsAfter("", func(t *core.Topic) bool {
 		for i := range t.Partitions {
-			switch p := &t.Partitions[i]; {
-			case core.TopicReserved(t.Name) || s.responded[p.ID]:
-			case m.offline(p):
-				s.incomplete = true
-			default:
-				s.unasked = append(s.unasked, surveyedPartition{p.ID, t.Name})
+			if p := &t.Partitions[i]; !core.TopicReserved(t.Name) && !s.responded[p.ID] {
+				s.unasked = append(s.unasked, surveyedPartition{p, t.Name})
 			}
 		}
 		return true
@@ -143,31 +139,43 @@ func (c *Coordinator) hasAssignedThisLeader(view core.View) bool {
 // ask queries the next partitions.
 func (s *survey) ask() {
 	c, m := s.coordinator, s.coordinator.shard()
-	if len(s.unasked) == 0 {
-		s.unasked = nil
-		s.recreate(slices.Sorted(maps.Keys(s.lost)))
-		return
-	}
 	if !m.CanSendRPC() {
 		s.after(refreshRetryDelay, s.ask)
 		return
 	}
-	asked := s.unasked[:min(len(s.unasked), surveyRPCsMax)]
-	s.unasked = s.unasked[len(asked):]
+	asked := s.takeOnline()
+	if len(asked) == 0 {
+		s.unasked = nil
+		s.recreate(slices.Sorted(maps.Keys(s.lost)))
+		return
+	}
 	s.rpcs = m.NewFanout(func(response *mail.Message) {
 		id, groups, ok := progress.ParseGroupList(response.Body)
-		if i := slices.IndexFunc(asked, func(p surveyedPartition) bool { return p.id == id }); ok && i >= 0 && response.Code == proto.CodeNone {
+		if i := slices.IndexFunc(asked, func(p surveyedPartition) bool { return p.ID == id }); ok && i >= 0 && response.Code == proto.CodeNone {
 			s.responded[id] = s.addGroups(groups, mail.OnlyTopic(asked[i].topic))
 		}
 	})
 	query := progress.GroupsQuery(c.partition.Number, len(c.partition.Topic.Partitions))
 	for _, p := range asked {
-		s.rpcs.Send(&mail.Message{Kind: mail.MessageListGroups, Partition: p.id, Body: query})
+		s.rpcs.Send(&mail.Message{Kind: mail.MessageListGroups, Partition: p.ID, Body: query})
 	}
 	s.rpcs.Await(offsetsTimeout, func(bool) {
-		s.incomplete = s.incomplete || slices.ContainsFunc(asked, func(p surveyedPartition) bool { return !s.responded[p.id] })
+		s.incomplete = s.incomplete || slices.ContainsFunc(asked, func(p surveyedPartition) bool { return !s.responded[p.ID] })
 		s.ask()
 	})
+}
+
+// takeOnline returns the next partitions to query. It leaves offline ones to the next pass, because each batch
+// with such a partition would wait for the timeout.
+func (s *survey) takeOnline() (batch []surveyedPartition) {
+	for ; len(s.unasked) > 0 && len(batch) < surveyRPCsMax; s.unasked = s.unasked[1:] {
+		if p := s.unasked[0]; s.coordinator.shard().offline(p.TopicPartition) {
+			s.incomplete = true
+		} else {
+			batch = append(batch, p)
+		}
+	}
+	return batch
 }
 
 // addGroups records the groups of a partition. It returns false if there is no room for all of them.

@@ -312,3 +312,21 @@ func TestSurveyCorrectsTheKindOnceAQueuesPartitionResponds(t *testing.T) {
 	shardtest.PowerLoss(n.Node)
 	expect(t, "the kind", n.coordinator().ByName["g"].Kind, group.Queue)
 }
+
+func TestSurveyDoesNotWaitForPartitionsThatGoOfflineDuringAPass(t *testing.T) {
+	n := newSplitNode(t)
+	n.storeUnknownOffset(1)
+	wide := n.Create("wide", 200)
+	n.takeOffline(n.Create("offline", 1))
+	n.Intercept = func(m *mail.Message) bool {
+		return m.Kind == mail.MessageListGroups && m.Partition >= wide.Partitions[0].ID
+	}
+	n.loseHistory()
+	n.pass(time.Second)
+	for i := range wide.Partitions {
+		wide.Partitions[i].Voters = []core.NodeID{9}
+	}
+	n.pass(6 * time.Second)
+	expect(t, "listed", n.listed(), true)
+	expect(t, "unfinished", n.coordinator().MayLackGroups(), true)
+}
