@@ -87,7 +87,7 @@ type groupState struct {
 
 	index        *offsetIndex // nil until the group needs one
 	hasNoOffsets bool         // the group is new, so its index can start out complete
-	fenceEpoch   int64        // of the latest fence; an earlier commit must not be deferred any more
+	fenceEpoch   int64        // of the latest fence or claim; an earlier commit must not be deferred any more
 }
 
 // groupReply is a response that waits until the state it reports is durable.

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -180,4 +181,35 @@ func TestFetchClaimsBeforeTheUpgradeOnlyOnceTransactionsAreInUse(t *testing.T) {
 	expect(t, "the owner after a plain fetch", n.ownerEpoch(n.topic), -1)
 	n.fetchStable(mail.OffsetsFetch)
 	expect(t, "claimed with transactions", n.ownerEpoch(n.topic) > 0, true)
+}
+
+// The partition would reject that commit when the coordinator forwards it.
+func TestCommitThatAClaimMayHaveOvertakenIsNotDeferred(t *testing.T) {
+	n := newCopyingNode(t)
+	n.stallNativeMember()
+	n.NewKafkaTransactionalProducer("p") // the group keeps claiming
+	n.offsets(mail.OffsetsCommit, "", -1, 1)
+	var claim *mail.Message
+	n.Intercept = func(m *mail.Message) bool {
+		if m.Kind == mail.MessageGetStableOffset && m.OwnerEpoch() > 0 {
+			claim = new(*m)
+		}
+		return m.Partition == n.topic.Partitions[0].ID
+	}
+	b := &mail.GroupOffsets{Op: mail.OffsetsCommit, Generation: -1, Offsets: []mail.GroupOffset{{Topic: n.topic, Offset: 7}}}
+	commit := n.start(n.request("", b))
+	commit()
+	later[kmsg.ConsumerGroupHeartbeatResponse](n, "", &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "k",
+		RebalanceTimeoutMillis: 20_000, SubscribedTopicNames: []string{n.topic.Name}})
+	n.start(n.request("", &mail.GroupOffsets{Op: mail.OffsetsFetch, Offsets: []mail.GroupOffset{{Topic: n.topic}}}))()
+	n.pass(6 * time.Second)
+	n.Owner(claim.Partition).Message(claim)
+	n.RunUntilIdle()
+	n.Intercept = nil
+	n.pass(7 * time.Second)
+	if commit().Err == nil && b.Offsets[0].Code == proto.CodeNone {
+		expect(t, "the acknowledged offset", n.committed(), 7)
+	} else {
+		shardtest.WantCode(t, commit().Err, port.ErrTimedOutRequest.Code)
+	}
 }

@@ -172,14 +172,17 @@ func (c *offsetsCall) readStable(o *mail.GroupOffset, claimEpoch int64) {
 		c.read(o)
 		return
 	}
-	message := mail.Message{Kind: mail.MessageGetStableOffset}
-	message.SetOwnerEpoch(claimEpoch)
-	c.send(&offsetRPC{offset: o}, &message)
+	c.sendClaim(o, claimEpoch, nil)
 }
 
 // claim is like readStable, but the partition waits for a transaction only if it has to raise its owner epoch.
 func (c *offsetsCall) claim(o *mail.GroupOffset, epoch int64) {
-	message := mail.Message{Kind: mail.MessageGetStableOffset, Body: []byte{progress.ClaimOnly}}
+	c.sendClaim(o, epoch, []byte{progress.ClaimOnly})
+}
+
+func (c *offsetsCall) sendClaim(o *mail.GroupOffset, epoch int64, body []byte) {
+	c.state.fenceEpoch = max(c.state.fenceEpoch, epoch) // the claim may overtake an earlier commit
+	message := mail.Message{Kind: mail.MessageGetStableOffset, Body: body}
 	message.SetOwnerEpoch(epoch)
 	c.send(&offsetRPC{offset: o}, &message)
 }
