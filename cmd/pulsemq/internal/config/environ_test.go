@@ -8,7 +8,7 @@ import (
 
 func TestVariablesConfigureListeners(t *testing.T) {
 	loaded, errs := Load(Sources{Environ: []string{"PULSEMQ_LISTENERS_SERVICE_PORT=9190",
-		"PULSEMQ_LISTENERS_SERVICE_ADVERTISED_HOST=mq.example"}}, core.Machine{CPUs: 2, MemoryBytes: core.GiB})
+		"PULSEMQ_LISTENERS_SERVICE_ADVERTISED_HOST=mq.example"}}, hostWith(2, core.GiB))
 	if errs != nil {
 		t.Fatal(errs)
 	}

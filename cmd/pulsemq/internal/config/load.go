@@ -34,7 +34,7 @@ type Loaded struct {
 func (l *Loaded) List() []core.ConfigValue { return l.Config.List(l.Settings) }
 
 // Load reads all sources and reports all errors at once.
-func Load(s Sources, machine core.Machine) (*Loaded, core.ConfigErrors) {
+func Load(s Sources, machine Host) (*Loaded, core.ConfigErrors) {
 	var l Loaded
 	var faults core.ConfigErrors
 	gather := func(settings []core.Setting, wrong core.ConfigErrors) {
@@ -55,16 +55,25 @@ func Load(s Sources, machine core.Machine) (*Loaded, core.ConfigErrors) {
 	host, _ := os.Hostname() // without one it does not end in a number
 	gather(nil, nodeIDFromHost(l.Settings, host))
 
-	var wrong core.ConfigErrors
-	l.Config, wrong = core.ParseConfig(l.Settings, machine)
-	l.newShards, l.cpus = l.Config.Broker.Shards, machine.CPUs
-	if machine.StoredShards = storedShards(l.Config.Storage.DataDir); machine.StoredShards > 0 {
-		l.Config, wrong = core.ParseConfig(l.Settings, machine)
+	wrong := l.parse(core.Machine{CPUs: machine.CPUs, MemoryBytes: machine.Memory.Usable})
+	if wrong != nil && machine.Memory.Usable < machine.Memory.Max {
+		// MemoryHigh= must not stop startup, but a setting such as storage.tail-cache can need a higher memory.limit.
+		wrong = l.parse(core.Machine{CPUs: machine.CPUs, MemoryBytes: machine.Memory.Max})
 	}
 	if faults = append(faults, wrong...); faults != nil {
 		return nil, faults
 	}
 	return &l, nil
+}
+
+// parse makes the configuration from the settings, for a machine and its data directory.
+func (l *Loaded) parse(machine core.Machine) (wrong core.ConfigErrors) {
+	l.Config, wrong = core.ParseConfig(l.Settings, machine)
+	l.newShards, l.cpus = l.Config.Broker.Shards, machine.CPUs
+	if machine.StoredShards = storedShards(l.Config.Storage.DataDir); machine.StoredShards > 0 {
+		l.Config, wrong = core.ParseConfig(l.Settings, machine)
+	}
+	return wrong
 }
 
 // readSets splits the key=value of each --set at its first equals sign.

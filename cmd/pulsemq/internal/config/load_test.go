@@ -10,7 +10,11 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-var testMachine = core.Machine{CPUs: 4, MemoryBytes: 8 * core.GiB}
+var testMachine = hostWith(4, 8*core.GiB)
+
+func hostWith(cpus int, memory core.Size) Host {
+	return Host{CPUs: cpus, Memory: Memory{Max: memory, Usable: memory}}
+}
 
 func writeFile(t *testing.T, text string) string {
 	t.Helper()
@@ -158,7 +162,7 @@ func FuzzYAML(f *testing.F) {
 	f.Add("a: &x {b: *x}\n---\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		settings, faults := readYAML("f", text)
-		_, more := core.ParseConfig(settings, testMachine)
+		_, more := core.ParseConfig(settings, core.Machine{CPUs: 4, MemoryBytes: 8 * core.GiB})
 		for _, fault := range append(faults, more...) {
 			if strings.ContainsFunc(fault.Error(), func(r rune) bool { return r < ' ' }) {
 				t.Errorf("a fault breaks its line: %q", fault.Error())

@@ -14,12 +14,15 @@ type Memory struct {
 	Usable core.Size
 }
 
+// Host describes the resources that a process may use.
+type Host struct {
+	CPUs   int
+	Memory Memory
+}
+
 // Machine describes the broker's host. GOMAXPROCS reflects the affinity mask and the cgroup CPU
 // quota, so it is read before it is changed.
-func Machine() (core.Machine, error) {
+func Machine() (Host, error) {
 	memory, err := HostMemory()
-	if err != nil {
-		return core.Machine{}, err
-	}
-	return core.Machine{CPUs: runtime.GOMAXPROCS(0), MemoryBytes: memory.Usable}, nil
+	return Host{CPUs: runtime.GOMAXPROCS(0), Memory: memory}, err
 }

@@ -63,7 +63,7 @@ func TestMemoryIsTheLowestLimit(t *testing.T) {
 	if _, err := ReadMemory(fstest.MapFS{"proc/meminfo": file("x\n")}); err == nil {
 		t.Error("a meminfo without MemTotal is accepted")
 	}
-	if machine, err := Machine(); err != nil || machine.CPUs < 1 || machine.MemoryBytes < core.MiB {
+	if machine, err := Machine(); err != nil || machine.CPUs < 1 || machine.Memory.Usable < core.MiB {
 		t.Errorf("this machine is %+v, %v", machine, err)
 	}
 }

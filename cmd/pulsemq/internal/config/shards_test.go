@@ -41,7 +41,7 @@ func TestADataDirectoryKeepsItsShardCount(t *testing.T) {
 	}{{16, "auto", "shards=3 suggested=8\n"}, {16, "3", ""}, {6, "auto", ""}, {4, "3", ""},
 		{4, "auto", "shards=3 suggested=2 cpus=4\n"}} {
 		l, errs := Load(Sources{DataDir: &path, Sets: []string{"broker.shards=" + c.shards}},
-			core.Machine{CPUs: c.cpus, MemoryBytes: 32 * core.GiB})
+			hostWith(c.cpus, 32*core.GiB))
 		if errs != nil {
 			t.Fatal(errs)
 		}
