@@ -103,6 +103,8 @@ func (w *internalWrite) respond(code proto.Code) {
 	p := w.partition
 	p.acker.addPendingBytes(-w.bytes)
 	response := mail.Message{Records: uint32(w.records), Code: code}
-	response.SetNextOffset(w.next)
+	if code == proto.CodeNone { // after an error, the sender would read the offset as ErrorLimit
+		response.SetNextOffset(w.next)
+	}
 	p.Shard.RespondToRPC(w.caller.From, w.caller.RequestID, response)
 }

@@ -286,3 +286,28 @@ func TestArchivedJobsCanBeCopiedToAnotherBroker(t *testing.T) {
 	wantDead(copied, 1, 3)
 	queuetest.EndDead(copied, proto.SettlementRequeue, 0, 5, 2)
 }
+
+func TestAFailedAppendReportsNoOffsetAsItsLimit(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "the test calls the partition directly")
+	n, id := shardtest.NewQueue(t, 10, "retention.ms", "1m")
+	queuetest.FailJobs(n, id, 0, 10, 3)
+	passSlowly(n, 5*time.Minute)
+	const requestID = 1 << 40
+	var response mail.Message
+	n.Intercept = func(m *mail.Message) bool {
+		if m.RequestID == requestID {
+			response = *m
+		}
+		return m.RequestID == requestID
+	}
+	stored := archiveOf(n).Partitions[0].ID
+	from := n.Owner(stored).Address()
+	from.Shard++ // Intercept doesn't see a shard's messages to itself
+	n.Owner(stored).Message(&mail.Message{Kind: mail.MessageAppendInternal, Partition: stored, RequestID: requestID, From: from,
+		Batch: n.Batch(shardtest.BatchSpec{Records: 1, Producer: int64(core.DeadLetterProducerMin)})})
+	n.Drop(stored)
+	n.RunUntilIdle()
+	if response.Code == proto.CodeNone || response.ErrorLimit() != 0 {
+		t.Errorf("got %v with the limit %d, want an error without a limit", response.Code, response.ErrorLimit())
+	}
+}
