@@ -193,3 +193,24 @@ func TestTheCheckOfARejectedWriteEndsWithoutALeak(t *testing.T) {
 		}
 	}
 }
+
+func TestABatchCannotOvertakeOneThatFoundNoMemoryToWait(t *testing.T) {
+	for anySequence, gap := range map[bool]proto.Code{false: proto.CodeOutOfOrderSequence, true: proto.CodeUnknownProducer} {
+		f, stuck := withCoordinator(t)
+		healthy := stuck
+		for name := "q"; healthy.Coordinator() == stuck.Coordinator(); name += "q" {
+			healthy = f.NewTransactionalProducer(name)
+		}
+		floodWhileDown(f, stuck)
+		write := func(sequence int32) []mail.Response {
+			r := f.requestFor(healthy.Producer, f.Batch(shardtest.BatchSpec{Records: 1, Value: largeValueBytes,
+				Producer: int64(healthy.Producer.ID), Epoch: healthy.Producer.Epoch, Sequence: sequence}))
+			r.Body, r.AnySequence = healthy.Current(), anySequence
+			return f.send(r)
+		}
+		f.expect(write(0), proto.CodeOverloaded)
+		f.expect(write(1), gap)
+		f.expect(write(0), ok)
+		f.expect(write(1), ok)
+	}
+}
