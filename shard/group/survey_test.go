@@ -315,18 +315,23 @@ func TestSurveyCorrectsTheKindOnceAQueuesPartitionResponds(t *testing.T) {
 
 func TestSurveyDoesNotWaitForPartitionsThatGoOfflineDuringAPass(t *testing.T) {
 	n := newSplitNode(t)
+	if !shardtest.Clustered() {
+		t.Skip("only a cluster has offline partitions")
+	}
 	n.storeUnknownOffset(1)
-	wide := n.Create("wide", 200)
-	n.takeOffline(n.Create("offline", 1))
+	wide := n.Create("wide", 100)
+	failing := wide.Partitions[50:]
 	n.Intercept = func(m *mail.Message) bool {
-		return m.Kind == mail.MessageListGroups && m.Partition >= wide.Partitions[0].ID
+		if m.Kind == mail.MessageListGroups {
+			for i := range failing {
+				failing[i].Voters = []core.NodeID{9}
+			}
+			n.Machines[0].Ports.Members.SetUnreachable([]core.NodeID{9})
+		}
+		return m.Kind == mail.MessageListGroups && m.Partition >= failing[0].ID
 	}
 	n.loseHistory()
 	n.pass(time.Second)
-	for i := range wide.Partitions {
-		wide.Partitions[i].Voters = []core.NodeID{9}
-	}
-	n.pass(6 * time.Second)
 	expect(t, "listed", n.listed(), true)
 	expect(t, "unfinished", n.coordinator().MayLackGroups(), true)
 }
