@@ -207,9 +207,11 @@ func TestAFailedHandlerIsRepeatedUnlessItsSeekSucceeded(t *testing.T) {
 	}
 }
 
-// The SDK stores a start at the latest record, so that offset doesn't show that the application commits.
+// The SDK stores every start except the earliest record, so that offset doesn't show that the application commits.
 func TestAStoredStartDoesNotDelayAHandover(t *testing.T) {
-	for start, want := range map[Start]bool{StartLatest(): false, StartEarliest(): true} {
+	for start, want := range map[Start]bool{
+		StartEarliest(): true, StartLatest(): false, StartOffset(1): false, StartTime(time.Now()): false,
+	} {
 		inBubble(t, 1, func(b *bubble) {
 			b.broker.SetFault(func(m proto.Message) fakebroker.Fault {
 				f := b.respond(m)
@@ -224,9 +226,42 @@ func TestAStoredStartDoesNotDelayAHandover(t *testing.T) {
 			b.wantNothing(pollOf(g.Poll))
 			g.mu.Lock()
 			defer g.mu.Unlock()
+			g.atHand.wasIdle = false // as at the start of a handover
 			if got := g.delaysHandover(partKey{"t", 0}); got != want {
 				b.Errorf("start %v: a handover waits for a commit: %t, want %t", start, got, want)
 			}
+		})
+	}
+}
+
+func TestAHandoverEndsAtAnIdlePollOrWarnsAtItsDeadline(t *testing.T) {
+	for timeout, want := range map[time.Duration]time.Duration{idlePoll: idlePoll, idlePoll / 2: 45 * time.Second} {
+		inBubble(t, 1, func(b *bubble) {
+			g := b.group(GroupAutoCommit(0))
+			b.must(g.Commit(within(b)))
+			b.send(0, 1, 10)
+			b.must(pollOf(g.Poll)(within(b)))
+			polling, stop := context.WithCancel(b.Context())
+			defer stop()
+			go func() {
+				for polling.Err() == nil {
+					ctx, cancel := context.WithTimeout(polling, timeout)
+					_, _ = g.Poll(ctx)
+					cancel()
+					time.Sleep(time.Millisecond)
+				}
+			}()
+			time.Sleep(3*idlePoll + idlePoll/20) // an earlier idle poll doesn't count
+			began := time.Now()
+			g.awaitHandover(b.Context(), []partKey{{"t", 0}})
+			if took := time.Since(began); took > want || took < want*9/10 {
+				b.Errorf("with polls of %v, the handover took %v, want %v", timeout, took, want)
+			}
+			if timeout < idlePoll {
+				b.wantLoggedOnce("was delayed by messages that were not committed")
+			}
+			stop()
+			time.Sleep(time.Second)
 		})
 	}
 }

@@ -19,6 +19,7 @@ type atHand struct {
 
 	polling bool      // a Poll is under way
 	asked   time.Time // when that Poll began to wait; zero while a loop continues with buffered records
+	wasIdle bool      // an idle Poll has ended since the last handover began
 	looping bool      // a loop over Records has a record
 	commits int       // commit calls in progress
 	heard   time.Time // the application's last activity; a running Poll counts as activity
@@ -335,6 +336,7 @@ func (g *GroupConsumer) away(loop bool) {
 
 // away records that the application is running its own code, inside or after a loop.
 func (h *atHand) away(loop bool) {
+	h.wasIdle = h.wasIdle || h.isIdle()
 	h.polling, h.looping, h.heard = false, loop, time.Now()
 	h.moved.fire()
 }

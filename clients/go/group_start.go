@@ -60,8 +60,8 @@ func (g *GroupConsumer) startAll(ctx context.Context, got []taking) {
 		p := &groupPart{owner: t.owner, began: at.offset, processed: at.offset, epoch: at.epoch,
 			committed: t.found.Committed, starting: true}
 		g.owned[t.key] = p
-		// With a start at the latest record, commitStarts may have stored that offset without the application.
-		g.knownToCommit = g.knownToCommit || p.committed >= 0 && g.config.start.kind != startLatest
+		// With any other start, commitStarts may have stored that offset without the application.
+		g.knownToCommit = g.knownToCommit || p.committed >= 0 && g.config.start.kind == startEarliest
 		positions = append(positions, p.groupPlace(t.key))
 	}
 	g.mu.Unlock()
