@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -221,16 +222,29 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	position := g.reader.positionOf(key)
-	p.restore(finished, position)
 	if err != nil {
+		p.restore(finished, min(position, lowestOffset(to)))
 		return err
 	}
+	p.restore(finished, position)
 	if g.owned[key] != p { // it was revoked in the meantime
 		g.reader.Unassign(topic, partition)
 		return notAssigned(topic, partition)
 	}
 	p.began = position
 	return nil
+}
+
+// lowestOffset returns how far back a failed seek could have gone, or -1 if that is unknown. The application may have
+// discarded the records from there on.
+func lowestOffset(to Start) int64 {
+	switch {
+	case to.kind == startLatest, to.validate() != nil:
+		return math.MaxInt64
+	case to.kind == startOffset:
+		return to.offset
+	}
+	return -1
 }
 
 // finished returns the end of the processed records that a commit may cover. Its offset is -1 if there are none.

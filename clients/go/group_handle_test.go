@@ -266,6 +266,27 @@ func TestAHandoverEndsAtAnIdlePollOrWarnsAtItsDeadline(t *testing.T) {
 	}
 }
 
+// A bulk writer seeks back after a failed write, and may still commit when it shuts down.
+func TestACommitDoesNotPassTheTargetOfAFailedSeek(t *testing.T) {
+	for to, want := range map[Start]int64{StartOffset(1): 1, StartEarliest(): 0, StartLatest(): 3} {
+		inBubble(t, 1, func(b *bubble) {
+			store(b.broker, "t", 0, 1, CompressionNone, "a", "b", "c")
+			g := b.group(GroupAutoCommit(0))
+			b.must(pollOf(g.Poll)(within(b)))
+			b.wantNothing(pollOf(g.Poll))
+			canceled, cancel := context.WithCancel(b.Context())
+			cancel()
+			if err := g.Seek(canceled, "t", 0, to); err == nil {
+				b.Fatalf("a canceled seek to %v succeeded", to)
+			}
+			b.must(g.Commit(within(b)))
+			if got := max(b.committed.Load(), 0); got != want {
+				b.Errorf("after a failed seek to %v, got the committed offset %d, want %d", to, got, want)
+			}
+		})
+	}
+}
+
 func TestABacklogDoesNotStarveAnotherPartition(t *testing.T) {
 	for name, c := range map[string]struct {
 		batches   bool
