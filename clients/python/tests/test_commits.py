@@ -124,6 +124,24 @@ def test_a_rebalance_waits_for_a_manual_commit(
         assert not consumer.positions()
         assert group.offsets == {0: 3 if ending == "commit" else 0}
         assert ("has moved before its messages" in caplog.text) == (ending != "commit")
+        assert ("was delayed by messages" in caplog.text) == (ending == "deadline")
+
+    simulate(test)
+
+
+def test_a_poll_that_times_out_after_a_second_ends_the_wait_for_a_commit() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group = Group(nodes)
+        group.offsets[0] = 0
+        consumer = await group.join(client, 3, commit_interval=None)
+        await consumer.poll(3)
+        await within(1, consumer.poll())  # it was idle before the rebalance, so it doesn't count
+        group.assign()
+        await within(0.5, consumer.poll())
+        assert consumer.positions()
+        for _ in range(3):
+            await within(1, consumer.poll())
+        assert not consumer.positions()
 
     simulate(test)
 

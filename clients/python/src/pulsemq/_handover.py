@@ -40,6 +40,7 @@ class HandingOver(Committing):
         self._on_assigned, self._on_revoked, self._on_lost = on_assigned, on_revoked, on_lost
         self._reads = 0  # calls that are waiting for a record
         self._read_began = 0.0  # of the latest one
+        self._was_idle = False  # an idle read has ended since the last handover began
         self._calls: dict[Place, Call] = {}  # the handler's running calls
         self._prefetched.busy = self._calls
         self._moving = asyncio.Lock()  # an assignment, or the end
@@ -52,12 +53,20 @@ class HandingOver(Committing):
             return await super()._wait_for_records(yielding)
         finally:
             self._reads -= 1
+            if monotonic() - self._read_began >= _IDLE_READ:
+                self._was_idle = True
+                self._asked.notify()
 
     async def _apply(self, given: dict[Place, int]) -> None:
         async with self._moving:
             gone = [p for p in self._partitions.values() if given.get(p.place) != p.owner_epoch]
             self._hold(gone)
-            await within(self._rebalance_timeout * 3 / 4, self._wait_for_work(gone))
+            self._was_idle = False
+            try:
+                async with asyncio.timeout(self._rebalance_timeout * 3 / 4):
+                    await self._wait_for_work(gone)
+            except TimeoutError:
+                self._warn_delayed(gone)
             await self._give_up(gone, self._rebalance_timeout / 5)
             new = [Partition(place, epoch, held=True) for place, epoch in given.items()]
             new = [p for p in new if key_of(p) not in self._partitions and not self._closed]
@@ -69,14 +78,25 @@ class HandingOver(Committing):
 
     async def _wait_for_work(self, gone: list[Partition]) -> None:
         """Wait until the application has finished with partitions that are about to move."""
-        await self._asked.until(lambda: not any(self._in_use(p) or p.acks.open for p in gone))
+        await self._asked.until(lambda: not self._is_working_on(gone))
         if self._commit_interval or self._on_revoked or not self._group_commits:
             return
         while not self._closed and any(p.uncommitted_before(p.position) for p in self._owned(gone)):
             idle = monotonic() - self._read_began if self._reads else 0
-            if idle >= _IDLE_READ:
+            if self._was_idle or idle >= _IDLE_READ:
                 return
             await within(_IDLE_READ - idle, self._asked.wait())
+
+    def _warn_delayed(self, gone: list[Partition]) -> None:
+        if not self._is_working_on(gone):
+            log.warning(
+                "a rebalance of group %r was delayed by messages that were not committed; "
+                "commit sooner, or set on_revoked to skip this wait",
+                self._group,
+            )
+
+    def _is_working_on(self, partitions: list[Partition]) -> bool:
+        return any(self._in_use(p) or p.acks.open for p in partitions)
 
     def _in_use(self, p: Partition) -> bool:
         call = self._calls.get(p.place)
