@@ -123,6 +123,24 @@ void test('a rebalance waits for a manual commit, across reads that time out', a
   assert.deepEqual([handedOver(nodes), commits(nodes), log], [true, ['0:1'], []]);
 });
 
+// A timer can fire a millisecond early.
+for (const ms of [400, 999, 1000]) {
+  void test(`a rebalance ends at an idle read, or warns at its deadline: ${ms} ms`, async (t) => {
+    const { nodes, group, log } = await join(t, [1], { ...manual, rebalanceTimeout: 4000 });
+    await nodes.finish(group.poll());
+    reassign(nodes, []);
+    await nodes.run(50);
+    let reads = 0;
+    for (; !handedOver(nodes); reads++) {
+      const timeout = new AbortController();
+      void sleep(ms).then(timeout.abort.bind(timeout));
+      await nodes.finish(group.poll({ signal: timeout.signal }));
+    }
+    assert.equal(reads <= 2, ms > 400);
+    assert.equal(log.join().includes('was delayed by messages'), ms === 400);
+  });
+}
+
 for (const [ms, options] of [
   [1200, manual],
   [20, { ...manual, onRevoked: ignore }],

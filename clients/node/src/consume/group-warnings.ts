@@ -20,6 +20,15 @@ export function warnOfUncommitted(group: string, moved: Partition[]): void {
   );
 }
 
+export function warnOfDelayedRebalance(group: string, moving: Partition[]): void {
+  warnOf(
+    group,
+    moving.filter((p) => p.hasUncommitted),
+    'PULSEMQ_UNCOMMITTED',
+    'a rebalance was delayed by messages that were not committed; commit sooner, or set onRevoked to skip this wait',
+  );
+}
+
 export function warnOfUnfinished(group: string, unfinished: Partition[]): void {
   warnOf(
     group,

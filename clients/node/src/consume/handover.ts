@@ -7,14 +7,11 @@ import { idOf } from '../net/cluster.js';
 import type { PartitionCallback } from '../options.js';
 import { Condition, retry } from '../waiting.js';
 import { Committing } from './committing.js';
-import { warnOfUncommitted } from './group-warnings.js';
+import { warnOfDelayedRebalance, warnOfUncommitted } from './group-warnings.js';
 import type { HandlerLoop } from './handler-loop.js';
 import type { ManualLoop } from './manual-loop.js';
 import { Partition } from './partition.js';
-import { keyOf } from './reading.js';
-
-/** An application whose read has waited this many milliseconds is not about to commit. */
-const idleReadMs = 1000;
+import { idleReadMs, keyOf } from './reading.js';
 
 /** Applies a group's assignments, and waits for the application before a partition moves. */
 export abstract class HandingOver extends Committing {
@@ -52,21 +49,21 @@ export abstract class HandingOver extends Committing {
   private async awaitHandover(gone: Partition[], ms: number, signal: AbortSignal): Promise<void> {
     const deadline = performance.now() + ms;
     const inUse = (p: Partition): boolean =>
-      ((p === this.atHand || p.busy) && !this.stoppedWaiting) ||
-      !!p.acks.open ||
-      this.expectsCommit(p);
-    const finished = (): boolean => !gone.some(inUse);
+      ((p === this.atHand || p.busy) && !this.stoppedWaiting) || !!p.acks.open;
+    const finished = (): boolean => !gone.some((p) => inUse(p) || this.expectsCommit(p));
+    this.wasIdle = false;
     await this.manualLoop?.drain(ms);
     // Nothing notifies of a read that has become idle, so this checks periodically.
     for (let left; !finished() && (left = deadline - performance.now()) > 0;)
       await this.asked.within(Math.min(left, idleReadMs / 10), finished, signal);
+    if (!finished() && !gone.some(inUse)) warnOfDelayedRebalance(this.groupName, gone);
   }
 
   /** Returns whether the application is likely to commit a partition's records soon. */
   private expectsCommit(p: Partition): boolean {
     const { commitInterval, onRevoked } = this.options;
     if (commitInterval || onRevoked || !this.committing || this.stoppedWaiting) return false;
-    if (this.waiting && performance.now() - this.waitingSince >= idleReadMs) return false;
+    if (this.wasIdle || this.isIdle()) return false;
     return p.hasUncommitted && !p.acks.blocked && this.owns(p);
   }
 

@@ -14,6 +14,12 @@ import type { Inbox } from './inbox.js';
 import { at, type Partition } from './partition.js';
 import { PollLimit } from './poll-limit.js';
 
+/**
+ * An application whose read has waited this many milliseconds is not about to commit. It is just
+ * under a second, because a timeout of one second can fire early.
+ */
+export const idleReadMs = 990;
+
 /** The most records that a poll returns by default. */
 export const pollRecordsMax = 8192;
 
@@ -29,7 +35,8 @@ export abstract class Reading {
   protected atHand: Partition | undefined; // of what was returned last, until more is asked for
   protected loops = 0;
   protected waiting = 0; // calls that are waiting for records
-  protected waitingSince = 0; // when the last of those calls started
+  private waitingSince = 0; // when the last of those calls started
+  protected wasIdle = false; // an idle read has ended since the last handover began
   protected sessionEnds = Infinity; // after this time, other members may own the partitions
   protected readonly asked = new Condition();
   protected turnEnds = performance.now();
@@ -189,9 +196,14 @@ export abstract class Reading {
       }
       return false;
     } finally {
+      this.wasIdle ||= this.isIdle();
       this.waiting--;
       if (yielded) this.turnEnds = performance.now() + turnMax;
     }
+  }
+
+  protected isIdle(): boolean {
+    return this.waiting > 0 && performance.now() - this.waitingSince >= idleReadMs;
   }
 
   private waitForChunk(signal: AbortSignal | undefined): Promise<void> {
