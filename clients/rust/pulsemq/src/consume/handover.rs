@@ -15,8 +15,9 @@ impl Group {
     /// Waits until the application is done with these partitions, or the consumer is closed.
     pub async fn wait_for_application(&self, gone: &[PartitionId], limit: Duration) {
         self.state().lock().read_is_idle = false;
-        let done =
-            |state: &State| state.closed || !gone.iter().any(|id| self.is_in_use(state, *id));
+        let in_use = |state: &State| gone.iter().any(|id| is_in_use(state, *id));
+        let awaits_commit = |state: &State| gone.iter().any(|id| self.awaits_commit(state, *id));
+        let done = |state: &State| state.closed || !(in_use(state) || awaits_commit(state));
         // Only a read that is polled can report that it is idle.
         let wake_reads = async {
             loop {
@@ -28,26 +29,29 @@ impl Group {
             waited = timeout(limit, self.state().until(done)) => waited.is_ok(),
             never = wake_reads => never,
         };
-        // The application has missed no deadline, so these partitions don't fail its next commit.
         let mut state = self.state().lock();
+        if !in_time && !in_use(&state) && awaits_commit(&state) {
+            log::warn!(
+                "a rebalance of group {:?} was delayed by messages that were not committed; \
+                 commit sooner, or set on_rebalance to skip this wait",
+                self.name
+            );
+        }
+        // The application has missed no deadline, so these partitions don't fail its next commit.
         let moves = |id| gone.contains(&id) && state.partitions.contains_key(&id);
         if in_time && !state.closed && state.last_read.is_some_and(moves) {
             state.last_read = None;
         }
     }
 
-    fn is_in_use(&self, state: &State, id: PartitionId) -> bool {
-        let Some(p) = state.partitions.get(&id) else { return false };
-        if state.at_hand == Some(id) || p.acks.open.is_some() || state.calls.has(&p.place.name) {
-            return true;
-        }
+    fn awaits_commit(&self, state: &State, id: PartitionId) -> bool {
         // A group that starts at the latest message may never commit, and would skip the messages
         // that arrive during the wait. A callback may discard messages instead of committing them.
-        let awaits_commit = !state.auto_commit
+        !state.auto_commit
             && (state.commits || self.options.consumer.start != Start::Latest)
             && self.options.on_rebalance.is_none()
-            && p.has_uncommitted();
-        !p.loans.is_empty() || (awaits_commit && !state.read_is_idle)
+            && !state.read_is_idle
+            && state.partitions.get(&id).is_some_and(|p| p.has_uncommitted())
     }
 
     /// Commits for the last time before these partitions move.
@@ -115,4 +119,13 @@ impl Group {
             );
         }
     }
+}
+
+/// Returns whether the application is processing a partition's messages.
+fn is_in_use(state: &State, id: PartitionId) -> bool {
+    let Some(p) = state.partitions.get(&id) else { return false };
+    state.at_hand == Some(id)
+        || p.acks.open.is_some()
+        || state.calls.has(&p.place.name)
+        || !p.loans.is_empty()
 }

@@ -95,6 +95,8 @@ async fn a_rebalance_does_not_wait_for_a_commit_that_may_never_come() {
             assert!(broker.has_handed_over(), "{case}");
             assert_eq!(broker.committed(0), 0, "{case}");
             assert_eq!(test_log::count(MOVED), usize::from(has_committed), "{case}");
+            let delays = test_log::count("was delayed by messages that were not committed");
+            assert_eq!(delays, usize::from(case == "deadline"), "{case}");
             test_log::take();
             if case != "deadline" {
                 group.commit().await.unwrap(); // the application did nothing wrong
