@@ -149,6 +149,21 @@ class GroupCommitTest extends GroupFixture {
   }
 
   @Test
+  void aSeekPastFinishedMessagesKeepsThem() {
+    var future = new Position.Time(Instant.now().plusSeconds(3600));
+    long finished = 0;
+    for (Position to : List.of(Position.LATEST, future)) {
+      send(0, "a");
+      try (GroupConsumer consumer = group().commitInterval(Duration.ofHours(1)).build()) {
+        ConsumerRecord record = consumer.poll(1, TIMEOUT).get(0);
+        consumer.markProcessed(record);
+        consumer.seek(record.partition(), to);
+      }
+      assertThat(committed(0)).as("after a seek to %s", to).isEqualTo(++finished);
+    }
+  }
+
+  @Test
   void aStoredStartDoesNotDelayARebalance() throws Exception {
     for (Position start :
         List.of(Position.LATEST, new Position.Time(Instant.now()), Position.offset(0))) {
