@@ -36,17 +36,17 @@ class ShopTest {
   private final String address = "mq://" + BROKER.address();
 
   @Test
-  void ordersAreBilled() {
+  void ordersAreBilled() throws Exception {
     try (MqClient client = MqClient.connect(address)) {
       client.admin().createTopic("orders", 4);
       client.producer("orders").send("customer-7", "2 books").join();
 
       GroupConsumer billing = client.groupConsumer("billing", "orders");
-      for (ConsumerRecord order : billing) {
+      billing.handle(order -> {
         System.out.println(order.keyText() + " ordered " + order.text());
-        billing.commit();
-        break;
-      }
+        billing.commit(); // A service needs neither of these lines.
+        billing.close();
+      });
     }
     try (MqClient client = MqClient.connect(address)) {
       assertThat(client.admin().groupOffsets("billing"))
