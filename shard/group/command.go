@@ -75,6 +75,7 @@ func (c *Coordinator) getOrCreate(name string, kind Kind) (*groupState, *proto.E
 		if e.deletion != nil {
 			e.deletion.cancel(errDeletionCanceled)
 		}
+		e.decideKind(kind)
 		return e, nil
 	case c.hasQuota:
 		c.unchecked = name
@@ -94,8 +95,11 @@ func (c *Coordinator) getOrCreate(name string, kind Kind) (*groupState, *proto.E
 		return nil, err
 	}
 	g := New(name, kind, c.epochFloor, c.stampMillis())
-	if c.shard().TracksGroupTopics() && c.epochFloor < epochsPerEra { // a lost group may have had this name
+	if c.shard().TracksGroupTopics() && !c.mayLackGroups() { // a lost group may have had this name
 		g.usedTopics = mail.NoTopics()
+	}
+	if c.survey != nil {
+		g.surveyedTopics = mail.NoTopics()
 	}
 	e = c.add(g)
 	e.hasNoOffsets = c.shard().IndexesOffsets() && e.possibleTopics() == mail.NoTopics()
@@ -205,7 +209,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 		}
 		return full
 	}
-	e.noteNativeMember()
+	e.noteNativeMember(member)
 	c.Changed(e)
 	c.reply(r, e, &proto.JoinGroupResponse{MemberEpoch: member.Epoch, GroupEpoch: e.Epoch,
 		Assignment: e.nativeAssignment(member)}, nil)
@@ -252,7 +256,7 @@ func (c *Coordinator) heartbeat(r *mail.Request, b *proto.HeartbeatRequest,
 		old.end(nil)
 	}
 	e.Heartbeat(member, b.Applied, m.Now)
-	e.noteNativeMember() // it may have joined before transactions were in use
+	e.noteNativeMember(member) // it may have joined an earlier coordinator
 	if e.setAccess(member, command.Readable) {
 		c.configure(e)
 		e.reassign(m.Now)

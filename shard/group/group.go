@@ -57,16 +57,21 @@ type Group struct {
 	classic       *classic
 	shareSettings mail.ShareSettings // for a queue group
 
-	// fetchesClaim is set for a stream group that has had a native member, once transactions are in
-	// use. Fetches of stable offsets then claim their partitions (mixed_group.go).
+	// fetchesClaim is set for a stream group whose native members, past or present, may not be fenced yet.
+	// Fetches of offsets then claim their partitions (mixed_group.go).
 	fetchesClaim bool
-	// hadNativeMember is set even if transactions are not in use. It is not stored.
+	// hadNativeMember is set even if the feature level delays fetchesClaim. It is not stored.
 	hadNativeMember bool
 
 	deadLetters deadLetterMatching
 
 	// usedTopics has every topic in which the group may have state.
 	usedTopics mail.TopicFilter
+	// surveyedTopics has the topics that the group has used, or a survey has found, since that survey began.
+	surveyedTopics mail.TopicFilter
+
+	// kindGuessed is set for a recreated group that may be a queue group, although its Kind is Stream (survey.go).
+	kindGuessed bool
 
 	// Dirty: the record has changed since the coordinator stored it.
 	Dirty bool
@@ -128,6 +133,8 @@ type Member struct {
 
 	classic  *classicMember  // in a classic group
 	consumer *consumerMember // for Kafka's consumer protocol
+	// claimsItself is set once this coordinator has had a native request from the member.
+	claimsItself bool
 
 	access memberAccess
 	topics []uint64 // subscription.topics without those that it may not read; valid during a rebalance
