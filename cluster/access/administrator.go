@@ -44,6 +44,12 @@ func (p *Policy) Manageable(methods SignIn) bool {
 		slices.ContainsFunc(rules.acls.buckets, func(b *aclBucket) bool { return !b.deny && manages(b.principal) })
 }
 
+// affectsAccess is false for the changes that a client can make without the secure permission. They need no
+// administrator who can sign in. Like Manageable, it decides whether a logged command applies.
+func affectsAccess(c proto.AccessChange) bool {
+	return c.Op != proto.AccessOpCreate && !setsQuota(c.Op)
+}
+
 // signInOf returns the methods with which a client can act as a principal, or as an ACL's principal.
 func (p *Policy) signInOf(name string) SignIn {
 	switch e, kind := p.Entry(name), Kind(name); {

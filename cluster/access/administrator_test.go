@@ -46,3 +46,21 @@ func TestOnlyAnAdministratorWhoCanSignInCounts(t *testing.T) {
 		}
 	}
 }
+
+// A client can set quotas without the secure permission, so it may do that while only the admin socket manages users.
+func TestQuotasNeedNoAdministratorWhoCanSignIn(t *testing.T) {
+	p, err := NewPolicy([]Entry{{Name: "user:root", Roles: []string{RoleAdmin}}, {Name: "user:quotas", Secrets: password}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.hadUser = true
+	create := proto.AccessChange{Op: proto.AccessOpCreate, Principal: "user:shop"}
+	limit := proto.AccessChange{Op: proto.AccessOpSetProduceQuota, Principal: "user:shop", Quota: &proto.AccessQuota{ProduceBytes: 1 << 20}}
+	if _, e := p.Apply(&Alteration{SignIn: Passwords, Changes: []proto.AccessChange{create, limit}}); e != nil {
+		t.Errorf("setting a new user's quota returns %v", e)
+	}
+	disable := proto.AccessChange{Op: proto.AccessOpDisable, Principal: "user:root"}
+	if _, e := p.Apply(&Alteration{SignIn: Passwords, Changes: []proto.AccessChange{create, limit, disable}}); e != ErrLockout {
+		t.Errorf("also disabling the administrator returns %v, want the lockout error", e)
+	}
+}

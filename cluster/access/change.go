@@ -119,7 +119,7 @@ func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
 			d.Bytes(), policyBytesMax)
 	case d.hadUser && !p.hadUser && !d.HasAdministrator():
 		return nil, invalid("creating the first user turns authentication on, so that user must be an administrator (pulsectl user create NAME --admin)")
-	case a.SignIn != 0 && !d.Manageable(a.SignIn):
+	case a.SignIn != 0 && slices.ContainsFunc(a.Changes, affectsAccess) && !d.Manageable(a.SignIn):
 		return nil, ErrLockout
 	}
 	next := d.Policy
