@@ -133,11 +133,13 @@ func (p *planner) groupDeadLetterNeeds(group string, change settingsChange) []ne
 	return needs
 }
 
+// deadLetterTargetNeeds leaves the AlterConfigs permission to the broker if that can validate the target. The
+// broker doesn't require it once any topic uses the target, and the caller may not see that topic.
 func (p *planner) deadLetterTargetNeeds(target string) []need {
 	switch {
 	case target == "":
 		return nil
-	case p.Caller.anyDenies && !p.isDeadLetterTopic(target):
+	case p.Caller.anyDenies && p.changing[target] && !p.isDeadLetterTopic(target):
 		return []need{onTopic(target, proto.RightProduce), onTopic(target, access.AlterConfigs)}
 	}
 	return []need{onTopic(target, proto.RightProduce)}

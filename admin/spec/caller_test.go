@@ -45,3 +45,22 @@ func TestEveryChangeKnowsItsPermissions(t *testing.T) {
 		}
 	}
 }
+
+// The caller can't see whether other topics already use a dead-letter topic, so the broker must decide.
+func TestASharedDeadLetterTopicIsLeftToTheBroker(t *testing.T) {
+	caller, err := CallerOf(&pulsemq.Access{Caller: "user:ci", Principals: []access.Entry{{Name: "user:ci"}},
+		ACLs: accesstest.ACLs("allow User:ci all on topic:orders", "allow User:ci write on topic:dead",
+			"allow User:ci create on topic:dead", "deny User:* write on topic:audit")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	wanted := Cluster{Topics: map[string]Topic{"orders": {Config: settingsOf("dead.letter.topic=dead")}}}
+	plan := newPlanner(wanted, Options{Caller: caller}).plan(&state{topics: map[string]topicState{"dead": topicWith(t, "")}})
+	if len(plan.Denials)+len(plan.Problems) > 0 || len(plan.Changes) != 1 || plan.Changes[0].validate == nil {
+		t.Errorf("with an existing dead-letter topic, the plan is %+v, want one change for the broker to validate", plan)
+	}
+	wanted.Topics["dead"] = Topic{}
+	if plan := newPlanner(wanted, Options{Caller: caller}).plan(new(state)); len(plan.Denials) != 1 {
+		t.Errorf("with a new dead-letter topic, the denials are %+v, want one", plan.Denials)
+	}
+}
