@@ -38,6 +38,9 @@ func (p *planner) planGroups() {
 		case wanted:
 		case p.resetsGroup(name):
 			p.alterGroup(name, nil, compareSettings(nil, p.actual.groups[name].own, core.QueueGroupKeyNames()))
+		case p.prunesGroup(name) && len(p.actual.groups[name].own) == 0: // its workers would start it in a new cluster too
+			p.warnings.add(path{"groups"}, "group %s is not in the file, but still reads %s: list it, ignore it, or run pulsectl group delete",
+				core.Quote(name), strings.Join(p.remainingTopics(name), ", "))
 		case p.prunesGroup(name):
 			p.leave(KindGroup, name, nil, "stays with its settings, because it still reads %s; stop its workers, and run pulsectl group delete",
 				strings.Join(p.remainingTopics(name), ", "))

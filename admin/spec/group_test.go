@@ -36,3 +36,15 @@ func TestAStartedGroupsFilterNeverChangesUnmarked(t *testing.T) {
 		}
 	}
 }
+
+// Workers start their own groups, so a file needs to list only those that have settings.
+func TestAnUnlistedGroupDiffersOnlyByItsSettings(t *testing.T) {
+	for own, differs := range map[string]bool{"": false, "order=key": true} {
+		actual := &state{topics: map[string]topicState{"events": topicWith(t, "")},
+			groups: map[string]groupState{"reports": {topics: []string{"events"}, own: settingsOf(own)}}}
+		plan := newPlanner(Cluster{Groups: map[string]Group{}}, Options{Prune: true}).plan(actual)
+		if len(plan.Changes) > 0 || (len(plan.Unresolved) == 1) != differs || len(plan.Unresolved)+len(plan.Warnings) != 1 {
+			t.Errorf("with the settings %q, the plan is %+v, want a difference: %v, and otherwise a warning", own, plan, differs)
+		}
+	}
+}

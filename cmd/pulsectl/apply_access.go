@@ -80,12 +80,13 @@ func (p *accessPlan) compare(all map[string]declaration, wanted *spec.Access, ac
 				name+" is disabled, and the file has disabled: false; to enable it, add --"+enableFlag, name, "disabled"))
 		}
 	}
-	remedy := "add --prune"
-	if !wanted.AllDenies {
-		remedy = "use --prune with a file that has an acls key, such as acls: []"
-	}
 	for _, acl := range wanted.KeptDenies(actual, o) {
-		p.leave(acl.Principal, fmt.Sprintf("keeps the ACL %q, which the file doesn't list; to remove it, %s", access.ACLText(&acl), remedy))
+		text := fmt.Sprintf("keeps the ACL %q, which the file doesn't list; to remove it, ", access.ACLText(&acl))
+		if wanted.AllDenies {
+			p.leave(acl.Principal, text+"add --prune")
+		} else { // a file without ACLs leaves the denies to other tools, so they are not differences
+			p.warnings = append(p.warnings, accessProblem(acl.Principal+" "+text+"use --prune with a file that has an acls key, such as acls: []"))
+		}
 	}
 	for _, k := range wanted.KeptRoles(actual, o) {
 		p.leave(k.Principal, "keeps "+k.Role+", because that role has a deny; to remove it, add --prune")
