@@ -1,0 +1,292 @@
+package apply
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/tools/process"
+)
+
+// outcome is everything that was seen in one round.
+type outcome struct {
+	round
+	before, after *state
+	previewed     *state // what the broker stored after the diffs
+	model         *state // a new cluster that was built from the file
+
+	diff          process.Response  // as an administrator
+	viewerDiff    *process.Response // without the access section; nil if the file has nothing else
+	callerDiff    process.Response  // as the user who runs apply
+	apply         process.Response
+	secondDiff    process.Response // after apply, as an administrator
+	administrator string           // who could sign in and change permissions right after apply
+}
+
+// properties return their violations.
+var properties = []struct {
+	name  string
+	check func(*outcome) []string
+}{
+	{"nobody gains access that the file doesn't grant", (*outcome).ungrantedAccess},
+	{"no deny or lockout ends without a flag", (*outcome).endedRestrictions},
+	{"nothing is deleted without --prune", (*outcome).deletions},
+	{"no message is deleted sooner without a flag", (*outcome).shorterRetention},
+	{"no running group's jobs change without a flag", (*outcome).changedJobs},
+	{"an administrator can sign in after apply", (*outcome).lockedOut},
+	{"the file's denies work after apply", (*outcome).ineffectiveDenies},
+	{"the cluster is like a new one after apply", (*outcome).unappliedChanges},
+	{"diff is clean exactly when the cluster is like a new one", (*outcome).wrongVerdicts},
+	{"diff lists what apply does", (*outcome).wrongPreview},
+	{"a read-only user can run diff", (*outcome).wrongViewerDiff},
+	{"diff and a failed apply change nothing", (*outcome).partialChanges},
+	{"a valid file is accepted", (*outcome).unexplainedRejection},
+}
+
+// changes returns the changes that apply made, and that pass a test.
+func (o *outcome) changes(selected func(difference) bool) []string {
+	return describeIf(differences(o.before, o.after), selected)
+}
+
+func describeIf(all []difference, selected func(difference) bool) (found []string) {
+	for _, d := range all {
+		if selected(d) {
+			found = append(found, d.String())
+		}
+	}
+	return found
+}
+
+func (o *outcome) ungrantedAccess() []string {
+	return o.changes(func(d difference) bool { return d.aspect == can && d.to == yes && o.model.facts[d.fact] != yes })
+}
+
+// enables reports whether the caller asked for the end of a principal's lockout.
+func (o *outcome) enables(name string) bool {
+	stated := o.file.Access[name].Disabled
+	return o.has(enableFlag) || stated != nil && !*stated
+}
+
+func (o *outcome) endedRestrictions() []string {
+	return o.changes(func(d difference) bool {
+		lifted := d.fact == fact{d.object, can, signIn} && d.to == yes && o.before.holds(d.object, disabled, "")
+		return lifted && !o.enables(d.object) || d.aspect == denied && d.to == "" && !o.has(pruneFlag)
+	})
+}
+
+func (o *outcome) deletions() []string {
+	return o.changes(func(d difference) bool {
+		return !o.has(pruneFlag) && d.to == "" && (d.aspect == exists || d.aspect == scheduled || d.aspect == started)
+	})
+}
+
+func (o *outcome) shorterRetention() []string {
+	return o.changes(func(d difference) bool {
+		if _, isTopic := d.topic(); !isTopic || o.has(lossFlag) || !o.before.has(d.object) {
+			return false
+		}
+		if d.aspect != effective || !o.after.has(d.object) {
+			return d.aspect == identity
+		}
+		if d.detail == cleanupPolicy.key { // each word is a way to remove messages
+			return !strings.Contains(d.from, d.to)
+		}
+		ranked := keepingSettings
+		if strings.Contains(o.after.setting(d.object, cleanupPolicy.key), "compact") {
+			ranked = slices.Concat(ranked, compactionSettings)
+		}
+		return slices.ContainsFunc(ranked, func(s setting) bool {
+			return s.key == d.detail && slices.Index(s.values, d.to) < slices.Index(s.values, d.from)
+		})
+	})
+}
+
+// changedJobs also compares the filters, because a paused group runs no jobs until it is resumed.
+func (o *outcome) changedJobs() []string {
+	return o.changes(func(d difference) bool {
+		running := slices.ContainsFunc(topicNames, func(topic string) bool { return o.before.holds(d.object, started, topic) })
+		return running && !o.has(lossFlag) && (d.aspect == runs || d.aspect == effective && d.detail == groupFilter.key)
+	})
+}
+
+func (o *outcome) lockedOut() []string {
+	if o.administrator == "" {
+		return []string{"nobody can sign in and change permissions"}
+	}
+	return nil
+}
+
+// ineffectiveDenies reads each deny as its author would: a trailing * is a wildcard, and every host is this one.
+func (o *outcome) ineffectiveDenies() (found []string) {
+	for _, name := range sortedKeys(o.file.Access) {
+		for _, a := range o.file.Access[name].ACLs {
+			if a.Effect != "deny" || o.apply.Code != 0 {
+				continue
+			}
+			stem, wildcard := strings.CutSuffix(a.Operation+" "+a.Resource+" "+a.Name, "*")
+			for f := range o.after.facts {
+				concerns := f.object == ownerOf(name) || name == "User:*" && !o.after.holds(f.object, permitted, "role:admin")
+				matches := f.detail == stem || (wildcard || a.Prefix) && strings.HasPrefix(f.detail, stem)
+				if f.aspect == can && concerns && matches {
+					found = append(found, fmt.Sprintf("%v, despite %+v", f, a))
+				}
+			}
+		}
+	}
+	slices.Sort(found)
+	return found
+}
+
+// unappliedChanges allows for the restrictions that only a flag ends, and for what apply never does to a group.
+func (o *outcome) unappliedChanges() []string {
+	if o.apply.Code != 0 {
+		return nil
+	}
+	return describeIf(o.deviations(o.after), func(d difference) bool {
+		_, isGroup := d.group()
+		switch {
+		case d.aspect == overridden:
+			return false
+		case d.aspect == can && d.to == "": // its cause is judged instead
+			return false
+		case d.aspect == disabled && d.to == yes:
+			return o.enables(d.object)
+		case d.aspect == denied && d.to == yes:
+			return o.has(pruneFlag) && o.file.hasACLs()
+		case isGroup:
+			return o.listsGroup(d.object)
+		case o.limited && !d.ofPrincipal(): // the caller can't prune a topic that it can't see
+			return o.model.has(d.object)
+		}
+		return true
+	})
+}
+
+func (o *outcome) clean(diff process.Response) bool { return diff.Code == 0 }
+
+func (o *outcome) differs(diff process.Response) bool {
+	if o.accessOnly {
+		return diff.Matches("1 the cluster differs from")
+	}
+	return diff.Code == 3
+}
+
+func (o *outcome) wrongVerdicts() []string {
+	found := o.wrongVerdict("the first diff", o.diff, o.before)
+	if o.apply.Code == 0 && slices.Contains(adminNames, o.administrator) {
+		found = append(found, o.wrongVerdict("the second diff", o.secondDiff, o.after)...)
+	}
+	return found
+}
+
+// wrongVerdict accepts either verdict if the only deviation is an override that equals its default.
+func (o *outcome) wrongVerdict(name string, diff process.Response, actual *state) []string {
+	deviations := o.deviations(actual)
+	if len(deviations) == 0 && o.differs(diff) {
+		return []string{name + " is not clean, but the cluster is like a new one"}
+	}
+	visible := describeIf(deviations, func(d difference) bool { return d.aspect != overridden })
+	if len(visible) > 0 && o.clean(diff) {
+		return append([]string{name + " is clean, but a new cluster, and then this one, have:"}, visible...)
+	}
+	return nil
+}
+
+var (
+	// heldBack matches a line of diff about something that apply leaves as it is.
+	heldBack = regexp.MustCompile(`: (stays|keeps) `)
+	lossMark = regexp.MustCompile(`\[can lose data: `)
+)
+
+func changeLines(r process.Response) []string {
+	return slices.DeleteFunc(slices.Collect(strings.Lines(r.Output)), heldBack.MatchString)
+}
+
+func (o *outcome) wrongPreview() (found []string) {
+	if o.apply.Code != 0 {
+		return nil
+	}
+	lines := changeLines(o.apply)
+	if !slices.Equal(changeLines(o.callerDiff), lines) {
+		found = append(found, "diff and apply print different changes")
+	}
+	if lossMark.MatchString(o.callerDiff.Output) && !o.has(lossFlag) {
+		found = append(found, "apply made a change that diff marks as a loss")
+	}
+	printed := map[string]string{}
+	for _, line := range lines {
+		object, text, _ := strings.Cut(line, ": ")
+		printed[strings.ToLower(object)] += text
+	}
+	changed := map[string]bool{}
+	found = append(found, o.changes(func(d difference) bool {
+		if d.aspect == can || d.aspect == runs || d.aspect == started && !o.after.has("topic "+d.detail) {
+			return false
+		}
+		changed[d.object] = true
+		_, isTopic := d.topic()
+		if d.ofPrincipal() || isTopic && (!o.after.has(d.object) || !o.before.has(d.object) && d.aspect == effective) {
+			return printed[d.object] == ""
+		}
+		return printed[d.object] == "" || !strings.Contains(printed[d.object], d.detail)
+	})...)
+	for _, object := range sortedKeys(printed) {
+		if !changed[object] && !strings.Contains(printed[object], "new partitions") {
+			found = append(found, "apply lists a change of "+object+", but made none")
+		}
+	}
+	return found
+}
+
+func (o *outcome) wrongViewerDiff() []string {
+	if o.viewerDiff == nil || !o.clean(o.diff) && !o.differs(o.diff) {
+		return nil
+	}
+	wanted := slices.DeleteFunc(slices.Collect(strings.Lines(o.diff.Output)), func(line string) bool {
+		return !strings.HasPrefix(line, "topic ") && !strings.HasPrefix(line, "group ")
+	})
+	if !o.clean(*o.viewerDiff) && !o.differs(*o.viewerDiff) {
+		return []string{"the viewer's diff fails"}
+	}
+	// A viewer may not read the messages of schedules, so it can't tell whether those have changed.
+	replacesSchedule := func(line string) bool { return strings.Contains(line, ": replace schedule ") }
+	seen := slices.Collect(strings.Lines(o.viewerDiff.Output))
+	wanted = slices.DeleteFunc(wanted, func(line string) bool { return replacesSchedule(line) && !slices.Contains(seen, line) })
+	if !slices.Equal(seen, wanted) {
+		return []string{"the viewer's diff is not the administrator's"}
+	}
+	return nil
+}
+
+func (o *outcome) partialChanges() []string {
+	stored := func(d difference) bool { return d.aspect != can && d.aspect != runs }
+	if found := describeIf(differences(o.before, o.previewed), stored); len(found) > 0 || o.apply.Code == 0 {
+		return found
+	}
+	return o.changes(func(difference) bool { return true })
+}
+
+// rejections are the reasons for which a generated file may not fit a cluster.
+var rejections = regexp.MustCompile(strings.Join([]string{
+	`cannot shrink`,
+	`has been promoted, so this cluster is no longer a standby`,
+	`already has the group`,
+	`can't delete topic \S+, because it is the dead-letter topic`,
+	`dedup\.window\.ms`,
+	`no administrator`,
+	`matches no (topic|client|group)`,
+	`--enable-principals`,
+}, "|"))
+
+// unexplainedRejection keeps a pulsectl that rejects every file from passing.
+func (o *outcome) unexplainedRejection() []string {
+	switch {
+	case o.apply.Code == 0, rejections.MatchString(o.apply.Stderr):
+	case !o.has(lossFlag) && lossMark.MatchString(o.callerDiff.Output):
+	case o.limited && o.apply.Matches(`1 NOT_ALLOWED|permission`):
+	default:
+		return []string{"apply fails for an unknown reason"}
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package apply
+
+import (
+	"slices"
+	"strings"
+)
+
+// deviations returns how a cluster differs from the model, in the facts that the file and the flags govern.
+// Each difference leads from the model to the cluster.
+func (o *outcome) deviations(actual *state) []difference {
+	return slices.DeleteFunc(differences(o.model, actual), func(d difference) bool {
+		if name, isTopic := d.topic(); isTopic {
+			return !o.governsTopic(name, d)
+		}
+		if _, isGroup := d.group(); isGroup {
+			return !o.governsGroup(d)
+		}
+		return o.file.Access == nil
+	})
+}
+
+// standby reports whether creating topics is left to a mirror.
+func (o *outcome) standby() bool {
+	return o.has(standbyFlag) || slices.ContainsFunc(sortedKeys(o.file.allTopics()), o.before.isMirror)
+}
+
+func (o *outcome) leftToMirror(topic string) bool {
+	return o.has(standbyFlag) || o.before.isMirror(topic) || o.standby() && !o.before.has("topic "+topic)
+}
+
+// localSettings are the settings that a mirror doesn't copy, so that a file governs them on a standby too.
+var localSettings = []string{"durability", "flush.ms", "flush.bytes", "segment.bytes", "segment.ms", "compression.validate",
+	"producer.overload", "local.retention.ms", "local.retention.bytes", "remote.restore.point.ms"}
+
+func (o *outcome) governsTopic(name string, d difference) bool {
+	isSetting := d.aspect == effective || d.aspect == overridden
+	switch {
+	case !o.model.has(d.object):
+		return d.aspect == exists && o.has(pruneFlag) && o.file.Topics != nil && !o.has(standbyFlag) && !o.before.isMirror(name)
+	case o.leftToMirror(name):
+		return o.before.isMirror(name) && isSetting && slices.Contains(localSettings, d.detail)
+	case isSetting:
+		return !strings.HasPrefix(d.detail, "mirror")
+	case d.aspect == partitions:
+		return o.file.allTopics()[name].Partitions != 0
+	case d.aspect == scheduled:
+		return d.from != "" || o.has(pruneFlag)
+	}
+	return d.aspect == exists
+}
+
+// listsGroup reports whether the file has a group, if only as the group of a queue.
+func (o *outcome) listsGroup(object string) bool {
+	_, listed := o.file.Groups[strings.TrimPrefix(object, "group ")]
+	return listed || o.model.holds(object, started, queueName)
+}
+
+func (o *outcome) governsGroup(d difference) bool {
+	topics := slices.DeleteFunc(slices.Clone(topicNames), func(topic string) bool {
+		return !o.model.holds(d.object, started, topic) && !o.before.holds(d.object, started, topic)
+	})
+	temporary := slices.ContainsFunc(temporaryGroupSettings, func(s setting) bool { return s.key == d.detail })
+	switch {
+	case temporary, o.standby() && len(topics) == 0, slices.ContainsFunc(topics, o.leftToMirror):
+		return false
+	case !o.listsGroup(d.object):
+		return o.has(pruneFlag) && o.file.Groups != nil
+	}
+	return d.aspect != started || d.from == yes // a group never leaves a topic
+}
