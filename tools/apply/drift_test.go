@@ -220,7 +220,11 @@ func (g *generator) kafkaSetQuota() drift {
 		}}
 }
 
-const kafkaScramSHA256 = 1
+// These are Kafka's numbers for the SCRAM mechanisms.
+const (
+	kafkaScramSHA256 = 1
+	kafkaScramSHA512 = 2
+)
 
 // kafkaSetPassword creates the user if there is none.
 func (g *generator) kafkaSetPassword() drift {
@@ -247,10 +251,13 @@ func (g *generator) changeAdministrator() drift {
 		accessDrift(remove),
 		accessDrift(proto.AccessChange{Op: proto.AccessOpCreate, Principal: other},
 			proto.AccessChange{Op: proto.AccessOpAssign, Principal: other, Role: "role:admin"}, remove),
-		{text: "delete the password of " + name, kafka: func(ctx context.Context, k kmsg.Requestor) error {
-			request := kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{
-				{Name: shortName(name), Mechanism: kafkaScramSHA256}}}
-			return kerr.ErrorForCode(must(request.RequestWith(ctx, k)).Results[0].ErrorCode)
+		{text: "delete the password of " + name, kafka: func(ctx context.Context, k kmsg.Requestor) (err error) {
+			for _, mechanism := range []int8{kafkaScramSHA512, kafkaScramSHA256} { // the connection uses the last one
+				request := kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{
+					{Name: shortName(name), Mechanism: mechanism}}}
+				err = kerr.ErrorForCode(must(request.RequestWith(ctx, k)).Results[0].ErrorCode)
+			}
+			return err
 		}},
 	})
 }

@@ -89,6 +89,8 @@ type generator struct {
 	*rand.Rand
 	file       file
 	partitions map[string]uint32 // the most that each topic has had, because none can shrink
+	// sparesTopics keeps a round from changing the settings that decide how long messages are kept.
+	sparesTopics bool
 }
 
 func pick[T any](g *generator, from []T) T { return from[g.IntN(len(from))] }
@@ -110,12 +112,11 @@ func generate(seed uint64) script {
 		// Consecutive seeds go through all invocations, in an order that changes with each pass.
 		turn := int(seed)*roundsPerHistory + i
 		order := rand.New(rand.NewPCG(uint64(turn/len(invocations)), 1)).Perm(len(invocations))
-		r := round{invocation: invocations[order[turn%len(invocations)]], limited: g.chance(25)}
-		for range g.IntN(5) {
-			pick(g, edits)(g)
-		}
-		g.repair()
-		r.file = g.version(r.invocation)
+		r := round{invocation: invocations[order[turn%len(invocations)]], limited: g.chance(30)}
+		// One marked loss stops an apply, and would hide the losses that it has missed.
+		g.sparesTopics = !r.has(lossFlag) && g.chance(50)
+		g.editFile(r)
+		r.file = g.version(r)
 		for range g.IntN(6) {
 			r.drift = append(r.drift, g.drift())
 		}
@@ -139,6 +140,21 @@ func (g *generator) firstFile() file {
 	return g.file.clone()
 }
 
+// editFile prefers the edits that a round's flags and caller make a difference to.
+func (g *generator) editFile(r round) {
+	for range g.IntN(4) {
+		pick(g, edits)(g)
+	}
+	if r.has(pruneFlag) {
+		pick(g, []func(){g.removeGroup, g.removeGroup, g.renameAdministrator, g.removePrincipal})()
+	}
+	if r.limited {
+		g.editTopic()
+		pick(g, []func(){g.editSchedule, g.editGroup})()
+	}
+	g.repair()
+}
+
 // edits are the changes that a team makes to its file.
 var edits = []func(*generator){
 	(*generator).editTopic, (*generator).editTopic, (*generator).editSchedule, (*generator).removeTopic,
@@ -155,6 +171,9 @@ func (g *generator) sectionOf(name string) map[string]topic {
 }
 
 func (g *generator) topicSetting() setting {
+	if g.sparesTopics {
+		return pick(g, otherTopicSettings)
+	}
 	return pick(g, pick(g, [][]setting{keepingSettings[:2], keepingSettings, compactionSettings,
 		{cleanupPolicy}, otherTopicSettings, otherTopicSettings}))
 }
@@ -186,8 +205,9 @@ func (g *generator) editTopic() {
 }
 
 func (g *generator) removeTopic() {
-	name := pick(g, topicNames)
-	delete(g.sectionOf(name), name)
+	if name := pick(g, topicNames); !g.sparesTopics {
+		delete(g.sectionOf(name), name)
+	}
 }
 
 func (g *generator) schedule() schedule {
@@ -218,6 +238,9 @@ func (g *generator) editGroup() {
 	name := pick(g, groupNames)
 	edited := g.file.Groups[name]
 	edited.Config = g.editConfig(edited.Config, g.groupSetting())
+	if len(edited.Topics) == 0 && g.chance(70) {
+		edited.Config[groupFilter.key] = pick(g, groupFilter.values)
+	}
 	if listed := sortedKeys(g.file.allTopics()); len(listed) > 0 && (len(edited.Topics) == 0 || g.chance(25)) {
 		edited.Topics = toggle(edited.Topics, pick(g, listed))
 	}
@@ -289,16 +312,18 @@ func (g *generator) removePrincipal() {
 }
 
 func (g *generator) renameAdministrator() {
-	for _, name := range adminNames {
-		delete(g.file.Access, name)
+	old, renamed := adminNames[0], adminNames[1]
+	if _, listed := g.file.Access[old]; !listed {
+		old, renamed = renamed, old
 	}
-	g.file.Access[pick(g, adminNames)] = principal{Roles: []string{"admin"}}
+	g.file.Access[renamed] = g.file.Access[old]
+	delete(g.file.Access, old)
 }
 
 func (g *generator) editDeployer() {
 	p := principal{Roles: pick(g, [][]string{{"operator"}, {"operator"}, {"viewer"}, nil})}
 	for _, grant := range deployerGrants {
-		if g.chance(65) {
+		if g.chance(50) {
 			p.Grants = append(p.Grants, grant)
 		}
 	}
@@ -339,12 +364,12 @@ func (g *generator) repair() {
 }
 
 // version returns the file for one round. It may lack sections, or have a mistake that the next version corrects.
-func (g *generator) version(i invocation) file {
+func (g *generator) version(r round) file {
 	f := g.file.clone()
 	switch {
-	case i.accessOnly || g.chance(5):
+	case r.accessOnly || g.chance(5):
 		f = file{Access: f.Access}
-	case g.chance(25):
+	case g.chance(15) || r.limited && g.chance(60):
 		f.Access = nil
 	case g.chance(10):
 		f.Groups = nil
