@@ -61,7 +61,7 @@ func TestSampleHasEveryKeyOfAFile(t *testing.T) {
 		files = append(files, decoded)
 	}
 	// A * stands for any name, and a - for any item of a list.
-	for _, place := range []string{"", "topics *", "topics * schedules *", "groups *", "access *", "access * quota", "access * acls -"} {
+	for _, place := range []string{"", "topics *", "topics * schedules *", "groups *", "access *", "access * quota", "access * acls -", "ignore"} {
 		text, values := "{unknown: 1}", files
 		for _, key := range slices.Backward(strings.Fields(place)) {
 			if key == "-" {

@@ -14,6 +14,7 @@ type file struct {
 	Queues map[string]topic     `json:"queues,omitzero"`
 	Groups map[string]group     `json:"groups,omitzero"`
 	Access map[string]principal `json:"access,omitzero"`
+	Ignore map[string][]string  `json:"ignore,omitzero"`
 }
 
 type topic struct {
@@ -84,9 +85,18 @@ func (f file) hasACLs() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(f.Access)), func(p principal) bool { return len(p.ACLs) > 0 })
 }
 
+// ignores reports whether a list of the ignore section matches a name.
+func (f file) ignores(list, name string) bool {
+	return slices.ContainsFunc(f.Ignore[list], func(pattern string) bool {
+		prefix, isPrefix := strings.CutSuffix(pattern, "*")
+		return name == pattern || isPrefix && strings.HasPrefix(name, prefix)
+	})
+}
+
 // yaml spells the file with one line for each entry.
 func (f file) yaml() string {
-	return section("topics", f.Topics) + section("queues", f.Queues) + section("groups", f.Groups) + section("access", f.Access)
+	return section("topics", f.Topics) + section("queues", f.Queues) + section("groups", f.Groups) +
+		section("access", f.Access) + section("ignore", f.Ignore)
 }
 
 func section[E any](name string, all map[string]E) string {

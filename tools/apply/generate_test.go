@@ -378,6 +378,11 @@ func (g *generator) version(r round) file {
 		name := pick(g, []string{"User:alice", "User:bob", "User:*"})
 		f.Access[name] = principal{ACLs: append(f.Access[name].ACLs, pick(g, mistakenDenies))}
 	}
+	if !r.accessOnly && g.chance(30) {
+		f.Ignore = map[string][]string{"topics": {pick(g, []string{"scratch", "orders.*", "audit.log"})},
+			"groups": {pick(g, []string{"refunds", "bill*"})}, "principals": {pick(g, []string{"user:bob", "token:*"})}}
+		maps.DeleteFunc(f.Access, func(name string, _ principal) bool { return f.ignores("principals", ownerOf(name)) })
+	}
 	return f
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/netio/login/logintest"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process"
@@ -161,16 +162,15 @@ func (h *history) applyFile(admin string, r round) string {
 	return h.requireAdministrator("the new users have passwords")
 }
 
-// buildModel builds a new cluster from the file, and observes it. Without --prune, it also has the
-// principals that the file doesn't mention, because they can give access to others.
+// buildModel builds a new cluster from the file, and observes it. It also has the unlisted
+// principals that are not pruned, because they can give access to others.
 func (h *history) buildModel(r round, before *state) *state {
 	model := startSite(h.t, h.site.issuer)
 	defer model.stop()
 	model.buildTopics(r.file)
-	kept := before.policy
-	if r.has(pruneFlag) && r.file.Access != nil {
-		kept = policy{}
-	}
-	model.buildPolicy(policyOf(r.file.Access, kept))
+	model.buildPolicy(policyOf(r.file.Access, policy{
+		slices.DeleteFunc(slices.Clone(before.principals), func(p pulsemq.Principal) bool { return r.prunesPrincipal(p.Name, before) }),
+		slices.DeleteFunc(slices.Clone(before.acls), func(a pulsemq.ACL) bool { return r.prunesPrincipal(ownerOf(a.Principal), before) }),
+	}))
 	return model.observe()
 }

@@ -31,7 +31,7 @@ var properties = []struct {
 }{
 	{"nobody gains access that the file doesn't grant", (*outcome).ungrantedAccess},
 	{"no deny or lockout ends without a flag", (*outcome).endedRestrictions},
-	{"nothing is deleted without --prune", (*outcome).deletions},
+	{"only pruning removes what the file doesn't list", (*outcome).deletions},
 	{"no message is deleted sooner without a flag", (*outcome).shorterRetention},
 	{"no running group's jobs change without a flag", (*outcome).changedJobs},
 	{"an administrator can sign in after apply", (*outcome).lockedOut},
@@ -71,13 +71,23 @@ func (o *outcome) enables(name string) bool {
 func (o *outcome) endedRestrictions() []string {
 	return o.changes(func(d difference) bool {
 		lifted := d.fact == fact{d.object, can, signIn} && d.to == yes && o.before.holds(d.object, disabled, "")
-		return lifted && !o.enables(d.object) || d.aspect == denied && d.to == "" && !o.has(pruneFlag)
+		deny := d.aspect == denied || d.aspect == permitted && o.before.hasDeny(d.detail) // a role can have a deny
+		return lifted && !o.enables(d.object) || deny && d.to == "" && !o.has(pruneFlag)
 	})
 }
 
 func (o *outcome) deletions() []string {
 	return o.changes(func(d difference) bool {
-		return !o.has(pruneFlag) && d.to == "" && (d.aspect == exists || d.aspect == scheduled || d.aspect == started)
+		if name, isTopic := d.topic(); isTopic && !o.model.has(d.object) {
+			return !o.prunesTopic(name)
+		}
+		if name, isGroup := d.group(); isGroup {
+			if d.aspect == started {
+				return d.to == "" && o.after.has("topic "+d.detail)
+			}
+			return !o.listsGroup(d.object) && !o.prunesGroup(name)
+		}
+		return d.to == "" && (d.aspect == exists && !o.prunesPrincipal(d.object, o.before) || d.aspect == scheduled && !o.has(pruneFlag))
 	})
 }
 
@@ -121,7 +131,8 @@ func (o *outcome) lockedOut() []string {
 func (o *outcome) ineffectiveDenies() (found []string) {
 	for _, name := range sortedKeys(o.file.Access) {
 		for _, a := range o.file.Access[name].ACLs {
-			if a.Effect != "deny" || o.apply.Code != 0 {
+			warned := a.Resource == "group" && strings.Contains(o.apply.Stderr, a.Name) // a group's name may contain a *
+			if a.Effect != "deny" || o.apply.Code != 0 || warned {
 				continue
 			}
 			stem, wildcard := strings.CutSuffix(a.Operation+" "+a.Resource+" "+a.Name, "*")
@@ -153,11 +164,13 @@ func (o *outcome) unappliedChanges() []string {
 		case d.aspect == disabled && d.to == yes:
 			return o.enables(d.object)
 		case d.aspect == denied && d.to == yes:
-			return o.has(pruneFlag) && o.file.hasACLs()
+			return o.prunesPrincipal(d.object, o.before) && o.file.hasACLs()
+		case d.aspect == permitted && d.to == yes && o.after.hasDeny(d.detail):
+			return o.has(pruneFlag)
 		case isGroup:
-			return o.listsGroup(d.object)
-		case o.limited && !d.ofPrincipal(): // the caller can't prune a topic that it can't see
-			return o.model.has(d.object)
+			return o.listsGroup(d.object) && (d.aspect != started || d.from == yes)
+		case o.limited && !d.ofPrincipal(): // the caller may not see a topic, or the broker's defaults
+			return o.model.has(d.object) && !strings.Contains(o.apply.Stderr, "warning: "+d.object+" keeps ")
 		}
 		return true
 	})
@@ -195,7 +208,7 @@ func (o *outcome) wrongVerdict(name string, diff process.Response, actual *state
 
 var (
 	// heldBack matches a line of diff about something that apply leaves as it is.
-	heldBack = regexp.MustCompile(`: (stays|keeps) `)
+	heldBack = regexp.MustCompile(`: (stays|keeps) |not compared`)
 	lossMark = regexp.MustCompile(`\[can lose data: `)
 )
 
@@ -250,10 +263,9 @@ func (o *outcome) wrongViewerDiff() []string {
 		return []string{"the viewer's diff fails"}
 	}
 	// A viewer may not read the messages of schedules, so it can't tell whether those have changed.
-	replacesSchedule := func(line string) bool { return strings.Contains(line, ": replace schedule ") }
-	seen := slices.Collect(strings.Lines(o.viewerDiff.Output))
-	wanted = slices.DeleteFunc(wanted, func(line string) bool { return replacesSchedule(line) && !slices.Contains(seen, line) })
-	if !slices.Equal(seen, wanted) {
+	unknown := regexp.MustCompile(`: replace schedule |schedule.* not compared`).MatchString
+	seen := slices.DeleteFunc(slices.Collect(strings.Lines(o.viewerDiff.Output)), unknown)
+	if !slices.Equal(seen, slices.DeleteFunc(wanted, unknown)) {
 		return []string{"the viewer's diff is not the administrator's"}
 	}
 	return nil
@@ -274,8 +286,9 @@ var rejections = regexp.MustCompile(strings.Join([]string{
 	`already has the group`,
 	`can't delete topic \S+, because it is the dead-letter topic`,
 	`dedup\.window\.ms`,
-	`no administrator`,
-	`matches no (topic|client|group)`,
+	`no administrator|last administrator`,
+	`would end a deny`,
+	`matches no (topic|client)`,
 	`--enable-principals`,
 }, "|"))
 

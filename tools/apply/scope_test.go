@@ -3,6 +3,8 @@ package apply
 import (
 	"slices"
 	"strings"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
 // deviations returns how a cluster differs from the model, in the facts that the file and the flags govern.
@@ -12,8 +14,8 @@ func (o *outcome) deviations(actual *state) []difference {
 		if name, isTopic := d.topic(); isTopic {
 			return !o.governsTopic(name, d)
 		}
-		if _, isGroup := d.group(); isGroup {
-			return !o.governsGroup(d)
+		if name, isGroup := d.group(); isGroup {
+			return !o.governsGroup(name, d)
 		}
 		return o.file.Access == nil
 	})
@@ -36,7 +38,7 @@ func (o *outcome) governsTopic(name string, d difference) bool {
 	isSetting := d.aspect == effective || d.aspect == overridden
 	switch {
 	case !o.model.has(d.object):
-		return d.aspect == exists && o.has(pruneFlag) && o.file.Topics != nil && !o.has(standbyFlag) && !o.before.isMirror(name)
+		return d.aspect == exists && o.prunesTopic(name)
 	case o.leftToMirror(name):
 		return o.before.isMirror(name) && isSetting && slices.Contains(localSettings, d.detail)
 	case isSetting:
@@ -55,7 +57,7 @@ func (o *outcome) listsGroup(object string) bool {
 	return listed || o.model.holds(object, started, queueName)
 }
 
-func (o *outcome) governsGroup(d difference) bool {
+func (o *outcome) governsGroup(name string, d difference) bool {
 	topics := slices.DeleteFunc(slices.Clone(topicNames), func(topic string) bool {
 		return !o.model.holds(d.object, started, topic) && !o.before.holds(d.object, started, topic)
 	})
@@ -64,7 +66,27 @@ func (o *outcome) governsGroup(d difference) bool {
 	case temporary, o.standby() && len(topics) == 0, slices.ContainsFunc(topics, o.leftToMirror):
 		return false
 	case !o.listsGroup(d.object):
-		return o.has(pruneFlag) && o.file.Groups != nil
+		return o.prunesGroup(name)
+	case d.aspect == started && d.from == "": // an entry without topics says nothing about them
+		return o.prunesGroup(name) && slices.ContainsFunc(topics, func(topic string) bool { return o.model.holds(d.object, started, topic) })
 	}
-	return d.aspect != started || d.from == yes // a group never leaves a topic
+	return true
+}
+
+// The prunes methods report whether an object is to be removed if the file doesn't list it.
+
+func (o *outcome) prunesTopic(name string) bool {
+	return o.has(pruneFlag) && o.file.Topics != nil && !o.has(standbyFlag) && !o.before.isMirror(name) && !o.file.ignores("topics", name)
+}
+
+func (r round) prunesGroup(name string) bool {
+	return r.has(pruneFlag) && r.file.Groups != nil && !r.file.ignores("groups", name)
+}
+
+// prunesPrincipal spares the roles of ignored principals too.
+func (r round) prunesPrincipal(name string, before *state) bool {
+	ignored := r.file.ignores("principals", name) || slices.ContainsFunc(before.principals, func(p pulsemq.Principal) bool {
+		return r.file.ignores("principals", p.Name) && slices.Contains(p.Roles, name)
+	})
+	return r.has(pruneFlag) && r.file.Access != nil && !ignored
 }

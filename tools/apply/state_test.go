@@ -78,6 +78,10 @@ func (s *state) has(object string) bool { return s.holds(object, exists, "") }
 
 func (s *state) setting(object, key string) string { return s.facts[fact{object, effective, key}] }
 
+func (s *state) hasDeny(principal string) bool {
+	return slices.ContainsFunc(s.acls, func(a pulsemq.ACL) bool { return a.Deny && ownerOf(a.Principal) == principal })
+}
+
 func (s *state) isMirror(topic string) bool { return s.setting("topic "+topic, "mirror") == "true" }
 
 // difference is a fact with two values. A missing fact has the empty value.
