@@ -134,6 +134,11 @@ func (g *generator) firstFile() file {
 			edit(g)
 		}
 	}
+	for _, name := range userNames {
+		p := g.file.Access[name]
+		p.Disabled = pick(g, []*bool{nil, new(false)})
+		g.file.Access[name] = p
+	}
 	g.editSchedule()
 	g.editACL()
 	g.repair()
@@ -374,7 +379,7 @@ func (g *generator) version(r round) file {
 	case g.chance(10):
 		f.Groups = nil
 	}
-	if f.Access != nil && g.chance(12) {
+	if f.Access != nil && g.chance(15) {
 		name := pick(g, []string{"User:alice", "User:bob", "User:*"})
 		f.Access[name] = principal{ACLs: append(f.Access[name].ACLs, pick(g, mistakenDenies))}
 	}
