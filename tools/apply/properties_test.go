@@ -193,13 +193,22 @@ func (o *outcome) wrongVerdicts() []string {
 	return found
 }
 
+// leftToOthers reports whether a deviation gets only a warning: a deny or its effect if the file has no ACLs, and
+// the start of an unlisted group. That group's settings are deviations of their own.
+func (o *outcome) leftToOthers(d difference) bool {
+	if _, isGroup := d.group(); isGroup {
+		return !o.listsGroup(d.object) && d.aspect != effective
+	}
+	return !o.file.hasACLs() && (d.aspect == denied && d.to == yes || d.aspect == can && d.to == "")
+}
+
 // wrongVerdict accepts either verdict if the only deviation is an override that equals its default.
 func (o *outcome) wrongVerdict(name string, diff process.Response, actual *state) []string {
 	deviations := o.deviations(actual)
 	if len(deviations) == 0 && o.differs(diff) {
 		return []string{name + " is not clean, but the cluster is like a new one"}
 	}
-	visible := describeIf(deviations, func(d difference) bool { return d.aspect != overridden })
+	visible := describeIf(deviations, func(d difference) bool { return d.aspect != overridden && !o.leftToOthers(d) })
 	if len(visible) > 0 && o.clean(diff) {
 		return append([]string{name + " is clean, but a new cluster, and then this one, have:"}, visible...)
 	}
