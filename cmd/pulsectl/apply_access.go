@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	"github.com/pulsemq/pulsemq/admin/spec"
@@ -103,7 +104,13 @@ func (p *accessPlan) checkNewACLs(wanted *spec.Access, actual *access.Policy) {
 	for _, name := range slices.Sorted(maps.Keys(wanted.ACLs)) {
 		for i, acl := range wanted.ACLs[name] {
 			switch err := operate.CheckACLMatches(acl); {
-			case err == nil || actual.HasACL(acl):
+			case actual.HasACL(acl):
+			case err == nil && acl.Deny && acl.Name != access.Wildcard && strings.HasSuffix(acl.Name, "*"):
+				// Unlike a topic, a group or a transactional ID can have such a name.
+				p.warnings = append(p.warnings, accessProblem(fmt.Sprintf(
+					"%.100q matches only a name that ends with a literal *: for a prefix, remove the * and add prefix: true", acl.Name),
+					name, "acls", strconv.Itoa(i+1)))
+			case err == nil:
 			case acl.Deny:
 				p.addProblem(err, name, "acls", strconv.Itoa(i+1))
 			default:
