@@ -16,7 +16,7 @@ import (
 // A frame has the full record, or a tombstone, of each group that changed in a turn.
 //
 //	payload  version u8 (1) | entries to the end
-//	entry    kind u8 (1 record, 2 tombstone, 3 index) | name: length uvarint, bytes | body: length uvarint, bytes
+//	entry    kind u8 (1 record, 2 tombstone, 3 index, 4 surveyed) | name: length uvarint, bytes | body: length uvarint, bytes
 //
 // A command takes effect in memory immediately, but its response waits until the record is durable.
 // Anything a member is told therefore survives the coordinator.
@@ -32,6 +32,9 @@ type Coordinator struct {
 	size       int      // total size of ByName
 	Tally      tally
 	epochFloor int64
+
+	surveyedEra int64   // of the last survey whose end is logged
+	survey      *survey // nil unless one is running
 
 	indexes, indexBytes int            // the number of offset indexes, and their size in a state file
 	dirtyIndexes        []*offsetIndex // those with unlogged operations
@@ -91,9 +94,12 @@ type groupState struct {
 type groupReply struct {
 	request mail.Request
 	group   *groupState
-	body    any // or another shard's port.Caller, or an *offsetsCall, which then continues and sends its own response
+	body    any // or another shard's port.Caller, or a continuation
 	err     *proto.Error
 }
+
+// continuation is the next step of a request that has waited for the disk. It sends its own response.
+type continuation func()
 
 // Committed sends the response.
 func (a *groupReply) Committed() {
@@ -133,6 +139,7 @@ const (
 	groupEntryRecord    = 1
 	groupEntryTombstone = 2
 	groupEntryIndex     = 3 // it needs core.LevelRecovery
+	groupEntrySurveyed  = 4 // it has no name, and its body is the era as an i64; it needs core.LevelIntegrity
 
 	// groupFrameBytesMax bounds a frame of several records; a record alone may be larger.
 	groupFrameBytesMax = core.GatherFrameBytesMax / 2
@@ -310,6 +317,14 @@ func (c *Coordinator) reply(r *mail.Request, e *groupState, body any, err *proto
 	c.respond(&groupReply{request: *r, body: body, err: err})
 }
 
+// onceStored stores the group if it has changed, and continues a request once the group's record is durable.
+func (c *Coordinator) onceStored(r *mail.Request, e *groupState, next continuation) {
+	if e.Dirty {
+		c.Changed(e)
+	}
+	c.reply(r, e, next, nil)
+}
+
 // inFlight reports whether the group has an appended record, or a change to its index, that is not yet durable.
 func (c *Coordinator) inFlight(e *groupState) bool {
 	return e.stored > c.partition.Replica.CommittedIndex(core.DurabilitySync) || e.index != nil && len(e.index.unlogged) > 0
@@ -323,8 +338,8 @@ func (c *Coordinator) overloaded() bool {
 func (c *Coordinator) respond(a *groupReply) {
 	if a.err != nil {
 		c.shard().Reject(&a.request, a.err)
-	} else if call, ok := a.body.(*offsetsCall); ok {
-		call.proceed()
+	} else if next, ok := a.body.(continuation); ok {
+		next()
 	} else if rpc, ok := a.body.(port.Caller); ok {
 		c.shard().RespondToRPC(rpc.From, rpc.RequestID, mail.Message{})
 	} else {
