@@ -1,0 +1,52 @@
+package main
+
+import "strconv"
+
+// An action is a kind of step. README.md describes each one.
+type action struct {
+	arguments [][]string // the values that each argument can have
+	run       func(w *world, arguments []string)
+}
+
+var (
+	topics           = []string{"orders", "events"}
+	partitionNumbers = []string{"0", "1"}
+	groupNumbers     = []string{"0", "1", "2"}
+	oldMirrorChoices = []string{"stop-old", "keep-old"}
+)
+
+var actions = map[string]action{
+	"send": {[][]string{topics, partitionNumbers}, func(w *world, a []string) {
+		w.send(partitionNamed(a[0], a[1]), 3)
+	}},
+	"send-all": {nil, func(w *world, _ []string) { w.sendToAll() }},
+	"settle":   {nil, func(w *world, _ []string) { w.settleAll() }},
+
+	"join": {[][]string{clientKinds, {"earliest", "latest"}, topics, {activeFirst, standbyFirst, activeOnly}}, func(w *world, a []string) {
+		w.join(a[0], a[1] == "latest", a[2], a[3])
+	}},
+	"stop":  {[][]string{groupNumbers}, func(w *world, a []string) { w.withGroup(number(a[0]), w.stopGroup) }},
+	"start": {[][]string{groupNumbers}, func(w *world, a []string) { w.withGroup(number(a[0]), w.startGroup) }},
+	"cache": {[][]string{consumerKinds, topics, {"mirror-up", "mirror-down"}}, func(w *world, a []string) {
+		w.startCache(a[0], a[1], a[2] == "mirror-down")
+	}},
+	"commit": {[][]string{topics, partitionNumbers, {"0", "-1", "-2"}}, func(w *world, a []string) {
+		w.rewindBookmark(partitionNamed(a[0], a[1]), int64(number(a[2])))
+	}},
+
+	"mirror":      {nil, func(w *world, _ []string) { w.restartMirror() }},
+	"mirror-stop": {nil, func(w *world, _ []string) { w.interruptMirror() }},
+
+	"switch": {[][]string{oldMirrorChoices, {"mirror-now", "mirror-later"}}, func(w *world, a []string) {
+		w.switchAsPlanned(a[0] == "keep-old", a[1] == "mirror-now")
+	}},
+	"cancel": {nil, func(w *world, _ []string) { w.cancelSwitch() }},
+	"failover": {[][]string{oldMirrorChoices, {crashed, crashed, disksLost, rebuilt}}, func(w *world, a []string) {
+		w.failOver(a[0] == "keep-old", a[1])
+	}},
+	"return": {nil, func(w *world, _ []string) { w.bringBack() }},
+}
+
+func number(text string) int { return must(strconv.Atoi(text)) }
+
+func partitionNamed(topic, text string) partition { return partition{topic, uint32(number(text))} }

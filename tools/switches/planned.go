@@ -1,0 +1,63 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+)
+
+// These steps follow "Switch sites as planned" in docs/operations/disaster-recovery.md.
+
+func (w *world) switchAsPlanned(keepOldMirror, startNewMirror bool) {
+	w.checkAndDemote()
+	w.active, w.standby = w.standby, w.active
+	w.active.serving.Store(true)
+	w.active.order("promotion", fmt.Sprint("mirror promote --execute --quiet-period 250ms --wait ", patience, mirrorPace, w.standby.from()))
+	w.retireMirrors(keepOldMirror)
+	w.moveGroups()
+	w.checkBookmarks()
+	if startNewMirror {
+		w.ensureMirror()
+	}
+}
+
+func (w *world) cancelSwitch() {
+	w.checkAndDemote()
+	w.active.serving.Store(true)
+	w.active.order("canceling", "mirror promote --force --execute")
+	w.moveGroups()
+	w.checkBookmarks()
+}
+
+// checkAndDemote performs the manual's first two steps. The consumers that must stop for the demotion then start again,
+// and wait.
+func (w *world) checkAndDemote() {
+	w.bringBack()
+	w.retireCaches()
+	w.awaitStandby()
+	for _, g := range w.groups {
+		if g.kind == classicKind || g.placement == activeOnly {
+			w.stopWorking(g)
+		}
+	}
+	w.demote(w.active)
+	for _, g := range w.groups {
+		w.startWaiting(g, w.active)
+	}
+}
+
+func (w *world) demote(s *site) {
+	line := fmt.Sprint("mirror demote --execute --wait ", patience)
+	// The flag is missing in release 0.8, which -bin can name.
+	if w.holdGroups && bytes.Contains(must(s.command("mirror demote --help").Output()), []byte("--hold-groups")) {
+		line += " --hold-groups"
+	}
+	s.order("demotion", line)
+	s.serving.Store(false)
+}
+
+// moveGroups starts the groups that had no consumer waiting at the promoted site.
+func (w *world) moveGroups() {
+	for _, g := range w.groups {
+		w.startWorking(g)
+	}
+}
