@@ -49,3 +49,20 @@ func TestOnlyAMirrorWithALimitIsStale(t *testing.T) {
 		}
 	}
 }
+
+func TestAMirrorHoldsTheSelectedGroupsUnlessTheyAreReleased(t *testing.T) {
+	c := TopicConfig{Mirror: true, MirrorState: MirrorState{HeldGroups: "listed,started", ReleasedGroups: "started,bill-started",
+		HeldSelection: FormatHeldSelection([]string{"bill*", "!a,b", "ab*b*ba"}, []string{"*-local", "listed"})}}
+	for group, want := range map[string]bool{"bill": true, "billing": true, "!a,b": true, "abbba": true, "ab-b-ba": true, "listed": true,
+		"bil": false, "a,b": false, "abba": false, "aba": false, "billing-local": false, "started": false, "bill-started": false} {
+		if c.HoldsGroup(group) != want {
+			t.Errorf("HoldsGroup(%q) is %v, want %v", group, !want, want)
+		}
+	}
+	if c.MirrorState.HeldSelection = FormatHeldSelection(nil, nil); !c.HoldsGroup("any") {
+		t.Error("a selection without patterns doesn't hold all groups")
+	}
+	if c.Mirror, c.MirrorState.Divergence = false, "left over"; c.HoldsGroup("any") || c.MirrorNeedsAttention(0) {
+		t.Error("a promoted topic holds a group, or raises an alert for a divergence")
+	}
+}

@@ -42,6 +42,8 @@ var topicKeyLevels = map[string]Level{
 	"mirror.source.ages":      LevelOperations,
 	"mirror.held.groups":      LevelProgress,
 	"mirror.max.lag.ms":       LevelProgress,
+	"mirror.held.selection":   LevelIntegrity,
+	"mirror.released.groups":  LevelIntegrity,
 }
 
 // TopicKeyLevel is the lowest level at which a topic may set a key.

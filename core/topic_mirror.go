@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// mirrorTextBytesMax limits each text in MirrorState, except SourceAges and HeldGroups.
+// mirrorTextBytesMax limits each text in MirrorState, except SourceAges and those about groups.
 const mirrorTextBytesMax = 4 << 10
 
 // MirrorState is what pulsectl mirror stores in a topic's settings. The broker raises an alert
@@ -23,6 +23,8 @@ type MirrorState struct {
 	PromotedOffsets string
 	SourceAges      string // see mirror_ages.go
 	HeldGroups      string // see mirror_hold.go
+	HeldSelection   string
+	ReleasedGroups  string
 	LagMax          time.Duration
 }
 
@@ -30,7 +32,7 @@ type MirrorState struct {
 // caught up for too long.
 func (c *TopicConfig) MirrorNeedsAttention(wallMillis int64) bool {
 	s := &c.MirrorState
-	if s.Problem != "" || s.Divergence != "" {
+	if s.Problem != "" || c.Mirror && s.Divergence != "" { // a promoted topic is no longer a copy
 		return true
 	}
 	if !c.Mirror || s.LagMax == DurationUnlimited || s.CaughtUp == "" {

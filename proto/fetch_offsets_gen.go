@@ -211,6 +211,9 @@ type FetchOffsetsResult struct {
 	// or Kafka's transaction markers. Subtract it from the lag. Absent before release 0.4, and if the request takes
 	// ownership. (Tag 0; omitted if 0.)
 	GapOffsets int64
+	// The negative offset that a Kafka client has committed, or 0. The committed field is then -1. Absent before
+	// release 0.9. (Tag 1; omitted if 0.)
+	NegativeCommit int64
 }
 
 // size is the number of bytes that append writes.
@@ -220,6 +223,9 @@ func (m *FetchOffsetsResult) size() int {
 	n += sizeBytes(len(m.Metadata))
 	if m.GapOffsets != 0 {
 		n += sizeTag(0, 8)
+	}
+	if m.NegativeCommit != 0 {
+		n += sizeTag(1, 8)
 	}
 	return n
 }
@@ -241,6 +247,10 @@ func (m *FetchOffsetsResult) append(b []byte) []byte {
 		b = appendTag(b, countAt, 0, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.GapOffsets))
 	}
+	if m.NegativeCommit != 0 {
+		b = appendTag(b, countAt, 1, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.NegativeCommit))
+	}
 	return b
 }
 
@@ -257,11 +267,14 @@ func (m *FetchOffsetsResult) decode(r *reader) {
 	m.LogStartOffset = int64(r.u64("fetch_offsets_result.log_start_offset"))
 	m.HighWatermark = int64(r.u64("fetch_offsets_result.high_watermark"))
 	m.GapOffsets = 0
+	m.NegativeCommit = 0
 	tags := r.tags("fetch_offsets_result")
 	for tags.next(r) {
 		switch tags.tag {
 		case 0:
 			m.GapOffsets = int64(r.u64("fetch_offsets_result.gap_offsets"))
+		case 1:
+			m.NegativeCommit = int64(r.u64("fetch_offsets_result.negative_commit"))
 		default:
 			tags.skip(r)
 		}

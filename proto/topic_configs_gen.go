@@ -112,6 +112,11 @@ const (
 	// for a percent sign, a comma and a space. A queue group's LEASE and a consumer group's JOIN_GROUP return
 	// PARTITION_UNAVAILABLE.
 	TopicConfigMirrorHeldGroups = "mirror.held.groups"
+	// Comma-separated patterns of more groups that are held like those in `mirror.held.groups`, with the same
+	// escapes and `%21` for an exclamation mark. `*` stands for any text, and an excluded pattern begins with `!`.
+	TopicConfigMirrorHeldSelection = "mirror.held.selection"
+	// Comma-separated groups that a mirror does not hold, whatever its other settings say.
+	TopicConfigMirrorReleasedGroups = "mirror.released.groups"
 	// How old `mirror.caught.up` may be before the broker raises an alert.
 	TopicConfigMirrorMaxLagMs = "mirror.max.lag.ms"
 )

@@ -247,17 +247,22 @@ func (j *Job) groupsByTopic(ctx context.Context) (map[pulsemq.TopicID][]Group, e
 		offsets, err := j.groupOffsets(ctx, g.Group, topics, len(j.Topics)+len(j.skipped) == 0)
 		committed := map[pulsemq.TopicID]map[uint32]int64{}
 		for _, o := range offsets {
-			if err = cmp.Or(err, j.unlessDeleted(ctx, o.Topic, o.TopicID, o.Err)); o.Committed < 0 {
+			if err = cmp.Or(err, j.unlessDeleted(ctx, o.Topic, o.TopicID, o.Err)); o.Committed < 0 && o.NegativeCommit == 0 {
 				continue
 			}
 			if committed[o.TopicID] == nil {
 				committed[o.TopicID] = map[uint32]int64{}
 				byTopic[o.TopicID] = append(byTopic[o.TopicID],
 					Group{Name: g.Group, Queue: g.Kind == pulsemq.GroupQueue, Committed: committed[o.TopicID],
-						Jobs: map[uint32][]byte{}, states: map[uint32]*jobstate.State{}})
+						Negative: map[uint32]int64{}, Jobs: map[uint32][]byte{}, states: map[uint32]*jobstate.State{}})
+			}
+			list := byTopic[o.TopicID]
+			if o.Committed < 0 {
+				list[len(list)-1].Negative[o.Partition] = o.NegativeCommit
+				continue
 			}
 			committed[o.TopicID][o.Partition] = o.Committed
-			if list := byTopic[o.TopicID]; err == nil && g.Kind == pulsemq.GroupQueue && o.Topic != "" {
+			if err == nil && g.Kind == pulsemq.GroupQueue && o.Topic != "" {
 				err = j.unlessDeleted(ctx, o.Topic, o.TopicID, j.readJobs(ctx, &list[len(list)-1], o.Topic, o.Partition))
 			}
 		}

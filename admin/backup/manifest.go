@@ -112,6 +112,8 @@ type Group struct {
 	Name      string           `json:"name"`
 	Queue     bool             `json:"queue"`
 	Committed map[uint32]int64 `json:"committed"` // by partition
+	// Negative has the negative offsets that Kafka clients have committed, by partition. A release before 0.9 ignores them.
+	Negative map[uint32]int64 `json:"negative,omitempty"`
 	// Jobs has the encoded states of a queue group's jobs, by partition. A release before 0.5 ignores them,
 	// and restores Committed.
 	Jobs map[uint32][]byte `json:"jobs,omitempty"`

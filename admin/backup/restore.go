@@ -264,6 +264,9 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 		if err = j.restoreGroup(ctx, t.Name, t.Groups[i]); err == nil {
 			err = j.restoreJobs(ctx, t, t.Groups[i])
 		}
+		if err == nil {
+			err = j.restoreNegativeCommits(ctx, t, t.Groups[i])
+		}
 	}
 	if err == nil && t.Archived.Run > 0 {
 		err = j.restoreArchived(ctx, t)
@@ -386,4 +389,22 @@ func (j *Job) restoreGroup(ctx context.Context, topic string, g Group) error {
 		offsets = append(offsets, pulsemq.GroupOffset{Topic: topic, Partition: number, Committed: offset, OwnerEpoch: anyOwner})
 	}
 	return j.Client.Admin().ReplaceGroupOffsets(ctx, g.Name, offsets)
+}
+
+func (j *Job) restoreNegativeCommits(ctx context.Context, t *Topic, g Group) error {
+	if len(g.Negative) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, j.Timeout)
+	defer cancel()
+	var offsets []pulsemq.GroupOffset
+	for number, offset := range g.Negative {
+		offsets = append(offsets, pulsemq.GroupOffset{Topic: t.Name, Partition: number, Committed: -1, NegativeCommit: offset, OwnerEpoch: anyOwner})
+	}
+	err := j.Client.Admin().ReplaceGroupOffsets(ctx, g.Name, offsets)
+	if errors.Is(err, pulsemq.ErrInvalidRequest) {
+		t.warn("the negative commits of group %q are not restored, because the cluster needs release 0.9", g.Name)
+		return nil
+	}
+	return err
 }

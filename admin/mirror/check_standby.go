@@ -54,7 +54,7 @@ func (c *check) checkTopicNames(ctx context.Context, topics []sourceTopic) {
 		ctx, cancel := c.request(ctx)
 		defer cancel()
 		if d, err := c.admin.DescribeTopic(ctx, name); err == nil && stateOf(&d) == StateMirroring {
-			c.add(Warning, "topic", name, "Only the destination has the mirrored topic.", "If it was deleted at the source on purpose, delete it here too.")
+			c.add(Warning, "topic", name, "Only the destination has the mirrored topic.", "This may be the only copy. If it was deleted at the source on purpose, back it up, and delete it here too.")
 		}
 	})
 }
@@ -81,7 +81,7 @@ func (c *check) compareMirror(t sourceTopic, settings sourceSettings, d *pulsemq
 	}
 	s := storedIn(d)
 	if s.divergence != "" {
-		c.add(Critical, "topic", t.name, "The copy may differ from its source: "+s.divergence, "Delete the topic here to copy it again.")
+		c.add(Critical, "topic", t.name, "The copy may differ from its source: "+s.divergence, "This may be the only copy of some messages. To copy the topic again, back it up, and then delete it here.")
 	}
 	if problem, stopped := strings.CutPrefix(s.problem, stoppedPrefix); stopped {
 		c.add(Critical, "topic", t.name, "The mirror has stopped: "+problem, "Fix that, and restart the mirror.")

@@ -68,7 +68,7 @@ func (c *check) tryTopic(ctx context.Context, t sourceTopic, source map[string]s
 			c.add(Critical, "topic", t.name, "The mirror can't continue the destination's topic: "+errorText(err), "Fix that, or use --exclude-topic.")
 		} else if err != nil || !mayTakeOver && id != "" && id != t.id.String() {
 			c.add(Critical, "topic", t.name, "The destination already has another topic with this name.",
-				"Delete that topic, or use --exclude-topic.")
+				"Use --exclude-topic, or back up that topic and then delete it.")
 		}
 		return int(d.Replicas), settingsOf(&d)
 	}

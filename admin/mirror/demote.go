@@ -45,6 +45,8 @@ func (m *Mirror) Demote(ctx context.Context, o DemoteOptions) (*Demotion, error)
 		return nil, err
 	} else if core.Level(cluster.Level) < core.LevelProgress {
 		return nil, fmt.Errorf("demoting topics needs feature %v; upgrade this cluster, and run pulsectl upgrade finalize", core.LevelProgress)
+	} else if m.options.HoldGroups && core.Level(cluster.Level) < core.LevelIntegrity {
+		return nil, fmt.Errorf("--hold-groups needs feature %v; leave it out, or run pulsectl upgrade finalize", core.LevelIntegrity)
 	}
 	all, err := m.describeTopics(ctx)
 	if err != nil {
@@ -121,7 +123,7 @@ func (m *Mirror) demote(ctx context.Context, d *pulsemq.TopicDescription) error 
 		return nil
 	}
 	change := pulsemq.TopicChange{Set: map[string]string{keyMirror: "true", keySource: d.ID.String()}}
-	for _, key := range []string{keyPromoted, keySelection, keyProblem, keyCaughtUp} {
+	for _, key := range []string{keyPromoted, keySelection, keyProblem, keyDivergence, keyCaughtUp, keyHeldSelection, keyReleased} {
 		if setting(d, key).Source == pulsemq.ConfigSourceTopic {
 			change.Unset = append(change.Unset, key)
 		}

@@ -97,6 +97,9 @@ func (m *Mirror) noteUsedGroups(ctx context.Context) error {
 // update adds a group's offsets, and returns the topics in which it no longer has any.
 func (s seenOffsets) update(g *sourceGroup) (left seenOffsets) {
 	left = maps.Clone(s)
+	for key := range g.negative {
+		delete(left, key.topic)
+	}
 	for key, committed := range g.commits {
 		if delete(left, key.topic); s[key.topic] == nil {
 			s[key.topic] = map[uint32]int64{}

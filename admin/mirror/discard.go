@@ -94,7 +94,7 @@ func (m *Mirror) recreate(ctx context.Context, name string) error {
 	}
 	config := map[string]string{keyMirror: "true", keyAges: core.SourceAgesPending}
 	for _, c := range d.Config {
-		isChoice := slices.Contains([]string{keyKeepHistory, keyOwnSettings, keyLagMax, keyHeld}, c.Key)
+		isChoice := slices.Contains([]string{keyKeepHistory, keyOwnSettings, keyLagMax, keyHeld, keyHeldSelection}, c.Key)
 		if c.Source == pulsemq.ConfigSourceTopic && (!core.IsMirrorSetting(c.Key) || isChoice) {
 			config[c.Key] = c.Value
 		}

@@ -98,6 +98,9 @@ func (m *Mirror) holdOwnGroups(ctx context.Context, topics []string) ([]Obstacle
 	}
 	return nil, inParallel(parallelMax, topics, func(topic string) error {
 		d, err := m.admin.DescribeTopic(ctx, topic)
+		if err == nil && m.options.HoldGroups {
+			err = m.storeHeldSelection(ctx, &d, true)
+		}
 		if held := alsoHolding(&d, readers[topic]); err == nil && held != setting(&d, keyHeld).Value {
 			_, err = m.admin.AlterTopic(ctx, topic, pulsemq.TopicChange{Set: map[string]string{keyHeld: held}})
 		}

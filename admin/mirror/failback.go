@@ -3,8 +3,6 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"maps"
-	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -102,15 +100,33 @@ func (m *Mirror) hasPartitions(ctx context.Context, g *sourceGroup, c *checkpoin
 	return found, err
 }
 
-// lastCopied completes the offsets that this process has last copied for a group. In a failback, a held group's
-// state is from before the failover, so the source's first offsets count as lowered and replace it.
-func (m *Mirror) lastCopied(g *sourceGroup, copied map[partitionKey]commit) map[partitionKey]commit {
-	all := map[partitionKey]commit{}
-	for key := range g.commits {
-		if m.roleOf(key.topic).returning && slices.Contains(m.heldBy(key.topic), g.name) {
-			all[key] = commit{offset: math.MaxInt64}
+// wasSetBack reports whether a group's offset at the source may replace a higher one at the destination. That is so if
+// it has fallen since the last copy, whose offsets are in previous. In a failback, it is also so for a held group's
+// first copy, because its state at the destination is from before the failover.
+func (m *Mirror) wasSetBack(g *sourceGroup, key partitionKey, offset int64, previous map[partitionKey]commit) bool {
+	if last, wasCopied := previous[key]; wasCopied {
+		return offset < last.offset
+	}
+	return m.roleOf(key.topic).returning && m.holds(key.topic, g.name)
+}
+
+// addNeverCopied gives a problem to each missing topic that is demoted at the source, because no site can write to it.
+func (m *Mirror) addNeverCopied(ctx context.Context, statuses []TopicStatus) {
+	var missing []*TopicStatus
+	for i := range statuses {
+		if statuses[i].State == StateMissing {
+			missing = append(missing, &statuses[i])
 		}
 	}
-	maps.Copy(all, copied)
-	return all
+	eachInParallel(parallelMax, missing, func(s *TopicStatus) {
+		ctx, cancel := m.request(ctx)
+		defer cancel()
+		m.mu.Lock()
+		sourceID := m.topics[s.Topic].sourceID
+		m.mu.Unlock()
+		// The user may be allowed to list a topic that it doesn't mirror, but not to read its settings.
+		if source, _ := m.source.settings(ctx, s.Topic); isMirrorOf(source, sourceID) {
+			s.Problem = "the topic is demoted at the source, but was never copied; copy it with pulsectl mirror run, and then promote it"
+		}
+	})
 }

@@ -130,6 +130,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 	if c.partial {
 		maps.Copy(current, previous)
 	}
+	previousNegative, currentNegative := m.copiedNegative, map[string]map[partitionKey]commit{}
 	err := inParallel(parallelGroupsMax, c.groups, func(g *sourceGroup) (err error) {
 		commits, result := m.mirroredCommits(g, c), GroupResult{Group: g.name}
 		result.Partitions = len(commits)
@@ -150,7 +151,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		withJobs := m.takeJobs(ctx, c, g, commits)
 		if len(commits) > 0 && (all || !maps.Equal(copied, previous[g.name])) {
 			for range copyAttemptsMax {
-				result.Ahead, err = m.copyGroup(ctx, c, g, commits, m.lastCopied(g, previous[g.name]), confirm)
+				result.Ahead, err = m.copyGroup(ctx, c, g, commits, previous[g.name], confirm)
 				if !errors.Is(err, pulsemq.ErrStaleEpoch) {
 					break
 				}
@@ -158,16 +159,23 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		}
 		if err == nil && !c.provisional {
 			var ahead int
-			ahead, err = m.copyJobs(ctx, c, g, withJobs, m.lastCopied(g, previous[g.name]), confirm)
+			ahead, err = m.copyJobs(ctx, c, g, withJobs, previous[g.name], confirm)
 			result.Ahead += ahead
 		} else if err == nil {
 			err = m.copyArchives(ctx, g, withJobs)
+		}
+		negative := m.negativeCommits(g, c)
+		result.Partitions += len(negative)
+		if err == nil && len(negative) > 0 && (all || !maps.Equal(negative, previousNegative[g.name])) {
+			err = m.copyNegativeCommits(ctx, g, negative, previous[g.name], confirm)
 		}
 		g.jobsFailed = err != nil && !errors.Is(err, pulsemq.ErrGroupNotEmpty)
 		mu.Lock()
 		defer mu.Unlock()
 		if current[g.name] = copied; err != nil || g.err != nil {
 			current[g.name] = previous[g.name]
+		} else if len(negative) > 0 {
+			currentNegative[g.name] = negative
 		}
 		if result.InUse = errors.Is(err, pulsemq.ErrGroupNotEmpty); result.InUse && m.mode == modeRun {
 			err = errInUse
@@ -186,7 +194,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 	if !c.partial {
 		m.allowTrims(c)
 	}
-	if m.copied = current; !c.provisional {
+	if m.copied, m.copiedNegative = current, currentNegative; !c.provisional {
 		err = cmp.Or(err, m.writeStates(ctx, c, confirm))
 	}
 	return results, err
@@ -250,15 +258,11 @@ func (m *Mirror) copyGroup(ctx context.Context, c *checkpoint, g *sourceGroup, c
 	confirm confirmer) (ahead int, err error) {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
-	partitions := map[string][]uint32{}
-	for key := range commits {
-		partitions[key.topic] = append(partitions[key.topic], uint32(key.number))
-	}
 	before, err := m.admin.DescribeGroup(ctx, g.name)
 	if err != nil && !errors.Is(err, pulsemq.ErrUnknownGroup) {
 		return 0, err
 	}
-	offsets, err := m.admin.ReadGroupOffsets(ctx, g.name, partitions)
+	offsets, err := m.admin.ReadGroupOffsets(ctx, g.name, partitionsByTopic(commits))
 	if err != nil {
 		return 0, err
 	}
@@ -270,7 +274,7 @@ func (m *Mirror) copyGroup(ctx context.Context, c *checkpoint, g *sourceGroup, c
 		if g.queue {
 			source.offset = m.skipDeleted(g.name, &o, source.offset)
 		}
-		next := c.merge(&o, source, previous[key].offset)
+		next := c.merge(&o, source, m.wasSetBack(g, key, source.offset, previous))
 		renew := !g.queue && len(before.Members) == 0 && o.Committed == source.offset && m.renewal.isDue(&o)
 		if next == (commit{o.Committed, o.Metadata}) && !renew {
 			if o.Committed > source.offset {
@@ -310,6 +314,14 @@ func (m *Mirror) copyGroup(ctx context.Context, c *checkpoint, g *sourceGroup, c
 		}
 	}
 	return ahead, err
+}
+
+func partitionsByTopic(commits map[partitionKey]commit) map[string][]uint32 {
+	partitions := map[string][]uint32{}
+	for key := range commits {
+		partitions[key.topic] = append(partitions[key.topic], uint32(key.number))
+	}
+	return partitions
 }
 
 // confirmLowered checks that the source is still below the destination's offsets that are about to be

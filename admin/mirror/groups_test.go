@@ -76,7 +76,7 @@ func TestCommitIsMergedWithTheStoredOffset(t *testing.T) {
 		"a consumer has kept the metadata": {safe, commit{12, at(9).provisional(5).metadata}, 9, 9, commit{12, at(9).provisional(5).metadata}},
 	} {
 		stored := &pulsemq.GroupOffset{Committed: c.stored.offset, Metadata: c.stored.metadata}
-		if got := c.checkpoint.merge(stored, at(c.source), c.previous); got != c.want {
+		if got := c.checkpoint.merge(stored, at(c.source), c.source < c.previous); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}

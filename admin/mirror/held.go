@@ -15,6 +15,7 @@ import (
 // The destination gives no messages to the groups in a topic's setting mirror.held.groups. A new topic holds all of
 // its groups from the start. A queue group stays held until the promotion. A consumer group is released once it has
 // no consumers at the source and its offsets have been copied, so that it can move ahead of its topic.
+// A consumer group that is already running at the destination isn't held, but is reported (in_use.go).
 // Options.HoldGroups holds more groups, and releases none (held_all.go).
 
 const keyHeld = proto.TopicConfigMirrorHeldGroups
@@ -25,6 +26,8 @@ type survey struct {
 	byTopic map[string][]*sourceGroup // the source's groups that have offsets in a topic
 	here    map[string]pulsemq.GroupListing
 	partial bool // some groups or offsets may be missing
+	// partialHere is set if some of the destination's groups may be missing.
+	partialHere bool
 }
 
 // newSurvey adds the destination's groups to those of the source.
@@ -36,17 +39,15 @@ func (m *Mirror) newSurvey(ctx context.Context, groups []*sourceGroup, partial b
 			continue
 		}
 		s.source[g.name] = g
-		for key := range g.commits {
-			if readers := s.byTopic[key.topic]; len(readers) == 0 || readers[len(readers)-1] != g {
-				s.byTopic[key.topic] = append(readers, g)
-			}
+		for topic := range g.topics() {
+			s.byTopic[topic] = append(s.byTopic[topic], g)
 		}
 	}
 	ctx, cancel := m.request(ctx)
 	defer cancel()
 	for g, err := range m.admin.ListGroups(ctx) {
 		if err != nil {
-			s.partial = true
+			s.partial, s.partialHere = true, true
 			break
 		}
 		s.here[g.Group] = g
@@ -73,10 +74,18 @@ func (g *sourceGroup) runsAtSource() bool { return g.queue || g.hasMembers() }
 
 // createHolding creates a topic that holds its groups from the start, if the destination's feature level allows that.
 func (m *Mirror) createHolding(ctx context.Context, spec pulsemq.TopicSpec) error {
-	if held := m.heldAtFirst(spec.Name); held != "" && !m.belowLevel13.Load() {
+	held, selection := m.heldAtFirst(spec.Name), m.heldSelection()
+	var attempts []map[string]string
+	if selection != "" {
+		attempts = append(attempts, map[string]string{keyHeld: held, keyHeldSelection: selection})
+	}
+	if held != "" && !m.belowLevel13.Load() {
+		attempts = append(attempts, map[string]string{keyHeld: held})
+	}
+	for _, settings := range attempts {
 		holding := spec
 		holding.Config = maps.Clone(spec.Config)
-		holding.Config[keyHeld] = held
+		maps.Copy(holding.Config, settings)
 		if err := m.createWithAges(ctx, holding); !errors.Is(err, pulsemq.ErrInvalidConfig) {
 			return err
 		}
@@ -121,6 +130,10 @@ func (m *Mirror) doubtfulGroups(s *survey) []string {
 // holdBeforeCopying adds the groups that the source holds to a mirror's. If this process isn't copying the topic yet,
 // it also adds those that may be running at the source. It leaves out the others, which may have moved here.
 func (m *Mirror) holdBeforeCopying(ctx context.Context, t *topic, d *pulsemq.TopicDescription) error {
+	if err := cmp.Or(m.storeHeldSelection(ctx, d, !m.isCopying(t)), m.endRelease(ctx, t, d)); err != nil {
+		return err
+	}
+	t.stored.heldSelection = setting(d, keyHeldSelection).Value
 	groups := m.selectedGroups(t.role.waiting)
 	if !m.isCopying(t) && !m.belowLevel13.Load() {
 		s := m.survey()
@@ -136,6 +149,9 @@ func (m *Mirror) holdBeforeCopying(ctx context.Context, t *topic, d *pulsemq.Top
 		})
 		groups = m.withAllGroups(t.name, s, groups)
 	}
+	groups = slices.DeleteFunc(groups, func(name string) bool {
+		return !slices.Contains(t.stored.held, name) && m.keepsRunning(m.survey(), name)
+	})
 	text := alsoHolding(d, groups)
 	held := core.ParseHeldGroups(text)
 	if slices.Equal(held, t.stored.held) {
@@ -257,6 +273,7 @@ func (m *Mirror) groupsToHold(topic string, s *survey, waiting []string) (text s
 			held[g.name] = true
 		}
 	}
+	maps.DeleteFunc(held, func(group string, _ bool) bool { return !slices.Contains(stored, group) && m.keepsRunning(s, group) })
 	groups := s.ranked(held)
 	if m.options.HoldGroups { // the stored order says which groups were needed last
 		groups = m.withAllGroups(topic, s, slices.Concat(stored, groups))
@@ -297,10 +314,22 @@ func (m *Mirror) heldBy(topic string) []string {
 	return nil
 }
 
+// holds reports whether a topic holds a group, by name or by pattern.
+func (m *Mirror) holds(topic, group string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t := m.topics[topic]
+	if t == nil {
+		return false
+	}
+	byPattern := core.MirrorState{HeldSelection: t.stored.heldSelection}
+	return slices.Contains(t.stored.held, group) || t.state == StateMirroring && byPattern.Holds(group)
+}
+
 // isIdle reports whether a group does no work in a topic at the destination, and the mirror may remove its members.
 // That is so if it has none, or if they only wait for a promotion.
 func (m *Mirror) isIdle(d *pulsemq.GroupDescription, topic string) bool {
-	mayRead := func(topic string) bool { return !slices.Contains(m.heldBy(topic), d.Group) }
+	mayRead := func(topic string) bool { return !m.holds(topic, d.Group) }
 	for _, member := range d.Members {
 		if slices.ContainsFunc(member.Partitions, func(p pulsemq.GroupPlace) bool { return mayRead(p.Topic) }) {
 			return false
@@ -337,7 +366,7 @@ func (m *Mirror) replaceHeldOffsets(ctx context.Context, group string, topics []
 		}
 		if now, err := m.admin.DescribeTopic(ctx, topic); err != nil {
 			return err
-		} else if !slices.Contains(heldIn(&now), group) {
+		} else if !holdsNow(&now, group) {
 			return pulsemq.ErrGroupNotEmpty
 		}
 	}
@@ -350,4 +379,11 @@ func heldIn(d *pulsemq.TopicDescription) []string {
 		return nil
 	}
 	return core.ParseHeldGroups(setting(d, keyHeld).Value)
+}
+
+// holdsNow reports whether a described topic gives a group no messages.
+func holdsNow(d *pulsemq.TopicDescription, group string) bool {
+	state := core.MirrorState{HeldGroups: setting(d, keyHeld).Value, HeldSelection: setting(d, keyHeldSelection).Value,
+		ReleasedGroups: setting(d, keyReleased).Value}
+	return stateOf(d) == StateMirroring && state.Holds(group)
 }

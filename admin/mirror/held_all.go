@@ -10,11 +10,16 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // With Options.HoldGroups, every topic holds every selected group that the source lists or that has members at the
 // destination, because a new group's topics are unknown until it commits. No group is released. A held consumer can't
 // join, so the destination doesn't show whether it is still waiting. A name is dropped only to make room for another.
+//
+// From feature level 14, the topic also has the selection's patterns, so the broker holds a group that no mirror has seen.
+
+const keyHeldSelection = proto.TopicConfigMirrorHeldSelection
 
 var errCannotHold = fmt.Errorf("--hold-groups needs feature level %d at the destination; upgrade it, and run pulsectl upgrade finalize",
 	core.LevelProgress)
@@ -34,6 +39,35 @@ func (m *Mirror) checkHoldGroups(ctx context.Context) error {
 		return errCannotHold
 	}
 	return nil
+}
+
+// heldSelection returns the value that this mirror gives keyHeldSelection.
+func (m *Mirror) heldSelection() string {
+	if !m.options.HoldGroups {
+		return ""
+	}
+	return core.FormatHeldSelection(m.options.Groups.patterns, m.options.Groups.excluded)
+}
+
+// storeHeldSelection sets or removes a topic's patterns, and updates its description. It replaces other patterns only
+// if this mirror is starting on the topic, so that two mirrors don't keep overwriting each other's.
+func (m *Mirror) storeHeldSelection(ctx context.Context, d *pulsemq.TopicDescription, starting bool) error {
+	stored, wanted := setting(d, keyHeldSelection).Value, m.heldSelection()
+	if stored == wanted || stored != "" && !starting {
+		return nil
+	}
+	change := pulsemq.TopicChange{Set: map[string]string{keyHeldSelection: wanted}}
+	if wanted == "" {
+		change = pulsemq.TopicChange{Unset: []string{keyHeldSelection}}
+	}
+	err := m.alterAndDescribe(ctx, d, change)
+	if errors.Is(err, pulsemq.ErrInvalidConfig) {
+		m.warnOfPatterns.Do(func() {
+			m.options.Log.Warn("the destination can't hold a group before the mirror has seen it, so start new groups at the source first", "error", err)
+		})
+		return nil
+	}
+	return err
 }
 
 // holdNewGroups updates the held groups in a round that reads no checkpoint.

@@ -12,11 +12,22 @@ import (
 
 // A group is in use if it has consumers at the destination that aren't held (held.go). Its state can't be copied then.
 
-const inUseAdvice = "stop its consumers at the destination until the promotion, or leave it out with --exclude-group"
+const inUseAdvice = "leave it out with --exclude-group, or stop its consumers at the destination, which then continue at the source's offsets"
 
 var errInUse = errors.New("it has consumers at the destination, so its state can't be copied; " + inUseAdvice)
 
 func inUseError(group string) error { return fmt.Errorf("group %s: %w", core.Quote(group), errInUse) }
+
+// keepsRunning reports whether a topic must not begin to hold a group, because its consumers may be reading at the
+// destination. They could be filling a local cache, and the source's offsets would make them skip messages. Workers
+// are stopped anyway, because they would run the source's jobs again.
+func (m *Mirror) keepsRunning(s *survey, group string) bool {
+	if g := s.source[group]; m.options.HoldGroups || g != nil && g.queue {
+		return false
+	}
+	here, listed := s.here[group]
+	return here.Members > 0 && here.Kind != pulsemq.GroupQueue || !listed && s.partialHere
+}
 
 // eachGroupInUse calls found for each group that runs at the source, and is also in use at the destination. It
 // returns the first error.
@@ -80,7 +91,7 @@ func (c *check) checkGroupsInUse(ctx context.Context, groups []*sourceGroup) {
 	})
 	err := c.eachGroupInUse(ctx, s, c.mirroringTopics(), func(_, group string) error {
 		c.add(Critical, "group", group, "The group has consumers at the destination, so the mirror can't copy its state.",
-			"Stop them until the promotion, or use --exclude-group.")
+			"Use --exclude-group, or stop them until the promotion. They then continue at the source's offsets.")
 		return nil
 	})
 	c.standbyFailed(err, "group", "", "describe the destination's groups", "see on them")

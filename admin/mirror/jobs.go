@@ -133,7 +133,7 @@ func (m *Mirror) copyJobs(ctx context.Context, c *checkpoint, g *sourceGroup, ke
 			slices.Equal(copied.archived, want.archived) {
 			return nil
 		}
-		isAhead, err := w.write(ctx, p, want, !c.overtaken && g.commits[key].offset < previous[key].offset)
+		isAhead, err := w.write(ctx, p, want, !c.overtaken && m.wasSetBack(g, key, g.commits[key].offset, previous))
 		if errors.Is(err, pulsemq.ErrGroupFull) && m.mode == modePromote {
 			m.warn("promoting a group that will repeat some finished jobs", err, "group", g.name)
 		} else if err != nil {

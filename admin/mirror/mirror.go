@@ -54,8 +54,8 @@ type Mirror struct {
 	cannotStore          atomic.Bool   // store has returned errCannotStore since the last check of all topics
 	belowLevel13         atomic.Bool   // the destination has rejected a setting of that level since then
 
-	warnOfLevel sync.Once
-	survey      func() *survey // reads the groups once for all the topics that updateTopics creates
+	warnOfLevel, warnOfPatterns sync.Once
+	survey                      func() *survey // reads the groups once for all the topics that updateTopics creates
 
 	warnOfACLs, warnOfRelease, warnOfSelection sync.Once
 	compressed                                 sync.Map // the topics that warnOfCompression has logged
@@ -68,6 +68,8 @@ type Mirror struct {
 	copied  map[string]map[partitionKey]commit // by group: the source's offsets when they were last copied
 	seen    map[string]seenOffsets             // by group
 	used    map[string]bool                    // the groups that have had members at the destination
+	// copiedNegative is like copied for the negative commits.
+	copiedNegative map[string]map[partitionKey]commit
 	// checkGroups makes the next checkpoint compare all groups with the destination.
 	checkGroups bool
 	renewal     renewal

@@ -28,6 +28,7 @@ type Options struct {
 	// of them is kept up to date anyway.
 	Scheduled bool
 	// HoldGroups keeps all selected groups from running at the destination until the promotion. It needs feature level 13.
+	// In a demotion, it also holds the selected groups that don't exist yet, which needs level 14.
 	HoldGroups bool
 	// Users makes the destination's users, passwords, roles, permissions and quotas match a PulseMQ source's.
 	Users bool

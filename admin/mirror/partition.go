@@ -202,7 +202,10 @@ func (m *Mirror) release(ctx context.Context, p *partition, err error) {
 		err = nil // the mirror is exiting, which has interrupted its requests
 	}
 	if errors.As(err, &divergence{}) {
-		_ = m.noteDivergence(ctx, p, errorText(err), true) // storeFindings tries again
+		// After any other failure, storeFindings tries again.
+		if failure := m.noteDivergence(ctx, p, errorText(err), true); errors.Is(failure, errNoLongerMirror) {
+			err = failure
+		}
 	}
 	m.mu.Lock()
 	p.busy, p.err = false, err

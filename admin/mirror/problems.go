@@ -54,17 +54,31 @@ func (m *Mirror) noteDivergence(ctx context.Context, p *partition, text string, 
 		text = storable(text + "; " + earlier)
 	}
 	values[keyDivergence] = text
-	err := m.store(ctx, p.key.topic, values)
+	err := m.storeFinding(ctx, p.topic, values)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err == nil {
 		p.topic.stored.divergence = text
 		return nil
 	}
+	if errors.Is(err, errNoLongerMirror) {
+		return err
+	}
 	if p.topic.unstored = text; errors.Is(err, errCannotStore) {
 		return nil
 	}
 	return fmt.Errorf("cannot store a divergence at the destination: %w", err)
+}
+
+// storeFinding is like store. It fails if the values describe a copy, but the topic has been promoted since its last
+// check. A promoted topic differs from its former source by design.
+func (m *Mirror) storeFinding(ctx context.Context, t *topic, values map[string]string) error {
+	if values[keyDivergence] != "" || values[keyProblem] != "" && m.isMirroring(t) {
+		if _, err := m.confirmMirror(ctx, t); err != nil {
+			return err
+		}
+	}
+	return m.store(ctx, t.name, values)
 }
 
 // divergence returns why the topic may differ from its source, or "". The caller holds Mirror.mu.
@@ -107,7 +121,10 @@ func (m *Mirror) storeFindings(ctx context.Context, all bool) {
 	storing, cancel := context.WithCancel(ctx)
 	defer cancel()
 	err := inParallel(parallelMax, changes, func(c change) error {
-		err := m.store(storing, c.topic.name, c.values)
+		err := m.storeFinding(storing, c.topic, c.values)
+		if errors.Is(err, errNoLongerMirror) { // the next round checks the topic
+			return nil
+		}
 		if err == nil || errors.Is(err, pulsemq.ErrUnknownTopic) {
 			m.markStored(c.topic, c.values)
 			return nil

@@ -71,7 +71,7 @@ func (m *Mirror) blocker(p *Promotion) error {
 		case s.State == StateStopped:
 			return fmt.Errorf("topic %s cannot catch up with its source: %s. %s", name, s.Problem, remedy)
 		case t.divergence() != "":
-			return fmt.Errorf("topic %s may differ from its source: %s. Nothing was promoted. Delete the topic here to copy it again, or accept the difference with pulsectl topic alter %[1]s --unset %[3]s",
+			return fmt.Errorf("topic %s may differ from its source: %s. Nothing was promoted. Accept the difference with pulsectl topic alter %[1]s --unset %[3]s, or back up the topic and then delete it here to copy it again",
 				name, t.divergence(), keyDivergence)
 		case lasting(t.skipped):
 			return fmt.Errorf("topic %s: %s. %s", name, errorText(t.skipped), remedy)
@@ -107,7 +107,7 @@ func (m *Mirror) Plan(ctx context.Context, o PromoteOptions) (*Promotion, error)
 		return nil, err
 	}
 	for _, g := range c.groups {
-		if n := len(m.mirroredCommits(g, c)); n > 0 {
+		if n := len(m.mirroredCommits(g, c)) + len(m.negativeCommits(g, c)); n > 0 {
 			p.Groups = append(p.Groups, GroupResult{Group: g.name, Partitions: n})
 		}
 	}
@@ -136,6 +136,9 @@ func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, err
 		return p, err
 	}
 	stop()
+	if err := m.startGroups(ctx, c, o.Wait); err != nil {
+		return nil, fmt.Errorf("cannot prepare the groups that lack an offset: %w; nothing was promoted, so run the command again", err)
+	}
 	if err := p.execute(ctx, m); err != nil {
 		return p, err
 	}
@@ -256,7 +259,8 @@ func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
 	if ages := promotedAges(&d); ages != "" {
 		change.Set[keyAges] = ages
 	}
-	for _, key := range []string{keyKeepHistory, keyOwnSettings, keyAges, keyProblem, keyDivergence, keyCaughtUp, keyHeld, keyLagMax} {
+	for _, key := range []string{keyKeepHistory, keyOwnSettings, keyAges, keyProblem, keyDivergence, keyCaughtUp, keyHeld,
+		keyHeldSelection, keyReleased, keyLagMax} {
 		if setting(&d, key).Source == pulsemq.ConfigSourceTopic && change.Set[key] == "" {
 			change.Unset = append(change.Unset, key)
 		}

@@ -45,18 +45,18 @@ func parseStored(o *pulsemq.GroupOffset) (c commit, safe int64) {
 	return commit{o.Committed, metadata}, safe
 }
 
-// merge returns what the destination should store for one of a checkpoint's commits. previous is the
-// source's offset at the last copy.
+// merge returns what the destination should store for one of a checkpoint's commits. setBack is the
+// result of wasSetBack.
 //
 // A group that has moved to the destination may be without members for a moment, and must not be set back
 // then. So a safe offset is lowered only if it was lowered at the source since the last copy.
-func (c *checkpoint) merge(o *pulsemq.GroupOffset, source commit, previous int64) commit {
+func (c *checkpoint) merge(o *pulsemq.GroupOffset, source commit, setBack bool) commit {
 	switch stored, safe := parseStored(o); {
 	case c.provisional && source.offset > safe:
 		return source.provisional(safe)
 	case safe < stored.offset && c.overtaken && source.offset < stored.offset:
 		return stored.provisional(max(safe, source.offset))
-	case safe < stored.offset, source.offset > safe, source.offset < min(safe, previous) && !c.overtaken:
+	case safe < stored.offset, source.offset > safe, source.offset < safe && setBack && !c.overtaken:
 		return source
 	}
 	return commit{o.Committed, o.Metadata}

@@ -183,7 +183,7 @@ func (s *scheduleTopic) copyNew(ctx context.Context, end int64) error {
 			if now, err := summaryOf(ctx, s.from); err != nil {
 				return err
 			} else if now.EndOffset < next.BelowOffset {
-				return permanent{errors.New("the source has lost some that were copied; delete the topic at the destination to copy it again")}
+				return permanent{errors.New("the source has lost some that were copied; the destination may have their only copy, so back up the topic before you delete it there to copy it again")}
 			}
 		}
 		switch {

@@ -25,10 +25,23 @@ type sourceGroup struct {
 	queue    bool   // a queue or share group, whose offsets are those of its oldest unfinished jobs
 	share    bool   // one of Kafka's share groups
 	commits  map[partitionKey]commit
-	err      error // why some or all commits are missing
+	negative map[partitionKey]commit // see negative.go
+	err      error                   // why some or all commits are missing
 
 	jobs       map[partitionKey]*jobs // where the source has them, they replace the commits; nil after an error
 	jobsFailed bool                   // they could not be written
+}
+
+// topics returns the topics in which a group has committed.
+func (g *sourceGroup) topics() map[string]bool {
+	topics := map[string]bool{}
+	for key := range g.commits {
+		topics[key.topic] = true
+	}
+	for key := range g.negative {
+		topics[key.topic] = true
+	}
+	return topics
 }
 
 // commit is a group's committed offset in one partition.
@@ -69,7 +82,7 @@ func (s *Source) readCommits(ctx context.Context, groups []*sourceGroup, stable 
 	byName := map[string]*sourceGroup{}
 	for _, g := range groups {
 		g.commits, g.err = map[partitionKey]commit{}, errors.New("the response omits the group")
-		byName[g.name] = g
+		g.negative, byName[g.name] = map[partitionKey]commit{}, g
 	}
 	numbers := map[string][]int32{}
 	for _, key := range partitions {
@@ -88,7 +101,7 @@ func (s *Source) readCommits(ctx context.Context, groups []*sourceGroup, stable 
 			request.Groups = append(request.Groups, requested)
 		}
 		for _, shard := range s.client.RequestSharded(ctx, request) {
-			noteOffsets(byName, shard.Req.(*kmsg.OffsetFetchRequest), shard.Resp, shard.Err)
+			noteOffsets(byName, shard.Req.(*kmsg.OffsetFetchRequest), shard.Resp, shard.Err, len(partitions) == 0)
 		}
 	}
 	eachInParallel(parallelMax, groups, func(g *sourceGroup) {
@@ -98,9 +111,9 @@ func (s *Source) readCommits(ctx context.Context, groups []*sourceGroup, stable 
 	})
 }
 
-// noteOffsets stores one coordinator's response in its groups.
+// noteOffsets stores one coordinator's response in its groups. Unless it lists only committed offsets, -1 means none.
 func noteOffsets(groups map[string]*sourceGroup, request *kmsg.OffsetFetchRequest, response kmsg.Response,
-	failure error) {
+	failure error, onlyCommitted bool) {
 	if failure != nil {
 		for _, requested := range append(request.Groups, kmsg.OffsetFetchRequestGroup{Group: request.Group}) {
 			if g := groups[requested.Group]; g != nil {
@@ -119,13 +132,17 @@ func noteOffsets(groups map[string]*sourceGroup, request *kmsg.OffsetFetchReques
 		}
 		for _, t := range fetched.Topics {
 			for _, p := range t.Partitions {
+				key, committed := partitionKey{t.Topic, p.Partition}, commit{offset: p.Offset}
+				if p.Metadata != nil {
+					committed.metadata = *p.Metadata
+				}
 				switch err := kerr.ErrorForCode(p.ErrorCode); {
 				case err != nil:
 					g.err = err
-				case p.Offset >= 0 && p.Metadata != nil:
-					g.commits[partitionKey{t.Topic, p.Partition}] = commit{p.Offset, *p.Metadata}
 				case p.Offset >= 0:
-					g.commits[partitionKey{t.Topic, p.Partition}] = commit{offset: p.Offset}
+					g.commits[key] = committed
+				case !g.queue && (p.Offset < -1 || onlyCommitted):
+					g.negative[key] = committed
 				}
 			}
 		}

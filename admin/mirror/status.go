@@ -74,7 +74,8 @@ func (m *Mirror) Status() ([]TopicStatus, Totals) {
 	}
 	for _, t := range topics {
 		s := t.status()
-		if problem, stopped := strings.CutPrefix(t.stored.problem, stoppedPrefix); m.mode == modeInspect {
+		if problem, stopped := strings.CutPrefix(t.stored.problem, stoppedPrefix); m.mode == modeInspect &&
+			!(stopped && s.State == StatePromoted) { // a mirror may have missed the promotion
 			if s.Problem = cmp.Or(s.Problem, problem); stopped && s.State == StateMirroring {
 				s.State, s.Problem = StateStopped, problem
 			} else if s.State == StateMirroring {
@@ -128,6 +129,7 @@ func (m *Mirror) Inspect(ctx context.Context) ([]TopicStatus, error) {
 	m.findLateWrites(ctx)
 	statuses, _ := m.Status()
 	m.addGroupsInUse(ctx, statuses)
+	m.addNeverCopied(ctx, statuses)
 	return statuses, nil
 }
 

@@ -36,7 +36,8 @@ type stored struct {
 	own         []string // the settings that are not copied
 	selection   string   // see storeSelection
 
-	held []string // see held.go
+	held          []string // see held.go
+	heldSelection string   // see held_all.go
 
 	problem, divergence string
 	caughtUp            time.Time     // zero if unknown
@@ -52,13 +53,17 @@ type stored struct {
 
 func storedIn(d *pulsemq.TopicDescription) stored {
 	keep := setting(d, keyKeepHistory)
-	return stored{hasChoices: keep.Source == pulsemq.ConfigSourceTopic, keepHistory: keep.Value == "true",
-		own: ownSettings(d), held: heldIn(d), lagMax: lagMaxOf(d),
+	s := stored{hasChoices: keep.Source == pulsemq.ConfigSourceTopic, keepHistory: keep.Value == "true",
+		own: ownSettings(d), held: heldIn(d), heldSelection: setting(d, keyHeldSelection).Value, lagMax: lagMaxOf(d),
 		problem: setting(d, keyProblem).Value, divergence: setting(d, keyDivergence).Value,
 		caughtUp: parseTime(setting(d, keyCaughtUp).Value), selection: setting(d, keySelection).Value,
 		agesPending: strings.HasPrefix(setting(d, keyAges).Value, core.SourceAgesPending),
 		hasAges:     setting(d, keyAges).Value != core.SourceAgesPending, ageStep: ageStep(d),
 		sourceID: setting(d, keySource).Value, promoted: setting(d, keyPromoted).Value}
+	if stateOf(d) != StateMirroring || isDemoted(d) { // only a copy can diverge, but a mirror may have missed the promotion
+		s.divergence = ""
+	}
+	return s
 }
 
 func ownSettings(d *pulsemq.TopicDescription) []string {

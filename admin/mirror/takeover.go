@@ -17,9 +17,11 @@ import (
 
 var (
 	errOrdinary = permanent{errors.New("the destination already has an ordinary topic with this name; " +
-		"to fail back to it, run pulsectl mirror demote, and otherwise delete it or exclude it with --exclude-topic")}
+		"to fail back to it, run pulsectl mirror demote, and otherwise exclude it with --exclude-topic, or back it up and delete it")}
 	errSourceNotPromoted = permanent{errors.New("the topic is demoted, and its copy at the source has not been promoted yet; " +
 		"run pulsectl mirror promote there")}
+	errBothDemoted = permanent{errors.New("the topic is demoted at both sites; " +
+		"run pulsectl mirror promote --force at the site that was active last, which has the newest messages")}
 	errNotTakenOver = permanent{errors.New("the topic is demoted, and no mirror has continued it yet; start pulsectl mirror run")}
 )
 
@@ -42,7 +44,7 @@ func (m *Mirror) takeOver(ctx context.Context, s sourceTopic, d *pulsemq.TopicDe
 	if err := m.holdBeforeTakeover(ctx, d); err != nil {
 		return err
 	}
-	change := pulsemq.TopicChange{Set: map[string]string{keySource: "", keyAges: core.SourceAgesPending}, Unset: []string{keyProblem}}
+	change := pulsemq.TopicChange{Set: map[string]string{keySource: "", keyAges: core.SourceAgesPending}, Unset: []string{keyProblem, keyDivergence}}
 	if s.id != (pulsemq.TopicID{}) {
 		change.Set[keySource] = s.id.String()
 	}
@@ -85,6 +87,9 @@ func (m *Mirror) holdBeforeTakeover(ctx context.Context, d *pulsemq.TopicDescrip
 		if err != nil && !errors.Is(err, pulsemq.ErrInvalidConfig) { // the feature level may be too low to hold groups
 			return err
 		}
+	}
+	if err := m.storeHeldSelection(ctx, d, true); err != nil {
+		return err
 	}
 	for _, group := range heldIn(d) {
 		if g := m.survey().here[group]; g.Members == 0 || g.Kind == pulsemq.GroupQueue {
@@ -135,10 +140,12 @@ func (m *Mirror) checkTakeover(ctx context.Context, s sourceTopic, d *pulsemq.To
 	case isMirrorOf(source, d.ID):
 		return errOrdinary
 	case len(d.Partitions) > len(s.leaders):
-		return permanent{fmt.Errorf("the topic has %d partitions here, but only %d at the source; add partitions there, or delete the topic here",
+		return permanent{fmt.Errorf("the topic has %d partitions here, but only %d at the source; add partitions there, or back up the topic and delete it here",
 			len(d.Partitions), len(s.leaders))}
 	case unused:
 		return nil
+	case isMirrorOf(source, s.id):
+		return errBothDemoted
 	case source[keySource] != d.ID.String():
 		return mustDiscard(d.Name, "the source is not a promoted copy of this demoted topic")
 	}
@@ -189,7 +196,7 @@ func checkPromotedOffsets(d *pulsemq.TopicDescription, promoted string) error {
 }
 
 func mustDiscard(topic, reason string) error {
-	return permanent{fmt.Errorf("%s; save the messages that you need, and run pulsectl mirror demote --topic %s --discard --execute",
+	return permanent{fmt.Errorf("%s; it may have the only copy of some messages, so back up the topic, send the messages that you need to the source, and then run pulsectl mirror demote --topic %s --discard --execute",
 		reason, core.Quote(topic))}
 }
 

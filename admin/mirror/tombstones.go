@@ -91,7 +91,7 @@ func (m *Mirror) checkTombstones(ctx context.Context, p *partition, data []byte,
 		return err
 	}
 	p.warnedOfTombstones = true
-	m.options.Log.Warn("the source may have removed tombstones before they were copied; to be sure, delete the topic at the destination",
+	m.options.Log.Warn("the source may have removed tombstones before they were copied; to be sure, delete the topic at the destination, but back it up first",
 		"topic", p.key.topic, "partition", p.key.number, "first_offset", gap)
 	return nil
 }

@@ -159,7 +159,7 @@ func (m *Mirror) changed(s sourceTopic) bool {
 	defer m.mu.Unlock()
 	t := m.topics[s.name]
 	return t == nil || t.stale.Swap(false) || t.sourceID != s.id || t.problem == errDeleted || denied(t.problem) ||
-		errors.Is(t.problem, errSourceNotPromoted) ||
+		errors.Is(t.problem, errSourceNotPromoted) || errors.Is(t.problem, errBothDemoted) ||
 		t.failure != nil || t.state == StateUnreadable || t.skipped != nil && !lasting(t.skipped) ||
 		m.topics[t.awaited] != nil && m.topics[t.awaited].exists() && m.topics[t.awaited].state == StateMirroring ||
 		t.state == StateMirroring && len(t.partitions) < len(s.leaders)
@@ -256,7 +256,7 @@ func (m *Mirror) topicSpec(t *topic, source map[string]string, partitions int) p
 // partitions and settings. It notes its findings in t, which no other goroutine has yet.
 func (m *Mirror) updateTopic(ctx context.Context, t *topic, s sourceTopic, d *pulsemq.TopicDescription) error {
 	if id := t.stored.sourceID; id != "" && id != s.id.String() {
-		return permanent{fmt.Errorf("the destination mirrors the topic with ID %s, but the source's topic has ID %s, so it was recreated or --from names another cluster; to copy the topic again, delete it at the destination",
+		return permanent{fmt.Errorf("the destination mirrors the topic with ID %s, but the source's topic has ID %s, so it was recreated or --from names another cluster; the destination may have the only copy of its messages, so check --from, and back up the topic before you delete it there to copy it again",
 			id, s.id)}
 	}
 	if len(d.Partitions) < len(s.leaders) && m.mode != modeInspect {
@@ -370,6 +370,8 @@ func (m *Mirror) updatePartitions(t *topic, s sourceTopic, d *pulsemq.TopicDescr
 	}
 }
 
+var errNoLongerMirror = errors.New("is no longer a mirror")
+
 // confirmMirror fails if a topic has been promoted or deleted. The broker protects such a topic from
 // mirrored batches, but not from changes to its log start or its groups' offsets. It also notices that
 // another mirror has chosen to keep the topic's history. It returns the topic's partitions.
@@ -377,8 +379,8 @@ func (m *Mirror) confirmMirror(ctx context.Context, t *topic) ([]pulsemq.Partiti
 	ctx, cancel := m.request(ctx)
 	defer cancel()
 	d, err := m.admin.DescribeTopic(ctx, t.name)
-	if err == nil && (d.ID != t.id || stateOf(&d) != StateMirroring) {
-		err = fmt.Errorf("topic %s is no longer a mirror", core.Quote(t.name))
+	if err == nil && (d.ID != t.id || stateOf(&d) != StateMirroring || isDemoted(&d)) {
+		err = fmt.Errorf("topic %s %w", core.Quote(t.name), errNoLongerMirror)
 	}
 	if err != nil {
 		t.stale.Store(true)
@@ -387,6 +389,7 @@ func (m *Mirror) confirmMirror(ctx context.Context, t *topic) ([]pulsemq.Partiti
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t.stored.keepHistory, t.stored.held = m.options.KeepHistory || storedIn(&d).keepHistory, heldIn(&d)
+	t.stored.heldSelection = setting(&d, keyHeldSelection).Value
 	return d.Partitions, nil
 }
 

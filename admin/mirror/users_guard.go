@@ -87,7 +87,7 @@ func (m *Mirror) confirmStandby(ctx context.Context) error {
 		sources[t.name] = t
 	}
 	doubt := func(topic, reason string) error {
-		return permanent{fmt.Errorf("the source may not be this standby's, because topic %s %s; check --from, and then delete the topic at the destination or use --exclude-topic",
+		return permanent{fmt.Errorf("the source may not be this standby's, because topic %s %s; check --from, and then use --exclude-topic, or back up the topic and delete it at the destination",
 			core.Quote(topic), reason)}
 	}
 	ends := map[partitionKey]int64{}

@@ -86,6 +86,9 @@ type GroupOffset struct {
 	HighWatermark  int64 // includes the messages that an open transaction blocks
 	GapOffsets     int64 // between Committed and HighWatermark, that aborted messages and Kafka's markers have taken
 	Err            error
+
+	// NegativeCommit is the negative offset that a Kafka client has committed, or 0. Committed is then -1.
+	NegativeCommit int64
 }
 
 // Lag returns the number of messages from the committed offset, or from the log start, to the end of
@@ -305,7 +308,7 @@ func (a *Admin) GroupOffsetsIn(ctx context.Context, group, topic string) ([]Grou
 
 func groupOffset(r *proto.FetchOffsetsResult) GroupOffset {
 	o := GroupOffset{TopicID: r.TopicID, Partition: r.Partition, Committed: r.Committed,
-		Metadata: r.Metadata, OwnerEpoch: r.OwnerEpoch,
+		NegativeCommit: r.NegativeCommit, Metadata: r.Metadata, OwnerEpoch: r.OwnerEpoch,
 		LogStartOffset: r.LogStartOffset, HighWatermark: r.HighWatermark, GapOffsets: r.GapOffsets, Err: r.Error.Err()}
 	if r.CommittedMs >= 0 && r.Committed >= 0 {
 		o.CommittedAt = time.UnixMilli(r.CommittedMs)

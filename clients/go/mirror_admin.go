@@ -159,6 +159,7 @@ func (a *Admin) readOffsetsFrom(ctx context.Context, leader uint32, group string
 // a seek or a takeover by a consumer has happened since it was read. A commit alone is not detected,
 // so the offset of a consumer that commits and leaves in between can be set back. Unlike with
 // [Admin.SeekGroup], an offset at the log start is not a reset, and doesn't follow retention.
+// If Committed is -1, it stores NegativeCommit. A broker before 0.9 rejects that with [ErrInvalidRequest].
 func (a *Admin) ReplaceGroupOffsets(ctx context.Context, group string, offsets []GroupOffset) error {
 	return a.seek(ctx, group, replacements(offsets), false)
 }
@@ -176,6 +177,11 @@ func replacements(offsets []GroupOffset) []commit {
 		// No leader has epoch 0. It means "unknown", like -1, which would make a seek to the log start a reset.
 		commits[i] = commit{key: partKey{o.Topic, o.Partition}, owner: o.OwnerEpoch + 1, offset: o.Committed,
 			epoch: 0, metadata: o.Metadata}
+		if o.Committed < 0 && o.NegativeCommit < 0 {
+			commits[i].offset = o.NegativeCommit
+		} else if o.Committed < 0 {
+			commits[i].epoch = -1 // the broker rejects this, instead of taking it for a negative commit
+		}
 	}
 	return commits
 }

@@ -36,7 +36,8 @@ func newGroupLag(s *session) *cobra.Command {
 		Short: "Show consumer lag by partition",
 		Long: `Shows the lag of one group, or of all groups. A partition is listed if it is assigned to
 the group or has a committed offset. COMMITTED is -1 if there is no committed
-offset. LAG is the number of messages between the committed offset and the end of the log.
+offset, or if a Kafka client has committed a negative one.
+LAG is the number of messages between the committed offset and the end of the log.
 LAG SECONDS is the age of the oldest of those messages, based on its timestamp.
 
 With --watch, the output refreshes until interrupted. If a broker becomes unreachable, the

@@ -20,6 +20,8 @@ func newMirrorDemote(s *session) *cobra.Command {
 		Long: `Makes this cluster's topics read-only. Producers get an error, groups get no more
 messages, and delayed messages and cron schedules stop. The command waits for the jobs in
 flight and for the consumers to commit. You can run it again if it fails or is interrupted.
+A group with a new name can still read the topics, unless you add --hold-groups.
+The command needs the operate permission.
 
 Next, run pulsectl mirror promote on the cluster that mirrors this one. Then start pulsectl
 mirror run here, which continues in the same topics. To undo a demotion before the other
@@ -27,7 +29,8 @@ cluster is promoted, run pulsectl mirror promote --force here.
 
 A mirror can't continue a topic that has messages which its source lacks. --discard replaces
 such a topic with an empty one that has the same settings. That deletes its messages, jobs,
-committed offsets, delayed messages and cron schedules.
+committed offsets, delayed messages and cron schedules. This cluster may have their only
+copy, so first back up the topic with pulsectl backup.
 
 Without --execute, it shows what it would demote.`,
 		Example: `  pulsectl mirror demote --execute
@@ -56,6 +59,8 @@ Without --execute, it shows what it would demote.`,
 	f.registerGroupSelection(cmd)
 	flags := cmd.Flags()
 	flags.DurationVar(&o.Wait, "wait", 5*time.Minute, "how long to wait for the jobs in flight and the consumers")
+	flags.BoolVar(&f.options.HoldGroups, "hold-groups", false,
+		"also keep new groups from running here (needs feature level 14)")
 	flags.BoolVar(&o.Discard, "discard", false, "also delete the topics' messages, so that a mirror copies them from the start")
 	c.flags(cmd)
 	return cmd

@@ -38,7 +38,8 @@ changes the user that it runs as, or an administrator that it hasn't copied. Nam
 cluster's own users with --keep-user.
 
 Use --hold-groups for a standby. The selected groups then get no messages here until the
-promotion. Without it, a consumer group starts here once it has no consumers at the source.
+promotion. Without it, a consumer group starts here once it has no consumers at the source,
+and one that is already running here is reported instead of stopped.
 Give the flag to every mirror, and name this cluster's own groups with --exclude-group.
 
 You can restart the command at any time, and run several at once. The topics remember

@@ -1,6 +1,8 @@
 package native
 
 import (
+	"math"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -24,6 +26,7 @@ func (s *session) commitOffset(id uint64, p []byte) *proto.Error {
 		return e
 	}
 	parts.scope = topics
+	parts.copiesNegative = parts.request.Seek && s.reactor.View().Level() >= core.LevelProgress
 	return s.gather(id, len(parts.request.Items), parts, func() {
 		parts.response.Items = make([]proto.CommitOffsetResult, len(parts.request.Items))
 	})
@@ -47,27 +50,33 @@ type commitParts struct {
 	transaction *mail.Transaction // or nil
 	request     proto.CommitOffsetRequest
 	response    proto.CommitOffsetResponse
+
+	copiesNegative bool // the request may copy the negative commits of Kafka clients
 }
 
 func (c *commitParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	item := &c.request.Items[i]
+	copiesNegative := c.copiesNegative && item.LastEpoch >= 0
 	switch {
 	case item.OwnerEpoch < 0:
 		return 0, proto.CodeInvalidRequest.Errorf("invalid owner_epoch %d: must be an epoch from an assignment or from FENCE_GROUP",
 			item.OwnerEpoch)
-	case item.Offset < 0:
+	case item.Offset < 0 && !copiesNegative:
 		return 0, proto.CodeInvalidRequest.Errorf("offset %d must not be negative",
 			item.Offset)
 	case len(item.Metadata) > core.OffsetMetadataBytesMax:
 		return 0, proto.CodeInvalidRequest.Errorf("the metadata is %d bytes; the limit is %d",
 			len(item.Metadata), core.OffsetMetadataBytesMax)
 	}
-	op := mail.OffsetCommit
+	op, offset := mail.OffsetCommit, item.Offset
 	if c.request.Seek {
 		op = mail.OffsetSeek
 	}
+	if offset < 0 { // see offsetstate.State
+		offset = max(offset, math.MinInt64+1) - 1
+	}
 	return c.scope.offsetRequest(q, item.TopicID, item.Partition, &mail.CommittedOffset{
-		Op: op, Group: c.request.Group, Owner: item.OwnerEpoch, Offset: item.Offset,
+		Op: op, Group: c.request.Group, Owner: item.OwnerEpoch, Offset: offset,
 		LastEpoch: item.LastEpoch, Metadata: item.Metadata, Transaction: c.transaction,
 		Deferrable: c.request.Deferrable,
 	})
@@ -165,7 +174,7 @@ func offsetsOf(c *mail.CommittedOffsetState) proto.FetchOffsetsResult {
 		TopicID: c.Topic, Partition: uint32(c.Number), Committed: c.Offset, LastEpoch: c.LastEpoch,
 		Metadata: c.Metadata, CommittedMs: c.Time,
 		OwnerEpoch: c.Owner, LogStartOffset: int64(c.LogStartOffset),
-		HighWatermark: int64(c.HighWatermark), GapOffsets: int64(c.GapOffsets),
+		HighWatermark: int64(c.HighWatermark), GapOffsets: int64(c.GapOffsets), NegativeCommit: c.NegativeCommit,
 	}
 	if c.Err != nil {
 		r.Error = *c.Err

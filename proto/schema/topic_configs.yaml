@@ -48,4 +48,6 @@ topic_configs:
   - {key: mirror.promoted.offsets, kind: text, doc: 'The partitions'' end offsets when a mirror was promoted, separated by commas. Empty means unknown.'}
   - {key: mirror.source.ages, kind: text, doc: 'The Unix time of the promotion in milliseconds, and then entries of the form MILLISECONDS:OFFSET,OFFSET, separated by spaces. Each says that a mirror''s source had stored the partitions'' records below those offsets by that Unix time. Before the promotion, the first field is `pending`.'}
   - {key: mirror.held.groups, kind: text, doc: 'Comma-separated groups that get no records until a mirror is promoted. In a name, `%25`, `%2C` and `%20` stand for a percent sign, a comma and a space. A queue group''s LEASE and a consumer group''s JOIN_GROUP return PARTITION_UNAVAILABLE.'}
+  - {key: mirror.held.selection, kind: text, doc: 'Comma-separated patterns of more groups that are held like those in `mirror.held.groups`, with the same escapes and `%21` for an exclamation mark. `*` stands for any text, and an excluded pattern begins with `!`.'}
+  - {key: mirror.released.groups, kind: text, doc: 'Comma-separated groups that a mirror does not hold, whatever its other settings say.'}
   - {key: mirror.max.lag.ms, kind: duration, doc: 'How old `mirror.caught.up` may be before the broker raises an alert.'}

@@ -74,6 +74,9 @@ type CommittedOffsetState struct {
 	Metadata  string
 	Time      int64 // of the commit, milliseconds; -1 none
 
+	// NegativeCommit is the negative offset that a Kafka client has committed, or 0.
+	NegativeCommit int64
+
 	LogStartOffset, HighWatermark core.Offset
 	// GapOffsets is how many of the offsets from Offset to HighWatermark do not count as lag.
 	GapOffsets core.Offset

@@ -116,8 +116,13 @@ func (cs *Log) receive(request mail.Request, reported bool) {
 // lowestOffset returns the lowest offset that a request may store. A mirror copies a consumer group's offset even if
 // retention has passed it, so that the group's consumers learn what they have missed. A reset has no last epoch.
 func (cs *Log) lowestOffset(c *mail.CommittedOffset) core.Offset {
-	if c.Op == mail.OffsetSeek && c.LastEpoch >= 0 && cs.Topic.Config.Mirror && cs.Table.Window(c.Group) == nil {
-		return 0
+	if c.Op == mail.OffsetSeek && c.LastEpoch >= 0 && cs.Table.Window(c.Group) == nil {
+		if c.Offset < -1 { // a copy of a Kafka client's negative commit
+			return core.Offset(c.Offset)
+		}
+		if cs.Topic.Config.Mirror {
+			return 0
+		}
 	}
 	return cs.Replica.LogStartOffset()
 }
@@ -183,13 +188,13 @@ func (cs *Log) respond(r *mail.Request, group string, err *proto.Error) {
 
 func (cs *Log) state(group string) mail.CommittedOffsetState {
 	s := cs.position(group)
-	at := s.Time
+	at, negative := s.Time, s.NegativeCommit()
 	if s.Offset < 0 {
 		s.Offset, at = -1, -1
 	}
 	return mail.CommittedOffsetState{
 		Topic: cs.Topic.ID, Number: cs.Number, Owner: s.Owner, Offset: s.Offset,
-		LastEpoch: s.LastEpoch, Metadata: s.Metadata, Time: at,
+		LastEpoch: s.LastEpoch, Metadata: s.Metadata, Time: at, NegativeCommit: negative,
 		LogStartOffset: cs.Replica.LogStartOffset(),
 		HighWatermark:  max(cs.LagEnd(core.Offset(s.Offset)), cs.BacklogEnd()),
 		GapOffsets:     cs.GapOffsets(core.Offset(s.Offset)),
@@ -198,7 +203,7 @@ func (cs *Log) state(group string) mail.CommittedOffsetState {
 
 // AppendCommitted appends a group's committed offset, if the partition knows the group.
 func (cs *Log) AppendCommitted(to []mail.CommittedOffsetState, group string) []mail.CommittedOffsetState {
-	if s, _ := cs.Table.Get(group); s != offsetstate.None && !s.Deleted() {
+	if s, _ := cs.Table.Get(group); s != offsetstate.None && !s.Deleted() || s.NegativeCommit() < 0 {
 		return append(to, cs.state(group))
 	}
 	return to

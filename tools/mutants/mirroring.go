@@ -75,7 +75,7 @@ var mirroring = []mutant{
 	{
 		Name:  "mirror-keeps-moved-group",
 		Rule:  "A group that has moved to the destination is not set back.",
-		Find:  "source.offset < min(safe, previous) && !c.overtaken",
+		Find:  "source.offset < safe && setBack && !c.overtaken",
 		Put:   "source.offset < safe",
 		Tests: []string{"TestOffsetsFollowTheSourceButNeverRewindAGroupThatAdvanced"},
 	},

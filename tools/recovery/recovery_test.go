@@ -20,6 +20,8 @@ var (
 		"mirror.source.id":        mirrorState,
 		"mirror.source.ages":      mirrorState,
 		"mirror.held.groups":      mirrorState,
+		"mirror.held.selection":   mirrorState,
+		"mirror.released.groups":  mirrorState,
 		"mirror.max.lag.ms":       mirrorState,
 		"mirror.selection":        mirrorState,
 		"mirror.problem":          mirrorState,

@@ -14,7 +14,7 @@ import (
 // State is a group's state in one partition. A group can have an owner but no offset yet.
 //
 // From core.LevelProgress on, an offset below -1 stands for a negative offset that a Kafka client has
-// committed. Only Kafka clients read it back. For all others, it is a deleted offset.
+// committed. Kafka clients read it back, and mirrors and backups copy it. For all others, it is a deleted offset.
 type State struct {
 	Owner     int64 // the highest epoch that has owned the partition; -1 none
 	Offset    int64 // committed offset of the next record to read; -1 if none
@@ -25,6 +25,9 @@ type State struct {
 
 // Deleted reports whether the offset has been deleted. The state then only fences earlier owners.
 func (s *State) Deleted() bool { return s.Offset < 0 && s.Time != 0 }
+
+// NegativeCommit returns the negative offset that a Kafka client has committed, or 0.
+func (s *State) NegativeCommit() int64 { return min(s.Offset+1, 0) }
 
 // Covers reports whether the owner's commit e would have no effect, because an identical commit or
 // a later offset is already stored.

@@ -147,6 +147,11 @@ export interface FetchOffsetsResult {
    * release 0.4, and if the request takes ownership.
    */
   gapOffsets?: bigint;
+  /**
+   * The negative offset that a Kafka client has committed, or 0. The committed field is then -1.
+   * Absent before release 0.9.
+   */
+  negativeCommit?: bigint;
 }
 
 export function readFetchOffsetsResult(r: Reader): FetchOffsetsResult {
@@ -166,6 +171,9 @@ export function readFetchOffsetsResult(r: Reader): FetchOffsetsResult {
     switch (tag) {
       case 0:
         m.gapOffsets = r.i64('fetch_offsets_result.gap_offsets');
+        return true;
+      case 1:
+        m.negativeCommit = r.i64('fetch_offsets_result.negative_commit');
         return true;
       default:
         return false;
@@ -190,6 +198,12 @@ export function writeFetchOffsetsResult(w: Writer, m: FetchOffsetsResult): void 
   if (gapOffsets !== undefined && gapOffsets !== 0n) {
     tags.add(0, (t) => {
       t.i64(gapOffsets);
+    });
+  }
+  const negativeCommit = m.negativeCommit;
+  if (negativeCommit !== undefined && negativeCommit !== 0n) {
+    tags.add(1, (t) => {
+      t.i64(negativeCommit);
     });
   }
   w.tags(tags);

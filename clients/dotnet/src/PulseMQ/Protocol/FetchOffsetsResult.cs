@@ -54,6 +54,12 @@ public sealed record FetchOffsetsResult : IStructure<FetchOffsetsResult>
     /// </summary>
     public long GapOffsets { get; set; }
 
+    /// <summary>
+    /// The negative offset that a Kafka client has committed, or 0. The committed field is then
+    /// -1. Absent before release 0.9.
+    /// </summary>
+    public long NegativeCommit { get; set; }
+
     /// <inheritdoc/>
     public static FetchOffsetsResult Read(Reader r)
     {
@@ -76,6 +82,9 @@ public sealed record FetchOffsetsResult : IStructure<FetchOffsetsResult>
             {
                 case 0:
                     m.GapOffsets = r.I64("fetch_offsets_result.gap_offsets");
+                    break;
+                case 1:
+                    m.NegativeCommit = r.I64("fetch_offsets_result.negative_commit");
                     break;
                 default:
                     r.Skip();
@@ -102,6 +111,10 @@ public sealed record FetchOffsetsResult : IStructure<FetchOffsetsResult>
         if (GapOffsets != 0)
         {
             tags.Add(0, t => t.I64(GapOffsets));
+        }
+        if (NegativeCommit != 0)
+        {
+            tags.Add(1, t => t.I64(NegativeCommit));
         }
         w.Tags(tags);
     }

@@ -167,6 +167,8 @@ class FetchOffsetsResult(Structure):
     gap_offsets: How many of the offsets between the committed offset and high_watermark
         are known to belong to aborted records or Kafka's transaction markers. Subtract it
         from the lag. Absent before release 0.4, and if the request takes ownership.
+    negative_commit: The negative offset that a Kafka client has committed, or 0. The
+        committed field is then -1. Absent before release 0.9.
     """
 
     __slots__ = (
@@ -181,6 +183,7 @@ class FetchOffsetsResult(Structure):
         "log_start_offset",
         "high_watermark",
         "gap_offsets",
+        "negative_commit",
     )
 
     def __init__(
@@ -196,6 +199,7 @@ class FetchOffsetsResult(Structure):
         log_start_offset: int,
         high_watermark: int,
         gap_offsets: int = 0,
+        negative_commit: int = 0,
     ) -> None:
         self.topic_id = topic_id
         self.partition = partition
@@ -208,6 +212,7 @@ class FetchOffsetsResult(Structure):
         self.log_start_offset = log_start_offset
         self.high_watermark = high_watermark
         self.gap_offsets = gap_offsets
+        self.negative_commit = negative_commit
 
     @classmethod
     def read(cls, r: Reader) -> FetchOffsetsResult:
@@ -217,9 +222,12 @@ class FetchOffsetsResult(Structure):
         metadata = r.text("fetch_offsets_result.metadata")
         committed_ms, owner_epoch, log_start_offset, high_watermark = r.unpack(_L3, "fetch_offsets_result.committed_ms")
         gap_offsets: int = 0
+        negative_commit: int = 0
         for tag in r.tags("fetch_offsets_result"):
             if tag == 0:
                 gap_offsets = r.one(_L4, "fetch_offsets_result.gap_offsets")
+            elif tag == 1:
+                negative_commit = r.one(_L4, "fetch_offsets_result.negative_commit")
             else:
                 r.skip_value()
         return cls(
@@ -234,6 +242,7 @@ class FetchOffsetsResult(Structure):
             log_start_offset,
             high_watermark,
             gap_offsets,
+            negative_commit,
         )
 
     def write(self, b: bytearray) -> None:
@@ -252,4 +261,8 @@ class FetchOffsetsResult(Structure):
             value = bytearray()
             value += _L4.pack(self.gap_offsets)
             tags.add(0, value)
+        if self.negative_commit:
+            value = bytearray()
+            value += _L4.pack(self.negative_commit)
+            tags.add(1, value)
         tags.end(b)

@@ -155,6 +155,9 @@ pub struct FetchOffsetsResult {
     /// belong to aborted records or Kafka's transaction markers. Subtract it from the lag. Absent
     /// before release 0.4, and if the request takes ownership.
     pub gap_offsets: i64,
+    /// The negative offset that a Kafka client has committed, or 0. The committed field is then
+    /// -1. Absent before release 0.9.
+    pub negative_commit: i64,
 }
 
 impl Structure for FetchOffsetsResult {
@@ -175,6 +178,7 @@ impl Structure for FetchOffsetsResult {
         r.tags("fetch_offsets_result", |tag, r| {
             match tag {
                 0 => m.gap_offsets = r.i64("fetch_offsets_result.gap_offsets")?,
+                1 => m.negative_commit = r.i64("fetch_offsets_result.negative_commit")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -196,6 +200,9 @@ impl Structure for FetchOffsetsResult {
         let mut tags = Tags::default();
         if self.gap_offsets != i64::default() {
             tags.add(0, |b| b.put_number(self.gap_offsets));
+        }
+        if self.negative_commit != i64::default() {
+            tags.add(1, |b| b.put_number(self.negative_commit));
         }
         b.put_tags(&tags);
     }

@@ -28,6 +28,8 @@ import java.util.UUID;
  * @param gapOffsets How many of the offsets between the committed offset and high_watermark
  *     are known to belong to aborted records or Kafka's transaction markers. Subtract it from
  *     the lag. Absent before release 0.4, and if the request takes ownership.
+ * @param negativeCommit The negative offset that a Kafka client has committed, or 0. The
+ *     committed field is then -1. Absent before release 0.9.
  */
 public record FetchOffsetsResult(
     UUID topicId,
@@ -40,7 +42,8 @@ public record FetchOffsetsResult(
     long ownerEpoch,
     long logStartOffset,
     long highWatermark,
-    long gapOffsets) {
+    long gapOffsets,
+    long negativeCommit) {
   /** Omits the tagged fields. */
   public FetchOffsetsResult(
       UUID topicId,
@@ -53,12 +56,33 @@ public record FetchOffsetsResult(
       long ownerEpoch,
       long logStartOffset,
       long highWatermark) {
-    this(topicId, partition, error, committed, lastEpoch, metadata, committedMs, ownerEpoch, logStartOffset, highWatermark, 0);
+    this(topicId, partition, error, committed, lastEpoch, metadata, committedMs, ownerEpoch, logStartOffset, highWatermark, 0, 0);
+  }
+
+  /** Omits the tagged fields after {@code gapOffsets}. */
+  public FetchOffsetsResult(
+      UUID topicId,
+      long partition,
+      Failure error,
+      long committed,
+      int lastEpoch,
+      String metadata,
+      long committedMs,
+      long ownerEpoch,
+      long logStartOffset,
+      long highWatermark,
+      long gapOffsets) {
+    this(topicId, partition, error, committed, lastEpoch, metadata, committedMs, ownerEpoch, logStartOffset, highWatermark, gapOffsets, 0);
   }
 
   /** Returns a copy with this tagged field set. */
   public FetchOffsetsResult withGapOffsets(long gapOffsets) {
-    return new FetchOffsetsResult(topicId, partition, error, committed, lastEpoch, metadata, committedMs, ownerEpoch, logStartOffset, highWatermark, gapOffsets);
+    return new FetchOffsetsResult(topicId, partition, error, committed, lastEpoch, metadata, committedMs, ownerEpoch, logStartOffset, highWatermark, gapOffsets, negativeCommit);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public FetchOffsetsResult withNegativeCommit(long negativeCommit) {
+    return new FetchOffsetsResult(topicId, partition, error, committed, lastEpoch, metadata, committedMs, ownerEpoch, logStartOffset, highWatermark, gapOffsets, negativeCommit);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -74,13 +98,15 @@ public record FetchOffsetsResult(
     long logStartOffset = r.i64("fetch_offsets_result.log_start_offset");
     long highWatermark = r.i64("fetch_offsets_result.high_watermark");
     long gapOffsets = 0;
+    long negativeCommit = 0;
     for (Reader.TaggedFields tags = r.tags("fetch_offsets_result"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> gapOffsets = r.i64("fetch_offsets_result.gap_offsets");
+        case 1 -> negativeCommit = r.i64("fetch_offsets_result.negative_commit");
         default -> tags.skip();
       }
     }
-    return new FetchOffsetsResult(topicId, partition, error, committed, lastEpoch, metadata, committedMs, ownerEpoch, logStartOffset, highWatermark, gapOffsets);
+    return new FetchOffsetsResult(topicId, partition, error, committed, lastEpoch, metadata, committedMs, ownerEpoch, logStartOffset, highWatermark, gapOffsets, negativeCommit);
   }
 
   /** Writes the structure. */
@@ -98,6 +124,9 @@ public record FetchOffsetsResult(
     Tags tags = new Tags();
     if (gapOffsets != 0) {
       tags.add(0, t -> t.i64(gapOffsets));
+    }
+    if (negativeCommit != 0) {
+      tags.add(1, t -> t.i64(negativeCommit));
     }
     w.tags(tags);
   }

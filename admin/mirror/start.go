@@ -1,0 +1,184 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Many Kafka consumers commit nothing in a partition until they get a message from it. One that starts at the latest
+// message would skip whatever is sent between a promotion and its own start. No broker knows where a consumer starts,
+// and committing the partition's end for one that starts at the earliest message would skip its backlog.
+//
+// A planned switch therefore commits an offset only in an empty partition, where both starts are equal. If a group
+// lacks any other offset, its waiting consumers are started while the topic is still read-only.
+
+const keyReleased = proto.TopicConfigMirrorReleasedGroups
+
+const (
+	// startWaitMax is how long a promotion waits for consumers. The destination doesn't show whether any are waiting.
+	startWaitMax = 20 * time.Second
+	// startQuietPeriod is how long a group's assignment must not change. Its other consumers retry their joins within
+	// that time, and each looks up where it starts.
+	startQuietPeriod = 5 * time.Second
+)
+
+// startGroups makes sure that the consumer groups of demoted topics miss no message that is sent after the promotion.
+func (m *Mirror) startGroups(ctx context.Context, c *checkpoint, wait time.Duration) error {
+	var mu sync.Mutex
+	released := map[string][]string{} // the groups, by topic
+	readers := m.readersOfDemoted(c)
+	err := inParallel(parallelGroupsMax, slices.Collect(maps.Keys(readers)), func(group string) error {
+		topics, err := m.commitEmptyPartitions(ctx, group, readers[group])
+		mu.Lock()
+		defer mu.Unlock()
+		for _, topic := range topics {
+			released[topic] = append(released[topic], group)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	m.addUncommittedGroups(c, readers, released)
+	groups := slices.Compact(slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(released))...))))
+	if len(groups) == 0 {
+		return nil
+	}
+	err = inParallel(parallelMax, slices.Collect(maps.Keys(released)), func(topic string) error {
+		ctx, cancel := m.request(ctx)
+		defer cancel()
+		text, _ := core.FormatHeldGroups(released[topic])
+		_, err := m.admin.AlterTopic(ctx, topic, pulsemq.TopicChange{Set: map[string]string{keyReleased: text}})
+		return err
+	})
+	if err == nil {
+		m.options.Log.Info("waiting for the consumers of groups that lack an offset", "groups", groups)
+		groups, err = m.awaitConsumers(ctx, groups, min(wait, startWaitMax)), ctx.Err()
+	}
+	if err != nil && !errors.Is(err, pulsemq.ErrInvalidConfig) { // the feature level may be too low
+		return err
+	}
+	for _, group := range groups {
+		m.options.Log.Warn("a group lacks an offset and has not started; if it starts at the latest message, start its consumers before the producers",
+			"group", group)
+	}
+	return ctx.Err()
+}
+
+// demotedTopics returns the mirrors whose source is demoted.
+func (m *Mirror) demotedTopics() []*topic {
+	return slices.DeleteFunc(m.mirroringTopics(), func(t *topic) bool { return !m.roleOf(t.name).demoted })
+}
+
+// readersOfDemoted returns the consumer groups that were reading demoted topics, with all partitions of those topics.
+func (m *Mirror) readersOfDemoted(c *checkpoint) map[string]map[string][]uint32 {
+	byTopic, queues := map[string][]string{}, map[string]bool{}
+	for _, g := range c.groups {
+		queues[g.name] = g.queue
+		for topic := range g.topics() {
+			byTopic[topic] = append(byTopic[topic], g.name)
+		}
+	}
+	partitions := map[string][]uint32{}
+	for key := range c.watermarks {
+		partitions[key.topic] = append(partitions[key.topic], uint32(key.number))
+	}
+	readers := map[string]map[string][]uint32{}
+	for _, t := range m.demotedTopics() {
+		for _, group := range m.selectedGroups(slices.Concat(byTopic[t.name], m.roleOf(t.name).drained)) {
+			if queues[group] || core.GroupNameProblem(group) != "" {
+				continue
+			}
+			if readers[group] == nil {
+				readers[group] = map[string][]uint32{}
+			}
+			readers[group][t.name] = partitions[t.name]
+		}
+	}
+	return readers
+}
+
+// addUncommittedGroups releases in every topic the consumer groups whose topics are unknown. Those have never
+// committed, and their consumers had stopped before the demotion.
+func (m *Mirror) addUncommittedGroups(c *checkpoint, readers map[string]map[string][]uint32, released map[string][]string) {
+	topics := m.demotedTopics()
+	for _, g := range c.groups {
+		if g.queue || g.hasMembers() || readers[g.name] != nil || len(g.topics()) > 0 || core.GroupNameProblem(g.name) != "" {
+			continue
+		}
+		for _, t := range topics {
+			released[t.name] = append(released[t.name], g.name)
+		}
+	}
+}
+
+// commitEmptyPartitions gives a group an offset in each empty partition where it has none. It returns the topics in
+// which it still lacks one.
+func (m *Mirror) commitEmptyPartitions(ctx context.Context, group string, partitions map[string][]uint32) ([]string, error) {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	offsets, err := m.admin.ReadGroupOffsets(ctx, group, partitions)
+	var changes []pulsemq.GroupOffset
+	lacking := map[string]bool{}
+	for _, o := range offsets {
+		switch {
+		case o.Committed >= 0 || o.NegativeCommit < -1: // for all clients, -1 is the same as no commit
+		case o.LogStartOffset < o.HighWatermark:
+			lacking[o.Topic] = true
+		default:
+			o.Committed = o.LogStartOffset
+			changes = append(changes, o)
+		}
+	}
+	if len(changes) > 0 {
+		err = m.replaceOffsets(ctx, group, changes)
+	}
+	if err != nil && !errors.Is(err, pulsemq.ErrGroupNotEmpty) { // a group that is in use has already started
+		return nil, fmt.Errorf("group %s: %w", core.Quote(group), err)
+	}
+	return slices.Collect(maps.Keys(lacking)), nil
+}
+
+// awaitConsumers waits until each group has partitions, and its assignment no longer changes. It returns the groups
+// that have no partitions when the wait ends.
+func (m *Mirror) awaitConsumers(ctx context.Context, groups []string, wait time.Duration) (absent []string) {
+	type assignment struct{ members, partitions int }
+	last, changed := map[string]assignment{}, time.Now()
+	for deadline := time.Now().Add(wait); ; core.Sleep(ctx, m.options.Interval) {
+		absent = nil
+		for _, group := range groups {
+			// After an error, the group counts as absent, and is described again.
+			d, _ := within(ctx, m, func(ctx context.Context) (pulsemq.GroupDescription, error) { return m.admin.DescribeGroup(ctx, group) })
+			now := assignment{members: len(d.Members)}
+			for _, member := range d.Members {
+				now.partitions += len(member.Partitions)
+			}
+			if now != last[group] {
+				last[group], changed = now, time.Now()
+			}
+			if now.partitions == 0 {
+				absent = append(absent, group)
+			}
+		}
+		if len(absent) == 0 && time.Since(changed) >= startQuietPeriod || time.Now().After(deadline) || ctx.Err() != nil {
+			return absent
+		}
+	}
+}
+
+// endRelease holds the released groups again if the switch was canceled after an interrupted promotion.
+func (m *Mirror) endRelease(ctx context.Context, t *topic, d *pulsemq.TopicDescription) error {
+	if setting(d, keyReleased).Value == "" || t.role.demoted || t.skipped != nil {
+		return nil
+	}
+	return m.alterAndDescribe(ctx, d, pulsemq.TopicChange{Unset: []string{keyReleased}})
+}

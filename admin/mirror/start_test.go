@@ -1,0 +1,69 @@
+package mirror
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// The groups have an offset only in partition 0. Partition 1 is empty.
+func TestASwitchGivesAGroupAnOffsetInAnEmptyPartition(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("jobs", 2)
+	home.create("unread", 1)
+	home.produce("jobs", 0, "done")
+	home.commit("latest", "jobs", 1)
+	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	home.switchTo(away)
+	away.produce("jobs", 1, "new")
+	offsets, err := away.admin.GroupOffsets(away.ctx, "latest")
+	if must(t, err); len(offsets) != 2 || offsets[1].Committed != 0 {
+		t.Errorf("got %+v, want offsets in both partitions of the topic jobs, and in no other", offsets)
+	}
+}
+
+// The groups have an offset only in partition 0. Partition 1 has a message that only the earliest group needs.
+func TestWaitingConsumersWithoutAnOffsetStartBeforeTheProducers(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("jobs", 2)
+	home.produce("jobs", 0, "done")
+	home.produce("jobs", 1, "old")
+	starts := map[string]kgo.Offset{"latest": kgo.NewOffset().AtEnd(), "earliest": kgo.NewOffset().AtStart()}
+	for group := range starts {
+		home.commit(group, "jobs", 1)
+	}
+	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	waiting := map[string]*inbox{}
+	for group, start := range starts {
+		waiting[group] = away.startKafkaConsumer(kgo.ConsumerGroup(group), kgo.ConsumeResetOffset(start))
+	}
+	home.switchTo(away)
+	away.produce("jobs", 1, "first")
+	for group := range starts {
+		away.awaitMember(group)
+	}
+	waiting["earliest"].await(t, "earliest", "first", "old")
+	away.produce("jobs", 1, "second")
+	waiting["earliest"].await(t, "earliest", "first", "old", "second")
+	waiting["latest"].await(t, "latest", "first", "second")
+}
+
+func TestAPromotionNamesAGroupThatHasNeitherAnOffsetNorAConsumer(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("jobs", 2)
+	home.produce("jobs", 1, "backlog")
+	home.commit("absent", "jobs", 0)
+	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	_, err := home.tryDemote(Options{}, DemoteOptions{})
+	must(t, err)
+	m, o := newMirror(home, away, Options{}), promptly(nil)
+	o.Wait = 3 * time.Second
+	_, err = m.Promote(home.ctx, o)
+	must(t, err)
+	offsets, err := away.admin.ReadGroupOffsets(away.ctx, "absent", map[string][]uint32{"jobs": {1}})
+	if must(t, err); offsets[0].Committed != -1 || !strings.Contains(m.logged(), "group=absent") {
+		t.Errorf("got the offset %d, want none, and a warning about the group", offsets[0].Committed)
+	}
+}
