@@ -1,6 +1,7 @@
 package group_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -198,4 +199,139 @@ func TestSurveyedGroupDependsOnlyOnItsOwnTopics(t *testing.T) {
 	n.takeOffline(unused)
 	expect(t, "offsets in all topics", len(n.offsets(mail.OffsetsFetchAll, "", 0)), 2)
 	expect(t, "the deletion", n.tryDeletion(), nil)
+}
+
+func TestSurveyWaitsForRoom(t *testing.T) {
+	n := newSplitNode(t)
+	n.storeUnknownOffset(1)
+	c := n.coordinator()
+	filler := c.Add(group.New(strings.Repeat("x", core.GroupsBytesMax-128), group.Queue, 0, c.StampMillis()))
+	n.loseHistory()
+	n.pass(5 * time.Second)
+	expect(t, "listed without room", n.listed(), false)
+	expect(t, "unfinished", c.MayLackGroups(), true)
+	expect(t, "the offset meanwhile", n.offsets(mail.OffsetsFetch, "", 0, -1)[0].Offset, 7)
+
+	c.Remove(filler)
+	n.pass(5 * time.Second)
+	expect(t, "listed", n.listed(), true)
+	expect(t, "still unfinished", c.MayLackGroups(), false)
+}
+
+// changeLeader deposes the coordinator of group g, and then elects this node again.
+func (n *kafkaNode) changeLeader() {
+	if !shardtest.Clustered() {
+		shardtest.PowerLoss(n.Node)
+		return
+	}
+	old := n.coordinator().Partition()
+	groups, epoch := n.View.TopicByName(core.GroupsTopic), old.LeaderEpoch()
+	n.Depose(groups, old.Number)
+	n.pass(time.Second)
+	if !old.Retired {
+		n.T.Fatal("the coordinator still leads")
+	}
+	groups.Partitions[old.Number].LeaderEpoch = epoch + 2
+	n.Configure(old.ID, groups)
+	n.pass(time.Second)
+}
+
+func TestNextLeaderFinishesASurvey(t *testing.T) {
+	n := newSplitNode(t)
+	n.storeUnknownOffset(1)
+	expect(t, "logging the loss", n.coordinator().LogEra(1), nil)
+	n.pass(time.Second)
+	queries, silent := 0, true
+	n.Intercept = func(m *mail.Message) bool {
+		if m.Kind != mail.MessageListGroups || m.Partition != n.topic.Partitions[0].ID {
+			return false
+		}
+		queries++
+		return silent
+	}
+	shardtest.PowerLoss(n.Node)
+	n.pass(time.Second)
+	expect(t, "waiting for the partition", queries > 0 && !n.listed(), true)
+
+	n.changeLeader()
+	silent = false
+	n.pass(10 * time.Second)
+	expect(t, "listed", n.listed(), true)
+	expect(t, "unfinished", n.coordinator().MayLackGroups(), false)
+
+	queries = 0
+	shardtest.PowerLoss(n.Node)
+	n.pass(10 * time.Second)
+	expect(t, "queries after another restart", queries, 0)
+	expect(t, "listed after another restart", n.listed(), true)
+}
+
+func TestSurveyIgnoresAGroupThatWasDeletedBeforeTheLoss(t *testing.T) {
+	n := newSplitNode(t)
+	n.offsets(mail.OffsetsCommit, "", -1, 7)
+	expect(t, "the deletion", n.tryDeletion(), nil)
+	n.loseHistory()
+	n.pass(time.Second)
+	expect(t, "unfinished", n.coordinator().MayLackGroups(), false)
+	expect(t, "listed", n.listed(), false)
+}
+
+// A queue group has only an offset in a partition until a worker has leased from it.
+func TestFirstClientDecidesTheKindOfAGroupWithOnlyOffsets(t *testing.T) {
+	for first, second := range map[group.Kind]group.Kind{group.Queue: group.Stream, group.Stream: group.Queue} {
+		n := newSplitNode(t)
+		join := func(kind group.Kind) *proto.Error {
+			return n.One(n.GroupRequest("g", &proto.JoinGroupRequest{Group: "g", MemberID: "a", Kind: proto.GroupKind(kind),
+				Topics: []string{n.topic.Name}, SessionTimeoutMs: 10_000, RebalanceTimeoutMs: 10_000})).Err
+		}
+		n.storeUnknownOffset(1)
+		n.loseHistory()
+		n.pass(2 * time.Minute) // a sweep starts the offset index
+		shardtest.PowerLoss(n.Node)
+		expect(t, "the first join", join(first), nil)
+		shardtest.PowerLoss(n.Node)
+		shardtest.WantCode(t, join(second), proto.CodeGroupKindMismatch)
+		expect(t, "the offset", n.committed(), 7)
+	}
+}
+
+func TestSurveyCorrectsTheKindOnceAQueuesPartitionResponds(t *testing.T) {
+	n := newSplitNode(t)
+	n.storeUnknownOffset(1)
+	jobs := n.createInterceptable("jobs")
+	n.Intercept = func(m *mail.Message) bool { return m.Kind == mail.MessageFindGroup }
+	n.Worker(jobs.Partitions[0].ID, 1).Lease(0)
+	n.Intercept = func(m *mail.Message) bool {
+		return m.Kind == mail.MessageFindGroup || m.Partition == jobs.Partitions[0].ID
+	}
+	n.loseHistory()
+	n.pass(6 * time.Second)
+	expect(t, "listed", n.listed(), true)
+	n.Intercept = nil
+	n.pass(10 * time.Second)
+	shardtest.PowerLoss(n.Node)
+	expect(t, "the kind", n.coordinator().ByName["g"].Kind, group.Queue)
+}
+
+func TestSurveyDoesNotWaitForPartitionsThatGoOfflineDuringAPass(t *testing.T) {
+	n := newSplitNode(t)
+	if !shardtest.Clustered() {
+		t.Skip("only a cluster has offline partitions")
+	}
+	n.storeUnknownOffset(1)
+	wide := n.Create("wide", 100)
+	failing := wide.Partitions[50:]
+	n.Intercept = func(m *mail.Message) bool {
+		if m.Kind == mail.MessageListGroups {
+			for i := range failing {
+				failing[i].Voters = []core.NodeID{9}
+			}
+			n.Machines[0].Ports.Members.SetUnreachable([]core.NodeID{9})
+		}
+		return m.Kind == mail.MessageListGroups && m.Partition >= failing[0].ID
+	}
+	n.loseHistory()
+	n.pass(time.Second)
+	expect(t, "listed", n.listed(), true)
+	expect(t, "unfinished", n.coordinator().MayLackGroups(), true)
 }
