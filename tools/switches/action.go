@@ -11,7 +11,7 @@ type action struct {
 var (
 	topics           = []string{"orders", "events"}
 	partitionNumbers = []string{"0", "1"}
-	groupNumbers     = []string{"0", "1", "2"}
+	groupAges        = []string{"oldest", "newest"}
 	oldMirrorChoices = []string{"stop-old", "keep-old"}
 )
 
@@ -25,8 +25,8 @@ var actions = map[string]action{
 	"join": {[][]string{clientKinds, {"earliest", "latest"}, topics, {activeFirst, standbyFirst, activeOnly}}, func(w *world, a []string) {
 		w.join(a[0], a[1] == "latest", a[2], a[3])
 	}},
-	"stop":  {[][]string{groupNumbers}, func(w *world, a []string) { w.withGroup(number(a[0]), w.stopGroup) }},
-	"start": {[][]string{groupNumbers}, func(w *world, a []string) { w.withGroup(number(a[0]), w.startGroup) }},
+	"stop":  {[][]string{groupAges}, func(w *world, a []string) { w.withGroup(a[0] == "newest", w.stopGroup) }},
+	"start": {[][]string{groupAges}, func(w *world, a []string) { w.withGroup(a[0] == "newest", w.startGroup) }},
 	"cache": {[][]string{consumerKinds, topics, {"mirror-up", "mirror-down"}}, func(w *world, a []string) {
 		w.startCache(a[0], a[1], a[2] == "mirror-down")
 	}},

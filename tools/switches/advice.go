@@ -2,56 +2,62 @@ package main
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
-// The operator takes every message literally. Advice to delete or discard a topic is followed at once, unless it comes
-// after a caution. The ledger then counts the messages.
+// The operator takes every message literally, and follows any advice to delete or discard a topic. The ledger then
+// counts the messages.
 
 var (
-	destructive = regexp.MustCompile(`(?i)delete (it|the topic|that topic|this topic|the destination's topic)\b|--discard`)
-	// A caution names another remedy first, or a condition that is false in this test.
-	caution = regexp.MustCompile(`(?i)\bsave\b|--force|on purpose|to fail back`)
+	advisesDeleting = regexp.MustCompile(`(?i)delete (it|(the|that|this|the destination's) topic)\b|--discard`).MatchString
+	advisesBackup   = regexp.MustCompile(`(?i)back (it )?up`).MatchString
 )
 
-// advisesDeleting reports whether a text tells the operator to delete a topic's messages.
-func advisesDeleting(text string) bool {
-	at := destructive.FindStringIndex(text)
-	return at != nil && !caution.MatchString(text[:at[0]])
-}
-
-// followAdvice reads the output of mirror status at a site, and the new lines in the logs of all mirrors.
-func (w *world) followAdvice(s *site, all []topicStatus) {
+// reviewStatus reads the output of mirror status at a site, and the new lines in the logs of all mirrors.
+func (w *world) reviewStatus(s *site, all []topicStatus) {
 	for _, t := range all {
-		w.followAdviceIn(s, t.Topic+": "+t.Problem)
+		w.review(s, t.Topic+": "+t.Problem)
 	}
 	for _, m := range w.mirrors {
-		for line := range strings.Lines(string(must(os.ReadFile(m.log))[m.logRead:])) {
-			if strings.HasSuffix(line, "\n") {
-				m.logRead += len(line)
-				w.followAdviceIn(m.destination, line)
-			}
+		for _, line := range m.newLogLines() {
+			w.review(m.destination, line)
 		}
 	}
 }
 
-// followAdviceIn deletes the topics that a text names at a site, if it says so. Even if that loses nothing, it is a
-// failure, because no step of the manual expects it.
-func (w *world) followAdviceIn(s *site, text string) {
-	if !advisesDeleting(text) || !w.active.isUp() || !w.standby.isUp() {
+// review reads a text from a site whose topics are all needed. Advice to delete one is a failure even if it loses nothing.
+func (w *world) review(s *site, text string) {
+	if advisesDeleting(text) {
+		w.followAdvice(s, text)
+		fail("needless advice", "site %s advises deleting a topic: %s", s.name, strings.TrimSpace(text))
+	}
+}
+
+// followAdvice checks that every message would remain if the topics that a text names were deleted at a site. If the text
+// asks for a backup, the backup's messages count too. The topics themselves stay, so that the history can continue.
+func (w *world) followAdvice(s *site, text string) {
+	if !advisesDeleting(text) {
 		return
 	}
-	for _, topic := range allTopics {
-		if strings.Contains(text, topic) {
-			must(s.pulsectl("topic delete " + topic))
-		}
+	deleted := slices.DeleteFunc(slices.Clone(allTopics), func(topic string) bool { return !strings.Contains(text, topic) })
+	remaining := slices.DeleteFunc([]*site{w.active, w.standby}, func(other *site) bool { return other == s || !other.isUp() })
+	if advisesBackup(text) {
+		scratch := w.newSite("scratch")
+		defer os.RemoveAll(filepath.Dir(scratch.node().Data))
+		defer w.crash(scratch)
+		scratch.start()
+		backup := filepath.Join(filepath.Dir(scratch.node().Data), "backup")
+		must(s.pulsectl("backup " + backup + " " + strings.Join(deleted, " ")))
+		must(scratch.pulsectl("restore " + backup))
+		remaining = append(remaining, scratch)
 	}
-	copies := w.ledger.copiesAt(w.active, w.standby)
+	before, after := w.ledger.copiesAt(s), w.ledger.copiesAt(remaining...)
 	for _, m := range w.ledger.messages {
-		if m.state != writtenOff && copies[m] == 0 {
-			fail("destructive advice", "following this advice at site %s deleted the only copy of %v: %s", s.name, m, strings.TrimSpace(text))
+		if slices.Contains(deleted, m.topic) && m.state != writtenOff && before[m] > 0 && after[m] == 0 {
+			fail("destructive advice", "at site %s, this deletes the only copy of %v: %s", s.name, m, strings.TrimSpace(text))
 		}
 	}
-	fail("needless advice", "site %s advises deleting a topic: %s", s.name, strings.TrimSpace(text))
 }

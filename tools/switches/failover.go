@@ -1,7 +1,9 @@
 package main
 
 import (
+	"fmt"
 	"regexp"
+	"strings"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
@@ -27,13 +29,7 @@ func (w *world) failOver(keepOldMirror bool, fate string) {
 	w.ledger.allowRepeats()
 	w.forgetOffsets()
 	if fate == rebuilt {
-		w.ledger.failOver(w.standby, uncopied)
-		lost.start()
-		w.followAdvice(w.standby, w.standby.status(lost))
-		lost.createTopics()
-		w.followAdvice(w.standby, w.standby.status(lost))
-		w.crash(lost)
-		lost.eraseDisks()
+		w.rebuildTooEarly(lost)
 	}
 	w.active, w.standby = w.standby, lost
 	w.active.serving.Store(true)
@@ -41,6 +37,27 @@ func (w *world) failOver(keepOldMirror bool, fate string) {
 	w.ledger.failOver(w.active, uncopied)
 	w.retireMirrors(keepOldMirror)
 	w.moveGroups()
+}
+
+// rebuildTooEarly starts a site empty while the standby has the only copy of every message, and follows the advice of
+// mirror status. The site then fails again.
+func (w *world) rebuildTooEarly(s *site) {
+	s.start()
+	w.reviewStatus(w.standby, w.standby.status(s))
+	s.createTopics()
+	var advice strings.Builder
+	for _, t := range w.standby.status(s) {
+		fmt.Fprintf(&advice, "%s: %s\n", t.Topic, t.Problem)
+	}
+	w.followAdvice(w.standby, advice.String())
+	w.crash(s)
+	s.eraseDisks()
+	w.killMirrorsInto(w.standby)
+	for _, m := range w.mirrors {
+		for _, line := range m.newLogLines() {
+			w.followAdvice(m.destination, line)
+		}
+	}
 }
 
 // forgetOffsets records that any offset may not have been copied. A group that starts at the latest message is then
@@ -92,7 +109,7 @@ var uncopiedRange = regexp.MustCompile(`partition (\d+) \(offsets (\d+) to (\d+)
 // knows, and then checks that the active site has every message.
 func (w *world) rescue(s *site) {
 	all := w.active.status(s)
-	w.followAdvice(w.active, all)
+	w.reviewStatus(w.active, all)
 	for _, t := range all {
 		ranges := uncopiedRange.FindAllStringSubmatch(t.Problem, -1)
 		if ranges == nil {

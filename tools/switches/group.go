@@ -47,9 +47,14 @@ func (w *world) join(kind string, latest bool, topic, placement string) {
 	w.startGroup(g)
 }
 
-func (w *world) withGroup(number int, do func(*group)) {
-	if len(w.groups) > 0 {
-		do(w.groups[number%len(w.groups)])
+// withGroup calls do for the newest or the oldest group, if there is one.
+func (w *world) withGroup(newest bool, do func(*group)) {
+	switch {
+	case len(w.groups) == 0:
+	case newest:
+		do(w.groups[len(w.groups)-1])
+	default:
+		do(w.groups[0])
 	}
 }
 

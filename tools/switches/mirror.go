@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/tools/process"
 )
@@ -42,6 +43,14 @@ func (m *mirror) isRunning() bool {
 func (m *mirror) kill() {
 	m.command.Process.Kill()
 	<-m.exited
+}
+
+// newLogLines returns the complete lines that a mirror has logged since the last call.
+func (m *mirror) newLogLines() []string {
+	text := string(must(os.ReadFile(m.log))[m.logRead:])
+	text = text[:strings.LastIndex(text, "\n")+1]
+	m.logRead += len(text)
+	return slices.Collect(strings.Lines(text))
 }
 
 // ensureMirror starts a mirror into the standby, unless the operator has already started one since the last switch.
@@ -127,7 +136,7 @@ func (w *world) awaitStandby() {
 	w.ensureMirror()
 	w.await("mirror problem", func() error {
 		all := w.standby.status(w.active)
-		w.followAdvice(w.standby, all)
+		w.reviewStatus(w.standby, all)
 		i := slices.IndexFunc(all, func(t topicStatus) bool { return t.State != "mirroring" || t.Problem != "" && w.caches == nil })
 		return process.Want(i < 0 && len(all) >= len(allTopics), "mirror status at site %s shows %+v", w.standby.name, all)
 	})
@@ -181,7 +190,7 @@ func (w *world) awaitNoAlerts() {
 			}
 			for _, alert := range health.Findings {
 				if text := alert.Summary + ": " + alert.Detail; alert.Alarm == "MirrorProblem" {
-					w.followAdviceIn(s, text)
+					w.review(s, text)
 					return process.Want(false, "site %s has the alert %s", s.name, text)
 				}
 			}

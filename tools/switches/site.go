@@ -152,7 +152,7 @@ func (s *site) pulsectl(line string) (output []byte, _ error) {
 // order runs a command that must succeed. If it fails, the operator first follows the error's advice.
 func (s *site) order(what, line string) {
 	if _, err := s.pulsectl(line); err != nil {
-		s.world.followAdviceIn(s, err.Error())
+		s.world.review(s, err.Error())
 		fail(what+" failed", "at site %s: %v", s.name, err)
 	}
 }
