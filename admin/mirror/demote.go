@@ -97,7 +97,12 @@ func (m *Mirror) describeTopics(ctx context.Context) ([]*pulsemq.TopicDescriptio
 		}
 	}
 	slices.SortFunc(all, func(a, b *pulsemq.TopicDescription) int { return strings.Compare(a.Name, b.Name) })
-	return all, inParallel(parallelMax, all, func(d *pulsemq.TopicDescription) (err error) {
+	return all, m.describeAll(ctx, all)
+}
+
+// describeAll completes descriptions that have only a name.
+func (m *Mirror) describeAll(ctx context.Context, all []*pulsemq.TopicDescription) error {
+	return inParallel(parallelMax, all, func(d *pulsemq.TopicDescription) (err error) {
 		ctx, cancel := m.request(ctx)
 		defer cancel()
 		*d, err = m.admin.DescribeTopic(ctx, d.Name)

@@ -47,7 +47,7 @@ func TestOffsetsAreProvisionalWhileTheirOutputMayBeMissing(t *testing.T) {
 	destination.commit("moved", "input", 4)
 	for _, execute := range []bool{false, true} {
 		destination.awaitCommitted("processor", "input", 3)
-		p, err := newMirror(source, destination, Options{}).Force(destination.ctx, execute)
+		p, err := newMirror(source, destination, Options{}).Force(destination.ctx, execute, 0)
 		if must(t, err); len(p.Groups) != 2 || p.Groups[0].Reset != 1 {
 			t.Errorf("execute=%v: want two groups to be reset, got %+v", execute, p.Groups)
 		}
@@ -182,7 +182,7 @@ func TestPromotedTopicIsLeftAlone(t *testing.T) {
 	m := runMirror(source, destination, Options{})
 	destination.awaitCommitted("g", "t", 1)
 	m.stop()
-	_, err := newMirror(source, destination, Options{}).Force(destination.ctx, true)
+	_, err := newMirror(source, destination, Options{}).Force(destination.ctx, true, 0)
 	must(t, err)
 
 	key := partitionKey{"t", 0}

@@ -63,7 +63,7 @@ func TestMessagesAreCopiedExactly(t *testing.T) {
 			t.Errorf("a %s write: want an error that names the mirror, got %v", name, err)
 		}
 	}
-	_, err = newMirror(source, destination, Options{}).Force(destination.ctx, true)
+	_, err = newMirror(source, destination, Options{}).Force(destination.ctx, true, 0)
 	must(t, errors.Join(err, job(destination)))
 	if got := destination.records("jobs"); len(got) != 1 {
 		t.Errorf("want the mirrored message's ID to drop its duplicate, got %v", got)

@@ -204,8 +204,9 @@ func (m *Mirror) awaitCutover(ctx context.Context, o PromoteOptions) (*Promotion
 }
 
 // Force makes the selected mirrors ordinary topics as they are, or only lists them unless execute is
-// set. It resets their provisional offsets. It does not contact the source, which may be nil.
-func (m *Mirror) Force(ctx context.Context, execute bool) (*Promotion, error) {
+// set. It resets their provisional offsets. It does not contact the source, which may be nil. wait limits the
+// wait for consumers that lack an offset (start.go).
+func (m *Mirror) Force(ctx context.Context, execute bool, wait time.Duration) (*Promotion, error) {
 	if err := m.addOrphans(ctx); err != nil {
 		return nil, err
 	}
@@ -221,6 +222,9 @@ func (m *Mirror) Force(ctx context.Context, execute bool) (*Promotion, error) {
 	if execute && len(p.Topics) > 0 {
 		// Held consumers start as soon as their topic is promoted. If this fails, the next call reports it.
 		_ = m.resetProvisional(ctx, p, true)
+		if err := m.startOwnGroups(ctx, p.Topics, wait); err != nil && ctx.Err() == nil { // a failover must not depend on it
+			m.options.Log.Warn("cannot prepare the groups that lack an offset; start their consumers before the producers", "error", err)
+		}
 		if err := p.execute(ctx, m); err != nil {
 			return p, err
 		}

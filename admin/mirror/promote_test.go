@@ -133,7 +133,7 @@ func TestPromotionDoesNotWaitForALastBatchThatCannotBeCompared(t *testing.T) {
 func TestForcedPromotionNeedsNoSource(t *testing.T) {
 	_, destination := startMirrored(t)
 	force := func(topic string, execute bool) (*Promotion, error) {
-		return New(nil, destination.admin, Options{Topics: Select([]string{topic}, nil), Timeout: processtest.Patience}).Force(destination.ctx, execute)
+		return New(nil, destination.admin, Options{Topics: Select([]string{topic}, nil), Timeout: processtest.Patience}).Force(destination.ctx, execute, 0)
 	}
 	if _, err := force("typo", true); !errors.Is(err, ErrNoMirrors) {
 		t.Errorf("want an error for a name that matches no mirror, got %v", err)

@@ -128,7 +128,7 @@ func (m *testMirror) awaitCheckpoint() {
 
 func (s *fixture) force() {
 	s.t.Helper()
-	_, err := New(nil, s.admin, Options{Timeout: processtest.Patience}).Force(s.ctx, true)
+	_, err := New(nil, s.admin, Options{Timeout: processtest.Patience}).Force(s.ctx, true, 0)
 	must(s.t, err)
 }
 

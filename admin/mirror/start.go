@@ -33,9 +33,16 @@ const (
 
 // startGroups makes sure that the consumer groups of demoted topics miss no message that is sent after the promotion.
 func (m *Mirror) startGroups(ctx context.Context, c *checkpoint, wait time.Duration) error {
+	readers, released := m.readersOfDemoted(c), map[string][]string{}
+	m.addUncommittedGroups(c, readers, released)
+	return m.startReaders(ctx, readers, released, wait)
+}
+
+// startReaders commits the readers' empty partitions, and adds those that still lack an offset to released, which has
+// groups by topic. It then lets the groups in released start, and waits for them.
+func (m *Mirror) startReaders(ctx context.Context, readers map[string]map[string][]uint32, released map[string][]string,
+	wait time.Duration) error {
 	var mu sync.Mutex
-	released := map[string][]string{} // the groups, by topic
-	readers := m.readersOfDemoted(c)
 	err := inParallel(parallelGroupsMax, slices.Collect(maps.Keys(readers)), func(group string) error {
 		topics, err := m.commitEmptyPartitions(ctx, group, readers[group])
 		mu.Lock()
@@ -48,7 +55,6 @@ func (m *Mirror) startGroups(ctx context.Context, c *checkpoint, wait time.Durat
 	if err != nil {
 		return err
 	}
-	m.addUncommittedGroups(c, readers, released)
 	groups := slices.Compact(slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(released))...))))
 	if len(groups) == 0 {
 		return nil

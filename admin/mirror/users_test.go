@@ -154,7 +154,7 @@ func TestUsersFollowTheSourceUntilThePromotion(t *testing.T) {
 
 	unaware := usersMirror(source, destination, "ops", Options{})
 	must(t, unaware.updateUsers(source.ctx, true))
-	_, err = newMirror(source.fixture, destination.fixture, Options{}).Force(source.ctx, true)
+	_, err = newMirror(source.fixture, destination.fixture, Options{}).Force(source.ctx, true, 0)
 	must(t, err)
 	before := destination.users()
 	m.awaitLogged("users and permissions are no longer copied")

@@ -52,7 +52,7 @@ whose output was completely copied.`,
 				var p *mirror.Promotion
 				switch {
 				case force:
-					p, err = m.Force(ctx, !c.dryRun)
+					p, err = m.Force(ctx, !c.dryRun, o.Wait)
 				case c.dryRun:
 					p, err = m.Plan(ctx, o)
 				default:
