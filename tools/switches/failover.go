@@ -61,10 +61,14 @@ func (w *world) rebuildTooEarly(s *site) {
 }
 
 // forgetOffsets records that any offset may not have been copied. A group that starts at the latest message is then
-// owed only the messages after the promotion.
+// owed only the messages after the promotion. If the standby has none of a Kafka group's offsets, the promotion can't
+// know that the group reads the topic, so its consumer starts again afterward.
 func (w *world) forgetOffsets() {
 	clear(w.bookmarks)
 	for _, g := range w.groups {
+		if g.latest && g.commitsOnlyAfterReading() && len(w.standby.committed(g.name, g.topic)) == 0 {
+			g.stopAt(w.standby)
+		}
 		for _, p := range partitionsOf(g.topic) {
 			if g.latest {
 				g.owedFrom[p], g.hasOffset[p] = w.ledger.next(), false

@@ -7,7 +7,7 @@ import (
 )
 
 func TestPrintedHistoryCanBeRunAgain(t *testing.T) {
-	for seed := range sampleSize {
+	for seed := range 20 {
 		want := generate(seed)
 		if got, err := parseHistory(want.String()); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %v, %v, want %v", got, err, want)
@@ -22,14 +22,14 @@ func TestPrintedHistoryCanBeRunAgain(t *testing.T) {
 
 func TestSampleHasEveryActionAndArgument(t *testing.T) {
 	var steps []step
-	for seed := range sampleSize {
-		steps = append(steps, generate(seed).steps...)
+	for _, h := range sample() {
+		steps = append(steps, h.steps...)
 	}
 	for name, a := range actions {
 		for i, values := range slices.Concat([][]string{{name}}, a.arguments) {
 			for _, value := range values {
 				if !slices.ContainsFunc(steps, func(s step) bool { return s[0] == name && s[i] == value }) {
-					t.Errorf("no seed of the sample has a step %s with %s", name, value)
+					t.Errorf("no history of the sample has a step %s with %s", name, value)
 				}
 			}
 		}
@@ -37,7 +37,7 @@ func TestSampleHasEveryActionAndArgument(t *testing.T) {
 }
 
 func TestShrinkKeepsOnlyTheCause(t *testing.T) {
-	for seed := range sampleSize {
+	for seed := range 20 {
 		h := generate(seed)
 		cause := slices.Compact(slices.Sorted(slices.Values([]string{"join", h.steps[len(h.steps)-1][0]})))
 		names := func(h history) (all []string) {

@@ -14,9 +14,6 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
-// sampleSize is the number of seeds that CI runs.
-const sampleSize = 24
-
 // patience is how long the test waits for a promised state.
 var patience = time.Minute
 
@@ -31,14 +28,14 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.programs, "bin", "", "the `directory` with the pulsemq and pulsectl to test (default: build them)")
-	flag.IntVar(&o.seed, "seed", 0, "the first seed")
-	flag.IntVar(&o.runs, "runs", sampleSize, "the number of seeds")
+	flag.IntVar(&o.seed, "seed", 0, "the first seed of -runs")
+	flag.IntVar(&o.runs, "runs", 0, "the number of seeds (default: the sample that CI runs)")
 	flag.Func("history", "run this `history` instead of seeds; can be repeated", func(text string) error {
 		h, err := parseHistory(text)
 		o.given = append(o.given, h)
 		return err
 	})
-	flag.IntVar(&o.parallel, "parallel", 12, "how many histories run at once, each on two brokers")
+	flag.IntVar(&o.parallel, "parallel", len(sample()), "how many histories run at once, each on two brokers")
 	flag.DurationVar(&o.shrink, "shrink", 2*time.Minute, "how long to shrink failures; 0 turns shrinking off")
 	flag.BoolVar(&o.keep, "keep", false, "keep the data and logs of the histories that fail")
 	flag.DurationVar(&patience, "timeout", patience, "how long to wait for a state before reporting a hang")
@@ -47,8 +44,8 @@ func main() {
 }
 
 func (o *options) run(ctx context.Context) (err error) {
-	if o.seed < 0 || o.runs < 1 || o.parallel < 1 {
-		return errors.New("-seed must be at least 0, and -runs and -parallel at least 1")
+	if o.seed < 0 || o.runs < 0 || o.parallel < 1 {
+		return errors.New("-seed and -runs must be at least 0, and -parallel at least 1")
 	}
 	if o.programs == "" {
 		o.programs, err = process.Programs()
@@ -58,8 +55,12 @@ func (o *options) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	histories, name := o.given, func(i int) string { return fmt.Sprint("history ", i+1) }
-	if histories == nil {
+	histories, name := o.given, func(i int) string { return fmt.Sprint("history ", i) }
+	switch {
+	case histories != nil:
+	case o.runs == 0:
+		histories = sample()
+	default:
 		name = func(i int) string { return fmt.Sprint("seed ", o.seed+i) }
 		for i := range o.runs {
 			histories = append(histories, generate(o.seed+i))

@@ -1,0 +1,35 @@
+package main
+
+// sampleSeeds is the number of seeds that CI runs. They all run at once, so the longest one decides the time.
+const sampleSeeds = 10
+
+// earlierFaults are short histories that have found a fault. CI runs them too, because seeds change with the generator.
+var earlierFaults = []string{
+	// A consumer skipped the first messages of a quiet partition.
+	"hold-groups send:events:0 join:consumer:latest:events:standby-first join:classic:latest:orders:active-first switch:stop-old:mirror-later send-all",
+	// It did so after a forced promotion.
+	"hold-groups send:events:0 join:consumer:latest:events:active-first send:events:1 stop:oldest start:oldest cancel send-all",
+	// The old mirror advised deleting the promoted topic.
+	"hold-groups send-all failover:keep-old:crashed send-all send-all return",
+	// The standby advised deleting the only copy.
+	"plain send-all commit:orders:1:0 failover:stop-old:rebuilt",
+	// The old mirror wrote to a demoted topic, which no mirror could then continue.
+	"hold-groups send:events:1 switch:keep-old:mirror-later switch:stop-old:mirror-later send-all",
+	// A mirror moved a group that was reading at the standby.
+	"plain cache:sdk:orders:mirror-up send-all cache:classic:events:mirror-down send-all cache:consumer:orders:mirror-up send-all",
+	// New groups ran at both sites.
+	"hold-groups send-all commit:events:0:-1 mirror-stop join:worker:earliest:orders:standby-first join:sdk:earliest:events:active-first settle",
+	// A negative commit was not copied.
+	"hold-groups send-all commit:orders:0:-2 switch:stop-old:mirror-now failover:stop-old:disks-lost",
+}
+
+// sample returns the histories that CI runs. A seed's index is its number.
+func sample() (all []history) {
+	for seed := range sampleSeeds {
+		all = append(all, generate(seed))
+	}
+	for _, text := range earlierFaults {
+		all = append(all, must(parseHistory(text)))
+	}
+	return all
+}
