@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/tools/process"
@@ -30,10 +31,12 @@ var rewound = offsets{0: -2}
 
 func (a *application) rewoundGroup() string { return a.name + ".rewound" }
 
-// checkRewound checks that a restart keeps a negative commit. Other routes may drop it, but must not turn it into an offset.
+// checkRewound checks that a restart, a backup and a mirror keep a negative commit. Other routes may drop it, but must not
+// turn it into an offset.
 func (a *application) checkRewound() {
 	got := a.fetchOffsets(a.rewoundGroup(), a.eventsTopic())
-	if !maps.Equal(got, rewound) && (len(got) > 0 || a.route == "restart") {
+	mayDrop := a.route == "bucket" || strings.HasPrefix(a.route, "upgrade")
+	if !maps.Equal(got, rewound) && (len(got) > 0 || !mayDrop) {
 		fail("wrong offset", "group %s has the offsets %v, but committed %v", a.rewoundGroup(), got, rewound)
 	}
 }
