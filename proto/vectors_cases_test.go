@@ -399,6 +399,8 @@ func frameCases() []frameCase {
 		{"fetch_offsets.json", "fetch offsets response with coverage", 24, &FetchOffsetsResponse{Coverage: vectorCoverage}},
 		{"fetch_offsets.json", "fetch offsets response with gaps", 24,
 			&FetchOffsetsResponse{Items: []FetchOffsetsResult{{TopicID: vectorTopic, HighWatermark: 100, GapOffsets: 40}}}},
+		{"fetch_offsets.json", "fetch offsets response with a negative commit", 24,
+			&FetchOffsetsResponse{Items: []FetchOffsetsResult{{TopicID: vectorTopic, Committed: -1, NegativeCommit: -2}}}},
 		{"describe_queue.json", "describe queue response with coverage", 33, &DescribeQueueResponse{Coverage: vectorCoverage}},
 		{"describe_queue.json", "describe queue response with ready jobs", 33,
 			&DescribeQueueResponse{Items: []QueuePartition{{TopicID: vectorTopic, Available: 80, Ready: 1_000_080}}}},

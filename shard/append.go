@@ -100,6 +100,8 @@ func (p *appender) checkMirrored(r *mail.Request, batch proto.Batch, b *port.Bat
 		return p.checkReadOnly(r, batch, b)
 	case !p.Topic.Config.Mirror || p.kind != kindData:
 		return mail.NotMirror(p.Topic)
+	case port.Demoted(p.Topic):
+		return proto.CodeInvalidRequest.Errorf("topic %s is demoted, so a mirror must take it over before it writes to it", p.TopicLabel())
 	}
 	end := p.Replica.LogEndOffset()
 	b.Base = core.Offset(batch.BaseOffset())

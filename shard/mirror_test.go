@@ -163,6 +163,19 @@ func TestMirrorRejectsEveryOtherWrite(t *testing.T) {
 	wantRecordsAt(n, id, 0, 1)
 }
 
+// A mirror that missed both the promotion and the demotion has not checked that it may continue the topic.
+func TestDemotedTopicRejectsMirroredBatches(t *testing.T) {
+	n := shardtest.New(t, 1)
+	topic := n.Create("demoted", 1, "mirror", "true")
+	if a := n.Admin(&proto.AlterTopicRequest{Name: topic.Name,
+		Set: []proto.TopicConfig{{Key: "mirror.source.id", Value: topic.ID.String()}}}); a.Err != nil {
+		t.Fatal(a.Err)
+	}
+	id := topic.Partitions[0].ID
+	shardtest.WantCode(t, n.One(mirrorRequest(n, id, batchAt(n, 0, 1))).Err, proto.CodeInvalidRequest)
+	wantRecordsAt(n, id)
+}
+
 func TestOrdinaryTopicRejectsMirroredBatches(t *testing.T) {
 	n := shardtest.New(t, 1)
 	ordinary, promoted := n.Create("ordinary", 1), n.Create("promoted", 1, "mirror", "true")

@@ -48,6 +48,9 @@ func TestHoldGroupsHoldsGroupsThatHaveNotCommitted(t *testing.T) {
 	}
 	wantHeld("idle")
 
+	// Below feature level 14, a topic has no patterns, so a new group can join at the standby.
+	destination.alter("jobs", pulsemq.TopicChange{Unset: []string{keyHeldSelection}})
+
 	source.join("at-source", "jobs")
 	for _, group := range []string{"at-standby", "local"} {
 		destination.startConsumer(group, pulsemq.GroupTopics("jobs"))

@@ -202,7 +202,7 @@ type divergence struct{ error }
 
 // diverged returns the error that stops such a partition.
 func diverged(format string, args ...any) error {
-	return permanent{divergence{fmt.Errorf("%s, so the source was truncated or recreated; the destination may have the only copy of some messages, so back up the topic before you delete it there to copy it again",
+	return permanent{divergence{fmt.Errorf("%s, so the source was truncated or recreated; the destination may have the only copy of some messages, so keep them with pulsectl mirror promote --force, or back up the topic and then delete it there to copy it again",
 		fmt.Sprintf(format, args...))}}
 }
 

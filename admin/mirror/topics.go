@@ -256,7 +256,7 @@ func (m *Mirror) topicSpec(t *topic, source map[string]string, partitions int) p
 // partitions and settings. It notes its findings in t, which no other goroutine has yet.
 func (m *Mirror) updateTopic(ctx context.Context, t *topic, s sourceTopic, d *pulsemq.TopicDescription) error {
 	if id := t.stored.sourceID; id != "" && id != s.id.String() {
-		return permanent{fmt.Errorf("the destination mirrors the topic with ID %s, but the source's topic has ID %s, so it was recreated or --from names another cluster; the destination may have the only copy of its messages, so check --from, and back up the topic before you delete it there to copy it again",
+		return permanent{fmt.Errorf("the destination mirrors the topic with ID %s, but the source's topic has ID %s, so it was recreated or --from names another cluster; the destination may have the only copy, so if the source was lost, run pulsectl mirror promote --force; to copy the topic again, back it up, and then delete it at the destination",
 			id, s.id)}
 	}
 	if len(d.Partitions) < len(s.leaders) && m.mode != modeInspect {

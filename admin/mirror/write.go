@@ -45,7 +45,7 @@ func (m *Mirror) write(ctx context.Context, p *partition, batches []proto.Batch)
 				batches[0].BaseOffset(), err)}
 		default:
 			if errors.Is(err, pulsemq.ErrInvalidRequest) || errors.Is(err, pulsemq.ErrUnknownTopic) {
-				p.topic.stale.Store(true) // it was promoted or deleted
+				p.topic.stale.Store(true) // it was promoted, demoted or deleted
 			}
 			return fmt.Errorf("cannot write to the destination: %w", err)
 		}
