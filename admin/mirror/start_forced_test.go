@@ -21,7 +21,9 @@ func TestAForcedPromotionStartsWaitingConsumersBeforeTheProducers(t *testing.T) 
 			promoted := home
 			if occasion == "failover" {
 				promoted = startFixture(t)
-				runMirror(home, promoted, Options{HoldGroups: true}).awaitCheckpoint()
+				running := runMirror(home, promoted, Options{HoldGroups: true})
+				running.awaitCheckpoint()
+				running.stop() // a mirror that can still reach an active source holds the group again (endRelease)
 			} else {
 				_, err := home.tryDemote(Options{}, DemoteOptions{})
 				must(t, err)

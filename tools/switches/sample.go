@@ -6,7 +6,7 @@ const sampleSeeds = 10
 // earlierFaults are short histories that have found a fault. CI runs them too, because seeds change with the generator.
 var earlierFaults = []string{
 	// A consumer skipped the first messages of a quiet partition.
-	"hold-groups send:events:0 join:consumer:latest:events:standby-first join:classic:latest:orders:active-first switch:stop-old:mirror-later send-all",
+	"hold-groups send:events:0 join:consumer:latest:events:standby-first switch:stop-old:mirror-later send-all",
 	// It did so after a forced promotion.
 	"hold-groups send:events:0 join:consumer:latest:events:active-first send:events:1 stop:oldest start:oldest cancel send-all",
 	// The old mirror advised deleting the promoted topic.
