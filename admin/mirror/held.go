@@ -370,6 +370,9 @@ func (m *Mirror) replaceHeldOffsets(ctx context.Context, group string, topics []
 			return pulsemq.ErrGroupNotEmpty
 		}
 	}
+	if released, err := m.isReleased(ctx, group); released || err != nil {
+		return cmp.Or(err, error(pulsemq.ErrGroupNotEmpty))
+	}
 	return m.admin.ForceGroupOffsets(ctx, group, offsets)
 }
 
@@ -386,4 +389,18 @@ func holdsNow(d *pulsemq.TopicDescription, group string) bool {
 	state := core.MirrorState{HeldGroups: setting(d, keyHeld).Value, HeldSelection: setting(d, keyHeldSelection).Value,
 		ReleasedGroups: setting(d, keyReleased).Value}
 	return stateOf(d) == StateMirroring && state.Holds(group)
+}
+
+// isReleased reports whether a promotion has let a group start in any topic (start.go).
+func (m *Mirror) isReleased(ctx context.Context, group string) (bool, error) {
+	for _, t := range m.mirroringTopics() {
+		d, err := m.admin.DescribeTopic(ctx, t.name)
+		if err != nil && !errors.Is(err, pulsemq.ErrUnknownTopic) {
+			return false, err
+		}
+		if slices.Contains(core.ParseHeldGroups(setting(&d, keyReleased).Value), group) {
+			return true, nil
+		}
+	}
+	return false, nil
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
 // wantJoin checks whether the broker lets a consumer group subscribe to the topic jobs.
@@ -64,4 +66,22 @@ func TestADemotionHoldsNewGroupsOnlyIfAsked(t *testing.T) {
 func (s *fixture) commitElsewhere() {
 	s.create("elsewhere", 1)
 	s.commit("local-elsewhere", "elsewhere", 0)
+}
+
+func TestAMirrorKeepsTheMembersOfAGroupThatAnyTopicHasReleased(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	source.create("jobs", 1)
+	source.create("other", 1)
+	source.commit("started", "jobs", 0)
+	m := newMirror(source, destination, Options{HoldGroups: true})
+	m.mode = modeRun
+	must(t, m.updateTopics(source.ctx, true))
+	_, err := destination.admin.AlterTopic(destination.ctx, "jobs", pulsemq.TopicChange{Set: map[string]string{keyReleased: "started"}})
+	must(t, err)
+	destination.join("started", "jobs")
+	must(t, m.holdNewGroups(source.ctx))
+	d, err := destination.admin.DescribeGroup(destination.ctx, "started")
+	if must(t, err); len(d.Members) != 1 {
+		t.Error("the mirror has removed the consumer, because another topic still holds its group")
+	}
 }
