@@ -71,7 +71,7 @@ func (s *fixture) commitElsewhere() {
 func TestAMirrorKeepsTheMembersOfAGroupThatAnyTopicHasReleased(t *testing.T) {
 	source, destination := startFixture(t), startFixture(t)
 	source.create("jobs", 1)
-	source.create("other", 1)
+	source.create("events", 1) // the mirror checks this topic first
 	source.commit("started", "jobs", 0)
 	m := newMirror(source, destination, Options{HoldGroups: true})
 	m.mode = modeRun
