@@ -22,7 +22,7 @@ type options struct {
 	seed, runs, parallel int
 	given                []history
 	shrink               time.Duration
-	keep                 bool
+	keep, verbose        bool
 }
 
 func main() {
@@ -38,6 +38,7 @@ func main() {
 	flag.IntVar(&o.parallel, "parallel", len(sample()), "how many histories run at once, each on two brokers")
 	flag.DurationVar(&o.shrink, "shrink", 2*time.Minute, "how long to shrink failures; 0 turns shrinking off")
 	flag.BoolVar(&o.keep, "keep", false, "keep the data and logs of the histories that fail")
+	flag.BoolVar(&o.verbose, "v", false, "print each history and its time")
 	flag.DurationVar(&patience, "timeout", patience, "how long to wait for a state before reporting a hang")
 	flag.Parse()
 	process.Main("switches", o.run)
@@ -96,9 +97,14 @@ func (o *options) runAll(ctx context.Context, histories []history, report func(i
 		}
 		running.Go(func() {
 			defer func() { <-slots }()
-			if f := play(ctx, o, h); f != nil && ctx.Err() == nil {
-				mu.Lock()
-				defer mu.Unlock()
+			began := time.Now()
+			f := play(ctx, o, h)
+			mu.Lock()
+			defer mu.Unlock()
+			if o.verbose {
+				fmt.Printf("%3.0f s: %v\n", time.Since(began).Seconds(), h)
+			}
+			if f != nil && ctx.Err() == nil {
 				report(i, f)
 			}
 		})
