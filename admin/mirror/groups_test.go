@@ -47,7 +47,7 @@ func TestOffsetsAreProvisionalWhileTheirOutputMayBeMissing(t *testing.T) {
 	destination.commit("moved", "input", 4)
 	for _, execute := range []bool{false, true} {
 		destination.awaitCommitted("processor", "input", 3)
-		p, err := newMirror(source, destination, Options{}).Force(destination.ctx, execute)
+		p, err := newMirror(source, destination, Options{}).Force(destination.ctx, execute, 0)
 		if must(t, err); len(p.Groups) != 2 || p.Groups[0].Reset != 1 {
 			t.Errorf("execute=%v: want two groups to be reset, got %+v", execute, p.Groups)
 		}
@@ -76,7 +76,7 @@ func TestCommitIsMergedWithTheStoredOffset(t *testing.T) {
 		"a consumer has kept the metadata": {safe, commit{12, at(9).provisional(5).metadata}, 9, 9, commit{12, at(9).provisional(5).metadata}},
 	} {
 		stored := &pulsemq.GroupOffset{Committed: c.stored.offset, Metadata: c.stored.metadata}
-		if got := c.checkpoint.merge(stored, at(c.source), c.previous); got != c.want {
+		if got := c.checkpoint.merge(stored, at(c.source), c.source < c.previous); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
@@ -182,7 +182,7 @@ func TestPromotedTopicIsLeftAlone(t *testing.T) {
 	m := runMirror(source, destination, Options{})
 	destination.awaitCommitted("g", "t", 1)
 	m.stop()
-	_, err := newMirror(source, destination, Options{}).Force(destination.ctx, true)
+	_, err := newMirror(source, destination, Options{}).Force(destination.ctx, true, 0)
 	must(t, err)
 
 	key := partitionKey{"t", 0}
