@@ -121,19 +121,19 @@ func (m *Mirror) addUncommittedGroups(c *checkpoint, readers map[string]map[stri
 	}
 }
 
-// commitEmptyPartitions gives a group an offset in each empty partition where it has none. It returns the topics in
-// which it still lacks one.
+// commitEmptyPartitions gives a group an offset in each empty partition where it has none. If the group still lacks
+// one, it returns the topics that must release it. Those are all that it may subscribe to, because any can reject its join.
 func (m *Mirror) commitEmptyPartitions(ctx context.Context, group string, partitions map[string][]uint32) ([]string, error) {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
 	offsets, err := m.admin.ReadGroupOffsets(ctx, group, partitions)
 	var changes []pulsemq.GroupOffset
-	lacking := map[string]bool{}
+	lacking := false
 	for _, o := range offsets {
 		switch {
 		case o.Committed >= 0 || o.NegativeCommit < -1: // for all clients, -1 is the same as no commit
 		case o.LogStartOffset < o.HighWatermark:
-			lacking[o.Topic] = true
+			lacking = true
 		default:
 			o.Committed = o.LogStartOffset
 			changes = append(changes, o)
@@ -145,7 +145,16 @@ func (m *Mirror) commitEmptyPartitions(ctx context.Context, group string, partit
 	if err != nil && !errors.Is(err, pulsemq.ErrGroupNotEmpty) { // a group that is in use has already started
 		return nil, fmt.Errorf("group %s: %w", core.Quote(group), err)
 	}
-	return slices.Collect(maps.Keys(lacking)), nil
+	if !lacking {
+		return nil, nil
+	}
+	topics := slices.Collect(maps.Keys(partitions))
+	for _, t := range m.demotedTopics() {
+		if partitions[t.name] == nil {
+			topics = append(topics, t.name)
+		}
+	}
+	return topics, nil
 }
 
 // awaitConsumers waits until each group has partitions, and its assignment no longer changes. It returns the groups

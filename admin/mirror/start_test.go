@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -66,4 +67,30 @@ func TestAPromotionNamesAGroupThatHasNeitherAnOffsetNorAConsumer(t *testing.T) {
 	if must(t, err); offsets[0].Committed != -1 || !strings.Contains(m.logged(), "group=absent") {
 		t.Errorf("got the offset %d, want none, and a warning about the group", offsets[0].Committed)
 	}
+}
+
+// The group lacks an offset only in the topic jobs. It has one in the topic events, and has never committed in the topic idle.
+func TestAWaitingConsumerOfSeveralTopicsStartsBeforeTheProducers(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("jobs", 2)
+	home.create("events", 1)
+	home.create("idle", 1)
+	home.produce("jobs", 1, "old")
+	home.commit("latest", "jobs", 0)
+	home.commit("latest", "events", 0)
+	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	client := away.kafkaClient(kgo.ConsumerGroup("latest"), kgo.ConsumeTopics("jobs", "events", "idle"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.FetchMaxWait(100*time.Millisecond))
+	waiting := away.receive(func(ctx context.Context, in *inbox) {
+		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) { in.add(r.Value) })
+	}, func() {})
+	_, err := home.tryDemote(Options{}, DemoteOptions{})
+	must(t, err)
+	m := newMirror(home, away, Options{})
+	_, err = m.Promote(home.ctx, promptly(nil))
+	if must(t, err); strings.Contains(m.logged(), "group=latest") {
+		t.Fatal("the consumer did not start before the promotion")
+	}
+	away.produce("jobs", 1, "first")
+	waiting.await(t, "latest", "first")
 }
