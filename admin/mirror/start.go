@@ -65,7 +65,7 @@ func (m *Mirror) startGroups(ctx context.Context, c *checkpoint, wait time.Durat
 		groups, err = m.awaitConsumers(ctx, groups, min(wait, startWaitMax)), ctx.Err()
 	}
 	if err != nil && !errors.Is(err, pulsemq.ErrInvalidConfig) { // the feature level may be too low
-		return err
+		return errors.Join(err, m.holdAgain(ctx, slices.Collect(maps.Keys(released))))
 	}
 	for _, group := range groups {
 		m.options.Log.Warn("a group lacks an offset and has not started; if it starts at the latest message, start its consumers before the producers",
@@ -184,7 +184,18 @@ func (m *Mirror) awaitConsumers(ctx context.Context, groups []string, wait time.
 	}
 }
 
-// endRelease holds the released groups again if the switch was canceled after an interrupted promotion.
+// holdAgain ends the release of an interrupted promotion. If the switch is then canceled, a running mirror copies new
+// messages before it notices that, and the released groups would process them at both sites.
+func (m *Mirror) holdAgain(ctx context.Context, topics []string) error {
+	ctx, cancel := m.request(context.WithoutCancel(ctx))
+	defer cancel()
+	return inParallel(parallelMax, topics, func(topic string) error {
+		_, err := m.admin.AlterTopic(ctx, topic, pulsemq.TopicChange{Unset: []string{keyReleased}})
+		return err
+	})
+}
+
+// endRelease holds the released groups again if the switch was canceled after a promotion that crashed.
 func (m *Mirror) endRelease(ctx context.Context, t *topic, d *pulsemq.TopicDescription) error {
 	if setting(d, keyReleased).Value == "" || t.role.demoted || t.skipped != nil {
 		return nil

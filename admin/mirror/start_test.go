@@ -2,11 +2,14 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // The groups have an offset only in partition 0. Partition 1 is empty.
@@ -93,4 +96,31 @@ func TestAWaitingConsumerOfSeveralTopicsStartsBeforeTheProducers(t *testing.T) {
 	}
 	away.produce("jobs", 1, "first")
 	waiting.await(t, "latest", "first")
+}
+
+func TestAnInterruptedPromotionHoldsItsGroupsAgain(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("jobs", 2)
+	home.produce("jobs", 1, "backlog")
+	home.commit("absent", "jobs", 0)
+	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	_, err := home.tryDemote(Options{}, DemoteOptions{})
+	must(t, err)
+	isHeld := func() bool {
+		d, err := away.admin.DescribeTopic(away.ctx, "jobs")
+		must(t, err)
+		return holdsNow(&d, "absent")
+	}
+	ctx, interrupt := context.WithCancel(home.ctx)
+	defer interrupt()
+	m, result := newMirror(home, away, Options{}), make(chan error, 1)
+	go func() {
+		_, err := m.Promote(ctx, promptly(nil))
+		result <- err
+	}()
+	processtest.Eventually(t, func() error { return processtest.Want(!isHeld(), "the group has not been released") })
+	interrupt()
+	if err := <-result; !errors.Is(err, context.Canceled) || !isHeld() {
+		t.Errorf("got the error %v, and the group is held: %v; want a canceled promotion and a held group", err, isHeld())
+	}
 }
