@@ -71,7 +71,7 @@ func (m *Mirror) startReaders(ctx context.Context, readers map[string]map[string
 		groups, err = m.awaitConsumers(ctx, groups, min(wait, startWaitMax)), ctx.Err()
 	}
 	if err != nil && !errors.Is(err, pulsemq.ErrInvalidConfig) { // the feature level may be too low
-		return err
+		return errors.Join(err, m.holdAgain(ctx, slices.Collect(maps.Keys(released))))
 	}
 	for _, group := range groups {
 		m.options.Log.Warn("a group lacks an offset and has not started; if it starts at the latest message, start its consumers before the producers",
@@ -127,19 +127,19 @@ func (m *Mirror) addUncommittedGroups(c *checkpoint, readers map[string]map[stri
 	}
 }
 
-// commitEmptyPartitions gives a group an offset in each empty partition where it has none. It returns the topics in
-// which it still lacks one.
+// commitEmptyPartitions gives a group an offset in each empty partition where it has none. If the group still lacks
+// one, it returns the topics that must release it. Those are all that it may subscribe to, because any can reject its join.
 func (m *Mirror) commitEmptyPartitions(ctx context.Context, group string, partitions map[string][]uint32) ([]string, error) {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
 	offsets, err := m.admin.ReadGroupOffsets(ctx, group, partitions)
 	var changes []pulsemq.GroupOffset
-	lacking := map[string]bool{}
+	lacking := false
 	for _, o := range offsets {
 		switch {
 		case o.Committed >= 0 || o.NegativeCommit < -1: // for all clients, -1 is the same as no commit
 		case o.LogStartOffset < o.HighWatermark:
-			lacking[o.Topic] = true
+			lacking = true
 		default:
 			o.Committed = o.LogStartOffset
 			changes = append(changes, o)
@@ -151,7 +151,16 @@ func (m *Mirror) commitEmptyPartitions(ctx context.Context, group string, partit
 	if err != nil && !errors.Is(err, pulsemq.ErrGroupNotEmpty) { // a group that is in use has already started
 		return nil, fmt.Errorf("group %s: %w", core.Quote(group), err)
 	}
-	return slices.Collect(maps.Keys(lacking)), nil
+	if !lacking {
+		return nil, nil
+	}
+	topics := slices.Collect(maps.Keys(partitions))
+	for _, t := range m.demotedTopics() {
+		if partitions[t.name] == nil {
+			topics = append(topics, t.name)
+		}
+	}
+	return topics, nil
 }
 
 // awaitConsumers waits until each group has partitions, and its assignment no longer changes. It returns the groups
@@ -181,7 +190,18 @@ func (m *Mirror) awaitConsumers(ctx context.Context, groups []string, wait time.
 	}
 }
 
-// endRelease holds the released groups again if the switch was canceled after an interrupted promotion.
+// holdAgain ends the release of an interrupted promotion. If the switch is then canceled, a running mirror copies new
+// messages before it notices that, and the released groups would process them at both sites.
+func (m *Mirror) holdAgain(ctx context.Context, topics []string) error {
+	ctx, cancel := m.request(context.WithoutCancel(ctx))
+	defer cancel()
+	return inParallel(parallelMax, topics, func(topic string) error {
+		_, err := m.admin.AlterTopic(ctx, topic, pulsemq.TopicChange{Unset: []string{keyReleased}})
+		return err
+	})
+}
+
+// endRelease holds the released groups again if the switch was canceled after a promotion that crashed.
 func (m *Mirror) endRelease(ctx context.Context, t *topic, d *pulsemq.TopicDescription) error {
 	if setting(d, keyReleased).Value == "" || t.role.demoted || t.skipped != nil {
 		return nil

@@ -1,11 +1,15 @@
 package mirror
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // The groups have an offset only in partition 0. Partition 1 is empty.
@@ -65,5 +69,58 @@ func TestAPromotionNamesAGroupThatHasNeitherAnOffsetNorAConsumer(t *testing.T) {
 	offsets, err := away.admin.ReadGroupOffsets(away.ctx, "absent", map[string][]uint32{"jobs": {1}})
 	if must(t, err); offsets[0].Committed != -1 || !strings.Contains(m.logged(), "group=absent") {
 		t.Errorf("got the offset %d, want none, and a warning about the group", offsets[0].Committed)
+	}
+}
+
+// The group lacks an offset only in the topic jobs. It has one in the topic events, and has never committed in the topic idle.
+func TestAWaitingConsumerOfSeveralTopicsStartsBeforeTheProducers(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("jobs", 2)
+	home.create("events", 1)
+	home.create("idle", 1)
+	home.produce("jobs", 1, "old")
+	home.commit("latest", "jobs", 0)
+	home.commit("latest", "events", 0)
+	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	client := away.kafkaClient(kgo.ConsumerGroup("latest"), kgo.ConsumeTopics("jobs", "events", "idle"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.FetchMaxWait(100*time.Millisecond))
+	waiting := away.receive(func(ctx context.Context, in *inbox) {
+		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) { in.add(r.Value) })
+	}, func() {})
+	_, err := home.tryDemote(Options{}, DemoteOptions{})
+	must(t, err)
+	m := newMirror(home, away, Options{})
+	_, err = m.Promote(home.ctx, promptly(nil))
+	if must(t, err); strings.Contains(m.logged(), "group=latest") {
+		t.Fatal("the consumer did not start before the promotion")
+	}
+	away.produce("jobs", 1, "first")
+	waiting.await(t, "latest", "first")
+}
+
+func TestAnInterruptedPromotionHoldsItsGroupsAgain(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("jobs", 2)
+	home.produce("jobs", 1, "backlog")
+	home.commit("absent", "jobs", 0)
+	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	_, err := home.tryDemote(Options{}, DemoteOptions{})
+	must(t, err)
+	isHeld := func() bool {
+		d, err := away.admin.DescribeTopic(away.ctx, "jobs")
+		must(t, err)
+		return holdsNow(&d, "absent")
+	}
+	ctx, interrupt := context.WithCancel(home.ctx)
+	defer interrupt()
+	m, result := newMirror(home, away, Options{}), make(chan error, 1)
+	go func() {
+		_, err := m.Promote(ctx, promptly(nil))
+		result <- err
+	}()
+	processtest.Eventually(t, func() error { return processtest.Want(!isHeld(), "the group has not been released") })
+	interrupt()
+	if err := <-result; !errors.Is(err, context.Canceled) || !isHeld() {
+		t.Errorf("got the error %v, and the group is held: %v; want a canceled promotion and a held group", err, isHeld())
 	}
 }
