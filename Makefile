@@ -120,6 +120,7 @@ soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzin
 	cd "$(ROOT)" && PULSEMQ_NETWORK_SEED=$(SEED) $(GO_TEST) -count=1 -run TestRealBrokerBadNetwork ./clients/go
 	$(MAKE) fuzz mutants
 	$(MAKE) recovery SEED=$(SEED) RUNS=1000
+	$(MAKE) switches SEED=$(SEED) RUNS=500
 
 .PHONY: endurance
 endurance: ## Run a churning load for 90 minutes, and check that nothing grows: make endurance DURATION=3h
@@ -345,6 +346,10 @@ upgrade-check: ## Upgrade a data directory from each earlier release, roll it ba
 .PHONY: recovery
 recovery: ## Recover generated histories by restart, backup, mirror, failback, bucket and upgrade: make recovery RUNS=1000 SEED=0
 	@cd "$(ROOT)" && $(AS_BUILT) go run ./tools/recovery $(if $(RUNS),-runs $(RUNS) -seed $(SEED))
+
+.PHONY: switches
+switches: ## Run generated switches between two sites, and check every message against a ledger: make switches RUNS=500 SEED=0
+	@cd "$(ROOT)" && $(AS_BUILT) go run ./tools/switches $(if $(RUNS),-runs $(RUNS) -seed $(SEED))
 
 .PHONY: compatibility
 compatibility: ## Run the scripts and SDK scenarios of earlier releases against this build: make compatibility ONLY=0.3/scripts

@@ -76,7 +76,7 @@ var levels = [...]struct{ brings, since string }{
 	LevelRecovery:     {"safer restarts and restores", "0.6"},
 	LevelHandover:     {"leader moves that keep rate limits, more topic settings", "0.7"},
 	LevelProgress:     {"partitions that move between shards, more queue state that survives restarts", "0.8"},
-	LevelIntegrity:    {"atomic requeues, checks of replica moves, more producers per partition", "0.9"},
+	LevelIntegrity:    {"atomic requeues, checks of replica moves, more producers per partition, stricter fencing and holds of groups", "0.9"},
 }
 
 // This fails to compile if the newest level has no description.

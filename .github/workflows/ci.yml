@@ -34,6 +34,7 @@ jobs:
           - deploy-check
           - upgrade-check
           - recovery
+          - switches
           - install-check
           - cross-build
     steps:
