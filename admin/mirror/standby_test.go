@@ -128,7 +128,8 @@ func (m *testMirror) awaitCheckpoint() {
 
 func (s *fixture) force() {
 	s.t.Helper()
-	_, err := New(nil, s.admin, Options{Timeout: processtest.Patience}).Force(s.ctx, true, 0)
+	o := Options{Timeout: processtest.Patience, Log: slog.New(slog.DiscardHandler)}
+	_, err := New(nil, s.admin, o).Force(s.ctx, true, 0)
 	must(s.t, err)
 }
 
