@@ -280,7 +280,14 @@ final class Fetcher {
             then.accept(value);
           }
         },
-        failure -> failed(cursor, failure));
+        failure -> {
+          if (failure.code() == Code.OFFSET_OUT_OF_RANGE) {
+            // A lookup says nothing about the position, and a reset would repeat it at once.
+            retryOrStop(cursor, failure, true);
+          } else {
+            failed(cursor, failure);
+          }
+        });
   }
 
   /** Finds the leader, and starts the transport after the last batch received. */
