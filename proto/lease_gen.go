@@ -214,11 +214,19 @@ type LeasePartition struct {
 	// The start offset, used only if the group has no position in this partition yet. In that case, -1 or an offset
 	// that is not in the log returns OFFSET_OUT_OF_RANGE.
 	StartOffset int64
+	// One more than the highest offset that the worker has received from this partition under any member ID, and at
+	// least 1. 0 means unknown. After a restart or a leader change, the broker then doesn't wait for jobs that
+	// reached no worker. The worker must not start a job that an earlier subscription delivers afterward. Ignored
+	// before release 0.9. (Tag 0; omitted if 0.)
+	ReceivedEnd int64
 }
 
 // size is the number of bytes that append writes.
 func (m *LeasePartition) size() int {
 	n := 41 // fixed fields and the count of tags
+	if m.ReceivedEnd != 0 {
+		n += sizeTag(0, 8)
+	}
 	return n
 }
 
@@ -229,7 +237,12 @@ func (m *LeasePartition) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.LeaderEpoch))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.OwnerEpoch))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.StartOffset))
-	return append(b, 0) // no tags
+	b, countAt := beginTags(b)
+	if m.ReceivedEnd != 0 {
+		b = appendTag(b, countAt, 0, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.ReceivedEnd))
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -239,5 +252,14 @@ func (m *LeasePartition) decode(r *reader) {
 	m.LeaderEpoch = int32(r.u32("lease_partition.leader_epoch"))
 	m.OwnerEpoch = int64(r.u64("lease_partition.owner_epoch"))
 	m.StartOffset = int64(r.u64("lease_partition.start_offset"))
-	r.skipTags("lease_partition")
+	m.ReceivedEnd = 0
+	tags := r.tags("lease_partition")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.ReceivedEnd = int64(r.u64("lease_partition.received_end"))
+		default:
+			tags.skip(r)
+		}
+	}
 }

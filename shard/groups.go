@@ -43,6 +43,8 @@ func (m *Machine) handleGroupMessage(r *mail.Message) {
 		p.coordinator().ShareGroup(r)
 	case r.Kind == mail.MessageFindSubscriber:
 		p.coordinator().FindSubscriber(r)
+	case r.Kind == mail.MessageListWorkers:
+		p.coordinator().ListWorkers(r)
 	case r.Kind == mail.MessageOffsetReset:
 		r.Body = slices.Clone(r.Body) // the request waits
 		p.respondConfirmed(r, func(p *partition, r *mail.Message) { p.coordinator().OffsetReset(r) })

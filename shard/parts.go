@@ -210,6 +210,7 @@ func (m *Machine) partTypes() []partType {
 				mail.MessageOffsetReset:    m.handleGroupMessage,
 				mail.MessageTakeover:       m.handleGroupMessage,
 				mail.MessageFindSubscriber: m.handleGroupMessage,
+				mail.MessageListWorkers:    m.handleGroupMessage,
 			},
 			Turn: port.Turn{port.Appends: m.groups.FlushGroups}, Idle: m.groups.Idle,
 		},

@@ -59,11 +59,13 @@ type QueueConsumer struct {
 	acked  []*QueueMessage
 	acking int // like acked, but the ack is still in flight
 	// Outcomes and extensions left over from closed connections.
-	adrift    map[proto.TopicPartition][]*QueueOutcome
-	following int           // calls to follow that are connecting
-	some      signal        // fires when there may be something for Poll
-	arrived   chan struct{} // has an element when one Poll should look for a job
-	timeout   time.Duration // the shortest lease seen; 0 none
+	adrift map[proto.TopicPartition][]*QueueOutcome
+	// The offset after the highest one that each partition has delivered.
+	receivedEnd map[proto.TopicPartition]int64
+	following   int           // calls to follow that are connecting
+	some        signal        // fires when there may be something for Poll
+	arrived     chan struct{} // has an element when one Poll should look for a job
+	timeout     time.Duration // the shortest lease seen; 0 none
 	// Signaled when timeout gets shorter.
 	beats         chan struct{}
 	prefetchWatch prefetchWatch

@@ -162,7 +162,8 @@ func (l *leasing) message(add []readPartition, remove []proto.TopicPartition) pr
 	for _, a := range add {
 		p := a.(*queuePart)
 		m.Add = append(m.Add, proto.LeasePartition{TopicID: p.id, Partition: p.number,
-			LeaderEpoch: -1, OwnerEpoch: p.owner, StartOffset: p.start})
+			LeaderEpoch: -1, OwnerEpoch: p.owner, StartOffset: p.start,
+			ReceivedEnd: max(1, l.consumer.receivedEnd[p.topicPartition()])})
 	}
 	return m
 }
@@ -246,6 +247,7 @@ func (l *leasing) push(payload []byte) {
 	defer q.mu.Unlock()
 	for i := range d.Leases {
 		l.open -= int(d.Leases[i].NextOffset - d.Leases[i].BaseOffset)
+		q.noteReceived(tp, d.Leases[i].NextOffset)
 	}
 	l.open = max(l.open, 0)
 	if l.ended {

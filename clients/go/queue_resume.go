@@ -14,6 +14,15 @@ import (
 // message that is in progress or prefetched. Only then does it grant credit, so that none of them
 // is redelivered. The same applies to a single partition whose leader changes.
 
+// noteReceived records the end of a delivery. A new leader doesn't wait for jobs that reached no worker. The caller
+// must hold the lock.
+func (q *QueueConsumer) noteReceived(tp proto.TopicPartition, end int64) {
+	if q.receivedEnd == nil {
+		q.receivedEnd = map[proto.TopicPartition]int64{}
+	}
+	q.receivedEnd[tp] = max(q.receivedEnd[tp], end)
+}
+
 // part saves the state of a subscription whose connection has ended, to be resumed later. The
 // caller must hold the lock.
 func (l *leasing) part(err error) {

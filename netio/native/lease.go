@@ -49,13 +49,16 @@ func (a *leaseAdditions) build(sub *subscription, i int, q *mail.Request) *proto
 	case add.StartOffset < -1:
 		return proto.CodeInvalidRequest.Errorf("invalid start_offset %d: must be an offset, or -1 to set no starting offset for the group",
 			add.StartOffset)
+	case add.ReceivedEnd < 0:
+		return proto.CodeInvalidRequest.Errorf("invalid received_end %d: must be an offset, or 0 if it is unknown",
+			add.ReceivedEnd)
 	}
 	q.Kind, q.Wait = mail.RequestLease, sub.session.reactor.settings.RequestTimeout
 	q.LeaderEpoch = core.LeaderEpoch(add.LeaderEpoch)
 	q.Body = &mail.Lease{
 		Group: sub.group, Member: sub.member, Owner: add.OwnerEpoch,
 		Start: core.Offset(add.StartOffset), TimeoutMillis: a.AckTimeoutMs,
-		Workers: a.Workers,
+		Workers: a.Workers, ReceivedEnd: add.ReceivedEnd,
 	}
 	return nil
 }

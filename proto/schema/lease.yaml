@@ -46,3 +46,5 @@ structs:
       - {name: leader_epoch, type: i32, doc: 'The leader epoch that the client knows, or -1 if unknown.'}
       - {name: owner_epoch, type: i64, doc: 'From the member''s assignment. Returns STALE_EPOCH if the group''s offset has since been reset.'}
       - {name: start_offset, type: i64, doc: 'The start offset, used only if the group has no position in this partition yet. In that case, -1 or an offset that is not in the log returns OFFSET_OUT_OF_RANGE.'}
+    tagged:
+      - {tag: 0, name: received_end, type: i64, doc: 'One more than the highest offset that the worker has received from this partition under any member ID, and at least 1. 0 means unknown. After a restart or a leader change, the broker then doesn''t wait for jobs that reached no worker. The worker must not start a job that an earlier subscription delivers afterward. Ignored before release 0.9.'}

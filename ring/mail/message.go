@@ -120,6 +120,10 @@ const MessageTakeover MessageKind = 0x4e
 // the bodies. It needs core.LevelIntegrity.
 const MessageListGroups MessageKind = 0x4f
 
+// MessageListWorkers asks Group's coordinator which members are assigned a partition. workers.go defines the bodies.
+// The response's Records is the number of the group's other members. It needs core.LevelIntegrity.
+const MessageListWorkers MessageKind = 0x4a
+
 // MessageIsolate asks Group's coordinator to let RequestingPartition run last attempts alone.
 // Records is 1 in the response if it may. With a byte in Body, the partition gives its turn up instead.
 // It needs core.LevelJobs.

@@ -68,7 +68,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 		return m.appendResponse(b)
 	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
 		MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageCheckFilter, MessageFindSubscriber,
-		MessageOffsetReset, MessageTakeover:
+		MessageOffsetReset, MessageTakeover, MessageListWorkers:
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Partition))
 		b = binary.BigEndian.AppendUint64(b, uint64(m.operand))
 		b = binary.BigEndian.AppendUint16(b, uint16(len(m.Body)))
@@ -136,7 +136,7 @@ func (k MessageKind) Routable() bool {
 		k == MessageScrubReplica || k == MessageToken || k == MessageMemory || k == MessageCountGroups ||
 		k == MessageReadArchive || k == MessageTrimArchive || k == MessageFlushArchive || k == MessageCheckFilter ||
 		k == MessageOffsetReset || k == MessageTakeover || k == MessageHandover || k == MessageSettle ||
-		k == MessageListGroups || k.aboutTransactions()
+		k == MessageListGroups || k == MessageListWorkers || k.aboutTransactions()
 }
 
 // ParseMessage parses the output of AppendBody. Only Batch and Body alias the input.
@@ -165,7 +165,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		}
 	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
 		MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageCheckFilter, MessageFindSubscriber,
-		MessageOffsetReset, MessageTakeover:
+		MessageOffsetReset, MessageTakeover, MessageListWorkers:
 		m.Partition, m.operand = core.PartitionID(r.U64()), int64(r.U64())
 		m.Body = r.Take(int(r.U16()))
 	case MessageListLagging:
@@ -198,7 +198,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	case MessageFindOffsets, MessageDeleteOffsets, MessageFindGroup, MessageSetOffset,
 		MessageGetOffset, MessageListOffsets, MessageShareGroup, MessageQueueReport,
 		MessageQueuePermits, MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageCheckFilter, MessageFindSubscriber,
-		MessageOffsetReset, MessageTakeover:
+		MessageOffsetReset, MessageTakeover, MessageListWorkers:
 		m.Group = string(r.Rest)
 		if problem := core.GroupNameProblem(m.Group); problem != "" {
 			return m, fmt.Errorf("%w: %s", ErrMessage, problem)

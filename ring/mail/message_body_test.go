@@ -64,6 +64,8 @@ func vectors(t testing.TB) []struct {
 		{Message{Kind: MessageListGroups, RequestID: 6, Partition: 18, Body: []byte{1}}, "0000000000000006000000000000001201"},
 		{Message{Kind: MessageFindSubscriber, RequestID: 6, Partition: 18, Group: "g",
 			Body: []byte("t")}, "00000000000000060000000000000012000000000000000000017467"},
+		{Message{Kind: MessageListWorkers, RequestID: 6, Partition: 18, Group: "g",
+			Body: []byte{1}}, "00000000000000060000000000000012000000000000000000010167"},
 		{Message{Kind: MessageOffsetReset, RequestID: 6, Partition: 18, operand: 7, Group: "g",
 			Body: []byte{1}}, "00000000000000060000000000000012000000000000000700010167"},
 		{Message{Kind: MessageTakeover, RequestID: 6, Partition: 18, Group: "g",

@@ -26,6 +26,8 @@ type Lease struct {
 	TimeoutMillis uint32      // lease timeout; 0 uses the topic's
 	Workers       uint32      // how many records the worker processes at once; 0 if unknown
 	BytesMax      uint32      // per delivery, unless its first batch is larger; 0 is the default
+	// ReceivedEnd is above every offset that the worker has received from the partition. It is 0 if unknown.
+	ReceivedEnd int64
 	// Share is set for a Kafka share consumer, which sends outcomes only to the node that leased the jobs.
 	Share bool
 }

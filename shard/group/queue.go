@@ -1,6 +1,32 @@
 package group
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// ListWorkers handles mail.MessageListWorkers. An unknown group has no members.
+func (c *Coordinator) ListWorkers(r *mail.Message) {
+	var response mail.Message
+	topic, number, ok := mail.ParseWorkersRequest(r.Body)
+	if !ok {
+		response.Code = proto.CodeInvalidRequest
+	} else if e := c.ByName[r.Group]; e != nil {
+		var workers []*Member
+		for _, t := range e.Topics {
+			if t.ID == topic && int(number) < len(t.Partitions) {
+				workers = t.Partitions[number].Workers
+			}
+		}
+		for _, m := range workers {
+			response.Body = mail.AppendWorker(response.Body, m.ID)
+		}
+		response.Records = uint32(len(e.Members) - len(workers))
+	}
+	c.shard().RespondToRPC(r.From, r.RequestID, response)
+}
 
 // reassignQueue rebalances a queue group. Each partition goes to all subscribers of its topic if
 // AssignmentsMax allows, and otherwise to as many as it allows, the same number for each partition.

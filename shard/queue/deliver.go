@@ -169,16 +169,7 @@ func (p *Partition) Start() {
 		}
 		q.wakeup.stalled = false
 		p.shard.Wheel.Disarm(&q.wakeup.timer)
-		for _, v := range q.levels {
-			v.window.RecoverHandOffs(p.shard.Now, q.delayTime())
-			v.window.Recover(p.shard.Now, q.delayTime(), q.attemptsMax(), int64(finalAttemptGrace), func(attempts uint16) int64 {
-				if p.shard.Options.Cluster != nil {
-					return max(q.backoff(attempts), int64(failoverGrace))
-				}
-				return q.backoff(attempts)
-			})
-			v.shortenBackoffs(0, v.window.High())
-		}
+		q.recoverLeases()
 		q.trim()
 		q.arm()
 		q.writeDeadLetters()

@@ -43,8 +43,8 @@ const (
 	// worker that reconnects in time may still settle the record.
 	disconnectGrace = 5 * time.Second
 
-	// failoverGrace is how long a new leader waits for the outcomes of the previous leader's
-	// leases, so that most work in flight is not done twice.
+	// failoverGrace is how long workers have to claim the previous leader's leases once they have reached the
+	// new one (roll_call.go). It covers their round trip and their own pauses, so it doesn't follow the failure timeout.
 	failoverGrace = time.Second
 
 	// finalAttemptGrace replaces failoverGrace and the backoff for a job on its final attempt, after a restart or a
@@ -79,6 +79,8 @@ type queueGroup struct {
 	gaps    *gapCounter    // nil until the partition has transactions or the group has a filter
 	turn    *isolationTurn // nil unless jobs run alone or wait to
 	sweeper *sweeper       // nil until it is needed
+
+	rollCall *rollCall // nil unless the group waits for the previous leader's workers
 
 	counts      progress.QueueCounts
 	failed      int64          // jobs passed to failPermanently
@@ -129,6 +131,7 @@ func (q *queueGroup) release() {
 	q.noteMemory()
 	q.endPermits()
 	q.endSweep()
+	q.dropRollCall()
 	q.endTurn()
 	q.download.wait.Cancel()
 	q.shard().Wheel.Disarm(&q.download.timer)

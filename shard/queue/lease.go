@@ -51,6 +51,7 @@ type consumer struct {
 	// leased yet.
 	finalAttempts int
 	leaseDeadline int64     // upper bound on its lease deadlines; monotonic
+	receivedEnd   int64     // see mail.Lease.ReceivedEnd
 	older         *consumer // the same member's previous consumer
 	share         bool      // see mail.Lease.Share
 	started       bool      // its group has a window
@@ -115,7 +116,8 @@ func (p *Partition) Lease(r *mail.Request) {
 	q.workers.holders++
 	s := &consumer{subscription: l, queue: q, member: b.Member, owner: b.Owner,
 		timeout: int64(b.TimeoutMillis) * int64(time.Millisecond), holder: q.workers.holders,
-		concurrency: int(min(b.Workers, core.QueueWindowMax)), older: q.workers.members[b.Member], share: b.Share}
+		concurrency: int(min(b.Workers, core.QueueWindowMax)), older: q.workers.members[b.Member], share: b.Share,
+		receivedEnd: b.ReceivedEnd}
 	if s.bytesMax = queueGrantBytes; b.BytesMax > 0 {
 		s.bytesMax = min(s.bytesMax, int64(b.BytesMax))
 	}
@@ -225,6 +227,7 @@ func (s *consumer) start(r *mail.Request) {
 	if !s.Ended {
 		s.started = true
 		s.queue.warnIfNoBackoff()
+		s.queue.rollCall.workerSubscribed()
 		s.markReady()
 	}
 }

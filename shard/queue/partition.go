@@ -168,6 +168,7 @@ func (p *Partition) Stop(why *proto.Error) {
 		q.workers.stopped = slices.Clone(q.workers.departed)
 		q.dropDeparted()
 		q.endSweep()
+		q.dropRollCall()
 		q.endTurn()
 		for _, v := range q.levels {
 			v.charge()

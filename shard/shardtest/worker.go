@@ -32,6 +32,8 @@ type Worker struct {
 	Full     bool           // keep batches instead of returning them
 	Kept     []*mail.Batches
 	Sent     int // bytes of batches
+
+	ReceivedEnd int64 // for its next LEASE
 }
 
 // LeaseID names the lease subscription of every worker.
@@ -122,7 +124,7 @@ func (w *Worker) RunUntilIdle() []mail.Response {
 func (w *Worker) TryLease(owner int64, start core.Offset) *proto.Error {
 	w.N.T.Helper()
 	r := w.Request(mail.RequestLease)
-	r.Body = &mail.Lease{Group: w.Group, Member: w.Name, Owner: owner, Start: start}
+	r.Body = &mail.Lease{Group: w.Group, Member: w.Name, Owner: owner, Start: start, ReceivedEnd: w.ReceivedEnd}
 	w.N.Send(&r)
 	others := w.RunUntilIdle()
 	if len(others) != 1 || others[0].Kind != mail.ResponseLease {

@@ -187,6 +187,13 @@ var queues = []mutant{
 		Tests: []string{"TestAFinalAttemptWaitsForItsWorkerAfterARestart"},
 	},
 	{
+		Name:  "jobs-roll-call",
+		Rule:  "After a restart, a job that may be running waits until its group's workers are back.",
+		Find:  "return max(q.recoveryBackoff(attempts), int64(hold))",
+		Put:   "return q.recoveryBackoff(attempts)",
+		Tests: []string{"TestARestartRepeatsNoJobOfAWorkerThatReturns"},
+	},
+	{
 		Name:  "requeue-plan",
 		Rule:  "A requeue's batch removes its jobs from the archive, even if the broker crashes right after it.",
 		Find:  "p.Offsets.Table.ReplayBatch(header.Producer, header.Sequence)",

@@ -47,6 +47,31 @@ func (r *record) isUnclaimed() bool {
 	return r.mark == leased && (r.tag == unclaimed || r.tag == unclaimedShare)
 }
 
+func (r *record) isRecovered() bool { return r.mark == backingOff && r.tag == recovered }
+
+// HoldUnclaimed makes a previous leader's leases that run out before a time wait until then, as if Recover had
+// held them.
+func (w *Window) HoldUnclaimed(until int64) { w.unclaimedUntil = until }
+
+// ShortenRecovery caps the waits that Recover began. The latest callback returns the cap for each record. Records
+// with no attempts left keep their grace period.
+func (w *Window) ShortenRecovery(now int64, attemptsMax uint16, latest func(offset int64, attempts uint16) int64) {
+	for i, left := w.high-1, w.byMark[backingOff]; left > 0; i-- { // most of them are among the newest
+		r := w.peek(i)
+		if r.mark != backingOff {
+			continue
+		}
+		if left--; !r.isRecovered() || w.exhausted(i, attemptsMax) {
+			continue
+		}
+		if at := latest(r.offset, r.attempts); at <= now {
+			w.backOff(i, w.at(i), now, 0)
+		} else {
+			w.setDeadline(i, min(r.at, at))
+		}
+	}
+}
+
 // MovedJobs lists the jobs that Recover will make the next leader wait for, newest first. shares has the holders
 // that are share consumers.
 func (w *Window) MovedJobs(now int64, shares map[uint32]bool) (list []MovedJobs) {
@@ -62,7 +87,7 @@ func (w *Window) MovedJobs(now int64, shares map[uint32]bool) (list []MovedJobs)
 			continue
 		case r.mark == free:
 			jobs.Wait = 0
-		case r.mark == backingOff && r.tag == recovered:
+		case r.isRecovered():
 			jobs.State = MovedUnknown
 		case r.mark == backingOff:
 		case !r.mark.hasHolder():

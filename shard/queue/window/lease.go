@@ -320,7 +320,9 @@ func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax ui
 			w.set(i, r, Available, closing, false)
 			e.Returned = addRange(e.Returned, w.offsetOf(i))
 		case r.isUnclaimed() && !w.exhausted(i, attemptsMax):
-			w.backOff(i, r, now, backoff(r.attempts))
+			if w.backOff(i, r, now, max(backoff(r.attempts), w.unclaimedUntil-now)); w.unclaimedUntil > now {
+				r.tag = recovered
+			}
 		case r.mark == leased && !r.isUnclaimed():
 			if until := leaseEnd(r.tag, r.at); until > now {
 				b.leaseDue = min(b.leaseDue, until)
@@ -348,8 +350,8 @@ func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax ui
 
 // Recover prepares a window for a new leader. Records whose last delivery has no outcome back off first,
 // as if their worker had disconnected. Those with no attempts left wait for their worker for the grace period.
-// If the clock has gone back, the next Expire checks every delay.
-func (w *Window) Recover(now, wall int64, attemptsMax uint16, grace int64, backoff BackoffFunc) {
+// If the clock has gone back, the next Expire checks every delay. It returns the number of records that wait.
+func (w *Window) Recover(now, wall int64, attemptsMax uint16, grace int64, backoff BackoffFunc) (held int) {
 	for i, left := w.high-1, w.byState[Available]; left > 0; i-- { // most of them are among the newest
 		r := w.peek(i)
 		if r.state != Available {
@@ -365,6 +367,9 @@ func (w *Window) Recover(now, wall int64, attemptsMax uint16, grace int64, backo
 				r.tag = recovered
 			}
 		}
+		if w.peek(i).isRecovered() { // it may also come from AdoptHeld
+			held++
+		}
 	}
 	if w.delayEnd-wall > delayMax {
 		for i := range w.blocks {
@@ -372,6 +377,7 @@ func (w *Window) Recover(now, wall int64, attemptsMax uint16, grace int64, backo
 		}
 		w.delayDue = 0
 	}
+	return held
 }
 
 // Due returns when Expire may next have work: in monotonic nanoseconds for leases, and in wall

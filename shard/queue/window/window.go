@@ -126,6 +126,8 @@ type Window struct {
 	leaseDue int64  // lower bound on lease deadlines; monotonic
 	delayDue int64  // lower bound on the ends of delays; milliseconds
 	delayEnd int64  // upper bound on the ends of delays; milliseconds
+
+	unclaimedUntil int64 // see HoldUnclaimed; monotonic
 }
 
 // never is a deadline that is never reached.

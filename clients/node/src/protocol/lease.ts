@@ -142,6 +142,13 @@ export interface LeasePartition {
    * case, -1 or an offset that is not in the log returns OFFSET_OUT_OF_RANGE.
    */
   startOffset: bigint;
+  /**
+   * One more than the highest offset that the worker has received from this partition under any
+   * member ID, and at least 1. 0 means unknown. After a restart or a leader change, the broker
+   * then doesn't wait for jobs that reached no worker. The worker must not start a job that an
+   * earlier subscription delivers afterward. Ignored before release 0.9.
+   */
+  receivedEnd?: bigint;
 }
 
 export function readLeasePartition(r: Reader): LeasePartition {
@@ -152,7 +159,15 @@ export function readLeasePartition(r: Reader): LeasePartition {
     ownerEpoch: r.i64('lease_partition.owner_epoch'),
     startOffset: r.i64('lease_partition.start_offset'),
   };
-  r.skipTags('lease_partition');
+  r.tags('lease_partition', (tag) => {
+    switch (tag) {
+      case 0:
+        m.receivedEnd = r.i64('lease_partition.received_end');
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
@@ -162,5 +177,12 @@ export function writeLeasePartition(w: Writer, m: LeasePartition): void {
   w.i32(m.leaderEpoch);
   w.i64(m.ownerEpoch);
   w.i64(m.startOffset);
-  w.noTags();
+  const tags = new Tags();
+  const receivedEnd = m.receivedEnd;
+  if (receivedEnd !== undefined && receivedEnd !== 0n) {
+    tags.add(0, (t) => {
+      t.i64(receivedEnd);
+    });
+  }
+  w.tags(tags);
 }

@@ -28,6 +28,14 @@ public sealed record LeasePartition : IStructure<LeasePartition>
     /// </summary>
     public required long StartOffset { get; init; }
 
+    /// <summary>
+    /// One more than the highest offset that the worker has received from this partition under
+    /// any member ID, and at least 1. 0 means unknown. After a restart or a leader change, the
+    /// broker then doesn't wait for jobs that reached no worker. The worker must not start a job
+    /// that an earlier subscription delivers afterward. Ignored before release 0.9.
+    /// </summary>
+    public long ReceivedEnd { get; set; }
+
     /// <inheritdoc/>
     public static LeasePartition Read(Reader r)
     {
@@ -39,7 +47,18 @@ public sealed record LeasePartition : IStructure<LeasePartition>
             OwnerEpoch = r.I64("lease_partition.owner_epoch"),
             StartOffset = r.I64("lease_partition.start_offset"),
         };
-        r.SkipTags("lease_partition");
+        foreach (var tag in r.Tags("lease_partition"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.ReceivedEnd = r.I64("lease_partition.received_end");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -51,6 +70,11 @@ public sealed record LeasePartition : IStructure<LeasePartition>
         w.I32(LeaderEpoch);
         w.I64(OwnerEpoch);
         w.I64(StartOffset);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (ReceivedEnd != 0)
+        {
+            tags.Add(0, t => t.I64(ReceivedEnd));
+        }
+        w.Tags(tags);
     }
 }

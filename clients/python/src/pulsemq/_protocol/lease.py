@@ -10,6 +10,7 @@ _L0 = Struct(">Q")
 _L1 = Struct(">II")
 _L2 = Struct(">I")
 _L3 = Struct(">16sIiqq")
+_L4 = Struct(">q")
 
 
 class LeaseRequest(Message):
@@ -185,6 +186,11 @@ class LeasePartition(Structure):
     start_offset: The start offset, used only if the group has no position in this
         partition yet. In that case, -1 or an offset that is not in the log returns
         OFFSET_OUT_OF_RANGE.
+    received_end: One more than the highest offset that the worker has received from
+        this partition under any member ID, and at least 1. 0 means unknown. After a restart
+        or a leader change, the broker then doesn't wait for jobs that reached no worker.
+        The worker must not start a job that an earlier subscription delivers afterward.
+        Ignored before release 0.9.
     """
 
     __slots__ = (
@@ -193,6 +199,7 @@ class LeasePartition(Structure):
         "leader_epoch",
         "owner_epoch",
         "start_offset",
+        "received_end",
     )
 
     def __init__(
@@ -202,23 +209,31 @@ class LeasePartition(Structure):
         leader_epoch: int,
         owner_epoch: int,
         start_offset: int,
+        received_end: int = 0,
     ) -> None:
         self.topic_id = topic_id
         self.partition = partition
         self.leader_epoch = leader_epoch
         self.owner_epoch = owner_epoch
         self.start_offset = start_offset
+        self.received_end = received_end
 
     @classmethod
     def read(cls, r: Reader) -> LeasePartition:
         topic_id, partition, leader_epoch, owner_epoch, start_offset = r.unpack(_L3, "lease_partition.topic_id")
-        r.skip_tags("lease_partition")
+        received_end: int = 0
+        for tag in r.tags("lease_partition"):
+            if tag == 0:
+                received_end = r.one(_L4, "lease_partition.received_end")
+            else:
+                r.skip_value()
         return cls(
             topic_id,
             partition,
             leader_epoch,
             owner_epoch,
             start_offset,
+            received_end,
         )
 
     def write(self, b: bytearray) -> None:
@@ -229,4 +244,9 @@ class LeasePartition(Structure):
             self.owner_epoch,
             self.start_offset,
         )
-        b.append(0)
+        tags = TagWriter()
+        if self.received_end:
+            value = bytearray()
+            value += _L4.pack(self.received_end)
+            tags.add(0, value)
+        tags.end(b)

@@ -140,18 +140,30 @@ pub struct LeasePartition {
     /// The start offset, used only if the group has no position in this partition yet. In that
     /// case, -1 or an offset that is not in the log returns OFFSET_OUT_OF_RANGE.
     pub start_offset: i64,
+    /// One more than the highest offset that the worker has received from this partition under
+    /// any member ID, and at least 1. 0 means unknown. After a restart or a leader change, the
+    /// broker then doesn't wait for jobs that reached no worker. The worker must not start a job
+    /// that an earlier subscription delivers afterward. Ignored before release 0.9.
+    pub received_end: i64,
 }
 
 impl Structure for LeasePartition {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             topic_id: r.topic_id("lease_partition.topic_id")?,
             partition: r.u32("lease_partition.partition")?,
             leader_epoch: r.i32("lease_partition.leader_epoch")?,
             owner_epoch: r.i64("lease_partition.owner_epoch")?,
             start_offset: r.i64("lease_partition.start_offset")?,
+            ..Self::default()
         };
-        r.skip_tags("lease_partition")?;
+        r.tags("lease_partition", |tag, r| {
+            match tag {
+                0 => m.received_end = r.i64("lease_partition.received_end")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -161,6 +173,10 @@ impl Structure for LeasePartition {
         b.put_number(self.leader_epoch);
         b.put_number(self.owner_epoch);
         b.put_number(self.start_offset);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.received_end != i64::default() {
+            tags.add(0, |b| b.put_number(self.received_end));
+        }
+        b.put_tags(&tags);
     }
 }

@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
@@ -16,13 +17,34 @@ import java.util.UUID;
  * @param startOffset The start offset, used only if the group has no position in this
  *     partition yet. In that case, -1 or an offset that is not in the log returns
  *     OFFSET_OUT_OF_RANGE.
+ * @param receivedEnd One more than the highest offset that the worker has received from this
+ *     partition under any member ID, and at least 1. 0 means unknown. After a restart or a
+ *     leader change, the broker then doesn't wait for jobs that reached no worker. The worker
+ *     must not start a job that an earlier subscription delivers afterward. Ignored before
+ *     release 0.9.
  */
 public record LeasePartition(
     UUID topicId,
     long partition,
     int leaderEpoch,
     long ownerEpoch,
-    long startOffset) {
+    long startOffset,
+    long receivedEnd) {
+  /** Omits the tagged fields. */
+  public LeasePartition(
+      UUID topicId,
+      long partition,
+      int leaderEpoch,
+      long ownerEpoch,
+      long startOffset) {
+    this(topicId, partition, leaderEpoch, ownerEpoch, startOffset, 0);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public LeasePartition withReceivedEnd(long receivedEnd) {
+    return new LeasePartition(topicId, partition, leaderEpoch, ownerEpoch, startOffset, receivedEnd);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static LeasePartition read(Reader r) {
     UUID topicId = r.topicId("lease_partition.topic_id");
@@ -30,8 +52,14 @@ public record LeasePartition(
     int leaderEpoch = r.i32("lease_partition.leader_epoch");
     long ownerEpoch = r.i64("lease_partition.owner_epoch");
     long startOffset = r.i64("lease_partition.start_offset");
-    r.skipTags("lease_partition");
-    return new LeasePartition(topicId, partition, leaderEpoch, ownerEpoch, startOffset);
+    long receivedEnd = 0;
+    for (Reader.TaggedFields tags = r.tags("lease_partition"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> receivedEnd = r.i64("lease_partition.received_end");
+        default -> tags.skip();
+      }
+    }
+    return new LeasePartition(topicId, partition, leaderEpoch, ownerEpoch, startOffset, receivedEnd);
   }
 
   /** Writes the structure. */
@@ -41,6 +69,10 @@ public record LeasePartition(
     w.i32(leaderEpoch);
     w.i64(ownerEpoch);
     w.i64(startOffset);
-    w.noTags();
+    Tags tags = new Tags();
+    if (receivedEnd != 0) {
+      tags.add(0, t -> t.i64(receivedEnd));
+    }
+    w.tags(tags);
   }
 }
