@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -42,7 +43,7 @@ func (s *restartScene) join(member, topic string) (epoch int64) {
 // restart cuts the power, and returns the jobs that the idle worker gets as soon as it is back.
 func (s *restartScene) restart(outage time.Duration) []shardtest.Delivered {
 	s.Clock.Advance(outage)
-	shardtest.PowerLoss(s.Node)
+	s.Crash(7, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop})
 	s.reconnect(s.idle)
 	return s.idle.Credit(10)
 }
