@@ -21,6 +21,8 @@ type memberConfig struct {
 	// The member ID of the pending join, or empty if there is none. Join goroutine only.
 	joinID  string
 	unheard bool // the last heartbeat got no response; heartbeat goroutine only
+	// Ends the latest membership. It is nil once the coordinator has confirmed that end. Join goroutine only.
+	former *proto.LeaveGroupRequest
 }
 
 // faults returns the result of each check. Option names in the errors start with prefix.
@@ -50,12 +52,28 @@ func (c *memberConfig) join(ctx, background context.Context, client *Client, gro
 		RebalanceTimeoutMs: uint32(c.rebalance.Milliseconds()),
 		Topics:             c.topics, Pattern: c.pattern,
 	})
+	if err == nil {
+		c.leaveFormer(background, client)
+		c.former = &proto.LeaveGroupRequest{Group: group, MemberID: id, InstanceID: c.instance, MemberEpoch: response.MemberEpoch}
+	}
 	if err == nil || memberOver(err) {
 		c.joinID = ""
 	} else if errors.Is(err, context.DeadlineExceeded) && background.Err() == nil {
 		err = errors.Join(ErrRequestTimeout, err)
 	}
 	return id, response, err
+}
+
+// leaveFormer ends the previous membership in the background. A coordinator that was down has kept it, and would
+// reserve its partitions for another session timeout.
+func (c *memberConfig) leaveFormer(ctx context.Context, client *Client) {
+	if request := c.former; request != nil {
+		ctx, cancel := context.WithTimeout(ctx, c.session)
+		go func() {
+			defer cancel()
+			_, _ = askCoordinator[proto.LeaveGroupResponse](ctx, client, request.Group, request)
+		}()
+	}
 }
 
 // heartbeat sends a request that long-polls for a new assignment. The heartbeat after a
@@ -70,7 +88,9 @@ func (c *memberConfig) heartbeat(ctx context.Context, client *Client, r *proto.H
 	ctx, cancel := context.WithTimeout(ctx, wait+c.session/2)
 	defer cancel()
 	response, err := askCoordinator[proto.HeartbeatResponse](ctx, client, r.Group, r)
-	c.unheard = err != nil
+	if c.unheard = err != nil; memberOver(err) {
+		c.former = nil
+	}
 	return response, err
 }
 
@@ -89,8 +109,11 @@ func (c *memberConfig) leave(ctx context.Context, client *Client, group, id stri
 func (c *memberConfig) quit(ctx context.Context, client *Client, group, id string, epoch int64) {
 	ctx, cancel := context.WithTimeout(ctx, c.session)
 	defer cancel()
-	_, _ = askCoordinator[proto.LeaveGroupResponse](ctx, client, group, &proto.LeaveGroupRequest{
+	_, err := askCoordinator[proto.LeaveGroupResponse](ctx, client, group, &proto.LeaveGroupRequest{
 		Group: group, MemberID: id, InstanceID: c.instance, MemberEpoch: epoch})
+	if err == nil {
+		c.former = nil
+	}
 }
 
 // memberOver reports whether a member must rejoin because it was removed or its group was deleted.

@@ -60,6 +60,8 @@ type QueueConsumer struct {
 	acking int // like acked, but the ack is still in flight
 	// Outcomes and extensions left over from closed connections.
 	adrift map[proto.TopicPartition][]*QueueOutcome
+	// When a closing worker stops retrying them. It is zero until its handlers have finished.
+	followsUntil time.Time
 	// The offset after the highest one that each partition has delivered.
 	receivedEnd map[proto.TopicPartition]int64
 	following   int           // calls to follow that are connecting
@@ -558,6 +560,9 @@ func (q *QueueConsumer) Assignment() []GroupPartition {
 // A job whose handler outlasts ctx is released without counting an attempt.
 // Unsettled jobs from Poll or Messages are redelivered immediately, and the attempt counts.
 //
+// If the broker is unreachable, Close retries pending acks and nacks until ctx is done, or for five
+// seconds if ctx has no deadline.
+//
 // If ctx is done first, Close sends the pending acks and nacks and leaves anyway, which can take
 // another second or two. If ctx was canceled, a slow broker gets up to five seconds for that. A
 // static member stays in the group until its session times out. Additional calls wait for the first
@@ -574,11 +579,7 @@ func (q *QueueConsumer) Close(ctx context.Context) error {
 	for l := range q.all {
 		l.stop()
 	}
-	for tp := range q.adrift {
-		if q.client.cluster.Several() {
-			q.follow(tp)
-		}
-	}
+	q.followAll()
 	q.some.fire()
 	q.mu.Unlock()
 	defer close(q.ended)
@@ -594,6 +595,7 @@ func (q *QueueConsumer) Close(ctx context.Context) error {
 				q.group, err)
 		}
 	}
+	q.limitFollowing(patience)
 	q.awaitRemovals(patience)
 	last, cancel := q.client.leaveContext(ctx)
 	defer cancel()

@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
@@ -10,14 +11,15 @@ import (
 )
 
 // A worker that is closing, or has lost a partition to another worker, never subscribes at the partition's
-// new leader. It still sends that leader the outcomes of its jobs, which would otherwise run twice.
+// new leader. It still sends that leader the outcomes of its jobs, which would otherwise run twice. A closing worker
+// also waits for a broker that is restarting.
 
 const (
 	// followTimeout is how long a new leader waits for the outcomes of leased jobs.
 	followTimeout = time.Second
 
 	// followInterval is how often such a worker extends its running jobs. No push tells it that their
-	// leader has moved, but a rejected extension does.
+	// leader has moved, but a rejected extension does. A closing worker tries to reach a leader this often.
 	followInterval = 200 * time.Millisecond
 )
 
@@ -47,19 +49,34 @@ func (l *leasing) leaderMoved(tp proto.TopicPartition, err error) bool {
 }
 
 // follow sends a partition's leftovers to its leader, without leasing from it. The caller must hold the lock.
-func (q *QueueConsumer) follow(tp proto.TopicPartition) {
+func (q *QueueConsumer) follow(tp proto.TopicPartition) { q.followAfter(0, tp) }
+
+// followAll is follow for every partition that has leftovers.
+func (q *QueueConsumer) followAll() {
+	for tp := range q.adrift {
+		q.follow(tp)
+	}
+}
+
+// followAfter is like follow, but pauses first.
+func (q *QueueConsumer) followAfter(pause time.Duration, tp proto.TopicPartition) {
 	if len(q.adrift[tp]) == 0 {
 		return
 	}
 	key := partKey{q.adrift[tp][0].message.Topic, tp.Partition}
 	q.following++
 	go func() {
+		sleep(q.over, pause)
 		live := q.connectToLeader(key)
+		for live == nil && q.keepsFollowing(tp) {
+			sleep(q.over, followInterval)
+			live = q.connectToLeader(key)
+		}
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		q.following--
 		q.some.fire()
-		if live != nil && q.joined && q.over.Err() == nil && len(q.adrift[tp]) > 0 {
+		if live != nil && (q.joined || q.closed) && q.over.Err() == nil && len(q.adrift[tp]) > 0 {
 			l := q.leasingAt(live.Hello.NodeID, live)
 			l.names[tp], l.ids[key] = key.topic, tp.TopicID
 			l.resume(tp)
@@ -68,6 +85,35 @@ func (q *QueueConsumer) follow(tp proto.TopicPartition) {
 			q.failUnsent()
 		}
 	}()
+}
+
+// keepsFollowing reports whether to try a partition's leader again. Only a closing worker does, while its handlers
+// run, and then while Close has time to wait for their outcomes.
+func (q *QueueConsumer) keepsFollowing(tp proto.TopicPartition) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.closed || q.over.Err() != nil || !q.mayResend() {
+		return false
+	}
+	handling := q.followsUntil.IsZero()
+	return slices.ContainsFunc(q.adrift[tp], func(s *QueueOutcome) bool { return !s.over && (handling || !s.resumes) })
+}
+
+// limitFollowing is called when Close has stopped waiting for handlers. Outcomes are retried until the deadline
+// of ctx, or for closeRetries if it has none.
+func (q *QueueConsumer) limitFollowing(ctx context.Context) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	deadline, limited := ctx.Deadline()
+	if q.followsUntil = deadline; !limited {
+		q.followsUntil = time.Now().Add(closeRetries)
+	}
+}
+
+// mayResend reports whether outcomes may be resent, which is true until Close runs out of time.
+// The caller must hold the lock.
+func (q *QueueConsumer) mayResend() bool {
+	return q.followsUntil.IsZero() || time.Now().Before(q.followsUntil)
 }
 
 // connectToLeader connects to a partition's leader. It returns nil if that takes longer than followTimeout.

@@ -231,7 +231,7 @@ func (l *leasing) push(payload []byte) {
 		if p := l.parts[tp]; p != nil {
 			l.reject(asked{p, p.base().serial}, d.Error)
 		}
-		if d.Error.Code == ErrNotLeader && !l.retired && (!q.closed || l.leaderMoved(tp, d.Error)) {
+		if d.Error.Code == ErrNotLeader && !l.retired && (q.mayResend() || l.leaderMoved(tp, d.Error)) {
 			l.leaderChanged(tp, nil, d.Error)
 			return
 		}
@@ -382,13 +382,14 @@ func (l *leasing) idle() {
 	l.close()
 }
 
-// over carries the held messages over to the next connection. If the consumer is closing, they are
-// lost instead, because the broker has reclaimed them.
+// over carries the held messages and their outcomes over to the next connection.
 func (l *leasing) over(err error) {
 	q := l.consumer
 	delete(q.all, l)
-	if !q.closed && !errors.Is(err, ErrClosed) {
-		l.part(err)
+	if !errors.Is(err, ErrClosed) && q.mayResend() {
+		if l.part(err); q.closed {
+			q.followAll()
+		}
 	}
 	l.loseAll(err, func(*QueueMessage) bool { return true })
 	for _, s := range l.settlers {

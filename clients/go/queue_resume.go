@@ -41,8 +41,10 @@ func (l *leasing) leaderChanged(tp proto.TopicPartition, sent []*QueueOutcome, e
 		t.setAdrift(sent, err)
 	}
 	switch p := l.consumer.parts[partKey{l.names[tp], tp.Partition}]; {
-	case l.consumer.closed || p == nil && l.leaderMoved(tp, err):
+	case (l.consumer.closed || p == nil) && l.leaderMoved(tp, err):
 		l.consumer.follow(tp)
+	case l.consumer.closed: // the same broker would reject them again
+		l.consumer.followAfter(followInterval, tp)
 	case p == nil || p.subscription == nil: // the next subscription resumes them
 	case p.subscription == &l.subscription:
 		l.unlease(p)

@@ -214,7 +214,7 @@ func (t *settler) onResponse(request *proto.SettleRequest, payload []byte, err e
 		})
 		return
 	case (errors.Is(err, ErrNotLeader) || errors.Is(err, ErrShuttingDown)) && !l.retired &&
-		(!q.closed || l.leaderMoved(t.partition, err)):
+		(q.mayResend() || l.leaderMoved(t.partition, err)):
 		l.leaderChanged(t.partition, sent, err)
 	case apart: // one outcome caused the rejection; only that one should fail
 		for _, s := range sent {

@@ -54,7 +54,7 @@ refusals:
     temporary: report and resume
     final: stop
     rules:
-      - {action: retry, doc: 'Look up the coordinator with METADATA and retry. A member that gets no response for its session timeout has been removed and must rejoin.'}
+      - {action: retry, doc: 'Look up the coordinator with METADATA and retry. A member that gets no response for its session timeout may have been removed, and must rejoin.'}
       - {action: rejoin, codes: [UNKNOWN_MEMBER, UNKNOWN_GROUP], doc: 'Stop reading immediately and do not commit, because other members own the partitions. Rejoin with a new member ID.'}
       - {action: report and resume, doc: 'A member that has never joined stops. Any other member reports the error and [keeps trying](#resuming-after-a-fault).'}
       - {action: stop, doc: 'Stop reading, leave the group, and return the error from every poll.'}
@@ -97,7 +97,7 @@ refusals:
     final: fail
     rules:
       - {action: retry, codes: [OVERLOADED], doc: 'Resend the same outcomes.'}
-      - {action: follow the leader, codes: [NOT_LEADER, SHUTTING_DOWN], doc: 'Lease the partition from its new leader and send the outcomes there, as after a reconnect. A worker that is closing or no longer has the partition sends them without a LEASE. The new leader does not redeliver leased records for at least one second. If the client dropped the outcomes instead, the jobs would run twice.'}
+      - {action: follow the leader, codes: [NOT_LEADER, SHUTTING_DOWN], doc: 'Lease the partition from its new leader and send the outcomes there, as after a reconnect. A worker that is closing or no longer has the partition sends them without a LEASE. The new leader does not redeliver a worker''s records for at least one second, and waits up to 10 seconds for the group''s workers to subscribe. If the client dropped the outcomes instead, the jobs would run twice.'}
       - {action: send individually, codes: [INVALID_REQUEST, INVALID_TIMEOUT], doc: 'One outcome was invalid, so none was applied. Send them one at a time so that only the invalid one fails.'}
       - {action: fail, doc: 'Report the error to the caller. Unless the outcome was stored, the lease expires and the record is redelivered.'}
 defaults:

@@ -27,6 +27,7 @@ type Proxy struct {
 	pongs  int
 
 	workerKeepalive time.Duration // between the last two PINGs of a connection that leases jobs
+	receivedEnd     int64         // of the last partition that a LEASE has added
 
 	requested int64           // the sum of max_bytes in all fetches
 	records   int             // in all fetch responses and pushes

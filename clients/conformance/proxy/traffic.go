@@ -38,6 +38,9 @@ func (l *link) countRequest(f *frame) {
 		l.requested += int64(decode[proto.FetchRequest](f).MaxBytes)
 	case proto.CommandLease:
 		l.leasing = true
+		for _, added := range decode[proto.LeaseRequest](f).Add {
+			l.receivedEnd = added.ReceivedEnd
+		}
 	case proto.CommandEndTransaction:
 		l.names[decode[proto.EndTransactionRequest](f).Transaction.Name] = true
 	case proto.CommandSettle:
@@ -135,7 +138,7 @@ func (p *Proxy) Seen(name string) (line.Fields, error) {
 	values := map[string]any{"requests": t.requests, "bytes": t.responseBytes, "pongs": p.pongs,
 		"connections": len(p.links), "subscribed": subscribed, "fetching": fetching, "records": p.records,
 		"requested": p.requested, "released": p.released, "names": len(p.names),
-		"worker_keepalive": p.workerKeepalive.Milliseconds(), "deferrable": t.deferrable}
+		"worker_keepalive": p.workerKeepalive.Milliseconds(), "deferrable": t.deferrable, "received_end": p.receivedEnd}
 	maps.Copy(values, t.last)
 	fields := line.Fields{}
 	for name, value := range values {

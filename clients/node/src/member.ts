@@ -10,6 +10,7 @@ import { type Cluster, idOf, type Place } from './net/cluster.js';
 import type { MemberOptions, Start } from './options.js';
 import type { HeartbeatResponse } from './protocol/heartbeat.js';
 import type { JoinGroupRequest, JoinGroupResponse } from './protocol/join-group.js';
+import type { LeaveGroupRequest } from './protocol/leave-group.js';
 import type { GroupAssignment } from './protocol/shared.js';
 import { calls } from './protocol/tables.js';
 import { FaultLog, Recovery } from './recovery.js';
@@ -55,6 +56,7 @@ export class Member {
   private readonly fenced: Assignment = new Map(); // lost since the last heartbeat was sent
   private hasJoined = false;
   private leaving: Promise<unknown> | undefined; // the last LEAVE_GROUP
+  private former: LeaveGroupRequest | undefined; // that request, unless it has succeeded
 
   constructor(
     private readonly cluster: Cluster,
@@ -172,6 +174,9 @@ export class Member {
   /** Sends signs of life, and has assignments applied, until the membership is over. */
   private async live(joined: JoinGroupResponse, signal: AbortSignal): Promise<void> {
     this.hasJoined = true;
+    // A coordinator that was down would reserve the old ID's partitions for another session.
+    if (this.former) this.askToLeave(this.former).catch(ignore);
+    this.former = undefined;
     this.fenced.clear();
     this.newest = joined.assignment;
     this.applied = -1n;
@@ -254,15 +259,19 @@ export class Member {
   private async leave(returning: boolean, ms: number): Promise<void> {
     const who = { ...this.join, returning };
     if (this.joining) {
-      this.leaving = this.joining.then(({ memberEpoch }) =>
-        followRedirects(() =>
-          this.cluster.askCoordinator(calls.leaveGroup, { ...who, memberEpoch }),
-        ),
-      );
+      this.leaving = this.joining.then(async ({ memberEpoch }) => {
+        this.former = { ...who, memberEpoch };
+        await this.askToLeave(this.former);
+        this.former = undefined;
+      });
     }
     this.joining = undefined;
     const { leaving } = this;
     if (leaving) await limited(ms, (signal) => race(leaving, signal)).catch(ignore);
+  }
+
+  private askToLeave(request: LeaveGroupRequest): Promise<unknown> {
+    return followRedirects(() => this.cluster.askCoordinator(calls.leaveGroup, request));
   }
 
   async close(deadline: number): Promise<void> {

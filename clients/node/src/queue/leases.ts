@@ -23,6 +23,8 @@ export class Leases {
   readonly arrived = new Condition();
   readonly idle = new Condition();
   readonly running = new Set<QueueMessage>(); // the jobs in loop bodies and handlers
+  /** The offset after the highest one that each partition has delivered, by idOf. */
+  readonly receivedEnds = new Map<string, bigint>();
   // A new iterator for each job would have to skip all the deleted entries again.
   private oldest = this.ready.values();
   private readonly partitions = new Set<LeasedPartition>();

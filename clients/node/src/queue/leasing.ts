@@ -24,7 +24,7 @@ const blank = {
 };
 
 export class Leasing extends Subscription<LeaseRequest> {
-  readonly partitions = new Map<string, { receive(push: LeasedPush): void }>();
+  readonly partitions = new Map<string, { receive(push: LeasedPush, source: Leasing): void }>();
   private readonly ends = new Map<object, (why: unknown) => void>();
   private credit = 0; // granted and not used yet
   private grantAt = 0; // the earliest time, after a grant has failed
@@ -92,7 +92,7 @@ export class Leasing extends Subscription<LeaseRequest> {
       this.credit -= Math.abs(Number(lease.nextOffset - lease.baseOffset));
     if (this.credit < 0) throw new Malformed('the broker leased more jobs than were requested');
     const partition = this.partitions.get(idOf(push));
-    partition?.receive(push);
+    partition?.receive(push, this);
     if (partition && push.error) this.end(partition, PulseError.refused(push.error));
   }
 }

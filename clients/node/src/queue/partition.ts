@@ -25,8 +25,8 @@ const waitedOut = new Set<Code>([
 ]);
 
 /**
- * A stopped partition gets no push when its leader moves, and the new leader reserves running jobs
- * for only a second. In a cluster, their leases are renewed at this interval to find that leader.
+ * A stopped partition gets no push when its leader moves, and the new leader may reserve running
+ * jobs for only a second. In a cluster, their leases are renewed at this interval to find it.
  */
 const stoppedRenewal = 200;
 
@@ -65,6 +65,10 @@ export class LeasedPartition {
 
   get busy(): boolean {
     return this.held.size > 0 || this.settler.busy;
+  }
+
+  private get receivedEnd(): bigint {
+    return this.leases.receivedEnds.get(idOf(this.place)) ?? 1n;
   }
 
   private async run(): Promise<void> {
@@ -112,7 +116,7 @@ export class LeasedPartition {
     this.subscription = leases.subscribe(this, live);
     this.subscription.partitions.set(idOf(place), this);
     const request = {
-      add: [{ ...place, leaderEpoch: -1, startOffset }],
+      add: [{ ...place, leaderEpoch: -1, startOffset, receivedEnd: this.receivedEnd }],
       ackTimeoutMs: leases.options.ackTimeout ?? 0,
       workers: leases.options.concurrency,
     };
@@ -127,7 +131,7 @@ export class LeasedPartition {
     return ended;
   }
 
-  receive(push: LeasedPush): void {
+  receive(push: LeasedPush, source: Leasing): void {
     const readyBefore = this.leases.ready.size;
     const records = new Map<bigint, ConsumerRecord>();
     let absent = { outcome: Settlement.ack as number, reason: '' }; // compaction has taken it out
@@ -142,12 +146,16 @@ export class LeasedPartition {
     for (const lease of push.leases) {
       this.storageBackoff.reset();
       this.recovery.worked();
+      if (lease.nextOffset > this.receivedEnd)
+        this.leases.receivedEnds.set(idOf(this.place), lease.nextOffset);
       for (let offset = lease.baseOffset; offset < lease.nextOffset; offset++) {
         const record = records.get(offset);
         if (record) {
           const message = new QueueMessage(record, lease, push.timeoutMs, this);
           this.held.add(message);
           this.leases.ready.add(message);
+          // The new leader was told that this job never arrived.
+          if (source !== this.subscription) message.settle(Settlement.release, ignore);
         } else {
           this.settler.add(offset, { attempt: lease.attempt, delayMs: 0, ...absent }, ignore);
         }

@@ -35,8 +35,8 @@ if TYPE_CHECKING:
 # These are retried. The next assignment or offset lookup shows what has become of the partition.
 _WAIT = {*TOPIC_GONE, Code.STALE_EPOCH, Code.UNKNOWN_GROUP, Code.OFFSET_OUT_OF_RANGE}
 
-# A stopped partition gets no push when its leader moves, and the new leader reserves running jobs
-# for only a second. In a cluster, their leases are renewed at this interval to find that leader.
+# A stopped partition gets no push when its leader moves, and the new leader may reserve running
+# jobs for only a second. In a cluster, their leases are renewed at this interval to find it.
 _STOPPED_RENEWAL = 0.2
 
 _offset_of = itemgetter(OFFSET)
@@ -150,7 +150,8 @@ class LeasedPartition:
             if key in subscription.added:
                 await subscription.remove(key)
             request = subscription.request()
-            request.add = [LeasePartition(*key, -1, self.owner_epoch, start)]
+            received_end = queue._received_ends.get(self.place, 1)
+            request.add = [LeasePartition(*key, -1, self.owner_epoch, start, received_end)]
             request.ack_timeout_ms, request.workers = queue._ack_timeout_ms, queue._concurrency
             ended = await subscription.add(self, request)
             subscription.added.add(key)
@@ -163,8 +164,9 @@ class LeasedPartition:
             queue._grant_soon()
             await ended
 
-    def receive(self, push: LeasedPush) -> None:
+    def receive(self, push: LeasedPush, source: Leasing) -> None:
         topic, _, number = self.place
+        ends = self._queue._received_ends
         self._queue._active[self] = None
         absent, reason, records = Settlement.ACK, "", []  # compaction has taken it out
         try:
@@ -175,12 +177,15 @@ class LeasedPartition:
             self._queue._report(Error(f"topic {topic!r} partition {number}: {reason}"))
         for lease in push.leases:
             self._storage_recovery.succeeded()
+            ends[self.place] = max(ends.get(self.place, 1), lease.next_offset)
             offsets = range(lease.base_offset, lease.next_offset)
             start = bisect_left(records, offsets.start, key=_offset_of)
             leased = records[start : bisect_left(records, offsets.stop, key=_offset_of)]
             jobs = QueueMessage._for_lease(self, leased, lease, push.timeout_ms / 1000)
             self.held.update(dict.fromkeys(jobs))
             self._queue._ready.extend(jobs)
+            if source is not self.subscription:  # the new leader was told that they never arrived
+                give_back(jobs)
             if len(leased) < len(offsets):
                 for offset in set(offsets).difference(map(_offset_of, leased)):
                     self.settler.add(offset, (lease.attempt, absent, 0, reason), _ignore)
@@ -310,7 +315,7 @@ class Leasing(Subscription[LeasedPartition]):
             raise Malformed(f"the broker leased {count} jobs; the limit was {self._credit}")
         self._credit -= count
         if partition := self.partitions.get((bytes(push.topic_id), push.partition)):
-            partition.receive(push)
+            partition.receive(push, self)
             if push.error:
                 self.added.discard(partition.place[1:])
                 self.end(partition, Refused(push.error))

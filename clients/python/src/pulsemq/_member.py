@@ -76,6 +76,7 @@ class Member:
             group, kind, "", instance, cluster.settings.name, *timeouts, list(topics), pattern
         )
         self._joining: asyncio.Task[JoinGroupResponse] | None = None  # until it is removed
+        self._former: LeaveGroupRequest | None = None  # the last one, if it has failed
         self._task: asyncio.Task[None] | None = None
         self._newest, self._applied = GroupAssignment(-1, False, []), -1
         self._known = KnownTopics(cluster, group)
@@ -177,6 +178,9 @@ class Member:
         """Send signs of life, and have assignments applied, until the membership is over."""
         self._newest, self._applied = joined.assignment, -1
         applier = spawn(self._apply_all())
+        # A coordinator that was down would reserve the old ID's partitions for another session.
+        if self._former:
+            spawn(self._leave_former(self._former))
         try:
             while not (reason := self._owner._stuck()):
                 await self._beat(joined.member_epoch)
@@ -224,8 +228,15 @@ class Member:
             if self._joining and not self._joining.cancelled():
                 epoch = (await self._joining).member_epoch
                 request = LeaveGroupRequest(self.group, self.id, self._instance, epoch, returning)
+                self._former = request
                 await follow_redirects(lambda: self._ask(request, LeaveGroupResponse))
+                self._former = None
         self._joining = None
+
+    async def _leave_former(self, request: LeaveGroupRequest) -> None:
+        self._former = None
+        with contextlib.suppress(Error):
+            await follow_redirects(lambda: self._ask(request, LeaveGroupResponse))
 
     async def close(self, deadline: float) -> None:
         self._ending = True

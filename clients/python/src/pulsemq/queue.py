@@ -86,6 +86,7 @@ class QueueConsumer(Closing):
         self._subscriptions: dict[tuple[int, str], Leasing] = {}  # by node and member id
         # These outlast a membership, so that rejoining doesn't raise the same errors again.
         self._recoveries: dict[Place, Recovery] = {}
+        self._received_ends: dict[Place, int] = {}  # after the highest offset ever delivered
         self._waits_out: Callable[[Error], bool] = cluster.is_outage  # these go to on_error
         self._handling_failed = False  # an error has ended handle, and no poll has followed
         self._prefetched: deque[QueueMessage] = deque()

@@ -66,6 +66,7 @@ struct State {
     joining: bool,
     has_joined: bool, // in any session
     joined: Option<LeaveGroupRequest>,
+    former: Option<LeaveGroupRequest>, // of an earlier session that could not leave
     newest: GroupAssignment,
     applied: i64,
 }
@@ -89,6 +90,11 @@ async fn warn_if_missing(cluster: Arc<Cluster>, join: JoinGroupRequest) {
             log::warn!("topic {topic:?} does not exist; group {:?} is waiting for it", join.group);
         }
     }
+}
+
+async fn ask_to_leave(cluster: &Arc<Cluster>, request: &LeaveGroupRequest) -> Result<()> {
+    let attempt = || cluster.ask_coordinator(&request.group, request.clone(), Duration::ZERO);
+    follow_redirects(attempt).await.map(drop)
 }
 
 impl Member {
@@ -225,6 +231,12 @@ impl Member {
         });
         let _checking =
             self.cluster.spawn(warn_if_missing(self.cluster.clone(), self.join.clone()));
+        // A coordinator that was down would reserve the old ID's partitions for another session.
+        let former = self.state.lock().former.take();
+        let _leaving = former.map(|request| {
+            let cluster = self.cluster.clone();
+            self.cluster.spawn(async move { _ = ask_to_leave(&cluster, &request).await })
+        });
         tokio::select! {
             end = self.beat(&who, owner, outage) => end,
             () = self.apply_all(&who.member_id, owner) => Ok(()),
@@ -305,10 +317,10 @@ impl Member {
     async fn leave(&self, returning: bool, limit: Duration) {
         let Some(who) = self.state.lock().joined.clone() else { return };
         let request = LeaveGroupRequest { returning, ..who };
-        let attempt =
-            || self.cluster.ask_coordinator(&request.group, request.clone(), Duration::ZERO);
-        _ = timeout(limit, follow_redirects(attempt)).await;
-        self.state.lock().joined = None;
+        let left =
+            matches!(timeout(limit, ask_to_leave(&self.cluster, &request)).await, Ok(Ok(())));
+        let mut state = self.state.lock();
+        (state.joined, state.former) = (None, (!left).then_some(request));
     }
 
     pub async fn close(&self, deadline: Instant) {

@@ -18,6 +18,9 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 
     public Pace Pace { get; } = new(options.Concurrency);
 
+    /// <summary>The offset after the highest one that each partition has delivered.</summary>
+    public Dictionary<(Guid TopicId, uint Partition), long> ReceivedEnds { get; } = [];
+
     public Loop Loop => loop;
 
     public MemberStatus Status => field ??= new(loop, arrived);

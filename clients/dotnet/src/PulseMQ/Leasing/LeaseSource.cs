@@ -42,7 +42,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
 
     /// <summary>
     /// Extends the running jobs every 200 ms once the partition is not wanted. No push reports that
-    /// its leader has moved, and a new leader reserves those jobs for only a second.
+    /// its leader has moved, and a new leader may reserve those jobs for only a second.
     /// </summary>
     public void Tick()
     {
@@ -66,9 +66,14 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
     public void Leased(LeaseSubscription from, LeasedPush push)
     {
         var (records, damage) = Decode(push);
+        var id = (push.TopicId, push.Partition);
+
+        // If the partition has a new subscription, its leader was told that these never arrived.
+        var late = subscription is not null && subscription != from;
         foreach (var range in push.Leases)
         {
             backoff.Reset();
+            inbox.ReceivedEnds[id] = Math.Max(inbox.ReceivedEnds.GetValueOrDefault(id), range.NextOffset);
             for (var offset = range.BaseOffset; offset < range.NextOffset; offset++)
             {
                 if (!records.TryGetValue(offset, out var record))
@@ -77,7 +82,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
                     var outcome = damage == "" ? Settlement.Ack : Settlement.Nack;
                     settler.Add(offset, (int)range.Attempt, outcome, reason: damage);
                 }
-                else if (wanted is null)
+                else if (wanted is null || late)
                 {
                     settler.Add(offset, (int)range.Attempt, Settlement.Release);
                 }

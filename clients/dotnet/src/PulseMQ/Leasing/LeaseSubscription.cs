@@ -30,6 +30,8 @@ internal sealed class LeaseSubscription
             LeaderEpoch = Cluster.NoEpoch,
             OwnerEpoch = ownership.Epoch,
             StartOffset = startOffset,
+            ReceivedEnd = session.Inbox.ReceivedEnds.GetValueOrDefault(
+                (ownership.TopicId, ownership.Partition.Index), 1),
         };
         var answer = await Send(Request(await id) with { Add = [added] });
         MqException.ThrowIfSet(answer.Errors is [var refused] ? refused.Error : null);

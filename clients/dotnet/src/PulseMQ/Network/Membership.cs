@@ -61,12 +61,20 @@ internal sealed class Membership(
     {
         cluster.Pool.FitKeepalive(Lane.Group, SessionTimeout);
         var backoff = Backoff.Reconnect();
+        LeaveGroupRequest? former = null;
         while (!left)
         {
             try
             {
                 var memberId = Guid.NewGuid().ToString();
                 var joined = await Join(memberId);
+                if (former is not null)
+                {
+                    // A coordinator that was down would reserve its partitions for another session.
+                    Loop.Forget(cluster.CallCoordinator<LeaveGroupResponse>(join.Group, former.Write));
+                }
+
+                former = LeaveRequest(memberId, joined, returning: false);
                 Loop.Forget(WarnOfMissingTopics());
                 await Beat(memberId, joined, backoff);
             }
@@ -82,6 +90,11 @@ internal sealed class Membership(
                 {
                     status.Fail(e);
                     return;
+                }
+
+                if (e.Kind != ErrorKind.Timeout)
+                {
+                    former = null;
                 }
 
                 cluster.Loop.Warn($"rejoining group {join.Group}", e);
@@ -102,14 +115,7 @@ internal sealed class Membership(
         var limit = deadline.AtMost(cluster.Options.ConnectTimeout).AtLeast(Deadline.Grace);
         try
         {
-            var request = new LeaveGroupRequest
-            {
-                Group = join.Group,
-                MemberId = memberId,
-                InstanceId = join.InstanceId,
-                MemberEpoch = (await limit.Wait(joined)).MemberEpoch,
-                Returning = returning,
-            };
+            var request = LeaveRequest(memberId, await limit.Wait(joined), returning);
             await cluster.RetryCoordinator<LeaveGroupResponse>(join.Group, request.Write, limit);
         }
         catch (MqException e)
@@ -117,6 +123,16 @@ internal sealed class Membership(
             cluster.Loop.Warn($"cannot leave group {join.Group}", e);
         }
     }
+
+    private LeaveGroupRequest LeaveRequest(string memberId, JoinGroupResponse joined, bool returning) =>
+        new()
+        {
+            Group = join.Group,
+            MemberId = memberId,
+            InstanceId = join.InstanceId,
+            MemberEpoch = joined.MemberEpoch,
+            Returning = returning,
+        };
 
     /// <summary>The broker waits for a topic to be created, but its name may be misspelled.</summary>
     private async Task WarnOfMissingTopics()

@@ -129,6 +129,8 @@ pub struct Leases {
     pub attached: BTreeMap<u32, BTreeSet<u64>>,
     /// The jobs that have not started, oldest first. Each has a lease.
     pub ready: VecDeque<(LeaseId, Record)>,
+    /// The offset after the highest one that each partition has delivered, by topic ID and number.
+    pub received_ends: BTreeMap<([u8; 16], u32), i64>,
     pub errors: VecDeque<Error>,
     pub last_id: u64,
     pub closed: bool,
@@ -162,8 +164,18 @@ impl Leases {
         }
     }
 
-    pub fn receive(&mut self, partition: u64, settler: &Arc<Settler>, push: &LeasedPush) {
+    pub fn receive(
+        &mut self,
+        source: &Leasing,
+        partition: u64,
+        settler: &Arc<Settler>,
+        push: &LeasedPush,
+    ) {
         self.active.insert(partition);
+        if let Some(newest) = push.leases.last() {
+            let end = self.received_ends.entry(settler.place.key()).or_default();
+            *end = newest.next_offset.max(*end);
+        }
         let mut records = Vec::new();
         let unpacked = Batch::split(push.batches.clone()).and_then(|batches| {
             for batch in batches {
@@ -182,7 +194,10 @@ impl Leases {
         let unpacked = unpacked
             .inspect_err(|e| log::warn!("{e}; group {:?} cannot read a job", settler.group));
         let absent = if unpacked.is_ok() { Settlement::ACK } else { Settlement::NACK };
-        let mut active = self.partitions.get_mut(&partition).filter(|p| p.task.is_some());
+        // If the partition has a new subscription, its leader was told that these never arrived.
+        let mut active = self.partitions.get_mut(&partition).filter(|p| {
+            p.task.is_some() && p.subscription.as_deref().is_some_and(|s| std::ptr::eq(s, source))
+        });
         let (length, renewed) = (Duration::from_millis(push.timeout_ms.into()), Instant::now());
         for leased in &push.leases {
             let (attempt, last) = (leased.attempt, leased.last);

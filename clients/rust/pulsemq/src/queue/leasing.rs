@@ -144,7 +144,7 @@ impl Leasing {
                 as u32;
         }
         if let Some(route) = state.routes.get_mut(&(push.topic_id, push.partition)) {
-            leases.receive(route.partition, &route.settler, &push);
+            leases.receive(self, route.partition, &route.settler, &push);
             leases.notify();
             if leases.ready.is_empty() {
                 queue.room.notify_one(); // jobs of a revoked partition have used up credit
@@ -217,10 +217,15 @@ impl Subscriber {
     }
 
     /// Fails when the partition has been stopped: an aborted task may run on for a moment.
-    fn partition<R>(&self, work: impl FnOnce(&mut Partition) -> R) -> Result<R> {
+    /// `work` also gets the partition's `received_end`, which is read under the same lock.
+    fn partition<R>(&self, work: impl FnOnce(&mut Partition, i64) -> R) -> Result<R> {
         let mut leases = self.queue.leases.lock();
+        let received_end =
+            leases.received_ends.get(&self.settler.place.key()).map_or(1, |end| *end);
         let active = leases.partitions.get_mut(&self.id).filter(|p| p.task.is_some());
-        active.map(work).ok_or_else(|| ErrorKind::Closed.because("the partition was revoked"))
+        active
+            .map(|p| work(p, received_end))
+            .ok_or_else(|| ErrorKind::Closed.because("the partition was revoked"))
     }
 
     async fn lease(
@@ -232,7 +237,7 @@ impl Subscriber {
         let Self { queue, settler, .. } = self;
         let subscription = Leasing::find(queue, live, &settler.member_id).await?;
         let ((end, ended), (topic_id, partition)) = (oneshot::channel(), settler.place.key());
-        let added = self.partition(|p| {
+        let added = self.partition(|p, received_end| {
             let route = Route { partition: self.id, settler: settler.clone(), end: Some(end) };
             subscription.state.lock().routes.insert(settler.place.key(), route);
             p.subscription = Some(subscription.clone());
@@ -243,6 +248,7 @@ impl Subscriber {
                     leader_epoch: -1,
                     owner_epoch: p.owner_epoch,
                     start_offset,
+                    received_end,
                     ..Default::default()
                 }],
                 ack_timeout_ms: queue.options.ack_timeout.map_or(0, millis),
@@ -252,7 +258,7 @@ impl Subscriber {
         })?;
         let added = added.await.inspect_err(|e| subscription.replace_if_unknown(e))?;
         added.errors.iter().try_for_each(|refusal| check(&refusal.error))?;
-        self.partition(|p| p.held.values_mut().for_each(|lease| lease.extend(settler)))?;
+        self.partition(|p, _| p.held.values_mut().for_each(|lease| lease.extend(settler)))?;
         settler.idle().await;
         settler.state.lock().resuming = false;
         queue.leases.lock().set_attached(self.id, true);

@@ -140,12 +140,26 @@ public final class Membership {
 
   private void run() {
     Backoff rejoin = Backoff.reconnect();
+    LeaveGroupRequest former = null;
     try {
       while (true) {
         Session current = new Session();
         try {
           JoinGroupResponse joined = join(current);
           rejoin.reset();
+          if (former != null) {
+            // A coordinator that was down would reserve its partitions for another session.
+            cluster.callCoordinator(
+                settings.group,
+                new Call<>(Command.LEAVE_GROUP, former::write, LeaveGroupResponse::read));
+          }
+          former =
+              new LeaveGroupRequest(
+                  settings.group,
+                  current.memberId,
+                  settings.instanceId,
+                  joined.memberEpoch(),
+                  false);
           settings.topics.stream().limit(CHECKED_TOPICS_MAX).forEach(this::warnIfMissing);
           announce(current, joined.assignment());
           beat(current, joined.memberEpoch());
@@ -154,6 +168,9 @@ public final class Membership {
               && e.code() != Code.UNKNOWN_MEMBER
               && e.code() != Code.UNKNOWN_GROUP) {
             throw e;
+          }
+          if (e.kind() != Kind.TIMEOUT) {
+            former = null;
           }
           LOG.log(Level.WARNING, "{1}; rejoining group {0}", settings.group, e.getMessage());
           listener.removed();

@@ -70,14 +70,15 @@ final class LeaseSubscription {
     loop.when(made, answer -> {}, failure -> ended.accept(this, failure));
   }
 
-  CompletableFuture<Void> add(Ownership ownership, long startOffset) {
+  CompletableFuture<Void> add(Ownership ownership, long startOffset, long receivedEnd) {
     var added =
         new LeasePartition(
             ownership.topicId(),
             ownership.partition().number(),
             Cluster.NO_EPOCH,
             ownership.epoch(),
-            startOffset);
+            startOffset,
+            receivedEnd);
     return change(List.of(added), List.of(), 0)
         .thenAccept(answer -> answer.errors().forEach(item -> Require.success(item.error())));
   }

@@ -65,6 +65,9 @@ final class QueueMember implements Membership.Listener {
   /** The sources that may need a step, so that a job costs the same on any number of partitions. */
   private final Set<Source> changed = new LinkedHashSet<>();
 
+  /** The offset after the highest one that each partition has delivered, under any member ID. */
+  private final Map<PartitionId, Long> receivedEnds = new HashMap<>();
+
   private final Set<Key> unwanted = new LinkedHashSet<>();
   private final List<LeaseSubscription> subscriptions = new ArrayList<>();
   private @Nullable Assignment assignment;
@@ -74,6 +77,8 @@ final class QueueMember implements Membership.Listener {
   private boolean scheduled;
 
   private record Key(String memberId, UUID topicId, long partition) {}
+
+  private record PartitionId(UUID topicId, long partition) {}
 
   /** A partition under one member id. It stays until that id has nothing left to settle. */
   private static final class Source {
@@ -279,9 +284,10 @@ final class QueueMember implements Membership.Listener {
           source.subscription = subscription(route.connection(), source.settler.memberId);
           source.settler.resuming = source.subscription.fresh;
           source.added = ownership;
+          var id = new PartitionId(ownership.topicId(), ownership.partition().number());
           step(
               source,
-              source.subscription.add(ownership, start.join()),
+              source.subscription.add(ownership, start.join(), receivedEnds.getOrDefault(id, 1L)),
               done -> {
                 source.needsStart = false;
                 confirmResumed(source);
@@ -390,7 +396,10 @@ final class QueueMember implements Membership.Listener {
     if (!push.leases().isEmpty()) {
       source.backoff.reset();
       source.resume.reset();
-      accept(source, push);
+      long end = push.leases().get(push.leases().size() - 1).nextOffset();
+      receivedEnds.merge(new PartitionId(push.topicId(), push.partition()), end, Math::max);
+      // If the partition has a new subscription, its leader was told that these never arrived.
+      accept(source, push, source.subscription != null && source.subscription != subscription);
     }
     if (push.error() != null && source.subscription == subscription) {
       detach(source, new MqException(push.error()));
@@ -398,7 +407,7 @@ final class QueueMember implements Membership.Listener {
     schedule();
   }
 
-  private void accept(Source source, LeasedPush push) {
+  private void accept(Source source, LeasedPush push, boolean late) {
     Map<Long, ConsumerRecord> records = new HashMap<>();
     String damage = "";
     try {
@@ -424,7 +433,7 @@ final class QueueMember implements Membership.Listener {
               damage.isEmpty() ? Settlement.ACK : Settlement.NACK,
               Duration.ZERO,
               damage);
-        } else if (source.wanted == null) {
+        } else if (source.wanted == null || late) {
           source.settler.add(offset, range.attempt(), Settlement.RELEASE, Duration.ZERO, "");
         } else {
           inbox.add(
@@ -437,7 +446,7 @@ final class QueueMember implements Membership.Listener {
 
   /**
    * Extends the running jobs of partitions that the worker no longer leases from. No push reports
-   * that their leader has moved, and a new leader reserves those jobs for only a second.
+   * that their leader has moved, and a new leader may reserve those jobs for only a second.
    */
   private void extendUnsubscribed() {
     if (context.cluster().hasSeveralNodes()) {
