@@ -57,7 +57,8 @@ func (q *queueGroup) recoverLeases() {
 	}
 	q.rollCall = &rollCall{queue: q, began: m.Now, until: m.Now + int64(hold)}
 	for _, v := range q.levels {
-		v.window.HoldUnclaimed(q.rollCall.until)
+		// A handover cuts leases to failoverGrace. One that ends sooner has really expired.
+		v.window.HoldUnclaimed(m.Now+int64(failoverGrace), q.rollCall.until)
 	}
 	q.rollCall.ask()
 }
@@ -154,6 +155,6 @@ func (q *queueGroup) dropRollCall() {
 	c.rpc.Cancel()
 	q.shard().Wheel.Disarm(&c.timer)
 	for _, v := range q.levels {
-		v.window.HoldUnclaimed(0)
+		v.window.HoldUnclaimed(0, 0)
 	}
 }

@@ -49,9 +49,19 @@ func (r *record) isUnclaimed() bool {
 
 func (r *record) isRecovered() bool { return r.mark == backingOff && r.tag == recovered }
 
-// HoldUnclaimed makes a previous leader's leases that run out before a time wait until then, as if Recover had
-// held them.
-func (w *Window) HoldUnclaimed(until int64) { w.unclaimedUntil = until }
+// HoldUnclaimed makes a previous leader's leases that run out in [from, until) wait until the end of that
+// time, as if Recover had held them.
+func (w *Window) HoldUnclaimed(from, until int64) { w.unclaimedFrom, w.unclaimedUntil = from, until }
+
+// expireUnclaimed ends a previous leader's lease that has run out.
+func (w *Window) expireUnclaimed(i slot, r *record, now, backoff int64) {
+	if r.at < w.unclaimedFrom || now >= w.unclaimedUntil {
+		w.backOff(i, r, now, backoff)
+		return
+	}
+	w.backOff(i, r, now, max(backoff, w.unclaimedUntil-now))
+	r.tag = recovered
+}
 
 // ShortenRecovery caps the waits that Recover began. The latest callback returns the cap for each record. Records
 // with no attempts left keep their grace period.

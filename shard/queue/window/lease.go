@@ -320,9 +320,7 @@ func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax ui
 			w.set(i, r, Available, closing, false)
 			e.Returned = addRange(e.Returned, w.offsetOf(i))
 		case r.isUnclaimed() && !w.exhausted(i, attemptsMax):
-			if w.backOff(i, r, now, max(backoff(r.attempts), w.unclaimedUntil-now)); w.unclaimedUntil > now {
-				r.tag = recovered
-			}
+			w.expireUnclaimed(i, r, now, backoff(r.attempts))
 		case r.mark == leased && !r.isUnclaimed():
 			if until := leaseEnd(r.tag, r.at); until > now {
 				b.leaseDue = min(b.leaseDue, until)

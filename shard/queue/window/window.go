@@ -127,7 +127,7 @@ type Window struct {
 	delayDue int64  // lower bound on the ends of delays; milliseconds
 	delayEnd int64  // upper bound on the ends of delays; milliseconds
 
-	unclaimedUntil int64 // see HoldUnclaimed; monotonic
+	unclaimedFrom, unclaimedUntil int64 // see HoldUnclaimed; monotonic
 }
 
 // never is a deadline that is never reached.
