@@ -7,4 +7,7 @@ const (
 
 	// FeatureManySubscriptions means that a connection may have enough subscriptions for all its consumers.
 	FeatureManySubscriptions = "many-subscriptions"
+
+	// FeatureDecline means that the broker accepts SettlementDecline.
+	FeatureDecline = "decline"
 )

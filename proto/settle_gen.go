@@ -31,12 +31,15 @@ const (
 	// Run a dead record again, with all of its attempts. No lease is needed. Records that are not dead, or that
 	// failed below feature level 9, are silently skipped. A 0.3 broker returns INVALID_REQUEST.
 	SettlementRequeue Settlement = 7
+	// Like a release without a delay, for a record that the application never saw. The delivery does not count
+	// against rate limits either. Requires the feature "decline" in HELLO.
+	SettlementDecline Settlement = 8
 )
 
 // Valid reports whether the value is defined.
 func (v Settlement) Valid() bool {
 	switch v {
-	case SettlementAck, SettlementNack, SettlementReject, SettlementExtend, SettlementRelease, SettlementDiscard, SettlementRetry, SettlementRequeue:
+	case SettlementAck, SettlementNack, SettlementReject, SettlementExtend, SettlementRelease, SettlementDiscard, SettlementRetry, SettlementRequeue, SettlementDecline:
 		return true
 	}
 	return false
@@ -61,6 +64,8 @@ func (v Settlement) String() string {
 		return "retry"
 	case SettlementRequeue:
 		return "requeue"
+	case SettlementDecline:
+		return "decline"
 	}
 	return strconv.Itoa(int(v))
 }

@@ -51,6 +51,7 @@ type QueueConsumer struct {
 	// Messages at which a loop exited. They are released when the next loop starts.
 	left     []*QueueMessage
 	pace     pace
+	sharing  sharing
 	polls    int       // waiting Poll calls
 	wanted   int       // messages those calls want, with QueueOnDemand
 	polled   time.Time // when the last Poll returned

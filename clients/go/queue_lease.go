@@ -104,12 +104,14 @@ func (l *leasing) giveBack(which func(*QueueMessage) bool) {
 }
 
 // release returns a message to the broker as if it had not been delivered.
-func (l *leasing) release(m *QueueMessage) {
+func (l *leasing) release(m *QueueMessage) { l.releaseAs(m, proto.SettlementRelease) }
+
+func (l *leasing) releaseAs(m *QueueMessage, outcome proto.Settlement) {
 	if m.settled {
 		return
 	}
 	m.settled = true
-	m.final = m.newOutcome(proto.SettlementRelease)
+	m.final = m.newOutcome(outcome)
 	l.settle(l.partitionOf(m), &m.final)
 	l.drop(m)
 }
@@ -120,6 +122,7 @@ func (l *leasing) drop(m *QueueMessage) {
 		delete(l.held, m)
 		l.change()
 	}
+	l.consumer.grantWithheld()
 }
 
 // credit returns the credit to grant with the next LEASE: an amount large enough to justify a
@@ -134,6 +137,9 @@ func (l *leasing) credit() int {
 	if owed <= 0 || l.retired || l.consumer.closed || l.resuming > 0 || len(l.resumes) > 0 ||
 		small {
 		return 0
+	}
+	if l.consumer.sharesCredit() {
+		return l.sharedCredit(owed, time.Now())
 	}
 	return owed
 }
@@ -183,7 +189,7 @@ func (l *leasing) unfinished() bool {
 	for _, t := range l.settlers {
 		// Outcomes that were already sent reach the broker before the close does.
 		if slices.ContainsFunc(t.waiting, func(s *QueueOutcome) bool {
-			return s.outcome != proto.SettlementRelease
+			return s.outcome != proto.SettlementRelease && s.outcome != proto.SettlementDecline
 		}) {
 			return true
 		}

@@ -182,6 +182,7 @@ func (q *QueueConsumer) extendAll(now time.Time) {
 	defer q.mu.Unlock()
 	q.forgetAdrift(now, false)
 	q.rest(now)
+	q.grantWithheld() // lost leases make room too
 	for l := range q.all {
 		for m := range l.held {
 			switch {

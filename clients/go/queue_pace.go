@@ -122,7 +122,7 @@ func (p *pace) atLeast(n int) {
 // workers may be idle. The broker's outstanding credit is not renewed, so the redeliveries that it
 // causes soon stop. The caller must hold the lock.
 func (q *QueueConsumer) rest(now time.Time) {
-	if q.pace.fixed > 0 || q.polls > 0 || q.polled.IsZero() {
+	if q.polls > 0 || q.polled.IsZero() {
 		return
 	}
 	oldest := slices.IndexFunc(q.ready, func(m *QueueMessage) bool { return !m.settled && m.lost == nil })
@@ -130,7 +130,16 @@ func (q *QueueConsumer) rest(now time.Time) {
 		return
 	}
 	arrived := q.ready[oldest].arrived
-	q.pace.waiting(arrived, now)
+	if q.pace.fixed == 0 {
+		q.pace.waiting(arrived, now)
+	}
+	if q.sharesCredit() {
+		q.declineSurplus(arrived, now)
+		return
+	}
+	if q.pace.fixed > 0 {
+		return
+	}
 	for l := range q.all {
 		if !q.pace.hoarding(len(l.held)-q.pace.credit, arrived, now) {
 			continue
@@ -150,7 +159,7 @@ func (q *QueueConsumer) prefetching() bool {
 	for l := range q.all {
 		most = max(most, l.open+len(l.held))
 	}
-	return q.pace.fixed == 0 && most > q.pace.least
+	return q.pace.fixed == 0 && most > q.pace.least || q.sharesCredit()
 }
 
 // prefetchWatch saves a worker the frequent calls of rest while each job finds a free handler.

@@ -53,7 +53,7 @@ func (s *session) hello(id uint64, p []byte) {
 		NodeID:        uint32(settings.NodeID),
 		BrokerVersion: core.Version,
 		Commands:      supportedCommands,
-		Features:      []string{proto.FeatureAttributes, proto.FeatureManySubscriptions},
+		Features:      []string{proto.FeatureAttributes, proto.FeatureManySubscriptions, proto.FeatureDecline},
 		Limits: proto.Limits{
 			FrameBytesMax:              lengthMax,
 			BatchBytesMax:              uint32(settings.BatchBytesMax),

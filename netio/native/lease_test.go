@@ -426,7 +426,7 @@ func TestSettle(t *testing.T) {
 			m.Ranges = []proto.SettledRange{{BaseOffset: 0, NextOffset: 2},
 				{BaseOffset: 1, NextOffset: 3}}
 		},
-		"outcome 8":                one(proto.SettledRange{NextOffset: 1, Outcome: 8}),
+		"outcome 9":                one(proto.SettledRange{NextOffset: 1, Outcome: 9}),
 		"ack cannot have a delay":  one(proto.SettledRange{NextOffset: 1, DelayMs: 1}),
 		"ack cannot have a reason": one(proto.SettledRange{NextOffset: 1, Reason: "x"}),
 		"the reason is 1025": one(proto.SettledRange{NextOffset: 1,

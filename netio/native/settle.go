@@ -83,7 +83,7 @@ func validateSettleRanges(m *proto.SettleRequest) *proto.Error {
 			return invalid("range %d: invalid offsets [%d, %d); a range must not be empty, and this one must start at %d or later because ranges must be in ascending order",
 				i, r.BaseOffset, r.NextOffset, next)
 		case !r.Outcome.Valid():
-			return invalid("range %d: invalid outcome %d; must be 0 (ack), 1 (nack), 2 (reject), 3 (extend), 4 (release), 5 (discard), 6 (retry) or 7 (requeue)",
+			return invalid("range %d: invalid outcome %d; must be 0 (ack), 1 (nack), 2 (reject), 3 (extend), 4 (release), 5 (discard), 6 (retry), 7 (requeue) or 8 (decline)",
 				i, uint8(r.Outcome))
 		case m.Transaction != nil && r.Outcome != proto.SettlementAck:
 			return invalid("range %d: the outcome is %s, but a transaction can only ack", i, r.Outcome)

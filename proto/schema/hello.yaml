@@ -24,7 +24,7 @@ response:
     - {name: node_id, type: u32, doc: 'This broker''s node ID. Node IDs start at 1, and 0 always means no node.'}
     - {name: broker_version, type: string, doc: 'The broker''s release, for display and logs. To detect capabilities, use `commands` and `features`.'}
     - {name: commands, type: '[]command_range', doc: 'Every supported command with its version range.'}
-    - {name: features, type: '[]string', doc: 'Capabilities beyond the command list. "attributes" means support for message attributes, and "many-subscriptions" that every consumer may wait in a subscription. Ignore unknown names.'}
+    - {name: features, type: '[]string', doc: 'Capabilities beyond the command list. "attributes" means support for message attributes, "many-subscriptions" that every consumer may wait in a subscription, and "decline" that SETTLE accepts that outcome. Ignore unknown names.'}
     - {name: limits, type: limits, doc: 'The broker''s request limits.'}
     - {name: keepalive_ms, type: u32, doc: 'Idle milliseconds before the broker sends a PING. A connection that stays idle is closed with CONNECTION_IDLE.'}
     - {name: window_bytes, type: u64, doc: 'Maximum payload bytes of requests in flight on this connection. CREDIT changes it.'}

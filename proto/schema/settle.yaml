@@ -35,6 +35,7 @@ enums:
       - {name: discard, value: 5, doc: 'Remove a dead record, which is one that failed permanently in a topic without a dead-letter topic. No lease is needed. Records that are not dead are silently skipped.'}
       - {name: retry, value: 6, doc: 'End a record''s retry delay or snooze now. No lease is needed. Records that are not waiting are silently skipped.'}
       - {name: requeue, value: 7, doc: 'Run a dead record again, with all of its attempts. No lease is needed. Records that are not dead, or that failed below feature level 9, are silently skipped. A 0.3 broker returns INVALID_REQUEST.'}
+      - {name: decline, value: 8, doc: 'Like a release without a delay, for a record that the application never saw. The delivery does not count against rate limits either. Requires the feature "decline" in HELLO.'}
 request:
   doc: Carries the outcomes for one partition.
   fields:

@@ -138,8 +138,8 @@ func (s *consumer) nextLevel(attemptsBelow int, suspects *level) (next *level, r
 	return next, next.quantum() - next.served
 }
 
-// refund is called for records that were reserved for a delivery but not delivered. They then count
-// toward neither this priority level's share of deliveries nor the group's rate limit.
+// refund is called for records that were reserved for a delivery but not delivered, or that a worker has declined.
+// They then count toward neither this priority level's share of deliveries nor the group's rate limit.
 func (v *level) refund(records int) {
 	v.served = max(0, v.served-int64(records))
 	if t := v.queue.permits; t != nil {

@@ -110,6 +110,19 @@ func TestRateLimitAppliesAcrossPartitions(t *testing.T) {
 	m.wantLeased(295, 306, proto.QueueHoldRate)
 }
 
+func TestOnlyADeclinedJobIsExemptFromTheRateLimit(t *testing.T) {
+	m := newTeam(t, "max.rate=1/h")
+	for range 3 {
+		m.wantLeased(1, 1, proto.QueueHoldRate)
+		m.settle(proto.SettlementDecline)
+		m.pass(time.Second)
+	}
+	m.wantLeased(1, 1, proto.QueueHoldRate)
+	m.settle(proto.SettlementRelease)
+	m.pass(time.Second)
+	m.wantLeased(0, 0, proto.QueueHoldRate)
+}
+
 func TestASlowRateCanBeRaisedAtOnce(t *testing.T) {
 	m := newTeam(t, "max.rate=30/m")
 	m.wantLeased(1, 1, proto.QueueHoldRate)

@@ -158,7 +158,7 @@ func (q *queueGroup) givesUpReservedJobs(b *mail.Settle) bool {
 	for _, v := range q.levels {
 		for i := 0; v.window.Reserved() > 0 && i < len(b.Ranges); i++ {
 			switch r := &b.Ranges[i]; r.Outcome {
-			case proto.SettlementNack, proto.SettlementReject, proto.SettlementRelease:
+			case proto.SettlementNack, proto.SettlementReject, proto.SettlementRelease, proto.SettlementDecline:
 				if v.window.AnyReserved(r.Attempt, r.BaseOffset, r.NextOffset) {
 					return true
 				}

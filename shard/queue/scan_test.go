@@ -85,6 +85,24 @@ func TestSlowPerKeyRateLimit(t *testing.T) {
 	queuetest.WantOffsets(t, "11 seconds later", w.Wait(2*time.Second), 1)
 }
 
+func TestADeclinedJobKeepsItsAttemptAndItsKeysTurn(t *testing.T) {
+	for _, limit := range []string{"order=key", "key.max.rate=1/h"} {
+		n, id := shardtest.NewQueue(t, 0, "queue.max.deliveries", "1")
+		alter(n, limit)
+		queuetest.Produce(n, id, proto.CodecNone, "aa")
+		busy, idle := n.Worker(id, 1), n.Worker(id, 2)
+		busy.Lease(0)
+		got := append(busy.Credit(1), busy.Wait(time.Second)...)
+		queuetest.WantOffsets(t, limit+", the busy worker", got, 0)
+		settleAll(busy, proto.SettlementDecline, got)
+		idle.Lease(0)
+		got = append(idle.Credit(2), idle.Wait(time.Second)...)
+		if want := []shardtest.Delivered{{Offset: 0, Attempt: 1}}; !slices.Equal(got, want) {
+			t.Errorf("%s: the idle worker got %+v, want %+v", limit, got, want)
+		}
+	}
+}
+
 func TestTheBacklogOfALimitedKeyDoesNotBlockOtherKeys(t *testing.T) {
 	for _, c := range []struct{ limit, window, jobs string }{
 		{"key.max.rate=5", "10000", strings.Repeat("a", 12_000) + "b"},

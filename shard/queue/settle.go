@@ -209,6 +209,10 @@ func (v *level) end(base, end int64, r *proto.SettledRange) {
 			return
 		}
 		op.Kind, op.Attempts = window.Retry, attempts-1
+	case proto.SettlementDecline:
+		v.refund(int(end - base))
+		v.window.RefundTokens(base, end)
+		op.Kind, op.Attempts = window.Retry, attempts-1
 	case proto.SettlementNack:
 		q.countOutcomes(0, int(end-base))
 		v.nack(base, end, r)

@@ -91,3 +91,21 @@ void test('the prefetch shrinks on a saturated link and in a stall', () => {
   worker.pace.waiting(worker.now, worker.now + 400);
   assert.equal(worker.pace.prefetch(), 0);
 });
+
+void test('the surplus is declined once per horizon', () => {
+  const pace = new Pace(1);
+  pace.progressAt = 0;
+  assert.equal(pace.shouldDecline(50, 90), false);
+  assert.equal(pace.shouldDecline(50, 110), true);
+  pace.declined(2, 110);
+  assert.equal(pace.shouldDecline(120, 200), false);
+});
+
+void test('brokers with declined jobs take turns', () => {
+  const pace = new Pace(1);
+  for (const node of [3, 2, 3]) pace.declined(node, 0);
+  const turns = [1000, 1020, 1030, 1060].map((now) =>
+    [1, 2, 3].filter((node) => pace.mayGrant(node, now)),
+  );
+  assert.deepEqual(turns, [[3], [3], [2], [1, 2, 3]]);
+});

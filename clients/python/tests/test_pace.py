@@ -78,3 +78,20 @@ def test_prefetch_shrinks_on_a_saturated_link_and_in_a_stall() -> None:
     assert worker.pace.prefetch() == 16
     worker.pace.waiting(worker.now, worker.now + 0.4)
     assert worker.pace.prefetch() == 0
+
+
+def test_surplus_is_declined_once_per_horizon() -> None:
+    pace = Pace(1)
+    pace.progress_at = 0.0
+    assert not pace.should_decline(0.05, 0.09)
+    assert pace.should_decline(0.05, 0.11)
+    pace.declined(2, 0.11)
+    assert not pace.should_decline(0.12, 0.2)
+
+
+def test_brokers_with_declined_jobs_take_turns() -> None:
+    pace = Pace(1)
+    for node in (3, 2, 3):
+        pace.declined(node, 0)
+    turns = [[n for n in (1, 2, 3) if pace.may_grant(n, now)] for now in (1, 1.02, 1.03, 1.06)]
+    assert turns == [[3], [3], [2], [1, 2, 3]]

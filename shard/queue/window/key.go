@@ -192,6 +192,14 @@ func (w *Window) refundToken(i slot) {
 	}
 }
 
+// RefundTokens gives the keys of the records in [base, next) their rate limit tokens back, because a worker
+// has declined those records.
+func (w *Window) RefundTokens(base, next int64) {
+	for i, to := w.slots(base, next); i < to; i++ {
+		w.refundToken(i)
+	}
+}
+
 // unthrottle unblocks the throttled records whose keys have a token again.
 func (w *Window) unthrottle(now int64) {
 	g := w.gate

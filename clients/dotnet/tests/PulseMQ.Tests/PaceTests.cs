@@ -27,6 +27,30 @@ internal static class PaceTests
         }
     }
 
+    public static void TheSurplusIsDeclinedOncePerHorizon()
+    {
+        var pace = new Pace(1) { ProgressAt = TimeSpan.Zero };
+        Assert.Equal(false, pace.ShouldDecline(50 * Ms, 90 * Ms));
+        Assert.Equal(true, pace.ShouldDecline(50 * Ms, 110 * Ms));
+        pace.Declined(2, 110 * Ms);
+        Assert.Equal(false, pace.ShouldDecline(120 * Ms, 200 * Ms));
+    }
+
+    public static void BrokersWithDeclinedJobsTakeTurns()
+    {
+        var pace = new Pace(1);
+        pace.Declined(3, TimeSpan.Zero);
+        pace.Declined(2, TimeSpan.Zero);
+        pace.Declined(3, TimeSpan.Zero);
+        Assert.Equal([25, 25, 0], Delays(1000));
+        Assert.Equal([5, 5, 0], Delays(1020));
+        Assert.Equal([25, 0, 25], Delays(1030));
+        Assert.Equal([0, 0, 0], Delays(1060));
+
+        List<int> Delays(int now) =>
+            [.. Enumerable.Range(1, 3).Select(n => pace.GrantDelay((uint)n, now * Ms).Milliseconds)];
+    }
+
     public static void ThePrefetchShrinksOnASaturatedLinkAndInAStall()
     {
         var worker = new Worker(1, 250 * Ms);

@@ -66,8 +66,9 @@ export interface HelloResponse {
   /** Every supported command with its version range. */
   commands: CommandRange[];
   /**
-   * Capabilities beyond the command list. "attributes" means support for message attributes, and
-   * "many-subscriptions" that every consumer may wait in a subscription. Ignore unknown names.
+   * Capabilities beyond the command list. "attributes" means support for message attributes,
+   * "many-subscriptions" that every consumer may wait in a subscription, and "decline" that
+   * SETTLE accepts that outcome. Ignore unknown names.
    */
   features: string[];
   /** The broker's request limits. */

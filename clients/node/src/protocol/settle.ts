@@ -33,6 +33,11 @@ export const Settlement = {
    * INVALID_REQUEST.
    */
   requeue: 7,
+  /**
+   * Like a release without a delay, for a record that the application never saw. The delivery
+   * does not count against rate limits either. Requires the feature "decline" in HELLO.
+   */
+  decline: 8,
 } as const;
 
 /** Carries the outcomes for one partition. */

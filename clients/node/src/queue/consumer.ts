@@ -80,7 +80,6 @@ export class QueueConsumer {
       if (error) throw error;
       const message = this.leases.take();
       if (message) {
-        message.begun = performance.now();
         this.cluster.received(message.record, this.member.join.group);
         return message;
       }

@@ -90,11 +90,13 @@ export class Leases {
     return false;
   }
 
-  /** Removes and returns the oldest job that is ready. */
+  /** Starts and returns the oldest job that is ready. */
   take(): QueueMessage | undefined {
     // An iterator that has reached the end would never see later jobs.
     const message = this.ready.size ? this.oldest.next().value : undefined;
-    if (message) this.ready.delete(message);
+    if (!message) return undefined;
+    this.ready.delete(message);
+    message.begun = this.pace.progressAt = performance.now();
     return message;
   }
 
@@ -120,6 +122,8 @@ export class Leases {
   private grant(): void {
     this.granting = false;
     for (const p of this.active) if (!p.busy && !p.stopped) this.active.delete(p);
+    const shared = this.sharedRoom();
+    if (shared !== undefined && shared < 0) this.decline(-shared);
     for (const [key, subscription] of this.subscriptions) {
       const its = [...this.active].filter((p) => p.subscription?.key === key);
       const room = its.reduce((left, p) => left - p.held.size, this.wanted());
@@ -128,13 +132,37 @@ export class Leases {
         this.subscriptions.delete(key);
         this.subscribers.delete(key);
         void subscription.close({ release: true });
-      } else if (room < 0 && this.hoarding(-room)) {
+      } else if (shared === undefined && room < 0 && this.hoarding(-room)) {
         // It has become slow, and others may be idle.
         const held = new Set(its.flatMap((p) => [...p.held]));
         const newest = [...this.ready].filter((m) => held.has(m)).slice(room);
         for (const message of newest) message.settle(Settlement.release, ignore);
       } else if (this.hasAttached(key) && its.every((p) => !p.attaching)) {
-        subscription.grant(room);
+        if (shared === undefined) subscription.grant(room);
+        else if (shared > 0 && this.pace.mayGrant(subscription.node, performance.now()))
+          subscription.grant(Math.min(room, shared));
+      }
+    }
+  }
+
+  /** Returns the room for the jobs of all brokers together, unless each has its own. */
+  private sharedRoom(): number | undefined {
+    const { concurrency } = this.options;
+    if (this.wanted() > concurrency || this.subscriptions.size < 2) return undefined;
+    if (![...this.subscriptions.values()].every((s) => s.canDecline)) return undefined;
+    return [...this.active].reduce((left, p) => left - p.held.size, concurrency);
+  }
+
+  /** Declines the newest waiting jobs, unless they are likely to start soon. */
+  private decline(surplus: number): void {
+    const [[first], now] = [this.ready, performance.now()];
+    if (!first || !this.pace.shouldDecline(first.arrivedAt, now)) return;
+    const newest = new Set([...this.ready].slice(-surplus));
+    for (const { held, subscription } of this.active) {
+      for (const message of held) {
+        if (!newest.has(message)) continue;
+        if (subscription) this.pace.declined(subscription.node, now);
+        message.settle(Settlement.decline, ignore);
       }
     }
   }

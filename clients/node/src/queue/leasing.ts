@@ -43,6 +43,14 @@ export class Leasing extends Subscription<LeaseRequest> {
     this.recovery = new Recovery(new FaultLog(), `the request for jobs of group "${group}"`);
   }
 
+  get node(): number {
+    return this.live.hello.nodeId;
+  }
+
+  get canDecline(): boolean {
+    return this.live.hello.features.includes('decline');
+  }
+
   /** Adds a partition. `ended` rejects with the reason when its deliveries end. */
   async add(
     key: object,
@@ -74,7 +82,7 @@ export class Leasing extends Subscription<LeaseRequest> {
     this.credit = room;
     this.change({ creditRecords }).then(
       () => {
-        this.pace.responded(this.live.hello.nodeId, sent, performance.now());
+        this.pace.responded(this.node, sent, performance.now());
         this.backoff.reset();
         this.recovery.worked();
       },

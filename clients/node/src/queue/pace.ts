@@ -14,6 +14,7 @@ const bytesMax = 32 << 20;
 
 /** Measures round trips and job times. All times are monotonic milliseconds. */
 export class Pace {
+  progressAt = -Infinity; // when a job was last started or declined
   private readonly fastest = new Map<number, number>(); // each broker's shortest round trip
   private roundTrip = 0; // the longest of those
   private total = 0;
@@ -22,6 +23,9 @@ export class Pace {
   private busy = 0;
   private busyUntil = -Infinity; // earlier time has already been counted
   private jobBytes = 1; // a moving average
+  private readonly turns: number[] = []; // the brokers whose jobs were declined
+  private turn: number | undefined;
+  private turnEnds = -Infinity;
 
   constructor(private readonly concurrency: number) {}
 
@@ -55,6 +59,25 @@ export class Pace {
   /** Returns whether to release the excess jobs, given when the oldest waiting job arrived. */
   hoarding(excess: number, arrived: number, now: number): boolean {
     return excess > this.prefetch() && now - arrived >= this.horizon;
+  }
+
+  /** Returns whether to decline the surplus, given when the oldest waiting job arrived. */
+  shouldDecline(arrived: number, now: number): boolean {
+    return now - Math.min(arrived, this.progressAt) >= this.horizon;
+  }
+
+  declined(node: number, now: number): void {
+    this.progressAt = now;
+    if (!this.turns.includes(node)) this.turns.push(node);
+  }
+
+  /** Returns whether a broker may have the free room. Those with declined jobs go first. */
+  mayGrant(node: number, now: number): boolean {
+    if (this.turns.length > 0 && now >= this.turnEnds) {
+      this.turn = this.turns.shift();
+      this.turnEnds = now + this.roundTrip + waitMs / 4;
+    }
+    return now >= this.turnEnds || node === this.turn;
   }
 
   prefetch(): number {

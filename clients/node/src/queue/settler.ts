@@ -24,7 +24,7 @@ const notApplied = new Set(['OVERLOADED', ...invalid]);
 
 /** Whether an outcome is the result of work, which is repeated if the outcome is lost. */
 const isResult = ({ outcome }: Outcome): boolean =>
-  outcome !== Settlement.extend && outcome !== Settlement.release;
+  outcome !== Settlement.extend && outcome !== Settlement.release && outcome !== Settlement.decline;
 
 export type Done = (error: PulseError | undefined) => void;
 

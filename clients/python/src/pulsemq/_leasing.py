@@ -46,10 +46,10 @@ def _ignore(_: Error | None) -> None:
     """An outcome without which the record merely comes again."""
 
 
-def give_back(messages: Iterable[QueueMessage]) -> None:
+def give_back(messages: Iterable[QueueMessage], how: int = Settlement.RELEASE) -> None:
     """Release those that the application has not been given."""
     for message in [m for m in messages if m._begun is None]:
-        message._settle(Settlement.RELEASE, _ignore)
+        message._settle(how, _ignore)
 
 
 def ack_unsettled(jobs: Iterable[QueueMessage], done: Done, *, automatic: bool = False) -> int:

@@ -27,6 +27,9 @@ class Pace:
         self._recent, self._busy = 0.0, 0.0  # jobs, and the time that they took
         self._busy_until = -math.inf  # earlier time has already been counted
         self._job_bytes = 1.0  # a moving average
+        self.progress_at = -math.inf  # when a job was last started or declined
+        self._turns: list[int] = []  # the brokers whose jobs were declined
+        self._turn, self._turn_ends = 0, -math.inf
 
     def responded(self, node: int, sent: float, now: float) -> None:
         """Record a LEASE request. A late response shows that jobs are queuing for the link."""
@@ -58,6 +61,21 @@ class Pace:
     def hoarding(self, excess: int, arrived: float, now: float) -> bool:
         """Return whether to release the excess jobs, given when the oldest waiting job arrived."""
         return excess > self.prefetch() and now - arrived >= self._round_trip + _WAIT
+
+    def should_decline(self, arrived: float, now: float) -> bool:
+        """Return whether to decline the surplus, given when the oldest waiting job arrived."""
+        return now - min(arrived, self.progress_at) >= self._round_trip + _WAIT
+
+    def declined(self, node: int, now: float) -> None:
+        self.progress_at = now
+        if node not in self._turns:
+            self._turns.append(node)
+
+    def may_grant(self, node: int, now: float) -> bool:
+        """Return whether a broker may have the free room. Those with declined jobs go first."""
+        if self._turns and now >= self._turn_ends:
+            self._turn, self._turn_ends = self._turns.pop(0), now + self._round_trip + _WAIT / 4
+        return now >= self._turn_ends or node == self._turn
 
     def prefetch(self) -> int:
         if self._finished <= _WARM_UP_JOBS and (self._finished - 1) * self._round_trip < _WAIT:

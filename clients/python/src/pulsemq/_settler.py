@@ -27,7 +27,7 @@ _ONE_INVALID = (Code.INVALID_REQUEST, Code.INVALID_TIMEOUT)
 _NOT_APPLIED = (Code.OVERLOADED, *_ONE_INVALID)
 
 # Losing one of these outcomes repeats no work.
-_NO_RESULT = (Settlement.EXTEND, Settlement.RELEASE)
+_NO_RESULT = (Settlement.EXTEND, Settlement.RELEASE, Settlement.DECLINE)
 
 What = tuple[int, int, int, str]  # attempt, settlement, delay in milliseconds, reason
 Done = Callable[[Error | None], None]

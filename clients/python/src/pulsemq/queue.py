@@ -171,7 +171,7 @@ class QueueConsumer(Closing):
                 raise self._failure
             if ready := self._ready if self._stale else self._prefetched:  # saves a call per job
                 message = ready.popleft()
-                message._begun = monotonic()
+                message._begun = self._pace.progress_at = monotonic()
                 if interceptors := self._cluster.settings.interceptors:
                     notify_received(interceptors, message.record, self._group)
                 return message
@@ -413,6 +413,9 @@ class QueueConsumer(Closing):
     def _grant(self) -> None:
         self._granting, self._refill_at = False, self._wanted() // 2
         self._active = {p: None for p in self._active if p.busy or p.stopped}
+        shared = self._shared_room()
+        if shared is not None and shared < 0:
+            self._decline(-shared)
         for key, subscription in list(self._subscriptions.items()):
             subscribed = self._subscribed[key]
             active = [p for p in self._active if p in subscribed]
@@ -421,13 +424,38 @@ class QueueConsumer(Closing):
                 if not self._ending:  # _end closes it, and waits for the response
                     del self._subscribed[key]
                     self._subscriptions.pop(key).close(release=True)
-            elif room < 0 and self._hoarding(-room):  # it has become slow; others may be idle
+            elif shared is None and room < 0 and self._hoarding(-room):
+                # It has become slow, and others may be idle.
                 held = {m for p in active for m in p.held}
                 give_back([m for m in self._ready if m in held][room:])
             elif not any(p.attaching for p in active) and any(
                 p.attached and not p.stopped for p in subscribed
             ):
-                subscription.grant(room)
+                if shared is None:
+                    subscription.grant(room)
+                elif shared > 0 and self._pace.may_grant(key[0], monotonic()):
+                    subscription.grant(min(room, shared))
+
+    def _shared_room(self) -> int | None:
+        """Return the room for the jobs of all brokers together, or None if each has its own."""
+        subscriptions = self._subscriptions.values()
+        ahead = self._prefetch - self._concurrency if self._prefetch else self._pace.prefetch()
+        if ahead > 0 or len(subscriptions) < 2:
+            return None
+        if not all("decline" in s.live.hello.features for s in subscriptions):
+            return None
+        limit = self._concurrency if self._prefetch else self._wanted()
+        return limit - sum(len(p.held) for p in self._active)
+
+    def _decline(self, surplus: int) -> None:
+        """Decline the newest waiting jobs, unless they are likely to start soon."""
+        ready, now = self._ready, monotonic()
+        if ready and self._pace.should_decline(ready[0]._arrived_at, now):
+            newest = list(ready)[-surplus:]
+            for job in newest:
+                if subscription := job._source.subscription:
+                    self._pace.declined(subscription.key[0], now)
+            give_back(newest, Settlement.DECLINE)
 
     def _hoarding(self, excess: int) -> bool:
         ready = self._ready

@@ -434,8 +434,10 @@ func (m *queueMember) decide(d *delivery) (proto.Settlement, int64, bool) {
 		return proto.SettlementReject, 0, true
 	case roll < 30:
 		return proto.SettlementExtend, []int64{0, 100e6, 1e9}[r.IntN(3)], true
-	case roll < 32:
+	case roll == 30:
 		return proto.SettlementRelease, 0, true
+	case roll == 31:
+		return proto.SettlementDecline, 0, true
 	}
 	return 0, 0, false
 }

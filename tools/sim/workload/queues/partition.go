@@ -206,7 +206,7 @@ func (o *settling) sends(now int64) {
 			d.job.rejects++
 		case proto.SettlementNack:
 			d.job.nacks.Sent = true
-		case proto.SettlementRelease:
+		case proto.SettlementRelease, proto.SettlementDecline:
 			d.release = true
 		case proto.SettlementExtend:
 			d.until, d.extension = min(d.until, now+o.length(d)), o // the new lease may be shorter

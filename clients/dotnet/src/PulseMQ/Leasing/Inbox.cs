@@ -195,7 +195,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     /// At half of a lease: extends it for a message that is worked on, and gives back one that
     /// waits. A worker that has become slow releases its newest jobs, as others may be idle.
     /// </summary>
-    public void Tick()
+    public void Tick(bool canShareCredit)
     {
         Release(message => message.RenewAt.Passed);
         foreach (var message in working.Where(m => m.HandleBy.Passed).ToList())
@@ -228,13 +228,9 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
             Extend(message, message.Lease);
         }
 
-        if (waiting.First?.Value is { } oldest && options.Prefetch is null && polled == 0)
+        if (waiting.First?.Value is { } oldest && polled == 0)
         {
-            Pace.Waiting(oldest.ArrivedAt, Deadline.Now);
-            if (Pace.IsWarm && Pace.IsHoarding(-Demand, oldest.ArrivedAt, Deadline.Now))
-            {
-                Release(waiting.TakeLast((int)-Demand).ToHashSet().Contains);
-            }
+            ReleaseSurplus(oldest.ArrivedAt, canShareCredit);
         }
     }
 
@@ -276,6 +272,37 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
                 delay,
                 reason,
                 deferrable: job.Passed && outcome == Settlement.Ack);
+
+    private void ReleaseSurplus(TimeSpan oldestArrival, bool canShareCredit)
+    {
+        var now = Deadline.Now;
+        Pace.Waiting(oldestArrival, now);
+        var wanted = options.Prefetch ?? (options.Concurrency + Pace.Prefetch);
+        if (canShareCredit && wanted <= options.Concurrency)
+        {
+            if (Pace.ShouldDecline(oldestArrival, now))
+            {
+                DeclineSurplus(now);
+            }
+        }
+        else if (options.Prefetch is null
+            && Pace.IsWarm
+            && Pace.IsHoarding(-Demand, oldestArrival, now))
+        {
+            Release(waiting.TakeLast((int)-Demand).ToHashSet().Contains);
+        }
+    }
+
+    private void DeclineSurplus(TimeSpan now)
+    {
+        while (waiting.Last?.Value is { } newest
+            && waiting.Count + working.Count > options.Concurrency)
+        {
+            waiting.RemoveLast();
+            Pace.Declined(newest.Settler.Node, now);
+            Settle(newest, Settlement.Decline);
+        }
+    }
 
     private async Task Watch(QueueMessage message, Task renewal)
     {
@@ -334,6 +361,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         {
             waiting.RemoveFirst();
             message.HandleBy = Deadline.After(options.HandleTimeout);
+            Pace.ProgressAt = Deadline.Now;
             working.Add(message);
             messages.Add(message);
         }

@@ -66,6 +66,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
     public void Leased(LeaseSubscription from, LeasedPush push)
     {
         var (records, damage) = Decode(push);
+        settler.Node = from.Node;
         foreach (var range in push.Leases)
         {
             backoff.Reset();

@@ -21,6 +21,10 @@ internal sealed class LeaseSubscription
 
     public bool IsOpen => leader.IsOpen && !id.IsFaulted && !closed;
 
+    public uint Node => leader.Hello.NodeId;
+
+    public bool CanDecline => leader.Hello.Features.Contains("decline");
+
     public async Task Add(Ownership ownership, long startOffset)
     {
         var added = new LeasePartition
@@ -73,12 +77,18 @@ internal sealed class LeaseSubscription
                 continue;
             }
 
+            if (inbox.Pace.GrantDelay(Node, Deadline.Now) is { Ticks: > 0 } delay)
+            {
+                await inbox.Changed.Until(() => !IsOpen, Deadline.After(delay));
+                continue;
+            }
+
             try
             {
                 credit += more;
                 var sent = Deadline.Now;
                 await Send(request with { CreditRecords = (uint)more });
-                inbox.Pace.Responded(leader.Hello.NodeId, sent, Deadline.Now);
+                inbox.Pace.Responded(Node, sent, Deadline.Now);
                 session.CreditOutages.Ended(session.Group);
                 backoff.Reset();
             }

@@ -16,6 +16,7 @@ internal sealed class Pace(int concurrency)
     private static readonly TimeSpan Wait = TimeSpan.FromMilliseconds(100);
 
     private readonly Dictionary<uint, TimeSpan> fastest = []; // each broker's shortest round trip
+    private readonly Queue<uint> turns = []; // the brokers whose jobs were declined
     private TimeSpan roundTrip; // the longest of those
     private long total;
     private TimeSpan finishedAt;
@@ -23,6 +24,11 @@ internal sealed class Pace(int concurrency)
     private TimeSpan busy;
     private TimeSpan busyUntil; // earlier time has already been counted
     private double jobBytes = 1; // a moving average
+    private uint turn;
+    private TimeSpan turnEnds;
+
+    /// <summary>When a job was last started or declined.</summary>
+    public TimeSpan ProgressAt { get; set; } = TimeSpan.MaxValue;
 
     public bool IsWarm => total > WarmUpJobs || (total - 1) * roundTrip >= Wait;
 
@@ -83,6 +89,34 @@ internal sealed class Pace(int concurrency)
     /// </summary>
     public bool IsHoarding(long excess, TimeSpan arrived, TimeSpan now) =>
         excess > Prefetch && now - arrived >= Horizon;
+
+    /// <summary>
+    /// Returns whether to decline the surplus, given when the oldest waiting job arrived.
+    /// </summary>
+    public bool ShouldDecline(TimeSpan arrived, TimeSpan now) =>
+        now - (arrived < ProgressAt ? arrived : ProgressAt) >= Horizon;
+
+    public void Declined(uint node, TimeSpan now)
+    {
+        ProgressAt = now;
+        if (!turns.Contains(node))
+        {
+            turns.Enqueue(node);
+        }
+    }
+
+    /// <summary>
+    /// Returns how long a broker must wait for the free room. Those with declined jobs go first.
+    /// </summary>
+    public TimeSpan GrantDelay(uint node, TimeSpan now)
+    {
+        if (turns.Count > 0 && now >= turnEnds)
+        {
+            (turn, turnEnds) = (turns.Dequeue(), now + roundTrip + (Wait / 4));
+        }
+
+        return now >= turnEnds || node == turn ? TimeSpan.Zero : turnEnds - now;
+    }
 
     /// <summary>Counts one share of the time since a moment, but no moment twice.</summary>
     private void AddBusy(TimeSpan since, TimeSpan now, int shares)

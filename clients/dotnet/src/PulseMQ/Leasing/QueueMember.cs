@@ -137,7 +137,7 @@ internal sealed class QueueMember
         while (leaving is null)
         {
             FollowApplication();
-            Inbox.Tick();
+            Inbox.Tick(sessions is [.., { CanShareCredit: true }]);
             foreach (var source in sessions.SelectMany(session => session.Revoked))
             {
                 source.Tick();

@@ -31,6 +31,9 @@ internal sealed class Settler(
     /// <summary>Without a subscription, the broker would refuse to extend a lost lease.</summary>
     public bool Disconnected { get; set; }
 
+    /// <summary>The broker that last delivered jobs of the partition.</summary>
+    public uint Node { get; set; }
+
     private bool IsDue => gathered.Count > 0 && (urgent || deferred is null);
 
     public Task Add(
@@ -183,7 +186,8 @@ internal sealed class Settler(
                 // Nobody awaits an automatic ack, so its failure must be logged.
                 if (!warned
                     && error is not null
-                    && outcome.Range.Outcome is not (Settlement.Extend or Settlement.Release))
+                    && outcome.Range.Outcome
+                        is not (Settlement.Extend or Settlement.Release or Settlement.Decline))
                 {
                     warned = true;
                     Warn(error);

@@ -31,8 +31,8 @@ public sealed record HelloResponse : IMessage<HelloResponse>
 
     /// <summary>
     /// Capabilities beyond the command list. "attributes" means support for message attributes,
-    /// and "many-subscriptions" that every consumer may wait in a subscription. Ignore unknown
-    /// names.
+    /// "many-subscriptions" that every consumer may wait in a subscription, and "decline" that
+    /// SETTLE accepts that outcome. Ignore unknown names.
     /// </summary>
     public required IReadOnlyList<string> Features { get; init; }
 

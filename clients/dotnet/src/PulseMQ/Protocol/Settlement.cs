@@ -43,4 +43,10 @@ public enum Settlement : byte
     /// INVALID_REQUEST.
     /// </summary>
     Requeue = 7,
+
+    /// <summary>
+    /// Like a release without a delay, for a record that the application never saw. The delivery
+    /// does not count against rate limits either. Requires the feature "decline" in HELLO.
+    /// </summary>
+    Decline = 8,
 }

@@ -87,8 +87,8 @@ class HelloResponse(Message):
         use `commands` and `features`.
     commands: Every supported command with its version range.
     features: Capabilities beyond the command list. "attributes" means support for
-        message attributes, and "many-subscriptions" that every consumer may wait in a
-        subscription. Ignore unknown names.
+        message attributes, "many-subscriptions" that every consumer may wait in a
+        subscription, and "decline" that SETTLE accepts that outcome. Ignore unknown names.
     limits: The broker's request limits.
     keepalive_ms: Idle milliseconds before the broker sends a PING. A connection that
         stays idle is closed with CONNECTION_IDLE.

@@ -29,6 +29,9 @@ class Settlement:
     REQUEUE: Run a dead record again, with all of its attempts. No lease is needed.
         Records that are not dead, or that failed below feature level 9, are silently
         skipped. A 0.3 broker returns INVALID_REQUEST.
+    DECLINE: Like a release without a delay, for a record that the application never
+        saw. The delivery does not count against rate limits either. Requires the feature
+        "decline" in HELLO.
     """
 
     ACK = 0
@@ -39,6 +42,7 @@ class Settlement:
     DISCARD = 5
     RETRY = 6
     REQUEUE = 7
+    DECLINE = 8
 
 
 class SettleRequest(Message):

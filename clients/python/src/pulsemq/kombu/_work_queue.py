@@ -199,7 +199,7 @@ class WorkSubscription(QueueConsumer):
         if not self._ready:
             return None
         job = self._ready.popleft()
-        job._begun = monotonic()
+        job._begun = self._pace.progress_at = monotonic()
         self._taken += 1
         return Taken(job.record, job.attempt > 1, partial(self._finish, job))
 

@@ -75,8 +75,8 @@ pub struct HelloResponse {
     /// Every supported command with its version range.
     pub commands: Vec<CommandRange>,
     /// Capabilities beyond the command list. "attributes" means support for message attributes,
-    /// and "many-subscriptions" that every consumer may wait in a subscription. Ignore unknown
-    /// names.
+    /// "many-subscriptions" that every consumer may wait in a subscription, and "decline" that
+    /// SETTLE accepts that outcome. Ignore unknown names.
     pub features: Vec<String>,
     /// The broker's request limits.
     pub limits: Limits,

@@ -32,6 +32,9 @@ impl Settlement {
     /// not dead, or that failed below feature level 9, are silently skipped. A 0.3 broker returns
     /// INVALID_REQUEST.
     pub const REQUEUE: Self = Self(7);
+    /// Like a release without a delay, for a record that the application never saw. The delivery
+    /// does not count against rate limits either. Requires the feature "decline" in HELLO.
+    pub const DECLINE: Self = Self(8);
 }
 
 /// Carries the outcomes for one partition.

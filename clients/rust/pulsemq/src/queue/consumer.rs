@@ -156,6 +156,7 @@ impl Shared {
         let lease = leases.lease(id).expect("every ready job has a lease");
         lease.begun = Some(now);
         let (attempt, last) = (lease.attempt, lease.last);
+        leases.pace.progress_at = Some(now);
         drop(leases);
         budget.made_progress();
         let message = QueueMessage {

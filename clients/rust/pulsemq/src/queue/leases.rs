@@ -261,10 +261,22 @@ impl Leases {
         let waited = self.oldest_arrival().map_or(Duration::ZERO, |at| at.elapsed());
         self.active
             .retain(|id| self.partitions.get(id).is_some_and(|p| p.task.is_none() || p.busy()));
+        let concurrency = options.concurrency as usize;
+        let mut shared_room = None;
+        if wanted <= concurrency && self.can_share_credit() {
+            let held: usize = self.active.iter().map(|id| self.partitions[id].held.len()).sum();
+            if held >= concurrency {
+                return self.decline(held - concurrency);
+            }
+            shared_room = Some(concurrency - held);
+        }
         for (&node, attached) in &self.attached {
             let active = self.active.iter().map(|id| &self.partitions[id]);
             let mut its = active.filter(|p| p.node() == Some(node));
             let held: usize = its.clone().map(|p| p.held.len()).sum();
+            if shared_room.is_some() && !self.pace.may_grant(node, Instant::now()) {
+                continue;
+            }
             if held > wanted && self.pace.hoarding(options.concurrency, held - wanted, waited) {
                 // It has become slow, and others may be idle.
                 let mut waiting: Vec<LeaseId> = self.ready.iter().map(|(id, _)| *id).collect();
@@ -282,7 +294,33 @@ impl Leases {
             {
                 // Credit goes in portions while there is something to do.
                 let least = if self.ready.is_empty() { 1 } else { wanted.div_ceil(4) };
-                subscription.grant(wanted.saturating_sub(held) as u32, least as u32);
+                let room = wanted.saturating_sub(held).min(shared_room.unwrap_or(wanted));
+                subscription.grant(room as u32, least as u32);
+            }
+        }
+    }
+
+    /// Returns whether the worker leases from several brokers, and may decline the jobs of all.
+    fn can_share_credit(&self) -> bool {
+        let firsts = self.attached.values().filter_map(|ids| self.partitions.get(ids.first()?));
+        let mut hellos = firsts.filter_map(|p| p.subscription.as_ref()).map(|s| s.live.hello());
+        hellos.clone().count() > 1
+            && hellos.all(|hello| hello.features.iter().any(|name| name == "decline"))
+    }
+
+    /// Declines the newest waiting jobs, unless they are likely to start soon.
+    fn decline(&mut self, surplus: usize) {
+        let now = Instant::now();
+        if !self.oldest_arrival().is_some_and(|at| self.pace.should_decline(at, now)) {
+            return;
+        }
+        for (id, _) in self.ready.drain(self.ready.len().saturating_sub(surplus)..) {
+            let Some(p) = self.partitions.get_mut(&id.partition) else { continue };
+            if let Some(lease) = p.held.remove(&id) {
+                p.settler.add(range(lease.offset, lease.attempt, Settlement::DECLINE));
+            }
+            if let Some(node) = p.node() {
+                self.pace.declined(node, now);
             }
         }
     }

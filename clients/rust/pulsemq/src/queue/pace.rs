@@ -1,6 +1,6 @@
 //! How many jobs a worker prefetches: "Prefetch" in `docs/protocol/behaviour.md`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -28,6 +28,10 @@ pub struct Pace {
     busy: f64,                   // in seconds
     busy_until: Option<Instant>, // earlier time has already been counted
     job_bytes: usize,            // a moving average
+    /// When a job was last started or declined.
+    pub progress_at: Option<Instant>,
+    turns: VecDeque<u32>,         // the brokers whose jobs were declined
+    turn: Option<(u32, Instant)>, // the only broker that gets credit, and until when
 }
 
 impl Pace {
@@ -64,6 +68,27 @@ impl Pace {
     /// Returns whether to release the excess jobs, given how long the oldest job has waited.
     pub fn hoarding(&self, concurrency: u32, excess: usize, waited: Duration) -> bool {
         excess > self.prefetch(concurrency) && waited >= self.horizon()
+    }
+
+    /// Returns whether to decline the surplus, given when the oldest waiting job arrived.
+    pub fn should_decline(&self, arrived: Instant, now: Instant) -> bool {
+        now - self.progress_at.map_or(arrived, |at| at.min(arrived)) >= self.horizon()
+    }
+
+    pub fn declined(&mut self, node: u32, now: Instant) {
+        self.progress_at = Some(now);
+        if !self.turns.contains(&node) {
+            self.turns.push_back(node);
+        }
+    }
+
+    /// Returns whether a broker may have the free room. Those with declined jobs go first.
+    pub fn may_grant(&mut self, node: u32, now: Instant) -> bool {
+        if self.turn.is_none_or(|(_, end)| now >= end) {
+            let end = now + self.round_trip + WAIT / 4;
+            self.turn = self.turns.pop_front().map(|next| (next, end));
+        }
+        self.turn.is_none_or(|(only, _)| only == node)
     }
 
     pub fn prefetch(&self, concurrency: u32) -> usize {
@@ -184,6 +209,28 @@ mod tests {
         }
         assert_eq!(worker.pace.prefetch(1), 2);
         assert!(!worker.pace.hoarding(1, 2, 150 * MS));
+    }
+
+    #[test]
+    fn surplus_is_declined_once_per_horizon() {
+        let start = Instant::now();
+        let mut pace = Pace { progress_at: Some(start), ..Pace::default() };
+        assert!(!pace.should_decline(start + 50 * MS, start + 90 * MS));
+        assert!(pace.should_decline(start + 50 * MS, start + 110 * MS));
+        pace.declined(2, start + 110 * MS);
+        assert!(!pace.should_decline(start + 120 * MS, start + 200 * MS));
+    }
+
+    #[test]
+    fn brokers_with_declined_jobs_take_turns() {
+        let (mut pace, start) = (Pace::default(), Instant::now());
+        for node in [3, 2, 3] {
+            pace.declined(node, start);
+        }
+        let turns = [1000, 1020, 1030, 1060].map(|ms| {
+            (1..=3).filter(|&node| pace.may_grant(node, start + ms * MS)).collect::<Vec<_>>()
+        });
+        assert_eq!(turns, [vec![3], vec![3], vec![2], vec![1, 2, 3]]);
     }
 
     #[test]

@@ -17,8 +17,8 @@ import java.util.List;
  *     use `commands` and `features`.
  * @param commands Every supported command with its version range.
  * @param features Capabilities beyond the command list. "attributes" means support for
- *     message attributes, and "many-subscriptions" that every consumer may wait in a
- *     subscription. Ignore unknown names.
+ *     message attributes, "many-subscriptions" that every consumer may wait in a subscription,
+ *     and "decline" that SETTLE accepts that outcome. Ignore unknown names.
  * @param limits The broker's request limits.
  * @param keepaliveMs Idle milliseconds before the broker sends a PING. A connection that
  *     stays idle is closed with CONNECTION_IDLE.

@@ -41,4 +41,10 @@ public final class Settlement {
    * INVALID_REQUEST.
    */
   public static final int REQUEUE = 7;
+
+  /**
+   * Like a release without a delay, for a record that the application never saw. The delivery
+   * does not count against rate limits either. Requires the feature "decline" in HELLO.
+   */
+  public static final int DECLINE = 8;
 }

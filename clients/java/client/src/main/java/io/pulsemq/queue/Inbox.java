@@ -61,6 +61,12 @@ final class Inbox {
         Math.min(POLLED_MAX, polled) - waiting.size());
   }
 
+  /** Like {@link #demand}, but 0 while it is another broker's turn. */
+  long demandFrom(long node) {
+    long demand = demand();
+    return demand > 0 && pace.mayGrant(node, System.nanoTime()) ? demand : 0;
+  }
+
   void add(QueueMessage message) {
     waiting.add(message);
     if (waiting.size() == 1) {
@@ -130,6 +136,7 @@ final class Inbox {
       working.add(message);
       messages.add(message);
     }
+    pace.started(System.nanoTime());
     return messages;
   }
 
@@ -301,17 +308,30 @@ final class Inbox {
     }
   }
 
-  /** Releases the newest jobs if the worker has become slow, because others may be idle. */
-  void releaseSurplus() {
+  /** Returns the newest jobs if the worker has become slow, because others may be idle. */
+  void releaseSurplus(boolean canShareCredit) {
     QueueMessage oldest = waiting.peek();
-    if (oldest == null || settings.prefetch() > 0 || polled > 0) {
+    if (oldest == null || settings.prefetch() > settings.concurrency() || polled > 0) {
       return;
     }
     long now = System.nanoTime();
     pace.waiting(oldest.arrivedAt, now);
-    if (pace.isWarm() && pace.isHoarding(-demand(), oldest.arrivedAt, now)) {
+    boolean fixed = settings.prefetch() > 0;
+    if (canShareCredit && (fixed || pace.prefetch() == 0)) {
+      if (pace.shouldDecline(oldest.arrivedAt, now)) {
+        declineSurplus(now);
+      }
+    } else if (!fixed && pace.isWarm() && pace.isHoarding(-demand(), oldest.arrivedAt, now)) {
       long keep = Math.max(0, waiting.size() + demand());
       release(Set.copyOf(waiting.stream().skip(keep).toList())::contains);
+    }
+  }
+
+  private void declineSurplus(long now) {
+    while (!waiting.isEmpty() && waiting.size() + working.size() > settings.concurrency()) {
+      QueueMessage message = waiting.removeLast();
+      pace.declined(message.settler.node, now);
+      settle(message, Settlement.DECLINE, Duration.ZERO, "");
     }
   }
 

@@ -1,6 +1,8 @@
 package io.pulsemq.queue;
 
+import java.util.ArrayDeque;
 import java.util.Collections;
+import java.util.Deque;
 import java.util.HashMap;
 import java.util.Map;
 
@@ -43,6 +45,15 @@ final class Pace {
   /** A moving average. */
   private double jobBytes = 1;
 
+  /** When a job was last started or declined. */
+  private long progressAt = Long.MAX_VALUE;
+
+  /** The brokers whose jobs were declined. */
+  private final Deque<Long> turns = new ArrayDeque<>();
+
+  private long turn;
+  private long turnEnds = Long.MIN_VALUE;
+
   Pace(int concurrency) {
     this.concurrency = concurrency;
   }
@@ -79,6 +90,31 @@ final class Pace {
   /** Returns whether to release the excess jobs, given when the oldest waiting job arrived. */
   boolean isHoarding(long excess, long arrived, long now) {
     return excess > prefetch() && now - arrived >= horizon();
+  }
+
+  void started(long now) {
+    progressAt = now;
+  }
+
+  /** Returns whether to decline the surplus, given when the oldest waiting job arrived. */
+  boolean shouldDecline(long arrived, long now) {
+    return now - Math.min(arrived, progressAt) >= horizon();
+  }
+
+  void declined(long node, long now) {
+    progressAt = now;
+    if (!turns.contains(node)) {
+      turns.add(node);
+    }
+  }
+
+  /** Returns whether a broker may have the free room. Those with declined jobs go first. */
+  boolean mayGrant(long node, long now) {
+    if (!turns.isEmpty() && now >= turnEnds) {
+      turn = turns.remove();
+      turnEnds = now + roundTrip + WAIT_NANOS / 4;
+    }
+    return now >= turnEnds || node == turn;
   }
 
   boolean isWarm() {

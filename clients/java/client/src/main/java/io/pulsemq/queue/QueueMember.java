@@ -113,7 +113,7 @@ final class QueueMember implements Membership.Listener {
         Duration.ofMillis(25),
         () -> {
           inbox.renew();
-          inbox.releaseSurplus();
+          inbox.releaseSurplus(canShareCredit());
           retire();
           reconcile();
         });
@@ -242,9 +242,17 @@ final class QueueMember implements Membership.Listener {
         if (subscription.fresh) {
           sourcesOf(subscription).forEach(source -> source.settler.resuming = false);
         }
-        subscription.grant(() -> context.results().isFull() ? 0 : inbox.demand());
+        long node = subscription.connection.hello().nodeId();
+        subscription.grant(() -> context.results().isFull() ? 0 : inbox.demandFrom(node));
       }
     }
+  }
+
+  /** Returns whether the worker leases from several brokers, and may decline the jobs of all. */
+  private boolean canShareCredit() {
+    return subscriptions.size() > 1
+        && subscriptions.stream()
+            .allMatch(each -> each.connection.hello().features().contains("decline"));
   }
 
   private Stream<Source> sourcesOf(LeaseSubscription subscription) {
@@ -390,6 +398,7 @@ final class QueueMember implements Membership.Listener {
     if (!push.leases().isEmpty()) {
       source.backoff.reset();
       source.resume.reset();
+      source.settler.node = subscription.connection.hello().nodeId();
       accept(source, push);
     }
     if (push.error() != null && source.subscription == subscription) {

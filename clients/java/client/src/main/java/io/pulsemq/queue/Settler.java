@@ -67,6 +67,9 @@ final class Settler {
   /** While the partition has no subscription, the broker would refuse to extend a lost lease. */
   boolean disconnected;
 
+  /** The broker that last delivered jobs of the partition. */
+  long node;
+
   /** If {@code maybeStored} is set, an earlier request failed but may have taken effect. */
   private record Outcome(
       SettledRange range, Deadline deadline, OrderedFuture<Void> result, boolean maybeStored) {
@@ -85,7 +88,9 @@ final class Settler {
     /** Returns whether a job's lease had ended before the application finished the job. */
     boolean cameTooLate(Failure failure) {
       boolean finished =
-          range.outcome() != Settlement.EXTEND && range.outcome() != Settlement.RELEASE;
+          range.outcome() != Settlement.EXTEND
+              && range.outcome() != Settlement.RELEASE
+              && range.outcome() != Settlement.DECLINE;
       return failure.code() == Code.LEASE_LOST.number && finished && !maybeStored;
     }
 

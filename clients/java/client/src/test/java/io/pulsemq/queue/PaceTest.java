@@ -2,10 +2,12 @@ package io.pulsemq.queue;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /** The prefetch rule, in simulated time. */
@@ -101,6 +103,27 @@ class PaceTest {
     }
     assertEquals(2, worker.pace.prefetch());
     assertFalse(worker.pace.isHoarding(2, arrived, arrived + 150 * MS));
+  }
+
+  @Test
+  void theSurplusIsDeclinedOncePerHorizon() {
+    var pace = new Pace(1);
+    pace.started(0);
+    assertFalse(pace.shouldDecline(50 * MS, 90 * MS));
+    assertTrue(pace.shouldDecline(50 * MS, 110 * MS));
+    pace.declined(2, 110 * MS);
+    assertFalse(pace.shouldDecline(120 * MS, 200 * MS));
+  }
+
+  @Test
+  void brokersWithDeclinedJobsTakeTurns() {
+    var pace = new Pace(1);
+    List.of(3, 2, 3).forEach(node -> pace.declined(node, 0));
+    List<List<Integer>> turns =
+        Stream.of(1000, 1020, 1030, 1060)
+            .map(ms -> Stream.of(1, 2, 3).filter(node -> pace.mayGrant(node, ms * MS)).toList())
+            .toList();
+    assertEquals(List.of(List.of(3), List.of(3), List.of(2), List.of(1, 2, 3)), turns);
   }
 
   private static int prefetchAfterSlowingDown(Worker worker, long each) {

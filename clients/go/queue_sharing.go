@@ -1,0 +1,99 @@
+package pulsemq
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// sharing is the state of a worker whose brokers share its concurrency. See "Several brokers" in
+// docs/protocol/behaviour.md. The consumer's lock guards it, and all functions in this file need that lock.
+type sharing struct {
+	declinedAt time.Time
+	turns      []uint32 // the brokers whose jobs were declined, and that have not had their turn since
+	turn       uint32   // the only broker that gets credit until turnEnds
+	turnEnds   time.Time
+	withheld   bool // a subscription has less credit than it would have alone
+}
+
+// declined records that a broker's job was declined.
+func (s *sharing) declined(node uint32, now time.Time) {
+	if s.declinedAt = now; !slices.Contains(s.turns, node) {
+		s.turns = append(s.turns, node)
+	}
+}
+
+// beginTurn starts the next broker's turn if one is due, and reports whether it did.
+func (s *sharing) beginTurn(now time.Time, length time.Duration) bool {
+	if len(s.turns) == 0 || now.Before(s.turnEnds) {
+		return false
+	}
+	s.turn, s.turns, s.turnEnds = s.turns[0], s.turns[1:], now.Add(length)
+	return true
+}
+
+// sharesCredit reports whether the concurrency limits the jobs of all brokers together.
+func (q *QueueConsumer) sharesCredit() bool {
+	if q.pace.credit > q.pace.least || q.config.onDemand || len(q.subscriptions) < 2 {
+		return false
+	}
+	for _, s := range q.subscriptions {
+		if !slices.Contains(s.conn.Hello.Features, proto.FeatureDecline) {
+			return false
+		}
+	}
+	return true
+}
+
+// room returns how many more jobs the worker can run. It is negative if jobs have to wait.
+func (q *QueueConsumer) room() int {
+	room := q.pace.least
+	for l := range q.all {
+		room -= len(l.held)
+	}
+	return room
+}
+
+// sharedCredit returns how much of the credit that it owes the subscription may grant now.
+func (l *leasing) sharedCredit(owed int, now time.Time) int {
+	q, s := l.consumer, &l.consumer.sharing
+	credit := max(0, min(owed, q.room()-l.open))
+	if length := q.pace.roundTrip + paceAhead/4; credit > 0 && s.beginTurn(now, length) {
+		time.AfterFunc(length, q.wakeExtend) // which grants the withheld credit
+	}
+	if now.Before(s.turnEnds) && s.turn != l.node {
+		credit = 0
+	}
+	s.withheld = s.withheld || credit < owed
+	return credit
+}
+
+// grantWithheld offers all brokers the credit that sharedCredit has held back.
+func (q *QueueConsumer) grantWithheld() {
+	if !q.sharing.withheld {
+		return
+	}
+	q.sharing.withheld = false
+	for l := range q.all {
+		l.change()
+	}
+}
+
+// declineSurplus declines the newest jobs beyond the concurrency, unless they are likely to start soon. The
+// oldest waiting job came at arrived.
+func (q *QueueConsumer) declineSurplus(arrived, now time.Time) {
+	stalled := min(now.Sub(q.polled), now.Sub(q.sharing.declinedAt))
+	if max(now.Sub(arrived), stalled) < q.pace.horizon() {
+		return
+	}
+	for _, m := range slices.Backward(q.ready) {
+		if q.room() >= 0 {
+			break
+		}
+		if _, held := m.lease.held[m]; held && !m.settled {
+			q.sharing.declined(m.lease.node, now)
+			m.lease.releaseAs(m, proto.SettlementDecline)
+		}
+	}
+}
