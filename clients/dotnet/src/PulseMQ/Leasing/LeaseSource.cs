@@ -66,6 +66,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
     public void Leased(LeaseSubscription from, LeasedPush push)
     {
         var (records, damage) = Decode(push);
+        settler.Node = from.Node;
         var id = (push.TopicId, push.Partition);
 
         // If the partition has a new subscription, its leader was told that these never arrived.

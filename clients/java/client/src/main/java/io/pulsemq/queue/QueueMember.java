@@ -118,7 +118,7 @@ final class QueueMember implements Membership.Listener {
         Duration.ofMillis(25),
         () -> {
           inbox.renew();
-          inbox.releaseSurplus();
+          inbox.releaseSurplus(canShareCredit());
           retire();
           reconcile();
         });
@@ -247,9 +247,17 @@ final class QueueMember implements Membership.Listener {
         if (subscription.fresh) {
           sourcesOf(subscription).forEach(source -> source.settler.resuming = false);
         }
-        subscription.grant(() -> context.results().isFull() ? 0 : inbox.demand());
+        long node = subscription.connection.hello().nodeId();
+        subscription.grant(() -> context.results().isFull() ? 0 : inbox.demandFrom(node));
       }
     }
+  }
+
+  /** Returns whether the worker leases from several brokers, and may decline the jobs of all. */
+  private boolean canShareCredit() {
+    return subscriptions.size() > 1
+        && subscriptions.stream()
+            .allMatch(each -> each.connection.hello().features().contains("decline"));
   }
 
   private Stream<Source> sourcesOf(LeaseSubscription subscription) {
@@ -396,6 +404,7 @@ final class QueueMember implements Membership.Listener {
     if (!push.leases().isEmpty()) {
       source.backoff.reset();
       source.resume.reset();
+      source.settler.node = subscription.connection.hello().nodeId();
       long end = push.leases().get(push.leases().size() - 1).nextOffset();
       receivedEnds.merge(new PartitionId(push.topicId(), push.partition()), end, Math::max);
       // If the partition has a new subscription, its leader was told that these never arrived.
