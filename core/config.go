@@ -160,6 +160,7 @@ type ClusterConfig struct {
 
 	BootstrapIfEmpty bool
 
+	FailureTimeout  time.Duration
 	SuspectTimeout  time.Duration
 	ClockSkewMax    time.Duration
 	RebuildAfter    time.Duration
