@@ -138,6 +138,10 @@ type MetadataResponse struct {
 	Topics []MetadataTopic
 	// The cursor for the next page, or empty on the last page.
 	Cursor []byte
+	// How long a broker may be silent before the cluster replaces it as a leader (cluster.failure-timeout). Clients
+	// derive their own failover timing from the latest value. Absent on a standalone broker and in a cluster below
+	// feature level 14. (Tag 0; omitted if 0.)
+	FailureTimeoutMs uint32
 }
 
 // size is the number of bytes that append writes.
@@ -153,6 +157,9 @@ func (m *MetadataResponse) size() int {
 		n += m.Topics[i].size()
 	}
 	n += sizeBytes(len(m.Cursor))
+	if m.FailureTimeoutMs != 0 {
+		n += sizeTag(0, 4)
+	}
 	return n
 }
 
@@ -169,7 +176,12 @@ func (m *MetadataResponse) append(b []byte) []byte {
 		b = m.Topics[i].append(b)
 	}
 	b = appendBytes(b, m.Cursor)
-	return append(b, 0) // no tags
+	b, countAt := beginTags(b)
+	if m.FailureTimeoutMs != 0 {
+		b = appendTag(b, countAt, 0, 4)
+		b = binary.BigEndian.AppendUint32(b, uint32(m.FailureTimeoutMs))
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -191,7 +203,16 @@ func (m *MetadataResponse) decode(r *reader) {
 		}
 	}
 	m.Cursor = r.bytes("metadata_response.cursor")
-	r.skipTags("metadata_response")
+	m.FailureTimeoutMs = 0
+	tags := r.tags("metadata_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.FailureTimeoutMs = r.u32("metadata_response.failure_timeout_ms")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this response belongs to.

@@ -33,6 +33,8 @@ response:
     - {name: brokers, type: '[]metadata_broker', doc: 'Every broker in the cluster, repeated on each page.'}
     - {name: topics, type: '[]metadata_topic', doc: 'The topics on this page. A requested topic that is unavailable has an error and no partitions.'}
     - {name: cursor, type: bytes, doc: 'The cursor for the next page, or empty on the last page.'}
+  tagged:
+    - {tag: 0, name: failure_timeout_ms, type: u32, doc: 'How long a broker may be silent before the cluster replaces it as a leader (cluster.failure-timeout). Clients derive their own failover timing from the latest value. Absent on a standalone broker and in a cluster below feature level 14.'}
 structs:
   - name: metadata_broker
     doc: A broker and its client address.

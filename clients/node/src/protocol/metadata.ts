@@ -70,6 +70,12 @@ export interface MetadataResponse {
   topics: MetadataTopic[];
   /** The cursor for the next page, or empty on the last page. */
   cursor: Uint8Array;
+  /**
+   * How long a broker may be silent before the cluster replaces it as a leader
+   * (cluster.failure-timeout). Clients derive their own failover timing from the latest value.
+   * Absent on a standalone broker and in a cluster below feature level 14.
+   */
+  failureTimeoutMs?: number;
 }
 
 export function readMetadataResponse(r: Reader): MetadataResponse {
@@ -80,7 +86,15 @@ export function readMetadataResponse(r: Reader): MetadataResponse {
     topics: r.list('metadata_response.topics', 23, () => readMetadataTopic(r)),
     cursor: r.bytes('metadata_response.cursor'),
   };
-  r.skipTags('metadata_response');
+  r.tags('metadata_response', (tag) => {
+    switch (tag) {
+      case 0:
+        m.failureTimeoutMs = r.u32('metadata_response.failure_timeout_ms');
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
@@ -94,7 +108,14 @@ export function writeMetadataResponse(w: Writer, m: MetadataResponse): void {
     writeMetadataTopic(w, x);
   });
   w.bytes(m.cursor);
-  w.noTags();
+  const tags = new Tags();
+  const failureTimeoutMs = m.failureTimeoutMs;
+  if (failureTimeoutMs !== undefined && failureTimeoutMs !== 0) {
+    tags.add(0, (t) => {
+      t.u32(failureTimeoutMs);
+    });
+  }
+  w.tags(tags);
 }
 
 /** A broker and its client address. */

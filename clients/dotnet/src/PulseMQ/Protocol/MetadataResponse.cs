@@ -29,6 +29,13 @@ public sealed record MetadataResponse : IMessage<MetadataResponse>
     /// <summary>The cursor for the next page, or empty on the last page.</summary>
     public required ReadOnlyMemory<byte> Cursor { get; init; }
 
+    /// <summary>
+    /// How long a broker may be silent before the cluster replaces it as a leader
+    /// (cluster.failure-timeout). Clients derive their own failover timing from the latest value.
+    /// Absent on a standalone broker and in a cluster below feature level 14.
+    /// </summary>
+    public uint FailureTimeoutMs { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 4;
 
@@ -49,7 +56,18 @@ public sealed record MetadataResponse : IMessage<MetadataResponse>
             Topics = r.List("metadata_response.topics", 23, () => MetadataTopic.Read(r)),
             Cursor = r.Bytes("metadata_response.cursor"),
         };
-        r.SkipTags("metadata_response");
+        foreach (var tag in r.Tags("metadata_response"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.FailureTimeoutMs = r.U32("metadata_response.failure_timeout_ms");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -61,6 +79,11 @@ public sealed record MetadataResponse : IMessage<MetadataResponse>
         w.List(Brokers, x => x.Write(w));
         w.List(Topics, x => x.Write(w));
         w.Bytes(Cursor);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (FailureTimeoutMs != 0)
+        {
+            tags.Add(0, t => t.U32(FailureTimeoutMs));
+        }
+        w.Tags(tags);
     }
 }

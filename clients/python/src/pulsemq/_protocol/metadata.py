@@ -102,6 +102,10 @@ class MetadataResponse(Message):
     topics: The topics on this page. A requested topic that is unavailable has an error
         and no partitions.
     cursor: The cursor for the next page, or empty on the last page.
+    failure_timeout_ms: How long a broker may be silent before the cluster replaces it
+        as a leader (cluster.failure-timeout). Clients derive their own failover timing from
+        the latest value. Absent on a standalone broker and in a cluster below feature level
+        14.
     """
 
     __slots__ = (
@@ -110,6 +114,7 @@ class MetadataResponse(Message):
         "brokers",
         "topics",
         "cursor",
+        "failure_timeout_ms",
     )
     COMMAND = 4
     VERSION = 1
@@ -122,12 +127,14 @@ class MetadataResponse(Message):
         brokers: list[MetadataBroker],
         topics: list[MetadataTopic],
         cursor: Data,
+        failure_timeout_ms: int = 0,
     ) -> None:
         self.metadata_epoch = metadata_epoch
         self.cluster_id = cluster_id
         self.brokers = brokers
         self.topics = topics
         self.cursor = cursor
+        self.failure_timeout_ms = failure_timeout_ms
 
     @classmethod
     def read(cls, r: Reader) -> MetadataResponse:
@@ -136,13 +143,19 @@ class MetadataResponse(Message):
         brokers = [MetadataBroker.read(r) for _ in range(r.count("metadata_response.brokers", 8))]
         topics = [MetadataTopic.read(r) for _ in range(r.count("metadata_response.topics", 23))]
         cursor = r.bytes("metadata_response.cursor")
-        r.skip_tags("metadata_response")
+        failure_timeout_ms: int = 0
+        for tag in r.tags("metadata_response"):
+            if tag == 0:
+                failure_timeout_ms = r.one(_L2, "metadata_response.failure_timeout_ms")
+            else:
+                r.skip_value()
         return cls(
             metadata_epoch,
             cluster_id,
             brokers,
             topics,
             cursor,
+            failure_timeout_ms,
         )
 
     def write(self, b: bytearray) -> None:
@@ -155,7 +168,12 @@ class MetadataResponse(Message):
         for a_topics in self.topics:
             a_topics.write(b)
         put_bytes(b, self.cursor)
-        b.append(0)
+        tags = TagWriter()
+        if self.failure_timeout_ms:
+            value = bytearray()
+            value += _L2.pack(self.failure_timeout_ms)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class MetadataBroker(Structure):

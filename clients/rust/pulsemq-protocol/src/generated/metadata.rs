@@ -83,18 +83,29 @@ pub struct MetadataResponse {
     pub topics: Vec<MetadataTopic>,
     /// The cursor for the next page, or empty on the last page.
     pub cursor: Bytes,
+    /// How long a broker may be silent before the cluster replaces it as a leader
+    /// (cluster.failure-timeout). Clients derive their own failover timing from the latest value.
+    /// Absent on a standalone broker and in a cluster below feature level 14.
+    pub failure_timeout_ms: u32,
 }
 
 impl Structure for MetadataResponse {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             metadata_epoch: r.u64("metadata_response.metadata_epoch")?,
             cluster_id: r.string("metadata_response.cluster_id")?,
             brokers: r.list("metadata_response.brokers", 8, MetadataBroker::read)?,
             topics: r.list("metadata_response.topics", 23, MetadataTopic::read)?,
             cursor: r.bytes("metadata_response.cursor")?,
+            ..Self::default()
         };
-        r.skip_tags("metadata_response")?;
+        r.tags("metadata_response", |tag, r| {
+            match tag {
+                0 => m.failure_timeout_ms = r.u32("metadata_response.failure_timeout_ms")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -104,7 +115,11 @@ impl Structure for MetadataResponse {
         b.put_list(&self.brokers, |b, x| x.write(b));
         b.put_list(&self.topics, |b, x| x.write(b));
         b.put_sized(&self.cursor);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.failure_timeout_ms != u32::default() {
+            tags.add(0, |b| b.put_number(self.failure_timeout_ms));
+        }
+        b.put_tags(&tags);
     }
 }
 

@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -17,13 +18,32 @@ import java.util.List;
  * @param topics The topics on this page. A requested topic that is unavailable has an error
  *     and no partitions.
  * @param cursor The cursor for the next page, or empty on the last page.
+ * @param failureTimeoutMs How long a broker may be silent before the cluster replaces it as
+ *     a leader (cluster.failure-timeout). Clients derive their own failover timing from the
+ *     latest value. Absent on a standalone broker and in a cluster below feature level 14.
  */
 public record MetadataResponse(
     long metadataEpoch,
     String clusterId,
     List<MetadataBroker> brokers,
     List<MetadataTopic> topics,
-    ByteBuffer cursor) {
+    ByteBuffer cursor,
+    long failureTimeoutMs) {
+  /** Omits the tagged fields. */
+  public MetadataResponse(
+      long metadataEpoch,
+      String clusterId,
+      List<MetadataBroker> brokers,
+      List<MetadataTopic> topics,
+      ByteBuffer cursor) {
+    this(metadataEpoch, clusterId, brokers, topics, cursor, 0);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public MetadataResponse withFailureTimeoutMs(long failureTimeoutMs) {
+    return new MetadataResponse(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static MetadataResponse read(Reader r) {
     long metadataEpoch = r.u64("metadata_response.metadata_epoch");
@@ -31,8 +51,14 @@ public record MetadataResponse(
     List<MetadataBroker> brokers = r.list("metadata_response.brokers", 8, () -> MetadataBroker.read(r));
     List<MetadataTopic> topics = r.list("metadata_response.topics", 23, () -> MetadataTopic.read(r));
     ByteBuffer cursor = r.bytes("metadata_response.cursor");
-    r.skipTags("metadata_response");
-    return new MetadataResponse(metadataEpoch, clusterId, brokers, topics, cursor);
+    long failureTimeoutMs = 0;
+    for (Reader.TaggedFields tags = r.tags("metadata_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> failureTimeoutMs = r.u32("metadata_response.failure_timeout_ms");
+        default -> tags.skip();
+      }
+    }
+    return new MetadataResponse(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs);
   }
 
   /** Writes the structure. */
@@ -42,6 +68,10 @@ public record MetadataResponse(
     w.list(brokers, x -> x.write(w));
     w.list(topics, x -> x.write(w));
     w.bytes(cursor);
-    w.noTags();
+    Tags tags = new Tags();
+    if (failureTimeoutMs != 0) {
+      tags.add(0, t -> t.u32(failureTimeoutMs));
+    }
+    w.tags(tags);
   }
 }
