@@ -175,6 +175,11 @@ type ClusterConfig struct {
 	TLSMode                            TLSMode
 }
 
+// FailureTiming returns the waits that derive from FailureTimeout.
+func (c *ClusterConfig) FailureTiming() FailureTiming {
+	return FailureTiming{Timeout: c.FailureTimeout}
+}
+
 // Enabled reports whether the broker is a cluster node, even if it is the only one so far.
 func (c *ClusterConfig) Enabled() bool { return c.Listen != "" || c.Seeds != "" }
 

@@ -89,3 +89,10 @@ func slownessOf(v health.Verdict, roundTrip time.Duration) Slowness {
 	}
 	return s
 }
+
+// Detection describes a cluster node's failure detector. Only the metadata shard reports it.
+type Detection struct {
+	TimeoutNanos int64  `metric:"pulsemq_failure_timeout_seconds The longest silence that this node now allows another node. It exceeds cluster.failure-timeout on slow networks and after false alarms."`
+	Unsteady     int64  `metric:"pulsemq_failure_unsteady_nodes Other nodes that this node waits longer for, because they have repeatedly been silent for a moment."`
+	FalseAlarms  uint64 `metric:"pulsemq_failure_false_alarms_total Times that another node was silent for longer than its timeout, and then continued."`
+}

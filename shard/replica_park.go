@@ -18,9 +18,6 @@ const (
 	// holdTimeout is how long a request waits for a leader.
 	holdTimeout = int64(time.Second)
 
-	// stallMin is the shortest gap between two ticks that counts as a stall of the shard.
-	stallMin = int64(400 * time.Millisecond)
-
 	// parkedMax limits the parked requests on a shard. Their batches are bounded by their
 	// connections' flow-control windows.
 	parkedMax = 16_384

@@ -21,6 +21,7 @@ type Replication struct {
 	LagBytes        int64 `metric:"pulsemq_replication_lag_bytes Committed bytes that this node's followers have not yet received, estimated from the average message size."`
 	LagNanos        int64 `metric:"pulsemq_replication_lag_seconds Time by which this node's slowest follower lags."`
 	Slowness
+	Detection
 }
 
 // addReplica adds any replica, even a follower, since each uses disk space and may be corrupt.
@@ -51,6 +52,9 @@ func (b *SnapshotBuilder) beginReplication() {
 	if m.metadata != nil {
 		status := m.metadata.Status()
 		to.Slowness = slownessOf(status.Slow, status.RoundTrip)
+		failures := &m.Ports.Members.Failures
+		to.Detection = Detection{TimeoutNanos: failures.Timeout.Load(), Unsteady: failures.Unsteady.Load(),
+			FalseAlarms: failures.FalseAlarms.Load()}
 	}
 	b.nodes = len(m.Ports.Members.Load().Brokers())
 }

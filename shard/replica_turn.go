@@ -77,6 +77,10 @@ func (s *replicas) delete(id core.PartitionID) {
 
 // flush advances the commit indexes, resumes the work that waited for them, and sends reports.
 func (s *replicas) flush() {
+	if verdict := s.machine.Ports.Members.Failures.Verdict(); verdict != s.verdict {
+		s.verdict = verdict
+		s.replicator.SetLost(verdict.Lost)
+	}
 	if lost := s.replicator.LinksLost(); lost != s.linksLost {
 		s.linksLost = lost
 		s.reconfirmLeaders()
@@ -112,7 +116,8 @@ func (s *replicas) Expire() {
 	s.transferCorrupt()
 	s.offerMissing()
 	s.usage.tick()
-	if m.Now-s.tickedAt >= stallMin {
+	timing := m.Options.Cluster.Timing.At(m.Ports.Members.Load().Level())
+	if m.Now-s.tickedAt >= int64(replica.TickInterval+timing.StallMin()) {
 		s.reconfirmLeaders()
 	}
 	s.tickedAt = m.Now

@@ -3,6 +3,7 @@ package shard
 import (
 	"slices"
 
+	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -32,8 +33,9 @@ type replicas struct {
 	usage        usageReporter
 	timer        port.Timer
 	health       healthSampler
-	linksLost    int   // as last seen
-	tickedAt     int64 // monotonic
+	verdict      *link.Verdict // as last seen
+	linksLost    int           // as last seen
+	tickedAt     int64         // monotonic
 
 	corruptCheckAt int64 // monotonic
 	missingCheckAt int64 // monotonic

@@ -334,6 +334,18 @@ var Table = []*Alert{down, {
 		return "it is much slower than the other nodes"
 	},
 }, {
+	Name: "FailureTimeoutRaised", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
+	Summary: "Node %s has raised its failure timeout",
+	Meaning: "another node has repeatedly been silent for longer than cluster.failure-timeout and then continued, so a failover now takes longer",
+	Check:   "The node's log names the other node. Look there for CPU throttling, swapping, pauses of its virtual machine, or packet loss.",
+	Next:    "Fix the cause of the pauses, or raise cluster.failure-timeout. The timeout returns to normal after 10 minutes without them.",
+	when: []condition{
+		{last, "pulsemq_failure_unsteady_nodes", 0, ">", 0},
+		{last, "pulsemq_failure_timeout_seconds", 0, shown, 0}},
+	detail: func(v []float64) string {
+		return fmt.Sprintf("after repeated false alarms, it waits up to %s for a silent node", words.Seconds(v[1]))
+	},
+}, {
 	Name: "UnderReplicated", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
 	Summary: "Partitions on node %s are under-replicated",
 	Meaning: "a replica has been out of sync or missing for a minute",

@@ -22,6 +22,69 @@ func (g *Group) campaignIn(ticks uint64) {
 	g.campaign = campaign{g.ticks + ticks, g.ticks + electionTicks, g.current().Term}
 }
 
+// LeaderSilent reports that this node has stopped hearing from a node. If that is the leader, this member
+// no longer ignores candidates. It does not campaign, because the others may still hear the leader.
+func (g *Group) LeaderSilent(node core.NodeID) {
+	if s := g.current(); node != g.node && s.Leader == node {
+		g.silent = silentLeader{node, s.Term}
+		_ = g.raft.ForgetLeader()
+		g.flush()
+	}
+}
+
+// silentLeader is a leader that LeaderSilent has made this member forget.
+type silentLeader struct {
+	node core.NodeID
+	term core.Term
+}
+
+// lacksSilentLeader reports whether this member has known no leader since it forgot a silent one.
+func (g *Group) lacksSilentLeader() bool {
+	s := g.current()
+	return g.silent.node != 0 && s.Leader == 0 && s.Term == g.silent.term
+}
+
+// LeaderFailed reports that a majority has called LeaderSilent for a node. If that was the leader, the first
+// of the other voters campaigns at once, and the rest follow as in LeaderDied.
+func (g *Group) LeaderFailed(node core.NodeID) {
+	if !g.lacksSilentLeader() || g.silent.node != node {
+		return
+	}
+	if g.campaignWithout(node) {
+		_ = g.raft.Campaign()
+		g.campaignIn(campaignEvery)
+		g.flush()
+	}
+}
+
+// campaignWithout schedules this member's campaign to replace a leader, if it is a voter. It reports whether
+// it is the first in line.
+func (g *Group) campaignWithout(leader core.NodeID) (first bool) {
+	rank := uint64(0)
+	for _, voter := range g.members.Voters {
+		if voter == g.node {
+			g.campaignIn(1 + 2*rank)
+			return rank == 0
+		}
+		if voter != leader {
+			rank++
+		}
+	}
+	return false
+}
+
+// outrun is called with a pre-vote. If the candidate to replace a silent leader has an older log than this
+// member, it may be unable to win, so this member campaigns without waiting for its turn.
+func (g *Group) outrun(m *message) {
+	if !g.lacksSilentLeader() || g.raft.BasicStatus().RaftState != raft.StateFollower {
+		return
+	}
+	term, _ := (&storage{log: &g.log}).Term(uint64(g.log.last()))
+	if term > m.GetLogTerm() || term == m.GetLogTerm() && uint64(g.last) > m.GetIndex() {
+		_ = g.raft.Campaign()
+	}
+}
+
 // breakTie is called with another voter's request for a vote. If this voter is a candidate in the
 // same term, the vote is split, and both may have to wait for the election timeout. The one with the
 // lower ID therefore campaigns again.

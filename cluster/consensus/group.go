@@ -75,6 +75,7 @@ type Group struct {
 
 	ticks       uint64
 	campaign    campaign
+	silent      silentLeader
 	abstention  abstention
 	lag         lag
 	snapshotsAt map[core.NodeID]uint64 // the tick since which a member has awaited its snapshot

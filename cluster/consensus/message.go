@@ -114,6 +114,9 @@ func (g *Group) stepRaft(from core.NodeID, b []byte) error {
 	case raftpb.MsgHeartbeat, raftpb.MsgApp, raftpb.MsgSnap:
 		g.leaderMessages++
 		_ = g.raft.Step(m)
+	case raftpb.MsgPreVote:
+		_ = g.raft.Step(m)
+		g.outrun(m)
 	case raftpb.MsgVote:
 		g.breakTie(from, m.GetTerm())
 		_ = g.raft.Step(m)

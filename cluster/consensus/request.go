@@ -267,19 +267,11 @@ func (g *Group) TransferLeadership(to core.NodeID) {
 // refused connection. The voters then campaign without waiting for the election timeout, one after
 // another so that they do not split the vote.
 func (g *Group) LeaderDied(node core.NodeID) {
-	if node == g.node || g.current().Leader != node {
+	if node == g.node || g.current().Leader != node && !(g.lacksSilentLeader() && g.silent.node == node) {
 		return
 	}
 	_ = g.raft.ForgetLeader()
-	rank := uint64(0)
-	for _, voter := range g.members.Voters {
-		if voter == g.node {
-			g.campaignIn(1 + 2*rank)
-		}
-		if voter != node {
-			rank++
-		}
-	}
+	g.campaignWithout(node)
 	g.flush()
 }
 

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// nodeTimeout is how long a node may be silent before it counts as dead.
-	nodeTimeout = 1500 * time.Millisecond
+	// nodeTimeout is how long a node may be silent before it counts as dead. Its leaders are normally
+	// replaced sooner: see Controller.Failed.
+	nodeTimeout = core.FailureTimeoutMax
 
 	// positionsTimeout is how long the voters of a leaderless partition have to report where their
 	// logs end. If the voter with the longest log misses it, another voter can still be assigned,
@@ -93,6 +94,10 @@ type Controller struct {
 	planning *planning     // the last job
 	barred   []core.NodeID // from leading, by the metadata
 
+	// Failed lists the nodes that a majority finds silent. They lose their leaderships and get no new
+	// ones. Everything else waits until they count as dead, because the silence may be brief.
+	Failed []core.NodeID
+
 	// Demoted lists the nodes that are too slow to lead.
 	Demoted []core.NodeID
 
@@ -138,6 +143,11 @@ func New(own core.NodeID, now int64) *Controller {
 func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 	leaderChange := &leaderAssignments{decided: map[core.PartitionID]bool{}}
 	c.barred = m.BarredFromLeading()
+	for _, id := range c.Failed {
+		if n := c.nodes[id]; n != nil {
+			n.fitSince = now
+		}
+	}
 	c.activateEpochs(now, &o, m)
 	if c.elect(now, m, leaderChange, &o); len(leaderChange.items) > 0 {
 		c.balanceDue = now + int64(healthyAfter)

@@ -38,7 +38,7 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, leaderChange *leaderA
 	o *Actions) {
 	if e := c.election; e != nil {
 		maps.DeleteFunc(e.awaiting, func(id core.NodeID, left map[core.PartitionID]bool) bool {
-			return len(left) == 0 || !c.alive(id, now)
+			return len(left) == 0 || !c.responsive(id, now)
 		})
 		if len(e.awaiting) > 0 && now-e.startedAt < int64(positionsTimeout) {
 			return
@@ -59,7 +59,7 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, leaderChange *leaderA
 	for _, id := range partitions {
 		a, _ := m.LeaderAssignment(id)
 		for _, node := range a.Voters {
-			if !c.alive(node, now) {
+			if !c.responsive(node, now) {
 				continue
 			}
 			at, known := requests[node]
@@ -111,7 +111,7 @@ func (c *Controller) leaderless(now int64, m *cluster.Metadata,
 			delete(c.resigned, id)
 		}
 	}
-	leaderDied := slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool { return n.Leaders > 0 && c.dead(n.ID, now) })
+	leaderDied := slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool { return n.Leaders > 0 && c.gone(n.ID, now) })
 	if !leaderDied && len(overdue) == 0 && len(c.resigned) == 0 {
 		return nil
 	}
@@ -129,14 +129,14 @@ func (c *Controller) leaderless(now int64, m *cluster.Metadata,
 
 func (c *Controller) lacksLeader(now int64, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 	epoch, resigned := c.resigned[id]
-	return resigned && epoch >= a.Epoch || c.dead(a.Leader, now)
+	return resigned && epoch >= a.Epoch || c.gone(a.Leader, now)
 }
 
 // canLead reports whether a voter could lead. It must reach a majority of the last active epoch's
 // voters (a.Base), which have to promise to reject earlier leaders. It must also reach a majority
 // of the new voters, which store its entries.
 func (c *Controller) canLead(node core.NodeID, a *cluster.LeaderAssignment, now int64) bool {
-	return c.alive(node, now) && c.reachesMajority(node, a.Voters, now) &&
+	return c.responsive(node, now) && c.reachesMajority(node, a.Voters, now) &&
 		c.reachesMajority(node, a.Base, now)
 }
 
@@ -168,7 +168,7 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 		}
 		if best != nil {
 			switch {
-			case c.dead(a.Leader, now):
+			case c.gone(a.Leader, now):
 				o.Down++
 			case c.lacksLeader(now, id, &a):
 				o.Resigned++

@@ -83,6 +83,16 @@ func (c *Controller) dead(id core.NodeID, now int64) bool {
 	return !c.alive(id, now) && now-c.startedAt >= int64(nodeTimeout)
 }
 
+// responsive reports whether a node can take part in an election.
+func (c *Controller) responsive(id core.NodeID, now int64) bool {
+	return c.alive(id, now) && !slices.Contains(c.Failed, id)
+}
+
+// gone reports whether a node's leaders must be replaced.
+func (c *Controller) gone(id core.NodeID, now int64) bool {
+	return c.dead(id, now) || slices.Contains(c.Failed, id)
+}
+
 // healthy reports whether a node has been up and fit long enough to take over others' work.
 func (c *Controller) healthy(id core.NodeID, now int64) bool {
 	return c.alive(id, now) && !c.avoidsLeadership(id, now) &&
@@ -103,5 +113,6 @@ func (c *Controller) reachesMajority(id core.NodeID, others []core.NodeID, now i
 
 func (c *Controller) hears(id, other core.NodeID, now int64) bool {
 	n := c.nodes[id]
-	return n != nil && !n.exited && now-n.lastReport < int64(nodeTimeout) && slices.Contains(n.Heard, other)
+	return n != nil && !n.exited && !slices.Contains(c.Failed, id) && now-n.lastReport < int64(nodeTimeout) &&
+		slices.Contains(n.Heard, other)
 }

@@ -1,9 +1,10 @@
 // Package link implements the protocol between nodes, without sockets, goroutines or clocks.
 //
 //	Peers      the connections of one thread; tracks which nodes are alive (Liveness)
+//	Detector   finds silent nodes long before their connections time out
 //	Link       from one shard to one node: dialing and reconnect backoff
 //	Session    one connection: HELLO, credit, acks, pings
-//	frames     hello.go, rejection.go, ping.go, time.go, batch.go, ack.go, message.go
+//	frames     hello.go, rejection.go, ping.go, beat.go, time.go, batch.go, ack.go, message.go
 //
 // Each shard dials its own connection to every other node. The node has one more (Control) for
 // pings and messages that must not wait for batches. Both sides may send. A session delivers
@@ -36,6 +37,8 @@
 //	6 MESSAGE  from shard u16 | to shard u16 | kind u16 | checksum of the body u32 | body
 //	7 RELEASE  to shard u16 | bytes released u64
 //	8 TIME     wall clock i64 | agreed time i64; only to nodes that read core.LevelSafeguards
+//	9 BEAT     failure timeout in ms u32 | sent at i64 | echo i64 | silent nodes, u32 each;
+//	           from core.LevelIntegrity on
 //
 // The connecting node sends HELLO first, and the other node responds with its own HELLO. Either
 // node can end the connection with REFUSE. HELLO establishes the node IDs, start numbers and
@@ -57,4 +60,7 @@
 // ping on it every 200 ms, and close it after 1.5 s of silence. A node considers another alive when
 // they hear each other on that connection. All other connections have a timeout ten times as long,
 // and are closed when the heartbeat connection times out.
+//
+// Failovers don't wait for that. Nodes also send beats on both of their control connections, and a
+// Detector finds a node silent after cluster.failure-timeout. That closes no connection.
 package link

@@ -29,6 +29,8 @@ const (
 	KindRelease
 	// KindTime reports the sender's clock.
 	KindTime
+	// KindBeat is a sign of life for the failure detector.
+	KindBeat
 )
 
 const (
@@ -69,6 +71,7 @@ var kinds = [...]frameLimits{
 	KindMessage: {"MESSAGE", messageHeadBytes, messageHeadBytes, BodyBytesMax},
 	KindRelease: {"RELEASE", releaseBytes, releaseBytes, 0},
 	KindTime:    {"TIME", timeBytes, timeBytes, 0},
+	KindBeat:    {"BEAT", beatBytesMin, beatBytesMin + 4*NodesMax, 0},
 }
 
 // Header starts every frame. See doc.go for the layout.

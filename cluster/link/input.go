@@ -23,6 +23,9 @@ type input struct {
 // Receive consumes received bytes, which need not align with frames. Bytes that were read into ReadBuffer
 // are not copied.
 func (s *Session) Receive(b []byte) {
+	if s.active != nil && len(b) > 0 && s.state == stateOpen && !s.active.Load() {
+		s.active.Store(true)
+	}
 	for len(b) > 0 && s.state != stateClosed {
 		s.heard = true
 		n, err := 0, error(nil)

@@ -3,6 +3,7 @@ package link
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -13,7 +14,7 @@ const (
 	PingInterval = 100 * time.Millisecond
 
 	// HeartbeatTimeout is how long a node may be silent before it counts as not heard.
-	HeartbeatTimeout = 1500 * time.Millisecond
+	HeartbeatTimeout = core.FailureTimeoutMax
 
 	// heartbeatPingTicks is the number of ticks between pings on a heartbeat connection.
 	heartbeatPingTicks = 2
@@ -38,6 +39,8 @@ type Self struct {
 	Reject func(peer *Hello) *Rejection
 	// Clocks exchanges the time with peers. May be nil.
 	Clocks Clocks
+	// OnBeat gets the peers' beats, each valid only during the call. May be nil.
+	OnBeat func(*Session, *Beat)
 }
 
 // Check returns the reason to reject a peer, or nil. It runs at HELLO, and the owner calls it again
@@ -114,8 +117,10 @@ type Session struct {
 	acks    []uint64        // for the next ACK
 	ack     Ack             // the last one received
 
-	ping      Ping // the last one received; its list is reused
-	heard     bool // since the last tick
+	ping      Ping         // the last one received; its list is reused
+	beat      Beat         // likewise
+	active    *atomic.Bool // set on any input; nil unless an Activity watches the session
+	heard     bool         // since the last tick
 	silence   time.Duration
 	ticked    int64 // monotonic
 	sincePing time.Duration
@@ -363,6 +368,10 @@ func (s *Session) received(kind Kind, head []byte) (err error) {
 	case KindTime:
 		if s.self.Clocks != nil {
 			s.self.Clocks.Reported(&s.peer, decodeTime(head))
+		}
+	case KindBeat:
+		if err = s.beat.decode(head); err == nil && s.self.OnBeat != nil {
+			s.self.OnBeat(s, &s.beat)
 		}
 	case KindAck:
 		if s.ack, err = decodeAck(head, s.shard); err == nil {

@@ -38,6 +38,7 @@ type Replicator struct {
 	flushQueue []*peer
 	lastStream uint32 // the newest follower.stream
 	linksLost  int
+	lost       []core.NodeID // see SetLost
 
 	copies    []*logCopy
 	copyQueue core.Queue[*logCopy]

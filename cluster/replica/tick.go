@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -17,7 +18,8 @@ const (
 	// stalled.
 	stalledChecksMin = 2
 
-	// quorumTimeout is how long a leader keeps leading without hearing from a majority.
+	// quorumTimeout is how long a leader keeps leading without hearing from a majority, unless
+	// SetLost ends that sooner.
 	quorumTimeout = int64(time.Second)
 
 	// tickLateMax caps how much of the time between two ticks counts toward another node's timeout.
@@ -96,7 +98,23 @@ func (p *partition) checkDisk() (stalled bool) {
 func (r *Replicator) Stalled() bool { return r.stalled }
 
 // reaches reports whether a node is this one, or has been heard from recently.
-func (r *Replicator) reaches(node core.NodeID) bool { return node == r.id || !r.node(node).unreachable }
+func (r *Replicator) reaches(node core.NodeID) bool {
+	return node == r.id || !r.node(node).unreachable && !slices.Contains(r.lost, node)
+}
+
+// SetLost sets the nodes from which this node is cut off (link.Verdict.Lost). Leaders that have no quorum
+// without them resign at once, so that their clients look for the new leaders.
+func (r *Replicator) SetLost(nodes []core.NodeID) {
+	if r.lost = nodes; len(nodes) == 0 {
+		return
+	}
+	r.wakeAll()
+	for i := range r.partitions {
+		if p := &r.partitions[i]; p.id != 0 && p.role != roleFollower && !p.HasQuorum(r.reaches) {
+			r.resign(Slot(i), p)
+		}
+	}
+}
 
 // checkLeader is a leader's periodic check. It retries requests that got no response.
 func (r *Replicator) checkLeader(s Slot, p *partition) {

@@ -60,7 +60,8 @@ func (b *broker) connect(n *loop.Node, between *mail.Nodes, address string) erro
 		Node: b.config.Broker.NodeID, DirectoryID: n.DirectoryID, Start: n.Starts,
 		History: n.History, ClusterName: b.config.Cluster.Name,
 		Listen: b.config.Cluster.Listen, Seeds: seeds, Mail: between, OnSecondCluster: recordConflict,
-		Clock: b.clock, Log: b.log, TLS: b.security.certificates.nodes, CPUs: b.layout.links,
+		Timing: b.config.Cluster.FailureTiming(),
+		Clock:  b.clock, Log: b.log, TLS: b.security.certificates.nodes, CPUs: b.layout.links,
 	})
 	return err
 }

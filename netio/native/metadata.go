@@ -168,11 +168,12 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) *proto.Error
 		return page.rejected
 	}
 	return s.respond(id, &proto.MetadataResponse{
-		MetadataEpoch: view.Epoch(),
-		ClusterID:     view.ClusterID(),
-		Brokers:       s.brokers(),
-		Topics:        page.topics,
-		Cursor:        page.cursor,
+		MetadataEpoch:    view.Epoch(),
+		ClusterID:        view.ClusterID(),
+		Brokers:          s.brokers(),
+		Topics:           page.topics,
+		Cursor:           page.cursor,
+		FailureTimeoutMs: uint32(s.reactor.settings.FailureTiming.At(view.Level()).Timeout.Milliseconds()),
 	})
 }
 

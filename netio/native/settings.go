@@ -24,6 +24,9 @@ type Settings struct {
 	SendBufferMax     int
 	SlowReaderTimeout int64
 
+	// FailureTiming has the failure timeout for METADATA responses. It is zero on a standalone broker.
+	FailureTiming core.FailureTiming
+
 	// AutoCreate lets METADATA requests create missing topics.
 	AutoCreate bool
 
@@ -43,6 +46,10 @@ const keepalivesPerIdle = 3
 // NewSettings extracts the native sessions' settings from the configuration. The window budget is
 // per reactor.
 func NewSettings(c *core.Config, windowBudgetBytes int64) Settings {
+	var timing core.FailureTiming
+	if c.Cluster.Enabled() {
+		timing = c.Cluster.FailureTiming()
+	}
 	return Settings{
 		NodeID:           c.Broker.NodeID,
 		HandshakeTimeout: int64(c.Network.HandshakeTimeout),
@@ -56,6 +63,7 @@ func NewSettings(c *core.Config, windowBudgetBytes int64) Settings {
 		WindowBudgetBytes: windowBudgetBytes,
 		SendBufferMax:     int(c.Network.SendBufferMax),
 		SlowReaderTimeout: int64(c.Network.SlowReaderTimeout),
+		FailureTiming:     timing,
 		AutoCreate:        c.Topics.AutoCreate,
 		BatchBytesMax:     int(c.Producer.MaxBatchBytes),
 		BatchRecordsMax:   c.Producer.MaxBatchSize,

@@ -15,6 +15,7 @@
 //	listener.go     gives each accepted connection to the thread that runs its link
 //	members.go      maintains the control links: first to seeds, then to the nodes in the metadata
 //	control.go      one link per node for pings and all shards' messages, including Raft's
+//	beats.go        runs the failure detector on the control links
 //	replication.go  one link per shard and node for batches, acks and replica messages
 //
 // Small frames pass through gnet's read buffer. The rest of a large frame is read from the socket

@@ -29,9 +29,10 @@ type shared struct {
 	// Replication has one router for each link thread.
 	Replication []*ReplicationRouter
 
-	inboxes []inbox // by shard
-	clocks  clockMonitor
-	tokens  tokenTable
+	inboxes  []inbox // by shard
+	clocks   clockMonitor
+	tokens   tokenTable
+	activity link.Activity
 }
 
 // init creates the endpoint's Peers, which reports to owner.

@@ -33,6 +33,8 @@ type Options struct {
 	// The loop's thread calls OnTick on each tick, OnKick after a call to Loop.Kick, and Flush at
 	// the end of every event. Each may be nil. See also Loop.TurnInline.
 	OnTick, OnKick, Flush func()
+	// OnBeat is called at the beat interval of startTicks, and may be nil.
+	OnBeat func()
 }
 
 // Loop is a thread that runs some of this node's connections to other nodes.
@@ -48,6 +50,7 @@ type Loop struct {
 
 	wake         *wake.Waker
 	ticksMissed  atomic.Int64 // ticks since the last one that the loop handled
+	beatDue      atomic.Bool
 	busy         atomic.Int64 // nanoseconds spent handling events
 	recentEvents int          // recent events, halved on each tick; loop thread only
 
@@ -156,16 +159,24 @@ func (l *Loop) Stop() error {
 	return l.client.Stop()
 }
 
-// startTicks ticks the loops until stop is called. They share one timer, because waking up for
+// startTicks ticks the loops until stop is called. They share their timers, because waking up for
 // timers is much of an idle node's CPU time.
-func startTicks(loops ...*Loop) (stop func()) {
-	ticker, stopped := time.NewTicker(link.PingInterval), make(chan struct{})
+func startTicks(beatInterval time.Duration, loops ...*Loop) (stop func()) {
+	beats, ticker, stopped := time.NewTicker(beatInterval), time.NewTicker(link.PingInterval), make(chan struct{})
 	go func() {
+		defer beats.Stop()
 		defer ticker.Stop()
 		for {
 			select {
 			case <-stopped:
 				return
+			case <-beats.C:
+				for _, l := range loops {
+					if l.options.OnBeat != nil {
+						l.beatDue.Store(true)
+						l.Kick()
+					}
+				}
 			case <-ticker.C:
 				for _, l := range loops {
 					l.ticksMissed.Add(1)
@@ -181,6 +192,9 @@ func startTicks(loops ...*Loop) (stop func()) {
 func (l *Loop) kicked() {
 	defer l.busySince(l.options.Clock.Monotonic())
 	call(l.options.OnKick)
+	if l.beatDue.Swap(false) {
+		l.options.OnBeat()
+	}
 	if l.ticksMissed.Swap(0) > 0 {
 		l.recentEvents /= 2
 		call(l.options.OnTick)

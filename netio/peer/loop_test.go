@@ -63,7 +63,7 @@ func (n *testNode) start(count uint64) {
 	n.listener.serve(func(core.ShardID) *Loop { return loop })
 	address := n.listener.socket.Addr().String()
 	n.address.Store(&address)
-	n.loop, n.stopTicks = loop, startTicks(loop)
+	n.loop, n.stopTicks = loop, startTicks(link.PingInterval, loop)
 }
 
 func (n *testNode) stop() {

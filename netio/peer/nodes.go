@@ -22,6 +22,7 @@ type NodesOptions struct {
 	ClusterName string
 	Listen      string // HOST:PORT
 	Seeds       []string
+	Timing      core.FailureTiming
 	TLS         *secure.Store // nil disables TLS
 	Mail        *mail.Nodes
 	Clock       core.Clock
@@ -74,11 +75,11 @@ func ConnectNodes(o NodesOptions) (*Nodes, error) {
 			return nil, err
 		}
 	}
-	if err := start(Options{Peers: control.Peers, OnTick: control.Tick, OnKick: control.Send},
+	if err := start(Options{Peers: control.Peers, OnTick: control.Tick, OnBeat: control.Beat, OnKick: control.Send},
 		&o.Mail.Kicker); err != nil {
 		return nil, err
 	}
-	n.stopTicks = startTicks(n.loops...)
+	n.stopTicks = startTicks(o.Timing.BeatInterval(), n.loops...)
 	listener.serve(n.loopOf)
 	control.kickLinkThreads() // so that they dial before their first tick
 	return n, nil

@@ -161,6 +161,7 @@ func (r *ReplicationRouter) announce(c *connection, kind mail.PacketKind) {
 func (r *ReplicationRouter) Opened(s *link.Session) {
 	core.Assert(s.Shard() != link.Control, "a link thread must get only replication links")
 	r.opened++
+	r.activity.Watch(s)
 	c := &connection{Session: s, id: mail.ConnectionID(r.thread, r.opened)}
 	r.open, r.bySession[s], r.byID[c.id] = append(r.open, s), c, c
 	r.announce(c, mail.PacketOpened)

@@ -22,6 +22,10 @@ type Router struct {
 	ticks   int
 	seeds   []*seed
 
+	detector  *link.Detector
+	published *link.Verdict // the last one that the shards got
+	beats     int
+
 	connectedAt int             // the last tick at which every member was connected
 	warned      map[string]bool // rejections that were logged recently
 
@@ -53,6 +57,7 @@ func NewRouter(o NodesOptions) *Router {
 		r.notifyMetadata(&mail.Message{Kind: mail.MessageNodeExited, From: mail.Address{Node: node}})
 	}
 	r.Peers.OnSilent = func(node core.NodeID) { r.notifyLinkThreads(notice{node: node, silent: true}) }
+	r.startDetector()
 	r.syncLinks()
 	r.clocks.newNode = r.cluster == (link.ClusterID{})
 	return r
@@ -100,6 +105,11 @@ func (r *Router) Send() {
 func (r *Router) Opened(s *link.Session) {
 	core.Assert(s.Shard() == link.Control, "the control thread must get only control links")
 	r.open = append(r.open, s)
+	if r.isMember(s.Peer()) {
+		r.activity.Watch(s)
+		r.detector.Connected(s.Peer().Node)
+		r.publishVerdict()
+	}
 	r.log.Info("connected to another node", "node", int(s.Peer().Node), "dialed", s.Dialed())
 	if !s.Dialed() {
 		r.notifyLinkThreads(notice{node: s.Peer().Node})

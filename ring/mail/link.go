@@ -58,6 +58,8 @@ func (l *Link) AskToEvict(bytes int64) {
 type Views struct {
 	// Shards is local to this node, so it is not part of a View.
 	Shards ShardMap
+	// Failures says which nodes are silent. Only Nodes.Members has it.
+	Failures Failures
 
 	newest      atomic.Pointer[core.View]
 	unreachable atomic.Pointer[[]core.NodeID]

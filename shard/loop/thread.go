@@ -230,6 +230,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 			RenewInterval: joined.RenewInterval,
 			Rack:          c.Broker.Rack, ForceController: uint64(c.Cluster.ForceController)}
 		o.Cluster.DistrustUntil = joined.DistrustUntil
+		o.Cluster.Timing = c.Cluster.FailureTiming()
 		o.Cluster.RebuildAfter = c.Cluster.RebuildAfter
 		o.Cluster.DemoteSlowNodes = c.Cluster.DemoteSlowNodes
 		o.Cluster.JoinOnly = !c.Cluster.BootstrapIfEmpty

@@ -26,7 +26,7 @@ const (
 
 	// peerTimeout is how long a change waits for other nodes to apply it, and how recently a node
 	// must have been heard from to be waited for.
-	peerTimeout = 1500 * time.Millisecond
+	peerTimeout = core.FailureTimeoutMax
 
 	// epochWaitersMax limits the requests from other nodes that wait for a metadata epoch.
 	epochWaitersMax = 1024

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/consensus"
 	"github.com/pulsemq/pulsemq/cluster/controller"
+	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -37,6 +38,7 @@ type control struct {
 	peersHeardBy map[core.NodeID][]core.NodeID // the peers that each node last reported hearing
 	exited       map[core.NodeID]bool          // nodes whose process is known to have exited
 	downtimes    downtimes
+	verdict      *link.Verdict // the last one that was acted on
 
 	loggedDown []core.NodeID // nodes that the log has reported as down
 }
@@ -176,6 +178,7 @@ func (rn *raftNode) runController() {
 		return
 	}
 	rn.stepDue = false
+	rn.controller.Failed = rn.verdict.Failed
 	rn.controller.Demoted = slices.Clone(rn.demoted())
 	rn.controller.Heartbeat(controller.NodeStatus{Node: own, Heard: rn.liveNodes()}, now)
 	rn.controller.CommandsPending = rn.group.HasUnapplied()

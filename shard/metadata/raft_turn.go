@@ -134,6 +134,7 @@ func (rn *raftNode) receive(r mail.Message) {
 		if rn.group == nil {
 			return
 		}
+		rn.followVerdict()
 		err := rn.group.Step(r.From.Node, r.Body)
 		if errors.Is(err, consensus.ErrTailLost) {
 			rn.service.host.Fail(err)
@@ -214,6 +215,7 @@ func (rn *raftNode) run() {
 	rn.skipPause()
 	rn.flushLog()
 	if rn.group != nil {
+		rn.followVerdict()
 		rn.retryPending()
 		for i := 0; i < len(rn.results); i++ { // handleResult may propose again
 			rn.handleResult(rn.results[i])

@@ -102,6 +102,8 @@ type Cluster struct {
 	RenewInterval time.Duration
 	// RebuildAfter is how long a node may be down before its replicas move elsewhere; 0 is forever.
 	RebuildAfter time.Duration
+	// Timing has the waits that derive from cluster.failure-timeout.
+	Timing core.FailureTiming
 	// DemoteSlowNodes makes the controller move leaders off slow nodes.
 	DemoteSlowNodes bool
 	// Probes is where the metadata shard reports to the health probes.

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/tools/sim/fault"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
@@ -16,10 +18,24 @@ import (
 type options struct {
 	nodes          int // more than one makes a cluster
 	workloads      []string
-	faults         []string // nil allows all
-	faultyMessages bool     // messages between shards are lost, duplicated and delayed
-	memory         bool     // memory pressure is added to the other faults
+	faults         []string      // nil allows all
+	faultyMessages bool          // messages between shards are lost, duplicated and delayed
+	memory         bool          // memory pressure is added to the other faults
+	failureTimeout time.Duration // 0 lets the seed choose
 	loud           bool
+}
+
+// failureTimeouts returns the values from which a run's nodes pick their cluster.failure-timeout.
+func (o options) failureTimeouts(seed uint64) []time.Duration {
+	switch {
+	case o.failureTimeout != 0:
+		return []time.Duration{o.failureTimeout}
+	case seed%5 == 3:
+		return []time.Duration{core.FailureTimeoutMin}
+	case seed%5 == 4:
+		return []time.Duration{core.FailureTimeoutMin, core.FailureTimeoutDefault, core.FailureTimeoutMax}
+	}
+	return nil
 }
 
 // String returns the options as flags.
@@ -37,6 +53,9 @@ func (o options) String() string {
 	if o.memory {
 		flags += " -memory"
 	}
+	if o.failureTimeout != 0 {
+		flags += fmt.Sprint(" -failure-timeout ", o.failureTimeout)
+	}
 	return flags
 }
 
@@ -44,6 +63,9 @@ func (o options) String() string {
 func (o options) validate() error {
 	if o.nodes != 1 && (o.nodes < 3 || o.nodes > 7) {
 		return fmt.Errorf("-nodes is %d, but must be 1 or from 3 to 7", o.nodes)
+	}
+	if t := o.failureTimeout; t != 0 && (t < core.FailureTimeoutMin || t > core.FailureTimeoutMax) {
+		return fmt.Errorf("-failure-timeout is %v, but must be from %v to %v", t, core.FailureTimeoutMin, core.FailureTimeoutMax)
 	}
 	for _, name := range o.faults {
 		if allowed := fault.Names(o.nodes); !slices.Contains(allowed, name) {
@@ -80,7 +102,7 @@ type outcome struct {
 // simulate executes one run. A broker panic counts as an ordinary failure.
 func simulate(seed uint64, of options) (o outcome) {
 	w := world.New(seed, of.nodes)
-	w.Trace.Loud = of.loud
+	w.Trace.Loud, w.FailureTimeouts = of.loud, of.failureTimeouts(seed)
 	o.seed = seed
 	defer func() {
 		if p := recover(); p != nil {

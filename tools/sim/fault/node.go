@@ -100,9 +100,13 @@ func (c *Injector) resetSockets(n *world.Node) {
 }
 
 func (c *Injector) delay(n *world.Node) {
-	c.Network.Slow = n
+	if c.Chance(3) {
+		n.LossPercent = world.Pick(c.World, 1, 10)
+	} else {
+		c.Network.Slow = n
+	}
 	n.Blame(world.OutageMax)
-	c.After(c.outage(), func() { c.Network.Slow = nil })
+	c.After(c.outage(), func() { c.Network.Slow, n.LossPercent = nil, 0 })
 }
 
 func (c *Injector) pause(n *world.Node) {

@@ -116,7 +116,7 @@ func (w *World) Heal() {
 	w.Healed, w.Plan.DiskLatencyMax, w.Plan.JobDelayMax = true, 200e3, 5e6
 	w.Network.cuts, w.Network.Slow = map[[2]*Node]int{}, nil
 	for _, n := range w.Nodes {
-		n.DownUntil, n.RejectsUntil, n.Rules = 0, 0, nil
+		n.DownUntil, n.RejectsUntil, n.Rules, n.LossPercent = 0, 0, nil, 0
 		n.Files.ClearFaults()
 		n.Files.SetCapacity(1 << 50)
 		for _, wire := range n.Wires {

@@ -74,6 +74,9 @@ func (n *Node) join(o *loop.StepOptions) {
 	if c.SuspectTimeout != 0 {
 		n.Config.Cluster.SuspectTimeout = time.Duration(c.SuspectTimeout)
 	}
+	if len(c.FailureTimeouts) > 0 {
+		n.Config.Cluster.FailureTimeout = Pick(n.World, c.FailureTimeouts...)
+	}
 	n.Config.Cluster.CopyRate = Pick(n.World, 4*core.MiB, core.SizeUnlimited)
 	if c.Seed%3 == 0 {
 		n.Config.Cluster.RebuildAfter = 2 * time.Second
@@ -93,7 +96,7 @@ func (n *Node) join(o *loop.StepOptions) {
 func (n *Node) connect(started *loop.Node, between *mail.Nodes) error {
 	n.Router = nodes.NewRouter(nodes.NodesOptions{Node: n.ID, DirectoryID: started.DirectoryID,
 		Start: started.Starts, History: started.History, ClusterName: n.ClusterName,
-		Seeds: n.Config.Cluster.SeedList(), Mail: between, Clock: n,
+		Seeds: n.Config.Cluster.SeedList(), Timing: n.Config.Cluster.FailureTiming(), Mail: between, Clock: n,
 		Log: n.Log()})
 	between.Kicker, n.members = &routerThread{node: n, send: n.Router.Send}, &between.Members
 	for i, r := range n.Router.Replication {
@@ -113,6 +116,13 @@ func (n *Node) connect(started *loop.Node, between *mail.Nodes) error {
 		n.route(int64(link.PingInterval), tick)
 	}
 	n.route(int64(link.PingInterval), tick)
+	interval := int64(n.Config.Cluster.FailureTiming().BeatInterval())
+	var beat func()
+	beat = func() {
+		n.Router.Beat()
+		n.route(interval, beat)
+	}
+	n.route(interval, beat)
 	return nil
 }
 

@@ -115,8 +115,19 @@ func (s *socket) Reset() {
 
 func (s *socket) move() {
 	if !s.moving {
-		s.moveAfter(s.Node.World.Network.delay(s.Node) + max(s.Node.Lag, s.Other.Node.Lag))
+		s.moveAfter(s.Node.World.Network.delay(s.Node) + max(s.Node.Lag, s.Other.Node.Lag) + s.retransmissions())
 	}
+}
+
+// retransmissions returns how long lost packets hold up the next bytes. TCP waits for a round trip and its
+// timeout, and doubles that after each loss.
+func (s *socket) retransmissions() (stall int64) {
+	percent := max(s.Node.LossPercent, s.Other.Node.LossPercent)
+	wait := retransmitTime + 2*max(s.Node.Lag, s.Other.Node.Lag)
+	for percent > 0 && s.Node.World.Random.IntN(100) < percent {
+		stall, wait = stall+wait, 2*wait
+	}
+	return stall
 }
 
 func (s *socket) moveAfter(wait int64) {

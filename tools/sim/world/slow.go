@@ -8,6 +8,7 @@ const blameTime = 10e9
 // slowness is what a node's faults and its log say about its speed.
 type slowness struct {
 	Lag         int64  // added to the network delay to and from the node
+	LossPercent int    // of the packets between this node and the others
 	SlowCause   string // as the process has logged it; empty while it counts as healthy
 	blamedUntil int64
 }

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
@@ -53,6 +54,9 @@ type World struct {
 	Losses int
 	// SuspectTimeout is cluster.suspect-timeout in nanoseconds. If it is 0, each startup picks one.
 	SuspectTimeout int64
+	// FailureTimeouts are the values of cluster.failure-timeout, from which each startup picks one. If there
+	// are none, the default applies.
+	FailureTimeouts []time.Duration
 	// Incident counts the processes that have ended abruptly.
 	Incident int
 	// AbandonedAt is when the last forced recovery ended, or math.MaxInt64 during one.
@@ -105,7 +109,7 @@ func New(seed uint64, nodes int) *World {
 // Clone returns a second world with its own network, on copies of all disks.
 func (w *World) Clone() *World {
 	twin := &World{Seed: w.Seed, Random: w.Random, Plan: w.Plan, Clock: w.Clock, events: w.events,
-		Trace: w.Trace, Clustered: w.Clustered, Size: w.Size, Bucket: w.Bucket, Healed: true,
+		Trace: w.Trace, Clustered: w.Clustered, Size: w.Size, Bucket: w.Bucket, Healed: true, FailureTimeouts: w.FailureTimeouts,
 		Views: map[uint64]string{}, hooks: hooks{OnStart: w.OnStart, OnShard: w.OnShard}}
 	twin.Network = network{World: twin, cuts: map[[2]*Node]int{}, DelayMax: w.Network.DelayMax}
 	for _, n := range w.Nodes {
