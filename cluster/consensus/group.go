@@ -352,9 +352,21 @@ func (g *Group) transferIfLagging() {
 		g.lag = lag{committed: core.Index(s.GetCommit()), since: g.ticks}
 		return
 	}
-	if g.ticks-g.lag.since < lagTicks {
-		return
+	if g.ticks-g.lag.since >= lagTicks {
+		g.transferFromLag()
 	}
+}
+
+// DiskHangs reports that one of the owner's writes has been waiting for long. If the others have committed an
+// entry that this leader's disk lacks, it transfers leadership without waiting for lagTicks.
+func (g *Group) DiskHangs() {
+	s := g.raft.BasicStatus()
+	if s.RaftState == raft.StateLeader && core.Index(s.GetCommit()) > g.log.last() && g.lag.transferee == 0 {
+		g.transferFromLag()
+	}
+}
+
+func (g *Group) transferFromLag() {
 	// Prefer a different target than last time. The previous target may have stopped being a voter,
 	// through a membership change that this node has not applied yet.
 	transferee := g.pickTransferee(slices.DeleteFunc(slices.Clone(g.members.Voters),

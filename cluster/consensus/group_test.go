@@ -51,6 +51,12 @@ func history(t *testing.T, seed uint64) *world {
 			n.LeaderDied(n.Status().Leader)
 		case 24:
 			n.stuck = w.now + w.IntN(500)
+		case 25:
+			n.LeaderSilent(n.Status().Leader)
+		case 26:
+			leader := n.Status().Leader
+			n.LeaderSilent(leader)
+			n.LeaderFailed(leader)
 		}
 	}
 	w.faults = false

@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -29,6 +30,9 @@ var frames = []struct {
 			Heard: []core.NodeID{1, 3}})
 	}},
 	{"ping-alone", func(b []byte) []byte { return AppendPing(b, &Ping{}) }},
+	{"beat", func(b []byte) []byte {
+		return AppendBeat(b, &Beat{Timeout: 300 * time.Millisecond, SentAt: 77, Echo: 66, Silent: []core.NodeID{3}})
+	}},
 	{"batch", func(b []byte) []byte {
 		b = AppendBatch(b, 9, 1, testEntries, 5)
 		return append(b, "abcde"...)

@@ -80,9 +80,10 @@ func (rn *raftNode) reportWaiting() {
 }
 
 // diskStalled reports whether a write to the metadata log has been waiting for too long.
-func (rn *raftNode) diskStalled() bool {
-	return rn.unsynced.Len() > 0 &&
-		rn.shard.Now-(*rn.unsynced.Front()).queuedAt >= int64(staleAfter)
+func (rn *raftNode) diskStalled() bool { return rn.writeWaited(staleAfter) }
+
+func (rn *raftNode) writeWaited(least time.Duration) bool {
+	return rn.unsynced.Len() > 0 && rn.shard.Now-(*rn.unsynced.Front()).queuedAt >= int64(least)
 }
 
 // heardFromController reports whether this node is the controller, or has heard from it since the last

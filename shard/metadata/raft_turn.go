@@ -41,6 +41,9 @@ func (rn *raftNode) Expire() {
 			rn.group.Trust()
 		}
 		rn.group.Tick()
+		if rn.writeWaited(peerTimeout) {
+			rn.group.DiskHangs() // this node's leaders are about to hand over, which needs a working controller
+		}
 		rn.stepDue = true
 	}
 	if rn.recovering() {

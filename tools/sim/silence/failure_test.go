@@ -41,6 +41,8 @@ var failures = []failure{
 		s.Cut(other, n, outage)
 	}},
 	{"hung disk", true, func(s *scene, n *world.Node) {
+		n.Lag = 10e6 // so that its busy partitions hand over after the idle ones
+		s.After(outage, func() { n.Lag = 0 })
 		for _, kind := range []core.DiskOpKind{core.DiskWrite, core.DiskSync} {
 			rule := &mem.Fault{Kind: kind, Count: -1, Action: mem.FaultDelay, Delay: outage}
 			s.Inject(n, rule)

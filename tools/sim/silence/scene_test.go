@@ -29,6 +29,9 @@ func withScene(t *testing.T, timeouts []time.Duration, test func(*scene)) {
 	defer c.AbandonProcesses()
 	defer c.ReplaceEntropy()()
 	c.Plan.Light, c.Network.DelayMax = true, 500e3
+	for _, n := range c.Nodes {
+		n.Shards = 2
+	}
 	c.OnStart = append(c.OnStart, func(n *world.Node, _ *loop.StepOptions) {
 		n.Config.Cluster.FailureTimeout = timeouts[n.ID-1]
 		n.Config.Cluster.DemoteSlowNodes = false // that moves leaders too, for another reason
@@ -49,7 +52,9 @@ func withScene(t *testing.T, timeouts []time.Duration, test func(*scene)) {
 	}
 	s.topic.Level, c.WriteAfter = proto.DurabilitySync, math.MaxInt64
 	s.topic.Resize(len(timeouts))
-	c.CreateAll(s.topic)
+	idle := c.NewReplicatedTopic() // its leaders hand over sooner, in a metadata change of their own
+	idle.Resize(len(timeouts))
+	c.CreateAll(s.topic, idle)
 	c.Sleep(3e9)
 	s.failovers = 0
 	if test(s); c.Failed != nil {
