@@ -26,7 +26,7 @@ func ask[R any, P responseMessage[R]](ctx context.Context, a *Admin, request pro
 		response, resend, err := askOnce[R, P](ctx, live, request)
 		if m, ok := any(response).(*proto.MetadataResponse); ok && err == nil {
 			a.client.cluster.Learn(&proto.MetadataResponse{MetadataEpoch: m.MetadataEpoch,
-				ClusterID: m.ClusterID, Brokers: m.Brokers})
+				ClusterID: m.ClusterID, Brokers: m.Brokers, FailureTimeoutMs: m.FailureTimeoutMs})
 		}
 		rejected := errors.Is(err, ErrShuttingDown) && !errors.Is(err, ErrDisconnected)
 		if !resend && !rejected || !r.again(ctx, a.client.respondedBy(live.Hello.NodeID, err)) {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
@@ -30,6 +32,8 @@ type Cluster struct {
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
 
+	failureTimeout atomic.Int64 // nanoseconds; 0 if the cluster does not report one
+
 	hook     func(Event) // the application's callback, or nil
 	reportMu sync.Mutex
 	ends     sync.WaitGroup // goroutines waiting to report a connection's end
@@ -42,13 +46,15 @@ type Cluster struct {
 	brokers   map[uint32]proto.MetadataBroker
 	responded map[uint32]string // the address at which each broker last responded
 	links     map[linkKey]*Link
-	conns     map[*conn.Conn]struct{} // open or just closed
+	conns     map[*conn.Conn]*hearing // open or just closed
 	topics    map[string]*Topic
 	lookups   map[string]*lookup
 	watchers  map[int]func(*Topic)
 	watchID   int
-	suspects  map[uint32]time.Time // time of each suspect's last failure
-	moved     chan struct{}        // closed and replaced when a leader changes
+	suspects  map[uint32]time.Time // time of each suspect's last failure; zero if it is only silent
+	silences  map[uint32]silence
+	watching  bool          // watchBrokers has started
+	moved     chan struct{} // closed and replaced when a leader changes
 }
 
 // linkKey is a broker by its id, or a seed by its address, in a role.
@@ -73,11 +79,12 @@ func New(seeds []string, backoff conn.Backoff, metadataAge time.Duration, o *con
 		brokers:     map[uint32]proto.MetadataBroker{},
 		responded:   map[uint32]string{},
 		links:       map[linkKey]*Link{},
-		conns:       map[*conn.Conn]struct{}{},
+		conns:       map[*conn.Conn]*hearing{},
 		topics:      map[string]*Topic{},
 		lookups:     map[string]*lookup{},
 		watchers:    map[int]func(*Topic){},
 		suspects:    map[uint32]time.Time{},
+		silences:    map[uint32]silence{},
 		moved:       make(chan struct{}),
 	}
 	o.Failover = c
@@ -155,7 +162,7 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 	hello := new.Hello
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	maps.DeleteFunc(c.conns, func(old *conn.Conn, _ struct{}) bool { return old.Err() != nil })
+	maps.DeleteFunc(c.conns, func(old *conn.Conn, _ *hearing) bool { return old.Err() != nil })
 	if c.closed {
 		return conn.ErrClosed
 	}
@@ -181,7 +188,8 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 	}
 	c.id = hello.ClusterID
 	c.limits = &hello.Limits
-	c.conns[new] = struct{}{}
+	c.conns[new] = &hearing{}
+	delete(c.silences, hello.NodeID)
 	c.responded[hello.NodeID] = new.Address
 	return nil
 }
@@ -262,6 +270,11 @@ func (c *Cluster) candidates() []*Link {
 	return links
 }
 
+// slowDial returns how long a dial may take before the client turns to the other brokers.
+func (c *Cluster) slowDial() time.Duration {
+	return min(anyStagger, cmp.Or(c.FailureTimeout(), anyStagger))
+}
+
 // first returns the first connection that any of the links establishes. Each link starts dialing
 // when the previous one has failed or is slow.
 func first(ctx context.Context, links []*Link) (*conn.Conn, error) {
@@ -284,7 +297,7 @@ func first(ctx context.Context, links []*Link) (*conn.Conn, error) {
 			start()
 		}
 		if started < len(links) {
-			stagger = time.After(anyStagger)
+			stagger = time.After(links[started].cluster.slowDial())
 		}
 		select {
 		case o := <-outcomes:

@@ -38,29 +38,35 @@ func (c *Cluster) Suspect(node uint32) {
 }
 
 func (c *Cluster) suspectLocked(node uint32) {
-	if c.closed || node == 0 || len(c.brokers) < 2 {
-		return
+	if node != 0 && len(c.brokers) > 1 {
+		c.startPollingLocked(node)
+		c.suspects[node] = time.Now()
 	}
-	if _, polled := c.suspects[node]; !polled {
-		c.goroutines.Go(func() { c.pollAbout(node) })
-	}
-	c.suspects[node] = time.Now()
 }
 
-// pollAbout polls the other brokers until the suspect leads no replicated partition, or has not
-// failed for a while.
+// startPollingLocked starts polling about a broker, unless that is in progress.
+func (c *Cluster) startPollingLocked(node uint32) {
+	if _, polled := c.suspects[node]; !polled && !c.closed {
+		c.suspects[node] = time.Time{}
+		c.goroutines.Go(func() { c.pollAbout(node) })
+	}
+}
+
+// pollAbout polls the other brokers until the suspect leads no replicated partition, or is not
+// silent and has not failed for a while.
 func (c *Cluster) pollAbout(node uint32) {
 	for began := time.Now(); ; {
 		responded := c.poll(node)
 		c.mu.Lock()
-		deposed := responded && !c.leadsLocked(node)
-		over := deposed || c.closed || time.Since(c.suspects[node]) > suspectFor
+		deposed := responded && !c.leadsLocked(node, 2)
+		replaced := deposed && c.replacedLocked(node)
+		over := deposed || c.closed || !c.silentLocked(node) && time.Since(c.suspects[node]) > suspectFor
 		if over {
 			delete(c.suspects, node)
 		}
 		var stalled []*conn.Conn
 		for live := range c.conns {
-			if deposed && live.Hello.NodeID == node && live.Stalled() {
+			if deposed && live.Hello.NodeID == node && (replaced || live.Stalled()) {
 				stalled = append(stalled, live)
 			}
 		}
@@ -75,11 +81,11 @@ func (c *Cluster) pollAbout(node uint32) {
 	}
 }
 
-// leadsLocked reports whether a broker leads a known partition that has other replicas.
-func (c *Cluster) leadsLocked(node uint32) bool {
+// leadsLocked reports whether a broker leads a known partition with at least the given number of replicas.
+func (c *Cluster) leadsLocked(node uint32, replicasMin int) bool {
 	for _, t := range c.topics {
 		if slices.ContainsFunc(t.Partitions, func(p Partition) bool {
-			return p.Leader == node && len(p.Replicas) > 1
+			return p.Leader == node && len(p.Replicas) >= replicasMin
 		}) {
 			return true
 		}
@@ -91,9 +97,7 @@ func (c *Cluster) leadsLocked(node uint32) bool {
 func (c *Cluster) poll(suspect uint32) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, pollWait)
 	defer cancel()
-	live, _ := first(ctx, slices.DeleteFunc(c.candidates(), func(l *Link) bool {
-		return l.node == suspect
-	}))
+	live, _ := first(ctx, c.witnesses(suspect))
 	if live == nil || live.Hello.NodeID == suspect {
 		return false
 	}
@@ -104,6 +108,9 @@ func (c *Cluster) poll(suspect uint32) bool {
 	}
 	request = &proto.MetadataRequest{Selection: proto.TopicSelectionIDs}
 	c.mu.Lock()
+	if response.MetadataEpoch >= c.epoch {
+		c.learnTimeoutLocked(response)
+	}
 	for _, t := range c.topics {
 		if t.Epoch < response.MetadataEpoch {
 			request.IDs = append(request.IDs, t.ID)
@@ -118,6 +125,25 @@ func (c *Cluster) poll(suspect uint32) bool {
 		request.Cursor = response.Cursor
 	}
 	return true
+}
+
+// witnesses returns the links on which to ask about a suspect. Other suspects come last, and so do seeds,
+// which may lead to the suspect under another name.
+func (c *Cluster) witnesses(suspect uint32) []*Link {
+	links := c.candidates()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var trusted, doubtful []*Link
+	for _, l := range links {
+		switch _, suspected := c.suspects[l.node]; {
+		case l.node == suspect:
+		case l.node == 0 || suspected:
+			doubtful = append(doubtful, l)
+		default:
+			trusted = append(trusted, l)
+		}
+	}
+	return append(trusted, doubtful...)
 }
 
 // hurryLocked ends the reconnect backoff of a broker that has just become a leader, and so is up again.

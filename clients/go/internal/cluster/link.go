@@ -162,7 +162,7 @@ func (l *Link) try(ctx context.Context, a *attempt) {
 	a.wake = wake
 	l.mu.Unlock()
 	var c *conn.Conn
-	slow := time.AfterFunc(anyStagger, func() { l.cluster.Suspect(l.node) })
+	slow := time.AfterFunc(l.cluster.slowDial(), func() { l.cluster.Suspect(l.node) })
 	defer slow.Stop()
 	_ = sleep(resting, wait)
 	err := ctx.Err()

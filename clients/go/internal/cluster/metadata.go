@@ -176,6 +176,7 @@ func (c *Cluster) Learn(m *proto.MetadataResponse) {
 	if c.id == "" || c.id == m.ClusterID {
 		if m.MetadataEpoch >= c.epoch {
 			c.epoch = m.MetadataEpoch
+			c.learnTimeoutLocked(m)
 			clear(c.brokers)
 			for _, b := range m.Brokers {
 				c.brokers[b.NodeID] = b
@@ -191,7 +192,7 @@ func (c *Cluster) Learn(m *proto.MetadataResponse) {
 			case !t.Error.Failed():
 				fresh := newTopic(t, m.MetadataEpoch, now)
 				if old != nil && old.ID == fresh.ID {
-					moved = fresh.keepNewerLeaders(old) || moved
+					moved = c.mergeLeadersLocked(fresh, old) || moved
 				}
 				c.topics[t.Name] = fresh
 				news = append(news, fresh)
@@ -211,14 +212,17 @@ func (c *Cluster) Learn(m *proto.MetadataResponse) {
 	}
 }
 
-// keepNewerLeaders preserves leaders learned from error responses that are newer than the metadata.
+// mergeLeadersLocked preserves leaders learned from error responses that are newer than the metadata.
 // It reports whether a leader changed.
-func (t *Topic) keepNewerLeaders(old *Topic) (moved bool) {
+func (c *Cluster) mergeLeadersLocked(t, old *Topic) (moved bool) {
 	for i := range min(len(t.Partitions), len(old.Partitions)) {
 		if old.Partitions[i].LeaderEpoch > t.Partitions[i].LeaderEpoch {
 			t.Partitions[i] = old.Partitions[i]
 		}
-		moved = moved || t.Partitions[i].Leader != old.Partitions[i].Leader
+		if t.Partitions[i].Leader != old.Partitions[i].Leader {
+			moved = true
+			c.demoteLocked(old.Partitions[i].Leader)
+		}
 	}
 	return moved
 }
@@ -248,6 +252,9 @@ func (c *Cluster) LearnLeader(topic string, id [16]byte, partition uint32,
 	}
 	if _, known := c.brokers[hint.NodeID]; !known {
 		return false
+	}
+	if old := t.Partitions[partition].Leader; old != hint.NodeID {
+		c.demoteLocked(old)
 	}
 	c.topics[topic] = t.withLeader(partition, hint.NodeID, hint.LeaderEpoch)
 	c.hurryLocked(hint.NodeID)

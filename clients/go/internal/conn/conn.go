@@ -24,8 +24,8 @@ type Conn struct {
 	net     net.Conn
 	options *Options
 
-	alive   atomic.Bool // there was activity since the watchdog's last tick
-	stalled atomic.Bool
+	activity atomic.Uint64 // counts the signs that the broker is alive
+	stalled  atomic.Bool
 
 	// The watchdog clears these two at each tick.
 	downloading atomic.Bool // bytes of a frame have arrived, and the rest has not

@@ -24,7 +24,7 @@ func (r *progressReader) Read(b []byte) (int, error) {
 	n, err := r.conn.net.Read(b)
 	r.conn.downloading.Store(true)
 	if r.inPayload {
-		r.conn.alive.Store(true)
+		r.conn.activity.Add(1)
 	}
 	return n, err
 }
@@ -44,7 +44,7 @@ func (c *Conn) read() error {
 			return c.disconnected(err)
 		}
 		if h.Answer {
-			c.alive.Store(true) // broker-initiated frames don't prove that it hears us
+			c.activity.Add(1) // broker-initiated frames don't prove that it hears us
 		}
 		in.Discard(proto.FrameHeaderBytes)
 		source.inPayload = h.Answer
@@ -190,7 +190,7 @@ func (c *Conn) asked(h proto.FrameHeader, payload []byte) error {
 		if err := credit.Decode(payload); err != nil {
 			return c.disconnected(err)
 		}
-		c.alive.Store(true)
+		c.activity.Add(1)
 		c.uploading.Store(true)
 		c.mu.Lock()
 		c.window.bytesMax, c.window.requestsMax = credit.WindowBytes, credit.WindowRequests

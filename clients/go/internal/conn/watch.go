@@ -73,19 +73,23 @@ func (c *Conn) watch() {
 	every = min(every, probeAfter) // a long keepalive must not delay a failover
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
-	var silent time.Duration
+	var silent, waited time.Duration // waited is the part of the silence in which the broker was watched
+	var activity uint64
 	last := time.Now()
 	for {
 		select {
 		case <-c.closed:
 			return
 		case now := <-ticker.C:
-			silent += min(now.Sub(last), 2*every)
-			last = now
-			if c.alive.Swap(false) {
-				silent = 0
+			step := min(now.Sub(last), 2*every)
+			silent, waited, last = silent+step, waited+step, now
+			if latest := c.Activity(); latest != activity {
+				silent, waited, activity = 0, 0, latest
 			}
-			c.noteSilence(silent, now)
+			if c.unwatched() {
+				waited = 0
+			}
+			c.noteSilence(waited, now)
 			keepalive := c.options.Patience.Keepalive()
 			if silent > silentKeepalives*keepalive {
 				c.fail(c.disconnected(fmt.Errorf("no data received for %v",

@@ -84,7 +84,7 @@ func (c *Conn) writeAll(buffers net.Buffers, piece *net.Buffers) error {
 		if err != nil {
 			return err
 		}
-		c.alive.Store(true)
+		c.activity.Add(1)
 	}
 	whole := append((*piece)[:0], buffers...)
 	*piece = whole

@@ -52,6 +52,9 @@ type Cluster struct {
 	// PageTopics is the number of topics per METADATA page; 0 means all.
 	PageTopics int
 
+	// FailureTimeoutMs is the value that METADATA reports.
+	FailureTimeoutMs uint32
+
 	replicas []uint32 // of every partition; nil means only the leader
 }
 
