@@ -50,6 +50,9 @@ class Nodes:
         self.leaders, self.epoch = [1] * 128, 1
         self.down: set[int] = set()  # these nodes refuse connections
         self.gone: set[int] = set()  # attempts to connect to these nodes hang
+        self.silent: set[int] = set()  # these nodes respond to nothing
+        self.lags: dict[int, float] = {}  # by node, how much later its responses arrive
+        self.failure_timeout_ms = 0
         self.routes: dict[int, int] = {}  # the ports that lead to another node
         self.features: list[str] = []
         self.connections: list[_Connection] = []
@@ -77,13 +80,22 @@ class Nodes:
         return [sent for sent in self.log if isinstance(sent.request, kind)]
 
     def _metadata(self, _: int, request: MetadataRequest) -> object:
-        partitions = [SimpleNamespace(leader=n, leader_epoch=self.epoch) for n in self.leaders]
+        partitions = [
+            SimpleNamespace(leader=n, leader_epoch=self.epoch, replicas=[1, 2, 3])
+            for n in self.leaders
+        ]
         topics = [
             SimpleNamespace(error=OK, name=name, topic_id=bytes(16), partitions=partitions)
             for name in request.names
         ]
         brokers = [MetadataBroker(node, "127.0.0.1", node) for node in (1, 2, 3)]
-        return SimpleNamespace(brokers=brokers, topics=topics)
+        return SimpleNamespace(
+            metadata_epoch=self.epoch,
+            brokers=brokers,
+            topics=topics,
+            cursor=b"",
+            failure_timeout_ms=self.failure_timeout_ms,
+        )
 
     async def _open(self, _: str, address: Address) -> _Connection:
         await asyncio.sleep(3600 if address[1] in self.gone else 0.001)
@@ -105,6 +117,7 @@ class _Connection:
         self.listeners: dict[int, Callable[[bytes | Error], None]] = {}
         self.on_end: Callable[[], None] = lambda: None
         self.last_id = self.silent_ticks = 0
+        self.heard = True
 
     @property
     def idle(self) -> bool:
@@ -124,13 +137,20 @@ class _Connection:
         response = self.failure or nodes.handlers[type(request)](node, request)
 
         def respond() -> None:
+            if node in nodes.silent and not self.failure:
+                return
+            if response:
+                self._hear()
             if isinstance(response, Error):
                 fail(answer, response)
             elif response and not answer.done():
                 answer.set_result(response)
 
-        loop.call_later(nodes.delays.get(type(request), 0.001), respond)
+        loop.call_later(nodes.delays.get(type(request), 0.001) + nodes.lags.get(node, 0), respond)
         return answer
+
+    def _hear(self) -> None:
+        self.silent_ticks, self.heard = 0, True
 
     def flush(self) -> None:
         pass
@@ -139,9 +159,11 @@ class _Connection:
         self.keepalive = seconds
 
     def tell(self, request: object) -> None:
-        self._nodes.log.append(Sent(self._nodes.ms, self.hello.node_id, request))
-        self.silent_ticks = 0
-        asyncio.get_running_loop().call_later(0.001, self._nodes.on_tell, request)
+        nodes, node, loop = self._nodes, self.hello.node_id, asyncio.get_running_loop()
+        nodes.log.append(Sent(nodes.ms, node, request))
+        if node not in nodes.silent:
+            loop.call_later(nodes.lags.get(node, 0), self._hear)
+        loop.call_later(0.001, nodes.on_tell, request)
 
     def end(self, failure: Error) -> None:
         self.failure = failure

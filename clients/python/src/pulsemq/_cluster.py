@@ -32,6 +32,7 @@ from pulsemq._protocol.metadata import (
     MetadataTopic,
     TopicSelection,
 )
+from pulsemq._silence import Silence
 from pulsemq._tasks import Closing, shared
 from pulsemq._wire import Message
 from pulsemq.errors import Closed, Code, Disconnected, Error, Refused, Unreachable
@@ -94,6 +95,7 @@ class Cluster:
         self._seeds, self.settings = seeds, settings
         self.dialer = Dialer(settings, self._refresh_topics_led_by)
         self.brokers: dict[int, Address] = {}
+        self.silence = Silence()
         self._lookups: dict[str, asyncio.Task[Topic]] = {}
         self._next_refresh: dict[int, float] = {}  # by lost node, the earliest time
         self._process, self._loop = os.getpid(), asyncio.get_running_loop()
@@ -181,17 +183,18 @@ class Cluster:
                 shared(self.dialer.connect("produce", address))
             live = random.choice(self.dialer.connections("produce") or [live])
         try:
-            return await self._ask_metadata(request, live)
+            return await self.ask_metadata(request, live)
         except Error as e:
             stopping = isinstance(e, Disconnected) or e.code == Code.SHUTTING_DOWN
             if not stopping or len(self.brokers) < 2:
                 raise
-            return await self._ask_metadata(request, await self.any(other_than=live.hello.node_id))
+            return await self.ask_metadata(request, await self.any(other_than=live.hello.node_id))
 
-    async def _ask_metadata(self, request: MetadataRequest, live: Connection) -> MetadataResponse:
+    async def ask_metadata(self, request: MetadataRequest, live: Connection) -> MetadataResponse:
         answer = await live.ask(request, MetadataResponse)
         self.limits = live.hello.limits
         self.brokers.update({b.node_id: (b.host, b.port) for b in answer.brokers})
+        self.silence.learn(answer.failure_timeout_ms if len(self.brokers) > 1 else 0)
         return answer
 
     async def all_topics(self) -> list[MetadataTopic]:
@@ -235,10 +238,16 @@ class Cluster:
                     if now < old.keep_newer_until:
                         new.leaders[n], new.epochs[n] = old.leaders[n], old.epochs[n]
                 elif new.leaders[n] and (new.epochs[n] > old.epochs[n] or not old.leaders[n]):
-                    self._leader_moved(new, n)
+                    self._leader_moved(new, n, old.leaders[n])
         return new
 
-    def _leader_moved(self, topic: Topic, number: int) -> None:
+    def led_by(self, node: int) -> list[str]:
+        """Return the known topics of which a broker leads a partition."""
+        return [name for name, topic in self.topics.items() if node in topic.leaders]
+
+    def _leader_moved(self, topic: Topic, number: int, previous: int) -> None:
+        if previous != topic.leaders[number]:
+            self.silence.demote(previous)
         topic.keep_newer_until = monotonic() + _METADATA_LAG_MAX
         if address := self.brokers.get(topic.leaders[number]):
             self.dialer.end_backoff(address)
@@ -253,14 +262,13 @@ class Cluster:
         if self.dialer.closed or len(self.brokers) < 2 or now < self._next_refresh.get(node, 0):
             return
         self._next_refresh[node] = now + _LOST_NODE_REFRESH
-        for name, topic in self.topics.items():
-            if node in topic.leaders:
-                shared(self._refresh_elsewhere(name, node))
+        for name in self.led_by(node):
+            shared(self._refresh_elsewhere(name, node))
 
     async def _refresh_elsewhere(self, name: str, node: int) -> None:
         """Ask another node for a topic. A shared lookup might be waiting for the lost one."""
         request = MetadataRequest(TopicSelection.NAMES, [name], [], b"", 0)
-        answer = await self._ask_metadata(request, await self.any(other_than=node))
+        answer = await self.ask_metadata(request, await self.any(other_than=node))
         if not answer.topics[0].error.code:
             self.store(answer.topics[0])
 
@@ -305,10 +313,12 @@ class Cluster:
             return await self.node(role, node)
         connecting, moved = shared(self.node(role, node)), shared(topic.moves[place.number].wait())
         timer = self._loop.call_later(_SLOW_CONNECT, self._refresh, place.topic)
+        overdue = self._loop.call_later(self.silence.timeout, self.silence.suspect, node)
         try:
             await asyncio.wait((connecting, moved), return_when=asyncio.FIRST_COMPLETED)
         finally:
             timer.cancel()
+            overdue.cancel()
             moved.cancel()
         if not connecting.done():
             raise Refused.of(Code.NOT_LEADER, "the partition's leader has changed")
@@ -344,13 +354,16 @@ class Cluster:
         if hint and hint.node_id and hint.leader_epoch > topic.epochs[n]:
             with contextlib.suppress(ValueError):  # without an address that of METADATA holds
                 self.brokers[hint.node_id] = _address.parse(hint.address)[0]
+            previous = topic.leaders[n]
             topic.leaders[n], topic.epochs[n] = hint.node_id, hint.leader_epoch
-            self._leader_moved(topic, n)
+            self._leader_moved(topic, n, previous)
         # Another request may have brought the same hint first.
         e.redirected = topic.leaders[n] != 0 and topic.epochs[n] > epoch
         if not e.redirected:
             topic.fresh_until, topic.failing = 0, True
             wakeups[e] = topic.moves[n]
+            if e.code == Code.NOT_LEADER or isinstance(e, Disconnected | Unreachable):
+                self.silence.suspect(topic.leaders[n])
             if len(self.brokers) > 1:
                 shared(self._look_for_new_leader(place.topic, topic.moves[n]))
 

@@ -77,6 +77,7 @@ class Connection(asyncio.BufferedProtocol):
         self._uploading = False  # a CREDIT has arrived: that is how a broker reports a slow upload
         self._traffic = 0  # payload bytes of all received frames and completed requests
         self.silent_ticks = 0  # counted by _failover
+        self.heard = True  # data has arrived since the last tick of _silence
         self.last_id = 0
         self.failure: Error | None = None
         self.renewal: asyncio.Task[None] | None = None  # renews the token
@@ -169,6 +170,7 @@ class Connection(asyncio.BufferedProtocol):
 
     def data_received(self, data: bytes) -> None:
         self._silence = self.silent_ticks = 0
+        self.heard = True
         if self._input:
             self._input.append(data)
             self._missing -= len(data)

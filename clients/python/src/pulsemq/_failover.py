@@ -6,11 +6,12 @@ import asyncio
 import contextlib
 import random
 
+from pulsemq import _suspects
 from pulsemq._cluster import Cluster
 from pulsemq._connection import Connection
 from pulsemq._protocol.metadata import MetadataRequest, MetadataResponse, TopicSelection
 from pulsemq._protocol.ping import PingRequest
-from pulsemq._tasks import within
+from pulsemq._tasks import spawn, within
 from pulsemq.errors import Disconnected, Error
 
 _TICK = 0.25
@@ -20,12 +21,30 @@ _ANSWER_WAIT = 1.0
 
 async def watch(cluster: Cluster) -> None:
     """Count silence in ticks: an event loop that was blocked is not the broker's fault."""
-    while not cluster.dialer.closed:
-        stalled = probe(cluster.dialer.connections()) if len(cluster.brokers) > 1 else ()
-        for node in stalled:
-            with contextlib.suppress(Error):  # another broker is drawn at the next tick
-                await within(_ANSWER_WAIT, _leave_if_deposed(cluster, node))
-        await asyncio.sleep(_TICK)
+    suspects = None
+    try:
+        while not cluster.dialer.closed:
+            if cluster.silence.timeout and not suspects:
+                suspects = spawn(_suspects.watch(cluster))
+            stalled = probe(_watched(cluster)) if len(cluster.brokers) > 1 else ()
+            for node in stalled:
+                with contextlib.suppress(Error):  # another broker is drawn at the next tick
+                    await within(_ANSWER_WAIT, _leave_if_deposed(cluster, node))
+            await asyncio.sleep(_TICK)
+    finally:
+        if suspects:
+            suspects.cancel()
+
+
+def _watched(cluster: Cluster) -> list[Connection]:
+    """With a failure timeout, idle connections need no pings: a request finds a dead one soon."""
+    watched = []
+    for live in cluster.dialer.connections():
+        if cluster.silence.timeout and live.idle:
+            live.silent_ticks = 0
+        else:
+            watched.append(live)
+    return watched
 
 
 def probe(connections: list[Connection]) -> set[int]:
@@ -49,8 +68,7 @@ def probe(connections: list[Connection]) -> set[int]:
 
 async def _leave_if_deposed(cluster: Cluster, node: int) -> None:
     other = await cluster.node("produce", random.choice(list(cluster.brokers.keys() - {node})))
-    led = [name for name, topic in cluster.topics.items() if node in topic.leaders]
-    request = MetadataRequest(TopicSelection.NAMES, led, [], b"", 0)
+    request = MetadataRequest(TopicSelection.NAMES, cluster.led_by(node), [], b"", 0)
     topics = (await other.ask(request, MetadataResponse)).topics
     for topic in topics:
         if not topic.error.code:
