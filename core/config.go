@@ -160,6 +160,7 @@ type ClusterConfig struct {
 
 	BootstrapIfEmpty bool
 
+	FailureTimeout  time.Duration
 	SuspectTimeout  time.Duration
 	ClockSkewMax    time.Duration
 	RebuildAfter    time.Duration
@@ -172,6 +173,11 @@ type ClusterConfig struct {
 	// The files for mutual TLS between nodes. They are empty if not set.
 	CertFile, KeyFile, CAFile, CRLFile string
 	TLSMode                            TLSMode
+}
+
+// FailureTiming returns the waits that derive from FailureTimeout.
+func (c *ClusterConfig) FailureTiming() FailureTiming {
+	return FailureTiming{Timeout: c.FailureTimeout}
 }
 
 // Enabled reports whether the broker is a cluster node, even if it is the only one so far.
