@@ -162,7 +162,8 @@ func (l *leasing) message(add []readPartition, remove []proto.TopicPartition) pr
 	for _, a := range add {
 		p := a.(*queuePart)
 		m.Add = append(m.Add, proto.LeasePartition{TopicID: p.id, Partition: p.number,
-			LeaderEpoch: -1, OwnerEpoch: p.owner, StartOffset: p.start})
+			LeaderEpoch: -1, OwnerEpoch: p.owner, StartOffset: p.start,
+			ReceivedEnd: max(1, l.consumer.receivedEnd[p.topicPartition()])})
 	}
 	return m
 }
@@ -230,7 +231,7 @@ func (l *leasing) push(payload []byte) {
 		if p := l.parts[tp]; p != nil {
 			l.reject(asked{p, p.base().serial}, d.Error)
 		}
-		if d.Error.Code == ErrNotLeader && !l.retired && (!q.closed || l.leaderMoved(tp, d.Error)) {
+		if d.Error.Code == ErrNotLeader && !l.retired && (q.mayResend() || l.leaderMoved(tp, d.Error)) {
 			l.leaderChanged(tp, nil, d.Error)
 			return
 		}
@@ -246,6 +247,7 @@ func (l *leasing) push(payload []byte) {
 	defer q.mu.Unlock()
 	for i := range d.Leases {
 		l.open -= int(d.Leases[i].NextOffset - d.Leases[i].BaseOffset)
+		q.noteReceived(tp, d.Leases[i].NextOffset)
 	}
 	l.open = max(l.open, 0)
 	if l.ended {
@@ -380,13 +382,14 @@ func (l *leasing) idle() {
 	l.close()
 }
 
-// over carries the held messages over to the next connection. If the consumer is closing, they are
-// lost instead, because the broker has reclaimed them.
+// over carries the held messages and their outcomes over to the next connection.
 func (l *leasing) over(err error) {
 	q := l.consumer
 	delete(q.all, l)
-	if !q.closed && !errors.Is(err, ErrClosed) {
-		l.part(err)
+	if !errors.Is(err, ErrClosed) && q.mayResend() {
+		if l.part(err); q.closed {
+			q.followAll()
+		}
 	}
 	l.loseAll(err, func(*QueueMessage) bool { return true })
 	for _, s := range l.settlers {
