@@ -69,7 +69,7 @@ func (s *Store) TakeDiskDelays(now int64) DiskDelays {
 // no sign of a hung disk.
 func (s *Store) WaitsForSpace() bool {
 	commit := &s.times.commits
-	return s.full && (!commit.running || s.mono-commit.began < int64(time.Second))
+	return (s.full || s.mono < s.space.refusedUntil) && (!commit.running || s.mono-commit.began < int64(time.Second))
 }
 
 // readProbe opens a file that always exists, reads its first page and closes it.

@@ -17,6 +17,9 @@ type freeSpace struct {
 	busy bool  // a check is running
 	at   int64 // monotonic time of the next check
 	free int64 // free bytes at the last check
+	// refusedUntil is the monotonic time until which a write that failed for lack of space explains a lack of
+	// progress. A check may find free space meanwhile, for example under a quota.
+	refusedUntil int64
 	// shortfall is how many bytes tiered logs should offload beyond their local retention, because the
 	// disk is about to fill.
 	shortfall int64
@@ -108,7 +111,7 @@ func (s *freeSpace) markFull(err error) {
 		s.full = true
 		s.log.Warn("the disk is full: appends are refused until space returns", "error", err)
 	}
-	s.at = min(s.at, s.mono+spaceCheckFullNanos)
+	s.at, s.refusedUntil = min(s.at, s.mono+spaceCheckFullNanos), s.mono+spaceCheckNanos
 }
 
 var _ core.Job = (*spaceJob)(nil)

@@ -280,6 +280,14 @@ groups:
         annotations:
           summary: "Node {{ $labels.instance }} is slow"
           description: "The node's CPU, disk or network has been much slower than that of the other nodes. Fix the cause on the node's machine. Unless cluster.demote-slow-nodes is off, its leaders move to other nodes, and return after it has recovered."
+      - alert: PulseMQFailureTimeoutRaised
+        expr: |
+          sum by (job, instance) (pulsemq_failure_unsteady_nodes) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} has raised its failure timeout"
+          description: "Another node has repeatedly been silent for longer than cluster.failure-timeout and then continued, so a failover now takes longer. Fix the cause of the pauses, or raise cluster.failure-timeout. The timeout returns to normal after 10 minutes without them."
       - alert: PulseMQUnderReplicated
         expr: |
           sum by (job, instance) (min_over_time(pulsemq_under_replicated_partitions[1m]) and pulsemq_under_replicated_partitions offset 1m) > 0

@@ -99,6 +99,7 @@ func withLastCopyOnAFollower(t *testing.T, nodes int, meanwhile func(c *client.C
 		if producer.Stopped = true; c.Failed != nil {
 			return
 		}
+		c.Sleep(3e9) // the other follower offloads too
 		first := c.Bucket.Store.Keys(object.DataPrefix(c.NewestView().ClusterID(), p.ID))[0]
 		c.Bucket.Store.Delete(first)
 		c.Await(world.HealTime, func() string {
@@ -108,6 +109,9 @@ func withLastCopyOnAFollower(t *testing.T, nodes int, meanwhile func(c *client.C
 			return ""
 		})
 		c.Sleep(1e9) // the follower applies that manifest
+		if parts := leader.Step.Parts(p.ID); parts.Partition != nil && parts.Manifest.MissingNext == 0 {
+			t.Fatal("the object is back, so the follower did not have the only copy")
+		}
 		meanwhile(c, topic, follower)
 		c.Heal()
 		c.Await(world.HealTime, func() string {
