@@ -3,7 +3,6 @@ package shard
 import (
 	"slices"
 
-	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -33,7 +32,7 @@ type replicas struct {
 	usage        usageReporter
 	timer        port.Timer
 	health       healthSampler
-	verdict      *link.Verdict // as last seen
+	verdict      *mail.Verdict // as last seen
 	linksLost    int           // as last seen
 	tickedAt     int64         // monotonic
 

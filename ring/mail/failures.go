@@ -6,6 +6,9 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/link"
 )
 
+// Verdict says which nodes are silent. The alias is for shards, which know nothing else of the links.
+type Verdict = link.Verdict
+
 // Failures is the output of the node's failure detector. Only the control thread writes it.
 type Failures struct {
 	// Timeout is the longest time for which this node now lets another be silent, in nanoseconds.
@@ -15,17 +18,17 @@ type Failures struct {
 	// FalseAlarms counts the times that a silent node has continued.
 	FalseAlarms atomic.Uint64
 
-	verdict atomic.Pointer[link.Verdict]
+	verdict atomic.Pointer[Verdict]
 }
 
 // noFailures is the verdict until the detector has one.
-var noFailures link.Verdict
+var noFailures Verdict
 
 // SetVerdict replaces the verdict. The caller then wakes the shards.
-func (f *Failures) SetVerdict(v *link.Verdict) { f.verdict.Store(v) }
+func (f *Failures) SetVerdict(v *Verdict) { f.verdict.Store(v) }
 
 // Verdict returns the newest verdict, which is never nil. The pointer changes only with the verdict.
-func (f *Failures) Verdict() *link.Verdict {
+func (f *Failures) Verdict() *Verdict {
 	if v := f.verdict.Load(); v != nil {
 		return v
 	}

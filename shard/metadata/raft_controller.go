@@ -9,7 +9,6 @@ import (
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/consensus"
 	"github.com/pulsemq/pulsemq/cluster/controller"
-	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -38,7 +37,7 @@ type control struct {
 	peersHeardBy map[core.NodeID][]core.NodeID // the peers that each node last reported hearing
 	exited       map[core.NodeID]bool          // nodes whose process is known to have exited
 	downtimes    downtimes
-	verdict      *link.Verdict // the last one that was acted on
+	verdict      *mail.Verdict // the last one that was acted on
 
 	loggedDown []core.NodeID // nodes that the log has reported as down
 }
