@@ -8,6 +8,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
+// stallMin is the shortest time between two ticks that counts as a stall of this process. A busy machine
+// delays ticks by less all the time, which must not keep a short timeout from ever expiring.
+const stallMin = 100 * time.Millisecond
+
 // Verdict is a Detector's view of the cluster. It is never modified, so any thread may read it.
 type Verdict struct {
 	// Silent are the nodes from which this node has heard nothing for their timeout, in ascending order.
@@ -151,13 +155,13 @@ func (d *Detector) listened(now int64) time.Duration {
 		passed = 0
 	}
 	d.tickedAt = now
-	if late := passed - 2*interval; late > 0 {
+	if late := passed - max(2*interval, stallMin); late > 0 {
 		d.resumeAt = max(d.resumeAt, now+int64(min(late, core.FailureTimeoutMax)))
 	}
 	if now < d.resumeAt {
 		return 0
 	}
-	return passed
+	return min(passed, 2*interval)
 }
 
 // gap estimates for how long a node has sent nothing. Its last input came some time before the tick that

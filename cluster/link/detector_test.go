@@ -96,6 +96,17 @@ func TestOwnStallIsNoSilenceOfOthers(t *testing.T) {
 	w.expect(t, Verdict{Silent: ids(2, 3), Lost: ids(2, 3)})
 }
 
+func TestLateTicksDoNotStopAShortTimeout(t *testing.T) {
+	w := newWatcher(2, 3)
+	w.timing.Timeout, w.beats[2].Timeout = core.FailureTimeoutMin, core.FailureTimeoutMin
+	w.pass(time.Second)
+	for range 4 {
+		w.now += 40e6
+		w.pass(time.Millisecond, 2)
+	}
+	w.expect(t, Verdict{Silent: ids(2)})
+}
+
 func TestTimeoutCoversThePeersSettingAndDistance(t *testing.T) {
 	w := newWatcher(2, 3)
 	w.Receive(2, &Beat{Timeout: 500 * time.Millisecond, Echo: w.now - 80e6}, w.now)
