@@ -32,8 +32,9 @@ type replicas struct {
 	usage        usageReporter
 	timer        port.Timer
 	health       healthSampler
-	linksLost    int   // as last seen
-	tickedAt     int64 // monotonic
+	verdict      *mail.Verdict // as last seen
+	linksLost    int           // as last seen
+	tickedAt     int64         // monotonic
 
 	corruptCheckAt int64 // monotonic
 	missingCheckAt int64 // monotonic

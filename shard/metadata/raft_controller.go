@@ -37,6 +37,7 @@ type control struct {
 	peersHeardBy map[core.NodeID][]core.NodeID // the peers that each node last reported hearing
 	exited       map[core.NodeID]bool          // nodes whose process is known to have exited
 	downtimes    downtimes
+	verdict      *mail.Verdict // the last one that was acted on
 
 	loggedDown []core.NodeID // nodes that the log has reported as down
 }
@@ -176,6 +177,7 @@ func (rn *raftNode) runController() {
 		return
 	}
 	rn.stepDue = false
+	rn.controller.Failed = rn.verdict.Failed
 	rn.controller.Demoted = slices.Clone(rn.demoted())
 	rn.controller.Heartbeat(controller.NodeStatus{Node: own, Heard: rn.liveNodes()}, now)
 	rn.controller.CommandsPending = rn.group.HasUnapplied()

@@ -41,6 +41,9 @@ func (rn *raftNode) Expire() {
 			rn.group.Trust()
 		}
 		rn.group.Tick()
+		if rn.writeWaited(peerTimeout) {
+			rn.group.DiskHangs() // this node's leaders are about to hand over, which needs a working controller
+		}
 		rn.stepDue = true
 	}
 	if rn.recovering() {
@@ -134,6 +137,7 @@ func (rn *raftNode) receive(r mail.Message) {
 		if rn.group == nil {
 			return
 		}
+		rn.followVerdict()
 		err := rn.group.Step(r.From.Node, r.Body)
 		if errors.Is(err, consensus.ErrTailLost) {
 			rn.service.host.Fail(err)
@@ -214,6 +218,7 @@ func (rn *raftNode) run() {
 	rn.skipPause()
 	rn.flushLog()
 	if rn.group != nil {
+		rn.followVerdict()
 		rn.retryPending()
 		for i := 0; i < len(rn.results); i++ { // handleResult may propose again
 			rn.handleResult(rn.results[i])
