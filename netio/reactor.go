@@ -170,6 +170,9 @@ func (r *Reactor) LastLost() *mail.LostNode { return r.views.LastLost() }
 // Exited returns the last exit of each other node's process.
 func (r *Reactor) Exited() []mail.LostNode { return r.views.Exited() }
 
+// Silent returns the other nodes that this node no longer hears from.
+func (r *Reactor) Silent() []mail.LostNode { return r.views.Silent() }
+
 // Phase returns the reactor's stage of shutdown.
 func (r *Reactor) Phase() Phase { return r.phase }
 

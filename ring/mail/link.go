@@ -66,9 +66,10 @@ type Views struct {
 	stale       atomic.Pointer[string]
 	lost        atomic.Pointer[LostNode]
 	exited      atomic.Pointer[[]LostNode]
+	silent      atomic.Pointer[[]LostNode]
 }
 
-// LostNode is another node whose connection has broken, which is the first sign of a crash.
+// LostNode is another node with which this node has lost contact. A broken connection is the first sign of a crash.
 type LostNode struct {
 	Node core.NodeID
 	At   int64 // monotonic
@@ -94,6 +95,13 @@ func (v *Views) SetExited(node core.NodeID, now int64) {
 
 // Exited returns each node's last exit. The caller must not change the list.
 func (v *Views) Exited() []LostNode { return valueOf(v.exited.Load()) }
+
+// SetSilent records the nodes with which this node has lost contact, and since when. It excludes nodes whose process
+// is known to have exited, so each may still be running on the other side of a network partition.
+func (v *Views) SetSilent(nodes []LostNode) { v.silent.Store(&nodes) }
+
+// Silent returns the list that was last set. The caller must not change it.
+func (v *Views) Silent() []LostNode { return valueOf(v.silent.Load()) }
 
 // SetStale records why the newest View may be out of date. An empty reason clears it.
 func (v *Views) SetStale(reason string) { v.stale.Store(&reason) }

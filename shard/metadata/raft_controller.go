@@ -40,7 +40,8 @@ type control struct {
 	downtimes    downtimes
 	verdict      *link.Verdict // the last one that was acted on
 
-	loggedDown []core.NodeID // nodes that the log has reported as down
+	loggedDown []core.NodeID   // nodes that the log has reported as down
+	silent     []mail.LostNode // as last published
 }
 
 // handleHeartbeat records that a node is alive.

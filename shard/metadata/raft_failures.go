@@ -7,6 +7,7 @@ func (rn *raftNode) followVerdict() {
 		return
 	}
 	rn.verdict, rn.stepDue = verdict, true
+	rn.publishSilent()
 	for _, node := range verdict.Silent {
 		rn.group.LeaderSilent(node)
 	}

@@ -53,6 +53,7 @@ func (rn *raftNode) Expire() {
 		rn.register()
 		rn.checkStale()
 		rn.publishUnreachable()
+		rn.publishSilent()
 		rn.checkStop()
 		rn.checkHealth()
 		rn.service.reserveAhead()

@@ -175,6 +175,8 @@ type Ports struct {
 	SetStale func(reason string)
 	// SetExited tells the reactors that another node's process has exited. nil without a cluster.
 	SetExited func(node core.NodeID, now int64)
+	// SetSilent tells the reactors with which nodes this one has lost contact. nil without a cluster.
+	SetSilent func([]mail.LostNode)
 	// TopicIDs returns random bytes for topic IDs and start tokens, on the metadata's shard.
 	TopicIDs func() core.TopicID
 	// RaiseLevel writes the feature level to the data directory. It blocks, so only workers and

@@ -1,0 +1,50 @@
+package metadata
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+func TestSilentNodesAreThoseThatMayStillBeRunning(t *testing.T) {
+	const now = 10 * int64(peerTimeout)
+	both := []core.NodeID{2, 3}
+	for name, c := range map[string]struct {
+		heard   map[core.NodeID]int64
+		verdict link.Verdict
+		want    []core.NodeID
+	}{
+		"all are heard":              {map[core.NodeID]int64{2: now, 3: now}, link.Verdict{}, nil},
+		"this node has just started": {nil, link.Verdict{}, nil},
+		"one is silent":              {map[core.NodeID]int64{2: now, 3: now}, link.Verdict{Silent: both[1:]}, both[1:]},
+		"neither hears this node":    {map[core.NodeID]int64{2: now, 3: now}, link.Verdict{Lost: both}, both},
+		"one has exited":             {map[core.NodeID]int64{3: now}, link.Verdict{Silent: both, Lost: both}, both[1:]},
+		"the detector is off":        {map[core.NodeID]int64{2: 0, 3: 0}, link.Verdict{}, both},
+	} {
+		shard, views := &port.Shard{}, &mail.Views{}
+		views.Publish(threeBrokers{})
+		views.Failures.SetVerdict(&c.verdict)
+		shard.Ports.Members, shard.Ports.SetSilent, shard.Options.Rules.Node = views, views.SetSilent, 1
+		rn := &raftNode{shard: shard}
+		rn.lastHeard = c.heard
+		var want []mail.LostNode
+		for _, node := range c.want {
+			want = append(want, mail.LostNode{Node: node, At: now})
+		}
+		for shard.Now = now; shard.Now < now+2; shard.Now++ {
+			if rn.publishSilent(); !slices.Equal(views.Silent(), want) {
+				t.Errorf("%s: the silent nodes are %v, want %v", name, views.Silent(), want)
+			}
+		}
+
+		rn.lastHeard = map[core.NodeID]int64{2: now, 3: now}
+		views.Failures.SetVerdict(&link.Verdict{})
+		if rn.publishSilent(); len(views.Silent()) > 0 {
+			t.Errorf("%s: the nodes %v are still silent after contact has returned", name, views.Silent())
+		}
+	}
+}
