@@ -36,6 +36,12 @@ const exitedListedTime = int64(10 * time.Second)
 // coordinator only after it has failed to connect to it. If the node leaves the list first, a transactional producer
 // never sends its offsets. A node that hangs is not kept, because clients would wait for its responses.
 func (s *session) brokersForTopics() []kmsg.MetadataResponseBroker {
+	if s.isFranz {
+		// Until a node leaves the list, franz-go waits for each request to it to time out, one after another.
+		return s.brokersExcept(func(node core.NodeID) bool {
+			return s.reactor.settings.Unreachable(node) || s.reactor.wasReplaced(node)
+		})
+	}
 	// Other clients waste retries on such a node, and Java's share consumer even ignores its successor.
 	if !s.needsExited {
 		return s.brokers()

@@ -38,7 +38,16 @@ func (s *session) findCoordinator(m *kmsg.FindCoordinatorRequest) {
 	} else if r := s.reactor; slices.Contains(denied, nil) && r.View().TopicByName(core.TransactionsTopic) == nil {
 		p.admin(&mail.CreateTransactionsTopic{}, func(*mail.Response, *proto.Error) { r.Refresh() })
 	}
-	p.next(func() {
+	concerns := func(matches func(*core.TopicPartition) bool) bool {
+		for i, key := range keys {
+			topic, number := s.coordinatorPartition(m.CoordinatorType, key)
+			if denied[i] == nil && topic != nil && matches(&topic.Partitions[number]) {
+				return true
+			}
+		}
+		return false
+	}
+	respond := func() {
 		response := &kmsg.FindCoordinatorResponse{}
 		for i, key := range keys {
 			response.Coordinators = append(response.Coordinators,
@@ -50,7 +59,17 @@ func (s *session) findCoordinator(m *kmsg.FindCoordinatorRequest) {
 				NodeID: c.NodeID, Host: c.Host, Port: c.Port}
 		}
 		s.respond(response)
-	})
+	}
+	p.next(func() { s.afterFailover(concerns, respond) })
+}
+
+// coordinatorPartition returns the partition whose leader coordinates a group or a transactional ID. The topic is nil
+// until it is first needed.
+func (s *session) coordinatorPartition(kind int8, key string) (*core.Topic, int32) {
+	if kind == coordinatorTypeTransaction {
+		return s.transactionPartition(key)
+	}
+	return s.groupPartition(key)
 }
 
 // allowCoordinator checks that the client may look up the coordinator of a key.
@@ -69,10 +88,9 @@ func (s *session) coordinatorOf(kind int8, key string, denied *proto.Error) kmsg
 		return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1,
 			ErrorCode: int16(c), ErrorMessage: &why}
 	}
-	topic, number := s.groupPartition(key)
+	topic, number := s.coordinatorPartition(kind, key)
 	notReady := errNoGroupsYet
 	if kind == coordinatorTypeTransaction {
-		topic, number = s.transactionPartition(key)
 		notReady = errNoTransactionsYet
 	}
 	switch {
@@ -88,6 +106,9 @@ func (s *session) coordinatorOf(kind int8, key string, denied *proto.Error) kmsg
 	}
 	if topic == nil {
 		return rejected(codeCoordinatorNotAvailable, notReady.Text)
+	}
+	if s.reactor.mayBeDeposed(&topic.Partitions[number]) {
+		return rejected(codeCoordinatorNotAvailable, errCutOff.Text)
 	}
 	brokers, leader := s.brokers(), int32(topic.Partitions[number].Leader)
 	i := slices.IndexFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == leader })

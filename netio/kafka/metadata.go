@@ -18,8 +18,17 @@ func (s *session) metadata(m *kmsg.MetadataRequest) {
 		}
 		return *t.Topic
 	})
-	s.call = &failoverWait{session: s, request: m, began: s.reactor.Now()}
-	s.call.resume()
+	concerns := func(matches func(*core.TopicPartition) bool) (found bool) {
+		s.eachRequestedTopic(m, func(t *core.Topic) {
+			if !found && s.canSee(t.Name) {
+				for i := range t.Partitions {
+					found = found || matches(&t.Partitions[i])
+				}
+			}
+		})
+		return found
+	}
+	s.afterFailover(concerns, func() { s.serveMetadata(m) })
 }
 
 // serveMetadata responds from the View. It first creates missing topics if both the client and
@@ -155,7 +164,7 @@ func (s *session) describe(t *core.Topic,
 				p.ISR = append(p.ISR, id)
 			}
 		}
-		if !slices.Contains(p.ISR, p.Leader) {
+		if !slices.Contains(p.ISR, p.Leader) || s.reactor.mayBeDeposed(ours) {
 			p.Leader, p.ErrorCode = -1, int16(codeLeaderNotAvailable)
 		}
 	}

@@ -206,5 +206,8 @@ func (s *session) ledPartition(topic authorizedTopic, number int32) (*core.Topic
 	}
 	p := &topic.Partitions[number]
 	s.noteRouting(p)
+	if len(p.Voters) <= 1 && p.Leader == s.reactor.settings.NodeID {
+		s.lookups.unreplicated = true
+	}
 	return p, s.reactor.CheckMayLead(p)
 }

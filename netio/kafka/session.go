@@ -43,6 +43,7 @@ type session struct {
 
 	firstBatches firstBatches
 	needsExited  bool                 // see brokersForTopics
+	isFranz      bool                 // see refusesFranz and brokersForTopics
 	exactTimes   bool                 // the client library is known to write exact batch headers
 	unaudited    []proto.AccessChange // changes of users and grants that await their outcome
 
@@ -56,6 +57,7 @@ type session struct {
 	fetchSession fetchSession
 	redirects    redirects
 	misrouting   misrouting
+	lookups      lookups
 	share        *shareSession // nil if none is open
 	shares       uint64        // number of share sessions opened
 }

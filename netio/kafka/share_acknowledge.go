@@ -85,6 +85,12 @@ func (h *shareSession) acknowledge(p *plan, topic core.TopicID, number int32,
 		}
 	}
 	for chunk := range slices.Chunk(ranges, core.SettleRangesMax) {
+		if h.mayBeDeposed(part) {
+			// The consumer must not wait here for a leader. The acks still count if contact returns in time.
+			h.settleUnawaited(part, chunk)
+			failed(errCutOff)
+			continue
+		}
 		q := mail.Request{Kind: mail.RequestSettle, Partition: part.id(), LeaderEpoch: -1,
 			Body: &mail.Settle{Group: h.group, Member: h.member, Ranges: chunk, Forward: true}}
 		p.steps = append(p.steps, step{q, func(a *mail.Response, e *proto.Error) {

@@ -85,7 +85,7 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 		}
 	}
 	h.noteRouting()
-	if f.fetches() && slices.ContainsFunc(h.pending, (*sharePart).unleased) {
+	if f.fetches() && h.needsLeases() {
 		p.shareGroup(proto.RightJoin, &mail.ShareGroup{Group: h.group, Member: h.member,
 			Settings: shareUnchanged},
 			f.handleMembership)
@@ -98,6 +98,21 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 		}
 		f.resume()
 	})
+}
+
+// needsLeases reports whether a partition must be added to the subscription. It rejects those that this node may have
+// lost while it is cut off, because the question to the group's coordinator would only delay that error.
+func (h *shareSession) needsLeases() (needs bool) {
+	for _, part := range h.pending {
+		switch {
+		case !part.unleased():
+		case h.mayBeDeposed(part):
+			h.fail(part, errCutOff)
+		default:
+			needs = true
+		}
+	}
+	return needs
 }
 
 // fetches reports whether the request asks for records, rather than only acknowledging.

@@ -26,6 +26,16 @@ func (h *shareSession) fail(p *sharePart, e *proto.Error) {
 	}
 }
 
+// mayBeDeposed reports whether this node is cut off from a partition's other replicas, so it can't learn of a move.
+func (h *shareSession) mayBeDeposed(p *sharePart) bool {
+	r := h.session.reactor
+	if len(r.Silent()) == 0 {
+		return false
+	}
+	t := r.View().TopicByID(p.topic.ID)
+	return t != nil && r.mayBeDeposed(&t.Partitions[p.number])
+}
+
 // noteLease is called when some of a partition's leases begin or are renewed.
 func (h *shareSession) noteLease(p *sharePart) {
 	p.leasedUntil = max(p.leasedUntil, h.session.reactor.Uptime()+int64(h.lockMillis)*1e6)

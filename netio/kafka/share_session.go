@@ -232,11 +232,17 @@ func (h *shareSession) forget(p *sharePart) {
 // release gives back records that the client will never acknowledge. Otherwise they would wait for their
 // lease to expire.
 func (h *shareSession) release(p *sharePart, ranges []proto.LeasedRange) {
-	settle := &mail.Settle{Group: h.group, Member: h.member, Forward: true}
+	var released []proto.SettledRange
 	for _, r := range ranges {
-		settle.Ranges = append(settle.Ranges, proto.SettledRange{BaseOffset: r.BaseOffset,
+		released = append(released, proto.SettledRange{BaseOffset: r.BaseOffset,
 			NextOffset: r.NextOffset, Attempt: r.Attempt, Outcome: proto.SettlementRelease})
 	}
+	h.settleUnawaited(p, released)
+}
+
+// settleUnawaited sends outcomes to a partition's shard, and doesn't wait for the result.
+func (h *shareSession) settleUnawaited(p *sharePart, ranges []proto.SettledRange) {
+	settle := &mail.Settle{Group: h.group, Member: h.member, Ranges: ranges, Forward: true}
 	// No session has this ID, so the response is dropped.
 	r := h.session.reactor
 	h.session.conn.Submit(r.Shard(p.id()), &mail.Request{Kind: mail.RequestSettle, ID: shareIDBit, Partition: p.id(),

@@ -52,7 +52,7 @@ func (s *session) txnOffsetCommit(m *kmsg.TxnOffsetCommitRequest) {
 				s.keepToken(b, mail.ChallengeToken{})
 			}
 		})
-	p.respond(response)
+	p.respondToCommit(m.Group, response)
 }
 
 // stagedCodeOf returns the Kafka code for the result of staging an offset. e is the error of the

@@ -8,8 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// javaSoftware is the name that Kafka's Java client sends in ApiVersions.
-const javaSoftware = "apache-kafka-java"
+// The names that Kafka's Java client and franz-go send in ApiVersions.
+const (
+	javaSoftware  = "apache-kafka-java"
+	franzSoftware = "kgo"
+)
 
 // versions handles ApiVersions, every client's first request. An unsupported version gets an error
 // in the version 0 format, and the client then retries.
@@ -20,10 +23,15 @@ func (s *session) versions(x *exchange) {
 		m.Version, m.ErrorCode = 0, int16(codeUnsupportedVersion)
 	} else if q := (kmsg.ApiVersionsRequest{Version: x.version}); q.ReadFrom(x.body) == nil {
 		s.needsExited = mayBeLibrdkafka(q.ClientSoftwareName)
+		s.isFranz = q.ClientSoftwareName == franzSoftware
 		s.exactTimes = writesExactTimes(q.ClientSoftwareName)
 		s.challenges.named = q.ClientSoftwareName != ""
 		s.greet()
 		m.ErrorCode = int16(s.checkDestination(&q))
+		if m.ErrorCode == 0 && s.refusesFranz() {
+			// franz-go retries this error for every kind of request, and hides it from the application.
+			m.ErrorCode = int16(codeCoordinatorNotAvailable)
+		}
 	}
 	addFeatures(m, s.reactor.View().Level())
 	for _, a := range apis {
@@ -64,11 +72,11 @@ func addFeatures(m *kmsg.ApiVersionsResponse, level core.Level) {
 // writesExactTimes reports whether a client library is known to put the max timestamp of a batch's
 // records into its header. The broker decompresses the batches of all other libraries to find it.
 func writesExactTimes(software string) bool {
-	return software == javaSoftware || software == "kgo" || software == "librdkafka" ||
+	return software == javaSoftware || software == franzSoftware || software == "librdkafka" ||
 		strings.HasPrefix(software, "confluent-kafka-")
 }
 
 // mayBeLibrdkafka rules out the other well-known libraries. librdkafka sends a name, but its bindings can change it.
 func mayBeLibrdkafka(software string) bool {
-	return !slices.Contains([]string{"", javaSoftware, "kgo", "sarama", "kafka-python"}, software)
+	return !slices.Contains([]string{"", javaSoftware, franzSoftware, "sarama", "kafka-python"}, software)
 }
