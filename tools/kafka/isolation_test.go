@@ -38,7 +38,7 @@ func TestIsolatedNodeStopsNamingItselfAsLeader(t *testing.T) {
 	processtest.Eventually(t, knowsLeader)
 }
 
-// A consumer of one partition gets its metadata from that partition's leader, because it has no other connection.
+// A consumer of one partition often gets its metadata only from that partition's leader, because it has no other connection.
 // The node stays isolated, so the consumer has to leave it.
 func TestConsumersLeaveAnIsolatedNode(t *testing.T) {
 	t.Parallel()
