@@ -39,7 +39,8 @@ type control struct {
 	downtimes    downtimes
 	verdict      *mail.Verdict // the last one that was acted on
 
-	loggedDown []core.NodeID // nodes that the log has reported as down
+	loggedDown []core.NodeID   // nodes that the log has reported as down
+	silent     []mail.LostNode // as last published
 }
 
 // handleHeartbeat records that a node is alive.
