@@ -79,15 +79,7 @@ func startPulseMQCluster(ctx context.Context, f *fixture) (*cluster, error) {
 	f.stops = append(f.stops, client.Close)
 	c.stop = func(node int) error { return nodes.Nodes[node].Terminate() }
 	c.start = func(node int) error { return nodes.Start(nodes.Nodes[node]) }
-	c.balance = func() (err error) {
-		if _, err = sdk.Settled(ctx, client.Admin()); err == nil {
-			_, err = client.Admin().AlterCluster(ctx, pulsemq.Balance())
-		}
-		if err == nil {
-			_, err = sdk.Settled(ctx, client.Admin())
-		}
-		return err
-	}
+	c.balance = func() error { return balanceLeaders(ctx, client.Admin()) }
 	_, err = sdk.Settled(ctx, client.Admin())
 	return c, err
 }
@@ -101,15 +93,14 @@ func startKafkaCluster(ctx context.Context, f *fixture) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.version = "Apache Kafka " + kafkaVersion(filepath.Join(f.clients, "kafka"))
+	c.version = f.kafkaBrokerVersion()
 	var nodes [clusterNodes]*process.Process
 	launch := func(node int) error {
 		data := filepath.Join(f.dir, fmt.Sprint("kafka-", node))
-		p, err := process.Launch("tools/kafka/run-kafka", data+".log", f.clients, data,
-			portOf(c.kafka[node]), portOf(controllers[node]), fmt.Sprint("node.id=", node+1),
-			fmt.Sprintf("controller.quorum.voters=1@%s,2@%s,3@%s", controllers[0], controllers[1], controllers[2]),
-			"offsets.topic.replication.factor=3", "min.insync.replicas=2",
-			"log.segment.delete.delay.ms=200", "log.initial.task.delay.ms=0") // so that deletions end between runs
+		p, err := process.Launch("tools/kafka/run-kafka", data+".log", append([]string{f.clients, data,
+			portOf(c.kafka[node]), portOf(controllers[node]),
+			"log.segment.delete.delay.ms=200", "log.initial.task.delay.ms=0", // so that deletions end between runs
+		}, kafkaNodeSettings(node, controllers)...)...)
 		if nodes[node] = p; err == nil {
 			f.stops = append(f.stops, func() error { p.Destroy(); return nil })
 		}
@@ -142,6 +133,17 @@ func startKafkaCluster(ctx context.Context, f *fixture) (*cluster, error) {
 		err = awaitLog(ctx, nodes[node], kafkaStarted)
 	}
 	return c, err
+}
+
+// kafkaNodeSettings makes a node one of three brokers and controllers.
+func kafkaNodeSettings(node int, controllers []string) []string {
+	return []string{fmt.Sprint("node.id=", node+1),
+		fmt.Sprintf("controller.quorum.voters=1@%s,2@%s,3@%s", controllers[0], controllers[1], controllers[2]),
+		"offsets.topic.replication.factor=3", "min.insync.replicas=2"}
+}
+
+func (d *driver) kafkaBrokerVersion() string {
+	return "Apache Kafka " + kafkaVersion(filepath.Join(d.clients, "kafka"))
 }
 
 // newTopic returns a name that the cluster has not used yet.

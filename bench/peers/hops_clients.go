@@ -163,15 +163,24 @@ func startJetStreamHop(ctx context.Context, f *fixture) (c hopClients, _ error) 
 	if err != nil {
 		return c, err
 	}
+	c, producer, err := connectJetStream(f, addresses[0])
+	if err == nil {
+		_, err = producer.CreateStream(ctx, jetstream.StreamConfig{Name: hopName})
+	}
+	return c, err
+}
+
+// connectJetStream connects a producer and a consumer. The caller creates their stream.
+func connectJetStream(f *fixture, servers string) (c hopClients, producer jetstream.JetStream, _ error) {
 	var clients [2]jetstream.JetStream
 	for i := range clients {
-		connection, err := natsgo.Connect(addresses[0])
+		connection, err := natsgo.Connect(servers)
 		if err != nil {
-			return c, err
+			return c, nil, err
 		}
 		f.stops = append(f.stops, func() error { connection.Close(); return nil })
 		if clients[i], err = jetstream.New(connection); err != nil {
-			return c, err
+			return c, nil, err
 		}
 	}
 	c.version = nats.Version
@@ -200,6 +209,5 @@ func startJetStreamHop(ctx context.Context, f *fixture) (c hopClients, _ error) 
 		<-closed
 		return context.Cause(ctx)
 	}
-	_, err = clients[0].CreateStream(ctx, jetstream.StreamConfig{Name: hopName})
-	return c, err
+	return c, clients[0], nil
 }

@@ -11,6 +11,7 @@
 //	drivers.go       cold latency, warm latency and the peak, with each disk driver
 //	replicas.go      three nodes of PulseMQ and of Kafka, which cluster.go starts
 //	restart.go       the longest delay during a rolling restart of those nodes
+//	failures.go      the longest delay when a node fails, on the hosts that network.go creates
 //	simulated.go     collects the simulations of large hosts
 //	transactions.go  the latency of small transactions
 //	sdks.go          each SDK and a Kafka client in the same language
@@ -56,6 +57,7 @@ var suites = []suite{
 	{"drivers", "Cold and warm brokers with each disk driver", declareDrivers},
 	{"replicas", "Three nodes of PulseMQ and of Kafka", declareReplicas},
 	{"restart", "Delay during a rolling restart", declareRestart},
+	{"failures", "Delay when a node fails", declareFailures},
 	{"simulated", "Large hosts (simulated, not measured on this machine)", declareSimulated},
 	{"transactions", "Time for one small transaction", declareTransactions},
 	{"sdks", "The SDKs and Kafka's clients", declareSDKs},

@@ -23,6 +23,7 @@ const (
 type results struct {
 	table, million, peers, sdks, wide, rabbitMQ, hops, services report.Comparison
 	drivers, restart, replicas, simulated, transactions         report.Comparison
+	latency, failures, otherFailures, sdkFailures               report.Comparison
 	ladder                                                      report.Ladder
 
 	found   map[string]*report.Comparison // by file name, without .json
@@ -36,7 +37,8 @@ func readResults(dir string) (*results, error) {
 	for name, c := range map[string]*report.Comparison{"table": &r.table, "million/table": &r.million, "peers": &r.peers,
 		"sdks": &r.sdks, "wide": &r.wide, "rabbitmq": &r.rabbitMQ, "hops": &r.hops, "services": &r.services,
 		"drivers": &r.drivers, "restart": &r.restart, "replicas": &r.replicas, "simulated": &r.simulated,
-		"transactions": &r.transactions, "ladder": {}} {
+		"transactions": &r.transactions, "ladder": {}, "latency/table": &r.latency, "failures/failures": &r.failures,
+		"failures_others/failures": &r.otherFailures, "failures_sdks/failures": &r.sdkFailures} {
 		text, err := os.ReadFile(filepath.Join(dir, name+".json"))
 		if errors.Is(err, os.ErrNotExist) {
 			continue

@@ -16,7 +16,8 @@ type block struct {
 	render     func(*results) string
 }
 
-// parts are the groups of blocks that are measured together. The first block of each describes their setup.
+// parts are the groups of blocks that are measured together. The first block of each describes their setup,
+// except in the last group, where each block describes its own.
 var parts = [][]block{{
 	{performance, "setup", "table peers", mainSetupBlock},
 	{readme, "figures", "million/table table peers", headlineBlock},
@@ -41,6 +42,9 @@ var parts = [][]block{{
 	{moreBenchmarks, "wide", "wide", wideBlock},
 }, {
 	{performance, "simulated", "simulated", simulatedBlock},
+}, {
+	{performance, "failures", "failures/failures failures_others/failures", failuresBlock},
+	{performance, "sdk-failures", "failures_sdks/failures", sdkFailuresBlock},
 }}
 
 // fellBehind replaces a latency that would only measure a backlog.

@@ -23,10 +23,10 @@ type restartPath struct {
 }
 
 var restartPaths = []restartPath{
-	{"PulseMQ, Go SDK stream", startPulseMQCluster, onCluster(hopTopic.stream)},
-	{"PulseMQ, Go SDK queue", startPulseMQCluster, onCluster(hopTopic.queue)},
-	{"PulseMQ, franz-go", startPulseMQCluster, defaultFranzHop},
-	{"Kafka, franz-go", startKafkaCluster, defaultFranzHop},
+	{nameStream, startPulseMQCluster, onCluster(hopTopic.stream)},
+	{nameQueue, startPulseMQCluster, onCluster(hopTopic.queue)},
+	{nameFranz, startPulseMQCluster, defaultFranzHop},
+	{nameKafkaFranz, startKafkaCluster, defaultFranzHop},
 }
 
 func onCluster(connect sdkHop) func(*cluster, context.Context, *fixture) (hopClients, error) {

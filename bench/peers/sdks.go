@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,9 +18,10 @@ import (
 // they install into, and $KAFKA holds the programs that use Kafka clients.
 type language struct {
 	name, title string
-	records     int // enough for a few seconds
-	build       string
-	clients     []client
+	records     int      // enough for a few seconds
+	build       string   // the SDK's program
+	buildKafka  string   // the Kafka client's program, if it is separate
+	clients     []client // the first one is the SDK with its usual API
 }
 
 // phases are the parts of a client's run. In the last one, a worker of the group "workers" acks a
@@ -39,44 +39,51 @@ func (c client) native() bool { return strings.HasPrefix(c.name, namePulseMQ) }
 const dotnet = `PATH="$PATH:$PWD/clients/dotnet/.sdk/lib/dotnet" DOTNET_LTTNG=0 dotnet `
 
 var languages = []language{
-	{"go", "Go", 4e6, `go build -C bench/peers -o "$WORK/speed" ./clients/go`, []client{
+	{"go", "Go", 4e6, `go build -C bench/peers -o "$WORK/speed" ./clients/go`, "", []client{
 		{"PulseMQ", `"$WORK/speed" pulsemq`},
 		{"franz-go 1.22.4", `"$WORK/speed" franz-go`},
 	}},
-	{"python", "Python", 1e6, `python3 -m venv "$WORK" &&
-		"$WORK/bin/pip" install -q ./clients/python confluent-kafka==2.16.2`, []client{
-		{"PulseMQ", `"$WORK/bin/python" clients/python/examples/speed.py`},
-		{"PulseMQ, batch calls", `"$WORK/bin/python" clients/python/examples/speed_batches.py asyncio`},
-		{"PulseMQ, blocking batch calls", `"$WORK/bin/python" clients/python/examples/speed_batches.py blocking`},
-		{"confluent-kafka 2.16.2", `"$WORK/bin/python" "$KAFKA/speed.py" produce`},
-		{"confluent-kafka 2.16.2, produce_batch", `"$WORK/bin/python" "$KAFKA/speed.py" produce_batch`},
-	}},
-	{"node", "Node", 1e6, `(cd clients/node && npm install --no-audit && npx tsc) &&
-		npm install --no-audit --prefix "$WORK" @platformatic/kafka@1.35.0 &&
+	{"python", "Python", 1e6, `python3 -m venv "$WORK" && "$WORK/bin/pip" install -q ./clients/python`,
+		`"$WORK/bin/pip" install -q confluent-kafka==2.16.2`, []client{
+			{"PulseMQ", `"$WORK/bin/python" clients/python/examples/speed.py`},
+			{"PulseMQ, batch calls", `"$WORK/bin/python" clients/python/examples/speed_batches.py asyncio`},
+			{"PulseMQ, blocking batch calls", `"$WORK/bin/python" clients/python/examples/speed_batches.py blocking`},
+			{"confluent-kafka 2.16.2", `"$WORK/bin/python" "$KAFKA/speed.py" produce`},
+			{"confluent-kafka 2.16.2, produce_batch", `"$WORK/bin/python" "$KAFKA/speed.py" produce_batch`},
+		}},
+	{"node", "Node", 1e6, `cd clients/node && npm install --no-audit && npx tsc`,
+		`npm install --no-audit --prefix "$WORK" @platformatic/kafka@1.35.0 &&
 		cp "$KAFKA/speed.mjs" "$WORK"`, []client{
-		{"PulseMQ", `node clients/node/build/examples/speed.js`},
-		{"@platformatic/kafka 1.35.0", `node "$WORK/speed.mjs"`},
-	}},
+			{"PulseMQ", `node clients/node/build/examples/speed.js`},
+			{"@platformatic/kafka 1.35.0", `node "$WORK/speed.mjs"`},
+		}},
 	{"rust", "Rust", 4e6, `cd clients/rust &&
-		cargo build --quiet --locked --release --no-default-features --example speed --target-dir "$WORK" &&
-		cd "$KAFKA" && cargo build --quiet --locked --release --target-dir "$WORK"`, []client{
-		{"PulseMQ", `"$WORK/release/examples/speed"`},
-		{"rdkafka 0.40.0", `"$WORK/release/kafka-speed"`},
-	}},
-	{"java", "Java", 4e6, `mvn -B -q -f clients/java package -DskipTests &&
-		for jar in org.apache.kafka:kafka-clients:4.4.0 org.slf4j:slf4j-api:2.0.20; do
+		cargo build --quiet --locked --release --no-default-features --example speed --target-dir "$WORK"`,
+		`cd "$KAFKA" && cargo build --quiet --locked --release --target-dir "$WORK"`, []client{
+			{"PulseMQ", `"$WORK/release/examples/speed"`},
+			{"rdkafka 0.40.0", `"$WORK/release/kafka-speed"`},
+		}},
+	{"java", "Java", 4e6, `mvn -B -q -f clients/java package -DskipTests`,
+		`for jar in org.apache.kafka:kafka-clients:4.4.0 org.slf4j:slf4j-api:2.0.20; do
 			mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy \
 				-Dartifact=$jar -DoutputDirectory="$WORK" || exit
 		done && javac -cp "$WORK/*" -d "$WORK" "$KAFKA/Speed.java"`, []client{
-		{"PulseMQ", `cd clients/java/conformance/target &&
+			{"PulseMQ", `cd clients/java/conformance/target &&
 			java -cp 'classes:dependency/*' io.pulsemq.conformance.Speed`},
-		{"kafka-clients 4.4.0",
-			`java -Dslf4j.internal.verbosity=ERROR -cp "$WORK:$WORK/*" Speed`},
-	}},
+			{"kafka-clients 4.4.0",
+				`java -Dslf4j.internal.verbosity=ERROR -cp "$WORK:$WORK/*" Speed`},
+		}},
 	{"dotnet", "C#", 4e6, dotnet + `build --disable-build-servers -c Release -o "$WORK" \
-		clients/dotnet/tests/PulseMQ.Conformance`, []client{
+		clients/dotnet/tests/PulseMQ.Conformance`, "", []client{
 		{"PulseMQ", dotnet + `"$WORK/PulseMQ.Conformance.dll"`},
 	}},
+}
+
+const allLanguages = "go,python,node,rust,java,dotnet"
+
+// chooseLanguages returns the languages that the flag -only lists.
+func chooseLanguages(only string) ([]language, error) {
+	return choose("only", only, languages, func(l language) string { return l.name })
 }
 
 // declareSDKs is the suite that measures each client on one partition.
@@ -88,22 +95,20 @@ func declareSDKs(flags *flag.FlagSet) func(context.Context, *fixture) error {
 // language. If a language fails, the others are still measured.
 func declareLanguages(flags *flag.FlagSet,
 	measure func(language, context.Context, *fixture, client, int64) error) func(context.Context, *fixture) error {
-	only := flags.String("only", "go,python,node,rust,java,dotnet", "`languages` to measure")
+	only := flags.String("only", allLanguages, "`languages` to measure")
 	scale := flags.Float64("scale", 1, "multiplier for the number of records")
-	build := flags.Bool("build", true, "build the programs; false reuses the previous build")
+	rebuild := flags.Bool("build", true, "build the programs; false reuses the previous build")
 	return func(ctx context.Context, f *fixture) (failed error) {
-		var chosen []language
-		for _, name := range list(*only, ", ") {
-			at := slices.IndexFunc(languages, func(l language) bool { return l.name == name })
-			if at < 0 {
-				return fmt.Errorf("-only %s: the languages are %s", name, flags.Lookup("only").DefValue)
-			}
-			chosen = append(chosen, languages[at])
+		chosen, err := chooseLanguages(*only)
+		if err != nil {
+			return err
 		}
 		for _, l := range chosen {
 			var err error
-			if *build {
-				_, err = l.shell(ctx, l.build)
+			for _, build := range []string{l.build, l.buildKafka} {
+				if *rebuild && err == nil {
+					_, err = l.shell(ctx, build)
+				}
 			}
 			for turn := 0; turn < f.runs*len(l.clients) && err == nil; turn++ {
 				err = f.nestedRun(func(f *fixture) error {
@@ -125,13 +130,18 @@ func declareLanguages(flags *flag.FlagSet,
 	}
 }
 
-func (l language) shell(ctx context.Context, command string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Minute)
-	defer cancel()
+// command prepares one of the language's shell commands.
+func (l language) command(ctx context.Context, command string) *exec.Cmd {
 	shell := exec.CommandContext(ctx, "sh", "-c",
 		`WORK="$PWD/bin/languages/$0" KAFKA="$PWD/bench/peers/clients"; `+command, l.name)
 	shell.Stderr, shell.WaitDelay = os.Stderr, time.Second
-	out, err := shell.Output()
+	return shell
+}
+
+func (l language) shell(ctx context.Context, command string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Minute)
+	defer cancel()
+	out, err := l.command(ctx, command).Output()
 	if err != nil {
 		err = fmt.Errorf("%s: %w\n%s", command, err, out)
 	}

@@ -31,8 +31,8 @@ type startServices func(ctx context.Context, f *fixture, count int) (services, e
 var servicePaths = []servicePath{
 	{nameMinimal, startMinimalServices},
 	{nameStream, pulseMQServices(widePartitions, func(*cluster) sdkHop { return hopTopic.stream })},
-	{"PulseMQ, Go SDK queue", pulseMQServices(clusterPartitions, func(*cluster) sdkHop { return hopTopic.queue })},
-	{"PulseMQ, franz-go", pulseMQServices(widePartitions, func(c *cluster) sdkHop { return c.franzService })},
+	{nameQueue, pulseMQServices(clusterPartitions, func(*cluster) sdkHop { return hopTopic.queue })},
+	{nameFranz, pulseMQServices(widePartitions, func(c *cluster) sdkHop { return c.franzService })},
 }
 
 func pulseMQServices(partitions uint32, clientsOf func(*cluster) sdkHop) startServices {

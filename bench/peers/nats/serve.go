@@ -29,7 +29,7 @@ const (
 // Serve runs a JetStream server in a directory until ctx is done, and logs its address as a line of
 // JSON. It uses a configuration file, so all other settings keep their usual defaults. routes are
 // the cluster addresses of all nodes, starting with this one. The node is named after its
-// directory.
+// directory. It serves clients on a free loopback port, or on the default port if it has its own host.
 func Serve(ctx context.Context, log io.Writer, dir, syncInterval string, routes []string) error {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
@@ -44,8 +44,13 @@ func Serve(ctx context.Context, log io.Writer, dir, syncInterval string, routes 
 			SyncDefault)
 	}
 	file := filepath.Join(dir, "server.conf")
-	text := fmt.Sprintf("listen: \"127.0.0.1:-1\"\njetstream {\n  store_dir: %q\n%s}\n",
-		filepath.Join(dir, "store"), setting)
+	listen := "127.0.0.1:-1"
+	if len(routes) > 1 && !strings.HasPrefix(routes[0], "127.") {
+		host, _, _ := strings.Cut(routes[0], ":")
+		listen = fmt.Sprint(host, ":", server.DEFAULT_PORT)
+	}
+	text := fmt.Sprintf("listen: %q\njetstream {\n  store_dir: %q\n%s}\n",
+		listen, filepath.Join(dir, "store"), setting)
 	if len(routes) > 1 {
 		text += fmt.Sprintf("server_name: %q\ncluster {\n  name: peers\n  listen: %q\n  routes: [\"nats://%s\"]\n}\n",
 			filepath.Base(dir), routes[0], strings.Join(routes[1:], `", "nats://`))

@@ -15,11 +15,12 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-const usage = "usage: speed pulsemq|franz-go BROKERS TOPIC COUNT SIZE [keyed|latency|warm]"
+const usage = "usage: speed pulsemq|franz-go BROKERS TOPIC COUNT SIZE [keyed|latency|warm|relay]"
 
 var programs = map[string]func(ctx context.Context, brokers, topic string, count int, value []byte){
 	"pulsemq": sdk, "pulsemq keyed": sdkKeyed, "pulsemq latency": sdkLatency, "pulsemq warm": sdkWarm,
-	"franz-go": franz, "franz-go keyed": franzKeyed, "franz-go latency": franzLatency,
+	"pulsemq relay": sdkRelay,
+	"franz-go":      franz, "franz-go keyed": franzKeyed, "franz-go latency": franzLatency,
 }
 
 func main() {

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+const (
+	nameQueue        = "PulseMQ, Go SDK queue"
+	nameFranz        = "PulseMQ, franz-go"
+	nameKafkaFranz   = "Kafka, franz-go"
+	nameJetStreamGo  = "NATS JetStream, nats.go"
+	jetStreamBackoff = 250 * time.Millisecond // the same as between nats.go's own two retries
+)
+
+// A contender is a cluster and its clients in the suite failures.
+type contender struct {
+	key string
+	// slow is true if outages last for many seconds. Such contenders mostly wait, so they can share the machine.
+	slow    bool
+	start   func(context.Context, *fixture, *network) (*hostedCluster, error)
+	connect func(context.Context, *fixture, *hostedCluster, []language) ([]flow, error)
+}
+
+var contenders = []contender{
+	{"pulsemq", false, startHostedPulseMQ, goFlows},
+	{"sdks", false, startHostedPulseMQ, relayFlows},
+	{"franz-go", true, startHostedPulseMQ, franzFlows(nameFranz)},
+	{"kafka", true, startHostedKafka, franzFlows(nameKafkaFranz)},
+	{"nats", true, startHostedNATS, jetStreamFlows},
+}
+
+func goFlows(ctx context.Context, f *fixture, c *hostedCluster, _ []language) ([]flow, error) {
+	stream, err := onCluster(hopTopic.stream)(&c.cluster, ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	queue, err := onCluster(hopTopic.queue)(&c.cluster, ctx, f)
+	return []flow{stream.flow(nameStream), queue.flow(nameQueue)}, err
+}
+
+func franzFlows(name string) func(context.Context, *fixture, *hostedCluster, []language) ([]flow, error) {
+	return func(ctx context.Context, f *fixture, c *hostedCluster, _ []language) ([]flow, error) {
+		clients, err := c.franzHop(ctx, f)
+		return []flow{clients.flow(name)}, err
+	}
+}
+
+// jetStreamFlows resends a message until it is acknowledged, which the other clients do by themselves. The
+// message's ID lets JetStream drop the duplicates.
+func jetStreamFlows(ctx context.Context, f *fixture, c *hostedCluster, _ []language) ([]flow, error) {
+	clients, producer, err := connectJetStream(f, c.native)
+	if err != nil {
+		return nil, err
+	}
+	clients.send = func(ctx context.Context, message []byte) error {
+		id := jetstream.WithMsgID(fmt.Sprintf("%x", hopKey(message)))
+		for {
+			if _, err := producer.Publish(ctx, hopName, message, id); err == nil {
+				return nil
+			}
+			if err := sleep(ctx, jetStreamBackoff); err != nil {
+				return err
+			}
+		}
+	}
+	return []flow{clients.flow(nameJetStreamGo)}, retryUntilHealthy(ctx, func(ctx context.Context) error {
+		_, err := producer.CreateStream(ctx, jetstream.StreamConfig{Name: hopName, Replicas: clusterNodes})
+		return err
+	})
+}
