@@ -81,6 +81,7 @@ func (s driverSuite) compare(ctx context.Context, f *fixture, drivers []string) 
 			if f.record(l.row, driver, report.UnitRecords, outcomes[i].rate()); l.rate > 0 {
 				f.record(l.row+", p50", driver, report.UnitMillis, report.Millis(outcomes[i].P50))
 				f.record(l.row+", p99", driver, report.UnitMillis, report.Millis(outcomes[i].P99))
+				f.recordTail(l.row+", p99.9", driver, report.Millis(outcomes[i].P999), float64(outcomes[i].Acked)/float64(l.batch))
 			}
 		}
 	}

@@ -21,9 +21,6 @@ const (
 	figureStalled = "not recovered within the limit"
 )
 
-// drainWait limits the wait for late messages once a cluster is healthy. It covers two of JetStream's redeliveries.
-const drainWait = 75 * time.Second
-
 // A failure strikes one node until it is healed.
 type failure struct {
 	key, title   string
@@ -72,7 +69,7 @@ func declareFailures(flags *flag.FlagSet) func(context.Context, *fixture) error 
 	flags.IntVar(&s.rate, "rate", 200, "messages per second of each producer")
 	flags.DurationVar(&s.warmup, "warmup", 5*time.Second, "how long messages must be on time before the first failure")
 	flags.DurationVar(&s.calm, "calm", 5*time.Second, "how long messages must be on time before an outage ends")
-	flags.DurationVar(&s.limit, "limit", 30*time.Second, "longest outage")
+	flags.DurationVar(&s.limit, "limit", 35*time.Second, "longest outage; JetStream redelivers after 30s")
 	return func(ctx context.Context, f *fixture) error {
 		chosen, contendersErr := choose("contenders", *contenderKeys, contenders, func(c contender) string { return c.key })
 		var failuresErr, languagesErr error
@@ -133,22 +130,40 @@ func (s *failureSuite) prepare(ctx context.Context, f *fixture, chosen []contend
 	return err
 }
 
-// compare measures the slow contenders at the same time, and each of the others alone.
-func (s *failureSuite) compare(ctx context.Context, f *fixture, chosen []contender) (err error) {
-	f.report.Runs, f.report.Duration = f.runs*clusterNodes, s.limit.Seconds()
-	var slow []contender
-	for _, c := range chosen {
-		if c.slow {
-			slow = append(slow, c)
-		} else {
-			err = errors.Join(err, f.filterSteal(func() error { return s.measureTogether(ctx, f, c) }))
-		}
-	}
-	return errors.Join(err, f.filterSteal(func() error { return s.measureTogether(ctx, f, slow...) }))
+// A trial is one cluster of a contender, and the failures that strike it.
+type trial struct {
+	contender
+	failures []failure
 }
 
-// measureTogether records the results of the contenders that complete all failures.
-func (s *failureSuite) measureTogether(ctx context.Context, f *fixture, group ...contender) error {
+// planTrials returns groups of trials. The trials of a group run at the same time.
+func planTrials(chosen []contender, failures []failure) (groups [][]trial) {
+	var together []trial
+	for _, c := range chosen {
+		switch c.schedule {
+		case alone:
+			groups = append(groups, []trial{{c, failures}})
+		case shared:
+			together = append(together, trial{c, failures})
+		case clusterPerFailure:
+			for one := range slices.Chunk(failures, 1) {
+				together = append(together, trial{c, one})
+			}
+		}
+	}
+	return append(groups, together)
+}
+
+func (s *failureSuite) compare(ctx context.Context, f *fixture, chosen []contender) (err error) {
+	f.report.Runs, f.report.Duration = f.runs*clusterNodes, s.limit.Seconds()
+	for _, group := range planTrials(chosen, s.failures) {
+		err = errors.Join(err, f.filterSteal(func() error { return s.measureTogether(ctx, f, group) }))
+	}
+	return err
+}
+
+// measureTogether records the results of the trials that complete.
+func (s *failureSuite) measureTogether(ctx context.Context, f *fixture, group []trial) error {
 	results, errs := make([][]strikeResult, len(group)), make([]error, len(group))
 	var measuring sync.WaitGroup
 	for i, c := range group {
@@ -157,12 +172,15 @@ func (s *failureSuite) measureTogether(ctx context.Context, f *fixture, group ..
 				results[i], err = s.measure(ctx, f, c, i)
 				return err
 			})
+			if errs[i] != nil {
+				errs[i] = fmt.Errorf("%s: %w", c.key, errs[i])
+				fmt.Fprintln(f.log, errs[i]) // because the others may run for minutes
+			}
 		})
 	}
 	measuring.Wait()
-	for i, c := range group {
+	for i := range group {
 		if errs[i] != nil {
-			errs[i] = fmt.Errorf("%s: %w", c.key, errs[i])
 			continue
 		}
 		for _, result := range results[i] {
@@ -172,8 +190,8 @@ func (s *failureSuite) measureTogether(ctx context.Context, f *fixture, group ..
 	return errors.Join(errs...)
 }
 
-// measure starts a contender's cluster, and lets every failure strike every node.
-func (s *failureSuite) measure(ctx context.Context, f *fixture, con contender, subnet int) (results []strikeResult, _ error) {
+// measure starts a trial's cluster, and lets every failure strike every node.
+func (s *failureSuite) measure(ctx context.Context, f *fixture, con trial, subnet int) (results []strikeResult, _ error) {
 	n, err := newNetwork(ctx, f, subnet)
 	if err != nil {
 		return nil, err
@@ -188,13 +206,13 @@ func (s *failureSuite) measure(ctx context.Context, f *fixture, con contender, s
 	}
 	err = withTraffic(ctx, flows, s.rate, func(ctx context.Context, tr traffic) error {
 		syscall.Sync() // so that the setup's writes don't delay messages
-		if err := settle(ctx, c, tr, s.warmup); err != nil {
+		if err := c.settle(ctx, tr, s.warmup); err != nil {
 			return fmt.Errorf("warm up: %w", err)
 		}
 		for _, t := range tr {
 			t.take()
 		}
-		for _, fl := range s.failures {
+		for _, fl := range con.failures {
 			for turn := range f.runs * clusterNodes {
 				node := turn % clusterNodes
 				struck, err := s.strike(ctx, c, tr, fl, node)
@@ -224,7 +242,7 @@ func (s *failureSuite) strike(ctx context.Context, c *hostedCluster, tr traffic,
 	if err := fl.heal(c, node); err != nil {
 		return nil, err
 	}
-	if err := settle(ctx, c, tr, 2*lateAfter); err != nil {
+	if err := c.settle(ctx, tr, 2*lateAfter); err != nil {
 		return nil, err
 	}
 	for _, t := range tr {
@@ -234,21 +252,8 @@ func (s *failureSuite) strike(ctx context.Context, c *hostedCluster, tr traffic,
 	return results, nil
 }
 
-// settle waits until the cluster is healthy, and messages have been on time for a period.
-func settle(ctx context.Context, c *hostedCluster, tr traffic, period time.Duration) error {
-	if err := c.awaitHealthy(ctx); err != nil {
-		return err
-	}
-	healthy := time.Now()
-	stalled, err := tr.awaitOnTime(ctx, period, period+drainWait)
-	for _, t := range stalled {
-		err = errors.Join(err, t.writeOff(healthy, time.Now()))
-	}
-	return err
-}
-
 func (r strikeResult) String() string {
-	text := fmt.Sprintf("longest delay %d ms, %d lost, %d repeated", r.longest.Milliseconds(), r.lost, r.repeats)
+	text := fmt.Sprintf("longest delay %d ms, %d late, %d lost, %d repeated", r.longest.Milliseconds(), r.late, r.lost, r.repeats)
 	if r.stalled {
 		text += ", " + figureStalled
 	}
@@ -264,6 +269,7 @@ func (r strikeResult) record(c *report.Comparison, rate int) {
 	row.Workload, row.Notes = report.Grouped(int64(rate))+" messages a second", list(r.version, "")
 	row.Record(figureLongest, report.UnitMillis, report.Millis(r.longest))
 	row.Record(figureStalled, "outages", stalled)
+	row.Record("messages later than "+lateAfter.String(), "messages", float64(r.late))
 	row.Record(figureLost, "messages", float64(r.lost))
 	row.Record(figureRepeats, "messages", float64(r.repeats))
 }

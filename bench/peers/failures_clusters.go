@@ -27,6 +27,9 @@ const (
 	kafkaPort  = 9092
 )
 
+// healthyWait limits a node's startup, and its catching up. It exceeds readyWait, because several clusters start at once.
+const healthyWait = 3 * time.Minute
+
 // A hostedCluster has each of its nodes on a separate host of a network. Its fixture stops them.
 type hostedCluster struct {
 	cluster
@@ -68,18 +71,22 @@ func (c *hostedCluster) restart(node int) (err error) {
 
 func (c *hostedCluster) awaitReady(ctx context.Context) error {
 	for _, p := range c.nodes {
-		if err := cmp.Or(awaitLog(ctx, p, c.ready), p.Alive()); err != nil {
+		if err := cmp.Or(awaitLogWithin(ctx, p, c.ready, healthyWait), p.Alive()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *hostedCluster) awaitHealthy(ctx context.Context) error {
+// settle waits until the cluster is healthy, and then until messages have been on time for a period.
+func (c *hostedCluster) settle(ctx context.Context, tr traffic, period time.Duration) error {
 	if err := c.awaitReady(ctx); err != nil {
 		return err
 	}
-	return c.healthy(ctx)
+	if err := c.healthy(ctx); err != nil {
+		return err
+	}
+	return tr.settle(ctx, period)
 }
 
 // launchOn starts a command on a node's host.
@@ -98,7 +105,7 @@ func retryUntilHealthy(ctx context.Context, check func(context.Context) error) e
 		if err == nil {
 			return nil
 		}
-		if time.Since(began) > 2*readyWait || sleep(ctx, 200*time.Millisecond) != nil {
+		if time.Since(began) > healthyWait || sleep(ctx, 200*time.Millisecond) != nil {
 			return fmt.Errorf("the cluster is not healthy: %w", err)
 		}
 	}

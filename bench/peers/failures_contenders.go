@@ -16,21 +16,30 @@ const (
 	jetStreamBackoff = 250 * time.Millisecond // the same as between nats.go's own two retries
 )
 
+// A schedule says what else runs while a contender is measured. Contenders whose outages last for many
+// seconds mostly wait, so they can share the machine.
+type schedule int
+
+const (
+	alone             schedule = iota
+	shared                     // with the other contenders that are not alone
+	clusterPerFailure          // like shared, and its failures run at the same time too
+)
+
 // A contender is a cluster and its clients in the suite failures.
 type contender struct {
-	key string
-	// slow is true if outages last for many seconds. Such contenders mostly wait, so they can share the machine.
-	slow    bool
-	start   func(context.Context, *fixture, *network) (*hostedCluster, error)
-	connect func(context.Context, *fixture, *hostedCluster, []language) ([]flow, error)
+	key      string
+	schedule schedule
+	start    func(context.Context, *fixture, *network) (*hostedCluster, error)
+	connect  func(context.Context, *fixture, *hostedCluster, []language) ([]flow, error)
 }
 
 var contenders = []contender{
-	{"pulsemq", false, startHostedPulseMQ, goFlows},
-	{"sdks", false, startHostedPulseMQ, relayFlows},
-	{"franz-go", true, startHostedPulseMQ, franzFlows(nameFranz)},
-	{"kafka", true, startHostedKafka, franzFlows(nameKafkaFranz)},
-	{"nats", true, startHostedNATS, jetStreamFlows},
+	{"pulsemq", alone, startHostedPulseMQ, goFlows},
+	{"sdks", alone, startHostedPulseMQ, relayFlows},
+	{"franz-go", shared, startHostedPulseMQ, franzFlows(nameFranz)},
+	{"kafka", shared, startHostedKafka, franzFlows(nameKafkaFranz)},
+	{"nats", clusterPerFailure, startHostedNATS, jetStreamFlows},
 }
 
 func goFlows(ctx context.Context, f *fixture, c *hostedCluster, _ []language) ([]flow, error) {

@@ -26,8 +26,8 @@ type pendingMessage struct {
 
 // totals describe the deliveries since the previous call of tracker.take.
 type totals struct {
-	longest       time.Duration
-	lost, repeats int
+	longest             time.Duration
+	late, lost, repeats int
 }
 
 func newTracker(name string) *tracker {
@@ -61,6 +61,7 @@ func (t *tracker) arrived(number uint64, now time.Time) {
 	t.totals.longest = max(t.totals.longest, delay)
 	if delay > lateAfter {
 		t.lastLate = now
+		t.totals.late++
 	}
 }
 

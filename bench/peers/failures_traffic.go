@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// drainWait limits the wait for late messages once a cluster is healthy. It covers two of JetStream's redeliveries.
+const drainWait = 75 * time.Second
+
 // A flow is one producer and the consumers that each get all of its messages.
 type flow struct {
 	consumers []string // their names in the report
@@ -79,6 +82,17 @@ func (fl flow) sendSteadily(ctx context.Context, rate int, trackers traffic, fai
 			}
 		})
 	}
+}
+
+// settle waits until all messages have been on time for a period. The cluster must be healthy, because
+// messages that don't arrive count as lost.
+func (tr traffic) settle(ctx context.Context, period time.Duration) error {
+	healthy := time.Now()
+	stalled, err := tr.awaitOnTime(ctx, period, period+drainWait)
+	for _, t := range stalled {
+		err = errors.Join(err, t.writeOff(healthy, time.Now()))
+	}
+	return err
 }
 
 // awaitOnTime waits until all messages have been on time for a period, but no longer than the limit. It

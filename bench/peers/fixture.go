@@ -152,8 +152,12 @@ func (f *fixture) startKafka(ctx context.Context, dir string, settings ...string
 
 // awaitLog waits until a starting server logs a text.
 func awaitLog(ctx context.Context, p *process.Process, text string) error {
+	return awaitLogWithin(ctx, p, text, readyWait)
+}
+
+func awaitLogWithin(ctx context.Context, p *process.Process, text string, limit time.Duration) error {
 	for began := time.Now(); !strings.Contains(p.Logged(), text); time.Sleep(100 * time.Millisecond) {
-		if err := cmp.Or(ctx.Err(), p.Alive()); err != nil || time.Since(began) > readyWait {
+		if err := cmp.Or(ctx.Err(), p.Alive()); err != nil || time.Since(began) > limit {
 			return fmt.Errorf("wait for %q: %w\n%s", text, cmp.Or(err, context.DeadlineExceeded), p.Said())
 		}
 	}

@@ -20,9 +20,9 @@ type block struct {
 // except in the last group, where each block describes its own.
 var parts = [][]block{{
 	{performance, "setup", "table peers", mainSetupBlock},
-	{readme, "figures", "million/table table peers", headlineBlock},
+	{readme, "figures", "million/table latency/table table peers", headlineBlock},
 	{performance, "million", "million/table", millionBlock},
-	{performance, "latency", "table", latencyBlock},
+	{performance, "latency", "latency/table", latencyBlock},
 	{performance, "ladder", "ladder", ladderBlock},
 	{performance, "services", "services", servicesBlock},
 	{performance, "throughput", "table", throughputBlock},
@@ -65,11 +65,12 @@ func (r *results) millionKeptUp() bool { return keptUp(r.millionFigure(figureRat
 
 func millionBlock(r *results) string {
 	p50, p99 := spread(r.millionFigure("p50")), spread(r.millionFigure("p99"))
+	p999 := r.tableTail(&r.million, "million-bulk", figureRate, 1000)
 	if !r.millionKeptUp() {
-		p50, p99 = fellBehind, fellBehind
+		p50, p99, p999 = fellBehind, fellBehind, fellBehind
 	}
-	return table(row{"Acknowledged messages/s", "p50 (ms)", "p99 (ms)"},
-		row{number(r.millionFigure(figureRate).Median), p50, p99}) + r.footnote(&r.million)
+	return table(row{"Acknowledged messages/s", "p50 (ms)", "p99 (ms)", "p99.9 (ms)"},
+		row{number(r.millionFigure(figureRate).Median), p50, p99, p999}) + r.footnote(&r.million)
 }
 
 func throughputBlock(r *results) string {
@@ -95,15 +96,16 @@ func tlsBlock(r *results) string {
 }
 
 func latencyBlock(r *results) string {
+	c := &r.latency
 	percentiles := func(label, name string) row {
-		return row{label, spread(r.figure(name, "p50")), spread(r.figure(name, "p99"))}
+		return row{label, spread(r.figureOf(c, name, "p50")), spread(r.figureOf(c, name, "p99")), r.tableTail(c, name, "broker", 1)}
 	}
 	return table(
-		row{"", "p50 (ms)", "p99 (ms)"},
-		row{"The disk alone: one write and fsync", spread(r.figure("one-sync", rawSync)), ""},
+		row{"", "p50 (ms)", "p99 (ms)", "p99.9 (ms)"},
+		row{"The disk alone: one write and fsync", spread(r.figureOf(c, "one-sync", rawSync)), "", ""},
 		percentiles("One broker", "one-sync"),
 		percentiles("Three replicas", "cluster-one"),
-	) + r.footnote(&r.table)
+	) + r.footnote(c)
 }
 
 // hopsBlock leaves out the p99, because one stall decides it in a short run at these rates.
@@ -143,10 +145,10 @@ func ladderBlock(r *results) string {
 	for _, s := range r.ladder.Steps {
 		if l := s.Broker.Latency; s.Sustained() && s.Broker.Limited == nil {
 			rows = append(rows, row{number(s.Offered), number(s.Broker.Workload.BatchRecords), number(l.P50), number(l.P99),
-				fmt.Sprintf("%.2f", s.Broker.BrokerCPUSeconds/s.Broker.Seconds)})
+				latencyTail(l), fmt.Sprintf("%.2f", s.Broker.BrokerCPUSeconds/s.Broker.Seconds)})
 		}
 	}
-	return table(row{"Messages/s", "Per request", "p50 (ms)", "p99 (ms)", "Broker CPU (cores)"}, rows...) +
+	return table(row{"Messages/s", "Per request", "p50 (ms)", "p99 (ms)", "p99.9 (ms)", "Broker CPU (cores)"}, rows...) +
 		"\n\n" + r.measuredApart(r.ladder.Environment)
 }
 

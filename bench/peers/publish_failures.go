@@ -12,10 +12,12 @@ const failuresText = `## When a node fails
 
 A producer sends %s to a consumer through three replicas, and each failure strikes each of the three nodes in
 turn. The table shows the longest delay from a send to its consumer in ms, from the best case to the worst. It includes the
-node's return. Only a killed process closes its connections.
+node's return. Only a killed process closes its connections. "Unrecovered" means that the outage ended after %s s
+while messages were still waiting.
 
 All brokers and clients use their default timeouts, and shorter ones would reduce the delays. franz-go's rows include its
-own timeouts. See [how the failures are measured](../bench/peers/README.md#failures).`
+own timeouts. JetStream redelivers a message in flight after 30 s, so its longest delay can be far above that of most
+messages. See [how the failures are measured](../bench/peers/README.md#failures).`
 
 // failuresBlock needs two reports, so that the Go SDK can be measured again without the slow contenders.
 func failuresBlock(r *results) string {
@@ -43,7 +45,8 @@ func failuresBlock(r *results) string {
 	if other := measuredOn(others.Environment); other != setup {
 		setup += "\nThe last three rows were measured" + strings.TrimPrefix(other, "Measured")
 	}
-	return fmt.Sprintf(failuresText, ours.Row(failures[0].row(nameStream)).Workload) + "\n\n" +
+	return fmt.Sprintf(failuresText, ours.Row(failures[0].row(nameStream)).Workload,
+		rangeOf([]float64{ours.Duration, others.Duration})) + "\n\n" +
 		table(append(header, "Lost", "Repeated"), rows...) +
 		"\n\nCompared with " + strings.Join(versions, ", ") + ". " + setup + report.StealNote(ours.Environment, others.Environment)
 }
@@ -80,14 +83,14 @@ func (r *results) delayCell(c *report.Comparison, name string) string {
 			recovered = append(recovered, delays[i])
 		}
 	}
-	if len(recovered) == 0 {
-		return fmt.Sprintf("No recovery in %g s", c.Duration)
+	var parts []string
+	if len(recovered) > 0 {
+		parts = append(parts, rangeOf(recovered))
 	}
-	text := rangeOf(recovered)
-	if missing := len(delays) - len(recovered); missing > 0 {
-		text += fmt.Sprintf("; no recovery in %g s in %d of %d cases", c.Duration, missing, len(delays))
+	if len(recovered) < len(delays) {
+		parts = append(parts, fmt.Sprintf("%d of %d unrecovered", len(delays)-len(recovered), len(delays)))
 	}
-	return text
+	return strings.Join(parts, "; ")
 }
 
 // total adds up a figure over all runs of some rows.

@@ -17,6 +17,7 @@ func headlineBlock(r *results) string {
 		r.err = errors.Join(r.err, errors.New("table.json has no warmup, so it doesn't show the steady state; set SHORT_WARMUP above 0"))
 	}
 	rate := func(f report.Figure) string { return number(f.Median) + " messages/s" }
+	one := func(what string) report.Figure { return r.figureOf(&r.latency, "one-sync", what) }
 	million := latencies(r.millionFigure("p50"), r.millionFigure("p99"))
 	if !r.millionKeptUp() {
 		million = fellBehind + " at " + rate(r.millionFigure(figureRate))
@@ -24,8 +25,8 @@ func headlineBlock(r *results) string {
 	rows := []row{
 		{"**1,000,000 messages/s** in prebuilt batches of 1,000, 128 partitions", million, ""},
 		{"One broker's peak with the same batches", rate(r.figure("batch-sync", "broker")), ""},
-		{"One message at a time", latencies(r.figure("one-sync", "p50"), r.figure("one-sync", "p99")),
-			"One write and fsync: p50 " + number(r.figure("one-sync", rawSync).Median) + " ms"},
+		{"One message at a time", latencies(one("p50"), one("p99")),
+			"One write and fsync: p50 " + number(one(rawSync).Median) + " ms"},
 		{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync")), ""},
 		{"Go SDK, 32 workers draining a queue", rate(r.figure("queue", "catching up")), ""},
 	}

@@ -21,14 +21,14 @@ func servicesBlock(r *results) string {
 	var rows []row
 	for _, path := range servicePaths {
 		cell := func(name string) string { return spread(r.figureOf(c, name, path.name)) }
-		p50, p99 := cell("p50"), cell("p99")
+		p50, p99, p999 := cell("p50"), cell("p99"), recordedTail(c, "p99.9", path.name)
 		if !r.servicesKeptUp(path.name) {
-			p50, p99 = fellBehind, fellBehind
+			p50, p99, p999 = fellBehind, fellBehind, fellBehind
 		}
-		rows = append(rows, row{path.name, p50, p99, cell(figureBrokerCPU), fmt.Sprintf("%.0f%%", 100*r.servicesBusy(path.name))})
+		rows = append(rows, row{path.name, p50, p99, p999, cell(figureBrokerCPU), fmt.Sprintf("%.0f%%", 100*r.servicesBusy(path.name))})
 	}
 	return r.section(c, fmt.Sprintf(servicesText, c.Row(rowOffered).Workload, number(r.figureOf(c, rowOffered, figureRate).Median)),
-		table(row{"Broker and client", "p50 (ms)", "p99 (ms)", "Brokers' CPU per message (µs)", "CPU use, with clients"}, rows...))
+		table(row{"Broker and client", "p50 (ms)", "p99 (ms)", "p99.9 (ms)", "Brokers' CPU per message (µs)", "CPU use, with clients"}, rows...))
 }
 
 func (r *results) servicesKeptUp(path string) bool {
@@ -51,7 +51,10 @@ func driversBlock(r *results) string {
 	line := func(label, name string) row {
 		cells := row{label}
 		for _, driver := range diskDrivers {
-			cell := spread(r.figureOf(c, name, driver))
+			cell := recordedTail(c, name, driver)
+			if !strings.HasSuffix(name, "p99.9") {
+				cell = spread(r.figureOf(c, name, driver))
+			}
 			if strings.HasPrefix(name, rowWarm) && !r.driverKeptUp(driver) {
 				cell = fellBehind
 			}
@@ -64,8 +67,10 @@ func driversBlock(r *results) string {
 		row{"", "io_uring (`uring`)", "Worker threads (`posix`), as in a default container"},
 		line("Cold, p50 (ms)", rowCold+", p50"),
 		line("Cold, p99 (ms)", rowCold+", p99"),
+		line("Cold, p99.9 (ms)", rowCold+", p99.9"),
 		line("Warm, p50 (ms)", rowWarm+", p50"),
 		line("Warm, p99 (ms)", rowWarm+", p99"),
+		line("Warm, p99.9 (ms)", rowWarm+", p99.9"),
 		line("Peak messages/s", rowSmallPeak),
 	))
 }

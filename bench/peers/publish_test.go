@@ -39,7 +39,7 @@ func writeResults(t *testing.T, missing string) (dir string) {
 	env := report.Environment{CPUModel: "Test CPU", Cores: 2, Version: "1.0", DiskDriver: "uring",
 		Steal: &report.StealCounts{Discarded: 1}}
 	million := report.Comparison{Environment: env, Runs: 3, Duration: 10}
-	for what, value := range map[string]float64{figureRate: 1e6, "p50": 1.5, "p99": 2.5} {
+	for what, value := range map[string]float64{figureRate: 1e6, "p50": 1.5, "p99": 2.5, "p99.9": 3.5} {
 		million.Row("million-bulk").Record(what, "", value)
 	}
 	table := report.Comparison{Environment: env, Runs: 3, Duration: 2}
@@ -62,7 +62,9 @@ func writeResults(t *testing.T, missing string) (dir string) {
 	peers.Row("singles: nats, 128 streams").Notes = []string{"NATS 2.0"}
 	dir = t.TempDir()
 	check(t, os.Mkdir(filepath.Join(dir, "million"), 0o777))
-	for name, c := range map[string]*report.Comparison{"table.json": &table, "million/table.json": &million, "peers.json": &peers} {
+	check(t, os.Mkdir(filepath.Join(dir, "latency"), 0o777))
+	for name, c := range map[string]*report.Comparison{"table.json": &table, "latency/table.json": &table,
+		"million/table.json": &million, "peers.json": &peers} {
 		c.Rows = slices.DeleteFunc(c.Rows, func(r report.Row) bool { return strings.Contains(r.Name, missing) })
 		check(t, report.WriteFile(filepath.Join(dir, name), c.WriteJSON))
 	}
@@ -76,7 +78,8 @@ func TestPublishFillsTheBlocks(t *testing.T) {
 	wantIn(t, front, "| Go SDK, one producer, 4 partitions | 1,230,000 messages/s |", "| p50 0.2 ms, p99 0.2 ms |", "2 cores (Test CPU)")
 	wantIn(t, front, "steady state", "uses io_uring",
 		"|---|\n| **1,000,000 messages/s** in prebuilt batches of 1,000, 128 partitions | p50 1.5 ms, p99 2.5 ms |")
-	wantIn(t, page, "Apache Kafka 4.0", "NATS 2.0", "**Disk driver:** io_uring", "| 1,000,000 | 1.5 | 2.5 |",
+	wantIn(t, page, "Apache Kafka 4.0", "NATS 2.0", "**Disk driver:** io_uring", "| 1,000,000 | 1.5 | 2.5 | 3.5 |",
+		"| Three replicas | 0.2 | 0.2 | too few samples |",
 		"| Batches of 1,000 | 20% (20% to 20%) |",
 		"| PulseMQ | yes | 1,230,000 (1,000,000 to 2,000,000) |",
 		"| JetStream, default settings | no | 128 streams | 500 (400 to 600) |")
@@ -95,7 +98,7 @@ func TestEachPageStatesItsSetupOnce(t *testing.T) {
 		t.Error("the second page was changed without its reports")
 	}
 	for _, text := range []string{"Test CPU", "PulseMQ 1.0", "1,230,000 (1,000,000 to 2,000,000)",
-		"3 per figure. Timed runs last 2 to 10 s.\nRuns with over 10% CPU steal time: 3 discarded"} {
+		"3 per figure. Timed runs last 2 to 10 s.\nRuns with over 10% CPU steal time: 4 discarded"} {
 		if n := strings.Count(first, text); n != 1 {
 			t.Errorf("%q appears %d times, want once", text, n)
 		}
@@ -125,7 +128,7 @@ func TestLoadThatFellBehindHasNoLatency(t *testing.T) {
 		c.Row("million-bulk").Record(what, "", 900)
 	}
 	for name, value := range map[string]float64{rowWarm: 1000, "warm, p50": 2, "warm, p99": 4, "cold, p50": 20, "cold, p99": 40,
-		rowSmallPeak: 2500} {
+		"warm, p99.9": 8, rowSmallPeak: 2500} {
 		c.Row(name).Record("uring", "", value)
 		c.Row(name).Record("posix", "", value/2)
 	}
@@ -134,8 +137,9 @@ func TestLoadThatFellBehindHasNoLatency(t *testing.T) {
 	check(t, report.WriteFile(filepath.Join(dir, "million/table.json"), c.WriteJSON))
 	check(t, publish(root, dir))
 	wantIn(t, read(t, root, readme), "| fell behind at 900 messages/s |")
-	wantIn(t, read(t, root, performance), "| 900 | fell behind | fell behind |")
-	wantIn(t, read(t, root, moreBenchmarks), "| Cold, p99 (ms) | 40 | 20 |", "| Warm, p99 (ms) | 4 | fell behind |")
+	wantIn(t, read(t, root, performance), "| 900 | fell behind | fell behind | fell behind |")
+	wantIn(t, read(t, root, moreBenchmarks), "| Cold, p99 (ms) | 40 | 20 |", "| Warm, p99 (ms) | 4 | fell behind |",
+		"| Cold, p99.9 (ms) | too few samples | too few samples |", "| Warm, p99.9 (ms) | 8 | fell behind |")
 }
 
 func TestHeadlineHasBaselinesAndNoLatencyOfASaturatedMachine(t *testing.T) {
@@ -149,7 +153,7 @@ func TestHeadlineHasBaselinesAndNoLatencyOfASaturatedMachine(t *testing.T) {
 		for i, path := range servicePaths {
 			times := float64(i + 1)
 			for name, value := range map[string]float64{figureRate: run.rate, figureBusy: run.cores / 2 * times,
-				"p50": times, "p99": 3 * times, figureBrokerCPU: 300 * times} {
+				"p50": times, "p99": 3 * times, "p99.9": 5 * times, figureBrokerCPU: 300 * times} {
 				c.Row(name).Record(path.name, "", value)
 			}
 		}
@@ -158,6 +162,9 @@ func TestHeadlineHasBaselinesAndNoLatencyOfASaturatedMachine(t *testing.T) {
 		check(t, publish(root, dir))
 		wantIn(t, read(t, root, readme), run.want, "| One write and fsync: p50 0.2 ms |", "| 1,230,000 messages/s |  |")
 		wantIn(t, read(t, root, performance), "2 discarded, 1 kept")
+		if run.rate == 2000 {
+			wantIn(t, read(t, root, performance), "| Minimal broker | 1 | 3 | 5 | 300 |")
+		}
 	}
 }
 
@@ -228,7 +235,7 @@ func TestReportsArePublishedSeparately(t *testing.T) {
 func TestTheLadderShowsOnlySustainedSteps(t *testing.T) {
 	ladder := report.Ladder{Environment: report.Environment{CPUModel: "Other CPU", Cores: 4}}
 	for _, offered := range []float64{1000, 7777, 999} {
-		broker := &report.Result{Records: 30_000, Seconds: 30, Latency: &report.Latency{P50: 1, P99: 2}}
+		broker := &report.Result{Records: 30_000, Seconds: 30, Latency: &report.Latency{P50: 1, P99: 2, P999: 3, Count: 30_000}}
 		broker.Workload.BatchRecords, broker.BrokerCPUSeconds = 1, 3
 		ladder.Steps = append(ladder.Steps, report.LadderStep{Offered: offered, Seconds: 30, Broker: broker})
 	}
@@ -236,7 +243,7 @@ func TestTheLadderShowsOnlySustainedSteps(t *testing.T) {
 	root, dir := copyDocuments(t), t.TempDir()
 	check(t, report.WriteFile(filepath.Join(dir, "ladder.json"), ladder.WriteJSON))
 	check(t, publish(root, dir))
-	wantIn(t, read(t, root, performance), "|---|\n| 1,000 | 1 | 1 | 2 | 0.10 |\n\n", "4 cores (Other CPU)")
+	wantIn(t, read(t, root, performance), "|---|\n| 1,000 | 1 | 1 | 2 | 3 | 0.10 |\n\n", "4 cores (Other CPU)")
 }
 
 func TestMissingResultChangesNothing(t *testing.T) {

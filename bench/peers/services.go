@@ -97,6 +97,7 @@ func (s *serviceSuite) measure(ctx context.Context, f *fixture, path servicePath
 	f.record("p99", path.name, report.UnitMillis, steady.latency.P99)
 	f.record(figureBrokerCPU, path.name, report.UnitMicros, 1e6*brokers.Seconds()/messages)
 	f.record(figureBusy, path.name, report.UnitCores, (brokers+clients).Seconds()/messages*steady.rate)
+	f.recordTail("p99.9", path.name, steady.latency.P999, messages)
 	f.report.Row("p99").RecordWarmup(path.name, warmup.rate, warmup.latency)
 	return nil
 }

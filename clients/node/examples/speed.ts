@@ -1,5 +1,6 @@
 // Measures the SDK on an empty topic, and prints the seconds of each phase.
-// node build/examples/speed.js BROKERS TOPIC COUNT SIZE [keyed|latency]
+// node build/examples/speed.js BROKERS TOPIC COUNT SIZE [keyed|latency|relay]
+import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
 
 import { connect } from 'pulsemq';
@@ -83,7 +84,23 @@ async function latency(): Promise<void> {
   console.log('latency', (measured[measured.length >> 1] ?? NaN) / 1000);
 }
 
+/** Sends a message for each key on the input, and prints the acknowledged and delivered keys. */
+async function relay(): Promise<void> {
+  const report = (event: string) => (message: { key: Buffer | null }) => {
+    console.log(event, String(message.key));
+  };
+  const send = async (key: string): Promise<void> => {
+    await producer.send(topic, value, { key });
+    console.log('acked', key);
+  };
+  // A rejected promise ends the process.
+  void client.groupConsumer(`${topic}-readers`, topic).handle(report('stream'));
+  void client.queueConsumer(`${topic}-workers`, topic).handle(report('queue'));
+  for await (const key of createInterface({ input: process.stdin })) void send(key);
+}
+
 if (mode === undefined) await peaks();
 else if (mode === 'keyed') await keyed();
 else if (mode === 'latency') await latency();
-else throw new RangeError(`the mode is "${mode}"; it must be keyed or latency`);
+else if (mode === 'relay') await relay();
+else throw new RangeError(`the mode is "${mode}"; it must be keyed, latency or relay`);

@@ -1,9 +1,10 @@
 """Fill an empty topic, read it with a poll, a queue and a handler, and time each phase.
 
-python examples/speed.py BROKERS TOPIC COUNT SIZE [keyed|latency]
+python examples/speed.py BROKERS TOPIC COUNT SIZE [keyed|latency|relay]
 
 With keyed, it only sends messages with distinct keys. With latency, it prints the median time from
-a send to the consumer.
+a send to the consumer. With relay, it sends a message for each key on its input, and prints the
+keys that are acknowledged and delivered.
 """
 
 import asyncio
@@ -89,6 +90,30 @@ async def latency(brokers: str, topic: str, count: int, size: int) -> None:
         print("latency", median(delays[count // 2 :]))
 
 
+async def relay(brokers: str, topic: str, _count: int, size: int) -> None:
+    def report(event: str, key: bytes | None) -> None:
+        print(event, (key or b"").decode(), flush=True)
+
+    async def send(key: bytes) -> None:
+        await producer.send(topic, bytes(size), key=key)
+        report("acked", key)
+
+    keys = asyncio.StreamReader()
+    loop = asyncio.get_running_loop()
+    await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(keys), sys.stdin)
+    async with await pulsemq.connect(brokers) as client, asyncio.TaskGroup() as tasks:
+        producer = client.producer()
+        group = client.group_consumer(f"{topic}-readers", topic)
+        worker = client.queue_consumer(f"{topic}-workers", topic)
+        tasks.create_task(group.handle(lambda record: report("stream", record.key)))
+        tasks.create_task(worker.handle(lambda job: report("queue", job.key)))
+        async for line in keys:
+            tasks.create_task(send(line.strip()))
+        await group.close()
+        await worker.close()
+
+
 if __name__ == "__main__":
-    run = {"keyed": keyed, "latency": latency}[sys.argv[5]] if sys.argv[5:] else main
+    modes = {"keyed": keyed, "latency": latency, "relay": relay}
+    run = modes[sys.argv[5]] if sys.argv[5:] else main
     asyncio.run(run(sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4])))

@@ -31,9 +31,12 @@ internal static class Adapter
         if (args is [var brokers, var topic, var count, var size, .. var rest])
         {
             var (messages, bytes) = (int.Parse(count, null), int.Parse(size, null));
-            await (rest is [var mode]
-                ? WideSpeed.Run(brokers, topic, messages, bytes, mode)
-                : Speed.Run(brokers, topic, messages, bytes));
+            await (rest switch
+            {
+                ["relay"] => Relay.Run(brokers, topic, bytes),
+                [var mode] => WideSpeed.Run(brokers, topic, messages, bytes, mode),
+                _ => Speed.Run(brokers, topic, messages, bytes),
+            });
             return;
         }
 

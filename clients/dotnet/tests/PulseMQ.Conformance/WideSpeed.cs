@@ -23,7 +23,7 @@ internal static class WideSpeed
             "latency" => await Latency(client, record, count),
             "warm" => await Warm(client.CreateProducer(), record, count),
             _ => throw new ArgumentException(
-                $"The mode is {mode}; it must be keyed, latency or warm."),
+                $"The mode is {mode}; it must be keyed, latency, warm or relay."),
         };
         Console.WriteLine(FormattableString.Invariant($"{mode} {time.TotalSeconds:F6}"));
     }

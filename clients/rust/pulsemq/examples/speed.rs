@@ -1,10 +1,11 @@
 //! Fills an empty topic, reads it, works on it as a queue and with a group's handler, and prints
 //! the seconds of each phase.
 //!
-//! `cargo run --release --example speed BROKERS TOPIC COUNT SIZE [keyed|latency]`
+//! `cargo run --release --example speed BROKERS TOPIC COUNT SIZE [keyed|latency|relay]`
 //!
 //! `keyed` instead times messages with distinct keys, and `latency` prints the median time to a
-//! consumer at 200 messages per second.
+//! consumer at 200 messages per second. `relay` sends a message for each key on its input, and
+//! prints the keys that are acknowledged and delivered.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +14,7 @@ use pulsemq::{Client, Message, Record};
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const BATCH_SIZE: usize = 1000;
-const USAGE: &str = "usage: speed BROKERS TOPIC COUNT SIZE [keyed|latency]";
+const USAGE: &str = "usage: speed BROKERS TOPIC COUNT SIZE [keyed|latency|relay]";
 
 #[tokio::main]
 async fn main() -> Result {
@@ -27,6 +28,7 @@ async fn main() -> Result {
         "" => peaks(client, topic, count, value).await,
         "keyed" => keyed(client, topic, count, value).await,
         "latency" => latency(client, topic, count, value).await,
+        "relay" => relay(client, topic, value).await,
         _ => Err(USAGE.into()),
     }
 }
@@ -70,6 +72,38 @@ async fn latency(client: Client, topic: &str, count: usize, mut value: Vec<u8>) 
     times.sort_by(f64::total_cmp);
     println!("latency {}", times[times.len() / 2]);
     Ok(())
+}
+
+async fn relay(client: Client, topic: &str, value: Vec<u8>) -> Result {
+    let report = |event: &'static str| {
+        move |record: Record| {
+            println!("{event} {}", String::from_utf8_lossy(&record.key.unwrap_or_default()));
+            std::future::ready(Result::Ok(()))
+        }
+    };
+    let (lines, mut keys) = tokio::sync::mpsc::channel(BATCH_SIZE);
+    std::thread::spawn(move || std::io::stdin().lines().try_for_each(|l| lines.blocking_send(l)));
+    let producer = client.producer(Default::default())?;
+    let mut sends = tokio::task::JoinSet::<pulsemq::Result<String>>::new();
+    let send = async {
+        loop {
+            tokio::select! {
+                Some(acked) = sends.join_next() => println!("acked {}", acked??),
+                line = keys.recv() => {
+                    let Some(key) = line.transpose()? else { return Result::Ok(()) };
+                    let delivery = producer.submit(Message::new(topic, &value).key(&key)).await?;
+                    sends.spawn(async move { delivery.await.map(|_| key) });
+                }
+            }
+        }
+    };
+    let group = client.group_consumer(&format!("{topic}-readers"), &[topic], Default::default())?;
+    let queue = client.queue_consumer(&format!("{topic}-workers"), &[topic], Default::default())?;
+    tokio::select! {
+        ended = group.handle(report("stream")) => Ok(ended?),
+        ended = queue.handle(report("queue")) => Ok(ended?),
+        ended = send => ended,
+    }
 }
 
 async fn peaks(client: Client, topic: &str, count: usize, value: Vec<u8>) -> Result {

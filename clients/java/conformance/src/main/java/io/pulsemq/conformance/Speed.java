@@ -26,7 +26,7 @@ public final class Speed {
 
   private Speed() {}
 
-  /** Takes BROKERS TOPIC COUNT SIZE [keyed | latency | warm]; the topic exists and is empty. */
+  /** Takes BROKERS TOPIC COUNT SIZE [keyed | latency | warm | relay], with an empty topic. */
   public static void main(String[] args) throws Exception {
     int count = Integer.parseInt(args[2]);
     byte[] value = new byte[Integer.parseInt(args[3])];
@@ -37,8 +37,9 @@ public final class Speed {
         case "keyed" -> keyed(client.producer(args[1]), count, value);
         case "latency" -> latency(client, args[1], count, value);
         case "warm" -> warm(client.producer(args[1]), count, value);
+        case "relay" -> Relay.run(client, args[1], value);
         default ->
-            throw new IllegalArgumentException(args[4] + ": must be keyed, latency or warm");
+            throw new IllegalArgumentException(args[4] + ": must be keyed, latency, warm or relay");
       }
     }
   }
