@@ -6,14 +6,19 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/sync/semaphore"
 )
 
 const (
-	nameQueue        = "PulseMQ, Go SDK queue"
-	nameFranz        = "PulseMQ, franz-go"
-	nameKafkaFranz   = "Kafka, franz-go"
-	nameJetStreamGo  = "NATS JetStream, nats.go"
-	jetStreamBackoff = 250 * time.Millisecond // the same as between nats.go's own two retries
+	nameQueue       = "PulseMQ, Go SDK queue"
+	nameFranz       = "PulseMQ, franz-go"
+	nameKafkaFranz  = "Kafka, franz-go"
+	nameJetStreamGo = "NATS JetStream, nats.go"
+)
+
+const (
+	jetStreamBackoff    = 250 * time.Millisecond // the same as between nats.go's own two retries
+	jetStreamResendsMax = 256                    // at a time, so that a backlog doesn't flood a recovering cluster
 )
 
 // A schedule says what else runs while a contender is measured. Contenders whose outages last for many
@@ -65,8 +70,16 @@ func jetStreamFlows(ctx context.Context, f *fixture, c *hostedCluster, _ []langu
 	if err != nil {
 		return nil, err
 	}
+	resending := semaphore.NewWeighted(jetStreamResendsMax)
 	clients.send = func(ctx context.Context, message []byte) error {
 		id := jetstream.WithMsgID(fmt.Sprintf("%x", hopKey(message)))
+		if _, err := producer.Publish(ctx, hopName, message, id); err == nil {
+			return nil
+		}
+		if err := resending.Acquire(ctx, 1); err != nil {
+			return err
+		}
+		defer resending.Release(1)
 		for {
 			if _, err := producer.Publish(ctx, hopName, message, id); err == nil {
 				return nil

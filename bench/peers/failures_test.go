@@ -222,6 +222,7 @@ func writeFailures(t *testing.T, dir, version string, stalled map[string]int, co
 func TestFailureTablesShowNoDelayThatTheOutageCutShort(t *testing.T) {
 	root, dir := copyDocuments(t), t.TempDir()
 	writeFailures(t, filepath.Join(dir, "failures"), "1.1", nil, nameStream, nameQueue)
+	check(t, publish(root, dir)) // the first section succeeds, although its table needs the second
 	writeFailures(t, filepath.Join(dir, "failures_others"), "1.0", map[string]int{"power-cut": 1, "freeze": 2, "isolate": 3},
 		nameFranz, nameKafkaFranz, nameJetStreamGo)
 	var relays []string

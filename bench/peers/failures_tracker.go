@@ -87,8 +87,8 @@ func (t *tracker) writeOff(healthy, now time.Time) error {
 			continue
 		}
 		if !m.acked || m.sent.After(healthy) {
-			return fmt.Errorf("%s: messages are still late %v after the cluster became healthy", t.name,
-				now.Sub(healthy).Round(time.Second))
+			return fmt.Errorf("%s: messages are still late %v after the cluster became healthy: %d are pending, and one is %v old (acknowledged: %v)",
+				t.name, now.Sub(healthy).Round(time.Second), len(t.pending), now.Sub(m.sent).Round(time.Millisecond), m.acked)
 		}
 		delete(t.pending, number)
 		t.totals.lost++

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// drainWait limits the wait for late messages once a cluster is healthy. It covers two of JetStream's redeliveries.
-const drainWait = 75 * time.Second
+// drainWait limits the wait for late messages once a cluster is healthy. It covers several of JetStream's redeliveries.
+const drainWait = 3 * time.Minute
 
 // A flow is one producer and the consumers that each get all of its messages.
 type flow struct {

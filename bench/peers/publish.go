@@ -97,7 +97,7 @@ func publish(root, dir string) error {
 			return err
 		}
 	}
-	if len(documents) == 0 {
+	if len(r.found) == 0 {
 		return fmt.Errorf("%s has no results; run bench/publish", dir)
 	}
 	for file, text := range documents {
