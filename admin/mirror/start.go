@@ -35,22 +35,30 @@ const (
 func (m *Mirror) startGroups(ctx context.Context, c *checkpoint, wait time.Duration) error {
 	readers, released := m.readersOfDemoted(c), map[string][]string{}
 	m.addUncommittedGroups(c, readers, released)
-	return m.startReaders(ctx, readers, released, wait)
+	var topics []string
+	for _, t := range m.demotedTopics() {
+		topics = append(topics, t.name)
+	}
+	return m.startReaders(ctx, topics, readers, released, wait)
 }
 
 // startReaders commits the readers' empty partitions, and adds those that still lack an offset to released, which has
-// groups by topic. It then lets the groups in released start, and waits for them.
-func (m *Mirror) startReaders(ctx context.Context, readers map[string]map[string][]uint32, released map[string][]string,
-	wait time.Duration) error {
+// groups by topic. It adds them to all the given topics, because any topic that a consumer subscribes to can reject its
+// join. It then lets the groups in released start, and waits for them.
+func (m *Mirror) startReaders(ctx context.Context, topics []string, readers map[string]map[string][]uint32,
+	released map[string][]string, wait time.Duration) error {
 	var mu sync.Mutex
 	err := inParallel(parallelGroupsMax, slices.Collect(maps.Keys(readers)), func(group string) error {
-		topics, err := m.commitEmptyPartitions(ctx, group, readers[group])
+		lacking, err := m.commitEmptyPartitions(ctx, group, readers[group])
+		if !lacking {
+			return err
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		for _, topic := range topics {
 			released[topic] = append(released[topic], group)
 		}
-		return err
+		return nil
 	})
 	if err != nil {
 		return err
@@ -127,14 +135,13 @@ func (m *Mirror) addUncommittedGroups(c *checkpoint, readers map[string]map[stri
 	}
 }
 
-// commitEmptyPartitions gives a group an offset in each empty partition where it has none. If the group still lacks
-// one, it returns the topics that must release it. Those are all that it may subscribe to, because any can reject its join.
-func (m *Mirror) commitEmptyPartitions(ctx context.Context, group string, partitions map[string][]uint32) ([]string, error) {
+// commitEmptyPartitions gives a group an offset in each empty partition where it has none. It reports whether the
+// group still lacks one.
+func (m *Mirror) commitEmptyPartitions(ctx context.Context, group string, partitions map[string][]uint32) (lacking bool, _ error) {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
 	offsets, err := m.admin.ReadGroupOffsets(ctx, group, partitions)
 	var changes []pulsemq.GroupOffset
-	lacking := false
 	for _, o := range offsets {
 		switch {
 		case o.Committed >= 0 || o.NegativeCommit < -1: // for all clients, -1 is the same as no commit
@@ -149,18 +156,9 @@ func (m *Mirror) commitEmptyPartitions(ctx context.Context, group string, partit
 		err = m.replaceOffsets(ctx, group, changes)
 	}
 	if err != nil && !errors.Is(err, pulsemq.ErrGroupNotEmpty) { // a group that is in use has already started
-		return nil, fmt.Errorf("group %s: %w", core.Quote(group), err)
+		return false, fmt.Errorf("group %s: %w", core.Quote(group), err)
 	}
-	if !lacking {
-		return nil, nil
-	}
-	topics := slices.Collect(maps.Keys(partitions))
-	for _, t := range m.demotedTopics() {
-		if partitions[t.name] == nil {
-			topics = append(topics, t.name)
-		}
-	}
-	return topics, nil
+	return lacking, nil
 }
 
 // awaitConsumers waits until each group has partitions, and its assignment no longer changes. It returns the groups

@@ -10,11 +10,13 @@ import (
 )
 
 // startOwnGroups is startGroups for a forced promotion, which must find the topics' readers without the source. Those
-// are the consumer groups that have an offset in a topic, or that its demotion has stopped.
+// are the consumer groups that have an offset in a topic, or that its demotion has stopped. A held group without any
+// offset may read any topic. The broker lists such a group once one of its consumers has tried to join.
 func (m *Mirror) startOwnGroups(ctx context.Context, topics []TopicStatus, wait time.Duration) error {
 	described := make([]*pulsemq.TopicDescription, len(topics))
+	names := make([]string, len(topics))
 	for i, t := range topics {
-		described[i] = &pulsemq.TopicDescription{Name: t.Topic}
+		described[i], names[i] = &pulsemq.TopicDescription{Name: t.Topic}, t.Topic
 	}
 	if err := m.describeAll(ctx, described); err != nil {
 		return err
@@ -38,14 +40,14 @@ func (m *Mirror) startOwnGroups(ctx context.Context, topics []TopicStatus, wait 
 		}
 		if len(reading) > 0 {
 			readers[g.Group] = reading
-		} else if err == nil && len(offsets) == 0 && g.Members == 0 { // see addUncommittedGroups
+		} else if err == nil && len(offsets) == 0 {
 			for _, d := range described {
-				if isDemoted(d) {
+				if holdsNow(d, g.Group) || isDemoted(d) && g.Members == 0 { // see addUncommittedGroups
 					released[d.Name] = append(released[d.Name], g.Group)
 				}
 			}
 		}
 		return err
 	})
-	return errors.Join(err, m.startReaders(ctx, readers, released, wait))
+	return errors.Join(err, m.startReaders(ctx, names, readers, released, wait))
 }

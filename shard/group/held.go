@@ -12,11 +12,25 @@ import (
 // its offsets. If a member has joined earlier, resolveTopics leaves out the topic until the mirror removes that
 // member. Queue groups are held by their partitions instead, because applications join them to create a queue.
 
+// rejectHeld returns the error for a consumer that must wait for a topic's promotion. It creates the group if there is
+// none, because a forced promotion can start only the groups that it can list before the topic becomes writable.
+func (c *Coordinator) rejectHeld(group string, t *core.Topic) *proto.Error {
+	if c.ByName[group] == nil && c.shard().HasLevel(core.LevelIntegrity) {
+		switch e, err := c.getOrCreate(group, Stream); err {
+		case errQuotaUnchecked:
+			return err
+		case nil:
+			c.Changed(e)
+		}
+	}
+	return port.HeldGroup(group, t)
+}
+
 // checkHeld returns an error if a subscription includes a topic that holds a consumer group.
 func (c *Coordinator) checkHeld(group string, topics []string, pattern string, catalog Catalog) (err *proto.Error) {
 	for _, name := range topics {
 		if t := catalog.TopicByName(name); t != nil && t.Config.HoldsGroup(group) {
-			return port.HeldGroup(group, t)
+			return c.rejectHeld(group, t)
 		}
 	}
 	if e := c.ByName[group]; pattern == "" || e != nil && len(e.Members) > 0 { // only the first member costs a scan
@@ -24,7 +38,7 @@ func (c *Coordinator) checkHeld(group string, topics []string, pattern string, c
 	}
 	catalog.TopicsAfter("", func(t *core.Topic) bool {
 		if t.Config.HoldsGroup(group) && matches(pattern, t.Name) {
-			err = port.HeldGroup(group, t)
+			err = c.rejectHeld(group, t)
 		}
 		return err == nil
 	})
@@ -44,7 +58,7 @@ func (c *Coordinator) checkHeldClassic(b *kmsg.JoinGroupRequest, catalog Catalog
 	names, _ := cutTopics(b.Protocols[0].Metadata)
 	for _, name := range names {
 		if t := catalog.TopicByName(string(name)); t != nil && t.Config.HoldsGroup(b.Group) {
-			return port.HeldGroup(b.Group, t)
+			return c.rejectHeld(b.Group, t)
 		}
 	}
 	return nil

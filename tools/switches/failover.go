@@ -1,11 +1,13 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 // These steps follow "After an unplanned failover" in docs/operations/disaster-recovery.md.
@@ -20,6 +22,7 @@ const (
 func (w *world) failOver(keepOldMirror bool, fate string) {
 	w.ensureFollowing()
 	w.stopCaches()
+	w.awaitWaitingConsumers()
 	lost, uncopied := w.active, stranded
 	w.crash(lost)
 	if fate != crashed {
@@ -37,6 +40,26 @@ func (w *world) failOver(keepOldMirror bool, fate string) {
 	w.ledger.failOver(w.active, uncopied)
 	w.retireMirrors(keepOldMirror)
 	w.moveGroups()
+}
+
+// awaitWaitingConsumers waits until the standby has heard from its consumers that start at the latest message. Until its
+// first request arrives, a consumer is the same to a broker as one that starts after the promotion, and may skip messages.
+func (w *world) awaitWaitingConsumers() {
+	for _, g := range w.groups {
+		switch {
+		case !g.latest || g.consumers[w.standby] == nil:
+		case g.kind == workerKind || g.kind == shareKind:
+			w.awaitPosition(g, w.standby)
+		default:
+			w.await("unknown waiting group", func() error {
+				_, err := w.standby.client.Admin().DescribeGroup(w.ctx, g.name)
+				if errors.Is(err, pulsemq.ErrUnknownGroup) {
+					return process.Want(false, "group %s is waiting at site %s, which doesn't list it", g.name, w.standby.name)
+				}
+				return err
+			})
+		}
+	}
 }
 
 // rebuildTooEarly starts a site empty while the standby has the only copy of every message, and follows the advice of
@@ -61,14 +84,10 @@ func (w *world) rebuildTooEarly(s *site) {
 }
 
 // forgetOffsets records that any offset may not have been copied. A group that starts at the latest message is then
-// owed only the messages after the promotion. If the standby has none of a Kafka group's offsets, the promotion can't
-// know that the group reads the topic, so its consumer starts again afterward.
+// owed only the messages after the promotion.
 func (w *world) forgetOffsets() {
 	clear(w.bookmarks)
 	for _, g := range w.groups {
-		if g.latest && g.commitsOnlyAfterReading() && len(w.standby.committed(g.name, g.topic)) == 0 {
-			g.stopAt(w.standby)
-		}
 		for _, p := range partitionsOf(g.topic) {
 			if g.latest {
 				g.owedFrom[p], g.hasOffset[p] = w.ledger.next(), false
