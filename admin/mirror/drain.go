@@ -11,6 +11,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
+// stillReadingAdvice covers both causes, because a consumer that has crashed looks like one that is reconnecting.
+const stillReadingAdvice = "stop its consumers if they use Kafka's classic group protocol; " +
+	"a consumer that has crashed is removed after its session timeout"
+
 // drain waits until the groups of demoted topics are idle, and leaves them held (held.go). A hold ends a worker's
 // leases, so the jobs in flight must end first. Consumers commit when the hold takes their partitions.
 func (m *Mirror) drain(ctx context.Context, topics []string, o DemoteOptions) error {
@@ -128,9 +132,8 @@ func (m *Mirror) runningConsumers(ctx context.Context, topics []string) (obstacl
 		}
 		reading, err := m.assignedTopics(ctx, g.Group)
 		if i := slices.IndexFunc(reading, func(topic string) bool { return slices.Contains(topics, topic) }); i >= 0 {
-			obstacles = append(obstacles, Obstacle{ReasonGroup, g.Group, fmt.Sprintf(
-				"group %s is still reading topic %s; if its consumers use Kafka's classic group protocol, stop them",
-				core.Quote(g.Group), core.Quote(reading[i]))})
+			obstacles = append(obstacles, Obstacle{ReasonGroup, g.Group, fmt.Sprintf("group %s is still reading topic %s; %s",
+				core.Quote(g.Group), core.Quote(reading[i]), stillReadingAdvice)})
 		}
 		return err
 	})

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
@@ -210,13 +211,20 @@ func (m *Mirror) holdGroups(ctx context.Context, c *checkpoint) error {
 	err := inParallel(parallelMax, topics, func(t *topic) error { return m.storeHeld(ctx, t, s) })
 	joined := map[string]bool{}
 	for _, t := range topics {
+		hasConsumers := false
 		for _, group := range m.heldBy(t.name) {
-			if g := s.here[group]; g.Members > 0 && g.Kind != pulsemq.GroupQueue && !joined[group] {
+			if g := s.here[group]; g.Members == 0 || g.Kind == pulsemq.GroupQueue {
+				continue
+			}
+			if hasConsumers = true; !joined[group] {
 				joined[group] = true
 				if failure := m.replaceHeldOffsets(ctx, group, []string{t.name}, nil); !errors.Is(failure, pulsemq.ErrGroupNotEmpty) {
 					err = cmp.Or(err, failure)
 				}
 			}
+		}
+		if hasConsumers {
+			m.watchDemotion(ctx, t)
 		}
 	}
 	return cmp.Or(err, m.eachGroupInUse(ctx, s, topics, func(_, group string) error { return inUseError(group) }))
@@ -393,14 +401,19 @@ func holdsNow(d *pulsemq.TopicDescription, group string) bool {
 
 // isReleased reports whether a promotion has let a group start in any topic (start.go).
 func (m *Mirror) isReleased(ctx context.Context, group string) (bool, error) {
-	for _, t := range m.mirroringTopics() {
+	var released atomic.Bool
+	err := inParallel(parallelMax, m.mirroringTopics(), func(t *topic) error {
+		if released.Load() {
+			return nil
+		}
 		d, err := m.admin.DescribeTopic(ctx, t.name)
-		if err != nil && !errors.Is(err, pulsemq.ErrUnknownTopic) {
-			return false, err
+		if errors.Is(err, pulsemq.ErrUnknownTopic) {
+			return nil
 		}
 		if slices.Contains(core.ParseHeldGroups(setting(&d, keyReleased).Value), group) {
-			return true, nil
+			released.Store(true)
 		}
-	}
-	return false, nil
+		return err
+	})
+	return released.Load(), err
 }

@@ -162,10 +162,10 @@ func (m *Mirror) commitEmptyPartitions(ctx context.Context, group string, partit
 }
 
 // awaitConsumers waits until each group has partitions, and its assignment no longer changes. It returns the groups
-// that have no partitions when the wait ends.
+// that haven't got that far when the wait ends.
 func (m *Mirror) awaitConsumers(ctx context.Context, groups []string, wait time.Duration) (absent []string) {
 	type assignment struct{ members, partitions int }
-	last, changed := map[string]assignment{}, time.Now()
+	last, changed := map[string]assignment{}, map[string]time.Time{}
 	for deadline := time.Now().Add(wait); ; core.Sleep(ctx, m.options.Interval) {
 		absent = nil
 		for _, group := range groups {
@@ -176,13 +176,13 @@ func (m *Mirror) awaitConsumers(ctx context.Context, groups []string, wait time.
 				now.partitions += len(member.Partitions)
 			}
 			if now != last[group] {
-				last[group], changed = now, time.Now()
+				last[group], changed[group] = now, time.Now()
 			}
-			if now.partitions == 0 {
+			if now.partitions == 0 || time.Since(changed[group]) < startQuietPeriod {
 				absent = append(absent, group)
 			}
 		}
-		if len(absent) == 0 && time.Since(changed) >= startQuietPeriod || time.Now().After(deadline) || ctx.Err() != nil {
+		if len(absent) == 0 || time.Now().After(deadline) || ctx.Err() != nil {
 			return absent
 		}
 	}
@@ -197,6 +197,15 @@ func (m *Mirror) holdAgain(ctx context.Context, topics []string) error {
 		_, err := m.admin.AlterTopic(ctx, topic, pulsemq.TopicChange{Unset: []string{keyReleased}})
 		return err
 	})
+}
+
+// watchDemotion has a topic checked in this round if its source's demotion has begun or ended. The mirror calls it while
+// a held group has consumers, because a promotion may have released that group and crashed.
+func (m *Mirror) watchDemotion(ctx context.Context, t *topic) {
+	source, err := within(ctx, m, func(ctx context.Context) (map[string]string, error) { return m.source.settings(ctx, t.name) })
+	if err == nil && isMirrorOf(source, t.sourceID) != m.roleOf(t.name).demoted { // the next round tries again after an error
+		t.stale.Store(true)
+	}
 }
 
 // endRelease holds the released groups again if the switch was canceled after a promotion that crashed.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
@@ -122,5 +123,42 @@ func TestAnInterruptedPromotionHoldsItsGroupsAgain(t *testing.T) {
 	interrupt()
 	if err := <-result; !errors.Is(err, context.Canceled) || !isHeld() {
 		t.Errorf("got the error %v, and the group is held: %v; want a canceled promotion and a held group", err, isHeld())
+	}
+}
+
+// A promotion has released the group, and was killed. No round checks all topics.
+func TestAMirrorEndsAReleaseAsSoonAsTheSwitchIsCanceled(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("jobs", 1)
+	home.commit("started", "jobs", 0)
+	m := newMirror(home, away, Options{HoldGroups: true})
+	m.mode = modeRun
+	must(t, m.updateTopics(home.ctx, true))
+	_, err := home.tryDemote(Options{}, DemoteOptions{})
+	must(t, err)
+	_, err = away.admin.AlterTopic(away.ctx, "jobs", pulsemq.TopicChange{Set: map[string]string{keyReleased: "started"}})
+	must(t, err)
+	away.join("started", "jobs")
+	isHeldAfterARound := func() bool {
+		must(t, errors.Join(m.holdNewGroups(home.ctx), m.updateTopics(home.ctx, false)))
+		d, err := away.admin.DescribeTopic(away.ctx, "jobs")
+		must(t, err)
+		return holdsNow(&d, "started")
+	}
+	if isHeldAfterARound() {
+		t.Fatal("the mirror has ended the release during the switch")
+	}
+	home.force()
+	if !isHeldAfterARound() {
+		t.Error("the group is still released after the switch was canceled")
+	}
+}
+
+func TestAPromotionNamesAGroupThatHasOnlyJustStarted(t *testing.T) {
+	s := startFixture(t)
+	s.create("jobs", 1)
+	s.join("late", "jobs")
+	if absent := newMirror(s, s, Options{}).awaitConsumers(s.ctx, []string{"late"}, 0); len(absent) != 1 {
+		t.Error("the group counts as started, although its consumers may not have found their positions")
 	}
 }

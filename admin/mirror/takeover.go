@@ -98,8 +98,7 @@ func (m *Mirror) holdBeforeTakeover(ctx context.Context, d *pulsemq.TopicDescrip
 		if reading, err := m.assignedTopics(ctx, group); err != nil {
 			return err
 		} else if slices.Contains(reading, d.Name) {
-			return fmt.Errorf("group %s is still reading the topic here; if its consumers use Kafka's classic group protocol, stop them",
-				core.Quote(group))
+			return fmt.Errorf("group %s is still reading the topic here; %s", core.Quote(group), stillReadingAdvice)
 		}
 	}
 	return nil

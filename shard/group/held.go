@@ -16,11 +16,10 @@ import (
 // none, because a forced promotion can start only the groups that it can list before the topic becomes writable.
 func (c *Coordinator) rejectHeld(group string, t *core.Topic) *proto.Error {
 	if c.ByName[group] == nil && c.shard().HasLevel(core.LevelIntegrity) {
-		switch e, err := c.getOrCreate(group, Stream); err {
-		case errQuotaUnchecked:
-			return err
-		case nil:
+		if e, err := c.getOrCreate(group, Stream); err == nil {
 			c.Changed(e)
+		} else if err == errQuotaUnchecked {
+			return err
 		}
 	}
 	return port.HeldGroup(group, t)
