@@ -36,7 +36,7 @@ func (w *world) failOver(keepOldMirror bool, fate string) {
 	}
 	w.active, w.standby = w.standby, lost
 	w.active.serving.Store(true)
-	w.active.order("forced promotion", "mirror promote --force --execute")
+	w.force("forced promotion")
 	w.ledger.failOver(w.active, uncopied)
 	w.retireMirrors(keepOldMirror)
 	w.moveGroups()

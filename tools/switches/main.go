@@ -35,7 +35,7 @@ func main() {
 		o.given = append(o.given, h)
 		return err
 	})
-	flag.IntVar(&o.parallel, "parallel", len(sample()), "how many histories run at once, each on two brokers")
+	flag.IntVar(&o.parallel, "parallel", sampleSeeds, "how many histories run at once, each on two brokers")
 	flag.DurationVar(&o.shrink, "shrink", 2*time.Minute, "how long to shrink failures; 0 turns shrinking off")
 	flag.BoolVar(&o.keep, "keep", false, "keep the data and logs of the histories that fail")
 	flag.BoolVar(&o.verbose, "v", false, "print each history and its time")

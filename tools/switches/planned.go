@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"slices"
 )
 
 // These steps follow "Switch sites as planned" in docs/operations/disaster-recovery.md.
@@ -23,9 +24,18 @@ func (w *world) switchAsPlanned(keepOldMirror, startNewMirror bool) {
 func (w *world) cancelSwitch() {
 	w.checkAndDemote()
 	w.active.serving.Store(true)
-	w.active.order("canceling", "mirror promote --force --execute")
+	w.force("canceling")
 	w.moveGroups()
 	w.checkBookmarks()
+}
+
+// force promotes the active site without its source. If no consumer is waiting there, the command needn't wait for any.
+func (w *world) force(what string) {
+	line := "mirror promote --force --execute"
+	if !slices.ContainsFunc(w.groups, func(g *group) bool { return g.consumers[w.active] != nil }) {
+		line += " --quiet-period 0 --wait 1ms"
+	}
+	w.active.order(what, line)
 }
 
 // checkAndDemote performs the manual's first two steps. The consumers that must stop for the demotion then start again,

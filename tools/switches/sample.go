@@ -1,6 +1,7 @@
 package main
 
-// sampleSeeds is the number of seeds that CI runs. They all run at once, so the longest one decides the time.
+// sampleSeeds is the number of seeds that CI runs. They all start at once, and the shorter histories of
+// earlierFaults follow. More at a time would cost CPU, because even idle mirrors poll.
 const sampleSeeds = 10
 
 // earlierFaults are short histories that have found a fault. CI runs them too, because seeds change with the generator.
