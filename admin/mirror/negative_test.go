@@ -51,3 +51,12 @@ func TestNegativeCommitsAreCopied(t *testing.T) {
 	destination.wantWithKafka("g", 2)
 	destination.wantWithKafka("last", -2)
 }
+
+func TestAPromotionKeepsANegativeCommitInAnEmptyPartition(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("t", 1)
+	home.commitWithKafka("g", -1)
+	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	away.force()
+	away.wantWithKafka("g", -1)
+}

@@ -144,8 +144,8 @@ func (m *Mirror) commitEmptyPartitions(ctx context.Context, group string, partit
 	var changes []pulsemq.GroupOffset
 	for _, o := range offsets {
 		switch {
-		case o.Committed >= 0 || o.NegativeCommit < -1: // for all clients, -1 is the same as no commit
-		case o.LogStartOffset < o.HighWatermark:
+		case o.Committed >= 0 || o.NegativeCommit < -1:
+		case o.LogStartOffset < o.HighWatermark || o.NegativeCommit == -1: // that commit stays, but gives no position
 			lacking = true
 		default:
 			o.Committed = o.LogStartOffset

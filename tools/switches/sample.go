@@ -25,6 +25,8 @@ var earlierFaults = []string{
 	"hold-groups send-all commit:events:0:-1 mirror-stop join:worker:earliest:orders:standby-first join:sdk:earliest:events:active-first settle",
 	// A negative commit was not copied.
 	"hold-groups send-all commit:orders:0:-2 switch:stop-old:mirror-now failover:stop-old:disks-lost",
+	// A promotion replaced one in an empty partition.
+	"hold-groups commit:events:1:-1 cancel",
 }
 
 // sample returns the histories that CI runs. A seed's index is its number.
