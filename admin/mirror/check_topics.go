@@ -62,7 +62,9 @@ func (c *check) tryTopic(ctx context.Context, t sourceTopic, source map[string]s
 	if err == nil {
 		id, mayTakeOver := storedIn(&d).sourceID, stateOf(&d) == StateSkipped || isDemoted(&d)
 		if mayTakeOver {
-			err = c.checkTakeover(ctx, t, &d)
+			if err = c.checkTakeover(ctx, t, &d); lasting(err) && c.wasContinued(ctx, &d) {
+				err = nil
+			}
 		}
 		if err != nil && !errors.Is(err, errOrdinary) {
 			c.add(Critical, "topic", t.name, "The mirror can't continue the destination's topic: "+errorText(err), "Fix that, or use --exclude-topic.")

@@ -269,3 +269,28 @@ func TestAnUnusedTopicIsSkippedBelowLevel13(t *testing.T) {
 	}
 	destination.produce("t", 0, "still writable")
 }
+
+// A description has a topic's settings from one moment, and its partitions' ends from a later one.
+func TestAStatusDuringATakeoverDoesNotAdviseDiscardingTheTopic(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("jobs", 1)
+	old := runMirror(home, away, Options{})
+	old.awaitCheckpoint()
+	old.stop()
+	home.switchTo(away)
+	d, err := home.admin.DescribeTopic(home.ctx, "jobs")
+	must(t, err)
+	away.produce("jobs", 0, "new")
+	runMirror(away, home, Options{})
+	awaitCopy(away, home, "jobs", 1)
+	later, err := home.admin.DescribeTopic(home.ctx, "jobs")
+	must(t, err)
+	d.Partitions = later.Partitions
+
+	status, inspected := newMirror(away, home, Options{}), &topic{name: "jobs"}
+	sources, err := status.connect(home.ctx)
+	must(t, err)
+	if must(t, status.updateDescribed(home.ctx, inspected, sources[0], &d)); inspected.state != StateMirroring {
+		t.Errorf("the topic is %v, and has the problem: %v", inspected.state, inspected.problem)
+	}
+}

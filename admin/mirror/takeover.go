@@ -208,6 +208,9 @@ func (m *Mirror) checkExisting(ctx context.Context, t *topic, s sourceTopic, d *
 			return true, nil
 		}
 	}
+	if lasting(err) && m.wasContinued(ctx, d) {
+		return true, nil
+	}
 	switch {
 	case err != nil && !lasting(err):
 		return false, err
@@ -219,4 +222,15 @@ func (m *Mirror) checkExisting(ctx context.Context, t *topic, s sourceTopic, d *
 		t.id, t.state = pulsemq.TopicID{}, StateMissing
 	}
 	return false, nil
+}
+
+// wasContinued reports whether another process has taken over a topic since its settings were read, and then updates
+// its description. The messages that were copied in the meantime would look like the topic's own.
+func (m *Mirror) wasContinued(ctx context.Context, d *pulsemq.TopicDescription) bool {
+	now, err := m.admin.DescribeTopic(ctx, d.Name)
+	if err != nil || now.ID != d.ID || stateOf(&now) != StateMirroring || isDemoted(&now) {
+		return false
+	}
+	*d = now
+	return true
 }
