@@ -98,8 +98,7 @@ func (m *Mirror) holdBeforeTakeover(ctx context.Context, d *pulsemq.TopicDescrip
 		if reading, err := m.assignedTopics(ctx, group); err != nil {
 			return err
 		} else if slices.Contains(reading, d.Name) {
-			return fmt.Errorf("group %s is still reading the topic here; if its consumers use Kafka's classic group protocol, stop them",
-				core.Quote(group))
+			return fmt.Errorf("group %s is still reading the topic here; %s", core.Quote(group), stillReadingAdvice)
 		}
 	}
 	return nil
@@ -209,6 +208,9 @@ func (m *Mirror) checkExisting(ctx context.Context, t *topic, s sourceTopic, d *
 			return true, nil
 		}
 	}
+	if lasting(err) && m.wasContinued(ctx, d) {
+		return true, nil
+	}
 	switch {
 	case err != nil && !lasting(err):
 		return false, err
@@ -220,4 +222,15 @@ func (m *Mirror) checkExisting(ctx context.Context, t *topic, s sourceTopic, d *
 		t.id, t.state = pulsemq.TopicID{}, StateMissing
 	}
 	return false, nil
+}
+
+// wasContinued reports whether another process has taken over a topic since its settings were read, and then updates
+// its description. The messages that were copied in the meantime would look like the topic's own.
+func (m *Mirror) wasContinued(ctx context.Context, d *pulsemq.TopicDescription) bool {
+	now, err := m.admin.DescribeTopic(ctx, d.Name)
+	if err != nil || now.ID != d.ID || stateOf(&now) != StateMirroring || isDemoted(&now) {
+		return false
+	}
+	*d = now
+	return true
 }

@@ -1,6 +1,7 @@
 package main
 
-// sampleSeeds is the number of seeds that CI runs. They all run at once, so the longest one decides the time.
+// sampleSeeds is the number of seeds that CI runs. They all start at once, and the shorter histories of
+// earlierFaults follow. More at a time would cost CPU, because even idle mirrors poll.
 const sampleSeeds = 10
 
 // earlierFaults are short histories that have found a fault. CI runs them too, because seeds change with the generator.
@@ -9,6 +10,9 @@ var earlierFaults = []string{
 	"hold-groups send:events:0 join:consumer:latest:events:standby-first switch:stop-old:mirror-later send-all",
 	// It did so after a forced promotion.
 	"hold-groups send:events:0 join:consumer:latest:events:active-first send:events:1 stop:oldest start:oldest cancel send-all",
+	// It did so after a failover, if its group had never been copied.
+	"hold-groups mirror-stop join:sdk:latest:orders:standby-first join:classic:latest:events:active-first " +
+		"join:share:latest:orders:active-first failover:keep-old:crashed send-all",
 	// The old mirror advised deleting the promoted topic.
 	"hold-groups send-all failover:keep-old:crashed send-all send-all return",
 	// The standby advised deleting the only copy.
@@ -21,6 +25,8 @@ var earlierFaults = []string{
 	"hold-groups send-all commit:events:0:-1 mirror-stop join:worker:earliest:orders:standby-first join:sdk:earliest:events:active-first settle",
 	// A negative commit was not copied.
 	"hold-groups send-all commit:orders:0:-2 switch:stop-old:mirror-now failover:stop-old:disks-lost",
+	// A promotion replaced one in an empty partition.
+	"hold-groups commit:events:1:-1 cancel",
 }
 
 // sample returns the histories that CI runs. A seed's index is its number.
