@@ -1,6 +1,7 @@
 package access
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -38,7 +39,7 @@ func (p *Policy) Manageable(methods SignIn) bool {
 	}) {
 		return true
 	}
-	rules := p.onlyClusterRules()
+	rules := p.onlySecureRules()
 	manages := func(name string) bool { return p.signInOf(name)&methods != 0 && rules.securesFromSomeHost(name) }
 	return slices.ContainsFunc(rules.entries, func(e *Entry) bool { return manages(e.Name) }) ||
 		slices.ContainsFunc(rules.acls.buckets, func(b *aclBucket) bool { return !b.deny && manages(b.principal) })
@@ -67,9 +68,8 @@ func (p *Policy) signInOf(name string) SignIn {
 	return 0
 }
 
-// onlyClusterRules returns a copy without the grants and ACLs on other resources. The copy has its own
-// small indexes, so a shard can use it without waiting for another thread.
-func (p *Policy) onlyClusterRules() *Policy {
+// onlySecureRules returns a copy with only the grants and ACLs that give or deny the secure permission.
+func (p *Policy) onlySecureRules() *Policy {
 	rules := &Policy{acls: noACLs}
 	for _, e := range p.entries {
 		kept := &Entry{Name: e.Name, Roles: e.Roles}
@@ -83,7 +83,7 @@ func (p *Policy) onlyClusterRules() *Policy {
 	var acls []ACL
 	for _, b := range p.acls.buckets {
 		for _, a := range b.acls {
-			if a.Resource == proto.ACLResourceCluster {
+			if a.Resource == proto.ACLResourceCluster && ACLAffects(&a, proto.ResourceCluster, "", proto.RightSecure) {
 				acls = append(acls, a)
 			}
 		}
@@ -91,11 +91,53 @@ func (p *Policy) onlyClusterRules() *Policy {
 	return rules.WithACLs(acls)
 }
 
-// securesFromSomeHost reports whether a principal has the secure permission from every host, or from a host
-// that one of its allows names.
+// securesFromSomeHost reports whether a principal has the secure permission from at least one address. The broker
+// doesn't know whether clients use IPv4 or IPv6, so a permission for every host needs an address of each kind.
+// The policy must be a result of onlySecureRules.
 func (p *Policy) securesFromSomeHost(name string) bool {
 	id := &Identity{Name: name}
-	return p.Permissions(id).IsAdmin() || slices.ContainsFunc(p.bucketsOf(id, p.Sources(id)), func(b *aclBucket) bool {
-		return !b.deny && b.network.IsValid() && p.Permissions(&Identity{Name: name, Host: b.network.Addr()}).IsAdmin()
-	})
+	sources := p.Sources(id)
+	everyHost := slices.ContainsFunc(sources, func(e *Entry) bool { return len(e.Grants) > 0 })
+	var allowed, denied []netip.Prefix
+	for _, b := range p.bucketsOf(id, sources) {
+		switch {
+		case b.host == Wildcard && b.deny:
+			return false
+		case b.host == Wildcard:
+			everyHost = true
+		case !b.network.IsValid() || b.network.Masked().Addr().Is4In6(): // it matches no client
+		case b.deny:
+			denied = append(denied, b.network.Masked())
+		default:
+			allowed = append(allowed, b.network.Masked())
+		}
+	}
+	slices.SortFunc(denied, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
+	open := func(network netip.Prefix) bool { return hasAddressOutside(network, denied) }
+	return everyHost && open(allIPv4) && open(allIPv6) || slices.ContainsFunc(allowed, open)
+}
+
+var (
+	allIPv4 = netip.PrefixFrom(netip.IPv4Unspecified(), 0)
+	allIPv6 = netip.PrefixFrom(netip.IPv6Unspecified(), 0)
+)
+
+// hasAddressOutside reports whether a network has an address that is in none of the others, which must be sorted.
+func hasAddressOutside(network netip.Prefix, others []netip.Prefix) bool {
+	address := network.Addr()
+	for _, other := range others {
+		if other.Contains(address) {
+			address = lastAddress(other).Next()
+		}
+	}
+	return network.Contains(address)
+}
+
+func lastAddress(network netip.Prefix) netip.Addr {
+	address := network.Addr().AsSlice()
+	for bit := network.Bits(); bit < 8*len(address); bit++ {
+		address[bit/8] |= 0x80 >> (bit % 8)
+	}
+	last, _ := netip.AddrFromSlice(address)
+	return last
 }

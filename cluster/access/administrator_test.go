@@ -1,6 +1,10 @@
 package access
 
 import (
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/cluster/access/accesstest"
@@ -22,6 +26,12 @@ func TestOnlyAnAdministratorWhoCanSignInCounts(t *testing.T) {
 		{Entry{Name: "user:a", Roles: admin, Secrets: password, Disabled: true}, nil, 0},
 		{Entry{Name: "user:a", Grants: secures, Secrets: password}, nil, Passwords},
 		{Entry{Name: "user:a", Grants: secures, Secrets: password}, []string{"deny User:* all on cluster"}, 0},
+		{Entry{Name: "user:a", Grants: secures, Secrets: password}, []string{"deny User:* all on cluster from 10.0.0.1"}, Passwords},
+		{Entry{Name: "user:a", Grants: secures, Secrets: password}, []string{"deny User:* all on cluster from 0.0.0.0/0"}, 0},
+		{Entry{Name: "user:a", Grants: secures, Secrets: password}, []string{"deny User:* all on cluster from ::/0"}, 0},
+		{Entry{Name: "user:a", Grants: secures, Secrets: password}, []string{"deny User:* describe on cluster"}, Passwords},
+		{Entry{Name: "user:a", Secrets: password}, []string{"allow User:a all on cluster from localhost"}, 0},
+		{Entry{Name: "user:a", Secrets: password}, []string{"allow User:a all on cluster from ::ffff:10.0.0.0/104"}, 0},
 		{Entry{Name: "user:a", Grants: secures}, nil, 0},
 		{Entry{Name: "user:a"}, []string{"allow User:a all on cluster"}, 0},
 		{Entry{Name: "user:a", Secrets: password}, []string{"allow User:b all on cluster"}, 0},
@@ -43,6 +53,36 @@ func TestOnlyAnAdministratorWhoCanSignInCounts(t *testing.T) {
 			if got := p.Manageable(method); got != (c.with&method != 0) {
 				t.Errorf("%+v with %q and the method %d is manageable: %v", c.entry, c.acls, method, got)
 			}
+		}
+	}
+}
+
+// The allows name small ranges, so the test can ask the authorizer about every address in them.
+func TestAnAdministratorCountsIfSomeHostIsAllowed(t *testing.T) {
+	const addresses = 16
+	random := rand.New(rand.NewPCG(1, 2))
+	users, err := NewPolicy([]Entry{{Name: "user:a", Secrets: password}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2000 {
+		first := netip.MustParseAddr([]string{"10.0.0.0", "255.255.255.240", "2001:db8::"}[random.IntN(3)])
+		hosts := []netip.Addr{first}
+		for len(hosts) < addresses {
+			hosts = append(hosts, hosts[len(hosts)-1].Next())
+		}
+		var acls []string
+		for range 1 + random.IntN(8) {
+			acls = append(acls, fmt.Sprintf("%s %s on cluster from %v/%d",
+				[]string{"allow User:a", "deny User:a", "deny User:*"}[random.IntN(3)],
+				[]string{"all", "alter", "describe"}[random.IntN(3)], hosts[random.IntN(addresses)], first.BitLen()-random.IntN(5)))
+		}
+		p := users.WithACLs(accesstest.ACLs(acls...))
+		want := slices.ContainsFunc(hosts, func(host netip.Addr) bool {
+			return p.Permissions(&Identity{Name: "user:a", Host: host}).IsAdmin()
+		})
+		if got := p.Manageable(Passwords); got != want {
+			t.Fatalf("a policy with %q is manageable: %v, want %v", acls, got, want)
 		}
 	}
 }
