@@ -31,6 +31,14 @@ var KafkaSettingNames = []string{
 	"segment.jitter.ms", "segment.ms", "unclean.leader.election.enable",
 }
 
+// KafkaOnlyDefaults lists the Kafka settings for which PulseMQ accepts only the default value, because
+// any other value asks for a feature or a limit that PulseMQ does not have. The map is read-only.
+var KafkaOnlyDefaults = map[string]string{
+	"errors.deadletterqueue.group.enable": "false",
+	"max.decompressed.message.bytes":      "2147483639",
+	"remote.log.delete.on.disable":        "false",
+}
+
 // IsKafkaSetting reports whether a key is KafkaSettingPrefix followed by one of KafkaSettingNames.
 func IsKafkaSetting(key string) bool {
 	name, ok := strings.CutPrefix(key, KafkaSettingPrefix)

@@ -36,13 +36,6 @@ var kafkaValues = map[string]map[string]string{
 	"message.timestamp.type": {"CreateTime": "create", "LogAppendTime": "append"},
 }
 
-// onlyKafkaDefaults has the settings whose other values ask for a feature or a limit that the broker lacks.
-var onlyKafkaDefaults = map[string]string{
-	"errors.deadletterqueue.group.enable": "false",
-	"max.decompressed.message.bytes":      "2147483639",
-	"remote.log.delete.on.disable":        "false",
-}
-
 // translateKafkaSettings respells the settings of the wanted topics, and drops those that have no effect.
 func (p *planner) translateKafkaSettings() {
 	keys := map[string]core.TopicKey{}
@@ -86,7 +79,7 @@ func ourSpelling(key core.TopicKey, value string) string {
 func (p *planner) checkInactiveSetting(topic, setting, value string) {
 	t := p.wanted.Topics[topic]
 	at := t.path.to("config", setting)
-	if only, limited := onlyKafkaDefaults[setting]; limited && !strings.EqualFold(value, only) {
+	if only, limited := core.KafkaOnlyDefaults[setting]; limited && !strings.EqualFold(value, only) {
 		p.problems.add(at, "%s=%s: PulseMQ supports only %s", setting, core.Quote(value), only)
 		return
 	}

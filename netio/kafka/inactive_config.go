@@ -57,7 +57,7 @@ func defaultConfig(name string, kind kmsg.ConfigType, value string) describedCon
 }
 
 func onlyDefault(name string, kind kmsg.ConfigType) describedConfig {
-	return defaultConfig(name, kind, onlyDefaults[name])
+	return defaultConfig(name, kind, core.KafkaOnlyDefaults[name])
 }
 
 // removedConfig returns the default of a setting that Kafka 4 rejects. It is read-only, so that tools don't copy it there.

@@ -49,14 +49,6 @@ var numberMinimums = map[string]int64{
 	"segment.ms":                          1,
 }
 
-// onlyDefaults lists the Kafka settings for which PulseMQ accepts only the default value, because
-// any other value asks for a feature or a limit that PulseMQ does not have.
-var onlyDefaults = map[string]string{
-	"errors.deadletterqueue.group.enable": "false",
-	"max.decompressed.message.bytes":      "2147483639",
-	"remote.log.delete.on.disable":        "false",
-}
-
 var compressionTypes = []string{"producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"}
 
 // nativeKeys are PulseMQ's topic settings by name.
@@ -188,7 +180,7 @@ func inactiveProblem(name, value string) string {
 	if name == "remote.log.delete.on.disable" && strings.EqualFold(value, "true") {
 		return "PulseMQ never deletes messages when tiering is turned off; to delete them, lower retention.ms or trim the topic"
 	}
-	if only, ok := onlyDefaults[name]; ok && !strings.EqualFold(value, only) {
+	if only, ok := core.KafkaOnlyDefaults[name]; ok && !strings.EqualFold(value, only) {
 		return "PulseMQ supports only " + only
 	}
 	switch name {
