@@ -17,10 +17,23 @@ func (c *Conn) DescribeAccess(policy *access.Policy, m *proto.DescribeAccessRequ
 	response := &proto.DescribeAccessResponse{Caller: caller.Name, CallerGroups: caller.Groups,
 		Complete: c.May(proto.ResourceCluster, "", proto.RightSecure)}
 	entries := policy.Entries()
-	if !response.Complete {
+	if m.ForReview && m.WithACLs {
+		response.Review = &proto.AccessReview{AllPrincipals: response.Complete || c.Permissions().MayReview(),
+			SignInMethods: uint8(c.SignIn()), HasDenies: policy.HasDenies()}
+		if host := access.HostOf(c.Remote()); host.IsValid() {
+			response.Review.CallerHost = host.String()
+		}
+	}
+	reviewer := !response.Complete && response.Review != nil && response.Review.AllPrincipals
+	if !response.Complete && !reviewer {
 		entries = policy.Sources(caller)
 	}
 	response.Principals, response.More = access.Page(entries, m.After)
+	if reviewer {
+		for i := range response.Principals {
+			clear(response.Principals[i].Secrets) // the page has its own copy
+		}
+	}
 	if m.WithACLs && !response.More {
 		c.addACLPage(policy, response, m.AfterACL)
 	}
@@ -48,6 +61,10 @@ func (c *Conn) addACLPage(policy *access.Policy, response *proto.DescribeAccessR
 	if !c.May(proto.ResourceCluster, "", access.ListACLs) {
 		acls = policy.ACLsOf(caller)
 		response.OnlyOwnACLs = true
+		if response.Review != nil {
+			acls = append(acls, policy.UndisclosedDenies(c.Permissions())...)
+			slices.SortFunc(acls, access.CompareACLs)
+		}
 	}
 	if after != nil {
 		first, found := slices.BinarySearchFunc(acls, *after, access.CompareACLs)

@@ -15,6 +15,9 @@ type DescribeAccessRequest struct {
 	WithACLs bool
 	// The last ACL on the previous page, if it had any. (Tag 2; omitted if nil.)
 	AfterACL *AccessACL
+	// With with_acls: true to get what a client needs to check changes in advance. See access_review. (Tag 3;
+	// omitted if 0.)
+	ForReview bool
 }
 
 // size is the number of bytes that append writes.
@@ -29,6 +32,9 @@ func (m *DescribeAccessRequest) size() int {
 	}
 	if m.AfterACL != nil {
 		n += sizeTag(2, m.AfterACL.size())
+	}
+	if m.ForReview {
+		n += sizeTag(3, 1)
 	}
 	return n
 }
@@ -49,6 +55,10 @@ func (m *DescribeAccessRequest) append(b []byte) []byte {
 		b = appendTag(b, countAt, 2, m.AfterACL.size())
 		b = m.AfterACL.append(b)
 	}
+	if m.ForReview {
+		b = appendTag(b, countAt, 3, 1)
+		b = appendBool(b, m.ForReview)
+	}
 	return b
 }
 
@@ -58,6 +68,7 @@ func (m *DescribeAccessRequest) decode(r *reader) {
 	m.WithVerifiers = false
 	m.WithACLs = false
 	m.AfterACL = nil
+	m.ForReview = false
 	tags := r.tags("describe_access_request")
 	for tags.next(r) {
 		switch tags.tag {
@@ -68,6 +79,8 @@ func (m *DescribeAccessRequest) decode(r *reader) {
 		case 2:
 			m.AfterACL = new(AccessACL)
 			m.AfterACL.decode(r)
+		case 3:
+			m.ForReview = r.bool("describe_access_request.for_review")
 		default:
 			tags.skip(r)
 		}
@@ -111,6 +124,8 @@ type DescribeAccessResponse struct {
 	OnlyOwnACLs bool
 	// With with_acls: the distinguished name in the caller's certificate. (Tag 2; omitted if empty.)
 	CallerSubject string
+	// Present with for_review, from release 0.9. (Tag 3; omitted if nil.)
+	Review *AccessReview
 }
 
 // size is the number of bytes that append writes.
@@ -138,6 +153,9 @@ func (m *DescribeAccessResponse) size() int {
 	}
 	if len(m.CallerSubject) > 0 {
 		n += sizeTag(2, sizeBytes(len(m.CallerSubject)))
+	}
+	if m.Review != nil {
+		n += sizeTag(3, m.Review.size())
 	}
 	return n
 }
@@ -176,6 +194,10 @@ func (m *DescribeAccessResponse) append(b []byte) []byte {
 		b = appendTag(b, countAt, 2, sizeBytes(len(m.CallerSubject)))
 		b = appendBytes(b, m.CallerSubject)
 	}
+	if m.Review != nil {
+		b = appendTag(b, countAt, 3, m.Review.size())
+		b = m.Review.append(b)
+	}
 	return b
 }
 
@@ -201,6 +223,7 @@ func (m *DescribeAccessResponse) decode(r *reader) {
 	m.ACLs = m.ACLs[:0]
 	m.OnlyOwnACLs = false
 	m.CallerSubject = ""
+	m.Review = nil
 	tags := r.tags("describe_access_response")
 	for tags.next(r) {
 		switch tags.tag {
@@ -216,6 +239,9 @@ func (m *DescribeAccessResponse) decode(r *reader) {
 			m.OnlyOwnACLs = r.bool("describe_access_response.only_own_acls")
 		case 2:
 			m.CallerSubject = r.string("describe_access_response.caller_subject")
+		case 3:
+			m.Review = new(AccessReview)
+			m.Review.decode(r)
 		default:
 			tags.skip(r)
 		}
@@ -239,6 +265,46 @@ func (m *DescribeAccessResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("DESCRIBE_ACCESS response")
+}
+
+// AccessReview what a client needs to check changes in advance. With only_own_acls, the ACLs also include the
+// denies on reading the topics that the caller may see, with the principal `Undisclosed:*` and the host `*`.
+type AccessReview struct {
+	// True if every principal is listed. That needs `secure`, or both Describe and DescribeConfigs ACLs on the
+	// cluster. Without `secure`, each password is an empty access_secret.
+	AllPrincipals bool
+	// The IP address of the connection, or empty if it has none.
+	CallerHost string
+	// The methods with which an administrator must be able to sign in after a change: the sum of 1 for passwords, 2
+	// for certificates and 4 for tokens. It is 0 on the admin socket.
+	SignInMethods uint8
+	// True if any ACL is a deny, even one that is not listed.
+	HasDenies bool
+}
+
+// size is the number of bytes that append writes.
+func (m *AccessReview) size() int {
+	n := 4 // fixed fields and the count of tags
+	n += sizeBytes(len(m.CallerHost))
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *AccessReview) append(b []byte) []byte {
+	b = appendBool(b, m.AllPrincipals)
+	b = appendBytes(b, m.CallerHost)
+	b = append(b, byte(m.SignInMethods))
+	b = appendBool(b, m.HasDenies)
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *AccessReview) decode(r *reader) {
+	m.AllPrincipals = r.bool("access_review.all_principals")
+	m.CallerHost = r.string("access_review.caller_host")
+	m.SignInMethods = r.u8("access_review.sign_in_methods")
+	m.HasDenies = r.bool("access_review.has_denies")
+	r.skipTags("access_review")
 }
 
 // AccessPrincipal is a principal with its passwords, roles, grants and quota.

@@ -38,6 +38,8 @@ type Access struct {
 	OnlyOwnACLs bool
 	// CallerSubject is the distinguished name in the caller's certificate, if it has one.
 	CallerSubject string
+	// Review is set only by [Admin.DescribeAccessForReview], and is nil for brokers before release 0.9.
+	Review *proto.AccessReview
 }
 
 // NewSecret generates a password from 256 random bits.
@@ -123,6 +125,12 @@ func (a *Admin) DescribeAccessWithVerifiers(ctx context.Context) (*Access, error
 	return a.describeAccess(ctx, proto.DescribeAccessRequest{WithVerifiers: true, WithACLs: true})
 }
 
+// DescribeAccessForReview is like DescribeAccessWithACLs, but includes what a tool needs to check changes in
+// advance. It also lists all principals to a client that has Describe and DescribeConfigs ACLs on the cluster.
+func (a *Admin) DescribeAccessForReview(ctx context.Context) (*Access, error) {
+	return a.describeAccess(ctx, proto.DescribeAccessRequest{WithACLs: true, ForReview: true})
+}
+
 func (a *Admin) describeAccess(ctx context.Context, request proto.DescribeAccessRequest) (*Access, error) {
 	var principals []Principal
 	var acls []ACL
@@ -132,11 +140,13 @@ func (a *Admin) describeAccess(ctx context.Context, request proto.DescribeAccess
 			return nil, err
 		}
 		principals, acls = append(principals, page.Principals...), append(acls, page.ACLs...)
+		// If one page is from an older broker, later pages must not claim that all principals are listed.
+		request.ForReview = page.Review != nil
 		switch {
 		case !page.More || len(page.Principals)+len(page.ACLs) == 0:
 			return &Access{Caller: page.Caller, CallerGroups: page.CallerGroups, Complete: page.Complete,
 				Principals: principals, ACLs: acls, OnlyOwnACLs: page.OnlyOwnACLs,
-				CallerSubject: page.CallerSubject}, nil
+				CallerSubject: page.CallerSubject, Review: page.Review}, nil
 		case len(page.ACLs) > 0:
 			request.After, request.AfterACL = afterAllPrincipals, &acls[len(acls)-1]
 		default:

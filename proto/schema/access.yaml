@@ -52,7 +52,7 @@ access:
   - {command: DESCRIBE_TRANSACTIONS, login: true, doc: 'Shows only the transactional IDs that the caller may `see`.'}
   - {command: ABORT_TRANSACTION, login: true, doc: 'It needs `manage` on the transactional ID.'}
   - {command: ALTER_ACCESS, cluster: secure}
-  - {command: DESCRIBE_ACCESS, login: true, doc: 'Listing principals other than the caller''s own needs `secure`.'}
+  - {command: DESCRIBE_ACCESS, login: true, doc: 'Listing principals other than the caller''s own needs `secure`, or for_review with Describe and DescribeConfigs ACLs on the cluster.'}
   - {command: DESCRIBE_BROKER, cluster: operate}
   - {command: CLOSE_CONNECTION, cluster: manage}
   - {command: ACKNOWLEDGE_ALERT, cluster: manage}

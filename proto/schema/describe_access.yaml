@@ -14,6 +14,7 @@ request:
     - {tag: 0, name: with_verifiers, type: bool, doc: 'True to include the password verifiers, for a backup. This needs the `secure` permission and is audited. If there are deny ACLs, it also needs with_acls, so that a backup can''t omit them.'}
     - {tag: 1, name: with_acls, type: bool, doc: 'True to list the ACLs after the last principal.'}
     - {tag: 2, name: after_acl, type: access_acl, doc: 'The last ACL on the previous page, if it had any.'}
+    - {tag: 3, name: for_review, type: bool, doc: 'With with_acls: true to get what a client needs to check changes in advance. See access_review.'}
 response:
   doc: Carries a page of principals.
   fields:
@@ -26,7 +27,15 @@ response:
     - {tag: 0, name: acls, type: '[]access_acl', doc: 'The ACLs on this page.'}
     - {tag: 1, name: only_own_acls, type: bool, doc: 'True if the caller may not list all ACLs, and gets only those that apply to it.'}
     - {tag: 2, name: caller_subject, type: string, doc: 'With with_acls: the distinguished name in the caller''s certificate.'}
+    - {tag: 3, name: review, type: access_review, doc: 'Present with for_review, from release 0.9.'}
 structs:
+  - name: access_review
+    doc: What a client needs to check changes in advance. With only_own_acls, the ACLs also include the denies on reading the topics that the caller may see, with the principal `Undisclosed:*` and the host `*`.
+    fields:
+      - {name: all_principals, type: bool, doc: 'True if every principal is listed. That needs `secure`, or both Describe and DescribeConfigs ACLs on the cluster. Without `secure`, each password is an empty access_secret.'}
+      - {name: caller_host, type: string, doc: 'The IP address of the connection, or empty if it has none.'}
+      - {name: sign_in_methods, type: u8, doc: 'The methods with which an administrator must be able to sign in after a change: the sum of 1 for passwords, 2 for certificates and 4 for tokens. It is 0 on the admin socket.'}
+      - {name: has_denies, type: bool, doc: 'True if any ACL is a deny, even one that is not listed.'}
   - name: access_principal
     doc: A principal with its passwords, roles, grants and quota.
     fields:

@@ -16,6 +16,11 @@ export interface DescribeAccessRequest {
   withAcls?: boolean;
   /** The last ACL on the previous page, if it had any. */
   afterAcl?: AccessAcl;
+  /**
+   * With with_acls: true to get what a client needs to check changes in advance. See
+   * access_review.
+   */
+  forReview?: boolean;
 }
 
 export function readDescribeAccessRequest(r: Reader): DescribeAccessRequest {
@@ -32,6 +37,9 @@ export function readDescribeAccessRequest(r: Reader): DescribeAccessRequest {
         return true;
       case 2:
         m.afterAcl = readAccessAcl(r);
+        return true;
+      case 3:
+        m.forReview = r.bool('describe_access_request.for_review');
         return true;
       default:
         return false;
@@ -61,6 +69,12 @@ export function writeDescribeAccessRequest(w: Writer, m: DescribeAccessRequest):
       writeAccessAcl(t, afterAcl);
     });
   }
+  const forReview = m.forReview;
+  if (forReview === true) {
+    tags.add(3, (t) => {
+      t.bool(forReview);
+    });
+  }
   w.tags(tags);
 }
 
@@ -82,6 +96,8 @@ export interface DescribeAccessResponse {
   onlyOwnAcls?: boolean;
   /** With with_acls: the distinguished name in the caller's certificate. */
   callerSubject?: string;
+  /** Present with for_review, from release 0.9. */
+  review?: AccessReview;
 }
 
 export function readDescribeAccessResponse(r: Reader): DescribeAccessResponse {
@@ -102,6 +118,9 @@ export function readDescribeAccessResponse(r: Reader): DescribeAccessResponse {
         return true;
       case 2:
         m.callerSubject = r.string('describe_access_response.caller_subject');
+        return true;
+      case 3:
+        m.review = readAccessReview(r);
         return true;
       default:
         return false;
@@ -141,7 +160,54 @@ export function writeDescribeAccessResponse(w: Writer, m: DescribeAccessResponse
       t.string(callerSubject);
     });
   }
+  const review = m.review;
+  if (review !== undefined) {
+    tags.add(3, (t) => {
+      writeAccessReview(t, review);
+    });
+  }
   w.tags(tags);
+}
+
+/**
+ * What a client needs to check changes in advance. With only_own_acls, the ACLs also include the
+ * denies on reading the topics that the caller may see, with the principal `Undisclosed:*` and
+ * the host `*`.
+ */
+export interface AccessReview {
+  /**
+   * True if every principal is listed. That needs `secure`, or both Describe and DescribeConfigs
+   * ACLs on the cluster. Without `secure`, each password is an empty access_secret.
+   */
+  allPrincipals: boolean;
+  /** The IP address of the connection, or empty if it has none. */
+  callerHost: string;
+  /**
+   * The methods with which an administrator must be able to sign in after a change: the sum of 1
+   * for passwords, 2 for certificates and 4 for tokens. It is 0 on the admin socket.
+   */
+  signInMethods: number;
+  /** True if any ACL is a deny, even one that is not listed. */
+  hasDenies: boolean;
+}
+
+export function readAccessReview(r: Reader): AccessReview {
+  const m: AccessReview = {
+    allPrincipals: r.bool('access_review.all_principals'),
+    callerHost: r.string('access_review.caller_host'),
+    signInMethods: r.u8('access_review.sign_in_methods'),
+    hasDenies: r.bool('access_review.has_denies'),
+  };
+  r.skipTags('access_review');
+  return m;
+}
+
+export function writeAccessReview(w: Writer, m: AccessReview): void {
+  w.bool(m.allPrincipals);
+  w.string(m.callerHost);
+  w.u8(m.signInMethods);
+  w.bool(m.hasDenies);
+  w.noTags();
 }
 
 /** A principal with its passwords, roles, grants and quota. */

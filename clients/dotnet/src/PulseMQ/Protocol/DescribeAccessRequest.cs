@@ -23,6 +23,12 @@ public sealed record DescribeAccessRequest : IMessage<DescribeAccessRequest>
     /// <summary>The last ACL on the previous page, if it had any.</summary>
     public AccessAcl? AfterAcl { get; set; }
 
+    /// <summary>
+    /// With with_acls: true to get what a client needs to check changes in advance. See
+    /// access_review.
+    /// </summary>
+    public bool ForReview { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 61;
 
@@ -52,6 +58,9 @@ public sealed record DescribeAccessRequest : IMessage<DescribeAccessRequest>
                 case 2:
                     m.AfterAcl = AccessAcl.Read(r);
                     break;
+                case 3:
+                    m.ForReview = r.Bool("describe_access_request.for_review");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -76,6 +85,10 @@ public sealed record DescribeAccessRequest : IMessage<DescribeAccessRequest>
         if (AfterAcl is { } afterAcl)
         {
             tags.Add(2, t => afterAcl.Write(t));
+        }
+        if (ForReview)
+        {
+            tags.Add(3, t => t.Bool(ForReview));
         }
         w.Tags(tags);
     }

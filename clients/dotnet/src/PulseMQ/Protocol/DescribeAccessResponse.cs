@@ -35,6 +35,9 @@ public sealed record DescribeAccessResponse : IMessage<DescribeAccessResponse>
     /// <summary>With with_acls: the distinguished name in the caller's certificate.</summary>
     public string CallerSubject { get; set; } = "";
 
+    /// <summary>Present with for_review, from release 0.9.</summary>
+    public AccessReview? Review { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 61;
 
@@ -68,6 +71,9 @@ public sealed record DescribeAccessResponse : IMessage<DescribeAccessResponse>
                 case 2:
                     m.CallerSubject = r.Text("describe_access_response.caller_subject");
                     break;
+                case 3:
+                    m.Review = AccessReview.Read(r);
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -96,6 +102,10 @@ public sealed record DescribeAccessResponse : IMessage<DescribeAccessResponse>
         if (CallerSubject.Length > 0)
         {
             tags.Add(2, t => t.Text(CallerSubject));
+        }
+        if (Review is { } review)
+        {
+            tags.Add(3, t => review.Write(t));
         }
         w.Tags(tags);
     }

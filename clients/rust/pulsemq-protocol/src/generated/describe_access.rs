@@ -19,6 +19,9 @@ pub struct DescribeAccessRequest {
     pub with_acls: bool,
     /// The last ACL on the previous page, if it had any.
     pub after_acl: Option<AccessAcl>,
+    /// With with_acls: true to get what a client needs to check changes in advance. See
+    /// access_review.
+    pub for_review: bool,
 }
 
 impl Structure for DescribeAccessRequest {
@@ -32,6 +35,7 @@ impl Structure for DescribeAccessRequest {
                 0 => m.with_verifiers = r.bool("describe_access_request.with_verifiers")?,
                 1 => m.with_acls = r.bool("describe_access_request.with_acls")?,
                 2 => m.after_acl = Some(AccessAcl::read(r)?),
+                3 => m.for_review = r.bool("describe_access_request.for_review")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -50,6 +54,9 @@ impl Structure for DescribeAccessRequest {
         }
         if let Some(x) = &self.after_acl {
             tags.add(2, |b| x.write(b));
+        }
+        if self.for_review {
+            tags.add(3, |b| b.put_number(u8::from(self.for_review)));
         }
         b.put_tags(&tags);
     }
@@ -84,6 +91,8 @@ pub struct DescribeAccessResponse {
     pub only_own_acls: bool,
     /// With with_acls: the distinguished name in the caller's certificate.
     pub caller_subject: String,
+    /// Present with for_review, from release 0.9.
+    pub review: Option<AccessReview>,
 }
 
 impl Structure for DescribeAccessResponse {
@@ -101,6 +110,7 @@ impl Structure for DescribeAccessResponse {
                 0 => m.acls = r.list("describe_access_response.acls", 8, AccessAcl::read)?,
                 1 => m.only_own_acls = r.bool("describe_access_response.only_own_acls")?,
                 2 => m.caller_subject = r.string("describe_access_response.caller_subject")?,
+                3 => m.review = Some(AccessReview::read(r)?),
                 _ => r.skip(),
             }
             Ok(())
@@ -124,6 +134,9 @@ impl Structure for DescribeAccessResponse {
         if !self.caller_subject.is_empty() {
             tags.add(2, |b| b.put_sized(self.caller_subject.as_bytes()));
         }
+        if let Some(x) = &self.review {
+            tags.add(3, |b| x.write(b));
+        }
         b.put_tags(&tags);
     }
 }
@@ -132,6 +145,45 @@ impl Message for DescribeAccessResponse {
     const COMMAND: u8 = 61;
     const VERSION: u8 = 1;
     const ANSWER: bool = true;
+}
+
+/// What a client needs to check changes in advance. With only_own_acls, the ACLs also include the
+/// denies on reading the topics that the caller may see, with the principal `Undisclosed:*` and
+/// the host `*`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AccessReview {
+    /// True if every principal is listed. That needs `secure`, or both Describe and
+    /// DescribeConfigs ACLs on the cluster. Without `secure`, each password is an empty
+    /// access_secret.
+    pub all_principals: bool,
+    /// The IP address of the connection, or empty if it has none.
+    pub caller_host: String,
+    /// The methods with which an administrator must be able to sign in after a change: the sum of
+    /// 1 for passwords, 2 for certificates and 4 for tokens. It is 0 on the admin socket.
+    pub sign_in_methods: u8,
+    /// True if any ACL is a deny, even one that is not listed.
+    pub has_denies: bool,
+}
+
+impl Structure for AccessReview {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            all_principals: r.bool("access_review.all_principals")?,
+            caller_host: r.string("access_review.caller_host")?,
+            sign_in_methods: r.u8("access_review.sign_in_methods")?,
+            has_denies: r.bool("access_review.has_denies")?,
+        };
+        r.skip_tags("access_review")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_number(u8::from(self.all_principals));
+        b.put_sized(self.caller_host.as_bytes());
+        b.put_number(self.sign_in_methods);
+        b.put_number(u8::from(self.has_denies));
+        b.put_no_tags();
+    }
 }
 
 /// A principal with its passwords, roles, grants and quota.

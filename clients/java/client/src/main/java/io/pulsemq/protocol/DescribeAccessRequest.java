@@ -14,23 +14,26 @@ import io.pulsemq.wire.Writer;
  *     that a backup can't omit them.
  * @param withAcls True to list the ACLs after the last principal.
  * @param afterAcl The last ACL on the previous page, if it had any.
+ * @param forReview With with_acls: true to get what a client needs to check changes in
+ *     advance. See access_review.
  */
 public record DescribeAccessRequest(
     String after,
     boolean withVerifiers,
     boolean withAcls,
-    AccessAcl afterAcl) {
+    AccessAcl afterAcl,
+    boolean forReview) {
   /** Omits the tagged fields. */
   public DescribeAccessRequest(
       String after) {
-    this(after, false, false, null);
+    this(after, false, false, null, false);
   }
 
   /** Omits the tagged fields after {@code withVerifiers}. */
   public DescribeAccessRequest(
       String after,
       boolean withVerifiers) {
-    this(after, withVerifiers, false, null);
+    this(after, withVerifiers, false, null, false);
   }
 
   /** Omits the tagged fields after {@code withAcls}. */
@@ -38,22 +41,36 @@ public record DescribeAccessRequest(
       String after,
       boolean withVerifiers,
       boolean withAcls) {
-    this(after, withVerifiers, withAcls, null);
+    this(after, withVerifiers, withAcls, null, false);
+  }
+
+  /** Omits the tagged fields after {@code afterAcl}. */
+  public DescribeAccessRequest(
+      String after,
+      boolean withVerifiers,
+      boolean withAcls,
+      AccessAcl afterAcl) {
+    this(after, withVerifiers, withAcls, afterAcl, false);
   }
 
   /** Returns a copy with this tagged field set. */
   public DescribeAccessRequest withWithVerifiers(boolean withVerifiers) {
-    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl);
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview);
   }
 
   /** Returns a copy with this tagged field set. */
   public DescribeAccessRequest withWithAcls(boolean withAcls) {
-    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl);
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview);
   }
 
   /** Returns a copy with this tagged field set. */
   public DescribeAccessRequest withAfterAcl(AccessAcl afterAcl) {
-    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl);
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeAccessRequest withForReview(boolean forReview) {
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -62,15 +79,17 @@ public record DescribeAccessRequest(
     boolean withVerifiers = false;
     boolean withAcls = false;
     AccessAcl afterAcl = null;
+    boolean forReview = false;
     for (Reader.TaggedFields tags = r.tags("describe_access_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> withVerifiers = r.bool("describe_access_request.with_verifiers");
         case 1 -> withAcls = r.bool("describe_access_request.with_acls");
         case 2 -> afterAcl = AccessAcl.read(r);
+        case 3 -> forReview = r.bool("describe_access_request.for_review");
         default -> tags.skip();
       }
     }
-    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl);
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview);
   }
 
   /** Writes the structure. */
@@ -85,6 +104,9 @@ public record DescribeAccessRequest(
     }
     if (afterAcl != null) {
       tags.add(2, t -> afterAcl.write(t));
+    }
+    if (forReview) {
+      tags.add(3, t -> t.bool(forReview));
     }
     w.tags(tags);
   }

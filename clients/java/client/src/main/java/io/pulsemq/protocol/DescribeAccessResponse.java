@@ -19,6 +19,7 @@ import java.util.List;
  * @param onlyOwnAcls True if the caller may not list all ACLs, and gets only those that
  *     apply to it.
  * @param callerSubject With with_acls: the distinguished name in the caller's certificate.
+ * @param review Present with for_review, from release 0.9.
  */
 public record DescribeAccessResponse(
     String caller,
@@ -28,7 +29,8 @@ public record DescribeAccessResponse(
     boolean more,
     List<AccessAcl> acls,
     boolean onlyOwnAcls,
-    String callerSubject) {
+    String callerSubject,
+    AccessReview review) {
   /** Omits the tagged fields. */
   public DescribeAccessResponse(
       String caller,
@@ -36,7 +38,7 @@ public record DescribeAccessResponse(
       boolean complete,
       List<AccessPrincipal> principals,
       boolean more) {
-    this(caller, callerGroups, complete, principals, more, List.of(), false, "");
+    this(caller, callerGroups, complete, principals, more, List.of(), false, "", null);
   }
 
   /** Omits the tagged fields after {@code acls}. */
@@ -47,7 +49,7 @@ public record DescribeAccessResponse(
       List<AccessPrincipal> principals,
       boolean more,
       List<AccessAcl> acls) {
-    this(caller, callerGroups, complete, principals, more, acls, false, "");
+    this(caller, callerGroups, complete, principals, more, acls, false, "", null);
   }
 
   /** Omits the tagged fields after {@code onlyOwnAcls}. */
@@ -59,22 +61,40 @@ public record DescribeAccessResponse(
       boolean more,
       List<AccessAcl> acls,
       boolean onlyOwnAcls) {
-    this(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, "");
+    this(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, "", null);
+  }
+
+  /** Omits the tagged fields after {@code callerSubject}. */
+  public DescribeAccessResponse(
+      String caller,
+      List<String> callerGroups,
+      boolean complete,
+      List<AccessPrincipal> principals,
+      boolean more,
+      List<AccessAcl> acls,
+      boolean onlyOwnAcls,
+      String callerSubject) {
+    this(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, callerSubject, null);
   }
 
   /** Returns a copy with this tagged field set. */
   public DescribeAccessResponse withAcls(List<AccessAcl> acls) {
-    return new DescribeAccessResponse(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, callerSubject);
+    return new DescribeAccessResponse(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, callerSubject, review);
   }
 
   /** Returns a copy with this tagged field set. */
   public DescribeAccessResponse withOnlyOwnAcls(boolean onlyOwnAcls) {
-    return new DescribeAccessResponse(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, callerSubject);
+    return new DescribeAccessResponse(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, callerSubject, review);
   }
 
   /** Returns a copy with this tagged field set. */
   public DescribeAccessResponse withCallerSubject(String callerSubject) {
-    return new DescribeAccessResponse(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, callerSubject);
+    return new DescribeAccessResponse(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, callerSubject, review);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeAccessResponse withReview(AccessReview review) {
+    return new DescribeAccessResponse(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, callerSubject, review);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -87,15 +107,17 @@ public record DescribeAccessResponse(
     List<AccessAcl> acls = List.of();
     boolean onlyOwnAcls = false;
     String callerSubject = "";
+    AccessReview review = null;
     for (Reader.TaggedFields tags = r.tags("describe_access_response"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> acls = r.list("describe_access_response.acls", 8, () -> AccessAcl.read(r));
         case 1 -> onlyOwnAcls = r.bool("describe_access_response.only_own_acls");
         case 2 -> callerSubject = r.string("describe_access_response.caller_subject");
+        case 3 -> review = AccessReview.read(r);
         default -> tags.skip();
       }
     }
-    return new DescribeAccessResponse(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, callerSubject);
+    return new DescribeAccessResponse(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, callerSubject, review);
   }
 
   /** Writes the structure. */
@@ -114,6 +136,9 @@ public record DescribeAccessResponse(
     }
     if (!callerSubject.isEmpty()) {
       tags.add(2, t -> t.string(callerSubject));
+    }
+    if (review != null) {
+      tags.add(3, t -> review.write(t));
     }
     w.tags(tags);
   }
