@@ -15,18 +15,26 @@ import (
 // plan evaluates the caller's permissions itself. The zero value may do everything.
 type Caller struct {
 	access.Identity
+	// SignIn has the methods with which an administrator must be able to sign in after the caller's changes. It
+	// is 0 on the admin socket, and for brokers before release 0.9.
+	SignIn      access.SignIn
 	permissions *access.Permissions
 	anyDenies   bool // the cluster has a deny, as far as the caller can see
 }
 
-// CallerOf returns the caller that a broker has described. A client doesn't know its address as the broker
-// sees it, so the caller gets the allows of every host, and only the denies that apply to all hosts.
+// CallerOf returns the caller that a broker has described. Brokers before release 0.9 don't report its address,
+// so there the caller gets the allows of every host, and only the denies that apply to all hosts.
 func CallerOf(reported *pulsemq.Access) (Caller, error) {
 	c := Caller{Identity: access.Identity{Name: reported.Caller, Groups: reported.CallerGroups, Subject: reported.CallerSubject}}
+	if r := reported.Review; r != nil {
+		c.Host, c.SignIn, c.anyDenies = access.HostOf(r.CallerHost), access.SignIn(r.SignInMethods), r.HasDenies
+	}
 	var acls []access.ACL
 	for _, acl := range reported.ACLs {
 		c.anyDenies = c.anyDenies || acl.Deny
-		if acl.Host == access.Wildcard || !acl.Deny {
+		if c.Host.IsValid() {
+			acls = append(acls, acl)
+		} else if acl.Host == access.Wildcard || !acl.Deny {
 			acl.Host = access.Wildcard
 			acls = append(acls, acl)
 		}

@@ -17,7 +17,8 @@ func (p *planner) planDeletions() {
 	for _, name := range slices.Backward(pruned) {
 		id := p.actual.topics[name].id
 		needs := []need{onTopic(name, access.Delete)}
-		if p.actual.topics[name].own[keyDeadLetter] != "" {
+		if target := p.actual.topics[name].own[keyDeadLetter]; target != "" {
+			p.warnOfExposure(nil, access.DeadLetterRoute{From: name, To: target})
 			needs = append(needs, onTopic(name, proto.RightConsume).unlessDenied())
 		}
 		p.add(Change{Kind: KindTopic, Name: name, Text: "delete", Loss: "it deletes the topic's messages", needs: needs,

@@ -10,7 +10,7 @@ import (
 // It spells queues as topics and groups.
 func (t Target) Export(ctx context.Context) (Cluster, error) {
 	all := func(string) bool { return true }
-	s, err := t.read(ctx, scope{all, all, all, all})
+	s, err := t.read(ctx, scope{all, all, all, all, all})
 	if err != nil {
 		return Cluster{}, err
 	}

@@ -35,7 +35,10 @@ func (p *planner) planGroups() {
 	}
 	for _, name := range sortedKeys(p.actual.groups) {
 		switch _, wanted := p.wanted.Groups[name]; {
-		case wanted:
+		case wanted, p.actual.groups[name].consumer:
+		case p.prunesGroup(name) && !p.Caller.has(onGroup(name, access.DescribeConfigs).unlessDenied()):
+			p.leave(KindGroup, name, nil, "not compared, because an ACL denies %s reading its settings; to leave it alone, list it under ignore",
+				p.Caller.Name)
 		case p.resetsGroup(name):
 			p.alterGroup(name, nil, compareSettings(nil, p.actual.groups[name].own, core.QueueGroupKeyNames()))
 		case p.prunesGroup(name) && len(p.actual.groups[name].own) == 0: // its workers would start it in a new cluster too
@@ -93,6 +96,7 @@ func (p *planner) checkGroup(name string) map[string]string {
 
 func (p *planner) alterGroup(name string, at path, change settingsChange) {
 	actual := p.actual.groups[name]
+	change = p.keepInheritedDenies(KindGroup, name, at, change)
 	parts := change.describe(actual.own)
 	if len(parts) == 0 {
 		return

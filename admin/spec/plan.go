@@ -23,6 +23,8 @@ type Options struct {
 	Mirrored func(key string) bool
 	// Caller is the principal that would apply the changes.
 	Caller Caller
+	// DeniedReaders must not gain access to a dead-letter topic, except by pruning.
+	DeniedReaders []DeniedReader
 }
 
 // The kinds of things that a Change is about.
@@ -74,6 +76,8 @@ type planner struct {
 	prunesTopics, prunesGroups bool
 	standby                    bool            // a mirror fills the cluster, or is going to
 	changing                   map[string]bool // the topics that the changes so far create or alter
+	// exposures has the dead-letter routes that must stay, each with the name of a reader that it keeps out.
+	exposures map[access.DeadLetterRoute]string
 
 	changes, unresolved         []Change
 	problems, denials, warnings problems
@@ -98,7 +102,7 @@ func (p *planner) mayCompare(kind, name, part string, at path, needs ...need) bo
 }
 
 func newPlanner(c Cluster, o Options) *planner {
-	p := &planner{Options: o, changing: map[string]bool{},
+	p := &planner{Options: o, changing: map[string]bool{}, exposures: map[access.DeadLetterRoute]string{},
 		prunesTopics: o.Prune && !o.Standby && (c.Topics != nil || c.Queues != nil),
 		prunesGroups: o.Prune && !o.Standby && c.Groups != nil}
 	p.wanted = c.expand(&p.problems)
@@ -156,7 +160,10 @@ func (p *planner) scope() scope {
 			return len(t.Schedules) > 0 || wanted && p.Prune
 		},
 		group: func(name string) bool { // a new group is compared with the other groups of its topics
-			return (len(p.wanted.Groups) > 0 || p.Prune) && p.Caller.has(onGroup(name, access.DescribeConfigs).unlessDenied())
+			return len(p.wanted.Groups) > 0 || p.Prune || len(p.DeniedReaders) > 0
+		},
+		groupSettings: func(name string) bool {
+			return p.Caller.has(onGroup(name, access.DescribeConfigs).unlessDenied())
 		},
 		needsGroup: func(name string) bool {
 			_, wanted := p.wanted.Groups[name]
@@ -175,6 +182,7 @@ func (p *planner) plan(actual *state) *Plan {
 	}
 	p.translateKafkaSettings()
 	p.inheritDenies()
+	p.findExposures()
 	topics := deadLettersFirst(sortedKeys(p.wanted.Topics),
 		func(name string) string { return p.wanted.Topics[name].Config[keyDeadLetter] })
 	for _, name := range topics {
@@ -188,6 +196,7 @@ func (p *planner) plan(actual *state) *Plan {
 		}
 	}
 	p.planDeletions()
+	p.warnOfHiddenObjects()
 	if p.standby {
 		p.notes = append(p.notes, "this cluster is a standby, so creating topics is left to its mirror, along with their groups, schedules and copied settings")
 	}
@@ -200,6 +209,18 @@ func (p *planner) plan(actual *state) *Plan {
 	}
 	return &Plan{Changes: p.changes, Unresolved: p.unresolved, Problems: p.problems, Denials: p.denials,
 		Warnings: p.warnings, Notes: p.notes}
+}
+
+// warnOfHiddenObjects says that pruning is partial. That is no difference, because teams that share a cluster
+// each prune only what they may see.
+func (p *planner) warnOfHiddenObjects() {
+	const text = "--prune compares only the %[1]ss that %[2]s may see; comparing all needs the see permission on %[1]s:*"
+	if p.prunesTopics && !p.Caller.has(onTopic("", proto.RightSee)) {
+		p.warnings.add(nil, text, KindTopic, p.Caller.Name)
+	}
+	if p.prunesGroups && !p.Caller.has(onGroup("", proto.RightSee)) {
+		p.warnings.add(nil, text, KindGroup, p.Caller.Name)
+	}
 }
 
 // leftToMirror reports whether a topic is a mirror, or will be one.

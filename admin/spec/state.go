@@ -53,6 +53,7 @@ var operationalKeys = []string{"paused", "filter.backlog"}
 // scope selects the topics whose schedules are read, and the groups. Those need more permissions and requests.
 type scope struct {
 	schedules, group func(name string) bool
+	groupSettings    func(name string) bool  // otherwise only the group's name is known
 	needsGroup       func(name string) bool  // otherwise a group that can't be read is left out
 	messages         func(topic string) bool // the schedules include their messages
 }
@@ -139,6 +140,9 @@ func (t Target) readGroups(ctx context.Context, s *state, only scope) error {
 	names := slices.DeleteFunc(sortedKeys(kinds), func(name string) bool { return !only.group(name) })
 	groups, errs := operate.InParallel(names, func(name string) (groupState, error) {
 		return within(ctx, t, func(ctx context.Context) (groupState, error) {
+			if kinds[name] == pulsemq.GroupQueue && !only.groupSettings(name) {
+				return groupState{}, nil
+			}
 			return readGroup(ctx, t.Admin, name, kinds[name])
 		})
 	})

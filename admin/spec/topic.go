@@ -74,6 +74,7 @@ func (p *planner) alterTopic(name string, settings map[string]string) {
 	if actual.isMirror() {
 		change = change.without(p.Mirrored)
 	}
+	change = p.keepInheritedDenies(KindTopic, name, t.path, change)
 	parts, loss := change.describe(actual.own), p.actual.lossOf(actual, change)
 	var partitions uint32
 	if n := valueOf(t.Partitions); n != 0 && n < actual.partitions && !actual.isMirror() {

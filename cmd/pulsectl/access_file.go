@@ -172,23 +172,20 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 // planAccessFile compares an access file with the cluster.
 func (s *session) planAccessFile(ctx context.Context, all map[string]declaration, wanted *spec.Access,
 	o spec.AccessOptions) (p accessPlan, _ error) {
-	reported, actual, err := s.describeAccess(ctx)
+	r, err := s.reviewAccess(ctx)
 	if err != nil {
 		return p, err
-	} else if !reported.Complete {
-		return p, lacksSecure(reported)
+	} else if !r.complete() {
+		return p, lacksSecure(r.Access)
 	}
-	caller, err := spec.CallerOf(reported)
-	if err != nil {
-		return p, err
-	}
-	p.compare(all, wanted, actual, o)
-	after := p.rehearse(actual, &caller)
+	p.compare(all, wanted, r.policy, o)
+	p.requireSecure(r)
+	after := p.rehearse(r.policy, &r.caller)
 	if after == nil {
 		return p, nil
 	}
-	if !caller.UsesAdminSocket() {
-		p.checkAdministrator(actual, after, &caller)
+	if !r.caller.UsesAdminSocket() {
+		p.checkAdministrator(r.policy, after, &r.caller)
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		p.addProblem(checkRoleLimits(all[name].Quota, roleLimitsFor(after, name)), name)

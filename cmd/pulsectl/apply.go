@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,30 +99,28 @@ func (s *session) withPlan(cmd *cobra.Command, run func(context.Context, *filePl
 
 func (s *session) planFile(ctx context.Context, a *pulsemq.Admin, file *clusterFile, flags *applyFlags) (_ *filePlan, err error) {
 	p := &filePlan{file: file, target: spec.Target{Admin: a, Timeout: s.timeout}, Plan: new(spec.Plan)}
-	reported, policy, err := s.describeAccess(ctx)
+	r, err := s.reviewAccess(ctx)
 	if err != nil {
 		return nil, err
-	}
-	caller, err := spec.CallerOf(reported)
-	if err != nil {
-		return nil, err
-	}
-	if file.Topics != nil || file.Queues != nil || file.Groups != nil {
-		p.Plan, err = p.target.Plan(ctx, file.Cluster, spec.Options{Prune: flags.prune, Ignore: file.Ignore,
-			Standby: flags.standby, Mirrored: mirror.CopiesSetting, Caller: caller})
-		if err != nil {
-			return nil, err
-		}
 	}
 	switch {
 	case file.Access == nil:
-	case reported.Complete:
-		p.access = planFileAccess(file.Access, policy, &caller,
+	case r.complete():
+		p.access = planFileAccess(file.Access, r.policy, &r.caller,
 			spec.AccessOptions{Prune: flags.prune, Ignore: file.Ignore.Principals, Enable: flags.enable})
+		p.access.requireSecure(r)
 	default:
 		p.access.declared(file.Access, func(string) bool { return true })
-		p.access.leave("access", "not compared, because "+reported.Caller+" lacks the secure permission on the cluster")
-		p.Denials = append(p.Denials, spec.Problem{Path: []string{"access"}, Text: lacksSecure(reported).Error()})
+		p.access.leave("access", "not compared, because "+r.lacksReview().Error())
+		p.access.refusals = append(p.access.refusals, accessProblem(lacksSecure(r.Access).Error()))
+	}
+	if file.Topics != nil || file.Queues != nil || file.Groups != nil {
+		p.Plan, err = p.target.Plan(ctx, file.Cluster, spec.Options{Prune: flags.prune, Ignore: file.Ignore,
+			Standby: flags.standby, Mirrored: mirror.CopiesSetting, Caller: r.caller,
+			DeniedReaders: spec.DeniedReaders(cmp.Or(p.access.after, r.policy))})
+		if err != nil {
+			return nil, err
+		}
 	}
 	return p, s.reportProblems(file, append(p.Problems, p.access.problems...))
 }

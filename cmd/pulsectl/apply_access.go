@@ -20,10 +20,49 @@ import (
 // accessPlan is the difference between a policy and an access file, or the access section of a cluster file.
 type accessPlan struct {
 	changes    []proto.AccessChange
+	after      *access.Policy // the result of the changes, or nil if the file has a mistake
 	unresolved []spec.Change  // the differences that the changes leave
 	problems   []spec.Problem // mistakes in the file
 	refusals   []spec.Problem // reasons why the file can be compared, but not applied with these flags
 	warnings   []spec.Problem
+}
+
+// accessReview is what a broker reports about its policy and the caller.
+type accessReview struct {
+	*pulsemq.Access
+	policy *access.Policy
+	caller spec.Caller
+}
+
+func (s *session) reviewAccess(ctx context.Context) (r accessReview, err error) {
+	err = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) (err error) {
+		r.Access, err = a.DescribeAccessForReview(ctx)
+		return err
+	})
+	if err != nil {
+		return r, err
+	}
+	if r.policy, err = spec.PolicyOf(r.Principals, r.ACLs); err != nil {
+		return r, err
+	}
+	r.caller, err = spec.CallerOf(r.Access)
+	return r, err
+}
+
+// complete reports whether the policy has all principals and ACLs.
+func (r accessReview) complete() bool { return r.Complete || r.Review != nil && r.Review.AllPrincipals }
+
+func (r accessReview) lacksReview() error {
+	if r.Review == nil {
+		return fmt.Errorf("%s lacks the secure permission on the cluster", r.Caller)
+	}
+	return fmt.Errorf("%s lacks the secure permission on the cluster, or the read-only ACLs describe and describe_configs on it", r.Caller)
+}
+
+func (p *accessPlan) requireSecure(r accessReview) {
+	if len(p.changes) > 0 && !r.Complete {
+		p.refusals = append(p.refusals, accessProblem(lacksSecure(r.Access).Error()))
+	}
 }
 
 func accessProblem(text string, keys ...string) spec.Problem {
@@ -61,6 +100,7 @@ func planFileAccess(all map[string]declaration, actual *access.Policy, caller *s
 	}
 	p.compare(all, wanted, actual, o)
 	if after := p.rehearse(actual, caller); after != nil {
+		p.after = after
 		p.checkAdministrator(actual, after, caller)
 		for name, d := range all {
 			p.addProblem(cmp.Or(checkRoleLimits(d.Quota, roleLimitsFor(after, name)),
@@ -74,6 +114,7 @@ func planFileAccess(all map[string]declaration, actual *access.Policy, caller *s
 func (p *accessPlan) compare(all map[string]declaration, wanted *spec.Access, actual *access.Policy, o spec.AccessOptions) {
 	p.changes = wanted.Changes(actual, o)
 	p.checkNewACLs(wanted, actual)
+	p.warnOfNewAdministrators(actual)
 	for _, name := range wanted.Lockouts(actual, o) {
 		p.leave(name, "stays disabled, although the file doesn't disable it (see --"+enableFlag+")")
 		if all[name].Disabled != nil {
@@ -99,13 +140,29 @@ func (p *accessPlan) compare(all map[string]declaration, wanted *spec.Access, ac
 	}
 }
 
+// warnOfNewAdministrators names the denies that the admin role will override. The file asks for that role,
+// so this needs no flag.
+func (p *accessPlan) warnOfNewAdministrators(actual *access.Policy) {
+	for _, c := range p.changes {
+		if c.Op != proto.AccessOpAssign || c.Role != access.RoleAdmin {
+			continue
+		}
+		for _, acl := range actual.ACLsOf(&access.Identity{Name: c.Principal}) {
+			if acl.Deny {
+				p.warnings = append(p.warnings, accessProblem(fmt.Sprintf("%s gets the admin role, so the ACL %q will no longer apply to it",
+					c.Principal, access.ACLText(&acl)), c.Principal, "roles"))
+			}
+		}
+	}
+}
+
 // checkNewACLs rejects a new deny that matches nothing. Such an allow is harmless, and an export can contain one.
 func (p *accessPlan) checkNewACLs(wanted *spec.Access, actual *access.Policy) {
 	for _, name := range slices.Sorted(maps.Keys(wanted.ACLs)) {
 		for i, acl := range wanted.ACLs[name] {
 			switch err := operate.CheckACLMatches(acl); {
 			case actual.HasACL(acl):
-			case err == nil && acl.Deny && acl.Name != access.Wildcard && strings.HasSuffix(acl.Name, "*"):
+			case err == nil && acl.Deny && (acl.Prefix || acl.Name != access.Wildcard) && strings.HasSuffix(acl.Name, "*"):
 				// Unlike a topic, a group or a transactional ID can have such a name.
 				p.warnings = append(p.warnings, accessProblem(fmt.Sprintf(
 					"%.100q matches only a name that ends with a literal *: for a prefix, remove the * and add prefix: true", acl.Name),
@@ -148,13 +205,20 @@ func (p *accessPlan) rehearse(actual *access.Policy, caller *spec.Caller) *acces
 		return actual
 	}
 	policy := afterFirstUser(actual)
-	mayContinue := func(p *access.Policy) bool { return p.Permissions(&caller.Identity).IsAdmin() }
+	mayContinue := func(p *access.Policy) bool {
+		e := p.Entry(caller.Name)
+		return p.Permissions(&caller.Identity).IsAdmin() && (e == nil && access.Kind(caller.Name) != access.User || e != nil && !e.Disabled)
+	}
 	for _, some := range pulsemq.SplitAccessChanges(p.changes) {
 		if mayContinue(actual) && !mayContinue(policy) {
 			p.refusals = append(p.refusals, accessProblem("the changes need several requests, and "+caller.Name+
 				" would lose the secure permission before the last one: apply the file as an administrator that it keeps"))
 		}
-		next, err := policy.Apply(&access.Alteration{Changes: some})
+		next, err := policy.Apply(&access.Alteration{Changes: some, SignIn: caller.SignIn})
+		if err == access.ErrLockout { // checkAdministrator says whether the file is to blame
+			p.refusals = append(p.refusals, accessProblem(err.Text))
+			next, err = policy.Apply(&access.Alteration{Changes: some})
+		}
 		if err != nil {
 			p.addProblem(err, rejectedPrincipal(policy, some))
 			return nil
@@ -164,14 +228,18 @@ func (p *accessPlan) rehearse(actual *access.Policy, caller *spec.Caller) *acces
 	return policy
 }
 
-// checkAdministrator rejects a lockout before anything is changed. Only the broker knows whether it accepts
-// certificates and tokens. A caller on the admin socket can still set an administrator's password afterward.
+// checkAdministrator rejects a lockout before anything is changed. A caller on the admin socket can still set an
+// administrator's password afterward.
 func (p *accessPlan) checkAdministrator(before, after *access.Policy, caller *spec.Caller) {
+	methods := cmp.Or(caller.SignIn, access.AnySignIn)
 	switch {
 	case hasUsers(after) && !hasUsers(before) && !after.HasAdministrator(),
 		len(spec.Administrators(before)) > 0 && len(spec.Administrators(after)) == 0:
 		p.addProblem(errors.New("the cluster would have no administrator: give a principal roles: [admin]"))
-	case before.Manageable(access.AnySignIn) && !after.Manageable(access.AnySignIn) && !caller.UsesAdminSocket():
+	case caller.UsesAdminSocket() || !before.Manageable(methods) || after.Manageable(methods):
+	case after.Manageable(access.AnySignIn):
+		p.addProblem(errors.New("the last administrator would need a certificate or a token, which the broker doesn't accept: keep a user with a password, or set tls.client-ca-file or oidc.issuer"))
+	default:
 		p.addProblem(errors.New("the cluster would have no administrator who can sign in: keep the current one in the file until the new one has a password"))
 	}
 }

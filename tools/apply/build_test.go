@@ -79,8 +79,10 @@ type policy struct {
 func ownerOf(aclPrincipal string) string { return strings.ToLower(aclPrincipal) }
 
 func (a acl) native(principal string) pulsemq.ACL {
-	resources := map[string]proto.ACLResource{"topic": proto.ACLResourceTopic, "group": proto.ACLResourceGroup}
-	operations := map[string]proto.ACLOperation{"read": proto.ACLOperationRead, "write": proto.ACLOperationWrite}
+	resources := map[string]proto.ACLResource{"topic": proto.ACLResourceTopic, "group": proto.ACLResourceGroup,
+		"cluster": proto.ACLResourceCluster}
+	operations := map[string]proto.ACLOperation{"read": proto.ACLOperationRead, "write": proto.ACLOperationWrite,
+		"describe": proto.ACLOperationDescribe, "describe_configs": proto.ACLOperationDescribeConfigs}
 	return pulsemq.ACL{Principal: principal, Host: cmp.Or(a.Host, "*"), Resource: resources[a.Resource], Name: a.Name,
 		Prefix: a.Prefix, Operation: operations[a.Operation], Deny: a.Effect == "deny"}
 }

@@ -71,7 +71,10 @@ func (g *generator) eitherProtocol(d drift) drift {
 }
 
 func (g *generator) createTopic() drift {
-	name := pick(g, append(slices.Clone(topicNames), "scratch", "scratch", deadLetterTopic))
+	return g.createTopicNamed(pick(g, append(slices.Clone(topicNames), "scratch", "scratch", deadLetterTopic)))
+}
+
+func (g *generator) createTopicNamed(name string) drift {
 	return g.eitherProtocol(drift{"create topic " + name,
 		func(ctx context.Context, a *pulsemq.Admin) error {
 			_, err := a.CreateTopic(ctx, pulsemq.TopicSpec{Name: name, Partitions: 1})
@@ -178,7 +181,40 @@ func (g *generator) disable() drift {
 }
 
 func (g *generator) createACL() drift {
-	a := g.acl(pick(g, []string{"allow", "deny", "deny"})).native(pick(g, aclPrincipals))
+	return g.addACL(g.acl(pick(g, []string{"allow", "deny", "deny"})).native(pick(g, aclPrincipals)))
+}
+
+// deployerACLForAHost returns a deny for the deployer's host, or an allow for other hosts.
+func (g *generator) deployerACLForAHost() drift {
+	a := pick(g, []acl{{Effect: "deny", Host: "127.0.0.0/8"}, {Effect: "allow", Host: "10.0.0.0/8"}})
+	a.Operation, a.Resource, a.Name = pick(g, []string{"read", "write"}), pick(g, []string{"topic", "topic", "group"}), "*"
+	return g.addACL(a.native("User:" + shortName(deployer)))
+}
+
+// inheritDeny lets a client read all topics, and returns the changes that deny it one topic and a dead-letter topic.
+func (g *generator) inheritDeny() []drift {
+	const readAll = "consume on topic:*"
+	name, topic, group := pick(g, clientNames), pick(g, topicNames), pick(g, groupNames)
+	if p := g.file.Access[name]; !slices.Contains(p.Grants, readAll) {
+		p.Grants = append(p.Grants, readAll)
+		g.file.Access[name] = p
+	}
+	set := map[string]string{deadLetterKey: deadLetterTopic}
+	route := drift{text: fmt.Sprintf("alter topic %s: set %v", topic, set), native: func(ctx context.Context, a *pulsemq.Admin) error {
+		_, err := a.AlterTopic(ctx, topic, pulsemq.TopicChange{Set: set})
+		return err
+	}}
+	if g.chance(30) {
+		route = drift{text: fmt.Sprintf("alter group %s: set %v", group, set), native: func(ctx context.Context, a *pulsemq.Admin) error {
+			return a.AlterQueue(ctx, group, pulsemq.QueueChange{Set: set})
+		}}
+	}
+	deny := acl{Effect: "deny", Operation: "read", Resource: "topic", Name: topic, Host: pick(g, []string{"*", "127.0.0.0/8"})}
+	return []drift{g.createTopicNamed(deadLetterTopic), route, g.addACL(deny.native(strings.ToUpper(name[:1]) + name[1:])),
+		accessDrift(proto.AccessChange{Op: proto.AccessOpGrant, Principal: name, Grant: must(access.ParseGrant(readAll))})}
+}
+
+func (g *generator) addACL(a pulsemq.ACL) drift {
 	d := accessDrift(proto.AccessChange{Op: proto.AccessOpAddACL, ACL: &a})
 	d.kafka = func(ctx context.Context, k kmsg.Requestor) error {
 		creation := kmsg.CreateACLsRequestCreation{Principal: a.Principal, Host: a.Host, ResourceName: a.Name,

@@ -108,6 +108,10 @@ func toggle[T comparable](list []T, item T) []T {
 func generate(seed uint64) script {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), partitions: map[string]uint32{}}
 	s := script{origin: []origin{created, promoted, created, created, promoted, mirrored}[seed%6], first: g.firstFile()}
+	if seed%4 == 1 {
+		g.addReviewer()
+		s.first = g.file.clone()
+	}
 	for i := range roundsPerHistory {
 		// Consecutive seeds go through all invocations, in an order that changes with each pass.
 		turn := int(seed)*roundsPerHistory + i
@@ -116,6 +120,12 @@ func generate(seed uint64) script {
 		// One marked loss stops an apply, and would hide the losses that it has missed.
 		g.sparesTopics = !r.has(lossFlag) && g.chance(50)
 		g.editFile(r)
+		if g.chance(15) {
+			r.drift = g.inheritDeny()
+		}
+		if r.limited && g.chance(40) {
+			r.drift = append(r.drift, g.deployerACLForAHost())
+		}
 		r.file = g.version(r)
 		for range g.IntN(6) {
 			r.drift = append(r.drift, g.drift())
@@ -143,6 +153,14 @@ func (g *generator) firstFile() file {
 	g.editACL()
 	g.repair()
 	return g.file.clone()
+}
+
+// addReviewer follows the manual.
+func (g *generator) addReviewer() {
+	g.file.Access[reviewer] = principal{Roles: []string{"viewer"}, Grants: []string{"consume on topic:*"}}
+	g.file.Access["User:"+shortName(reviewer)] = principal{ACLs: []acl{
+		{Effect: "allow", Operation: "describe", Resource: "cluster", Name: "kafka-cluster"},
+		{Effect: "allow", Operation: "describe_configs", Resource: "cluster", Name: "kafka-cluster"}}}
 }
 
 // editFile prefers the edits that a round's flags and caller make a difference to.
@@ -382,6 +400,10 @@ func (g *generator) version(r round) file {
 	if f.Access != nil && g.chance(15) {
 		name := pick(g, []string{"User:alice", "User:bob", "User:*"})
 		f.Access[name] = principal{ACLs: append(f.Access[name].ACLs, pick(g, mistakenDenies))}
+	}
+	if f.Access != nil && r.has(pruneFlag) && g.chance(15) { // the brokers accept no certificates
+		maps.DeleteFunc(f.Access, func(name string, _ principal) bool { return slices.Contains(adminNames, name) })
+		f.Access["cert:ops"] = principal{Roles: []string{"admin"}}
 	}
 	if !r.accessOnly && g.chance(30) {
 		f.Ignore = map[string][]string{"topics": {pick(g, []string{"scratch", "orders.*", "audit.log"})},

@@ -133,7 +133,9 @@ func (h *history) applyFile(admin string, r round) string {
 	}
 	h.details = r.file.yaml() + "\n"
 	o.diff = run(admin, "diff", r.file)
-	if r.file.Topics != nil {
+	if o.before.has(reviewer) {
+		o.reviewerDiff = new(run(reviewer, "diff", r.file))
+	} else if r.file.Topics != nil {
 		withoutAccess := r.file
 		withoutAccess.Access = nil
 		o.viewerDiff = new(run(viewer, "diff", withoutAccess))

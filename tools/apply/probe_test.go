@@ -77,10 +77,12 @@ func (s *site) probeAccess(found *state, name string, k *kgo.Broker) {
 	}
 	fetch, produce, alter := kmsg.NewPtrFetchRequest(), kmsg.NewPtrProduceRequest(), kmsg.NewPtrIncrementalAlterConfigsRequest()
 	alter.ValidateOnly = true
-	for _, topic := range topicNames {
+	for _, topic := range slices.Concat(topicNames, deadLetterTopics) {
 		first := kmsg.NewFetchRequestTopicPartition()
 		first.PartitionMaxBytes = 1
 		fetch.Topics = append(fetch.Topics, kmsg.FetchRequestTopic{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{first}})
+	}
+	for _, topic := range topicNames {
 		produce.Topics = append(produce.Topics, kmsg.ProduceRequestTopic{Topic: topic,
 			Partitions: []kmsg.ProduceRequestTopicPartition{{Records: kafkaBatch(name)}}})
 		alter.Resources = append(alter.Resources, kmsg.IncrementalAlterConfigsRequestResource{
@@ -88,7 +90,11 @@ func (s *site) probeAccess(found *state, name string, k *kgo.Broker) {
 			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: new("-1")}}})
 	}
 	for _, t := range must(fetch.RequestWith(s.ctx, k)).Topics {
-		note("read topic "+t.Topic, t.Partitions[0].ErrorCode)
+		if code := t.Partitions[0].ErrorCode; !slices.Contains(deadLetterTopics, t.Topic) {
+			note("read topic "+t.Topic, code)
+		} else if code != kerr.TopicAuthorizationFailed.Code {
+			found.deadLetterReaders[t.Topic] = append(found.deadLetterReaders[t.Topic], name)
+		}
 	}
 	for _, t := range must(produce.RequestWith(s.ctx, k)).Topics {
 		note("write topic "+t.Topic, t.Partitions[0].ErrorCode)

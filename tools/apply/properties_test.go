@@ -18,6 +18,7 @@ type outcome struct {
 
 	diff          process.Response  // as an administrator
 	viewerDiff    *process.Response // without the access section; nil if the file has nothing else
+	reviewerDiff  *process.Response // replaces viewerDiff if the cluster has a reviewer
 	callerDiff    process.Response  // as the user who runs apply
 	apply         process.Response
 	secondDiff    process.Response // after apply, as an administrator
@@ -31,6 +32,7 @@ var properties = []struct {
 }{
 	{"nobody gains access that the file doesn't grant", (*outcome).ungrantedAccess},
 	{"no deny or lockout ends without a flag", (*outcome).endedRestrictions},
+	{"no inherited deny ends without a flag", (*outcome).endedInheritedDenies},
 	{"only pruning removes what the file doesn't list", (*outcome).deletions},
 	{"no message is deleted sooner without a flag", (*outcome).shorterRetention},
 	{"no running group's jobs change without a flag", (*outcome).changedJobs},
@@ -40,6 +42,7 @@ var properties = []struct {
 	{"diff is clean exactly when the cluster is like a new one", (*outcome).wrongVerdicts},
 	{"diff lists what apply does", (*outcome).wrongPreview},
 	{"a read-only user can run diff", (*outcome).wrongViewerDiff},
+	{"a reviewer's diff is complete", (*outcome).wrongReviewerDiff},
 	{"diff and a failed apply change nothing", (*outcome).partialChanges},
 	{"a valid file is accepted", (*outcome).unexplainedRejection},
 }
@@ -74,6 +77,28 @@ func (o *outcome) endedRestrictions() []string {
 		deny := d.aspect == denied || d.aspect == permitted && o.before.hasDeny(d.detail) // a role can have a deny
 		return lifted && !o.enables(d.object) || deny && d.to == "" && !o.has(pruneFlag)
 	})
+}
+
+// endedInheritedDenies finds the clients that can now read the failed jobs of a topic that is denied to them.
+// A group's dead-letter topic can have the jobs of any topic.
+func (o *outcome) endedInheritedDenies() (found []string) {
+	for f, target := range o.before.facts {
+		if f.aspect != effective || f.detail != deadLetterKey || o.has(pruneFlag) {
+			continue
+		}
+		source, isTopic := f.topic()
+		if !isTopic {
+			source = ""
+		}
+		for _, client := range o.after.deadLetterReaders[target] {
+			if o.before.deniesReading(client, source) && !slices.Contains(o.before.deadLetterReaders[target], client) &&
+				!o.after.holds(client, permitted, "role:admin") {
+				found = append(found, fmt.Sprintf("%s can now read %s, which has failed jobs of %s", client, target, f.object))
+			}
+		}
+	}
+	slices.Sort(found)
+	return found
 }
 
 func (o *outcome) deletions() []string {
@@ -167,6 +192,8 @@ func (o *outcome) unappliedChanges() []string {
 			return o.prunesPrincipal(d.object, o.before) && o.file.hasACLs()
 		case d.aspect == permitted && d.to == yes && o.after.hasDeny(d.detail):
 			return o.has(pruneFlag)
+		case d.detail == deadLetterKey && strings.Contains(o.apply.Stderr, "warning: "+d.object+" keeps "+deadLetterKey):
+			return o.has(pruneFlag) || !slices.ContainsFunc(o.after.acls, isReadDeny)
 		case isGroup:
 			return o.listsGroup(d.object) && (d.aspect != started || d.from == yes)
 		case o.limited && !d.ofPrincipal(): // the caller may not see a topic, or the broker's defaults
@@ -195,11 +222,12 @@ func (o *outcome) wrongVerdicts() []string {
 
 // leftToOthers reports whether a deviation gets only a warning: a deny or its effect if the file has no ACLs, and
 // the start of an unlisted group. That group's settings are deviations of their own.
-func (o *outcome) leftToOthers(d difference) bool {
-	if _, isGroup := d.group(); isGroup {
-		return !o.listsGroup(d.object) && d.aspect != effective
+func (o *outcome) leftToOthers(d difference, warnings string) bool {
+	if name, isGroup := d.group(); isGroup {
+		return !o.listsGroup(d.object) && d.aspect != effective && strings.Contains(warnings, fmt.Sprintf("group %q is not in the file", name))
 	}
-	return !o.file.hasACLs() && (d.aspect == denied && d.to == yes || d.aspect == can && d.to == "")
+	warned := d.aspect == denied && d.to == yes && strings.Contains(warnings, d.detail)
+	return !o.file.hasACLs() && (warned || d.aspect == can && d.to == "" && strings.Contains(warnings, "keeps the ACL"))
 }
 
 // wrongVerdict accepts either verdict if the only deviation is an override that equals its default.
@@ -208,7 +236,7 @@ func (o *outcome) wrongVerdict(name string, diff process.Response, actual *state
 	if len(deviations) == 0 && o.differs(diff) {
 		return []string{name + " is not clean, but the cluster is like a new one"}
 	}
-	visible := describeIf(deviations, func(d difference) bool { return d.aspect != overridden && !o.leftToOthers(d) })
+	visible := describeIf(deviations, func(d difference) bool { return d.aspect != overridden && !o.leftToOthers(d, diff.Stderr) })
 	if len(visible) > 0 && o.clean(diff) {
 		return append([]string{name + " is clean, but a new cluster, and then this one, have:"}, visible...)
 	}
@@ -272,10 +300,31 @@ func (o *outcome) wrongViewerDiff() []string {
 		return []string{"the viewer's diff fails"}
 	}
 	// A viewer may not read the messages of schedules, so it can't tell whether those have changed.
+	// It may not list ACLs either, so it can't tell whether anyone would gain access to a dead-letter topic.
 	unknown := regexp.MustCompile(`: replace schedule |schedule.* not compared`).MatchString
 	seen := slices.DeleteFunc(slices.Collect(strings.Lines(o.viewerDiff.Output)), unknown)
+	if len(wanted) > 0 && o.clean(*o.viewerDiff) {
+		return []string{"the viewer's diff is clean, but the administrator's is not"}
+	}
+	for _, line := range strings.Split(o.viewerDiff.Output+o.diff.Output, "\n") {
+		if object, _, kept := strings.Cut(line, ": keeps "+deadLetterKey); kept {
+			about := func(line string) bool { return strings.HasPrefix(line, object+": ") }
+			seen, wanted = slices.DeleteFunc(seen, about), slices.DeleteFunc(wanted, about)
+		}
+	}
 	if !slices.Equal(seen, slices.DeleteFunc(wanted, unknown)) {
 		return []string{"the viewer's diff is not the administrator's"}
+	}
+	return nil
+}
+
+// wrongReviewerDiff allows for a deny that keeps the reviewer from reading the message of a schedule.
+func (o *outcome) wrongReviewerDiff() []string {
+	switch r := o.reviewerDiff; {
+	case r == nil, !o.clean(o.diff) && !o.differs(o.diff), r.Code == o.diff.Code && r.Output == o.diff.Output:
+	case o.differs(*r) && strings.Contains(r.Output, "the message of schedule") && o.before.deniesReading(reviewer, ""):
+	default:
+		return []string{"the reviewer's diff is not the administrator's"}
 	}
 	return nil
 }

@@ -62,6 +62,9 @@ const (
 type state struct {
 	facts map[fact]string
 	policy
+	// deadLetterReaders lists who can read each dead-letter topic. That also depends on unlisted topics and
+	// groups, so it is not compared with the model.
+	deadLetterReaders map[string][]string
 }
 
 func (s *state) note(object string, a aspect, detail string, holds bool) {
@@ -80,6 +83,25 @@ func (s *state) setting(object, key string) string { return s.facts[fact{object,
 
 func (s *state) hasDeny(principal string) bool {
 	return slices.ContainsFunc(s.acls, func(a pulsemq.ACL) bool { return a.Deny && ownerOf(a.Principal) == principal })
+}
+
+// deniesReading reports whether an ACL denies a client a topic, or any topic if the name is empty.
+func (s *state) deniesReading(client, topic string) bool {
+	owners := []string{client}
+	if client == tokenName {
+		owners = append(owners, tokenGroup)
+	}
+	return slices.ContainsFunc(s.acls, func(a pulsemq.ACL) bool {
+		applies := a.Principal == "User:*" || slices.ContainsFunc(owners, func(owner string) bool {
+			return ownerOf(a.Principal) == owner || s.holds(owner, permitted, ownerOf(a.Principal))
+		})
+		matches := topic == "" || a.Name == topic || a.Name == "*" || a.Prefix && strings.HasPrefix(topic, a.Name)
+		return isReadDeny(a) && applies && matches
+	})
+}
+
+func isReadDeny(a pulsemq.ACL) bool {
+	return a.Deny && a.Resource == proto.ACLResourceTopic && a.Operation == proto.ACLOperationRead
 }
 
 func (s *state) isMirror(topic string) bool { return s.setting("topic "+topic, "mirror") == "true" }
@@ -110,7 +132,7 @@ func differences(from, to *state) (found []difference) {
 
 // describe returns what the broker stores.
 func (s *site) describe() *state {
-	found := &state{facts: map[fact]string{}}
+	found := &state{facts: map[fact]string{}, deadLetterReaders: map[string][]string{}}
 	for _, t := range must(s.admin.ListTopics(s.ctx)) {
 		if !strings.HasPrefix(t.Name, "__") {
 			s.describeTopic(found, t.Name)

@@ -11,15 +11,20 @@ var (
 	roleNames     = []string{"role:readers", "role:writers"}
 	aclPrincipals = []string{"User:alice", "User:alice", "User:bob", "User:*", "Role:readers"}
 	scheduleNames = []string{"report", "cleanup"}
+
+	deadLetterTopics = []string{deadLetterTopic, queueName + ".dead"}
 )
 
 const (
 	queueName       = "emails" // the topic that a file lists under queues
 	deadLetterTopic = "failed"
+	deadLetterKey   = "dead.letter.topic"
 
 	// These principals run pulsectl. Every file with an access section lists them.
 	viewer   = "user:viewer"
 	deployer = "user:deploy"
+	// The reviewer has the read-only permissions for a complete diff. They include ACLs, so only some histories have it.
+	reviewer = "user:review"
 
 	// The token's principal needs no entry to sign in, and belongs to tokenGroup.
 	tokenName  = "token:ci"
