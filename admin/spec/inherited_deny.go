@@ -21,8 +21,9 @@ type DeniedReader struct {
 	mayHaveMore bool // it may have allows that permissions lacks
 }
 
-// DeniedReaders returns the denied readers of a policy, with one entry for each set of hosts.
-func DeniedReaders(policy *access.Policy) (readers []DeniedReader) {
+// DeniedReaders returns the denied readers of a policy, with one entry for each set of hosts. Unless the
+// policy is complete, each deny counts as a separate reader that may read all other topics.
+func DeniedReaders(policy *access.Policy, complete bool) (readers []DeniedReader) {
 	if !policy.HasDenies() {
 		return nil
 	}
@@ -36,13 +37,13 @@ func DeniedReaders(policy *access.Policy) (readers []DeniedReader) {
 		names[e.Name], hasUsers = true, hasUsers || access.Kind(e.Name) == access.User
 	}
 	for _, acl := range policy.ACLs() {
-		if acl.Principal != access.Undisclosed {
-			names[access.PrincipalOf(acl.Principal)] = true
-			continue
+		name := access.PrincipalOf(acl.Principal)
+		if names[name] = true; !complete && access.DeniesReading(&acl) {
+			add(DeniedReader{mayHaveMore: true, permissions: access.Empty.WithACLs([]access.ACL{acl}).Permissions(&access.Identity{Name: name})})
 		}
-		// Each of these denies may have a different principal.
-		add(DeniedReader{mayHaveMore: true,
-			permissions: access.Empty.WithACLs([]access.ACL{acl}).Permissions(&access.Identity{Name: access.PrincipalOf(acl.Principal)})})
+	}
+	if !complete {
+		return readers
 	}
 	maps.DeleteFunc(names, func(name string, _ bool) bool { return name == access.Default || access.Kind(name) == access.Role })
 	for _, name := range sortedKeys(names) {
@@ -136,7 +137,7 @@ func (p *planner) keepInheritedDenies(kind, name string, at path, change setting
 		p.warnOfExposure(at, route)
 		return change
 	case reader == "":
-		p.leave(kind, name, at, "keeps %s=%s, because that topic inherits a deny, and %s may not list the ACLs to see whether it is needed; "+
+		p.leave(kind, name, at, "keeps %s=%s, because that topic inherits a deny, and %s may not list all permissions to see whether it is needed; "+
 			"apply the file as an administrator, or add --prune", keyDeadLetter, route.To, p.Caller.Name)
 	default:
 		p.leave(kind, name, at, "keeps %s=%s, because changing it would end the deny that keeps %s from reading the failed jobs there; "+

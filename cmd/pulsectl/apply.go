@@ -117,7 +117,7 @@ func (s *session) planFile(ctx context.Context, a *pulsemq.Admin, file *clusterF
 	if file.Topics != nil || file.Queues != nil || file.Groups != nil {
 		p.Plan, err = p.target.Plan(ctx, file.Cluster, spec.Options{Prune: flags.prune, Ignore: file.Ignore,
 			Standby: flags.standby, Mirrored: mirror.CopiesSetting, Caller: r.caller,
-			DeniedReaders: spec.DeniedReaders(cmp.Or(p.access.after, r.policy))})
+			DeniedReaders: spec.DeniedReaders(cmp.Or(p.access.after, r.policy), r.complete())})
 		if err != nil {
 			return nil, err
 		}

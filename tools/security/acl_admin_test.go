@@ -6,8 +6,41 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access/accesstest"
 	"github.com/pulsemq/pulsemq/proto"
 )
+
+func TestAReviewShowsNoPasswordsAndNoHiddenNames(t *testing.T) {
+	t.Parallel()
+	s := prepare(t).start()
+	s.user("review", "see on topic:orders")
+	review := func() *pulsemq.Access {
+		return must(s.client(pulsemq.ClientUser("review", secret)).Admin().DescribeAccessForReview(s.ctx))
+	}
+	check(s.ops.Admin().CreateACLs(s.ctx, accesstest.ACLs("deny User:shop all on topic:orders from 192.0.2.1",
+		"deny User:shop read on topic:hidden", "deny User:shop write on topic:orders")...))
+	if r := review(); r.Review.AllPrincipals || len(r.Principals) != 1 ||
+		!slices.Equal(r.ACLs, accesstest.ACLs("deny Undisclosed:* read on topic:orders")) {
+		t.Errorf("a user who may see one topic gets %+v, want only itself and the deny on that topic", r)
+	}
+	check(s.ops.Admin().CreateACLs(s.ctx, accesstest.ACLs("allow User:review describe on cluster")...))
+	if r := review(); r.Review.AllPrincipals || len(r.Principals) != 1 {
+		t.Errorf("with only Describe, a user gets the principals %+v, want only itself", r.Principals)
+	}
+	check(s.ops.Admin().CreateACLs(s.ctx, accesstest.ACLs("allow User:review describe_configs on cluster")...))
+	r, all := review(), must(s.ops.Admin().DescribeAccess(s.ctx)).Principals
+	if !r.Review.AllPrincipals || r.Complete || len(r.Principals) != len(all) {
+		t.Fatalf("a reviewer gets %+v, want all principals without the secure permission", r)
+	}
+	for i, p := range r.Principals {
+		hasData := slices.ContainsFunc(p.Secrets, func(s proto.AccessSecret) bool {
+			return len(s.Salt)+len(s.StoredKey)+len(s.ServerKey)+len(s.Verifiers) > 0
+		})
+		if hasData || len(p.Secrets) != len(all[i].Secrets) {
+			t.Errorf("a reviewer sees the passwords of %s as %+v, want %d empty ones", p.Name, p.Secrets, len(all[i].Secrets))
+		}
+	}
+}
 
 func TestSDKManagesManyACLs(t *testing.T) {
 	t.Parallel()
