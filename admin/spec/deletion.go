@@ -26,14 +26,16 @@ func (p *planner) planDeletions() {
 	}
 	for _, name := range sortedKeys(p.actual.topics) {
 		target := p.actual.topics[name].own[keyDeadLetter]
-		if _, wanted := p.wanted.Topics[name]; !wanted && p.remains(name) && slices.Contains(pruned, target) {
+		_, wanted := p.wanted.Topics[name]
+		copied := wanted && p.actual.topics[name].isMirror() && p.Mirrored(keyDeadLetter) // so the file doesn't change it
+		if (!wanted && p.remains(name) || copied) && slices.Contains(pruned, target) {
 			p.problems.add(nil, "--prune can't delete topic %s, because it is the dead-letter topic of topic %s: add it to the file, or ignore it too",
 				target, name)
 		}
 	}
 	for _, name := range sortedKeys(p.actual.groups) {
 		target := p.actual.groups[name].own[keyDeadLetter]
-		if _, wanted := p.wanted.Groups[name]; !wanted && !p.resetsGroup(name) && slices.Contains(pruned, target) {
+		if _, wanted := p.wanted.Groups[name]; (!wanted && !p.resetsGroup(name) || p.groupLeftToMirror(name)) && slices.Contains(pruned, target) {
 			p.problems.add(nil, "--prune can't delete topic %s, because it is the dead-letter topic of group %q: add the topic to the file, or change the group",
 				target, name)
 		}
