@@ -26,8 +26,9 @@ func (o *outcome) standby() bool {
 	return o.has(standbyFlag) || slices.ContainsFunc(sortedKeys(o.file.allTopics()), o.before.isMirror)
 }
 
+// leftToMirror is false for a local topic that the file doesn't list, so the file governs its groups on a standby too.
 func (o *outcome) leftToMirror(topic string) bool {
-	return o.has(standbyFlag) || o.before.isMirror(topic) || o.standby() && !o.before.has("topic "+topic)
+	return o.has(standbyFlag) && o.model.has("topic "+topic) || o.before.isMirror(topic) || o.standby() && !o.before.has("topic "+topic)
 }
 
 // localSettings are the settings that a mirror doesn't copy, so that a file governs them on a standby too.
