@@ -56,11 +56,16 @@ func (q *queueGroup) recoverLeases() {
 		return
 	}
 	q.rollCall = &rollCall{queue: q, began: m.Now, until: m.Now + int64(hold)}
-	for _, v := range q.levels {
-		// A handover cuts leases to failoverGrace. One that ends sooner has really expired.
-		v.window.HoldUnclaimed(m.Now+int64(failoverGrace), q.rollCall.until)
-	}
+	q.rollCall.holdMovedLeases(q.rollCall.until)
 	q.rollCall.ask()
+}
+
+// holdMovedLeases keeps the jobs of a planned move from being redelivered before until. A handover cuts their
+// leases to failoverGrace, so one that ends sooner has really expired.
+func (c *rollCall) holdMovedLeases(until int64) {
+	for _, v := range c.queue.levels {
+		v.window.HoldUnclaimed(c.began+int64(failoverGrace), until)
+	}
 }
 
 // recoveryBackoff returns how long a recovered job waits if no worker is missing, in nanoseconds.
@@ -130,6 +135,7 @@ func (c *rollCall) check() {
 	if len(c.workers) > 0 || c.others {
 		claimsEnd += int64(failoverGrace)
 	}
+	c.holdMovedLeases(min(claimsEnd, c.until))
 	for _, v := range q.levels {
 		v.window.ShortenRecovery(now, q.attemptsMax(), func(offset int64, attempts uint16) int64 {
 			// The previous leader failed before this job reached a worker. After a later attempt, the job may
@@ -154,7 +160,4 @@ func (q *queueGroup) dropRollCall() {
 	q.rollCall = nil
 	c.rpc.Cancel()
 	q.shard().Wheel.Disarm(&c.timer)
-	for _, v := range q.levels {
-		v.window.HoldUnclaimed(0, 0)
-	}
 }

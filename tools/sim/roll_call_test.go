@@ -37,7 +37,7 @@ func (s *workerScene) changeLeaderAfterTwoJobs(change func(*workerScene, *world.
 
 func TestALeaderChangeRepeatsNoJobOfASlowWorker(t *testing.T) {
 	for name, change := range leaderChanges {
-		for _, delay := range []time.Duration{0, 3 * time.Second, 9 * time.Second} {
+		for _, delay := range []time.Duration{0, 600 * time.Millisecond, 3 * time.Second, 9 * time.Second} {
 			t.Run(fmt.Sprint(name, " ", delay), func(t *testing.T) {
 				withWorkerScene(t, func(s *workerScene) {
 					leader := s.changeLeaderAfterTwoJobs(change)
@@ -45,6 +45,7 @@ func TestALeaderChangeRepeatsNoJobOfASlowWorker(t *testing.T) {
 					s.lease()
 					s.call(leader, s.job())
 					s.wait("a new job", func() bool { return len(s.delivered) > 2 })
+					s.Sleep(700e6) // a slow round trip
 					s.call(leader, &proto.SettleRequest{Group: "g", MemberID: "m", TopicID: s.topic.ID,
 						Ranges: []proto.SettledRange{{NextOffset: 2, Attempt: 1, Outcome: proto.SettlementExtend}}})
 					s.wantDelivered("0/1", "1/1", "2/1")
