@@ -26,9 +26,6 @@ const (
 // extendUnsubscribed schedules an extension for each running job whose partition has no subscription, and
 // reports whether there are any. The caller must hold the lock.
 func (q *QueueConsumer) extendUnsubscribed(now time.Time) (found bool) {
-	if !q.client.cluster.Several() {
-		return false
-	}
 	for l := range q.all {
 		for m := range l.held {
 			if m.begun.IsZero() || m.abandoned || m.handedOff || now.Sub(m.begun)+followTimeout >= q.config.handleMax ||

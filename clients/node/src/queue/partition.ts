@@ -26,7 +26,7 @@ const waitedOut = new Set<Code>([
 
 /**
  * A stopped partition gets no push when its leader moves, and the new leader may reserve running
- * jobs for only a second. In a cluster, their leases are renewed at this interval to find it.
+ * jobs for only a second. Their leases are renewed at this interval to find it.
  */
 const stoppedRenewal = 200;
 
@@ -206,7 +206,7 @@ export class LeasedPartition {
     this.running.abort();
     this.recovery.forget();
     this.leases.active.add(this);
-    if (this.leases.cluster.brokers.size > 1) this.renewAllAt = performance.now() + stoppedRenewal;
+    this.renewAllAt = performance.now() + stoppedRenewal;
     // Before that is done, what is released would be leased to this member again.
     const removal = this.subscription?.change({ remove: [this.place] }).catch(ignore);
     if (removal) this.settler.stop(removal);

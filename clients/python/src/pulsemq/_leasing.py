@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 _WAIT = {*TOPIC_GONE, Code.STALE_EPOCH, Code.UNKNOWN_GROUP, Code.OFFSET_OUT_OF_RANGE}
 
 # A stopped partition gets no push when its leader moves, and the new leader may reserve running
-# jobs for only a second. In a cluster, their leases are renewed at this interval to find it.
+# jobs for only a second. Their leases are renewed at this interval to find it.
 _STOPPED_RENEWAL = 0.2
 
 _offset_of = itemgetter(OFFSET)
@@ -231,8 +231,7 @@ class LeasedPartition:
             return
         self.stopped = True
         self._queue._active[self] = None
-        if len(self._queue._cluster.brokers) > 1:
-            self._renew_all_at = monotonic() + _STOPPED_RENEWAL
+        self._renew_all_at = monotonic() + _STOPPED_RENEWAL
         self._task.cancel()
         if self.subscription:
             # Before that is done, what is released would be leased to this member again.

@@ -46,7 +46,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
     /// </summary>
     public void Tick()
     {
-        if (wanted is null && extendAt.Passed && cluster.Pool.Advertised.Count > 1)
+        if (wanted is null && extendAt.Passed)
         {
             extendAt = Deadline.After(TimeSpan.FromMilliseconds(200));
             inbox.ExtendRunning(settler);

@@ -353,7 +353,7 @@ impl Leases {
             };
             let held = p.held.len();
             p.give_back(|_, lease| due(lease));
-            let probing = p.task.is_none() && p.settler.cluster.nodes().len() > 1;
+            let probing = p.task.is_none();
             let mut losses = BTreeMap::<_, usize>::new();
             p.held.retain(|_, lease| {
                 // Without a subscription, the broker may be unable to report the loss.

@@ -458,12 +458,10 @@ final class QueueMember implements Membership.Listener {
    * that their leader has moved, and a new leader may reserve those jobs for only a second.
    */
   private void extendUnsubscribed() {
-    if (context.cluster().hasSeveralNodes()) {
-      for (Key key : unwanted) {
-        Source source = sources.get(key);
-        if (!source.settler.hasUnsentExtension()) {
-          inbox.extendRunning(source.settler);
-        }
+    for (Key key : unwanted) {
+      Source source = sources.get(key);
+      if (!source.settler.hasUnsentExtension()) {
+        inbox.extendRunning(source.settler);
       }
     }
   }
