@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use super::address::{Address, parse_address};
 use super::dialer::Dialer;
+use super::silence::Silence;
 use super::{Connection, Role, TriedLeader};
 use crate::error::{check, exactly};
 use crate::lifetime::{Lifetime, OnShutdown};
@@ -21,8 +22,8 @@ use crate::transaction::Names;
 use crate::waiting::{Task, Watched, random, unix_millis};
 use crate::{ConnectOptions, Error, ErrorKind, Record, Result, Start, TopicPartition};
 
-/// How long metadata may lag behind a hint. After that, a lower epoch is believed.
-const HINT_LIFETIME: Duration = Duration::from_secs(1);
+/// How long metadata may lag behind a known move. After that, a lower epoch is believed.
+const METADATA_LAG_MAX: Duration = Duration::from_secs(1);
 
 /// A partition. The id tells its topic from a namesake.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -79,7 +80,7 @@ struct State {
     brokers: HashMap<u32, Address>,
     topics: HashMap<Arc<str>, Arc<Topic>>,
     limits: Limits,
-    hinted_at: Option<Instant>,
+    moved_at: Option<Instant>,
     warnings: Vec<(ErrorKind, Instant)>, // the causes logged in the last minute
 }
 
@@ -88,6 +89,7 @@ pub struct Cluster {
     pub lifetime: Lifetime,
     pub names: Names,
     pub(super) dialer: Arc<Dialer>,
+    pub(super) silence: Watched<Silence>,
     /// Notified when a partition gets a newer leader.
     pub moved: Notify,
     this: Weak<Self>,
@@ -105,12 +107,13 @@ impl Drop for Cluster {
 impl Cluster {
     pub fn new(seeds: Vec<Address>, options: ConnectOptions) -> Arc<Self> {
         let (runtime, dialer) = (Handle::current(), Dialer::new(options));
-        let (lifetime, names, moved, state, looking_up) = Default::default();
+        let (lifetime, names, silence, moved, state, looking_up) = Default::default();
         let made = Arc::new_cyclic(|this| Self {
             runtime,
             lifetime,
             names,
             dialer,
+            silence,
             moved,
             this: this.clone(),
             seeds,
@@ -189,7 +192,7 @@ impl Cluster {
         stopping.ok_or_else(|| ErrorKind::Unreachable.because(reasons.join("; ")))
     }
 
-    fn serving(&self, role: Role) -> impl Iterator<Item = Arc<Connection>> + use<> {
+    pub(super) fn serving(&self, role: Role) -> impl Iterator<Item = Arc<Connection>> + use<> {
         self.dialer.connections(Some(role)).into_iter().filter(|live| !live.is_stopping())
     }
 
@@ -244,6 +247,8 @@ impl Cluster {
         let mut state = self.state.lock();
         state.limits = live.hello().limits.clone();
         state.brokers.extend(answer.brokers.iter().map(|b| (b.node_id, (b.host.clone(), b.port))));
+        let several = state.brokers.len() > 1;
+        self.silence.lock().learn(if several { answer.failure_timeout_ms } else { 0 });
         Ok(answer)
     }
 
@@ -305,13 +310,13 @@ impl Cluster {
     pub(super) fn store(&self, found: MetadataTopic) -> Arc<Topic> {
         let MetadataTopic { name, topic_id: id, mut partitions, .. } = found;
         let mut state = self.state.lock();
-        let hinted = state.hinted_at.is_some_and(|at| at.elapsed() < HINT_LIFETIME);
-        if let Some(known) = state.topics.get(name.as_str()).filter(|known| known.id == id) {
+        let just_moved = state.moved_at.is_some_and(|at| at.elapsed() < METADATA_LAG_MAX);
+        if let Some(known) = state.topics.get(name.as_str()).filter(|t| t.id == id).cloned() {
             for (new, old) in partitions.iter_mut().zip(&known.partitions) {
-                if new.leader_epoch < old.leader_epoch && hinted {
+                if new.leader_epoch < old.leader_epoch && just_moved {
                     new.clone_from(old);
                 } else if new.leader_epoch > old.leader_epoch {
-                    self.announce_leader(&state, new.leader);
+                    self.announce_leader(&mut state, old.leader, new.leader);
                 }
             }
         }
@@ -323,7 +328,11 @@ impl Cluster {
     }
 
     /// Ends the backoffs that would delay requests to a new leader.
-    fn announce_leader(&self, state: &State, node: u32) {
+    fn announce_leader(&self, state: &mut State, previous: u32, node: u32) {
+        state.moved_at = Some(Instant::now());
+        if previous != node {
+            self.silence.lock().demote(previous);
+        }
         if let Some(address) = state.brokers.get(&node) {
             self.dialer.end_backoff(address);
         }
@@ -414,6 +423,10 @@ impl Cluster {
             e.redirected = self.knows_newer_leader(place, epoch);
             if !e.redirected {
                 self.suspect(&place.name.topic);
+                let lost = matches!(e.kind(), ErrorKind::Disconnected | ErrorKind::Unreachable);
+                if lost || e.code() == Code::NOT_LEADER {
+                    self.suspect_leader(place);
+                }
                 let cluster = AssertUnwindSafe(self.this.clone());
                 e.tried = Some(Arc::new(TriedLeader { cluster, place: place.clone(), epoch }));
             }
@@ -421,15 +434,21 @@ impl Cluster {
         e
     }
 
+    fn suspect_leader(&self, place: &Place) -> Option<()> {
+        let leader = self.known(&place.name.topic)?.partition(place.name.partition).ok()?.leader;
+        self.silence.lock().suspect(leader);
+        Some(())
+    }
+
     fn follow(&self, place: &Place, hint: &LeaderHint) -> Option<()> {
         let mut state = self.state.lock();
         let topic = state.topics.get_mut(&place.name.topic).filter(|t| t.id == place.topic_id)?;
         let known = Arc::make_mut(topic).partitions.get_mut(place.name.partition as usize);
         let known = known.filter(|p| hint.node_id != 0 && hint.leader_epoch > p.leader_epoch)?;
+        let previous = known.leader;
         (known.leader, known.leader_epoch) = (hint.node_id, hint.leader_epoch);
         state.brokers.extend(parse_address(&hint.address).map(|address| (hint.node_id, address)));
-        state.hinted_at = Some(Instant::now());
-        self.announce_leader(&state, hint.node_id);
+        self.announce_leader(&mut state, previous, hint.node_id);
         Some(())
     }
 

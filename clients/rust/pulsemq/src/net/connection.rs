@@ -4,7 +4,7 @@ use std::collections::{HashMap, VecDeque};
 use std::convert::Infallible;
 use std::marker::PhantomData;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -76,6 +76,7 @@ pub struct Connection {
     state: Watched<State>,
     writable: Notify,
     pub(super) silent_ticks: AtomicU32, // counted by failover
+    pub(super) heard: AtomicBool,       // data has arrived since the last tick of `Silence`
     hello: OnceLock<HelloResponse>,
     request_timeout: Duration,
 }
@@ -298,6 +299,7 @@ impl Connection {
             let mut state = self.state.lock();
             (state.silence, state.downloading) = (Duration::ZERO, true);
             self.silent_ticks.store(0, Ordering::Relaxed);
+            self.heard.store(true, Ordering::Relaxed);
         }
     }
 

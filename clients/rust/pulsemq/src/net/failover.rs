@@ -18,14 +18,25 @@ const STALLED_TICKS: u32 = 8;
 const ANSWER_WAIT: Duration = Duration::from_secs(1);
 
 /// Counts silence in ticks: a runtime that was blocked is not the broker's fault.
-pub async fn watch(cluster: Weak<Cluster>) {
+pub async fn watch(weak: Weak<Cluster>) {
+    let mut suspects = None;
     loop {
         sleep(TICK).await;
-        let Some(cluster) = cluster.upgrade() else { return };
+        let Some(cluster) = weak.upgrade() else { return };
         if cluster.nodes().len() < 2 {
             continue;
         }
-        for node in probe(&cluster.dialer.connections(None)) {
+        let mut watched = cluster.dialer.connections(None);
+        if cluster.silence.lock().timeout.is_some() {
+            suspects.get_or_insert_with(|| cluster.spawn(super::suspects::watch(weak.clone())));
+            // Idle connections need no pings, because a request finds a dead one soon.
+            let idle: Vec<_>;
+            (idle, watched) = watched.into_iter().partition(|live| live.is_idle());
+            for live in idle {
+                live.silent_ticks.store(0, Relaxed);
+            }
+        }
+        for node in probe(&watched) {
             // After a failure another broker is drawn at the next tick.
             _ = timeout(ANSWER_WAIT, leave_if_deposed(&cluster, node)).await;
         }

@@ -60,6 +60,8 @@ pub struct State {
     pub features: Vec<String>,
     /// The requests that the test has not taken yet.
     pub calls: Vec<Call>,
+    /// The failure timeout that METADATA reports.
+    pub failure_timeout_ms: u32,
     /// The number of PINGs that got a response.
     pub pings: usize,
     sessions: Vec<(u32, Task)>,
@@ -175,6 +177,8 @@ impl Fake {
             ..Default::default()
         };
         MetadataResponse {
+            metadata_epoch: state.partitions.iter().map(|p| p.leader_epoch.max(0) as u64).sum(),
+            failure_timeout_ms: state.failure_timeout_ms,
             brokers: (1..=3).map(broker).collect(),
             topics: request.names.into_iter().map(topic).collect(),
             ..Default::default()

@@ -12,6 +12,8 @@ mod keepalive;
 #[cfg(feature = "security")]
 mod login;
 mod redirect;
+mod silence;
+mod suspects;
 #[cfg(test)]
 mod tests;
 #[cfg(feature = "security")]

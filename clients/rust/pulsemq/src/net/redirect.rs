@@ -74,7 +74,20 @@ impl Cluster {
             }
             self.newer_leader(place, epoch).await;
         };
-        tokio::select! { biased; live = self.node(role, node) => Some(live), () = replaced => None }
+        let overdue = async {
+            let timeout = self.silence.lock().timeout;
+            if let Some(timeout) = timeout {
+                sleep(timeout).await;
+                self.silence.lock().suspect(node);
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            live = self.node(role, node) => Some(live),
+            () = replaced => None,
+            () = overdue => None,
+        }
     }
 }
 
