@@ -35,6 +35,8 @@ internal sealed class FakeCluster : IDisposable
 
     public (uint Node, int Epoch) Leader { get; set; } = (1, 1);
 
+    public uint FailureTimeoutMs { get; init; }
+
     /// <summary>Returns a structure whose fields are all zero or empty.</summary>
     public static T Empty<T>()
         where T : IStructure<T> => T.Read(new Reader(new byte[256]));
@@ -82,6 +84,9 @@ internal sealed class FakeCluster : IDisposable
 
     private MetadataResponse Metadata(IEnumerable<string> names) => Empty<MetadataResponse>() with
     {
+        // Tests of hints need metadata whose version stays the same.
+        MetadataEpoch = FailureTimeoutMs > 0 ? (ulong)Leader.Epoch : 0,
+        FailureTimeoutMs = FailureTimeoutMs,
         Brokers = [Broker(1), Broker(2)],
         Topics = [.. names.Select(Topic)],
     };

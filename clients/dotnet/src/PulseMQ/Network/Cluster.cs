@@ -53,6 +53,7 @@ internal sealed class Cluster
                 Loop.Forget(Metadata.RefreshWithout(node, topic.Name));
             }
 
+            Loop.Forget(Metadata.Silence.SuspectIfSlow(node, dialing));
             await Metadata.WaitUnlessMoved(partition, dialing);
         }
 

@@ -41,6 +41,7 @@ internal sealed class Connection
     private ulong ids;
     private long heard = Environment.TickCount64;
     private int silentTicks;
+    private bool wasHeard = true;
     private bool downloading; // bytes of a frame have arrived, and the rest has not
     private bool uploading; // a CREDIT has arrived: that is how a broker reports a slow upload
     private long traffic; // payload bytes of all received frames and completed requests
@@ -68,6 +69,9 @@ internal sealed class Connection
 
     /// <summary>How often CountSilence was called since the broker was last heard.</summary>
     public int SilentTicks => Volatile.Read(ref silentTicks);
+
+    /// <summary>Whether data has arrived since the last call of TakeHeard.</summary>
+    public bool WasHeard => Volatile.Read(ref wasHeard);
 
     /// <summary>
     /// Sends a request, in the order of the calls. An answer of several frames needs "last", which
@@ -144,6 +148,8 @@ internal sealed class Connection
     public int CountSilence() => Interlocked.Increment(ref silentTicks);
 
     public void ResetSilence() => Volatile.Write(ref silentTicks, 0);
+
+    public bool TakeHeard() => Interlocked.Exchange(ref wasHeard, false);
 
     public Task Ping() => Call<PingResponse>(new PingRequest { Opaque = 0 }.Write);
 
@@ -273,6 +279,7 @@ internal sealed class Connection
         {
             Volatile.Write(ref heard, Environment.TickCount64);
             ResetSilence();
+            Volatile.Write(ref wasHeard, true);
             Volatile.Write(ref downloading, true);
         };
         while (IsOpen)

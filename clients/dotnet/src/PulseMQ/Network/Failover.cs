@@ -40,11 +40,17 @@ internal sealed class Failover(ConnectionPool pool, Metadata metadata)
 
     public async Task Watch()
     {
+        Task? suspects = null;
         while (!pool.Closed)
         {
+            if (metadata.Silence.TimeoutMs > 0)
+            {
+                suspects ??= new Suspects(pool, metadata).Watch();
+            }
+
             if (pool.Advertised.Count > 1)
             {
-                Loop.Forget(Probe(pool.Open));
+                Loop.Forget(Probe(Watched()));
             }
 
             foreach (var node in Stalled.Select(each => each.Hello.NodeId).Distinct())
@@ -57,6 +63,18 @@ internal sealed class Failover(ConnectionPool pool, Metadata metadata)
 
             await Task.Delay(TickMs);
         }
+    }
+
+    /// <summary>With a failure timeout, idle connections need no pings: a request finds a dead one soon.</summary>
+    private List<Connection> Watched()
+    {
+        if (metadata.Silence.TimeoutMs == 0)
+        {
+            return pool.Open;
+        }
+
+        pool.Open.FindAll(c => c.IsIdle).ForEach(c => c.ResetSilence());
+        return pool.Open.FindAll(c => !c.IsIdle);
     }
 
     private async Task LeaveIfDeposed(uint node)

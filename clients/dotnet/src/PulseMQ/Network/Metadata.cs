@@ -24,6 +24,8 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
     private readonly Dictionary<Partition, HashSet<TaskCompletionSource>> waiters = [];
     private string clusterId = "";
 
+    public Silence Silence { get; } = new();
+
     /// <summary>Asks for these topics, or for all if there is no list.</summary>
     public static MetadataRequest Request(string[]? names, ReadOnlyMemory<byte> cursor = default) =>
         new()
@@ -49,14 +51,33 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
     public Task<Topic> Refresh(string name) =>
         asking.GetValueOrDefault(name) ?? (asking[name] = loop.Run(() => LookUp(name)));
 
+    /// <summary>Returns the known topics of which a broker leads a partition.</summary>
+    public string[] LedBy(uint node) =>
+        [.. topics.Values.Where(topic => topic.Leaders.Any(leader => leader.Node == node)).Select(topic => topic.Name)];
+
+    /// <summary>Refreshes a suspect's topics. If nothing has changed, that takes one small request.</summary>
+    public async Task PollAbout(uint node)
+    {
+        var other = await pool.AnyBut(node);
+        var current = await Ask(Request([]), other);
+        if (!Silence.PolledEpochs.TryGetValue(node, out var epoch) || epoch != current.MetadataEpoch)
+        {
+            await RefreshLedBy(node, other);
+        }
+    }
+
     /// <summary>Asks another broker about the topics of which one leads a partition.</summary>
     public async Task<IReadOnlyList<MetadataTopic>> RefreshLedBy(uint node, Connection other)
     {
-        var led = topics.Values.Where(topic => topic.Leaders.Any(leader => leader.Node == node));
-        var answer = await Ask(Request([.. led.Select(topic => topic.Name)]), other);
+        var answer = await Ask(Request(LedBy(node)), other);
         foreach (var found in answer.Topics)
         {
             Store(found.Name, answer, found);
+        }
+
+        if (answer.Cursor.IsEmpty)
+        {
+            Silence.PolledEpochs[node] = answer.MetadataEpoch;
         }
 
         return answer.Topics;
@@ -93,6 +114,7 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
             pool.Advertised[broker.NodeId] = new(broker.Host, broker.Port);
         }
 
+        Silence.Learn(pool.Advertised.Count > 1 ? answer.FailureTimeoutMs : 0);
         return answer;
     }
 
@@ -124,6 +146,11 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
 
             // Metadata may replace a hinted leader that has failed too, so a wrong hint can't last.
             leader = leader with { Hinted = false };
+            if (failure.Kind == ErrorKind.Connection || failure.Code == Code.NotLeader)
+            {
+                Silence.Suspect(leader.Node);
+            }
+
             if (failure.Kind == ErrorKind.Connection || failure.Code == Code.ShuttingDown)
             {
                 Loop.Forget(RefreshWithout(leader.Node, partition.Topic));
@@ -182,6 +209,11 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
         if (!next.IsNewerThan(old))
         {
             return old.Hinted && old.IsNewerThan(next) ? old : next with { Moves = old.Moves };
+        }
+
+        if (old.Node != next.Node)
+        {
+            Silence.Demote(old.Node);
         }
 
         pool.EndBackoff(next.Node);

@@ -1,0 +1,94 @@
+namespace PulseMQ.Tests;
+
+/// <summary>The tests count the ticks themselves.</summary>
+internal static class SuspectsTests
+{
+    public static Task OnlyWaitingConnectionsArePingedAndTheyShareThePings() => Run(async (_, pool, metadata) =>
+    {
+        Assert.Equal(75, metadata.Silence.TickMs);
+        Assert.Equal("", await PingedAt(pool, metadata.Silence));
+        await WaitOn(pool, Lane.Consume);
+        await WaitOn(pool, Lane.Produce);
+        Assert.Equal("3,6,9", await PingedAt(pool, metadata.Silence));
+    });
+
+    public static Task AllConnectionsToASilentLeaderEndOnceItIsReplaced() => Run(async (fake, pool, metadata) =>
+    {
+        var idle = await pool.To(1, Lane.Produce);
+        var waiting = await pool.To(1, Lane.Consume);
+        var call = waiting.Call<HeartbeatResponse>(FakeCluster.Empty<HeartbeatRequest>().Write);
+        Loop.Forget(call);
+        StaySilent(fake, pool, metadata);
+        fake.Leader = (2, 2);
+        await Task.WhenAny(call);
+        Assert.Equal(false, waiting.IsOpen || idle.IsOpen);
+    });
+
+    public static Task SilenceAloneDeposesNoBroker() => Run(async (fake, pool, metadata) =>
+    {
+        await WaitOn(pool, Lane.Consume);
+        StaySilent(fake, pool, metadata);
+        await metadata.PollAbout(1);
+        Assert.Equal(true, metadata.Silence.Suspects(pool.Open).Contains(1));
+        Assert.Equal(false, metadata.Silence.IsDeposed(1, pool.Open));
+    });
+
+    public static Task ABrokerThatRespondsAgainIsNoLongerSuspected() => Run(async (fake, pool, metadata) =>
+    {
+        await WaitOn(pool, Lane.Consume);
+        StaySilent(fake, pool, metadata);
+        metadata.Silence.Demote(1);
+        await metadata.Ask(Metadata.Request([]), await pool.To(1, Lane.Produce));
+        Assert.Equal(0, metadata.Silence.Suspects(pool.Open).Count);
+        Assert.Equal(false, metadata.Silence.IsDeposed(1, pool.Open));
+    });
+
+    public static Task ALeaderThatNamesNoSuccessorIsSuspected() => Run((_, pool, metadata) =>
+    {
+        Loop.Forget(metadata.Recover(new("t", 0), new MqException(Code.NotLeader, ""), Backoff.Retry()));
+        Assert.Equal(true, metadata.Silence.Suspects(pool.Open).Contains(1));
+        return Task.CompletedTask;
+    });
+
+    private static async Task Run(Func<FakeCluster, ConnectionPool, Metadata, Task> test)
+    {
+        using var fake = new FakeCluster { FailureTimeoutMs = 300 };
+        var loop = new Loop((_, _) => { });
+        var pool = new ConnectionPool(loop, [Address.Parse(fake.Address(1))], new());
+        var metadata = new Metadata(loop, pool);
+        await loop.Run(async () =>
+        {
+            await metadata.Refresh("t");
+            await test(fake, pool, metadata);
+            pool.Close();
+        });
+    }
+
+    private static async Task WaitOn(ConnectionPool pool, Lane lane) =>
+        Loop.Forget((await pool.To(1, lane)).Call<HeartbeatResponse>(FakeCluster.Empty<HeartbeatRequest>().Write));
+
+    private static void StaySilent(FakeCluster fake, ConnectionPool pool, Metadata metadata)
+    {
+        fake.On<PingRequest>(_ => { });
+        var suspects = new Suspects(pool, metadata);
+        for (var tick = 1; tick <= 5; tick++)
+        {
+            suspects.Tick();
+        }
+    }
+
+    private static async Task<string> PingedAt(ConnectionPool pool, Silence silence)
+    {
+        List<int> ticks = [];
+        for (var tick = 1; tick <= 9; tick++)
+        {
+            foreach (var connection in silence.Count(pool.Open))
+            {
+                await connection.Ping();
+                ticks.Add(tick);
+            }
+        }
+
+        return string.Join(',', ticks);
+    }
+}
