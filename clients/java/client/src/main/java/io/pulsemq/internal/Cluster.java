@@ -182,6 +182,7 @@ public final class Cluster {
     }
     CompletableFuture<Void> dialedOrMoved = route.handle((connected, error) -> null);
     metadata.completeOnMove(partition, leader, dialedOrMoved);
+    metadata.suspectIfSlow(leader.node(), dialedOrMoved);
     if (pool.mayBeDown(leader.node(), lane)) {
       metadata.refreshWithout(leader.node(), topic.name());
     }

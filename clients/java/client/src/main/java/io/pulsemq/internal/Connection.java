@@ -72,6 +72,9 @@ public final class Connection {
   /** Counted by {@link Failover}. */
   final AtomicInteger silentTicks = new AtomicInteger();
 
+  /** Whether data has arrived since the last tick of {@link Silence}. */
+  final AtomicBoolean wasHeard = new AtomicBoolean(true);
+
   private final Address address;
 
   /** The socket under TLS: closing an SSLSocket would wait for a blocked write. */
@@ -281,6 +284,7 @@ public final class Connection {
               int count = super.read(into, offset, length);
               heardNanos = System.nanoTime();
               silentTicks.set(0);
+              wasHeard.set(true);
               downloading.set(true);
               return count;
             }

@@ -74,6 +74,11 @@ final class ConnectionPool {
     supervisor.every(period, task);
   }
 
+  /** Runs a task later, unless the pool is closed by then. */
+  void after(Duration delay, Runnable task) {
+    supervisor.after(delay, task);
+  }
+
   /** Runs a task on the pool's thread, which holds no producer's or consumer's lock. */
   void execute(Runnable task) {
     supervisor.execute(task);

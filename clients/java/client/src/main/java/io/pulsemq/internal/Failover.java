@@ -27,6 +27,8 @@ final class Failover {
   /** The brokers about which a question is unanswered. */
   private final Set<Long> asking = ConcurrentHashMap.newKeySet();
 
+  private boolean watchingSuspects;
+
   Failover(ConnectionPool pool, Metadata metadata) {
     this.pool = pool;
     this.metadata = metadata;
@@ -57,11 +59,21 @@ final class Failover {
     return pings;
   }
 
+  /** With a failure timeout, idle connections need no pings: a request finds a dead one soon. */
+  private boolean isWatched(Connection connection) {
+    if (metadata.silence.timeoutMillis() > 0 && connection.isIdle()) {
+      connection.silentTicks.set(0);
+      return false;
+    }
+    return !pool.nodesBut(connection.hello().nodeId()).isEmpty();
+  }
+
   void tick() {
-    List<Connection> watched =
-        pool.open().stream()
-            .filter(each -> !pool.nodesBut(each.hello().nodeId()).isEmpty())
-            .toList();
+    if (metadata.silence.timeoutMillis() > 0 && !watchingSuspects) {
+      watchingSuspects = true;
+      new Suspects(pool, metadata).watch();
+    }
+    List<Connection> watched = pool.open().stream().filter(this::isWatched).toList();
     probe(watched);
     for (Connection connection : watched) {
       long node = connection.hello().nodeId();

@@ -31,6 +31,8 @@ import org.jspecify.annotations.Nullable;
 public final class Metadata {
   private static final Duration AGE_MAX = Duration.ofMinutes(1);
 
+  final Silence silence = new Silence();
+
   private final ConnectionPool pool;
   private final Declarations declarations;
   private final Map<String, Topic> topics = new ConcurrentHashMap<>();
@@ -95,19 +97,53 @@ public final class Metadata {
     return result;
   }
 
+  /** Returns the known topics of which a broker leads a partition. */
+  List<String> ledBy(long node) {
+    return topics.values().stream()
+        .filter(topic -> topic.leaders().stream().anyMatch(leader -> leader.node() == node))
+        .map(Topic::name)
+        .toList();
+  }
+
   /** Asks another broker about the topics of which this one is known to lead a partition. */
   CompletableFuture<List<MetadataTopic>> refreshLedBy(long node, Connection other) {
-    List<String> names =
-        topics.values().stream()
-            .filter(topic -> topic.leaders().stream().anyMatch(leader -> leader.node() == node))
-            .map(Topic::name)
-            .toList();
-    return ask(other, TopicSelection.NAMES, names, ByteBuffer.allocate(0))
+    return ask(other, TopicSelection.NAMES, ledBy(node), ByteBuffer.allocate(0))
         .thenApply(
             answer -> {
               answer.topics().forEach(found -> store(found.name(), answer, found));
+              if (!answer.cursor().hasRemaining()) {
+                silence.polled(node, answer.metadataEpoch());
+              }
               return answer.topics();
             });
+  }
+
+  /** Refreshes a suspect's topics. If nothing has changed, that takes one small request. */
+  CompletableFuture<List<MetadataTopic>> pollAbout(long node) {
+    return pool.anyBut(node).thenCompose(other -> pollAbout(node, other));
+  }
+
+  private CompletableFuture<List<MetadataTopic>> pollAbout(long node, Connection other) {
+    return ask(other, TopicSelection.NAMES, List.of(), ByteBuffer.allocate(0))
+        .thenCompose(
+            current ->
+                silence.wasPolled(node, current.metadataEpoch())
+                    ? completedFuture(List.of())
+                    : refreshLedBy(node, other));
+  }
+
+  /** Suspects a broker unless it accepts a connection within the failure timeout. */
+  void suspectIfSlow(long node, CompletableFuture<?> dialing) {
+    long timeout = silence.timeoutMillis();
+    if (timeout > 0) {
+      pool.after(
+          Duration.ofMillis(timeout),
+          () -> {
+            if (!dialing.isDone()) {
+              silence.suspect(node);
+            }
+          });
+    }
   }
 
   /** Refreshes a topic in the background, avoiding a node that may have stopped. */
@@ -144,6 +180,7 @@ public final class Metadata {
               for (MetadataBroker each : answer.brokers()) {
                 pool.advertise(each.nodeId(), new Address(each.host(), each.port()));
               }
+              silence.learn(answer.brokers().size() > 1 ? answer.failureTimeoutMs() : 0);
               return answer;
             });
   }
@@ -166,6 +203,9 @@ public final class Metadata {
         }
         dropHint(partition, leader);
         completeOnMove(partition, leader, ready);
+        if (failure.kind() == Kind.CONNECTION || failure.code() == Code.NOT_LEADER) {
+          silence.suspect(leader.node());
+        }
         if (failure.kind() == Kind.CONNECTION || failure.code() == Code.SHUTTING_DOWN) {
           refreshWithout(leader.node(), partition.topic());
         }
@@ -219,7 +259,7 @@ public final class Metadata {
       pool.advertise(hint.nodeId(), Address.parse(hint.address()));
     }
     setLeader(partition, hinted);
-    moved(partition, hinted);
+    moved(partition, old, hinted);
     return hinted;
   }
 
@@ -237,7 +277,10 @@ public final class Metadata {
     }
   }
 
-  private void moved(Partition partition, Topic.Leader leader) {
+  private void moved(Partition partition, Topic.Leader previous, Topic.Leader leader) {
+    if (previous.node() != leader.node()) {
+      silence.demote(previous.node());
+    }
     pool.endBackoff(leader.node());
     for (CompletableFuture<Void> waiter : waiters.getOrDefault(partition, Set.of())) {
       pool.execute(() -> waiter.complete(null));
@@ -270,7 +313,7 @@ public final class Metadata {
     topics.put(name, topic);
     for (int i = 0; i < Math.min(before.size(), leaders.size()); i++) {
       if (leaders.get(i).moves() != before.get(i).moves()) {
-        moved(new Partition(name, i), leaders.get(i));
+        moved(new Partition(name, i), before.get(i), leaders.get(i));
       }
     }
     return topic;

@@ -45,6 +45,8 @@ public final class FakeCluster implements AutoCloseable {
   public static final Failure OK = new Failure(Code.NONE.number, "");
   private static final String HOST = "127.0.0.1";
 
+  volatile long failureTimeoutMillis;
+
   private final List<ServerSocket> listeners = new ArrayList<>();
   private final List<MetadataBroker> brokers = new ArrayList<>();
   private final Map<Integer, BlockingQueue<Request>> requests = new ConcurrentHashMap<>();
@@ -167,12 +169,17 @@ public final class FakeCluster implements AutoCloseable {
   }
 
   private void metadata(Request request) {
-    var partitions = Collections.nCopies(8, leader);
+    MetadataPartition current = leader;
+    var partitions = Collections.nCopies(8, current);
     List<MetadataTopic> topics =
         request.read(MetadataRequest::read).names().stream()
             .map(name -> new MetadataTopic(OK, name, TOPIC_ID, partitions))
             .toList();
-    var response = new MetadataResponse(1, "fake", brokers, topics, ByteBuffer.allocate(0));
+    // Tests of hints need metadata whose version stays the same.
+    long epoch = failureTimeoutMillis > 0 ? current.leaderEpoch() : 1;
+    var response =
+        new MetadataResponse(
+            epoch, "fake", brokers, topics, ByteBuffer.allocate(0), failureTimeoutMillis);
     request.respond(response::write);
   }
 }
