@@ -45,6 +45,7 @@ type Handler<Request> = (request: Request, node: number) => unknown;
 export class Nodes {
   leaders = Array<number>(128).fill(1);
   epoch = 1;
+  failureTimeoutMs = 0;
   stepMs = 1; // a test that waits for many seconds can make the clock coarser
   features: string[] = [];
   readonly down = new Set<number>(); // these nodes refuse connections
@@ -90,9 +91,16 @@ export class Nodes {
     this.on(calls.initProducer, () => ({ producerId: 1n, producerEpoch: 0 }));
     this.on(calls.produce, () => stored);
     this.on(calls.metadata, ({ names }) => ({
+      metadataEpoch: BigInt(this.epoch),
+      failureTimeoutMs: this.failureTimeoutMs,
+      cursor: new Uint8Array(),
       brokers: [1, 2, 3].map((nodeId) => ({ nodeId, host: '127.0.0.1', port: nodeId })),
       topics: names.map((name) => {
-        const partitions = this.leaders.map((leader) => ({ leader, leaderEpoch: this.epoch }));
+        const partitions = this.leaders.map((leader) => ({
+          leader,
+          leaderEpoch: this.epoch,
+          replicas: [1, 2, 3],
+        }));
         return { error: ok, name, topicId, partitions };
       }),
     }));
@@ -146,6 +154,7 @@ export class Nodes {
       if (!response || this.gone.has(node)) return;
       setTimeout(() => {
         live.listeners.delete(id);
+        live.heard = true;
         (response instanceof PulseError ? reject : resolve)(response);
       }, 1);
     });

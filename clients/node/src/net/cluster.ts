@@ -21,6 +21,7 @@ import { type Address, parseAddress, show } from './address.js';
 import type { Call, Connection } from './connection.js';
 import { Dialer, type Role, type Settings } from './dialer.js';
 import { tokenFailure } from './login.js';
+import { Silence } from './silence.js';
 
 /**
  * For this many milliseconds after a leader moves, metadata with a lower epoch is ignored as
@@ -82,6 +83,7 @@ export class Cluster {
   readonly users = new Set<{ close(timeout: number): Promise<unknown> }>();
   limits!: Limits; // once a broker has answered
   readonly brokers = new Map<number, Address>();
+  readonly silence = new Silence();
   private readonly lookups = new Map<string, Promise<Topic>>();
   private readonly nextRefresh = new Map<number, number>(); // by lost node, the earliest time
   private readonly quietUntil = { STORAGE_ERROR: 0, UNREACHABLE: 0 }; // when to warn again
@@ -184,6 +186,7 @@ export class Cluster {
     });
     this.limits = live.hello.limits;
     for (const { nodeId, host, port } of answer.brokers) this.brokers.set(nodeId, { host, port });
+    this.silence.learn(this.brokers.size > 1 ? answer.failureTimeoutMs : 0);
     return answer;
   }
 
@@ -226,10 +229,19 @@ export class Cluster {
       if (p.leaderEpoch < before.leaderEpoch) {
         if (now < old.keepNewerUntil) topic.partitions[i] = before;
       } else if (p.leader && (p.leaderEpoch > before.leaderEpoch || !before.leader)) {
+        if (p.leader !== before.leader) this.silence.demote(before.leader);
         this.leaderMoved(topic, i, p.leader);
       }
     }
     return topic;
+  }
+
+  /** Returns the known topics of which a broker leads a partition. */
+  ledBy(node: number): string[] {
+    const led = [...this.topics.values()].filter((t) =>
+      t.partitions.some((p) => p.leader === node),
+    );
+    return led.map((topic) => topic.name);
   }
 
   /** Calls back when a partition next gets a new leader. Returns a function that cancels this. */
@@ -252,9 +264,7 @@ export class Cluster {
     if (this.dialer.closed || this.brokers.size < 2) return;
     if (now < (this.nextRefresh.get(node) ?? 0)) return;
     this.nextRefresh.set(node, now + lostNodeRefresh);
-    for (const { name, partitions } of this.topics.values())
-      if (partitions.some((p) => p.leader === node))
-        this.refreshElsewhere(name, node).catch(ignore);
+    for (const name of this.ledBy(node)) this.refreshElsewhere(name, node).catch(ignore);
   }
 
   /** Asks another node for a topic. A shared lookup might be waiting for the lost one. */
@@ -298,6 +308,9 @@ export class Cluster {
     if (!address || this.brokers.size < 2 || this.dialer.isConnected(role, address))
       return this.node(role, node);
     const timer = setTimeout(() => void this.topic(topic.name, true).catch(ignore), slowConnect);
+    const overdue = setTimeout(() => {
+      this.silence.suspect(node);
+    }, this.silence.timeout);
     const done = new AbortController();
     const moved = async (): Promise<never> => {
       await nextMove(topic, partition).wait(done.signal);
@@ -305,6 +318,7 @@ export class Cluster {
     };
     return Promise.race([this.node(role, node), moved()]).finally(() => {
       clearTimeout(timer);
+      clearTimeout(overdue);
       done.abort();
     });
   }
@@ -350,6 +364,7 @@ export class Cluster {
     if (known && hint?.nodeId && hint.leaderEpoch > known.leaderEpoch) {
       const address = parseAddress(hint.address);
       if (address) this.brokers.set(hint.nodeId, address);
+      if (known.leader !== hint.nodeId) this.silence.demote(known.leader);
       known.leader = hint.nodeId;
       known.leaderEpoch = hint.leaderEpoch;
       this.leaderMoved(topic, place.partition, hint.nodeId);
@@ -362,6 +377,8 @@ export class Cluster {
     if (!known || !e.retriable) return;
     const moved = nextMove(topic, place.partition);
     wakeups.set(e, moved);
+    if (['NOT_LEADER', 'DISCONNECTED', 'UNREACHABLE'].includes(e.code))
+      this.silence.suspect(known.leader);
     if (this.brokers.size > 1) this.lookForNewLeader(place.topic, moved).catch(ignore);
   }
 

@@ -68,6 +68,7 @@ export class Connection {
   onEnd: (() => void) | undefined;
   lastId = 0n;
   silentTicks = 0; // counted by watchLeaders
+  heard = true; // data has arrived since the last tick of Silence
   /** Who takes the pushes of a subscription, and at last why the connection has ended. */
   readonly listeners = new Map<bigint, (push: Reader | PulseError) => void>();
   private readonly pending = new Map<bigint, Pending>();
@@ -184,6 +185,7 @@ export class Connection {
 
   private read(data: Buffer): void {
     this.silence = this.silentTicks = 0;
+    this.heard = true;
     this.input.push(data);
     if ((this.missing -= data.length) > 0) return;
     let rest = this.input.length > 1 ? Buffer.concat(this.input) : data;

@@ -7,6 +7,7 @@ import { calls } from '../protocol/tables.js';
 import { ignore, limited, race } from '../waiting.js';
 import type { Cluster } from './cluster.js';
 import type { Connection } from './connection.js';
+import { watchSuspects } from './suspects.js';
 
 const tickMs = 250;
 const pingTicks = 3;
@@ -15,8 +16,10 @@ const answerWait = 1000;
 
 /** Counts silence in ticks: an event loop that was blocked is not the broker's fault. */
 export async function watchLeaders(cluster: Cluster): Promise<void> {
+  let suspects: Promise<void> | undefined;
   while (!cluster.dialer.closed) {
-    const stalled = cluster.brokers.size > 1 ? probe(cluster.dialer.connections()) : [];
+    if (cluster.silence.timeout) suspects ??= watchSuspects(cluster);
+    const stalled = cluster.brokers.size > 1 ? probe(watched(cluster)) : [];
     for (const node of stalled) {
       // After a failure another broker is drawn at the next tick.
       const left = leaveIfDeposed(cluster, node);
@@ -24,6 +27,14 @@ export async function watchLeaders(cluster: Cluster): Promise<void> {
     }
     await setTimeout(tickMs, undefined, { ref: false });
   }
+}
+
+/** With a failure timeout, idle connections need no pings: a request finds a dead one soon. */
+function watched(cluster: Cluster): Connection[] {
+  const open = cluster.dialer.connections();
+  if (!cluster.silence.timeout) return open;
+  for (const live of open) if (live.idle) live.silentTicks = 0;
+  return open.filter((live) => !live.idle);
 }
 
 /**
@@ -48,10 +59,7 @@ async function leaveIfDeposed(cluster: Cluster, node: number): Promise<void> {
   const others = [...cluster.brokers.keys()].filter((id) => id !== node);
   const drawn = others[Math.floor(Math.random() * others.length)] ?? 0;
   const other = await cluster.node('produce', drawn);
-  const led = [...cluster.topics.values()].filter((t) =>
-    t.partitions.some((p) => p.leader === node),
-  );
-  const { topics } = await cluster.metadata({ names: led.map((t) => t.name) }, other);
+  const { topics } = await cluster.metadata({ names: cluster.ledBy(node) }, other);
   for (const topic of topics) if (!topic.error.code) cluster.store(topic);
   const partitions = topics.flatMap((t) => t.partitions);
   if (partitions.some((p) => p.leader === node && p.replicas.length > 1)) return;

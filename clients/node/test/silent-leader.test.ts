@@ -1,0 +1,81 @@
+// The client keeps pace with the cluster's failure timeout. A backoff here lasts an hour.
+import assert from 'node:assert/strict';
+import { mock, test, type TestContext } from 'node:test';
+
+import { Connection } from '../src/net/connection.js';
+import { watchLeaders } from '../src/net/failover.js';
+import { calls, codes } from '../src/protocol/tables.js';
+import { Backoff, ignore } from '../src/waiting.js';
+import { Nodes } from './simulation.js';
+
+mock.method(Backoff.prototype, 'next', () => 3_600_000);
+
+async function start(t: TestContext, timeout: number, leader = 1): Promise<Nodes> {
+  const nodes = await Nodes.start(t);
+  nodes.failureTimeoutMs = timeout;
+  nodes.leaders = [leader];
+  await nodes.finish(nodes.cluster.topic('t'));
+  void watchLeaders(nodes.cluster);
+  await nodes.run(10);
+  nodes.resetLog();
+  return nodes;
+}
+
+function electNode2(nodes: Nodes, after: number): void {
+  setTimeout(() => {
+    nodes.leaders = [2];
+    nodes.epoch = 2;
+  }, after);
+}
+
+for (const timeout of [100, 300]) {
+  for (const fault of ['silent', 'dialing', 'isolated']) {
+    void test(`a send leaves a ${fault} leader with a timeout of ${timeout} ms`, async (t) => {
+      const leader = fault === 'dialing' ? 3 : 1;
+      const nodes = await start(t, timeout, leader);
+      const producer = nodes.client.producer();
+      const send = (): Promise<unknown> => nodes.finish(producer.send('t', 'v', { partition: 0 }));
+      if (fault !== 'dialing') await send();
+      nodes.resetLog();
+      if (fault === 'isolated')
+        nodes.rejectOnNode1(calls.produce, { code: codes.NOT_LEADER.number, text: '' });
+      else nodes.gone.add(leader);
+      electNode2(nodes, timeout + 60);
+      await send();
+      assert.ok(nodes.ms <= timeout + 100, `expected no more than 40 ms more, took ${nodes.ms} ms`);
+    });
+  }
+}
+
+for (const leader of [1, 2]) {
+  void test(`a slow broker keeps its connection while node ${leader} leads`, async (t) => {
+    const nodes = await start(t, 100, leader);
+    const live = await nodes.cluster.node('produce', 1);
+    live.listeners.set(1n, ignore); // it waits, and gets no response to its pings
+    await nodes.run(1000);
+    assert.equal(live.failure, undefined);
+    assert.ok(nodes.sent(calls.metadata).filter((s) => s.request.names.length).length <= 1);
+    live.heard = true;
+    nodes.resetLog();
+    await nodes.run(75);
+    assert.equal(nodes.requestCount, 0);
+  });
+}
+
+void test('only waiting connections are pinged, and they share the pings', async (t) => {
+  const nodes = await start(t, 300);
+  nodes.stepMs = 5;
+  const tell = t.mock.method(Connection.prototype, 'tell', function (this: Connection) {
+    this.heard = true;
+    this.silentTicks = 0;
+  });
+  await nodes.run(2000);
+  assert.equal(tell.mock.callCount(), 0);
+  for (const role of ['consume', 'coordinate'] as const)
+    (await nodes.finish(nodes.cluster.node(role, 1))).listeners.set(1n, ignore);
+  await nodes.run(4500);
+  const pings = tell.mock.callCount();
+  tell.mock.restore();
+  assert.ok(pings >= 18 && pings <= 22, `expected about 20 pings, got ${pings}`);
+  assert.equal(nodes.sent(calls.metadata).length, 0);
+});
