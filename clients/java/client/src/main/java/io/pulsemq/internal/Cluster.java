@@ -74,11 +74,6 @@ public final class Cluster {
     return metadata;
   }
 
-  /** Returns whether a leader has another node to move to. */
-  public boolean hasSeveralNodes() {
-    return pool.nodesBut(0).size() > 1;
-  }
-
   /** Returns the topics and groups that are about to be created. */
   public Declarations declarations() {
     return declarations;
