@@ -40,9 +40,17 @@ func (p *Policy) Manageable(methods SignIn) bool {
 		return true
 	}
 	rules := p.onlySecureRules()
-	manages := func(name string) bool { return p.signInOf(name)&methods != 0 && rules.securesFromSomeHost(name) }
-	return slices.ContainsFunc(rules.entries, func(e *Entry) bool { return manages(e.Name) }) ||
-		slices.ContainsFunc(rules.acls.buckets, func(b *aclBucket) bool { return !b.deny && manages(b.principal) })
+	var names []string
+	for _, e := range rules.entries {
+		names = append(names, e.Name)
+	}
+	for _, b := range rules.acls.buckets {
+		names = append(names, b.principal)
+	}
+	slices.Sort(names)
+	return slices.ContainsFunc(slices.Compact(names), func(name string) bool {
+		return p.signInOf(name)&methods != 0 && rules.securesFromSomeHost(name)
+	})
 }
 
 // affectsAccess is false for the changes that a client can make without the secure permission. They need no
@@ -112,8 +120,11 @@ func (p *Policy) securesFromSomeHost(name string) bool {
 			allowed = append(allowed, b.network.Masked())
 		}
 	}
-	slices.SortFunc(denied, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
-	open := func(network netip.Prefix) bool { return hasAddressOutside(network, denied) }
+	if !everyHost && len(allowed) == 0 {
+		return false
+	}
+	closed := mergeNetworks(denied)
+	open := func(network netip.Prefix) bool { return hasAddressOutside(network, closed) }
 	return everyHost && open(allIPv4) && open(allIPv6) || slices.ContainsFunc(allowed, open)
 }
 
@@ -122,15 +133,27 @@ var (
 	allIPv6 = netip.PrefixFrom(netip.IPv6Unspecified(), 0)
 )
 
-// hasAddressOutside reports whether a network has an address that is in none of the others, which must be sorted.
-func hasAddressOutside(network netip.Prefix, others []netip.Prefix) bool {
-	address := network.Addr()
-	for _, other := range others {
-		if other.Contains(address) {
-			address = lastAddress(other).Next()
+type addressRange struct{ first, last netip.Addr }
+
+// mergeNetworks returns the addresses of networks as sorted ranges that neither overlap nor touch.
+func mergeNetworks(networks []netip.Prefix) (ranges []addressRange) {
+	slices.SortFunc(networks, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
+	for _, network := range networks {
+		next, n := addressRange{network.Addr(), lastAddress(network)}, len(ranges)
+		switch {
+		case n == 0 || ranges[n-1].last.Less(next.first) && ranges[n-1].last.Next() != next.first:
+			ranges = append(ranges, next)
+		case ranges[n-1].last.Less(next.last):
+			ranges[n-1].last = next.last
 		}
 	}
-	return network.Contains(address)
+	return ranges
+}
+
+// hasAddressOutside reports whether a network has an address that is not in a result of mergeNetworks.
+func hasAddressOutside(network netip.Prefix, ranges []addressRange) bool {
+	i, _ := slices.BinarySearchFunc(ranges, network.Addr(), func(r addressRange, a netip.Addr) int { return r.last.Compare(a) })
+	return i == len(ranges) || network.Addr().Less(ranges[i].first) || ranges[i].last.Less(lastAddress(network))
 }
 
 func lastAddress(network netip.Prefix) netip.Addr {

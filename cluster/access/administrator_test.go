@@ -87,6 +87,25 @@ func TestAnAdministratorCountsIfSomeHostIsAllowed(t *testing.T) {
 	}
 }
 
+// Every node runs this check when it applies a change. It is slowest if each allowed host is also denied.
+func BenchmarkManageableWithManyHosts(b *testing.B) {
+	users, err := NewPolicy([]Entry{{Name: "user:a", Secrets: password}})
+	if err != nil {
+		b.Fatal(err)
+	}
+	var acls []string
+	for i := range 500 {
+		host := fmt.Sprintf("10.%d.%d.1", i/256, i%256)
+		acls = append(acls, "allow User:a alter on cluster from "+host, "deny User:a alter on cluster from "+host)
+	}
+	p := users.WithACLs(accesstest.ACLs(acls...))
+	for b.Loop() {
+		if p.Manageable(Passwords) {
+			b.Fatal("the policy is manageable, but every host is denied")
+		}
+	}
+}
+
 // A client can set quotas without the secure permission, so it may do that while only the admin socket manages users.
 func TestQuotasNeedNoAdministratorWhoCanSignIn(t *testing.T) {
 	p, err := NewPolicy([]Entry{{Name: "user:root", Roles: []string{RoleAdmin}}, {Name: "user:quotas", Secrets: password}})
