@@ -81,7 +81,7 @@ func (o *outcome) prunesTopic(name string) bool {
 }
 
 func (r round) prunesGroup(name string) bool {
-	return r.has(pruneFlag) && r.file.Groups != nil && !r.file.ignores("groups", name)
+	return r.has(pruneFlag) && !r.has(standbyFlag) && r.file.Groups != nil && !r.file.ignores("groups", name)
 }
 
 // prunesPrincipal spares the roles of ignored principals too.
