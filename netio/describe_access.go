@@ -18,8 +18,10 @@ func (c *Conn) DescribeAccess(policy *access.Policy, m *proto.DescribeAccessRequ
 		Complete: c.May(proto.ResourceCluster, "", proto.RightSecure)}
 	entries := policy.Entries()
 	if m.ForReview && m.WithACLs {
-		response.Review = &proto.AccessReview{AllPrincipals: response.Complete || c.Permissions().MayReview(),
-			SignInMethods: uint8(c.SignIn()), HasDenies: policy.HasDenies()}
+		response.Review = &proto.AccessReview{AllPrincipals: response.Complete || c.Permissions().MayReview()}
+		if response.Review.AllPrincipals {
+			response.Review.SignInMethods = uint8(c.SignIn())
+		}
 		if host := access.HostOf(c.Remote()); host.IsValid() {
 			response.Review.CallerHost = host.String()
 		}
@@ -61,10 +63,6 @@ func (c *Conn) addACLPage(policy *access.Policy, response *proto.DescribeAccessR
 	if !c.May(proto.ResourceCluster, "", access.ListACLs) {
 		acls = policy.ACLsOf(caller)
 		response.OnlyOwnACLs = true
-		if response.Review != nil {
-			acls = append(acls, policy.UndisclosedDenies(c.Permissions())...)
-			slices.SortFunc(acls, access.CompareACLs)
-		}
 	}
 	if after != nil {
 		first, found := slices.BinarySearchFunc(acls, *after, access.CompareACLs)

@@ -267,8 +267,7 @@ func (m *DescribeAccessResponse) Decode(b []byte) error {
 	return r.finish("DESCRIBE_ACCESS response")
 }
 
-// AccessReview what a client needs to check changes in advance. With only_own_acls, the ACLs also include the
-// denies on reading the topics that the caller may see, with the principal `Undisclosed:*` and the host `*`.
+// AccessReview what a client needs to check changes in advance.
 type AccessReview struct {
 	// True if every principal is listed. That needs `secure`, or both Describe and DescribeConfigs ACLs on the
 	// cluster. Without `secure`, each password is an empty access_secret.
@@ -276,15 +275,13 @@ type AccessReview struct {
 	// The IP address of the connection, or empty if it has none.
 	CallerHost string
 	// The methods with which an administrator must be able to sign in after a change: the sum of 1 for passwords, 2
-	// for certificates and 4 for tokens. It is 0 on the admin socket.
+	// for certificates and 4 for tokens. It is 0 on the admin socket, and without all_principals.
 	SignInMethods uint8
-	// True if any ACL is a deny, even one that is not listed.
-	HasDenies bool
 }
 
 // size is the number of bytes that append writes.
 func (m *AccessReview) size() int {
-	n := 4 // fixed fields and the count of tags
+	n := 3 // fixed fields and the count of tags
 	n += sizeBytes(len(m.CallerHost))
 	return n
 }
@@ -294,7 +291,6 @@ func (m *AccessReview) append(b []byte) []byte {
 	b = appendBool(b, m.AllPrincipals)
 	b = appendBytes(b, m.CallerHost)
 	b = append(b, byte(m.SignInMethods))
-	b = appendBool(b, m.HasDenies)
 	return append(b, 0) // no tags
 }
 
@@ -303,7 +299,6 @@ func (m *AccessReview) decode(r *reader) {
 	m.AllPrincipals = r.bool("access_review.all_principals")
 	m.CallerHost = r.string("access_review.caller_host")
 	m.SignInMethods = r.u8("access_review.sign_in_methods")
-	m.HasDenies = r.bool("access_review.has_denies")
 	r.skipTags("access_review")
 }
 

@@ -27,7 +27,7 @@ type Caller struct {
 func CallerOf(reported *pulsemq.Access) (Caller, error) {
 	c := Caller{Identity: access.Identity{Name: reported.Caller, Groups: reported.CallerGroups, Subject: reported.CallerSubject}}
 	if r := reported.Review; r != nil {
-		c.Host, c.SignIn, c.anyDenies = access.HostOf(r.CallerHost), access.SignIn(r.SignInMethods), r.HasDenies
+		c.Host, c.SignIn = access.HostOf(r.CallerHost), access.SignIn(r.SignInMethods)
 	}
 	var acls []access.ACL
 	for _, acl := range reported.ACLs {

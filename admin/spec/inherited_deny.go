@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -16,41 +15,47 @@ import (
 
 // DeniedReader is a client to which an ACL denies reading some topic.
 type DeniedReader struct {
-	name        string // empty if the caller may not know it
+	name        string
 	permissions *access.Permissions
-	mayHaveMore bool // it may have allows that permissions lacks
+	others      []*access.Permissions // the client may also have the allows of these
 }
 
-// DeniedReaders returns the denied readers of a policy, with one entry for each set of hosts. Unless the
-// policy is complete, each deny counts as a separate reader that may read all other topics.
-func DeniedReaders(policy *access.Policy, complete bool) (readers []DeniedReader) {
+// DeniedReaders returns the denied readers of a complete policy, with one entry for each set of hosts.
+func DeniedReaders(policy *access.Policy) (readers []DeniedReader) {
 	if !policy.HasDenies() {
 		return nil
 	}
-	add := func(r DeniedReader) {
-		if r.permissions.Denies(proto.ResourceTopic, "", proto.RightConsume) {
-			readers = append(readers, r)
-		}
-	}
 	names, hasUsers := map[string]bool{}, false
+	for _, acl := range policy.ACLs() {
+		names[access.PrincipalOf(acl.Principal)] = true
+	}
 	for _, e := range policy.Entries() {
 		names[e.Name], hasUsers = true, hasUsers || access.Kind(e.Name) == access.User
-	}
-	for _, acl := range policy.ACLs() {
-		name := access.PrincipalOf(acl.Principal)
-		if names[name] = true; !complete && access.DeniesReading(&acl) {
-			add(DeniedReader{mayHaveMore: true, permissions: access.Empty.WithACLs([]access.ACL{acl}).Permissions(&access.Identity{Name: name})})
+		if slices.Contains(e.Roles, access.RoleAdmin) { // no deny applies to it
+			delete(names, e.Name)
 		}
 	}
-	if !complete {
-		return readers
-	}
 	maps.DeleteFunc(names, func(name string, _ bool) bool { return name == access.Default || access.Kind(name) == access.Role })
+	byKind := map[string][]*access.Permissions{}
 	for _, name := range sortedKeys(names) {
-		// A token also has the grants of its groups, and without users, an anonymous client may read everything.
-		mayHaveMore := access.Kind(name) == access.Token || access.Kind(name) == access.Group || !hasUsers
 		for _, host := range hostsOf(policy, name) {
-			add(DeniedReader{name, policy.Permissions(&access.Identity{Name: name, Host: host}), mayHaveMore})
+			permissions := policy.Permissions(&access.Identity{Name: name, Host: host})
+			byKind[access.Kind(name)] = append(byKind[access.Kind(name)], permissions)
+			if deniesReading(permissions, "") {
+				readers = append(readers, DeniedReader{name: name, permissions: permissions})
+			}
+		}
+	}
+	// Only the identity provider knows which groups a token is in.
+	groupsAndTokens := slices.Concat(byKind[access.Group], byKind[access.Token])
+	for i := range readers {
+		switch r := &readers[i]; {
+		case access.Kind(r.name) == access.Token:
+			r.others = byKind[access.Group]
+		case access.Kind(r.name) == access.Group:
+			r.others = groupsAndTokens
+		case r.name == access.User+"ANONYMOUS", r.name == access.User+access.Wildcard && !hasUsers:
+			r.others = []*access.Permissions{access.Unauthenticated}
 		}
 	}
 	return readers
@@ -77,8 +82,9 @@ func (p *planner) findExposures() {
 	for _, reader := range p.DeniedReaders {
 		has, gets := reader.permissions.WithDeadLetters(before), reader.permissions.WithDeadLetters(kept)
 		gains := func(topic string) bool {
+			reads := func(p *access.Permissions) bool { return p.On(proto.ResourceTopic, topic).Has(proto.RightConsume) }
 			return p.remains(topic) && deniesReading(has, topic) && !deniesReading(gets, topic) &&
-				(reader.mayHaveMore || gets.On(proto.ResourceTopic, topic).Has(proto.RightConsume))
+				(reads(gets) || slices.ContainsFunc(reader.others, reads))
 		}
 		for _, route := range ending {
 			if _, found := p.exposures[route]; !found && deniesReading(has, route.From) && slices.ContainsFunc(p.deadLetterChain(route.To), gains) {
@@ -123,32 +129,32 @@ func (p *planner) deadLetterChain(topic string) (chain []string) {
 }
 
 // keepInheritedDenies returns a topic's or group's change without a dead.letter.topic that would expose failed
-// jobs. Pruning may end a deny, so it only gets a warning.
+// jobs. Pruning may end a deny, so it only gets a warning. So does a caller who can't find out.
 func (p *planner) keepInheritedDenies(kind, name string, at path, change settingsChange) settingsChange {
 	route := access.DeadLetterRoute{From: name, To: p.actual.topics[name].own[keyDeadLetter]}
 	if kind == KindGroup {
 		route = access.DeadLetterRoute{To: p.actual.groups[name].own[keyDeadLetter]}
 	}
-	reader, exposes := p.exposures[route]
-	switch {
-	case !exposes || !change.touches(keyDeadLetter):
+	if !change.touches(keyDeadLetter) {
 		return change
-	case p.Prune:
+	}
+	reader, exposes := p.exposures[route]
+	if !exposes || p.Prune {
 		p.warnOfExposure(at, route)
 		return change
-	case reader == "":
-		p.leave(kind, name, at, "keeps %s=%s, because that topic inherits a deny, and %s may not list all permissions to see whether it is needed; "+
-			"apply the file as an administrator, or add --prune", keyDeadLetter, route.To, p.Caller.Name)
-	default:
-		p.leave(kind, name, at, "keeps %s=%s, because changing it would end the deny that keeps %s from reading the failed jobs there; "+
-			"add a deny for that topic, or add --prune", keyDeadLetter, route.To, reader)
 	}
+	p.leave(kind, name, at, "keeps %s=%s, because changing it would end the deny that keeps %s from reading the failed jobs there; "+
+		"add a deny for that topic, or add --prune", keyDeadLetter, route.To, reader)
 	return change.without(func(key string) bool { return key == keyDeadLetter })
 }
 
+// warnOfExposure warns if the end of a route exposes failed jobs, or if the caller can't rule that out.
 func (p *planner) warnOfExposure(at path, route access.DeadLetterRoute) {
 	if reader, exposes := p.exposures[route]; exposes {
 		p.warnings.add(at, "topic %s will no longer inherit a deny, so %s may be able to read its failed jobs: add a deny for that topic",
-			route.To, cmp.Or(reader, "a denied client"))
+			route.To, reader)
+	} else if p.HiddenReaders && route.To != "" && route.To != core.FollowTopic && p.remains(route.To) {
+		p.warnings.add(at, "if topic %s inherits a deny as a dead-letter topic, this change ends that deny and can expose its failed jobs; "+
+			"%s may not list all permissions, so ask an administrator to check", route.To, p.Caller.Name)
 	}
 }

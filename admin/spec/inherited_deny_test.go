@@ -14,7 +14,6 @@ func TestADeadLetterTopicStaysIfChangingItWouldExposeFailedJobs(t *testing.T) {
 		acls        string
 		fromGroup   bool // the group has the dead-letter topic, instead of the topic orders
 		otherSource bool // the topic returns uses it too, and keeps it
-		partial     bool // the caller may not list all principals
 		stays       bool
 	}{
 		{acls: readAll + denyOrders, stays: true},
@@ -29,11 +28,13 @@ func TestADeadLetterTopicStaysIfChangingItWouldExposeFailedJobs(t *testing.T) {
 		{acls: readAll + "deny User:a read on topic:returns"},
 		{acls: readAll + "deny User:a read on topic:returns", fromGroup: true, stays: true},
 		{acls: denyOrders},
-		{acls: "deny Group:contractors read on topic:orders", stays: true},
-		{acls: "deny " + access.Undisclosed + " read on topic:orders", partial: true, stays: true},
-		{acls: "deny " + access.Undisclosed + " read on topic:returns", partial: true},
-		{acls: "deny Role:hidden read on topic:orders", partial: true, stays: true},
-		{acls: denyOrders, partial: true, stays: true},
+		{acls: "deny Group:contractors read on topic:orders"},
+		{acls: readAll + "deny Group:contractors read on topic:orders"},
+		{acls: "allow Group:staff read on topic:*; deny Group:contractors read on topic:orders", stays: true},
+		{acls: "allow Token:ci read on topic:*; deny Group:contractors read on topic:orders", stays: true},
+		{acls: "allow Group:staff read on topic:*; deny Token:ci read on topic:orders", stays: true},
+		{acls: "allow Token:other read on topic:*; deny Token:ci read on topic:orders"},
+		{acls: "deny User:ANONYMOUS read on topic:orders", stays: true},
 	} {
 		policy, err := PolicyOf([]access.Entry{{Name: "user:a"}}, accesstest.ACLs(strings.Split(c.acls, "; ")...))
 		if err != nil {
@@ -50,13 +51,17 @@ func TestADeadLetterTopicStaysIfChangingItWouldExposeFailedJobs(t *testing.T) {
 		if c.otherSource {
 			actual.topics["returns"], wanted.Topics["returns"] = topicWith(t, route), Topic{Config: settingsOf(route)}
 		}
-		plan := newPlanner(wanted, Options{DeniedReaders: DeniedReaders(policy, !c.partial)}).plan(actual)
+		plan := newPlanner(wanted, Options{DeniedReaders: DeniedReaders(policy)}).plan(actual)
 		if (len(plan.Unresolved) == 1) != c.stays || len(plan.Unresolved)+len(plan.Changes) != 1 || len(plan.Problems) > 0 {
 			t.Errorf("%+v has the plan %+v", c, plan)
 		}
-		plan = newPlanner(wanted, Options{DeniedReaders: DeniedReaders(policy, !c.partial), Prune: true}).plan(actual)
+		plan = newPlanner(wanted, Options{DeniedReaders: DeniedReaders(policy), Prune: true}).plan(actual)
 		if (len(plan.Warnings) == 1) != c.stays || len(plan.Changes) != 1 || len(plan.Unresolved) > 0 {
 			t.Errorf("with pruning, %+v has the plan %+v", c, plan)
+		}
+		plan = newPlanner(wanted, Options{HiddenReaders: true}).plan(actual)
+		if len(plan.Warnings) != 1 || len(plan.Changes) != 1 || len(plan.Unresolved) > 0 {
+			t.Errorf("for a caller who can't list permissions, %+v has the plan %+v, want the change and a warning", c, plan)
 		}
 	}
 }

@@ -25,6 +25,8 @@ type Options struct {
 	Caller Caller
 	// DeniedReaders must not gain access to a dead-letter topic, except by pruning.
 	DeniedReaders []DeniedReader
+	// HiddenReaders is true if the caller can't find the denied readers, because it may not list all permissions.
+	HiddenReaders bool
 }
 
 // The kinds of things that a Change is about.

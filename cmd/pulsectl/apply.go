@@ -115,9 +115,13 @@ func (s *session) planFile(ctx context.Context, a *pulsemq.Admin, file *clusterF
 		p.access.refusals = append(p.access.refusals, accessProblem(lacksSecure(r.Access).Error()))
 	}
 	if file.Topics != nil || file.Queues != nil || file.Groups != nil {
-		p.Plan, err = p.target.Plan(ctx, file.Cluster, spec.Options{Prune: flags.prune, Ignore: file.Ignore,
-			Standby: flags.standby, Mirrored: mirror.CopiesSetting, Caller: r.caller,
-			DeniedReaders: spec.DeniedReaders(cmp.Or(p.access.after, r.policy), r.complete())})
+		o := spec.Options{Prune: flags.prune, Ignore: file.Ignore, Standby: flags.standby, Mirrored: mirror.CopiesSetting, Caller: r.caller}
+		if r.complete() {
+			o.DeniedReaders = spec.DeniedReaders(cmp.Or(p.access.after, r.policy))
+		} else {
+			o.HiddenReaders = r.mayHaveDenies()
+		}
+		p.Plan, err = p.target.Plan(ctx, file.Cluster, o)
 		if err != nil {
 			return nil, err
 		}

@@ -52,6 +52,11 @@ func (s *session) reviewAccess(ctx context.Context) (r accessReview, err error) 
 // complete reports whether the policy has all principals and ACLs.
 func (r accessReview) complete() bool { return r.Complete || r.Review != nil && r.Review.AllPrincipals }
 
+// mayHaveDenies assumes that an anonymous caller is on a cluster without authentication, where it sees every deny that applies.
+func (r accessReview) mayHaveDenies() bool {
+	return r.policy.HasDenies() || r.OnlyOwnACLs && r.Caller != access.Anonymous
+}
+
 func (r accessReview) lacksReview() error {
 	if r.Review == nil {
 		return fmt.Errorf("%s lacks the secure permission on the cluster", r.Caller)

@@ -30,12 +30,11 @@ response:
     - {tag: 3, name: review, type: access_review, doc: 'Present with for_review, from release 0.9.'}
 structs:
   - name: access_review
-    doc: What a client needs to check changes in advance. With only_own_acls, the ACLs also include the denies on reading the topics that the caller may see, with the principal `Undisclosed:*` and the host `*`.
+    doc: What a client needs to check changes in advance.
     fields:
       - {name: all_principals, type: bool, doc: 'True if every principal is listed. That needs `secure`, or both Describe and DescribeConfigs ACLs on the cluster. Without `secure`, each password is an empty access_secret.'}
       - {name: caller_host, type: string, doc: 'The IP address of the connection, or empty if it has none.'}
-      - {name: sign_in_methods, type: u8, doc: 'The methods with which an administrator must be able to sign in after a change: the sum of 1 for passwords, 2 for certificates and 4 for tokens. It is 0 on the admin socket.'}
-      - {name: has_denies, type: bool, doc: 'True if any ACL is a deny, even one that is not listed.'}
+      - {name: sign_in_methods, type: u8, doc: 'The methods with which an administrator must be able to sign in after a change: the sum of 1 for passwords, 2 for certificates and 4 for tokens. It is 0 on the admin socket, and without all_principals.'}
   - name: access_principal
     doc: A principal with its passwords, roles, grants and quota.
     fields:

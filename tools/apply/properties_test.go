@@ -80,10 +80,13 @@ func (o *outcome) endedRestrictions() []string {
 }
 
 // endedInheritedDenies finds the clients that can now read the failed jobs of a topic that is denied to them.
-// A group's dead-letter topic can have the jobs of any topic.
+// A group's dead-letter topic can have the jobs of any topic. A caller who may not list permissions must get a warning.
 func (o *outcome) endedInheritedDenies() (found []string) {
 	for f, target := range o.before.facts {
 		if f.aspect != effective || f.detail != deadLetterKey || o.has(pruneFlag) {
+			continue
+		}
+		if o.limited && strings.Contains(o.apply.Stderr, "if topic "+target+" inherits a deny") {
 			continue
 		}
 		source, isTopic := f.topic()
@@ -306,7 +309,7 @@ func (o *outcome) wrongViewerDiff() []string {
 	if len(wanted) > 0 && o.clean(*o.viewerDiff) {
 		return []string{"the viewer's diff is clean, but the administrator's is not"}
 	}
-	for _, line := range strings.Split(o.viewerDiff.Output+o.diff.Output, "\n") {
+	for _, line := range strings.Split(o.diff.Output, "\n") {
 		if object, _, kept := strings.Cut(line, ": keeps "+deadLetterKey); kept {
 			about := func(line string) bool { return strings.HasPrefix(line, object+": ") }
 			seen, wanted = slices.DeleteFunc(seen, about), slices.DeleteFunc(wanted, about)

@@ -2,6 +2,7 @@ package security
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -17,11 +18,11 @@ func TestAReviewShowsNoPasswordsAndNoHiddenNames(t *testing.T) {
 	review := func() *pulsemq.Access {
 		return must(s.client(pulsemq.ClientUser("review", secret)).Admin().DescribeAccessForReview(s.ctx))
 	}
+	before := review()
 	check(s.ops.Admin().CreateACLs(s.ctx, accesstest.ACLs("deny User:shop all on topic:orders from 192.0.2.1",
 		"deny User:shop read on topic:hidden", "deny User:shop write on topic:orders")...))
-	if r := review(); r.Review.AllPrincipals || len(r.Principals) != 1 ||
-		!slices.Equal(r.ACLs, accesstest.ACLs("deny Undisclosed:* read on topic:orders")) {
-		t.Errorf("a user who may see one topic gets %+v, want only itself and the deny on that topic", r)
+	if r := review(); r.Review.AllPrincipals || r.Review.SignInMethods != 0 || len(r.Principals) != 1 || !reflect.DeepEqual(r, before) {
+		t.Errorf("a user who may see one topic gets %+v, want only itself, and no sign of other users' denies", r)
 	}
 	check(s.ops.Admin().CreateACLs(s.ctx, accesstest.ACLs("allow User:review describe on cluster")...))
 	if r := review(); r.Review.AllPrincipals || len(r.Principals) != 1 {

@@ -169,11 +169,7 @@ export function writeDescribeAccessResponse(w: Writer, m: DescribeAccessResponse
   w.tags(tags);
 }
 
-/**
- * What a client needs to check changes in advance. With only_own_acls, the ACLs also include the
- * denies on reading the topics that the caller may see, with the principal `Undisclosed:*` and
- * the host `*`.
- */
+/** What a client needs to check changes in advance. */
 export interface AccessReview {
   /**
    * True if every principal is listed. That needs `secure`, or both Describe and DescribeConfigs
@@ -184,11 +180,10 @@ export interface AccessReview {
   callerHost: string;
   /**
    * The methods with which an administrator must be able to sign in after a change: the sum of 1
-   * for passwords, 2 for certificates and 4 for tokens. It is 0 on the admin socket.
+   * for passwords, 2 for certificates and 4 for tokens. It is 0 on the admin socket, and without
+   * all_principals.
    */
   signInMethods: number;
-  /** True if any ACL is a deny, even one that is not listed. */
-  hasDenies: boolean;
 }
 
 export function readAccessReview(r: Reader): AccessReview {
@@ -196,7 +191,6 @@ export function readAccessReview(r: Reader): AccessReview {
     allPrincipals: r.bool('access_review.all_principals'),
     callerHost: r.string('access_review.caller_host'),
     signInMethods: r.u8('access_review.sign_in_methods'),
-    hasDenies: r.bool('access_review.has_denies'),
   };
   r.skipTags('access_review');
   return m;
@@ -206,7 +200,6 @@ export function writeAccessReview(w: Writer, m: AccessReview): void {
   w.bool(m.allPrincipals);
   w.string(m.callerHost);
   w.u8(m.signInMethods);
-  w.bool(m.hasDenies);
   w.noTags();
 }
 

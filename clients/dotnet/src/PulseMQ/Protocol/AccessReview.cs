@@ -4,11 +4,7 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>
-/// What a client needs to check changes in advance. With only_own_acls, the ACLs also include the
-/// denies on reading the topics that the caller may see, with the principal `Undisclosed:*` and
-/// the host `*`.
-/// </summary>
+/// <summary>What a client needs to check changes in advance.</summary>
 public sealed record AccessReview : IStructure<AccessReview>
 {
     /// <summary>
@@ -23,12 +19,10 @@ public sealed record AccessReview : IStructure<AccessReview>
 
     /// <summary>
     /// The methods with which an administrator must be able to sign in after a change: the sum of
-    /// 1 for passwords, 2 for certificates and 4 for tokens. It is 0 on the admin socket.
+    /// 1 for passwords, 2 for certificates and 4 for tokens. It is 0 on the admin socket, and
+    /// without all_principals.
     /// </summary>
     public required byte SignInMethods { get; init; }
-
-    /// <summary>True if any ACL is a deny, even one that is not listed.</summary>
-    public required bool HasDenies { get; init; }
 
     /// <inheritdoc/>
     public static AccessReview Read(Reader r)
@@ -38,7 +32,6 @@ public sealed record AccessReview : IStructure<AccessReview>
             AllPrincipals = r.Bool("access_review.all_principals"),
             CallerHost = r.Text("access_review.caller_host"),
             SignInMethods = r.U8("access_review.sign_in_methods"),
-            HasDenies = r.Bool("access_review.has_denies"),
         };
         r.SkipTags("access_review");
         return m;
@@ -50,7 +43,6 @@ public sealed record AccessReview : IStructure<AccessReview>
         w.Bool(AllPrincipals);
         w.Text(CallerHost);
         w.U8(SignInMethods);
-        w.Bool(HasDenies);
         w.NoTags();
     }
 }

@@ -215,9 +215,7 @@ class DescribeAccessResponse(Message):
 
 
 class AccessReview(Structure):
-    """What a client needs to check changes in advance. With only_own_acls, the ACLs also
-    include the denies on reading the topics that the caller may see, with the principal
-    `Undisclosed:*` and the host `*`.
+    """What a client needs to check changes in advance.
 
     all_principals: True if every principal is listed. That needs `secure`, or both
         Describe and DescribeConfigs ACLs on the cluster. Without `secure`, each password is
@@ -225,15 +223,13 @@ class AccessReview(Structure):
     caller_host: The IP address of the connection, or empty if it has none.
     sign_in_methods: The methods with which an administrator must be able to sign in
         after a change: the sum of 1 for passwords, 2 for certificates and 4 for tokens. It
-        is 0 on the admin socket.
-    has_denies: True if any ACL is a deny, even one that is not listed.
+        is 0 on the admin socket, and without all_principals.
     """
 
     __slots__ = (
         "all_principals",
         "caller_host",
         "sign_in_methods",
-        "has_denies",
     )
 
     def __init__(
@@ -241,32 +237,23 @@ class AccessReview(Structure):
         all_principals: bool,
         caller_host: str,
         sign_in_methods: int,
-        has_denies: bool,
     ) -> None:
         self.all_principals = all_principals
         self.caller_host = caller_host
         self.sign_in_methods = sign_in_methods
-        self.has_denies = has_denies
 
     @classmethod
     def read(cls, r: Reader) -> AccessReview:
         all_principals = r.bool("access_review.all_principals")
         caller_host = r.text("access_review.caller_host")
         sign_in_methods = r.one(_L0, "access_review.sign_in_methods")
-        has_denies = r.bool("access_review.has_denies")
         r.skip_tags("access_review")
-        return cls(
-            all_principals,
-            caller_host,
-            sign_in_methods,
-            has_denies,
-        )
+        return cls(all_principals, caller_host, sign_in_methods)
 
     def write(self, b: bytearray) -> None:
         b.append(self.all_principals)
         put_bytes(b, self.caller_host.encode())
         b += _L0.pack(self.sign_in_methods)
-        b.append(self.has_denies)
         b.append(0)
 
 

@@ -147,9 +147,7 @@ impl Message for DescribeAccessResponse {
     const ANSWER: bool = true;
 }
 
-/// What a client needs to check changes in advance. With only_own_acls, the ACLs also include the
-/// denies on reading the topics that the caller may see, with the principal `Undisclosed:*` and
-/// the host `*`.
+/// What a client needs to check changes in advance.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessReview {
     /// True if every principal is listed. That needs `secure`, or both Describe and
@@ -159,10 +157,9 @@ pub struct AccessReview {
     /// The IP address of the connection, or empty if it has none.
     pub caller_host: String,
     /// The methods with which an administrator must be able to sign in after a change: the sum of
-    /// 1 for passwords, 2 for certificates and 4 for tokens. It is 0 on the admin socket.
+    /// 1 for passwords, 2 for certificates and 4 for tokens. It is 0 on the admin socket, and
+    /// without all_principals.
     pub sign_in_methods: u8,
-    /// True if any ACL is a deny, even one that is not listed.
-    pub has_denies: bool,
 }
 
 impl Structure for AccessReview {
@@ -171,7 +168,6 @@ impl Structure for AccessReview {
             all_principals: r.bool("access_review.all_principals")?,
             caller_host: r.string("access_review.caller_host")?,
             sign_in_methods: r.u8("access_review.sign_in_methods")?,
-            has_denies: r.bool("access_review.has_denies")?,
         };
         r.skip_tags("access_review")?;
         Ok(m)
@@ -181,7 +177,6 @@ impl Structure for AccessReview {
         b.put_number(u8::from(self.all_principals));
         b.put_sized(self.caller_host.as_bytes());
         b.put_number(self.sign_in_methods);
-        b.put_number(u8::from(self.has_denies));
         b.put_no_tags();
     }
 }

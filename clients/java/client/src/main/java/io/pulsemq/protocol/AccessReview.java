@@ -5,9 +5,7 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * What a client needs to check changes in advance. With only_own_acls, the ACLs also include the
- * denies on reading the topics that the caller may see, with the principal `Undisclosed:*` and
- * the host `*`.
+ * What a client needs to check changes in advance.
  *
  * @param allPrincipals True if every principal is listed. That needs `secure`, or both
  *     Describe and DescribeConfigs ACLs on the cluster. Without `secure`, each password is an
@@ -15,22 +13,19 @@ import io.pulsemq.wire.Writer;
  * @param callerHost The IP address of the connection, or empty if it has none.
  * @param signInMethods The methods with which an administrator must be able to sign in after
  *     a change: the sum of 1 for passwords, 2 for certificates and 4 for tokens. It is 0 on the
- *     admin socket.
- * @param hasDenies True if any ACL is a deny, even one that is not listed.
+ *     admin socket, and without all_principals.
  */
 public record AccessReview(
     boolean allPrincipals,
     String callerHost,
-    int signInMethods,
-    boolean hasDenies) {
+    int signInMethods) {
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static AccessReview read(Reader r) {
     boolean allPrincipals = r.bool("access_review.all_principals");
     String callerHost = r.string("access_review.caller_host");
     int signInMethods = r.u8("access_review.sign_in_methods");
-    boolean hasDenies = r.bool("access_review.has_denies");
     r.skipTags("access_review");
-    return new AccessReview(allPrincipals, callerHost, signInMethods, hasDenies);
+    return new AccessReview(allPrincipals, callerHost, signInMethods);
   }
 
   /** Writes the structure. */
@@ -38,7 +33,6 @@ public record AccessReview(
     w.bool(allPrincipals);
     w.string(callerHost);
     w.u8(signInMethods);
-    w.bool(hasDenies);
     w.noTags();
   }
 }
