@@ -60,18 +60,7 @@ func (c *check) tryTopic(ctx context.Context, t sourceTopic, source map[string]s
 	replicas, settings = t.replicas, map[string]string{keyTiered: c.here.settings[keyTiered]}
 	d, err := c.admin.DescribeTopic(ctx, t.name)
 	if err == nil {
-		id, mayTakeOver := storedIn(&d).sourceID, stateOf(&d) == StateSkipped || isDemoted(&d)
-		if mayTakeOver {
-			if err = c.checkTakeover(ctx, t, &d); lasting(err) && c.wasContinued(ctx, &d) {
-				err = nil
-			}
-		}
-		if err != nil && !errors.Is(err, errOrdinary) {
-			c.add(Critical, "topic", t.name, "The mirror can't continue the destination's topic: "+errorText(err), "Fix that, or use --exclude-topic.")
-		} else if err != nil || !mayTakeOver && id != "" && id != t.id.String() {
-			c.add(Critical, "topic", t.name, "The destination already has another topic with this name.",
-				"Use --exclude-topic, or back up that topic and then delete it.")
-		}
+		c.tryExisting(ctx, t, &d)
 		return int(d.Replicas), settingsOf(&d)
 	}
 	if errors.Is(err, pulsemq.ErrUnknownTopic) {
@@ -89,6 +78,23 @@ func (c *check) tryTopic(ctx context.Context, t sourceTopic, source map[string]s
 		c.failed(err, "topic", t.name, "ask whether the destination would accept the topic", "manage on the destination's topic")
 	}
 	return replicas, settings
+}
+
+// tryExisting checks whether a mirror can use a topic that the destination already has.
+func (c *check) tryExisting(ctx context.Context, t sourceTopic, d *pulsemq.TopicDescription) {
+	id, mayTakeOver := storedIn(d).sourceID, stateOf(d) == StateSkipped || isDemoted(d)
+	var err error
+	if mayTakeOver {
+		if err = c.checkTakeover(ctx, t, d); lasting(err) && c.wasContinued(ctx, d) {
+			err = nil
+		}
+	}
+	if err != nil && !errors.Is(err, errOrdinary) {
+		c.add(Critical, "topic", t.name, "The mirror can't continue the destination's topic: "+errorText(err), "Fix that, or use --exclude-topic.")
+	} else if err != nil || !mayTakeOver && id != "" && id != t.id.String() {
+		c.add(Critical, "topic", t.name, "The destination already has another topic with this name.",
+			"Use --exclude-topic, or back up that topic and then delete it.")
+	}
 }
 
 func (c *check) compareSettings(topic string, settings sourceSettings, here map[string]string, replicas int) {

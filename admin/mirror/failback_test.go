@@ -271,7 +271,7 @@ func TestAnUnusedTopicIsSkippedBelowLevel13(t *testing.T) {
 }
 
 // A description has a topic's settings from one moment, and its partitions' ends from a later one.
-func TestAStatusDuringATakeoverDoesNotAdviseDiscardingTheTopic(t *testing.T) {
+func TestAStatusOrCheckDuringATakeoverDoesNotAdviseDiscardingTheTopic(t *testing.T) {
 	home, away := startFixture(t), startFixture(t)
 	home.create("jobs", 1)
 	old := runMirror(home, away, Options{})
@@ -290,6 +290,9 @@ func TestAStatusDuringATakeoverDoesNotAdviseDiscardingTheTopic(t *testing.T) {
 	status, inspected := newMirror(away, home, Options{}), &topic{name: "jobs"}
 	sources, err := status.connect(home.ctx)
 	must(t, err)
+	c, checked := newCheck(status.Mirror), d
+	c.tryExisting(home.ctx, sources[0], &checked)
+	wantDifferences(t, c.differences())
 	if must(t, status.updateDescribed(home.ctx, inspected, sources[0], &d)); inspected.state != StateMirroring {
 		t.Errorf("the topic is %v, and has the problem: %v", inspected.state, inspected.problem)
 	}

@@ -210,6 +210,7 @@ func (m *Mirror) holdGroups(ctx context.Context, c *checkpoint) error {
 	topics := m.mirroringTopics()
 	err := inParallel(parallelMax, topics, func(t *topic) error { return m.storeHeld(ctx, t, s) })
 	joined := map[string]bool{}
+	var watched []*topic
 	for _, t := range topics {
 		hasConsumers := false
 		for _, group := range m.heldBy(t.name) {
@@ -224,9 +225,10 @@ func (m *Mirror) holdGroups(ctx context.Context, c *checkpoint) error {
 			}
 		}
 		if hasConsumers {
-			m.watchDemotion(ctx, t)
+			watched = append(watched, t)
 		}
 	}
+	eachInParallel(parallelMax, watched, func(t *topic) { m.watchDemotion(ctx, t) })
 	return cmp.Or(err, m.eachGroupInUse(ctx, s, topics, func(_, group string) error { return inUseError(group) }))
 }
 

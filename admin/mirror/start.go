@@ -48,15 +48,20 @@ func (m *Mirror) startGroups(ctx context.Context, c *checkpoint, wait time.Durat
 func (m *Mirror) startReaders(ctx context.Context, topics []string, readers map[string]map[string][]uint32,
 	released map[string][]string, wait time.Duration) error {
 	var mu sync.Mutex
-	err := inParallel(parallelGroupsMax, slices.Collect(maps.Keys(readers)), func(group string) error {
-		lacking, err := m.commitEmptyPartitions(ctx, group, readers[group])
+	err := inParallel(parallelGroupsMax, slices.Collect(maps.Keys(readers)), func(group string) (err error) {
+		lacking := false
+		for range copyAttemptsMax { // a running mirror may be writing the same offsets
+			if lacking, err = m.commitEmptyPartitions(ctx, group, readers[group]); !errors.Is(err, pulsemq.ErrStaleEpoch) {
+				break
+			}
+		}
 		if !lacking {
 			return err
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		for _, topic := range topics {
-			released[topic] = append(released[topic], group)
+		for _, topic := range topics { // known readers come first, because the setting may have no room for all groups
+			released[topic] = slices.Insert(released[topic], 0, group)
 		}
 		return nil
 	})

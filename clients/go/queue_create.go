@@ -69,7 +69,7 @@ func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, 
 	case errors.Is(err, ErrInvalidName), errors.Is(err, ErrNotAllowed), // the group could not be started
 		err != nil && len(spec.GroupConfig) > 0 && !errors.Is(err, ErrUnknownGroup): // it may exist, with newer settings
 		return CreatedQueue{}, err
-	case err == nil && g.Kind != GroupQueue:
+	case err == nil && g.Kind != GroupQueue && !a.mayBecomeQueue(ctx, &g, &spec):
 		return CreatedQueue{}, ErrGroupKindMismatch.Errorf(
 			"group %q is a consumer group; choose another name for the queue group", group)
 	}
@@ -128,6 +128,16 @@ func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, 
 			"topic", d.Name, "differences", q.Differences)
 	}
 	return q, nil
+}
+
+// mayBecomeQueue reports whether a consumer group may exist only because a mirror topic has rejected a waiting consumer.
+// The broker then decides when the worker joins. That is too late for a spec that changes settings first.
+func (a *Admin) mayBecomeQueue(ctx context.Context, g *GroupDescription, spec *QueueSpec) bool {
+	if len(g.Members) > 0 || len(spec.GroupConfig) > 0 || spec.Update {
+		return false
+	}
+	d, err := a.DescribeTopic(ctx, spec.Name)
+	return err == nil && settingsOf(&d)[proto.TopicConfigMirror] == "true"
 }
 
 // checkListed returns an error if the topic's queue.groups setting would keep a group from starting. The broker

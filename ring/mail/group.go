@@ -25,6 +25,8 @@ type GroupCommand struct {
 	Moved bool
 	// Quota is nil unless the shard has to check the client's quota before it creates a group.
 	Quota *Quota
+	// OverQuota replaces the error for an exhausted quota, unless it is nil. The coordinator sets it.
+	OverQuota *proto.Error
 }
 
 // TopicAccess is a client's permission to read topics. It is immutable and comparable.

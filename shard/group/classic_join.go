@@ -49,7 +49,7 @@ func (c *Coordinator) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest,
 		c.reply(r, nil, joinError(b.MemberID, kafkaUnknownMember), nil)
 		return nil
 	}
-	if err := c.checkHeldClassic(b, command.View); err != nil {
+	if err := c.checkHeldClassic(b, command); err != nil {
 		return err
 	}
 	e, err := c.groupToJoin(b.Group, Stream, b.MemberID, textOf(b.InstanceID))

@@ -176,7 +176,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 		}
 	}
 	if Kind(b.Kind) == Stream {
-		if err := c.checkHeld(b.Group, b.Topics, b.Pattern, command.View); err != nil {
+		if err := c.checkHeld(b.Group, b.Topics, b.Pattern, command); err != nil {
 			return err
 		}
 	}

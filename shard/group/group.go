@@ -70,7 +70,7 @@ type Group struct {
 	// surveyedTopics has the topics that the group has used, or a survey has found, since that survey began.
 	surveyedTopics mail.TopicFilter
 
-	// kindGuessed is set for a recreated group that may be a queue group, although its Kind is Stream (survey.go).
+	// kindGuessed is set for a group that may be a queue group, although its Kind is Stream (survey.go, held.go).
 	kindGuessed bool
 
 	// Dirty: the record has changed since the coordinator stored it.

@@ -86,7 +86,7 @@ func (c *Coordinator) heartbeatConsumer(r *mail.Request, b *kmsg.ConsumerGroupHe
 		if kind == Queue {
 			err = c.checkListed(b.Group, b.SubscribedTopicNames, command.View)
 		} else {
-			err = c.checkHeld(b.Group, b.SubscribedTopicNames, textOf(b.SubscribedTopicRegex), command.View)
+			err = c.checkHeld(b.Group, b.SubscribedTopicNames, textOf(b.SubscribedTopicRegex), command)
 		}
 		if err != nil {
 			return err

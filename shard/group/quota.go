@@ -91,6 +91,8 @@ func (c *groupCount) decide() {
 	m.quotaChecks = slices.DeleteFunc(m.quotaChecks, func(other *groupCount) bool { return other == c })
 	command := c.request.Body.(*mail.GroupCommand)
 	switch quota := command.Quota; {
+	case c.existing >= quota.Groups && command.OverQuota != nil:
+		m.Reject(&c.request, command.OverQuota)
 	case c.existing >= quota.Groups:
 		err := proto.CodeGroupFull.Errorf(
 			"cannot create group %s: %s already has %d groups, and its quota is %d; delete a group, or raise the quota with pulsectl quota set --groups",
