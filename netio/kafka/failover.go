@@ -32,7 +32,8 @@ func (s *session) afterFailover(concerns func(func(*core.TopicPartition) bool) b
 
 func (w *failoverWait) resume() {
 	s, r := w.session, w.session.reactor
-	fails := len(r.Silent()) > 0 && w.concerns(r.mayBeDeposed)
+	// A node that is still in contact with the controller knows as much as any other.
+	fails := (r.isCutOff() || r.Stale()) && w.concerns(r.mayBeDeposed)
 	if !fails && r.Phase() == netio.Serving && (w.awaitsRefresh() || w.awaitsSuccessor()) {
 		return
 	}

@@ -65,14 +65,13 @@ type lookups struct {
 	unreplicated bool
 }
 
-// admitLookup is called before the response to a lookup, which fails if this node may be deposed. It returns false if it
-// has closed the connection instead.
+// admitLookup is called before the response to a lookup, which fails if this node is cut off and may be deposed.
+// It returns false if it has closed the connection instead.
 func (s *session) admitLookup(fails bool) bool {
 	l, now := &s.lookups, s.reactor.Uptime()
 	repeated := l.failed && now-l.failedAt <= lookupRetryMax
 	leaves := repeated && now-l.failedAt >= lookupRetryMin || l.answered && s.refusesFranz()
-	// Closing the connection must not interrupt work that this node can still do.
-	if fails && leaves && !l.unreplicated && s.exchanges.Len() == 1 {
+	if fails && leaves && !s.hasWork() {
 		s.end("this node is cut off from the other nodes, so the client must ask one of them for the leaders", nil)
 		return false
 	}
@@ -80,4 +79,11 @@ func (s *session) admitLookup(fails bool) bool {
 		l.failed, l.failedAt = true, now
 	}
 	return true
+}
+
+// hasWork reports whether closing the connection during a lookup would interrupt something that can still succeed.
+// A share consumer's leases end with its connection, but its acks would count after a false alarm.
+func (s *session) hasWork() bool {
+	return s.lookups.unreplicated || s.exchanges.Len() > 1 ||
+		s.share != nil && slices.ContainsFunc(s.share.parts, s.share.hasLeases)
 }

@@ -311,3 +311,42 @@ func TestFranzGoForgetsASilentNodeOnceItLeadsNothing(t *testing.T) {
 		}
 	}
 }
+
+type fiveNodeView struct{ core.View }
+
+func (v fiveNodeView) Brokers() []core.Broker {
+	return append(v.View.Brokers(), core.Broker{ID: 4}, core.Broker{ID: 5})
+}
+
+// Two replicas can be down for hours. This node would learn of a successor, and still serves its other partitions.
+func TestNodeInContactWithTheClusterKeepsItsClients(t *testing.T) {
+	eachLookup(t, func(b lookupBench) {
+		b.views.Publish(fiveNodeView{rackedView{threeNodeView{b.view}}})
+		b.reactor.Refresh()
+		b.assign(1, 1, 4, 5)
+		b.silence(4, 5)
+		for range 3 {
+			b.after(100 * time.Millisecond).asks(lookupUnknown)
+		}
+
+		// The two nodes are also a majority of the cluster's voters.
+		b.views.SetStale("no controller")
+		b.asks(lookupUnknown)
+		b.after(100 * time.Millisecond).asks(lookupClosed)
+	})
+}
+
+// Closing the connection would release the consumer's records, so a false alarm would repeat its running jobs.
+func TestIsolatedNodeKeepsAShareConsumerWhileItHasLeases(t *testing.T) {
+	eachLookup(t, func(b lookupBench) {
+		h, _ := b.session.shareSessionFor("g", "m", shareEpochOpen)
+		part, _ := h.part(core.TopicID{1}, 0)
+		h.lockMillis = 1000
+		h.noteAttempts(part, []proto.LeasedRange{{BaseOffset: 5, NextOffset: 6, Attempt: 1}})
+		b.silence(2, 3)
+		for range 3 {
+			b.after(100 * time.Millisecond).asks(lookupUnknown)
+		}
+		b.after(time.Second).asks(lookupClosed)
+	})
+}
