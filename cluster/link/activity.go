@@ -29,3 +29,6 @@ func (a *Activity) of(node core.NodeID) *atomic.Bool {
 
 // Watch makes an open session with a member record its input. Call it on the session's thread.
 func (a *Activity) Watch(s *Session) { s.active = a.of(s.peer.Node) }
+
+// Watched reports whether an Activity watches the session.
+func (s *Session) Watched() bool { return s.active != nil }

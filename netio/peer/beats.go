@@ -24,6 +24,18 @@ func (r *Router) startDetector() {
 	}
 }
 
+// watchMembers tells the detector about new control connections with members. A node that joins, or replaces
+// a lost data directory, connects first and becomes a member later.
+func (r *Router) watchMembers() {
+	for _, s := range r.open {
+		if !s.Watched() && r.isMember(s.Peer()) {
+			r.activity.Watch(s)
+			r.detector.Connected(s.Peer().Node)
+			r.publishVerdict()
+		}
+	}
+}
+
 // detects reports whether this node exchanges beats.
 func (r *Router) detects() bool {
 	timing, self := r.options.Timing, &r.Peers.Self.Hello

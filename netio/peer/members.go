@@ -34,6 +34,7 @@ func (r *Router) syncLinks() bool {
 	r.closeRejected()
 	r.removeLinks(func(node core.NodeID) bool { return r.address(node) == "" })
 	r.detector.SetMembers(r.otherNodes())
+	r.watchMembers()
 	for _, node := range r.otherNodes() {
 		r.connect(node)
 	}

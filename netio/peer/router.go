@@ -105,11 +105,7 @@ func (r *Router) Send() {
 func (r *Router) Opened(s *link.Session) {
 	core.Assert(s.Shard() == link.Control, "the control thread must get only control links")
 	r.open = append(r.open, s)
-	if r.isMember(s.Peer()) {
-		r.activity.Watch(s)
-		r.detector.Connected(s.Peer().Node)
-		r.publishVerdict()
-	}
+	r.watchMembers()
 	r.log.Info("connected to another node", "node", int(s.Peer().Node), "dialed", s.Dialed())
 	if !s.Dialed() {
 		r.notifyLinkThreads(notice{node: s.Peer().Node})

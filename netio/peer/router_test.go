@@ -20,7 +20,18 @@ type routerNet struct {
 	nodes []*routerNode
 	wires []*wire
 	now   int64
+	// timing is for the nodes that start next.
+	timing core.FailureTiming
 }
+
+// processClock counts from the start of a process, like core.SystemClock.
+type processClock struct {
+	testClock
+	net       *routerNet
+	startedAt int64
+}
+
+func (c *processClock) Monotonic() int64 { return c.net.now - c.startedAt + 1 }
 
 type routerNode struct {
 	*Router
@@ -68,6 +79,7 @@ func viewOf(id string, addresses ...string) *clusterView {
 }
 
 func (v *clusterView) Epoch() uint64            { return 1 }
+func (v *clusterView) Level() core.Level        { return core.LevelNewest }
 func (v *clusterView) ClusterID() string        { return v.id }
 func (v *clusterView) Brokers() []core.Broker   { return v.brokers }
 func (v *clusterView) Retired(of [16]byte) bool { return of[0] == v.retired }
@@ -82,6 +94,7 @@ func (w *routerNet) start(id core.NodeID, address string, view core.View, seeds 
 	n.mail.LinkThreads = []mail.Kicker{n}
 	n.mail.Members.Publish(view)
 	n.Router = NewRouter(NodesOptions{Node: id, DirectoryID: [16]byte{byte(id)}, Seeds: seeds,
+		Timing: w.timing, Clock: &processClock{net: w, startedAt: w.now},
 		Mail: &n.mail, Log: slog.New(slog.DiscardHandler)})
 	if w.at == nil {
 		w.at = map[string]*routerNode{}
@@ -94,6 +107,7 @@ func (w *routerNet) pass(ticks int) {
 	for range ticks {
 		w.now += int64(link.PingInterval)
 		for _, n := range w.nodes {
+			n.Beat()
 			n.Tick()
 			n.Peers.Tick(w.now, func(l *link.Link) { w.dial(n, l) })
 			n.Replication[0].Send()
