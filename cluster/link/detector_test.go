@@ -144,3 +144,18 @@ func TestPatience(t *testing.T) {
 	w.pass(time.Minute)
 	check("ten calm minutes", core.FailureTimeoutDefault, 2, 0)
 }
+
+func TestShortPausesDoNotProlongTheTimeoutOfALongOne(t *testing.T) {
+	w := newWatcher(2, 3)
+	w.pass(time.Second, 2)
+	for range 6 {
+		w.pass(20 * time.Second)
+		if got := w.LongestTimeout(w.now); got < 450*time.Millisecond {
+			t.Errorf("the timeout is %v, want at least twice the recent pause of 225ms", got)
+		}
+		w.pass(200*time.Millisecond, 2)
+	}
+	if got := w.LongestTimeout(w.now); got != 450*time.Millisecond {
+		t.Errorf("the timeout is %v two minutes after the long pause, want twice the recent pauses of 225ms", got)
+	}
+}
