@@ -19,7 +19,8 @@ type Verdict struct {
 	// Failed are those of them that a majority of the cluster finds silent.
 	Failed []core.NodeID
 	// Lost is empty unless this node is cut off from a majority of the cluster, which may then replace
-	// its leaders. It lists the nodes that are silent, or that find this node silent.
+	// its leaders. It lists the nodes that are silent, or that find this node silent. Nodes that were
+	// already down don't count toward that majority.
 	Lost []core.NodeID
 }
 
@@ -217,10 +218,13 @@ func (d *Detector) Verdict() *Verdict {
 		return d.verdict
 	}
 	d.changed = false
-	v := &Verdict{}
+	v, down := &Verdict{}, 0
 	for _, p := range d.peers {
 		if p.silent {
 			v.Silent = append(v.Silent, p.node)
+			if p.silence >= core.FailureTimeoutMax {
+				down++
+			}
 			if d.isMajority(1 + d.witnesses(p.node)) {
 				v.Failed = append(v.Failed, p.node)
 			}
@@ -229,7 +233,7 @@ func (d *Detector) Verdict() *Verdict {
 			v.Lost = append(v.Lost, p.node)
 		}
 	}
-	if !d.isMajority(len(v.Lost)) {
+	if !d.isMajority(len(v.Lost) - down) {
 		v.Lost = nil
 	}
 	old := d.verdict

@@ -1,6 +1,7 @@
 package silence
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -100,4 +101,29 @@ func TestFalseAlarmsRaiseTheTimeoutUntilTheClusterIsCalm(t *testing.T) {
 			t.Errorf("the timeout is still %v after ten calm minutes", timeoutOf(observer))
 		}
 	})
+}
+
+// No majority is left to replace the leaders. Without a controller, a leader that resigned would never return.
+func TestLeadersOutlastAPauseWhileOtherNodesAreDown(t *testing.T) {
+	for _, nodes := range []int{3, 5} {
+		t.Run(fmt.Sprintf("2 of %d nodes", nodes), func(t *testing.T) {
+			withScene(t, all(nodes, core.FailureTimeoutDefault), func(s *scene) {
+				flow := s.startTraffic()[0] // its partition has replicas on the first two nodes
+				for _, n := range s.Nodes[2:] {
+					n.KeptDown = true
+					n.Kill()
+				}
+				s.Sleep(4e9)
+				if delay := time.Duration(flow.gap()); delay > 400*time.Millisecond {
+					t.Fatalf("messages were delayed by %v even before the pause", delay)
+				}
+				s.failovers = 0
+				s.pause(s.Nodes[1], 400*time.Millisecond)
+				s.Sleep(5e9)
+				if delay := time.Duration(flow.gap()); s.failovers > 0 || delay > 600*time.Millisecond {
+					t.Errorf("a pause of 400ms caused %d failovers and delayed messages by %v", s.failovers, delay)
+				}
+			})
+		})
+	}
 }
