@@ -231,6 +231,7 @@ func (q *QueueConsumer) wait(ctx context.Context) (job *QueueMessage, _ error) {
 		if m := q.next(); m != nil {
 			return m, nil
 		}
+		q.grantWithheld()
 		some := q.some.wait()
 		q.mu.Unlock()
 		select {

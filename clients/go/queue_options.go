@@ -72,7 +72,7 @@ func QueueConcurrency(n int) QueueOption { return func(c *queueConfig) { c.concu
 // QueuePrefetch sets how many jobs each broker leases to this worker at a time, including running
 // ones. By default, the worker leases [QueueConcurrency] jobs plus enough work for a round trip
 // and 100 ms, so that jobs do not sit in its buffer while other workers are idle. If n is at most
-// the concurrency, the worker also keeps no more jobs than it can run from all brokers together.
+// the concurrency, a worker with slow jobs also returns those that it can't start soon.
 //
 // If the process crashes, every leased job uses up an attempt, even if it had not started. For that
 // reason, a job on its final attempt never waits in the buffer behind other jobs.

@@ -101,7 +101,7 @@ func (p *pace) ahead() int {
 // waiting records the oldest job that has not started. A stall ends the prefetch.
 func (p *pace) waiting(arrived, now time.Time) {
 	if min(now.Sub(arrived), now.Sub(p.finishedAt)) >= p.horizon() {
-		p.credit, p.recent = p.least, 0
+		p.credit, p.recent = cmp.Or(p.fixed, p.least), 0
 	}
 }
 
@@ -130,9 +130,7 @@ func (q *QueueConsumer) rest(now time.Time) {
 		return
 	}
 	arrived := q.ready[oldest].arrived
-	if q.pace.fixed == 0 {
-		q.pace.waiting(arrived, now)
-	}
+	q.pace.waiting(arrived, now)
 	if q.sharesCredit() {
 		q.declineSurplus(arrived, now)
 		return
@@ -159,7 +157,7 @@ func (q *QueueConsumer) prefetching() bool {
 	for l := range q.all {
 		most = max(most, l.open+len(l.held))
 	}
-	return q.pace.fixed == 0 && most > q.pace.least || q.sharesCredit()
+	return q.pace.fixed == 0 && most > q.pace.least || q.mayShareCredit()
 }
 
 // prefetchWatch saves a worker the frequent calls of rest while each job finds a free handler.

@@ -7,6 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
+// turnDelayMax limits how long a turn waits for a broker that delivers slowly.
+const turnDelayMax = time.Second
+
 // sharing is the state of a worker whose brokers share its concurrency. See "Several brokers" in
 // docs/protocol/behaviour.md. The consumer's lock guards it, and all functions in this file need that lock.
 type sharing struct {
@@ -15,6 +18,9 @@ type sharing struct {
 	turn       uint32   // the only broker that gets credit until turnEnds
 	turnEnds   time.Time
 	withheld   bool // a subscription has less credit than it would have alone
+
+	awaited map[uint32]time.Time     // when each broker's turn began, until that broker delivers
+	delays  map[uint32]time.Duration // how long each broker took to deliver in its last turn
 }
 
 // declined records that a broker's job was declined.
@@ -25,16 +31,50 @@ func (s *sharing) declined(node uint32, now time.Time) {
 }
 
 // beginTurn starts the next broker's turn if one is due, and reports whether it did.
-func (s *sharing) beginTurn(now time.Time, length time.Duration) bool {
+func (s *sharing) beginTurn(now time.Time, roundTrip time.Duration) bool {
 	if len(s.turns) == 0 || now.Before(s.turnEnds) {
 		return false
 	}
-	s.turn, s.turns, s.turnEnds = s.turns[0], s.turns[1:], now.Add(length)
+	if s.awaited == nil {
+		s.awaited, s.delays = map[uint32]time.Time{}, map[uint32]time.Duration{}
+	}
+	s.turn, s.turns = s.turns[0], s.turns[1:]
+	s.awaited[s.turn], s.turnEnds = now, now.Add(max(roundTrip, s.delays[s.turn])+paceAhead/4)
 	return true
+}
+
+// mayGrant reports whether a broker may have the free room.
+func (s *sharing) mayGrant(node uint32, now time.Time) bool {
+	return node == s.turn || !now.Before(s.turnEnds)
+}
+
+// delivered measures how long a broker's next turn must wait for it. Only an old job, one below the partition's
+// received end, shows that the broker was slow rather than empty.
+func (s *sharing) delivered(node uint32, old bool, now time.Time) {
+	began, awaited := s.awaited[node]
+	if !awaited {
+		return
+	}
+	delete(s.awaited, node)
+	if s.delays[node] = 0; old {
+		s.delays[node] = min(now.Sub(began), turnDelayMax)
+	}
 }
 
 // sharesCredit reports whether the concurrency limits the jobs of all brokers together.
 func (q *QueueConsumer) sharesCredit() bool {
+	if !q.mayShareCredit() {
+		return false
+	}
+	if q.pace.fixed > 0 && q.pace.ahead() > 0 {
+		return false // the jobs are quick
+	}
+	// A full worker that still polls wants more jobs than its concurrency.
+	return q.polls <= len(q.ready)+len(q.acked)+q.acking || q.room() > 0
+}
+
+// mayShareCredit reports whether the worker's credit and its brokers allow sharing.
+func (q *QueueConsumer) mayShareCredit() bool {
 	if q.pace.credit > q.pace.least || q.config.onDemand || len(q.subscriptions) < 2 {
 		return false
 	}
@@ -59,10 +99,10 @@ func (q *QueueConsumer) room() int {
 func (l *leasing) sharedCredit(owed int, now time.Time) int {
 	q, s := l.consumer, &l.consumer.sharing
 	credit := max(0, min(owed, q.room()-l.open))
-	if length := q.pace.roundTrip + paceAhead/4; credit > 0 && s.beginTurn(now, length) {
-		time.AfterFunc(length, q.wakeExtend) // which grants the withheld credit
+	if credit > 0 && s.beginTurn(now, q.pace.roundTrip) {
+		time.AfterFunc(s.turnEnds.Sub(now), q.wakeExtend) // which grants the withheld credit
 	}
-	if now.Before(s.turnEnds) && s.turn != l.node {
+	if !s.mayGrant(l.node, now) {
 		credit = 0
 	}
 	s.withheld = s.withheld || credit < owed

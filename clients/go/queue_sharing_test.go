@@ -64,3 +64,87 @@ func TestBrokersWithDeclinedJobsTakeTurns(t *testing.T) {
 		}
 	}
 }
+
+// A program may collect a job from each broker before it acks any.
+func TestAFullWorkerThatPollsGetsMoreJobs(t *testing.T) {
+	now := time.Now()
+	q, brokers, _ := busyWorker(now, proto.FeatureDecline)
+	q.rest(now.Add(paceAhead))
+	q.ready, q.polls = nil, 1
+	for node, want := range []int{0, 1, 1} {
+		if credit := brokers[node].credit(); credit != want {
+			t.Errorf("broker %d gets a credit of %d, want %d", node, credit, want)
+		}
+	}
+}
+
+func TestQuickJobsKeepAFixedPrefetchAtEachBroker(t *testing.T) {
+	now := time.Now()
+	q, brokers, running := busyWorker(now, proto.FeatureDecline)
+	q.pace.fixed = 1
+	for range 2 * paceAfter {
+		now = now.Add(time.Millisecond)
+		q.pace.handled(&QueueMessage{arrived: now.Add(-time.Millisecond)}, now)
+	}
+	running.lease.drop(running)
+	if credit := brokers[0].credit(); credit != 1 {
+		t.Errorf("the credit is %d while the jobs of other brokers wait, want 1", credit)
+	}
+	q.next()
+	if q.rest(now.Add(paceAhead)); q.room() != 0 {
+		t.Errorf("the room is %d after a stall, want 0", q.room())
+	}
+}
+
+// Two brokers have endless backlogs of long jobs. The first job to arrive runs, and the other is declined.
+func TestASlowerBrokerIsNotStarved(t *testing.T) {
+	const rounds = 100
+	for _, slower := range []time.Duration{0, 30 * time.Millisecond, 200 * time.Millisecond, turnDelayMax} {
+		var s sharing
+		var ran [2]int
+		var declined [2]bool
+		now := time.Now()
+		for range rounds {
+			var arrivals [2]time.Time // zero without credit
+			delays, first := [2]time.Duration{0, slower}, -1
+			for ; first < 0 || now.Before(arrivals[first]); now = now.Add(time.Millisecond) {
+				s.beginTurn(now, 0)
+				for node, delay := range delays {
+					if arrivals[node].IsZero() && s.mayGrant(uint32(node), now) {
+						arrivals[node] = now.Add(delay + time.Millisecond)
+						if first < 0 || arrivals[node].Before(arrivals[first]) {
+							first = node
+						}
+					}
+				}
+			}
+			ran[first]++
+			now = now.Add(time.Minute)
+			for node, arrival := range arrivals {
+				if arrival.IsZero() {
+					continue
+				}
+				s.delivered(uint32(node), declined[node], arrival)
+				if declined[node] = node != first; declined[node] {
+					s.declined(uint32(node), now)
+				}
+			}
+		}
+		if min(ran[0], ran[1]) < rounds/3 {
+			t.Errorf("with a broker that is %v slower, the worker ran %v jobs", slower, ran)
+		}
+	}
+}
+
+func TestANewJobDoesNotLengthenTheNextTurn(t *testing.T) {
+	var s sharing
+	now := time.Now()
+	s.declined(1, now)
+	s.beginTurn(now, 0)
+	now = now.Add(time.Minute)
+	s.delivered(1, false, now)
+	s.declined(1, now)
+	if s.beginTurn(now, 0); !s.mayGrant(2, now.Add(paceAhead/4)) {
+		t.Errorf("the turn lasts %v", s.turnEnds.Sub(now))
+	}
+}

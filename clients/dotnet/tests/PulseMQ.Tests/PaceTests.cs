@@ -51,6 +51,23 @@ internal static class PaceTests
             [.. Enumerable.Range(1, 3).Select(n => pace.GrantDelay((uint)n, now * Ms).Milliseconds)];
     }
 
+    public static void ATurnWaitsForASlowBrokerButNotForAnEmptyOne()
+    {
+        Assert.Equal(225 * Ms, NextTurn(old: true, 200 * Ms));
+        Assert.Equal(1025 * Ms, NextTurn(old: true, 9000 * Ms));
+        Assert.Equal(25 * Ms, NextTurn(old: false, 200 * Ms));
+
+        static TimeSpan NextTurn(bool old, TimeSpan took)
+        {
+            var pace = new Pace(1);
+            pace.Declined(2, TimeSpan.Zero);
+            Assert.Equal(TimeSpan.Zero, pace.GrantDelay(2, TimeSpan.Zero));
+            pace.Delivered(2, old, took);
+            pace.Declined(2, 10_000 * Ms);
+            return pace.GrantDelay(1, 10_000 * Ms);
+        }
+    }
+
     public static void ThePrefetchShrinksOnASaturatedLinkAndInAStall()
     {
         var worker = new Worker(1, 250 * Ms);

@@ -83,7 +83,7 @@ export class QueueConsumer {
         this.cluster.received(message.record, this.member.join.group);
         return message;
       }
-      await this.leases.arrived.wait(signal).catch(ignore);
+      await this.leases.waitForJob(signal).catch(ignore);
     }
     if (this.leases.ready.size) this.leases.arrived.notify(1); // this call may have been woken for it
     return undefined;

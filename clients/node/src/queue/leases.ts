@@ -32,7 +32,7 @@ export class Leases {
   readonly active = new Set<LeasedPartition>();
   private readonly subscribers = new Map<string, Set<LeasedPartition>>(); // by subscription key
   private readonly subscriptions = new Map<string, Leasing>();
-  private readonly pace: Pace;
+  readonly pace: Pace;
   private granting = false;
   private closing = false;
   private ticker: NodeJS.Timeout | undefined;
@@ -102,6 +102,12 @@ export class Leases {
     return message;
   }
 
+  /** Waits until a poll should look for a job again. */
+  waitForJob(signal: AbortSignal | undefined): Promise<void> {
+    if (this.subscriptions.size > 1) this.grantSoon(); // a waiting poll can end the sharing
+    return this.arrived.wait(signal);
+  }
+
   forget(message: QueueMessage): void {
     if (this.ready.delete(message)) return;
     this.pace.finished(message.value?.length ?? 0, message.arrivedAt, performance.now());
@@ -150,9 +156,12 @@ export class Leases {
   /** Returns the room for the jobs of all brokers together, unless each has its own. */
   private sharedRoom(): number | undefined {
     const { concurrency } = this.options;
-    if (this.wanted() > concurrency || this.subscriptions.size < 2) return undefined;
+    if (this.subscriptions.size < 2) return undefined;
+    if (this.wanted() > concurrency || this.pace.prefetch() > 0) return undefined;
     if (![...this.subscriptions.values()].every((s) => s.canDecline)) return undefined;
-    return [...this.active].reduce((left, p) => left - p.held.size, concurrency);
+    const room = [...this.active].reduce((left, p) => left - p.held.size, concurrency);
+    // A full worker that still polls wants more jobs than its concurrency.
+    return room <= 0 && this.arrived.hasWaiters && !this.ready.size ? undefined : room;
   }
 
   /** Declines the newest waiting jobs, unless they are likely to start soon. */

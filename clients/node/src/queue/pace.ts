@@ -9,6 +9,9 @@ const warmUpJobs = 32;
 /** The prefetch is at most this multiple of the recent jobs before the latest one. */
 const growth = 8;
 
+/** The longest that a turn waits for a broker that delivers slowly. */
+const turnDelayMaxMs = 1000;
+
 const jobsMax = 8192;
 const bytesMax = 32 << 20;
 
@@ -26,6 +29,8 @@ export class Pace {
   private readonly turns: number[] = []; // the brokers whose jobs were declined
   private turn: number | undefined;
   private turnEnds = -Infinity;
+  private readonly awaited = new Map<number, number>(); // when turns began, until a delivery
+  private readonly delays = new Map<number, number>(); // how long the last turn's delivery took
 
   constructor(private readonly concurrency: number) {}
 
@@ -73,11 +78,21 @@ export class Pace {
 
   /** Returns whether a broker may have the free room. Those with declined jobs go first. */
   mayGrant(node: number, now: number): boolean {
-    if (this.turns.length > 0 && now >= this.turnEnds) {
-      this.turn = this.turns.shift();
-      this.turnEnds = now + this.roundTrip + waitMs / 4;
+    const next = now >= this.turnEnds ? this.turns.shift() : undefined;
+    if (next !== undefined) {
+      this.turn = next;
+      this.turnEnds = now + Math.max(this.roundTrip, this.delays.get(next) ?? 0) + waitMs / 4;
+      this.awaited.set(next, now);
     }
     return now >= this.turnEnds || node === this.turn;
+  }
+
+  /** Times a broker's turn. Only an old job shows that it was slow rather than empty. */
+  delivered(node: number, old: boolean, now: number): void {
+    const began = this.awaited.get(node);
+    if (began === undefined) return;
+    this.awaited.delete(node);
+    this.delays.set(node, old ? Math.min(now - began, turnDelayMaxMs) : 0);
   }
 
   prefetch(): number {

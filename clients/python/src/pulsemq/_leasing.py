@@ -177,7 +177,9 @@ class LeasedPartition:
             self._queue._report(Error(f"topic {topic!r} partition {number}: {reason}"))
         for lease in push.leases:
             self._storage_recovery.succeeded()
-            ends[self.place] = max(ends.get(self.place, 1), lease.next_offset)
+            end = ends.get(self.place, 0)
+            self._queue._pace.delivered(source.key[0], monotonic(), old=lease.base_offset < end)
+            ends[self.place] = max(end, lease.next_offset)
             offsets = range(lease.base_offset, lease.next_offset)
             start = bisect_left(records, offsets.start, key=_offset_of)
             leased = records[start : bisect_left(records, offsets.stop, key=_offset_of)]

@@ -13,6 +13,9 @@ _WARM_UP_JOBS = 32
 # The prefetch is at most this multiple of the recent jobs before the latest one.
 _GROWTH = 8
 
+# The longest that a turn waits for a broker that delivers slowly.
+_TURN_DELAY_MAX = 1.0
+
 _JOBS_MAX, _BYTES_MAX = 8192, 32 << 20
 
 
@@ -30,6 +33,8 @@ class Pace:
         self.progress_at = -math.inf  # when a job was last started or declined
         self._turns: list[int] = []  # the brokers whose jobs were declined
         self._turn, self._turn_ends = 0, -math.inf
+        self._awaited: dict[int, float] = {}  # when each broker's turn began, until it delivers
+        self._delays: dict[int, float] = {}  # how long each took to deliver in its last turn
 
     def responded(self, node: int, sent: float, now: float) -> None:
         """Record a LEASE request. A late response shows that jobs are queuing for the link."""
@@ -74,8 +79,15 @@ class Pace:
     def may_grant(self, node: int, now: float) -> bool:
         """Return whether a broker may have the free room. Those with declined jobs go first."""
         if self._turns and now >= self._turn_ends:
-            self._turn, self._turn_ends = self._turns.pop(0), now + self._round_trip + _WAIT / 4
+            self._turn = self._turns.pop(0)
+            delay = max(self._round_trip, self._delays.get(self._turn, 0))
+            self._awaited[self._turn], self._turn_ends = now, now + delay + _WAIT / 4
         return now >= self._turn_ends or node == self._turn
+
+    def delivered(self, node: int, now: float, *, old: bool) -> None:
+        """Time a broker's turn. Only an old job shows that it was slow rather than empty."""
+        if (began := self._awaited.pop(node, None)) is not None:
+            self._delays[node] = min(now - began, _TURN_DELAY_MAX) if old else 0
 
     def prefetch(self) -> int:
         if self._finished <= _WARM_UP_JOBS and (self._finished - 1) * self._round_trip < _WAIT:

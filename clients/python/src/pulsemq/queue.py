@@ -176,6 +176,8 @@ class QueueConsumer(Closing):
                 if interceptors := self._cluster.settings.interceptors:
                     notify_received(interceptors, message.record, self._group)
                 return message
+            if len(self._subscriptions) > 1:
+                self._grant_soon()  # a waiting poll can end the sharing of credit
             await self._arrived.wait()
         return None
 
@@ -440,13 +442,14 @@ class QueueConsumer(Closing):
     def _shared_room(self) -> int | None:
         """Return the room for the jobs of all brokers together, or None if each has its own."""
         subscriptions = self._subscriptions.values()
-        ahead = self._prefetch - self._concurrency if self._prefetch else self._pace.prefetch()
-        if ahead > 0 or len(subscriptions) < 2:
+        if len(subscriptions) < 2 or self._prefetch > self._concurrency or self._pace.prefetch():
             return None
         if not all("decline" in s.live.hello.features for s in subscriptions):
             return None
         limit = self._concurrency if self._prefetch else self._wanted()
-        return limit - sum(len(p.held) for p in self._active)
+        room = limit - sum(len(p.held) for p in self._active)
+        # A full worker that still polls wants more jobs than its concurrency.
+        return None if room <= 0 and self._arrived.waiting > len(self._ready) else room
 
     def _decline(self, surplus: int) -> None:
         """Decline the newest waiting jobs, unless they are likely to start soon."""

@@ -15,8 +15,13 @@ internal sealed class Pace(int concurrency)
     // How long a prefetched job may wait here while another worker may be idle.
     private static readonly TimeSpan Wait = TimeSpan.FromMilliseconds(100);
 
+    // The longest that a turn waits for a broker that delivers slowly.
+    private static readonly TimeSpan TurnDelayMax = TimeSpan.FromSeconds(1);
+
     private readonly Dictionary<uint, TimeSpan> fastest = []; // each broker's shortest round trip
     private readonly Queue<uint> turns = []; // the brokers whose jobs were declined
+    private readonly Dictionary<uint, TimeSpan> awaited = []; // when turns began, until a delivery
+    private readonly Dictionary<uint, TimeSpan> delays = []; // how long those deliveries took
     private TimeSpan roundTrip; // the longest of those
     private long total;
     private TimeSpan finishedAt;
@@ -112,10 +117,25 @@ internal sealed class Pace(int concurrency)
     {
         if (turns.Count > 0 && now >= turnEnds)
         {
-            (turn, turnEnds) = (turns.Dequeue(), now + roundTrip + (Wait / 4));
+            turn = turns.Dequeue();
+            var delay = delays.GetValueOrDefault(turn);
+            turnEnds = now + (delay > roundTrip ? delay : roundTrip) + (Wait / 4);
+            awaited[turn] = now;
         }
 
         return now >= turnEnds || node == turn ? TimeSpan.Zero : turnEnds - now;
+    }
+
+    /// <summary>
+    /// Times a broker's turn. Only an old job shows that it was slow rather than empty.
+    /// </summary>
+    public void Delivered(uint node, bool old, TimeSpan now)
+    {
+        if (awaited.Remove(node, out var began))
+        {
+            var delay = old ? now - began : TimeSpan.Zero;
+            delays[node] = delay < TurnDelayMax ? delay : TurnDelayMax;
+        }
     }
 
     /// <summary>Counts one share of the time since a moment, but no moment twice.</summary>

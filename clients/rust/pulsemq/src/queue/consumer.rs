@@ -150,6 +150,9 @@ impl Shared {
             return leases.pending(ticket, cx);
         }
         let Some((id, record)) = leases.ready.pop_front() else {
+            if !std::mem::replace(&mut leases.polling, true) && leases.attached.len() > 1 {
+                self.room.notify_one(); // a waiting poll can end the sharing of credit
+            }
             return leases.pending(ticket, cx);
         };
         let (queue, settler) = (self.clone(), leases.partitions[&id.partition].settler.clone());

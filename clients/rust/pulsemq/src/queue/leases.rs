@@ -134,6 +134,8 @@ pub struct Leases {
     pub errors: VecDeque<Error>,
     pub last_id: u64,
     pub closed: bool,
+    /// A poll has found no job, and none has arrived since.
+    pub polling: bool,
     pub session_ends: Option<Instant>,
     pub pace: Pace,
     pub finished_since_wakeup: usize,
@@ -174,6 +176,9 @@ impl Leases {
         self.active.insert(partition);
         if let Some(newest) = push.leases.last() {
             let end = self.received_ends.entry(settler.place.key()).or_default();
+            let old = push.leases[0].base_offset < *end;
+            self.pace.delivered(source.live.hello().node_id, old, Instant::now());
+            self.polling = false;
             *end = newest.next_offset.max(*end);
         }
         let mut records = Vec::new();
@@ -278,12 +283,15 @@ impl Leases {
             .retain(|id| self.partitions.get(id).is_some_and(|p| p.task.is_none() || p.busy()));
         let concurrency = options.concurrency as usize;
         let mut shared_room = None;
-        if wanted <= concurrency && self.can_share_credit() {
+        let slow = self.pace.prefetch(options.concurrency) == 0;
+        if wanted <= concurrency && slow && self.can_share_credit() {
             let held: usize = self.active.iter().map(|id| self.partitions[id].held.len()).sum();
-            if held >= concurrency {
+            // A full worker that still polls wants more jobs than its concurrency.
+            if held < concurrency {
+                shared_room = Some(concurrency - held);
+            } else if !self.polling {
                 return self.decline(held - concurrency);
             }
-            shared_room = Some(concurrency - held);
         }
         for (&node, attached) in &self.attached {
             let active = self.active.iter().map(|id| &self.partitions[id]);

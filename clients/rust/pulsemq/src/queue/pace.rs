@@ -14,6 +14,9 @@ const WARM_UP_JOBS: u32 = 32;
 /// The prefetch is at most this multiple of the recent jobs before the latest one.
 const GROWTH: f64 = 8.0;
 
+/// The longest that a turn waits for a broker that delivers slowly.
+const TURN_DELAY_MAX: Duration = Duration::from_secs(1);
+
 const JOBS_MAX: usize = 8192;
 const BYTES_MAX: usize = 32 << 20;
 
@@ -32,6 +35,10 @@ pub struct Pace {
     pub progress_at: Option<Instant>,
     turns: VecDeque<u32>,         // the brokers whose jobs were declined
     turn: Option<(u32, Instant)>, // the only broker that gets credit, and until when
+    /// When each broker's turn began, until that broker delivers.
+    awaited: BTreeMap<u32, Instant>,
+    /// How long each broker took to deliver in its last turn.
+    delays: BTreeMap<u32, Duration>,
 }
 
 impl Pace {
@@ -85,10 +92,21 @@ impl Pace {
     /// Returns whether a broker may have the free room. Those with declined jobs go first.
     pub fn may_grant(&mut self, node: u32, now: Instant) -> bool {
         if self.turn.is_none_or(|(_, end)| now >= end) {
-            let end = now + self.round_trip + WAIT / 4;
-            self.turn = self.turns.pop_front().map(|next| (next, end));
+            self.turn = self.turns.pop_front().map(|next| {
+                self.awaited.insert(next, now);
+                let delay = self.delays.get(&next).copied().unwrap_or_default();
+                (next, now + self.round_trip.max(delay) + WAIT / 4)
+            });
         }
         self.turn.is_none_or(|(only, _)| only == node)
+    }
+
+    /// Times a broker's turn. Only an old job shows that it was slow rather than empty.
+    pub fn delivered(&mut self, node: u32, old: bool, now: Instant) {
+        if let Some(began) = self.awaited.remove(&node) {
+            let delay = if old { TURN_DELAY_MAX.min(now - began) } else { Duration::ZERO };
+            self.delays.insert(node, delay);
+        }
     }
 
     pub fn prefetch(&self, concurrency: u32) -> usize {
@@ -231,6 +249,20 @@ mod tests {
             (1..=3).filter(|&node| pace.may_grant(node, start + ms * MS)).collect::<Vec<_>>()
         });
         assert_eq!(turns, [vec![3], vec![3], vec![2], vec![1, 2, 3]]);
+    }
+
+    #[test]
+    fn a_turn_waits_for_a_slow_broker_but_not_for_an_empty_one() {
+        for (old, took, length) in [(true, 200, 225), (true, 9000, 1025), (false, 200, 25)] {
+            let (mut pace, start) = (Pace::default(), Instant::now());
+            pace.declined(2, start);
+            assert!(pace.may_grant(2, start));
+            pace.delivered(2, old, start + took * MS);
+            let next = start + 10_000 * MS;
+            pace.declined(2, next);
+            let others = [0, length - 1, length].map(|ms| pace.may_grant(1, next + ms * MS));
+            assert_eq!(others, [false, false, true]);
+        }
     }
 
     #[test]

@@ -17,6 +17,9 @@ final class Pace {
   /** How long a prefetched job may wait here while another worker may be idle. */
   private static final long WAIT_NANOS = 100_000_000;
 
+  /** The longest that a turn waits for a broker that delivers slowly. */
+  private static final long TURN_DELAY_MAX_NANOS = 1_000_000_000;
+
   /** A worker near its broker finishes this many jobs first, so that a crash affects few others. */
   private static final int WARM_UP_JOBS = 32;
 
@@ -50,6 +53,12 @@ final class Pace {
 
   /** The brokers whose jobs were declined. */
   private final Deque<Long> turns = new ArrayDeque<>();
+
+  /** When each broker's turn began, until that broker delivers. */
+  private final Map<Long, Long> awaited = new HashMap<>();
+
+  /** How long each broker took to deliver in its last turn. */
+  private final Map<Long, Long> delays = new HashMap<>();
 
   private long turn;
   private long turnEnds = Long.MIN_VALUE;
@@ -112,9 +121,18 @@ final class Pace {
   boolean mayGrant(long node, long now) {
     if (!turns.isEmpty() && now >= turnEnds) {
       turn = turns.remove();
-      turnEnds = now + roundTrip + WAIT_NANOS / 4;
+      turnEnds = now + Math.max(roundTrip, delays.getOrDefault(turn, 0L)) + WAIT_NANOS / 4;
+      awaited.put(turn, now);
     }
     return now >= turnEnds || node == turn;
+  }
+
+  /** Times a broker's turn. Only an old job shows that it was slow rather than empty. */
+  void delivered(long node, boolean old, long now) {
+    Long began = awaited.remove(node);
+    if (began != null) {
+      delays.put(node, old ? Math.min(now - began, TURN_DELAY_MAX_NANOS) : 0);
+    }
   }
 
   boolean isWarm() {

@@ -126,6 +126,25 @@ class PaceTest {
     assertEquals(List.of(List.of(3), List.of(3), List.of(2), List.of(1, 2, 3)), turns);
   }
 
+  @Test
+  void aTurnWaitsForASlowBrokerButNotForAnEmptyOne() {
+    assertNextTurn(true, 200, 225);
+    assertNextTurn(true, 9000, 1025);
+    assertNextTurn(false, 200, 25);
+  }
+
+  private static void assertNextTurn(boolean old, long tookMs, long lengthMs) {
+    var pace = new Pace(1);
+    pace.declined(2, 0);
+    assertTrue(pace.mayGrant(2, 0));
+    pace.delivered(2, old, tookMs * MS);
+    long next = 10_000 * MS;
+    pace.declined(2, next);
+    assertTrue(pace.mayGrant(2, next));
+    assertFalse(pace.mayGrant(1, next + (lengthMs - 1) * MS));
+    assertTrue(pace.mayGrant(1, next + lengthMs * MS));
+  }
+
   private static int prefetchAfterSlowingDown(Worker worker, long each) {
     worker.rounds(3, QUICK);
     worker.rounds(50, each);
