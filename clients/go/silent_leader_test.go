@@ -137,6 +137,27 @@ func TestClientFollowsTheClustersFailureTimeout(t *testing.T) {
 	}
 }
 
+func TestOccasionalProducerLeavesASilentLeader(t *testing.T) {
+	const timeout = 300 * time.Millisecond
+	for idle := 400 * time.Millisecond; idle < 10*time.Second; idle += 300 * time.Millisecond {
+		inSilentCluster(t, timeout, true, func(s *silentCluster) {
+			pass := s.pipeline("producer")
+			pass()
+			s.powerCut(timeout + 60*time.Millisecond)
+			time.Sleep(idle)
+			most := timeout + 40*time.Millisecond
+			if idle > 2500*time.Millisecond {
+				most = 10 * time.Millisecond // the client has found the new leader while it was idle
+			}
+			began := time.Now()
+			pass()
+			if took := time.Since(began); took > most {
+				s.Errorf("a message sent %v after the failure took %v, want at most %v", idle, took, most)
+			}
+		})
+	}
+}
+
 func TestClientLeavesASilentLeaderThatItIsStillDialing(t *testing.T) {
 	inSilentCluster(t, 100*time.Millisecond, true, func(s *silentCluster) {
 		s.pipeline("producer")()
@@ -206,8 +227,8 @@ func TestSlowBrokerThatLeadsNothingKeepsItsConnections(t *testing.T) {
 }
 
 func TestIdleClientPingsEachBrokerOnOneConnection(t *testing.T) {
-	// In a minute, each connection also needs up to 20 keepalive pings.
-	for kind, most := range map[string]int{"producer": 3 * 20, "consumer": 267 + 3*20, "group": 2*267 + 3*20} {
+	// In a minute, a broker gets 267 pings while something waits for it, and an idle connection up to 86.
+	for kind, most := range map[string]int{"producer": 2 * 86, "consumer": 267 + 2*86, "group": 2*267 + 2*86} {
 		inSilentCluster(t, 300*time.Millisecond, true, func(s *silentCluster) {
 			s.pipeline(kind)()
 			before := s.broker.Requests(proto.CommandPing)

@@ -62,7 +62,7 @@ for (const leader of [1, 2]) {
   });
 }
 
-void test('only waiting connections are pinged, and they share the pings', async (t) => {
+void test('idle connections are pinged, and waiting ones share the pings', async (t) => {
   const nodes = await start(t, 300);
   nodes.stepMs = 5;
   const tell = t.mock.method(Connection.prototype, 'tell', function (this: Connection) {
@@ -70,7 +70,8 @@ void test('only waiting connections are pinged, and they share the pings', async
     this.silentTicks = 0;
   });
   await nodes.run(2000);
-  assert.equal(tell.mock.callCount(), 0);
+  assert.ok(tell.mock.callCount() >= 1, 'an idle client would not notice a silent broker');
+  tell.mock.resetCalls();
   for (const role of ['consume', 'coordinate'] as const)
     (await nodes.finish(nodes.cluster.node(role, 1))).listeners.set(1n, ignore);
   await nodes.run(4500);

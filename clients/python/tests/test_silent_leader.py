@@ -86,17 +86,18 @@ def test_a_slow_broker_keeps_its_connection(leader: int) -> None:
         await asyncio.sleep(1)
         nodes.reset_log()
         await asyncio.sleep(5)
-        assert not nodes.log
+        assert not nodes.sent(MetadataRequest)
         assert not live.failure
 
     simulate(test)
 
 
-def test_only_waiting_connections_are_pinged_and_they_share_the_pings() -> None:
+def test_idle_connections_are_pinged_and_waiting_ones_share_the_pings() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         await start(client, nodes, 300)
         await asyncio.sleep(9)
-        assert not nodes.sent(PingRequest)
+        assert 8 <= len(nodes.sent(PingRequest)) <= 24
+        nodes.reset_log()
         for role in ("consume", "coordinate"):
             (await client._cluster.node(role, 1)).listeners[1] = lambda _: None
         await asyncio.sleep(9)

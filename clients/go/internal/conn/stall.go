@@ -19,7 +19,6 @@ const (
 type Failover interface {
 	Several() bool
 	Suspect(node uint32)
-	FailureTimeout() time.Duration // 0 if the cluster does not report one
 }
 
 // Activity returns a number that changes whenever the broker shows that it is alive.
@@ -34,13 +33,6 @@ func (c *Conn) Waiting() bool {
 
 // Ping sends a PING, unless one is in flight.
 func (c *Conn) Ping() { c.ping(time.Now()) }
-
-// unwatched reports whether only the keepalive applies to the connection. With a short failure timeout, the next
-// request finds a silent broker quickly enough.
-func (c *Conn) unwatched() bool {
-	others := c.options.Failover
-	return others != nil && others.FailureTimeout() > 0 && !c.Waiting()
-}
 
 // noteSilence is called by the watchdog with the time since the last activity.
 func (c *Conn) noteSilence(silent time.Duration, now time.Time) {

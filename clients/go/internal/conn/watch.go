@@ -73,7 +73,7 @@ func (c *Conn) watch() {
 	every = min(every, probeAfter) // a long keepalive must not delay a failover
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
-	var silent, waited time.Duration // waited is the part of the silence in which the broker was watched
+	var silent time.Duration
 	var activity uint64
 	last := time.Now()
 	for {
@@ -81,15 +81,12 @@ func (c *Conn) watch() {
 		case <-c.closed:
 			return
 		case now := <-ticker.C:
-			step := min(now.Sub(last), 2*every)
-			silent, waited, last = silent+step, waited+step, now
+			silent += min(now.Sub(last), 2*every)
+			last = now
 			if latest := c.Activity(); latest != activity {
-				silent, waited, activity = 0, 0, latest
+				silent, activity = 0, latest
 			}
-			if c.unwatched() {
-				waited = 0
-			}
-			c.noteSilence(waited, now)
+			c.noteSilence(silent, now)
 			keepalive := c.options.Patience.Keepalive()
 			if silent > silentKeepalives*keepalive {
 				c.fail(c.disconnected(fmt.Errorf("no data received for %v",

@@ -19,7 +19,7 @@ export async function watchLeaders(cluster: Cluster): Promise<void> {
   let suspects: Promise<void> | undefined;
   while (!cluster.dialer.closed) {
     if (cluster.silence.timeout) suspects ??= watchSuspects(cluster);
-    const stalled = cluster.brokers.size > 1 ? probe(watched(cluster)) : [];
+    const stalled = cluster.brokers.size > 1 ? probe(cluster.dialer.connections()) : [];
     for (const node of stalled) {
       // After a failure another broker is drawn at the next tick.
       const left = leaveIfDeposed(cluster, node);
@@ -27,14 +27,6 @@ export async function watchLeaders(cluster: Cluster): Promise<void> {
     }
     await setTimeout(tickMs, undefined, { ref: false });
   }
-}
-
-/** With a failure timeout, idle connections need no pings: a request finds a dead one soon. */
-function watched(cluster: Cluster): Connection[] {
-  const open = cluster.dialer.connections();
-  if (!cluster.silence.timeout) return open;
-  for (const live of open) if (live.idle) live.silentTicks = 0;
-  return open.filter((live) => !live.idle);
 }
 
 /**

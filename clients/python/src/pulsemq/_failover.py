@@ -26,7 +26,7 @@ async def watch(cluster: Cluster) -> None:
         while not cluster.dialer.closed:
             if cluster.silence.timeout and not suspects:
                 suspects = spawn(_suspects.watch(cluster))
-            stalled = probe(_watched(cluster)) if len(cluster.brokers) > 1 else ()
+            stalled = probe(cluster.dialer.connections()) if len(cluster.brokers) > 1 else ()
             for node in stalled:
                 with contextlib.suppress(Error):  # another broker is drawn at the next tick
                     await within(_ANSWER_WAIT, _leave_if_deposed(cluster, node))
@@ -34,17 +34,6 @@ async def watch(cluster: Cluster) -> None:
     finally:
         if suspects:
             suspects.cancel()
-
-
-def _watched(cluster: Cluster) -> list[Connection]:
-    """With a failure timeout, idle connections need no pings: a request finds a dead one soon."""
-    watched = []
-    for live in cluster.dialer.connections():
-        if cluster.silence.timeout and live.idle:
-            live.silent_ticks = 0
-        else:
-            watched.append(live)
-    return watched
 
 
 def probe(connections: list[Connection]) -> set[int]:

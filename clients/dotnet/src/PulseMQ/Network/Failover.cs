@@ -50,7 +50,7 @@ internal sealed class Failover(ConnectionPool pool, Metadata metadata)
 
             if (pool.Advertised.Count > 1)
             {
-                Loop.Forget(Probe(Watched()));
+                Loop.Forget(Probe(pool.Open));
             }
 
             foreach (var node in Stalled.Select(each => each.Hello.NodeId).Distinct())
@@ -63,18 +63,6 @@ internal sealed class Failover(ConnectionPool pool, Metadata metadata)
 
             await Task.Delay(TickMs);
         }
-    }
-
-    /// <summary>With a failure timeout, idle connections need no pings: a request finds a dead one soon.</summary>
-    private List<Connection> Watched()
-    {
-        if (metadata.Silence.TimeoutMs == 0)
-        {
-            return pool.Open;
-        }
-
-        pool.Open.FindAll(c => c.IsIdle).ForEach(c => c.ResetSilence());
-        return pool.Open.FindAll(c => !c.IsIdle);
     }
 
     private async Task LeaveIfDeposed(uint node)

@@ -26,17 +26,10 @@ pub async fn watch(weak: Weak<Cluster>) {
         if cluster.nodes().len() < 2 {
             continue;
         }
-        let mut watched = cluster.dialer.connections(None);
         if cluster.silence.lock().timeout.is_some() {
             suspects.get_or_insert_with(|| cluster.spawn(super::suspects::watch(weak.clone())));
-            // Idle connections need no pings, because a request finds a dead one soon.
-            let idle: Vec<_>;
-            (idle, watched) = watched.into_iter().partition(|live| live.is_idle());
-            for live in idle {
-                live.silent_ticks.store(0, Relaxed);
-            }
         }
-        for node in probe(&watched) {
+        for node in probe(&cluster.dialer.connections(None)) {
             // After a failure another broker is drawn at the next tick.
             _ = timeout(ANSWER_WAIT, leave_if_deposed(&cluster, node)).await;
         }

@@ -162,10 +162,18 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_waiting_connections_are_pinged_and_they_share_the_pings() {
+    async fn an_idle_client_leaves_a_silent_broker() {
         let (fake, cluster) = start(300).await;
-        sleep(2000 * MS).await;
-        assert_eq!(fake.0.lock().pings, 0);
+        let live = cluster.node(Role::Produce, 1).await.unwrap();
+        fake.0.lock().silent.push(1);
+        elect_node_2(&fake);
+        sleep(3000 * MS).await;
+        assert!(!live.is_open());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waiting_connections_share_the_pings() {
+        let (fake, cluster) = start(300).await;
         let mut unanswered = Vec::new();
         for role in [Role::Produce, Role::Coordinate] {
             let live = cluster.node(role, 1).await.unwrap();

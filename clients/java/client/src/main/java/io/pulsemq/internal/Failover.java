@@ -59,21 +59,15 @@ final class Failover {
     return pings;
   }
 
-  /** With a failure timeout, idle connections need no pings: a request finds a dead one soon. */
-  private boolean isWatched(Connection connection) {
-    if (metadata.silence.timeoutMillis() > 0 && connection.isIdle()) {
-      connection.silentTicks.set(0);
-      return false;
-    }
-    return !pool.nodesBut(connection.hello().nodeId()).isEmpty();
-  }
-
   void tick() {
     if (metadata.silence.timeoutMillis() > 0 && !watchingSuspects) {
       watchingSuspects = true;
       new Suspects(pool, metadata).watch();
     }
-    List<Connection> watched = pool.open().stream().filter(this::isWatched).toList();
+    List<Connection> watched =
+        pool.open().stream()
+            .filter(each -> !pool.nodesBut(each.hello().nodeId()).isEmpty())
+            .toList();
     probe(watched);
     for (Connection connection : watched) {
       long node = connection.hello().nodeId();
