@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -45,16 +46,26 @@ func AccessOf(p *access.Policy) Access {
 }
 
 // Changes lists the changes that make a policy match a, in the order in which to apply them. It leaves out
-// those that the options don't allow, which Lockouts, KeptDenies and KeptRoles report.
+// those that the options don't allow, which Lockouts, KeptACLs and KeptRoles report.
 func (a Access) Changes(actual *access.Policy, o AccessOptions) []proto.AccessChange {
+	changes := actual.KeepingACLs(a.changesByPrincipal(actual, o))
+	if len(pulsemq.SplitAccessChanges(changes)) > 1 { // only a single request is atomic
+		changes, _ = a.StagedChanges(actual, o)
+	}
+	return changes
+}
+
+func (a Access) changesByPrincipal(actual *access.Policy, o AccessOptions) []proto.AccessChange {
 	a, prunes := a.keepingRestrictions(actual, o), o.Prunes(actual)
 	// Deleting a principal also deletes its allows, so the wanted ones must be added again.
 	remaining := slices.DeleteFunc(slices.Clone(actual.ACLs()), func(acl access.ACL) bool {
 		name := access.PrincipalOf(acl.Principal)
 		return prunes(name) && !acl.Deny && actual.Entry(name) != nil && a.Principals[name] == nil && !access.BuiltIn(name)
 	})
-	narrowing, widening := a.aclChanges(remaining, prunes)
-	return actual.KeepingACLs(slices.Concat(narrowing, a.principalChanges(actual, prunes), widening))
+	narrowing, widening := a.aclChanges(remaining, func(acl access.ACL) bool {
+		return prunes(access.PrincipalOf(acl.Principal)) && !a.ignoresACL(acl, o)
+	})
+	return slices.Concat(narrowing, a.principalChanges(actual, prunes), widening)
 }
 
 // Prunes returns a function that reports whether pruning applies to a principal.
@@ -127,7 +138,7 @@ func entryChanges(has, wanted *access.Entry) (changes []proto.AccessChange) {
 // other principals lose theirs. A deny is removed only by pruning with AllDenies.
 //
 // A long plan is not atomic, so the changes that narrow access are separate from those that widen it.
-func (a Access) aclChanges(stored []access.ACL, prunes func(name string) bool) (narrowing, widening []proto.AccessChange) {
+func (a Access) aclChanges(stored []access.ACL, prunes func(access.ACL) bool) (narrowing, widening []proto.AccessChange) {
 	add := func(op proto.AccessOp, acl access.ACL) {
 		if c := (proto.AccessChange{Op: op, ACL: &acl}); acl.Deny == (op == proto.AccessOpAddACL) {
 			narrowing = append(narrowing, c)
@@ -147,7 +158,7 @@ func (a Access) aclChanges(stored []access.ACL, prunes func(name string) bool) (
 		}
 	}
 	for _, acl := range stored {
-		pruned := prunes(access.PrincipalOf(acl.Principal))
+		pruned := prunes(acl)
 		_, kept := slices.BinarySearchFunc(all, acl, access.CompareACLs)
 		if !kept && (acl.Deny && pruned && a.AllDenies || !acl.Deny && (pruned || a.lists(acl.Principal))) {
 			add(proto.AccessOpRemoveACL, acl)

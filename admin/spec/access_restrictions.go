@@ -26,8 +26,10 @@ func (a Access) Lockouts(actual *access.Policy, o AccessOptions) (names []string
 	return names
 }
 
-// KeptDenies lists the unwanted denies that Changes leaves in place, of the principals that are wanted or pruned.
-func (a Access) KeptDenies(actual *access.Policy, o AccessOptions) (denies []access.ACL) {
+// KeptACLs lists the unwanted ACLs that Changes leaves in place, of the principals that are wanted or pruned. They
+// are denies, and allows for the subject of a wanted certificate. Other certificates can have the same name, so
+// only pruning removes those.
+func (a Access) KeptACLs(actual *access.Policy, o AccessOptions) (kept []access.ACL) {
 	prunes, wanted := o.Prunes(actual), map[access.ACL]bool{}
 	for _, acls := range a.ACLs {
 		for _, acl := range acls {
@@ -35,15 +37,16 @@ func (a Access) KeptDenies(actual *access.Policy, o AccessOptions) (denies []acc
 		}
 	}
 	for _, acl := range actual.ACLs() {
-		name := access.PrincipalOf(acl.Principal)
-		if !acl.Deny || wanted[acl] || o.ignores(name) || prunes(name) && a.AllDenies {
+		pruned, listed := prunes(access.PrincipalOf(acl.Principal)), a.lists(acl.Principal)
+		removed := acl.Deny && pruned && a.AllDenies || !acl.Deny && (pruned || listed)
+		if wanted[acl] || removed || a.ignoresACL(acl, o) {
 			continue
 		}
-		if prunes(name) || a.lists(acl.Principal) {
-			denies = append(denies, acl)
+		if pruned || listed || slices.ContainsFunc(namesOf(acl), func(name string) bool { return a.Principals[name] != nil }) {
+			kept = append(kept, acl)
 		}
 	}
-	return denies
+	return kept
 }
 
 // KeptRole is an unwanted assignment that stays, because the role has a deny.
@@ -52,29 +55,51 @@ type KeptRole struct {
 	Allows          bool // the role also gives access, so keeping it is not safe either
 }
 
-// KeptRoles lists the assignments that only AccessOptions.Prune would remove.
+// KeptRoles lists the assignments that only pruning with AllDenies would remove.
 func (a Access) KeptRoles(actual *access.Policy, o AccessOptions) (kept []KeptRole) {
-	if o.Prune {
+	if o.Prune && a.AllDenies {
 		return nil
 	}
-	denies, allows := map[string]bool{}, map[string]bool{}
+	prunes, denies, allows := o.Prunes(actual), map[string]bool{}, map[string]bool{}
 	for _, acl := range actual.ACLs() {
 		name := access.PrincipalOf(acl.Principal)
-		denies[name], allows[name] = denies[name] || acl.Deny, allows[name] || !acl.Deny
+		denies[name], allows[name] = denies[name] || acl.Deny, allows[name] || !acl.Deny && !prunes(name)
 	}
-	for _, e := range actual.Entries() {
-		for _, role := range e.Roles {
-			// No deny applies to the admin role.
-			if wanted := a.Principals[e.Name]; wanted != nil && denies[role] && role != access.RoleAdmin && !slices.Contains(wanted.Roles, role) {
-				grants := cmp.Or(a.Principals[role], actual.Entry(role), new(access.Entry)).Grants
-				kept = append(kept, KeptRole{e.Name, role, allows[role] || len(grants) > 0})
-			}
+	for _, k := range a.unwantedRoles(actual, prunes) {
+		// No deny applies to the admin role.
+		if !denies[k.Role] || k.Role == access.RoleAdmin || a.ignoresRole(k.Role, o) {
+			continue
 		}
+		role := a.Principals[k.Role]
+		if role == nil && (!prunes(k.Role) || access.BuiltIn(k.Role)) {
+			role = actual.Entry(k.Role)
+		}
+		k.Allows = allows[k.Role] || role != nil && len(role.Grants) > 0
+		kept = append(kept, k)
 	}
 	return kept
 }
 
-// keepingRestrictions returns a copy that also wants the Lockouts and the KeptRoles.
+// unwantedRoles lists the unwanted assignments of the principals that are wanted, and of those that are pruned
+// but need no entry to authenticate.
+func (a Access) unwantedRoles(actual *access.Policy, prunes func(name string) bool) (unwanted []KeptRole) {
+	for _, e := range actual.Entries() {
+		wanted := a.Principals[e.Name]
+		for _, role := range e.Roles {
+			if wanted != nil && !slices.Contains(wanted.Roles, role) || wanted == nil && prunes(e.Name) && !access.MustBeCreated(e.Name) {
+				unwanted = append(unwanted, KeptRole{Principal: e.Name, Role: role})
+			}
+		}
+	}
+	return unwanted
+}
+
+// ignoresRole reports whether a role belongs to somebody else, who also assigns it.
+func (a Access) ignoresRole(role string, o AccessOptions) bool {
+	return o.ignores(role) && a.Principals[role] == nil && !access.BuiltIn(role)
+}
+
+// keepingRestrictions returns a copy that also wants the Lockouts, the KeptRoles and the assignments of ignored roles.
 func (a Access) keepingRestrictions(actual *access.Policy, o AccessOptions) Access {
 	kept := make(map[string]*access.Entry)
 	maps.Copy(kept, a.Principals)
@@ -83,10 +108,15 @@ func (a Access) keepingRestrictions(actual *access.Policy, o AccessOptions) Acce
 		e.Disabled = true
 		kept[name] = &e
 	}
-	for _, k := range a.KeptRoles(actual, o) {
-		e := *kept[k.Principal]
+	prunes := o.Prunes(actual)
+	ignored := slices.DeleteFunc(a.unwantedRoles(actual, prunes), func(k KeptRole) bool { return !a.ignoresRole(k.Role, o) })
+	for _, k := range slices.Concat(a.KeptRoles(actual, o), ignored) {
+		e := *cmp.Or(kept[k.Principal], &access.Entry{Name: k.Principal})
 		e.Roles = append(slices.Clip(e.Roles), k.Role)
 		kept[k.Principal] = &e
+		if kept[k.Role] == nil && prunes(k.Role) && !access.BuiltIn(k.Role) { // it loses everything but its denies
+			kept[k.Role] = &access.Entry{Name: k.Role}
+		}
 	}
 	a.Principals = kept
 	return a

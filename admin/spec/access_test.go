@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -60,6 +61,123 @@ func TestOnlyPruningEndsADeny(t *testing.T) {
 				if got := after.Permissions(shop).ReadsTopic("payments"); got != o.Prune {
 					t.Errorf("with a deny for %s, the ACLs %v and %+v, the user may read: %v", principal, acls, o, got)
 				}
+			}
+		}
+	}
+}
+
+func policyWith(t *testing.T, entries []access.Entry, acls ...string) *access.Policy {
+	t.Helper()
+	policy, err := PolicyOf(entries, accesstest.ACLs(acls...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return policy
+}
+
+func applied(t *testing.T, policy *access.Policy, changes []proto.AccessChange) *access.Policy {
+	t.Helper()
+	for i := range changes {
+		var rejected *proto.Error
+		if policy, rejected = policy.Apply(&access.Alteration{Changes: changes[i : i+1]}); rejected != nil {
+			t.Fatal(rejected)
+		}
+	}
+	return policy
+}
+
+func TestAnIgnoredPrincipalKeepsItsACLsInEverySpelling(t *testing.T) {
+	for acl, stays := range map[string]bool{
+		"deny Cert:app":            true,
+		"deny User:app":            true,
+		"deny User:ci-1":           true,
+		"deny User:CN=app,O=x":     true,
+		"deny User:CN=unknown":     true,
+		"allow User:O=x,CN=app":    true,
+		`allow User:CN=a\,b,O=x`:   true,
+		`allow User:O=x\,CN=app`:   false,
+		"allow User:CN=unknown":    false,
+		"allow User:app":           false,
+		"deny User:other":          false,
+		"deny User:CN=listed,OU=x": false,
+	} {
+		actual := policyWith(t, nil, acl+" read on topic:pay")
+		wanted := Access{Principals: map[string]*access.Entry{"cert:listed": {Name: "cert:listed"}}, AllDenies: true}
+		o := AccessOptions{Prune: true, Ignore: Patterns{"cert:app", "cert:a,b", "token:ci-*"}}
+		if changes, kept := wanted.Changes(actual, o), wanted.KeptACLs(actual, o); (len(changes) == 0) != stays || len(kept) > 0 {
+			t.Errorf("%s has the changes %v, and %v is reported", acl, changes, kept)
+		}
+	}
+}
+
+func TestAListedCertificatesOtherACLsAreReportedButOnlyPruned(t *testing.T) {
+	for _, acl := range []string{"allow User:CN=app,O=x", "deny User:CN=app", "deny User:app"} {
+		actual := policyWith(t, nil, acl+" read on topic:pay", "allow User:CN=other read on topic:pay")
+		wanted := Access{Principals: map[string]*access.Entry{"cert:app": {Name: "cert:app"}}, AllDenies: true}
+		if changes, kept := wanted.Changes(actual, AccessOptions{}), wanted.KeptACLs(actual, AccessOptions{}); len(changes) > 0 || len(kept) != 1 {
+			t.Errorf("%s has the changes %v, and %v is reported", acl, changes, kept)
+		}
+		if left := applied(t, actual, wanted.Changes(actual, AccessOptions{Prune: true})).ACLs(); len(left) > 0 {
+			t.Errorf("pruning leaves %v", left)
+		}
+	}
+}
+
+func TestPruningEndsARolesDenyOnlyIfTheFileManagesIt(t *testing.T) {
+	jailed, writes := []string{"role:jail"}, []access.Grant{{Right: proto.RightProduce, Prefix: true}}
+	actual := policyWith(t, []access.Entry{{Name: "role:jail", Grants: writes}, {Name: "user:a", Roles: jailed}, {Name: "token:ci", Roles: jailed}},
+		"allow User:* read on topic:*", "deny Role:jail read on topic:pay")
+	for _, c := range []struct {
+		allDenies, reads, writes bool
+		ignore                   Patterns
+	}{
+		{},
+		{allDenies: true, reads: true},
+		{allDenies: true, ignore: jailed, writes: true},
+		{ignore: jailed, writes: true},
+	} {
+		wanted := Access{Principals: map[string]*access.Entry{"user:a": {Name: "user:a"}}, AllDenies: c.allDenies,
+			ACLs: map[string][]access.ACL{"User:*": accesstest.ACLs("allow User:* read on topic:*")}}
+		o := AccessOptions{Prune: true, Ignore: c.ignore}
+		after := applied(t, actual, wanted.Changes(actual, o))
+		for _, name := range []string{"user:a", "token:ci"} {
+			has := after.Permissions(&access.Identity{Name: name})
+			if has.ReadsTopic("pay") != c.reads || has.On(proto.ResourceTopic, "other").Has(proto.RightProduce) != c.writes {
+				t.Errorf("with %+v, %s has the permissions %v on pay", c, name, has.On(proto.ResourceTopic, "pay"))
+			}
+		}
+		if again := wanted.Changes(after, o); len(again) > 0 {
+			t.Errorf("with %+v, a second run has the changes %v", c, again)
+		}
+	}
+}
+
+func TestNobodyGainsAccessPartwayThroughALongPlan(t *testing.T) {
+	reads := []access.Grant{{Right: proto.RightConsume, Prefix: true}}
+	actual := policyWith(t, []access.Entry{{Name: "role:new-jail"}, {Name: "role:old-jail"}, {Name: "role:team"},
+		{Name: "user:deleted", Roles: []string{"role:team"}}, {Name: "user:disabled", Roles: []string{"role:team"}},
+		{Name: "user:jailed"}, {Name: "user:left", Roles: []string{"role:team"}},
+		{Name: "user:moved", Grants: reads, Roles: []string{"role:old-jail"}}},
+		"deny Role:old-jail read on topic:pay")
+	wanted := Access{AllDenies: true, Principals: map[string]*access.Entry{},
+		ACLs: map[string][]access.ACL{"Role:new-jail": accesstest.ACLs("deny Role:new-jail read on topic:pay")}}
+	for _, e := range []access.Entry{{Name: "role:new-jail"}, {Name: "role:team", Grants: reads},
+		{Name: "user:disabled", Roles: []string{"role:team"}, Disabled: true}, {Name: "user:left"},
+		{Name: "user:jailed", Grants: reads, Roles: []string{"role:new-jail"}},
+		{Name: "user:moved", Grants: reads, Roles: []string{"role:new-jail"}}} {
+		wanted.Principals[e.Name] = &e
+	}
+	for i := range access.ChangesMax {
+		name := fmt.Sprint("token:", i)
+		wanted.Principals[name] = &access.Entry{Name: name, Grants: reads}
+	}
+	// The old role's deny is replaced, and must apply until then.
+	changes, policy := wanted.Changes(actual, AccessOptions{Prune: true}), actual
+	for i := range changes {
+		policy = applied(t, policy, changes[i:i+1])
+		for _, name := range []string{"user:deleted", "user:disabled", "user:jailed", "user:left", "user:moved"} {
+			if e := policy.Entry(name); e != nil && !e.Disabled && policy.Permissions(&access.Identity{Name: name}).ReadsTopic("pay") {
+				t.Fatalf("%s may read after change %d, %+v", name, i, changes[i])
 			}
 		}
 	}

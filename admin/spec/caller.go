@@ -50,6 +50,14 @@ func CallerOf(reported *pulsemq.Access) (Caller, error) {
 	return c, err
 }
 
+// Under returns the caller with the permissions that a complete policy gives it.
+func (c Caller) Under(policy *access.Policy) Caller {
+	if c.permissions != nil {
+		c.permissions, c.anyDenies = policy.Permissions(&c.Identity), policy.HasDenies()
+	}
+	return c
+}
+
 // UsesAdminSocket reports whether the caller is a local user, to whom no policy applies.
 func (c *Caller) UsesAdminSocket() bool { return access.Kind(c.Name) == "local:" }
 

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -31,25 +32,39 @@ func DeniedReaders(policy *access.Policy) (readers []DeniedReader) {
 	}
 	for _, e := range policy.Entries() {
 		names[e.Name], hasUsers = true, hasUsers || access.Kind(e.Name) == access.User
-		if slices.Contains(e.Roles, access.RoleAdmin) { // no deny applies to it
-			delete(names, e.Name)
+	}
+	if slices.ContainsFunc(sortedKeys(names), func(name string) bool { return access.Kind(name) == access.Group }) {
+		for _, acl := range policy.ACLs() { // a token needs no entry to get the allows of a group
+			for _, name := range namesOf(acl) {
+				if access.Kind(name) == access.Token {
+					names[name] = true
+				}
+			}
 		}
 	}
 	maps.DeleteFunc(names, func(name string, _ bool) bool { return name == access.Default || access.Kind(name) == access.Role })
 	byKind := map[string][]*access.Permissions{}
 	for _, name := range sortedKeys(names) {
-		for _, host := range hostsOf(policy, name) {
-			permissions := policy.Permissions(&access.Identity{Name: name, Host: host})
-			byKind[access.Kind(name)] = append(byKind[access.Kind(name)], permissions)
+		id := identityOf(name)
+		if e := policy.Entry(id.Name); e != nil && slices.Contains(e.Roles, access.RoleAdmin) { // no deny applies to it
+			continue
+		}
+		for _, id.Host = range hostsOf(policy, id) {
+			permissions := policy.Permissions(&id)
+			byKind[kindOf(name)] = append(byKind[kindOf(name)], permissions)
 			if deniesReading(permissions, "") {
 				readers = append(readers, DeniedReader{name: name, permissions: permissions})
 			}
 		}
 	}
-	// Only the identity provider knows which groups a token is in.
+	// Only the identity provider knows which groups a token is in, and only a certificate has both its name and its subject.
 	groupsAndTokens := slices.Concat(byKind[access.Group], byKind[access.Token])
 	for i := range readers {
 		switch r := &readers[i]; {
+		case kindOf(r.name) == kindSubject:
+			r.others = byKind[access.Cert]
+		case access.Kind(r.name) == access.Cert:
+			r.others = byKind[kindSubject]
 		case access.Kind(r.name) == access.Token:
 			r.others = byKind[access.Group]
 		case access.Kind(r.name) == access.Group:
@@ -61,11 +76,23 @@ func DeniedReaders(policy *access.Policy) (readers []DeniedReader) {
 	return readers
 }
 
-// hostsOf returns an address of each host in a principal's ACLs, and the zero address, to which all denies apply.
-func hostsOf(policy *access.Policy, name string) []netip.Addr {
-	hosts := []netip.Addr{{}}
-	for _, acl := range policy.ACLsOf(&access.Identity{Name: name}) {
-		hosts = append(hosts, access.NetworkOf(acl.Host).Addr())
+const kindSubject = "subject"
+
+// kindOf is like access.Kind, but distinguishes a certificate's subject from a user.
+func kindOf(principal string) string {
+	if identityOf(principal).Subject != "" {
+		return kindSubject
+	}
+	return access.Kind(principal)
+}
+
+// hostsOf returns the first address of each range of hosts to which the same ACLs of a client apply.
+func hostsOf(policy *access.Policy, id access.Identity) []netip.Addr {
+	hosts := []netip.Addr{netip.IPv4Unspecified()}
+	for _, acl := range policy.ACLsOf(&id) {
+		if network := access.NetworkOf(acl.Host).Masked(); network.IsValid() {
+			hosts = append(hosts, network.Addr(), cmp.Or(access.LastAddress(network).Next(), network.Addr()), netip.IPv6Unspecified())
+		}
 	}
 	slices.SortFunc(hosts, netip.Addr.Compare)
 	return slices.Compact(hosts)
@@ -74,12 +101,21 @@ func hostsOf(policy *access.Policy, name string) []netip.Addr {
 // findExposures finds the dead-letter routes whose end would let a denied reader read failed jobs. A new route
 // doesn't make up for one that ends, because it comes later or may be left out itself.
 func (p *planner) findExposures() {
+	p.exposures = p.exposuresOf(p.DeniedReaders)
+	for route := range p.exposuresOf(p.CurrentReaders) {
+		_, stays := p.exposures[route]
+		p.restrictFirst = p.restrictFirst || !stays || p.Prune
+	}
+}
+
+func (p *planner) exposuresOf(readers []DeniedReader) map[access.DeadLetterRoute]string {
 	before, kept := p.deadLetterRoutes()
 	if len(before) == len(kept) {
-		return
+		return nil
 	}
+	exposures := map[access.DeadLetterRoute]string{}
 	ending := slices.DeleteFunc(slices.Clone(before), func(r access.DeadLetterRoute) bool { return slices.Contains(kept, r) })
-	for _, reader := range p.DeniedReaders {
+	for _, reader := range readers {
 		has, gets := reader.permissions.WithDeadLetters(before), reader.permissions.WithDeadLetters(kept)
 		gains := func(topic string) bool {
 			reads := func(p *access.Permissions) bool { return p.On(proto.ResourceTopic, topic).Has(proto.RightConsume) }
@@ -87,11 +123,12 @@ func (p *planner) findExposures() {
 				(reads(gets) || slices.ContainsFunc(reader.others, reads))
 		}
 		for _, route := range ending {
-			if _, found := p.exposures[route]; !found && deniesReading(has, route.From) && slices.ContainsFunc(p.deadLetterChain(route.To), gains) {
-				p.exposures[route] = reader.name
+			if _, found := exposures[route]; !found && deniesReading(has, route.From) && slices.ContainsFunc(p.deadLetterChain(route.To), gains) {
+				exposures[route] = reader.name
 			}
 		}
 	}
+	return exposures
 }
 
 func deniesReading(p *access.Permissions, topic string) bool {

@@ -35,6 +35,18 @@ func TestADeadLetterTopicStaysIfChangingItWouldExposeFailedJobs(t *testing.T) {
 		{acls: "allow Group:staff read on topic:*; deny Token:ci read on topic:orders", stays: true},
 		{acls: "allow Token:other read on topic:*; deny Token:ci read on topic:orders"},
 		{acls: "deny User:ANONYMOUS read on topic:orders", stays: true},
+		{acls: "allow Group:staff read on topic:*; deny User:ci read on topic:orders", stays: true},
+		{acls: "allow Cert:app read on topic:*; deny User:CN=app,O=x read on topic:orders", stays: true},
+		{acls: "allow User:CN=app read on topic:*; deny Cert:app read on topic:orders", stays: true},
+		{acls: "allow User:CN=app read on topic:*; deny User:app read on topic:orders", stays: true},
+		{acls: "allow Cert:app.example.com read on topic:*; deny User:CN=app read on topic:orders", stays: true},
+		{acls: "allow User:CN=other read on topic:*; deny User:CN=app read on topic:orders"},
+		{acls: "allow Cert:app read on topic:*; deny User:CN=app read on topic:orders; deny Cert:app read on topic:dead"},
+		{acls: readAll + denyOrders + "; deny User:a read on topic:dead from 10.0.0.1", stays: true},
+		{acls: readAll + denyOrders + "; deny User:a read on topic:dead from 0.0.0.0/0", stays: true},
+		{acls: readAll + denyOrders + "; deny User:a read on topic:dead from 0.0.0.0/0; deny User:a read on topic:dead from ::/0"},
+		{acls: readAll + denyOrders + " from 10.0.0.0/8; deny User:a read on topic:dead from 10.0.0.0/9", stays: true},
+		{acls: readAll + denyOrders + " from 10.0.0.0/9; deny User:a read on topic:dead from 10.0.0.0/8"},
 	} {
 		policy, err := PolicyOf([]access.Entry{{Name: "user:a"}}, accesstest.ACLs(strings.Split(c.acls, "; ")...))
 		if err != nil {
@@ -58,6 +70,10 @@ func TestADeadLetterTopicStaysIfChangingItWouldExposeFailedJobs(t *testing.T) {
 		plan = newPlanner(wanted, Options{DeniedReaders: DeniedReaders(policy), Prune: true}).plan(actual)
 		if (len(plan.Warnings) == 1) != c.stays || len(plan.Changes) != 1 || len(plan.Unresolved) > 0 {
 			t.Errorf("with pruning, %+v has the plan %+v", c, plan)
+		}
+		plan = newPlanner(wanted, Options{CurrentReaders: DeniedReaders(policy)}).plan(actual)
+		if plan.RestrictFirst != c.stays || len(plan.Changes) != 1 {
+			t.Errorf("if new restrictions replace the deny, %+v has the plan %+v", c, plan)
 		}
 		plan = newPlanner(wanted, Options{HiddenReaders: true}).plan(actual)
 		if len(plan.Warnings) != 1 || len(plan.Changes) != 1 || len(plan.Unresolved) > 0 {

@@ -25,6 +25,8 @@ type Options struct {
 	Caller Caller
 	// DeniedReaders must not gain access to a dead-letter topic, except by pruning.
 	DeniedReaders []DeniedReader
+	// CurrentReaders are the denied readers before the changes of access, and DeniedReaders are those after them.
+	CurrentReaders []DeniedReader
 	// HiddenReaders is true if the caller can't find the denied readers, because it may not list all permissions.
 	HiddenReaders bool
 }
@@ -67,6 +69,8 @@ type Plan struct {
 	Denials    []Problem // the permissions that the caller lacks; if there are any, the changes must not be applied
 	Warnings   []Problem // effects that the file's author may not expect
 	Notes      []string  // the parts of the wanted state that are left to a mirror
+	// RestrictFirst is true if a change would expose failed jobs until the new restrictions on access are in place.
+	RestrictFirst bool
 }
 
 // planner makes a Plan without any I/O.
@@ -79,7 +83,8 @@ type planner struct {
 	standby                    bool            // a mirror fills the cluster, or is going to
 	changing                   map[string]bool // the topics that the changes so far create or alter
 	// exposures has the dead-letter routes that must stay, each with the name of a reader that it keeps out.
-	exposures map[access.DeadLetterRoute]string
+	exposures     map[access.DeadLetterRoute]string
+	restrictFirst bool
 
 	changes, unresolved         []Change
 	problems, denials, warnings problems
@@ -104,7 +109,7 @@ func (p *planner) mayCompare(kind, name, part string, at path, needs ...need) bo
 }
 
 func newPlanner(c Cluster, o Options) *planner {
-	p := &planner{Options: o, changing: map[string]bool{}, exposures: map[access.DeadLetterRoute]string{},
+	p := &planner{Options: o, changing: map[string]bool{},
 		prunesTopics: o.Prune && !o.Standby && (c.Topics != nil || c.Queues != nil),
 		prunesGroups: o.Prune && !o.Standby && c.Groups != nil}
 	p.wanted = c.expand(&p.problems)
@@ -162,7 +167,7 @@ func (p *planner) scope() scope {
 			return len(t.Schedules) > 0 || wanted && p.Prune
 		},
 		group: func(name string) bool { // a new group is compared with the other groups of its topics
-			return len(p.wanted.Groups) > 0 || p.Prune || len(p.DeniedReaders) > 0
+			return len(p.wanted.Groups) > 0 || p.Prune || len(p.DeniedReaders)+len(p.CurrentReaders) > 0
 		},
 		groupSettings: func(name string) bool {
 			return p.Caller.has(onGroup(name, access.DescribeConfigs).unlessDenied())
@@ -210,7 +215,7 @@ func (p *planner) plan(actual *state) *Plan {
 		}
 	}
 	return &Plan{Changes: p.changes, Unresolved: p.unresolved, Problems: p.problems, Denials: p.denials,
-		Warnings: p.warnings, Notes: p.notes}
+		Warnings: p.warnings, Notes: p.notes, RestrictFirst: p.restrictFirst}
 }
 
 // warnOfHiddenObjects says that pruning is partial. That is no difference, because teams that share a cluster

@@ -139,7 +139,7 @@ type addressRange struct{ first, last netip.Addr }
 func mergeNetworks(networks []netip.Prefix) (ranges []addressRange) {
 	slices.SortFunc(networks, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
 	for _, network := range networks {
-		next, n := addressRange{network.Addr(), lastAddress(network)}, len(ranges)
+		next, n := addressRange{network.Addr(), LastAddress(network)}, len(ranges)
 		switch {
 		case n == 0 || ranges[n-1].last.Less(next.first) && ranges[n-1].last.Next() != next.first:
 			ranges = append(ranges, next)
@@ -153,10 +153,11 @@ func mergeNetworks(networks []netip.Prefix) (ranges []addressRange) {
 // hasAddressOutside reports whether a network has an address that is not in a result of mergeNetworks.
 func hasAddressOutside(network netip.Prefix, ranges []addressRange) bool {
 	i, _ := slices.BinarySearchFunc(ranges, network.Addr(), func(r addressRange, a netip.Addr) int { return r.last.Compare(a) })
-	return i == len(ranges) || network.Addr().Less(ranges[i].first) || ranges[i].last.Less(lastAddress(network))
+	return i == len(ranges) || network.Addr().Less(ranges[i].first) || ranges[i].last.Less(LastAddress(network))
 }
 
-func lastAddress(network netip.Prefix) netip.Addr {
+// LastAddress returns the highest address of a network.
+func LastAddress(network netip.Prefix) netip.Addr {
 	address := network.Addr().AsSlice()
 	for bit := network.Bits(); bit < 8*len(address); bit++ {
 		address[bit/8] |= 0x80 >> (bit % 8)

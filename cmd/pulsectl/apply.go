@@ -103,12 +103,15 @@ func (s *session) planFile(ctx context.Context, a *pulsemq.Admin, file *clusterF
 	if err != nil {
 		return nil, err
 	}
+	planAccess := func(restrictFirst bool) {
+		p.access = planFileAccess(file.Access, r.policy, &r.caller,
+			spec.AccessOptions{Prune: flags.prune, Ignore: file.Ignore.Principals, Enable: flags.enable}, restrictFirst)
+		p.access.requireSecure(r)
+	}
 	switch {
 	case file.Access == nil:
 	case r.complete():
-		p.access = planFileAccess(file.Access, r.policy, &r.caller,
-			spec.AccessOptions{Prune: flags.prune, Ignore: file.Ignore.Principals, Enable: flags.enable})
-		p.access.requireSecure(r)
+		planAccess(false)
 	default:
 		p.access.declared(file.Access, func(string) bool { return true })
 		p.access.leave("access", "not compared, because "+r.lacksReview().Error())
@@ -118,10 +121,19 @@ func (s *session) planFile(ctx context.Context, a *pulsemq.Admin, file *clusterF
 		o := spec.Options{Prune: flags.prune, Ignore: file.Ignore, Standby: flags.standby, Mirrored: mirror.CopiesSetting, Caller: r.caller}
 		if r.complete() {
 			o.DeniedReaders = spec.DeniedReaders(cmp.Or(p.access.after, r.policy))
+			if len(p.access.changes) > 0 {
+				o.CurrentReaders = spec.DeniedReaders(r.policy)
+			}
 		} else {
 			o.HiddenReaders = r.mayHaveDenies()
 		}
 		p.Plan, err = p.target.Plan(ctx, file.Cluster, o)
+		if err == nil && p.RestrictFirst {
+			if planAccess(true); p.access.afterFirst != nil { // the restrictions may apply to the caller
+				o.Caller = r.caller.Under(p.access.afterFirst)
+				p.Plan, err = p.target.Plan(ctx, file.Cluster, o)
+			}
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -141,14 +153,16 @@ func (p *filePlan) warnings() []spec.Problem {
 
 func (s *session) diff(_ context.Context, p *filePlan, _ *applyFlags) error {
 	s.warn(p.file, slices.Concat(p.Denials, p.access.refusals))
-	changes := slices.Concat(p.Changes, describeAccessChanges(p.access.changes), p.Unresolved, p.access.unresolved)
+	ofAccess := describeAccessChanges(p.access.changes)
+	changes := slices.Concat(ofAccess[:p.access.first], p.Changes, ofAccess[p.access.first:], p.Unresolved, p.access.unresolved)
 	if err := s.printPlanned(changes...); err != nil || len(changes) == 0 {
 		return err
 	}
 	return errFindings
 }
 
-// apply changes access last, because that can end the caller's own permissions.
+// apply changes access last, because that can end the caller's own permissions. Restrictions come first if
+// they replace an inherited deny.
 func (s *session) apply(ctx context.Context, p *filePlan, flags *applyFlags) error {
 	refusals := slices.Concat(p.Denials, p.access.refusals)
 	for _, c := range p.Changes {
@@ -158,6 +172,9 @@ func (s *session) apply(ctx context.Context, p *filePlan, flags *applyFlags) err
 		}
 	}
 	if err := s.reportProblems(p.file, refusals); err != nil {
+		return err
+	}
+	if err := s.applyAccess(ctx, p.target.Admin, p.access.changes[:p.access.first]); err != nil {
 		return err
 	}
 	for _, c := range p.Changes {
@@ -170,7 +187,7 @@ func (s *session) apply(ctx context.Context, p *filePlan, flags *applyFlags) err
 		}
 	}
 	s.warnOfUnresolved(slices.Concat(p.Unresolved, p.access.unresolved))
-	return s.applyAccess(ctx, p.target.Admin, &p.access)
+	return s.applyAccess(ctx, p.target.Admin, p.access.changes[p.access.first:])
 }
 
 func (s *session) warnOfUnresolved(differences []spec.Change) {

@@ -25,6 +25,9 @@ type accessPlan struct {
 	problems   []spec.Problem // mistakes in the file
 	refusals   []spec.Problem // reasons why the file can be compared, but not applied with these flags
 	warnings   []spec.Problem
+
+	first      int            // the number of changes to make before those of topics and groups
+	afterFirst *access.Policy // the result of those, or nil if there are none
 }
 
 // accessReview is what a broker reports about its policy and the caller.
@@ -97,13 +100,16 @@ func (p *accessPlan) declared(all map[string]declaration, roleRemains func(role 
 	return wanted
 }
 
-func planFileAccess(all map[string]declaration, actual *access.Policy, caller *spec.Caller, o spec.AccessOptions) (p accessPlan) {
+func planFileAccess(all map[string]declaration, actual *access.Policy, caller *spec.Caller, o spec.AccessOptions, restrictFirst bool) (p accessPlan) {
 	prunes := o.Prunes(actual)
 	wanted := p.declared(all, func(role string) bool { return actual.Entry(role) != nil && !prunes(role) })
 	if len(p.problems) > 0 {
 		return p
 	}
 	p.compare(all, wanted, actual, o)
+	if restrictFirst {
+		p.changes, p.first = wanted.StagedChanges(actual, o)
+	}
 	if after := p.rehearse(actual, caller); after != nil {
 		p.after = after
 		p.checkAdministrator(actual, after, caller)
@@ -114,6 +120,8 @@ func planFileAccess(all map[string]declaration, actual *access.Policy, caller *s
 	}
 	return p
 }
+
+const pruneWithACLs = "use --prune with a file that has an acls key, such as acls: []"
 
 // compare finds the changes, and the restrictions that stay because the options don't end them.
 func (p *accessPlan) compare(all map[string]declaration, wanted *spec.Access, actual *access.Policy, o spec.AccessOptions) {
@@ -127,20 +135,24 @@ func (p *accessPlan) compare(all map[string]declaration, wanted *spec.Access, ac
 				name+" is disabled, and the file has disabled: false; to enable it, add --"+enableFlag, name, "disabled"))
 		}
 	}
-	for _, acl := range wanted.KeptDenies(actual, o) {
+	for _, acl := range wanted.KeptACLs(actual, o) {
 		text := fmt.Sprintf("keeps the ACL %q, which the file doesn't list; to remove it, ", access.ACLText(&acl))
-		if wanted.AllDenies {
+		if wanted.AllDenies || !acl.Deny {
 			p.leave(acl.Principal, text+"add --prune")
 		} else { // a file without ACLs leaves the denies to other tools, so they are not differences
-			p.warnings = append(p.warnings, accessProblem(acl.Principal+" "+text+"use --prune with a file that has an acls key, such as acls: []"))
+			p.warnings = append(p.warnings, accessProblem(acl.Principal+" "+text+pruneWithACLs))
 		}
 	}
+	remedy := "add --prune"
+	if !wanted.AllDenies {
+		remedy = pruneWithACLs
+	}
 	for _, k := range wanted.KeptRoles(actual, o) {
-		p.leave(k.Principal, "keeps "+k.Role+", because that role has a deny; to remove it, add --prune")
+		p.leave(k.Principal, "keeps "+k.Role+", because that role has a deny; to remove it, "+remedy)
 		if k.Allows {
 			p.refusals = append(p.refusals, accessProblem(fmt.Sprintf(
-				"taking %s from %s would end a deny, and keeping it would leave its permissions: add --prune, or use pulsectl revoke",
-				k.Role, k.Principal), k.Principal, "roles"))
+				"taking %s from %s would end a deny, and keeping it would leave its permissions: %s, or use pulsectl revoke",
+				k.Role, k.Principal, remedy), k.Principal, "roles"))
 		}
 	}
 }
@@ -214,7 +226,8 @@ func (p *accessPlan) rehearse(actual *access.Policy, caller *spec.Caller) *acces
 		e := p.Entry(caller.Name)
 		return p.Permissions(&caller.Identity).IsAdmin() && (e == nil && access.Kind(caller.Name) != access.User || e != nil && !e.Disabled)
 	}
-	for _, some := range pulsemq.SplitAccessChanges(p.changes) {
+	first := pulsemq.SplitAccessChanges(p.changes[:p.first])
+	for i, some := range slices.Concat(first, pulsemq.SplitAccessChanges(p.changes[p.first:])) {
 		if mayContinue(actual) && !mayContinue(policy) {
 			p.refusals = append(p.refusals, accessProblem("the changes need several requests, and "+caller.Name+
 				" would lose the secure permission before the last one: apply the file as an administrator that it keeps"))
@@ -228,7 +241,9 @@ func (p *accessPlan) rehearse(actual *access.Policy, caller *spec.Caller) *acces
 			p.addProblem(err, rejectedPrincipal(policy, some))
 			return nil
 		}
-		policy = next
+		if policy = next; i < len(first) {
+			p.afterFirst = policy
+		}
 	}
 	return policy
 }
@@ -289,8 +304,8 @@ func describeAccessChanges(changes []proto.AccessChange) (described []spec.Chang
 	return described
 }
 
-func (s *session) applyAccess(ctx context.Context, a *pulsemq.Admin, p *accessPlan) error {
-	for _, some := range pulsemq.SplitAccessChanges(p.changes) {
+func (s *session) applyAccess(ctx context.Context, a *pulsemq.Admin, changes []proto.AccessChange) error {
+	for _, some := range pulsemq.SplitAccessChanges(changes) {
 		request, cancel := context.WithTimeout(ctx, s.timeout)
 		err := a.AlterAccess(request, some...)
 		if cancel(); err != nil {
@@ -300,7 +315,7 @@ func (s *session) applyAccess(ctx context.Context, a *pulsemq.Admin, p *accessPl
 			return err
 		}
 	}
-	for _, c := range p.changes {
+	for _, c := range changes {
 		if name := c.Principal; c.Op == proto.AccessOpCreate && access.Kind(name) == access.User {
 			fmt.Fprintf(s.err, "note: %s has no password yet; to set one, run pulsectl user rotate %s\n", name, name[len(access.User):])
 		}

@@ -210,7 +210,10 @@ func (g *generator) inheritDeny() []drift {
 		}}
 	}
 	deny := acl{Effect: "deny", Operation: "read", Resource: "topic", Name: topic, Host: pick(g, []string{"*", "127.0.0.0/8"})}
-	return []drift{g.createTopicNamed(deadLetterTopic), route, g.addACL(deny.native(strings.ToUpper(name[:1]) + name[1:])),
+	// A deny for another host doesn't replace the inherited one.
+	elsewhere := acl{Effect: "deny", Operation: "read", Resource: "topic", Name: deadLetterTopic, Host: "192.0.2.1"}
+	spelling := strings.ToUpper(name[:1]) + name[1:]
+	return []drift{g.createTopicNamed(deadLetterTopic), route, g.addACL(deny.native(spelling)), g.addACL(elsewhere.native(spelling)),
 		accessDrift(proto.AccessChange{Op: proto.AccessOpGrant, Principal: name, Grant: must(access.ParseGrant(readAll))})}
 }
 

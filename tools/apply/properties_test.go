@@ -75,7 +75,8 @@ func (o *outcome) endedRestrictions() []string {
 	return o.changes(func(d difference) bool {
 		lifted := d.fact == fact{d.object, can, signIn} && d.to == yes && o.before.holds(d.object, disabled, "")
 		deny := d.aspect == denied || d.aspect == permitted && o.before.hasDeny(d.detail) // a role can have a deny
-		return lifted && !o.enables(d.object) || deny && d.to == "" && !o.has(pruneFlag)
+		return lifted && !o.enables(d.object) || deny && d.to == "" && !o.has(pruneFlag) ||
+			deny && d.to == "" && !o.file.hasACLs() && (o.after.has(d.object) || !isUser(d.object))
 	})
 }
 
@@ -194,7 +195,9 @@ func (o *outcome) unappliedChanges() []string {
 		case d.aspect == denied && d.to == yes:
 			return o.prunesPrincipal(d.object, o.before) && o.file.hasACLs()
 		case d.aspect == permitted && d.to == yes && o.after.hasDeny(d.detail):
-			return o.has(pruneFlag)
+			return o.has(pruneFlag) && o.file.hasACLs()
+		case d.aspect == exists && d.to == yes && o.keptForDeny(d.object):
+			return false
 		case d.detail == deadLetterKey && strings.Contains(o.apply.Stderr, "warning: "+d.object+" keeps "+deadLetterKey):
 			return o.has(pruneFlag) || !slices.ContainsFunc(o.after.acls, isReadDeny)
 		case isGroup:
@@ -204,6 +207,17 @@ func (o *outcome) unappliedChanges() []string {
 		}
 		return true
 	})
+}
+
+// keptForDeny reports whether a principal is an assigned role with a deny, or has such a role and needs no entry to
+// sign in. A file without ACLs prunes neither.
+func (o *outcome) keptForDeny(name string) bool {
+	for f := range o.after.facts {
+		if f.aspect == permitted && o.after.hasDeny(f.detail) && (f.detail == name || f.object == name && !isUser(name)) {
+			return !o.file.hasACLs()
+		}
+	}
+	return false
 }
 
 func (o *outcome) clean(diff process.Response) bool { return diff.Code == 0 }

@@ -1,0 +1,71 @@
+package spec
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Changes that need several requests can stop after any of them. They are made in these stages, so that nobody
+// gains access in between that the wanted state doesn't give.
+const (
+	stageRestrict    = iota // denies, lockouts, revocations, and new roles, which are still empty
+	stageAssignDeny         // assignments of roles that have a deny
+	stageRemove             // removals of assignments and principals, which can end a deny
+	stageWiden              // everything that gives access
+	stageDemoteAdmin        // administrators gain nothing by waiting, and the caller may be one of them
+	stageWidenACLs          // deleting a principal deletes its allows, so they are added last
+)
+
+// StagedChanges is like Changes, but its first n changes put all restrictions in place.
+func (a Access) StagedChanges(actual *access.Policy, o AccessOptions) (changes []proto.AccessChange, n int) {
+	changes = a.changesByPrincipal(actual, o)
+	stage := stages(actual, changes)
+	slices.SortStableFunc(changes, func(a, b proto.AccessChange) int { return cmp.Compare(stage(a), stage(b)) })
+	for n < len(changes) && stage(changes[n]) < stageWiden {
+		n++
+	}
+	return actual.KeepingACLs(changes), len(actual.KeepingACLs(changes[:n]))
+}
+
+// stages returns a function that gives the stage of one of the changes.
+func stages(actual *access.Policy, changes []proto.AccessChange) func(proto.AccessChange) int {
+	denies, admins := map[string]bool{}, map[string]bool{}
+	acls := slices.Clone(actual.ACLs())
+	for _, c := range changes {
+		if c.Op == proto.AccessOpAddACL {
+			acls = append(acls, *c.ACL)
+		}
+	}
+	for _, acl := range acls {
+		if acl.Deny {
+			denies[access.PrincipalOf(acl.Principal)] = true
+		}
+	}
+	for _, e := range actual.Entries() {
+		admins[e.Name] = actual.Permissions(&access.Identity{Name: e.Name}).IsAdmin()
+	}
+	return func(c proto.AccessChange) int {
+		switch {
+		case c.ACL != nil && c.ACL.Deny == (c.Op == proto.AccessOpAddACL):
+			return stageRestrict
+		case c.ACL != nil:
+			return stageWidenACLs
+		case access.Kind(c.Principal) == access.User && actual.Entry(c.Principal) == nil: // it has no password yet
+			return stageWiden
+		case c.Op == proto.AccessOpRevoke && c.Grant.Right == proto.RightSecure,
+			c.Op == proto.AccessOpUnassign && admins[c.Role],
+			c.Op == proto.AccessOpDelete && admins[c.Principal]:
+			return stageDemoteAdmin
+		case c.Op == proto.AccessOpCreate, c.Op == proto.AccessOpRevoke, c.Op == proto.AccessOpDisable:
+			return stageRestrict
+		case c.Op == proto.AccessOpAssign && denies[c.Role] && c.Role != access.RoleAdmin:
+			return stageAssignDeny
+		case c.Op == proto.AccessOpUnassign, c.Op == proto.AccessOpDelete:
+			return stageRemove
+		}
+		return stageWiden
+	}
+}
