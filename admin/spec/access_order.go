@@ -14,6 +14,7 @@ const (
 	stageRestrict    = iota // denies, lockouts, revocations, and new roles, which are still empty
 	stageAssignDeny         // assignments of roles that have a deny
 	stageRemove             // removals of assignments and principals, which can end a deny
+	stageDeleteRole         // a token or certificate disappears with its last role, and then can't be deleted
 	stageWiden              // everything that gives access
 	stageDemoteAdmin        // administrators gain nothing by waiting, and the caller may be one of them
 	stageWidenACLs          // deleting a principal deletes its allows, so they are added last
@@ -63,6 +64,8 @@ func stages(actual *access.Policy, changes []proto.AccessChange) func(proto.Acce
 			return stageRestrict
 		case c.Op == proto.AccessOpAssign && denies[c.Role] && c.Role != access.RoleAdmin:
 			return stageAssignDeny
+		case c.Op == proto.AccessOpDelete && access.Kind(c.Principal) == access.Role:
+			return stageDeleteRole
 		case c.Op == proto.AccessOpUnassign, c.Op == proto.AccessOpDelete:
 			return stageRemove
 		}

@@ -98,11 +98,13 @@ func TestAnIgnoredPrincipalKeepsItsACLsInEverySpelling(t *testing.T) {
 		`allow User:O=x\,CN=app`:   false,
 		"allow User:CN=unknown":    false,
 		"allow User:app":           false,
+		"deny User:ci-listed":      false,
 		"deny User:other":          false,
 		"deny User:CN=listed,OU=x": false,
 	} {
 		actual := policyWith(t, nil, acl+" read on topic:pay")
-		wanted := Access{Principals: map[string]*access.Entry{"cert:listed": {Name: "cert:listed"}}, AllDenies: true}
+		wanted := Access{Principals: map[string]*access.Entry{"cert:listed": {Name: "cert:listed"}}, AllDenies: true,
+			ACLs: map[string][]access.ACL{"User:ci-listed": {}}}
 		o := AccessOptions{Prune: true, Ignore: Patterns{"cert:app", "cert:a,b", "token:ci-*"}}
 		if changes, kept := wanted.Changes(actual, o), wanted.KeptACLs(actual, o); (len(changes) == 0) != stays || len(kept) > 0 {
 			t.Errorf("%s has the changes %v, and %v is reported", acl, changes, kept)
@@ -139,7 +141,8 @@ func TestPruningEndsARolesDenyOnlyIfTheFileManagesIt(t *testing.T) {
 		wanted := Access{Principals: map[string]*access.Entry{"user:a": {Name: "user:a"}}, AllDenies: c.allDenies,
 			ACLs: map[string][]access.ACL{"User:*": accesstest.ACLs("allow User:* read on topic:*")}}
 		o := AccessOptions{Prune: true, Ignore: c.ignore}
-		after := applied(t, actual, wanted.Changes(actual, o))
+		changes, _ := wanted.StagedChanges(actual, o)
+		after := applied(t, actual, changes)
 		for _, name := range []string{"user:a", "token:ci"} {
 			has := after.Permissions(&access.Identity{Name: name})
 			if has.ReadsTopic("pay") != c.reads || has.On(proto.ResourceTopic, "other").Has(proto.RightProduce) != c.writes {

@@ -55,11 +55,12 @@ func namesOf(acl access.ACL) []string {
 // ignoresACL reports whether an ACL may belong to an ignored principal. An ignored certificate could have any
 // subject that is not wanted, so the denies for those stay too.
 func (a Access) ignoresACL(acl access.ACL, o AccessOptions) bool {
-	if slices.ContainsFunc(namesOf(acl), o.ignores) {
-		return true
+	name := access.PrincipalOf(acl.Principal)
+	if a.lists(acl.Principal) { // the file manages it, whoever else it applies to
+		return o.ignores(name)
 	}
-	id := identityOf(access.PrincipalOf(acl.Principal))
-	unknown := id.Subject != "" && !a.lists(acl.Principal) && a.Principals[id.Name] == nil
+	id := identityOf(name)
+	unknown := id.Subject != "" && a.Principals[id.Name] == nil
 	isCert := func(pattern string) bool { return access.Kind(access.PrincipalOf(pattern)) == access.Cert }
-	return acl.Deny && unknown && slices.ContainsFunc(o.Ignore, isCert)
+	return slices.ContainsFunc(namesOf(acl), o.ignores) || acl.Deny && unknown && slices.ContainsFunc(o.Ignore, isCert)
 }

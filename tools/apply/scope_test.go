@@ -17,8 +17,14 @@ func (o *outcome) deviations(actual *state) []difference {
 		if name, isGroup := d.group(); isGroup {
 			return !o.governsGroup(name, d)
 		}
-		return o.file.Access == nil
+		return o.file.Access == nil || d.aspect == denied && d.to == yes && o.deniesIgnoredToken(d.object)
 	})
+}
+
+// deniesIgnoredToken reports whether the denies of an unlisted user also apply to an ignored token of that name.
+func (o *outcome) deniesIgnoredToken(user string) bool {
+	listed := slices.ContainsFunc(sortedKeys(o.file.Access), func(name string) bool { return ownerOf(name) == user })
+	return isUser(user) && user != "user:*" && !listed && o.file.ignores("principals", "token:"+strings.TrimPrefix(user, "user:"))
 }
 
 // standby reports whether creating topics is left to a mirror.
