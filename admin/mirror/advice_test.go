@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
 // destructive matches the advice to delete a topic or its messages.
@@ -23,18 +25,11 @@ func TestAllAdviceToDeleteMessagesSaysToBackThemUp(t *testing.T) {
 		}
 	}
 	aboutAccess := regexp.MustCompile(`--keep-user|revoked`)
-	files, err := filepath.Glob("*.go")
-	must(t, err)
-	for _, name := range files {
-		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
-		must(t, err)
-		ast.Inspect(file, func(n ast.Node) bool {
-			if text, ok := n.(*ast.BasicLit); ok && !aboutAccess.MatchString(text.Value) {
-				check(name, text.Value)
-			}
-			return !strings.HasSuffix(name, "_test.go")
-		})
-	}
+	eachLiteral(t, func(file, text string) {
+		if !aboutAccess.MatchString(text) {
+			check(file, text)
+		}
+	})
 	page, err := os.ReadFile("../../docs/operations/mirroring.md")
 	must(t, err)
 	for paragraph := range strings.SplitSeq(strings.ReplaceAll(string(page), "\n|", "\n\n|"), "\n\n") {
@@ -42,4 +37,58 @@ func TestAllAdviceToDeleteMessagesSaysToBackThemUp(t *testing.T) {
 			check("mirroring.md", strings.ReplaceAll(paragraph, "\n", " "))
 		}
 	}
+}
+
+// eachLiteral calls visit for each literal in the package's code.
+func eachLiteral(t *testing.T, visit func(file, text string)) {
+	files, err := filepath.Glob("*.go")
+	must(t, err)
+	for _, name := range files {
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
+		must(t, err)
+		ast.Inspect(file, func(n ast.Node) bool {
+			if text, ok := n.(*ast.BasicLit); ok {
+				visit(name, text.Value)
+			}
+			return !strings.HasSuffix(name, "_test.go")
+		})
+	}
+}
+
+// Without --topic, these commands would make a whole site read-only, or make both sites active.
+func TestAllAdviceToDemoteOrForceNamesItsTopic(t *testing.T) {
+	command := regexp.MustCompile(`(?:run pulsectl mirror demote|pulsectl mirror promote --force)( --topic)?`)
+	eachLiteral(t, func(file, text string) {
+		for _, match := range command.FindAllStringSubmatch(text, -1) {
+			if match[1] == "" {
+				t.Errorf("%s: %s", file, text)
+			}
+		}
+	})
+}
+
+func TestEndingTheReportOfLateWritesDoesNotLetAMirrorContinueTheirTopic(t *testing.T) {
+	home, away := startMirrored(t)
+	home.produce("t", 0, "not copied")
+	away.force()
+	away.produce("t", 0, "new", "newer")
+	_, err := home.tryDemote(Options{}, DemoteOptions{})
+	must(t, err)
+	expectStatus(home, away, "t", StatePromoted, "--unset "+keyPromoted)
+	away.alter("t", pulsemq.TopicChange{Unset: []string{keyPromoted}})
+	expectStatus(home, away, "t", StatePromoted, "")
+	expectStatus(away, home, "t", StateStopped, `--topic "t" --discard`)
+}
+
+func TestTheActiveSiteIsNotAdvisedToDemoteItsTopic(t *testing.T) {
+	home, away := startMirrored(t)
+	expectStatus(away, home, "t", StateSkipped, "the source is its mirror")
+	for _, s := range []*fixture{home, away} {
+		s.create("twin", 1)
+		s.produce("twin", 0, "only here")
+	}
+	away.force()
+	_, err := home.tryDemote(Options{}, DemoteOptions{})
+	must(t, err)
+	expectStatus(home, away, "twin", StateSkipped, `--topic "twin" --discard --execute at the source`)
 }

@@ -18,7 +18,8 @@ const stillReadingAdvice = "stop its consumers if they use Kafka's classic group
 // drain waits until the groups of demoted topics are idle, and leaves them held (held.go). A hold ends a worker's
 // leases, so the jobs in flight must end first. Consumers commit when the hold takes their partitions.
 func (m *Mirror) drain(ctx context.Context, topics []string, o DemoteOptions) error {
-	steps := []func(context.Context, []string) ([]Obstacle, error){m.runningJobs, m.holdOwnGroups, m.runningConsumers}
+	steps := []func(context.Context, []string) ([]Obstacle, error){
+		m.runningJobs, m.watchFirstCommits(o.Wait / 2), m.holdOwnGroups, m.runningConsumers}
 	for deadline := time.Now().Add(o.Wait); len(steps) > 0; {
 		request, cancel := m.request(ctx)
 		obstacles, err := steps[0](request, topics)

@@ -131,7 +131,7 @@ func (m *Mirror) doubtfulGroups(s *survey) []string {
 // holdBeforeCopying adds the groups that the source holds to a mirror's. If this process isn't copying the topic yet,
 // it also adds those that may be running at the source. It leaves out the others, which may have moved here.
 func (m *Mirror) holdBeforeCopying(ctx context.Context, t *topic, d *pulsemq.TopicDescription) error {
-	if err := cmp.Or(m.storeHeldSelection(ctx, d, !m.isCopying(t)), m.endRelease(ctx, t, d)); err != nil {
+	if err := cmp.Or(m.endRelease(ctx, t, d), m.delayCopying(ctx, t, d), m.storeHeldSelection(ctx, d, !m.isCopying(t))); err != nil {
 		return err
 	}
 	t.stored.heldSelection = setting(d, keyHeldSelection).Value

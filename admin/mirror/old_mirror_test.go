@@ -17,7 +17,7 @@ func TestAMirrorThatMissedThePromotionStoresNothingInTheTopic(t *testing.T) {
 			_, err := destination.tryDemote(Options{}, DemoteOptions{})
 			must(t, err)
 		}
-		m.release(source.ctx, p, truncated(2, 3))
+		m.release(source.ctx, p, truncated("t", 2, 3))
 		m.storeFindings(source.ctx, true)
 		if got := destination.setting("t", keyDivergence) + destination.setting("t", keyProblem); got != "" {
 			t.Errorf("the mirror has stored %q in a topic that it no longer copies", got)

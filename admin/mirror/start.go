@@ -147,10 +147,13 @@ func (m *Mirror) commitEmptyPartitions(ctx context.Context, group string, partit
 	defer cancel()
 	offsets, err := m.admin.ReadGroupOffsets(ctx, group, partitions)
 	var changes []pulsemq.GroupOffset
+	unread := map[string][]uint32{}
 	for _, o := range offsets {
 		switch {
 		case o.Committed >= 0 || o.NegativeCommit < -1:
-		case o.LogStartOffset < o.HighWatermark || o.NegativeCommit == -1: // that commit stays, but gives no position
+		case o.LogStartOffset < o.HighWatermark:
+			lacking, unread[o.Topic] = true, append(unread[o.Topic], o.Partition)
+		case o.NegativeCommit == -1: // that commit stays, but gives no position
 			lacking = true
 		default:
 			o.Committed = o.LogStartOffset
@@ -162,6 +165,10 @@ func (m *Mirror) commitEmptyPartitions(ctx context.Context, group string, partit
 	}
 	if err != nil && !errors.Is(err, pulsemq.ErrGroupNotEmpty) { // a group that is in use has already started
 		return false, fmt.Errorf("group %s: %w", core.Quote(group), err)
+	}
+	for topic, numbers := range unread {
+		m.options.Log.Warn("a group has no offset in partitions with messages; if it starts at the latest message, it skips any that it hadn't reached, so check them, and reset the group with pulsectl group seek if it needs them",
+			"group", group, "topic", topic, "partitions", numbers)
 	}
 	return lacking, nil
 }
@@ -219,4 +226,32 @@ func (m *Mirror) endRelease(ctx context.Context, t *topic, d *pulsemq.TopicDescr
 		return nil
 	}
 	return m.alterAndDescribe(ctx, d, pulsemq.TopicChange{Unset: []string{keyReleased}})
+}
+
+// delayCopying keeps a starting mirror from copying while a held group still has partitions of the topic, as it does after an
+// interrupted promotion. One of the next rounds removes its consumers, but they keep fetching until a heartbeat fails.
+func (m *Mirror) delayCopying(ctx context.Context, t *topic, d *pulsemq.TopicDescription) error {
+	if m.isCopying(t) {
+		return nil
+	}
+	var wait time.Duration
+	for name, g := range m.survey().here {
+		if g.Members == 0 || g.Kind == pulsemq.GroupQueue || !holdsNow(d, name) {
+			continue
+		}
+		group, err := m.admin.DescribeGroup(ctx, name)
+		if err != nil && !errors.Is(err, pulsemq.ErrUnknownGroup) {
+			return err
+		}
+		for _, member := range group.Members {
+			if slices.ContainsFunc(slices.Concat(member.Partitions, member.Leaving), func(p pulsemq.GroupPlace) bool { return p.Topic == t.name }) {
+				wait = max(wait, member.SessionTimeout+heldRoundsMax*m.options.Interval)
+			}
+		}
+	}
+	if wait > 0 {
+		t.copyAfter = time.Now().Add(wait)
+		m.options.Log.Info("waiting for a held group's consumers to stop before copying a topic", "topic", t.name, "wait", wait)
+	}
+	return nil
 }

@@ -101,7 +101,7 @@ func TestAFailoverStartsAWaitingConsumerOfSeveralTopics(t *testing.T) {
 	}, func() {})
 	m := newMirror(home, away, Options{})
 	_, err := m.Force(away.ctx, true, processtest.Patience)
-	if must(t, err); strings.Contains(m.logged(), "group=latest") {
+	if must(t, err); strings.Contains(m.logged(), "has not started") {
 		t.Fatal("the consumer did not start before the promotion")
 	}
 	away.produce("jobs", 1, "first")

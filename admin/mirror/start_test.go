@@ -68,7 +68,7 @@ func TestAPromotionNamesAGroupThatHasNeitherAnOffsetNorAConsumer(t *testing.T) {
 	_, err = m.Promote(home.ctx, o)
 	must(t, err)
 	offsets, err := away.admin.ReadGroupOffsets(away.ctx, "absent", map[string][]uint32{"jobs": {1}})
-	if must(t, err); offsets[0].Committed != -1 || !strings.Contains(m.logged(), "group=absent") {
+	if must(t, err); offsets[0].Committed != -1 || !strings.Contains(m.logged(), `before the producers" group=absent`) {
 		t.Errorf("got the offset %d, want none, and a warning about the group", offsets[0].Committed)
 	}
 }
@@ -92,7 +92,7 @@ func TestAWaitingConsumerOfSeveralTopicsStartsBeforeTheProducers(t *testing.T) {
 	must(t, err)
 	m := newMirror(home, away, Options{})
 	_, err = m.Promote(home.ctx, promptly(nil))
-	if must(t, err); strings.Contains(m.logged(), "group=latest") {
+	if must(t, err); strings.Contains(m.logged(), "has not started") {
 		t.Fatal("the consumer did not start before the promotion")
 	}
 	away.produce("jobs", 1, "first")
@@ -161,4 +161,29 @@ func TestAPromotionNamesAGroupThatHasOnlyJustStarted(t *testing.T) {
 	if absent := newMirror(s, s, Options{}).awaitConsumers(s.ctx, []string{"late"}, 0); len(absent) != 1 {
 		t.Error("the group counts as started, although its consumers may not have found their positions")
 	}
+}
+
+// A promotion has released the group and was killed, and the switch was canceled while no mirror was running.
+func TestARestartedMirrorGivesAReleasedConsumerNoBacklog(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("jobs", 1)
+	home.commit("started", "jobs", 0)
+	m := runMirror(home, away, Options{HoldGroups: true})
+	m.awaitCheckpoint()
+	m.stop()
+	away.alter("jobs", pulsemq.TopicChange{Set: map[string]string{keyReleased: "started"}})
+	client := away.kafkaClient(kgo.ConsumerGroup("started"), kgo.ConsumeTopics("jobs"), kgo.SessionTimeout(6*time.Second),
+		kgo.HeartbeatInterval(2*time.Second), kgo.FetchMaxWait(100*time.Millisecond))
+	released := away.receive(func(ctx context.Context, in *inbox) {
+		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) { in.add(r.Value) })
+	}, func() {})
+	processtest.Eventually(t, func() error {
+		topics, err := m.assignedTopics(away.ctx, "started")
+		return processtest.Want(len(topics) > 0, "the consumer has no partition: %v", err)
+	})
+	home.produce("jobs", 0, "backlog")
+	m = runMirror(home, away, Options{HoldGroups: true})
+	awaitCopy(home, away, "jobs", 1)
+	m.awaitRounds(10)
+	released.await(t, "started")
 }

@@ -149,7 +149,7 @@ func (m *Mirror) observe(ctx context.Context) error {
 		case p.watermark < 0:
 			p.err = err
 		case p.watermark < p.next:
-			p.stopped, p.err = true, truncated(p.watermark, p.next)
+			p.stopped, p.err = true, truncated(p.key.topic, p.watermark, p.next)
 		}
 	}
 	return ctx.Err()

@@ -22,6 +22,7 @@ const (
 // messages gives their offsets to others. The mirror may not be running when that happens, so it
 // compares the tail with the source whenever it starts or resumes.
 type tail struct {
+	topic   string
 	records []fingerprint // the last ones, in order
 	// The offsets [empty, next) have no records, and next is the end of the log.
 	empty, next int64
@@ -68,7 +69,7 @@ func eachRecord(b proto.Batch, f func(*proto.Record)) {
 // readTail reads the destination's tail within the offsets [start, next). It returns nil if there is
 // nothing to compare, because an idle source would never send the batch that ends the comparison.
 func (m *Mirror) readTail(ctx context.Context, key partitionKey, start, next int64) (*tail, error) {
-	t := &tail{empty: next, next: next}
+	t := &tail{topic: key.topic, empty: next, next: next}
 	for n := 0; n < tailBatchesMax && t.empty > start; n++ {
 		b, err := m.admin.ReadBatch(ctx, key.topic, uint32(key.number), t.empty-1)
 		if err != nil {
@@ -131,7 +132,7 @@ func (m *Mirror) compareTail(ctx context.Context, p *partition, fetched *kmsg.Fe
 			return err
 		}
 		if !removesRecords(settings) {
-			return diverged("the source has no message at offset %d, but the destination has one", t.last())
+			return diverged(t.topic, "the source has no message at offset %d, but the destination has one", t.last())
 		}
 	}
 	m.mu.Lock()
@@ -155,7 +156,7 @@ func (m *Mirror) checkSourceEnd(ctx context.Context, p *partition) error {
 	defer cancel()
 	marks, err := m.source.offsets(ctx, highWatermark, p.key)
 	if end := marks[p.key]; err == nil && end < p.next {
-		return truncated(end, p.next)
+		return truncated(p.key.topic, end, p.next)
 	}
 	return err
 }
@@ -166,7 +167,7 @@ func (t *tail) compareDropped(dropped []proto.Batch) error {
 	for _, b := range dropped {
 		for _, f := range t.records {
 			if b.BaseOffset() <= f.offset && f.offset < b.NextOffset() {
-				return diverged("the source and the destination differ at offset %d", f.offset)
+				return diverged(t.topic, "the source and the destination differ at offset %d", f.offset)
 			}
 		}
 	}
@@ -190,7 +191,7 @@ func (t *tail) compare(batches []proto.Batch, lossy bool) (err error) {
 			hash, stored := hashes[r.Offset]
 			if err == nil && (stored && hash != fingerprintOf(r).hash ||
 				!mayExpire && r.Offset >= t.empty && r.Offset < t.next) {
-				err = diverged("the source and the destination differ at offset %d", r.Offset)
+				err = diverged(t.topic, "the source and the destination differ at offset %d", r.Offset)
 			}
 		})
 	}
@@ -201,11 +202,11 @@ func (t *tail) compare(batches []proto.Batch, lossy bool) (err error) {
 type divergence struct{ error }
 
 // diverged returns the error that stops such a partition.
-func diverged(format string, args ...any) error {
-	return permanent{divergence{fmt.Errorf("%s, so the source was truncated or recreated; the destination may have the only copy of some messages, so keep them with pulsectl mirror promote --force, or back up the topic and then delete it there to copy it again",
-		fmt.Sprintf(format, args...))}}
+func diverged(topic, format string, args ...any) error {
+	return permanent{divergence{fmt.Errorf("%s, so the source was truncated or recreated; the destination may have the only copy of some messages, so back up the topic and then delete it there to copy it again; to replace the source instead, stop its clients, and run pulsectl mirror promote --force --topic %s",
+		fmt.Sprintf(format, args...), core.Quote(topic))}}
 }
 
-func truncated(sourceEnd, destinationEnd int64) error {
-	return diverged("the source ends at offset %d, but the destination ends at %d", sourceEnd, destinationEnd)
+func truncated(topic string, sourceEnd, destinationEnd int64) error {
+	return diverged(topic, "the source ends at offset %d, but the destination ends at %d", sourceEnd, destinationEnd)
 }

@@ -16,12 +16,10 @@ import (
 // message, or if it was demoted and the source is its promoted copy. The topic keeps the settings that are not copied.
 
 var (
-	errOrdinary = permanent{errors.New("the destination already has an ordinary topic with this name; " +
-		"to fail back to it, run pulsectl mirror demote, and otherwise exclude it with --exclude-topic, or back it up and delete it")}
+	errOrdinary          = permanent{errors.New("the destination already has an ordinary topic with this name")}
 	errSourceNotPromoted = permanent{errors.New("the topic is demoted, and its copy at the source has not been promoted yet; " +
 		"run pulsectl mirror promote there")}
-	errBothDemoted = permanent{errors.New("the topic is demoted at both sites; " +
-		"run pulsectl mirror promote --force at the site that was active last, which has the newest messages")}
+	errBothDemoted  = permanent{errors.New("the topic is demoted at both sites")}
 	errNotTakenOver = permanent{errors.New("the topic is demoted, and no mirror has continued it yet; start pulsectl mirror run")}
 )
 
@@ -63,7 +61,7 @@ func (m *Mirror) demoteUnused(ctx context.Context, s sourceTopic, d *pulsemq.Top
 		if err = m.checkTakeover(ctx, s, d); err == nil {
 			return nil
 		} else if lasting(err) {
-			err = errOrdinary
+			err = m.explainOrdinary(ctx, s, d)
 		}
 	}
 	ctx, cancel := m.request(context.WithoutCancel(ctx))
@@ -123,11 +121,13 @@ func (m *Mirror) checkTakeover(ctx context.Context, s sourceTopic, d *pulsemq.To
 		return err
 	}
 	if !isDemoted(d) && (!unused || m.options.Topics.isInternal(d.Name)) {
-		return errOrdinary
+		return m.explainOrdinary(ctx, s, d)
 	}
 	if !isDemoted(d) {
-		if allowed, err := m.mayDemote(ctx); !allowed {
-			return cmp.Or(err, error(errOrdinary))
+		if allowed, err := m.mayDemote(ctx); err != nil {
+			return err
+		} else if !allowed {
+			return m.explainOrdinary(ctx, s, d)
 		}
 	}
 	source, err := m.source.settings(ctx, d.Name)
@@ -137,18 +137,35 @@ func (m *Mirror) checkTakeover(ctx context.Context, s sourceTopic, d *pulsemq.To
 	case isMirrorOf(source, d.ID) && isDemoted(d):
 		return errSourceNotPromoted
 	case isMirrorOf(source, d.ID):
-		return errOrdinary
+		return m.explainOrdinary(ctx, s, d)
 	case len(d.Partitions) > len(s.leaders):
 		return permanent{fmt.Errorf("the topic has %d partitions here, but only %d at the source; add partitions there, or back up the topic and delete it here",
 			len(d.Partitions), len(s.leaders))}
 	case unused:
 		return nil
 	case isMirrorOf(source, s.id):
-		return errBothDemoted
+		return fmt.Errorf("%w; run pulsectl mirror promote --force --topic %s at the site that was active last, which has the newest messages",
+			errBothDemoted, core.Quote(d.Name))
 	case source[keySource] != d.ID.String():
 		return mustDiscard(d.Name, "the source is not a promoted copy of this demoted topic")
 	}
 	return checkPromotedOffsets(d, source[keyPromoted])
+}
+
+// explainOrdinary adds advice to errOrdinary. If the source is read-only, the destination is the active site, and its
+// topic must stay as it is.
+func (m *Mirror) explainOrdinary(ctx context.Context, s sourceTopic, d *pulsemq.TopicDescription) error {
+	source, _ := m.source.settings(ctx, d.Name) // after an error, the advice is the general one
+	switch name := core.Quote(d.Name); {
+	case isMirrorOf(source, d.ID):
+		return fmt.Errorf("%w, and the source is its mirror; run this command at the other site", errOrdinary)
+	case isMirrorOf(source, s.id):
+		return fmt.Errorf("%w; the source's topic is demoted, and may have the only copy of its messages, so back it up, send the messages that you need here, and then run pulsectl mirror demote --topic %s --discard --execute at the source",
+			errOrdinary, name)
+	default:
+		return fmt.Errorf("%w; if this site is to be the standby, run pulsectl mirror demote --topic %s, and otherwise exclude the topic with --exclude-topic, or back it up and delete it",
+			errOrdinary, name)
+	}
 }
 
 // mayDemote reports whether the destination's feature level allows a takeover.
@@ -177,9 +194,13 @@ func (m *Mirror) isUnused(ctx context.Context, d *pulsemq.TopicDescription) (boo
 	return true, nil
 }
 
-// checkPromotedOffsets fails if a demoted topic has messages that its copy lacked at the promotion. If an operator has
-// removed the promoted offsets, the comparison of the logs' tails finds those messages instead.
+// checkPromotedOffsets fails if a demoted topic has messages that its copy lacked at the promotion. It also fails if an
+// operator has removed the promoted offsets. Comparing the logs' tails can't replace them, because the source may have
+// compacted or deleted the messages that differ.
 func checkPromotedOffsets(d *pulsemq.TopicDescription, promoted string) error {
+	if promoted == "" {
+		return mustDiscard(d.Name, "the source has no "+keyPromoted+", so this topic may have messages that were not copied before the source was promoted")
+	}
 	ends := map[partitionKey]int64{}
 	for i, p := range d.Partitions {
 		if p.Err != nil {

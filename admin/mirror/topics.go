@@ -25,6 +25,7 @@ type topic struct {
 	lossy atomic.Bool // compaction or a TTL removes records from the destination
 
 	scheduled scheduledCopy // only the rounds use it
+	copyAfter time.Time     // see delayCopying
 
 	storingAges sync.Mutex // is held while the ages are changed, and guards agesDropped
 	agesDropped bool
@@ -256,8 +257,8 @@ func (m *Mirror) topicSpec(t *topic, source map[string]string, partitions int) p
 // partitions and settings. It notes its findings in t, which no other goroutine has yet.
 func (m *Mirror) updateTopic(ctx context.Context, t *topic, s sourceTopic, d *pulsemq.TopicDescription) error {
 	if id := t.stored.sourceID; id != "" && id != s.id.String() {
-		return permanent{fmt.Errorf("the destination mirrors the topic with ID %s, but the source's topic has ID %s, so it was recreated or --from names another cluster; the destination may have the only copy, so if the source was lost, run pulsectl mirror promote --force; to copy the topic again, back it up, and then delete it at the destination",
-			id, s.id)}
+		return permanent{fmt.Errorf("the destination mirrors the topic with ID %s, but the source's topic has ID %s, so it was recreated or --from names another cluster; the destination may have the only copy, so if the source was lost, run pulsectl mirror promote --force --topic %s; to copy the topic again, back it up, and then delete it at the destination",
+			id, s.id, core.Quote(d.Name))}
 	}
 	if len(d.Partitions) < len(s.leaders) && m.mode != modeInspect {
 		if err := m.addPartitions(ctx, d, len(s.leaders)); err != nil {
@@ -355,7 +356,7 @@ func (m *Mirror) updatePartitions(t *topic, s sourceTopic, d *pulsemq.TopicDescr
 	for i := len(t.partitions); i < len(s.leaders); i++ {
 		t.partitions = append(t.partitions,
 			&partition{key: partitionKey{t.name, int32(i)}, topic: t, leader: s.leaders[i], watermark: -1,
-				progress: progress{caughtUp: t.stored.caughtUp}})
+				retryAt: t.copyAfter, progress: progress{caughtUp: t.stored.caughtUp}})
 	}
 	for i, p := range t.partitions[:min(len(t.partitions), len(d.Partitions))] {
 		switch described := &d.Partitions[i]; {

@@ -21,6 +21,7 @@ func newMirrorDemote(s *session) *cobra.Command {
 messages, and delayed messages and cron schedules stop. The command waits for the jobs in
 flight and for the consumers to commit. You can run it again if it fails or is interrupted.
 A group with a new name can still read the topics, unless you add --hold-groups.
+A consumer that assigns its own partitions can't be stopped this way, so stop it first.
 The command needs the operate permission.
 
 Next, run pulsectl mirror promote on the cluster that mirrors this one. Then start pulsectl

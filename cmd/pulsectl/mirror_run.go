@@ -41,6 +41,7 @@ Use --hold-groups for a standby. The selected groups then get no messages here u
 promotion. Without it, a consumer group starts here once it has no consumers at the source,
 and one that is already running here is reported instead of stopped.
 Give the flag to every mirror, and name this cluster's own groups with --exclude-group.
+A consumer that assigns its own partitions can't be held, so start it after the promotion.
 
 You can restart the command at any time, and run several at once. The topics remember
 --keep-history and --config, so leaving out one of these flags later changes nothing.`,

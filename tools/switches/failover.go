@@ -148,9 +148,21 @@ func (w *world) rescue(s *site) {
 				}
 			}
 		}
+		w.endReport(s, t.Topic)
 		s.order("discarding", "mirror demote --discard --execute --topic "+t.Topic)
 	}
 	w.ledger.count("unlisted message", w.active)
+}
+
+// endReport follows the advice to end the report of a topic's uncopied messages. The site that has those messages must
+// still refuse to continue the topic.
+func (w *world) endReport(s *site, topic string) {
+	w.active.order("ending a report", "topic alter "+topic+" --unset mirror.promoted.offsets")
+	for _, t := range s.status(w.active) {
+		if t.Topic == topic && !advisesDeleting(t.Problem) {
+			fail("continued a diverged topic", "mirror status at site %s shows %+v", s.name, t)
+		}
+	}
 }
 
 func (w *world) sendAgain(m *message) {
