@@ -49,8 +49,8 @@ func (m *Mirror) watchFirstCommits(limit time.Duration) func(context.Context, []
 				last[g.Group] = progress{sum, time.Now()}
 			}
 			if time.Since(last[g.Group].at) < commitQuietPeriod {
-				// The text omits the group, because operators stop the consumers of the groups that a demotion names.
-				obstacles = append(obstacles, Obstacle{ReasonGroup, g.Group, fmt.Sprintf(
+				// It omits the group, because operators stop the consumers of the groups that a demotion names.
+				obstacles = append(obstacles, Obstacle{ReasonLag, offsets[i].Topic, fmt.Sprintf(
 					"a consumer has not committed in topic %s partition %d yet; keep it running", core.Quote(offsets[i].Topic), offsets[i].Partition)})
 			}
 			return nil
