@@ -34,10 +34,19 @@ func (a Access) StagedChanges(actual *access.Policy, o AccessOptions) (changes [
 // stages returns a function that gives the stage of one of the changes.
 func stages(actual *access.Policy, changes []proto.AccessChange) func(proto.AccessChange) int {
 	denies, admins := map[string]bool{}, map[string]bool{}
+	spreading := map[string]bool{} // their permissions reach somebody new, so their demotion can't wait
 	acls := slices.Clone(actual.ACLs())
 	for _, c := range changes {
-		if c.Op == proto.AccessOpAddACL {
+		switch c.Op {
+		case proto.AccessOpAddACL:
 			acls = append(acls, *c.ACL)
+		case proto.AccessOpAssign:
+			spreading[c.Role] = true
+		case proto.AccessOpEnable:
+			spreading[c.Principal] = true
+			for _, role := range actual.Entry(c.Principal).Roles {
+				spreading[role] = true
+			}
 		}
 	}
 	for _, acl := range acls {
@@ -56,8 +65,9 @@ func stages(actual *access.Policy, changes []proto.AccessChange) func(proto.Acce
 			return stageWidenACLs
 		case access.Kind(c.Principal) == access.User && actual.Entry(c.Principal) == nil: // it has no password yet
 			return stageWiden
-		case c.Op == proto.AccessOpRevoke && c.Grant.Right == proto.RightSecure,
-			c.Op == proto.AccessOpUnassign && admins[c.Role],
+		case c.Op == proto.AccessOpRevoke && c.Grant.Right == proto.RightSecure && !spreading[c.Principal],
+			c.Op == proto.AccessOpUnassign && admins[c.Role] && !spreading[c.Principal],
+			c.Op == proto.AccessOpDisable && admins[c.Principal],
 			c.Op == proto.AccessOpDelete && admins[c.Principal]:
 			return stageDemoteAdmin
 		case c.Op == proto.AccessOpCreate, c.Op == proto.AccessOpRevoke, c.Op == proto.AccessOpDisable:
