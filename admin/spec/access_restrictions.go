@@ -49,14 +49,25 @@ func (a Access) KeptACLs(actual *access.Policy, o AccessOptions) (kept []access.
 	return kept
 }
 
-// KeptRole is an unwanted assignment that stays, because the role has a deny.
+// KeptRole is an unwanted assignment of a role that has a deny.
 type KeptRole struct {
 	Principal, Role string
 	Allows          bool // the role also gives access, so keeping it is not safe either
 }
 
-// KeptRoles lists the assignments that only pruning with AllDenies would remove.
-func (a Access) KeptRoles(actual *access.Policy, o AccessOptions) (kept []KeptRole) {
+// KeptRoles lists the assignments that Changes leaves in place, because removing them would end a deny.
+func (a Access) KeptRoles(actual *access.Policy, o AccessOptions) []KeptRole {
+	return slices.DeleteFunc(a.rolesWithDenies(actual, o), func(k KeptRole) bool { return o.Prune && k.Allows })
+}
+
+// PrunedRoles lists the assignments that pruning removes without AllDenies, although that ends a deny. Their roles
+// also give access, which must end.
+func (a Access) PrunedRoles(actual *access.Policy, o AccessOptions) []KeptRole {
+	return slices.DeleteFunc(a.rolesWithDenies(actual, o), func(k KeptRole) bool { return !o.Prune || !k.Allows })
+}
+
+// rolesWithDenies lists the unwanted assignments of the roles that have a deny, unless pruning may end any deny.
+func (a Access) rolesWithDenies(actual *access.Policy, o AccessOptions) (kept []KeptRole) {
 	if o.Prune && a.AllDenies {
 		return nil
 	}

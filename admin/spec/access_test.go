@@ -185,3 +185,55 @@ func TestNobodyGainsAccessPartwayThroughALongPlan(t *testing.T) {
 		}
 	}
 }
+
+func TestPruningTakesAwayARoleThatGivesAccessDespiteItsDeny(t *testing.T) {
+	team := access.Entry{Name: "role:team", Grants: []access.Grant{{Right: proto.RightConsume, Prefix: true}}}
+	for _, role := range []string{"team", "viewer"} {
+		assigned := []string{access.Role + role}
+		actual := policyWith(t, []access.Entry{team, {Name: "user:a", Roles: assigned}, {Name: "token:ci", Roles: assigned}},
+			"deny Role:"+role+" read on topic:pay")
+		wanted := Access{Principals: map[string]*access.Entry{team.Name: &team, "user:a": {Name: "user:a"}}}
+		o := AccessOptions{Prune: true}
+		after := applied(t, actual, wanted.Changes(actual, o))
+		if len(after.Entry("user:a").Roles) > 0 || after.Entry("token:ci") != nil || len(after.ACLs()) != 1 {
+			t.Errorf("role:%s stays assigned, or loses its deny: %+v", role, wanted.Changes(actual, o))
+		}
+		if kept := wanted.KeptRoles(actual, o); len(kept) > 0 {
+			t.Errorf("%v is reported as kept", kept)
+		}
+	}
+}
+
+func TestNobodyBecomesAnAdministratorPartwayThroughAPlan(t *testing.T) {
+	secure := []access.Grant{{Right: proto.RightSecure, Resource: proto.ResourceCluster}}
+	admin, team := []string{access.RoleAdmin}, []string{"role:team"}
+	actual := policyWith(t, []access.Entry{{Name: "role:old", Grants: secure}, {Name: "role:team", Grants: secure},
+		{Name: "user:joins"}, {Name: "user:was-admin", Roles: admin, Disabled: true},
+		{Name: "user:was-granted", Grants: secure, Disabled: true}, {Name: "user:was-member", Roles: []string{"role:old"}, Disabled: true}})
+	wanted := Access{Principals: map[string]*access.Entry{}}
+	for _, e := range []access.Entry{{Name: "role:old"}, {Name: "role:team"}, {Name: "user:joins", Roles: team},
+		{Name: "user:was-admin"}, {Name: "user:was-granted"}, {Name: "user:was-member", Roles: []string{"role:old"}}} {
+		wanted.Principals[e.Name] = &e
+	}
+	changes, _ := wanted.StagedChanges(actual, AccessOptions{Enable: true})
+	for i := range changes {
+		if names := Administrators(applied(t, actual, changes[:i+1])); len(names) > 0 {
+			t.Errorf("the administrators are %v after change %d, %+v", names, i, changes[i])
+		}
+	}
+}
+
+func TestAnAdministratorIsDisabledAfterItsSuccessorIsAppointed(t *testing.T) {
+	admin := []string{access.RoleAdmin}
+	actual := policyWith(t, []access.Entry{{Name: "user:new"}, {Name: "user:old", Roles: admin}})
+	wanted := Access{Principals: map[string]*access.Entry{
+		"user:new": {Name: "user:new", Roles: admin},
+		"user:old": {Name: "user:old", Roles: admin, Disabled: true},
+	}}
+	changes, _ := wanted.StagedChanges(actual, AccessOptions{})
+	for i := range changes {
+		if len(Administrators(applied(t, actual, changes[:i+1]))) == 0 {
+			t.Errorf("there is no administrator after change %d, %+v", i, changes[i])
+		}
+	}
+}

@@ -143,11 +143,15 @@ func (p *accessPlan) compare(all map[string]declaration, wanted *spec.Access, ac
 			p.warnings = append(p.warnings, accessProblem(acl.Principal+" "+text+pruneWithACLs))
 		}
 	}
-	remedy := "add --prune"
-	if !wanted.AllDenies {
-		remedy = pruneWithACLs
+	for _, k := range wanted.PrunedRoles(actual, o) {
+		p.warnings = append(p.warnings, accessProblem(
+			fmt.Sprintf("%s loses %s, so that role's denies will no longer apply to it", k.Principal, k.Role), k.Principal, "roles"))
 	}
 	for _, k := range wanted.KeptRoles(actual, o) {
+		remedy := "add --prune"
+		if !wanted.AllDenies && !k.Allows {
+			remedy = pruneWithACLs
+		}
 		p.leave(k.Principal, "keeps "+k.Role+", because that role has a deny; to remove it, "+remedy)
 		if k.Allows {
 			p.refusals = append(p.refusals, accessProblem(fmt.Sprintf(

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
@@ -76,8 +77,17 @@ func (o *outcome) endedRestrictions() []string {
 		lifted := d.fact == fact{d.object, can, signIn} && d.to == yes && o.before.holds(d.object, disabled, "")
 		deny := d.aspect == denied || d.aspect == permitted && o.before.hasDeny(d.detail) // a role can have a deny
 		return lifted && !o.enables(d.object) || deny && d.to == "" && !o.has(pruneFlag) ||
-			deny && d.to == "" && !o.file.hasACLs() && (o.after.has(d.object) || !isUser(d.object))
+			deny && d.to == "" && !o.file.hasACLs() && (o.after.has(d.object) || !isUser(d.object)) && !o.lostGrantingRole(d)
 	})
+}
+
+// lostGrantingRole reports whether a principal lost a role that gives access, and apply warned of that role's denies.
+func (o *outcome) lostGrantingRole(d difference) bool {
+	grants := access.BuiltIn(d.detail)
+	for f := range o.after.facts {
+		grants = grants || f.object == d.detail && f.aspect == permitted
+	}
+	return grants && strings.Contains(o.apply.Stderr, d.object+" loses "+d.detail+",")
 }
 
 // endedInheritedDenies finds the clients that can now read the failed jobs of a topic that is denied to them.
