@@ -92,3 +92,35 @@ func TestTheActiveSiteIsNotAdvisedToDemoteItsTopic(t *testing.T) {
 	must(t, err)
 	expectStatus(home, away, "twin", StateSkipped, `--topic "twin" --discard --execute at the source`)
 }
+
+// An operator may have removed the offsets after comparing the topics, and early releases stored none.
+func TestAFailbackWithoutPromotedOffsetsNeedsTheLastMessageAtTheSource(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	topics := []string{"equal", "trimmed", "shorter"}
+	m := runMirror(home, away, Options{})
+	for _, topic := range topics {
+		home.create(topic, 2)
+		home.produce(topic, 0, "a")
+		awaitCopy(home, away, topic, 1)
+	}
+	m.stop()
+	home.produce("trimmed", 0, "not copied")
+	home.produce("shorter", 0, "not copied")
+	away.force()
+	away.produce("equal", 0, "new")
+	away.produce("trimmed", 0, "new", "newer")
+	_, err := away.admin.DeleteRecords(away.ctx, "trimmed", 0, 2)
+	must(t, err)
+	for _, topic := range topics {
+		away.alter(topic, pulsemq.TopicChange{Unset: []string{keyPromoted}})
+	}
+	_, err = home.tryDemote(Options{}, DemoteOptions{})
+	must(t, err)
+	expectStatus(away, home, "trimmed", StateStopped, "--discard")
+	expectStatus(away, home, "shorter", StateStopped, "--discard")
+	expectStatus(away, home, "equal", StateStopped, errNotTakenOver.Error())
+	if !t.Failed() {
+		runMirror(away, home, only("equal"))
+		awaitCopy(away, home, "equal", 2)
+	}
+}

@@ -51,7 +51,8 @@ func (m *Mirror) watchFirstCommits(limit time.Duration) func(context.Context, []
 			if time.Since(last[g.Group].at) < commitQuietPeriod {
 				// It omits the group, because operators stop the consumers of the groups that a demotion names.
 				obstacles = append(obstacles, Obstacle{ReasonLag, offsets[i].Topic, fmt.Sprintf(
-					"a consumer has not committed in topic %s partition %d yet; keep it running", core.Quote(offsets[i].Topic), offsets[i].Partition)})
+					"a consumer has not committed in topic %s partition %d yet; keep it running (this wait ends in at most %v)",
+					core.Quote(offsets[i].Topic), offsets[i].Partition, time.Until(deadline).Round(time.Second))})
 			}
 			return nil
 		})

@@ -234,7 +234,7 @@ func (m *Mirror) delayCopying(ctx context.Context, t *topic, d *pulsemq.TopicDes
 	if m.isCopying(t) {
 		return nil
 	}
-	var wait time.Duration
+	wait, reader := time.Duration(0), ""
 	for name, g := range m.survey().here {
 		if g.Members == 0 || g.Kind == pulsemq.GroupQueue || !holdsNow(d, name) {
 			continue
@@ -245,13 +245,15 @@ func (m *Mirror) delayCopying(ctx context.Context, t *topic, d *pulsemq.TopicDes
 		}
 		for _, member := range group.Members {
 			if slices.ContainsFunc(slices.Concat(member.Partitions, member.Leaving), func(p pulsemq.GroupPlace) bool { return p.Topic == t.name }) {
-				wait = max(wait, member.SessionTimeout+heldRoundsMax*m.options.Interval)
+				wait, reader = max(wait, member.SessionTimeout+heldRoundsMax*m.options.Interval), name
 			}
 		}
 	}
 	if wait > 0 {
 		t.copyAfter = time.Now().Add(wait)
-		m.options.Log.Info("waiting for a held group's consumers to stop before copying a topic", "topic", t.name, "wait", wait)
+		t.delayed = fmt.Errorf("copying starts at %s, because the held group %s may be reading here until its session timeout",
+			t.copyAfter.UTC().Format(time.RFC3339), core.Quote(reader))
+		m.options.Log.Info("waiting for a held group's consumers to stop before copying a topic", "topic", t.name, "group", reader, "wait", wait)
 	}
 	return nil
 }

@@ -187,3 +187,22 @@ func TestARestartedMirrorGivesAReleasedConsumerNoBacklog(t *testing.T) {
 	m.awaitRounds(10)
 	released.await(t, "started")
 }
+
+func TestAMirrorReportsThatItDelaysATopic(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("jobs", 1)
+	home.commit("started", "jobs", 0)
+	m := runMirror(home, away, Options{HoldGroups: true})
+	m.awaitCheckpoint()
+	m.stop()
+	away.alter("jobs", pulsemq.TopicChange{Set: map[string]string{keyReleased: "started"}})
+	away.startKafkaConsumer(kgo.ConsumerGroup("started"), kgo.SessionTimeout(5*time.Minute),
+		kgo.RetryTimeout(time.Second)) // closing the client waits for its join, which is retried for a session timeout by default
+	processtest.Eventually(t, func() error {
+		topics, err := m.assignedTopics(away.ctx, "started")
+		return processtest.Want(len(topics) > 0, "the consumer has no partition: %v", err)
+	})
+	runMirror(home, away, Options{HoldGroups: true})
+	away.awaitSetting("jobs", keyProblem, `held group "started"`)
+	expectStatus(home, away, "jobs", StateMirroring, "copying starts at")
+}

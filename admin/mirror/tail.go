@@ -30,8 +30,9 @@ type tail struct {
 	mayExpire bool
 
 	// The comparison can take several responses.
-	compared int64 // the source's log has been compared below this offset
-	lastSeen bool  // a committed batch of the source has had the last record's offset
+	compared  int64 // the source's log has been compared below this offset
+	lastSeen  bool  // a committed batch of the source has had the last record's offset
+	lastEqual bool  // the source has had the last record itself
 }
 
 // fingerprint identifies the content of a record.
@@ -189,6 +190,7 @@ func (t *tail) compare(batches []proto.Batch, lossy bool) (err error) {
 		mayExpire := lossy || b.HasAttributes()
 		eachRecord(b, func(r *proto.Record) {
 			hash, stored := hashes[r.Offset]
+			t.lastEqual = t.lastEqual || r.Offset == t.last() && hash == fingerprintOf(r).hash
 			if err == nil && (stored && hash != fingerprintOf(r).hash ||
 				!mayExpire && r.Offset >= t.empty && r.Offset < t.next) {
 				err = diverged(t.topic, "the source and the destination differ at offset %d", r.Offset)

@@ -148,6 +148,8 @@ func (m *Mirror) checkTakeover(ctx context.Context, s sourceTopic, d *pulsemq.To
 			errBothDemoted, core.Quote(d.Name))
 	case source[keySource] != d.ID.String():
 		return mustDiscard(d.Name, "the source is not a promoted copy of this demoted topic")
+	case source[keyPromoted] == "":
+		return m.checkLastMessages(ctx, s, d)
 	}
 	return checkPromotedOffsets(d, source[keyPromoted])
 }
@@ -194,13 +196,8 @@ func (m *Mirror) isUnused(ctx context.Context, d *pulsemq.TopicDescription) (boo
 	return true, nil
 }
 
-// checkPromotedOffsets fails if a demoted topic has messages that its copy lacked at the promotion. It also fails if an
-// operator has removed the promoted offsets. Comparing the logs' tails can't replace them, because the source may have
-// compacted or deleted the messages that differ.
+// checkPromotedOffsets fails if a demoted topic has messages that its copy lacked at the promotion.
 func checkPromotedOffsets(d *pulsemq.TopicDescription, promoted string) error {
-	if promoted == "" {
-		return mustDiscard(d.Name, "the source has no "+keyPromoted+", so this topic may have messages that were not copied before the source was promoted")
-	}
 	ends := map[partitionKey]int64{}
 	for i, p := range d.Partitions {
 		if p.Err != nil {

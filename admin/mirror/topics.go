@@ -26,6 +26,7 @@ type topic struct {
 
 	scheduled scheduledCopy // only the rounds use it
 	copyAfter time.Time     // see delayCopying
+	delayed   error         // the partitions' problem until then
 
 	storingAges sync.Mutex // is held while the ages are changed, and guards agesDropped
 	agesDropped bool
@@ -356,7 +357,7 @@ func (m *Mirror) updatePartitions(t *topic, s sourceTopic, d *pulsemq.TopicDescr
 	for i := len(t.partitions); i < len(s.leaders); i++ {
 		t.partitions = append(t.partitions,
 			&partition{key: partitionKey{t.name, int32(i)}, topic: t, leader: s.leaders[i], watermark: -1,
-				retryAt: t.copyAfter, progress: progress{caughtUp: t.stored.caughtUp}})
+				retryAt: t.copyAfter, err: t.delayed, progress: progress{caughtUp: t.stored.caughtUp}})
 	}
 	for i, p := range t.partitions[:min(len(t.partitions), len(d.Partitions))] {
 		switch described := &d.Partitions[i]; {
