@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -90,7 +91,14 @@ func withLastCopyOnAFollower(t *testing.T, nodes int, meanwhile func(c *client.C
 		c.Bucket.Deny(follower)
 		c.Sleep(1e9)
 		producer := c.NewProducer(topic.Partitions[0])
+		s := &repairScene{deposedScene: deposedScene{Cluster: c, t: t, topic: topic}}
+		startsAtZero := func(name string) bool { return strings.Contains(name, "/00000000000000000000-") }
 		c.Await(world.HealTime, func() string {
+			for _, n := range s.replicas() { // each rolls its segments at different offsets
+				if n != follower && slices.ContainsFunc(s.files(n, format.LogExtension), startsAtZero) {
+					return "a replica that reaches the bucket has offloaded nothing"
+				}
+			}
 			if leader.Step.Parts(p.ID).Log.LocalStart() == 0 {
 				return "the leader has offloaded nothing"
 			}
@@ -99,7 +107,6 @@ func withLastCopyOnAFollower(t *testing.T, nodes int, meanwhile func(c *client.C
 		if producer.Stopped = true; c.Failed != nil {
 			return
 		}
-		c.Sleep(3e9) // the other follower offloads too
 		first := c.Bucket.Store.Keys(object.DataPrefix(c.NewestView().ClusterID(), p.ID))[0]
 		c.Bucket.Store.Delete(first)
 		c.Await(world.HealTime, func() string {
@@ -109,8 +116,10 @@ func withLastCopyOnAFollower(t *testing.T, nodes int, meanwhile func(c *client.C
 			return ""
 		})
 		c.Sleep(1e9) // the follower applies that manifest
-		if parts := leader.Step.Parts(p.ID); parts.Partition != nil && parts.Manifest.MissingNext == 0 {
-			t.Fatal("the object is back, so the follower did not have the only copy")
+		for _, n := range c.Nodes {
+			if parts := n.Step.Parts(p.ID); parts.Partition != nil && parts.Manifest.MissingNext == 0 {
+				t.Fatal("the object is back, so the follower did not have the only copy")
+			}
 		}
 		meanwhile(c, topic, follower)
 		c.Heal()
