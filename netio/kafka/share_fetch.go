@@ -103,6 +103,9 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 // needsLeases reports whether a partition must be added to the subscription. It rejects those that this node may have
 // lost while it is cut off, because the question to the group's coordinator would only delay that error.
 func (h *shareSession) needsLeases() (needs bool) {
+	if len(h.session.reactor.Silent()) == 0 {
+		return slices.ContainsFunc(h.pending, (*sharePart).unleased)
+	}
 	for _, part := range h.pending {
 		switch {
 		case !part.unleased():
