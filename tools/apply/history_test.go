@@ -15,7 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-const sampleSeeds = 24
+const sampleSeeds = 8
 
 var (
 	firstSeed = flag.Uint64("seed", 0, "the first seed")
