@@ -370,6 +370,7 @@ var rejections = regexp.MustCompile(strings.Join([]string{
 	`has been promoted, so this cluster is no longer a standby`,
 	`already has the group`,
 	`can't delete topic \S+, because it is the dead-letter topic`,
+	`"dead\.letter\.topic" = \S+ that topic is a read-only mirror`,
 	`dedup\.window\.ms`,
 	`no administrator|last administrator`,
 	`would end a deny`,
