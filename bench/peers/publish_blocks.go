@@ -229,13 +229,13 @@ func simulatedBlock(r *results) string {
 	c := &r.simulated
 	var rows []row
 	for _, s := range simulations {
-		cells := row{s.name, spread(r.figureOf(c, s.name, figureRate)), ""}
+		cells := row{s.name, spread(r.figureOf(c, s.name, figureRate)), "", ""}
 		if p99 := findFigure(c, s.name, "p99"); p99 != nil {
-			cells[2] = spread(*p99)
+			cells[2], cells[3] = spread(*p99), recordedTail(c, s.name, "p99.9")
 		}
 		rows = append(rows, cells)
 	}
-	return table(row{"Simulation", "Simulated messages/s", "Simulated p99 (ms)"}, rows...) +
+	return table(row{"Simulation", "Simulated messages/s", "Simulated p99 (ms)", "Simulated p99.9 (ms)"}, rows...) +
 		"\n\nThe storage engine's rows come from `segment/latencytest`, and measure one simulated second.\n" +
 		"Simulated with PulseMQ " + c.Environment.Version + "."
 }

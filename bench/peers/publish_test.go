@@ -182,12 +182,12 @@ func TestSectionsAppearWithTheirResults(t *testing.T) {
 	for _, s := range simulations {
 		wantIn(t, fmt.Sprint(s.record(d, "no tests to run")), "doesn't match")
 		check(t, s.record(d, "5000 messages/s, mean latency 1ms\nwrites 530 MB/s with a p99 of 500µs\n"+
-			"16 shards, 0 idle: 1.50 million messages per second, p99 2ms"))
+			"16 shards, 0 idle: 1.50 million messages per second, p99 2ms and p99.9 3ms"))
 	}
 	for name, want := range map[string][]string{
 		"restart":      {"## During a rolling restart", "| Kafka, franz-go | 0 | 3 | 4 |"},
 		"replicas":     {"## Kafka with three replicas", "| PulseMQ | On disk on at least two nodes | 1 |\n"},
-		"simulated":    {"Simulated p99", "| 5,000 |  |", "| 1,500,000 | 2 |", "| 2,000,000 | 0.5 |"},
+		"simulated":    {"Simulated p99", "| 5,000 |  |  |", "| 1,500,000 | 2 | 3 |", "| 2,000,000 | 0.5 | too few samples |"},
 		"transactions": {"| Java, transaction |  |  | 7 |"},
 	} {
 		root, dir := copyDocuments(t), t.TempDir()

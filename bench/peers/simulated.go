@@ -16,9 +16,12 @@ import (
 // A simulation is a go command that prints a result for a large host.
 type simulation struct {
 	name, arguments string
-	pattern         string  // matches the rate, and then the p99 if the command prints one
+	pattern         string  // matches the rate, and then those of simulatedTails that the command prints
 	scale           float64 // converts that rate to messages per second
 }
+
+// simulatedTails are the latencies that follow the rate. Only small batches give enough samples for a p99.9.
+var simulatedTails = []string{"p99", "p99.9"}
 
 const storageTest = "test ./segment/latencytest -v -run "
 
@@ -26,7 +29,8 @@ var simulations = []simulation{
 	{"Three nodes with three replicas: the peak with batches of 1,000", "run ./tools/sim -reference",
 		`(\d+) messages/s, mean latency`, 1},
 	{"One node's storage engine: small batches, after a jump from 3 to 10 million messages/s",
-		storageTest + "TestManyShardsFollowALoadStepLikeOne", `16 shards, 0 idle: (\S+) million messages per second, p99 (\S+)`, 1e6},
+		storageTest + "TestManyShardsFollowALoadStepLikeOne",
+		`16 shards, 0 idle: (\S+) million messages per second, p99 (\S+) and p99\.9 (\S+)`, 1e6},
 	{"One node's storage engine: batches of 1,000, while 43 consumers read from the disk",
 		storageTest + "TestLaggingGroupDoesNotDelayLargeBatches", `writes (\d+) MB/s with a p99 of (\S+)`, 1e6 / 265.0},
 }
@@ -54,10 +58,16 @@ func (s simulation) record(d *driver, output string) error {
 		return fmt.Errorf("the output doesn't match %q", s.pattern)
 	}
 	rate, err := strconv.ParseFloat(match[1], 64)
-	if d.record(s.name, figureRate, report.UnitRecords, rate*s.scale); err != nil || len(match) == 2 {
+	if err != nil {
 		return err
 	}
-	p99, err := time.ParseDuration(match[2])
-	d.record(s.name, "p99", report.UnitMillis, report.Millis(p99))
-	return err
+	d.record(s.name, figureRate, report.UnitRecords, rate*s.scale)
+	for i, text := range match[2:] {
+		latency, err := time.ParseDuration(text)
+		if err != nil {
+			return err
+		}
+		d.record(s.name, simulatedTails[i], report.UnitMillis, report.Millis(latency))
+	}
+	return nil
 }

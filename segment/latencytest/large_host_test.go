@@ -40,8 +40,11 @@ func stepUp(t *testing.T, s setup) (rate float64, p99 time.Duration) {
 	n.run(500 * time.Millisecond)
 	l.gap *= 0.3
 	n.run(500 * time.Millisecond)
+	before := len(l.latencies)
 	rate, p99 = l.measure(time.Second)
-	t.Logf("%d shards, %d idle: %.2f million messages per second, p99 %v", s.shards, s.idleShards, rate/million, p99)
+	acks := slices.Sorted(slices.Values(l.latencies[before:]))
+	t.Logf("%d shards, %d idle: %.2f million messages per second, p99 %v and p99.9 %v",
+		s.shards, s.idleShards, rate/million, p99, time.Duration(acks[len(acks)*999/1000]))
 	return rate, p99
 }
 
