@@ -72,6 +72,30 @@ func TestJobsRunAloneAfterTwoCrashes(t *testing.T) {
 	}
 }
 
+func TestACrashStillCountsAfterARestartOrAMove(t *testing.T) {
+	for _, move := range []bool{false, true} {
+		n := shardtest.New(t, 2)
+		id := n.Create("jobs", 1, "queue.max.deliveries", "10").Partitions[0].ID
+		shardtest.ProduceN(n, id, 1, 5, 10)
+		first := n.Worker(id, 1)
+		crashWith(t, first, 2)
+		first.Wait(time.Second)
+		if !move {
+			shardtest.PowerLoss(n)
+		} else if n.AllowMoves(); !n.MovePartition(id, 1-n.Owner(id).Options.Shard) {
+			t.Fatal("the partition has not moved")
+		}
+		w := n.Worker(id, 2)
+		w.Lease(-1)
+		w.Wait(2 * time.Second)
+		queuetest.WantOffsets(t, "after one crash", w.Credit(3), 0, 1, 2)
+		w.Disconnect()
+		if d := n.Worker(id, 3).Describe(); d.Suspects != 2 {
+			t.Errorf("move %t: got %d suspects, want the two jobs that were in both crashes", move, d.Suspects)
+		}
+	}
+}
+
 func TestLastAttemptsInTwoPartitionsDoNotShareAWorker(t *testing.T) {
 	n := shardtest.New(t, 1)
 	partitions := n.Create("jobs", 2, "queue.max.deliveries", "2").Partitions

@@ -355,6 +355,9 @@ func (w *Window) Recover(now, wall int64, attemptsMax uint16, grace int64, backo
 		if r.state != Available {
 			continue
 		}
+		if w.history(i)&interrupted != 0 { // another crash makes it a suspect
+			w.block(i).put(classCrashed, i, true)
+		}
 		if left--; r.mark == free && r.attempts > 0 {
 			r = w.at(i)
 			wait := backoff(r.attempts)
