@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -123,4 +125,44 @@ func TestAFailbackWithoutPromotedOffsetsNeedsTheLastMessageAtTheSource(t *testin
 		runMirror(away, home, only("equal"))
 		awaitCopy(away, home, "equal", 2)
 	}
+}
+
+// A transaction's marker has an offset but no message. If it wasn't copied, the source has given that offset to a message,
+// which a mirror that continued the topic would skip.
+func TestAFailbackWithoutPromotedOffsetsSkipsNoMessageAfterTheLastOne(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	topics := []string{"equal", "plain", "with-id"}
+	m := runMirror(home, away, Options{})
+	for _, topic := range topics {
+		home.create(topic, 1)
+		must(t, home.begin(topic, topic).EndTransaction(home.ctx, kgo.TryCommit))
+		home.awaitBounds(topic, "0-2")
+		awaitCopy(home, away, topic, 1)
+	}
+	m.stop()
+	for _, topic := range topics[1:] {
+		must(t, home.begin(topic, topic).EndTransaction(home.ctx, kgo.TryAbort))
+		home.awaitBounds(topic, "0-4")
+	}
+	away.force()
+	producer, err := away.client.NewProducer()
+	must(t, err)
+	defer producer.Close(away.ctx)
+	for _, topic := range topics {
+		for _, id := range []string{"a", "b", "c"} {
+			message := pulsemq.Message{Topic: topic, Value: []byte(id)}
+			if topic != "plain" {
+				message.ID = id
+			}
+			_, err := producer.Send(away.ctx, &message)
+			must(t, err)
+		}
+		away.alter(topic, pulsemq.TopicChange{Unset: []string{keyPromoted}})
+	}
+	_, err = home.tryDemote(Options{}, DemoteOptions{})
+	must(t, err)
+	expectStatus(away, home, "plain", StateStopped, "--discard")
+	expectStatus(away, home, "with-id", StateStopped, "--discard")
+	runMirror(away, home, Options{})
+	awaitCopy(away, home, "equal", 4)
 }

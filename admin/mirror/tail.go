@@ -32,7 +32,7 @@ type tail struct {
 	// The comparison can take several responses.
 	compared  int64 // the source's log has been compared below this offset
 	lastSeen  bool  // a committed batch of the source has had the last record's offset
-	lastEqual bool  // the source has had the last record itself
+	lastEqual bool  // the last record is also the source's last one below next
 }
 
 // fingerprint identifies the content of a record.
@@ -190,7 +190,9 @@ func (t *tail) compare(batches []proto.Batch, lossy bool) (err error) {
 		mayExpire := lossy || b.HasAttributes()
 		eachRecord(b, func(r *proto.Record) {
 			hash, stored := hashes[r.Offset]
-			t.lastEqual = t.lastEqual || r.Offset == t.last() && hash == fingerprintOf(r).hash
+			if r.Offset < t.next {
+				t.lastEqual = r.Offset == t.last() && hash == fingerprintOf(r).hash
+			}
 			if err == nil && (stored && hash != fingerprintOf(r).hash ||
 				!mayExpire && r.Offset >= t.empty && r.Offset < t.next) {
 				err = diverged(t.topic, "the source and the destination differ at offset %d", r.Offset)

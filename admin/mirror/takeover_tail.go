@@ -13,7 +13,8 @@ import (
 
 // A source has no promoted offsets if an operator has removed them, or if an early release promoted it. A demoted topic
 // is then continued only if the source still has each partition's last message. Finding no difference is not enough,
-// because the source may have compacted or deleted the messages that differ.
+// because the source may have compacted or deleted the messages that differ. The source must also have no later message
+// within the partition's offsets, such as at a transaction's marker, because the mirror would never copy it.
 
 // checkLastMessages fails unless the source has the last message of each partition of a demoted topic.
 func (m *Mirror) checkLastMessages(ctx context.Context, s sourceTopic, d *pulsemq.TopicDescription) error {
