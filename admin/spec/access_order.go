@@ -13,10 +13,10 @@ import (
 const (
 	stageRestrict    = iota // denies, lockouts, revocations, and new roles, which are still empty
 	stageAssignDeny         // assignments of roles that have a deny
-	stageRemove             // removals of assignments and principals, which can end a deny
-	stageDeleteRole         // a token or certificate disappears with its last role, and then can't be deleted
+	stageRemove             // removals of those assignments and of principals, which can end a deny
 	stageWiden              // everything that gives access
 	stageDemoteAdmin        // administrators gain nothing by waiting, and the caller may be one of them
+	stageDeleteRole         // a token or certificate disappears with its last role, and then can't be deleted
 	stageWidenACLs          // deleting a principal deletes its allows, so they are added last
 )
 
@@ -65,17 +65,18 @@ func stages(actual *access.Policy, changes []proto.AccessChange) func(proto.Acce
 			return stageWidenACLs
 		case access.Kind(c.Principal) == access.User && actual.Entry(c.Principal) == nil: // it has no password yet
 			return stageWiden
+		case c.Op == proto.AccessOpDelete && access.Kind(c.Principal) == access.Role:
+			return stageDeleteRole
 		case c.Op == proto.AccessOpRevoke && c.Grant.Right == proto.RightSecure && !spreading[c.Principal],
 			c.Op == proto.AccessOpUnassign && admins[c.Role] && !spreading[c.Principal],
 			c.Op == proto.AccessOpDisable && admins[c.Principal],
 			c.Op == proto.AccessOpDelete && admins[c.Principal]:
 			return stageDemoteAdmin
-		case c.Op == proto.AccessOpCreate, c.Op == proto.AccessOpRevoke, c.Op == proto.AccessOpDisable:
+		case c.Op == proto.AccessOpCreate, c.Op == proto.AccessOpRevoke, c.Op == proto.AccessOpDisable,
+			c.Op == proto.AccessOpUnassign && !denies[c.Role]:
 			return stageRestrict
 		case c.Op == proto.AccessOpAssign && denies[c.Role] && c.Role != access.RoleAdmin:
 			return stageAssignDeny
-		case c.Op == proto.AccessOpDelete && access.Kind(c.Principal) == access.Role:
-			return stageDeleteRole
 		case c.Op == proto.AccessOpUnassign, c.Op == proto.AccessOpDelete:
 			return stageRemove
 		}

@@ -237,3 +237,32 @@ func TestAnAdministratorIsDisabledAfterItsSuccessorIsAppointed(t *testing.T) {
 		}
 	}
 }
+
+func TestAPrincipalLosesARoleWithADenyAfterItsOtherRoles(t *testing.T) {
+	jail, team := access.Entry{Name: "role:jail"}, access.Entry{Name: "role:team", Grants: []access.Grant{{Right: proto.RightConsume, Prefix: true}}}
+	actual := policyWith(t, []access.Entry{jail, team, {Name: "user:left", Roles: []string{jail.Name, team.Name}}},
+		"deny Role:jail read on topic:pay")
+	wanted := AccessOf(actual)
+	wanted.Principals["user:left"] = &access.Entry{Name: "user:left"}
+	changes, _ := wanted.StagedChanges(actual, AccessOptions{Prune: true})
+	if len(changes) != 2 {
+		t.Fatalf("want both roles to be taken away, got %+v", changes)
+	}
+	if applied(t, actual, changes[:1]).Permissions(&access.Identity{Name: "user:left"}).ReadsTopic("pay") {
+		t.Errorf("user:left may read after the first change, %+v", changes[0])
+	}
+}
+
+// A token's entry disappears with its last role, so a later request can't delete it.
+func TestARoleIsDeletedAfterItsTokens(t *testing.T) {
+	for _, grants := range [][]access.Grant{nil, {{Right: proto.RightSecure, Resource: proto.ResourceCluster}}} {
+		policy := policyWith(t, []access.Entry{{Name: "role:ci", Grants: grants}, {Name: "token:ci", Roles: []string{"role:ci"}}})
+		changes, _ := Access{}.StagedChanges(policy, AccessOptions{Prune: true})
+		for i := range changes {
+			policy = applied(t, policy, changes[i:i+1])
+		}
+		if policy.Entry("role:ci") != nil || policy.Entry("token:ci") != nil {
+			t.Errorf("the changes %+v don't delete both the role and the token", changes)
+		}
+	}
+}
