@@ -55,6 +55,27 @@ func TestALeaderChangeRepeatsNoJobOfASlowWorker(t *testing.T) {
 	}
 }
 
+// The second move begins before the worker has reached the first successor.
+func TestTwoPlannedMovesRepeatNoJobOfASlowWorker(t *testing.T) {
+	for _, between := range []time.Duration{0, 500 * time.Millisecond, 2 * time.Second} {
+		t.Run(between.String(), func(t *testing.T) {
+			withWorkerScene(t, func(s *workerScene) {
+				transfer := leaderChanges["transferred"]
+				second := s.changeLeaderAfterTwoJobs(transfer)
+				s.Sleep(int64(between))
+				transfer(s, second)
+				s.wait("a third leader", func() bool { return s.replicas()[0] != second })
+				s.Sleep(3e9)
+				s.lease()
+				s.Sleep(200e6)
+				s.call(s.replicas()[0], &proto.SettleRequest{Group: "g", MemberID: "m", TopicID: s.topic.ID,
+					Ranges: []proto.SettledRange{{NextOffset: 2, Attempt: 1, Outcome: proto.SettlementExtend}}})
+				s.wantDelivered("0/1", "1/1")
+			})
+		})
+	}
+}
+
 // The worker says that job 1 never arrived.
 func TestANewLeaderRedeliversAJobThatReachedNoWorkerAtOnce(t *testing.T) {
 	for _, name := range []string{"killed", "isolated"} {

@@ -106,6 +106,9 @@ func (w *Window) MovedJobs(now int64, shares map[uint32]bool) (list []MovedJobs)
 			jobs.State = MovedShared
 		default:
 			jobs.State = MovedLeased
+			if r.isUnclaimed() && r.at >= w.unclaimedFrom { // the next leader must hold it too
+				jobs.Wait = max(jobs.Wait, w.unclaimedUntil-now)
+			}
 		}
 		if n := len(list) - 1; n >= 0 && list[n].Base == jobs.Next && list[n].State == jobs.State &&
 			list[n].Attempts == jobs.Attempts && list[n].Wait == jobs.Wait {
