@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
@@ -55,24 +56,44 @@ func TestALeaderChangeRepeatsNoJobOfASlowWorker(t *testing.T) {
 	}
 }
 
+// moveToNextNode transfers the partition's leadership to its first follower.
+func (s *workerScene) moveToNextNode(leader *world.Node) {
+	leaderChanges["transferred"](s, leader)
+	s.wait("a new leader", func() bool { return s.replicas()[0] != leader })
+	s.Sleep(100e6) // it starts serving
+}
+
+// moveToNextShard moves the partition within a node.
+func (s *workerScene) moveToNextShard(n *world.Node) {
+	id, moved := s.NewestView().TopicByName(s.topic.Name).Partitions[0].ID, false
+	from := n.Step.ShardOf(id)
+	n.Step.MovePartition(id, (from+1)%core.ShardID(n.Shards), func(ok bool) { moved = ok })
+	s.wait("a move between shards", func() bool { return moved && n.Step.ShardOf(id) != from })
+}
+
 // The second move begins before the worker has reached the first successor.
 func TestTwoPlannedMovesRepeatNoJobOfASlowWorker(t *testing.T) {
-	for _, between := range []time.Duration{0, 500 * time.Millisecond, 2 * time.Second} {
-		t.Run(between.String(), func(t *testing.T) {
-			withWorkerScene(t, func(s *workerScene) {
-				transfer := leaderChanges["transferred"]
-				second := s.changeLeaderAfterTwoJobs(transfer)
-				s.Sleep(int64(between))
-				transfer(s, second)
-				s.wait("a third leader", func() bool { return s.replicas()[0] != second })
-				s.Sleep(3e9)
-				s.lease()
-				s.Sleep(200e6)
-				s.call(s.replicas()[0], &proto.SettleRequest{Group: "g", MemberID: "m", TopicID: s.topic.ID,
-					Ranges: []proto.SettledRange{{NextOffset: 2, Attempt: 1, Outcome: proto.SettlementExtend}}})
-				s.wantDelivered("0/1", "1/1")
+	secondMoves := map[string]func(*workerScene, *world.Node){
+		"to another node":  (*workerScene).moveToNextNode,
+		"to another shard": (*workerScene).moveToNextShard,
+	}
+	for name, move := range secondMoves {
+		for _, between := range []time.Duration{0, 500 * time.Millisecond, 2 * time.Second} {
+			t.Run(fmt.Sprint(name, " ", between), func(t *testing.T) {
+				withWorkerScene(t, func(s *workerScene) {
+					s.moveToNextNode(s.replicas()[0]) // the next move returns to the only node with two shards
+					s.lease()
+					leader := s.changeLeaderAfterTwoJobs(leaderChanges["transferred"])
+					s.Sleep(int64(between))
+					move(s, leader)
+					s.Sleep(3e9)
+					s.lease()
+					s.call(s.replicas()[0], &proto.SettleRequest{Group: "g", MemberID: "m", TopicID: s.topic.ID,
+						Ranges: []proto.SettledRange{{NextOffset: 2, Attempt: 1, Outcome: proto.SettlementExtend}}})
+					s.wantDelivered("0/1", "1/1")
+				})
 			})
-		})
+		}
 	}
 }
 

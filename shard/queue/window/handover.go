@@ -53,6 +53,11 @@ func (r *record) isRecovered() bool { return r.mark == backingOff && r.tag == re
 // time, as if Recover had held them.
 func (w *Window) HoldUnclaimed(from, until int64) { w.unclaimedFrom, w.unclaimedUntil = from, until }
 
+// willHold reports whether a record has a previous leader's lease that HoldUnclaimed covers.
+func (w *Window) willHold(r *record) bool {
+	return r.mark == leased && r.tag == unclaimed && w.unclaimedFrom <= r.at && r.at < w.unclaimedUntil
+}
+
 // expireUnclaimed ends a previous leader's lease that has run out.
 func (w *Window) expireUnclaimed(i slot, r *record, now, backoff int64) {
 	if r.at < w.unclaimedFrom || now >= w.unclaimedUntil {
@@ -106,7 +111,7 @@ func (w *Window) MovedJobs(now int64, shares map[uint32]bool) (list []MovedJobs)
 			jobs.State = MovedShared
 		default:
 			jobs.State = MovedLeased
-			if r.isUnclaimed() && r.at >= w.unclaimedFrom { // the next leader must hold it too
+			if w.willHold(r) { // the next leader must hold it too
 				jobs.Wait = max(jobs.Wait, w.unclaimedUntil-now)
 			}
 		}

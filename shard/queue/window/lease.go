@@ -183,7 +183,9 @@ func (w *Window) HeldJobs() (list []HeldJob) {
 	for i := w.low; i < w.high; i++ {
 		r := w.peek(i)
 		ready := r.mark == free && r.state == Available && r.attempts > 0
-		if ready || r.mark == leased || r.mark == settling || r.mark == backingOff {
+		if w.willHold(r) { // the next window doesn't inherit HoldUnclaimed
+			list = append(list, HeldJob{offset: r.offset, until: w.unclaimedUntil, tag: recovered, attempts: r.attempts})
+		} else if ready || r.mark == leased || r.mark == settling || r.mark == backingOff {
 			list = append(list, HeldJob{offset: r.offset, until: r.at, tag: r.tag, attempts: r.attempts, ready: ready})
 		}
 	}
