@@ -85,6 +85,55 @@ def test_a_revoke_callback_does_not_commit_the_record_that_raised() -> None:
     simulate(test)
 
 
+@pytest.mark.parametrize("interval", [None, 1])
+def test_a_commit_during_the_revoke_callback_of_a_close_fails(interval: float | None) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group, revoking, finish = Group(nodes), asyncio.Event(), asyncio.Event()
+
+        async def on_revoked(_: object) -> None:
+            revoking.set()
+            await finish.wait()
+            await consumer.commit()
+            finish.clear()
+
+        consumer = await group.join(client, 3, commit_interval=interval, on_revoked=on_revoked)
+        await consumer.poll(1)
+        await consumer.poll(2)
+        closing = asyncio.create_task(consumer.close(5))
+        await revoking.wait()
+        with pytest.raises(Refused, match="STALE_EPOCH"):
+            await consumer.commit()
+        finish.set()
+        await closing
+        assert not finish.is_set(), "expected the callback's own commit to succeed"
+        assert group.offsets == {0: 1}
+
+    simulate(test)
+
+
+def test_a_revoke_callback_that_outlasts_the_close_does_not_commit_the_current_record() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group, commits = Group(nodes), []
+
+        async def commit_later() -> None:
+            await asyncio.sleep(10)
+            await consumer.commit()
+
+        async def on_revoked(_: object) -> None:
+            commits.append(asyncio.create_task(commit_later()))
+            await asyncio.shield(commits[0])  # like a thread, which a close can't cancel
+
+        consumer = await group.join(client, 3, commit_interval=None, on_revoked=on_revoked)
+        await consumer.poll(1)
+        await consumer.poll(2)
+        await consumer.close(5)
+        with pytest.raises(Refused, match="STALE_EPOCH"):
+            await commits[0]
+        assert group.offsets == {0: 1}
+
+    simulate(test)
+
+
 @pytest.mark.parametrize("closer", ["reader", "other task"])
 def test_a_close_that_abandons_a_record_warns(
     closer: str, caplog: pytest.LogCaptureFixture

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 from collections.abc import Coroutine
+from contextvars import ContextVar
 from functools import partial
 from time import monotonic
 
@@ -19,6 +20,9 @@ from pulsemq.options import Callback, ConsumerOptions
 
 # An application whose read has been pending for this many seconds is not about to commit.
 _IDLE_READ = 1.0
+
+# The consumer whose on_revoked the calling code is part of.
+revoking_consumer: ContextVar[HandingOver | None] = ContextVar("revoking_consumer", default=None)
 
 
 class HandingOver(Committing):
@@ -109,10 +113,11 @@ class HandingOver(Committing):
         self._asked.notify()
 
     async def _revoke(self, gone: list[Partition]) -> None:
-        self._revoking = True
+        self._revoking, token = True, revoking_consumer.set(self)
         try:
             await self._call(self._on_revoked, gone)
         finally:
+            revoking_consumer.reset(token)
             self._revoking = False
             for p in gone:
                 p.surrendered |= self._on_revoked is not None

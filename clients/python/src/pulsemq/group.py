@@ -10,7 +10,7 @@ from typing import Self, Unpack
 from pulsemq._arguments import to_int
 from pulsemq._cluster import Cluster
 from pulsemq._handler_loop import HandlerLoop, current_call
-from pulsemq._handover import HandingOver
+from pulsemq._handover import HandingOver, revoking_consumer
 from pulsemq._member import Member, time_to_close
 from pulsemq._partition import Partition, key_of
 from pulsemq._poll_limit import PollLimit
@@ -192,12 +192,18 @@ class GroupConsumer(HandingOver):
         It never covers a handler's running calls, even from inside one.
         It also stores the start position of partitions that have returned no message yet.
         This fails for a partition whose transaction is open, or has aborted since the last poll.
-        After close, it raises STALE_EPOCH if another member has taken over, or if on_revoked ran.
+        After close, it raises STALE_EPOCH if another member has taken over, or if on_revoked
+        has started and is not the caller.
         """
         if self._closed:  # the final commit may be storing the same offsets
             await self._asked.until(lambda: not self._committing_revoked)
-        # An exception may have interrupted the abandoned record, and on_revoked can't know that.
-        self._heard, p = monotonic(), self._at_hand or (None if self._revoking else self._abandoned)
+        self._heard, p = monotonic(), self._at_hand or self._abandoned
+        discarded = False
+        if p and p is self._abandoned and (self._revoking or p.surrendered):
+            # on_revoked can't know whether an exception interrupted the abandoned records, and
+            # other callers can't know whether on_revoked has discarded them.
+            in_callback = self._revoking and revoking_consumer.get() is self
+            discarded, p = not in_callback and p.uncommitted_before(p.position), None
         self._group_commits = True
         for touched in self._touched:
             self._prefetched.advance(touched)
@@ -214,7 +220,7 @@ class GroupConsumer(HandingOver):
                 f"the offset of topic {topic!r} partition {number} was not committed, because "
                 "a transaction on its records is open or did not commit",
             )
-        if any(q.surrendered and q.uncommitted_before(q.processed) for q in late):
+        if discarded or any(q.surrendered and q.uncommitted_before(q.processed) for q in late):
             raise Refused.of(Code.STALE_EPOCH, "the consumer gave up its partitions when it closed")
         if p and p.committed < p.processed and not (self._owned([p]) or p in self._closed_with):
             raise Refused.of(Code.STALE_EPOCH, "the last message's partition was reassigned")
