@@ -178,6 +178,19 @@ internal static class GroupCommitTests
         Assert.Equal(1, await test.Committed());
     });
 
+    public static Task ARevokeCallbackDoesNotCommitTheHandlerThatClosed() => With(1, 2, async test =>
+    {
+        for (var concurrency = 1; concurrency <= 2; concurrency++)
+        {
+            var group = test.Join(
+                Manual with { Concurrency = concurrency, OnRevoked = (closing, _) => closing.CommitAsync() });
+            await group.HandleAsync((record, _) =>
+                record.Offset == 1 ? group.CloseAsync(TimeSpan.FromSeconds(1)) : Task.CompletedTask);
+            await group.DisposeAsync();
+            Assert.Equal(1, await test.Committed());
+        }
+    });
+
     private static async Task<GroupConsumer> ReadBothPartitions(GroupFixture test)
     {
         var group = test.Join(Manual with { RebalanceTimeout = TimeSpan.FromMinutes(5) });
