@@ -251,10 +251,8 @@ func (l *leasing) push(payload []byte) {
 	messages, others, tooLarge := unpack(&d, name, q.decompress) // decompression is slow
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	now := time.Now()
 	for i := range d.Leases {
 		l.open -= int(d.Leases[i].NextOffset - d.Leases[i].BaseOffset)
-		q.sharing.delivered(l.node, d.Leases[i].BaseOffset < q.receivedEnd[tp], now)
 		q.noteReceived(tp, d.Leases[i].NextOffset)
 	}
 	l.open = max(l.open, 0)
@@ -273,6 +271,7 @@ func (l *leasing) push(payload []byte) {
 		l.settle(tp, &others[i])
 	}
 	timeout := time.Duration(d.TimeoutMs) * time.Millisecond
+	now := time.Now()
 	for _, m := range messages {
 		m.consumer, m.lease, m.extendAt, m.until = q, l, now.Add(timeout/2), now.Add(timeout)
 		m.AckTimeout, m.arrived, l.held[m] = timeout, now, struct{}{}

@@ -28,6 +28,8 @@ type settler struct {
 	sent      []*QueueOutcome
 	deferred  []*QueueOutcome // like sent, for a deferrable request
 	failures  int
+
+	declineSent time.Time // when the last decline was sent
 }
 
 // settle queues an outcome, and sends it if it can.
@@ -132,6 +134,9 @@ func (t *settler) send() {
 			m.Ranges = append(m.Ranges, proto.SettledRange{BaseOffset: s.base, NextOffset: s.next,
 				Attempt: s.attempt, Outcome: s.outcome, DelayMs: s.delay, Reason: s.reason, FencingToken: s.token()})
 		}
+		if s.outcome == proto.SettlementDecline {
+			t.declineSent = time.Now()
+		}
 		*sent = append(*sent, s)
 	}
 	t.waiting = append(again, t.waiting[n:]...)
@@ -198,6 +203,9 @@ func (t *settler) onResponse(request *proto.SettleRequest, payload []byte, err e
 		for _, s := range sent {
 			for s.base >= request.Ranges[i].NextOffset {
 				i++
+			}
+			if s.outcome == proto.SettlementDecline {
+				q.sharing.confirmed(l.node, time.Since(t.declineSent))
 			}
 			s.finish(response.Ranges[i].Error.Err())
 			if response.Ranges[i].Dead > 0 && s.message != nil {

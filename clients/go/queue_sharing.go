@@ -8,7 +8,7 @@ import (
 )
 
 // turnDelayMax limits how long a turn waits for a broker that delivers slowly.
-const turnDelayMax = time.Second
+const turnDelayMax = 10 * time.Second
 
 // sharing is the state of a worker whose brokers share its concurrency. See "Several brokers" in
 // docs/protocol/behaviour.md. The consumer's lock guards it, and all functions in this file need that lock.
@@ -19,8 +19,7 @@ type sharing struct {
 	turnEnds   time.Time
 	withheld   bool // a subscription has less credit than it would have alone
 
-	awaited map[uint32]time.Time     // when each broker's turn began, until that broker delivers
-	delays  map[uint32]time.Duration // how long each broker took to deliver in its last turn
+	delays map[uint32]time.Duration // how long each broker took to confirm its last decline
 }
 
 // declined records that a broker's job was declined.
@@ -35,11 +34,8 @@ func (s *sharing) beginTurn(now time.Time, roundTrip time.Duration) bool {
 	if len(s.turns) == 0 || now.Before(s.turnEnds) {
 		return false
 	}
-	if s.awaited == nil {
-		s.awaited, s.delays = map[uint32]time.Time{}, map[uint32]time.Duration{}
-	}
 	s.turn, s.turns = s.turns[0], s.turns[1:]
-	s.awaited[s.turn], s.turnEnds = now, now.Add(max(roundTrip, s.delays[s.turn])+paceAhead/4)
+	s.turnEnds = now.Add(max(roundTrip, s.delays[s.turn]) + paceAhead/4)
 	return true
 }
 
@@ -48,17 +44,13 @@ func (s *sharing) mayGrant(node uint32, now time.Time) bool {
 	return node == s.turn || !now.Before(s.turnEnds)
 }
 
-// delivered measures how long a broker's next turn must wait for it. Only an old job, one below the partition's
-// received end, shows that the broker was slow rather than empty.
-func (s *sharing) delivered(node uint32, old bool, now time.Time) {
-	began, awaited := s.awaited[node]
-	if !awaited {
-		return
+// confirmed records how long a broker took to confirm a decline. A delivery takes about as long, because both
+// wait for a write. The time until a delivery would also include the time in which the broker had no job.
+func (s *sharing) confirmed(node uint32, took time.Duration) {
+	if s.delays == nil {
+		s.delays = map[uint32]time.Duration{}
 	}
-	delete(s.awaited, node)
-	if s.delays[node] = 0; old {
-		s.delays[node] = min(now.Sub(began), turnDelayMax)
-	}
+	s.delays[node] = min(took, turnDelayMax)
 }
 
 // sharesCredit reports whether the concurrency limits the jobs of all brokers together.

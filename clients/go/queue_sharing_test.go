@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
+	"github.com/pulsemq/pulsemq/clients/go/internal/fakebroker"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -99,10 +100,9 @@ func TestQuickJobsKeepAFixedPrefetchAtEachBroker(t *testing.T) {
 // Two brokers have endless backlogs of long jobs. The first job to arrive runs, and the other is declined.
 func TestASlowerBrokerIsNotStarved(t *testing.T) {
 	const rounds = 100
-	for _, slower := range []time.Duration{0, 30 * time.Millisecond, 200 * time.Millisecond, turnDelayMax} {
+	for _, slower := range []time.Duration{0, 30 * time.Millisecond, 200 * time.Millisecond, time.Second, 5 * time.Second} {
 		var s sharing
 		var ran [2]int
-		var declined [2]bool
 		now := time.Now()
 		for range rounds {
 			var arrivals [2]time.Time // zero without credit
@@ -121,12 +121,9 @@ func TestASlowerBrokerIsNotStarved(t *testing.T) {
 			ran[first]++
 			now = now.Add(time.Minute)
 			for node, arrival := range arrivals {
-				if arrival.IsZero() {
-					continue
-				}
-				s.delivered(uint32(node), declined[node], arrival)
-				if declined[node] = node != first; declined[node] {
+				if !arrival.IsZero() && node != first {
 					s.declined(uint32(node), now)
+					s.confirmed(uint32(node), delays[node])
 				}
 			}
 		}
@@ -136,15 +133,35 @@ func TestASlowerBrokerIsNotStarved(t *testing.T) {
 	}
 }
 
-func TestANewJobDoesNotLengthenTheNextTurn(t *testing.T) {
-	var s sharing
-	now := time.Now()
-	s.declined(1, now)
-	s.beginTurn(now, 0)
-	now = now.Add(time.Minute)
-	s.delivered(1, false, now)
-	s.declined(1, now)
-	if s.beginTurn(now, 0); !s.mayGrant(2, now.Add(paceAhead/4)) {
-		t.Errorf("the turn lasts %v", s.turnEnds.Sub(now))
+// Another worker takes the job that this one has declined, so that broker delivers nothing in its turn.
+func TestATurnLastsAsLongAsTheBrokersDecline(t *testing.T) {
+	for _, write := range []time.Duration{0, 3 * time.Second} {
+		inSilentCluster(t, 0, true, func(s *silentCluster) {
+			s.broker.Create("jobs", 2)
+			s.broker.MoveLeader("jobs", 0, 1)
+			s.broker.MoveLeader("jobs", 1, 2)
+			s.broker.SetFault(func(m proto.Message) fakebroker.Fault {
+				if r, ok := m.(*proto.SettleRequest); ok && r.Ranges[0].Outcome == proto.SettlementDecline {
+					r.Ranges[0].Outcome = proto.SettlementAck
+					return fakebroker.Fault{Lag: write}
+				}
+				return fakebroker.Fault{}
+			})
+			store(s.broker, "jobs", 0, 1, CompressionNone, "first", "second")
+			q, err := s.client.NewQueueConsumer("q", QueueTopics("jobs"))
+			s.must(err)
+			job, err := q.Poll(within(s))
+			s.must(err)
+			time.Sleep(time.Second)
+			store(s.broker, "jobs", 1, 1, CompressionNone, "x")
+			time.Sleep(5 * time.Second)
+			began := time.Now()
+			job.Ack()
+			_, err = q.Poll(within(s))
+			s.must(err)
+			if turn := time.Since(began); turn < write+paceAhead/4 || turn > write+paceAhead {
+				s.Errorf("the turn of a broker whose writes take %v lasted %v", write, turn)
+			}
+		})
 	}
 }

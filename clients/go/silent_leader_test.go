@@ -65,6 +65,7 @@ func inSilentCluster(t *testing.T, timeout time.Duration, replicated bool, test 
 	synctest.Test(t, func(t *testing.T) {
 		s := &silentCluster{bubble: &bubble{T: t, broker: fakebroker.NewPipedNodes(3)}}
 		t.Cleanup(s.broker.Close)
+		s.broker.Features = append(s.broker.Features, proto.FeatureDecline)
 		s.broker.FailureTimeoutMs = uint32(timeout.Milliseconds())
 		if replicated {
 			s.broker.Replicate()

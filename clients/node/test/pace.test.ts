@@ -110,18 +110,17 @@ void test('brokers with declined jobs take turns', () => {
   assert.deepEqual(turns, [[3], [3], [2], [1, 2, 3]]);
 });
 
-void test('a turn waits for a slow broker, but not for an empty one', () => {
-  for (const [old, took, length] of [
-    [true, 200, 225],
-    [true, 9000, 1025],
-    [false, 200, 25],
+void test('a turn waits for a slow broker', () => {
+  for (const [took, length] of [
+    [0, 25],
+    [200, 225],
+    [5000, 5025],
+    [60_000, 10_025],
   ] as const) {
     const pace = new Pace(1);
     pace.declined(2, 0);
-    assert.equal(pace.mayGrant(2, 0), true);
-    pace.delivered(2, old, took);
-    pace.declined(2, 10_000);
-    const others = [0, length - 1, length].map((ms) => pace.mayGrant(1, 10_000 + ms));
+    pace.confirmed(2, took);
+    const others = [0, length - 1, length].map((ms) => pace.mayGrant(1, 100_000 + ms));
     assert.deepEqual(others, [false, false, true]);
   }
 });

@@ -97,12 +97,10 @@ def test_brokers_with_declined_jobs_take_turns() -> None:
     assert turns == [[3], [3], [2], [1, 2, 3]]
 
 
-def test_a_turn_waits_for_a_slow_broker_but_not_for_an_empty_one() -> None:
-    for old, took, length in ((True, 0.2, 0.225), (True, 9, 1.025), (False, 0.2, 0.025)):
+def test_a_turn_waits_for_a_slow_broker() -> None:
+    for took, length in ((0, 0.025), (0.2, 0.225), (5, 5.025), (60, 10.025)):
         pace = Pace(1)
         pace.declined(2, 0)
-        assert pace.may_grant(2, 0)
-        pace.delivered(2, took, old=old)
-        pace.declined(2, 10)
-        others = [pace.may_grant(1, 10 + after) for after in (0, length - 0.001, length + 0.001)]
+        pace.confirmed(2, took)
+        others = [pace.may_grant(1, 100 + after) for after in (0, length - 0.001, length + 0.001)]
         assert others == [False, False, True]

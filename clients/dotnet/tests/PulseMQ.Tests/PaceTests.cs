@@ -51,20 +51,19 @@ internal static class PaceTests
             [.. Enumerable.Range(1, 3).Select(n => pace.GrantDelay((uint)n, now * Ms).Milliseconds)];
     }
 
-    public static void ATurnWaitsForASlowBrokerButNotForAnEmptyOne()
+    public static void ATurnWaitsForASlowBroker()
     {
-        Assert.Equal(225 * Ms, NextTurn(old: true, 200 * Ms));
-        Assert.Equal(1025 * Ms, NextTurn(old: true, 9000 * Ms));
-        Assert.Equal(25 * Ms, NextTurn(old: false, 200 * Ms));
+        Assert.Equal(25 * Ms, NextTurn(TimeSpan.Zero));
+        Assert.Equal(225 * Ms, NextTurn(200 * Ms));
+        Assert.Equal(5025 * Ms, NextTurn(5000 * Ms));
+        Assert.Equal(10_025 * Ms, NextTurn(60_000 * Ms));
 
-        static TimeSpan NextTurn(bool old, TimeSpan took)
+        static TimeSpan NextTurn(TimeSpan took)
         {
             var pace = new Pace(1);
             pace.Declined(2, TimeSpan.Zero);
-            Assert.Equal(TimeSpan.Zero, pace.GrantDelay(2, TimeSpan.Zero));
-            pace.Delivered(2, old, took);
-            pace.Declined(2, 10_000 * Ms);
-            return pace.GrantDelay(1, 10_000 * Ms);
+            pace.Confirmed(2, took);
+            return pace.GrantDelay(1, 100_000 * Ms);
         }
     }
 

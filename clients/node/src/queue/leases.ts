@@ -32,7 +32,7 @@ export class Leases {
   readonly active = new Set<LeasedPartition>();
   private readonly subscribers = new Map<string, Set<LeasedPartition>>(); // by subscription key
   private readonly subscriptions = new Map<string, Leasing>();
-  readonly pace: Pace;
+  private readonly pace: Pace;
   private granting = false;
   private closing = false;
   private ticker: NodeJS.Timeout | undefined;
@@ -173,7 +173,10 @@ export class Leases {
       for (const message of held) {
         if (!newest.has(message)) continue;
         if (subscription) this.pace.declined(subscription.node, now);
-        message.settle(Settlement.decline, ignore);
+        message.settle(Settlement.decline, (error) => {
+          if (subscription && !error)
+            this.pace.confirmed(subscription.node, performance.now() - now);
+        });
       }
     }
   }

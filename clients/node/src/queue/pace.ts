@@ -10,7 +10,7 @@ const warmUpJobs = 32;
 const growth = 8;
 
 /** The longest that a turn waits for a broker that delivers slowly. */
-const turnDelayMaxMs = 1000;
+const turnDelayMaxMs = 10_000;
 
 const jobsMax = 8192;
 const bytesMax = 32 << 20;
@@ -29,8 +29,7 @@ export class Pace {
   private readonly turns: number[] = []; // the brokers whose jobs were declined
   private turn: number | undefined;
   private turnEnds = -Infinity;
-  private readonly awaited = new Map<number, number>(); // when turns began, until a delivery
-  private readonly delays = new Map<number, number>(); // how long the last turn's delivery took
+  private readonly delays = new Map<number, number>(); // how long the last decline took
 
   constructor(private readonly concurrency: number) {}
 
@@ -82,17 +81,13 @@ export class Pace {
     if (next !== undefined) {
       this.turn = next;
       this.turnEnds = now + Math.max(this.roundTrip, this.delays.get(next) ?? 0) + waitMs / 4;
-      this.awaited.set(next, now);
     }
     return now >= this.turnEnds || node === this.turn;
   }
 
-  /** Times a broker's turn. Only an old job shows that it was slow rather than empty. */
-  delivered(node: number, old: boolean, now: number): void {
-    const began = this.awaited.get(node);
-    if (began === undefined) return;
-    this.awaited.delete(node);
-    this.delays.set(node, old ? Math.min(now - began, turnDelayMaxMs) : 0);
+  /** Records how long a broker took to confirm a decline. A delivery takes about as long. */
+  confirmed(node: number, took: number): void {
+    this.delays.set(node, Math.min(took, turnDelayMaxMs));
   }
 
   prefetch(): number {

@@ -146,8 +146,6 @@ export class LeasedPartition {
     for (const lease of push.leases) {
       this.storageBackoff.reset();
       this.recovery.worked();
-      const old = lease.baseOffset < this.receivedEnd;
-      this.leases.pace.delivered(source.node, old, performance.now());
       if (lease.nextOffset > this.receivedEnd)
         this.leases.receivedEnds.set(idOf(this.place), lease.nextOffset);
       for (let offset = lease.baseOffset; offset < lease.nextOffset; offset++) {

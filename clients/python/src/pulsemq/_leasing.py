@@ -46,10 +46,10 @@ def _ignore(_: Error | None) -> None:
     """An outcome without which the record merely comes again."""
 
 
-def give_back(messages: Iterable[QueueMessage], how: int = Settlement.RELEASE) -> None:
+def give_back(messages: Iterable[QueueMessage]) -> None:
     """Release those that the application has not been given."""
     for message in [m for m in messages if m._begun is None]:
-        message._settle(how, _ignore)
+        message._settle(Settlement.RELEASE, _ignore)
 
 
 def ack_unsettled(jobs: Iterable[QueueMessage], done: Done, *, automatic: bool = False) -> int:
@@ -177,9 +177,7 @@ class LeasedPartition:
             self._queue._report(Error(f"topic {topic!r} partition {number}: {reason}"))
         for lease in push.leases:
             self._storage_recovery.succeeded()
-            end = ends.get(self.place, 0)
-            self._queue._pace.delivered(source.key[0], monotonic(), old=lease.base_offset < end)
-            ends[self.place] = max(end, lease.next_offset)
+            ends[self.place] = max(ends.get(self.place, 1), lease.next_offset)
             offsets = range(lease.base_offset, lease.next_offset)
             start = bisect_left(records, offsets.start, key=_offset_of)
             leased = records[start : bisect_left(records, offsets.stop, key=_offset_of)]

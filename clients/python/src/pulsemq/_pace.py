@@ -14,7 +14,7 @@ _WARM_UP_JOBS = 32
 _GROWTH = 8
 
 # The longest that a turn waits for a broker that delivers slowly.
-_TURN_DELAY_MAX = 1.0
+_TURN_DELAY_MAX = 10.0
 
 _JOBS_MAX, _BYTES_MAX = 8192, 32 << 20
 
@@ -33,8 +33,7 @@ class Pace:
         self.progress_at = -math.inf  # when a job was last started or declined
         self._turns: list[int] = []  # the brokers whose jobs were declined
         self._turn, self._turn_ends = 0, -math.inf
-        self._awaited: dict[int, float] = {}  # when each broker's turn began, until it delivers
-        self._delays: dict[int, float] = {}  # how long each took to deliver in its last turn
+        self._delays: dict[int, float] = {}  # how long each took to confirm its last decline
 
     def responded(self, node: int, sent: float, now: float) -> None:
         """Record a LEASE request. A late response shows that jobs are queuing for the link."""
@@ -81,13 +80,12 @@ class Pace:
         if self._turns and now >= self._turn_ends:
             self._turn = self._turns.pop(0)
             delay = max(self._round_trip, self._delays.get(self._turn, 0))
-            self._awaited[self._turn], self._turn_ends = now, now + delay + _WAIT / 4
+            self._turn_ends = now + delay + _WAIT / 4
         return now >= self._turn_ends or node == self._turn
 
-    def delivered(self, node: int, now: float, *, old: bool) -> None:
-        """Time a broker's turn. Only an old job shows that it was slow rather than empty."""
-        if (began := self._awaited.pop(node, None)) is not None:
-            self._delays[node] = min(now - began, _TURN_DELAY_MAX) if old else 0
+    def confirmed(self, node: int, took: float) -> None:
+        """Record how long a broker took to confirm a decline. A delivery takes about as long."""
+        self._delays[node] = min(took, _TURN_DELAY_MAX)
 
     def prefetch(self) -> int:
         if self._finished <= _WARM_UP_JOBS and (self._finished - 1) * self._round_trip < _WAIT:

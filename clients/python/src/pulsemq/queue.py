@@ -8,6 +8,7 @@ import sys
 from collections import defaultdict, deque
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import AbstractContextManager, ExitStack, nullcontext
+from functools import partial
 from time import monotonic
 from typing import Any, TypeVar
 
@@ -454,12 +455,16 @@ class QueueConsumer(Closing):
     def _decline(self, surplus: int) -> None:
         """Decline the newest waiting jobs, unless they are likely to start soon."""
         ready, now = self._ready, monotonic()
+
+        def confirmed(node: int, error: Error | None) -> None:
+            if not error:
+                self._pace.confirmed(node, monotonic() - now)
+
         if ready and self._pace.should_decline(ready[0]._arrived_at, now):
-            newest = list(ready)[-surplus:]
-            for job in newest:
+            for job in list(ready)[-surplus:]:
                 if subscription := job._source.subscription:
                     self._pace.declined(subscription.key[0], now)
-            give_back(newest, Settlement.DECLINE)
+                    job._settle(Settlement.DECLINE, partial(confirmed, subscription.key[0]))
 
     def _hoarding(self, excess: int) -> bool:
         ready = self._ready

@@ -303,8 +303,15 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         {
             waiting.RemoveLast();
             Pace.Declined(newest.Settler.Node, now);
-            Settle(newest, Settlement.Decline);
+            Loop.Forget(Decline(newest, now));
         }
+    }
+
+    private async Task Decline(QueueMessage message, TimeSpan now)
+    {
+        var node = message.Settler.Node;
+        await Settle(message, Settlement.Decline);
+        Pace.Confirmed(node, Deadline.Now - now);
     }
 
     private async Task Watch(QueueMessage message, Task renewal)

@@ -74,9 +74,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
         foreach (var range in push.Leases)
         {
             backoff.Reset();
-            var end = inbox.ReceivedEnds.GetValueOrDefault(id);
-            inbox.Pace.Delivered(from.Node, range.BaseOffset < end, Deadline.Now);
-            inbox.ReceivedEnds[id] = Math.Max(end, range.NextOffset);
+            inbox.ReceivedEnds[id] = Math.Max(inbox.ReceivedEnds.GetValueOrDefault(id), range.NextOffset);
             for (var offset = range.BaseOffset; offset < range.NextOffset; offset++)
             {
                 if (!records.TryGetValue(offset, out var record))

@@ -16,13 +16,12 @@ internal sealed class Pace(int concurrency)
     private static readonly TimeSpan Wait = TimeSpan.FromMilliseconds(100);
 
     // The longest that a turn waits for a broker that delivers slowly.
-    private static readonly TimeSpan TurnDelayMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan TurnDelayMax = TimeSpan.FromSeconds(10);
 
     private readonly Dictionary<uint, TimeSpan> fastest = []; // each broker's shortest round trip
     private readonly Queue<uint> turns = []; // the brokers whose jobs were declined
-    private readonly Dictionary<uint, TimeSpan> awaited = []; // when turns began, until a delivery
-    private readonly Dictionary<uint, TimeSpan> delays = []; // how long those deliveries took
-    private TimeSpan roundTrip; // the longest of those
+    private readonly Dictionary<uint, TimeSpan> delays = []; // how long their last declines took
+    private TimeSpan roundTrip; // the longest of the shortest round trips
     private long total;
     private TimeSpan finishedAt;
     private double recent; // the jobs that were finished in the busy time
@@ -120,23 +119,15 @@ internal sealed class Pace(int concurrency)
             turn = turns.Dequeue();
             var delay = delays.GetValueOrDefault(turn);
             turnEnds = now + (delay > roundTrip ? delay : roundTrip) + (Wait / 4);
-            awaited[turn] = now;
         }
 
         return now >= turnEnds || node == turn ? TimeSpan.Zero : turnEnds - now;
     }
 
     /// <summary>
-    /// Times a broker's turn. Only an old job shows that it was slow rather than empty.
+    /// Records how long a broker took to confirm a decline. A delivery takes about as long.
     /// </summary>
-    public void Delivered(uint node, bool old, TimeSpan now)
-    {
-        if (awaited.Remove(node, out var began))
-        {
-            var delay = old ? now - began : TimeSpan.Zero;
-            delays[node] = delay < TurnDelayMax ? delay : TurnDelayMax;
-        }
-    }
+    public void Confirmed(uint node, TimeSpan took) => delays[node] = took < TurnDelayMax ? took : TurnDelayMax;
 
     /// <summary>Counts one share of the time since a moment, but no moment twice.</summary>
     private void AddBusy(TimeSpan since, TimeSpan now, int shares)

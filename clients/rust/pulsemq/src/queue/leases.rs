@@ -176,8 +176,6 @@ impl Leases {
         self.active.insert(partition);
         if let Some(newest) = push.leases.last() {
             let end = self.received_ends.entry(settler.place.key()).or_default();
-            let old = push.leases[0].base_offset < *end;
-            self.pace.delivered(source.live.hello().node_id, old, Instant::now());
             self.polling = false;
             *end = newest.next_offset.max(*end);
         }
@@ -279,8 +277,14 @@ impl Leases {
     pub fn grant(&mut self, options: &QueueOptions) {
         let wanted = self.wanted(options);
         let waited = self.oldest_arrival().map_or(Duration::ZERO, |at| at.elapsed());
-        self.active
-            .retain(|id| self.partitions.get(id).is_some_and(|p| p.task.is_none() || p.busy()));
+        self.active.retain(|id| {
+            let Some(p) = self.partitions.get(id) else { return false };
+            let active = p.task.is_none() || p.busy();
+            if let Some((node, took)) = p.node().zip(p.settler.state.lock().decline_took.take()) {
+                self.pace.confirmed(node, took);
+            }
+            active
+        });
         let concurrency = options.concurrency as usize;
         let mut shared_room = None;
         let slow = self.pace.prefetch(options.concurrency) == 0;

@@ -15,7 +15,7 @@ const WARM_UP_JOBS: u32 = 32;
 const GROWTH: f64 = 8.0;
 
 /// The longest that a turn waits for a broker that delivers slowly.
-const TURN_DELAY_MAX: Duration = Duration::from_secs(1);
+const TURN_DELAY_MAX: Duration = Duration::from_secs(10);
 
 const JOBS_MAX: usize = 8192;
 const BYTES_MAX: usize = 32 << 20;
@@ -35,9 +35,7 @@ pub struct Pace {
     pub progress_at: Option<Instant>,
     turns: VecDeque<u32>,         // the brokers whose jobs were declined
     turn: Option<(u32, Instant)>, // the only broker that gets credit, and until when
-    /// When each broker's turn began, until that broker delivers.
-    awaited: BTreeMap<u32, Instant>,
-    /// How long each broker took to deliver in its last turn.
+    /// How long each broker took to confirm its last decline.
     delays: BTreeMap<u32, Duration>,
 }
 
@@ -93,7 +91,6 @@ impl Pace {
     pub fn may_grant(&mut self, node: u32, now: Instant) -> bool {
         if self.turn.is_none_or(|(_, end)| now >= end) {
             self.turn = self.turns.pop_front().map(|next| {
-                self.awaited.insert(next, now);
                 let delay = self.delays.get(&next).copied().unwrap_or_default();
                 (next, now + self.round_trip.max(delay) + WAIT / 4)
             });
@@ -101,12 +98,9 @@ impl Pace {
         self.turn.is_none_or(|(only, _)| only == node)
     }
 
-    /// Times a broker's turn. Only an old job shows that it was slow rather than empty.
-    pub fn delivered(&mut self, node: u32, old: bool, now: Instant) {
-        if let Some(began) = self.awaited.remove(&node) {
-            let delay = if old { TURN_DELAY_MAX.min(now - began) } else { Duration::ZERO };
-            self.delays.insert(node, delay);
-        }
+    /// Records how long a broker took to confirm a decline. A delivery takes about as long.
+    pub fn confirmed(&mut self, node: u32, took: Duration) {
+        self.delays.insert(node, took.min(TURN_DELAY_MAX));
     }
 
     pub fn prefetch(&self, concurrency: u32) -> usize {
@@ -252,14 +246,12 @@ mod tests {
     }
 
     #[test]
-    fn a_turn_waits_for_a_slow_broker_but_not_for_an_empty_one() {
-        for (old, took, length) in [(true, 200, 225), (true, 9000, 1025), (false, 200, 25)] {
+    fn a_turn_waits_for_a_slow_broker() {
+        for (took, length) in [(0, 25), (200, 225), (5000, 5025), (60_000, 10_025)] {
             let (mut pace, start) = (Pace::default(), Instant::now());
             pace.declined(2, start);
-            assert!(pace.may_grant(2, start));
-            pace.delivered(2, old, start + took * MS);
-            let next = start + 10_000 * MS;
-            pace.declined(2, next);
+            pace.confirmed(2, took * MS);
+            let next = start + 100_000 * MS;
             let others = [0, length - 1, length].map(|ms| pace.may_grant(1, next + ms * MS));
             assert_eq!(others, [false, false, true]);
         }

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use crate::error::check;
 use crate::lifetime::OnShutdown;
@@ -44,6 +46,8 @@ pub struct State {
     stopped: bool,
     /// New credit waits for the outcomes, so none is deferrable.
     pub resuming: bool,
+    /// How long the broker took to confirm the last decline, until the pace has taken it.
+    pub decline_took: Option<Duration>,
     /// What has to be answered first.
     after: Option<Answer<LeaseResponse>>,
     waiting: Vec<(SettledRange, Done)>,
@@ -151,7 +155,14 @@ impl Settler {
             deferrable,
             ..Default::default()
         };
+        let decline = request.ranges.iter().position(|range| range.outcome == Settlement::DECLINE);
+        let decline = decline.map(|index| (index, Instant::now()));
         let results = self.settle(request).await;
+        if let Some((index, sent)) = decline
+            && results.get(index).is_some_and(Result::is_ok)
+        {
+            self.state.lock().decline_took = Some(sent.elapsed());
+        }
         for (result, waiters) in results.into_iter().zip(waiters) {
             let unheard = waiters.into_iter().filter_map(|w| w.send(result.clone()).err()).count();
             if let (Err(e), 1..) = (result, unheard) {

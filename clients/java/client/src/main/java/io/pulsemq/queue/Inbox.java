@@ -330,9 +330,15 @@ final class Inbox {
   private void declineSurplus(long now) {
     while (!waiting.isEmpty() && waiting.size() + working.size() > settings.concurrency()) {
       QueueMessage message = waiting.removeLast();
-      pace.declined(message.settler.node, now);
-      settle(message, Settlement.DECLINE, Duration.ZERO, "");
+      long node = message.settler.node;
+      pace.declined(node, now);
+      settle(message, Settlement.DECLINE, Duration.ZERO, "")
+          .thenRun(() -> declineConfirmed(node, now));
     }
+  }
+
+  private synchronized void declineConfirmed(long node, long declinedAt) {
+    pace.confirmed(node, System.nanoTime() - declinedAt);
   }
 
   /**

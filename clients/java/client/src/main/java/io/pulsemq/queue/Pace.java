@@ -18,7 +18,7 @@ final class Pace {
   private static final long WAIT_NANOS = 100_000_000;
 
   /** The longest that a turn waits for a broker that delivers slowly. */
-  private static final long TURN_DELAY_MAX_NANOS = 1_000_000_000;
+  private static final long TURN_DELAY_MAX_NANOS = 10_000_000_000L;
 
   /** A worker near its broker finishes this many jobs first, so that a crash affects few others. */
   private static final int WARM_UP_JOBS = 32;
@@ -54,10 +54,7 @@ final class Pace {
   /** The brokers whose jobs were declined. */
   private final Deque<Long> turns = new ArrayDeque<>();
 
-  /** When each broker's turn began, until that broker delivers. */
-  private final Map<Long, Long> awaited = new HashMap<>();
-
-  /** How long each broker took to deliver in its last turn. */
+  /** How long each broker took to confirm its last decline. */
   private final Map<Long, Long> delays = new HashMap<>();
 
   private long turn;
@@ -122,17 +119,13 @@ final class Pace {
     if (!turns.isEmpty() && now >= turnEnds) {
       turn = turns.remove();
       turnEnds = now + Math.max(roundTrip, delays.getOrDefault(turn, 0L)) + WAIT_NANOS / 4;
-      awaited.put(turn, now);
     }
     return now >= turnEnds || node == turn;
   }
 
-  /** Times a broker's turn. Only an old job shows that it was slow rather than empty. */
-  void delivered(long node, boolean old, long now) {
-    Long began = awaited.remove(node);
-    if (began != null) {
-      delays.put(node, old ? Math.min(now - began, TURN_DELAY_MAX_NANOS) : 0);
-    }
+  /** Records how long a broker took to confirm a decline. A delivery takes about as long. */
+  void confirmed(long node, long took) {
+    delays.put(node, Math.min(took, TURN_DELAY_MAX_NANOS));
   }
 
   boolean isWarm() {

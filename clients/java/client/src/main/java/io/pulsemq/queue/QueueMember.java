@@ -406,10 +406,7 @@ final class QueueMember implements Membership.Listener {
       source.resume.reset();
       source.settler.node = subscription.connection.hello().nodeId();
       long end = push.leases().get(push.leases().size() - 1).nextOffset();
-      var id = new PartitionId(push.topicId(), push.partition());
-      boolean old = push.leases().get(0).baseOffset() < receivedEnds.getOrDefault(id, 0L);
-      inbox.pace.delivered(source.settler.node, old, System.nanoTime());
-      receivedEnds.merge(id, end, Math::max);
+      receivedEnds.merge(new PartitionId(push.topicId(), push.partition()), end, Math::max);
       // If the partition has a new subscription, its leader was told that these never arrived.
       accept(source, push, source.subscription != null && source.subscription != subscription);
     }

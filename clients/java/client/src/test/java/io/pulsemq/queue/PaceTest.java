@@ -127,19 +127,18 @@ class PaceTest {
   }
 
   @Test
-  void aTurnWaitsForASlowBrokerButNotForAnEmptyOne() {
-    assertNextTurn(true, 200, 225);
-    assertNextTurn(true, 9000, 1025);
-    assertNextTurn(false, 200, 25);
+  void aTurnWaitsForASlowBroker() {
+    assertNextTurn(0, 25);
+    assertNextTurn(200, 225);
+    assertNextTurn(5000, 5025);
+    assertNextTurn(60_000, 10_025);
   }
 
-  private static void assertNextTurn(boolean old, long tookMs, long lengthMs) {
+  private static void assertNextTurn(long tookMs, long lengthMs) {
     var pace = new Pace(1);
     pace.declined(2, 0);
-    assertTrue(pace.mayGrant(2, 0));
-    pace.delivered(2, old, tookMs * MS);
-    long next = 10_000 * MS;
-    pace.declined(2, next);
+    pace.confirmed(2, tookMs * MS);
+    long next = 100_000 * MS;
     assertTrue(pace.mayGrant(2, next));
     assertFalse(pace.mayGrant(1, next + (lengthMs - 1) * MS));
     assertTrue(pace.mayGrant(1, next + lengthMs * MS));
