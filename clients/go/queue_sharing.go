@@ -7,8 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// turnDelayMax limits how long a turn waits for a broker that delivers slowly.
-const turnDelayMax = 10 * time.Second
+// turnDelayMax limits how long a turn waits for a broker that delivers slowly. One stalled write
+// must not keep a worker from the other brokers for long.
+const turnDelayMax = time.Second
 
 // sharing is the state of a worker whose brokers share its concurrency. See "Several brokers" in
 // docs/protocol/behaviour.md. The consumer's lock guards it, and all functions in this file need that lock.

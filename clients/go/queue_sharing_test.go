@@ -100,7 +100,7 @@ func TestQuickJobsKeepAFixedPrefetchAtEachBroker(t *testing.T) {
 // Two brokers have endless backlogs of long jobs. The first job to arrive runs, and the other is declined.
 func TestASlowerBrokerIsNotStarved(t *testing.T) {
 	const rounds = 100
-	for _, slower := range []time.Duration{0, 30 * time.Millisecond, 200 * time.Millisecond, time.Second, 5 * time.Second} {
+	for _, slower := range []time.Duration{0, 30 * time.Millisecond, 200 * time.Millisecond, turnDelayMax} {
 		var s sharing
 		var ran [2]int
 		now := time.Now()
@@ -135,7 +135,7 @@ func TestASlowerBrokerIsNotStarved(t *testing.T) {
 
 // Another worker takes the job that this one has declined, so that broker delivers nothing in its turn.
 func TestATurnLastsAsLongAsTheBrokersDecline(t *testing.T) {
-	for _, write := range []time.Duration{0, 3 * time.Second} {
+	for _, write := range []time.Duration{0, 800 * time.Millisecond} {
 		inSilentCluster(t, 0, true, func(s *silentCluster) {
 			s.broker.Create("jobs", 2)
 			s.broker.MoveLeader("jobs", 0, 1)

@@ -114,8 +114,7 @@ void test('a turn waits for a slow broker', () => {
   for (const [took, length] of [
     [0, 25],
     [200, 225],
-    [5000, 5025],
-    [60_000, 10_025],
+    [9000, 1025],
   ] as const) {
     const pace = new Pace(1);
     pace.declined(2, 0);

@@ -98,7 +98,7 @@ def test_brokers_with_declined_jobs_take_turns() -> None:
 
 
 def test_a_turn_waits_for_a_slow_broker() -> None:
-    for took, length in ((0, 0.025), (0.2, 0.225), (5, 5.025), (60, 10.025)):
+    for took, length in ((0, 0.025), (0.2, 0.225), (9, 1.025)):
         pace = Pace(1)
         pace.declined(2, 0)
         pace.confirmed(2, took)

@@ -23,7 +23,7 @@ def deliver(nodes: Nodes, node: int, attempt: int) -> None:
     listener(bytes(payload))
 
 
-@pytest.mark.parametrize("write_ms", [1, 3000])
+@pytest.mark.parametrize("write_ms", [1, 800])
 def test_a_turn_waits_for_a_slow_broker_but_not_for_a_retry(write_ms: int) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         nodes.leaders, nodes.features = [1, 2], ["decline"]

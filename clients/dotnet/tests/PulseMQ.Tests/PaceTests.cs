@@ -55,8 +55,7 @@ internal static class PaceTests
     {
         Assert.Equal(25 * Ms, NextTurn(TimeSpan.Zero));
         Assert.Equal(225 * Ms, NextTurn(200 * Ms));
-        Assert.Equal(5025 * Ms, NextTurn(5000 * Ms));
-        Assert.Equal(10_025 * Ms, NextTurn(60_000 * Ms));
+        Assert.Equal(1025 * Ms, NextTurn(9000 * Ms));
 
         static TimeSpan NextTurn(TimeSpan took)
         {

@@ -10,7 +10,7 @@ const warmUpJobs = 32;
 const growth = 8;
 
 /** The longest that a turn waits for a broker that delivers slowly. */
-const turnDelayMaxMs = 10_000;
+const turnDelayMaxMs = 1000;
 
 const jobsMax = 8192;
 const bytesMax = 32 << 20;

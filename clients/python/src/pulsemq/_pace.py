@@ -14,7 +14,7 @@ _WARM_UP_JOBS = 32
 _GROWTH = 8
 
 # The longest that a turn waits for a broker that delivers slowly.
-_TURN_DELAY_MAX = 10.0
+_TURN_DELAY_MAX = 1.0
 
 _JOBS_MAX, _BYTES_MAX = 8192, 32 << 20
 

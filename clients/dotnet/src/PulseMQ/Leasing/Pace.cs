@@ -16,7 +16,7 @@ internal sealed class Pace(int concurrency)
     private static readonly TimeSpan Wait = TimeSpan.FromMilliseconds(100);
 
     // The longest that a turn waits for a broker that delivers slowly.
-    private static readonly TimeSpan TurnDelayMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan TurnDelayMax = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<uint, TimeSpan> fastest = []; // each broker's shortest round trip
     private readonly Queue<uint> turns = []; // the brokers whose jobs were declined

@@ -15,7 +15,7 @@ const WARM_UP_JOBS: u32 = 32;
 const GROWTH: f64 = 8.0;
 
 /// The longest that a turn waits for a broker that delivers slowly.
-const TURN_DELAY_MAX: Duration = Duration::from_secs(10);
+const TURN_DELAY_MAX: Duration = Duration::from_secs(1);
 
 const JOBS_MAX: usize = 8192;
 const BYTES_MAX: usize = 32 << 20;
@@ -247,7 +247,7 @@ mod tests {
 
     #[test]
     fn a_turn_waits_for_a_slow_broker() {
-        for (took, length) in [(0, 25), (200, 225), (5000, 5025), (60_000, 10_025)] {
+        for (took, length) in [(0, 25), (200, 225), (9000, 1025)] {
             let (mut pace, start) = (Pace::default(), Instant::now());
             pace.declined(2, start);
             pace.confirmed(2, took * MS);

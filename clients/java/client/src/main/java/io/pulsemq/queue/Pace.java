@@ -18,7 +18,7 @@ final class Pace {
   private static final long WAIT_NANOS = 100_000_000;
 
   /** The longest that a turn waits for a broker that delivers slowly. */
-  private static final long TURN_DELAY_MAX_NANOS = 10_000_000_000L;
+  private static final long TURN_DELAY_MAX_NANOS = 1_000_000_000;
 
   /** A worker near its broker finishes this many jobs first, so that a crash affects few others. */
   private static final int WARM_UP_JOBS = 32;

@@ -130,8 +130,7 @@ class PaceTest {
   void aTurnWaitsForASlowBroker() {
     assertNextTurn(0, 25);
     assertNextTurn(200, 225);
-    assertNextTurn(5000, 5025);
-    assertNextTurn(60_000, 10_025);
+    assertNextTurn(9000, 1025);
   }
 
   private static void assertNextTurn(long tookMs, long lengthMs) {
