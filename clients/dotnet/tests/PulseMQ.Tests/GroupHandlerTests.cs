@@ -65,6 +65,41 @@ internal static class GroupHandlerTests
         Assert.Equal(100, partitions.Count);
     });
 
+    public static Task ASlowHandlersTurnEndsWithinAStoredBatch() => With(3, 0, async test =>
+    {
+        const int BatchRecords = 300;
+        await using (var producer = test.Client.CreateProducer(new() { Linger = TimeSpan.FromMinutes(1) }))
+        {
+            // Each partition gets two stored batches.
+            for (var i = 1; i <= 6 * BatchRecords; i++)
+            {
+                _ = await producer.SubmitAsync(new("t", []) { Partition = i % 3 });
+                if (i % (3 * BatchRecords) == 0)
+                {
+                    await producer.FlushAsync();
+                }
+            }
+        }
+
+        var (group, handled) = (test.Join(), new long[3]);
+        var handling = group.HandleAsync(async (record, cancel) =>
+        {
+            Assert.Equal(handled[record.Partition.Number]++, record.Offset, "the next offset:");
+            if (handled.Contains(0))
+            {
+                Assert.True(
+                    record.Offset < BatchRecords - 1,
+                    "expected every partition to get a turn before a stored batch ends");
+                await Task.Delay(50, cancel);
+            }
+        });
+        await Assert.Eventually(
+            () => handling.IsCompleted || handled.Sum() == 6 * BatchRecords, "expected every record");
+        await group.CloseAsync(Assert.Patience);
+        await handling;
+        Assert.Equal(6 * BatchRecords, await test.Committed());
+    });
+
     public static Task AHungPartitionDelaysNoOtherAndIsNotCommitted() => With(2, 5, async test =>
     {
         var (group, release) = (test.Join(Two), Gate());

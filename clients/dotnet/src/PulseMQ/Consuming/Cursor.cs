@@ -39,6 +39,9 @@ internal sealed class Cursor(Partition partition, Guid topicId, Place place)
     /// <summary>Whether a PartitionReader is running.</summary>
     public bool HasReader { get; set; }
 
+    /// <summary>How long a handler has run on this partition since it last ended its turn.</summary>
+    public TimeSpan HandledFor { get; set; }
+
     public int ChecksumFailures { get; set; }
     public bool Paused { get; set; }
     public bool Obsolete { get; set; }

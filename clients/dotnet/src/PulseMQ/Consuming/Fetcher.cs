@@ -3,6 +3,9 @@ namespace PulseMQ.Consuming;
 /// <summary>What is read ahead of the partitions, within a bound, and its handing out.</summary>
 internal sealed class Fetcher
 {
+    // How long a handler runs on one partition before the others get their turns.
+    private static readonly TimeSpan TurnMax = TimeSpan.FromSeconds(1);
+
     private readonly Dictionary<Partition, Cursor> cursors = [];
     private readonly Queue<Cursor> ready = new();
     private readonly HashSet<Cursor> paused = [];
@@ -252,6 +255,33 @@ internal sealed class Fetcher
         }
 
         Changed.Pulse();
+    }
+
+    /// <summary>
+    /// Counts a handler call toward its partition's turn, and ends a turn that has used its time.
+    /// </summary>
+    public void AddHandlerTime(Partition partition, TimeSpan took)
+    {
+        if (!ready.TryPeek(out var cursor) || cursor.Partition != partition)
+        {
+            return;
+        }
+
+        cursor.HandledFor += took;
+        if (cursor.HandledFor < TurnMax)
+        {
+            return;
+        }
+
+        cursor.HandledFor = TimeSpan.Zero;
+        ready.Enqueue(ready.Dequeue());
+
+        // Otherwise each waiting partition could keep a decoded batch, which the buffer doesn't count.
+        if (cursor.Buffer.Decoded.TryPeek(out var next))
+        {
+            cursor.Floor = next.Offset;
+            cursor.Buffer.DropDecoded();
+        }
     }
 
     public void Close()

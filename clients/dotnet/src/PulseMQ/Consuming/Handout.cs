@@ -11,6 +11,7 @@ internal sealed class Handout(
     private readonly List<OwnedPartition> lastPolled = [];
     private readonly CancellationTokenSource gaveUp = new();
     private ConsumerRecord? lastRecord;
+    private TimeSpan lastRecordTakenAt;
     private bool handling;
 
     public Loop Loop => loop;
@@ -55,6 +56,11 @@ internal sealed class Handout(
     {
         lock (loop.Gate)
         {
+            if (HandlingInLoop && lastRecord is not null)
+            {
+                fetcher.AddHandlerTime(lastRecord.Partition, Deadline.Now - lastRecordTakenAt);
+            }
+
             FinishLastPoll();
             max = Math.Min(max, limit.Next());
             Activity.BeginRead();
@@ -276,7 +282,7 @@ internal sealed class Handout(
             }
         }
 
-        lastRecord = records[^1];
+        (lastRecord, lastRecordTakenAt) = (records[^1], Deadline.Now);
         return true;
     }
 

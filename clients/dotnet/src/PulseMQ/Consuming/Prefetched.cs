@@ -33,11 +33,22 @@ internal sealed class Prefetched
     public RecordBatch OpenNext()
     {
         var (chunk, batch) = (chunks.First!.Value, Next!);
+        chunk.FromOpenBatch = chunk.Rest;
 
         // An empty slice would keep the frame alive.
         chunk.Rest = batch.Size < chunk.Rest.Length ? chunk.Rest[batch.Size..] : default;
         (BatchEnd, Next) = (new(batch.NextOffset, batch.LeaderEpoch), null);
         return batch;
+    }
+
+    /// <summary>Frees the decoded records, and makes their batch the next one again.</summary>
+    public void DropDecoded()
+    {
+        var chunk = chunks.First!.Value;
+        chunk.Rest = chunk.FromOpenBatch;
+        BatchEnd = Place.Unknown;
+        Decoded.Clear();
+        FindNext();
     }
 
     /// <summary>Frees finished chunks and skips empty batches. Decoded must be empty.</summary>
@@ -88,6 +99,7 @@ internal sealed class Prefetched
     {
         public Place From => from;
         public ReadOnlyMemory<byte> Rest { get; set; }
+        public ReadOnlyMemory<byte> FromOpenBatch { get; set; }
         public long Bytes { get; set; }
         public bool ChargedDecoded { get; set; }
     }

@@ -50,6 +50,9 @@ final class Cursor {
   /** Whether the partition has left the transport because it is paused. */
   boolean parked;
 
+  /** How long handlers have run on this partition since they last ended its turn. */
+  long handledNanos;
+
   long bytes;
   long highWatermark = -1;
   int checksumFailures;

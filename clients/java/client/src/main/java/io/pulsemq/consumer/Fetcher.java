@@ -25,6 +25,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
@@ -36,6 +37,9 @@ import org.jspecify.annotations.Nullable;
 final class Fetcher {
   private static final Logger LOG = System.getLogger(Fetcher.class.getName());
   private static final int CHECKSUM_RETRIES = 3;
+
+  /** How long handlers run on one partition before the others get their turns. */
+  private static final long TURN_NANOS_MAX = TimeUnit.SECONDS.toNanos(1);
 
   final ReadBuilder.ReadSettings settings;
   final Loop loop = new Loop("consumer", this);
@@ -211,6 +215,28 @@ final class Fetcher {
               <= max - into.size());
     }
     return true;
+  }
+
+  /** Counts a handler call toward its partition's turn, and ends a turn that has used its time. */
+  synchronized void addHandlerTime(Partition partition, long nanos) {
+    Cursor cursor = cursors.get(partition);
+    if (cursor != null) {
+      cursor.handledNanos += nanos;
+      if (cursor.handledNanos >= TURN_NANOS_MAX) {
+        endTurn(partition);
+      }
+    }
+  }
+
+  /** Lets all other ready partitions go first, even if this one's batch is unfinished. */
+  synchronized void endTurn(Partition partition) {
+    Cursor cursor = cursors.get(partition);
+    if (cursor != null) {
+      cursor.handledNanos = 0;
+      buffer.stopDecoding(cursor);
+      ready.remove(cursor);
+      ready.add(cursor);
+    }
   }
 
   private @Nullable Cursor nextReady(Set<Partition> busy) {

@@ -169,6 +169,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     Iterator<ConsumerRecord> records = iterator();
     while (hasNextOrLeave(records)) {
       ConsumerRecord record = records.next();
+      long began = System.nanoTime();
       try {
         process(record, handler);
       } catch (Exception | Error e) {
@@ -176,6 +177,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
         handout.abandon();
         throw e;
       }
+      fetcher.addHandlerTime(record.partition(), System.nanoTime() - began);
     }
   }
 

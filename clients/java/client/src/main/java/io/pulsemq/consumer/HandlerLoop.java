@@ -121,8 +121,10 @@ final class HandlerLoop {
       if (handout.activity.absentFor(pollInterval)) {
         consumer.member.wake();
       }
+      long now = System.nanoTime();
       limit.returned(call.count, call.startedNanos);
-      limit.next(System.nanoTime());
+      limit.next(now);
+      fetcher.addHandlerTime(call.progress.ownership.partition(), now - call.startedNanos);
       handout.endCall(call, thrown == null);
       if (thrown != null && !call.wasInterrupted()) {
         stop(thrown);

@@ -11,7 +11,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * Accounts for the prefetched batches of all partitions, and moves each partition's position as its
  * records are taken. Decoded records are several times larger than their batch, so a partition
- * keeps its turn until its decoded batch is finished. The fetcher's monitor guards it.
+ * keeps its turn until its decoded batch is finished, or else frees the decoded records. The
+ * fetcher's monitor guards it.
  */
 final class ReadBuffer {
   private final Consumer<Cursor> gapPassed;
@@ -108,7 +109,7 @@ final class ReadBuffer {
   }
 
   /** Frees a cursor's decoded records. The next take decodes them again. */
-  private void stopDecoding(Cursor cursor) {
+  void stopDecoding(Cursor cursor) {
     cursor.decoded = null;
   }
 
