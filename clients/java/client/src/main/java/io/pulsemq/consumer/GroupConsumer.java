@@ -296,6 +296,14 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   }
 
   /**
+   * Makes polls return the other partitions' buffered messages before this one's. Otherwise, polls
+   * finish a stored batch first. {@link #handle} and {@link #handleBatches} do this for you.
+   */
+  public void endTurn(Partition partition) {
+    fetcher.endTurn(partition);
+  }
+
+  /**
    * Stops returning messages from a partition until it is resumed or reassigned. Keep polling while
    * it is paused, or the consumer leaves the group.
    */

@@ -7,6 +7,7 @@ import io.pulsemq.Transaction;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.RebalanceListener;
+import io.pulsemq.internal.Deadline;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.protocol.Code;
@@ -31,6 +32,9 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
   private static final int REASON_CHARS_MAX = 1024;
   private static final int UNDECODABLE_WAIT_SECONDS_MAX = 30;
 
+  /** How long the listener runs on one partition before the others get their turns. */
+  private static final Duration TURN_MAX = Duration.ofSeconds(1);
+
   final GroupConsumer consumer;
   private final MqListenerContainer container;
   private final ContainerProperties properties;
@@ -47,6 +51,12 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
 
   /** The records that are being dispatched. */
   private List<ConsumerRecord> lastPoll = List.of();
+
+  /** When each partition's calls for the current poll must stop. */
+  private final Map<Partition, Deadline> turnEnds = new HashMap<>();
+
+  /** How long the listener has run since a turn last ended. */
+  private Duration handledFor = Duration.ZERO;
 
   private volatile @Nullable Producer deadLetters;
   private volatile boolean closed;
@@ -82,16 +92,28 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
     long began = System.nanoTime();
     lastPoll = records;
     rewound = new ConcurrentHashMap<>();
+    turnEnds.clear();
     List<Polled> polled = records.stream().map(Polled::new).toList();
     container.dispatcher.dispatch(
         polled, () -> proceed.getAsBoolean() && !consumer.isRebalanceWaiting());
+    Duration took = Duration.ofNanos(System.nanoTime() - began);
     if (batchLimit != null && !records.isEmpty() && rewound.isEmpty()) {
-      batchLimit.processed(records.size(), Duration.ofNanos(System.nanoTime() - began));
+      batchLimit.processed(records.size(), took);
     }
+    endLongTurns(records, took);
     asyncCalls.add(polled);
     lastPoll = List.of();
     if (properties.ackMode == AckMode.BATCH && !records.isEmpty()) {
       container.dispatcher.confirm(consumer::commitMarked);
+    }
+  }
+
+  /** Lets the partitions that this poll left out go first, once the listener has used a turn. */
+  private void endLongTurns(List<ConsumerRecord> records, Duration took) {
+    handledFor = handledFor.plus(took);
+    if (handledFor.compareTo(TURN_MAX) >= 0) {
+      handledFor = Duration.ZERO;
+      records.stream().map(ConsumerRecord::partition).distinct().forEach(consumer::endTurn);
     }
   }
 
@@ -218,6 +240,16 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
     boolean isOpen() {
       return super.isOpen()
           && record.offset() < rewoundInPoll.getOrDefault(record.partition(), Long.MAX_VALUE);
+    }
+
+    /** A failed batch is retried to its end, or its remainder would fail as a batch again. */
+    @Override
+    boolean hasTurn() {
+      if (container.endpoint.batch()) {
+        return true;
+      }
+      Deadline end = turnEnds.computeIfAbsent(record.partition(), key -> Deadline.after(TURN_MAX));
+      return !end.passed();
     }
 
     @Override
