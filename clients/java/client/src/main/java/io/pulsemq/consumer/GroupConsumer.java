@@ -169,6 +169,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     Iterator<ConsumerRecord> records = iterator();
     while (hasNextOrLeave(records)) {
       ConsumerRecord record = records.next();
+      long began = System.nanoTime();
       try {
         process(record, handler);
       } catch (Exception | Error e) {
@@ -176,6 +177,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
         handout.abandon();
         throw e;
       }
+      fetcher.addHandlerTime(record.partition(), System.nanoTime() - began);
     }
   }
 
@@ -291,6 +293,14 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
         .collect(Collectors.groupingBy(ConsumerRecord::partition))
         .values()
         .forEach(handout.positions::putBack);
+  }
+
+  /**
+   * Makes polls return the other partitions' buffered messages before this one's. Otherwise, polls
+   * finish a stored batch first. {@link #handle} and {@link #handleBatches} do this for you.
+   */
+  public void endTurn(Partition partition) {
+    fetcher.endTurn(partition);
   }
 
   /**
