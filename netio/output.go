@@ -161,6 +161,9 @@ func (c *Conn) Congested() bool {
 	return c.out.recordBytes+c.out.headBytes()+c.socket.Buffered() > c.reactor.settings.SendBufferMax
 }
 
+// HasUnsentRecords reports whether End would drop a frame that was passed to SendRecords.
+func (c *Conn) HasUnsentRecords() bool { return c.out.records.Len() > 0 }
+
 // Slow returns the number of pending bytes, and whether the client must be disconnected for not
 // reading. The session notifies the client in Tick, and the connection then ends.
 func (c *Conn) Slow() (waiting int, slow bool) {

@@ -32,20 +32,25 @@ func (s *session) brokers() []kmsg.MetadataResponseBroker {
 // long as Kafka takes to notice a crash (broker.session.timeout.ms).
 const exitedListedTime = int64(10 * time.Second)
 
-// brokersForTopics is like brokers, but keeps the nodes that have just exited. librdkafka replaces a group's
-// coordinator only after it has failed to connect to it. If the node leaves the list first, a transactional producer
-// never sends its offsets. A node that hangs is not kept, because clients would wait for its responses.
-func (s *session) brokersForTopics() []kmsg.MetadataResponseBroker {
-	if s.isFranz {
-		// Until a node leaves the list, franz-go waits for each request to it to time out, one after another.
+// brokersForMetadata returns the nodes that a Metadata response lists.
+func (s *session) brokersForMetadata(m *kmsg.MetadataRequest) []kmsg.MetadataResponseBroker {
+	switch {
+	case s.isFranz:
+		// While a node is in the list, franz-go keeps it as a coordinator, and waits for each request to it to time out.
 		return s.brokersExcept(func(node core.NodeID) bool {
 			return s.reactor.settings.Unreachable(node) || s.reactor.wasReplaced(node)
 		})
+	case s.needsExited && len(m.Topics) > 0:
+		// Other clients waste retries on an exited node, and Java's share consumer even ignores its successor.
+		return s.brokersWithExited()
 	}
-	// Other clients waste retries on such a node, and Java's share consumer even ignores its successor.
-	if !s.needsExited {
-		return s.brokers()
-	}
+	return s.brokers()
+}
+
+// brokersWithExited is like brokers, but keeps the nodes that have just exited. librdkafka replaces a group's
+// coordinator only after it has failed to connect to it. If the node leaves the list first, a transactional producer
+// never sends its offsets. A node that hangs is not kept, because clients would wait for its responses.
+func (s *session) brokersWithExited() []kmsg.MetadataResponseBroker {
 	r := s.reactor
 	return s.brokersExcept(func(node core.NodeID) bool {
 		return r.settings.Unreachable(node) && !slices.ContainsFunc(r.Exited(), func(n mail.LostNode) bool {

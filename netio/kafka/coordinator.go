@@ -146,6 +146,7 @@ func (p *plan) group(command *mail.KafkaCommand, done resultFunc) {
 	case topic == nil:
 		done(nil, errNoGroupsYet)
 	default:
+		p.session.lookups.coordinated = topic.Partitions[number].Leader == p.session.reactor.settings.NodeID
 		p.add(authorizedTopic{Topic: topic}, number, p.session.groupRequest(command), done)
 	}
 }

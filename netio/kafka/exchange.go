@@ -31,6 +31,7 @@ type exchange struct {
 
 	join          *mail.KafkaCommand // of a JoinGroup that waits for the coordinator
 	responseBytes int                // the expected size of a very large response
+	abandoned     bool               // a plan has ended without its responses (coordinatorWait)
 
 	topics        []produceTopic
 	parts         []producePart

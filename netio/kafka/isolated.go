@@ -56,13 +56,16 @@ func (s *session) refusesFranz() bool {
 
 // lookups tracks the responses to a connection's lookups.
 type lookups struct {
-	// answered is set after the first response. If the connection closes before that, franz-go suspects missing
-	// credentials and fails the application's messages.
+	// answered is set after the first response to any request other than ApiVersions. If the connection closes before
+	// that, franz-go suspects missing credentials and fails the application's messages.
 	answered bool
 	failed   bool  // a response has lacked a leader because this node is cut off
 	failedAt int64 // Reactor.Uptime of the first such response in the latest series
 	// unreplicated is set if the client has used a partition that needs no other node.
 	unreplicated bool
+	// coordinated is set if this node coordinates the group that the client used last. franz-go keeps its coordinator
+	// until it gets NOT_COORDINATOR, so it needs the connection. Its consumers retry a failed lookup quickly anyway.
+	coordinated bool
 }
 
 // admitLookup is called before the response to a lookup, which fails if this node is cut off and may be deposed.
@@ -70,20 +73,20 @@ type lookups struct {
 func (s *session) admitLookup(fails bool) bool {
 	l, now := &s.lookups, s.reactor.Uptime()
 	repeated := l.failed && now-l.failedAt <= lookupRetryMax
-	leaves := repeated && now-l.failedAt >= lookupRetryMin || l.answered && s.refusesFranz()
+	leaves := repeated && now-l.failedAt >= lookupRetryMin || l.answered && !l.coordinated && s.refusesFranz()
 	if fails && leaves && !s.hasWork() {
 		s.end("this node is cut off from the other nodes, so the client must ask one of them for the leaders", nil)
 		return false
 	}
-	if l.answered = true; fails && !repeated {
+	if fails && !repeated {
 		l.failed, l.failedAt = true, now
 	}
 	return true
 }
 
-// hasWork reports whether closing the connection during a lookup would interrupt something that can still succeed.
-// A share consumer's leases end with its connection, but its acks would count after a false alarm.
+// hasWork reports whether closing the connection during a lookup would lose a response, or interrupt something that
+// can still succeed. A share consumer's leases end with its connection, but its acks would count after a false alarm.
 func (s *session) hasWork() bool {
-	return s.lookups.unreplicated || s.exchanges.Len() > 1 ||
+	return s.lookups.unreplicated || s.exchanges.Len() > 1 || s.conn.HasUnsentRecords() ||
 		s.share != nil && slices.ContainsFunc(s.share.parts, s.share.hasLeases)
 }

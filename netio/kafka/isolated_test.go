@@ -233,6 +233,46 @@ func TestIsolatedNodeRespondsToAConnectionsFirstLookup(t *testing.T) {
 	})
 }
 
+// A producer's connection may have been used only to get a producer ID.
+func TestIsolatedNodeGivesFranzGoNoResponseAfterAnyOtherRequest(t *testing.T) {
+	eachLookup(t, func(b lookupBench) {
+		b.connects(franzSoftware, codeNone)
+		b.send(&kmsg.InitProducerIDRequest{Version: 2})
+		b.silence(2, 3)
+		b.asks(lookupClosed)
+	})
+}
+
+// franz-go keeps its coordinator until a response says otherwise, and it couldn't reconnect to get one.
+func TestIsolatedCoordinatorKeepsFranzGosConnection(t *testing.T) {
+	eachLookup(t, func(b lookupBench) {
+		b.connects(franzSoftware, codeNone)
+		b.asks(1)
+		b.groups = func(*mail.GroupOffsets) {}
+		b.send(commitOfOrders())
+		b.silence(2, 3)
+		b.asks(lookupUnknown)
+		b.after(100 * time.Millisecond).asks(lookupClosed)
+	})
+}
+
+func commitOfOrders() kmsg.Request {
+	return &kmsg.OffsetCommitRequest{Version: 3, Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{
+		{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}}
+}
+
+// The earlier response can be an ack, or the error that makes the client look for another node.
+func TestIsolatedNodeSendsEarlierResponsesBeforeItDisconnects(t *testing.T) {
+	eachLookup(t, func(b lookupBench) {
+		b.silence(2, 3)
+		b.asks(lookupUnknown)
+		b.after(100 * time.Millisecond).receive(append(request(2, &kmsg.DescribeClusterRequest{}), request(1, b.lookup)...))
+		next(b.bench, 2, 0, kmsg.NewPtrDescribeClusterResponse())
+		b.gets(lookupUnknown)
+		b.asks(lookupClosed)
+	})
+}
+
 // The shard would wait for the leader, and for the group's coordinator. This test's shard never responds.
 func TestIsolatedNodeRedirectsAShareConsumerWithoutItsShard(t *testing.T) {
 	b := newRackedBench(t, 1)
@@ -260,8 +300,7 @@ func TestIsolatedNodeRedirectsAShareConsumerWithoutItsShard(t *testing.T) {
 
 func TestIsolatedCoordinatorFailsTheCommitInProgress(t *testing.T) {
 	for _, m := range []kmsg.Request{
-		&kmsg.OffsetCommitRequest{Version: 3, Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{
-			{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}},
+		commitOfOrders(),
 		&kmsg.TxnOffsetCommitRequest{Version: 3, Group: "g", TransactionalID: "t", Topics: []kmsg.TxnOffsetCommitRequestTopic{
 			{Topic: "orders", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 1}}}}},
 	} {
@@ -289,6 +328,65 @@ func TestIsolatedCoordinatorFailsTheCommitInProgress(t *testing.T) {
 	}
 }
 
+func TestIsolatedCoordinatorFailsTheOffsetFetchInProgress(t *testing.T) {
+	for name, topics := range map[string][]kmsg.OffsetFetchRequestGroupTopic{
+		"one partition": {{Topic: "orders", Partitions: []int32{0}}},
+		"all offsets":   nil,
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newLookupBench(t, lookupRequests["group"])
+			b.receive(request(1, &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{
+				{Group: "done", Topics: topics}, {Group: "waiting", Topics: topics}}}))
+			if topics == nil {
+				epoch, _ := b.link.Requests.Pop()
+				b.serve(&epoch)
+				b.reactor.Turn()
+			}
+			done, _ := b.link.Requests.Pop()
+			waiting, _ := b.link.Requests.Pop()
+			b.groups = func(*mail.GroupOffsets) {}
+			b.serve(&done)
+			b.reactor.Turn()
+
+			// The shard still owns these offsets, so they must not reach the response.
+			offsets := waiting.Body.(*mail.GroupCommand).Kafka.Request.(*mail.GroupOffsets)
+			offsets.Offsets = append(offsets.Offsets[:0], mail.GroupOffset{Offset: 7, Code: proto.CodeTimedOut})
+			b.silence(2)
+			b.after(100 * time.Millisecond).gets(lookupWaits)
+			b.silence(2, 3)
+			b.after(100 * time.Millisecond)
+			got := next(b.bench, 1, 8, kmsg.NewPtrOffsetFetchResponse()).Groups
+			if got[0].ErrorCode != 0 || code(got[1].ErrorCode) != codeNotCoordinator ||
+				topics != nil && got[1].Topics[0].Partitions[0].Offset != -1 {
+				t.Errorf("got %+v, want the first group's offsets, and only NOT_COORDINATOR for the second", got)
+			}
+		})
+	}
+}
+
+// The node would wait for a quorum to confirm that its metadata is current.
+func TestIsolatedCoordinatorRedirectsAFetchOfAllOffsets(t *testing.T) {
+	many := []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: make([]int32, scrapePartitionsMin)}}
+	for _, topics := range [][]kmsg.OffsetFetchRequestTopic{nil, many} {
+		b := newLookupBench(t, lookupRequests["group"])
+		b.receive(request(1, &kmsg.OffsetFetchRequest{Version: 7, Group: "g", Topics: topics}))
+		epoch, _ := b.link.Requests.Pop()
+		b.silence(2, 3)
+		b.after(100 * time.Millisecond)
+		if got := next(b.bench, 1, 7, kmsg.NewPtrOffsetFetchResponse()); code(got.ErrorCode) != codeNotCoordinator {
+			t.Errorf("%d topics: got error %d, want NOT_COORDINATOR", len(topics), got.ErrorCode)
+		}
+
+		// The late response is dropped, and the connection works again once contact returns.
+		b.silence()
+		b.serve(&epoch)
+		b.groups = func(*mail.GroupOffsets) {}
+		if got := ask(b.bench, &kmsg.OffsetFetchRequest{Version: 7, Group: "g", Topics: topics}, kmsg.NewPtrOffsetFetchResponse()); got.ErrorCode != 0 {
+			t.Errorf("%d topics: got error %d after contact returned", len(topics), got.ErrorCode)
+		}
+	}
+}
+
 func TestFranzGoForgetsASilentNodeOnceItLeadsNothing(t *testing.T) {
 	for name, c := range map[string]struct {
 		software    string
@@ -306,8 +404,12 @@ func TestFranzGoForgetsASilentNodeOnceItLeadsNothing(t *testing.T) {
 		b.view.TopicByName(core.GroupsTopic).Partitions[0].Leader = c.coordinator
 		b.silence(c.silent...)
 		b.after(time.Duration(franzRefusalTime)).connects(c.software, codeNone)
-		if got := ask(b.bench, b.lookup, kmsg.NewPtrMetadataResponse()).Brokers; len(got) != c.want {
-			t.Errorf("%s: got the brokers %v, want %d", name, got, c.want)
+		// franz-go asks for no topics when its coordinator has left the list, and keeps the coordinator if it is back.
+		for _, topics := range [][]kmsg.MetadataRequestTopic{{{Topic: new("orders")}}, {}, nil} {
+			m := &kmsg.MetadataRequest{Version: 12, Topics: topics}
+			if got := ask(b.bench, m, kmsg.NewPtrMetadataResponse()).Brokers; len(got) != c.want {
+				t.Errorf("%s: got the brokers %v for the topics %v, want %d", name, got, topics, c.want)
+			}
 		}
 	}
 }

@@ -70,9 +70,7 @@ func (s *session) metadataResponse(m *kmsg.MetadataRequest) *kmsg.MetadataRespon
 	for i := range m.Topics {
 		response.Topics = append(response.Topics, s.describeRequested(&m.Topics[i], response.Brokers))
 	}
-	if len(m.Topics) > 0 {
-		response.Brokers = s.brokersForTopics()
-	}
+	response.Brokers = s.brokersForMetadata(m)
 	for i := range response.Topics {
 		if t := &response.Topics[i]; t.ErrorCode == 0 {
 			t.AuthorizedOperations = s.operations(m.IncludeTopicAuthorizedOperations,

@@ -137,35 +137,7 @@ func (s *session) offsetCommit(m *kmsg.OffsetCommitRequest) {
 				}
 			}
 		})
-	p.respondToCommit(m.Group, response)
-}
-
-// respondToCommit is like respond, for a plan whose only step is a commit. If the group's coordinator is cut off
-// meanwhile, the step fails without waiting for the shard, which may still be using its offsets.
-func (p *plan) respondToCommit(group string, response kmsg.Response) {
-	p.respond(response)
-	if c, waits := p.session.call.(*scatter); waits {
-		p.session.call = &commitWait{scatter: c, group: group}
-	}
-}
-
-// commitWait is a commit whose coordinator is waiting for the partitions' leaders. A coordinator that is cut off would
-// wait for seconds, and hold up the connection's heartbeats too.
-type commitWait struct {
-	*scatter
-	group string
-}
-
-func (c *commitWait) resume() {
-	s := c.session
-	topic, number := s.groupPartition(c.group)
-	if topic == nil || !s.reactor.mayBeDeposed(&topic.Partitions[number]) {
-		c.scatter.resume()
-		return
-	}
-	s.call = nil
-	c.parts.done(0, nil, errCutOff)
-	c.next()
+	p.nextUnlessDeposed([]string{m.Group}, func() { s.respond(response) })
 }
 
 func (s *session) offsetDelete(m *kmsg.OffsetDeleteRequest) {

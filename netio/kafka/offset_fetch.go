@@ -34,7 +34,11 @@ func (s *session) offsetFetch(m *kmsg.OffsetFetchRequest) {
 	all := slices.ContainsFunc(groups, func(g kmsg.OffsetFetchRequestGroup) bool {
 		return g.Topics == nil || isLagScrape(g.Topics, m.RequireStable)
 	})
-	s.checkView(all, func(current bool) { s.fetchGroups(m, groups, current) })
+	names := make([]string, len(groups))
+	for i := range groups {
+		names[i] = groups[i].Group
+	}
+	s.checkView(all, names, func(current bool) { s.fetchGroups(m, groups, names, current) })
 }
 
 // scrapePartitionsMin is the number of partitions from which asking each shard is cheaper than asking each partition.
@@ -52,7 +56,7 @@ func isLagScrape(topics []kmsg.OffsetFetchRequestGroupTopic, stable bool) bool {
 // checkView reports to next whether this node's metadata is current, if the request needs all
 // offsets of a group. To find them, the coordinator asks the partition leaders that the metadata lists,
 // and a former leader would miss offsets that were committed on the new one.
-func (s *session) checkView(all bool, next func(current bool)) {
+func (s *session) checkView(all bool, groups []string, next func(current bool)) {
 	if !all {
 		next(true)
 		return
@@ -62,11 +66,11 @@ func (s *session) checkView(all bool, next func(current bool)) {
 		s.reactor.Refresh()
 		current = e == nil && s.reactor.View().Epoch() >= a.Body.(*mail.MetadataEpoch).Epoch
 	})
-	p.next(func() { next(current) })
+	p.nextUnlessDeposed(groups, func() { next(current) })
 }
 
 func (s *session) fetchGroups(m *kmsg.OffsetFetchRequest, groups []kmsg.OffsetFetchRequestGroup,
-	viewIsCurrent bool) {
+	names []string, viewIsCurrent bool) {
 	response := &kmsg.OffsetFetchResponse{Groups: make([]kmsg.OffsetFetchResponseGroup,
 		len(groups))}
 	p := &plan{session: s}
@@ -78,7 +82,7 @@ func (s *session) fetchGroups(m *kmsg.OffsetFetchRequest, groups []kmsg.OffsetFe
 			p.fetchOffsets(g.Topics, m.RequireStable, viewIsCurrent, &response.Groups[i])
 		}
 	}
-	p.next(func() {
+	p.nextUnlessDeposed(names, func() {
 		if m.Version < 8 {
 			s.respond(offsetsOfOneGroup(&response.Groups[0]))
 			return
@@ -119,7 +123,9 @@ func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic, stable, 
 		func(_ *mail.Response, e *proto.Error) {
 			group.ErrorCode = fetchedCodeOf(wanted, e)
 			for i, index := range indexes {
-				*index = fetched(&wanted.Offsets[i])
+				if e == nil {
+					*index = fetched(&wanted.Offsets[i])
+				}
 				index.ErrorCode = cmp.Or(group.ErrorCode, index.ErrorCode)
 			}
 		})
@@ -128,16 +134,21 @@ func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic, stable, 
 func (p *plan) fetchAllOffsets(stable, viewIsCurrent bool, group *kmsg.OffsetFetchResponseGroup) {
 	if !viewIsCurrent {
 		group.ErrorCode = int16(codeCoordinatorLoading)
+		if p.session.mayHaveLostGroup(group.Group) { // the client would keep retrying here
+			group.ErrorCode = int16(codeNotCoordinator)
+		}
 		return
 	}
 	found := &mail.GroupOffsets{Op: mail.OffsetsFetchAll, Stable: stable}
 	p.group(&mail.KafkaCommand{Group: group.Group, Request: found},
 		func(_ *mail.Response, e *proto.Error) {
-			group.ErrorCode = fetchedCodeOf(found, e)
+			if group.ErrorCode = fetchedCodeOf(found, e); group.ErrorCode != 0 {
+				return
+			}
 			for i := range found.Offsets {
 				o := &found.Offsets[i]
 				missing := o.Offset == -1 && o.Code != proto.CodeTransactionBusy
-				if missing || group.ErrorCode != 0 || !p.session.canSee(o.Topic.Name) {
+				if missing || !p.session.canSee(o.Topic.Name) {
 					continue
 				}
 				if n := len(group.Topics); n == 0 || group.Topics[n-1].Topic != o.Topic.Name {
@@ -156,6 +167,9 @@ func (p *plan) fetchAllOffsets(stable, viewIsCurrent bool, group *kmsg.OffsetFet
 // the partition would make them reset their position. The exception is an offset that is not stable
 // yet, which clients expect to be reported for its partition.
 func fetchedCodeOf(offsets *mail.GroupOffsets, e *proto.Error) int16 {
+	if e != nil {
+		return groupCodeOf(e)
+	}
 	for i := range offsets.Offsets {
 		switch offsets.Offsets[i].Code {
 		case proto.CodeNone, proto.CodeUnknownTopic, proto.CodeTransactionBusy:
@@ -163,7 +177,7 @@ func fetchedCodeOf(offsets *mail.GroupOffsets, e *proto.Error) int16 {
 			return int16(codeCoordinatorLoading)
 		}
 	}
-	return groupCodeOf(e)
+	return int16(codeNone)
 }
 
 // fetched converts an offset, reporting epoch 0 as unknown. PulseMQ's epochs start at 1, so a

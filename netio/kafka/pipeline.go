@@ -82,6 +82,7 @@ func (s *session) respond(m kmsg.Response) {
 	x := *s.exchanges.Front()
 	if x.api != apiVersions {
 		m.SetVersion(x.version)
+		s.lookups.answered = true
 	}
 	b := slices.Grow(s.conn.Head(), x.responseBytes+x.responseBytes/16)
 	w := writer{b: b, flexible: x.flexible && x.api != apiVersions}

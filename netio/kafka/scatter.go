@@ -33,10 +33,15 @@ var _ call = (*scatter)(nil)
 
 // scatter starts serving the oldest exchange as count parts. next is responsible for responding.
 func (s *session) scatter(count int, p parts, next func()) {
-	c := &scatter{session: s, number: s.first, parts: p, next: next}
-	c.Scatter = netio.NewScatter(count, c)
+	c := s.newScatter(count, p, next)
 	s.call = c
 	c.resume()
+}
+
+func (s *session) newScatter(count int, p parts, next func()) *scatter {
+	c := &scatter{session: s, number: s.first, parts: p, next: next}
+	c.Scatter = netio.NewScatter(count, c)
+	return c
 }
 
 // resume sends more parts, and finishes the request after the last one.

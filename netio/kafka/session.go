@@ -42,8 +42,8 @@ type session struct {
 	kept memory.Reservation
 
 	firstBatches firstBatches
-	needsExited  bool                 // see brokersForTopics
-	isFranz      bool                 // see refusesFranz and brokersForTopics
+	needsExited  bool                 // see brokersForMetadata
+	isFranz      bool                 // see refusesFranz and brokersForMetadata
 	exactTimes   bool                 // the client library is known to write exact batch headers
 	unaudited    []proto.AccessChange // changes of users and grants that await their outcome
 

@@ -15,10 +15,14 @@ import (
 // describeShareOffsets returns the offset of a group's oldest unsettled record in each partition.
 func (s *session) describeShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest) {
 	all := slices.ContainsFunc(m.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) bool { return g.Topics == nil })
-	s.checkView(all, func(current bool) { s.fetchShareOffsets(m, current) })
+	names := make([]string, len(m.Groups))
+	for i := range m.Groups {
+		names[i] = m.Groups[i].GroupID
+	}
+	s.checkView(all, names, func(current bool) { s.fetchShareOffsets(m, names, current) })
 }
 
-func (s *session) fetchShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest, viewIsCurrent bool) {
+func (s *session) fetchShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest, names []string, viewIsCurrent bool) {
 	p := &plan{session: s}
 	requested := distinct(m.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string {
 		return g.GroupID
@@ -36,7 +40,7 @@ func (s *session) fetchShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest, vi
 			p.fetchOffsets(topics, false, false, &found[i])
 		}
 	}
-	p.next(func() {
+	p.nextUnlessDeposed(names, func() {
 		response := &kmsg.DescribeShareGroupOffsetsResponse{}
 		for _, g := range found {
 			group := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.Group,

@@ -52,7 +52,7 @@ func (s *session) txnOffsetCommit(m *kmsg.TxnOffsetCommitRequest) {
 				s.keepToken(b, mail.ChallengeToken{})
 			}
 		})
-	p.respondToCommit(m.Group, response)
+	p.nextUnlessDeposed([]string{m.Group}, func() { s.respond(response) })
 }
 
 // stagedCodeOf returns the Kafka code for the result of staging an offset. e is the error of the
