@@ -3,6 +3,7 @@ package kafka
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,7 +40,8 @@ func TestIsolatedNodeStopsNamingItselfAsLeader(t *testing.T) {
 }
 
 // A consumer of one partition often gets its metadata only from that partition's leader, because it has no other connection.
-// The node stays isolated, so the consumer has to leave it.
+// Java also tries another node whenever that connection happens to be busy, so the test keeps the consumer from the others
+// until the leader has disconnected it. The node stays isolated, so the consumer then has to leave it.
 func TestConsumersLeaveAnIsolatedNode(t *testing.T) {
 	t.Parallel()
 	for name, command := range map[string][]string{
@@ -57,8 +59,30 @@ func TestConsumersLeaveAnIsolatedNode(t *testing.T) {
 				processtest.Eventually(t, func() bool { return slices.Contains(consumer.printed(), value) })
 			}
 			deliver("before")
+			network.isolateNodeWithClients(leader)
+			leader.AwaitLog("the client must ask one of them for the leaders")
 			network.isolateNode(leader)
 			deliver("after")
 		})
 	}
+}
+
+// franz-go keeps a coordinator that accepts connections, until a metadata response omits the node. A client that has
+// no partition on that node asks for one only after MetadataMaxAge. The settings are those of docs/kafka.md.
+func TestFranzGoLeavesAFrozenCoordinator(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t)
+	coordinator, other := coordinatorOf(t, nodes, "billing")
+	createTopic(t, newClient(t, other), "orders", 1)
+	client := newClient(t, other, kgo.RequestTimeoutOverhead(500*time.Millisecond), kgo.DialTimeout(500*time.Millisecond),
+		kgo.MetadataMinAge(250*time.Millisecond), kgo.MetadataMaxAge(time.Second))
+	commits := func() bool {
+		m := &kmsg.OffsetCommitRequest{Group: "billing", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+			{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}}}}
+		response, err := m.RequestWith(t.Context(), client)
+		return err == nil && response.Topics[0].Partitions[0].ErrorCode == 0
+	}
+	processtest.Eventually(t, commits)
+	must(t, coordinator.Halt())
+	processtest.Eventually(t, commits)
 }

@@ -24,13 +24,14 @@ type network struct {
 	changed sync.Cond
 	isCut   func(from, to string) bool // nil unless there is a partition
 	holding int                        // connections
+	clients map[string][]net.Conn      // Kafka clients' connections, by node
 }
 
 func nodeName(id int) string { return fmt.Sprint("node-", id) }
 
 // startClusterOnNetwork is like startCluster. A broker's kafka field still bypasses the network.
 func startClusterOnNetwork(t *testing.T) ([]*broker, *network) {
-	n := &network{t: t}
+	n := &network{t: t, clients: make(map[string][]net.Conn)}
 	n.changed.L = &n.mu
 	t.Cleanup(n.heal)
 	c, nodes := newCluster(t)
@@ -78,6 +79,11 @@ func (n *network) proxy(node, address string, identify func(io.Reader) (string, 
 		if err != nil {
 			return
 		}
+		if !strings.HasPrefix(from, "node-") {
+			n.mu.Lock()
+			n.clients[node] = append(n.clients[node], client)
+			n.mu.Unlock()
+		}
 		go n.copy(server, io.MultiReader(&first, client), from, node)
 		n.copy(client, server, from, node)
 	}
@@ -114,15 +120,33 @@ func (n *network) isolateNode(b *broker) {
 	})
 }
 
+// isolateNodeWithClients separates a node and all clients from the other nodes. It closes the clients' connections to
+// those, so that no request waits there.
+func (n *network) isolateNodeWithClients(b *broker) {
+	own := nodeName(b.ID)
+	inside := func(name string) bool { return name == own || !strings.HasPrefix(name, "node-") }
+	n.cut(func(from, to string) bool { return inside(from) != inside(to) })
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for node, conns := range n.clients {
+		for _, c := range conns {
+			if node != own {
+				c.Close()
+			}
+		}
+	}
+}
+
 // isolateClients separates the clients whose IDs contain a text from all nodes.
 func (n *network) isolateClients(text string) {
 	n.cut(func(from, _ string) bool { return strings.Contains(from, text) })
 }
 
-// cut starts a partition, and returns once it has stopped some traffic.
+// cut starts a partition or replaces the current one, and returns once it has stopped some traffic.
 func (n *network) cut(isCut func(from, to string) bool) {
 	n.mu.Lock()
 	n.isCut = isCut
+	n.changed.Broadcast() // an earlier partition may have held other connections
 	n.mu.Unlock()
 	processtest.Eventually(n.t, func() bool {
 		n.mu.Lock()
