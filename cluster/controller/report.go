@@ -39,6 +39,10 @@ const (
 	ReportHasMissing
 )
 
+// ReportReachesBucket offers to become the controller, because the upload of the metadata is overdue and this node
+// has just reached the bucket. It is the only item in its message, and is sent from core.LevelIntegrity on.
+const ReportReachesBucket ReportKind = 20
+
 // Notes from the controller to shards.
 const (
 	// ReportPositionRequest asks where a replica's log ends.

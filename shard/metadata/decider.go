@@ -63,4 +63,8 @@ type decider interface {
 	transferLeadership(id core.PartitionID, to core.NodeID)
 	// handOver asks another live voter to become the controller, and reports whether there is one.
 	handOver() bool
+	// handOverTo asks a node to become the controller, and reports whether it is a live voter that is not slow.
+	handOverTo(core.NodeID) bool
+	// offerToUpload tells the controller that this node reaches the bucket.
+	offerToUpload()
 }

@@ -43,6 +43,8 @@
 //     snapshot at least as new as the recorded one and is at most 17 minutes old. The controller lists
 //     before each upload, so it never starts over in an empty bucket. A leader lists before each sweep,
 //     and before it reports a missing object.
+//   - If a change has waited 20 seconds for its upload, the other nodes list the snapshots every 10 seconds.
+//     A controller that fails then hands over to one that has succeeded (remote_handover.go).
 //   - A snapshot's key has its metadata epoch and a random token, which the controller commits before
 //     the upload. The metadata keeps the last 64 tokens, with the epochs at which they were committed.
 //     A key is foreign unless its token was the newest at its epoch. Keys that are older than all 64

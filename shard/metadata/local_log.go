@@ -159,4 +159,6 @@ func (localLog) reportWaiting()                                   {}
 func (localLog) mayServe() bool                                   { return true }
 func (localLog) transferLeadership(core.PartitionID, core.NodeID) {}
 
-func (localLog) handOver() bool { return false }
+func (localLog) handOver() bool              { return false }
+func (localLog) handOverTo(core.NodeID) bool { return false }
+func (localLog) offerToUpload()              {}

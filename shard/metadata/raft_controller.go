@@ -150,17 +150,24 @@ func (rn *raftNode) handleReport(r *mail.Message) {
 		if err != nil {
 			rn.logInvalid(r, err)
 		}
+		if len(reports) > 0 && reports[0].Kind == controller.ReportReachesBucket {
+			rn.service.remote.receiveOffer(r.From.Node)
+			return
+		}
 		rn.controller.HandleReports(r.From.Node, reports, rn.shard.Now)
 		rn.stepDue = true
 		return
 	}
-	own := rn.shard.Options.Rules.Node
-	if rn.group == nil || r.From.Node != own {
-		return
+	if rn.group != nil && r.From.Node == rn.shard.Options.Rules.Node {
+		rn.forwardReport(r.Body)
 	}
-	if leader := rn.group.Status().Leader; leader != 0 && leader != own {
-		rn.shard.SendMessage(&mail.Message{Kind: r.Kind, From: rn.shard.Address(),
-			To: rn.shard.AddressAt(leader, core.MetadataPartition), Body: r.Body})
+}
+
+// forwardReport sends a report to the controller, if that is another node.
+func (rn *raftNode) forwardReport(body []byte) {
+	if leader := rn.group.Status().Leader; leader != 0 && leader != rn.shard.Options.Rules.Node {
+		rn.shard.SendMessage(&mail.Message{Kind: mail.MessageReplicaReport, From: rn.shard.Address(),
+			To: rn.shard.AddressAt(leader, core.MetadataPartition), Body: body})
 	}
 }
 
@@ -273,12 +280,30 @@ func (rn *raftNode) handOver() bool {
 	voters := slices.Sorted(slices.Values(rn.group.Members().Voters))
 	at := slices.Index(voters, rn.group.Status().Leader)
 	for i := 1; i < len(voters); i++ {
-		if next := voters[(at+i)%len(voters)]; !rn.down(next) && !rn.isDemoted(next) {
-			rn.group.TransferLeadership(next)
+		if rn.handOverTo(voters[(at+i)%len(voters)]) {
 			return true
 		}
 	}
 	return false
+}
+
+func (rn *raftNode) handOverTo(node core.NodeID) bool {
+	if rn.down(node) || !rn.mayControl(node) {
+		return false
+	}
+	rn.group.TransferLeadership(node)
+	return true
+}
+
+// mayControl reports whether a node is a voter that is not slow.
+func (rn *raftNode) mayControl(node core.NodeID) bool {
+	return slices.Contains(rn.group.Members().Voters, node) && !rn.isDemoted(node)
+}
+
+func (rn *raftNode) offerToUpload() {
+	if rn.group != nil && rn.mayControl(rn.shard.Options.Rules.Node) {
+		rn.forwardReport(controller.Report{Kind: controller.ReportReachesBucket}.Append(nil))
+	}
 }
 
 // down reports whether another node has not been heard from recently.

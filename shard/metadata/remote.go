@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
@@ -13,15 +12,6 @@ import (
 // overdueIntervals is by how many check intervals a check may be late before the last sighting of the
 // cluster's snapshot expires. A process that was suspended knows nothing about the bucket.
 const overdueIntervals = 2
-
-const (
-	// handOverIntervals is for how many check intervals a controller fails to upload a change before it
-	// lets another node try.
-	handOverIntervals = 5
-	// handOverAgainIntervals applies if the role has come back to the node in the same outage, because the
-	// bucket is then probably unavailable to all nodes.
-	handOverAgainIntervals = 30
-)
 
 // remoteControl decides whether this node may use the bucket, and on the controller it keeps the
 // metadata there. It works in rounds, one at a time (remote_round.go). It does nothing at all until a
@@ -53,9 +43,7 @@ type remoteControl struct {
 	seenAt   int64 // when the last of those checks began
 	recheck  bool  // an operator has asked for a check since the last round began
 
-	// failingSince is when this controller first failed to upload the pending change, or 0.
-	failingSince int64
-	handedOverIn core.Term // the term of its first handover in this outage, or 0
+	handover uploadHandover
 
 	resume *port.RequestTimeout // an operator's request that has no response yet
 	purge  purge
@@ -116,7 +104,8 @@ func (r *remoteControl) abandon(why *proto.Error) {
 	r.purge.stopScan()
 	r.respondToResume(why)
 	r.shard.Wheel.Disarm(&r.timer)
-	r.round, r.checkAt, r.uploadAt, r.failingSince = nil, 0, 0, 0
+	r.round, r.checkAt, r.uploadAt = nil, 0, 0
+	r.handover.failingSince, r.handover.successor = 0, 0
 	r.token, r.previous, r.stored = 0, 0, storedSnapshot{}
 }
 
@@ -143,12 +132,16 @@ func (r *remoteControl) schedule() {
 	if r.term != 0 && r.uploadNeeded() {
 		at = min(at, r.uploadAt)
 	}
+	if r.mayOffer() {
+		at = min(at, r.nextOfferAt())
+	}
 	if at > r.shard.Now && r.resume == nil && (!r.recheck || r.backoff > 0) {
 		r.shard.Wheel.Arm(&r.timer, r, at)
 		return
 	}
 	r.shard.Wheel.Disarm(&r.timer)
 	r.checkAt = r.shard.Now + int64(r.shard.Options.Remote.CheckInterval)
+	r.handover.checkedAt = r.shard.Now
 	r.startRound()
 }
 
@@ -265,25 +258,4 @@ func (r *remoteControl) setProblem(problem string) {
 	}
 	r.status.Problem = problem
 	r.handOverIfFailing()
-}
-
-// handOverIfFailing keeps the uploaded metadata current if only the controller can't reach the bucket.
-func (r *remoteControl) handOverIfFailing() {
-	state, now := r.service.state, r.shard.Now
-	intervals := int64(handOverIntervals)
-	if r.handedOverIn != 0 && r.handedOverIn != r.term {
-		intervals = handOverAgainIntervals
-	}
-	switch {
-	case r.status.Problem == "":
-		r.failingSince, r.handedOverIn = 0, 0
-	case r.term == 0 || state.Uploaded() || state.Remote().Mode != cluster.RemoteActive:
-	case r.failingSince == 0:
-		r.failingSince = now
-	case now-r.failingSince >= intervals*int64(r.shard.Options.Remote.CheckInterval):
-		if r.service.decider.handOver() {
-			r.failingSince, r.handedOverIn = now, cmp.Or(r.handedOverIn, r.term)
-			r.shard.Ports.Log.Warn("the controller cannot upload the metadata, and hands over to another node")
-		}
-	}
 }

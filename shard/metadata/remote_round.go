@@ -159,6 +159,7 @@ func (d *round) maintain() {
 	r := d.control
 	if d.newest > 0 && len(d.foreign) == 0 {
 		r.sight(d.startedAt)
+		r.offerIfOverdue()
 	}
 	if d.noteHolds(); r.term == 0 {
 		d.succeed()
@@ -229,6 +230,9 @@ func (d *round) report(err error) {
 	}
 	rejection, rejected := err.(*proto.Error)
 	if !rejected {
+		if d.passed && d.control.awaitsUpload() {
+			d.control.handover.failedAfter = d.expected
+		}
 		d.control.setProblem(err.Error())
 		rejection = proto.CodeStorageError.Errorf("cannot resume: %v", err)
 	}
