@@ -96,6 +96,27 @@ func TestACrashStillCountsAfterARestartOrAMove(t *testing.T) {
 	}
 }
 
+// The log still shows the disconnect, although the worker has returned with its jobs.
+func TestAReconnectIsNoCrashAfterAMove(t *testing.T) {
+	for _, move := range []bool{false, true} {
+		n := shardtest.New(t, 2)
+		id := n.Create("jobs", 1, "queue.max.deliveries", "10").Partitions[0].ID
+		shardtest.ProduceN(n, id, 1, 2, 10)
+		crashWith(t, n.Worker(id, 1), 2)
+		w := n.Worker(id, 1)
+		w.Lease(-1)
+		w.MustSettle(shardtest.Outcome(proto.SettlementExtend, 1, 0, 2))
+		if n.AllowMoves(); move && !n.MovePartition(id, 1-n.Owner(id).Options.Shard) {
+			t.Fatal("the partition has not moved")
+		}
+		w.WantState(0, 2, 0, 2, 0, 0)
+		w.Disconnect()
+		if d := n.Worker(id, 2).Describe(); d.Leased != 0 || d.Suspects != 0 {
+			t.Errorf("move %t: got %d leased jobs and %d suspects, want none after a single crash", move, d.Leased, d.Suspects)
+		}
+	}
+}
+
 func TestLastAttemptsInTwoPartitionsDoNotShareAWorker(t *testing.T) {
 	n := shardtest.New(t, 1)
 	partitions := n.Create("jobs", 2, "queue.max.deliveries", "2").Partitions

@@ -357,7 +357,8 @@ func (w *Window) Recover(now, wall int64, attemptsMax uint16, grace int64, backo
 		if r.state != Available {
 			continue
 		}
-		if w.history(i)&interrupted != 0 { // another crash makes it a suspect
+		// Another crash makes an interrupted record a suspect, unless its worker has resumed the lease.
+		if w.history(i)&interrupted != 0 && r.mark != leased {
 			w.block(i).put(classCrashed, i, true)
 		}
 		if left--; r.mark == free && r.attempts > 0 {
