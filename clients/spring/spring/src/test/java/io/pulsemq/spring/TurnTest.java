@@ -2,13 +2,23 @@ package io.pulsemq.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.pulsemq.Interceptor;
+import io.pulsemq.MqClient;
+import io.pulsemq.Partition;
+import io.pulsemq.Position;
 import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.consumer.GroupConsumer;
+import io.pulsemq.consumer.RebalanceListener;
 import io.pulsemq.producer.ProducerRecord;
+import io.pulsemq.spring.listener.MqListenerContainerFactory;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.LongStream;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -19,6 +29,8 @@ class TurnTest extends BrokerFixture {
 
   /** These records take 15 seconds, but are less than one poll. */
   private static final int SLOW_RECORDS = 300;
+
+  private static final int OVER_A_TURN_MS = 1100;
 
   private final Set<Integer> started = ConcurrentHashMap.newKeySet();
 
@@ -57,6 +69,63 @@ class TurnTest extends BrokerFixture {
           }
         });
     checkTurnsAndOrder();
+  }
+
+  @Test
+  void theEndOfATurnKeepsTheListenersSeek() {
+    var member = new AtomicReference<GroupConsumer>();
+    properties.setRebalanceListener(
+        new RebalanceListener() {
+          @Override
+          public void onAssigned(GroupConsumer consumer, Set<Partition> partitions) {
+            member.set(consumer);
+          }
+        });
+    listen(
+        new Object() {
+          @MqListener(topic = "${t}")
+          void on(ConsumerRecord record) throws InterruptedException {
+            if (record.offset() == 0) {
+              seen.add(record.partition().number());
+            } else if (started.add(record.partition().number())) {
+              member.get().seek(record.partition(), Position.offset(0));
+              Thread.sleep(OVER_A_TURN_MS);
+            }
+          }
+        });
+    eventually(() -> committed() == PARTITIONS * BATCH_RECORDS);
+    assertThat(seen).as("the partitions that began at 0").containsExactlyInAnyOrder(0, 0, 1, 1);
+  }
+
+  @Test
+  void anInterceptorSeesEachRecordOnce() {
+    var received = new AtomicInteger();
+    var counter =
+        new Interceptor() {
+          @Override
+          public void onReceive(ConsumerRecord record, @Nullable String group) {
+            received.incrementAndGet();
+          }
+        };
+    try (MqClient counted =
+        MqClient.builder(address()).connectTimeout(PATIENCE).interceptor(counter).connect()) {
+      context.registerBean(
+          "counted",
+          MqListenerContainerFactory.class,
+          () -> new MqListenerContainerFactory(counted, converter));
+      listen(
+          new Object() {
+            @MqListener(topic = "${t}", group = "${t}", containerFactory = "counted")
+            void on(ConsumerRecord record) throws InterruptedException {
+              if (record.offset() == 0) {
+                Thread.sleep(OVER_A_TURN_MS);
+              }
+            }
+          });
+      eventually(() -> committed() == PARTITIONS * BATCH_RECORDS);
+      context.close();
+    }
+    assertThat(received).hasValue(PARTITIONS * BATCH_RECORDS);
   }
 
   private void handle(ConsumerRecord record) throws InterruptedException {

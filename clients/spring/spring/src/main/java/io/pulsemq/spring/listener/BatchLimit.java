@@ -8,7 +8,7 @@ import java.time.Duration;
  * docs/protocol/behaviour.md.
  */
 final class BatchLimit {
-  private static final int FIRST_LIMIT = 100;
+  static final int FIRST_LIMIT = 100;
 
   /** The longest time that batches grow to. It leaves room in a shutdown of 25 seconds. */
   private static final double SECONDS_MAX = 10;

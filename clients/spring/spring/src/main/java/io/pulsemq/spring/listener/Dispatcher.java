@@ -39,7 +39,7 @@ final class Dispatcher {
     this.properties = properties;
   }
 
-  /** Gives deliveries back once {@code proceed} is false, or their partition's turn has ended. */
+  /** Deliveries whose turn comes when {@code proceed} no longer holds are given back. */
   void dispatch(List<? extends OpenDelivery> polled, BooleanSupplier proceed) {
     if (endpoint.batch() && polled.size() > 1 && proceed.getAsBoolean()) {
       Exception failure = deliver(polled);
@@ -51,7 +51,7 @@ final class Dispatcher {
       polled.get(0).observation.scoped(() -> LOG.warn(text + Failures.printable(failure)));
     }
     for (OpenDelivery delivery : polled) {
-      if (delivery.isOpen() && proceed.getAsBoolean() && delivery.hasTurn()) {
+      if (delivery.isOpen() && proceed.getAsBoolean()) {
         Exception failure = deliver(List.of(delivery));
         if (failure != null) {
           recover(delivery, failure);

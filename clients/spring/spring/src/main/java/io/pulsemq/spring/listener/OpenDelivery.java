@@ -27,11 +27,6 @@ abstract class OpenDelivery implements Delivery {
     return !decided.get() && !is(Transaction.State.COMMITTED) && !is(Transaction.State.UNKNOWN);
   }
 
-  /** Returns whether its partition may start another call. The first call begins the turn. */
-  boolean hasTurn() {
-    return true;
-  }
-
   /** True for the one caller that may give it an outcome. */
   final boolean claim() {
     return isOpen() && decided.compareAndSet(false, true);

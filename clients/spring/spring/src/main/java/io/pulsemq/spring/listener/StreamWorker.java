@@ -7,7 +7,6 @@ import io.pulsemq.Transaction;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.RebalanceListener;
-import io.pulsemq.internal.Deadline;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.protocol.Code;
@@ -52,8 +51,11 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
   /** The records that are being dispatched. */
   private List<ConsumerRecord> lastPoll = List.of();
 
-  /** When each partition's calls for the current poll must stop. */
-  private final Map<Partition, Deadline> turnEnds = new HashMap<>();
+  /**
+   * How many records a listener for single records handles in a turn. Its polls have that size,
+   * because putting records back would undo its seeks and show them to interceptors again.
+   */
+  private long turnRecords = BatchLimit.FIRST_LIMIT;
 
   /** How long the listener has run since a turn last ended. */
   private Duration handledFor = Duration.ZERO;
@@ -77,7 +79,7 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
             .autoMark(false)
             .listener(this)
             .build();
-    // A listener for single records needs no limit, because a rebalance can interrupt its poll.
+    // A listener for single records needs no such limit, as a rebalance can interrupt its poll.
     batchLimit =
         endpoint.batch() && !properties.maxPollRecordsSet
             ? new BatchLimit(
@@ -87,18 +89,20 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
 
   @Override
   public void poll(BooleanSupplier proceed) {
-    int max = batchLimit == null ? properties.maxPollRecords : batchLimit.get();
+    int max = pollSize();
     List<ConsumerRecord> records = container.tryPoll(() -> consumer.poll(max, applyPauses()));
     long began = System.nanoTime();
     lastPoll = records;
     rewound = new ConcurrentHashMap<>();
-    turnEnds.clear();
     List<Polled> polled = records.stream().map(Polled::new).toList();
     container.dispatcher.dispatch(
         polled, () -> proceed.getAsBoolean() && !consumer.isRebalanceWaiting());
     Duration took = Duration.ofNanos(System.nanoTime() - began);
-    if (batchLimit != null && !records.isEmpty() && rewound.isEmpty()) {
-      batchLimit.processed(records.size(), took);
+    if (!records.isEmpty() && rewound.isEmpty()) {
+      turnRecords = 1 + records.size() * TURN_MAX.toNanos() / Math.max(1, took.toNanos());
+      if (batchLimit != null) {
+        batchLimit.processed(records.size(), took);
+      }
     }
     endLongTurns(records, took);
     asyncCalls.add(polled);
@@ -106,6 +110,13 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
     if (properties.ackMode == AckMode.BATCH && !records.isEmpty()) {
       container.dispatcher.confirm(consumer::commitMarked);
     }
+  }
+
+  private int pollSize() {
+    if (!container.endpoint.batch()) {
+      return (int) Math.min(properties.maxPollRecords, turnRecords);
+    }
+    return batchLimit == null ? properties.maxPollRecords : batchLimit.get();
   }
 
   /** Lets the partitions that this poll left out go first, once the listener has used a turn. */
@@ -240,16 +251,6 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
     boolean isOpen() {
       return super.isOpen()
           && record.offset() < rewoundInPoll.getOrDefault(record.partition(), Long.MAX_VALUE);
-    }
-
-    /** A failed batch is retried to its end, or its remainder would fail as a batch again. */
-    @Override
-    boolean hasTurn() {
-      if (container.endpoint.batch()) {
-        return true;
-      }
-      Deadline end = turnEnds.computeIfAbsent(record.partition(), key -> Deadline.after(TURN_MAX));
-      return !end.passed();
     }
 
     @Override
