@@ -214,6 +214,11 @@ export class Nodes {
     return this.log.filter((sent) => sent.call === call) as Sent<Request>[];
   }
 
+  /** Advances the clock as synchronous work does, without firing timers. */
+  block(ms: number): void {
+    this.now += ms;
+  }
+
   /** Advances the clock, and lets the client run before each step. */
   async run(ms: number): Promise<void> {
     for (; ms > 0; ms -= this.stepMs) {

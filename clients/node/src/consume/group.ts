@@ -200,7 +200,7 @@ export class GroupConsumer extends HandingOver {
 
   private source(): Source {
     return {
-      wait: (signal) => this.wait(signal),
+      wait: (signal) => this.wait(signal, { yields: false }),
       current: () => this.inbox.current,
       take: (p, most, enough) => {
         this.uncommitted.add(p);

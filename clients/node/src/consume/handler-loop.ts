@@ -157,7 +157,10 @@ export class HandlerLoop {
     this.runRecords = Math.max(1, Math.min(fits, Math.max(this.runRecords, 4 * count)));
   }
 
-  /** Lets heartbeats and signals through, in case the handler never waits. */
+  /**
+   * Lets heartbeats and signals through, in case the handler never waits. The loop must yield only
+   * here. On a busy event loop, a second yield would use up the time that this one grants.
+   */
   private endCall(run: Run): Promise<void> | undefined {
     run.calledAt = performance.now();
     if (run.calledAt < this.turnEnds) return undefined;

@@ -176,9 +176,12 @@ export abstract class Reading {
     this.uncommitted.add(p);
   }
 
-  /** Waits until a batch is open. It returns false if no more records are wanted. */
-  protected async wait(signal: AbortSignal | undefined): Promise<boolean> {
-    let yielded = performance.now() >= this.turnEnds;
+  /**
+   * Waits until a batch is open. It returns false if no more records are wanted. A caller that
+   * yields to the event loop by itself sets `yields` to false.
+   */
+  protected async wait(signal: AbortSignal | undefined, { yields = true } = {}): Promise<boolean> {
+    let yielded = yields && performance.now() >= this.turnEnds;
     if (yielded) await setImmediate(); // for heartbeats
     this.waiting++;
     this.waitingSince = performance.now();
