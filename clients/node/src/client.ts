@@ -5,7 +5,7 @@ import { Consumer } from './consume/consumer.js';
 import { GroupConsumer } from './consume/group.js';
 import { withDefaults } from './defaults.js';
 import { PulseError } from './errors.js';
-import { checkOptions } from './known-options.js';
+import { checkOptions, rejectExtraTopic } from './known-options.js';
 import { parseBrokers } from './net/address.js';
 import { Cluster } from './net/cluster.js';
 import { watchLeaders } from './net/failover.js';
@@ -31,6 +31,8 @@ import { retry } from './waiting.js';
 
 type Topics = string | string[];
 
+const useOneArray = "pass several topics as one array, such as ['a', 'b']";
+
 /** Creates producers and consumers that share its connections. One per process is enough. */
 export class Client {
   readonly admin: Admin;
@@ -48,8 +50,11 @@ export class Client {
   producer(options?: ProducerOptions): Producer;
   producer<T>(
     first: string | ProducerOptions = {},
-    { serializer = json<T>(), ...options }: TypedProducerOptions<T> = {},
+    second: TypedProducerOptions<T> = {},
   ): Producer | TypedProducer<T> {
+    const given = typeof first === 'string' ? second : first;
+    rejectExtraTopic(given, 'create one producer for each topic');
+    const { serializer = json<T>(), ...options } = second;
     if (typeof first === 'string')
       return new TypedProducer(this.producer(options), first, serializer);
     checkOptions.producer(first);
@@ -62,19 +67,22 @@ export class Client {
   }
 
   /** Creates a consumer that reads all partitions of the topics and commits no offsets. */
-  consumer(topics: Topics, options: ConsumerOptions = {}): Promise<Consumer> {
+  async consumer(topics: Topics, options: ConsumerOptions = {}): Promise<Consumer> {
+    rejectExtraTopic(options, useOneArray);
     checkOptions.consumer(options);
     return Consumer.open(this.cluster, [topics].flat(), options);
   }
 
   /** Creates a member of a consumer group. The members divide the partitions among them. */
   groupConsumer(group: string, topics: Topics, options: GroupOptions = {}): GroupConsumer {
+    rejectExtraTopic(options, useOneArray);
     checkOptions.groupConsumer(options);
     return new GroupConsumer(this.cluster, group, [topics].flat(), options);
   }
 
   /** Creates a worker in a queue group. Each job goes to one of the group's workers. */
   queueConsumer(group: string, topics: Topics, options: QueueOptions = {}): QueueConsumer {
+    rejectExtraTopic(options, useOneArray);
     checkOptions.queueConsumer(options);
     return new QueueConsumer(this.cluster, group, [topics].flat(), options);
   }

@@ -1,4 +1,4 @@
-/** Warns about unknown options, which plain JavaScript would otherwise ignore silently. */
+/** Reports unknown or misplaced options, which plain JavaScript would otherwise ignore silently. */
 
 import type { CreateQueueOptions, TopicOptions } from './admin.js';
 import type {
@@ -32,6 +32,13 @@ function checker<Options extends object>(
       );
     }
   };
+}
+
+/** Rejects a topic in the place of the options, because its messages would never be read or sent. */
+export function rejectExtraTopic(options: unknown, advice: string): void {
+  if (typeof options !== 'string' && !Array.isArray(options)) return;
+  const given = typeof options === 'string' ? `"${options}"` : 'an array';
+  throw new TypeError(`options is ${given}; it must be an object, so ${advice}`);
 }
 
 const reading = {
