@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from array import array
 from datetime import timedelta
 from typing import Any
@@ -9,6 +10,8 @@ from typing import Any
 import pytest
 
 import pulsemq
+import pulsemq.sync
+from pulsemq.testing import Broker
 
 
 async def test_buffers_are_sent_as_their_bytes(client: pulsemq.Client, topic: str) -> None:
@@ -49,3 +52,38 @@ async def test_poll_takes_a_count(client: pulsemq.Client, topic: str) -> None:
 
 async def test_exist_ok(client: pulsemq.Client, topic: str) -> None:
     assert await client.admin.create_topic(topic, 5, exist_ok=True) == 1
+
+
+@pytest.mark.parametrize(
+    ("method", "arguments", "options", "message"),
+    [
+        ("group_consumer", ("g", ["a", "b"]), {}, r"topic is \['a', 'b'\]; .* separate arguments"),
+        ("queue_consumer", ("g", ("a", "b")), {}, r"topic is \('a', 'b'\); .* separate arguments"),
+        ("consumer", (["a", "b"],), {}, r"topic is \['a', 'b'\]; .* separate arguments"),
+        ("group_consumer", ("g", "a", None), {}, "topic is None; it must be a string"),
+        ("queue_consumer", ("g", b"a"), {}, "topic is b'a'; it must be a string"),
+        ("group_consumer", (["a", "b"],), {}, r"group is \['a', 'b'\]; it must be a string"),
+        ("queue_consumer", (None, "a"), {}, "group is None; it must be a string"),
+        ("group_consumer", ("g",), {"pattern": re.compile("a")}, "pattern is re.compile"),
+        ("queue_consumer", ("g", "a"), {"instance": 1}, "instance is 1; it must be a string"),
+        ("requester", (["a"],), {}, r"reply_topic is \['a'\]; it must be a string"),
+        ("producer", (["a", "b"],), {}, r"topic is \['a', 'b'\]; .* one producer for each"),
+        ("producer", ("a", "b"), {}, "kind is 'b'; .* one producer for each"),
+    ],
+)
+async def test_wrong_names(
+    client: pulsemq.Client,
+    shared_broker: Broker,
+    method: str,
+    arguments: Any,
+    options: Any,
+    message: str,
+) -> None:
+    with pytest.raises(TypeError, match=message):
+        getattr(client, method)(*arguments, **options)
+    assert not client._cluster.users
+    with (
+        pulsemq.sync.connect(shared_broker.address) as blocking,
+        pytest.raises(TypeError, match=message),
+    ):
+        getattr(blocking, method)(*arguments, **options)

@@ -328,3 +328,23 @@ def test_a_backlog_does_not_starve_another_partition(batches: bool) -> None:
         await handling
 
     simulate(test)
+
+
+@pytest.mark.parametrize("concurrency", [1, 4])
+@pytest.mark.parametrize("batches", [False, True])
+def test_other_work_in_each_turn_does_not_slow_a_handler(batches: bool, concurrency: int) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        consumer = await Group(nodes, 3).join(client, 40, concurrency=concurrency)
+        await asyncio.sleep(1)
+        seen: list[object] = []
+        loop = consumer.handle_batches(seen.append, 1) if batches else consumer.handle(seen.append)
+        handling, turns = asyncio.create_task(loop), 0
+        while len(seen) < 120:
+            turns += 1
+            assert turns <= 5, f"expected 120 messages in 5 turns, but got {len(seen)}"
+            nodes._clock.now += 0.02
+            await asyncio.sleep(0)
+        await consumer.close()
+        await handling
+
+    simulate(test)

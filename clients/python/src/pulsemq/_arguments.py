@@ -1,4 +1,4 @@
-"""Checks and conversions for the arguments of a message."""
+"""Checks and conversions for the arguments of public calls."""
 
 from __future__ import annotations
 
@@ -21,6 +21,27 @@ def to_bytes(name: str, data: Any) -> bytes:
             f"{name} has type {type(data).__name__}; it must be str or bytes-like, "
             "so serialize it first"
         ) from None
+
+
+def require_string(name: str, value: object, advice: str) -> None:
+    if not isinstance(value, str):
+        raise TypeError(f"{name} is {value!r}; it must be a string, so {advice}")
+
+
+def require_topics(topics: tuple[str, ...]) -> None:
+    for topic in topics:
+        require_string("topic", topic, "pass names as separate arguments, or unpack a list with *")
+
+
+def require_producer_topic(topic: object, kind: object) -> None:
+    """Check the positional arguments of Client.producer."""
+    advice = "create one producer for each topic"
+    if topic is not None:
+        require_string("topic", topic, advice)
+    elif kind is not object:
+        raise TypeError("a producer with a type or serializer needs a topic")
+    if isinstance(kind, str):
+        raise TypeError(f"kind is {kind!r}; it must be a type or a Serializer, so {advice}")
 
 
 def require_batch_size(size: Any) -> None:

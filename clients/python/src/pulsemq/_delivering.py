@@ -14,7 +14,7 @@ from pulsemq._protocol.deliver import DeliverPush
 from pulsemq._protocol.shared import TopicPartition
 from pulsemq._protocol.subscribe import SubscribePartition, SubscribeRequest, SubscribeResponse
 from pulsemq._subscription import Subscription
-from pulsemq._tasks import spawn
+from pulsemq._tasks import supervise
 from pulsemq._wire import ITEMS_MAX, Malformed
 from pulsemq.errors import Error, Refused
 
@@ -48,7 +48,7 @@ class Delivering(Subscription["Partition"]):
         self._leaving: set[_Key] = set()  # these accept pushes until the broker has removed them
         self._owed = 0  # bytes of credit
         self._sending: asyncio.Task[None] | None = None
-        self._refreshing = spawn(self._refresh_metadata())
+        self._refreshing = supervise(self._refresh_metadata(), fetcher.on_crash)
         self.closed = False
         cluster.on_move.add(self._leader_moved)
 
@@ -93,7 +93,7 @@ class Delivering(Subscription["Partition"]):
 
     def _send_soon(self) -> None:
         if not self._sending and not self.closed:
-            self._sending = spawn(self._send_changes())
+            self._sending = supervise(self._send_changes(), self._fetcher.on_crash)
 
     async def _send_changes(self) -> None:
         try:

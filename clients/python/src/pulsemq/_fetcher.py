@@ -14,7 +14,7 @@ from pulsemq._protocol.fetch import FetchRequest, FetchResponse
 from pulsemq._protocol.shared import Failure
 from pulsemq._read_buffer import ReadBuffer
 from pulsemq._recovery import Recovery
-from pulsemq._tasks import Signal, log, spawn
+from pulsemq._tasks import Signal, log, supervise
 from pulsemq._wire import Data, Malformed
 from pulsemq.errors import Code, Error, PartitionError, Refused
 from pulsemq.options import Mode, Reset, Start, require_one_of, require_start
@@ -58,13 +58,14 @@ class Fetcher:
         self._subscriptions: dict[int, Delivering] = {}  # by node
         self.end_member: Callable[[PartitionError, Error], None] | None = None  # only in a group
         self.end_consumer: Callable[[Error], None] = lambda _: None
+        self.on_crash: Callable[[Error], None] = lambda _: None
 
     def start(self, p: Partition) -> None:
         """Read on from its position."""
         if not (p.task or p.paused or p.held):
             p.next, p.next_epoch, p.refetches = p.position, p.position_epoch, 0
             p.recovery = Recovery(self._cluster, p.place)
-            p.task = spawn(self._read(p))
+            p.task = supervise(self._read(p), self.on_crash)
 
     def stop(self, p: Partition) -> None:
         """Read a partition no more, and return nothing more that was read."""

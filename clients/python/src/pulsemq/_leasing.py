@@ -24,7 +24,7 @@ from pulsemq._recovery import Recovery
 from pulsemq._row import OFFSET
 from pulsemq._settler import Done, Settler
 from pulsemq._subscription import Subscription
-from pulsemq._tasks import spawn
+from pulsemq._tasks import supervise
 from pulsemq._wire import Malformed
 from pulsemq.errors import Code, Error, PartitionError, Refused
 from pulsemq.queue_message import QueueMessage
@@ -80,7 +80,9 @@ class LeasedPartition:
     def __init__(self, queue: QueueConsumer, place: Place, owner_epoch: int) -> None:
         self._queue, self.place, self.owner_epoch = queue, place, owner_epoch
         self.member = queue._member.id
-        self.settler = Settler(queue._cluster, queue._group, self.member, place, queue._idle)
+        self.settler = Settler(
+            queue._cluster, queue._group, self.member, place, queue._idle, queue._member.fail
+        )
         if queue._member.outage_max is None:  # its leases outlast any outage, so its acks must too
             self.settler.timeout = None
         self.held: dict[QueueMessage, None] = {}  # leased and not settled, in order
@@ -94,7 +96,7 @@ class LeasedPartition:
         )
         # STORAGE_ERROR follows a successful LEASE, so only a delivery ends it.
         self._storage_recovery = Recovery(queue._cluster, place, Backoff(0.05, 2.0))
-        self._task = spawn(self._run())
+        self._task = supervise(self._run(), queue._member.fail)
 
     @property
     def busy(self) -> bool:

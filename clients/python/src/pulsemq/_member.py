@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable
 from time import monotonic
 from typing import Protocol
 
+from pulsemq._arguments import require_string, require_topics
 from pulsemq._backoff import Backoff, follow_redirects
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import M
@@ -18,7 +19,7 @@ from pulsemq._protocol.join_group import JoinGroupRequest, JoinGroupResponse
 from pulsemq._protocol.leave_group import LeaveGroupRequest, LeaveGroupResponse
 from pulsemq._protocol.shared import GroupAssignment
 from pulsemq._recovery import Recovery
-from pulsemq._tasks import Signal, log, shared, spawn, within
+from pulsemq._tasks import Signal, log, shared, spawn, supervise, within
 from pulsemq._wire import Message
 from pulsemq.errors import Code, Error
 from pulsemq.options import Start, require_positive
@@ -30,6 +31,13 @@ CLOSE_LEAST = 1.0
 
 def time_to_close(deadline: float) -> float:
     return max(deadline - monotonic(), CLOSE_LEAST)
+
+
+def _has_failed(task: asyncio.Task[JoinGroupResponse]) -> bool:
+    """Return whether a join has raised an exception, has been canceled, or is being canceled."""
+    if task.done():
+        return task.cancelled() or task.exception() is not None
+    return task.cancelling() > 0
 
 
 class Owner(Protocol):
@@ -61,6 +69,10 @@ class Member:
         session: float,
         rebalance: float,
     ) -> None:
+        require_string("group", group, "pass the group's name before the topics")
+        require_topics(topics)
+        require_string("pattern", pattern, "pass the text of a regular expression, or omit it")
+        require_string("instance", instance, "pass a name for this member, or omit it")
         if not topics and not pattern:
             raise ValueError("no topic or pattern was given")
         require_positive(session_timeout=session, rebalance_timeout=rebalance)
@@ -91,7 +103,7 @@ class Member:
 
     def start(self, at: Start) -> None:
         if not self._task:
-            self._task = spawn(self._belong(at))
+            self._task = supervise(self._belong(at), self.fail)
 
     def start_of(self, place: Place, start: Start) -> Start:
         """Return where to start. A partition created after this member has only new records."""
@@ -177,7 +189,7 @@ class Member:
     async def _live(self, joined: JoinGroupResponse) -> None:
         """Send signs of life, and have assignments applied, until the membership is over."""
         self._newest, self._applied = joined.assignment, -1
-        applier = spawn(self._apply_all())
+        applier = supervise(self._apply_all(), self.fail)
         # A coordinator that was down would reserve the old ID's partitions for another session.
         if self._former:
             spawn(self._leave_former(self._former))
@@ -225,7 +237,7 @@ class Member:
 
     async def _leave(self, returning: bool) -> None:
         with contextlib.suppress(Error):  # its session ends by itself
-            if self._joining and not self._joining.cancelled():
+            if self._joining and not _has_failed(self._joining):
                 epoch = (await self._joining).member_epoch
                 request = LeaveGroupRequest(self.group, self.id, self._instance, epoch, returning)
                 self._former = request

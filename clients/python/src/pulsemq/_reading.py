@@ -34,7 +34,7 @@ class Reading(Closing):
         self._interceptors = cluster.settings.interceptors
         self._fetcher = Fetcher(cluster, self._locate, **options)
         self._prefetched = self._fetcher.prefetched
-        self._fetcher.end_consumer = self._fail
+        self._fetcher.end_consumer = self._fetcher.on_crash = self._fail
         self._partitions: dict[tuple[str, int], Partition] = {}
         self._errors: deque[Exception] = deque()  # to be raised once each
         self._failure: Exception | None = None  # to be raised from now on

@@ -12,7 +12,7 @@ from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
 from pulsemq._protocol.settle import SettledRange, Settlement, SettleRequest, SettleResponse
 from pulsemq._protocol.shared import Failure
-from pulsemq._tasks import Signal, spawn
+from pulsemq._tasks import Signal, report_crash, spawn
 from pulsemq.errors import Code, Error, Refused
 
 RANGES_MAX = 1024
@@ -41,9 +41,16 @@ class Settler:
     """
 
     def __init__(
-        self, cluster: Cluster, group: str, member: str, place: Place, idle: Signal
+        self,
+        cluster: Cluster,
+        group: str,
+        member: str,
+        place: Place,
+        idle: Signal,
+        on_crash: Callable[[Error], None],
     ) -> None:
         self._cluster, self._who, self._place, self._idle = cluster, (group, member), place, idle
+        self._on_crash = on_crash
         self._waiting: list[tuple[int, int, What, Done]] = []  # starts with [base, next)
         self.after: asyncio.Future[Any] | None = None  # the partition's removal, once stopped
         self.resuming = False  # new credit waits for the outcomes, so none is deferrable
@@ -160,6 +167,10 @@ class Settler:
             return await retry(send, self.timeout, retriable=self._cluster.is_outage)
         except Error as e:
             return [e] * len(ranges)
+        except Exception as e:  # a handler may be waiting for these results
+            error = report_crash(e)
+            self._on_crash(error)
+            return [error] * len(ranges)
 
 
 def _error_of(sent: SettledRange, failure: Failure, maybe_stored: bool) -> Error:

@@ -7,6 +7,8 @@ import logging
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Self, TypeVar
 
+from pulsemq.errors import Error
+
 T = TypeVar("T")
 
 log = logging.getLogger("pulsemq")
@@ -19,6 +21,30 @@ def spawn(work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
     _running.add(task)
     task.add_done_callback(_running.discard)
     return task
+
+
+def supervise(
+    work: Coroutine[Any, Any, None], on_crash: Callable[[Error], None]
+) -> asyncio.Task[None]:
+    """Spawn a task that a consumer depends on. If it raises, on_crash must end the consumer."""
+
+    def check(task: asyncio.Task[None]) -> None:
+        if not task.cancelled() and isinstance(cause := task.exception(), Exception):
+            on_crash(report_crash(cause))
+
+    task = spawn(work)
+    task.add_done_callback(check)
+    return task
+
+
+def report_crash(cause: Exception) -> Error:
+    """Log a background task's unexpected exception, and return the error for the application."""
+    log.error("a consumer's background task failed", exc_info=cause)
+    error = Error(
+        f"a background task failed with {cause!r}; close this consumer and create a new one"
+    )
+    error.__cause__ = cause
+    return error
 
 
 def shared(work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:

@@ -8,6 +8,7 @@ import sys
 from typing import Any, TypeVar, Unpack, overload
 
 from pulsemq import _address, _failover
+from pulsemq._arguments import require_producer_topic
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster
 from pulsemq._dialer import Settings, is_token_failure
@@ -86,8 +87,7 @@ class Client(Closing):
         With a topic, the producer sends objects to that topic. They are sent as JSON unless kind is
         a Serializer. If kind is a type, type checkers verify what you send.
         """
-        if topic is None and kind is not object:
-            raise TypeError("a producer with a type or serializer needs a topic")
+        require_producer_topic(topic, kind)
         producer = Producer(self._cluster, **options)
         return producer if topic is None else TypedProducer(producer, topic, serializer_for(kind))
 

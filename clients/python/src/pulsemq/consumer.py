@@ -6,11 +6,12 @@ import asyncio
 import contextlib
 from functools import partial
 
+from pulsemq._arguments import require_topics
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster, Place
 from pulsemq._partition import Partition
 from pulsemq._reading import Reading
-from pulsemq._tasks import shared, spawn
+from pulsemq._tasks import shared, supervise
 from pulsemq.errors import Error
 from pulsemq.options import ConsumerOptions
 
@@ -23,6 +24,7 @@ class Consumer(Reading):
     """
 
     def __init__(self, cluster: Cluster, topics: tuple[str, ...], options: ConsumerOptions) -> None:
+        require_topics(topics)
         if not topics:
             raise ValueError("no topic was given")
         super().__init__(cluster, None, options)
@@ -48,7 +50,7 @@ class Consumer(Reading):
         # Fetch only now, so that the offset lookups don't share a slow link with downloads.
         for p in self._partitions.values():
             self._fetcher.start(p)
-        self._begun, self._growing = True, spawn(self._grow())
+        self._begun, self._growing = True, supervise(self._grow(), self._fail)
 
     def _select(self, places: list[Place]) -> list[Place]:
         """Return the partitions to read."""

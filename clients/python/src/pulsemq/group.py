@@ -15,7 +15,7 @@ from pulsemq._member import Member, time_to_close
 from pulsemq._partition import Partition, key_of
 from pulsemq._poll_limit import PollLimit
 from pulsemq._protocol.join_group import GroupKind
-from pulsemq._tasks import log, spawn, within
+from pulsemq._tasks import log, spawn, supervise, within
 from pulsemq.errors import Code, Error, PartitionError, Refused
 from pulsemq.options import Callback, ConsumerOptions, require_positive
 from pulsemq.record import Record
@@ -77,6 +77,7 @@ class GroupConsumer(HandingOver):
         self._wants_start = commit_interval is None and commit_start is not False
         self._member.on_renewed = self._fetcher.arrived.notify
         self._fetcher.end_member = self._end_member
+        self._fetcher.on_crash = self._member.fail
         self._concurrency = concurrency
         self._handler_loop: HandlerLoop | None = None
         self._closed_with: list[Partition] = []  # what the member owned when close was called
@@ -93,7 +94,8 @@ class GroupConsumer(HandingOver):
             self._begun, self._heard = True, monotonic()
             self._member.start(self._fetcher.start_at)
             if self._commit_interval:
-                self._committer = spawn(self._commit_often(self._commit_interval))
+                commits = self._commit_often(self._commit_interval)
+                self._committer = supervise(commits, self._member.fail)
 
     def __aiter__(self) -> Self:
         """Start a loop. If the previous loop exited early, its current message is redelivered."""

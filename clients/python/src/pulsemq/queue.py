@@ -28,7 +28,7 @@ from pulsemq._protocol.join_group import GroupKind
 from pulsemq._protocol.settle import Settlement
 from pulsemq._reason import reason_for
 from pulsemq._recovery import Recovery
-from pulsemq._tasks import Closing, Signal, log, spawn, within
+from pulsemq._tasks import Closing, Signal, log, spawn, supervise, within
 from pulsemq.errors import Code, Error, Undecodable
 from pulsemq.interceptor import notify_received
 from pulsemq.options import Start, require_positive, require_start
@@ -166,7 +166,7 @@ class QueueConsumer(Closing):
             self._cluster.check()
             if not self._ticker:
                 self._member.start(self._start)
-                self._ticker = spawn(self._tick())
+                self._ticker = supervise(self._tick(), self._member.fail)
             if self._errors:
                 raise self._errors.popleft()
             if self._failure:

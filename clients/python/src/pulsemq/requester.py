@@ -8,6 +8,7 @@ import secrets
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 
+from pulsemq._arguments import require_string
 from pulsemq._cluster import Cluster, Place
 from pulsemq._headers import Headers
 from pulsemq._tasks import Closing, fail, spawn
@@ -29,6 +30,7 @@ class Requester(Closing):
     """Sends requests and waits for their replies. Any number of requests may be pending."""
 
     def __init__(self, cluster: Cluster, reply_topic: str) -> None:
+        require_string("reply_topic", reply_topic, "pass the name of one topic")
         self._topic, self._producer = reply_topic, Producer(cluster)
         self._cluster = cluster
         self._replies = self._new_reader()

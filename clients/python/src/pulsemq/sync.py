@@ -21,6 +21,7 @@ from itertools import repeat
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack, overload
 
 import pulsemq
+from pulsemq._arguments import require_producer_topic
 from pulsemq._blocking_token import BlockingToken
 from pulsemq._handler_threads import HandlerFailed, HandlerThreads
 from pulsemq._loop import Loop
@@ -610,8 +611,7 @@ class Client(_Closing):
         self, topic: str | None = None, kind: Any = object, **options: Unpack[ProducerOptions]
     ) -> Producer | TypedProducer[Any]:
         """Create a producer. With a topic, it sends objects as JSON or with a serializer."""
-        if topic is None and kind is not object:
-            raise TypeError("a producer with a type or serializer needs a topic")
+        require_producer_topic(topic, kind)
         producer = Producer(self._loop, self._loop.call(lambda: self._client.producer(**options)))
         return producer if topic is None else TypedProducer(producer, topic, serializer_for(kind))
 
