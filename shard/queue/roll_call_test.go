@@ -96,6 +96,31 @@ func TestNewJobsDoNotWaitForAMissingWorker(t *testing.T) {
 	shardtest.WantRecords(t, "a new job", s.idle.Credit(10), shardtest.Records(1, 2, 3))
 }
 
+func TestAHeldJobCountsAsRetrying(t *testing.T) {
+	s := newRestartScene(t)
+	s.restart(0)
+	s.idle.WantState(0, 2, 0, 0, 2, 0)
+	s.idle.MustSettle(shardtest.Outcome(proto.SettlementRetry, 0, 0, 2))
+	shardtest.WantRecords(t, "after a manual retry", s.idle.Wait(100*time.Millisecond), shardtest.Records(2, 0, 2))
+}
+
+// A declined job comes back with the same attempt number, so only the lease's holder distinguishes the two deliveries.
+func TestAResentDeclineDoesNotEndAnotherWorkersLease(t *testing.T) {
+	for _, outcome := range []proto.Settlement{proto.SettlementDecline, proto.SettlementRelease} {
+		s, giveBack := newRestartScene(t), shardtest.Outcome(outcome, 1, 0, 2)
+		s.busy.MustSettle(giveBack)
+		s.idle.Lease(0)
+		shardtest.WantRecords(t, "the second delivery", s.idle.Credit(2), shardtest.Records(1, 0, 2))
+		s.busy.Disconnect()
+		s.reconnect(s.busy)
+		results, err := s.busy.TrySettle(giveBack)
+		if err != nil || results[0].Error.Code != proto.CodeLeaseLost {
+			t.Fatalf("a resent %v got %+v and %v, want LEASE_LOST", outcome, results, err)
+		}
+		s.idle.Ack(1, 0, 2)
+	}
+}
+
 func TestTheWaitForAMissingWorkerIsBounded(t *testing.T) {
 	for lease, wait := range map[string]time.Duration{"1s": 5 * time.Second, "7s": 7 * time.Second, "1h": 10 * time.Second} {
 		s := newRestartScene(t, "queue.ack.timeout.ms", lease)

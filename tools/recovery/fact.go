@@ -30,6 +30,7 @@ type fact struct {
 	now     []string // the values that it may have at the source
 	allowed []string // the values that it may have after a recovery: all since the last protect
 	fragile bool     // retention or compaction may remove it at any time
+	leased  bool     // it is a job that a worker may have leased since the last protect
 }
 
 func (f *fact) set(values ...string) {
@@ -53,7 +54,7 @@ func (f *fact) replace(old, value string) {
 func (f *fact) allow(values ...string) { f.allowed = union(f.allowed, values) }
 
 // protect is called once the route promises not to go back before this moment.
-func (f *fact) protect() { f.allowed = slices.Clone(f.now) }
+func (f *fact) protect() { f.allowed, f.leased = slices.Clone(f.now), false }
 
 func (f *fact) may(value string) bool { return slices.Contains(f.now, value) }
 

@@ -229,6 +229,10 @@ func (a *application) drainWaiting(found observed, g *group) {
 		if !listed {
 			return ready
 		}
+		if j.leased && r.Reason == lostLeaseReason {
+			a.checkLostLease(g, j, delivery.Attempt)
+			return ready
+		}
 		if want := errorText(j.message, j.attempt); j.certain() && (delivery.Attempt != j.attempt+1 || r.Reason != want) {
 			fail("wrong retry", "%s runs attempt %d after the error %q, want the one after %q", g.jobName(j.message), delivery.Attempt, r.Reason, want)
 		}

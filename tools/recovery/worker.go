@@ -73,7 +73,11 @@ func (a *application) describeQueue(g *group) []pulsemq.QueuePartition {
 // runJobs settles a group's ready jobs, and checks that they are those of the model.
 func (a *application) runJobs(g *group, choose func(*message) outcome) (ran bool) {
 	for _, j := range g.jobs {
-		if j.may(ready) && j.attempt+1 >= g.attemptsMax { // a crash may interrupt its last attempt
+		if !j.may(ready) {
+			continue
+		}
+		j.leased = true
+		if j.attempt+1 >= g.attemptsMax { // a crash may interrupt its last attempt
 			j.allow(g.failed, dead)
 		}
 	}
