@@ -104,6 +104,25 @@ func TestFirstFilterKeepsTheBacklogOfAGroupThatHasRun(t *testing.T) {
 	}
 }
 
+func TestFirstFilterAppliesToTheNextBatch(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "it replaces the shard's view")
+	n, id, w := idleQueue(t, "")
+	queuetest.Produce(n, id, proto.CodecNone, "aa")
+	queuetest.FailJobs(n, id, 0, 1)
+	before, end := n.View, n.Owner(id).Parts(id).Replica.LogEndOffset()
+	n.Owner(id).Ports.View = func() core.View { // the shard first sees the filter while it appends the next batch
+		if n.Owner(id).Parts(id).Replica.LogEndOffset() == end {
+			return before
+		}
+		return n.View
+	}
+	alter(n, "filter=key=b")
+	queuetest.Produce(n, id, proto.CodecNone, "xb")
+	if got := runAll(w, "aaxb"); got['a'] != 1 || got['b'] != 1 || got['x'] != 0 {
+		t.Errorf("got %v, want 1 a and 1 b", got)
+	}
+}
+
 func TestManyFilterChangesDropNoJob(t *testing.T) {
 	n, id, w := idleQueue(t, "key=a", "queue.window.max", "10")
 	log := strings.Repeat("a", 100)

@@ -60,13 +60,19 @@ func (a *application) changeFilter(r *rand.Rand) bool {
 		return false
 	}
 	// A group's first filter may apply to its whole backlog.
-	g.refilter(filter, drop || g.filter.is(absent))
+	first := g.filter.is(absent)
+	g.refilter(filter, drop || first)
 	change, backlog := map[string]string{"filter": filter}, absent
 	if drop {
 		change["filter.backlog"], backlog = "drop", "drop"
 	}
 	a.setting(g.name, "filter.backlog").set(backlog)
 	check(a.admin.AlterQueue(a.ctx, g.name, pulsemq.QueueChange{Set: change}))
+	if first && a.broker.before07() {
+		// Up to 0.6, a batch that directly follows the first filter can join the unfiltered backlog. A request
+		// to the group's partitions makes them apply the filter.
+		a.describeQueue(g)
+	}
 	return true
 }
 
