@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 )
 
@@ -149,4 +150,12 @@ func TestRecoveryMayGoBackOnlyToTheProtectedState(t *testing.T) {
 	all.protect()
 	expect("wrong job", ready)
 	expect("wrong job", dead, dead)
+}
+
+func TestAWorkerStaysForAJobWhoseKeyIsAboutToBeFree(t *testing.T) {
+	for delayed, want := range []bool{true, false} {
+		if got := busy(pulsemq.QueuePartition{KeyWaiting: 1, Delayed: uint64(delayed)}); got != want {
+			t.Errorf("with %d retrying jobs, busy is %v, want %v", delayed, got, want)
+		}
+	}
 }

@@ -59,8 +59,11 @@ func (a *application) serve(g *group, expectsMore func() bool, handle func(*puls
 	}
 }
 
+// busy reports whether a partition may deliver a job soon. A job that the broker is skipping, such as a compacted
+// one, is in no count, but it blocks its key until that is stored.
 func busy(p pulsemq.QueuePartition) bool {
 	return p.Err != nil || p.Available+p.Leased+p.Dying > 0 || p.HighOffset < p.HighWatermark ||
+		p.KeyWaiting > 0 && p.Delayed == 0 ||
 		slices.ContainsFunc(p.Blockers, func(b pulsemq.QueueBlocker) bool {
 			return !b.Until.IsZero() && time.Until(b.Until) < later/2
 		})
