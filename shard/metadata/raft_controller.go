@@ -41,6 +41,7 @@ type control struct {
 
 	loggedDown []core.NodeID   // nodes that the log has reported as down
 	silent     []mail.LostNode // as last published
+	offline    offlineLeaders
 }
 
 // handleHeartbeat records that a node is alive.

@@ -54,6 +54,7 @@ func (rn *raftNode) Expire() {
 		rn.checkStale()
 		rn.publishUnreachable()
 		rn.publishSilent()
+		rn.publishOfflineLeaders()
 		rn.checkStop()
 		rn.checkHealth()
 		rn.service.reserveAhead()

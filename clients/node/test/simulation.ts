@@ -46,6 +46,7 @@ export class Nodes {
   leaders = Array<number>(128).fill(1);
   epoch = 1;
   failureTimeoutMs = 0;
+  offlineLeaders: number[] = [];
   stepMs = 1; // a test that waits for many seconds can make the clock coarser
   features: string[] = [];
   readonly down = new Set<number>(); // these nodes refuse connections
@@ -93,6 +94,7 @@ export class Nodes {
     this.on(calls.metadata, ({ names }) => ({
       metadataEpoch: BigInt(this.epoch),
       failureTimeoutMs: this.failureTimeoutMs,
+      offlineLeaders: this.offlineLeaders,
       cursor: new Uint8Array(),
       brokers: [1, 2, 3].map((nodeId) => ({ nodeId, host: '127.0.0.1', port: nodeId })),
       topics: names.map((name) => {

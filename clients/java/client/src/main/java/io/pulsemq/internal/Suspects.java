@@ -51,13 +51,18 @@ final class Suspects {
       polling.remove(node);
       return;
     }
-    CompletableFuture<?> poll =
-        metadata.ledBy(node).isEmpty() ? completedFuture(null) : metadata.pollAbout(node);
+    CompletableFuture<Boolean> poll =
+        metadata.ledBy(node).isEmpty() ? completedFuture(false) : metadata.pollAbout(node);
     poll.orTimeout(POLL_MAX_MILLIS, TimeUnit.MILLISECONDS)
-        .whenComplete((done, error) -> pool.execute(() -> afterPoll(node, began)));
+        .exceptionally(error -> false)
+        .thenAccept(offline -> pool.execute(() -> afterPoll(node, began, offline)));
   }
 
-  private void afterPoll(long node, long began) {
+  private void afterPoll(long node, long began, boolean offline) {
+    if (offline) { // no successor will come for some of its partitions
+      silence.demote(node);
+      leaveIfDeposed(node);
+    }
     if (metadata.ledBy(node).isEmpty()) {
       silence.dismiss(node);
       polling.remove(node);
