@@ -142,10 +142,10 @@ type MetadataResponse struct {
 	// derive their own failover timing from the latest value. Absent on a standalone broker and in a cluster below
 	// feature level 14. (Tag 0; omitted if 0.)
 	FailureTimeoutMs uint32
-	// The nodes that this broker has lost contact with, and that can't be replaced as the leader of a partition
-	// because a majority of its replicas is lost too. They remain leaders in topics, and a client that can reach
-	// them keeps using them. The list can change without a new metadata_epoch. Absent if failure_timeout_ms is. (Tag
-	// 1; omitted if empty.)
+	// The nodes that this broker has not heard from for 3 seconds, and that can't be replaced as the leader of a
+	// partition because a majority of its replicas is lost too. They remain leaders in topics, and a client that can
+	// reach them keeps using them. The list can change without a new metadata_epoch. Absent if failure_timeout_ms
+	// is. (Tag 1; omitted if empty.)
 	OfflineLeaders []uint32
 }
 

@@ -120,6 +120,7 @@ func (rn *raftNode) publishUnreachable() {
 	}
 	rn.shard.Ports.Members.SetUnreachable(unreachable)
 	rn.logLiveness(unreachable)
+	rn.publishOfflineLeaders(view, unreachable)
 }
 
 // logLiveness logs when a previously reachable node goes down, and when it comes back.

@@ -8,7 +8,6 @@ func (rn *raftNode) followVerdict() {
 	}
 	rn.verdict, rn.stepDue = verdict, true
 	rn.publishSilent()
-	rn.publishOfflineLeaders()
 	for _, node := range verdict.Silent {
 		rn.group.LeaderSilent(node)
 	}

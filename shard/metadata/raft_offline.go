@@ -9,6 +9,9 @@ import (
 // A partition that has lost its majority keeps its leader in the metadata, so clients would keep waiting for that
 // node, also with their requests for other partitions. METADATA therefore lists such leaders. It can't report the
 // partition as leaderless, because the majority may be serving it on the other side of a network partition.
+//
+// A node is listed once it is unreachable, not as soon as it is silent. Closing a connection ends its leases and
+// transactions, which must survive a short loss of the majority.
 
 // offlineLeaders is the last published list, and the inputs from which it was computed.
 type offlineLeaders struct {
@@ -18,17 +21,7 @@ type offlineLeaders struct {
 }
 
 // publishOfflineLeaders tells the reactors which lost nodes can't be replaced as leaders.
-func (rn *raftNode) publishOfflineLeaders() {
-	view := rn.shard.Ports.Members.Load()
-	if view == nil {
-		return
-	}
-	var lost []core.NodeID
-	for _, b := range view.Brokers() {
-		if b.ID != rn.shard.Options.Rules.Node && (rn.isSilent(b.ID) || rn.down(b.ID)) {
-			lost = append(lost, b.ID)
-		}
-	}
+func (rn *raftNode) publishOfflineLeaders(view core.View, lost []core.NodeID) {
 	if view.Epoch() == rn.offline.epoch && slices.Equal(lost, rn.offline.lost) {
 		return
 	}
@@ -42,10 +35,8 @@ func (rn *raftNode) publishOfflineLeaders() {
 // findOfflineLeaders returns the lost nodes that lead a replicated partition without a majority. It scans the
 // partitions only while a lost node leads some.
 func findOfflineLeaders(view core.View, lost []core.NodeID) (nodes []core.NodeID) {
-	brokers := view.Brokers()
-	leads := slices.ContainsFunc(brokers, func(b core.Broker) bool { return b.Leaders > 0 && slices.Contains(lost, b.ID) })
-	if cutOff := 2*len(lost) > len(brokers); cutOff || !leads {
-		return nil // a node that is cut off can't tell which nodes are down
+	if !slices.ContainsFunc(view.Brokers(), func(b core.Broker) bool { return b.Leaders > 0 && slices.Contains(lost, b.ID) }) {
+		return nil
 	}
 	view.TopicsAfter("", func(t *core.Topic) bool {
 		for i := range t.Partitions {

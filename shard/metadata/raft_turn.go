@@ -54,7 +54,6 @@ func (rn *raftNode) Expire() {
 		rn.checkStale()
 		rn.publishUnreachable()
 		rn.publishSilent()
-		rn.publishOfflineLeaders()
 		rn.checkStop()
 		rn.checkHealth()
 		rn.service.reserveAhead()

@@ -77,10 +77,10 @@ export interface MetadataResponse {
    */
   failureTimeoutMs?: number;
   /**
-   * The nodes that this broker has lost contact with, and that can't be replaced as the leader
-   * of a partition because a majority of its replicas is lost too. They remain leaders in
-   * topics, and a client that can reach them keeps using them. The list can change without a new
-   * metadata_epoch. Absent if failure_timeout_ms is.
+   * The nodes that this broker has not heard from for 3 seconds, and that can't be replaced as
+   * the leader of a partition because a majority of its replicas is lost too. They remain
+   * leaders in topics, and a client that can reach them keeps using them. The list can change
+   * without a new metadata_epoch. Absent if failure_timeout_ms is.
    */
   offlineLeaders?: number[];
 }

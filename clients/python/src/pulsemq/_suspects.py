@@ -50,7 +50,7 @@ async def _poll(cluster: Cluster, node: int) -> None:
     other = await cluster.any(other_than=node)
     request = MetadataRequest(TopicSelection.NAMES, [], [], b"", 0)
     current = await cluster.ask_metadata(request, other)
-    if node in current.offline_leaders:  # no successor will come for some of its partitions
+    if node in (current.offline_leaders or ()):  # no successor will come for some of its partitions
         cluster.silence.demote(node)
         _leave_if_deposed(cluster, node)
     epoch = current.metadata_epoch

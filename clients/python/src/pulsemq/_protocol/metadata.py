@@ -106,11 +106,11 @@ class MetadataResponse(Message):
         as a leader (cluster.failure-timeout). Clients derive their own failover timing from
         the latest value. Absent on a standalone broker and in a cluster below feature level
         14.
-    offline_leaders: The nodes that this broker has lost contact with, and that can't be
-        replaced as the leader of a partition because a majority of its replicas is lost
-        too. They remain leaders in topics, and a client that can reach them keeps using
-        them. The list can change without a new metadata_epoch. Absent if failure_timeout_ms
-        is.
+    offline_leaders: The nodes that this broker has not heard from for 3 seconds, and
+        that can't be replaced as the leader of a partition because a majority of its
+        replicas is lost too. They remain leaders in topics, and a client that can reach
+        them keeps using them. The list can change without a new metadata_epoch. Absent if
+        failure_timeout_ms is.
     """
 
     __slots__ = (
