@@ -41,6 +41,7 @@ type control struct {
 
 	loggedDown []core.NodeID   // nodes that the log has reported as down
 	silent     []mail.LostNode // as last published
+	offline    offlineLeaders
 }
 
 // handleHeartbeat records that a node is alive.
@@ -119,6 +120,7 @@ func (rn *raftNode) publishUnreachable() {
 	}
 	rn.shard.Ports.Members.SetUnreachable(unreachable)
 	rn.logLiveness(unreachable)
+	rn.publishOfflineLeaders(view, unreachable)
 }
 
 // logLiveness logs when a previously reachable node goes down, and when it comes back.
