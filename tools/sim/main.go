@@ -31,6 +31,7 @@ func main() {
 	flag.BoolVar(&r.keepOn, "k", false, "continue after a failure")
 	flag.BoolVar(&r.faultyMessages, "messages", false, "lose, duplicate and delay the messages between a node's shards")
 	flag.BoolVar(&r.memory, "memory", false, "add memory pressure to the other faults")
+	flag.BoolVar(&r.cutLink, "cut-link", false, "cut one link between two nodes for the whole run, instead of the other faults")
 	flag.DurationVar(&r.failureTimeout, "failure-timeout", 0,
 		"cluster.failure-timeout of all nodes; with 0, the seed chooses the default, the lowest value or a mix")
 	list := func(to *[]string) func(string) error {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"runtime/debug"
 	"slices"
@@ -21,6 +22,7 @@ type options struct {
 	faults         []string      // nil allows all
 	faultyMessages bool          // messages between shards are lost, duplicated and delayed
 	memory         bool          // memory pressure is added to the other faults
+	cutLink        bool          // one link is cut for the whole run, instead of the other faults
 	failureTimeout time.Duration // 0 lets the seed choose
 	loud           bool
 }
@@ -53,6 +55,9 @@ func (o options) String() string {
 	if o.memory {
 		flags += " -memory"
 	}
+	if o.cutLink {
+		flags += " -cut-link"
+	}
 	if o.failureTimeout != 0 {
 		flags += fmt.Sprint(" -failure-timeout ", o.failureTimeout)
 	}
@@ -63,6 +68,9 @@ func (o options) String() string {
 func (o options) validate() error {
 	if o.nodes != 1 && (o.nodes < 3 || o.nodes > 7) {
 		return fmt.Errorf("-nodes is %d, but must be 1 or from 3 to 7", o.nodes)
+	}
+	if o.cutLink && (o.nodes == 1 || o.faults != nil) {
+		return errors.New("-cut-link needs at least 3 nodes, and can't be combined with -faults")
 	}
 	if t := o.failureTimeout; t != 0 && (t < core.FailureTimeoutMin || t > core.FailureTimeoutMax) {
 		return fmt.Errorf("-failure-timeout is %v, but must be from %v to %v", t, core.FailureTimeoutMin, core.FailureTimeoutMax)

@@ -127,7 +127,13 @@ func runWorld(w *world.World, o options) {
 	if o.faults == nil {
 		w.OnShard = append(w.OnShard, func(o *port.Options) { o.LoadSpeedup = loadSpeedup })
 	}
+	if o.cutLink {
+		o.faults = []string{}
+	}
 	f := fault.NewInjector(client.NewCluster(w), o.faults)
+	if o.cutLink {
+		f.FactorMin = 3 // two replicas on the ends of the link have no majority
+	}
 	workloads := newWorkloads(f, chooseWorkloads(w, o))
 	if o.memory {
 		f.LimitMemory()
@@ -146,6 +152,9 @@ func runWorld(w *world.World, o options) {
 	f.Choose()
 	w.StartNodes()
 	each(workload.Start)
+	if o.cutLink {
+		w.CutLink()
+	}
 	f.Begin()
 	w.Sleep(w.Plan.Time)
 	w.Heal()

@@ -178,7 +178,7 @@ func (w *World) NewestView() (newest core.View) {
 
 // Settled checks that all nodes serve, and that their metrics report every replica in sync.
 func (w *World) Settled() string {
-	if problem := w.AllServe(); problem != "" {
+	if problem := w.AllServe(); problem != "" || w.HasCutLink() {
 		return problem
 	}
 	for _, n := range w.Nodes {

@@ -15,11 +15,15 @@ const retransmitTime = 200e6
 type network struct {
 	*World
 	cuts     map[[2]*Node]int // from, to: number of faults blocking that direction
+	severed  [][2]*Node       // from, to: blocked for the rest of the run
 	DelayMax int64
 	Slow     *Node // a node with much higher latency
 }
 
-func (w *network) passes(from, to *Node) bool { return w.cuts[[2]*Node{from, to}] == 0 && !to.Dark }
+func (w *network) passes(from, to *Node) bool {
+	way := [2]*Node{from, to}
+	return w.cuts[way] == 0 && !to.Dark && !slices.Contains(w.severed, way)
+}
 
 func (w *network) delay(from *Node) int64 {
 	if from == w.Slow {

@@ -251,7 +251,7 @@ func (c *Run) probe() {
 // lastingFault takes down a node, or one direction of a link, until the others serve without it.
 // This also exposes the data on former followers.
 func (c *Run) lastingFault() {
-	if c.Failed != nil {
+	if c.Failed != nil || c.HasCutLink() {
 		return
 	}
 	n := world.Pick(c.World, c.Nodes...)

@@ -1,0 +1,21 @@
+package world
+
+// CutLink cuts one link for the rest of the run: Heal doesn't repair it. Consecutive seeds cover every pair of
+// nodes, in both directions and in each one alone.
+func (w *World) CutLink() {
+	var choices [][][2]*Node
+	for i, a := range w.Nodes {
+		for _, b := range w.Nodes[i+1:] {
+			choices = append(choices, [][2]*Node{{a, b}, {b, a}}, [][2]*Node{{a, b}}, [][2]*Node{{b, a}})
+		}
+	}
+	w.Network.severed = choices[w.Seed%uint64(len(choices))]
+	for _, way := range w.Network.severed {
+		w.Note("cut permanently", int64(way[0].ID), int64(way[1].ID))
+		w.Count(CountCuts)
+	}
+}
+
+// HasCutLink reports whether CutLink was called. Some replicas then never catch up, and the cluster may not
+// survive another failure.
+func (w *World) HasCutLink() bool { return w.Network.severed != nil }
