@@ -55,6 +55,9 @@ func (b *SnapshotBuilder) beginReplication() {
 		failures := &m.Ports.Members.Failures
 		to.Detection = Detection{TimeoutNanos: failures.Timeout.Load(), Unsteady: failures.Unsteady.Load(),
 			FalseAlarms: failures.FalseAlarms.Load()}
+		if cut := failures.CutLinks(); len(cut) > 0 {
+			to.CutLinks, to.CutLinkNode = len(cut), int(cut[0])
+		}
 	}
 	b.nodes = len(m.Ports.Members.Load().Brokers())
 }

@@ -80,6 +80,7 @@ func (s *replicas) flush() {
 	if verdict := s.machine.Ports.Members.Failures.Verdict(); verdict != s.verdict {
 		s.verdict = verdict
 		s.replicator.SetLost(verdict.Lost)
+		s.machine.ResendRPCs(verdict.Cut)
 	}
 	if lost := s.replicator.LinksLost(); lost != s.linksLost {
 		s.linksLost = lost

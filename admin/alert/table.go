@@ -346,11 +346,26 @@ var Table = []*Alert{down, {
 		return fmt.Sprintf("after repeated false alarms, it waits up to %s for a silent node", words.Seconds(v[1]))
 	},
 }, {
+	Name: "LinkCut", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
+	Summary: "Node %s cannot reach another node",
+	Meaning: "two nodes are up but cannot reach each other, so neither can replicate the other's partitions",
+	Check:   "`pulsectl cluster health` and the node's log name the other node.",
+	Next:    "Check the firewalls and routes between the two nodes' cluster.advertised addresses, in both directions. Don't stop any node until the link works again.",
+	when: []condition{
+		{last, "pulsemq_cut_links", 0, ">", 0},
+		{last, "pulsemq_cut_link_node", 0, shown, 0}},
+	detail: func(v []float64) string {
+		if v[0] > 1 {
+			return fmt.Sprintf("its links to %.0f running nodes are cut, including node %.0f", v[0], v[1])
+		}
+		return fmt.Sprintf("node %.0f is up, but the link to it is cut", v[1])
+	},
+}, {
 	Name: "UnderReplicated", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
 	Summary: "Partitions on node %s are under-replicated",
 	Meaning: "a replica has been out of sync or missing for a minute",
-	Check:   "`pulsectl cluster health` shows whether a node is down, or a new replica is waiting for room. Otherwise, check the follower's disk and network.",
-	Next:    "List the partitions with `pulsectl cluster partitions --unhealthy`, and start any node that is down. Don't restart other nodes until the replicas catch up.",
+	Check:   "`pulsectl cluster health` shows whether a node is down, a link between nodes is cut, or a new replica is waiting for room. Otherwise, check the follower's disk and network.",
+	Next:    "List the partitions with `pulsectl cluster partitions --unhealthy`, and start any node that is down or repair any link that is cut. Don't restart other nodes until the replicas catch up.",
 	when:    []condition{{lowest, "pulsemq_under_replicated_partitions", 1, ">", 0}},
 }, {
 	Name: "TopicWithoutFailover", Severity: Watch, Scope: Topic, Page: "operations/cluster.md",

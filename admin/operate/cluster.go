@@ -158,8 +158,8 @@ func (c *ClusterState) Health() ClusterHealth {
 			}
 			problem("node %d is down (%s)%s", n.ID, cmp.Or(DialFailure(n.Err), "no response from "+n.Address), hint)
 		case !n.Up:
-			problem("node %d is reachable from here but not from the controller; check the network between them",
-				n.ID)
+			problem("node %d is reachable from here but not from the controller; check the network between nodes %d and %d",
+				n.ID, n.ID, c.Controller)
 		}
 	}
 	// A controller of release 0.2 does not move voters to a new rack, and its cluster was healthy.
@@ -171,6 +171,13 @@ func (c *ClusterState) Health() ClusterHealth {
 			words.Counted(len(q.Voters), "voter"), q.Wanted)
 	} else if spreads && len(q.CriticalRacks) > 0 {
 		problem("the metadata voters are not spread across the racks yet: %s", q.Summary)
+	}
+	// Nodes that have just started are briefly out of contact too, so a link is reported only once it has an effect.
+	for _, pair := range c.CutLinks {
+		if c.Node(pair[0]).Up && c.Node(pair[1]).Up && h.Unavailable+h.UnderReplicated > 0 {
+			problem("nodes %d and %d are up but cannot reach each other; check the firewalls and routes between their cluster.advertised addresses",
+				pair[0], pair[1])
+		}
 	}
 	if h.Unavailable > 0 {
 		problem("no leader: %s (pulsectl cluster partitions --unhealthy)",

@@ -48,6 +48,9 @@ type ClusterDescription struct {
 	Blocked []BlockedMove
 	// LeaderRacks is the comma-separated list that [PreferRacks] has set.
 	LeaderRacks string
+	// CutLinks lists the pairs of nodes that respond to this client, but are not in contact with each other.
+	// The lower ID is first.
+	CutLinks [][2]uint32
 }
 
 // Node describes a broker's membership in the cluster.
@@ -168,6 +171,19 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 		node.Connected = n.Heard && d.Controller != 0
 		node.Up = node.Err == nil && (n.Heard || d.Controller == 0)
 		d.Nodes = append(d.Nodes, node)
+	}
+	misses := func(node, other uint32) bool {
+		one := responses[node]
+		return one != nil && one.err == nil && slices.ContainsFunc(one.response.Nodes, func(n proto.ClusterNode) bool {
+			return n.NodeID == other && !n.Heard
+		})
+	}
+	for i, n := range d.Nodes {
+		for _, other := range d.Nodes[i+1:] {
+			if misses(n.ID, other.ID) && misses(other.ID, n.ID) {
+				d.CutLinks = append(d.CutLinks, [2]uint32{n.ID, other.ID})
+			}
+		}
 	}
 	return d, nil
 }

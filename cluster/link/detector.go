@@ -18,9 +18,10 @@ type Verdict struct {
 	Silent []core.NodeID
 	// Failed are those of them that a majority of the cluster finds silent.
 	Failed []core.NodeID
-	// Lost is empty unless this node is cut off from a majority of the cluster, which may then replace
-	// its leaders. It lists the nodes that are silent, or that find this node silent. Nodes that were
-	// already down don't count toward that majority.
+	// Cut are the nodes that are silent, or that find this node silent.
+	Cut []core.NodeID
+	// Lost equals Cut if this node is cut off from a majority of the cluster, which may then replace its
+	// leaders, and is empty otherwise. Nodes that were already down don't count toward that majority.
 	Lost []core.NodeID
 }
 
@@ -49,13 +50,14 @@ type watched struct {
 	node   core.NodeID
 	active *atomic.Bool // it has sent something since the last tick
 
-	beating  bool // it has sent a beat since its newest control connection opened
-	last     Beat
-	lastAt   int64
-	silence  time.Duration
-	silent   bool
-	trip     time.Duration // the round-trip time, without stalls
-	patience patience
+	connected bool // it has had a control connection
+	beating   bool // it has sent a beat since its newest control connection opened
+	last      Beat
+	lastAt    int64
+	silence   time.Duration
+	silent    bool
+	trip      time.Duration // the round-trip time, without stalls
+	patience  patience
 }
 
 // NewDetector returns a detector that watches no node yet.
@@ -89,7 +91,7 @@ func (d *Detector) find(node core.NodeID) *watched {
 // its silence was no false alarm.
 func (d *Detector) Connected(node core.NodeID) {
 	if p := d.find(node); p != nil {
-		p.beating, p.silent, p.silence, p.last = false, false, 0, Beat{}
+		p.connected, p.beating, p.silent, p.silence, p.last = true, false, false, 0, Beat{}
 		d.changed = true
 	}
 }
@@ -190,14 +192,16 @@ func (d *Detector) timeout(p *watched, now int64) time.Duration {
 	return max(d.normalTimeout(p), p.patience.at(now))
 }
 
-// LongestTimeout returns the longest timeout that currently applies to any node.
+// LongestTimeout returns the longest timeout that currently applies to any node. A node that sends no beats,
+// because its own setting is the highest, fails only when it is down.
 func (d *Detector) LongestTimeout(now int64) time.Duration {
 	longest := d.timing.Timeout
 	for _, p := range d.peers {
-		if !p.beating {
-			continue
+		if p.beating {
+			longest = max(longest, d.timeout(p, now))
+		} else if p.connected {
+			return core.FailureTimeoutMax
 		}
-		longest = max(longest, d.timeout(p, now))
 	}
 	return longest
 }
@@ -230,17 +234,24 @@ func (d *Detector) Verdict() *Verdict {
 			}
 		}
 		if p.silent || slices.Contains(p.last.Silent, d.self) {
-			v.Lost = append(v.Lost, p.node)
+			v.Cut = append(v.Cut, p.node)
 		}
 	}
-	if !d.isMajority(len(v.Lost) - down) {
-		v.Lost = nil
+	if d.isMajority(len(v.Cut) - down) {
+		v.Lost = v.Cut
 	}
 	old := d.verdict
-	if !slices.Equal(v.Silent, old.Silent) || !slices.Equal(v.Failed, old.Failed) || !slices.Equal(v.Lost, old.Lost) {
+	if !slices.Equal(v.Silent, old.Silent) || !slices.Equal(v.Failed, old.Failed) ||
+		!slices.Equal(v.Cut, old.Cut) || !slices.Equal(v.Lost, old.Lost) {
 		d.verdict = v
 	}
 	return d.verdict
+}
+
+// FindsSilent reports whether another node's last beat listed a node as silent.
+func (d *Detector) FindsSilent(other, node core.NodeID) bool {
+	p := d.find(other)
+	return p != nil && slices.Contains(p.last.Silent, node)
 }
 
 // witnesses counts the other nodes that find a node silent, and are not silent themselves.

@@ -100,6 +100,12 @@ func (l *Liveness) Alive(node core.NodeID, now int64) bool {
 	return ok && l.nodes[i].hearsUs && l.nodes[i].heard(now)
 }
 
+// Hears reports whether another node hears a third one, according to its last ping.
+func (l *Liveness) Hears(other, third core.NodeID) bool {
+	i, ok := l.find(other)
+	return ok && l.nodes[i].heartbeat != nil && slices.Contains(l.nodes[i].heartbeat.ping.Heard, third)
+}
+
 // AppendHeard appends the nodes that are heard, for a ping.
 func (l *Liveness) AppendHeard(list []core.NodeID, now int64) []core.NodeID {
 	for i := range l.nodes {

@@ -31,7 +31,9 @@ func (r *Router) sendMessages(from core.ShardID) {
 	for range out.Len() {
 		m, _ := out.Pop()
 		if m.To.Node != 0 {
-			sendMessage(r.controlConnection(m.To.Node), from, &m)
+			if !r.sendRelayed(from, &m) {
+				sendMessage(r.controlConnection(m.To.Node), from, &m)
+			}
 			continue
 		}
 		for _, c := range slices.Clone(r.open) { // broadcast to all connected nodes
@@ -68,23 +70,42 @@ func sendMessage(c *link.Session, from core.ShardID, m *mail.Message) {
 
 // Message is called with a message from a shard on another node, and passes it to a local shard.
 func (r *Router) Message(s *link.Session, m *link.Message) {
+	delivered := false
+	switch kind := mail.MessageKind(m.Kind); {
+	case kind == mail.MessageRelay:
+		delivered = r.receiveRelayed(s, m)
+	case kind == mail.MessageToken:
+		if decoded, ok := r.parse(m); ok {
+			r.recordToken(s.Peer(), decoded.Body)
+		}
+	case isMetadataMessage(kind) || r.isMember(s.Peer()):
+		delivered = r.receive(m, delivery{s, m.From.Shard, m.Cost})
+	}
+	if !delivered {
+		s.Release(m.From.Shard, m.Cost)
+	}
+}
+
+// parse decodes a message, and logs it if it is invalid.
+func (r *Router) parse(m *link.Message) (mail.Message, bool) {
 	decoded, err := mail.ParseMessage(mail.MessageKind(m.Kind), mail.Address(m.From),
 		mail.Address(m.To), m.Body)
 	if err != nil {
 		r.log.Warn("dropped a message from another node", "node", int(m.From.Node), "error", err)
 	}
-	if err == nil && decoded.Kind == mail.MessageToken {
-		r.recordToken(s.Peer(), decoded.Body)
-		s.Release(m.From.Shard, m.Cost)
-		return
+	return decoded, err == nil
+}
+
+// receive passes a message to its shard, and reports whether the message was valid and there was room.
+func (r *Router) receive(m *link.Message, t delivery) bool {
+	decoded, ok := r.parse(m)
+	if !ok {
+		return false
 	}
 	if id, shards := decoded.Subject(), r.options.Mail.Partitions; id != 0 && shards != nil {
 		decoded.To.Shard = shards.Shard(id, len(r.shards)) // the sender knows only the default shard
 	}
-	if err != nil || !isMetadataMessage(decoded.Kind) && !r.isMember(s.Peer()) ||
-		!r.deliver(&decoded, delivery{s, m.From.Shard, m.Cost}) {
-		s.Release(m.From.Shard, m.Cost)
-	}
+	return r.deliver(&decoded, t)
 }
 
 // notifyMetadata sends a connection event to the metadata shard.

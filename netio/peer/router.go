@@ -26,6 +26,8 @@ type Router struct {
 	published *link.Verdict // the last one that the shards got
 	beats     int
 
+	detourTicks map[core.NodeID]int // for how long each node has been reachable only through others
+
 	connectedAt int             // the last tick at which every member was connected
 	warned      map[string]bool // rejections that were logged recently
 
@@ -48,7 +50,8 @@ func NewRouter(o NodesOptions) *Router {
 		s.Replication = append(s.Replication, newReplicationRouter(s, thread))
 	}
 	r := &Router{shards: shards, metadataShard: core.ShardOf(core.MetadataPartition, len(shards)),
-		deliveries: make([]core.Queue[delivery], len(shards)), warned: make(map[string]bool)}
+		deliveries: make([]core.Queue[delivery], len(shards)), warned: make(map[string]bool),
+		detourTicks: make(map[core.NodeID]int)}
 	for _, address := range o.Seeds {
 		r.seeds = append(r.seeds, &seed{address: address})
 	}
@@ -83,6 +86,7 @@ func (r *Router) Tick() {
 	} else if len(r.links) > 0 {
 		r.findMembers()
 	}
+	r.reportCutLinks()
 	r.clocks.tick()
 	if r.ticks%warnTicks == 0 {
 		clear(r.warned)

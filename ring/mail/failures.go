@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // Verdict says which nodes are silent. The alias is for shards, which know nothing else of the links.
@@ -18,7 +19,8 @@ type Failures struct {
 	// FalseAlarms counts the times that a silent node has continued.
 	FalseAlarms atomic.Uint64
 
-	verdict atomic.Pointer[Verdict]
+	verdict  atomic.Pointer[Verdict]
+	cutLinks atomic.Pointer[[]core.NodeID]
 }
 
 // noFailures is the verdict until the detector has one.
@@ -34,3 +36,10 @@ func (f *Failures) Verdict() *Verdict {
 	}
 	return &noFailures
 }
+
+// SetCutLinks replaces the list that CutLinks returns.
+func (f *Failures) SetCutLinks(nodes []core.NodeID) { f.cutLinks.Store(&nodes) }
+
+// CutLinks returns the nodes that this node has been unable to reach for a while, although a third node hears them.
+// They are in ascending order, and the caller must not change the list.
+func (f *Failures) CutLinks() []core.NodeID { return valueOf(f.cutLinks.Load()) }

@@ -80,6 +80,10 @@ const MessageToken MessageKind = 0x5a
 // core.LevelJobs.
 const MessageMemory MessageKind = 0x5b
 
+// MessageRelay wraps a message that goes through a third node. Shards never see it, and package netio/peer defines
+// its body. It needs core.LevelIntegrity.
+const MessageRelay MessageKind = 0x5c
+
 // MessageWrote tells the metadata shard that another shard on its node has written to a log.
 const MessageWrote MessageKind = 0x8180
 

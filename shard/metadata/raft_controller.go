@@ -108,7 +108,7 @@ func (rn *raftNode) publishUnreachable() {
 	var unreachable []core.NodeID
 	for _, b := range view.Brokers() {
 		if at, heard := rn.lastHeard[b.ID]; b.ID != rn.shard.Options.Rules.Node &&
-			(!heard || rn.shard.Now-at >= 2*int64(peerTimeout)) {
+			(!heard || rn.shard.Now-at >= 2*int64(peerTimeout)) && !rn.servesBeyondCutLink(b.ID) {
 			unreachable = append(unreachable, b.ID)
 		}
 	}
@@ -119,6 +119,17 @@ func (rn *raftNode) publishUnreachable() {
 	}
 	rn.shard.Ports.Members.SetUnreachable(unreachable)
 	rn.logLiveness(unreachable)
+}
+
+// servesBeyondCutLink reports whether only this node's link to another is cut. The controller still hears that node,
+// so it keeps its leaderships, and RPCs reach it through a third node.
+func (rn *raftNode) servesBeyondCutLink(node core.NodeID) bool {
+	members := rn.shard.Ports.Members
+	if !slices.Contains(members.Failures.CutLinks(), node) || members.Load().Level() < core.LevelIntegrity || rn.group == nil {
+		return false
+	}
+	leader := rn.group.Status().Leader
+	return !rn.down(leader) && slices.Contains(rn.peersHeardBy[leader], node)
 }
 
 // logLiveness logs when a previously reachable node goes down, and when it comes back.

@@ -1,6 +1,7 @@
 package port
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -168,6 +169,25 @@ func (q *RPC) send() {
 	s.Wheel.Arm(&q.timer, q, s.Now+int64(q.backoff))
 	q.backoff = min(2*q.backoff, rpcBackoffMax)
 	s.SendMessage(&q.message)
+}
+
+// ResendRPCs resends the RPCs that were last sent to the given nodes, and restarts their backoff. The links to those
+// nodes are cut, so the new attempts go through a third node. An attempt that is due sooner stays scheduled.
+func (s *Shard) ResendRPCs(nodes []core.NodeID) {
+	var ids []uint64
+	for id, q := range s.messages.rpcs {
+		if slices.Contains(nodes, q.message.To.Node) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	for _, id := range ids {
+		q := s.messages.rpcs[id]
+		next := min(q.timer.dueAt(), s.Now+int64(rpcBackoffMin))
+		q.send()
+		q.backoff = rpcBackoffMin
+		s.Wheel.Arm(&q.timer, q, next)
+	}
 }
 
 // Expire resends the RPC.

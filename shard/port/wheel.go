@@ -28,6 +28,9 @@ type Timer struct {
 	owner          Expirer
 }
 
+// dueAt returns a time for which Arm would choose an armed timer's tick again.
+func (t *Timer) dueAt() int64 { return (t.due - 1) << wheelTickBits }
+
 // Expirer is called when its timer fires. The timer is already disarmed by then.
 type Expirer interface{ Expire() }
 

@@ -78,6 +78,7 @@ var scenarios = map[string][]series{
 	"ConnectionLimit":      {{1, "connections_refused_total", "", 0, 1, samples}},
 	"NodeSlow":             {steady("node_slow", "", 1), steady("node_slow_seconds", "cause=reads", 2)},
 	"FailureTimeoutRaised": {steady("failure_unsteady_nodes", "", 1), steady("failure_timeout_seconds", "", 1)},
+	"LinkCut":              {steady("cut_links", "", 1), steady("cut_link_node", "", 3)},
 	"UnderReplicated":      {steady("under_replicated_partitions", "", 1)},
 	"GroupWithoutMembers":  group("g", 0, 300, 5),
 	"GroupFallsBehind":     group("g", 2, 300, 5),
