@@ -28,6 +28,19 @@ func TestHealthNamesANodeWithoutTheClientsListener(t *testing.T) {
 	}
 }
 
+func TestHealthNamesACutLink(t *testing.T) {
+	c := ClusterState{Partitions: []pulsemq.PartitionReplicas{{Topic: "orders", Leader: 2, Factor: 1, Replicas: []uint32{2}}}}
+	c.Controller, c.CutLinks = 2, [][2]uint32{{2, 3}}
+	c.Nodes = []pulsemq.Node{{ID: 2, Address: "mq2:9190", Up: true}, {ID: 3, Address: "mq3:9190", Up: true}}
+	if h := c.Health(); !h.Healthy {
+		t.Errorf("got %q, want no problem while all replicas are in sync", h.Problems)
+	}
+	c.Partitions[0].Factor = 2
+	if h := c.Health(); !strings.HasPrefix(h.Problems[0], "nodes 2 and 3 are up but cannot reach each other") {
+		t.Errorf("got %q, want the link first", h.Problems)
+	}
+}
+
 func TestUnmetPreferencesAreShownButHealthy(t *testing.T) {
 	var c ClusterState
 	c.Controller = 1

@@ -288,6 +288,14 @@ groups:
         annotations:
           summary: "Node {{ $labels.instance }} has raised its failure timeout"
           description: "Another node has repeatedly been silent for longer than cluster.failure-timeout and then continued, so a failover now takes longer. Fix the cause of the pauses, or raise cluster.failure-timeout. The timeout returns to normal after 10 minutes without them."
+      - alert: PulseMQLinkCut
+        expr: |
+          sum by (job, instance) (pulsemq_cut_links) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} cannot reach another node"
+          description: "Two nodes are up but cannot reach each other, so neither can replicate the other's partitions. Check the firewalls and routes between the two nodes' cluster.advertised addresses, in both directions. Don't stop any node until the link works again."
       - alert: PulseMQUnderReplicated
         expr: |
           sum by (job, instance) (min_over_time(pulsemq_under_replicated_partitions[1m]) and pulsemq_under_replicated_partitions offset 1m) > 0
@@ -295,7 +303,7 @@ groups:
           severity: warning
         annotations:
           summary: "Partitions on node {{ $labels.instance }} are under-replicated"
-          description: "A replica has been out of sync or missing for a minute. List the partitions with `pulsectl cluster partitions --unhealthy`, and start any node that is down. Don't restart other nodes until the replicas catch up."
+          description: "A replica has been out of sync or missing for a minute. List the partitions with `pulsectl cluster partitions --unhealthy`, and start any node that is down or repair any link that is cut. Don't restart other nodes until the replicas catch up."
       - alert: PulseMQTopicWithoutFailover
         expr: |
           sum by (job, topic) (pulsemq_topic_partitions_without_failover) > 0

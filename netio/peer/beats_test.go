@@ -60,4 +60,7 @@ func TestReplacedNodeWithoutBeatsIsNotSilent(t *testing.T) {
 	if got := w.at["a"].mail.Members.Failures.FalseAlarms.Load(); got > 0 {
 		t.Errorf("got %d false alarms, want none", got)
 	}
+	if got := time.Duration(w.at["a"].mail.Members.Failures.Timeout.Load()); got != core.FailureTimeoutMax {
+		t.Errorf("node 1 reports a timeout of %v, want the 1.5s that it allows node 3", got)
+	}
 }

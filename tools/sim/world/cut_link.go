@@ -19,3 +19,6 @@ func (w *World) CutLink() {
 // HasCutLink reports whether CutLink was called. Some replicas then never catch up, and the cluster may not
 // survive another failure.
 func (w *World) HasCutLink() bool { return w.Network.severed != nil }
+
+// TreatsAsDown reports whether a node keeps its clients away from another.
+func (n *Node) TreatsAsDown(other *Node) bool { return n.members.Unreachable(other.ID) }

@@ -41,6 +41,9 @@ func chooseIncident(w *fault.Injector) incident {
 	case w.Only == nil:
 		return clusterIncidents[w.Seed%16]
 	}
+	if len(w.Only) == 0 {
+		return noIncident
+	}
 	if i := incident(world.Pick(w.World, w.Only...)); slices.Contains(clusterIncidents[:], i) {
 		return i
 	}
