@@ -108,9 +108,12 @@ func (c *Cluster) Changed() string {
 	return ""
 }
 
-// KillOne kills a node, and waits until all nodes serve again.
+// KillOne kills a node, and waits until all nodes serve again. It spares the ends of a cut link, because a node can't
+// start without a link to the controller.
 func (c *Cluster) KillOne(n *world.Node) {
-	n.Kill()
+	if !n.EndsCutLink() {
+		n.Kill()
+	}
 	c.Sleep(world.OutageMax)
 	c.Await(world.HealTime, c.AllServe)
 }

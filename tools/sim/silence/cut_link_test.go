@@ -21,11 +21,14 @@ type delayed struct {
 	longest   int64   // time between two arrivals in a partition
 }
 
-func (s *scene) startDelayed() *delayed {
+func (s *scene) startDelayed(sender *world.Node) *delayed {
 	t := s.NewReplicatedTopic()
-	t.Level = proto.DurabilitySync
+	t.Level, t.Factor = proto.DurabilitySync, len(s.Nodes)
 	t.Resize(len(s.Nodes))
 	d := &delayed{scene: s, waiting: s.CreateScheduled(t), arrivedAt: make([]int64, len(s.Nodes))}
+	s.Admin.Retry(&proto.AlterClusterRequest{Action: proto.ClusterActionTransferLeader, Topic: d.waiting.Topic.Name,
+		NodeID: uint32(sender.ID)}, func(proto.Message, *proto.Error) bool { return s.leaderOf(d.waiting) == sender })
+	s.Await(world.HealTime, s.Changed)
 	k, ends := s.NewClient("delayed"), make([]int64, len(s.Nodes))
 	s.Every(20e6, func() bool {
 		d.send(k)
@@ -76,40 +79,45 @@ func cutLinksOf(n *world.Node) (count int, first core.NodeID) {
 	return count, first
 }
 
-// Each link of the node that sends the RPCs is cut in a cluster of its own.
+// Each link of the node that sends the RPCs is cut in a cluster of its own. That node is the controller, or the next one.
 func TestCutLinkDelaysWorkBetweenNodesOnlyBriefly(t *testing.T) {
-	const limit = 600 * time.Millisecond
 	sizes := []int{3, 5}
 	if testing.Short() {
 		sizes = sizes[:1]
 	}
 	for _, nodes := range sizes {
-		for step := 1; step < nodes; step++ {
-			for _, ways := range []string{"both ways", "outbound", "inbound"} {
-				t.Run(fmt.Sprintf("%d nodes/link %d/%s", nodes, step, ways), func(t *testing.T) {
-					withScene(t, all(nodes, core.FailureTimeoutDefault), func(s *scene) {
-						work, controller := s.startDelayed(), s.Controller()
-						a := s.leaderOf(work.waiting)
-						b := s.Nodes[(int(a.ID)-1+step)%nodes]
-						if ways != "inbound" {
-							s.Cut(a, b, 2*outage)
-						}
-						if ways != "outbound" {
-							s.Cut(b, a, 2*outage)
-						}
-						s.Sleep(outage * 3 / 2)
-						s.checkReports(t, a, b, controller)
-						s.Sleep(outage * 3 / 2)
-						s.checkReports(t, nil, nil, controller)
-						delay := time.Duration(work.gap())
-						t.Logf("%v and %v, with node %d as the controller: %v", a, b, controller, delay.Round(time.Millisecond))
-						if delay > limit {
-							t.Errorf("messages were delayed by %v, want at most %v", delay, limit)
-						}
+		for sender := range 2 {
+			for step := 1; step < nodes; step++ {
+				for _, ways := range []string{"both ways", "outbound", "inbound"} {
+					t.Run(fmt.Sprintf("%d nodes/sender %d/link %d/%s", nodes, sender, step, ways), func(t *testing.T) {
+						withScene(t, all(nodes, core.FailureTimeoutDefault), func(s *scene) {
+							at := int(s.Controller()) - 1 + sender
+							s.checkCutLink(t, s.Nodes[at%nodes], s.Nodes[(at+step)%nodes], ways)
+						})
 					})
-				})
+				}
 			}
 		}
+	}
+}
+
+func (s *scene) checkCutLink(t *testing.T, sender, other *world.Node, ways string) {
+	const limit = 600 * time.Millisecond
+	work, controller := s.startDelayed(sender), s.Controller()
+	if ways != "inbound" {
+		s.Cut(sender, other, 2*outage)
+	}
+	if ways != "outbound" {
+		s.Cut(other, sender, 2*outage)
+	}
+	s.Sleep(outage * 3 / 2)
+	s.checkReports(t, sender, other, controller)
+	s.Sleep(outage * 3 / 2)
+	s.checkReports(t, nil, nil, controller)
+	delay := time.Duration(work.gap())
+	t.Logf("%v and %v, with node %d as the controller: %v", sender, other, controller, delay.Round(time.Millisecond))
+	if delay > limit {
+		t.Errorf("messages were delayed by %v, want at most %v", delay, limit)
 	}
 }
 

@@ -90,7 +90,9 @@ func (c *Run) Recover() {
 		return
 	}
 	c.Await(world.HealTime, c.Changed)
-	c.Once(client.AtRest, func() {})
+	if !c.HasCutLink() { // a new replica on the far end of that link has to wait
+		c.Once(client.AtRest, func() {})
+	}
 	c.Await(world.HealTime, c.Changed)
 	c.AwaitWrites(world.HealTime, 1)
 	c.Await(world.HealTime, c.Settled)

@@ -188,7 +188,7 @@ func (r *Run) promote() {
 		r.Every(50e6, func() bool {
 			r.promoted = !slices.ContainsFunc(r.Nodes, func(n *world.Node) bool {
 				view := n.CurrentView()
-				return !n.Leaves && (view == nil || view.TopicByName(r.topic.Name) == nil ||
+				return !n.Leaves && !n.MissesMetadata() && (view == nil || view.TopicByName(r.topic.Name) == nil ||
 					view.TopicByName(r.topic.Name).Config.Mirror)
 			})
 			for i := 0; r.promoted && i < len(r.sources); i++ {

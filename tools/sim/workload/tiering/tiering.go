@@ -206,7 +206,7 @@ func (r *Run) bucketUnusable() string {
 	problem := "there is no controller"
 	for _, n := range r.Nodes {
 		switch {
-		case n.Leaves:
+		case n.Leaves, n.MissesMetadata():
 		case n.State != world.NodeUp || !n.Step.BucketUsable():
 			return n.String() + " cannot use the bucket"
 		case n.Step.RemoteStatus.Load().Controller:

@@ -310,7 +310,7 @@ func (o *output) auditOtherReaders(log *finalLog) {
 // the start of their logs is known only if the topic keeps its records. Only leaders read the bucket.
 func (o *output) followerReaders(start int64) (consumers []*client.Consumer) {
 	r := o.run
-	if !r.Clustered || o.Topic.Expires || o.Topic.Tiered {
+	if !r.Clustered || o.Topic.Expires || o.Topic.Tiered || r.HasCutLink() {
 		return nil
 	}
 	r.Once(client.AtRest, func() {})
