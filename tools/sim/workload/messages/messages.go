@@ -90,7 +90,9 @@ func (c *Run) Recover() {
 		return
 	}
 	c.Await(world.HealTime, c.Changed)
-	c.Once(client.AtRest, func() {})
+	if !c.HasCutLink() { // a new replica on the far end of that link has to wait
+		c.Once(client.AtRest, func() {})
+	}
 	c.Await(world.HealTime, c.Changed)
 	c.AwaitWrites(world.HealTime, 1)
 	c.Await(world.HealTime, c.Settled)
@@ -251,7 +253,7 @@ func (c *Run) probe() {
 // lastingFault takes down a node, or one direction of a link, until the others serve without it.
 // This also exposes the data on former followers.
 func (c *Run) lastingFault() {
-	if c.Failed != nil {
+	if c.Failed != nil || c.HasCutLink() {
 		return
 	}
 	n := world.Pick(c.World, c.Nodes...)
