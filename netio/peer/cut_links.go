@@ -15,7 +15,8 @@ const cutLinkTicks = int((link.HeartbeatTimeout + link.HeartbeatTimeout/2) / lin
 func (r *Router) reportCutLinks() {
 	var cut []core.NodeID
 	for _, l := range r.links {
-		if r.detour(l.Node) == nil {
+		// A node that replaces a lost data directory counts as silent until it is registered, although it is connected.
+		if _, registered := r.registered(l.Node); !registered || r.detour(l.Node) == nil {
 			delete(r.detourTicks, l.Node)
 		} else if r.detourTicks[l.Node]++; r.detourTicks[l.Node] >= cutLinkTicks {
 			cut = append(cut, l.Node)

@@ -99,6 +99,7 @@ func (r *Router) receiveRelayed(s *link.Session, m *link.Message) bool {
 	switch {
 	case !ok:
 		r.log.Warn("dropped a message from another node", "node", int(m.From.Node), "error", mail.ErrMessage)
+	case e.From.Node == r.options.Node: // the response would stay on this node, where shard numbers aren't checked
 	case !r.isMember(s.Peer()) || !r.isMember(&link.Hello{Node: e.From.Node, DirectoryID: e.directory}):
 	case e.To.Node == r.options.Node:
 		return int(e.To.Shard) < len(r.shards) && r.receive(&e.Message, delivery{s, m.From.Shard, m.Cost})

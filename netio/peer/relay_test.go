@@ -91,3 +91,36 @@ func TestNodeThatIsDownHasNoCutLinks(t *testing.T) {
 		}
 	}
 }
+
+// A shard would respond to such a message within its own node, at a shard number that nobody has checked.
+func TestEnvelopeFromThisNodeIsDropped(t *testing.T) {
+	w := withCutLink(core.LevelIntegrity, core.FailureTiming{})
+	e := envelope{link.Message{From: link.Address{Node: 2, Shard: 9}, To: link.Address{Node: 2},
+		Kind: link.MessageKind(mail.MessageListLagging), Body: make([]byte, 8)}, link.DirectoryID{2}}
+	w.at["a"].controlConnection(2).SendMessage(0, 0, link.MessageKind(mail.MessageRelay), e.encode())
+	if w.pass(2); w.at["b"].reported[mail.MessageListLagging] {
+		t.Error("node 2 accepted a message in its own name from node 1")
+	}
+}
+
+// Node 1 finds node 3 silent until the new data directory is a member. Node 2 never watched the old one.
+func TestReplacementThatIsNotYetAMemberHasNoCutLinks(t *testing.T) {
+	w := &routerNet{timing: core.FailureTiming{Timeout: core.FailureTimeoutDefault}}
+	full, vacant := viewOf("1", "a", "b", "c"), viewOf("1", "a", "b", "c")
+	vacant.brokers[2].Vacant, vacant.brokers[2].DirectoryID = true, [16]byte{0xff}
+	w.start(1, "a", full)
+	w.start(3, "c", full)
+	w.pass(20)
+	w.stop("c")
+	w.publish(vacant)
+	w.start(2, "b", vacant)
+	w.pass(30)
+	w.start(3, "c", vacant)
+	w.pass(3 * cutLinkTicks)
+	if w.at["a"].controlConnection(3) == nil {
+		t.Fatal("node 1 is not connected to the new node 3")
+	}
+	if got := w.at["a"].mail.Members.Failures.CutLinks(); len(got) > 0 {
+		t.Errorf("node 1 reports cut links to %v, although it is connected to all nodes", got)
+	}
+}
