@@ -57,3 +57,22 @@ for (const [name, read] of Object.entries(readers)) {
     });
   }
 }
+
+void test('a handler that seeks in every call lets other work run', async (t) => {
+  const backlog = Array<number>(20).fill(2);
+  const { nodes, group } = await join(t, backlog, {});
+  let handled = 0;
+  let most = 0;
+  void group.handle((record) => {
+    handled++;
+    nodes.block(5);
+    group.seek(record.topic, record.partition, 2);
+  });
+  for (let turns = 0, before = 0; handled < backlog.length && turns < total; turns++) {
+    await setImmediate();
+    most = Math.max(most, handled - before);
+    before = handled;
+  }
+  assert.equal(handled, backlog.length);
+  assert.ok(most <= 2, `expected at most 2 slow calls in one turn, but got ${most}`);
+});

@@ -135,7 +135,10 @@ export class HandlerLoop {
         const batch = records.slice(finished, finished + this.handler.size());
         const end = finished + batch.length; // the handler may change its array
         await this.handler.call(batch, context);
-        if (cancel.signal.aborted || p.acks !== acks) break;
+        if (cancel.signal.aborted || p.acks !== acks) {
+          await this.endCall(run);
+          break;
+        }
         finished = end;
         const last = records[end - 1];
         if (last) p.processed = p.after(last.offset);
