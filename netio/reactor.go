@@ -173,9 +173,6 @@ func (r *Reactor) Exited() []mail.LostNode { return r.views.Exited() }
 // Silent returns the other nodes that this node no longer hears from.
 func (r *Reactor) Silent() []mail.LostNode { return r.views.Silent() }
 
-// OfflineLeaders returns the lost nodes that lead a partition whose majority is lost too.
-func (r *Reactor) OfflineLeaders() []core.NodeID { return r.views.OfflineLeaders() }
-
 // Phase returns the reactor's stage of shutdown.
 func (r *Reactor) Phase() Phase { return r.phase }
 

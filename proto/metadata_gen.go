@@ -142,11 +142,6 @@ type MetadataResponse struct {
 	// derive their own failover timing from the latest value. Absent on a standalone broker and in a cluster below
 	// feature level 14. (Tag 0; omitted if 0.)
 	FailureTimeoutMs uint32
-	// The nodes that this broker has not heard from for 3 seconds, and that can't be replaced as the leader of a
-	// partition because a majority of its replicas is lost too. They remain leaders in topics, and a client that can
-	// reach them keeps using them. The list can change without a new metadata_epoch. Absent if failure_timeout_ms
-	// is. (Tag 1; omitted if empty.)
-	OfflineLeaders []uint32
 }
 
 // size is the number of bytes that append writes.
@@ -164,12 +159,6 @@ func (m *MetadataResponse) size() int {
 	n += sizeBytes(len(m.Cursor))
 	if m.FailureTimeoutMs != 0 {
 		n += sizeTag(0, 4)
-	}
-	if len(m.OfflineLeaders) > 0 {
-		body := 0
-		body += sizeUvarint(uint64(len(m.OfflineLeaders)))
-		body += 4 * len(m.OfflineLeaders)
-		n += sizeTag(1, body)
 	}
 	return n
 }
@@ -191,16 +180,6 @@ func (m *MetadataResponse) append(b []byte) []byte {
 	if m.FailureTimeoutMs != 0 {
 		b = appendTag(b, countAt, 0, 4)
 		b = binary.BigEndian.AppendUint32(b, uint32(m.FailureTimeoutMs))
-	}
-	if len(m.OfflineLeaders) > 0 {
-		body := 0
-		body += sizeUvarint(uint64(len(m.OfflineLeaders)))
-		body += 4 * len(m.OfflineLeaders)
-		b = appendTag(b, countAt, 1, body)
-		b = binary.AppendUvarint(b, uint64(len(m.OfflineLeaders)))
-		for i := range m.OfflineLeaders {
-			b = binary.BigEndian.AppendUint32(b, uint32(m.OfflineLeaders[i]))
-		}
 	}
 	return b
 }
@@ -225,20 +204,11 @@ func (m *MetadataResponse) decode(r *reader) {
 	}
 	m.Cursor = r.bytes("metadata_response.cursor")
 	m.FailureTimeoutMs = 0
-	m.OfflineLeaders = m.OfflineLeaders[:0]
 	tags := r.tags("metadata_response")
 	for tags.next(r) {
 		switch tags.tag {
 		case 0:
 			m.FailureTimeoutMs = r.u32("metadata_response.failure_timeout_ms")
-		case 1:
-			m.OfflineLeaders = grow(m.OfflineLeaders, r.count("metadata_response.offline_leaders", 4))
-			for i := range m.OfflineLeaders {
-				m.OfflineLeaders[i] = r.u32("metadata_response.offline_leaders")
-				if r.failed() {
-					return
-				}
-			}
 		default:
 			tags.skip(r)
 		}

@@ -138,45 +138,6 @@ func TestClientFollowsTheClustersFailureTimeout(t *testing.T) {
 	}
 }
 
-func TestPartitionWithoutAMajorityDoesNotDelayTheOthers(t *testing.T) {
-	const timeout, election = 300 * time.Millisecond, 360 * time.Millisecond
-	for _, kind := range []string{"producer", "consumer", "group", "worker"} {
-		t.Run(kind, func(t *testing.T) {
-			inSilentCluster(t, timeout, true, func(s *silentCluster) {
-				s.broker.Create("offline", 1)
-				s.broker.MoveLeader("offline", 0, 1)
-				_, err := s.client.cluster.Topic(within(s), "offline")
-				s.must(err)
-				pass := s.pipeline(kind)
-				pass()
-				began := time.Now()
-				time.AfterFunc(timeout, func() { s.broker.SetOfflineLeaders(1) })
-				s.powerCut(election)
-				pass()
-				if added := time.Since(began) - election; added > 40*time.Millisecond {
-					s.Errorf("the message arrived %v after the election, want at most 40ms", added)
-				}
-			})
-		})
-	}
-}
-
-// The leader and its majority may be on the other side of a network partition, where the client can reach them.
-func TestOfflineLeaderThatRespondsKeepsItsConnections(t *testing.T) {
-	inSilentCluster(t, 100*time.Millisecond, true, func(s *silentCluster) {
-		pass := s.pipeline("worker")
-		s.broker.SetOfflineLeaders(1)
-		for range 10 {
-			s.client.cluster.Suspect(1)
-			pass()
-			time.Sleep(time.Second)
-		}
-		if n := s.closed.Load(); n > 0 {
-			s.Errorf("the client closed %d connections, want none", n)
-		}
-	})
-}
-
 func TestOccasionalProducerLeavesASilentLeader(t *testing.T) {
 	const timeout = 300 * time.Millisecond
 	for idle := 400 * time.Millisecond; idle < 10*time.Second; idle += 300 * time.Millisecond {

@@ -167,18 +167,14 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) *proto.Error
 	if page.rejected != nil {
 		return page.rejected
 	}
-	response := &proto.MetadataResponse{
+	return s.respond(id, &proto.MetadataResponse{
 		MetadataEpoch:    view.Epoch(),
 		ClusterID:        view.ClusterID(),
 		Brokers:          s.brokers(),
 		Topics:           page.topics,
 		Cursor:           page.cursor,
 		FailureTimeoutMs: uint32(s.reactor.settings.FailureTiming.At(view.Level()).Timeout.Milliseconds()),
-	}
-	if response.FailureTimeoutMs > 0 {
-		response.OfflineLeaders = core.AppendNodeIDs(nil, s.reactor.OfflineLeaders())
-	}
-	return s.respond(id, response)
+	})
 }
 
 // metadataPage gathers topics until the page is full.

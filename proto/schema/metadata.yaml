@@ -35,7 +35,6 @@ response:
     - {name: cursor, type: bytes, doc: 'The cursor for the next page, or empty on the last page.'}
   tagged:
     - {tag: 0, name: failure_timeout_ms, type: u32, doc: 'How long a broker may be silent before the cluster replaces it as a leader (cluster.failure-timeout). Clients derive their own failover timing from the latest value. Absent on a standalone broker and in a cluster below feature level 14.'}
-    - {tag: 1, name: offline_leaders, type: '[]u32', doc: 'The nodes that this broker has not heard from for 3 seconds, and that can''t be replaced as the leader of a partition because a majority of its replicas is lost too. They remain leaders in topics, and a client that can reach them keeps using them. The list can change without a new metadata_epoch. Absent if failure_timeout_ms is.'}
 structs:
   - name: metadata_broker
     doc: A broker and its client address.

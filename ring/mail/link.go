@@ -67,7 +67,6 @@ type Views struct {
 	lost        atomic.Pointer[LostNode]
 	exited      atomic.Pointer[[]LostNode]
 	silent      atomic.Pointer[[]LostNode]
-	offline     atomic.Pointer[[]core.NodeID]
 }
 
 // LostNode is another node with which this node has lost contact. A broken connection is the first sign of a crash.
@@ -103,12 +102,6 @@ func (v *Views) SetSilent(nodes []LostNode) { v.silent.Store(&nodes) }
 
 // Silent returns the list that was last set. The caller must not change it.
 func (v *Views) Silent() []LostNode { return valueOf(v.silent.Load()) }
-
-// SetOfflineLeaders records the lost nodes that lead a partition whose majority is lost too.
-func (v *Views) SetOfflineLeaders(nodes []core.NodeID) { v.offline.Store(&nodes) }
-
-// OfflineLeaders returns the list that was last set. The caller must not change it.
-func (v *Views) OfflineLeaders() []core.NodeID { return valueOf(v.offline.Load()) }
 
 // SetStale records why the newest View may be out of date. An empty reason clears it.
 func (v *Views) SetStale(reason string) { v.stale.Store(&reason) }

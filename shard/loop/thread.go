@@ -127,7 +127,6 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		ports.Members, ports.Links = &n.nodes.Members, out.peers
 		ports.ClusterClock, ports.SetStale, ports.SetExited = n.clock, n.Views.SetStale, n.Views.SetExited
 		ports.SetSilent = n.Views.SetSilent
-		ports.SetOfflineLeaders = n.Views.SetOfflineLeaders
 		if id == 0 {
 			out.peers.setConnected = func(node core.NodeID, connected bool) {
 				n.Views.SetConnected(node, connected, n.options.Clock.Monotonic())

@@ -41,7 +41,6 @@ type control struct {
 
 	loggedDown []core.NodeID   // nodes that the log has reported as down
 	silent     []mail.LostNode // as last published
-	offline    offlineLeaders
 }
 
 // handleHeartbeat records that a node is alive.
@@ -120,7 +119,6 @@ func (rn *raftNode) publishUnreachable() {
 	}
 	rn.shard.Ports.Members.SetUnreachable(unreachable)
 	rn.logLiveness(unreachable)
-	rn.publishOfflineLeaders(view, unreachable)
 }
 
 // servesBeyondCutLink reports whether only this node's link to another is cut. The controller still hears that node,

@@ -11,7 +11,6 @@ import (
 
 type threeBrokers struct{ core.View }
 
-func (threeBrokers) Epoch() uint64          { return 1 }
 func (threeBrokers) Brokers() []core.Broker { return []core.Broker{{ID: 1}, {ID: 2}, {ID: 3}} }
 
 // A node that is cut off from the cluster must not report its peers as unreachable, because Kafka's

@@ -177,8 +177,6 @@ type Ports struct {
 	SetExited func(node core.NodeID, now int64)
 	// SetSilent tells the reactors with which nodes this one has lost contact. nil without a cluster.
 	SetSilent func([]mail.LostNode)
-	// SetOfflineLeaders tells the reactors which lost nodes can't be replaced as leaders. nil without a cluster.
-	SetOfflineLeaders func([]core.NodeID)
 	// TopicIDs returns random bytes for topic IDs and start tokens, on the metadata's shard.
 	TopicIDs func() core.TopicID
 	// RaiseLevel writes the feature level to the data directory. It blocks, so only workers and

@@ -36,7 +36,6 @@ func (n *Node) addCluster(ports *port.Ports, options *port.Options, members *mai
 	ports.SetStale = func(string) {}
 	ports.SetExited = func(core.NodeID, int64) {}
 	ports.SetSilent = func([]mail.LostNode) {}
-	ports.SetOfflineLeaders = func([]core.NodeID) {}
 	if options.Metadata.ClusterID == "test" { // Raft stores the ID as 16 bytes
 		options.Metadata.ClusterID = "000102030405060708090a0b0c0d0e0f"
 	}

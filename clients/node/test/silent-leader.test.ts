@@ -47,29 +47,6 @@ for (const timeout of [100, 300]) {
   }
 }
 
-for (const survivor of [2, 3]) {
-  void test(`a partition without a majority doesn't keep sends from node ${survivor}`, async (t) => {
-    const nodes = await start(t, 300);
-    nodes.leaders = [1, 1, 2, 3];
-    await nodes.finish(nodes.cluster.topic('t', true));
-    const producer = nodes.client.producer();
-    const send = (): Promise<unknown> =>
-      nodes.finish(
-        Promise.all([0, 2, 3].map((partition) => producer.send('t', 'v', { partition }))),
-      );
-    await send();
-    nodes.resetLog();
-    for (const node of [1, 2, 3]) if (node !== survivor) nodes.gone.add(node);
-    setTimeout(() => {
-      nodes.leaders = [survivor, 1, survivor, survivor];
-      nodes.epoch = 2;
-      nodes.offlineLeaders = [1];
-    }, 360);
-    await send();
-    assert.ok(nodes.ms <= 450, `expected at most 450 ms, took ${nodes.ms} ms`);
-  });
-}
-
 for (const leader of [1, 2]) {
   void test(`a slow broker keeps its connection while node ${leader} leads`, async (t) => {
     const nodes = await start(t, 100, leader);

@@ -46,7 +46,6 @@ export class Nodes {
   leaders = Array<number>(128).fill(1);
   epoch = 1;
   failureTimeoutMs = 0;
-  offlineLeaders: number[] = [];
   stepMs = 1; // a test that waits for many seconds can make the clock coarser
   features: string[] = [];
   readonly down = new Set<number>(); // these nodes refuse connections
@@ -94,7 +93,6 @@ export class Nodes {
     this.on(calls.metadata, ({ names }) => ({
       metadataEpoch: BigInt(this.epoch),
       failureTimeoutMs: this.failureTimeoutMs,
-      offlineLeaders: this.offlineLeaders,
       cursor: new Uint8Array(),
       brokers: [1, 2, 3].map((nodeId) => ({ nodeId, host: '127.0.0.1', port: nodeId })),
       topics: names.map((name) => {

@@ -53,7 +53,6 @@ class Nodes:
         self.silent: set[int] = set()  # these nodes respond to nothing
         self.lags: dict[int, float] = {}  # by node, how much later its responses arrive
         self.failure_timeout_ms = 0
-        self.offline_leaders: list[int] | None = None
         self.routes: dict[int, int] = {}  # the ports that lead to another node
         self.features: list[str] = []
         self.connections: list[_Connection] = []
@@ -96,7 +95,6 @@ class Nodes:
             topics=topics,
             cursor=b"",
             failure_timeout_ms=self.failure_timeout_ms,
-            offline_leaders=self.offline_leaders,
         )
 
     async def _open(self, _: str, address: Address) -> _Connection:

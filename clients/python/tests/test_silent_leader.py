@@ -62,43 +62,6 @@ def test_a_send_reaches_the_new_leader_soon_after_the_election(timeout_ms: int, 
     simulate(test)
 
 
-@pytest.mark.parametrize("also_silent", [2, 3])
-def test_a_partition_without_a_majority_does_not_delay_the_others(also_silent: int) -> None:
-    async def test(client: Client, nodes: Nodes) -> None:
-        survivor = 5 - also_silent
-        nodes.leaders = [1, 1, 2, 3]
-        producer = await start(client, nodes, 300)
-        for partition in (2, 3):
-            await producer.send("t", b"", partition=partition)
-        nodes.reset_log()
-        nodes.silent |= {1, also_silent}
-
-        def elect() -> None:
-            nodes.leaders, nodes.epoch = [survivor, 1, survivor, survivor], 2
-            nodes.offline_leaders = [1]
-
-        asyncio.get_running_loop().call_later(0.36, elect)
-        await asyncio.gather(*(producer.send("t", b"", partition=n) for n in (0, 2, 3)))
-        assert nodes.ms <= 450
-
-    simulate(test)
-
-
-def test_an_offline_leader_that_responds_keeps_its_connection() -> None:
-    async def test(client: Client, nodes: Nodes) -> None:
-        producer = await start(client, nodes, 300)
-        live = await client._cluster.node("produce", 1)
-        nodes.offline_leaders = [1]
-        client._cluster.silence.suspect(1)
-        for _ in range(20):
-            await producer.send("t", b"", partition=0)
-            await asyncio.sleep(0.1)
-        assert nodes.sent(MetadataRequest)
-        assert not live.failure
-
-    simulate(test)
-
-
 def test_without_a_failure_timeout_the_client_waits_two_seconds() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         producer = await start(client, nodes, 0)

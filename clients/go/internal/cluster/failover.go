@@ -56,17 +56,17 @@ func (c *Cluster) startPollingLocked(node uint32) {
 // silent and has not failed for a while.
 func (c *Cluster) pollAbout(node uint32) {
 	for began := time.Now(); ; {
-		responded, offline := c.poll(node)
+		responded := c.poll(node)
 		c.mu.Lock()
 		deposed := responded && !c.leadsLocked(node, 2)
-		abandoned := deposed && c.replacedLocked(node) || offline && c.silentLocked(node)
+		replaced := deposed && c.replacedLocked(node)
 		over := deposed || c.closed || !c.silentLocked(node) && time.Since(c.suspects[node]) > suspectFor
 		if over {
 			delete(c.suspects, node)
 		}
 		var stalled []*conn.Conn
 		for live := range c.conns {
-			if live.Hello.NodeID == node && (abandoned || deposed && live.Stalled()) {
+			if deposed && live.Hello.NodeID == node && (replaced || live.Stalled()) {
 				stalled = append(stalled, live)
 			}
 		}
@@ -93,21 +93,19 @@ func (c *Cluster) leadsLocked(node uint32, replicasMin int) bool {
 	return false
 }
 
-// poll refreshes the known topics from another broker and reports whether it succeeded. offline is true if
-// that broker has lost the suspect too, and a partition of the suspect can get no new leader.
-func (c *Cluster) poll(suspect uint32) (responded, offline bool) {
+// poll refreshes the known topics from another broker and reports whether it succeeded.
+func (c *Cluster) poll(suspect uint32) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, pollWait)
 	defer cancel()
 	live, _ := first(ctx, c.witnesses(suspect))
 	if live == nil || live.Hello.NodeID == suspect {
-		return false, false
+		return false
 	}
 	request := &proto.MetadataRequest{Selection: proto.TopicSelectionIDs}
 	response, err := conn.Call[proto.MetadataResponse](ctx, live, request)
 	if err != nil {
-		return false, false
+		return false
 	}
-	offline = slices.Contains(response.OfflineLeaders, suspect)
 	request = &proto.MetadataRequest{Selection: proto.TopicSelectionIDs}
 	c.mu.Lock()
 	if response.MetadataEpoch >= c.epoch {
@@ -121,12 +119,12 @@ func (c *Cluster) poll(suspect uint32) (responded, offline bool) {
 	c.mu.Unlock()
 	for more := len(request.IDs) > 0; more; more = len(request.Cursor) > 0 {
 		if response, err = conn.Call[proto.MetadataResponse](ctx, live, request); err != nil {
-			return false, offline
+			return false
 		}
 		c.Learn(response)
 		request.Cursor = response.Cursor
 	}
-	return true, offline
+	return true
 }
 
 // witnesses returns the links on which to ask about a suspect. Other suspects come last, and so do seeds,

@@ -54,7 +54,6 @@ type Cluster struct {
 
 	// FailureTimeoutMs is the value that METADATA reports.
 	FailureTimeoutMs uint32
-	offlineLeaders   []uint32
 
 	replicas []uint32 // of every partition; nil means only the leader
 }
@@ -271,11 +270,4 @@ func (c *Cluster) find(node uint32, id [16]byte, number uint32, epoch int32) (*p
 			Leader: hint}
 	}
 	return p, nil
-}
-
-// SetOfflineLeaders sets the nodes that METADATA lists as offline leaders.
-func (c *Cluster) SetOfflineLeaders(nodes ...uint32) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.offlineLeaders = nodes
 }

@@ -198,8 +198,7 @@ func (s *session) describe(t *topic) *proto.DescribeTopicResponse {
 }
 
 func (c *Cluster) metadata(r *proto.MetadataRequest) (proto.Message, error) {
-	m := &proto.MetadataResponse{MetadataEpoch: c.epoch, ClusterID: c.id, FailureTimeoutMs: c.FailureTimeoutMs,
-		OfflineLeaders: c.offlineLeaders}
+	m := &proto.MetadataResponse{MetadataEpoch: c.epoch, ClusterID: c.id, FailureTimeoutMs: c.FailureTimeoutMs}
 	for _, n := range c.nodes {
 		host, port, _ := net.SplitHostPort(n.Address())
 		number, _ := strconv.Atoi(port)

@@ -31,7 +31,7 @@ export class Silence {
     this.timeout = timeout && Math.min(Math.max(timeout, timeoutMin), timeoutMax);
   }
 
-  /** Records that a broker has lost a partition to another one, or for lack of a majority. */
+  /** Records that a broker has lost a partition to another one. */
   demote(node: number): void {
     if (this.timeout) this.demoted.add(node);
   }
@@ -76,8 +76,7 @@ export class Silence {
     return this.demoted.has(node) && this.isSilent(node, open);
   }
 
-  /** Returns whether a broker has been silent for the failure timeout, and still is. */
-  isSilent(node: number, open: Connection[]): boolean {
+  private isSilent(node: number, open: Connection[]): boolean {
     const heard = open.some((live) => live.heard && live.hello.nodeId === node);
     return !heard && (this.ticks.get(node) ?? 0) >= ticksPerTimeout;
   }

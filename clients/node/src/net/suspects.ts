@@ -45,12 +45,7 @@ async function pollAbout(cluster: Cluster, node: number): Promise<void> {
 /** Refreshes a broker's topics from another one. If nothing has changed, the response is small. */
 async function poll(cluster: Cluster, node: number): Promise<void> {
   const other = await cluster.any('produce', node);
-  const { metadataEpoch, offlineLeaders } = await cluster.metadata({}, other);
-  if (offlineLeaders?.includes(node)) {
-    // No successor will come for some of its partitions.
-    cluster.silence.demote(node);
-    leaveIfDeposed(cluster, node);
-  }
+  const { metadataEpoch } = await cluster.metadata({}, other);
   if (metadataEpoch === cluster.silence.polledEpochs.get(node)) return;
   const { topics, cursor } = await cluster.metadata({ names: cluster.ledBy(node) }, other);
   for (const topic of topics) if (!topic.error.code) cluster.store(topic);

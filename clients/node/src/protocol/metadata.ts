@@ -76,13 +76,6 @@ export interface MetadataResponse {
    * Absent on a standalone broker and in a cluster below feature level 14.
    */
   failureTimeoutMs?: number;
-  /**
-   * The nodes that this broker has not heard from for 3 seconds, and that can't be replaced as
-   * the leader of a partition because a majority of its replicas is lost too. They remain
-   * leaders in topics, and a client that can reach them keeps using them. The list can change
-   * without a new metadata_epoch. Absent if failure_timeout_ms is.
-   */
-  offlineLeaders?: number[];
 }
 
 export function readMetadataResponse(r: Reader): MetadataResponse {
@@ -97,9 +90,6 @@ export function readMetadataResponse(r: Reader): MetadataResponse {
     switch (tag) {
       case 0:
         m.failureTimeoutMs = r.u32('metadata_response.failure_timeout_ms');
-        return true;
-      case 1:
-        m.offlineLeaders = r.list('metadata_response.offline_leaders', 4, () => r.u32('metadata_response.offline_leaders'));
         return true;
       default:
         return false;
@@ -123,14 +113,6 @@ export function writeMetadataResponse(w: Writer, m: MetadataResponse): void {
   if (failureTimeoutMs !== undefined && failureTimeoutMs !== 0) {
     tags.add(0, (t) => {
       t.u32(failureTimeoutMs);
-    });
-  }
-  const offlineLeaders = m.offlineLeaders;
-  if (offlineLeaders !== undefined && offlineLeaders.length > 0) {
-    tags.add(1, (t) => {
-      t.list(offlineLeaders, (x) => {
-    t.u32(x);
-  });
     });
   }
   w.tags(tags);

@@ -49,11 +49,7 @@ async def _poll(cluster: Cluster, node: int) -> None:
     """Refresh a broker's topics from another one. If nothing has changed, the response is small."""
     other = await cluster.any(other_than=node)
     request = MetadataRequest(TopicSelection.NAMES, [], [], b"", 0)
-    current = await cluster.ask_metadata(request, other)
-    if node in (current.offline_leaders or ()):  # no successor will come for some of its partitions
-        cluster.silence.demote(node)
-        _leave_if_deposed(cluster, node)
-    epoch = current.metadata_epoch
+    epoch = (await cluster.ask_metadata(request, other)).metadata_epoch
     if epoch == cluster.silence.polled_epochs.get(node):
         return
     request = MetadataRequest(TopicSelection.NAMES, cluster.led_by(node), [], b"", 0)

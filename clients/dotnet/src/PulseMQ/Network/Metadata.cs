@@ -55,20 +55,15 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
     public string[] LedBy(uint node) =>
         [.. topics.Values.Where(topic => topic.Leaders.Any(leader => leader.Node == node)).Select(topic => topic.Name)];
 
-    /// <summary>
-    /// Refreshes a suspect's topics, and returns whether it is an offline leader. If nothing has changed,
-    /// that takes one small request.
-    /// </summary>
-    public async Task<bool> PollAbout(uint node)
+    /// <summary>Refreshes a suspect's topics. If nothing has changed, that takes one small request.</summary>
+    public async Task PollAbout(uint node)
     {
-        var other = await pool.AnyBut(node, each => Silence.IsSilent(each, pool.Open));
+        var other = await pool.AnyBut(node);
         var current = await Ask(Request([]), other);
         if (!Silence.PolledEpochs.TryGetValue(node, out var epoch) || epoch != current.MetadataEpoch)
         {
             await RefreshLedBy(node, other);
         }
-
-        return current.OfflineLeaders.Contains(node);
     }
 
     /// <summary>Asks another broker about the topics of which one leads a partition.</summary>

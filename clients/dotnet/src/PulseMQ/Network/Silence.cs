@@ -31,7 +31,7 @@ internal sealed class Silence
     public void Learn(uint timeoutMs) =>
         TimeoutMs = timeoutMs == 0 ? 0 : (int)Math.Clamp(timeoutMs, TimeoutMinMs, TimeoutMaxMs);
 
-    /// <summary>Records that a broker has lost a partition to another one, or for lack of a majority.</summary>
+    /// <summary>Records that a broker has lost a partition to another one.</summary>
     public void Demote(uint node)
     {
         if (TimeoutMs > 0)
@@ -87,7 +87,6 @@ internal sealed class Silence
     /// <summary>Returns whether a broker has lost a partition while silent, and is still silent.</summary>
     public bool IsDeposed(uint node, List<Connection> open) => demoted.Contains(node) && IsSilent(node, open);
 
-    /// <summary>Returns whether a broker has been silent for the failure timeout, and still is.</summary>
-    public bool IsSilent(uint node, List<Connection> open) =>
+    private bool IsSilent(uint node, List<Connection> open) =>
         ticks.GetValueOrDefault(node) >= TicksPerTimeout && !open.Exists(c => c.Hello.NodeId == node && c.WasHeard);
 }

@@ -45,12 +45,6 @@ internal sealed class Suspects(ConnectionPool pool, Metadata metadata)
                 var poll = metadata.PollAbout(node);
                 Loop.Forget(poll);
                 await Task.WhenAny(poll, Task.Delay(PollMaxMs));
-                if (poll.IsCompletedSuccessfully && await poll)
-                {
-                    // No successor will come for some of its partitions.
-                    silence.Demote(node);
-                    LeaveIfDeposed(node);
-                }
             }
 
             if (metadata.LedBy(node).Length == 0)

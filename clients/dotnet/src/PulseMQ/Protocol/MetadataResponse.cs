@@ -36,14 +36,6 @@ public sealed record MetadataResponse : IMessage<MetadataResponse>
     /// </summary>
     public uint FailureTimeoutMs { get; set; }
 
-    /// <summary>
-    /// The nodes that this broker has not heard from for 3 seconds, and that can't be replaced as
-    /// the leader of a partition because a majority of its replicas is lost too. They remain
-    /// leaders in topics, and a client that can reach them keeps using them. The list can change
-    /// without a new metadata_epoch. Absent if failure_timeout_ms is.
-    /// </summary>
-    public IReadOnlyList<uint> OfflineLeaders { get; set; } = [];
-
     /// <inheritdoc/>
     public static byte Command => 4;
 
@@ -71,9 +63,6 @@ public sealed record MetadataResponse : IMessage<MetadataResponse>
                 case 0:
                     m.FailureTimeoutMs = r.U32("metadata_response.failure_timeout_ms");
                     break;
-                case 1:
-                    m.OfflineLeaders = r.List("metadata_response.offline_leaders", 4, () => r.U32("metadata_response.offline_leaders"));
-                    break;
                 default:
                     r.Skip();
                     break;
@@ -94,10 +83,6 @@ public sealed record MetadataResponse : IMessage<MetadataResponse>
         if (FailureTimeoutMs != 0)
         {
             tags.Add(0, t => t.U32(FailureTimeoutMs));
-        }
-        if (OfflineLeaders.Count > 0)
-        {
-            tags.Add(1, t => t.List(OfflineLeaders, x => t.U32(x)));
         }
         w.Tags(tags);
     }

@@ -106,11 +106,6 @@ class MetadataResponse(Message):
         as a leader (cluster.failure-timeout). Clients derive their own failover timing from
         the latest value. Absent on a standalone broker and in a cluster below feature level
         14.
-    offline_leaders: The nodes that this broker has not heard from for 3 seconds, and
-        that can't be replaced as the leader of a partition because a majority of its
-        replicas is lost too. They remain leaders in topics, and a client that can reach
-        them keeps using them. The list can change without a new metadata_epoch. Absent if
-        failure_timeout_ms is.
     """
 
     __slots__ = (
@@ -120,7 +115,6 @@ class MetadataResponse(Message):
         "topics",
         "cursor",
         "failure_timeout_ms",
-        "offline_leaders",
     )
     COMMAND = 4
     VERSION = 1
@@ -134,7 +128,6 @@ class MetadataResponse(Message):
         topics: list[MetadataTopic],
         cursor: Data,
         failure_timeout_ms: int = 0,
-        offline_leaders: list[int] | None = None,
     ) -> None:
         self.metadata_epoch = metadata_epoch
         self.cluster_id = cluster_id
@@ -142,7 +135,6 @@ class MetadataResponse(Message):
         self.topics = topics
         self.cursor = cursor
         self.failure_timeout_ms = failure_timeout_ms
-        self.offline_leaders = offline_leaders
 
     @classmethod
     def read(cls, r: Reader) -> MetadataResponse:
@@ -152,12 +144,9 @@ class MetadataResponse(Message):
         topics = [MetadataTopic.read(r) for _ in range(r.count("metadata_response.topics", 23))]
         cursor = r.bytes("metadata_response.cursor")
         failure_timeout_ms: int = 0
-        offline_leaders: list[int] | None = None
         for tag in r.tags("metadata_response"):
             if tag == 0:
                 failure_timeout_ms = r.one(_L2, "metadata_response.failure_timeout_ms")
-            elif tag == 1:
-                offline_leaders = [r.one(_L2, "metadata_response.offline_leaders") for _ in range(r.count("metadata_response.offline_leaders", 4))]
             else:
                 r.skip_value()
         return cls(
@@ -167,7 +156,6 @@ class MetadataResponse(Message):
             topics,
             cursor,
             failure_timeout_ms,
-            offline_leaders,
         )
 
     def write(self, b: bytearray) -> None:
@@ -185,12 +173,6 @@ class MetadataResponse(Message):
             value = bytearray()
             value += _L2.pack(self.failure_timeout_ms)
             tags.add(0, value)
-        if self.offline_leaders:
-            value = bytearray()
-            put_uvarint(value, len(self.offline_leaders))
-            for a_offline_leaders in self.offline_leaders:
-                value += _L2.pack(a_offline_leaders)
-            tags.add(1, value)
         tags.end(b)
 
 

@@ -87,11 +87,6 @@ pub struct MetadataResponse {
     /// (cluster.failure-timeout). Clients derive their own failover timing from the latest value.
     /// Absent on a standalone broker and in a cluster below feature level 14.
     pub failure_timeout_ms: u32,
-    /// The nodes that this broker has not heard from for 3 seconds, and that can't be replaced as
-    /// the leader of a partition because a majority of its replicas is lost too. They remain
-    /// leaders in topics, and a client that can reach them keeps using them. The list can change
-    /// without a new metadata_epoch. Absent if failure_timeout_ms is.
-    pub offline_leaders: Vec<u32>,
 }
 
 impl Structure for MetadataResponse {
@@ -107,7 +102,6 @@ impl Structure for MetadataResponse {
         r.tags("metadata_response", |tag, r| {
             match tag {
                 0 => m.failure_timeout_ms = r.u32("metadata_response.failure_timeout_ms")?,
-                1 => m.offline_leaders = r.list("metadata_response.offline_leaders", 4, |r| r.u32("metadata_response.offline_leaders"))?,
                 _ => r.skip(),
             }
             Ok(())
@@ -124,9 +118,6 @@ impl Structure for MetadataResponse {
         let mut tags = Tags::default();
         if self.failure_timeout_ms != u32::default() {
             tags.add(0, |b| b.put_number(self.failure_timeout_ms));
-        }
-        if !self.offline_leaders.is_empty() {
-            tags.add(1, |b| b.put_list(&self.offline_leaders, |b, x| b.put_number(*x)));
         }
         b.put_tags(&tags);
     }

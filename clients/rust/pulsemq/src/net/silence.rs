@@ -41,7 +41,7 @@ impl Silence {
         self.timeout = (timeout_ms > 0).then_some(timeout);
     }
 
-    /// Records that a broker has lost a partition to another one, or for lack of a majority.
+    /// Records that a broker has lost a partition to another one.
     pub fn demote(&mut self, node: u32) {
         if self.timeout.is_some() {
             self.demoted.insert(node);
@@ -98,8 +98,7 @@ impl Silence {
         self.demoted.contains(&node) && self.is_silent(node, open)
     }
 
-    /// Returns whether a broker has been silent for the failure timeout, and still is.
-    pub fn is_silent(&self, node: u32, open: &[Arc<Connection>]) -> bool {
+    fn is_silent(&self, node: u32, open: &[Arc<Connection>]) -> bool {
         let heard = open.iter().any(|c| c.hello().node_id == node && c.heard.load(Relaxed));
         !heard && self.ticks.get(&node).is_some_and(|ticks| *ticks >= TICKS_PER_TIMEOUT)
     }

@@ -58,9 +58,7 @@ fn is_suspected(cluster: &Cluster, node: u32) -> bool {
 
 /// Refreshes a broker's topics from another one. If nothing has changed, the response is small.
 async fn poll(cluster: &Cluster, node: u32) -> Result<()> {
-    let open = cluster.dialer.connections(None);
     let connected = cluster.serving(Role::Produce).map(|live| live.hello().node_id);
-    let connected = connected.filter(|id| !cluster.silence.lock().is_silent(*id, &open));
     let draw =
         |nodes: Vec<u32>| nodes.into_iter().filter(|id| *id != node).min_by_key(|_| random());
     let drawn = draw(connected.collect()).or_else(|| draw(cluster.nodes()));
@@ -68,11 +66,6 @@ async fn poll(cluster: &Cluster, node: u32) -> Result<()> {
     let mut request = MetadataRequest { selection: TopicSelection::NAMES, ..Default::default() };
     let current = other.ask(&request).await?;
     cluster.silence.lock().learn(current.failure_timeout_ms);
-    if current.offline_leaders.contains(&node) {
-        // No successor will come for some of its partitions.
-        cluster.silence.lock().demote(node);
-        leave_if_deposed(cluster, node);
-    }
     if cluster.silence.lock().polled_epochs.get(&node) == Some(&current.metadata_epoch) {
         return Ok(());
     }

@@ -124,17 +124,11 @@ final class ConnectionPool {
   }
 
   /** Returns a connection to another node. The cluster must have one. */
-  CompletableFuture<Connection> anyBut(long node) {
-    return anyBut(node, Set.of());
-  }
-
-  /** Like {@link #anyBut(long)}, but doesn't choose among the connections to silent nodes. */
-  synchronized CompletableFuture<Connection> anyBut(long node, Set<Long> silent) {
+  synchronized CompletableFuture<Connection> anyBut(long node) {
     List<Connection> usable = new ArrayList<>();
     slots.forEach(
         (key, slot) -> {
-          boolean avoided = key.node == node || silent.contains(key.node);
-          if (!avoided && key.lane == Lane.PRODUCE && slot.isOpen()) {
+          if (key.node != node && key.lane == Lane.PRODUCE && slot.isOpen()) {
             usable.add(slot.connection);
           }
         });

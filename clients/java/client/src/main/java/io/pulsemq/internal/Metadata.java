@@ -118,24 +118,18 @@ public final class Metadata {
             });
   }
 
-  /**
-   * Refreshes a suspect's topics, and returns whether it is an offline leader. If nothing has
-   * changed, that takes one small request.
-   */
-  CompletableFuture<Boolean> pollAbout(long node) {
-    return pool.anyBut(node, silence.silent(pool.open()))
-        .thenCompose(other -> pollAbout(node, other));
+  /** Refreshes a suspect's topics. If nothing has changed, that takes one small request. */
+  CompletableFuture<List<MetadataTopic>> pollAbout(long node) {
+    return pool.anyBut(node).thenCompose(other -> pollAbout(node, other));
   }
 
-  private CompletableFuture<Boolean> pollAbout(long node, Connection other) {
+  private CompletableFuture<List<MetadataTopic>> pollAbout(long node, Connection other) {
     return ask(other, TopicSelection.NAMES, List.of(), ByteBuffer.allocate(0))
         .thenCompose(
-            current -> {
-              boolean offline = current.offlineLeaders().contains(node);
-              return silence.wasPolled(node, current.metadataEpoch())
-                  ? completedFuture(offline)
-                  : refreshLedBy(node, other).thenApply(topics -> offline);
-            });
+            current ->
+                silence.wasPolled(node, current.metadataEpoch())
+                    ? completedFuture(List.of())
+                    : refreshLedBy(node, other));
   }
 
   /** Suspects a broker unless it accepts a connection within the failure timeout. */

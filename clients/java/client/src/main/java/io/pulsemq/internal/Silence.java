@@ -51,7 +51,7 @@ final class Silence {
         millis == 0 ? 0 : Math.min(Math.max(millis, TIMEOUT_MIN_MILLIS), TIMEOUT_MAX_MILLIS);
   }
 
-  /** Records that a broker has lost a partition to another one, or for lack of a majority. */
+  /** Records that a broker has lost a partition to another one. */
   synchronized void demote(long node) {
     if (timeoutMillis > 0) {
       demoted.add(node);
@@ -108,15 +108,8 @@ final class Silence {
   synchronized Set<Long> suspects(Set<Connection> open) {
     failedUntil.values().removeIf(Deadline::passed);
     Set<Long> suspects = new HashSet<>(failedUntil.keySet());
-    suspects.addAll(silent(open));
+    ticks.keySet().stream().filter(node -> isSilent(node, open)).forEach(suspects::add);
     return suspects;
-  }
-
-  /** Returns the brokers that have been silent for the failure timeout, and still are. */
-  synchronized Set<Long> silent(Set<Connection> open) {
-    Set<Long> silent = new HashSet<>(ticks.keySet());
-    silent.removeIf(node -> !isSilent(node, open));
-    return silent;
   }
 
   /** Returns whether a broker has lost a partition while silent, and is still silent. */

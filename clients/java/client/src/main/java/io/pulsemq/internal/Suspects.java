@@ -51,18 +51,13 @@ final class Suspects {
       polling.remove(node);
       return;
     }
-    CompletableFuture<Boolean> poll =
-        metadata.ledBy(node).isEmpty() ? completedFuture(false) : metadata.pollAbout(node);
+    CompletableFuture<?> poll =
+        metadata.ledBy(node).isEmpty() ? completedFuture(null) : metadata.pollAbout(node);
     poll.orTimeout(POLL_MAX_MILLIS, TimeUnit.MILLISECONDS)
-        .exceptionally(error -> false)
-        .thenAccept(offline -> pool.execute(() -> afterPoll(node, began, offline)));
+        .whenComplete((done, error) -> pool.execute(() -> afterPoll(node, began)));
   }
 
-  private void afterPoll(long node, long began, boolean offline) {
-    if (offline) { // no successor will come for some of its partitions
-      silence.demote(node);
-      leaveIfDeposed(node);
-    }
+  private void afterPoll(long node, long began) {
     if (metadata.ledBy(node).isEmpty()) {
       silence.dismiss(node);
       polling.remove(node);

@@ -21,10 +21,6 @@ import java.util.List;
  * @param failureTimeoutMs How long a broker may be silent before the cluster replaces it as
  *     a leader (cluster.failure-timeout). Clients derive their own failover timing from the
  *     latest value. Absent on a standalone broker and in a cluster below feature level 14.
- * @param offlineLeaders The nodes that this broker has not heard from for 3 seconds, and
- *     that can't be replaced as the leader of a partition because a majority of its replicas is
- *     lost too. They remain leaders in topics, and a client that can reach them keeps using
- *     them. The list can change without a new metadata_epoch. Absent if failure_timeout_ms is.
  */
 public record MetadataResponse(
     long metadataEpoch,
@@ -32,8 +28,7 @@ public record MetadataResponse(
     List<MetadataBroker> brokers,
     List<MetadataTopic> topics,
     ByteBuffer cursor,
-    long failureTimeoutMs,
-    List<Long> offlineLeaders) {
+    long failureTimeoutMs) {
   /** Omits the tagged fields. */
   public MetadataResponse(
       long metadataEpoch,
@@ -41,28 +36,12 @@ public record MetadataResponse(
       List<MetadataBroker> brokers,
       List<MetadataTopic> topics,
       ByteBuffer cursor) {
-    this(metadataEpoch, clusterId, brokers, topics, cursor, 0, List.of());
-  }
-
-  /** Omits the tagged fields after {@code failureTimeoutMs}. */
-  public MetadataResponse(
-      long metadataEpoch,
-      String clusterId,
-      List<MetadataBroker> brokers,
-      List<MetadataTopic> topics,
-      ByteBuffer cursor,
-      long failureTimeoutMs) {
-    this(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs, List.of());
+    this(metadataEpoch, clusterId, brokers, topics, cursor, 0);
   }
 
   /** Returns a copy with this tagged field set. */
   public MetadataResponse withFailureTimeoutMs(long failureTimeoutMs) {
-    return new MetadataResponse(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs, offlineLeaders);
-  }
-
-  /** Returns a copy with this tagged field set. */
-  public MetadataResponse withOfflineLeaders(List<Long> offlineLeaders) {
-    return new MetadataResponse(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs, offlineLeaders);
+    return new MetadataResponse(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -73,15 +52,13 @@ public record MetadataResponse(
     List<MetadataTopic> topics = r.list("metadata_response.topics", 23, () -> MetadataTopic.read(r));
     ByteBuffer cursor = r.bytes("metadata_response.cursor");
     long failureTimeoutMs = 0;
-    List<Long> offlineLeaders = List.of();
     for (Reader.TaggedFields tags = r.tags("metadata_response"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> failureTimeoutMs = r.u32("metadata_response.failure_timeout_ms");
-        case 1 -> offlineLeaders = r.list("metadata_response.offline_leaders", 4, () -> r.u32("metadata_response.offline_leaders"));
         default -> tags.skip();
       }
     }
-    return new MetadataResponse(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs, offlineLeaders);
+    return new MetadataResponse(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs);
   }
 
   /** Writes the structure. */
@@ -94,9 +71,6 @@ public record MetadataResponse(
     Tags tags = new Tags();
     if (failureTimeoutMs != 0) {
       tags.add(0, t -> t.u32(failureTimeoutMs));
-    }
-    if (!offlineLeaders.isEmpty()) {
-      tags.add(1, t -> t.list(offlineLeaders, x -> t.u32(x)));
     }
     w.tags(tags);
   }
