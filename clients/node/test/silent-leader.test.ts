@@ -47,6 +47,50 @@ for (const timeout of [100, 300]) {
   }
 }
 
+for (const survivor of [2, 3]) {
+  void test(`polls find node ${survivor} while the other two are silent`, async (t) => {
+    const nodes = await start(t, 300);
+    nodes.leaders = [1, 2, 3];
+    await nodes.finish(nodes.cluster.topic('t', true));
+    const producer = nodes.client.producer();
+    const send = (): Promise<unknown> =>
+      nodes.finish(
+        Promise.all([0, 1, 2].map((partition) => producer.send('t', 'v', { partition }))),
+      );
+    await send();
+    nodes.resetLog();
+    for (const node of [1, 2, 3]) if (node !== survivor) nodes.gone.add(node);
+    setTimeout(() => {
+      nodes.leaders = [survivor, survivor, survivor];
+      nodes.epoch = 2;
+    }, 360);
+    await send();
+    assert.ok(nodes.ms <= 450, `expected at most 450 ms, took ${nodes.ms} ms`);
+  });
+}
+
+for (const failing of [false, true]) {
+  const kind = failing ? 'failing' : 'healthy';
+  void test(`lookups of a ${kind} topic avoid a silent leader, which stays connected`, async (t) => {
+    const nodes = await start(t, 300);
+    const live = await nodes.finish(nodes.cluster.node('produce', 1));
+    const producer = nodes.client.producer();
+    await nodes.finish(producer.send('t', 'v', { partition: 0 }));
+    nodes.gone.add(1);
+    const send = producer.send('t', 'v', { partition: 0 });
+    await nodes.run(1000);
+    nodes.resetLog();
+    for (let i = 0; i < 20; i++) {
+      (await nodes.cluster.topic('t')).failing = failing;
+      await nodes.finish(nodes.cluster.topic('t', true));
+    }
+    assert.ok(nodes.ms <= 100, `expected at most 100 ms, took ${nodes.ms} ms`);
+    assert.equal(live.failure, undefined);
+    electNode2(nodes, 0);
+    await nodes.finish(send);
+  });
+}
+
 for (const leader of [1, 2]) {
   void test(`a slow broker keeps its connection while node ${leader} leads`, async (t) => {
     const nodes = await start(t, 100, leader);

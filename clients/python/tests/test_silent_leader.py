@@ -62,6 +62,45 @@ def test_a_send_reaches_the_new_leader_soon_after_the_election(timeout_ms: int, 
     simulate(test)
 
 
+@pytest.mark.parametrize("survivor", [2, 3])
+def test_polls_avoid_another_silent_broker(survivor: int) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        nodes.leaders = [1, 2, 3]
+        producer = await start(client, nodes, 300)
+        for partition in (1, 2):
+            await producer.send("t", b"", partition=partition)
+        nodes.reset_log()
+        nodes.silent |= {1, 2, 3} - {survivor}
+
+        def elect() -> None:
+            nodes.leaders, nodes.epoch = [survivor] * 3, 2
+
+        asyncio.get_running_loop().call_later(0.36, elect)
+        await asyncio.gather(*(producer.send("t", b"", partition=n) for n in range(3)))
+        assert nodes.ms <= 450
+
+    simulate(test)
+
+
+@pytest.mark.parametrize("failing", [False, True])
+def test_lookups_avoid_a_silent_leader_that_keeps_its_connection(failing: bool) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        cluster = client._cluster
+        producer = await start(client, nodes, 300)
+        live = await cluster.node("produce", 1)
+        nodes.silent.add(1)
+        send = asyncio.ensure_future(producer.send("t", b"", partition=0))
+        await asyncio.sleep(5)
+        for _ in range(20):
+            cluster.topics["t"].failing = failing
+            await asyncio.wait_for(cluster.topic("t", refresh=True), 0.01)
+        assert not live.failure
+        elect_node_2(nodes, 0)
+        await send
+
+    simulate(test)
+
+
 def test_without_a_failure_timeout_the_client_waits_two_seconds() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         producer = await start(client, nodes, 0)

@@ -6,7 +6,7 @@ using System.Threading.Channels;
 namespace PulseMQ.Tests;
 
 /// <summary>
-/// Two brokers whose responses come from the test. Their metadata says that one node leads all
+/// Brokers whose responses come from the test. Their metadata says that one node leads all
 /// eight partitions of every topic.
 /// </summary>
 internal sealed class FakeCluster : IDisposable
@@ -15,13 +15,13 @@ internal sealed class FakeCluster : IDisposable
     public static readonly Failure Ok = new() { Code = Code.None, Text = "" };
     public static readonly ProduceResponse Stored = Empty<ProduceResponse>();
 
-    private readonly TcpListener[] listeners =
-        [new(IPAddress.Loopback, 0), new(IPAddress.Loopback, 0)];
+    private readonly TcpListener[] listeners;
     private readonly ConcurrentDictionary<int, Channel<Request>> requests = new();
     private readonly ConcurrentDictionary<int, Action<Request>> handlers = new();
 
-    public FakeCluster()
+    public FakeCluster(int brokers = 2)
     {
+        listeners = [.. Enumerable.Range(0, brokers).Select(_ => new TcpListener(IPAddress.Loopback, 0))];
         On<HelloRequest>(request => request.Respond(Hello(request.Node)));
         On<MetadataRequest>(r => r.Respond(Metadata(r.Frame.As<MetadataRequest>().Names)));
         On<PingRequest>(request => request.Respond(Empty<PingResponse>()));
@@ -87,7 +87,7 @@ internal sealed class FakeCluster : IDisposable
         // Tests of hints need metadata whose version stays the same.
         MetadataEpoch = FailureTimeoutMs > 0 ? (ulong)Leader.Epoch : 0,
         FailureTimeoutMs = FailureTimeoutMs,
-        Brokers = [Broker(1), Broker(2)],
+        Brokers = [.. Enumerable.Range(1, listeners.Length).Select(node => Broker((uint)node))],
         Topics = [.. names.Select(Topic)],
     };
 

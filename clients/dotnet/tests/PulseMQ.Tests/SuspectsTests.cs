@@ -33,6 +33,25 @@ internal static class SuspectsTests
         Assert.Equal(false, metadata.Silence.IsDeposed(1, pool.Open));
     });
 
+    public static Task PollsAvoidAnotherSilentBroker() => Run(async (_, pool, metadata) =>
+    {
+        await WaitOn(pool, Lane.Consume);
+        await WaitOn(pool, Lane.Produce, node: 2);
+        await pool.To(3, Lane.Produce);
+        for (var tick = 1; tick <= 5; tick++)
+        {
+            metadata.Silence.Count(pool.Open);
+        }
+
+        for (var poll = 1; poll <= 20; poll++)
+        {
+            await metadata.PollAbout(1);
+        }
+
+        // Node 2 would have responded to a poll, which ends its silence.
+        Assert.Equal("1,2", string.Join(',', metadata.Silence.Suspects(pool.Open).Order()));
+    }, brokers: 3);
+
     public static Task ABrokerThatRespondsAgainIsNoLongerSuspected() => Run(async (fake, pool, metadata) =>
     {
         await WaitOn(pool, Lane.Consume);
@@ -50,9 +69,9 @@ internal static class SuspectsTests
         return Task.CompletedTask;
     });
 
-    private static async Task Run(Func<FakeCluster, ConnectionPool, Metadata, Task> test)
+    private static async Task Run(Func<FakeCluster, ConnectionPool, Metadata, Task> test, int brokers = 2)
     {
-        using var fake = new FakeCluster { FailureTimeoutMs = 300 };
+        using var fake = new FakeCluster(brokers) { FailureTimeoutMs = 300 };
         var loop = new Loop((_, _) => { });
         var pool = new ConnectionPool(loop, [Address.Parse(fake.Address(1))], new());
         var metadata = new Metadata(loop, pool);
@@ -64,8 +83,8 @@ internal static class SuspectsTests
         });
     }
 
-    private static async Task WaitOn(ConnectionPool pool, Lane lane) =>
-        Loop.Forget((await pool.To(1, lane)).Call<HeartbeatResponse>(FakeCluster.Empty<HeartbeatRequest>().Write));
+    private static async Task WaitOn(ConnectionPool pool, Lane lane, uint node = 1) =>
+        Loop.Forget((await pool.To(node, lane)).Call<HeartbeatResponse>(FakeCluster.Empty<HeartbeatRequest>().Write));
 
     private static void StaySilent(FakeCluster fake, ConnectionPool pool, Metadata metadata)
     {

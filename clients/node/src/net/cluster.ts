@@ -118,7 +118,7 @@ export class Cluster {
 
   /** Gives a connection to the broker that answers first. */
   async any(role: Role = 'produce', otherThan?: number): Promise<Connection> {
-    const live = this.dialer.connections(role).find((c) => c.hello.nodeId !== otherThan);
+    const [live] = this.usable(role, otherThan);
     const addresses = [...this.brokers].flatMap(([node, at]) => (node === otherThan ? [] : at));
     if (otherThan === undefined) addresses.push(...this.seeds);
     try {
@@ -128,6 +128,14 @@ export class Cluster {
       const reasons = errors.map((error) => error.message.replace('UNREACHABLE: ', '')).join('; ');
       throw errors.find((error) => !error.retriable) ?? new PulseError('UNREACHABLE', reasons, e);
     }
+  }
+
+  /** Returns the open connections. Those to silent brokers count only if there is no other. */
+  private usable(role: Role, otherThan?: number): Connection[] {
+    const open = this.dialer.connections();
+    const others = this.dialer.connections(role).filter((c) => c.hello.nodeId !== otherThan);
+    const responsive = others.filter((c) => !this.silence.isSilent(c.hello.nodeId, open));
+    return responsive.length ? responsive : others;
   }
 
   async node(role: Role, node: number): Promise<Connection> {
@@ -196,7 +204,7 @@ export class Cluster {
    */
   private secondOpinion(): Connection | undefined {
     for (const at of this.brokers.values()) this.dialer.connect('produce', at).catch(ignore);
-    const all = this.dialer.connections('produce');
+    const all = this.usable('produce');
     return all[Math.floor(Math.random() * all.length)];
   }
 

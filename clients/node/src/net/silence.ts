@@ -76,7 +76,8 @@ export class Silence {
     return this.demoted.has(node) && this.isSilent(node, open);
   }
 
-  private isSilent(node: number, open: Connection[]): boolean {
+  /** Returns whether a broker has been silent for the failure timeout, and still is. */
+  isSilent(node: number, open: Connection[]): boolean {
     const heard = open.some((live) => live.heard && live.hello.nodeId === node);
     return !heard && (this.ticks.get(node) ?? 0) >= ticksPerTimeout;
   }

@@ -129,9 +129,8 @@ class Cluster:
     async def any(self, role: Role = "produce", other_than: int | None = None) -> Connection:
         """Give a connection to the broker that answers first."""
         self.check()
-        for live in self.dialer.connections(role):
-            if live.hello.node_id != other_than:
-                return live
+        if usable := self._usable(role, other_than):
+            return usable[0]
         failures = []
         addresses = {address for node, address in self.brokers.items() if node != other_than}
         if other_than is None:
@@ -145,6 +144,12 @@ class Cluster:
         if failure := next(filter(is_token_failure, failures), None):
             raise failure
         raise Unreachable("no broker could be reached: " + "; ".join(sorted(map(str, failures))))
+
+    def _usable(self, role: Role, other_than: int | None = None) -> list[Connection]:
+        """Return the open connections. Those to silent brokers count only if there is no other."""
+        every = self.dialer.connections()
+        others = [c for c in self.dialer.connections(role) if c.hello.node_id != other_than]
+        return [c for c in others if not self.silence.is_silent(c.hello.node_id, every)] or others
 
     async def node(self, role: Role, node: int) -> Connection:
         self.check()
@@ -181,7 +186,7 @@ class Cluster:
             # are connected to in the background, and one of those that have answered is drawn.
             for address in self.brokers.values():
                 shared(self.dialer.connect("produce", address))
-            live = random.choice(self.dialer.connections("produce") or [live])
+            live = random.choice(self._usable("produce") or [live])
         try:
             return await self.ask_metadata(request, live)
         except Error as e:

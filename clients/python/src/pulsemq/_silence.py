@@ -65,13 +65,14 @@ class Silence:
 
     def suspects(self, connections: list[Connection]) -> set[int]:
         failed = {node for node, until in self._failed_until.items() if monotonic() < until}
-        return failed | {node for node in self._ticks if self._is_silent(node, connections)}
+        return failed | {node for node in self._ticks if self.is_silent(node, connections)}
 
     def is_deposed(self, node: int, connections: list[Connection]) -> bool:
         """Return whether a broker has lost a partition while silent, and is still silent."""
-        return node in self._demoted and self._is_silent(node, connections)
+        return node in self._demoted and self.is_silent(node, connections)
 
-    def _is_silent(self, node: int, connections: list[Connection]) -> bool:
+    def is_silent(self, node: int, connections: list[Connection]) -> bool:
+        """Return whether a broker has been silent for the failure timeout, and still is."""
         return self._ticks.get(node, 0) >= _TICKS_PER_TIMEOUT and not any(
             live.heard and live.hello.node_id == node for live in connections
         )

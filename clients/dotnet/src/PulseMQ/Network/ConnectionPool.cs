@@ -85,9 +85,12 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
 
     public Task<Connection> Any() => To(Connected().FirstOrDefault(AnyNode), Lane.Produce);
 
-    /// <summary>Returns a connection to another node. The cluster must have one.</summary>
-    public Task<Connection> AnyBut(uint node) =>
-        To(Connected().Concat(Advertised.Keys.Shuffle()).First(each => each != node), Lane.Produce);
+    /// <summary>Returns a connection to another node, preferably one that is not silent. The cluster must have one.</summary>
+    public Task<Connection> AnyBut(uint node, Func<uint, bool>? isSilent = null)
+    {
+        var others = Connected().Concat(Advertised.Keys.Shuffle()).Where(each => each != node);
+        return To(others.OrderBy(each => isSilent?.Invoke(each) ?? false).First(), Lane.Produce);
+    }
 
     public Task<Connection> To(uint node, Lane lane)
     {

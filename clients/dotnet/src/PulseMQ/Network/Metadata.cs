@@ -58,7 +58,7 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
     /// <summary>Refreshes a suspect's topics. If nothing has changed, that takes one small request.</summary>
     public async Task PollAbout(uint node)
     {
-        var other = await pool.AnyBut(node);
+        var other = await pool.AnyBut(node, each => Silence.IsSilent(each, pool.Open));
         var current = await Ask(Request([]), other);
         if (!Silence.PolledEpochs.TryGetValue(node, out var epoch) || epoch != current.MetadataEpoch)
         {

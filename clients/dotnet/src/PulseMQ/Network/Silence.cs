@@ -87,6 +87,7 @@ internal sealed class Silence
     /// <summary>Returns whether a broker has lost a partition while silent, and is still silent.</summary>
     public bool IsDeposed(uint node, List<Connection> open) => demoted.Contains(node) && IsSilent(node, open);
 
-    private bool IsSilent(uint node, List<Connection> open) =>
+    /// <summary>Returns whether a broker has been silent for the failure timeout, and still is.</summary>
+    public bool IsSilent(uint node, List<Connection> open) =>
         ticks.GetValueOrDefault(node) >= TicksPerTimeout && !open.Exists(c => c.Hello.NodeId == node && c.WasHeard);
 }

@@ -98,7 +98,8 @@ impl Silence {
         self.demoted.contains(&node) && self.is_silent(node, open)
     }
 
-    fn is_silent(&self, node: u32, open: &[Arc<Connection>]) -> bool {
+    /// Returns whether a broker has been silent for the failure timeout, and still is.
+    pub fn is_silent(&self, node: u32, open: &[Arc<Connection>]) -> bool {
         let heard = open.iter().any(|c| c.hello().node_id == node && c.heard.load(Relaxed));
         !heard && self.ticks.get(&node).is_some_and(|ticks| *ticks >= TICKS_PER_TIMEOUT)
     }

@@ -58,7 +58,9 @@ fn is_suspected(cluster: &Cluster, node: u32) -> bool {
 
 /// Refreshes a broker's topics from another one. If nothing has changed, the response is small.
 async fn poll(cluster: &Cluster, node: u32) -> Result<()> {
+    let open = cluster.dialer.connections(None);
     let connected = cluster.serving(Role::Produce).map(|live| live.hello().node_id);
+    let connected = connected.filter(|id| !cluster.silence.lock().is_silent(*id, &open));
     let draw =
         |nodes: Vec<u32>| nodes.into_iter().filter(|id| *id != node).min_by_key(|_| random());
     let drawn = draw(connected.collect()).or_else(|| draw(cluster.nodes()));
@@ -142,6 +144,24 @@ mod tests {
                 assert!(elected.elapsed() <= 40 * MS, "{fault}: {:?}", elected.elapsed());
             }
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn polls_avoid_another_silent_broker() {
+        let (fake, cluster) = start(300).await;
+        cluster.node(Role::Produce, 3).await.unwrap();
+        let mut unanswered = Vec::new();
+        for node in [1, 2] {
+            let live = cluster.node(Role::Produce, node).await.unwrap();
+            fake.0.lock().silent.push(node);
+            unanswered.push((live.ask(&HeartbeatRequest::default()), live));
+        }
+        sleep(700 * MS).await;
+        for _ in 0..20 {
+            let polled = timeout(10 * MS, poll(&cluster, 1)).await;
+            assert!(matches!(polled, Ok(Ok(()))), "expected a response from node 3");
+        }
+        assert!(unanswered.iter().all(|(_, live)| live.is_open()));
     }
 
     #[tokio::test(start_paused = true)]

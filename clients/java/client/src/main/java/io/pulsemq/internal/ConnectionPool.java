@@ -124,11 +124,17 @@ final class ConnectionPool {
   }
 
   /** Returns a connection to another node. The cluster must have one. */
-  synchronized CompletableFuture<Connection> anyBut(long node) {
+  CompletableFuture<Connection> anyBut(long node) {
+    return anyBut(node, Set.of());
+  }
+
+  /** Like {@link #anyBut(long)}, but doesn't choose among the connections to silent nodes. */
+  synchronized CompletableFuture<Connection> anyBut(long node, Set<Long> silent) {
     List<Connection> usable = new ArrayList<>();
     slots.forEach(
         (key, slot) -> {
-          if (key.node != node && key.lane == Lane.PRODUCE && slot.isOpen()) {
+          boolean avoided = key.node == node || silent.contains(key.node);
+          if (!avoided && key.lane == Lane.PRODUCE && slot.isOpen()) {
             usable.add(slot.connection);
           }
         });

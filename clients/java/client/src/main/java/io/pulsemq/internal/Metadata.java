@@ -120,7 +120,8 @@ public final class Metadata {
 
   /** Refreshes a suspect's topics. If nothing has changed, that takes one small request. */
   CompletableFuture<List<MetadataTopic>> pollAbout(long node) {
-    return pool.anyBut(node).thenCompose(other -> pollAbout(node, other));
+    return pool.anyBut(node, silence.silent(pool.open()))
+        .thenCompose(other -> pollAbout(node, other));
   }
 
   private CompletableFuture<List<MetadataTopic>> pollAbout(long node, Connection other) {

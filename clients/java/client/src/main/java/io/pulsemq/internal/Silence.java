@@ -108,8 +108,15 @@ final class Silence {
   synchronized Set<Long> suspects(Set<Connection> open) {
     failedUntil.values().removeIf(Deadline::passed);
     Set<Long> suspects = new HashSet<>(failedUntil.keySet());
-    ticks.keySet().stream().filter(node -> isSilent(node, open)).forEach(suspects::add);
+    suspects.addAll(silent(open));
     return suspects;
+  }
+
+  /** Returns the brokers that have been silent for the failure timeout, and still are. */
+  synchronized Set<Long> silent(Set<Connection> open) {
+    Set<Long> silent = new HashSet<>(ticks.keySet());
+    silent.removeIf(node -> !isSilent(node, open));
+    return silent;
   }
 
   /** Returns whether a broker has lost a partition while silent, and is still silent. */

@@ -121,7 +121,8 @@ public final class FakeCluster implements AutoCloseable {
     return requests.computeIfAbsent(command, key -> new LinkedBlockingQueue<>());
   }
 
-  private void listen(int node) {
+  /** Adds a broker, whose ID must be the next one. */
+  void listen(int node) {
     try {
       var listener = new ServerSocket(0, 0, InetAddress.getByName(HOST));
       listeners.add(listener);

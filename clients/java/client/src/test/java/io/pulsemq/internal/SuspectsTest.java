@@ -71,6 +71,24 @@ class SuspectsTest {
   }
 
   @Test
+  void pollsAvoidAnotherSilentBroker() throws Exception {
+    fake.listen(3);
+    metadata.refresh("t").get();
+    pool.to(3, Lane.PRODUCE).get();
+    waitOn(Lane.CONSUME);
+    Connection second = pool.to(2, Lane.PRODUCE).get();
+    second.call(new Call<>(Command.HEARTBEAT, writer -> {}, HeartbeatResponse::read));
+    for (int tick = 1; tick <= 5; tick++) {
+      silence.count(pool.open());
+    }
+    for (int poll = 1; poll <= 20; poll++) {
+      metadata.pollAbout(1).get();
+    }
+    // Node 2 would have responded to a poll, which ends its silence.
+    assertThat(silence.suspects(pool.open())).containsExactlyInAnyOrder(1L, 2L);
+  }
+
+  @Test
   void brokerThatRespondsAgainIsNoLongerSuspected() throws Exception {
     Connection waiting = waitOn(Lane.CONSUME);
     staySilent();
