@@ -52,6 +52,25 @@ internal static class SuspectsTests
         Assert.Equal("1,2", string.Join(',', metadata.Silence.Suspects(pool.Open).Order()));
     }, brokers: 3);
 
+    public static Task LookupsUseASilentBrokerOnlyIfThereIsNoOtherConnection() => Run(async (_, pool, metadata) =>
+    {
+        await WaitOn(pool, Lane.Produce);
+        for (var tick = 1; tick <= 5; tick++)
+        {
+            metadata.Silence.Count(pool.Open);
+        }
+
+        Assert.Equal(1u, (await pool.Any()).Hello.NodeId);
+        await pool.To(2, Lane.Produce);
+        for (var lookup = 1; lookup <= 30; lookup++)
+        {
+            await metadata.Refresh("t");
+        }
+
+        // Node 1 would have responded to a lookup, which ends its silence.
+        Assert.Equal("1", string.Join(',', metadata.Silence.Suspects(pool.Open)));
+    });
+
     public static Task ABrokerThatRespondsAgainIsNoLongerSuspected() => Run(async (fake, pool, metadata) =>
     {
         await WaitOn(pool, Lane.Consume);

@@ -222,8 +222,8 @@ func (c *Cluster) Any(ctx context.Context) (*conn.Conn, error) {
 // Connected reports whether the client has a working connection to any broker.
 func (c *Cluster) Connected() bool { return c.trusted(c.candidates()) != nil }
 
-// trusted returns an existing connection, preferably to a broker that is not suspected. It returns
-// nil if there is none, or all are stalled.
+// trusted returns an existing connection, preferably to a broker that is neither suspected nor silent.
+// It returns nil if there is none, or all are stalled.
 func (c *Cluster) trusted(links []*Link) (found *conn.Conn) {
 	for _, l := range links {
 		live := l.Current()
@@ -232,8 +232,9 @@ func (c *Cluster) trusted(links []*Link) (found *conn.Conn) {
 		}
 		c.mu.Lock()
 		_, suspected := c.suspects[live.Hello.NodeID]
+		silent := c.silentLocked(live.Hello.NodeID) // a broker that leads nothing doesn't stay a suspect
 		c.mu.Unlock()
-		if found = live; !suspected {
+		if found = live; !suspected && !silent {
 			break
 		}
 	}

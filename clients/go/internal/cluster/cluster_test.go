@@ -96,6 +96,44 @@ func TestStaleMetadataIsRefreshed(t *testing.T) {
 	}
 }
 
+// TestAnyAvoidsASilentBroker uses a broker that leads nothing, so the polling about it ends at once.
+// The test counts the ticks itself.
+func TestAnyAvoidsASilentBroker(t *testing.T) {
+	f := fakebroker.New(2)
+	defer f.Close()
+	f.Create("t", 1)
+	f.MoveLeader("t", 0, 2)
+	c := newCluster(t, dial, f.Node(2).Address())
+	if _, err := c.Topic(within(t), "t"); err != nil {
+		t.Fatal(err)
+	}
+	silent, err := c.Link(RoleProduce, 1).Get(within(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.SetFault(func(m proto.Message) fakebroker.Fault {
+		_, isPing := m.(*proto.PingRequest)
+		return fakebroker.Fault{Silent: isPing}
+	})
+	silent.Ping()
+	for isSilent := false; !isSilent && silent.Err() == nil; {
+		c.mu.Lock()
+		c.countSilenceLocked()
+		isSilent = c.silentLocked(1)
+		c.mu.Unlock()
+	}
+	c.goroutines.Wait()
+	for range 30 {
+		live, err := c.Any(within(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if live == silent {
+			t.Fatal("expected the connection to node 2, got the one to the silent node 1")
+		}
+	}
+}
+
 func TestMetadataUpdates(t *testing.T) {
 	c := newCluster(t, dial)
 	respond := func(epoch uint64, id byte, leader uint32, leaderEpoch int32) {

@@ -28,6 +28,8 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
 
     public Dictionary<uint, Address> Advertised { get; } = [];
 
+    public Silence Silence { get; } = new();
+
     public List<Connection> Open => [.. slots.Values.Select(s => s.Open).OfType<Connection>()];
 
     public async Task Supervise()
@@ -83,13 +85,14 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
     public bool MayBeDown(uint node, Lane lane) =>
         SlotOf(node, lane).WasOpen || !Open.Exists(each => each.Hello.NodeId == node);
 
-    public Task<Connection> Any() => To(Connected().FirstOrDefault(AnyNode), Lane.Produce);
+    /// <summary>Returns an open connection if there is one. A silent node is the last resort.</summary>
+    public Task<Connection> Any() => To(Connected().OrderBy(IsSilent).FirstOrDefault(AnyNode), Lane.Produce);
 
     /// <summary>Returns a connection to another node, preferably one that is not silent. The cluster must have one.</summary>
-    public Task<Connection> AnyBut(uint node, Func<uint, bool>? isSilent = null)
+    public Task<Connection> AnyBut(uint node)
     {
         var others = Connected().Concat(Advertised.Keys.Shuffle()).Where(each => each != node);
-        return To(others.OrderBy(each => isSilent?.Invoke(each) ?? false).First(), Lane.Produce);
+        return To(others.OrderBy(IsSilent).First(), Lane.Produce);
     }
 
     public Task<Connection> To(uint node, Lane lane)
@@ -118,6 +121,8 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
         slots.Where(s => s.Key.Lane == Lane.Produce && s.Value.Open is not null)
             .Select(s => s.Key.Node)
             .Shuffle();
+
+    private bool IsSilent(uint node) => Silence.IsSilent(node, Open);
 
     private Slot SlotOf(uint node, Lane lane) =>
         slots.GetValueOrDefault((node, lane)) ?? (slots[(node, lane)] = new());

@@ -24,7 +24,7 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
     private readonly Dictionary<Partition, HashSet<TaskCompletionSource>> waiters = [];
     private string clusterId = "";
 
-    public Silence Silence { get; } = new();
+    public Silence Silence => pool.Silence;
 
     /// <summary>Asks for these topics, or for all if there is no list.</summary>
     public static MetadataRequest Request(string[]? names, ReadOnlyMemory<byte> cursor = default) =>
@@ -58,7 +58,7 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
     /// <summary>Refreshes a suspect's topics. If nothing has changed, that takes one small request.</summary>
     public async Task PollAbout(uint node)
     {
-        var other = await pool.AnyBut(node, each => Silence.IsSilent(each, pool.Open));
+        var other = await pool.AnyBut(node);
         var current = await Ask(Request([]), other);
         if (!Silence.PolledEpochs.TryGetValue(node, out var epoch) || epoch != current.MetadataEpoch)
         {

@@ -174,7 +174,7 @@ impl Cluster {
 
     /// Gives a connection to the broker that answers first. A stopping broker is the last resort.
     pub async fn any(&self, role: Role) -> Result<Arc<Connection>> {
-        if let Some(live) = self.serving(role).next() {
+        if let Some(live) = self.usable(role).into_iter().next() {
             return Ok(live);
         }
         let all: HashSet<_> =
@@ -194,6 +194,15 @@ impl Cluster {
 
     pub(super) fn serving(&self, role: Role) -> impl Iterator<Item = Arc<Connection>> + use<> {
         self.dialer.connections(Some(role)).into_iter().filter(|live| !live.is_stopping())
+    }
+
+    /// Returns the serving connections. Those to silent brokers count only if there is no other.
+    fn usable(&self, role: Role) -> Vec<Arc<Connection>> {
+        let open = self.dialer.connections(None);
+        let is_silent = |node| self.silence.lock().is_silent(node, &open);
+        let (silent, responsive): (Vec<_>, Vec<_>) =
+            self.serving(role).partition(|live| is_silent(live.hello().node_id));
+        if responsive.is_empty() { silent } else { responsive }
     }
 
     pub async fn node(&self, role: Role, node: u32) -> Result<Arc<Connection>> {
@@ -258,7 +267,7 @@ impl Cluster {
         for address in self.state.lock().brokers.values() {
             self.runtime.spawn(self.dialer.clone().connect(Role::Produce, address.clone()));
         }
-        self.serving(Role::Produce).min_by_key(|_| random())
+        self.usable(Role::Produce).into_iter().min_by_key(|_| random())
     }
 
     pub fn known(&self, name: &str) -> Option<Arc<Topic>> {

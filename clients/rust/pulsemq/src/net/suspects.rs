@@ -165,6 +165,28 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn lookups_avoid_a_silent_broker_which_stays_connected() {
+        let (fake, cluster) = start(300).await;
+        for node in 1..=3 {
+            cluster.node(Role::Produce, node).await.unwrap();
+        }
+        // The first connection is the one that a lookup uses while all brokers respond.
+        let live = cluster.any(Role::Produce).await.unwrap();
+        let node = live.hello().node_id;
+        fake.0.lock().silent.push(node);
+        let _unanswered = live.ask(&HeartbeatRequest::default());
+        sleep(700 * MS).await;
+        for mark_stale in [Cluster::doubt, Cluster::suspect] {
+            for _ in 0..30 {
+                mark_stale(&cluster, "t");
+                let found = timeout(10 * MS, cluster.topic("t")).await;
+                assert!(matches!(found, Ok(Ok(_))), "expected a response from another node");
+            }
+        }
+        assert!(live.is_open());
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn a_slow_broker_keeps_its_connection() {
         for leads in [true, false] {
             let (fake, cluster) = start(100).await;

@@ -11,6 +11,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -28,6 +29,8 @@ final class ConnectionPool {
   private static final long ANY = 0;
 
   private static final Duration KEEPALIVE_MIN = Duration.ofSeconds(1);
+
+  final Silence silence = new Silence();
 
   private final ClientSettings settings;
   private final Loop supervisor = new Loop("keepalive", new Object());
@@ -119,28 +122,35 @@ final class ConnectionPool {
         || open().stream().noneMatch(each -> each.hello().nodeId() == node);
   }
 
+  /** Returns an open connection if there is one. A silent node is the last resort. */
   synchronized CompletableFuture<Connection> any() {
-    return anyBut(ANY);
+    List<Connection> responsive = connectedBut(silence.silent(open()));
+    List<Connection> usable = responsive.isEmpty() ? connectedBut(Set.of()) : responsive;
+    return usable.isEmpty() ? to(ANY, Lane.PRODUCE) : completedFuture(pick(usable));
   }
 
-  /** Returns a connection to another node. The cluster must have one. */
-  CompletableFuture<Connection> anyBut(long node) {
-    return anyBut(node, Set.of());
+  /** Returns a connection to another node, preferably not a silent one. There must be another. */
+  synchronized CompletableFuture<Connection> anyBut(long node) {
+    if (node == ANY) {
+      return any();
+    }
+    Set<Long> avoided = new HashSet<>(silence.silent(open()));
+    avoided.add(node);
+    List<Connection> usable = connectedBut(avoided);
+    return usable.isEmpty()
+        ? to(pick(nodesBut(node)), Lane.PRODUCE)
+        : completedFuture(pick(usable));
   }
 
-  /** Like {@link #anyBut(long)}, but doesn't choose among the connections to silent nodes. */
-  synchronized CompletableFuture<Connection> anyBut(long node, Set<Long> silent) {
-    List<Connection> usable = new ArrayList<>();
+  private List<Connection> connectedBut(Set<Long> avoided) {
+    List<Connection> connections = new ArrayList<>();
     slots.forEach(
         (key, slot) -> {
-          boolean avoided = key.node == node || silent.contains(key.node);
-          if (!avoided && key.lane == Lane.PRODUCE && slot.isOpen()) {
-            usable.add(slot.connection);
+          if (!avoided.contains(key.node) && key.lane == Lane.PRODUCE && slot.isOpen()) {
+            connections.add(slot.connection);
           }
         });
-    return usable.isEmpty()
-        ? to(node == ANY ? ANY : pick(nodesBut(node)), Lane.PRODUCE)
-        : completedFuture(pick(usable));
+    return connections;
   }
 
   synchronized CompletableFuture<Connection> to(long node, Lane lane) {

@@ -31,7 +31,7 @@ import org.jspecify.annotations.Nullable;
 public final class Metadata {
   private static final Duration AGE_MAX = Duration.ofMinutes(1);
 
-  final Silence silence = new Silence();
+  final Silence silence;
 
   private final ConnectionPool pool;
   private final Declarations declarations;
@@ -44,6 +44,7 @@ public final class Metadata {
   Metadata(ConnectionPool pool, Declarations declarations) {
     this.pool = pool;
     this.declarations = declarations;
+    silence = pool.silence;
   }
 
   /** The topic as far as it is known, without waiting. Old knowledge is renewed meanwhile. */
@@ -120,8 +121,7 @@ public final class Metadata {
 
   /** Refreshes a suspect's topics. If nothing has changed, that takes one small request. */
   CompletableFuture<List<MetadataTopic>> pollAbout(long node) {
-    return pool.anyBut(node, silence.silent(pool.open()))
-        .thenCompose(other -> pollAbout(node, other));
+    return pool.anyBut(node).thenCompose(other -> pollAbout(node, other));
   }
 
   private CompletableFuture<List<MetadataTopic>> pollAbout(long node, Connection other) {

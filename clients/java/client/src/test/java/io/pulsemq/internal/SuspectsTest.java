@@ -89,6 +89,21 @@ class SuspectsTest {
   }
 
   @Test
+  void lookupsUseASilentBrokerOnlyIfThereIsNoOtherConnection() throws Exception {
+    Connection silent = waitOn(Lane.PRODUCE);
+    for (int tick = 1; tick <= 5; tick++) {
+      silence.count(pool.open());
+    }
+    assertThat(pool.any()).isCompletedWithValue(silent);
+    pool.to(2, Lane.PRODUCE).get();
+    for (int lookup = 1; lookup <= 30; lookup++) {
+      metadata.refresh("t").get();
+    }
+    // Node 1 would have responded to a lookup, which ends its silence.
+    assertThat(silence.suspects(pool.open())).containsExactly(1L);
+  }
+
+  @Test
   void brokerThatRespondsAgainIsNoLongerSuspected() throws Exception {
     Connection waiting = waitOn(Lane.CONSUME);
     staySilent();
