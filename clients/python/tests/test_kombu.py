@@ -44,6 +44,7 @@ from pulsemq.kombu._names import Names
 from pulsemq.kombu._routing import matches
 from pulsemq.kombu._settings import Settings
 from pulsemq.kombu._shared_reader import SharedReader
+from pulsemq.kombu._work_queue import WorkSubscription
 from pulsemq.testing import Broker
 
 
@@ -607,6 +608,18 @@ def test_garbage_collection_closes_an_abandoned_connection(url: str, connection:
     eventually(lambda: session._users == 1, "the session to be released")
     assert (inbox.fileno(), session._host.private) == (-1, {})
     assert queue.get().payload == "held"
+
+
+def test_a_failed_background_task_reaches_the_consumer(
+    connection: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def crash(_: WorkSubscription) -> None:
+        raise ZeroDivisionError("a bug")
+
+    monkeypatch.setattr(WorkSubscription, "_tick", crash)
+    declare(connection, "jobs").consume(callback=print)
+    with pytest.raises(ChannelError, match=r"background task .*a bug"):
+        connection.drain_events(timeout=WAIT)
 
 
 def test_an_empty_queue_passes_its_turn(connection: Any) -> None:

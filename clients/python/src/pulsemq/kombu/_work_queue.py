@@ -20,7 +20,7 @@ from pulsemq._protocol.describe_queue import (
 from pulsemq._protocol.settle import Settlement
 from pulsemq._protocol.shared import TopicPartition
 from pulsemq._reason import cut
-from pulsemq._tasks import Signal, log, spawn
+from pulsemq._tasks import Signal, log, supervise
 from pulsemq.client import Client
 from pulsemq.errors import Code, Error, Refused
 from pulsemq.kombu._envelope import PRIORITY_LEVELS
@@ -163,7 +163,7 @@ class WorkSubscription(QueueConsumer):
         if worker_name:
             self._member._join.client_name = cut(worker_name, _NAME_BYTES_MAX)
         self._member.start(self._start)
-        self._ticker = spawn(self._tick())
+        self._ticker = supervise(self._tick(), self._member.fail)
 
     def _on_arrival(self) -> None:
         error = self._errors.popleft() if self._errors else self._failure
