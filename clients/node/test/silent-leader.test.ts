@@ -47,10 +47,15 @@ for (const timeout of [100, 300]) {
   }
 }
 
-for (const survivor of [2, 3]) {
-  void test(`polls find node ${survivor} while the other two are silent`, async (t) => {
+for (const { survivor, connected } of [
+  { survivor: 2, connected: true },
+  { survivor: 3, connected: true },
+  { survivor: 3, connected: false },
+]) {
+  const verb = connected ? 'find' : 'connect to';
+  void test(`polls ${verb} node ${survivor} while the other two are silent`, async (t) => {
     const nodes = await start(t, 300);
-    nodes.leaders = [1, 2, 3];
+    nodes.leaders = [1, 2, connected ? 3 : 2];
     await nodes.finish(nodes.cluster.topic('t', true));
     const producer = nodes.client.producer();
     const send = (): Promise<unknown> =>

@@ -62,10 +62,10 @@ def test_a_send_reaches_the_new_leader_soon_after_the_election(timeout_ms: int, 
     simulate(test)
 
 
-@pytest.mark.parametrize("survivor", [2, 3])
-def test_polls_avoid_another_silent_broker(survivor: int) -> None:
+@pytest.mark.parametrize(("survivor", "connected"), [(2, True), (3, True), (3, False)])
+def test_polls_avoid_another_silent_broker(survivor: int, connected: bool) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
-        nodes.leaders = [1, 2, 3]
+        nodes.leaders = [1, 2, 3 if connected else 2]
         producer = await start(client, nodes, 300)
         for partition in (1, 2):
             await producer.send("t", b"", partition=partition)

@@ -5,6 +5,7 @@ import { setTimeout } from 'node:timers/promises';
 import { PulseError } from '../errors.js';
 import { ignore, limited, race } from '../waiting.js';
 import type { Cluster } from './cluster.js';
+import type { Connection } from './connection.js';
 
 /** The interval between polls grows with the outage. A response may take the longest interval. */
 const pollMin = 25;
@@ -44,12 +45,23 @@ async function pollAbout(cluster: Cluster, node: number): Promise<void> {
 
 /** Refreshes a broker's topics from another one. If nothing has changed, the response is small. */
 async function poll(cluster: Cluster, node: number): Promise<void> {
-  const other = await cluster.any('produce', node);
+  const other = await connectToOther(cluster, node);
   const { metadataEpoch } = await cluster.metadata({}, other);
   if (metadataEpoch === cluster.silence.polledEpochs.get(node)) return;
   const { topics, cursor } = await cluster.metadata({ names: cluster.ledBy(node) }, other);
   for (const topic of topics) if (!topic.error.code) cluster.store(topic);
   if (!cursor.length) cluster.silence.polledEpochs.set(node, metadataEpoch);
+}
+
+/** Returns a connection to another broker. Opens a new one if all connected brokers are silent. */
+async function connectToOther(cluster: Cluster, node: number): Promise<Connection> {
+  const other = await cluster.any('produce', node);
+  const open = cluster.dialer.connections();
+  const isSilent = (id: number): boolean => cluster.silence.isSilent(id, open);
+  if (!isSilent(other.hello.nodeId)) return other;
+  const candidates = [...cluster.brokers.keys()].filter((id) => id !== node && !isSilent(id));
+  const drawn = candidates[Math.floor(Math.random() * candidates.length)];
+  return drawn === undefined ? other : cluster.node('produce', drawn);
 }
 
 /** Silence alone proves nothing after so short a time: the broker or the link may be slow. */

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import random
 from time import monotonic
 
 from pulsemq._cluster import Cluster
+from pulsemq._connection import Connection
 from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
 from pulsemq._tasks import spawn, within
 from pulsemq.errors import Disconnected, Error
@@ -47,7 +49,7 @@ async def _poll_about(cluster: Cluster, node: int) -> None:
 
 async def _poll(cluster: Cluster, node: int) -> None:
     """Refresh a broker's topics from another one. If nothing has changed, the response is small."""
-    other = await cluster.any(other_than=node)
+    other = await _connect_to_other(cluster, node)
     request = MetadataRequest(TopicSelection.NAMES, [], [], b"", 0)
     epoch = (await cluster.ask_metadata(request, other)).metadata_epoch
     if epoch == cluster.silence.polled_epochs.get(node):
@@ -59,6 +61,16 @@ async def _poll(cluster: Cluster, node: int) -> None:
             cluster.store(topic)
     if not answer.cursor:
         cluster.silence.polled_epochs[node] = epoch
+
+
+async def _connect_to_other(cluster: Cluster, node: int) -> Connection:
+    """Return a connection to another broker. Open a new one if all connected brokers are silent."""
+    other = await cluster.any(other_than=node)
+    silence, connections = cluster.silence, cluster.dialer.connections()
+    candidates = [n for n in cluster.brokers if n != node and not silence.is_silent(n, connections)]
+    if candidates and silence.is_silent(other.hello.node_id, connections):
+        return await cluster.node("produce", random.choice(candidates))
+    return other
 
 
 def _leave_if_deposed(cluster: Cluster, node: int) -> None:
