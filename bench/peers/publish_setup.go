@@ -59,7 +59,7 @@ func rangeOf(values []float64) string {
 			low = min(low, v)
 		}
 	}
-	if low == high {
+	if number(low) == number(high) {
 		return number(high)
 	}
 	return number(low) + " to " + number(high)
