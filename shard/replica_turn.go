@@ -113,7 +113,11 @@ func (s *replicas) Expire() {
 	m := s.machine
 	m.Wheel.Arm(&s.timer, s, m.Now+int64(replica.TickInterval))
 	s.readLevel()
+	wasStalled := s.replicator.Stalled()
 	s.replicator.Tick(m.Now)
+	if s.replicator.Stalled() && !wasStalled && !m.Store.WaitsForSpace() {
+		m.Ports.Log.Warn("the disk is not completing writes, so this node is handing its partitions to other nodes")
+	}
 	s.transferCorrupt()
 	s.offerMissing()
 	s.usage.tick()

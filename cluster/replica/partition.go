@@ -57,6 +57,8 @@ type partition struct {
 	// stalledChecks counts the checks for which it has been waiting.
 	awaitedIndex  core.Index
 	stalledChecks uint8
+	// durableAtCheck is the log's durable index at that check.
+	durableAtCheck core.Index
 
 	awaitsSuccessor bool // see AwaitSuccessor
 	replaced        bool // a follower has rejected this leader, which must resign when that wait ends

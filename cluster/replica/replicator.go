@@ -61,7 +61,9 @@ type Replicator struct {
 	retries       []followerID // followers to ask again at the next tick
 	now           int64        // monotonic time of the last Tick
 	ticks         int
-	stalled       bool // the disk was stalled at the last check
+
+	stalled               bool // the disk was stalled at the last check
+	checksWithoutProgress int  // since the disk last stored an entry of any partition
 
 	peersFullUntil int64 // monotonic; the latest peer.fullUntil
 	distrustUntil  int64 // monotonic, or 0; see DistrustUntil

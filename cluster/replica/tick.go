@@ -14,10 +14,6 @@ const (
 	// ticksPerCheck is the interval of the periodic check, which retries lost or rejected requests.
 	ticksPerCheck = 10
 
-	// stalledChecksMin is the number of checks without progress after which a disk counts as
-	// stalled.
-	stalledChecksMin = 2
-
 	// quorumTimeout is how long a leader keeps leading without hearing from a majority, unless
 	// SetLost ends that sooner.
 	quorumTimeout = int64(time.Second)
@@ -58,7 +54,9 @@ func (r *Replicator) Tick(now int64) {
 	if !check && !silence { // a quorum can be lost only when another node falls silent
 		return
 	}
-	r.stalled = r.stalled && !check
+	if check {
+		r.checkDisk()
+	}
 	if silence || r.store != nil && r.store.HasSeenCorruption() {
 		r.wakeAll()
 	}
@@ -67,9 +65,6 @@ func (r *Replicator) Tick(now int64) {
 			continue
 		}
 		p := &r.partitions[i]
-		if check && p.id != 0 && p.checkDisk() {
-			r.stalled = true
-		}
 		if check {
 			r.reportCorruption(p)
 		}
@@ -83,19 +78,6 @@ func (r *Replicator) Tick(now int64) {
 		r.idle[i] = check && p.id != 0 && !p.dirty && p.isIdle()
 	}
 }
-
-// checkDisk reports whether the same entry, or a promise, has waited too long for the disk.
-func (p *partition) checkDisk() (stalled bool) {
-	if p.savedPromise == p.Promise && p.log.DurableIndex() >= min(p.awaitedIndex, p.log.Last().Index) {
-		p.awaitedIndex, p.stalledChecks = p.log.Last().Index, 0
-		return false
-	}
-	p.stalledChecks = min(p.stalledChecks+1, stalledChecksMin)
-	return p.stalledChecks == stalledChecksMin
-}
-
-// Stalled reports whether this shard's disk is making no progress, so other nodes should lead.
-func (r *Replicator) Stalled() bool { return r.stalled }
 
 // reaches reports whether a node is this one, or has been heard from recently.
 func (r *Replicator) reaches(node core.NodeID) bool {

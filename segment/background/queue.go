@@ -16,7 +16,7 @@ var prices = [...]int64{Produce: 1, Backlog: 1, Writeback: 1, Read: 2, Zeroing: 
 const sharedPieceBytes = 512 << 10
 
 // overdueNanos is the age at which a chain comes under pressure. It is not limited at four times that age,
-// so a long backlog never makes a cluster node report its disk as stalled.
+// so the window never makes a cluster node report its disk as stalled.
 const overdueNanos = int64(250 * time.Millisecond)
 
 // overdue returns the pressure of work of some age.
