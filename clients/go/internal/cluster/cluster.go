@@ -234,8 +234,11 @@ func (c *Cluster) trusted(links []*Link) (found *conn.Conn) {
 		_, suspected := c.suspects[live.Hello.NodeID]
 		silent := c.silentLocked(live.Hello.NodeID) // a broker that leads nothing doesn't stay a suspect
 		c.mu.Unlock()
-		if found = live; !suspected && !silent {
-			break
+		if !suspected && !silent {
+			return live
+		}
+		if found == nil || !silent { // a suspect that responds is better than a silent broker
+			found = live
 		}
 	}
 	return found

@@ -96,15 +96,18 @@ func TestStaleMetadataIsRefreshed(t *testing.T) {
 	}
 }
 
-// TestAnyAvoidsASilentBroker uses a broker that leads nothing, so the polling about it ends at once.
-// The test counts the ticks itself.
-func TestAnyAvoidsASilentBroker(t *testing.T) {
-	f := fakebroker.New(2)
-	defer f.Close()
+// withSilentBroker returns a client of three brokers and its connection to node 1, which is silent. Node 1
+// leads nothing, so the polling about it ends at once. The function counts the ticks itself.
+func withSilentBroker(t *testing.T) (*Cluster, *conn.Conn) {
+	f := fakebroker.New(3)
+	t.Cleanup(f.Close)
 	f.Create("t", 1)
 	f.MoveLeader("t", 0, 2)
 	c := newCluster(t, dial, f.Node(2).Address())
 	if _, err := c.Topic(within(t), "t"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Link(RoleProduce, 2).Get(within(t)); err != nil {
 		t.Fatal(err)
 	}
 	silent, err := c.Link(RoleProduce, 1).Get(within(t))
@@ -123,13 +126,34 @@ func TestAnyAvoidsASilentBroker(t *testing.T) {
 		c.mu.Unlock()
 	}
 	c.goroutines.Wait()
-	for range 30 {
-		live, err := c.Any(within(t))
-		if err != nil {
-			t.Fatal(err)
+	return c, silent
+}
+
+func TestAnyAvoidsASilentBroker(t *testing.T) {
+	for _, suspects := range [][]uint32{nil, {2, 3}} {
+		c, silent := withSilentBroker(t)
+		c.mu.Lock()
+		for _, node := range suspects {
+			c.suspects[node] = time.Now() // as after NOT_LEADER
 		}
-		if live == silent {
-			t.Fatal("expected the connection to node 2, got the one to the silent node 1")
+		c.mu.Unlock()
+		for range 30 {
+			live, err := c.Any(within(t))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if live == silent {
+				t.Fatalf("with the suspects %v, expected a broker that responds, got the silent node 1", suspects)
+			}
+		}
+	}
+}
+
+func TestPollsAvoidASilentBroker(t *testing.T) {
+	c, silent := withSilentBroker(t)
+	for range 30 {
+		if c.witnesses(2)[0].Current() == silent {
+			t.Fatal("expected a poll about node 2 to try node 3 first, got the silent node 1")
 		}
 	}
 }

@@ -127,8 +127,8 @@ func (c *Cluster) poll(suspect uint32) bool {
 	return true
 }
 
-// witnesses returns the links on which to ask about a suspect. Other suspects come last, and so do seeds,
-// which may lead to the suspect under another name.
+// witnesses returns the links on which to ask about a suspect. Other suspects and silent brokers come last,
+// and so do seeds, which may lead to the suspect under another name.
 func (c *Cluster) witnesses(suspect uint32) []*Link {
 	links := c.candidates()
 	c.mu.Lock()
@@ -137,7 +137,7 @@ func (c *Cluster) witnesses(suspect uint32) []*Link {
 	for _, l := range links {
 		switch _, suspected := c.suspects[l.node]; {
 		case l.node == suspect:
-		case l.node == 0 || suspected:
+		case l.node == 0 || suspected || c.silentLocked(l.node):
 			doubtful = append(doubtful, l)
 		default:
 			trusted = append(trusted, l)
