@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::address::{Address, parse_address};
 use super::dialer::Dialer;
@@ -205,6 +205,11 @@ impl Cluster {
         if responsive.is_empty() { silent } else { responsive }
     }
 
+    pub(super) fn is_silent(&self, node: u32) -> bool {
+        let open = self.dialer.connections(None);
+        self.silence.lock().is_silent(node, &open)
+    }
+
     pub async fn node(&self, role: Role, node: u32) -> Result<Arc<Connection>> {
         let nobody = || {
             ErrorKind::Refused(Code::PARTITION_UNAVAILABLE).because("the partition has no leader")
@@ -247,7 +252,12 @@ impl Cluster {
         if request.names.iter().any(|name| self.known(name).is_some_and(|t| t.failing)) {
             live = self.second_opinion().unwrap_or(live);
         }
-        let mut answer = live.ask(request).await;
+        // The first request stays in flight, because the broker or the link may only be slow.
+        let mut answer = tokio::select! {
+            biased;
+            answer = live.ask(request) => answer,
+            Ok(answer) = self.ask_another_if_silent(live.hello().node_id, request) => Ok(answer),
+        };
         if answer.is_err() && live.is_stopping() {
             live = self.any(Role::Produce).await?;
             answer = live.ask(request).await;
@@ -259,6 +269,24 @@ impl Cluster {
         let several = state.brokers.len() > 1;
         self.silence.lock().learn(if several { answer.failure_timeout_ms } else { 0 });
         Ok(answer)
+    }
+
+    /// Waits until a broker is silent, and then sends its lookup to one that is not.
+    async fn ask_another_if_silent(
+        &self,
+        node: u32,
+        request: &MetadataRequest,
+    ) -> Result<MetadataResponse> {
+        loop {
+            let tick = self.silence.lock().tick();
+            sleep(tick).await;
+            if self.is_silent(node)
+                && let Some(other) = self.second_opinion()
+                && !self.is_silent(other.hello().node_id)
+            {
+                return other.ask(request).await;
+            }
+        }
     }
 
     /// A broker that is cut off from the others would name a deposed leader for ever. So all are

@@ -58,12 +58,9 @@ fn is_suspected(cluster: &Cluster, node: u32) -> bool {
 
 /// Refreshes a broker's topics from another one. If nothing has changed, the response is small.
 async fn poll(cluster: &Cluster, node: u32) -> Result<()> {
-    let open = cluster.dialer.connections(None);
-    let connected = cluster.serving(Role::Produce).map(|live| live.hello().node_id);
-    let connected = connected.filter(|id| !cluster.silence.lock().is_silent(*id, &open));
-    let draw =
-        |nodes: Vec<u32>| nodes.into_iter().filter(|id| *id != node).min_by_key(|_| random());
-    let drawn = draw(connected.collect()).or_else(|| draw(cluster.nodes()));
+    let connected: Vec<_> = cluster.serving(Role::Produce).map(|c| c.hello().node_id).collect();
+    let others = cluster.nodes().into_iter().filter(|id| *id != node);
+    let drawn = others.min_by_key(|id| (cluster.is_silent(*id), !connected.contains(id), random()));
     let other = cluster.node(Role::Produce, drawn.unwrap_or(0)).await?;
     let mut request = MetadataRequest { selection: TopicSelection::NAMES, ..Default::default() };
     let current = other.ask(&request).await?;
@@ -162,6 +159,35 @@ mod tests {
             assert!(matches!(polled, Ok(Ok(()))), "expected a response from node 3");
         }
         assert!(unanswered.iter().all(|(_, live)| live.is_open()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn polls_connect_to_another_broker_if_all_connected_ones_are_silent() {
+        for _ in 0..20 {
+            let (fake, cluster) = start(300).await;
+            let live = cluster.node(Role::Produce, 2).await.unwrap();
+            fake.0.lock().silent.push(2);
+            let _unanswered = live.ask(&HeartbeatRequest::default());
+            sleep(700 * MS).await;
+            let polled = timeout(10 * MS, poll(&cluster, 1)).await;
+            assert!(matches!(polled, Ok(Ok(()))), "expected a response from node 3");
+        }
+    }
+
+    /// Node 1 leads nothing, so its connection stays open for about 2 seconds.
+    #[tokio::test(start_paused = true)]
+    async fn a_lookup_in_flight_to_a_silent_broker_is_also_sent_to_another() {
+        let (fake, cluster) = start(300).await;
+        elect_node_2(&fake);
+        cluster.doubt("t");
+        cluster.topic("t").await.unwrap();
+        let live = cluster.node(Role::Produce, 1).await.unwrap();
+        fake.0.lock().silent.push(1);
+        cluster.doubt("t");
+        let lookups = async { tokio::join!(cluster.topic("t"), cluster.topic("u")) };
+        let found = timeout(700 * MS, lookups).await;
+        assert!(matches!(found, Ok((Ok(_), Ok(_)))), "expected responses from another node");
+        assert!(live.is_open());
     }
 
     #[tokio::test(start_paused = true)]
