@@ -137,9 +137,12 @@ final class ConnectionPool {
     Set<Long> avoided = new HashSet<>(silence.silent(open()));
     avoided.add(node);
     List<Connection> usable = connectedBut(avoided);
-    return usable.isEmpty()
-        ? to(pick(nodesBut(node)), Lane.PRODUCE)
-        : completedFuture(pick(usable));
+    if (!usable.isEmpty()) {
+      return completedFuture(pick(usable));
+    }
+    List<Long> others = nodesBut(node);
+    List<Long> preferred = others.stream().filter(each -> !avoided.contains(each)).toList();
+    return to(pick(preferred.isEmpty() ? others : preferred), Lane.PRODUCE);
   }
 
   private List<Connection> connectedBut(Set<Long> avoided) {

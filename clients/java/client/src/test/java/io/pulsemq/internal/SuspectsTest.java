@@ -89,6 +89,22 @@ class SuspectsTest {
   }
 
   @Test
+  void pollsConnectToAnotherBrokerIfAllConnectedOnesAreSilent() throws Exception {
+    fake.listen(3);
+    metadata.refresh("t").get();
+    Connection second = pool.to(2, Lane.PRODUCE).get();
+    second.call(new Call<>(Command.HEARTBEAT, writer -> {}, HeartbeatResponse::read));
+    for (int tick = 1; tick <= 5; tick++) {
+      silence.count(pool.open());
+    }
+    for (int poll = 1; poll <= 20; poll++) {
+      Connection other = pool.anyBut(1).get();
+      assertThat(other.hello().nodeId()).isEqualTo(3);
+      other.close(Cluster.closedError());
+    }
+  }
+
+  @Test
   void lookupsUseASilentBrokerOnlyIfThereIsNoOtherConnection() throws Exception {
     Connection silent = waitOn(Lane.PRODUCE);
     for (int tick = 1; tick <= 5; tick++) {
