@@ -64,6 +64,7 @@ type Replicator struct {
 
 	stalled               bool // the disk was stalled at the last check
 	checksWithoutProgress int  // since the disk last stored an entry of any partition
+	checksWithoutDirect   int  // since it last stored one that bypassed the journal
 
 	peersFullUntil int64 // monotonic; the latest peer.fullUntil
 	distrustUntil  int64 // monotonic, or 0; see DistrustUntil

@@ -13,21 +13,33 @@ const (
 func (r *Replicator) Stalled() bool { return r.stalled }
 
 // checkDisk is the part of the periodic check that decides whether the disk has stalled.
+//
+// The journal's progress doesn't excuse a write to a segment. Its files are preallocated, so it may keep
+// working while a stuck file system blocks the fsyncs of all segments.
 func (r *Replicator) checkDisk() {
 	r.checksWithoutProgress++
-	var longestWait uint8
+	r.checksWithoutDirect++
+	var longestWait, longestDirectWait uint8
 	for i, idle := range r.idle {
 		p := &r.partitions[i]
 		if idle || p.id == 0 {
 			continue
 		}
-		if durable := p.log.DurableIndex(); durable != p.durableAtCheck {
+		durable, direct, wait := p.log.DurableIndex(), p.log.DirectIndex(), p.checkWait()
+		if durable != p.durableAtCheck {
+			if direct > p.durableAtCheck {
+				r.checksWithoutDirect = 0
+			}
 			p.durableAtCheck, r.checksWithoutProgress = durable, 0
 		}
-		longestWait = max(longestWait, p.checkWait())
+		longestWait = max(longestWait, wait)
+		if direct > durable {
+			longestDirectWait = max(longestDirectWait, wait)
+		}
 	}
 	r.stalled = longestWait >= stuckChecksMin ||
-		longestWait >= stalledChecksMin && r.checksWithoutProgress >= stalledChecksMin
+		longestWait >= stalledChecksMin && r.checksWithoutProgress >= stalledChecksMin ||
+		longestDirectWait >= stalledChecksMin && r.checksWithoutDirect >= stalledChecksMin
 }
 
 // checkWait returns the number of checks for which the same entry, or a promise, has waited for the disk.

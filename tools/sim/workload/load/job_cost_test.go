@@ -45,7 +45,11 @@ func (r *trickle) received() {
 }
 
 func (r *trickle) connect(name string) *client.Conn {
-	conn, ready := r.NewConn(name, r.World.Nodes[r.topic.Partitions[0].Leader-1]), false
+	return r.connectTo(name, r.World.Nodes[r.topic.Partitions[0].Leader-1])
+}
+
+func (r *loadRun) connectTo(name string, n *world.Node) *client.Conn {
+	conn, ready := r.NewConn(name, n), false
 	conn.Ready = func() { ready = true }
 	conn.Connect(0)
 	r.await("a connection", func() bool { return ready })
