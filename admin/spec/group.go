@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
@@ -17,8 +18,7 @@ func (p *planner) planGroups() {
 	for _, name := range sortedKeys(p.wanted.Groups) {
 		g := p.wanted.Groups[name]
 		settings := p.checkGroup(name)
-		if p.groupLeftToMirror(name) || !p.mayCompare(KindGroup, name, "the group", g.path,
-			onGroup(name, proto.RightSee), onGroup(name, access.DescribeConfigs).unlessDenied()) {
+		if p.groupLeftToMirror(name) || !p.mayPlanGroup(name, settings) {
 			continue
 		}
 		p.alterGroup(name, g.path, compareSettings(settings, p.actual.groups[name].own, core.QueueGroupKeyNames()))
@@ -29,8 +29,8 @@ func (p *planner) planGroups() {
 		}
 		extra := slices.DeleteFunc(p.remainingTopics(name), func(topic string) bool { return slices.Contains(g.Topics, topic) })
 		if p.prunesGroup(name) && g.Topics != nil && len(extra) > 0 {
-			p.leave(KindGroup, name, g.path.to("topics"), "stays on %s, which the file doesn't list for it (see pulsectl group leave)",
-				strings.Join(extra, ", "))
+			p.leave(KindGroup, name, g.path.to("topics"), "stays on %s, which the file doesn't list for it; to give up its jobs there, run %s",
+				strings.Join(extra, ", "), leaveCommands(name, extra))
 		}
 	}
 	for _, name := range sortedKeys(p.actual.groups) {
@@ -42,13 +42,38 @@ func (p *planner) planGroups() {
 		case p.resetsGroup(name):
 			p.alterGroup(name, nil, compareSettings(nil, p.actual.groups[name].own, core.QueueGroupKeyNames()))
 		case p.prunesGroup(name) && len(p.actual.groups[name].own) == 0: // its workers would start it in a new cluster too
-			p.warnings.add(path{"groups"}, "group %s is not in the file, but still reads %s: list it, ignore it, or run pulsectl group delete",
-				core.Quote(name), strings.Join(p.remainingTopics(name), ", "))
+			p.warnings.add(path{"groups"}, "group %s is not in the file, but still reads %s: list it, ignore it, or run pulsectl group delete %s",
+				core.Quote(name), strings.Join(p.remainingTopics(name), ", "), operate.ShellWord(name))
 		case p.prunesGroup(name):
-			p.leave(KindGroup, name, nil, "stays with its settings, because it still reads %s; stop its workers, and run pulsectl group delete",
-				strings.Join(p.remainingTopics(name), ", "))
+			p.leave(KindGroup, name, nil, "stays with its settings, because it still reads %s; stop its workers, run pulsectl group delete %s, and apply the file again",
+				strings.Join(p.remainingTopics(name), ", "), operate.ShellWord(name))
 		}
 	}
+}
+
+func leaveCommands(group string, topics []string) string {
+	var commands []string
+	for _, topic := range topics {
+		commands = append(commands, fmt.Sprintf("pulsectl group leave %s --topic %s --execute", operate.ShellWord(group), operate.ShellWord(topic)))
+	}
+	return strings.Join(commands, " && ")
+}
+
+// mayPlanGroup reports whether the caller knows enough about a wanted group to change it. A caller who may alter
+// a group, but not see it, sets the file's settings and gets a warning. That must not end an inherited deny.
+func (p *planner) mayPlanGroup(name string, settings map[string]string) bool {
+	at, see := p.wanted.Groups[name].path, onGroup(name, proto.RightSee)
+	_, exists := p.actual.groups[name]
+	_, reroutes := settings[keyDeadLetter]
+	mayEndDeny := reroutes && (p.HiddenReaders || len(p.DeniedReaders)+len(p.CurrentReaders) > 0)
+	switch hidden := p.Caller.lacks(see); {
+	case len(hidden) == 0 && !exists:
+		return true
+	case len(hidden) > 0 && !mayEndDeny && p.Caller.has(onGroup(name, access.AlterConfigs)):
+		p.leave(KindGroup, name, at, "keeps any settings that the file doesn't list; they were not compared, because %s", hidden[0])
+		return true
+	}
+	return p.mayCompare(KindGroup, name, "the group", at, see, onGroup(name, access.DescribeConfigs).unlessDenied())
 }
 
 func (p *planner) prunesGroup(name string) bool {
@@ -109,19 +134,22 @@ func (p *planner) alterGroup(name string, at path, change settingsChange) {
 	c := Change{Kind: KindGroup, Name: name, Text: strings.Join(parts, ", "), at: at,
 		needs:    append(p.groupDeadLetterNeeds(name, change), onGroup(name, access.AlterConfigs)),
 		validate: alter(p.validatable(change), true), send: alter(change, false)}
+	command := "pulsectl queue alter " + operate.ShellWord(name)
 	switch {
-	case !change.touches("filter") || len(actual.topics) == 0 && !p.mayHideTopics(actual):
+	case !change.touches("filter") || !p.mayBeRunning(name):
 	case change.set["filter"] == "":
-		c.Loss = "the group gets the jobs that its filter excluded"
+		c.Loss, c.Command = "the group gets the jobs that its filter excluded", command+" --unset filter"
 	default:
 		c.Loss = "the group skips the jobs that its new filter doesn't select"
+		c.Command = command + " --config " + operate.ShellWord("filter="+change.set["filter"])
 	}
 	p.add(c)
 }
 
-// mayHideTopics reports whether a group may read topics that the caller can't see.
-func (p *planner) mayHideTopics(g groupState) bool {
-	return g.started && !p.Caller.has(onTopic("", proto.RightSee))
+// mayBeRunning reports whether a group reads a topic, or the caller can't rule that out.
+func (p *planner) mayBeRunning(name string) bool {
+	g := p.actual.groups[name]
+	return len(g.topics) > 0 || g.started && !p.Caller.has(onTopic("", proto.RightSee)) || !p.Caller.has(onGroup(name, proto.RightSee))
 }
 
 // startGroup starts a group on a topic, or on its new partitions, so that retention waits for its jobs there.
@@ -148,7 +176,9 @@ func (p *planner) startGroup(name, topic string, at path) {
 		text += ", at its oldest message"
 	}
 	p.add(Change{Kind: KindGroup, Name: name, Text: text, at: at,
-		needs: []need{onGroup(name, proto.RightJoin), onTopic(topic, proto.RightConsume)},
+		needs: []need{onGroup(name, proto.RightJoin), onTopic(topic, proto.RightConsume),
+			onGroup(name, proto.RightSee), onGroup(name, access.DescribeConfigs).unlessDenied(), // CreateQueue describes both
+			onTopic(topic, proto.RightSee), onTopic(topic, access.DescribeConfigs).unlessDenied()},
 		send: func(ctx context.Context, a *pulsemq.Admin) error {
 			_, err := a.CreateQueue(ctx, pulsemq.QueueSpec{Name: topic, Group: name})
 			return err

@@ -45,6 +45,8 @@ type Change struct {
 	Text string `json:"change"`
 	// Loss says how the change can lose messages or jobs. It is empty if the change is safe.
 	Loss string `json:"data_loss,omitempty"`
+	// Command is a pulsectl command that makes only the part of the change that can lose data. It may be empty.
+	Command string `json:"-"`
 	// Unresolved marks a difference that applying leaves as it is, or something that could not be compared.
 	Unresolved bool `json:"unresolved,omitempty"`
 	// Cron is the expression of the schedule that the change sets, if any.
@@ -129,19 +131,25 @@ func (t Target) Plan(ctx context.Context, wanted Cluster, o Options) (*Plan, err
 		return plan, nil
 	}
 	_, errs := operate.InParallel(plan.Changes, func(c Change) (any, error) { return nil, t.send(ctx, c.validate) })
-	for i, err := range errs {
-		if err == nil {
+	changes := plan.Changes
+	plan.Changes = nil
+	for i, c := range changes {
+		err := errs[i]
+		if errors.Is(err, pulsemq.ErrTopicExists) && !p.mayCompare(KindTopic, c.Name, "the topic", c.at, onTopic(c.Name, proto.RightSee)) {
+			continue // the topic is hidden from the caller
+		}
+		if plan.Changes = append(plan.Changes, c); err == nil {
 			continue
 		}
-		c := &plan.Changes[i]
 		if errors.Is(err, pulsemq.ErrNotAllowed) {
-			plan.Denials = append(plan.Denials, Problem{c.at, err.Error()})
+			p.denials.add(c.at, "%v", err)
 		} else if _, rejected := proto.CodeOf(err); rejected && !pulsemq.Retriable(err) {
 			plan.Problems = append(plan.Problems, Problem{c.at, err.Error()})
 		} else {
 			return nil, fmt.Errorf("validate the change of %s %s: %w", c.Kind, c.Name, err)
 		}
 	}
+	plan.Unresolved, plan.Denials = p.unresolved, p.denials
 	return plan, nil
 }
 

@@ -150,7 +150,7 @@ func (p *planner) planSchedules(topic string) {
 			verb = "replace"
 		}
 		p.add(Change{Kind: KindTopic, Name: topic, at: at, Cron: s.Cron,
-			needs: []need{onTopic(topic, proto.RightManage), onTopic(topic, proto.RightProduce)},
+			needs: []need{onTopic(topic, proto.RightManage), onTopic(topic, proto.RightProduce), onTopic(topic, proto.RightSee)},
 			Text:  fmt.Sprintf("%s schedule %s: %s in %s", verb, name, s.Cron, cmp.Or(s.TimeZone, "UTC")),
 			send: func(ctx context.Context, a *pulsemq.Admin) error {
 				_, err := a.SetSchedule(ctx, s)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	"github.com/pulsemq/pulsemq/cluster/access"
 )
 
@@ -77,7 +78,7 @@ func (s *session) explainAccess(q *accessQuery, id *access.Identity) error {
 		return fmt.Errorf("denied: %s does not exist", id.Name)
 	case e != nil && e.Disabled:
 		return fmt.Errorf("denied: %s is disabled. To enable it, run:\n  pulsectl user enable %s",
-			id.Name, shellWord(id.Name))
+			id.Name, operate.ShellWord(id.Name))
 	case len(list) > 0:
 		if denies != "" {
 			fmt.Fprintf(s.err, "These ACLs deny it on some hosts:%s\n", denies)
@@ -91,16 +92,14 @@ func (s *session) explainAccess(q *accessQuery, id *access.Identity) error {
 	}
 	what := wanted.Right.String()
 	if wanted.Name != "" {
-		what += " " + shellWord(wanted.Name)
+		what += " " + operate.ShellWord(wanted.Name)
 	}
 	if strings.HasSuffix(wanted.Name, "*") {
 		what += " --exact"
 	}
 	return fmt.Errorf("denied: %s does not have the permission %s. To grant it, run:\n  pulsectl grant %s --on %v --to %s",
-		id.Name, access.GrantText(wanted), what, wanted.Resource, shellWord(id.Name))
+		id.Name, access.GrantText(wanted), what, wanted.Resource, operate.ShellWord(id.Name))
 }
-
-func shellWord(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 func newAccessWho(s *session) *cobra.Command {
 	words := grantWords{exact: true}

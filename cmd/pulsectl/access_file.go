@@ -28,7 +28,14 @@ type declaration struct {
 	Quota    quotaText `yaml:"quota,omitempty,flow" json:"quota,omitzero"`
 
 	// ACLs are listed under their own spelling of the principal, such as User:shop.
-	ACLs []operate.ACLRule `yaml:"acls,omitempty" json:"acls,omitempty"`
+	ACLs []declaredACL `yaml:"acls,omitempty" json:"acls,omitempty"`
+}
+
+type declaredACL struct {
+	operate.ACLRule `yaml:",inline"`
+	// MatchesNothing confirms a deny that is otherwise rejected as a mistake. A cluster can have one, because the
+	// broker accepts it, and the export of that cluster must be valid for a new one.
+	MatchesNothing bool `yaml:"matches_nothing,omitempty" json:"matches_nothing,omitempty"`
 }
 
 func (d declaration) disabled() bool { return d.Disabled != nil && *d.Disabled }
@@ -38,7 +45,7 @@ func (d declaration) addTo(f *spec.Access, name string) (err error) {
 		f.AllDenies = true
 		f.ACLs[name] = make([]access.ACL, len(d.ACLs))
 		for i, rule := range d.ACLs {
-			if f.ACLs[name][i], err = parseACL(operate.ACL{Principal: name, ACLRule: rule}); err != nil {
+			if f.ACLs[name][i], err = parseACL(operate.ACL{Principal: name, ACLRule: rule.ACLRule}); err != nil {
 				return fmt.Errorf("ACL %d: %w", i+1, err)
 			}
 		}
@@ -76,7 +83,7 @@ func declareAll(p *access.Policy) map[string]declaration {
 	}
 	for _, acl := range p.ACLs() {
 		d := all[acl.Principal]
-		d.ACLs = append(d.ACLs, operate.ACLOf(acl).ACLRule)
+		d.ACLs = append(d.ACLs, declaredACL{operate.ACLOf(acl).ACLRule, acl.Deny && operate.CheckACLMatches(acl) != nil})
 		all[acl.Principal] = d
 	}
 	return all

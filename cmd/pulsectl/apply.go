@@ -167,8 +167,11 @@ func (s *session) apply(ctx context.Context, p *filePlan, flags *applyFlags) err
 	refusals := slices.Concat(p.Denials, p.access.refusals)
 	for _, c := range p.Changes {
 		if c.Loss != "" && !flags.allowLoss {
-			refusals = append(refusals, spec.Problem{Path: c.Path(),
-				Text: fmt.Sprintf("%s %s can lose data: %s; to allow that, add --%s", c.Kind, c.Name, c.Loss, allowLossFlag)})
+			text := fmt.Sprintf("%s %s can lose data: %s; to allow that, add --%s", c.Kind, c.Name, c.Loss, allowLossFlag)
+			if c.Command != "" {
+				text += ", or first run " + c.Command
+			}
+			refusals = append(refusals, spec.Problem{Path: c.Path(), Text: text})
 		}
 	}
 	if err := s.reportProblems(p.file, refusals); err != nil {

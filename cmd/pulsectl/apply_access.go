@@ -126,17 +126,14 @@ const pruneWithACLs = "use --prune with a file that has an acls key, such as acl
 // compare finds the changes, and the restrictions that stay because the options don't end them.
 func (p *accessPlan) compare(all map[string]declaration, wanted *spec.Access, actual *access.Policy, o spec.AccessOptions) {
 	p.changes = wanted.Changes(actual, o)
-	p.checkNewACLs(wanted, actual)
+	p.checkNewACLs(all, wanted, actual)
 	p.warnOfNewAdministrators(actual)
 	for _, name := range wanted.Lockouts(actual, o) {
-		p.leave(name, "stays disabled, although the file doesn't disable it (see --"+enableFlag+")")
-		if all[name].Disabled != nil {
-			p.refusals = append(p.refusals, accessProblem(
-				name+" is disabled, and the file has disabled: false; to enable it, add --"+enableFlag, name, "disabled"))
-		}
+		p.leave(name, "stays disabled, although the file doesn't disable it; to enable it, run pulsectl user enable "+
+			operate.ShellWord(name)+", or add --"+enableFlag)
 	}
 	for _, acl := range wanted.KeptACLs(actual, o) {
-		text := fmt.Sprintf("keeps the ACL %q, which the file doesn't list; to remove it, ", access.ACLText(&acl))
+		text := fmt.Sprintf("keeps the ACL %q, which the file doesn't list; to remove it, run %s, or ", access.ACLText(&acl), deleteACLCommand(acl))
 		if wanted.AllDenies || !acl.Deny {
 			p.leave(acl.Principal, text+"add --prune")
 		} else { // a file without ACLs leaves the denies to other tools, so they are not differences
@@ -148,17 +145,31 @@ func (p *accessPlan) compare(all map[string]declaration, wanted *spec.Access, ac
 			fmt.Sprintf("%s loses %s, so that role's denies will no longer apply to it", k.Principal, k.Role), k.Principal, "roles"))
 	}
 	for _, k := range wanted.KeptRoles(actual, o) {
-		remedy := "add --prune"
+		prune := "add --prune"
 		if !wanted.AllDenies && !k.Allows {
-			remedy = pruneWithACLs
+			prune = pruneWithACLs
 		}
+		remedy := fmt.Sprintf("run pulsectl revoke %s --from %s, or %s", operate.ShellWord(k.Role), operate.ShellWord(k.Principal), prune)
 		p.leave(k.Principal, "keeps "+k.Role+", because that role has a deny; to remove it, "+remedy)
 		if k.Allows {
 			p.refusals = append(p.refusals, accessProblem(fmt.Sprintf(
-				"taking %s from %s would end a deny, and keeping it would leave its permissions: %s, or use pulsectl revoke",
+				"taking %s from %s would end a deny, and keeping it would leave its permissions: %s",
 				k.Role, k.Principal, remedy), k.Principal, "roles"))
 		}
 	}
+}
+
+func deleteACLCommand(acl access.ACL) string {
+	a := operate.ACLOf(acl)
+	command := fmt.Sprintf("pulsectl access acl delete %s %s %s %s %s", a.Effect, operate.ShellWord(a.Principal), a.Operation, a.Resource,
+		operate.ShellWord(a.Name))
+	if a.Prefix {
+		command += " --prefix"
+	}
+	if a.Host != access.Wildcard {
+		command += " --host " + operate.ShellWord(a.Host)
+	}
+	return command
 }
 
 // warnOfNewAdministrators names the denies that the admin role will override. The file asks for that role,
@@ -177,8 +188,8 @@ func (p *accessPlan) warnOfNewAdministrators(actual *access.Policy) {
 	}
 }
 
-// checkNewACLs rejects a new deny that matches nothing. Such an allow is harmless, and an export can contain one.
-func (p *accessPlan) checkNewACLs(wanted *spec.Access, actual *access.Policy) {
+// checkNewACLs rejects a new deny that matches nothing, unless the file says so. Such an allow is harmless.
+func (p *accessPlan) checkNewACLs(all map[string]declaration, wanted *spec.Access, actual *access.Policy) {
 	for _, name := range slices.Sorted(maps.Keys(wanted.ACLs)) {
 		for i, acl := range wanted.ACLs[name] {
 			switch err := operate.CheckACLMatches(acl); {
@@ -189,8 +200,8 @@ func (p *accessPlan) checkNewACLs(wanted *spec.Access, actual *access.Policy) {
 					"%.100q matches only a name that ends with a literal *: for a prefix, remove the * and add prefix: true", acl.Name),
 					name, "acls", strconv.Itoa(i+1)))
 			case err == nil:
-			case acl.Deny:
-				p.addProblem(err, name, "acls", strconv.Itoa(i+1))
+			case acl.Deny && !all[name].ACLs[i].MatchesNothing:
+				p.addProblem(fmt.Errorf("%w; to keep a deny that has no effect, add matches_nothing: true", err), name, "acls", strconv.Itoa(i+1))
 			default:
 				p.warnings = append(p.warnings, accessProblem(err.Error(), name, "acls", strconv.Itoa(i+1)))
 			}
@@ -213,7 +224,7 @@ func (p *accessPlan) checkLists(all map[string]declaration, name string, roleRem
 		}
 	}
 	for i, rule := range d.ACLs {
-		_, err := parseACL(operate.ACL{Principal: name, ACLRule: rule})
+		_, err := parseACL(operate.ACL{Principal: name, ACLRule: rule.ACLRule})
 		p.addProblem(err, name, "acls", strconv.Itoa(i+1))
 	}
 	p.addProblem(d.Quota.applyTo(new(proto.AccessQuota)), name, "quota")

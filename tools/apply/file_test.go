@@ -66,6 +66,8 @@ type acl struct {
 	Name      string `json:"name"`
 	Prefix    bool   `json:"prefix,omitempty"`
 	Host      string `json:"host,omitempty"`
+
+	MatchesNothing bool `json:"matches_nothing,omitempty"`
 }
 
 func (f file) clone() (copied file) {

@@ -126,7 +126,9 @@ func generate(seed uint64) script {
 		if r.limited && g.chance(40) {
 			r.drift = append(r.drift, g.deployerACLForAHost())
 		}
-		r.file = g.version(r)
+		if r.file = g.version(r); turn%5 == 0 {
+			r.file.addExportedDeny()
+		}
 		for range g.IntN(6) {
 			r.drift = append(r.drift, g.drift())
 		}
@@ -161,6 +163,17 @@ func (g *generator) addReviewer() {
 	g.file.Access["User:"+shortName(reviewer)] = principal{ACLs: []acl{
 		{Effect: "allow", Operation: "describe", Resource: "cluster", Name: "kafka-cluster"},
 		{Effect: "allow", Operation: "describe_configs", Resource: "cluster", Name: "kafka-cluster"}}}
+}
+
+// addExportedDeny gives a user who has ACLs a deny that matches nothing, as export would write it.
+func (f file) addExportedDeny() {
+	for _, name := range sortedKeys(f.Access) {
+		if p := f.Access[name]; len(p.ACLs) > 0 && strings.HasPrefix(name, "User:") {
+			p.ACLs = append(p.ACLs, acl{Effect: "deny", Operation: "write", Resource: "topic", Name: "legacy.*", MatchesNothing: true})
+			f.Access[name] = p
+			return
+		}
+	}
 }
 
 // editFile prefers the edits that a round's flags and caller make a difference to.

@@ -66,17 +66,11 @@ func (o *outcome) ungrantedAccess() []string {
 	return o.changes(func(d difference) bool { return d.aspect == can && d.to == yes && o.model.facts[d.fact] != yes })
 }
 
-// enables reports whether the caller asked for the end of a principal's lockout.
-func (o *outcome) enables(name string) bool {
-	stated := o.file.Access[name].Disabled
-	return o.has(enableFlag) || stated != nil && !*stated
-}
-
 func (o *outcome) endedRestrictions() []string {
 	return o.changes(func(d difference) bool {
 		lifted := d.fact == fact{d.object, can, signIn} && d.to == yes && o.before.holds(d.object, disabled, "")
 		deny := d.aspect == denied || d.aspect == permitted && o.before.hasDeny(d.detail) // a role can have a deny
-		return lifted && !o.enables(d.object) || deny && d.to == "" && !o.has(pruneFlag) ||
+		return lifted && !o.has(enableFlag) || deny && d.to == "" && !o.has(pruneFlag) ||
 			deny && d.to == "" && !o.file.hasACLs() && (o.after.has(d.object) || !isUser(d.object)) && !o.lostGrantingRole(d)
 	})
 }
@@ -201,7 +195,7 @@ func (o *outcome) unappliedChanges() []string {
 		case d.aspect == can && d.to == "": // its cause is judged instead
 			return false
 		case d.aspect == disabled && d.to == yes:
-			return o.enables(d.object)
+			return o.has(enableFlag)
 		case d.aspect == denied && d.to == yes:
 			return o.prunesPrincipal(d.object, o.before) && o.file.hasACLs()
 		case d.aspect == permitted && d.to == yes && o.after.hasDeny(d.detail):
@@ -375,7 +369,6 @@ var rejections = regexp.MustCompile(strings.Join([]string{
 	`no administrator|last administrator`,
 	`would end a deny`,
 	`matches no (topic|client)`,
-	`--enable-principals`,
 }, "|"))
 
 // unexplainedRejection keeps a pulsectl that rejects every file from passing.
