@@ -47,6 +47,8 @@ type TopicStatus struct {
 	Lag        int64             `json:"lag"` // in offsets, over all partitions
 	Problem    string            `json:"problem,omitempty"`
 	Partitions []PartitionStatus `json:"partitions"`
+	// HeldSelection has the patterns of the groups that the topic holds until its promotion.
+	HeldSelection string `json:"held_selection,omitempty"`
 }
 
 // PartitionStatus describes one partition of a mirror.
@@ -95,6 +97,9 @@ func (m *Mirror) Status() ([]TopicStatus, Totals) {
 // status describes what this process has found out about a topic. The caller holds Mirror.mu.
 func (t *topic) status() TopicStatus {
 	s := TopicStatus{Topic: t.name, State: t.state, Problem: errorText(t.problem), Partitions: []PartitionStatus{}}
+	if t.state == StateMirroring || t.state == StateStopped {
+		s.HeldSelection = t.stored.heldSelection
+	}
 	for _, p := range t.partitions {
 		ps := PartitionStatus{Partition: p.key.number, SourceEnd: p.watermark, DestinationEnd: p.next,
 			Lag: max(0, p.watermark-p.next), Stopped: p.stopped, Problem: errorText(p.err)}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -31,6 +32,7 @@ to the source after a promotion. The exit code is 3 if a topic has a problem.`,
 					return err
 				}
 				err = printList(s, topics, []string{"TOPIC", "STATE", "PARTITIONS", "LAG", "PROBLEM"}, mirrorRow)
+				s.noteHeldSelections(topics)
 				if err == nil && slices.ContainsFunc(topics, func(t mirror.TopicStatus) bool { return t.Problem != "" }) {
 					return errFindings
 				}
@@ -40,6 +42,26 @@ to the source after a promotion. The exit code is 3 if a topic has a problem.`,
 	}
 	f.register(cmd)
 	return cmd
+}
+
+// noteHeldSelections prints the patterns that hold groups. They can be stale, because release 0.8's mirror commands
+// leave them in place.
+func (s *session) noteHeldSelections(topics []mirror.TopicStatus) {
+	byPatterns := map[string][]string{}
+	for _, t := range topics {
+		if t.HeldSelection != "" {
+			byPatterns[t.HeldSelection] = append(byPatterns[t.HeldSelection], t.Topic)
+		}
+	}
+	for _, patterns := range slices.Sorted(maps.Keys(byPatterns)) {
+		names := byPatterns[patterns]
+		where := "topic " + names[0]
+		if len(names) > 1 {
+			where = fmt.Sprintf("%d topics, including %s", len(names), names[0])
+		}
+		fmt.Fprintf(s.err, "note: the groups that match %q are held in %s; to change that, restart mirror run with release 0.9 or later\n",
+			patterns, where)
+	}
 }
 
 func mirrorRow(t mirror.TopicStatus) []string {
