@@ -153,7 +153,7 @@ func (p *planner) groupDeadLetterNeeds(group string, change settingsChange) []ne
 // broker doesn't require it once any topic uses the target, and the caller may not see that topic.
 func (p *planner) deadLetterTargetNeeds(target string) []need {
 	switch {
-	case target == "", target == core.FollowTopic:
+	case target == "":
 		return nil
 	case p.Caller.anyDenies && p.changing[target] && !p.isDeadLetterTopic(target):
 		return []need{onTopic(target, proto.RightProduce), onTopic(target, access.AlterConfigs)}

@@ -60,17 +60,22 @@ func leaveCommands(group string, topics []string) string {
 }
 
 // mayPlanGroup reports whether the caller knows enough about a wanted group to change it. A caller who may alter
-// a group, but not see it, sets the file's settings and gets a warning. That must not end an inherited deny.
+// a group, but not see it, sets the file's settings and gets a warning. Only the group's current
+// settings show whether a new dead.letter.topic ends one of the denies that the caller knows of.
 func (p *planner) mayPlanGroup(name string, settings map[string]string) bool {
 	at, see := p.wanted.Groups[name].path, onGroup(name, proto.RightSee)
 	_, exists := p.actual.groups[name]
 	_, reroutes := settings[keyDeadLetter]
-	mayEndDeny := reroutes && (p.HiddenReaders || len(p.DeniedReaders)+len(p.CurrentReaders) > 0)
+	mayEndDeny := reroutes && len(p.DeniedReaders)+len(p.CurrentReaders) > 0
 	switch hidden := p.Caller.lacks(see); {
 	case len(hidden) == 0 && !exists:
 		return true
 	case len(hidden) > 0 && !mayEndDeny && p.Caller.has(onGroup(name, access.AlterConfigs)):
 		p.leave(KindGroup, name, at, "keeps any settings that the file doesn't list; they were not compared, because %s", hidden[0])
+		if reroutes && p.HiddenReaders {
+			p.warnings.add(at, "if the current dead-letter topic of group %s inherits a deny, changing it ends that deny; ask an administrator to check",
+				core.Quote(name))
+		}
 		return true
 	}
 	return p.mayCompare(KindGroup, name, "the group", at, see, onGroup(name, access.DescribeConfigs).unlessDenied())
