@@ -43,6 +43,16 @@ const (
 // has just reached the bucket. It is the only item in its message, and is sent from core.LevelIntegrity on.
 const ReportReachesBucket ReportKind = 20
 
+// Notes between a node on a copied data directory and the controller. Each is the only item in its message, and is
+// sent from core.LevelIntegrity on.
+const (
+	// ReportIsCopy asks the controller to accept the copy in place of its original.
+	ReportIsCopy ReportKind = 21 + iota
+	// ReportCopyAccepted and ReportCopyRefused are the responses to ReportIsCopy.
+	ReportCopyAccepted
+	ReportCopyRefused
+)
+
 // Notes from the controller to shards.
 const (
 	// ReportPositionRequest asks where a replica's log ends.

@@ -70,6 +70,7 @@ type raftNode struct {
 	tokens
 	recovery
 	readiness
+	adoption
 	control
 	nodeHealth
 	epochWaiters []mail.Message // other nodes' requests for an epoch that is not published yet

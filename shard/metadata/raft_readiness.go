@@ -40,7 +40,7 @@ func (rn *raftNode) expectVoters() {
 
 // mayServe reports whether startup is complete, as far as the cluster is concerned.
 func (rn *raftNode) mayServe() bool {
-	if !rn.registered() {
+	if !rn.registered() || rn.awaitsAdoption() {
 		return false
 	}
 	if rn.votersDeadline != 0 && rn.hasVoters() {
@@ -70,7 +70,7 @@ func (rn *raftNode) reportWaiting() {
 		rn.bootstrapping = false
 	}
 	reason := ""
-	if !rn.service.ready && !rn.registered() || rn.bootstrapping {
+	if !rn.service.ready && !rn.registered() || rn.awaitsAdoption() || rn.bootstrapping {
 		reason = rn.waitReason()
 	}
 	if reason != rn.waiting {

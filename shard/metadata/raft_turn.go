@@ -85,6 +85,8 @@ func (rn *raftNode) waitReason() string {
 			rn.group.Members().Voters, rn.liveNodes())
 	case !rn.registered():
 		return "the cluster has not registered this node yet"
+	case rn.awaitsAdoption():
+		return "this node's data directory is a copy, and the controller has not accepted it yet"
 	case rn.bootstrapping && !rn.hasVoters():
 		return "the new cluster does not have all its metadata voters yet: start every node in cluster.seeds"
 	}
@@ -179,7 +181,7 @@ func (rn *raftNode) receive(r mail.Message) {
 	case mail.MessageReplicaReport:
 		if health.IsReport(r.Body) {
 			rn.receiveHealth(&r)
-		} else {
+		} else if !rn.handleAdoptionReport(&r) {
 			rn.handleReport(&r)
 		}
 	case mail.MessageRetired:
@@ -226,6 +228,7 @@ func (rn *raftNode) run() {
 		}
 		rn.results = rn.results[:0]
 		rn.runController()
+		rn.askForAdoption()
 		rn.group.Flush()
 		rn.recordApplied()
 	}

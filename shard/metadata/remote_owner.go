@@ -26,13 +26,24 @@ func (r *remoteControl) copied() bool {
 
 // adoptCopy accepts a copied data directory if the cluster has nothing in the bucket, or has uploaded
 // a snapshot since this node joined it. A controller that is a copy uploads only if an operator resumes
-// it, so a whole cluster of copies never gets there by itself.
+// it, so a whole cluster of copies never gets there by itself. A cluster's controller usually
+// accepts the copy before that (raft_adoption.go).
 func (r *remoteControl) adoptCopy() {
 	remote := r.service.state.Remote()
 	if !r.copied() || remote.Mode == cluster.RemoteFenced ||
 		remote.Mode == cluster.RemoteActive && remote.Uploaded <= r.ownership.readyEpoch {
 		return
 	}
+	r.adopt()
+}
+
+// mayAcceptCopy reports whether this node, as the controller, can tell a copy that it has joined the bucket's owner.
+func (r *remoteControl) mayAcceptCopy() bool {
+	return !r.copied() && r.service.state.Remote().Mode == cluster.RemoteActive && r.status.FenceReason == ""
+}
+
+// adopt records that the copy has replaced its original.
+func (r *remoteControl) adopt() {
 	r.ownership.adopted, r.checkAt = true, 0
 	r.shard.Ports.Log.Info("the copy of the data directory has replaced its original")
 	job := &bucketJob{shard: r.shard}

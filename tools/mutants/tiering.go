@@ -153,6 +153,13 @@ var tiering = []mutant{
 		Tests: []string{"TestCopyWritesNothingWhileTheOriginalIsDown"},
 	},
 	{
+		Name:  "remote-owner-accept",
+		Rule:  "A controller that is a copy accepts no other copy.",
+		Find:  "return !r.copied() && r.service.state.Remote().Mode == cluster.RemoteActive",
+		Put:   "return r.service.state.Remote().Mode == cluster.RemoteActive",
+		Tests: []string{"TestCopiesDoNotAcceptEachOther"},
+	},
+	{
 		Name:  "remote-owner-sweep",
 		Rule:  "A sweep looks for a restore or a clone before it deletes.",
 		Find:  "if current && !foreign {",

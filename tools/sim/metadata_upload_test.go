@@ -19,10 +19,14 @@ type uploadScene struct {
 	first int // the index of the first controller
 }
 
-func withUploadScene(t *testing.T, test func(*uploadScene)) {
-	s := &uploadScene{Cluster: client.NewCluster(world.New(1, 3))}
+func withUploadScene(t *testing.T, test func(*uploadScene)) { withSeededUploadScene(t, 1, 3, test) }
+
+func withSeededUploadScene(t *testing.T, seed uint64, nodes int, test func(*uploadScene)) {
+	s := &uploadScene{Cluster: client.NewCluster(world.New(seed, nodes))}
 	s.AddBucket(world.Unwatched{})
-	s.OnShard = append(s.OnShard, func(o *port.Options) { o.Remote = port.RemoteOptions{MemoryBytes: o.Remote.MemoryBytes} })
+	s.OnShard = append(s.OnShard, func(o *port.Options) {
+		o.Remote = port.RemoteOptions{MemoryBytes: o.Remote.MemoryBytes, AdoptCopy: o.Remote.AdoptCopy}
+	})
 	defer s.AbandonProcesses()
 	defer s.ReplaceEntropy()()
 	s.StartNodes()

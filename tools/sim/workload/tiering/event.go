@@ -42,6 +42,7 @@ var (
 	EventOffloadedLost     = Events.Add("partitions trimmed after a lost bucket")
 	eventClone             = Events.Add("clones")
 	eventCopy              = Events.Add("clones that knew that they were copies")
+	eventMovedDisks        = Events.Add("clusters moved to new disks")
 	eventClusterFenced     = Events.Add("fenced clusters")
 	eventPartitionFenced   = Events.Add("fenced partitions")
 )

@@ -154,6 +154,8 @@ func (r *Run) Check() {
 		r.destroyAndRestoreTwice()
 	case 2:
 		r.startCloneAndDelete()
+	case 3:
+		r.moveToNewDisks()
 	case abandonTurn:
 		r.abandonPartition()
 	case 6:
