@@ -59,7 +59,7 @@ type Stats struct {
 	JournalLive   int   `metric:"pulsemq_journal_files_live Journal files whose data is still needed."`
 	RiskBytes     int64 `metric:"pulsemq_at_risk_bytes Accepted bytes that a power loss would lose right now."`
 	RiskSince     int64 // monotonic time of the oldest byte at risk, or 0
-	Full          bool  `metric:"pulsemq_storage_full 1 if producers are being rejected because the disk is too full."`
+	Full          bool  `metric:"pulsemq_storage_full 1 if this node stores no new messages, because its disk is short of space or inodes."`
 	ReadsFailing  bool  `metric:"pulsemq_disk_reads_failing 1 if a read of stored messages has failed in the last 20 seconds."`
 	ClockJumped   bool  `metric:"pulsemq_clock_jumped 1 if the system clock has jumped by more than storage.clock-jump-max since startup."`
 	// ScrubStart is the wall clock at the start of the last completed scrubber pass, or 0. All data

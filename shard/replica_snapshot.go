@@ -54,7 +54,7 @@ func (b *SnapshotBuilder) beginReplication() {
 		to.Slowness = slownessOf(status.Slow, status.RoundTrip)
 		failures := &m.Ports.Members.Failures
 		to.Detection = Detection{TimeoutNanos: failures.Timeout.Load(), Unsteady: failures.Unsteady.Load(),
-			FalseAlarms: failures.FalseAlarms.Load()}
+			UnsteadyNode: failures.UnsteadyNode.Load(), FalseAlarms: failures.FalseAlarms.Load()}
 		if cut := failures.CutLinks(); len(cut) > 0 {
 			to.CutLinks, to.CutLinkNode = len(cut), int(cut[0])
 		}

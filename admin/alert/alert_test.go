@@ -61,3 +61,30 @@ func TestAFullDiskNamesTheBucketAtOnce(t *testing.T) {
 		t.Errorf("got %+v, want a full disk with the bucket's error", findings)
 	}
 }
+
+func TestAFullDiskBlamesNeitherOneCauseNorAllProducers(t *testing.T) {
+	full := Table[slices.IndexFunc(Table, func(a *Alert) bool { return a.Name == "DiskFull" })]
+	if !strings.Contains(full.Meaning, "inodes") || !strings.Contains(full.Meaning, "majority") || !strings.Contains(full.Next, "df -i") {
+		t.Errorf("got %q and %q, want inodes as a cause, and rejections only without a majority", full.Meaning, full.Next)
+	}
+}
+
+func TestARaisedFailureTimeoutNamesTheSilentNode(t *testing.T) {
+	for _, c := range []struct {
+		count, first float64
+		want         string
+	}{
+		{1, 4, "node 4 has repeatedly been silent"},
+		{3, 2, "3 nodes have repeatedly been silent, including node 2"},
+		{1, 0, "another node has repeatedly been silent"},
+	} {
+		signals := report.Signals{"pulsemq_failure_unsteady_nodes": {"": c.count}, "pulsemq_failure_timeout_seconds": {"": 1}}
+		if c.first != 0 {
+			signals["pulsemq_failure_unsteady_node"] = map[string]float64{"": c.first}
+		}
+		findings := Judge([]report.Status{{Broker: report.Broker{Node: 1}, Signals: signals}})
+		if len(findings) != 1 || !strings.HasPrefix(findings[0].Detail, c.want) {
+			t.Errorf("got %+v, want %q", findings, c.want)
+		}
+	}
+}

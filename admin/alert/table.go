@@ -40,9 +40,9 @@ var notMirrored = condition{last, "pulsemq_group_mirrored_partitions", 0, unless
 var Table = []*Alert{down, {
 	Name: "DiskFull", Severity: Act, Scope: Node, Page: "operations/retention.md",
 	Summary: "The disk on node %s is full",
-	Meaning: "free space is below storage.min-free, so producers are rejected",
-	Check:   "Run `df -h` on the data directory. `pulsectl topic list --sizes` shows the topics and their sizes.",
-	Next:    "Add disk space. If the node cannot use its bucket, fix that, and tiered topics shrink again. Trim a topic only if you no longer need its old messages and `pulsectl topic trim --dry-run` lists no unfinished jobs. Trimming deletes messages permanently.",
+	Meaning: "free space is below storage.min-free, or the file system has run out of space or inodes. A single broker rejects producers, and a cluster does so only for partitions that lack a majority of running replicas with room",
+	Check:   "Run `df -h` and `df -i` on the data directory. `pulsectl topic list --sizes` shows the topics and their sizes.",
+	Next:    "Add disk space, or free inodes if `df -i` shows none left. If the node cannot use its bucket, fix that, and tiered topics shrink again. Trim a topic only if you no longer need its old messages and `pulsectl topic trim --dry-run` lists no unfinished jobs. Trimming deletes messages permanently.",
 	when:    positive("pulsemq_storage_full"),
 	cause: func(s *report.Status, node string) string {
 		switch {
@@ -337,13 +337,20 @@ var Table = []*Alert{down, {
 	Name: "FailureTimeoutRaised", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
 	Summary: "Node %s has raised its failure timeout",
 	Meaning: "another node has repeatedly been silent for longer than cluster.failure-timeout and then continued, so a failover now takes longer",
-	Check:   "The node's log names the other node. Look there for CPU throttling, swapping, pauses of its virtual machine, or packet loss.",
+	Check:   "`pulsectl health`, the metric `pulsemq_failure_unsteady_node` and the node's log name the other node. Check that node for CPU throttling, swapping, pauses of its virtual machine, or packet loss.",
 	Next:    "Fix the cause of the pauses, or raise cluster.failure-timeout. The timeout returns to normal after 10 minutes without them.",
 	when: []condition{
 		{last, "pulsemq_failure_unsteady_nodes", 0, ">", 0},
-		{last, "pulsemq_failure_timeout_seconds", 0, shown, 0}},
+		{last, "pulsemq_failure_timeout_seconds", 0, shown, 0},
+		{last, "pulsemq_failure_unsteady_node", 0, shown, 0}},
 	detail: func(v []float64) string {
-		return fmt.Sprintf("after repeated false alarms, it waits up to %s for a silent node", words.Seconds(v[1]))
+		silent := "another node has repeatedly been silent" // a node of an older release doesn't say which
+		if v[2] > 0 && v[0] > 1 {
+			silent = fmt.Sprintf("%.0f nodes have repeatedly been silent, including node %.0f (or this node's own network is at fault)", v[0], v[2])
+		} else if v[2] > 0 {
+			silent = fmt.Sprintf("node %.0f has repeatedly been silent", v[2])
+		}
+		return fmt.Sprintf("%s, so this node waits up to %s before a failover", silent, words.Seconds(v[1]))
 	},
 }, {
 	Name: "LinkCut", Severity: Watch, Scope: Node, Page: "operations/cluster.md",

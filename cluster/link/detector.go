@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -206,14 +207,15 @@ func (d *Detector) LongestTimeout(now int64) time.Duration {
 	return longest
 }
 
-// Unsteady counts the nodes whose timeout is raised because they have been silent repeatedly.
-func (d *Detector) Unsteady(now int64) (count int) {
+// Unsteady counts the nodes whose timeout is raised because they have been silent repeatedly. It also
+// returns the lowest of their IDs, or 0.
+func (d *Detector) Unsteady(now int64) (count int, first core.NodeID) {
 	for _, p := range d.peers {
 		if now < p.patience.unsteadyUntil {
-			count++
+			count, first = count+1, cmp.Or(first, p.node)
 		}
 	}
-	return count
+	return count, first
 }
 
 // Verdict returns the current verdict. The pointer stays the same until the verdict changes.

@@ -119,9 +119,13 @@ func TestPatience(t *testing.T) {
 	w := newWatcher(2, 3)
 	check := func(after string, timeout time.Duration, falseAlarms, unsteady int) {
 		t.Helper()
-		if got := w.LongestTimeout(w.now); got != timeout || w.falseAlarms != falseAlarms || w.Unsteady(w.now) != unsteady {
+		count, first := w.Unsteady(w.now)
+		if want := core.NodeID(2 * unsteady); first != want { // only node 2 pauses
+			t.Errorf("after %s, the first unsteady node is %d, want %d", after, first, want)
+		}
+		if got := w.LongestTimeout(w.now); got != timeout || w.falseAlarms != falseAlarms || count != unsteady {
 			t.Errorf("after %s, the timeout is %v with %d false alarms and %d unsteady nodes, want %v, %d and %d",
-				after, got, w.falseAlarms, w.Unsteady(w.now), timeout, falseAlarms, unsteady)
+				after, got, w.falseAlarms, count, timeout, falseAlarms, unsteady)
 		}
 	}
 	pause := func(d time.Duration) {

@@ -19,7 +19,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk on node {{ $labels.instance }} is full"
-          description: "Free space is below storage.min-free, so producers are rejected. Add disk space. If the node cannot use its bucket, fix that, and tiered topics shrink again. Trim a topic only if you no longer need its old messages and `pulsectl topic trim --dry-run` lists no unfinished jobs. Trimming deletes messages permanently."
+          description: "Free space is below storage.min-free, or the file system has run out of space or inodes. A single broker rejects producers, and a cluster does so only for partitions that lack a majority of running replicas with room. Add disk space, or free inodes if `df -i` shows none left. If the node cannot use its bucket, fix that, and tiered topics shrink again. Trim a topic only if you no longer need its old messages and `pulsectl topic trim --dry-run` lists no unfinished jobs. Trimming deletes messages permanently."
       - alert: PulseMQDiskFailing
         expr: |
           sum by (job, instance) (increase(pulsemq_storage_failures_total[60m])) > 0

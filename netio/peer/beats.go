@@ -52,7 +52,9 @@ func (r *Router) Beat() {
 	now := r.options.Clock.Monotonic()
 	r.detector.Tick(now)
 	failures.Timeout.Store(int64(r.detector.LongestTimeout(now)))
-	failures.Unsteady.Store(int64(r.detector.Unsteady(now)))
+	unsteady, first := r.detector.Unsteady(now)
+	failures.Unsteady.Store(int64(unsteady))
+	failures.UnsteadyNode.Store(int64(first))
 	// The shards learn first, because the beats may make another node ask for this node's vote.
 	changed := r.publishVerdict()
 	r.beats++

@@ -16,6 +16,8 @@ type Failures struct {
 	Timeout atomic.Int64
 	// Unsteady is the number of nodes whose timeout is raised because they have been silent repeatedly.
 	Unsteady atomic.Int64
+	// UnsteadyNode is the lowest ID among those nodes, or 0.
+	UnsteadyNode atomic.Int64
 	// FalseAlarms counts the times that a silent node has continued.
 	FalseAlarms atomic.Uint64
 

@@ -77,7 +77,7 @@ var scenarios = map[string][]series{
 	"ClockSkew":            {steady("clock_skew_seconds", "", 3600)},
 	"ConnectionLimit":      {{1, "connections_refused_total", "", 0, 1, samples}},
 	"NodeSlow":             {steady("node_slow", "", 1), steady("node_slow_seconds", "cause=reads", 2)},
-	"FailureTimeoutRaised": {steady("failure_unsteady_nodes", "", 1), steady("failure_timeout_seconds", "", 1)},
+	"FailureTimeoutRaised": {steady("failure_unsteady_nodes", "", 1), steady("failure_timeout_seconds", "", 1), steady("failure_unsteady_node", "", 3)},
 	"LinkCut":              {steady("cut_links", "", 1), steady("cut_link_node", "", 3)},
 	"UnderReplicated":      {steady("under_replicated_partitions", "", 1)},
 	"GroupWithoutMembers":  group("g", 0, 300, 5),
