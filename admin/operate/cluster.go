@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/pulsemq/pulsemq/admin/words"
@@ -179,9 +180,15 @@ func (c *ClusterState) Health() ClusterHealth {
 				pair[0], pair[1])
 		}
 	}
-	if h.Unavailable > 0 {
+	unreachable := min(c.ledBy(unreachableFromHere), h.Unavailable)
+	if unreachable > 0 {
+		first := slices.IndexFunc(c.Nodes, func(n pulsemq.Node) bool { return unreachableFromHere(n) && n.Leaders > 0 })
+		problem("leader unreachable from here: %s; the controller still reaches node %d, so they don't fail over; check the network from here to that node, or move its leaders with pulsectl cluster maintenance %[2]d --execute",
+			words.Counted(unreachable, "partition"), c.Nodes[first].ID)
+	}
+	if h.Unavailable > unreachable {
 		problem("no leader: %s (pulsectl cluster partitions --unhealthy)",
-			words.Counted(h.Unavailable, "partition"))
+			words.Counted(h.Unavailable-unreachable, "partition"))
 	}
 	if h.UnderReplicated > 0 {
 		problem("under-replicated: %s (pulsectl cluster partitions --unhealthy)",
@@ -195,4 +202,9 @@ func (c *ClusterState) Health() ClusterHealth {
 	}
 	h.Healthy = len(h.Problems) == 0
 	return h
+}
+
+// unreachableFromHere reports whether the controller hears from a node that doesn't respond to this client.
+func unreachableFromHere(n pulsemq.Node) bool {
+	return n.Connected && n.Err != nil && !excludesClient(n)
 }

@@ -62,3 +62,25 @@ func TestUnmetPreferencesAreShownButHealthy(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthTellsAnUnreachableLeaderFromAMissingOne(t *testing.T) {
+	c := ClusterState{Partitions: []pulsemq.PartitionReplicas{
+		{Topic: "orders", Factor: 2, Replicas: []uint32{1, 2}}, {Topic: "orders", Partition: 1, Factor: 1, Replicas: []uint32{3}}}}
+	c.Controller, c.Nodes = 1, []pulsemq.Node{{ID: 1, Address: "mq1:9090", Up: true, Connected: true},
+		{ID: 2, Address: "mq2:9090", Connected: true, Leaders: 1, Err: pulsemq.ErrUnreachable},
+		{ID: 3, Address: "mq3:9090", Leaders: 1, Err: pulsemq.ErrUnreachable}}
+	h := c.Health()
+	got := strings.Join(h.Problems, "\n")
+	for _, want := range []string{"\nleader unreachable from here: 1 partition;", "pulsectl cluster maintenance 2 --execute", "\nno leader: 1 partition "} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %q, want it to contain %q", got, want)
+		}
+	}
+	if h.Healthy || h.Up != 1 || h.Unavailable != 2 {
+		t.Errorf("got %+v, want one node up and two partitions unavailable", h)
+	}
+	c.Partitions = c.Partitions[:1]
+	if got := strings.Join(c.Health().Problems, "\n"); strings.Contains(got, "no leader") {
+		t.Errorf("got %q, although node 2 leads the only partition", got)
+	}
+}

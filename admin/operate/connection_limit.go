@@ -32,15 +32,18 @@ func (c *ClusterState) Rejections() (problems []string) {
 }
 
 // unchecked returns how many partitions show no leader only because this client can't connect to it.
-func (c *ClusterState) unchecked() int {
+func (c *ClusterState) unchecked() int { return c.ledBy(excludesClient) }
+
+// ledBy returns how many of the partitions that show no leader are led by the running nodes that are hidden from this client.
+func (c *ClusterState) ledBy(hidden func(pulsemq.Node) bool) int {
 	led, leaderless := 0, 0
 	for _, n := range c.Nodes {
-		if excludesClient(n) {
+		if hidden(n) {
 			led += n.Leaders
 		}
 	}
 	for _, p := range c.Partitions {
-		if p.Leader != 0 || !slices.ContainsFunc(p.Replicas, func(id uint32) bool { return excludesClient(c.Node(id)) }) {
+		if p.Leader != 0 || !slices.ContainsFunc(p.Replicas, func(id uint32) bool { return hidden(c.Node(id)) }) {
 			continue
 		}
 		running := slices.DeleteFunc(slices.Clone(p.Replicas), func(id uint32) bool { return !c.Node(id).Connected })

@@ -136,24 +136,8 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 	if err != nil {
 		return ClusterDescription{}, err
 	}
-	var best *proto.DescribeClusterResponse
-	d := ClusterDescription{ID: a.client.ClusterID()}
-	for node, one := range responses {
-		if one.err != nil {
-			continue
-		}
-		newer := best == nil || one.response.MetadataEpoch > best.MetadataEpoch
-		if one.response.Controller == node && (newer || d.Controller == 0) {
-			best, d.Controller = one.response, node
-		} else if newer && d.Controller == 0 {
-			best = one.response
-		}
-	}
-	if d.Controller == 0 && slices.ContainsFunc(best.Nodes, func(n proto.ClusterNode) bool {
-		return n.NodeID == best.Controller && n.Heard && (responses[n.NodeID] == nil || responses[n.NodeID].rejects(true))
-	}) {
-		d.Controller = best.Controller
-	}
+	best, controller := bestView(responses)
+	d := ClusterDescription{ID: a.client.ClusterID(), Controller: controller}
 	d.Level, d.Balancing, d.Moves = best.Level, best.Balancing, movesOf(best.Moves)
 	d.Blocked, d.LeaderRacks = blockedOf(best.Blocked), best.LeaderRacks
 	for _, n := range best.Nodes {
@@ -186,6 +170,29 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 		}
 	}
 	return d, nil
+}
+
+// bestView returns the controller's response, or else the most up-to-date one, and the controller's ID or 0.
+// A controller that doesn't respond to this client counts as long as the other nodes hear from it.
+func bestView(responses map[uint32]*nodeResponse[*proto.DescribeClusterResponse]) (
+	best *proto.DescribeClusterResponse, controller uint32) {
+	for node, one := range responses {
+		if one.err != nil {
+			continue
+		}
+		newer := best == nil || one.response.MetadataEpoch > best.MetadataEpoch
+		if one.response.Controller == node && (newer || controller == 0) {
+			best, controller = one.response, node
+		} else if newer && controller == 0 {
+			best = one.response
+		}
+	}
+	if controller == 0 && slices.ContainsFunc(best.Nodes, func(n proto.ClusterNode) bool {
+		return n.NodeID == best.Controller && n.Heard && (responses[n.NodeID] == nil || responses[n.NodeID].err != nil)
+	}) {
+		controller = best.Controller
+	}
+	return best, controller
 }
 
 // DescribeReplicas returns the replication state of every partition as its leader sees it, sorted
