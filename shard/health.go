@@ -95,6 +95,6 @@ type Detection struct {
 	TimeoutNanos int64  `metric:"pulsemq_failure_timeout_seconds The longest silence that this node now allows another node. It exceeds cluster.failure-timeout on slow networks, after false alarms, and if another node has a higher setting."`
 	Unsteady     int64  `metric:"pulsemq_failure_unsteady_nodes Other nodes that this node waits longer for, because they have repeatedly been silent for a moment."`
 	FalseAlarms  uint64 `metric:"pulsemq_failure_false_alarms_total Times that another node was silent for longer than its timeout, and then continued."`
-	CutLinks     int    `metric:"pulsemq_cut_links Other nodes that this node cannot reach, although a third node can."`
+	CutLinks     int    `metric:"pulsemq_cut_links Other nodes that this node cannot reach although a third node can, or to which only its replication connections hang."`
 	CutLinkNode  int    `metric:"pulsemq_cut_link_node The lowest ID of a node that counts in pulsemq_cut_links, or 0."`
 }

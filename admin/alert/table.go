@@ -350,7 +350,7 @@ var Table = []*Alert{down, {
 	Summary: "Node %s cannot reach another node",
 	Meaning: "two nodes are up but cannot reach each other, so neither can replicate the other's partitions",
 	Check:   "`pulsectl cluster health` and the node's log name the other node.",
-	Next:    "Check the firewalls and routes between the two nodes' cluster.advertised addresses, in both directions. Don't stop any node until the link works again.",
+	Next:    "Check the firewalls, routes and MTU between the two nodes' cluster.advertised addresses, in both directions. Don't stop any node until the link works again.",
 	when: []condition{
 		{last, "pulsemq_cut_links", 0, ">", 0},
 		{last, "pulsemq_cut_link_node", 0, shown, 0}},

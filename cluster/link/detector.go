@@ -14,9 +14,11 @@ const stallMin = 100 * time.Millisecond
 
 // Verdict is a Detector's view of the cluster. It is never modified, so any thread may read it.
 type Verdict struct {
-	// Silent are the nodes from which this node has heard nothing for their timeout, in ascending order.
+	// Silent are the nodes from which this node has heard nothing for their timeout, or to which its
+	// replication links are stalled. They are in ascending order.
 	Silent []core.NodeID
-	// Failed are those of them that a majority of the cluster finds silent.
+	// Failed are those of them that a majority of the cluster finds silent. This node is listed too, if its
+	// replication links are stalled to a majority that finds it silent.
 	Failed []core.NodeID
 	// Cut are the nodes that are silent, or that find this node silent.
 	Cut []core.NodeID
@@ -56,6 +58,7 @@ type watched struct {
 	lastAt    int64
 	silence   time.Duration
 	silent    bool
+	stalled   bool          // see SetStalled
 	trip      time.Duration // the round-trip time, without stalls
 	patience  patience
 }
@@ -93,6 +96,14 @@ func (d *Detector) Connected(node core.NodeID) {
 	if p := d.find(node); p != nil {
 		p.connected, p.beating, p.silent, p.silence, p.last = true, false, false, 0, Beat{}
 		d.changed = true
+	}
+}
+
+// SetStalled sets whether the replication links to a node have stopped working. That node then counts as silent,
+// although its beats arrive.
+func (d *Detector) SetStalled(node core.NodeID, stalled bool) {
+	if p := d.find(node); p != nil && p.stalled != stalled {
+		p.stalled, d.changed = stalled, true
 	}
 }
 
@@ -222,9 +233,13 @@ func (d *Detector) Verdict() *Verdict {
 		return d.verdict
 	}
 	d.changed = false
-	v, down := &Verdict{}, 0
+	v, down, accusers := &Verdict{}, 0, 0
 	for _, p := range d.peers {
-		if p.silent {
+		accuses := slices.Contains(p.last.Silent, d.self)
+		if accuses && p.stalled && !p.silent {
+			accusers++
+		}
+		if p.silent || p.stalled {
 			v.Silent = append(v.Silent, p.node)
 			if p.silence >= core.FailureTimeoutMax {
 				down++
@@ -233,9 +248,12 @@ func (d *Detector) Verdict() *Verdict {
 				v.Failed = append(v.Failed, p.node)
 			}
 		}
-		if p.silent || slices.Contains(p.last.Silent, d.self) {
+		if p.silent || p.stalled || accuses {
 			v.Cut = append(v.Cut, p.node)
 		}
+	}
+	if d.isMajority(accusers) { // Raft still works, so this node may be the controller
+		v.Failed = append(v.Failed, d.self)
 	}
 	if d.isMajority(len(v.Cut) - down) {
 		v.Lost = v.Cut
@@ -257,7 +275,7 @@ func (d *Detector) FindsSilent(other, node core.NodeID) bool {
 // witnesses counts the other nodes that find a node silent, and are not silent themselves.
 func (d *Detector) witnesses(node core.NodeID) (count int) {
 	for _, p := range d.peers {
-		if !p.silent && slices.Contains(p.last.Silent, node) {
+		if !p.silent && !p.stalled && slices.Contains(p.last.Silent, node) {
 			count++
 		}
 	}

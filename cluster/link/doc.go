@@ -4,7 +4,7 @@
 //	Detector   finds silent nodes long before their connections time out
 //	Link       from one shard to one node: dialing and reconnect backoff
 //	Session    one connection: HELLO, credit, acks, pings
-//	frames     hello.go, rejection.go, ping.go, beat.go, time.go, batch.go, ack.go, message.go
+//	frames     hello.go, rejection.go, ping.go, beat.go, probe.go, time.go, batch.go, ack.go, message.go
 //
 // Each shard dials its own connection to every other node. The node has one more (Control) for
 // pings and messages that must not wait for batches. Both sides may send. A session delivers
@@ -39,6 +39,7 @@
 //	8 TIME     wall clock i64 | agreed time i64; only to nodes that read core.LevelSafeguards
 //	9 BEAT     failure timeout in ms u32 | sent at i64 | echo i64 | silent nodes, u32 each;
 //	           from core.LevelIntegrity on
+//	10 PROBE   9 KiB of zeros, which the accepting node sends back; from core.LevelIntegrity on
 //
 // The connecting node sends HELLO first, and the other node responds with its own HELLO. Either
 // node can end the connection with REFUSE. HELLO establishes the node IDs, start numbers and
@@ -58,9 +59,11 @@
 //
 // The control link of the node with the lower ID is the pair's heartbeat connection. Both nodes
 // ping on it every 200 ms, and close it after 1.5 s of silence. A node considers another alive when
-// they hear each other on that connection. All other connections have a timeout ten times as long,
-// and are closed when the heartbeat connection times out.
+// they hear each other on that connection. All other connections are pinged every second. They are
+// closed after 3 s of silence (15 s with a release before 0.9), or when the heartbeat connection times out.
 //
 // Failovers don't wait for that. Nodes also send beats on both of their control connections, and a
 // Detector finds a node silent after cluster.failure-timeout. That closes no connection.
+//
+// A shard's connection begins with a PROBE, so it hangs at once if its path drops large packets.
 package link

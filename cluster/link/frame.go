@@ -31,6 +31,8 @@ const (
 	KindTime
 	// KindBeat is a sign of life for the failure detector.
 	KindBeat
+	// KindProbe checks that a connection carries large packets.
+	KindProbe
 )
 
 const (
@@ -72,6 +74,7 @@ var kinds = [...]frameLimits{
 	KindRelease: {"RELEASE", releaseBytes, releaseBytes, 0},
 	KindTime:    {"TIME", timeBytes, timeBytes, 0},
 	KindBeat:    {"BEAT", beatBytesMin, beatBytesMin + 4*NodesMax, 0},
+	KindProbe:   {"PROBE", probeBytes, probeBytes, 0},
 }
 
 // Header starts every frame. See doc.go for the layout.

@@ -23,6 +23,8 @@ type Peers struct {
 	// OnSilent is called when a node's heartbeat connection has timed out, so that other threads can
 	// call CloseSilent. May be nil.
 	OnSilent func(core.NodeID)
+	// OnTick is called at the end of each Tick. May be nil.
+	OnTick func()
 
 	links    []*Link
 	accepted []*Session
@@ -121,6 +123,9 @@ func (p *Peers) Tick(now int64, dial func(*Link)) {
 		if l.Tick(now) {
 			dial(l)
 		}
+	}
+	if p.OnTick != nil {
+		p.OnTick()
 	}
 }
 

@@ -19,9 +19,15 @@ const (
 	// heartbeatPingTicks is the number of ticks between pings on a heartbeat connection.
 	heartbeatPingTicks = 2
 
-	// idlePingTicks is the number of ticks between pings on other connections. Their timeout is
-	// longer by the same factor.
+	// idlePingTicks is the number of ticks between pings on other connections.
 	idlePingTicks = 10
+
+	// IdleTimeout is how long those connections may be silent. Any byte ends a silence, so a slow disk or a
+	// saturated link doesn't cause one.
+	IdleTimeout = 3 * idlePingTicks * PingInterval
+
+	// oldIdleTimeout applies instead if the peer's release is older than core.LevelIntegrity.
+	oldIdleTimeout = idlePingTicks * HeartbeatTimeout
 
 	// tickLateMax caps how much one late tick adds to a peer's measured silence. If this process
 	// was paused, it therefore has time to read pending data before its peers time out.
@@ -124,6 +130,7 @@ type Session struct {
 	silence   time.Duration
 	ticked    int64 // monotonic
 	sincePing time.Duration
+	probe     probeState
 }
 
 // inboundCredit tracks the credit used by one shard of the other node.
@@ -309,16 +316,16 @@ func (s *Session) Tick(now int64) {
 	if s.heard {
 		s.heard, s.silence = false, 0
 	}
-	pace := time.Duration(1)
-	if s.state == stateOpen && !s.IsHeartbeat() {
-		pace = idlePingTicks
-	}
-	if s.silence >= pace*HeartbeatTimeout {
+	s.probe.wait = max(0, s.probe.wait-passed)
+	if s.silence >= s.timeout() {
 		s.Close(&Rejection{Reason: ReasonTimeout,
 			Text: fmt.Sprintf("nothing was received for %v", s.silence)})
 		return
 	}
-	pace = max(pace, heartbeatPingTicks)
+	pace := time.Duration(idlePingTicks)
+	if s.IsHeartbeat() {
+		pace = heartbeatPingTicks
+	}
 	// Allow for tick jitter. Queue at most one ping for a peer that is not reading.
 	if s.sincePing += passed; s.state == stateOpen && s.sincePing >= pace*PingInterval-PingInterval/2 &&
 		s.written-uint64(s.conn.Buffered()) >= s.pinged {
@@ -330,6 +337,17 @@ func (s *Session) Tick(now int64) {
 		s.pinged = s.written + uint64(len(s.out))
 	}
 	s.Flush()
+}
+
+// timeout returns how long the connection may be silent.
+func (s *Session) timeout() time.Duration {
+	switch {
+	case s.state != stateOpen || s.IsHeartbeat():
+		return HeartbeatTimeout
+	case s.knowsProbes():
+		return IdleTimeout
+	}
+	return oldIdleTimeout
 }
 
 // expects returns an error if a frame of this kind is not allowed now. Only REFUSE may precede
@@ -373,6 +391,8 @@ func (s *Session) received(kind Kind, head []byte) (err error) {
 		if err = s.beat.decode(head); err == nil && s.self.OnBeat != nil {
 			s.self.OnBeat(s, &s.beat)
 		}
+	case KindProbe:
+		s.handleProbe()
 	case KindAck:
 		if s.ack, err = decodeAck(head, s.shard); err == nil {
 			err = s.acked(&s.ack)

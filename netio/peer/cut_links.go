@@ -11,7 +11,8 @@ import (
 // still hear a failed node for link.HeartbeatTimeout, and their pings take a moment to say that they don't.
 const cutLinkTicks = int((link.HeartbeatTimeout + link.HeartbeatTimeout/2) / link.PingInterval)
 
-// reportCutLinks publishes and logs the nodes that are up, but that this node can't reach. It runs on every tick.
+// reportCutLinks publishes and logs the nodes that are up, but that this node can't reach or replicate to. It runs
+// on every tick.
 func (r *Router) reportCutLinks() {
 	var cut []core.NodeID
 	for _, l := range r.links {
@@ -22,7 +23,9 @@ func (r *Router) reportCutLinks() {
 			cut = append(cut, l.Node)
 		}
 	}
+	cut = append(cut, r.stalled...)
 	slices.Sort(cut)
+	cut = slices.Compact(cut)
 	failures := &r.options.Mail.Members.Failures
 	before := failures.CutLinks()
 	if slices.Equal(cut, before) {
@@ -30,7 +33,8 @@ func (r *Router) reportCutLinks() {
 	}
 	for _, node := range cut {
 		if !slices.Contains(before, node) {
-			r.log.Warn("this node cannot reach another node that is up; check the network between them", "peer", int(node))
+			r.log.Warn("this node cannot reach another node that is up; check the network between them", "peer", int(node),
+				"replication_only", slices.Contains(r.stalled, node))
 		}
 	}
 	failures.SetCutLinks(cut)

@@ -12,9 +12,16 @@ const noticesMax = 4 * link.NodesMax
 // notice tells a link thread what another thread has learned about a node.
 type notice struct {
 	node core.NodeID
-	// silent is true if the node's heartbeat has timed out, and false if it has just connected.
-	silent bool
+	kind noticeKind
 }
+
+type noticeKind uint8
+
+const (
+	noticeConnected noticeKind = iota // the node has just connected
+	noticeSilent                      // its heartbeat has timed out
+	noticeTimedOut                    // a replication connection to it has timed out
+)
 
 // notifyLinkThreads sends a notice to every link thread.
 func (s *shared) notifyLinkThreads(n notice) {
@@ -35,10 +42,13 @@ func (s *shared) kickLinkThreads() {
 
 func (r *ReplicationRouter) handleNotices() {
 	for range len(r.notices) {
-		if n := <-r.notices; n.silent {
-			r.Peers.CloseSilent(n.node)
-		} else {
+		switch n := <-r.notices; n.kind {
+		case noticeConnected:
 			r.Peers.RequestRedial(n.node)
+		case noticeSilent:
+			r.Peers.CloseSilent(n.node)
+		case noticeTimedOut:
+			r.probeLinks(n.node)
 		}
 	}
 }

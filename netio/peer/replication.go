@@ -1,6 +1,8 @@
 package peer
 
 import (
+	"errors"
+
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -13,6 +15,7 @@ type ReplicationRouter struct {
 	endpoint
 	thread  int
 	notices chan notice
+	waits   linkWaits
 
 	bySession map[*link.Session]*connection
 	byID      map[uint64]*connection
@@ -41,6 +44,7 @@ func newReplicationRouter(s *shared, thread int) *ReplicationRouter {
 		bySession: make(map[*link.Session]*connection), byID: make(map[uint64]*connection),
 		staged: make([]staged, len(s.inboxes))}
 	r.init(s, r)
+	r.waits.ticks, r.Peers.OnTick = make(map[core.NodeID]int), r.reportWorkingLinks
 	r.syncLinks()
 	return r
 }
@@ -162,6 +166,7 @@ func (r *ReplicationRouter) Opened(s *link.Session) {
 	core.Assert(s.Shard() != link.Control, "a link thread must get only replication links")
 	r.opened++
 	r.activity.Watch(s)
+	s.Doubt()
 	c := &connection{Session: s, id: mail.ConnectionID(r.thread, r.opened)}
 	r.open, r.bySession[s], r.byID[c.id] = append(r.open, s), c, c
 	r.announce(c, mail.PacketOpened)
@@ -184,6 +189,9 @@ func (r *ReplicationRouter) Closed(s *link.Session, err error) {
 	r.log.Debug("a replication link closed", "node", int(c.Peer().Node),
 		"shard", int(c.Shard()), "dialed", c.Dialed(), "reason", err.Error())
 	r.announce(c, mail.PacketClosed)
+	if why, ok := errors.AsType[*link.Rejection](err); ok && why.Reason == link.ReasonTimeout {
+		r.notifyLinkThreads(notice{node: c.Peer().Node, kind: noticeTimedOut})
+	}
 }
 
 // Pinged does nothing, because only pings on a control link show that a node is alive.

@@ -27,6 +27,7 @@ type Router struct {
 	beats     int
 
 	detourTicks map[core.NodeID]int // for how long each node has been reachable only through others
+	stalled     []core.NodeID       // the nodes that respond only on their control links
 
 	connectedAt int             // the last tick at which every member was connected
 	warned      map[string]bool // rejections that were logged recently
@@ -59,7 +60,7 @@ func NewRouter(o NodesOptions) *Router {
 	r.Peers.OnExit = func(node core.NodeID) {
 		r.notifyMetadata(&mail.Message{Kind: mail.MessageNodeExited, From: mail.Address{Node: node}})
 	}
-	r.Peers.OnSilent = func(node core.NodeID) { r.notifyLinkThreads(notice{node: node, silent: true}) }
+	r.Peers.OnSilent = func(node core.NodeID) { r.notifyLinkThreads(notice{node: node, kind: noticeSilent}) }
 	r.startDetector()
 	r.syncLinks()
 	r.clocks.newNode = r.cluster == (link.ClusterID{})
@@ -86,6 +87,7 @@ func (r *Router) Tick() {
 	} else if len(r.links) > 0 {
 		r.findMembers()
 	}
+	r.findStalledLinks()
 	r.reportCutLinks()
 	r.clocks.tick()
 	if r.ticks%warnTicks == 0 {

@@ -40,6 +40,6 @@ func (f *Failures) Verdict() *Verdict {
 // SetCutLinks replaces the list that CutLinks returns.
 func (f *Failures) SetCutLinks(nodes []core.NodeID) { f.cutLinks.Store(&nodes) }
 
-// CutLinks returns the nodes that this node has been unable to reach for a while, although a third node hears them.
-// They are in ascending order, and the caller must not change the list.
+// CutLinks returns the nodes that this node has been unable to reach for a while, although a third node hears them
+// or their control links work. They are in ascending order, and the caller must not change the list.
 func (f *Failures) CutLinks() []core.NodeID { return valueOf(f.cutLinks.Load()) }

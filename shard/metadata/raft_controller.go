@@ -306,9 +306,9 @@ func (rn *raftNode) handOverTo(node core.NodeID) bool {
 	return true
 }
 
-// mayControl reports whether a node is a voter that is not slow.
+// mayControl reports whether a node is a voter that is not slow and has not failed.
 func (rn *raftNode) mayControl(node core.NodeID) bool {
-	return slices.Contains(rn.group.Members().Voters, node) && !rn.isDemoted(node)
+	return slices.Contains(rn.group.Members().Voters, node) && !rn.avoidsControl(node)
 }
 
 func (rn *raftNode) offerToUpload() {

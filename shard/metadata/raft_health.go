@@ -44,7 +44,7 @@ func (rn *raftNode) checkHealth() {
 		rn.shard.Ports.Log.Warn("this node is much slower than the other nodes", "cause", v.Cause.String(),
 			"delay", v.Delay.Round(time.Millisecond).String(), "others", v.PeerDelay.Round(time.Microsecond).String())
 	}
-	if rn.controller != nil && rn.isDemoted(own) && now >= rn.handOverAt {
+	if rn.controller != nil && rn.avoidsControl(own) && now >= rn.handOverAt {
 		rn.handOverAt = now + handOverInterval
 		rn.handOver()
 	}
@@ -69,5 +69,10 @@ func (rn *raftNode) demoted() []core.NodeID {
 }
 
 func (rn *raftNode) isDemoted(node core.NodeID) bool { return slices.Contains(rn.demoted(), node) }
+
+// avoidsControl reports whether a node is too slow to be the controller, or has failed although Raft reaches it.
+func (rn *raftNode) avoidsControl(node core.NodeID) bool {
+	return rn.isDemoted(node) || slices.Contains(rn.shard.Ports.Members.Failures.Verdict().Failed, node)
+}
 
 func (rn *raftNode) isSlow(node core.NodeID) bool { return rn.monitor.IsSlow(node) }

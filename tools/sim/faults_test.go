@@ -44,6 +44,8 @@ func TestClustersWithClones(t *testing.T) { checkFaults(t, "clone", world.CountO
 
 func TestClustersWithAWrongDate(t *testing.T) { checkFaults(t, "date,move", world.CountJumps) }
 
+func TestClustersWithBlackHoles(t *testing.T) { checkFaults(t, "hole", world.CountSwallowed) }
+
 func TestClustersWithFirewalls(t *testing.T) { checkFaults(t, "reject", world.CountCuts) }
 
 func TestClustersWithFailedReads(t *testing.T) { checkFaults(t, "read", world.CountDiskFailures) }

@@ -25,6 +25,7 @@ var kinds = []kind{
 	{"blackout", true, (*Injector).blackout},
 	{"split", false, (*Injector).split},
 	{"cut", false, (*Injector).cutWays},
+	{"hole", false, (*Injector).blackHole},
 	{"reject", false, (*Injector).reject},
 	{"reset", true, (*Injector).resetSockets},
 	{"delay", false, (*Injector).delay},

@@ -67,6 +67,21 @@ func (c *Injector) cutWays(n *world.Node) {
 	}
 }
 
+// blackHole drops a node's large packets, or all packets of its replication connections, in one or both directions.
+// It can outlast other faults, because the nodes need several seconds to notice it.
+func (c *Injector) blackHole(n *world.Node) {
+	hole := world.Pick(c.World, world.BlackHole{BytesMax: 1200}, world.BlackHole{SparesControl: true})
+	ways, lasts := c.Random.IntN(4), c.Between(10e6, 2*world.OutageMax)
+	for _, other := range c.Nodes {
+		if other != n && ways != 0 {
+			c.Swallow(n, other, hole, lasts)
+		}
+		if other != n && ways != 1 {
+			c.Swallow(other, n, hole, lasts)
+		}
+	}
+}
+
 // reject simulates a firewall that resets and rejects a node's connections, so its peers
 // immediately consider it down. The node itself may not notice.
 func (c *Injector) reject(n *world.Node) {

@@ -17,7 +17,8 @@ import (
 // scene is a healthy cluster with a topic that each node leads a partition of.
 type scene struct {
 	*fault.Injector
-	topic *client.Topic
+	topic        *client.Topic
+	messageBytes int // of the traffic
 
 	failovers   int // leader assignments
 	falseAlarms int
@@ -36,7 +37,7 @@ func withScene(t *testing.T, timeouts []time.Duration, test func(*scene)) {
 		n.Config.Cluster.FailureTimeout = timeouts[n.ID-1]
 		n.Config.Cluster.DemoteSlowNodes = false // that moves leaders too, for another reason
 	})
-	s := &scene{Injector: fault.NewInjector(c, nil), topic: c.NewReplicatedTopic()}
+	s := &scene{Injector: fault.NewInjector(c, nil), topic: c.NewReplicatedTopic(), messageBytes: 50}
 	c.OnLog = append(c.OnLog, func(_ *world.Node, r slog.Record) {
 		switch r.Message {
 		case "partition leaders were assigned":
@@ -112,7 +113,7 @@ func (f *traffic) send() bool {
 		return true
 	}
 	conn.Request(&proto.ProduceRequest{TopicID: f.topic.ID, Partition: f.partition.Number, LeaderEpoch: -1,
-		Acks: proto.AcksDurable, Batch: f.NewSizedBatch(f.partition, 1, 50).Data},
+		Acks: proto.AcksDurable, Batch: f.NewSizedBatch(f.partition, 1, f.messageBytes).Data},
 		func(m proto.Message, _ *proto.Error) {
 			f.longestHold = max(f.longestHold, f.Clock.Elapsed-sentAt)
 			if acked, ok := m.(*proto.ProduceResponse); ok && conn.HasRoom(4096) {

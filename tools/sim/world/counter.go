@@ -85,6 +85,7 @@ var (
 	CountLost              = faultEvents.Add("lost messages between shards")
 	countDoubled           = faultEvents.Add("duplicated messages between shards")
 	CountCuts              = faultEvents.Add("cut links")
+	CountSwallowed         = faultEvents.Add("packets lost in black holes")
 	CountPauses            = faultEvents.Add("pauses")
 	CountDemotions         = faultEvents.Add("demoted nodes")
 	CountSlowClusters      = faultEvents.Add("slowdowns of all nodes")

@@ -114,7 +114,7 @@ func (w *World) Heal() {
 		w.Bucket.heal()
 	}
 	w.Healed, w.Plan.DiskLatencyMax, w.Plan.JobDelayMax = true, 200e3, 5e6
-	w.Network.cuts, w.Network.Slow = map[[2]*Node]int{}, nil
+	w.Network.cuts, w.Network.holes, w.Network.Slow = map[[2]*Node]int{}, nil, nil
 	for _, n := range w.Nodes {
 		n.DownUntil, n.RejectsUntil, n.Rules, n.LossPercent = 0, 0, nil, 0
 		n.Files.ClearFaults()

@@ -14,8 +14,9 @@ const retransmitTime = 200e6
 // leader still gets requests.
 type network struct {
 	*World
-	cuts     map[[2]*Node]int // from, to: number of faults blocking that direction
-	severed  [][2]*Node       // from, to: blocked for the rest of the run
+	cuts     map[[2]*Node]int        // from, to: number of faults blocking that direction
+	severed  [][2]*Node              // from, to: blocked for the rest of the run
+	holes    map[[2]*Node]*BlackHole // from, to
 	DelayMax int64
 	Slow     *Node // a node with much higher latency
 }
@@ -44,6 +45,9 @@ type socket struct {
 	moving  bool
 	closed  bool
 	Writes  int64 // system calls
+
+	control   bool // it belongs to a control link
+	forgotten bool // see ForgetFlows
 }
 
 // dial connects a link, or reports the failure to it.
@@ -60,6 +64,7 @@ func (n *Node) dial(l *link.Link) {
 		default:
 			near, far := n.newSocket(), to.newSocket()
 			near.Other, far.Other = far, near
+			near.control, far.control = l.Shard == link.Control, l.Shard == link.Control
 			far.session = to.Router.PeersOf(l.Shard).Accept(far)
 			if near.session = n.Router.PeersOf(l.Shard).Dialed(l, near); near.session == nil {
 				near.Close()
@@ -144,7 +149,7 @@ func (s *socket) arrive() {
 	w, to, rest := &s.Node.World.Network, s.Other, s.out[s.arrived:]
 	switch {
 	case s.closed && (to.closed || s.Node.Dark):
-	case !w.passes(s.Node, to.Node):
+	case !w.passes(s.Node, to.Node), s.swallowed():
 		s.moveAfter(retransmitTime)
 	case to.closed:
 		to.move() // the close propagates back to this end
