@@ -295,7 +295,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} cannot reach another node"
-          description: "Two nodes are up but cannot reach each other, so neither can replicate the other's partitions. Check the firewalls and routes between the two nodes' cluster.advertised addresses, in both directions. Don't stop any node until the link works again."
+          description: "Two nodes are up but cannot reach each other, so neither can replicate the other's partitions. Check the firewalls, routes and MTU between the two nodes' cluster.advertised addresses, in both directions. Don't stop any node until the link works again."
       - alert: PulseMQUnderReplicated
         expr: |
           sum by (job, instance) (min_over_time(pulsemq_under_replicated_partitions[1m]) and pulsemq_under_replicated_partitions offset 1m) > 0

@@ -117,3 +117,23 @@ func TestForgottenConnectionsAreReplacedWithoutFailover(t *testing.T) {
 		}
 	})
 }
+
+// Acks are later than a connection's timeout, but every connection makes progress.
+func TestSaturatedLinksAreNoBlackHole(t *testing.T) {
+	withScene(t, all(3, core.FailureTimeoutDefault), func(s *scene) {
+		var flows []*traffic
+		for range 8 { // one client's window is too small for a long backlog
+			flows = s.startLargeTraffic()
+		}
+		for _, n := range s.Nodes {
+			n.Link.Bandwidth = 500_000
+		}
+		for range 15 {
+			s.Sleep(1e9)
+			s.checkReports(t, nil, nil, 0)
+		}
+		if hold := time.Duration(flows[0].longestHold); s.failovers > 0 || hold < 3*time.Second {
+			t.Errorf("got %d failovers and acks after up to %v, want none and at least 3s", s.failovers, hold)
+		}
+	})
+}

@@ -109,7 +109,7 @@ func (f *traffic) leader() core.NodeID {
 
 func (f *traffic) send() bool {
 	conn, sentAt := f.client.ConnTo(f.Nodes[f.leader()-1]), f.Clock.Elapsed
-	if conn == nil {
+	if conn == nil || !conn.HasRoom(2*f.messageBytes) {
 		return true
 	}
 	conn.Request(&proto.ProduceRequest{TopicID: f.topic.ID, Partition: f.partition.Number, LeaderEpoch: -1,
