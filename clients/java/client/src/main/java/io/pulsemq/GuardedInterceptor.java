@@ -1,6 +1,7 @@
 package io.pulsemq;
 
 import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.producer.SendResult;
 import java.lang.System.Logger;
@@ -13,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  * must reach the application.
  */
 record GuardedInterceptor(Interceptor target) implements Interceptor {
-  private static final Logger LOG = System.getLogger(Interceptor.class.getName());
+  private static final Logger LOG = ClientLogger.of(Interceptor.class);
 
   @Override
   public ProducerRecord onSend(ProducerRecord record, CompletionStage<SendResult> result) {

@@ -3,6 +3,7 @@ package io.pulsemq;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.TransactionOffsets;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.TransactionNames;
 import io.pulsemq.internal.TransactionWrite;
@@ -25,7 +26,7 @@ import org.jspecify.annotations.Nullable;
  * <p>If a method throws, the transaction aborts even if the function catches the exception.
  */
 public class Transaction {
-  private static final Logger LOG = System.getLogger(Transaction.class.getName());
+  private static final Logger LOG = ClientLogger.of(Transaction.class);
 
   private final Cluster cluster;
   private final Duration timeout;

@@ -236,7 +236,7 @@ class GroupHandlerTest extends GroupFixture {
   }
 
   @Test
-  void aHungCallLeavesTheGroupUntilItReturns() throws Exception {
+  void aHungCallLeavesTheGroupAndIsRepeatedWhenItReturns() throws Exception {
     send(0, "a");
     GroupConsumer consumer = group().concurrency(2).pollInterval(Duration.ofSeconds(1)).build();
     handle(consumer);
@@ -248,6 +248,74 @@ class GroupHandlerTest extends GroupFixture {
     warnings.await("a handler did not return in time");
     hung.succeed();
     next("a").succeed();
+  }
+
+  private int members() {
+    return client.admin().describeGroup(topic).members().size();
+  }
+
+  @Test
+  void aConsumerWithAFreeThreadRejoinsDuringAHungCall() throws Exception {
+    send(0, "a");
+    GroupConsumer consumer = group().concurrency(2).pollInterval(Duration.ofSeconds(2)).build();
+    handle(consumer);
+    Call hung = next("a");
+    warnings.await("a handler did not return in time");
+    send(1, "x");
+    next("x").succeed();
+    await(() -> committed(1) == 1);
+    warnings.await("until an earlier handler call returns");
+    consumer.commit();
+    assertThat(calls).isEmpty();
+    hung.succeed();
+    Call repeated = next("a");
+    consumer.commit();
+    assertThat(committed(0)).isZero();
+    repeated.succeed();
+  }
+
+  @Test
+  void aConsumerWithoutAFreeThreadStaysOut() throws Exception {
+    send(0, "a");
+    handle(group().concurrency(2).pollInterval(Duration.ofSeconds(1)).build());
+    next("a").interrupted.join();
+    send(1, "x");
+    next("x").interrupted.join();
+    await(() -> members() == 0);
+    GroupConsumer second = group().build();
+    await(() -> second.assignment().size() == 2);
+    assertThat(members()).isOne();
+    assertThat(calls).isEmpty();
+  }
+
+  @Test
+  void aFailedLoopThatWaitsForAHungCallLeavesTheGroup() throws Exception {
+    send(0, "a");
+    var loop = handle(group().concurrency(2).pollInterval(Duration.ofSeconds(2)).build());
+    Call hung = next("a");
+    hung.interrupted.join();
+    send(1, "x");
+    next("x").fail();
+    await(() -> members() == 0);
+    hung.succeed();
+    assertThatThrownBy(loop::join).hasCause(FAILURE);
+  }
+
+  @Test
+  void aHungCallDoesNotCancelAHealthyOne() throws Exception {
+    send(0, "a");
+    GroupConsumer consumer = group().concurrency(2).pollInterval(Duration.ofSeconds(4)).build();
+    handle(consumer);
+    Call hung = next("a");
+    // The healthy call starts halfway through the hung one's poll interval.
+    assertThat(hung.interrupted).failsWithin(Duration.ofSeconds(2));
+    send(1, "x");
+    Call healthy = next("x");
+    hung.interrupted.join();
+    healthy.succeed();
+    await(() -> committed(1) == 1 || healthy.interrupted.isDone() || !calls.isEmpty());
+    assertThat(healthy.interrupted).isNotDone();
+    assertThat(committed(1)).isOne();
   }
 
   @Test

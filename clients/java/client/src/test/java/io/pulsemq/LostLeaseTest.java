@@ -3,9 +3,13 @@ package io.pulsemq;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.pulsemq.queue.QueueConsumer;
+import io.pulsemq.queue.QueueMessage;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests that a worker reports whatever ends a running job's lease. */
 class LostLeaseTest extends GroupFixture {
@@ -20,6 +24,33 @@ class LostLeaseTest extends GroupFixture {
   void theHandleTimeoutIsLogged() throws Exception {
     worker().handleTimeout(Duration.ofMillis(1)).build().poll(1, TIMEOUT);
     warnings.await(WARNING + "it outlasted the handleTimeout");
+    assertThat(Thread.interrupted()).as("the polling thread was interrupted").isFalse();
+  }
+
+  /** A handler may throw the interrupt, or restore the flag and return with its work undone. */
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void theHandleTimeoutInterruptsOnlyItsJobAndUsesAnAttempt(boolean swallow) throws Exception {
+    QueueConsumer worker = worker().handleTimeout(Duration.ofMillis(500)).build();
+    var retried = new CompletableFuture<Boolean>();
+    Handler<QueueMessage> handler =
+        job -> {
+          if (job.attempt() > 1) {
+            retried.complete(Thread.currentThread().isInterrupted());
+            return;
+          }
+          try {
+            new CountDownLatch(1).await();
+          } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            if (!swallow) {
+              throw e;
+            }
+          }
+        };
+    start(() -> worker.handle(handler));
+    assertThat(retried).succeedsWithin(TIMEOUT).as("the retry was interrupted").isEqualTo(false);
+    warnings.await("interrupting a handler");
   }
 
   @Test

@@ -1,6 +1,7 @@
 package io.pulsemq.admin;
 
 import io.pulsemq.MqException;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.queue.GroupStarter;
@@ -13,7 +14,7 @@ import java.util.Map;
 record QueueCreation(
     Cluster cluster, Admin admin, NewTopic topic, String group, Map<String, String> groupSettings) {
   private static final String DEAD_LETTER_TOPIC = "dead.letter.topic";
-  private static final Logger LOG = System.getLogger(Admin.class.getName());
+  private static final Logger LOG = ClientLogger.of(Admin.class);
 
   /** Defaults that a cluster rejects if its feature level is too low. */
   private static final Map<String, String> NEWER_DEFAULTS =

@@ -4,6 +4,7 @@ import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.Partition;
 import io.pulsemq.Position;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Lane;
@@ -35,7 +36,7 @@ import org.jspecify.annotations.Nullable;
  * guards it, its transport and the consumer that owns it.
  */
 final class Fetcher {
-  private static final Logger LOG = System.getLogger(Fetcher.class.getName());
+  private static final Logger LOG = ClientLogger.of(Fetcher.class);
   private static final int CHECKSUM_RETRIES = 3;
 
   /** How long handlers run on one partition before the others get their turns. */

@@ -6,6 +6,7 @@ import io.pulsemq.Partition;
 import io.pulsemq.Position;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.JvmExit;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.PollingIterator;
 import io.pulsemq.internal.Require;
@@ -215,8 +216,9 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    *
    * <p>If the handler throws, this method waits for the other calls and throws that exception. The
    * whole batch is redelivered. Interrupting the calling thread also ends the loop after the
-   * running calls. A call is itself interrupted if its partition moves or a close times out.
-   * Temporary errors, skipped offsets and deleted topics are only logged.
+   * running calls. A call is itself interrupted if its partition moves, a close times out or it
+   * outlasts the poll interval. Temporary errors, skipped offsets and deleted topics are only
+   * logged.
    *
    * @throws MqException if the consumer has failed permanently, or a partition needs a seek
    * @throws IllegalStateException if another loop or a poll is running
@@ -349,13 +351,16 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   }
 
   /**
-   * Waits for other threads to finish their current messages, then commits and leaves the group.
+   * Waits for other threads to finish their current messages, then commits and leaves the group. If
+   * the JVM is exiting, this also flushes all producers for up to 5 seconds.
    *
    * @throws MqException if the final commit failed; the consumer is closed anyway
    */
   public void close(Duration timeout) {
-    MqException failure = member.close(Deadline.after(timeout), true);
+    Deadline deadline = Deadline.after(timeout);
+    MqException failure = member.close(deadline, true);
     cluster.unregister(this);
+    JvmExit.flushIfExiting(deadline);
     if (failure != null) {
       throw new MqException("the final commit failed for group '" + group() + "'", failure);
     }

@@ -41,6 +41,9 @@ final class HandlerCalls {
 
     State state = State.RUNNING;
 
+    /** Whether the member has left its group during this call. It leaves only once for each. */
+    private boolean leftBehind;
+
     Call(GroupOffsets.Progress progress, List<ConsumerRecord> records) {
       this.progress = progress;
       firstOffset = records.get(0).offset();
@@ -50,6 +53,10 @@ final class HandlerCalls {
 
     boolean wasInterrupted() {
       return state == State.CANCELED || state == State.ABANDONED;
+    }
+
+    private boolean isOlderThan(Duration interval) {
+      return System.nanoTime() - startedNanos > interval.toNanos();
     }
 
     private void interrupt(State next) {
@@ -84,9 +91,27 @@ final class HandlerCalls {
     return movedBack || before < progress.processed.offset() ? Place.UNKNOWN : call.before;
   }
 
-  boolean anyOlderThan(Duration interval) {
-    long now = System.nanoTime();
-    return any(call -> now - call.startedNanos > interval.toNanos());
+  /** Returns whether a call has outlasted the interval, and the member has yet to leave for it. */
+  boolean anyOverdue(Duration interval) {
+    return any(call -> !call.leftBehind && call.isOlderThan(interval));
+  }
+
+  void cancelOverdue(Duration interval) {
+    cancel(partition -> running.get(partition).isOlderThan(interval));
+  }
+
+  /** Notes that the member is leaving its group without waiting for the running calls. */
+  void leaveBehind() {
+    running.values().forEach(call -> call.leftBehind = true);
+  }
+
+  long countLeftBehind() {
+    return running.values().stream().filter(call -> call.leftBehind).count();
+  }
+
+  boolean isLeftBehind(Partition partition) {
+    Call call = running.get(partition);
+    return call != null && call.leftBehind;
   }
 
   /** Returns whether one of the selected partitions has a call whose result can still count. */

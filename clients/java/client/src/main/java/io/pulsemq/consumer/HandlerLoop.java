@@ -4,6 +4,7 @@ import io.pulsemq.Handler;
 import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.consumer.HandlerCalls.Call;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Loop;
 import java.lang.System.Logger;
@@ -18,7 +19,7 @@ import org.jspecify.annotations.Nullable;
  * partition that has no call, and handles them. The fetcher's monitor guards the fields.
  */
 final class HandlerLoop {
-  private static final Logger LOG = System.getLogger(GroupConsumer.class.getName());
+  private static final Logger LOG = ClientLogger.of(GroupConsumer.class);
 
   private final GroupConsumer consumer;
   private final Fetcher fetcher;
@@ -42,7 +43,7 @@ final class HandlerLoop {
 
   /** Blocks until the loop has ended, and throws its first failure. */
   void run() throws Exception {
-    handout.beginLoop();
+    handout.beginLoop(consumer.settings.concurrency());
     consumer.member.wake();
     try {
       for (int i = 0; i < consumer.settings.concurrency(); i++) {
@@ -69,6 +70,7 @@ final class HandlerLoop {
   private void stop(@Nullable Throwable cause) {
     synchronized (fetcher) {
       stopped = true;
+      handout.activity.stopLoop();
       if (failure == null) {
         failure = cause;
       }

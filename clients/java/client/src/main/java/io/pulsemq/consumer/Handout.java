@@ -89,12 +89,12 @@ final class Handout {
     activity.beginRead();
   }
 
-  void beginLoop() {
+  void beginLoop(int concurrency) {
     synchronized (fetcher) {
       activity.checkNoReader();
       takeBack();
       beginRead();
-      activity.beginLoop();
+      activity.beginLoop(concurrency);
     }
   }
 

@@ -3,6 +3,7 @@ package io.pulsemq.consumer;
 import io.pulsemq.MqException;
 import io.pulsemq.Partition;
 import io.pulsemq.Position;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Membership;
@@ -20,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  * rebalance listener, on the member's thread.
  */
 final class Handover {
-  private static final Logger LOG = System.getLogger(StreamMember.class.getName());
+  private static final Logger LOG = ClientLogger.of(StreamMember.class);
 
   /** How often a handover that is waiting checks for a commit or an idle read. */
   private static final Duration HANDOVER_CHECK = Duration.ofMillis(50);
@@ -65,9 +66,7 @@ final class Handover {
         () ->
             !handout.isWorkingOn(partitions)
                 && (hasRevokeCallback || !handout.awaitsCommit(partitions));
-    while (!deadline.atMost(HANDOVER_CHECK).await(fetcher, finished) && !deadline.passed()) {
-      commits.commitIfDue();
-    }
+    awaitWhileCommitting(deadline, finished);
     boolean awaitedCommit;
     synchronized (fetcher) {
       awaitedCommit =
@@ -85,6 +84,25 @@ final class Handover {
     return commits.commit(
         partitions::contains,
         deadline.atMost(cluster.settings().connectTimeout()).atLeast(Membership.GRACE));
+  }
+
+  /** Cancels the hung calls and waits for the others, before the member leaves its group. */
+  void awaitHealthyCalls(Deadline deadline) {
+    BooleanSupplier finished =
+        () -> {
+          handout.calls.cancelOverdue(settings.pollInterval());
+          return !handout.calls.anyRunning(partition -> true);
+        };
+    awaitWhileCommitting(deadline, finished);
+    synchronized (fetcher) {
+      handout.calls.leaveBehind();
+    }
+  }
+
+  private void awaitWhileCommitting(Deadline deadline, BooleanSupplier finished) {
+    while (!deadline.atMost(HANDOVER_CHECK).await(fetcher, finished) && !deadline.passed()) {
+      commits.commitIfDue();
+    }
   }
 
   void dropLost() {

@@ -5,6 +5,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import io.pulsemq.MqException;
 import io.pulsemq.Partition;
 import io.pulsemq.internal.Backoff;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Loop;
 import java.lang.System.Logger;
@@ -15,7 +16,7 @@ import org.jspecify.annotations.Nullable;
 
 /** The commits that a member makes by itself. Their failures are logged. */
 final class MemberCommits {
-  private static final Logger LOG = System.getLogger(StreamMember.class.getName());
+  private static final Logger LOG = ClientLogger.of(StreamMember.class);
 
   private final GroupConsumer.Settings settings;
   private final GroupOffsets offsets;

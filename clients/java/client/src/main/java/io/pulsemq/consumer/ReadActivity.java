@@ -19,6 +19,9 @@ final class ReadActivity {
   /** Whether a {@link HandlerLoop} is running. */
   private boolean handling;
 
+  /** How many calls that loop can run at a time. It is 0 once the loop starts no more calls. */
+  private int slots;
+
   /** Whether an error has ended the handler loop, and nothing has polled since. */
   private boolean loopEnded;
 
@@ -52,9 +55,14 @@ final class ReadActivity {
     touch();
   }
 
-  void beginLoop() {
+  void beginLoop(int concurrency) {
     handling = true;
+    slots = concurrency;
     loopEnded = false;
+  }
+
+  void stopLoop() {
+    slots = 0;
   }
 
   void endLoop() {
@@ -87,7 +95,8 @@ final class ReadActivity {
   boolean absentFor(Duration interval) {
     synchronized (fetcher) {
       if (handling) {
-        return calls.anyOlderThan(interval);
+        long hung = calls.countLeftBehind();
+        return calls.anyOverdue(interval) || hung > 0 && hung >= slots;
       }
       return !polling && (loopEnded || System.nanoTime() - activeNanos > interval.toNanos());
     }
@@ -104,7 +113,7 @@ final class ReadActivity {
   }
 
   private boolean isIdle() {
-    boolean reading = polling || handling && calls.busy().isEmpty();
+    boolean reading = polling || handling && calls.busy().size() == calls.countLeftBehind();
     return reading && System.nanoTime() - readBeganNanos >= IDLE_READ.toNanos();
   }
 }

@@ -4,6 +4,7 @@ import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.Partition;
 import io.pulsemq.Position;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Loop;
@@ -28,7 +29,7 @@ import org.jspecify.annotations.Nullable;
  * monitor guards the fields.
  */
 final class StreamMember implements Membership.Listener {
-  private static final Logger LOG = System.getLogger(StreamMember.class.getName());
+  private static final Logger LOG = ClientLogger.of(StreamMember.class);
 
   private final Cluster cluster;
   private final GroupConsumer.Settings settings;
@@ -84,6 +85,15 @@ final class StreamMember implements Membership.Listener {
   public void assigned(Assignment next) {
     synchronized (fetcher) {
       assignment = next;
+      for (Ownership each : next.partitions()) {
+        if (handout.calls.isLeftBehind(each.partition())) {
+          LOG.log(
+              Level.WARNING,
+              "{1} is not being read until an earlier handler call returns (group {0})",
+              group(),
+              each.partition());
+        }
+      }
     }
     wake();
   }
@@ -175,7 +185,7 @@ final class StreamMember implements Membership.Listener {
     }
   }
 
-  /** Is in the group as long as the application polls. */
+  /** Is in the group as long as the application polls, or its handler loop has a free thread. */
   private void followApplication() {
     boolean absent = handout.activity.absentFor(settings.pollInterval());
     if (membership == null && !absent) {
@@ -187,9 +197,13 @@ final class StreamMember implements Membership.Listener {
         handout.dropTemporaryErrors();
       }
       warnOfLeaving(loopEnded);
-      commits.commit(partition -> true, Deadline.after(Membership.GRACE));
-      // The partitions go first, so that the application cannot commit them after the leave.
-      removed();
+      handout.withhold(
+          () -> {
+            handover.awaitHealthyCalls(rebalanceDeadline());
+            commits.commit(partition -> true, Deadline.after(Membership.GRACE));
+            // The partitions go first, so that the application cannot commit them after the leave.
+            removed();
+          });
       membership.leave(false, Deadline.never());
       membership = null;
       removed(); // The last heartbeat may have brought another assignment.
@@ -215,6 +229,10 @@ final class StreamMember implements Membership.Listener {
         loopEnded ? "handle failed" : "no poll for " + settings.pollInterval());
   }
 
+  private Deadline rebalanceDeadline() {
+    return Deadline.after(settings.membership().rebalanceTimeout().multipliedBy(3).dividedBy(4));
+  }
+
   /** Returns the time after which there is more to do. */
   private Duration applyAssignment() {
     Assignment target;
@@ -228,9 +246,7 @@ final class StreamMember implements Membership.Listener {
     Set<Partition> leaving =
         offsets.where(
             progress -> !progress.lost && !target.partitions().contains(progress.ownership));
-    handover.handOver(
-        leaving,
-        Deadline.after(settings.membership().rebalanceTimeout().multipliedBy(3).dividedBy(4)));
+    handover.handOver(leaving, rebalanceDeadline());
     handover.forget(leaving);
     target.applied().run();
     return takeOver(target);

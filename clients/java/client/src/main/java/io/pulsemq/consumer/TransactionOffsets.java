@@ -2,6 +2,7 @@ package io.pulsemq.consumer;
 
 import io.pulsemq.MqException;
 import io.pulsemq.internal.Call;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Membership.Ownership;
 import io.pulsemq.internal.Require;
@@ -25,7 +26,7 @@ import java.util.Set;
  * io.pulsemq.Transaction#ack(GroupConsumer, ConsumerRecord)}.
  */
 public final class TransactionOffsets {
-  private static final Logger LOG = System.getLogger(TransactionOffsets.class.getName());
+  private static final Logger LOG = ClientLogger.of(TransactionOffsets.class);
 
   private final Cluster cluster;
   private final List<Claim> claims = new ArrayList<>();

@@ -15,7 +15,7 @@ public final class Backoff {
   /** A push can still report an error this long after a successful SUBSCRIBE or LEASE. */
   public static final Duration PUSH_ERROR_WINDOW = Duration.ofSeconds(1);
 
-  private static final Logger LOG = System.getLogger(Backoff.class.getName());
+  private static final Logger LOG = ClientLogger.of(Backoff.class);
 
   private final long millisMin;
   private final long millisMax;

@@ -40,7 +40,7 @@ public final class Cluster {
   /** In place of a leader epoch. */
   public static final int NO_EPOCH = -1;
 
-  private static final Logger LOG = System.getLogger(Cluster.class.getName());
+  private static final Logger LOG = ClientLogger.of(Cluster.class);
 
   private final ClientSettings settings;
   private final ConnectionPool pool;

@@ -75,6 +75,7 @@ public final class Failures {
         .takeWhile(
             frame ->
                 !frame.getClassName().startsWith("io.pulsemq.queue.QueueConsumer")
+                    && !frame.getClassName().equals("io.pulsemq.queue.JobCall")
                     && !frame.getClassName().startsWith("io.pulsemq.spring.listener."))
         .filter(frame -> !frame.getClassName().contains(".reflect."))
         .map(

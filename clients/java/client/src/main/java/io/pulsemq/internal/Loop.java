@@ -21,7 +21,7 @@ import java.util.function.Consumer;
  * tasks are dropped.
  */
 public final class Loop implements Executor {
-  private static final Logger LOG = System.getLogger(Loop.class.getName());
+  private static final Logger LOG = ClientLogger.of(Loop.class);
 
   private final ScheduledThreadPoolExecutor executor;
   private final Object monitor;

@@ -31,7 +31,7 @@ public final class Membership {
   /** The time for committing, settling or leaving when the deadline of a close has passed. */
   public static final Duration GRACE = Duration.ofSeconds(1);
 
-  private static final Logger LOG = System.getLogger(Membership.class.getName());
+  private static final Logger LOG = ClientLogger.of(Membership.class);
   private static final long WAIT_MILLIS_MAX = 5000;
 
   private final Cluster cluster;

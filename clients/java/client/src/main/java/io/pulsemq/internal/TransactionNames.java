@@ -36,7 +36,7 @@ public final class TransactionNames {
           Code.UNKNOWN_TRANSACTION,
           Code.TRANSACTION_ABORTED);
 
-  private static final Logger LOG = System.getLogger(TransactionNames.class.getName());
+  private static final Logger LOG = ClientLogger.of(TransactionNames.class);
   private static final String TOPIC = "__pulsemq.transactions";
   private static final int NAMES_MAX = 256;
   private static final Duration IDLE_MAX = Duration.ofMinutes(10);

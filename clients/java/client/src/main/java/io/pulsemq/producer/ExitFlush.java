@@ -1,26 +1,46 @@
 package io.pulsemq.producer;
 
 import io.pulsemq.internal.Deadline;
-import java.time.Duration;
+import io.pulsemq.internal.JvmExit;
+import java.util.function.Consumer;
 
 /**
  * A shutdown hook that flushes a producer that was never closed. It leaves the producer open,
- * because the application's own hooks may still be sending.
+ * because the application's own hooks may still be sending. {@link JvmExit} repeats the flush for
+ * those that close a consumer.
  */
 final class ExitFlush {
-  private static final Duration TIMEOUT = Duration.ofSeconds(5);
+  private final SendBuffer buffer;
+  private final Consumer<Deadline> flush = this::flush;
+  private final Thread hook =
+      new Thread(() -> flush(Deadline.after(JvmExit.FLUSH_TIMEOUT)), "pulsemq-exit");
 
-  private final Thread hook;
+  /** The number of sends at the last report. Several closes don't wait for the same messages. */
+  private long reported;
 
   ExitFlush(SendBuffer buffer) {
-    hook = new Thread(() -> flush(buffer), "pulsemq-exit");
+    this.buffer = buffer;
   }
 
-  private static void flush(SendBuffer buffer) {
+  private void flush(Deadline deadline) {
+    long accepted = buffer.accepted();
+    if (isReported(accepted)) {
+      return;
+    }
     long failedBefore = buffer.failures();
-    boolean flushed = Deadline.after(TIMEOUT).await(buffer, buffer.flushed());
+    boolean flushed = deadline.await(buffer, buffer.flushed());
     long lost = buffer.failures() - failedBefore + (flushed ? 0 : buffer.count());
-    report(lost, "close the client before exiting");
+    // The lock keeps a hook from returning while another thread is still printing the report.
+    synchronized (this) {
+      if (lost > 0 && !isReported(accepted)) {
+        reported = accepted;
+        report(lost, "close the client before exiting");
+      }
+    }
+  }
+
+  private synchronized boolean isReported(long accepted) {
+    return accepted <= reported;
   }
 
   private static void report(long lost, String detail) {
@@ -35,6 +55,7 @@ final class ExitFlush {
   }
 
   void install() {
+    JvmExit.register(flush);
     try {
       Runtime.getRuntime().addShutdownHook(hook);
     } catch (IllegalStateException expected) {
@@ -49,5 +70,6 @@ final class ExitFlush {
     } catch (IllegalStateException exiting) {
       report(failed, "their sends failed while the producer was closing");
     }
+    JvmExit.unregister(flush);
   }
 }

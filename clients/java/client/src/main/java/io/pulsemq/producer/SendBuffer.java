@@ -4,6 +4,7 @@ import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.RecordHeader;
 import io.pulsemq.internal.CallbackThread;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Topic;
 import io.pulsemq.internal.batch.BatchWriter;
@@ -30,7 +31,7 @@ import org.jspecify.annotations.Nullable;
  * completes their futures on a thread of its own, so that no callback holds up the sending.
  */
 final class SendBuffer {
-  private static final Logger LOG = System.getLogger(Producer.class.getName());
+  private static final Logger LOG = ClientLogger.of(Producer.class);
 
   /** After draining this many records, the producer's thread comes back without being woken. */
   static final int BURST_RECORDS = 64;
@@ -54,6 +55,7 @@ final class SendBuffer {
   private boolean drainScheduled;
   private long bytes;
   private int count;
+  private long accepted;
   private long failures;
   private boolean closed;
   private boolean active;
@@ -146,6 +148,7 @@ final class SendBuffer {
     generations.getLast().open++;
     bytes += size;
     count++;
+    accepted++;
     PendingRecord.Shared shared = share(record, key, timestamp, body, pooled);
     int keyHash = key == null ? -1 : Murmur2.hash(key);
     incoming.add(new PendingRecord(shared, keyHash, offset, size, result));
@@ -246,6 +249,11 @@ final class SendBuffer {
 
   synchronized int count() {
     return count;
+  }
+
+  /** Returns how many records have been buffered so far. */
+  synchronized long accepted() {
+    return accepted;
   }
 
   /** Returns how many buffered records have failed so far. */

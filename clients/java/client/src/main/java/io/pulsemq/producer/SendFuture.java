@@ -1,6 +1,7 @@
 package io.pulsemq.producer;
 
 import io.pulsemq.internal.CallbackThread;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.OrderedFuture;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
@@ -12,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  * fails, because the callback is blocking the thread that completes sends.
  */
 final class SendFuture<T> extends OrderedFuture<T> {
-  private static final Logger LOG = System.getLogger(Producer.class.getName());
+  private static final Logger LOG = ClientLogger.of(Producer.class);
 
   SendFuture(CallbackThread callbacks, @Nullable OrderedFuture<?> source) {
     super(callbacks, source);

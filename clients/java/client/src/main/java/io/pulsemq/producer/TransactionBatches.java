@@ -7,6 +7,7 @@ import io.pulsemq.Compression;
 import io.pulsemq.MqException;
 import io.pulsemq.Partition;
 import io.pulsemq.internal.Call;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Loop;
@@ -38,7 +39,7 @@ import org.jspecify.annotations.Nullable;
  * io.pulsemq.Transaction#send(ProducerRecord)}.
  */
 public final class TransactionBatches {
-  private static final Logger LOG = System.getLogger(Producer.class.getName());
+  private static final Logger LOG = ClientLogger.of(Producer.class);
   private static final AtomicBoolean WARNED = new AtomicBoolean();
   private static final int BATCH_BYTES_MAX = 256 << 10;
 

@@ -4,6 +4,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
 import io.pulsemq.MqException;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.PollErrors;
@@ -27,7 +28,7 @@ import org.jspecify.annotations.Nullable;
 
 /** The messages that are leased and not settled, and how many more are wanted. */
 final class Inbox {
-  private static final Logger LOG = System.getLogger(QueueConsumer.class.getName());
+  private static final Logger LOG = ClientLogger.of(QueueConsumer.class);
   private static final int POLLED_MAX = 4096;
 
   final Pace pace;
@@ -350,10 +351,31 @@ final class Inbox {
       QueueMessage message = each.next();
       if (message.handleBy.passed()) {
         each.remove();
-        warnOfLoss(message, "it outlasted the handleTimeout of " + settings.handleTimeout());
+        timeOut(message);
       } else if (message.renewAt.passed() && !message.held && !message.settler.disconnected) {
         extend(message, message.lease);
       }
+    }
+  }
+
+  private void timeOut(QueueMessage message) {
+    warnOfLoss(message, "it outlasted the handleTimeout of " + settings.handleTimeout());
+    message.timedOut = true;
+    JobCall call = message.call;
+    if (call != null && call.interrupt()) {
+      LOG.log(
+          Level.WARNING,
+          "interrupting a handler that outlasted the handleTimeout ({0}, group {1})",
+          message,
+          settings.membership().group());
+    }
+  }
+
+  synchronized void restartHandleTimeout(QueueMessage message) {
+    if (message.outcome == null) {
+      message.timedOut = false;
+      message.handleBy = Deadline.after(settings.handleTimeout());
+      working.add(message);
     }
   }
 

@@ -5,9 +5,11 @@ import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.Position;
 import io.pulsemq.consumer.PartitionException;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Failures;
+import io.pulsemq.internal.JvmExit;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.MemberEndedException;
 import io.pulsemq.internal.Membership;
@@ -35,7 +37,7 @@ import org.jspecify.annotations.Nullable;
  * Delivery is at least once, and unordered by default. Any number of threads can poll.
  */
 public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
-  private static final Logger LOG = System.getLogger(QueueConsumer.class.getName());
+  private static final Logger LOG = ClientLogger.of(QueueConsumer.class);
 
   private final Cluster cluster;
   private final Settings settings;
@@ -121,7 +123,9 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
   /**
    * Runs the handler on {@code concurrency} threads and blocks until the consumer is closed. A job
    * is acked when the handler returns and nacked when it throws, unless the handler already chose
-   * an outcome.
+   * an outcome. A handler that outlasts the {@linkplain Builder#handleTimeout handle timeout} is
+   * interrupted. An {@link Error} other than a stack overflow or a failed assertion also closes the
+   * consumer, and this method throws.
    *
    * @throws MqException if the group rejected the worker or a partition stopped; the consumer is
    *     then closed, so create a new one if the error is temporary
@@ -169,7 +173,7 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
       cluster
           .settings()
           .interceptor()
-          .onProcess(message.record(), group(), () -> handler.handle(message));
+          .onProcess(message.record(), group(), () -> call(handler, message));
     } catch (Throwable e) {
       Throwable failure = Failures.printable(e);
       if (e instanceof Error fatal
@@ -186,6 +190,15 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
       // Handlers restore the flag after catching InterruptedException. It would stop the worker.
       Thread.interrupted();
     }
+  }
+
+  private static void call(Handler<QueueMessage> handler, QueueMessage message) throws Exception {
+    JobCall.run(
+        List.of(message),
+        () -> {
+          handler.handle(message);
+          return null;
+        });
   }
 
   /** Stops leasing jobs and releases the prefetched ones. */
@@ -216,11 +229,14 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
    * <p>A job that is still in a handler at the timeout is released without counting an attempt, and
    * its handler is interrupted. For jobs from a loop or {@link #poll}, see {@link
    * Builder#releaseOnClose}.
+   *
+   * <p>If the JVM is exiting, this also flushes all producers for up to 5 seconds.
    */
   public void close(Duration timeout) {
     Deadline deadline = Deadline.after(timeout);
     closeBy = deadline;
     close(deadline, true);
+    JvmExit.flushIfExiting(deadline);
   }
 
   private void close(Deadline deadline, boolean waitForApplication) {
@@ -307,6 +323,8 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
 
     /**
      * Sets how long the client keeps extending the lease of a running job. The default is 1 hour.
+     * After that, {@link QueueConsumer#handle} interrupts the handler, and nacks the job when the
+     * handler returns or throws.
      */
     public Builder handleTimeout(Duration timeout) {
       handleTimeout = Require.positive("handleTimeout", timeout);

@@ -8,6 +8,7 @@ import io.pulsemq.Position;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.PartitionException;
 import io.pulsemq.internal.Backoff;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Connection;
 import io.pulsemq.internal.Deadline;
@@ -49,7 +50,7 @@ import org.jspecify.annotations.Nullable;
  * takes the next step for each partition.
  */
 final class QueueMember implements Membership.Listener {
-  private static final Logger LOG = System.getLogger(QueueConsumer.class.getName());
+  private static final Logger LOG = ClientLogger.of(QueueConsumer.class);
   private static final Set<Code> AWAITED =
       EnumSet.of(Code.UNKNOWN_TOPIC, Code.INVALID_PARTITION, Code.STALE_EPOCH, Code.UNKNOWN_GROUP);
 

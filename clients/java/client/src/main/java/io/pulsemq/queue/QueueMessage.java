@@ -3,6 +3,7 @@ package io.pulsemq.queue;
 import io.pulsemq.MqException;
 import io.pulsemq.admin.Admin;
 import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Require;
@@ -28,7 +29,7 @@ import org.jspecify.annotations.Nullable;
  * {@code join}.
  */
 public class QueueMessage {
-  private static final Logger LOG = System.getLogger(QueueConsumer.class.getName());
+  private static final Logger LOG = ClientLogger.of(QueueConsumer.class);
   private static final Duration DELAY_MAX = Duration.ofDays(7);
 
   final Settler settler;
@@ -39,6 +40,10 @@ public class QueueMessage {
 
   // Whether the job was passed to a handler. An iterator never learns that its loop has thrown.
   volatile boolean inHandler;
+
+  // A call and the handle timeout each set their field and then read the other, so one sees both.
+  volatile @Nullable JobCall call;
+  volatile boolean timedOut;
 
   // Guarded by the inbox's monitor.
   Duration lease;

@@ -6,6 +6,7 @@ import io.pulsemq.MqException;
 import io.pulsemq.Partition;
 import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Call;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Failures;
 import io.pulsemq.internal.Lane;
@@ -38,7 +39,7 @@ import java.util.stream.Stream;
  * is sent in a second request instead of waiting for it.
  */
 final class Settler {
-  private static final Logger LOG = System.getLogger(Settler.class.getName());
+  private static final Logger LOG = ClientLogger.of(Settler.class);
   static final int RANGES_MAX = 1024;
 
   final String memberId;

@@ -211,6 +211,47 @@ class LongJobTest extends BrokerFixture {
     assertThat(nextAttempt()).isOne();
   }
 
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void theHandleTimeoutInterruptsAListener(boolean async) {
+    properties.customizeQueue(queue -> queue.handleTimeout(Duration.ofMillis(500)));
+    send("a");
+    MqListenerContainer container = async ? listenAsync(true) : listen(true, this::block);
+    assertThat(take(2)).containsExactly("a", "a");
+    assertThat(container.getRetries()).isPositive();
+  }
+
+  @Test
+  void aListenerThatReturnsAfterTheHandleTimeoutIsRetried() {
+    properties.customizeQueue(queue -> queue.handleTimeout(Duration.ofMillis(500)));
+    send("a");
+    listen(
+        true,
+        text -> {
+          try {
+            block(text);
+          } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+          }
+        });
+    assertThat(take(2)).containsExactly("a", "a");
+  }
+
+  @Test
+  void aHungJobDoesNotFailTheRestOfItsBatch() {
+    properties.customizeQueue(queue -> queue.prefetch(10).handleTimeout(Duration.ofMillis(500)));
+    send("hung", "healthy");
+    listen(
+        new Object() {
+          @MqListener(topic = "${t}", queue = true, batch = true)
+          void on(List<String> batch) throws InterruptedException {
+            gate.acquire(batch.contains("hung") ? 1 : 0);
+            seen.add(batch);
+          }
+        });
+    assertThat(take(1)).containsExactly(List.of("healthy"));
+  }
+
   @Test
   void aJobThatStopsTheListenerUsesAnAttempt() {
     send("a");

@@ -1,5 +1,7 @@
 package io.pulsemq.spring.listener;
 
+import io.pulsemq.queue.QueueMessage;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /** A call of an {@code @Async} listener that was submitted to its executor. */
@@ -10,7 +12,11 @@ final class AsyncCall {
   final CompletableFuture<Throwable> failed = new CompletableFuture<>();
   final CompletableFuture<Void> ended = new CompletableFuture<>();
 
-  AsyncCall() {
+  /** The list is empty in a consumer group. */
+  final List<QueueMessage> jobs;
+
+  AsyncCall(List<QueueMessage> jobs) {
+    this.jobs = jobs;
     whenCanceled(() -> ended.complete(null));
   }
 

@@ -1,5 +1,6 @@
 package io.pulsemq.spring.listener;
 
+import io.pulsemq.queue.JobCall;
 import io.pulsemq.spring.Acknowledgment;
 import java.lang.reflect.Method;
 import java.util.Collections;
@@ -76,7 +77,7 @@ final class AsyncCallTracker implements MqListenerEndpoint.Listener, MethodInter
   @Override
   public void onDeliveries(List<? extends Delivery> deliveries, Acknowledgment acknowledgment)
       throws Exception {
-    var call = new AsyncCall();
+    var call = new AsyncCall(OpenDelivery.jobs(deliveries));
     submitted.put(acknowledgment, call);
     try {
       listener.onDeliveries(deliveries, acknowledgment);
@@ -101,7 +102,7 @@ final class AsyncCallTracker implements MqListenerEndpoint.Listener, MethodInter
       AsyncCall call = argument instanceof Acknowledgment ack ? submitted.remove(ack) : null;
       if (call != null) {
         try {
-          return call.started.complete(true) ? invocation.proceed() : null;
+          return call.started.complete(true) ? JobCall.run(call.jobs, invocation::proceed) : null;
         } catch (Exception | Error e) {
           call.failed.complete(e);
           throw e;

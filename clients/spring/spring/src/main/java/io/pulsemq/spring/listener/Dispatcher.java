@@ -5,6 +5,7 @@ import io.pulsemq.MqException;
 import io.pulsemq.Transaction;
 import io.pulsemq.internal.Failures;
 import io.pulsemq.protocol.Code;
+import io.pulsemq.queue.JobCall;
 import io.pulsemq.spring.AckMode;
 import io.pulsemq.spring.Acknowledgment;
 import io.pulsemq.spring.observation.MqObservations;
@@ -77,8 +78,7 @@ final class Dispatcher {
               endpoint.id(),
               endpoint.group());
       deliveries.forEach(delivery -> delivery.observation = observation);
-      observation.observeChecked(
-          () -> endpoint.listener().onDeliveries(deliveries, acknowledgment));
+      observation.observeChecked(() -> callListener(deliveries, acknowledgment));
     } catch (Exception e) {
       return e;
     } catch (StackOverflowError | AssertionError e) {
@@ -102,6 +102,16 @@ final class Dispatcher {
       confirm(() -> deliveries.forEach(OpenDelivery::sync));
     }
     return null;
+  }
+
+  private void callListener(List<? extends OpenDelivery> deliveries, Acknowledgment acknowledgment)
+      throws Exception {
+    JobCall.run(
+        OpenDelivery.jobs(deliveries),
+        () -> {
+          endpoint.listener().onDeliveries(deliveries, acknowledgment);
+          return null;
+        });
   }
 
   /** A commit that fails is no failure of the listener: at worst the records come again. */

@@ -2,7 +2,10 @@ package io.pulsemq.spring.listener;
 
 import io.micrometer.observation.Observation;
 import io.pulsemq.Transaction;
+import io.pulsemq.queue.QueueMessage;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
@@ -21,6 +24,23 @@ abstract class OpenDelivery implements Delivery {
 
   /** The call that processes the message on another thread. Only the polling thread uses it. */
   @Nullable AsyncCall asyncCall;
+
+  /** Returns the jobs of a queue's deliveries. The list is empty for a consumer group. */
+  static List<QueueMessage> jobs(List<? extends Delivery> deliveries) {
+    List<QueueMessage> jobs = new ArrayList<>();
+    for (Delivery delivery : deliveries) {
+      QueueMessage job = delivery instanceof OpenDelivery open ? open.job() : null;
+      if (job != null) {
+        jobs.add(job);
+      }
+    }
+    return jobs;
+  }
+
+  /** Returns the job, or null in a consumer group. */
+  @Nullable QueueMessage job() {
+    return null;
+  }
 
   /** Whether it has no outcome yet, and is still this container's to process. */
   boolean isOpen() {

@@ -158,6 +158,11 @@ final class QueueListenerContainer extends MqListenerContainer {
     }
 
     @Override
+    QueueMessage job() {
+      return message;
+    }
+
+    @Override
     boolean isOpen() {
       return super.isOpen() && !memberClosed.get();
     }
