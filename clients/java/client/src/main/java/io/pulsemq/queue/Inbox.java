@@ -42,6 +42,9 @@ final class Inbox {
   /** The threads that wait in a poll. They are parked, because the monitor is notified often. */
   private final Deque<Thread> pollers = new ArrayDeque<>();
 
+  /** The calls that the handle timeout has interrupted. Each keeps its slot until it ends. */
+  private final Set<JobCall> overdue = new HashSet<>();
+
   /** What the polls that wait would take. */
   private long polled;
 
@@ -53,12 +56,15 @@ final class Inbox {
 
   /** How many more messages may be leased. */
   long demand() {
+    if (overdue.size() >= settings.concurrency() && polled == 0) {
+      return 0;
+    }
     int held = waiting.size() + working.size();
     if (settings.prefetch() > 0) {
       return settings.prefetch() - held;
     }
     return Math.max(
-        settings.concurrency() + pace.prefetch() - held,
+        settings.concurrency() + pace.prefetch() - held - overdue.size(),
         Math.min(POLLED_MAX, polled) - waiting.size());
   }
 
@@ -347,6 +353,7 @@ final class Inbox {
    */
   void renew() {
     release(message -> message.renewAt.passed());
+    overdue.removeIf(JobCall::hasEnded);
     for (var each = working.iterator(); each.hasNext(); ) {
       QueueMessage message = each.next();
       if (message.handleBy.passed()) {
@@ -363,6 +370,7 @@ final class Inbox {
     message.timedOut = true;
     JobCall call = message.call;
     if (call != null && call.interrupt()) {
+      overdue.add(call);
       LOG.log(
           Level.WARNING,
           "interrupting a handler that outlasted the handleTimeout ({0}, group {1})",

@@ -68,6 +68,10 @@ public final class JobCall {
     return true;
   }
 
+  synchronized boolean hasEnded() {
+    return ended;
+  }
+
   /** Returns whether the call was interrupted, and clears that interrupt. */
   private synchronized boolean end() {
     ended = true;
