@@ -4,6 +4,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
 import io.pulsemq.MqException;
+import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.PollErrors;
@@ -27,7 +28,7 @@ import org.jspecify.annotations.Nullable;
 
 /** The messages that are leased and not settled, and how many more are wanted. */
 final class Inbox {
-  private static final Logger LOG = System.getLogger(QueueConsumer.class.getName());
+  private static final Logger LOG = ClientLogger.of(QueueConsumer.class);
   private static final int POLLED_MAX = 4096;
 
   final Pace pace;
@@ -41,6 +42,9 @@ final class Inbox {
   /** The threads that wait in a poll. They are parked, because the monitor is notified often. */
   private final Deque<Thread> pollers = new ArrayDeque<>();
 
+  /** The calls that the handle timeout has interrupted. Each keeps its slot until it ends. */
+  private final Set<JobCall> overdue = new HashSet<>();
+
   /** What the polls that wait would take. */
   private long polled;
 
@@ -52,12 +56,15 @@ final class Inbox {
 
   /** How many more messages may be leased. */
   long demand() {
+    if (overdue.size() >= settings.concurrency() && polled == 0) {
+      return 0;
+    }
     int held = waiting.size() + working.size();
     if (settings.prefetch() > 0) {
       return settings.prefetch() - held;
     }
     return Math.max(
-        settings.concurrency() + pace.prefetch() - held,
+        settings.concurrency() + pace.prefetch() - held - overdue.size(),
         Math.min(POLLED_MAX, polled) - waiting.size());
   }
 
@@ -346,14 +353,37 @@ final class Inbox {
    */
   void renew() {
     release(message -> message.renewAt.passed());
+    overdue.removeIf(JobCall::hasEnded);
     for (var each = working.iterator(); each.hasNext(); ) {
       QueueMessage message = each.next();
       if (message.handleBy.passed()) {
         each.remove();
-        warnOfLoss(message, "it outlasted the handleTimeout of " + settings.handleTimeout());
+        timeOut(message);
       } else if (message.renewAt.passed() && !message.held && !message.settler.disconnected) {
         extend(message, message.lease);
       }
+    }
+  }
+
+  private void timeOut(QueueMessage message) {
+    warnOfLoss(message, "it outlasted the handleTimeout of " + settings.handleTimeout());
+    message.timedOut = true;
+    JobCall call = message.call;
+    if (call != null && call.interrupt()) {
+      overdue.add(call);
+      LOG.log(
+          Level.WARNING,
+          "interrupting a handler that outlasted the handleTimeout ({0}, group {1})",
+          message,
+          settings.membership().group());
+    }
+  }
+
+  synchronized void restartHandleTimeout(QueueMessage message) {
+    if (message.outcome == null) {
+      message.timedOut = false;
+      message.handleBy = Deadline.after(settings.handleTimeout());
+      working.add(message);
     }
   }
 
