@@ -85,7 +85,7 @@ async fn a_topic_that_the_user_may_no_longer_see_does_not_count_as_deleted() {
 }
 
 /// Returns a worker whose broker has leased it one job for a minute.
-async fn worker_with_a_job(options: QueueOptions) -> (Fake, QueueConsumer) {
+pub async fn worker_with_a_job(options: QueueOptions) -> (Fake, QueueConsumer) {
     test_log::start();
     let (fake, cluster) = Fake::start(1).await;
     let worker = QueueConsumer::new(&cluster, "q", &["t"], options).unwrap();

@@ -36,8 +36,18 @@ impl Calls {
         !self.running.is_empty() && self.running.contains_key(name)
     }
 
+    /// Returns whether a partition has a call whose result still counts.
+    pub fn has_uncanceled(&self, name: &TopicPartition) -> bool {
+        self.running.get(name).is_some_and(|call| call.alive.is_some())
+    }
+
+    /// Returns the start of the oldest call that the poll interval applies to. A canceled call that
+    /// blocks its thread is exempt while the loop can start other calls.
     pub fn oldest_start(&self) -> Option<Instant> {
-        self.running.values().map(|call| call.start).min()
+        let canceled = self.running.values().filter(|call| call.alive.is_none()).count();
+        let has_slot = self.looping && self.failure.is_none() && canceled < self.concurrency;
+        let counted = self.running.values().filter(|call| call.alive.is_some() || !has_slot);
+        counted.map(|call| call.start).min()
     }
 
     /// Cancels a partition's call. It still counts as running until its future is dropped.

@@ -206,6 +206,40 @@ async fn the_poll_interval_applies_to_each_call() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_call_that_blocks_its_thread_keeps_only_a_full_consumer_out_of_its_group() {
+    for (concurrency, loop_fails) in [(1, false), (2, false), (2, true)] {
+        let options = GroupOptions { poll_interval: 2 * SECOND, ..Default::default() };
+        let (broker, group) = FakeGroup::start(2, 1, options).await;
+        let group = Arc::new(group.with_concurrency(concurrency));
+        let record = group.recv().await.unwrap().unwrap();
+        // Nothing polls this call, as if its handler blocked a thread.
+        let _blocked = group.group.state().update(|state| {
+            let id = state.at_hand.take().unwrap();
+            super::calls::Call::start(&group.group.reader, state, id, &record)
+        });
+        let mut handling = Loop::start(&group, 1);
+        if loop_fails {
+            handling.next().await.fail();
+        }
+        sleep(3 * SECOND).await;
+        let rejoins = concurrency > 1 && !loop_fails;
+        if rejoins {
+            assert!(handling.next().await.is_canceled());
+            let call = handling.next().await;
+            assert_ne!(call.partition, record.partition);
+            call.succeed();
+        }
+        handling.expect_no_call().await;
+        assert_eq!(broker.0.lock().is_member, rejoins);
+        assert_eq!(broker.committed(1 - record.partition), i64::from(rejoins));
+        assert_eq!(broker.committed(record.partition), 0);
+        broker.assign(0..0);
+        sleep(SECOND).await;
+        assert_eq!(broker.has_handed_over(), rejoins);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn dropping_the_loop_cancels_its_calls() {
     for concurrency in [1, 2] {
         let (_broker, group) = start(1, 3, concurrency).await;

@@ -126,6 +126,6 @@ fn is_in_use(state: &State, id: PartitionId) -> bool {
     let Some(p) = state.partitions.get(&id) else { return false };
     state.at_hand == Some(id)
         || p.acks.open.is_some()
-        || state.calls.has(&p.place.name)
+        || state.calls.has_uncanceled(&p.place.name)
         || !p.loans.is_empty()
 }

@@ -108,6 +108,10 @@ impl QueueConsumer {
         sleep_until(self.shared.cancel_at.wait(|at| **at).await).await;
     }
 
+    pub(super) fn handle_timeout(&self) -> Duration {
+        self.shared.options.handle_timeout
+    }
+
     pub(super) fn concurrency(&self) -> usize {
         self.shared.options.concurrency as usize
     }

@@ -11,8 +11,10 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::{Id, JoinSet};
+use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
+use tokio::time::{Instant, sleep};
 
+use super::leases::TICK;
 use super::message::{REASON_BYTES_MAX, cut};
 use super::{JobError, QueueConsumer, QueueMessage, Scopes};
 use crate::protocol::Settlement;
@@ -22,12 +24,34 @@ use crate::{Admin, Code, Deserializer, Error, Record, Result};
 const UNDECODABLE_SNOOZE: Duration = Duration::from_secs(60);
 const SOURCES_MAX: usize = 16;
 
-/// The jobs whose handlers are running. They are released if `handle` is canceled.
-struct Running<J: Borrow<QueueMessage>>(HashMap<Id, J>);
+/// A running handler.
+struct Call<J> {
+    job: J,
+    start: Instant,
+    task: AbortHandle,
+}
+
+/// The running handlers. Their jobs are released if `handle` is canceled.
+struct Running<J: Borrow<QueueMessage>>(HashMap<Id, Call<J>>);
+
+impl<J: Borrow<QueueMessage>> Running<J> {
+    /// Cancels the handlers that have exceeded a limit, and returns when to check again.
+    fn cancel_overdue(&self, limit: Duration) -> Duration {
+        let mut next = limit;
+        // No retry would repeat the rest of the work on a job that is already acked.
+        for call in self.0.values().filter(|call| !call.job.borrow().is_committed()) {
+            match limit.checked_sub(call.start.elapsed()) {
+                None | Some(Duration::ZERO) => call.task.abort(),
+                Some(left) => next = next.min(left),
+            }
+        }
+        next.max(TICK)
+    }
+}
 
 impl<J: Borrow<QueueMessage>> Drop for Running<J> {
     fn drop(&mut self) {
-        for job in self.0.values() {
+        for Call { job, .. } in self.0.values() {
             job.borrow().settle(Settlement::RELEASE, Duration::ZERO, "");
         }
     }
@@ -40,6 +64,9 @@ impl QueueConsumer {
     /// Canceling this call aborts the handlers and releases their jobs without counting an attempt.
     /// A close that reaches its deadline does the same.
     /// To reject or snooze a job, return a [`JobError`].
+    ///
+    /// A handler that exceeds [`handle_timeout`](crate::QueueOptions::handle_timeout) is canceled,
+    /// and its attempt fails. It is not canceled if its transaction has already acked the job.
     ///
     /// # Errors
     ///
@@ -108,7 +135,8 @@ impl QueueConsumer {
             })
         };
         let (mut running, mut tasks, mut ended) = (Running(HashMap::new()), JoinSet::new(), None);
-        let mut abandoned = pin!(self.abandoned());
+        let limit = self.handle_timeout();
+        let (mut abandoned, mut check) = (pin!(self.abandoned()), pin!(sleep(limit)));
         loop {
             let wanted = ended.is_none() && tasks.len() < self.concurrency();
             tokio::select! {
@@ -116,7 +144,7 @@ impl QueueConsumer {
                     Some(Ok(job)) => match catch_unwind(AssertUnwindSafe(|| start(&job))) {
                         Ok(Ok(work)) => {
                             let task = tasks.spawn(work);
-                            running.0.insert(task.id(), job);
+                            running.0.insert(task.id(), Call { job, start: Instant::now(), task });
                         }
                         Ok(Err(e)) => _ = tokio::spawn(fail_undecodable(job, e)),
                         Err(_) => finish(job.borrow(), Err("the handler panicked".into())),
@@ -129,18 +157,33 @@ impl QueueConsumer {
                     None => ended = Some(Ok(())),
                 },
                 Some(done) = tasks.join_next_with_id() => {
-                    let (id, outcome) = done.unwrap_or_else(|e| (e.id(), Err(e.to_string().into())));
-                    finish(running.0.remove(&id).expect("every task has a job").borrow(), outcome);
+                    let (id, outcome) = done.unwrap_or_else(|e| (e.id(), Err(describe_end(&e, limit))));
+                    finish(running.0.remove(&id).expect("every task has a job").job.borrow(), outcome);
                 }
+                () = &mut check, if !tasks.is_empty() => check.set(sleep(running.cancel_overdue(limit))),
                 () = &mut abandoned, if !wanted && !tasks.is_empty() => break,
                 else => break,
             }
         }
-        drop((tasks, running));
+        drop(tasks);
+        // The close has logged these jobs, and has usually released them. Awaiting the broker's
+        // response keeps its LEASE_LOST out of the log.
+        for (_, Call { job, .. }) in running.0.drain() {
+            tokio::spawn(job.borrow().settle(Settlement::RELEASE, Duration::ZERO, ""));
+        }
         if let Some(Err(_)) = ended {
             self.close().await;
         }
         ended.unwrap_or(Ok(()))
+    }
+}
+
+/// Returns why a handler's task has ended without an outcome.
+fn describe_end(e: &JoinError, limit: Duration) -> JobError {
+    if e.is_cancelled() {
+        format!("the handler was canceled because it exceeded handle_timeout ({limit:?})").into()
+    } else {
+        e.to_string().into()
     }
 }
 

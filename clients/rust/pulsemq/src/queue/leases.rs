@@ -131,6 +131,8 @@ pub struct Leases {
     pub ready: VecDeque<(LeaseId, Record)>,
     /// The offset after the highest one that each partition has delivered, by topic ID and number.
     pub received_ends: BTreeMap<([u8; 16], u32), i64>,
+    /// The jobs whose handlers have exceeded the handle timeout and are still running.
+    pub overdue: BTreeSet<LeaseId>,
     pub errors: VecDeque<Error>,
     pub last_id: u64,
     pub closed: bool,
@@ -237,6 +239,7 @@ impl Leases {
     }
 
     pub fn handled(&mut self, options: &QueueOptions, id: LeaseId, bytes: usize) {
+        self.overdue.remove(&id);
         if let Some(p) = self.partitions.get_mut(&id.partition)
             && let Some(lease) = p.held.remove(&id)
         {
@@ -258,7 +261,12 @@ impl Leases {
 
     fn wanted(&self, options: &QueueOptions) -> usize {
         let adaptive = options.concurrency as usize + self.pace.prefetch(options.concurrency);
-        options.prefetch.map_or(adaptive, |fixed| fixed as usize)
+        let usual = options.prefetch.map_or(adaptive, |fixed| fixed as usize);
+        match self.overdue.len() {
+            0 => usual,
+            overdue if overdue >= options.concurrency as usize && !self.polling => 0,
+            overdue => usual.saturating_sub(overdue).max(1),
+        }
     }
 
     /// Returns when the oldest job that has not started arrived.
@@ -320,7 +328,7 @@ impl Leases {
                     attached.first().and_then(|id| self.partitions.get(id)?.subscription.as_ref())
             {
                 // Credit goes in portions while there is something to do.
-                let least = if self.ready.is_empty() { 1 } else { wanted.div_ceil(4) };
+                let least = if self.ready.is_empty() { 1 } else { wanted.div_ceil(4).max(1) };
                 let room = wanted.saturating_sub(held).min(shared_room.unwrap_or(wanted));
                 subscription.grant(room as u32, least as u32);
             }
@@ -367,16 +375,20 @@ impl Leases {
             p.give_back(|_, lease| due(lease));
             let probing = p.task.is_none();
             let mut losses = BTreeMap::<_, usize>::new();
-            p.held.retain(|_, lease| {
+            p.held.retain(|id, lease| {
                 // Without a subscription, the broker may be unable to report the loss.
                 let unsubscribed = p.task.is_none() || !p.attached;
                 let loss = if lease.found_lost() {
                     Some("the broker returned LEASE_LOST")
                 } else if unsubscribed && now > lease.expires {
                     Some("the broker did not extend it in time")
+                } else if lease.begun.is_none_or(|at| now - at <= options.handle_timeout) {
+                    None
+                } else if lease.in_handler {
+                    self.overdue.insert(*id);
+                    Some("it has exceeded handle_timeout, and keeps its slot until its handler yields")
                 } else {
-                    let late = lease.begun.is_some_and(|at| now - at > options.handle_timeout);
-                    late.then_some("it has exceeded handle_timeout")
+                    Some("it has exceeded handle_timeout")
                 };
                 if let Some(cause) = loss {
                     if lease.begun.is_some() && !lease.in_transaction {

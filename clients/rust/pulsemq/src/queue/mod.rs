@@ -19,3 +19,6 @@ pub use job_error::JobError;
 pub use message::{QueueMessage, Settling};
 pub use scopes::Scopes;
 pub use transaction::{ReservedJob, hold_jobs};
+
+#[cfg(test)]
+mod handle_tests;

@@ -76,6 +76,11 @@ impl QueueMessage {
         self.reservation.get().is_some_and(|reservation| reservation.lock().held)
     }
 
+    /// Returns whether a transaction has acknowledged the job and committed.
+    pub(super) fn is_committed(&self) -> bool {
+        self.reservation.get().is_some_and(|reservation| reservation.lock().committed)
+    }
+
     /// Waits until no transaction holds the job. A committed transaction holds it forever.
     pub(super) async fn released_by_transaction(&self) {
         if let Some(reservation) = self.reservation.get() {
