@@ -159,11 +159,29 @@ def test_the_poll_interval_applies_to_each_call(caplog: pytest.LogCaptureFixture
     async def test(client: Client, nodes: Nodes) -> None:
         group, handler = Group(nodes, 2), Handler({0: 20}, stubborn=True)
         await handler.start(await group.join(client, 1, concurrency=2, poll_interval=5))
+        await asyncio.sleep(10)
+        group.logs.append(1, b"v")
+        await asyncio.sleep(5)
+        assert (len(nodes.sent(JoinGroupRequest)), len(nodes.sent(LeaveGroupRequest))) == (2, 1)
+        assert (group.offsets.get(0, 0), group.offsets[1]) == (0, 2)
+        await asyncio.sleep(30)
+        assert sorted(handler.started) == [(0, 0), (0, 0), (1, 0), (1, 1)]
+        assert caplog.text.count("a handler did not return in time") == 1
+
+    simulate(test)
+
+
+@pytest.mark.parametrize("loop_fails", [False, True])
+def test_a_consumer_that_can_start_no_call_stays_out_of_its_group(loop_fails: bool) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group = Group(nodes, 2)
+        handler = Handler({0: 20, 1: 1 if loop_fails else 20}, stubborn=True)
+        handler.fails = {(1, 0)} if loop_fails else set()
+        handling = await handler.start(await group.join(client, 1, concurrency=2, poll_interval=5))
         await asyncio.sleep(15)
         assert len(nodes.sent(JoinGroupRequest)) == len(nodes.sent(LeaveGroupRequest)) == 1
-        await asyncio.sleep(30)
-        assert sorted(handler.started) == [(0, 0), (0, 0), (1, 0)]
-        assert caplog.text.count("a handler did not return in time") == 1
+        with suppress(ValueError):
+            await within(10, handling)
 
     simulate(test)
 

@@ -56,7 +56,7 @@ class HandlerLoop:
         self._interruptible = interruptible
         self._tasks: list[asyncio.Task[None]] = []
         self._reading: set[asyncio.Task[Any] | None] = set()
-        self._stopping = False
+        self.stopping = False
         self._failure: BaseException | None = None
         self._changed = Signal()  # a task or the consumer's close has ended
 
@@ -90,7 +90,7 @@ class HandlerLoop:
 
     def _stop(self, failure: BaseException | None = None) -> None:
         """Start no more calls."""
-        self._stopping, self._failure = True, self._failure or failure
+        self.stopping, self._failure = True, self._failure or failure
         for task in filter(None, self._reading):
             task.cancel()
 
@@ -98,7 +98,7 @@ class HandlerLoop:
         task = asyncio.current_task()
         assert task
         try:
-            while not self._stopping and (p := await self._read(task)):
+            while not self.stopping and (p := await self._read(task)):
                 await self._call(p, task)
         except Exception as e:
             self._stop(e)

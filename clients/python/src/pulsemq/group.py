@@ -166,7 +166,11 @@ class GroupConsumer(HandingOver):
     def _stuck(self) -> str | None:
         overdue = monotonic() - self._poll_interval
         limit = f"poll_interval is {self._poll_interval:g} seconds"
-        if any(call.began < overdue for call in self._calls.values()):
+        calls = [call for call in self._calls.values() if not call.canceled]
+        looping = self._handler_loop and not self._handler_loop.stopping
+        if not looping or len(self._calls) - len(calls) >= self._concurrency:
+            calls = list(self._calls.values())  # the canceled calls leave no slot for another
+        if any(call.began < overdue for call in calls):
             return f"a handler did not return in time; {limit}"
         reading = self._handler_loop or self._fetcher.arrived.waiting
         if reading or max(self._heard, self._turn_ends) >= overdue:

@@ -15,6 +15,7 @@ from typing import Any, TypeVar
 from pulsemq._arguments import require_batch_size
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
+from pulsemq._handle_timeout import HandleTimeout
 from pulsemq._leasing import LeasedPartition, Leasing, ack_unsettled, give_back
 from pulsemq._lost_leases import LostLeases
 from pulsemq._member import CLOSE_LEAST, Member, time_to_close
@@ -101,7 +102,7 @@ class QueueConsumer(Closing):
         self._handlers: set[asyncio.Task[None]] = (
             set()
         )  # handle's tasks, unless close canceled them
-        self._lost_leases = LostLeases(group)
+        self._lost_leases, self._timeouts = LostLeases(group), HandleTimeout(group)
         self._closed_by_exception = self._warned_read_ahead = False
         self._granting = False
         self._refill_at = 0  # ask for more jobs when no more than this many are ready
@@ -263,6 +264,8 @@ class QueueConsumer(Closing):
         retried when it raises. Canceling this call releases the running jobs without counting an
         attempt. A handler that is not async runs on the event loop, so it must not block.
 
+        A handler whose job is still unsettled at handle_timeout is canceled, and its attempt fails.
+
         If this raises a broker's error, the worker leaves its group. After a temporary error, call
         it again to continue.
         """
@@ -282,12 +285,18 @@ class QueueConsumer(Closing):
         self, loop: Callable[[], AsyncIterator[_Work]], handler: Callable[[_Work], object]
     ) -> None:
         async def work() -> None:
-            task = asyncio.current_task()
+            task, timeouts = asyncio.current_task(), self._timeouts
             async for taken in loop():
                 try:
                     with self._processing(taken):
                         if inspect.isawaitable(outcome := handler(taken)):
-                            await outcome
+                            timeouts.handlers[task] = taken if isinstance(taken, list) else [taken]
+                            try:
+                                await outcome
+                            finally:
+                                del timeouts.handlers[task]
+                                if task in timeouts.canceled:
+                                    timeouts.end_canceled_call(task)
                 except (Exception, asyncio.CancelledError) as e:
                     jobs = taken if isinstance(taken, list) else [taken]
                     # A CancelledError can also come from a subtask that the handler awaited.
@@ -412,7 +421,12 @@ class QueueConsumer(Closing):
         ahead = self._pace.prefetch()
         if self._batch_size > 1:  # the next batch fills while the handler runs
             ahead = max(ahead, self._batch_size)
-        return self._prefetch or self._concurrency * self._batch_size + ahead
+        usual = self._prefetch or self._concurrency * self._batch_size + ahead
+        if not (overdue := len(self._timeouts.overdue)):
+            return usual
+        if overdue >= self._concurrency and not self._arrived.waiting:
+            return 0
+        return max(usual - overdue * self._batch_size, 1)
 
     def _grant(self) -> None:
         self._granting, self._refill_at = False, self._wanted() // 2
@@ -473,6 +487,7 @@ class QueueConsumer(Closing):
     async def _tick(self) -> None:
         while True:
             await asyncio.sleep(_TICK)
+            self._timeouts.tick(self._running, monotonic(), self._handle_timeout)
             for p in list(self._active):
                 if p.stopped and not p.busy:
                     del self._active[p]

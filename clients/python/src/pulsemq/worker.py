@@ -146,6 +146,7 @@ class Worker:
     def _handle(self, taken: QueueMessage | list[QueueMessage]) -> None:
         jobs = [job._inner for job in taken] if isinstance(taken, list) else [taken._inner]
         loop, consumer = self._jobs._loop, self._jobs._consumer
+        consumer._timeouts.handlers[threading.get_ident()] = jobs
         try:
             with consumer._processing(jobs):
                 if inspect.isawaitable(self._handler(taken)):
@@ -156,6 +157,8 @@ class Worker:
                 loop.wait(partial(consumer._fail, jobs, e))
         else:
             loop.post(partial(consumer._ack, jobs))
+        finally:
+            del consumer._timeouts.handlers[threading.get_ident()]
 
 
 class BatchWorker(Worker):
