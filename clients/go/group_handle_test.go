@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -61,7 +62,7 @@ func TestAGroupHandlerEndsWhenOnlyTheApplicationCanHelp(t *testing.T) {
 func TestAHungHandlerLeavesItsGroupUntilItReturns(t *testing.T) {
 	inBubble(t, 1, func(b *bubble) {
 		b.send(0, 1, 10)
-		g := b.group(GroupConcurrency(2), GroupMaxPollInterval(10*time.Second)) // the second goroutine keeps polling
+		g := b.group(GroupMaxPollInterval(10 * time.Second))
 		release, calls := make(chan struct{}), 0
 		result := handleInBackground(b.Context(), g, func(ctx context.Context, _ *Record) error {
 			<-release
@@ -79,6 +80,61 @@ func TestAHungHandlerLeavesItsGroupUntilItReturns(t *testing.T) {
 			b.Errorf("got %v after %d calls and offset %d, want the canceled call to be repeated", err, calls, b.committed.Load())
 		}
 		b.wantLoggedOnce("a handler did not return in time", "its next consumer repeats them")
+	})
+}
+
+func TestAHungHandlerBlocksOnlyItsPartitionWhileAnotherCanRun(t *testing.T) {
+	inBubble(t, 2, func(b *bubble) {
+		b.send(0, 3, 10)
+		g := b.group(GroupConcurrency(2), GroupMaxPollInterval(10*time.Second))
+		ctx, cancel := context.WithCancel(b.Context())
+		release := make(chan struct{})
+		var calls [2]atomic.Int32
+		handleInBackground(ctx, g, func(_ context.Context, r *Record) error {
+			if calls[r.Partition].Add(1); r.Partition == 0 {
+				<-release
+			}
+			return nil
+		})
+		time.Sleep(time.Minute)
+		b.send(1, 2, 10)
+		time.Sleep(time.Minute)
+		if hung, other := calls[0].Load(), calls[1].Load(); hung != 1 || other != 2 || b.committed.Load() != 2 {
+			b.Errorf("got %d and %d calls and offset %d, want 1, 2 and 2", hung, other, b.committed.Load())
+		}
+		b.wantLoggedOnce("a handler did not return in time", "its next consumer repeats them")
+		cancel()
+		time.Sleep(time.Minute)
+		if members := b.broker.Members("g"); len(members) > 0 || b.broker.Requests(proto.CommandJoinGroup) != 2 {
+			b.Errorf("the group has the members %v, want a canceled loop to stay away", members)
+		}
+		close(release)
+	})
+}
+
+func TestAHungJobKeepsItsSlot(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 2, 10)
+		q := b.worker(QueueHandleTimeout(time.Second), QueueAckTimeout(time.Second))
+		release := make(chan struct{})
+		var calls atomic.Int32
+		go q.Handle(b.Context(), func(context.Context, *QueueMessage) error {
+			calls.Add(1)
+			<-release
+			return nil
+		})
+		time.Sleep(900 * time.Millisecond)
+		before := b.broker.Requests(proto.CommandLease)
+		time.Sleep(10 * time.Second)
+		if more := b.broker.Requests(proto.CommandLease) - before; more > 0 {
+			b.Errorf("the worker asked %d times for jobs that it can't start", more)
+		}
+		close(release)
+		time.Sleep(time.Second)
+		if calls.Load() < 2 {
+			b.Error("the worker did not resume when its handler returned")
+		}
+		b.must(q.Close(within(b)))
 	})
 }
 

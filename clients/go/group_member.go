@@ -87,7 +87,7 @@ func (g *GroupConsumer) waitForPoll() bool {
 	defer g.mu.Unlock()
 	h := &g.atHand
 	// The application may have resumed while the member was leaving.
-	stuck := func() bool { return h.stuck && !h.polling || h.hasOverdueCall(g.config.maxPoll) }
+	stuck := func() bool { return h.stuck && !h.polling || h.hasOverdueCall(&g.config) }
 	if !h.moved.waitWhile(g.ctx, &g.mu, stuck) {
 		return false
 	}
@@ -147,7 +147,7 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 	heard := time.Now()
 	for {
 		g.mu.Lock()
-		now, stuck := g.applied, g.atHand.isStuck(g.config.maxPoll)
+		now, stuck := g.applied, g.atHand.isStuck(&g.config)
 		g.mu.Unlock()
 		if stuck {
 			g.leaveStuck()

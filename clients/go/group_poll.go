@@ -16,6 +16,7 @@ type atHand struct {
 
 	handling bool                     // Handle or HandleBatches is running
 	turns    map[partKey]*handlerTurn // the partitions whose records a handler has
+	loop     context.Context          // of the loop that began those turns; done when it starts no more
 
 	polling bool      // a Poll is under way
 	asked   time.Time // when that Poll began to wait; zero while a loop continues with buffered records
@@ -52,11 +53,11 @@ func newAtHand() atHand {
 func (h *atHand) alive() { h.heard = time.Now() }
 
 // isStuck reports whether the application has exceeded the poll interval.
-func (h *atHand) isStuck(pollInterval time.Duration) bool {
+func (h *atHand) isStuck(config *groupConfig) bool {
 	if h.handling {
-		return h.hasOverdueCall(pollInterval)
+		return h.hasOverdueCall(config)
 	}
-	return !h.polling && time.Since(h.heard) > pollInterval
+	return !h.polling && time.Since(h.heard) > config.maxPoll
 }
 
 // delivered returns the offset after the records of a partition that the application has now, or 0 if it has none.

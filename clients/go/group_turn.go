@@ -32,7 +32,7 @@ func (g *GroupConsumer) beginTurn(ctx context.Context, t taken) *handlerTurn {
 	defer g.mu.Unlock()
 	turn.part = g.owned[t.key()]
 	g.atHand.turns[t.key()] = turn
-	g.atHand.polling = false
+	g.atHand.polling, g.atHand.loop = false, ctx
 	turn.starts = g.reader.reserve(&t)
 	return turn
 }
@@ -102,14 +102,20 @@ func (g *GroupConsumer) abortTurns(keys []partKey) {
 	}
 }
 
-// hasOverdueCall reports whether a handler has run for longer than the poll interval.
-func (h *atHand) hasOverdueCall(pollInterval time.Duration) bool {
+// hasOverdueCall reports whether a handler has run for longer than the poll interval. A canceled handler doesn't count
+// while the loop can start others.
+func (h *atHand) hasOverdueCall(config *groupConfig) bool {
+	overdue, canceled := false, 0
 	for _, turn := range h.turns {
-		if time.Since(turn.since) > pollInterval {
+		late := time.Since(turn.since) > config.maxPoll
+		if turn.ctx.Err() != nil {
+			canceled++
+		} else if late {
 			return true
 		}
+		overdue = overdue || late
 	}
-	return false
+	return overdue && (canceled >= config.concurrency || h.loop.Err() != nil)
 }
 
 // reserve keeps polls from returning a partition's records, which are still prefetched. It lasts until release, even

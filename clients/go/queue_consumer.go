@@ -56,6 +56,7 @@ type QueueConsumer struct {
 	wanted   int       // messages those calls want, with QueueOnDemand
 	polled   time.Time // when the last Poll returned
 	handlers int       // running Handle calls
+	hung     int       // handlers that are still running after the handle timeout
 	// with QueueAtMostOnce: acknowledged, and not handed out
 	acked  []*QueueMessage
 	acking int // like acked, but the ack is still in flight

@@ -99,11 +99,15 @@ func (m *QueueMessage) handle(ctx context.Context,
 	defer cancel(nil)
 	m.consumer.mu.Lock()
 	m.ended = cancel
+	m.inHandler.Store(true)
 	if m.lost != nil {
 		cancel(m.lost)
 	}
 	m.consumer.mu.Unlock()
 	err := m.process(ctx, handle)
+	if !m.inHandler.Swap(false) {
+		m.consumer.freeHungSlot()
+	}
 	if m.consumer.config.atMostOnce {
 		m.consumer.mu.Lock()
 		m.consumer.pace.handled(m, time.Now())
@@ -125,6 +129,16 @@ func (m *QueueMessage) handle(ctx context.Context,
 		m.settleBy(proto.SettlementNack, min(max(later.after, 0), nackDelayMax), err.Error())
 	default:
 		m.settleBy(proto.SettlementNack, 0, failureReason(err))
+	}
+}
+
+// freeHungSlot asks for jobs again, because a handler that outlasted the handle timeout has returned.
+func (q *QueueConsumer) freeHungSlot() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.hung--
+	for l := range q.all {
+		l.change()
 	}
 }
 

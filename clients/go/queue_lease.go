@@ -133,6 +133,11 @@ func (l *leasing) credit() int {
 	small := owed*creditFraction < p.credit && (l.open > 0 || len(l.held) >= p.least)
 	if q := l.consumer; q.config.onDemand {
 		owed, small = q.wanted-l.open-len(q.ready), false
+	} else if q.hung > 0 && q.handlers > 0 {
+		owed = max(p.credit-q.hung, 1) - l.open - len(l.held)
+		if q.hung >= q.handlers*q.config.concurrency {
+			return 0
+		}
 	}
 	if owed <= 0 || l.retired || l.consumer.closed || l.resuming > 0 || len(l.resumes) > 0 ||
 		small {

@@ -210,7 +210,12 @@ func (q *QueueConsumer) overdue(m *QueueMessage) {
 	if m.settled || m.lost != nil || time.Now().Before(m.until) {
 		return
 	}
-	m.lose(ErrLeaseLost.Errorf("the job ran longer than QueueHandleTimeout (%v)",
-		q.config.handleMax))
+	var effect string
+	if m.inHandler.Swap(false) {
+		q.hung++
+		effect = "; the worker takes no job in its place until its handler returns"
+	}
+	m.lose(ErrLeaseLost.Errorf("the job ran longer than QueueHandleTimeout (%v)%s",
+		q.config.handleMax, effect))
 	m.lease.drop(m)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -45,6 +46,8 @@ type QueueMessage struct {
 	final     QueueOutcome // that outcome
 	lost      error        // why the lease is over; nil while it is not
 	ended     func(error)  // cancels its handler's context; nil unless Handle runs the job
+	// Whichever comes first clears this: the handler's return, or the handle timeout.
+	inHandler atomic.Bool
 }
 
 // ErrSettled means that the job was already settled with a different outcome.

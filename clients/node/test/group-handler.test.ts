@@ -9,6 +9,7 @@ import { codecFor } from '../src/records/codec.js';
 import type { ConsumerRecord } from '../src/records/record.js';
 import { ignore, Latch } from '../src/waiting.js';
 import { handedOver, join, sleep } from './group.js';
+import { batchAt } from './simulation.js';
 import { commits, reassign } from './topic.js';
 
 const label = (r: ConsumerRecord): string => `${r.partition}:${String(r.offset)}`;
@@ -142,7 +143,7 @@ void test('a partition that is lost and regained has one call at a time', async 
 
 void test('a call that outlasts the poll interval leaves the group until it returns', async (t) => {
   const { nodes, group, log } = await join(t, [1, 100], { concurrency: 2, pollInterval: 100 });
-  void group.handle(({ partition }) => sleep(partition ? 5 : 300));
+  void group.handle(({ partition, offset }) => sleep(partition && offset < 10n ? 5 : 300));
   await nodes.run(290);
   assert.match(log.join(), /group "g" because a handler did not return in time/);
   assert.deepEqual(
@@ -151,6 +152,27 @@ void test('a call that outlasts the poll interval leaves the group until it retu
   );
   await nodes.run(1100);
   assert.ok(nodes.sent(calls.joinGroup).length > 1);
+});
+
+void test('a hung call blocks only its partition while another call can run', async (t) => {
+  const { nodes, topic, group } = await join(t, [1, 0], { concurrency: 2, pollInterval: 100 });
+  const [seen, stop] = [[] as string[], new AbortController()];
+  const handler = (record: ConsumerRecord): Promise<void> => {
+    seen.push(label(record));
+    return sleep(record.partition ? 5 : 100_000);
+  };
+  group.handle(handler, { signal: stop.signal }).catch(ignore);
+  await nodes.run(1500);
+  assert.equal(nodes.sent(calls.joinGroup).length, 2);
+  for (const partition of [0, 1]) topic.push(partition, { batches: batchAt(0n) });
+  await nodes.run(1500);
+  assert.deepEqual([seen, commits(nodes)], [['0:0', '1:0'], ['1:1']]);
+  stop.abort();
+  await nodes.run(1500);
+  assert.deepEqual(
+    [nodes.sent(calls.leaveGroup).length, nodes.sent(calls.joinGroup).length],
+    [2, 2],
+  );
 });
 
 for (const code of ['NOT_ALLOWED', 'UNKNOWN_TOPIC', 'CORRUPT_RECORD'] as const) {

@@ -248,3 +248,21 @@ void test('a closing worker retries until it finds a leader', async (t) => {
   await nodes.finish(Promise.all([job.ack(), closing]));
   assert.deepEqual(route(nodes, calls.settle), [2, 2], 'expected an extension and the ack');
 });
+
+void test('a handler that ignores the handle timeout keeps its slot', async (t) => {
+  const nodes = await Nodes.start(t);
+  serveGroup(nodes, [0]);
+  const worker = nodes.client.queueConsumer('g', 't', { handleTimeout: 1 });
+  const credit = (): number =>
+    nodes.sent(calls.lease).reduce((sum, { request }) => sum + (request.creditRecords ?? 0), 0);
+  void worker.handle(async (job) => {
+    await job.extend(100);
+    await new Promise((resolve) => setTimeout(resolve, 500));
+  });
+  await nodes.run(35);
+  push(nodes);
+  await nodes.run(400);
+  assert.equal(credit(), 1);
+  await nodes.run(200);
+  assert.equal(credit(), 2);
+});

@@ -221,6 +221,30 @@ internal static class GroupHandlerTests
         Assert.Equal([8, 1], sizes.Take(2));
     });
 
+    public static Task AHungCallBlocksOnlyItsPartition() => With(2, 1, async test =>
+    {
+        var (release, calls) = (Gate(), new int[2]);
+        var group = test.Join(Two with { PollInterval = TimeSpan.FromSeconds(2) });
+        _ = group.HandleAsync((record, _) =>
+        {
+            Interlocked.Increment(ref calls[record.Partition.Number]);
+            return record.Partition.Number == 0 ? release.Task : Task.CompletedTask;
+        });
+        await test.Warned("did not return within PollInterval");
+        await using var producer = test.Client.CreateProducer();
+        for (var sent = 2; sent <= 3; sent++)
+        {
+            await producer.SendAsync(new("t", []) { Partition = 1 });
+            await Assert.Eventually(() => calls[1] >= sent, "expected the other partition to continue");
+        }
+
+        await group.CommitAsync();
+        Assert.Equal(1, calls[0]);
+        Assert.True(await test.Committed() is 2 or 3, "expected only the other partition's commits");
+        release.SetResult();
+        await Assert.Eventually(() => calls[0] == 2, "expected the hung call's message again");
+    });
+
     public static Task TheLoopSurvivesADeletedTopic() => With(1, 1, async test =>
     {
         var seen = 0;

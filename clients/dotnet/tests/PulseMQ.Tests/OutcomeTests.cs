@@ -206,6 +206,23 @@ internal static class OutcomeTests
         Assert.Equal(Code.LeaseLost, (await Assert.Fails<MqException>(await ack.Task)).Code);
     });
 
+    public static Task AHungJobKeepsItsSlot() => With(1, 2, async client =>
+    {
+        var brief = TimeSpan.FromSeconds(1);
+        var worker =
+            client.CreateQueueConsumer("q", ["t"], new() { AckTimeout = brief, HandleTimeout = brief });
+        await using var jobs = worker.GetAsyncEnumerator();
+        await jobs.MoveNextAsync();
+        var inbox = jobs.Current.Inbox!;
+        await Task.WhenAny(Task.Delay(Timeout.Infinite, jobs.Current.LeaseLost));
+        lock (inbox.Loop.Gate)
+        {
+            Assert.True(inbox.HeldOf(jobs.Current.Settler).Count + inbox.Demand == 0, "expected no demand");
+        }
+
+        Assert.True(await jobs.MoveNextAsync(), "expected the worker to resume");
+    });
+
     public static Task AnOverdueJobInATransactionIsLogged() => GroupFixture.With(1, 1, async test =>
     {
         var brief = TimeSpan.FromSeconds(1);

@@ -66,10 +66,15 @@ export class HandlerLoop {
     return Array.from(this.runs.values(), (run) => run.p);
   }
 
-  /** Returns a partition whose call has been running for longer than `ms`. */
+  /**
+   * Returns a partition whose call has been running for longer than `ms`. A canceled call doesn't
+   * count while the loop can start others.
+   */
   overdue(ms: number): Partition | undefined {
-    const now = performance.now();
-    return [...this.runs.values()].find((run) => now - run.calledAt > ms)?.p;
+    const [now, all] = [performance.now(), [...this.runs.values()]];
+    const uncanceled = all.filter((run) => !run.cancel.signal.aborted);
+    const hasSlot = !this.stop.aborted && all.length - uncanceled.length < this.concurrency;
+    return (hasSlot ? uncanceled : all).find((run) => now - run.calledAt > ms)?.p;
   }
 
   /** Aborts a partition's running call, which then finishes nothing. */

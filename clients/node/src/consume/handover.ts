@@ -49,7 +49,7 @@ export abstract class HandingOver extends Committing {
   private async awaitHandover(gone: Partition[], ms: number, signal: AbortSignal): Promise<void> {
     const deadline = performance.now() + ms;
     const inUse = (p: Partition): boolean =>
-      ((p === this.atHand || p.busy) && !this.stoppedWaiting) || !!p.acks.open;
+      ((p === this.atHand || this.hasCall(p)) && !this.stoppedWaiting) || !!p.acks.open;
     const finished = (): boolean => !gone.some((p) => inUse(p) || this.expectsCommit(p));
     this.wasIdle = false;
     await this.manualLoop?.drain(ms);
@@ -57,6 +57,11 @@ export abstract class HandingOver extends Committing {
     for (let left; !finished() && (left = deadline - performance.now()) > 0;)
       await this.asked.within(Math.min(left, idleReadMs / 10), finished, signal);
     if (!finished() && !gone.some(inUse)) warnOfDelayedRebalance(this.groupName, gone);
+  }
+
+  /** A regained partition is also busy while it waits for a canceled call, which doesn't count. */
+  private hasCall(p: Partition): boolean {
+    return p.busy && !!this.handlerLoop?.running.includes(p);
   }
 
   /** Returns whether the application is likely to commit a partition's records soon. */

@@ -33,6 +33,7 @@ export class Leases {
   private readonly subscribers = new Map<string, Set<LeasedPartition>>(); // by subscription key
   private readonly subscriptions = new Map<string, Leasing>();
   private readonly pace: Pace;
+  private hung = 0; // the running jobs that have outlasted the handle timeout
   private granting = false;
   private closing = false;
   private ticker: NodeJS.Timeout | undefined;
@@ -115,7 +116,11 @@ export class Leases {
   }
 
   private wanted(): number {
-    return this.options.prefetch ?? this.options.concurrency + this.pace.prefetch();
+    const { prefetch, concurrency } = this.options;
+    const usual = prefetch ?? concurrency + this.pace.prefetch();
+    if (!this.hung) return usual;
+    if (this.hung >= concurrency && !this.arrived.hasWaiters) return 0;
+    return Math.max(usual - this.hung, 1);
   }
 
   /** Credit goes in portions: not while more than half of it still waits here. */
@@ -196,6 +201,8 @@ export class Leases {
         p.tick(performance.now());
       }
     }
+    const overdue = performance.now() - this.options.handleTimeout;
+    this.hung = [...this.running].filter((m) => m.lost && (m.begun ?? overdue) < overdue).length;
     const [first] = this.ready;
     if (first) this.pace.waiting(first.arrivedAt, performance.now());
     this.grant();

@@ -195,10 +195,15 @@ export class LeasedPartition {
       const renewing = message.extendAt === Infinity;
       if (renewing || (now < message.extendAt && !renewAll)) continue;
       if (!message.begun) message.settle(Settlement.release, ignore);
-      else if (now - message.begun > handleTimeout)
-        message.lose(`it has outlasted handleTimeout, which is ${handleTimeout} ms`);
+      else if (now - message.begun > handleTimeout) this.timeOut(message);
       else if (!this.attaching) message.keep();
     }
+  }
+
+  private timeOut(message: QueueMessage): void {
+    const { options, running } = this.leases;
+    const effect = running.has(message) ? '; no job takes its place until it ends' : '';
+    message.lose(`it has outlasted handleTimeout, which is ${options.handleTimeout} ms${effect}`);
   }
 
   stop(): void {

@@ -111,6 +111,7 @@ internal sealed class Handout(
     {
         lock (loop.Gate)
         {
+            Activity.LoopStopped = stop;
             Activity.BeginRead();
         }
 

@@ -14,11 +14,23 @@ internal sealed class ReadActivity
 
     public bool IsReading => pollingSince is not null;
 
-    /// <summary>The age of the oldest running call, or else the time since the last read.</summary>
-    public TimeSpan Absence =>
-        Calls.Count > 0 ? Deadline.Now - Calls.Min(call => call.StartedAt)
-            : pollingSince is null ? Deadline.Now - activeAt
-            : TimeSpan.Zero;
+    /// <summary>Canceled when the handler loop starts no more calls.</summary>
+    public CancellationToken LoopStopped { get; set; }
+
+    /// <summary>
+    /// Returns the age of the oldest running call, or else the time since the last read. A canceled
+    /// call doesn't count while the loop can start others.
+    /// </summary>
+    public TimeSpan Absence(int concurrency)
+    {
+        if (Calls.Count == 0)
+        {
+            return pollingSince is null ? Deadline.Now - activeAt : TimeSpan.Zero;
+        }
+
+        var hasSlot = !LoopStopped.IsCancellationRequested && Calls.Count(call => call.IsCanceled) < concurrency;
+        return Calls.Max(call => hasSlot && call.IsCanceled ? TimeSpan.Zero : Deadline.Now - call.StartedAt);
+    }
 
     /// <summary>Restarts the poll interval.</summary>
     public void Touch() => activeAt = Deadline.Now;

@@ -135,7 +135,8 @@ internal sealed class StreamMember(
     /// <summary>Is in the group as long as the application polls.</summary>
     private async Task FollowApplication()
     {
-        var absent = handout.Status.Unattended || handout.Activity.Absence > options.PollInterval;
+        var absent = handout.Status.Unattended
+            || handout.Activity.Absence(options.Concurrency) > options.PollInterval;
         if (membership is null && !absent)
         {
             membership = new(cluster, join, starts, Assigned, handout.Status, groupOutages);

@@ -11,6 +11,9 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 
     // Jobs that have outlasted the handle timeout, until their last lease expires.
     private readonly HashSet<QueueMessage> overdue = [];
+
+    // Jobs that have outlasted the handle timeout, until their handler or loop moves on.
+    private readonly HashSet<QueueMessage> hung = [];
     private long polled;
 
     /// <summary>Pulsed when the demand may have risen, or something is settled.</summary>
@@ -37,9 +40,9 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     public bool HasAbandonedJobs => working.Any(message => !message.InLoop);
 
     public long Demand =>
-        options.Prefetch is { } fixedCount
-            ? fixedCount - working.Count - waiting.Count
-            : Math.Max(options.Concurrency + Pace.Prefetch - working.Count, polled) - waiting.Count;
+        hung.Count >= options.Concurrency && polled == 0 ? -waiting.Count
+            : options.Prefetch is { } fixedCount ? fixedCount - working.Count - waiting.Count
+            : Math.Max(options.Concurrency + Pace.Prefetch - working.Count - hung.Count, polled) - waiting.Count;
 
     /// <summary>Reserves a job for a transaction. Its lease is still renewed.</summary>
     public static void Reserve(QueueMessage message, Transaction transaction)
@@ -130,6 +133,11 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     {
         lock (loop.Gate)
         {
+            if (hung.Remove(message))
+            {
+                Changed.Pulse();
+            }
+
             message.Passed |= message.Outcome is null;
             if (message.Transaction is not null || message.Outcome is not null)
             {
@@ -205,6 +213,11 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         {
             working.Remove(message);
             overdue.Add(message);
+            if (message is { InLoop: true, Passed: false })
+            {
+                hung.Add(message);
+            }
+
             Changed.Pulse();
         }
 
@@ -215,7 +228,8 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 
         foreach (var message in overdue.Where(HasExpired).ToList())
         {
-            var reason = $"it ran longer than HandleTimeout ({options.HandleTimeout})";
+            var reason = $"it ran longer than HandleTimeout ({options.HandleTimeout})"
+                + (hung.Contains(message) ? "; no job takes its place until it ends" : "");
             if (message.Transaction is not null)
             {
                 loop.Warn(
