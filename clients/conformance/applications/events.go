@@ -109,6 +109,7 @@ func slowHandler(t *trial) {
 
 // hungHandler blocks a handler on a quiet topic. Another process must take over, and the first must
 // say why. A program that keeps reading isn't stuck, so it only has to leave the message uncommitted.
+// A worker must also cancel the handler if it can, or the job's retries would take all of its slots.
 func hungHandler(t *trial) {
 	first := t.startWorking()
 	reports := first.reports.Load()
@@ -121,6 +122,9 @@ func hungHandler(t *trial) {
 		t.start()
 		t.awaitFinished()
 		t.checkReports(first, reports, "its message was redelivered")
+	}
+	if t.program.is(cancels) {
+		t.await(resumeTimeout, "the hung handler to be canceled", hung.canceled.Load)
 	}
 	hung.release()
 	t.checkResumes()

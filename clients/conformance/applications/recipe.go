@@ -19,12 +19,13 @@ const (
 	batches     = "batches"       // it works on many messages at a time
 	readsAhead  = "reads-ahead"   // it keeps reading while a message is in progress
 	background  = "background"    // it has no caller that could get an error
+	cancels     = "cancels"       // its work on a job is canceled after the handle timeout
 	latest      = "latest"        // it starts at the latest message
 	liveOnly    = "live-only"     // it starts at the latest message, and never commits
 	warnsOfLoss = "warns-of-loss" // the SDK can't prevent a loss, so it must warn
 )
 
-var allTraits = []string{group, queue, graceful, batches, readsAhead, background, latest, liveOnly, warnsOfLoss}
+var allTraits = []string{group, queue, graceful, batches, readsAhead, background, cancels, latest, liveOnly, warnsOfLoss}
 
 // cookbook is an SDK's recipes.txt.
 type cookbook struct {

@@ -31,6 +31,7 @@ type sink struct {
 type trap struct {
 	fails    bool
 	caught   atomic.Bool
+	canceled atomic.Bool // the caller has given up on the call
 	released chan struct{}
 }
 
@@ -103,6 +104,7 @@ func (s *sink) work(caller *instance, ids []messageID, abandoned <-chan struct{}
 		select {
 		case <-trap.released:
 		case <-abandoned:
+			trap.canceled.Store(true)
 			return false
 		}
 	}

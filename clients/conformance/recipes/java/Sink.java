@@ -6,7 +6,9 @@ import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.queue.QueueConsumer;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.net.InetSocketAddress;
 import java.net.Socket;
+import java.nio.channels.SocketChannel;
 import java.time.Duration;
 
 /** The programs' settings, and their stand-in for a database. The runner controls both. */
@@ -33,20 +35,31 @@ final class Sink {
 
   /** Does the work on the messages with these values, and returns a result. */
   static String work(Object values) {
-    return call("work", values);
+    return call(new Socket(), "work", values);
+  }
+
+  /** Like {@link #work}, but an interrupt ends the call. */
+  static String workInterruptibly(Object values) {
+    try {
+      return call(SocketChannel.open().socket(), "work", values);
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
   }
 
   /** Reports that a commit of the messages with these values has succeeded. */
   static void committed(Object values) {
-    call("committed", values);
+    call(new Socket(), "committed", values);
   }
 
   private static Duration duration(String name) {
     return Duration.ofMillis(Long.parseLong(System.getenv(name)));
   }
 
-  private static String call(String verb, Object values) {
-    try (var socket = new Socket("127.0.0.1", Integer.parseInt(System.getenv("APP_SINK_PORT")))) {
+  private static String call(Socket socket, String verb, Object values) {
+    try (socket) {
+      int port = Integer.parseInt(System.getenv("APP_SINK_PORT"));
+      socket.connect(new InetSocketAddress("127.0.0.1", port));
       socket.getOutputStream().write((verb + " " + values + "\n").getBytes(UTF_8));
       String reply = new String(socket.getInputStream().readAllBytes(), UTF_8);
       if (!reply.equals("ok\n")) {

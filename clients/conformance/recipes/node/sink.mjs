@@ -17,11 +17,14 @@ export const queue = { handleTimeout: Number(env.APP_HANDLER_MS) };
 /** Does the work on the messages with these values. */
 export const work = (...values) => call('work', values);
 
+/** Like work, but gives up when the signal aborts. */
+export const workUntil = (signal, ...values) => call('work', values, signal);
+
 /** Reports that a commit of the messages with these values has succeeded. */
 export const committed = (...values) => call('committed', values);
 
-async function call(verb, values) {
-  const socket = createConnection(Number(env.APP_SINK_PORT), '127.0.0.1');
+async function call(verb, values, signal) {
+  const socket = createConnection({ port: Number(env.APP_SINK_PORT), host: '127.0.0.1', signal });
   socket.write(`${verb} ${values.join(' ')}\n`);
   const [reply] = await once(socket, 'data');
   socket.destroy();
