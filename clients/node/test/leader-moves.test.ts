@@ -254,7 +254,7 @@ void test('a handler that ignores the handle timeout keeps its slot', async (t) 
   serveGroup(nodes, [0]);
   const worker = nodes.client.queueConsumer('g', 't', { handleTimeout: 1 });
   const credit = (): number =>
-    nodes.sent(calls.lease).reduce((sum, { request }) => sum + (request.creditRecords ?? 0), 0);
+    nodes.sent(calls.lease).reduce((sum, { request }) => sum + request.creditRecords, 0);
   void worker.handle(async (job) => {
     await job.extend(100);
     await new Promise((resolve) => setTimeout(resolve, 500));
