@@ -29,7 +29,7 @@ func (p *planner) planGroups() {
 		}
 		extra := slices.DeleteFunc(p.remainingTopics(name), func(topic string) bool { return slices.Contains(g.Topics, topic) })
 		if p.prunesGroup(name) && g.Topics != nil && len(extra) > 0 {
-			p.leave(KindGroup, name, g.path.to("topics"), "stays on %s, which the file doesn't list for it; to give up its jobs there, run %s",
+			p.leave(KindGroup, name, g.path.to("topics"), "stays on %s, which the file doesn't list for it; list those topics, or preview giving up its jobs there with %s",
 				strings.Join(extra, ", "), leaveCommands(name, extra))
 		}
 	}
@@ -51,10 +51,11 @@ func (p *planner) planGroups() {
 	}
 }
 
+// leaveCommands returns dry runs, because leaving can't be undone, and a pasted command may reach another cluster.
 func leaveCommands(group string, topics []string) string {
 	var commands []string
 	for _, topic := range topics {
-		commands = append(commands, fmt.Sprintf("pulsectl group leave %s --topic %s --execute", operate.ShellWord(group), operate.ShellWord(topic)))
+		commands = append(commands, fmt.Sprintf("pulsectl group leave %s --topic %s", operate.ShellWord(group), operate.ShellWord(topic)))
 	}
 	return strings.Join(commands, " && ")
 }
@@ -141,7 +142,10 @@ func (p *planner) alterGroup(name string, at path, change settingsChange) {
 		validate: alter(p.validatable(change), true), send: alter(change, false)}
 	command := "pulsectl queue alter " + operate.ShellWord(name)
 	switch {
-	case !change.touches("filter") || !p.mayBeRunning(name):
+	case !change.touches("filter"):
+	case !p.Caller.has(onGroup(name, proto.RightSee)): // no command helps, because the next plan can't see its effect
+		c.Loss = "the group may skip jobs, because its current filter can't be compared without the see permission"
+	case len(actual.topics) == 0 && !p.mayHideTopics(actual):
 	case change.set["filter"] == "":
 		c.Loss, c.Command = "the group gets the jobs that its filter excluded", command+" --unset filter"
 	default:
@@ -151,10 +155,9 @@ func (p *planner) alterGroup(name string, at path, change settingsChange) {
 	p.add(c)
 }
 
-// mayBeRunning reports whether a group reads a topic, or the caller can't rule that out.
-func (p *planner) mayBeRunning(name string) bool {
-	g := p.actual.groups[name]
-	return len(g.topics) > 0 || g.started && !p.Caller.has(onTopic("", proto.RightSee)) || !p.Caller.has(onGroup(name, proto.RightSee))
+// mayHideTopics reports whether a group may read topics that the caller can't see.
+func (p *planner) mayHideTopics(g groupState) bool {
+	return g.started && !p.Caller.has(onTopic("", proto.RightSee))
 }
 
 // startGroup starts a group on a topic, or on its new partitions, so that retention waits for its jobs there.
