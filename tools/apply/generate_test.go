@@ -66,6 +66,9 @@ const (
 	created  origin = "created"
 	promoted origin = "promoted"
 	mirrored origin = "mirrored" // it is still a standby
+	// These clusters are active, except for one topic.
+	migrating origin = "migrating" // a mirror selects only that topic
+	demoted   origin = "demoted"
 )
 
 // script is everything that happens in a history. It depends only on the seed.
@@ -107,7 +110,7 @@ func toggle[T comparable](list []T, item T) []T {
 
 func generate(seed uint64) script {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), partitions: map[string]uint32{}}
-	s := script{origin: []origin{created, promoted, created, created, promoted, mirrored}[seed%6], first: g.firstFile()}
+	s := script{origin: []origin{created, promoted, migrating, created, promoted, mirrored, demoted, created}[seed%8], first: g.firstFile()}
 	if seed%4 == 1 {
 		g.addReviewer()
 		s.first = g.file.clone()

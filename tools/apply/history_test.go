@@ -45,6 +45,7 @@ func TestGeneratedFiles(t *testing.T) {
 type history struct {
 	t        *testing.T
 	seed     uint64
+	origin   origin
 	site     *site
 	steps    []string
 	details  string // the file and the output of the current round
@@ -67,14 +68,8 @@ func (h *history) fail(property, violation string) {
 func (h *history) play(s script) {
 	h.log("the first topics are %s", s.origin)
 	h.details = s.first.yaml()
-	if s.origin == created {
-		h.site.buildTopics(s.first)
-	} else {
-		source := startSite(h.t, nil)
-		source.buildTopics(s.first)
-		h.site.mirror(source, s.origin == promoted)
-		source.stop()
-	}
+	h.origin = s.origin
+	h.buildFirstTopics(s.first)
 	h.site.buildPolicy(policyOf(s.first.Access, policy{}))
 	admin := h.requireAdministrator("the first file")
 	for _, r := range s.rounds {
@@ -84,6 +79,30 @@ func (h *history) play(s script) {
 		}
 		h.site.setPasswords()
 		admin = h.applyFile(admin, r)
+	}
+}
+
+func (h *history) buildFirstTopics(f file) {
+	names := slices.DeleteFunc(sortedKeys(f.allTopics()), func(name string) bool { return name == deadLetterTopic })
+	switch h.origin {
+	case created:
+		h.site.buildTopics(f)
+	case demoted:
+		h.site.buildTopics(f)
+		processtest.Pulsectl(h.t, h.site.socket()).Run("mirror demote --execute --topic " + names[0])
+	case migrating: // the rounds must create the other topics
+		source := startSite(h.t, nil)
+		source.buildTopics(file{Topics: map[string]topic{names[0]: {Partitions: 1}}})
+		h.site.mirror(source, " --topic "+names[0], false)
+		source.stop()
+		if len(names) > 1 {
+			h.site.buildTopics(file{Topics: map[string]topic{names[1]: {Partitions: 1}}})
+		}
+	default:
+		source := startSite(h.t, nil)
+		source.buildTopics(f)
+		h.site.mirror(source, "", h.origin == promoted)
+		source.stop()
 	}
 }
 
@@ -123,7 +142,7 @@ func (h *history) requireAdministrator(cause string) string {
 
 // applyFile runs diff and apply, judges them, and returns the administrator for the next step.
 func (h *history) applyFile(admin string, r round) string {
-	s, o := h.site, &outcome{round: r, before: h.site.observe()}
+	s, o := h.site, &outcome{round: r, origin: h.origin, before: h.site.observe()}
 	o.model = h.buildModel(r, o.before)
 	run := func(user, verb string, f file) process.Response {
 		response := s.pulsectl(user, r.invocation, verb, f)

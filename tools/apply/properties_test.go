@@ -13,6 +13,7 @@ import (
 // outcome is everything that was seen in one round.
 type outcome struct {
 	round
+	origin        origin
 	before, after *state
 	previewed     *state // what the broker stored after the diffs
 	model         *state // a new cluster that was built from the file
@@ -41,6 +42,8 @@ var properties = []struct {
 	{"the file's denies work after apply", (*outcome).ineffectiveDenies},
 	{"the cluster is like a new one after apply", (*outcome).unappliedChanges},
 	{"diff is clean exactly when the cluster is like a new one", (*outcome).wrongVerdicts},
+	{"apply creates no topic that a mirror may copy", (*outcome).createdAtStandby},
+	{"only a standby lacks a topic without a warning", (*outcome).silentlyMissing},
 	{"diff lists what apply does", (*outcome).wrongPreview},
 	{"a read-only user can run diff", (*outcome).wrongViewerDiff},
 	{"a reviewer's diff is complete", (*outcome).wrongReviewerDiff},
@@ -224,6 +227,32 @@ func (o *outcome) keptForDeny(name string) bool {
 	return false
 }
 
+func (o *outcome) createdAtStandby() []string {
+	return o.changes(func(d difference) bool {
+		_, isTopic := d.topic()
+		return isTopic && d.aspect == exists && d.to == yes && o.standby()
+	})
+}
+
+func (o *outcome) silentlyMissing() (found []string) {
+	if o.accessOnly || !o.mayBeActive() || o.apply.Code != 0 || o.limited {
+		return nil
+	}
+	for _, name := range o.listedTopics() {
+		object := "topic " + name
+		if !o.before.has(object) && !(o.differs(o.diff) && strings.Contains(o.diff.Output, object+": ")) {
+			found = append(found, "diff doesn't report the missing "+object)
+		}
+		if !o.after.has(object) && !strings.Contains(o.apply.Stderr, "warning: "+object+" ") {
+			found = append(found, "apply doesn't warn of the missing "+object)
+		}
+	}
+	return found
+}
+
+// leftInDoubt matches a diff that reports only objects which a mirror may own.
+var leftInDoubt = regexp.MustCompile(`^(.*: stays .* mirror.*\n)+$`)
+
 func (o *outcome) clean(diff process.Response) bool { return diff.Code == 0 }
 
 func (o *outcome) differs(diff process.Response) bool {
@@ -254,7 +283,7 @@ func (o *outcome) leftToOthers(d difference, warnings string) bool {
 // wrongVerdict accepts either verdict if the only deviation is an override that equals its default.
 func (o *outcome) wrongVerdict(name string, diff process.Response, actual *state) []string {
 	deviations := o.deviations(actual)
-	if len(deviations) == 0 && o.differs(diff) {
+	if len(deviations) == 0 && o.differs(diff) && !(o.mayBeActive() && leftInDoubt.MatchString(diff.Output)) {
 		return []string{name + " is not clean, but the cluster is like a new one"}
 	}
 	visible := describeIf(deviations, func(d difference) bool { return d.aspect != overridden && !o.leftToOthers(d, diff.Stderr) })

@@ -29,7 +29,23 @@ func (o *outcome) deniesIgnoredToken(user string) bool {
 
 // standby reports whether creating topics is left to a mirror.
 func (o *outcome) standby() bool {
-	return o.has(standbyFlag) || slices.ContainsFunc(sortedKeys(o.file.allTopics()), o.before.isMirror)
+	return o.has(standbyFlag) || o.listsMirror() && !(o.origin == migrating && o.listsWritableTopic())
+}
+
+// mayBeActive reports whether a cluster with mirrors is not clearly a standby.
+func (o *outcome) mayBeActive() bool {
+	return !o.has(standbyFlag) && o.listsMirror() && (o.origin == migrating || o.listsWritableTopic())
+}
+
+// listedTopics includes the dead-letter topics of the queues.
+func (o *outcome) listedTopics() []string {
+	return slices.DeleteFunc(slices.Concat(topicNames, deadLetterTopics), func(name string) bool { return !o.model.has("topic " + name) })
+}
+
+func (o *outcome) listsMirror() bool { return slices.ContainsFunc(o.listedTopics(), o.before.isMirror) }
+
+func (o *outcome) listsWritableTopic() bool {
+	return slices.ContainsFunc(o.listedTopics(), func(name string) bool { return o.before.has("topic "+name) && !o.before.isMirror(name) })
 }
 
 // leftToMirror is false for a local topic that the file doesn't list, so the file governs its groups on a standby too.

@@ -113,8 +113,8 @@ func (s *site) pulsectl(user string, i invocation, verb string, f file) process.
 }
 
 // mirror copies another site's topics, groups and schedules, and promotes them if asked to.
-func (s *site) mirror(source *site, promote bool) {
-	ctl, from := processtest.Pulsectl(s.t, s.socket()), " --scheduled --from kafka://"+source.Kafka
+func (s *site) mirror(source *site, flags string, promote bool) {
+	ctl, from := processtest.Pulsectl(s.t, s.socket()), flags+" --scheduled --from kafka://"+source.Kafka
 	var output strings.Builder
 	mirror, exited := ctl.Command(strings.Fields("mirror run"+from)...), make(chan struct{})
 	mirror.Stdout, mirror.Stderr = &output, &output
@@ -138,6 +138,9 @@ func (s *site) mirror(source *site, promote bool) {
 		for f, value := range wanted.facts {
 			if slices.Contains([]aspect{exists, started, scheduled}, f.aspect) && copied.facts[f] != value {
 				return processtest.Want(false, "the mirror has not copied this: %v", f)
+			}
+			if _, isTopic := f.topic(); isTopic && copied.setting(f.object, "mirror.selection") == "" {
+				return processtest.Want(false, "the mirror has not stored its selection with %s", f.object)
 			}
 		}
 		return nil

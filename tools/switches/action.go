@@ -27,9 +27,11 @@ var actions = map[string]action{
 	}},
 	"stop":  {[][]string{groupAges}, func(w *world, a []string) { w.withGroup(a[0] == "newest", w.stopGroup) }},
 	"start": {[][]string{groupAges}, func(w *world, a []string) { w.withGroup(a[0] == "newest", w.startGroup) }},
-	"cache": {[][]string{consumerKinds, topics, {"mirror-up", "mirror-down"}}, func(w *world, a []string) {
-		w.startCache(a[0], a[1], a[2] == "mirror-down")
+	"cache": {[][]string{consumerKinds, topics, {mirrorUp, mirrorDown}}, func(w *world, a []string) {
+		w.startCache(a[0], a[1], a[2] == mirrorDown)
 	}},
+	"reprocess": {[][]string{{sdkKind, classicKind, workerKind}, {sameKind, otherKind, deleteOffset}, topics, {mirrorUp, mirrorDown, mirrorRestart}},
+		func(w *world, a []string) { w.reprocess(a[0], a[1], a[2], a[3]) }},
 	"commit": {[][]string{topics, partitionNumbers, {"0", "-1", "-2"}}, func(w *world, a []string) {
 		w.rewindBookmark(partitionNamed(a[0], a[1]), int64(number(a[2])))
 	}},

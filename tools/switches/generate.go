@@ -39,6 +39,9 @@ func (g *generator) addWork() {
 		g.add("cache", "send-all")
 	}
 	g.addSome(5, "send", "send", "send", "join", "join", "join", "stop", "start", "commit", "commit", "mirror", "mirror-stop", "settle")
+	if g.IntN(4) == 0 {
+		g.add("reprocess")
+	}
 }
 
 // addSome adds from one to countMax steps, each of which is one of the given actions.

@@ -27,6 +27,10 @@ var earlierFaults = []string{
 	"hold-groups send-all commit:orders:0:-2 switch:stop-old:mirror-now failover:stop-old:disks-lost",
 	// A promotion replaced one in an empty partition.
 	"hold-groups commit:events:1:-1 cancel",
+	// A group that had started over kept its old offsets at the standby.
+	"hold-groups reprocess:sdk:same-kind:orders:mirror-up reprocess:classic:delete-offset:events:mirror-down switch:stop-old:mirror-now",
+	// It also kept its old kind.
+	"plain reprocess:sdk:other-kind:orders:mirror-restart reprocess:worker:other-kind:events:mirror-up failover:stop-old:disks-lost",
 }
 
 // sample returns the histories that CI runs. A seed's index is its number.
