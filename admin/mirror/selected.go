@@ -60,6 +60,12 @@ func (m *Mirror) uncopied(p *Promotion) *topic {
 	return nil
 }
 
+// SelectsTopic reports whether a mirror with a stored selection copies a topic. An empty selection may copy any.
+func SelectsTopic(selection, topic string) bool {
+	s := parseSelection(selection)
+	return s.Has(topic) && !s.isInternal(topic)
+}
+
 func parseSelection(text string) Selection {
 	var include, exclude []string
 	for pattern := range strings.FieldsSeq(text) {

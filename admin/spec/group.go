@@ -18,7 +18,10 @@ func (p *planner) planGroups() {
 	for _, name := range sortedKeys(p.wanted.Groups) {
 		g := p.wanted.Groups[name]
 		settings := p.checkGroup(name)
-		if p.groupLeftToMirror(name) || !p.mayPlanGroup(name, settings) {
+		if p.groupLeftToMirror(name) {
+			p.reportGroup(name, settings)
+			continue
+		} else if !p.mayPlanGroup(name, settings) {
 			continue
 		}
 		p.alterGroup(name, g.path, compareSettings(settings, p.actual.groups[name].own, core.QueueGroupKeyNames()))
@@ -96,12 +99,6 @@ func (p *planner) remainingTopics(group string) []string {
 	return slices.DeleteFunc(slices.Clone(p.actual.groups[group].topics), func(topic string) bool { return !p.remains(topic) })
 }
 
-// groupLeftToMirror reports whether a mirror may be copying a group.
-func (p *planner) groupLeftToMirror(name string) bool {
-	topics := slices.Concat(p.wanted.Groups[name].Topics, p.actual.groups[name].topics)
-	return p.standby && len(topics) == 0 || slices.ContainsFunc(topics, p.leftToMirror)
-}
-
 // checkGroup returns the group's settings in the broker's spelling.
 func (p *planner) checkGroup(name string) map[string]string {
 	g := p.wanted.Groups[name]
@@ -144,6 +141,7 @@ func (p *planner) alterGroup(name string, at path, change settingsChange) {
 	case !change.touches("filter") || !p.mayBeRunning(name):
 	case change.set["filter"] == "":
 		c.Loss, c.Command = "the group gets the jobs that its filter excluded", command+" --unset filter"
+		c.AddsJobs = true
 	default:
 		c.Loss = "the group skips the jobs that its new filter doesn't select"
 		c.Command = command + " --config " + operate.ShellWord("filter="+change.set["filter"])

@@ -21,6 +21,8 @@ type Options struct {
 	Standby bool
 	// Mirrored reports whether a mirror copies a topic setting from its source.
 	Mirrored func(key string) bool
+	// Selects reports whether a mirror with a value of mirror.selection copies a topic.
+	Selects func(selection, topic string) bool
 	// Caller is the principal that would apply the changes.
 	Caller Caller
 	// DeniedReaders must not gain access to a dead-letter topic, except by pruning.
@@ -45,6 +47,8 @@ type Change struct {
 	Text string `json:"change"`
 	// Loss says how the change can lose messages or jobs. It is empty if the change is safe.
 	Loss string `json:"data_loss,omitempty"`
+	// AddsJobs is set if the risk in Loss is that a group runs more jobs.
+	AddsJobs bool `json:"-"`
 	// Command is a pulsectl command that makes only the part of the change that can lose data. It may be empty.
 	Command string `json:"-"`
 	// Unresolved marks a difference that applying leaves as it is, or something that could not be compared.
@@ -62,6 +66,14 @@ type request func(context.Context, *pulsemq.Admin) error
 
 // Path returns the keys that lead to the change's cause in the file.
 func (c *Change) Path() []string { return c.at }
+
+// Risk names the kind of harm that Loss explains.
+func (c *Change) Risk() string {
+	if c.AddsJobs {
+		return "can run unwanted jobs"
+	}
+	return "can lose data"
+}
 
 // Plan is the difference between a cluster and its wanted state.
 type Plan struct {
@@ -82,7 +94,7 @@ type planner struct {
 	actual *state
 
 	prunesTopics, prunesGroups bool
-	standby                    bool            // a mirror fills the cluster, or is going to
+	role                       role
 	changing                   map[string]bool // the topics that the changes so far create or alter
 	// exposures has the dead-letter routes that must stay, each with the name of a reader that it keeps out.
 	exposures     map[access.DeadLetterRoute]string
@@ -191,10 +203,8 @@ func (p *planner) scope() scope {
 // plan orders the changes so that a dead-letter topic exists before its first use, and a group starts,
 // with its settings, before a schedule can produce a job. Deletions come last.
 func (p *planner) plan(actual *state) *Plan {
-	p.actual, p.standby = actual, p.Standby
-	for name := range p.wanted.Topics {
-		p.standby = p.standby || actual.topics[name].isMirror()
-	}
+	p.actual = actual
+	p.findRole()
 	p.translateKafkaSettings()
 	p.inheritDenies()
 	p.findExposures()
@@ -212,9 +222,7 @@ func (p *planner) plan(actual *state) *Plan {
 	}
 	p.planDeletions()
 	p.warnOfHiddenObjects()
-	if p.standby {
-		p.notes = append(p.notes, "this cluster is a standby, so creating topics is left to its mirror, along with their groups, schedules and copied settings")
-	}
+	p.noteMirrors()
 	for i := range p.changes {
 		c := &p.changes[i]
 		for _, text := range p.Caller.lacks(c.needs...) {
@@ -236,13 +244,6 @@ func (p *planner) warnOfHiddenObjects() {
 	if p.prunesGroups && !p.Caller.has(onGroup("", proto.RightSee)) {
 		p.warnings.add(nil, text, KindGroup, p.Caller.Name)
 	}
-}
-
-// leftToMirror reports whether a topic is a mirror, or will be one.
-func (p *planner) leftToMirror(name string) bool {
-	t, exists := p.actual.topics[name]
-	_, wanted := p.wanted.Topics[name]
-	return t.isMirror() || p.standby && !exists || p.Standby && wanted
 }
 
 // deadLettersFirst orders topics so that each follows its dead-letter topic, if that is among them.

@@ -130,7 +130,7 @@ func (p *planner) checkReference(at path, name string) bool {
 		return true
 	case exists:
 		p.problems.add(at, "--prune would delete topic %s: add it to the file", name)
-	case !p.standby:
+	case p.creatorOf(name) == byFile:
 		p.problems.add(at, "there is no topic %s: correct the name, or add the topic to the file", core.Quote(name))
 	}
 	return false

@@ -35,6 +35,7 @@ func (p *planner) planTopic(name string) {
 	case p.Standby && actual.promoted:
 		p.problems.add(t.path, "topic %s has been promoted, so this cluster is no longer a standby: remove --standby", name)
 	case p.leftToMirror(name) && !actual.isMirror():
+		p.reportMissingTopic(name)
 	case !exists && p.Caller.has(onTopic(name, access.Create)): // the broker's validation finds a topic that is hidden
 		p.createTopic(name, settings)
 	case !p.mayCompare(KindTopic, name, "the topic", t.path, onTopic(name, proto.RightSee), onTopic(name, access.DescribeConfigs).unlessDenied()):

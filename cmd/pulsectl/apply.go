@@ -118,7 +118,8 @@ func (s *session) planFile(ctx context.Context, a *pulsemq.Admin, file *clusterF
 		p.access.refusals = append(p.access.refusals, accessProblem(lacksSecure(r.Access).Error()))
 	}
 	if file.Topics != nil || file.Queues != nil || file.Groups != nil {
-		o := spec.Options{Prune: flags.prune, Ignore: file.Ignore, Standby: flags.standby, Mirrored: mirror.CopiesSetting, Caller: r.caller}
+		o := spec.Options{Prune: flags.prune, Ignore: file.Ignore, Standby: flags.standby,
+			Mirrored: mirror.CopiesSetting, Selects: mirror.SelectsTopic, Caller: r.caller}
 		if r.complete() {
 			o.DeniedReaders = spec.DeniedReaders(cmp.Or(p.access.after, r.policy))
 			if len(p.access.changes) > 0 {
@@ -167,7 +168,7 @@ func (s *session) apply(ctx context.Context, p *filePlan, flags *applyFlags) err
 	refusals := slices.Concat(p.Denials, p.access.refusals)
 	for _, c := range p.Changes {
 		if c.Loss != "" && !flags.allowLoss {
-			text := fmt.Sprintf("%s %s can lose data: %s; to allow that, add --%s", c.Kind, c.Name, c.Loss, allowLossFlag)
+			text := fmt.Sprintf("%s %s %s: %s; to allow that, add --%s", c.Kind, c.Name, c.Risk(), c.Loss, allowLossFlag)
 			if c.Command != "" {
 				text += ", or first run " + c.Command
 			}
@@ -213,7 +214,7 @@ func (s *session) printPlanned(changes ...spec.Change) (err error) {
 	for _, c := range changes {
 		line := subjectOf(c) + ": " + c.Text
 		if c.Loss != "" {
-			line += " [can lose data: " + c.Loss + "]"
+			line += " [" + c.Risk() + ": " + c.Loss + "]"
 		}
 		_, failure := fmt.Fprintln(s.out, printable(line))
 		err = errors.Join(err, failure)

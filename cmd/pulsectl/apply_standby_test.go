@@ -71,3 +71,43 @@ func TestOneFileServesAPrimaryAndItsStandby(t *testing.T) {
 		t.Fatalf("the promoted queue delivered %q, want its one job", got)
 	}
 }
+
+// The topics get the settings that pulsectl mirror would give them.
+func TestApplyDecidesWhoCreatesAMissingTopic(t *testing.T) {
+	const (
+		ordinary = ""
+		promoted = " --config mirror=false"
+		demoted  = " --config mirror=true"
+		mirrored = demoted + " --config mirror.selection="
+	)
+	for name, c := range map[string]struct {
+		orders, legacy string
+		diff           int // the exit code after apply
+		applied        string
+	}{
+		"one tenant migrates in":         {ordinary, mirrored + "legacy", exitOK, "topic payments: create"},
+		"one tenant has migrated":        {promoted, mirrored + "leg*", exitOK, "topic payments: create"},
+		"a standby":                      {mirrored + "*", mirrored + "*", exitOK, "left to the mirror: payments"},
+		"a standby with a local topic":   {ordinary, mirrored + "*y*", exitOK, "left to the mirror: payments"},
+		"a demoted site":                 {demoted, demoted, exitOK, "left to the mirror: payments"},
+		"mirrors of named topics":        {mirrored + "orders", mirrored + "legacy", exitFindings, "payments stays missing"},
+		"a drill or an ongoing demotion": {ordinary, demoted, exitFindings, "payments stays missing"},
+		"an ongoing promotion":           {promoted, mirrored + "*", exitFindings, "payments stays missing"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctl, file := processtest.Start(t).Ctl, filepath.Join(t.TempDir(), "cluster.yaml")
+			processtest.Must(t, os.WriteFile(file, []byte("topics: {orders: {}, legacy: {}, payments: {}}"), 0o666))
+			ctl.Run("topic create orders" + c.orders)
+			ctl.Run("topic create legacy" + c.legacy)
+			if r := ctl.Try("apply -f " + file); r.Code != exitOK || !strings.Contains(r.Output+r.Stderr, c.applied) {
+				t.Errorf("apply returned %+v, want %q", r, c.applied)
+			}
+			if topics := ctl.Run("topic list"); strings.Contains(topics, "payments") != strings.HasSuffix(c.applied, "create") {
+				t.Errorf("the topics are %s after %q", topics, c.applied)
+			}
+			if r := ctl.Try("diff -f " + file); r.Code != c.diff {
+				t.Errorf("diff returned %+v, want the exit code %d", r, c.diff)
+			}
+		})
+	}
+}

@@ -296,7 +296,7 @@ func (o *outcome) wrongVerdict(name string, diff process.Response, actual *state
 var (
 	// heldBack matches a line of diff about something that apply leaves as it is.
 	heldBack = regexp.MustCompile(`: (stays|keeps) |not compared`)
-	lossMark = regexp.MustCompile(`\[can lose data: `)
+	lossMark = regexp.MustCompile(`\[can (lose data|run unwanted jobs): `)
 )
 
 func changeLines(r process.Response) []string {
