@@ -33,7 +33,7 @@ func (m *Mirror) copyDepartures(ctx context.Context, c *checkpoint, confirm conf
 		}
 	}
 	usedErr := m.noteUsedGroups(ctx)
-	remaining := sync.OnceValues(func() (map[string]bool, error) { return m.sourceGroupNames(ctx) })
+	remaining := sync.OnceValues(func() (map[string]*sourceGroup, error) { return m.listSourceGroups(ctx) })
 	return inParallel(parallelGroupsMax, c.groups, func(g *sourceGroup) error {
 		seen := m.seen[g.name]
 		left := seen.update(g)
@@ -43,7 +43,7 @@ func (m *Mirror) copyDepartures(ctx context.Context, c *checkpoint, confirm conf
 			return fmt.Errorf("group %s: cannot check whether it is in use at the destination: %w", core.Quote(g.name), usedErr)
 		}
 		// A group that was deleted after it was listed has no offsets either, and deletions are not copied.
-		if names, err := remaining(); !names[g.name] {
+		if listed, err := remaining(); listed[g.name] == nil {
 			return err
 		}
 		for topic, offsets := range left {
@@ -62,16 +62,16 @@ func (m *Mirror) copyDepartures(ctx context.Context, c *checkpoint, confirm conf
 	})
 }
 
-// sourceGroupNames lists the source's groups. After an error, some may be missing.
-func (m *Mirror) sourceGroupNames(ctx context.Context) (map[string]bool, error) {
+// listSourceGroups lists the source's groups. After an error, some may be missing.
+func (m *Mirror) listSourceGroups(ctx context.Context) (map[string]*sourceGroup, error) {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
 	groups, err := m.source.groups(ctx, m.options.Groups)
-	names := map[string]bool{}
+	byName := map[string]*sourceGroup{}
 	for _, g := range groups {
-		names[g.name] = true
+		byName[g.name] = g
 	}
-	return names, err
+	return byName, err
 }
 
 // noteUsedGroups remembers which of the source's groups have members at the destination. On a quiet topic, their

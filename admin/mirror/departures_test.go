@@ -18,7 +18,7 @@ func TestGroupsLeaveATopicAtTheStandbyToo(t *testing.T) {
 	source.commit("active", "jobs", 1)
 	m := runMirror(source, destination, Options{})
 	m.awaitCheckpoint()
-	destination.commit("ahead", "jobs", 2)
+	destination.advance("ahead", "jobs", 2)
 	destination.join("active", "jobs")
 	for _, group := range []string{"workers", "readers", "ahead", "active"} {
 		must(t, source.admin.DeleteGroupOffsets(source.ctx, group, "jobs"))

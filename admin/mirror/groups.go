@@ -131,27 +131,40 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		maps.Copy(current, previous)
 	}
 	previousNegative, currentNegative := m.copiedNegative, map[string]map[partitionKey]commit{}
+	compared := map[string]groupForm{}
+	restarts := &restartCheck{m, c, confirm, sync.OnceValues(func() (map[string]*sourceGroup, error) { return m.listSourceGroups(ctx) })}
 	err := inParallel(parallelGroupsMax, c.groups, func(g *sourceGroup) (err error) {
 		commits, result := m.mirroredCommits(g, c), GroupResult{Group: g.name}
 		result.Partitions = len(commits)
 		copied, unavailable := maps.Clone(commits), error(nil)
-		if all || !maps.Equal(commits, previous[g.name]) {
+		form := groupForm{g.queue, len(commits) > 0}
+		last, doubtful := previous[g.name], m.mayHaveRestarted(g, form)
+		if all || doubtful || !maps.Equal(commits, last) {
 			unavailable = m.postpone(c, commits, confirm)
 			maps.DeleteFunc(copied, func(key partitionKey, _ commit) bool { _, kept := commits[key]; return !kept })
-			for key, old := range previous[g.name] { // a postponed partition must not forget its last copy
+			for key, old := range last { // a postponed partition must not forget its last copy
 				if _, has := copied[key]; !has && (c.provisional || unavailable != nil) {
 					copied[key] = old
 				}
 			}
 		}
-		var settingsErr error
-		if g.queue && !g.share && len(commits) > 0 && (all || len(previous[g.name]) == 0) {
+		var settingsErr, restartErr error
+		if doubtful && unavailable == nil && g.err == nil {
+			last, restartErr = restarts.follow(ctx, g, last)
+			if doubtful = restartErr != nil; errors.Is(restartErr, errOtherKind) {
+				g.jobsFailed = true
+				return fmt.Errorf("group %s: %w", core.Quote(g.name), restartErr)
+			} else if errors.Is(restartErr, errSuperseded) || errors.Is(restartErr, pulsemq.ErrGroupNotEmpty) {
+				restartErr = nil
+			}
+		}
+		if g.queue && !g.share && len(commits) > 0 && (all || len(last) == 0) {
 			settingsErr = m.copyQueueSettings(ctx, g.name, commits, confirm)
 		}
 		withJobs := m.takeJobs(ctx, c, g, commits)
-		if len(commits) > 0 && (all || !maps.Equal(copied, previous[g.name])) {
+		if len(commits) > 0 && (all || !maps.Equal(copied, last)) {
 			for range copyAttemptsMax {
-				result.Ahead, err = m.copyGroup(ctx, c, g, commits, previous[g.name], confirm)
+				result.Ahead, err = m.copyGroup(ctx, c, g, commits, last, confirm)
 				if !errors.Is(err, pulsemq.ErrStaleEpoch) {
 					break
 				}
@@ -159,7 +172,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		}
 		if err == nil && !c.provisional {
 			var ahead int
-			ahead, err = m.copyJobs(ctx, c, g, withJobs, previous[g.name], confirm)
+			ahead, err = m.copyJobs(ctx, c, g, withJobs, last, confirm)
 			result.Ahead += ahead
 		} else if err == nil {
 			err = m.copyArchives(ctx, g, withJobs)
@@ -167,7 +180,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		negative := m.negativeCommits(g, c)
 		result.Partitions += len(negative)
 		if err == nil && len(negative) > 0 && (all || !maps.Equal(negative, previousNegative[g.name])) {
-			err = m.copyNegativeCommits(ctx, g, negative, previous[g.name], confirm)
+			err = m.copyNegativeCommits(ctx, g, negative, last, confirm)
 		}
 		g.jobsFailed = err != nil && !errors.Is(err, pulsemq.ErrGroupNotEmpty)
 		mu.Lock()
@@ -177,6 +190,9 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		} else if len(negative) > 0 {
 			currentNegative[g.name] = negative
 		}
+		if !doubtful && err == nil {
+			compared[g.name] = form
+		}
 		if result.InUse = errors.Is(err, pulsemq.ErrGroupNotEmpty); result.InUse && m.mode == modeRun {
 			err = errInUse
 		} else if result.InUse || errors.Is(err, errSuperseded) {
@@ -185,7 +201,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		if result.Partitions > 0 {
 			results = append(results, result)
 		}
-		if err = errors.Join(g.err, err, unavailable, settingsErr); err != nil {
+		if err = errors.Join(g.err, err, unavailable, settingsErr, restartErr); err != nil {
 			return fmt.Errorf("group %s: %w", core.Quote(g.name), err)
 		}
 		return nil
@@ -194,7 +210,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 	if !c.partial {
 		m.allowTrims(c)
 	}
-	if m.copied, m.copiedNegative = current, currentNegative; !c.provisional {
+	if m.copied, m.copiedNegative, m.compared = current, currentNegative, compared; !c.provisional {
 		err = cmp.Or(err, m.writeStates(ctx, c, confirm))
 	}
 	return results, err
@@ -275,7 +291,9 @@ func (m *Mirror) copyGroup(ctx context.Context, c *checkpoint, g *sourceGroup, c
 			source.offset = m.skipDeleted(g.name, &o, source.offset)
 		}
 		next := c.merge(&o, source, m.wasSetBack(g, key, source.offset, previous))
-		renew := !g.queue && len(before.Members) == 0 && o.Committed == source.offset && m.renewal.isDue(&o)
+		// Writing a held group's own offset again marks it as a copy (restarts.go).
+		renew := !g.queue && len(before.Members) == 0 && o.Committed == source.offset &&
+			(m.renewal.isDue(&o) || !o.Replaced && m.holds(key.topic, g.name))
 		if next == (commit{o.Committed, o.Metadata}) && !renew {
 			if o.Committed > source.offset {
 				ahead++

@@ -134,7 +134,7 @@ func TestOffsetsFollowTheSourceButNeverRewindAGroupThatAdvanced(t *testing.T) {
 	}
 	m.stop()
 	member.Close()
-	destination.commit("app.moved", "t", 5)
+	destination.advance("app.moved", "t", 5)
 	source.commit("app.staying", "t", 2)
 	m = runMirror(source, destination, o)
 	destination.awaitCommitted("app.staying", "t", 2)

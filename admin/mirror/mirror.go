@@ -70,6 +70,8 @@ type Mirror struct {
 	used    map[string]bool                    // the groups that have had members at the destination
 	// copiedNegative is like copied for the negative commits.
 	copiedNegative map[string]map[partitionKey]commit
+	// compared has the groups that restartCheck has compared with their copies.
+	compared map[string]groupForm
 	// checkGroups makes the next checkpoint compare all groups with the destination.
 	checkGroups bool
 	renewal     renewal

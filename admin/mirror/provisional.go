@@ -49,7 +49,7 @@ func parseStored(o *pulsemq.GroupOffset) (c commit, safe int64) {
 // result of wasSetBack.
 //
 // A group that has moved to the destination may be without members for a moment, and must not be set back
-// then. So a safe offset is lowered only if it was lowered at the source since the last copy.
+// then. So a safe offset is lowered only if the source's is below the last copy (see restarts.go).
 func (c *checkpoint) merge(o *pulsemq.GroupOffset, source commit, setBack bool) commit {
 	switch stored, safe := parseStored(o); {
 	case c.provisional && source.offset > safe:

@@ -44,6 +44,13 @@ func (g *sourceGroup) topics() map[string]bool {
 	return topics
 }
 
+// hasOffset reports whether a group has a commit in a partition, which may be negative.
+func (g *sourceGroup) hasOffset(key partitionKey) bool {
+	_, committed := g.commits[key]
+	_, negative := g.negative[key]
+	return committed || negative
+}
+
 // commit is a group's committed offset in one partition.
 type commit struct {
 	offset   int64

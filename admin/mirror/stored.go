@@ -38,6 +38,7 @@ type stored struct {
 
 	held          []string // see held.go
 	heldSelection string   // see held_all.go
+	marksCopies   bool     // the broker has release 0.9, so GroupOffset.Replaced is reliable
 
 	problem, divergence string
 	caughtUp            time.Time     // zero if unknown
@@ -59,7 +60,8 @@ func storedIn(d *pulsemq.TopicDescription) stored {
 		caughtUp: parseTime(setting(d, keyCaughtUp).Value), selection: setting(d, keySelection).Value,
 		agesPending: strings.HasPrefix(setting(d, keyAges).Value, core.SourceAgesPending),
 		hasAges:     setting(d, keyAges).Value != core.SourceAgesPending, ageStep: ageStep(d),
-		sourceID: setting(d, keySource).Value, promoted: setting(d, keyPromoted).Value}
+		marksCopies: setting(d, keyHeldSelection).Key != "",
+		sourceID:    setting(d, keySource).Value, promoted: setting(d, keyPromoted).Value}
 	if stateOf(d) != StateMirroring || isDemoted(d) { // only a copy can diverge, but a mirror may have missed the promotion
 		s.divergence = ""
 	}

@@ -89,6 +89,9 @@ type GroupOffset struct {
 
 	// NegativeCommit is the negative offset that a Kafka client has committed, or 0. Committed is then -1.
 	NegativeCommit int64
+	// Replaced is set if [Admin.ReplaceGroupOffsets] or [Admin.ForceGroupOffsets] stored the offset, and no consumer
+	// has committed since. A broker before 0.9 can also set it for a consumer's commit.
+	Replaced bool
 }
 
 // Lag returns the number of messages from the committed offset, or from the log start, to the end of
@@ -308,7 +311,7 @@ func (a *Admin) GroupOffsetsIn(ctx context.Context, group, topic string) ([]Grou
 
 func groupOffset(r *proto.FetchOffsetsResult) GroupOffset {
 	o := GroupOffset{TopicID: r.TopicID, Partition: r.Partition, Committed: r.Committed,
-		NegativeCommit: r.NegativeCommit, Metadata: r.Metadata, OwnerEpoch: r.OwnerEpoch,
+		NegativeCommit: r.NegativeCommit, Replaced: r.LastEpoch == 0, Metadata: r.Metadata, OwnerEpoch: r.OwnerEpoch,
 		LogStartOffset: r.LogStartOffset, HighWatermark: r.HighWatermark, GapOffsets: r.GapOffsets, Err: r.Error.Err()}
 	if r.CommittedMs >= 0 && r.Committed >= 0 {
 		o.CommittedAt = time.UnixMilli(r.CommittedMs)
