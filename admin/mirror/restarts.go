@@ -14,7 +14,7 @@ import (
 // old offsets at the destination would then skip messages. The destination marks the offsets that a mirror has written,
 // so a mirror can replace them even if it has not seen the deletion. A group that has advanced there keeps all offsets.
 
-var errOtherKind = errors.New("it is a queue group at one site and a consumer group at the other; stop its clients at the destination and delete it there, or leave it out with --exclude-group")
+var errOtherKind = errors.New("it is a queue group at one site and a consumer group at the other; leave it out with --exclude-group, or give up its progress at the destination by stopping its clients and running pulsectl group delete there")
 
 // restartCheck compares the groups of one checkpoint with their copies.
 type restartCheck struct {

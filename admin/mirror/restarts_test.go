@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // advance commits as a consumer that assigns its own partitions does. Some Kafka clients always send the leader epoch 0.
@@ -74,9 +73,7 @@ func TestAGroupThatStartsOverAfterASwitchIsFollowedByTheOldSite(t *testing.T) {
 	back := runMirror(away, home, Options{})
 	back.awaitCheckpoint()
 	must(t, away.admin.DeleteGroup(away.ctx, "g"))
-	processtest.Eventually(t, func() error {
-		return processtest.Want(home.setting("t", keyHeld) == "", "the deleted group is still held")
-	})
+	home.awaitSetting("t", keyHeld, "")
 	away.advance("g", "t", 1)
 	back.awaitCheckpoint()
 	home.wantOffsets("g", map[string]int64{"t": 1})
