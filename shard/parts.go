@@ -184,7 +184,11 @@ func (m *Machine) partTypes() []partType {
 				mail.MessageGetStableOffset: m.handleOffsetMessage,
 				mail.MessageListGroups:      m.handleOffsetMessage,
 			},
-			Turn: port.Turn{port.Sends: m.progress.CheckClaims, port.Appends: m.progress.Flush},
+			Turn: port.Turn{
+				port.BeforeReads: m.progress.FindAddedPartitions,
+				port.Sends:       m.progress.CheckClaims,
+				port.Appends:     m.progress.Flush,
+			},
 			Busy: m.progress.Busy, Idle: m.progress.Idle,
 		},
 	}, {

@@ -81,7 +81,13 @@ func (o *outlet) sendRemote(m *mail.Message) bool {
 }
 
 // Publish makes a new view visible to all reactors.
-func (o *outlet) Publish(v core.View) { o.views.Publish(v) }
+// Publish also wakes the shards, because an idle one must react to added partitions before their consumers do.
+func (o *outlet) Publish(v core.View) {
+	o.views.Publish(v)
+	for _, w := range o.wakers {
+		w.Kick()
+	}
+}
 
 func (o *outlet) flushResponses() {
 	for i, staged := range o.responded {

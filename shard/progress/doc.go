@@ -8,6 +8,7 @@
 //	deletion.go        deletes a group's entries; claim.go finds those of groups that are gone
 //	group_list.go      lists a partition's groups for a coordinator that has lost history
 //	expiry.go          deletes the offsets in topics that a group no longer reads
+//	added_partitions.go starts consumer groups at the beginning of partitions that are added later
 //	dead_letters.go    the states of a dead-letter topic's messages
 //	lag.go             consumer lag metrics
 //

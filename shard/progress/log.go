@@ -44,6 +44,7 @@ type Log struct {
 	marks          LagMarks
 	serving        bool // false for the instance that only replays the log
 	staging        staging
+	starter        groupStarter
 	marking        []*offsetstate.Entry // Mark entries outside transactions that are not in Table yet
 	resets         map[string]int       // by group, the requests between reportReset and their result
 }
@@ -51,7 +52,9 @@ type Log struct {
 // NewLog creates the progress log of a partition. The intents function returns the partition's
 // transaction state, and creates it on first use.
 func (m *Shard) NewLog(of *port.Partition, intents func() port.Intents) *Log {
-	return &Log{Partition: of, shard: m, staging: staging{intents: intents}}
+	cs := &Log{Partition: of, shard: m, staging: staging{intents: intents}}
+	cs.starter.log = cs
+	return cs
 }
 
 // offsetFrame is a frame in the commit queue.
@@ -135,6 +138,9 @@ func (cs *Log) Write(w *Write) {
 		cs.shard.dirty = append(cs.shard.dirty, cs)
 	}
 	cs.Register()
+	if kind := w.Entry.Kind; kind == offsetstate.Own || kind == offsetstate.Seek {
+		cs.starter.groupAdded()
+	}
 }
 
 // writeDone removes an applied or failed entry from the pending counts.
@@ -232,7 +238,7 @@ func (f *offsetFrame) Committed() {
 				cs.reportCommit(w.Entry.Group)
 			}
 		}
-		if outcome == offsetstate.Done && w.Entry.Kind != offsetstate.Commit && w.Entry.Kind != offsetstate.Mark && !w.Entry.Staged() {
+		if outcome == offsetstate.Done && w.Entry.Kind != offsetstate.Commit && w.Entry.Group != "" && !w.Entry.Staged() {
 			if w.Entry.Kind != offsetstate.Own && cs.Queues != nil {
 				cs.Queues.Changed(&w.Entry)
 			}
@@ -270,11 +276,13 @@ func (cs *Log) Durable() bool { return cs.changedBy <= cs.Replica.AppliedIndex()
 func (cs *Log) Start() {
 	if cs.serving = true; cs.Table.Groups() > 0 {
 		cs.Register()
+		cs.starter.check()
 	}
 }
 
 // Stop fails the writes that are not in a frame yet.
 func (cs *Log) Stop(why *proto.Error) {
+	cs.starter.stop()
 	cs.failWaits(why)
 	gathered := cs.pending
 	cs.pending = nil

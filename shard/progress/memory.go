@@ -7,7 +7,7 @@ import (
 
 // These estimate the heap of both of a leader's instances.
 const (
-	logMemoryBytes      = 1200
+	logMemoryBytes      = 1500
 	offsetMemoryBytes   = 340 // for each group
 	memoryPerStoredByte = 3
 )

@@ -1,6 +1,8 @@
 package progress
 
 import (
+	"math"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -18,6 +20,9 @@ const (
 	// CommitBeforeLoss is a commit that the coordinator accepted before the partition lost history. The offset may
 	// now belong to a message that the group has not seen, so the partition may lower it. It needs core.LevelRecovery.
 	CommitBeforeLoss
+	// PartitionAdded says that the group had an offset in the topic before the partition existed. It comes from
+	// an older partition, and needs core.LevelIntegrity.
+	PartitionAdded
 )
 
 // OffsetChange is the body of mail.MessageSetOffset.
@@ -35,6 +40,7 @@ const (
 	encodedQueueReset       = -2
 	encodedOffsetReset      = -3
 	encodedCommitBeforeLoss = -4 // minus OffsetChange.CommittedIn
+	encodedPartitionAdded   = math.MinInt32
 )
 
 // Body encodes the change.
@@ -45,6 +51,8 @@ func (c OffsetChange) Body() []byte {
 		field = encodedQueueReset
 	case OffsetReset:
 		field = encodedOffsetReset
+	case PartitionAdded:
+		field = encodedPartitionAdded
 	case CommitBeforeLoss:
 		field = encodedCommitBeforeLoss - int32(c.CommittedIn)
 	}
@@ -59,6 +67,8 @@ func parseOffsetChange(body []byte) (OffsetChange, proto.Code) {
 		c.Kind = QueueReset
 	case field == encodedOffsetReset:
 		c.Kind = OffsetReset
+	case field == encodedPartitionAdded:
+		c.Kind = PartitionAdded
 	case field <= encodedCommitBeforeLoss:
 		c.Kind, c.CommittedIn = CommitBeforeLoss, core.LeaderEpoch(encodedCommitBeforeLoss-field)
 	}

@@ -78,6 +78,10 @@ func (cs *Log) SetOffset(r *mail.Message) {
 	w.Entry = offsetstate.Entry{Kind: offsetstate.Seek, Group: r.Group, Epoch: r.OwnerEpoch(), Time: m.StampMillis()}
 	e := &w.Entry
 	change, code := parseOffsetChange(r.Body)
+	if change.Kind == PartitionAdded {
+		cs.markAdded(r)
+		return
+	}
 	e.Offset, e.LastEpoch, e.Metadata = change.Offset, change.LastEpoch, change.Metadata
 	if change.Kind == CommitBeforeLoss {
 		e.Offset = min(e.Offset, int64(cs.endOfHistory(core.Term(change.CommittedIn))))

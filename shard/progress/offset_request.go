@@ -161,6 +161,9 @@ func (c *offsetRequest) Failed(_ *Write, err *proto.Error) {
 
 // respondOwned responds to a takeover, with an error if the committed offset is out of range.
 func (cs *Log) respondOwned(r *mail.Request, group string) {
+	if cs.commitAddedStart(r, group) {
+		return
+	}
 	s := cs.position(group)
 	cs.logLateStart(group)
 	var err *proto.Error

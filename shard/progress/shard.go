@@ -22,6 +22,9 @@ type Shard struct {
 
 	expiry expiry
 
+	checkedEpoch uint64 // of the view for which FindAddedPartitions began its last pass
+	unchecked    int    // logs that are left in that pass
+
 	Lag    lagPass
 	Counts CommitCounts
 }

@@ -1,12 +1,11 @@
 package queue
 
 import (
-	"time"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
@@ -14,14 +13,6 @@ import (
 // would not start in a partition that is added to its topic, so the older partitions start it there. A
 // window stores how many partitions there were when it started, and each new leader repeats the requests
 // for the later ones.
-
-const (
-	// startersMax is how many of a topic's partitions do that. One is not enough, because it may be
-	// unavailable when the partitions are added.
-	startersMax = 3
-
-	startRetryDelay = time.Second
-)
 
 // groupStarter starts a partition's groups in the partitions that were added later, one request at a
 // time.
@@ -36,7 +27,7 @@ type groupStarter struct {
 
 // begin finds the first partition that is newer than one of the groups.
 func (s *groupStarter) begin(p *Partition) {
-	if p.Number >= startersMax {
+	if p.Number >= progress.StartersMax {
 		return
 	}
 	s.partition, s.next = p, p.partitionCount()
@@ -109,7 +100,7 @@ func (s *groupStarter) OnResponse(response *mail.Message) {
 
 func (s *groupStarter) retryLater() {
 	m := s.partition.shard
-	m.Wheel.Arm(&s.timer, s, m.Now+int64(startRetryDelay))
+	m.Wheel.Arm(&s.timer, s, m.Now+int64(progress.StartRetryDelay))
 }
 
 // Expire ends a wait.

@@ -23,4 +23,5 @@
 //	3 seek    as for a commit
 //	4 delete  empty
 //	5 queue   see package window
+//	8 count   the topic's partitions i64; its group is empty (partition_count.go)
 package offsetstate

@@ -28,6 +28,8 @@ const (
 	staged Kind = 6
 	// Mark changes the states of dead letters. It belongs to no group, and needs core.LevelJobs.
 	Mark Kind = 7
+	// PartitionCount raises Table.PartitionCount to its Offset. It belongs to no group, and needs core.LevelIntegrity.
+	PartitionCount Kind = 8
 )
 
 const (
@@ -85,6 +87,8 @@ func (e *Entry) Append(b []byte) []byte {
 		return append(b, e.Metadata...)
 	case Own:
 		return binary.BigEndian.AppendUint64(b, uint64(e.Epoch))
+	case PartitionCount:
+		return binary.BigEndian.AppendUint64(b, uint64(e.Offset))
 	case Queue:
 		return append(b, e.Queue...)
 	case Mark:
@@ -97,7 +101,7 @@ func (e *Entry) bodyBytes() int {
 	switch e.Kind {
 	case Commit, Seek:
 		return commitBytes + len(e.Metadata)
-	case Own:
+	case Own, PartitionCount:
 		return 8
 	case Queue:
 		return len(e.Queue)
@@ -166,6 +170,8 @@ func (t *Table) parseEntry(e *Entry, b []byte) (rest []byte, err error) {
 		e.Metadata = string(body[commitBytes:])
 	case e.Kind == Own && len(body) == 8:
 		e.Epoch = int64(binary.BigEndian.Uint64(body))
+	case e.Kind == PartitionCount && len(body) == 8 && e.Group == "":
+		e.Offset = int64(binary.BigEndian.Uint64(body))
 	case e.Kind == Delete && len(body) == 0:
 	case e.Kind == Queue:
 		e.Queue = body

@@ -148,13 +148,14 @@ func (t *Table) endHolds(p *groupEntry, in *Entry, commit bool) {
 	}
 }
 
-// appendIntents appends the intents of the named groups, and the states of dead letters, to a snapshot.
+// appendIntents appends the intents of the named groups, the states of dead letters and the partition count
+// to a snapshot.
 func (t *Table) appendIntents(b []byte, groups []string) []byte {
 	var entries []*Entry
 	for _, group := range groups {
 		entries = append(entries, t.byGroup[group].intents...)
 	}
-	for _, in := range append(entries, t.snapshotMarks()...) {
+	for _, in := range slices.Concat(entries, t.snapshotMarks(), t.snapshotPartitionCount()) {
 		b = binary.BigEndian.AppendUint32(b, uint32(in.Intent.Term))
 		b = binary.BigEndian.AppendUint64(b, uint64(in.Intent.Index))
 		b = in.Append(binary.BigEndian.AppendUint32(b, in.Intent.Position))
@@ -175,6 +176,8 @@ func (t *Table) restoreIntents(b []byte) bool {
 			return false
 		case e.Kind == Mark:
 			t.applyMark(&e)
+		case e.Kind == PartitionCount:
+			t.applyPartitionCount(&e)
 		case !e.Staged() || t.byGroup[e.Group] == nil:
 			return false
 		default:

@@ -83,6 +83,8 @@ type Table struct {
 
 	marks       deadletter.Marks
 	stagedMarks []*Entry // in log order; also in intents
+
+	partitionCount int
 }
 
 // groupEntry is a group's entry in a table.
@@ -178,6 +180,8 @@ func (t *Table) Growth(e *Entry) int {
 	switch {
 	case e.Kind == Delete:
 		return 0
+	case e.Kind == PartitionCount:
+		return partitionCountBytes * (1 - min(t.partitionCount, 1))
 	case e.Kind == Mark: // each range may split another
 		return intentBytes(e) + markBytes*len(e.Marks)
 	case e.Staged() && s == nil:
@@ -194,6 +198,9 @@ func (t *Table) Growth(e *Entry) int {
 func (t *Table) Apply(e *Entry) Outcome {
 	if e.Kind == Mark {
 		return t.applyMark(e)
+	}
+	if e.Kind == PartitionCount {
+		return t.applyPartitionCount(e)
 	}
 	if e.Staged() {
 		return t.stage(e)
@@ -294,6 +301,9 @@ func (t *Table) remove(group string) {
 	t.list = core.ShrinkSlice(t.list[:last])
 	delete(t.byGroup, group)
 	t.byGroup = core.ShrinkMap(t.byGroup, &t.peak)
+	if len(t.byGroup) == 0 {
+		t.setPartitionCount(0)
+	}
 }
 
 func (t *Table) swap(a, b int) {
@@ -309,7 +319,8 @@ func (t *Table) swap(a, b int) {
 //
 //	term u32 | index u64 | position u32 | entry, as in a frame
 //
-// The states of dead letters are stored in the same way, as a Mark entry that is not staged.
+// The states of dead letters are stored in the same way, as a Mark entry that is not staged. So is the
+// partition count, as its own kind of entry.
 const (
 	snapshotVersion = 1
 	intentsVersion  = 2
@@ -318,7 +329,7 @@ const (
 // AppendSnapshot appends the table to b.
 func (t *Table) AppendSnapshot(b []byte) []byte {
 	version, groups := uint16(snapshotVersion), t.names()
-	if len(t.intents)+len(t.marks) > 0 {
+	if len(t.intents)+len(t.marks)+t.partitionCount > 0 {
 		version = intentsVersion
 	}
 	b = binary.BigEndian.AppendUint16(b, version)
