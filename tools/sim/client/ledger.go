@@ -29,6 +29,7 @@ type LedgerLog struct {
 	History *History
 	Topic   *LedgerTopic
 	Number  uint32
+	Added   bool                // after its topic was created
 	sent    map[uint32][]*Batch // by the checksum of their records
 
 	// Entries are the known batches in offset order. They do not overlap.

@@ -136,7 +136,7 @@ func (p *progress) observe(r *proto.FetchOffsetsResult, then groupGuarantees, to
 	p.resets = slices.DeleteFunc(p.resets, func(s try) bool {
 		return s.epoch <= r.OwnerEpoch && s.offset > r.LogStartOffset
 	})
-	if r.Committed >= 0 && !p.tried(r.OwnerEpoch, r.Committed) && !p.followsLogStart(r) {
+	if r.Committed >= 0 && !p.tried(r.OwnerEpoch, r.Committed) && !p.followsLogStart(r) && !p.startsWhereAdded(r) {
 		p.fail("%d is committed, of owner %d, and no member has tried that with success",
 			r.Committed, r.OwnerEpoch)
 	}
@@ -161,6 +161,17 @@ func (p *progress) tried(owner, offset int64) bool {
 func (p *progress) followsLogStart(r *proto.FetchOffsetsResult) bool {
 	return r.Committed == r.LogStartOffset && r.Metadata == "" && // a member's commit has metadata
 		slices.ContainsFunc(p.resets, func(s try) bool { return p.attempts[s] > 0 && s.epoch <= r.OwnerEpoch })
+}
+
+// startsWhereAdded reports whether a response has the log start that the broker commits for a member in an added
+// partition. It does that only for a group that has an offset in an older partition.
+func (p *progress) startsWhereAdded(r *proto.FetchOffsetsResult) bool {
+	if !p.log.Added || r.Committed > r.LogStartOffset || r.Metadata != "" || r.OwnerEpoch <= 0 {
+		return false
+	}
+	return slices.ContainsFunc(p.group.progress, func(older *progress) bool {
+		return older.log.Topic == p.log.Topic && older.log.Number < p.log.Number && len(older.attempts) > 0
+	})
 }
 
 // give records that the partition was assigned to a member, in response to a request sent at sent.

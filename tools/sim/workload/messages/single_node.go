@@ -180,6 +180,7 @@ func (c *Run) grow(t *client.LedgerTopic, then func()) {
 		if then(); !t.Deleted {
 			t.Resize(n + 1)
 			t.AddLog(t.Partitions[n])
+			t.Logs[n].Added = true
 			c.addProducer(t.Logs[n])
 			c.addConsumer(t.Logs[n])
 		}
