@@ -56,12 +56,20 @@ func TestStateFilesAreUnchanged(t *testing.T) {
 		t.Errorf("at the feature level of release 0.7, the state files differ from the golden file:\n%s", got)
 	}
 
-	// The newest level adds the empty filter to the window.
+	// The level of release 0.8 adds the empty filter to the window.
 	want = strings.NewReplacer("0000010c0002", "000001180002", "030000004b", "0300000057", "0000003601", "0000004201",
 		"001801"+"8899a6e5b7330001070101",
 		"009801"+"8899a6e5b7330001070101"+"01"+"00"+"ffffffffffffffff7f"+"00").Replace(want)
-	// It also sets the flag which says that the group has had an SDK consumer.
+	if got := at(core.LevelProgress); fromID.ReplaceAllString(got, "$1") != want {
+		t.Errorf("at the feature level of release 0.8, the state files differ from the golden file:\n%s", got)
+	}
+
+	// The newest level sets the flag which says that the group has had an SDK consumer.
 	want = strings.Replace(want, "6d656d626572733a"+"0100", "6d656d626572733a"+"0180", 1)
+	// Each table of offsets gets version 2, and ends with the topic's partition count.
+	count := strings.Repeat("00", 16) + "080008" + "0000000000000001"
+	want = strings.NewReplacer("0000003d0002", "000000580002", "02000000310001", "020000004c0002", "6e6f7465", "6e6f7465"+count,
+		"000001180002", "000001330002", "020000004e0001", "02000000690002", "0300000057", count+"0300000057").Replace(want)
 	if got := writeStateFiles(t, shardtest.NewWithStore(t, options)); fromID.ReplaceAllString(got, "$1") != want {
 		t.Errorf("at the newest feature level, the state files differ from the golden file:\n%s", got)
 	}

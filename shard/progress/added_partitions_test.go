@@ -75,6 +75,9 @@ func TestAGroupWithAnOffsetStartsAtTheBeginningOfAnAddedPartition(t *testing.T) 
 	if got := g.do(mail.OffsetRead, 2, 0); got != -1 {
 		t.Errorf("a partition that no SDK consumer has owned has offset %d, want none", got)
 	}
+	if got := lag(g.Node, "g").Records; got != 0 {
+		t.Errorf("the lag metric counts %d messages in a partition that nobody has owned, want 0", got)
+	}
 	g.wantStart(2, 0)
 	if got := g.do(mail.OffsetRead, 2, 0); got != 0 {
 		t.Errorf("the takeover stored offset %d, want 0", got)
