@@ -133,7 +133,7 @@ func (h *assignment) own() {
 			m.world.Count(client.CountTakes)
 			h.owned, h.forgotten = true, m.group.forgotten
 			h.at, h.lastEpoch = r.Committed, r.LastEpoch
-			if at := max(r.Committed, r.LogStartOffset); r.Committed < at {
+			if at := max(r.Committed, r.LogStartOffset); r.Committed < at || p.startsWhereAdded(r) {
 				p.excuse(0, at)
 				h.at, h.lastEpoch = at, -1
 			}
