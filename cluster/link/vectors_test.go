@@ -33,6 +33,7 @@ var frames = []struct {
 	{"beat", func(b []byte) []byte {
 		return AppendBeat(b, &Beat{Timeout: 300 * time.Millisecond, SentAt: 77, Echo: 66, Silent: []core.NodeID{3}})
 	}},
+	{"probe", AppendProbe},
 	{"batch", func(b []byte) []byte {
 		b = AppendBatch(b, 9, 1, testEntries, 5)
 		return append(b, "abcde"...)
