@@ -19,7 +19,7 @@ type Verdict struct {
 	// replication links are stalled. They are in ascending order.
 	Silent []core.NodeID
 	// Failed are those of them that a majority of the cluster finds silent. This node is listed too, if its
-	// replication links are stalled to a majority that finds it silent.
+	// replication links are stalled to a majority that finds it silent and is not cut off itself.
 	Failed []core.NodeID
 	// Cut are the nodes that are silent, or that find this node silent.
 	Cut []core.NodeID
@@ -238,7 +238,8 @@ func (d *Detector) Verdict() *Verdict {
 	v, down, accusers := &Verdict{}, 0, 0
 	for _, p := range d.peers {
 		accuses := slices.Contains(p.last.Silent, d.self)
-		if accuses && p.stalled && !p.silent {
+		// A node that is itself cut off from a majority would be no better as the controller.
+		if accuses && p.stalled && !p.silent && !d.isMajority(len(p.last.Silent)) {
 			accusers++
 		}
 		if p.silent || p.stalled {

@@ -75,7 +75,9 @@ func (r *Router) findStalledLinks() {
 		for _, thread := range r.Replication {
 			longest = max(longest, thread.waits.add(l.Node, passed))
 		}
-		if r.detector.SetStalled(l.Node, longest >= stalledTicks); longest >= stalledTicks && responds {
+		stalled := longest >= stalledTicks
+		r.detector.SetStalled(l.Node, stalled && r.detects()) // otherwise Beat would never withdraw the verdict
+		if stalled && responds {
 			r.stalled = append(r.stalled, l.Node)
 		}
 	}

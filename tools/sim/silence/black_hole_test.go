@@ -107,6 +107,49 @@ func TestBlackHoleOnOneLinkIsReportedAndMovesNoLeader(t *testing.T) {
 	}
 }
 
+// Without a detector, nothing would withdraw the verdict that a new control connection publishes.
+func TestHighestTimeoutKeepsLeadersAfterABlackHole(t *testing.T) {
+	withScene(t, all(3, core.FailureTimeoutMax), func(s *scene) {
+		n := s.Nodes[0]
+		for _, other := range s.Nodes {
+			s.swallow(n, other, world.BlackHole{SparesControl: true}, "both ways")
+		}
+		s.Sleep(10e9)
+		if count, _ := cutLinksOf(n); count != 2 {
+			t.Errorf("%v reports %d cut links, want 2", n, count)
+		}
+		for _, socket := range n.Sockets {
+			socket.Reset()
+		}
+		s.Sleep(blackHoleLasts)
+		s.failovers = 0
+		if s.Sleep(20e9); s.failovers > 0 {
+			t.Errorf("got %d failovers after the network was repaired, want none", s.failovers)
+		}
+	})
+}
+
+// No node would be a better controller, and operators need one while they look for the cause.
+func TestBlackHoleOnEveryLinkKeepsTheController(t *testing.T) {
+	withScene(t, all(3, core.FailureTimeoutDefault), func(s *scene) {
+		flows := s.startTraffic()
+		for i, a := range s.Nodes {
+			for _, b := range s.Nodes[:i] {
+				s.swallow(a, b, world.BlackHole{SparesControl: true}, "both ways")
+			}
+		}
+		s.Sleep(8e9)
+		controller := s.Controller()
+		for range 200 {
+			if s.Sleep(100e6); s.Controller() != controller {
+				t.Fatalf("the controller changed from node %d to node %d", controller, s.Controller())
+			}
+		}
+		s.Sleep(8e9)
+		s.checkGaps(t, flows, blackHoleLasts+4*time.Second)
+	})
+}
+
 func TestForgottenConnectionsAreReplacedWithoutFailover(t *testing.T) {
 	withScene(t, all(3, core.FailureTimeoutDefault), func(s *scene) {
 		flows := s.startLargeTraffic()
