@@ -33,6 +33,7 @@ func members(n int) *membersView {
 	return v
 }
 
+func (v *membersView) Level() core.Level      { return core.LevelNewest }
 func (v *membersView) Epoch() uint64          { return 1 }
 func (v *membersView) ClusterID() string      { return strings.Repeat("ab", 16) }
 func (v *membersView) Brokers() []core.Broker { return v.brokers }
@@ -123,7 +124,7 @@ func newLinkPair(t *testing.T) *linkPair {
 		e.nodes.Members.Publish(members(2))
 		e.nodes.Clock = &core.ClusterClock{Machine: systemClock{time.Now()}, SkewMax: time.Hour}
 		e.router = peer.NewRouter(peer.NodesOptions{Node: id, DirectoryID: [16]byte{byte(id)},
-			Mail: &e.nodes, Log: log})
+			Mail: &e.nodes, Clock: stoppedClock{}, Log: log})
 		e.peerLinks, p.ends[i] = newPeerLinks(link.Address{Node: id}, &e.nodes, new(handoff), log), e
 	}
 	t.Cleanup(func() { // each asserts that all its slabs were released
