@@ -131,7 +131,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		maps.Copy(current, previous)
 	}
 	previousNegative, currentNegative := m.copiedNegative, map[string]map[partitionKey]commit{}
-	compared := map[string]groupForm{}
+	compared, restored := map[string]groupForm{}, m.mayBeRestored(c)
 	restarts := &restartCheck{m, c, confirm, sync.OnceValues(func() (map[string]*sourceGroup, error) { return m.listSourceGroups(ctx) })}
 	err := inParallel(parallelGroupsMax, c.groups, func(g *sourceGroup) (err error) {
 		commits, result := m.mirroredCommits(g, c), GroupResult{Group: g.name}
@@ -149,9 +149,10 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 			}
 		}
 		var settingsErr, restartErr error
-		if doubtful && unavailable == nil && g.err == nil {
+		if doubtful && !restored && unavailable == nil && g.err == nil {
 			last, restartErr = restarts.follow(ctx, g, last)
-			if doubtful = restartErr != nil; errors.Is(restartErr, errOtherKind) {
+			// An overtaken checkpoint lowers no offset, so the next one must compare the group again.
+			if doubtful = restartErr != nil || c.overtaken; errors.Is(restartErr, errOtherKind) {
 				g.jobsFailed = true
 				return fmt.Errorf("group %s: %w", core.Quote(g.name), restartErr)
 			} else if errors.Is(restartErr, errSuperseded) || errors.Is(restartErr, pulsemq.ErrGroupNotEmpty) {

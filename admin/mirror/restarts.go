@@ -40,6 +40,25 @@ func (m *Mirror) mayHaveRestarted(g *sourceGroup, form groupForm) bool {
 	return false
 }
 
+// mayBeRestored reports whether a partition of the source may lack messages that were copied. The source may then have
+// been restored from an older state, and its groups' offsets prove nothing. A safe checkpoint rules that out.
+func (m *Mirror) mayBeRestored(c *checkpoint) bool {
+	if !c.provisional {
+		return false
+	}
+	if m.stoppedTopic() != "" || !m.completeWatermarks(c) {
+		return true
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, t := range m.topics {
+		if t.state == StateUnreadable || slices.ContainsFunc(t.partitions, func(p *partition) bool { return !p.hasCopied(0) }) {
+			return true
+		}
+	}
+	return false
+}
+
 // follow removes the parts of a group's copy that the source no longer has. It returns the offsets that were last copied,
 // which wasSetBack needs. They are those in previous, unless the destination has a record of them.
 func (r *restartCheck) follow(ctx context.Context, g *sourceGroup, previous map[partitionKey]commit) (map[partitionKey]commit, error) {

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // advance commits as a consumer that assigns its own partitions does. Some Kafka clients always send the leader epoch 0.
@@ -88,6 +90,7 @@ func TestAGroupOfTheOtherKindIsKeptAndReportedIfItHasItsOwnOffsets(t *testing.T)
 	m.awaitCheckpoint()
 	destination.advance("g", "t", 2)
 	must(t, source.admin.DeleteGroup(source.ctx, "g"))
+	m.awaitCheckpoint() // one that lists the old group and reads the new one's offset would see a reset
 	_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "t", Group: "g"})
 	must(t, err)
 	destination.awaitSetting("t", keyProblem, "a consumer group at the other")
@@ -99,4 +102,37 @@ func TestAGroupOfTheOtherKindIsKeptAndReportedIfItHasItsOwnOffsets(t *testing.T)
 		t.Errorf("the promotion returned %v, want it to fail", err)
 	}
 	destination.wantOffsets("g", map[string]int64{"t": 2})
+}
+
+// Only the topic busy shows that the source was restored from an older copy of its disk.
+func TestARestoredSourceDoesNotLookLikeGroupsThatStartedOver(t *testing.T) {
+	broker, snapshot := processtest.Start(t, "kafka.port=0"), processtest.NewNode(t, "kafka.port=0")
+	source, destination := connect(t, broker), startFixture(t)
+	for _, topic := range []string{"busy", "quiet"} {
+		source.create(topic, 1)
+		source.produce(topic, 0, "a", "b", "c")
+	}
+	source.commit("absent", "busy", 1)
+	source.commit("lower", "quiet", 1)
+	broker.Stop()
+	must(t, os.CopyFS(snapshot.Data, os.DirFS(broker.Data)))
+	broker.Start()
+	source = connect(t, broker)
+	source.produce("busy", 0, "lost")
+	source.commit("absent", "quiet", 2)
+	source.commit("lower", "quiet", 2)
+	m := runMirror(source, destination, Options{})
+	m.awaitCheckpoint()
+	m.stop()
+
+	snapshot.Start()
+	source = connect(t, snapshot)
+	source.commit("clock", "quiet", 1)
+	m = runMirror(source, destination, Options{})
+	m.awaitState("busy", StateStopped, "the source ends at offset 3")
+	destination.awaitCommitted("clock", "quiet", 1)
+	source.commit("clock", "quiet", 2)
+	destination.awaitCommitted("clock", "quiet", 2) // the checkpoint before it has been written in full
+	destination.wantOffsets("absent", map[string]int64{"quiet": 2})
+	destination.wantOffsets("lower", map[string]int64{"quiet": 2})
 }
