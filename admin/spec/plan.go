@@ -21,7 +21,7 @@ type Options struct {
 	Standby bool
 	// Mirrored reports whether a mirror copies a topic setting from its source.
 	Mirrored func(key string) bool
-	// Selects reports whether a mirror with a value of mirror.selection copies a topic.
+	// Selects reports whether a mirror with a value of mirror.selection copies a topic. Nil selects all.
 	Selects func(selection, topic string) bool
 	// Caller is the principal that would apply the changes.
 	Caller Caller

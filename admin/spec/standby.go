@@ -45,8 +45,11 @@ func (p *planner) findRole() {
 }
 
 func (p *planner) isSelected(topic string) bool {
-	return slices.ContainsFunc(p.role.selections, func(selection string) bool { return p.Selects(selection, topic) })
+	return slices.ContainsFunc(p.role.selections, func(selection string) bool { return p.Selects == nil || p.Selects(selection, topic) })
 }
+
+// mirrorsEverything reports whether no wanted topic is writable, and a mirror copies all topics that it doesn't exclude.
+func (p *planner) mirrorsEverything() bool { return !p.role.active && p.isSelected("") }
 
 // creatorOf returns who creates a missing topic. The empty name stands for a topic whose name is unknown.
 func (p *planner) creatorOf(topic string) creator {
@@ -55,7 +58,7 @@ func (p *planner) creatorOf(topic string) creator {
 		return byMirror
 	case len(p.role.mirrors) == 0, p.role.active && !selected:
 		return byFile
-	case selected && !p.role.contested:
+	case selected && !p.role.contested, p.mirrorsEverything():
 		return byMirror
 	}
 	return byEither
@@ -103,7 +106,7 @@ func (p *planner) leaveInDoubt(kind, name string, at path, state, command string
 // noteMirrors says which parts of the wanted state the plan leaves out.
 func (p *planner) noteMirrors() {
 	switch {
-	case p.Standby || len(p.role.mirrors) > 0 && !p.role.active && p.creatorOf("") == byMirror:
+	case p.Standby || len(p.role.mirrors) > 0 && p.mirrorsEverything():
 		p.notes = append(p.notes, "this cluster is a standby, so creating topics is left to its mirror, along with their groups, schedules and copied settings")
 	case len(p.role.mirrors) > 0:
 		p.notes = append(p.notes, "the groups, schedules and copied settings of mirrored or demoted topics, such as "+p.role.mirrors[0]+", are left to their mirror")

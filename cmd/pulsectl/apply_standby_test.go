@@ -89,6 +89,7 @@ func TestApplyDecidesWhoCreatesAMissingTopic(t *testing.T) {
 		"one tenant has migrated":        {promoted, mirrored + "leg*", exitOK, "topic payments: create"},
 		"a standby":                      {mirrored + "*", mirrored + "*", exitOK, "left to the mirror: payments"},
 		"a standby with a local topic":   {ordinary, mirrored + "*y*", exitOK, "left to the mirror: payments"},
+		"a standby that excludes it":     {mirrored + "!payments", mirrored + "!payments", exitOK, "left to the mirror: payments"},
 		"a demoted site":                 {demoted, demoted, exitOK, "left to the mirror: payments"},
 		"mirrors of named topics":        {mirrored + "orders", mirrored + "legacy", exitFindings, "payments stays missing"},
 		"a drill or an ongoing demotion": {ordinary, demoted, exitFindings, "payments stays missing"},
