@@ -149,7 +149,7 @@ func (g *GroupConsumer) finished(ctx context.Context, drain, inHandler bool) boo
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.atHand.moved.waitWhile(ctx, &g.mu, func() bool {
-		return len(g.atHand.turns) > callers || g.atHand.looping || drain && (g.atHand.commits > 0 || g.unprocessed())
+		return len(g.atHand.turns)+len(g.atHand.hung) > callers || g.atHand.looping || drain && (g.atHand.commits > 0 || g.unprocessed())
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 
 // Handle calls a handler for each message. It handles a partition's messages in order, one at a time, and up to
 // [GroupConcurrency] partitions at once. A message counts as processed only when its handler returns nil.
+// A canceled call that has outlasted [GroupMaxPollInterval] may overlap with later calls for its partition.
 //
 // If a handler returns an error or panics, Handle waits for the other running handlers and returns that error. The
 // message is redelivered to the next Handle or to the partition's next consumer. To skip a message, return nil.

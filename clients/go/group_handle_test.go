@@ -83,10 +83,10 @@ func TestAHungHandlerLeavesItsGroupUntilItReturns(t *testing.T) {
 	})
 }
 
-func TestAHungHandlerBlocksOnlyItsPartitionWhileAnotherCanRun(t *testing.T) {
+func TestTwoHungHandlersBlockOnlyTheirPartition(t *testing.T) {
 	inBubble(t, 2, func(b *bubble) {
 		b.send(0, 3, 10)
-		g := b.group(GroupConcurrency(2), GroupMaxPollInterval(10*time.Second))
+		g := b.group(GroupConcurrency(3), GroupMaxPollInterval(10*time.Second))
 		ctx, cancel := context.WithCancel(b.Context())
 		release := make(chan struct{})
 		var calls [2]atomic.Int32
@@ -96,20 +96,51 @@ func TestAHungHandlerBlocksOnlyItsPartitionWhileAnotherCanRun(t *testing.T) {
 			}
 			return nil
 		})
-		time.Sleep(time.Minute)
+		time.Sleep(2 * time.Minute)
 		b.send(1, 2, 10)
 		time.Sleep(time.Minute)
-		if hung, other := calls[0].Load(), calls[1].Load(); hung != 1 || other != 2 || b.committed.Load() != 2 {
-			b.Errorf("got %d and %d calls and offset %d, want 1, 2 and 2", hung, other, b.committed.Load())
+		if hung, other := calls[0].Load(), calls[1].Load(); hung != 2 || other != 2 || b.committed.Load() != 2 {
+			b.Errorf("got %d and %d calls and offset %d, want 2, 2 and 2", hung, other, b.committed.Load())
 		}
-		b.wantLoggedOnce("a handler did not return in time", "its next consumer repeats them")
+		b.wantLoggedOnce("two calls of a partition are hung")
 		cancel()
 		time.Sleep(time.Minute)
-		if members := b.broker.Members("g"); len(members) > 0 || b.broker.Requests(proto.CommandJoinGroup) != 2 {
+		if members := b.broker.Members("g"); len(members) > 0 || b.broker.Requests(proto.CommandJoinGroup) != 3 {
 			b.Errorf("the group has the members %v, want a canceled loop to stay away", members)
 		}
 		close(release)
 	})
+}
+
+func TestAHungCallIsRepeatedAndItsLateResultIsIgnored(t *testing.T) {
+	for _, late := range []error{nil, errors.New("the socket is dead")} {
+		inBubble(t, 1, func(b *bubble) {
+			b.send(0, 2, 10)
+			g := b.group(GroupConcurrency(3), GroupMaxPollInterval(time.Minute))
+			calls := make(chan chan error, 10)
+			result := handleInBackground(b.Context(), g, func(context.Context, *Record) error {
+				outcome := make(chan error)
+				calls <- outcome
+				return <-outcome
+			})
+			time.Sleep(90 * time.Second)
+			if len(calls) != 2 {
+				b.Fatalf("got %d calls, want the hung one and its repetition", len(calls))
+			}
+			<-calls <- late
+			time.Sleep(5 * time.Second)
+			if len(calls) != 1 || len(result) > 0 || b.committed.Load() > 0 {
+				b.Fatalf("got %d calls, %d results and offset %d, want 1, 0 and 0", len(calls), len(result), b.committed.Load())
+			}
+			<-calls <- nil
+			<-calls <- nil
+			b.must(g.Close(within(b)))
+			if err := <-result; err != nil || b.committed.Load() != 2 {
+				b.Errorf("got %v and offset %d, want both messages to be committed", err, b.committed.Load())
+			}
+			b.wantLoggedOnce("a handler did not return in time", "its next consumer repeats them")
+		})
+	}
 }
 
 func TestAHungJobKeepsItsSlot(t *testing.T) {

@@ -92,6 +92,7 @@ func (g *GroupConsumer) waitForPoll() bool {
 		return false
 	}
 	h.stuck = false
+	g.detachHungTurns()
 	return true
 }
 
@@ -147,6 +148,7 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 	heard := time.Now()
 	for {
 		g.mu.Lock()
+		g.detachHungTurns()
 		now, stuck := g.applied, g.atHand.isStuck(&g.config)
 		g.mu.Unlock()
 		if stuck {

@@ -16,6 +16,7 @@ type atHand struct {
 
 	handling bool                     // Handle or HandleBatches is running
 	turns    map[partKey]*handlerTurn // the partitions whose records a handler has
+	hung     map[partKey]*handlerTurn // canceled, overdue turns that keep a slot, but no longer their partition
 	loop     context.Context          // of the loop that began those turns; done when it starts no more
 
 	polling bool      // a Poll is under way
@@ -45,8 +46,8 @@ type leftRecord struct {
 }
 
 func newAtHand() atHand {
-	return atHand{handed: map[partKey]handedOut{}, turns: map[partKey]*handlerTurn{}, heard: time.Now(),
-		size: pollSize{most: pollRecordsFirst}}
+	return atHand{handed: map[partKey]handedOut{}, turns: map[partKey]*handlerTurn{}, hung: map[partKey]*handlerTurn{},
+		heard: time.Now(), size: pollSize{most: pollRecordsFirst}}
 }
 
 // alive records that the application is active.

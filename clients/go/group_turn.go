@@ -22,7 +22,8 @@ type handlerTurn struct {
 	since   time.Time // when the current call began
 	through handedOut // the position after the current call's records
 	// void is set by a seek or a cancellation. The current call's success then doesn't count.
-	void bool
+	void   bool
+	warned bool // that it is its partition's second hung call
 }
 
 func (g *GroupConsumer) beginTurn(ctx context.Context, t taken) *handlerTurn {
@@ -43,6 +44,12 @@ func (g *GroupConsumer) endTurn(turn *handlerTurn, batches bool, handled int, to
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	h := &g.atHand
+	if key := turn.taken.key(); h.hung[key] == turn {
+		delete(h.hung, key)
+		g.detachHungTurns()
+		h.moved.fire()
+		return
+	}
 	switch {
 	case handled == 0:
 	case batches:
@@ -50,12 +57,35 @@ func (g *GroupConsumer) endTurn(turn *handlerTurn, batches bool, handled int, to
 	default:
 		h.size.fitTurn(handled, took)
 	}
-	delete(h.turns, turn.taken.key())
 	h.moved.fire()
+	g.freePartition(turn.taken.key(), took)
+}
+
+// freePartition lets a partition have its next turn. The caller must hold the lock.
+func (g *GroupConsumer) freePartition(key partKey, took time.Duration) {
+	delete(g.atHand.turns, key)
 	if g.rewinding {
 		g.event() // the rewind has waited for this turn
 	}
-	g.reader.release(turn.taken.key(), took)
+	g.reader.release(key, took)
+}
+
+// detachHungTurns frees the partitions of canceled calls that have outlasted the poll interval. A partition's second such
+// call keeps it, so that a message that always hangs can't take all slots. The caller must hold the lock.
+func (g *GroupConsumer) detachHungTurns() {
+	h := &g.atHand
+	for key, turn := range h.turns {
+		switch {
+		case turn.ctx.Err() == nil, time.Since(turn.since) <= g.config.maxPoll:
+		case h.hung[key] == nil:
+			h.hung[key] = turn
+			g.freePartition(key, 0)
+		case !turn.warned:
+			turn.warned = true
+			go g.client.config.warn("two calls of a partition are hung; this consumer won't read it until one returns",
+				"group", g.group, "topic", key.topic, "partition", key.number)
+		}
+	}
 }
 
 // beginCall marks n of a turn's records as delivered, starting at index from. It returns false if they may no longer be
@@ -79,6 +109,7 @@ func (g *GroupConsumer) endCall(turn *handlerTurn, first int64, succeeded bool) 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch p := turn.part; {
+	case g.atHand.hung[turn.taken.key()] == turn:
 	case !succeeded:
 		g.reader.redeliver(turn, max(first, p.processed)) // the handler may have committed some
 	case turn.void:
@@ -105,7 +136,7 @@ func (g *GroupConsumer) abortTurns(keys []partKey) {
 // hasOverdueCall reports whether a handler has run for longer than the poll interval. A canceled handler doesn't count
 // while the loop can start others.
 func (h *atHand) hasOverdueCall(config *groupConfig) bool {
-	overdue, canceled := false, 0
+	overdue, canceled := len(h.hung) > 0, len(h.hung)
 	for _, turn := range h.turns {
 		late := time.Since(turn.since) > config.maxPoll
 		if turn.ctx.Err() != nil {

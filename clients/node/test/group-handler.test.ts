@@ -154,24 +154,47 @@ void test('a call that outlasts the poll interval leaves the group until it retu
   assert.ok(nodes.sent(calls.joinGroup).length > 1);
 });
 
-void test('a hung call blocks only its partition while another call can run', async (t) => {
-  const { nodes, topic, group } = await join(t, [1, 0], { concurrency: 2, pollInterval: 100 });
+for (const fails of [false, true]) {
+  void test(`a hung call is repeated, and its late ${fails ? 'error' : 'success'} is ignored`, async (t) => {
+    const { nodes, group } = await join(t, [2], { concurrency: 3, pollInterval: 5000 });
+    const running: Latch[] = [];
+    void group.handle(async (_, { signal }) => {
+      const end = new Latch();
+      running.push(end);
+      await end.until(() => end.isSet);
+      if (fails) signal.throwIfAborted();
+    });
+    await nodes.run(7000);
+    assert.equal(running.length, 2);
+    running[0]?.set();
+    await nodes.run(1100);
+    assert.deepEqual([running.length, commits(nodes)], [2, []]);
+    running[1]?.set();
+    await nodes.run(1100);
+    assert.deepEqual([running.length, commits(nodes)], [3, ['0:1']]);
+    running[2]?.set();
+  });
+}
+
+void test('two hung calls block only their partition', async (t) => {
+  const { nodes, topic, group, log } = await join(t, [1, 0], { concurrency: 3, pollInterval: 100 });
   const [seen, stop] = [[] as string[], new AbortController()];
   const handler = (record: ConsumerRecord): Promise<void> => {
     seen.push(label(record));
     return sleep(record.partition ? 5 : 100_000);
   };
   group.handle(handler, { signal: stop.signal }).catch(ignore);
-  await nodes.run(1500);
-  assert.equal(nodes.sent(calls.joinGroup).length, 2);
+  await nodes.run(3000);
+  assert.equal(nodes.sent(calls.joinGroup).length, 3);
   for (const partition of [0, 1]) topic.push(partition, { batches: batchAt(0n) });
   await nodes.run(1500);
-  assert.deepEqual([seen, commits(nodes)], [['0:0', '1:0'], ['1:1']]);
+  assert.deepEqual([seen, commits(nodes)], [['0:0', '0:0', '1:0'], ['1:1']]);
+  assert.equal(log.filter((line) => line.includes('two calls of a partition are hung')).length, 1);
   stop.abort();
   await nodes.run(1500);
   assert.deepEqual(
     [nodes.sent(calls.leaveGroup).length, nodes.sent(calls.joinGroup).length],
-    [2, 2],
+    [3, 3],
   );
 });
 

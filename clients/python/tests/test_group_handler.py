@@ -155,18 +155,59 @@ def test_a_rebalance_waits_for_a_call_until_its_deadline(
     simulate(test)
 
 
-def test_the_poll_interval_applies_to_each_call(caplog: pytest.LogCaptureFixture) -> None:
+class HangingHandler:
+    """Its calls for partition 0 ignore their cancellation, and wait for the test to end them."""
+
+    def __init__(self) -> None:
+        self.calls: list[asyncio.Future[None]] = []
+
+    async def __call__(self, record: Record) -> None:
+        if record.partition == 0:
+            outcome = asyncio.get_running_loop().create_future()
+            self.calls.append(outcome)
+            with suppress(asyncio.CancelledError):
+                await asyncio.shield(outcome)
+            await outcome
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_a_hung_call_is_repeated_and_its_late_result_is_ignored(fails: bool) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
-        group, handler = Group(nodes, 2), Handler({0: 20}, stubborn=True)
-        await handler.start(await group.join(client, 1, concurrency=2, poll_interval=5))
-        await asyncio.sleep(10)
+        group, handler = Group(nodes), HangingHandler()
+        consumer = await group.join(client, 2, concurrency=3, poll_interval=60)
+        handling = asyncio.create_task(consumer.handle(handler))
+        await asyncio.sleep(90)
+        old, new = handler.calls
+        if fails:
+            old.set_exception(ValueError("the socket is dead"))
+        else:
+            old.set_result(None)
+        await asyncio.sleep(5)
+        assert (len(handler.calls), group.offsets.get(0, 0), handling.done()) == (2, 0, False)
+        new.set_result(None)
+        await asyncio.sleep(5)
+        assert (len(handler.calls), group.offsets[0]) == (3, 1)
+        handler.calls[2].set_result(None)
+
+    simulate(test)
+
+
+def test_two_hung_calls_block_only_their_partition(caplog: pytest.LogCaptureFixture) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group, handler = Group(nodes, 2), HangingHandler()
+        consumer = await group.join(client, 1, concurrency=3, poll_interval=5)
+        handling = asyncio.create_task(consumer.handle(handler))
+        await asyncio.sleep(60)
         group.logs.append(1, b"v")
         await asyncio.sleep(5)
-        assert (len(nodes.sent(JoinGroupRequest)), len(nodes.sent(LeaveGroupRequest))) == (2, 1)
-        assert (group.offsets.get(0, 0), group.offsets[1]) == (0, 2)
-        await asyncio.sleep(30)
-        assert sorted(handler.started) == [(0, 0), (0, 0), (1, 0), (1, 1)]
-        assert caplog.text.count("a handler did not return in time") == 1
+        assert (len(nodes.sent(JoinGroupRequest)), len(nodes.sent(LeaveGroupRequest))) == (3, 2)
+        assert (len(handler.calls), group.offsets.get(0, 0), group.offsets[1]) == (2, 0, 2)
+        assert caplog.text.count("two calls of a partition are hung") == 1
+        handler.calls[0].set_result(None)
+        await asyncio.sleep(2)
+        assert (len(handler.calls), handling.done()) == (3, False)
+        for call in handler.calls[1:]:
+            call.set_result(None)
 
     simulate(test)
 

@@ -1,4 +1,4 @@
-/** Warnings about messages that a group's next consumer will repeat or skip. */
+/** Warnings about messages that a group's next consumer will repeat, skip or get late. */
 
 import { nameOf } from '../recovery.js';
 import type { Partition } from './partition.js';
@@ -26,6 +26,15 @@ export function warnOfDelayedRebalance(group: string, moving: Partition[]): void
     moving.filter((p) => p.hasUncommitted),
     'PULSEMQ_UNCOMMITTED',
     'a rebalance was delayed by messages that were not committed; commit sooner, or set onRevoked to skip this wait',
+  );
+}
+
+export function warnOfHungCalls(group: string, p: Partition): void {
+  warnOf(
+    group,
+    [p],
+    'PULSEMQ_HUNG_HANDLER',
+    "two calls of a partition are hung; this consumer won't read it until one returns",
   );
 }
 

@@ -92,6 +92,7 @@ export class GroupConsumer extends HandingOver {
   private stuck(): string | undefined {
     const { pollInterval } = this.options;
     if (this.handlerLoop) {
+      this.handlerLoop.detachHung(pollInterval, this.groupName);
       const p = this.handlerLoop.overdue(pollInterval);
       return (
         p &&
@@ -147,7 +148,8 @@ export class GroupConsumer extends HandingOver {
 
   /**
    * Calls a handler for each message, until the consumer is closed or the signal aborts. Each
-   * partition has one call at a time, and up to `concurrency` partitions run at once.
+   * partition has one call at a time, and up to `concurrency` partitions run at once. A canceled
+   * call that has outlasted `pollInterval` may overlap with later calls.
    *
    * A message is processed only when its handler returns. If the handler throws, this waits for
    * the other running calls and rejects with that error, and the message is redelivered. Temporary

@@ -8,6 +8,7 @@ import type { ConsumerRecord } from '../records/record.js';
 import { warn } from '../thrown.js';
 import { Condition, turnMax } from '../waiting.js';
 import type { Acks } from './acks.js';
+import { warnOfHungCalls } from './group-warnings.js';
 import type { Handler } from './handlers.js';
 import type { Partition } from './partition.js';
 import { keyOf } from './reading.js';
@@ -39,11 +40,13 @@ interface Run {
   acks: Acks; // a seek replaces the partition's
   calledAt: number;
   cancel: AbortController;
+  warned?: boolean; // that it is its partition's second hung run
 }
 
-/** One loop. Each partition has at most one run, and a run has one call at a time. */
+/** One loop. A partition has one run, apart from a hung one. A run has one call at a time. */
 export class HandlerLoop {
   private readonly runs = new Map<string, Run>(); // by keyOf the partition
+  private readonly hung = new Map<string, Run>(); // these keep a slot, but not their partition
   private readonly runEnded = new Condition();
   private readonly failed = new AbortController();
   private readonly stop: AbortSignal;
@@ -63,7 +66,33 @@ export class HandlerLoop {
 
   /** The partitions that have a running call. */
   get running(): Partition[] {
-    return Array.from(this.runs.values(), (run) => run.p);
+    return this.all().map((run) => run.p);
+  }
+
+  private all(): Run[] {
+    return [...this.runs.values(), ...this.hung.values()];
+  }
+
+  private get slotsTaken(): number {
+    return this.runs.size + this.hung.size;
+  }
+
+  /**
+   * Frees the partitions of canceled calls that have been running for longer than `ms`. A
+   * partition's second such call keeps it, so that one message can't take all slots.
+   */
+  detachHung(ms: number, group: string): void {
+    for (const [key, run] of this.runs) {
+      if (!run.cancel.signal.aborted || performance.now() - run.calledAt <= ms) continue;
+      if (!this.hung.has(key)) {
+        this.hung.set(key, run);
+        this.runs.delete(key);
+        this.source.release(run.p);
+      } else if (!run.warned) {
+        run.warned = true;
+        warnOfHungCalls(group, run.p);
+      }
+    }
   }
 
   /**
@@ -71,7 +100,7 @@ export class HandlerLoop {
    * count while the loop can start others.
    */
   overdue(ms: number): Partition | undefined {
-    const [now, all] = [performance.now(), [...this.runs.values()]];
+    const [now, all] = [performance.now(), this.all()];
     const uncanceled = all.filter((run) => !run.cancel.signal.aborted);
     const hasSlot = !this.stop.aborted && all.length - uncanceled.length < this.concurrency;
     return (hasSlot ? uncanceled : all).find((run) => now - run.calledAt > ms)?.p;
@@ -100,13 +129,13 @@ export class HandlerLoop {
       this.runs.set(key, run);
       void this.work(run);
     }
-    await this.runEnded.until(() => !this.runs.size || this.abandoned);
+    await this.runEnded.until(() => !this.slotsTaken || this.abandoned);
     if (this.failure) throw this.failure.error;
   }
 
   /** Waits until a call can start. Returns false if no more calls are wanted. */
   private async wait(): Promise<boolean> {
-    await this.runEnded.until(() => this.runs.size < this.concurrency || this.abandoned);
+    await this.runEnded.until(() => this.slotsTaken < this.concurrency || this.abandoned);
     for (;;) {
       try {
         return await this.source.wait(this.stop);
@@ -154,9 +183,13 @@ export class HandlerLoop {
       if (!cancel.signal.aborted) this.fail(e);
     }
     if (finished) this.sizeRuns(finished, run.calledAt - began);
-    if (finished < records.length && p.acks === acks) this.source.rewind(p);
-    this.runs.delete(keyOf(p.place));
-    this.source.release(p);
+    const key = keyOf(p.place);
+    if (this.hung.get(key) === run) this.hung.delete(key);
+    else {
+      if (finished < records.length && p.acks === acks) this.source.rewind(p);
+      this.runs.delete(key);
+    }
+    if (!this.runs.has(key)) this.source.release(p);
     this.runEnded.notify();
   }
 

@@ -30,6 +30,7 @@ class Call:
     began: float
     task: asyncio.Task[Any] | None  # None if the call can't be interrupted
     canceled: bool = False  # its result no longer counts
+    warned: bool = False  # that it is its partition's second hung call
 
     def cancel(self) -> None:
         if self.task and not self.canceled:
@@ -140,11 +141,35 @@ class HandlerLoop:
         finally:
             if call.canceled and call.task:
                 task.uncancel()
-            self._finish(call, succeeded and not call.canceled)
+            if consumer._hung.get(p.place) is call:
+                del consumer._hung[p.place]
+                self.detach_hung_calls()
+            else:
+                self._finish(call, succeeded and not call.canceled)
         seconds = monotonic() - call.began
         consumer._prefetched.handled(p, seconds)
         if succeeded and self._batch_size != 1:
             consumer._poll_limit.processed(count, seconds)
+
+    def detach_hung_calls(self) -> None:
+        """Free the partitions of canceled calls that have outlasted the poll interval.
+
+        A partition's second such call keeps it, so that one message can't take all slots.
+        """
+        consumer = self._consumer
+        for place, call in list(consumer._calls.items()):
+            if not call.canceled or monotonic() - call.began <= consumer._poll_interval:
+                continue
+            if place not in consumer._hung:
+                consumer._hung[place] = call
+                self._finish(call, succeeded=False)
+            elif not call.warned:
+                call.warned = True
+                log.warning(
+                    "two calls of a partition are hung; "
+                    "this consumer won't read it until one returns (%s)",
+                    consumer._describe(call.partition),
+                )
 
     def _finish(self, call: Call, succeeded: bool) -> None:
         consumer, p = self._consumer, call.partition

@@ -47,6 +47,7 @@ class HandingOver(Committing):
         self._was_idle = False  # an idle read has ended since the last handover began
         self._calls: dict[Place, Call] = {}  # the handler's running calls
         self._prefetched.busy = self._calls
+        self._hung: dict[Place, Call] = {}  # these keep a slot, but no longer their partition
         self._moving = asyncio.Lock()  # an assignment, or the end
         self._revoking = False
         self._committing_revoked = False  # the last commit of revoked partitions is in flight

@@ -166,10 +166,13 @@ class GroupConsumer(HandingOver):
     def _stuck(self) -> str | None:
         overdue = monotonic() - self._poll_interval
         limit = f"poll_interval is {self._poll_interval:g} seconds"
-        calls = [call for call in self._calls.values() if not call.canceled]
+        if self._handler_loop:
+            self._handler_loop.detach_hung_calls()
+        running = [*self._calls.values(), *self._hung.values()]
+        calls = [call for call in running if not call.canceled]
         looping = self._handler_loop and not self._handler_loop.stopping
-        if not looping or len(self._calls) - len(calls) >= self._concurrency:
-            calls = list(self._calls.values())  # the canceled calls leave no slot for another
+        if not looping or len(running) - len(calls) >= self._concurrency:
+            calls = running  # the canceled calls leave no slot for another
         if any(call.began < overdue for call in calls):
             return f"a handler did not return in time; {limit}"
         reading = self._handler_loop or self._fetcher.arrived.waiting

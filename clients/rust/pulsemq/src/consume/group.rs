@@ -260,7 +260,8 @@ impl Owner for Arc<Group> {
     }
 
     fn stuck(&self) -> Option<String> {
-        let (state, limit) = (self.state().lock(), self.options.poll_interval);
+        let (mut state, limit) = (self.state().lock(), self.options.poll_interval);
+        super::calls::detach_hung(&self.reader, &mut state, &self.name, limit);
         let (since, cause) = match state.calls.oldest_start() {
             Some(start) => (start, "a handler did not return in time"),
             None => (state.away_since?, "the application did not poll or commit in time"),

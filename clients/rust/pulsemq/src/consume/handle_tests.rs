@@ -205,38 +205,74 @@ async fn the_poll_interval_applies_to_each_call() {
     assert!(broker.0.lock().is_member && !handling.task.is_finished());
 }
 
+/// Starts a call that nothing polls, as if its handler blocked a thread.
+async fn start_blocked_call(group: &GroupConsumer) -> super::calls::Call {
+    let (group, reader) = (&group.group, &group.group.reader);
+    let start = group.state().wait(|state| {
+        state.away_since = None;
+        let record = reader.take(state, None)?.unwrap();
+        let id = state.at_hand.take().unwrap();
+        Some(super::calls::Call::start(reader, state, id, &record))
+    });
+    timeout(10 * SECOND, start).await.expect("expected a message")
+}
+
 #[tokio::test(start_paused = true)]
-async fn a_call_that_blocks_its_thread_keeps_only_a_full_consumer_out_of_its_group() {
-    for (concurrency, loop_fails) in [(1, false), (2, false), (2, true)] {
+async fn a_call_that_blocks_its_thread_keeps_a_full_consumer_out_of_its_group() {
+    for (concurrency, loop_fails) in [(1, false), (2, true)] {
         let options = GroupOptions { poll_interval: 2 * SECOND, ..Default::default() };
         let (broker, group) = FakeGroup::start(2, 1, options).await;
         let group = Arc::new(group.with_concurrency(concurrency));
-        let record = group.recv().await.unwrap().unwrap();
-        // Nothing polls this call, as if its handler blocked a thread.
-        let _blocked = group.group.state().update(|state| {
-            let id = state.at_hand.take().unwrap();
-            super::calls::Call::start(&group.group.reader, state, id, &record)
-        });
+        let _blocked = start_blocked_call(&group).await;
         let mut handling = Loop::start(&group, 1);
         if loop_fails {
             handling.next().await.fail();
         }
         sleep(3 * SECOND).await;
-        let rejoins = concurrency > 1 && !loop_fails;
-        if rejoins {
-            assert!(handling.next().await.is_canceled());
-            let call = handling.next().await;
-            assert_ne!(call.partition, record.partition);
-            call.succeed();
-        }
         handling.expect_no_call().await;
-        assert_eq!(broker.0.lock().is_member, rejoins);
-        assert_eq!(broker.committed(1 - record.partition), i64::from(rejoins));
-        assert_eq!(broker.committed(record.partition), 0);
-        broker.assign(0..0);
-        sleep(SECOND).await;
-        assert_eq!(broker.has_handed_over(), rejoins);
+        assert!(!broker.0.lock().is_member);
+        assert_eq!((broker.committed(0), broker.committed(1)), (0, 0));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hung_call_is_repeated_and_its_late_end_is_ignored() {
+    let options = GroupOptions { poll_interval: 8 * SECOND, ..Default::default() };
+    let (broker, group) = FakeGroup::start(1, 2, options).await;
+    let group = Arc::new(group.with_concurrency(3));
+    let blocked = start_blocked_call(&group).await;
+    let mut handling = Loop::start(&group, 1);
+    sleep(8 * SECOND).await;
+    let repeated = handling.next().await;
+    assert_eq!(repeated.offsets, [0]);
+    drop(blocked);
+    handling.expect_no_call().await;
+    assert_eq!(broker.committed(0), 0);
+    repeated.succeed();
+    assert_eq!(handling.next().await.offsets, [1]);
+    group.commit().await.unwrap();
+    assert_eq!(broker.committed(0), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn two_hung_calls_block_their_partition_but_no_handover() {
+    let options = GroupOptions { poll_interval: 2 * SECOND, ..Default::default() };
+    let (broker, group) = FakeGroup::start(1, 1, options).await;
+    let group = Arc::new(group.with_concurrency(3));
+    group.group.state().lock().calls.looping = true;
+    let first = start_blocked_call(&group).await;
+    let _second = start_blocked_call(&group).await;
+    group.group.state().lock().calls.looping = false;
+    let mut handling = Loop::start(&group, 1);
+    sleep(5 * SECOND).await;
+    handling.expect_no_call().await;
+    assert_eq!(test_log::count("two calls of a partition are hung"), 1);
+    broker.assign(0..0);
+    sleep(SECOND).await;
+    assert!(broker.has_handed_over());
+    broker.assign(0..1);
+    drop(first);
+    assert_eq!(handling.next().await.offsets, [0]);
 }
 
 #[tokio::test(start_paused = true)]
