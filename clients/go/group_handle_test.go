@@ -169,6 +169,30 @@ func TestAHungJobKeepsItsSlot(t *testing.T) {
 	})
 }
 
+func TestAHungJobDoesNotStarveOtherReaders(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 1, 10)
+		q := b.worker(QueueHandleTimeout(time.Second), QueueAckTimeout(time.Second))
+		release := make(chan struct{})
+		go q.Handle(b.Context(), func(context.Context, *QueueMessage) error {
+			<-release
+			return nil
+		})
+		time.Sleep(10 * time.Second)
+		b.send(0, 10, 10)
+		for range 10 {
+			job, err := q.Poll(within(b))
+			if err != nil {
+				b.Errorf("got %v, want a job for a Poll that can run it", err)
+				break
+			}
+			job.Ack()
+		}
+		close(release)
+		b.must(q.Close(within(b)))
+	})
+}
+
 func TestARegainedPartitionWaitsForItsOldHandler(t *testing.T) {
 	inBubble(t, 1, func(b *bubble) {
 		b.send(0, 1, 10)

@@ -135,7 +135,8 @@ func (l *leasing) credit() int {
 		owed, small = q.wanted-l.open-len(q.ready), false
 	} else if q.hung > 0 && q.handlers > 0 {
 		owed = max(p.credit-q.hung, 1) - l.open - len(l.held)
-		if q.hung >= q.handlers*q.config.concurrency {
+		if q.hung >= q.handlers*q.config.concurrency && q.polls == 0 {
+			q.sharing.withheld = true // until a Poll waits
 			return 0
 		}
 	}

@@ -72,6 +72,26 @@ def test_a_handler_that_has_acked_its_job_is_not_canceled() -> None:
     simulate(test)
 
 
+@pytest.mark.parametrize(("seconds", "outcome"), [(9, Settlement.ACK), (100, Settlement.NACK)])
+def test_an_explicit_extension_delays_the_cancellation(seconds: float, outcome: int) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        async def handler(job: QueueMessage) -> None:
+            await job.extend(10)
+            await asyncio.sleep(seconds)
+
+        serve_group(nodes)
+        worker = client.queue_consumer("g", "t", handle_timeout=3)
+        handling = asyncio.create_task(worker.handle(handler))
+        await asyncio.sleep(0.1)
+        push(nodes)
+        await asyncio.sleep(12)
+        assert outcomes(nodes) == [outcome]
+        await worker.close()
+        await handling
+
+    simulate(test)
+
+
 def test_a_stuck_loop_asks_for_no_job() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         serve_group(nodes)

@@ -29,6 +29,8 @@ class HandleTimeout:
             if before.get(runner) is not jobs[0]:
                 if all(job.settled for job in jobs):  # no retry would repeat the rest of this work
                     continue
+                if any(now < job._extended_until and not job.settled for job in jobs):
+                    continue
                 self._expire(runner, jobs, limit)
             self.overdue[runner] = jobs[0]
 

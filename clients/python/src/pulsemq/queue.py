@@ -265,6 +265,7 @@ class QueueConsumer(Closing):
         attempt. A handler that is not async runs on the event loop, so it must not block.
 
         A handler whose job is still unsettled at handle_timeout is canceled, and its attempt fails.
+        A lease that the handler has extended itself runs out first.
 
         If this raises a broker's error, the worker leaves its group. After a temporary error, call
         it again to continue.

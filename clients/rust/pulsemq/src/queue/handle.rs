@@ -40,9 +40,12 @@ impl<J: Borrow<QueueMessage>> Running<J> {
         let mut next = limit;
         // No retry would repeat the rest of the work on a job that is already acked.
         for call in self.0.values().filter(|call| !call.job.borrow().is_committed()) {
-            match limit.checked_sub(call.start.elapsed()) {
-                None | Some(Duration::ZERO) => call.task.abort(),
-                Some(left) => next = next.min(left),
+            let QueueMessage { queue, id, .. } = call.job.borrow();
+            let extended_until = queue.leases.lock().extended_until.get(id).copied();
+            let extension = extended_until.map_or(Duration::ZERO, |end| end - Instant::now());
+            match limit.saturating_sub(call.start.elapsed()).max(extension) {
+                Duration::ZERO => call.task.abort(),
+                left => next = next.min(left),
             }
         }
         next.max(TICK)
@@ -67,6 +70,7 @@ impl QueueConsumer {
     ///
     /// A handler that exceeds [`handle_timeout`](crate::QueueOptions::handle_timeout) is canceled,
     /// and its attempt fails. It is not canceled if its transaction has already acked the job.
+    /// A lease that the handler has [extended](QueueMessage::extend) itself runs out first.
     ///
     /// # Errors
     ///

@@ -62,6 +62,20 @@ async fn a_lost_lease_cancels_no_handler_before_the_handle_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_explicit_extension_delays_the_cancellation() {
+    let (_fake, worker) = worker_with_a_job(timing_out_after(SECOND)).await;
+    let handler = |job: Arc<QueueMessage>| async move {
+        drop(job.extend(5 * SECOND));
+        pending::<Result<()>>().await
+    };
+    tokio::spawn(async move { worker.handle_jobs(handler).await });
+    sleep(4 * SECOND).await;
+    assert_eq!(test_log::count("the handler was canceled"), 0);
+    sleep(2 * SECOND).await;
+    assert_eq!(test_log::count("the handler was canceled"), 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_handler_that_blocks_its_thread_keeps_its_slot() {
     let (fake, worker) = worker_with_a_job(timing_out_after(SECOND)).await;
     let job = worker.recv().await.unwrap().unwrap();

@@ -133,6 +133,8 @@ pub struct Leases {
     pub received_ends: BTreeMap<([u8; 16], u32), i64>,
     /// The jobs whose handlers have exceeded the handle timeout and are still running.
     pub overdue: BTreeSet<LeaseId>,
+    /// When each unsettled job's last explicit extension ends. It outlives a lease's entry in `held`.
+    pub extended_until: BTreeMap<LeaseId, Instant>,
     pub errors: VecDeque<Error>,
     pub last_id: u64,
     pub closed: bool,
@@ -240,6 +242,7 @@ impl Leases {
 
     pub fn handled(&mut self, options: &QueueOptions, id: LeaseId, bytes: usize) {
         self.overdue.remove(&id);
+        self.extended_until.remove(&id);
         if let Some(p) = self.partitions.get_mut(&id.partition)
             && let Some(lease) = p.held.remove(&id)
         {

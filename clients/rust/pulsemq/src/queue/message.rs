@@ -115,10 +115,12 @@ impl QueueMessage {
     /// Restarts the lease with a new duration, which is clamped to between 100 ms and 24 hours.
     pub fn extend(&self, length: Duration) -> Settling {
         let length = length.clamp(Duration::from_millis(100), DAY);
-        if let Some(lease) = self.queue.leases.lock().lease(self.id) {
-            (lease.length, lease.renewed) = (length, tokio::time::Instant::now());
-            lease.expires = lease.renewed + length;
+        let (mut leases, now) = (self.queue.leases.lock(), tokio::time::Instant::now());
+        leases.extended_until.insert(self.id, now + length);
+        if let Some(lease) = leases.lease(self.id) {
+            (lease.length, lease.renewed, lease.expires) = (length, now, now + length);
         }
+        drop(leases);
         Settling(self.settler.add(self.range(Settlement::EXTEND, length, "")))
     }
 
