@@ -2,6 +2,7 @@ package io.pulsemq;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
@@ -255,32 +256,84 @@ class GroupHandlerTest extends GroupFixture {
   }
 
   @Test
-  void aConsumerWithAFreeThreadRejoinsDuringAHungCall() throws Exception {
-    send(0, "a");
+  void oneHungCallDoesNotBlockItsPartition() throws Exception {
+    send(0, "a", "b");
     GroupConsumer consumer = group().concurrency(2).pollInterval(Duration.ofSeconds(2)).build();
+    var loop = handle(consumer);
+    Call hung = next("a");
+    next("a").succeed();
+    next("b").succeed();
+    await(() -> committed(0) == 2);
+    hung.fail();
+    send(0, "c");
+    next("c").succeed();
+    await(() -> committed(0) == 3);
+    assertThat(loop).isNotDone();
+  }
+
+  @Test
+  void aLateReturnNeitherFinishesNorFreesTheNewerCall() throws Exception {
+    send(0, "a", "b");
+    GroupConsumer consumer = group().concurrency(2).pollInterval(Duration.ofSeconds(4)).build();
     handle(consumer);
     Call hung = next("a");
-    warnings.await("a handler did not return in time");
+    Call repeated = next("a");
+    hung.succeed();
+    // Only the hung call's thread is free to take this message.
     send(1, "x");
     next("x").succeed();
-    await(() -> committed(1) == 1);
-    warnings.await("until an earlier handler call returns");
     consumer.commit();
-    assertThat(calls).isEmpty();
-    hung.succeed();
+    assertThat(committed(0)).isZero();
+    repeated.succeed();
+    next("b").succeed();
+  }
+
+  @Test
+  void anOverdueCallCannotMarkOrAckTheNewerCallsMessage() throws Exception {
+    send(0, "a");
+    GroupConsumer consumer = group().concurrency(2).pollInterval(Duration.ofSeconds(4)).build();
+    var outcome = new CompletableFuture<Throwable>();
+    Handler<ConsumerRecord> handler =
+        record -> {
+          block(record);
+          consumer.markProcessed(record);
+          outcome.complete(catchThrowable(() -> client.transact(tx -> tx.ack(consumer, record))));
+        };
+    start(() -> consumer.handle(handler));
+    Call hung = next("a");
     Call repeated = next("a");
+    hung.succeed();
+    assertThat(outcome.join()).hasMessageContaining("outlasted the pollInterval");
     consumer.commit();
     assertThat(committed(0)).isZero();
     repeated.succeed();
   }
 
   @Test
+  void twoHungCallsBlockOnlyTheirPartition() throws Exception {
+    send(0, "a");
+    GroupConsumer consumer = group().concurrency(3).pollInterval(Duration.ofSeconds(2)).build();
+    handle(consumer);
+    Call first = next("a");
+    next("a");
+    warnings.await("until an earlier handler call returns");
+    send(1, "x");
+    next("x").succeed();
+    await(() -> committed(1) == 1);
+    assertThat(calls).isEmpty();
+    first.succeed();
+    Call third = next("a");
+    consumer.commit();
+    assertThat(committed(0)).isZero();
+    third.succeed();
+  }
+
+  @Test
   void aConsumerWithoutAFreeThreadStaysOut() throws Exception {
     send(0, "a");
     handle(group().concurrency(2).pollInterval(Duration.ofSeconds(1)).build());
+    next("a");
     next("a").interrupted.join();
-    send(1, "x");
-    next("x").interrupted.join();
     await(() -> members() == 0);
     GroupConsumer second = group().build();
     await(() -> second.assignment().size() == 2);
@@ -293,9 +346,7 @@ class GroupHandlerTest extends GroupFixture {
     send(0, "a");
     var loop = handle(group().concurrency(2).pollInterval(Duration.ofSeconds(2)).build());
     Call hung = next("a");
-    hung.interrupted.join();
-    send(1, "x");
-    next("x").fail();
+    next("a").fail();
     await(() -> members() == 0);
     hung.succeed();
     assertThatThrownBy(loop::join).hasCause(FAILURE);

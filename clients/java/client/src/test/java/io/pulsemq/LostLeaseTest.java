@@ -27,11 +27,31 @@ class LostLeaseTest extends GroupFixture {
     assertThat(Thread.interrupted()).as("the polling thread was interrupted").isFalse();
   }
 
+  @Test
+  void aJobThatOutlastsTheHandleTimeoutCanFinishWithinItsLease() throws Exception {
+    QueueConsumer worker =
+        worker().ackTimeout(Duration.ofHours(1)).handleTimeout(Duration.ofMillis(1)).build();
+    var acked = new CompletableFuture<Boolean>();
+    Handler<QueueMessage> handler =
+        job -> {
+          try {
+            warnings.await(WARNING + "it outlasted the handleTimeout");
+            job.ack().get();
+            acked.complete(!Thread.currentThread().isInterrupted());
+          } finally {
+            acked.complete(false);
+          }
+        };
+    start(() -> worker.handle(handler));
+    assertThat(acked).succeedsWithin(TIMEOUT).as("finished without an interrupt").isEqualTo(true);
+  }
+
   /** A handler may throw the interrupt, or restore the flag and return with its work undone. */
   @ParameterizedTest
   @ValueSource(booleans = {false, true})
   void theHandleTimeoutInterruptsOnlyItsJobAndUsesAnAttempt(boolean swallow) throws Exception {
-    QueueConsumer worker = worker().handleTimeout(Duration.ofMillis(500)).build();
+    QueueConsumer worker =
+        worker().ackTimeout(Duration.ofSeconds(2)).handleTimeout(Duration.ofMillis(500)).build();
     var retried = new CompletableFuture<Boolean>();
     Handler<QueueMessage> handler =
         job -> {

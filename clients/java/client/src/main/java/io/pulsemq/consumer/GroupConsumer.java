@@ -217,8 +217,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    * <p>If the handler throws, this method waits for the other calls and throws that exception. The
    * whole batch is redelivered. Interrupting the calling thread also ends the loop after the
    * running calls. A call is itself interrupted if its partition moves, a close times out or it
-   * outlasts the poll interval. Temporary errors, skipped offsets and deleted topics are only
-   * logged.
+   * outlasts the poll interval. In the last case, its batch may be redelivered while it still runs.
+   * Temporary errors, skipped offsets and deleted topics are only logged.
    *
    * @throws MqException if the consumer has failed permanently, or a partition needs a seek
    * @throws IllegalStateException if another loop or a poll is running

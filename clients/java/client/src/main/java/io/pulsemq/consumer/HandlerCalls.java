@@ -7,13 +7,18 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /**
  * The running calls of a {@link HandlerLoop}, at most one for each partition. A partition stays
- * busy until its call returns, even if it has moved and come back. The fetcher's monitor guards it.
+ * busy until its call returns, even if it has moved and come back. The exception is one overdue
+ * call for each partition, which may never return. The fetcher's monitor guards this class.
  */
 final class HandlerCalls {
   private final Map<Partition, Call> running = new HashMap<>();
+
+  /** Canceled calls that have outlasted the poll interval. They keep only their threads. */
+  private final Map<Partition, Call> detached = new HashMap<>();
 
   enum State {
     /** A successful return finishes the call's records. In the other states, it doesn't. */
@@ -44,11 +49,20 @@ final class HandlerCalls {
     /** Whether the member has left its group during this call. It leaves only once for each. */
     private boolean leftBehind;
 
-    Call(GroupOffsets.Progress progress, List<ConsumerRecord> records) {
+    private final PollLimit limit;
+
+    Call(GroupOffsets.Progress progress, List<ConsumerRecord> records, PollLimit limit) {
       this.progress = progress;
+      this.limit = limit;
       firstOffset = records.get(0).offset();
       count = records.size();
       before = progress.given;
+    }
+
+    /** Adapts the size of later batches to the time that this call has taken. */
+    void adaptLimit(long nowNanos) {
+      limit.returned(count, startedNanos);
+      limit.next(nowNanos);
     }
 
     boolean wasInterrupted() {
@@ -72,10 +86,38 @@ final class HandlerCalls {
   }
 
   void remove(Call call) {
-    running.remove(call.progress.ownership.partition());
+    running.remove(call.progress.ownership.partition(), call);
+    detached.remove(call.progress.ownership.partition(), call);
   }
 
-  /** Returns a live view of the partitions that have a call. */
+  /**
+   * Frees the partitions of overdue calls that the member has left behind, and returns whether
+   * there were any. A partition's second such call keeps it busy, so that a message that always
+   * hangs takes only two threads.
+   */
+  boolean detachOverdue(Duration interval) {
+    for (Call call : running.values()) {
+      if (call.leftBehind
+          && call.wasInterrupted()
+          && call.isOlderThan(interval)
+          && detached.putIfAbsent(call.progress.ownership.partition(), call) == null) {
+        call.adaptLimit(System.nanoTime());
+      }
+    }
+    return running.values().removeAll(detached.values());
+  }
+
+  /** Returns whether this thread runs a call whose records may now belong to a newer call. */
+  boolean isDetachedHere(Partition partition) {
+    Call call = detached.get(partition);
+    return call != null && call.thread == Thread.currentThread();
+  }
+
+  boolean isEmpty() {
+    return running.isEmpty() && detached.isEmpty();
+  }
+
+  /** Returns a live view of the partitions that can't start a call. */
   Set<Partition> busy() {
     return running.keySet();
   }
@@ -106,7 +148,11 @@ final class HandlerCalls {
   }
 
   long countLeftBehind() {
-    return running.values().stream().filter(call -> call.leftBehind).count();
+    return all().filter(call -> call.leftBehind).count();
+  }
+
+  boolean areAllLeftBehind() {
+    return !any(call -> !call.leftBehind);
   }
 
   boolean isLeftBehind(Partition partition) {
@@ -126,7 +172,11 @@ final class HandlerCalls {
   }
 
   private boolean any(Predicate<Call> condition) {
-    return running.values().stream().anyMatch(condition);
+    return all().anyMatch(condition);
+  }
+
+  private Stream<Call> all() {
+    return Stream.concat(running.values().stream(), detached.values().stream());
   }
 
   void cancel(Predicate<Partition> selected) {
@@ -149,10 +199,8 @@ final class HandlerCalls {
   }
 
   void abandon() {
-    for (Call call : running.values()) {
-      if (call.state != State.CLOSING) {
-        call.interrupt(State.ABANDONED);
-      }
-    }
+    all()
+        .filter(call -> call.state != State.CLOSING)
+        .forEach(call -> call.interrupt(State.ABANDONED));
   }
 }

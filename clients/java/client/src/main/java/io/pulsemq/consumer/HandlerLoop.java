@@ -103,7 +103,7 @@ final class HandlerLoop {
       if (stopped) {
         return false;
       }
-      call = handout.beginCall(records);
+      call = handout.beginCall(records, limit);
     }
     Throwable thrown = null;
     try {
@@ -120,12 +120,11 @@ final class HandlerLoop {
     synchronized (fetcher) {
       // The call's interrupt must not reach the next one.
       Thread.interrupted();
-      if (handout.activity.absentFor(pollInterval)) {
+      if (call.wasInterrupted() || handout.activity.absentFor(pollInterval)) {
         consumer.member.wake();
       }
       long now = System.nanoTime();
-      limit.returned(call.count, call.startedNanos);
-      limit.next(now);
+      call.adaptLimit(now);
       fetcher.addHandlerTime(call.progress.ownership.partition(), now - call.startedNanos);
       handout.endCall(call, thrown == null);
       if (thrown != null && !call.wasInterrupted()) {

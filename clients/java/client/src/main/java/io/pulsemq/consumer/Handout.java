@@ -108,9 +108,9 @@ final class Handout {
     return take(() -> fetcher.takeOne(records, max, calls.busy()));
   }
 
-  Call beginCall(List<ConsumerRecord> records) {
+  Call beginCall(List<ConsumerRecord> records, PollLimit batchLimit) {
     GroupOffsets.Progress progress = offsets.owned().get(records.get(0).partition());
-    var call = new Call(progress, records);
+    var call = new Call(progress, records, batchLimit);
     calls.add(call);
     positions.give(progress, records.get(0), records.get(records.size() - 1));
     offsets.activate(progress);
@@ -134,6 +134,14 @@ final class Handout {
     }
     activity.beginRead();
     fetcher.notifyAll();
+  }
+
+  void detachOverdueCalls(Duration pollInterval) {
+    synchronized (fetcher) {
+      if (calls.detachOverdue(pollInterval)) {
+        fetcher.notifyAll();
+      }
+    }
   }
 
   /** Throws the next error, or else takes records from the fetcher if the member may have any. */
@@ -200,6 +208,9 @@ final class Handout {
   void mark(ConsumerRecord record) {
     synchronized (fetcher) {
       noteCommit();
+      if (calls.isDetachedHere(record.partition())) {
+        return;
+      }
       GroupOffsets.Progress progress = positions.mark(record);
       if (progress != null) {
         rewinds.skip(progress, record);

@@ -113,7 +113,7 @@ final class ReadActivity {
   }
 
   private boolean isIdle() {
-    boolean reading = polling || handling && calls.busy().size() == calls.countLeftBehind();
+    boolean reading = polling || handling && calls.areAllLeftBehind();
     return reading && System.nanoTime() - readBeganNanos >= IDLE_READ.toNanos();
   }
 }

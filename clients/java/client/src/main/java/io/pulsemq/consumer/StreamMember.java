@@ -156,6 +156,7 @@ final class StreamMember implements Membership.Listener {
       while (closeBy() == null) {
         followApplication();
         handover.dropLost();
+        handout.detachOverdueCalls(settings.pollInterval());
         Duration pause = applyAssignment();
         commits.commitIfDue();
         Deadline next =
@@ -212,7 +213,7 @@ final class StreamMember implements Membership.Listener {
 
   private void warnOfLeaving(boolean loopEnded) {
     synchronized (fetcher) {
-      if (!handout.calls.busy().isEmpty()) {
+      if (!handout.calls.isEmpty()) {
         LOG.log(
             Level.WARNING,
             "leaving the consumer group because a handler did not return in time"

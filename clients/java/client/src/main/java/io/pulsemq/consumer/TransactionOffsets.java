@@ -60,6 +60,12 @@ public final class TransactionOffsets {
   /** Returns true for the first record of a partition that already counts as processed. */
   private boolean claim(GroupConsumer consumer, ConsumerRecord record) {
     synchronized (consumer.fetcher) {
+      // This comes first, because the abort must not rewind the newer call.
+      if (consumer.handout.calls.isDetachedHere(record.partition())) {
+        throw new MqException(
+            Code.STALE_EPOCH,
+            "cannot acknowledge " + record + ": its handler outlasted the pollInterval");
+      }
       consumers.add(consumer);
       Require.sameClient(cluster, consumer.cluster);
       consumer.handout.activity.touch();

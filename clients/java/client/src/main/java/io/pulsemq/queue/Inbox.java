@@ -42,6 +42,9 @@ final class Inbox {
   /** The threads that wait in a poll. They are parked, because the monitor is notified often. */
   private final Deque<Thread> pollers = new ArrayDeque<>();
 
+  /** Handlers' jobs that have outlasted the handle timeout, until their last lease runs out. */
+  private final Set<QueueMessage> expiring = new HashSet<>();
+
   /** The calls that the handle timeout has interrupted. Each keeps its slot until it ends. */
   private final Set<JobCall> overdue = new HashSet<>();
 
@@ -59,7 +62,7 @@ final class Inbox {
     if (overdue.size() >= settings.concurrency() && polled == 0) {
       return 0;
     }
-    int held = waiting.size() + working.size();
+    int held = waiting.size() + working.size() + expiring.size();
     if (settings.prefetch() > 0) {
       return settings.prefetch() - held;
     }
@@ -188,6 +191,7 @@ final class Inbox {
 
   private void settled(QueueMessage message, CompletableFuture<Void> outcome) {
     message.outcome = outcome;
+    expiring.remove(message);
     if (working.remove(message)) {
       byte[] value = message.record().value();
       pace.finished(value == null ? 0 : value.length, message.arrivedAt, System.nanoTime());
@@ -258,8 +262,7 @@ final class Inbox {
     if (message.outcome != null) {
       return failedFuture(alreadySettled(message));
     }
-    message.lease = length;
-    message.renewAt = Deadline.after(length.dividedBy(2));
+    message.startLease(length);
     CompletableFuture<Void> result =
         message.settler.add(
             message.record().offset(), message.attempt(), Settlement.EXTEND, length, "");
@@ -363,11 +366,24 @@ final class Inbox {
         extend(message, message.lease);
       }
     }
+    for (var each = expiring.iterator(); each.hasNext(); ) {
+      QueueMessage message = each.next();
+      if (message.interruptAt.passed()) {
+        each.remove();
+        interrupt(message);
+      }
+    }
   }
 
   private void timeOut(QueueMessage message) {
     warnOfLoss(message, "it outlasted the handleTimeout of " + settings.handleTimeout());
     message.timedOut = true;
+    if (message.call != null) {
+      expiring.add(message);
+    }
+  }
+
+  private void interrupt(QueueMessage message) {
     JobCall call = message.call;
     if (call != null && call.interrupt()) {
       overdue.add(call);
@@ -382,6 +398,7 @@ final class Inbox {
   synchronized void restartHandleTimeout(QueueMessage message) {
     if (message.outcome == null) {
       message.timedOut = false;
+      expiring.remove(message);
       message.handleBy = Deadline.after(settings.handleTimeout());
       working.add(message);
     }

@@ -124,8 +124,8 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
    * Runs the handler on {@code concurrency} threads and blocks until the consumer is closed. A job
    * is acked when the handler returns and nacked when it throws, unless the handler already chose
    * an outcome. A handler that outlasts the {@linkplain Builder#handleTimeout handle timeout} is
-   * interrupted. An {@link Error} other than a stack overflow or a failed assertion also closes the
-   * consumer, and this method throws.
+   * interrupted when its lease runs out. An {@link Error} other than a stack overflow or a failed
+   * assertion also closes the consumer, and this method throws.
    *
    * @throws MqException if the group rejected the worker or a partition stopped; the consumer is
    *     then closed, so create a new one if the error is temporary
@@ -323,8 +323,8 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
 
     /**
      * Sets how long the client keeps extending the lease of a running job. The default is 1 hour.
-     * After that, {@link QueueConsumer#handle} interrupts the handler, and nacks the job when the
-     * handler returns or throws.
+     * When the last lease runs out, {@link QueueConsumer#handle} interrupts the handler, and nacks
+     * the job when the handler returns or throws.
      */
     public Builder handleTimeout(Duration timeout) {
       handleTimeout = Require.positive("handleTimeout", timeout);

@@ -6,6 +6,7 @@ import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.Require;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.LeasedRange;
@@ -48,6 +49,7 @@ public class QueueMessage {
   // Guarded by the inbox's monitor.
   Duration lease;
   Deadline renewAt;
+  Deadline interruptAt;
   Deadline handleBy = Deadline.never();
   @Nullable Thread holder;
   @Nullable CompletableFuture<Void> outcome;
@@ -73,8 +75,7 @@ public class QueueMessage {
     this.settler = settler;
     this.record = record;
     this.range = range;
-    this.lease = lease;
-    renewAt = Deadline.after(lease.dividedBy(2));
+    startLease(lease);
   }
 
   /** Returns the underlying message, with its offset, key, value and headers. */
@@ -196,6 +197,13 @@ public class QueueMessage {
   /** Restarts the lease with a new duration between 100 ms and 24 hours. */
   public CompletableFuture<Void> extend(Duration length) {
     return inbox.extend(this, checkLease("length", length));
+  }
+
+  /** A timed-out handler is interrupted just before its lease ends, so that its nack counts. */
+  final void startLease(Duration length) {
+    lease = length;
+    renewAt = Deadline.after(length.dividedBy(2));
+    interruptAt = Deadline.after(length.minus(Membership.GRACE)).atLeast(length.dividedBy(2));
   }
 
   static Duration checkLease(String name, Duration length) {

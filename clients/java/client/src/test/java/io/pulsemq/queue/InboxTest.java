@@ -30,7 +30,7 @@ class InboxTest {
     var inbox = new Inbox(settings, () -> {});
     long idle = inbox.demand();
     var record = new ConsumerRecord(new Partition("t", 0), 0, 0, 0, null, null, List.of());
-    inbox.add(new QueueMessage(inbox, null, record, new LeasedRange(0, 1, 1), LONG));
+    inbox.add(new QueueMessage(inbox, null, record, new LeasedRange(0, 1, 1), Duration.ZERO));
     List<QueueMessage> jobs = inbox.poll(1, Deadline.never());
     JobCall.Body<Object, RuntimeException> hung =
         () -> {

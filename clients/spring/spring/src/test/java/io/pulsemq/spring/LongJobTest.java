@@ -2,6 +2,7 @@ package io.pulsemq.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.spring.listener.MqListenerContainer;
 import io.pulsemq.spring.listener.MqListenerRegistry;
 import java.lang.management.ManagementFactory;
@@ -211,10 +212,14 @@ class LongJobTest extends BrokerFixture {
     assertThat(nextAttempt()).isOne();
   }
 
+  private static void timeOutSoon(QueueConsumer.Builder queue) {
+    queue.ackTimeout(Duration.ofSeconds(2)).handleTimeout(Duration.ofMillis(500));
+  }
+
   @ParameterizedTest
   @ValueSource(booleans = {false, true})
   void theHandleTimeoutInterruptsAListener(boolean async) {
-    properties.customizeQueue(queue -> queue.handleTimeout(Duration.ofMillis(500)));
+    properties.customizeQueue(LongJobTest::timeOutSoon);
     send("a");
     MqListenerContainer container = async ? listenAsync(true) : listen(true, this::block);
     assertThat(take(2)).containsExactly("a", "a");
@@ -223,7 +228,7 @@ class LongJobTest extends BrokerFixture {
 
   @Test
   void aListenerThatReturnsAfterTheHandleTimeoutIsRetried() {
-    properties.customizeQueue(queue -> queue.handleTimeout(Duration.ofMillis(500)));
+    properties.customizeQueue(LongJobTest::timeOutSoon);
     send("a");
     listen(
         true,
@@ -239,7 +244,7 @@ class LongJobTest extends BrokerFixture {
 
   @Test
   void aHungJobDoesNotFailTheRestOfItsBatch() {
-    properties.customizeQueue(queue -> queue.prefetch(10).handleTimeout(Duration.ofMillis(500)));
+    properties.customizeQueue(queue -> timeOutSoon(queue.prefetch(10)));
     send("hung", "healthy");
     listen(
         new Object() {
