@@ -221,16 +221,80 @@ internal static class GroupHandlerTests
         Assert.Equal([8, 1], sizes.Take(2));
     });
 
-    public static Task AHungCallBlocksOnlyItsPartition() => With(2, 1, async test =>
+    public static Task OneHungCallDoesNotBlockItsPartition() => With(1, 8, async test =>
     {
-        var (release, calls) = (Gate(), new int[2]);
+        var (release, sizes) = (Gate(), new ConcurrentQueue<int>());
         var group = test.Join(Two with { PollInterval = TimeSpan.FromSeconds(2) });
+        _ = group.HandleBatchesAsync(8, (records, _) =>
+        {
+            sizes.Enqueue(records.Count);
+            return sizes.Count == 1 ? release.Task : Task.CompletedTask;
+        });
+        await Assert.Eventually(() => sizes.Skip(1).Sum() == 8, "expected the batch again");
+        Assert.Equal([8, 1], sizes.Take(2));
+        release.SetResult();
+    });
+
+    public static Task ALateReturnNeitherFinishesNorFreesTheNewerCall() => With(2, 2, async test =>
+    {
+        var (hung, repeated, calls) = (Gate(), Gate(), new int[2]);
+        var group = test.Join(Two with { PollInterval = TimeSpan.FromSeconds(4) });
+        _ = group.HandleAsync((record, _) =>
+            (record.Partition.Number, Interlocked.Increment(ref calls[record.Partition.Number])) switch
+            {
+                (0, 1) => hung.Task,
+                (0, 2) => repeated.Task,
+                _ => Task.CompletedTask,
+            });
+        await Assert.Eventually(() => calls[0] == 2, "expected the hung call's message again");
+
+        // Only the hung call's slot can take the next message.
+        await using var producer = test.Client.CreateProducer();
+        await producer.SendAsync(new("t", []) { Partition = 1 });
+        hung.SetResult();
+        await Assert.Eventually(() => calls[1] == 3, "expected the other partition to continue");
+        await group.CommitAsync();
+        Assert.Equal(2, calls[0]);
+        Assert.True(await test.Committed() is 2 or 3, "expected only the other partition's commits");
+        repeated.SetResult();
+        await Assert.Eventually(() => calls[0] == 3, "expected the partition's next message");
+    });
+
+    public static Task AnOverdueCallCannotMarkOrAckTheNewerCallsMessage() => With(1, 1, async test =>
+    {
+        var (release, records) = (Gate(), new ConcurrentQueue<ConsumerRecord>());
+        var group = test.Join(Two with { PollInterval = TimeSpan.FromSeconds(4) });
         _ = group.HandleAsync((record, _) =>
         {
-            Interlocked.Increment(ref calls[record.Partition.Number]);
-            return record.Partition.Number == 0 ? release.Task : Task.CompletedTask;
+            records.Enqueue(record);
+            return release.Task;
         });
-        await test.Warned("did not return within PollInterval");
+        await Assert.Eventually(() => records.Count == 2, "expected the hung call's message again");
+        group.MarkProcessed(records.First());
+        var failure = await Assert.Fails<MqException>(test.Client.TransactAsync(tx =>
+        {
+            tx.Ack(group, records.First());
+            return Task.CompletedTask;
+        }));
+        Assert.Equal(Code.TransactionAborted, failure.Code);
+        Assert.True(failure.InnerException is MqException { Code: Code.StaleEpoch }, "expected a stale ack");
+        await group.CommitAsync();
+        Assert.Equal(0, await test.Committed());
+        release.SetResult();
+    });
+
+    public static Task TwoHungCallsBlockOnlyTheirPartition() => With(2, 1, async test =>
+    {
+        var (first, later, calls) = (Gate(), Gate(), new int[2]);
+        var group = test.Join(new() { Concurrency = 3, PollInterval = TimeSpan.FromSeconds(2) });
+        _ = group.HandleAsync((record, _) =>
+            (record.Partition.Number, Interlocked.Increment(ref calls[record.Partition.Number])) switch
+            {
+                (0, 1) => first.Task,
+                (0, _) => later.Task,
+                _ => Task.CompletedTask,
+            });
+        await test.Warned("until an earlier handler call returns");
         await using var producer = test.Client.CreateProducer();
         for (var sent = 2; sent <= 3; sent++)
         {
@@ -239,10 +303,11 @@ internal static class GroupHandlerTests
         }
 
         await group.CommitAsync();
-        Assert.Equal(1, calls[0]);
+        Assert.Equal(2, calls[0]);
         Assert.True(await test.Committed() is 2 or 3, "expected only the other partition's commits");
-        release.SetResult();
-        await Assert.Eventually(() => calls[0] == 2, "expected the hung call's message again");
+        first.SetResult();
+        await Assert.Eventually(() => calls[0] == 3, "expected the hung calls' message again");
+        later.SetResult();
     });
 
     public static Task TheLoopSurvivesADeletedTopic() => With(1, 1, async test =>

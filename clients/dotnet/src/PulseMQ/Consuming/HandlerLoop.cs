@@ -21,7 +21,7 @@ internal sealed class HandlerLoop(
     public async Task Run(CancellationToken cancel)
     {
         cancel.ThrowIfCancellationRequested();
-        handout.BeginHandling();
+        handout.BeginHandling(AdaptLimit);
         var working = RunTasks(cancel);
         await working.WaitAsync(handout.GaveUp).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (Volatile.Read(ref failure) is { } first)

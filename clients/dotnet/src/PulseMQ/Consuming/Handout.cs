@@ -10,9 +10,13 @@ internal sealed class Handout(
     // Like AtHand, but a close keeps them, because a later commit still covers their records.
     private readonly List<OwnedPartition> lastPolled = [];
     private readonly CancellationTokenSource gaveUp = new();
+
+    // Canceled calls that have outlasted the poll interval. They keep only their slots.
+    private readonly Dictionary<Partition, HandlerCall> detached = [];
     private ConsumerRecord? lastRecord;
     private TimeSpan lastRecordTakenAt;
     private bool handling;
+    private Action<HandlerCall>? onDetached;
 
     public Loop Loop => loop;
 
@@ -83,7 +87,7 @@ internal sealed class Handout(
     }
 
     /// <summary>Reserves the consumer for a handler loop, whose start counts as a read.</summary>
-    public void BeginHandling()
+    public void BeginHandling(Action<HandlerCall> whenDetached)
     {
         lock (loop.Gate)
         {
@@ -94,7 +98,7 @@ internal sealed class Handout(
 
             FinishLastPoll();
             limit.Returned(0);
-            handling = true;
+            (handling, onDetached) = (true, whenDetached);
         }
     }
 
@@ -138,6 +142,13 @@ internal sealed class Handout(
         owned.Call = null;
         Activity.Touch();
         Activity.Calls.Remove(call);
+        if (detached.GetValueOrDefault(owned.Partition) == call)
+        {
+            detached.Remove(owned.Partition);
+            fetcher.Changed.Pulse();
+            return;
+        }
+
         if (succeeded && !call.IsCanceled)
         {
             if (autoMark)
@@ -164,6 +175,33 @@ internal sealed class Handout(
     }
 
     /// <summary>
+    /// Frees the partitions of canceled calls that are overdue, because they may never return. A
+    /// partition's second such call keeps it, so a message that always hangs takes only two slots.
+    /// </summary>
+    public void DetachOverdueCalls(TimeSpan interval)
+    {
+        foreach (var call in Activity.Calls)
+        {
+            if (call is { IsCanceled: true, Owned.Lost: true }
+                && Deadline.Now - call.StartedAt > interval
+                && detached.TryAdd(call.Owned.Partition, call))
+            {
+                onDetached?.Invoke(call);
+                fetcher.Release(call.Owned.Partition);
+            }
+        }
+    }
+
+    /// <summary>Returns whether a partition has a second call besides an overdue one.</summary>
+    public bool IsBlocked(Partition partition) =>
+        Activity.Calls.Count(call => call.Owned.Partition == partition) > 1;
+
+    /// <summary>Returns whether a record is from an overdue call, which a newer one may repeat.</summary>
+    public bool IsOverdue(ConsumerRecord record) =>
+        detached.TryGetValue(record.Partition, out var call)
+            && call.Records.Contains<object>(record, ReferenceEqualityComparer.Instance);
+
+    /// <summary>
     /// Cancels the running handlers, because a close has stopped waiting for them. No later commit
     /// covers their records, unless the handler in a loop marks or commits its own.
     /// </summary>
@@ -185,7 +223,10 @@ internal sealed class Handout(
     public void Mark(ConsumerRecord record)
     {
         NoteCommit();
-        Positions.Mark(record);
+        if (!IsOverdue(record))
+        {
+            Positions.Mark(record);
+        }
     }
 
     /// <summary>Marks all records that were handed out, except those of running calls.</summary>

@@ -39,6 +39,7 @@ internal sealed class StreamMember(
             {
                 await FollowApplication();
                 await DropLost();
+                handout.DetachOverdueCalls(options.PollInterval);
                 var applied = await Apply();
 
                 // A new start position is committed at once, because "latest" keeps moving.
@@ -312,6 +313,12 @@ internal sealed class StreamMember(
                 fetcher.Add(new(owned.Partition, owned.Ownership.TopicId, owned.Processed));
                 offsets.Activate(owned);
                 begun.Add(owned.Partition);
+                if (handout.IsBlocked(owned.Partition))
+                {
+                    cluster.Loop.Warn(
+                        $"{owned.Partition} is not being read until an earlier handler call returns "
+                        + $"(group {join.Group})");
+                }
 
                 // A member stores any other start by itself, so that offset proves nothing.
                 offsets.KnownToCommit |= owned.Committed >= 0 && options.Start == Position.Earliest;

@@ -55,6 +55,13 @@ internal sealed class Transaction(Cluster cluster, uint timeoutMs, CancellationT
             throw new ArgumentException("The consumer must be a GroupConsumer of this client.");
         }
 
+        // This comes first, because the abort must not rewind the newer call.
+        if (handout.IsOverdue(record))
+        {
+            throw new MqException(
+                Code.StaleEpoch, $"cannot acknowledge {record}: its handler outlasted the PollInterval");
+        }
+
         handouts.Add(handout);
         if (handout.Acks.Claim(this, record) is { } staged)
         {
