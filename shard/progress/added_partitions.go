@@ -198,6 +198,12 @@ func (cs *Log) markAdded(r *mail.Message) {
 	}
 }
 
+// onlyMarked reports whether a group has a mark, but has never used the partition. It has no lag there, because a Kafka
+// consumer that assigns its own partitions may never read an added one. A queue group keeps its mark when it starts.
+func onlyMarked(s *offsetstate.State) bool {
+	return s.LastEpoch == addedMark && s.Owner == 0 && s.Offset < 0
+}
+
 // commitAddedStart commits the log start for a native client that has taken over a marked group, and then
 // responds. It returns false if the group has no mark.
 func (cs *Log) commitAddedStart(r *mail.Request, group string) bool {

@@ -148,6 +148,52 @@ func TestLeavingATopicForgetsTheStartInAnAddedPartition(t *testing.T) {
 	g.wantStart(1, -1)
 }
 
+// pulsectl group lag and the HTTP API count lag in every partition of this list.
+func TestAnAddedPartitionIsListedOnlyOnceItHasAnOwner(t *testing.T) {
+	g := newGrowingTopic(t, 1)
+	g.commit(0)
+	g.add()
+	listed := func() []mail.CommittedOffsetState {
+		return g.Owner(g.id(1)).Parts(g.id(1)).Offsets.AppendCommitted(nil, "g")
+	}
+	if got := listed(); len(got) != 0 {
+		t.Errorf("a partition that nobody has owned is listed as %+v", got)
+	}
+	if g.wantStart(1, 0); len(listed()) != 1 {
+		t.Error("the partition is not listed after the takeover")
+	}
+}
+
+// A queue group has only an offset between a reset and its first lease, so it gets a mark like a consumer group.
+func TestAMarkedQueueGroupHasMetrics(t *testing.T) {
+	g := newGrowingTopic(t, 1)
+	g.do(mail.OffsetSeek, 0, 5)
+	g.add()
+	g.Worker(g.id(1), 1).Lease(0)
+	if got := lag(g.Node, "g"); got.Partitions != 2 || got.Records != 5 {
+		t.Errorf("the metrics count %d jobs in %d partitions, want 5 in 2", got.Records, got.Partitions)
+	}
+}
+
+func TestATakeoverReportsThatItsStartInAnAddedPartitionWasDeleted(t *testing.T) {
+	for turns := range 8 {
+		g := newGrowingTopic(t, 1)
+		g.commit(0)
+		g.add()
+		g.Send(&mail.Request{Kind: mail.RequestGroupOffset, Partition: g.id(1), LeaderEpoch: -1,
+			Body: &mail.CommittedOffset{Op: mail.OffsetOwn, Group: "g", Owner: 9}})
+		for range turns {
+			g.Turn()
+		}
+		for _, a := range g.Ask(mail.Request{Kind: mail.RequestTrim, Partition: g.id(1), LeaderEpoch: -1, Offset: 3}) {
+			if s, ok := a.Body.(*mail.CommittedOffsetState); ok && (s.Offset < int64(s.LogStartOffset)) != (s.Err != nil) {
+				t.Errorf("with a trim after %d turns, the takeover got offset %d, log start %d and error %v",
+					turns, s.Offset, s.LogStartOffset, s.Err)
+			}
+		}
+	}
+}
+
 // TestStartsInAddedPartitionsMatchAModel mixes new partitions with takeovers, commits, resets and power failures.
 func TestStartsInAddedPartitionsMatchAModel(t *testing.T) {
 	for seed := range uint64(12) {

@@ -159,8 +159,7 @@ func (l *lagPass) scanPartition(p *Log, limit int) (scanned int) {
 	}
 	l.behind = l.behind[:0]
 	all := table.Walk(limit, func(group string, s *offsetstate.State) { // order does not affect sums
-		// A Kafka consumer that assigns its own partitions may never read an added one.
-		if scanned++; s.Deleted() || s.LastEpoch == addedMark && s.Owner == 0 {
+		if scanned++; s.Deleted() || onlyMarked(s) {
 			return
 		}
 		at := max(core.Offset(s.Offset), start) // without a commit, lag counts from the log start

@@ -150,7 +150,7 @@ func (c *offsetRequest) Written(w *Write, outcome offsetstate.Outcome) {
 	switch now, _ := cs.Table.Get(w.Entry.Group); {
 	case outcome == offsetstate.Stale && !now.RepeatsSeek(&w.Entry):
 		cs.shard.Reject(r, StaleOwner(w.Entry.Group, cs.Partition, w.Entry.Epoch, now.Owner))
-	case w.Entry.Kind == offsetstate.Own:
+	case r.Body.(*mail.CommittedOffset).Op == mail.OffsetOwn: // the entry may be that of commitAddedStart
 		cs.respondOwned(r, w.Entry.Group)
 	default:
 		cs.shard.Counts.Commits++
@@ -212,7 +212,7 @@ func (cs *Log) state(group string) mail.CommittedOffsetState {
 
 // AppendCommitted appends a group's committed offset, if the partition knows the group.
 func (cs *Log) AppendCommitted(to []mail.CommittedOffsetState, group string) []mail.CommittedOffsetState {
-	if s, _ := cs.Table.Get(group); s != offsetstate.None && !s.Deleted() || s.NegativeCommit() < 0 {
+	if s, _ := cs.Table.Get(group); s != offsetstate.None && !s.Deleted() && !onlyMarked(&s) || s.NegativeCommit() < 0 {
 		return append(to, cs.state(group))
 	}
 	return to
