@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -99,13 +100,13 @@ func (m *QueueMessage) handle(ctx context.Context,
 	defer cancel(nil)
 	m.consumer.mu.Lock()
 	m.ended = cancel
-	m.inHandler.Store(true)
+	atomic.StoreInt32(&m.inHandler, 1)
 	if m.lost != nil {
 		cancel(m.lost)
 	}
 	m.consumer.mu.Unlock()
 	err := m.process(ctx, handle)
-	if !m.inHandler.Swap(false) {
+	if atomic.SwapInt32(&m.inHandler, 0) == 0 {
 		m.consumer.freeHungSlot()
 	}
 	if m.consumer.config.atMostOnce {

@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -211,7 +212,7 @@ func (q *QueueConsumer) overdue(m *QueueMessage) {
 		return
 	}
 	var effect string
-	if m.inHandler.Swap(false) {
+	if atomic.SwapInt32(&m.inHandler, 0) != 0 {
 		q.hung++
 		effect = "; the worker takes no job in its place until its handler returns"
 	}

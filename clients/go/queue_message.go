@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -46,8 +45,9 @@ type QueueMessage struct {
 	final     QueueOutcome // that outcome
 	lost      error        // why the lease is over; nil while it is not
 	ended     func(error)  // cancels its handler's context; nil unless Handle runs the job
-	// Whichever comes first clears this: the handler's return, or the handle timeout.
-	inHandler atomic.Bool
+	// Whichever comes first clears this: the handler's return, or the handle timeout. It is accessed atomically,
+	// but an atomic.Bool would make go vet reject programs that copy a message.
+	inHandler int32
 }
 
 // ErrSettled means that the job was already settled with a different outcome.
