@@ -28,7 +28,7 @@ type clockMonitor struct {
 
 // start initializes the store's steady time, which is used to compute the age of data. If the wall
 // clock moved while the broker was down, that time may not count toward the age of data. In that
-// case start logs a warning.
+// case start logs a warning. It blocks.
 func (s *clockMonitor) start() {
 	s.cluster, _ = s.ports.Clock.(*core.ClusterClock)
 	var gap, counted int64
@@ -37,6 +37,12 @@ func (s *clockMonitor) start() {
 		gap < -s.options.ClockJumpNanos) {
 		s.log.Warn("the wall clock moved while the broker was down, and nothing vouches for it: ages do not count that time",
 			"gap_seconds", gap/1e9)
+	}
+	if s.shard == clockSaverShard {
+		// Retry delays are stored in a time that includes this downtime, so save it before any shard serves.
+		// Otherwise a crash could take it back, and they would last that much longer.
+		state := s.steady.State(datadir.ClockSynced(s.ports.Clock))
+		s.saved(s.dataDir.SaveClock(&state))
 	}
 	s.wall = s.stamp(s.wall, s.mono)
 }

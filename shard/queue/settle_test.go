@@ -127,6 +127,35 @@ func TestDelaysSurviveCrashesAndClockChanges(t *testing.T) {
 		shardtest.Records(3, 1, 3))
 }
 
+// A clock that is ahead at startup looks like downtime, which counts toward delays. If a crash made the
+// broker forget that downtime, the delays that it has stored since then would last that much longer.
+func TestDelaysSurviveACrashSoonAfterAStartupWithAWrongClock(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "a cluster measures delays with the time that its nodes agree on")
+	for _, ahead := range []time.Duration{30 * time.Minute, 48 * time.Hour} {
+		t.Run(ahead.String(), func(t *testing.T) {
+			n, id := shardtest.NewQueue(t, 0)
+			n.Clock.Wall += int64(ahead)
+			n.HoldWorkers = true // no background job saves the clock before the crash
+			shardtest.PowerLoss(n)
+			shardtest.ProduceN(n, id, 1, 1, 10)
+			w := n.Worker(id, 1)
+			w.Lease(0)
+			shardtest.WantRecords(t, "with the wrong clock", w.Credit(1), shardtest.Records(1, 0, 1))
+			nack := shardtest.Outcome(proto.SettlementNack, 1, 0, 1)
+			nack.DelayMs = 20_000
+			w.MustSettle(nack)
+
+			n.Clock.Wall -= int64(ahead)
+			n.HoldWorkers = false
+			shardtest.PowerLoss(n)
+			w.Lease(-1)
+			shardtest.WantRecords(t, "after the restart", w.Credit(1), nil)
+			shardtest.WantRecords(t, "before the delay is over", w.Wait(17*time.Second), nil)
+			shardtest.WantRecords(t, "in time", w.Wait(4*time.Second), shardtest.Records(2, 0, 1))
+		})
+	}
+}
+
 // A node's own clock may have been wrong at a startup. Its delays must still match those of other leaders.
 func TestDelaysFollowTheClustersTime(t *testing.T) {
 	if !shardtest.Clustered() {

@@ -37,6 +37,8 @@ type Node struct {
 	PlannedReplica core.NodeID
 	// OpenFailed, if set, gets the error of each partition that can't be opened. Otherwise the test fails.
 	OpenFailed func(error)
+	// HoldWorkers is the initial value of Workers.Held at each start.
+	HoldWorkers bool
 	// Alerts counts the lost data that the shards have reported.
 	Alerts map[port.Loss]uint64
 
@@ -107,7 +109,7 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 		for _, c := range change {
 			c(&o)
 		}
-		out, workers := &Out{node: n, keep: true}, &Workers{}
+		out, workers := &Out{node: n, keep: true}, &Workers{Held: n.HoldWorkers}
 		n.Outs, n.Workers = append(n.Outs, out), append(n.Workers, workers)
 		ports := port.Ports{
 			Clock: n.Clock, Workers: workers, Slabs: n.slabs(),

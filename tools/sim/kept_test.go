@@ -75,6 +75,8 @@ var kept = []struct {
 		"shard", "TestExistingStateHasOnlyItsOwnOverdraftWhileThePoolIsExhausted"},
 	{on(3, "", ""), 9303114, "the workers' queue was full each time that the controller wanted to plan moves",
 		"cluster/controller", "TestReplicasMoveAlthoughTheWorkersAreBusyWheneverPlanningIsDue"},
+	{on(1, "messages,groups,queues,kafka", ""), 11, "a power cut soon after a startup with a wrong clock delayed retries by two days",
+		"shard/queue", "TestDelaysSurviveACrashSoonAfterAStartupWithAWrongClock"},
 }
 
 func TestRegressionSeeds(t *testing.T) {
