@@ -75,7 +75,10 @@ func (c *Run) Start() {
 	if c.extras.Queues {
 		c.addTopic(queueRoll)
 	}
-	c.Await(4e9, c.Changed) // without faults, no request waits for a timeout
+	if c.Messages == nil {
+		c.Await(4e9, c.Changed) // without faults, no request waits for a timeout
+	}
+	c.Await(world.HealTime, c.Changed) // messages between shards are unreliable from the start
 	c.faults.During(func() {
 		c.Repeat(50e6, 600e6, c.change)
 		c.Repeat(10e6, 100e6, c.probe)
