@@ -122,8 +122,17 @@ func (s *replicas) handleCommands(message *mail.Message) {
 			s.queueReport(r.position())
 		}
 	}
-	for _, to := range slices.SortedFunc(maps.Keys(elsewhere), func(a, b mail.Address) int { return cmp.Compare(a.Shard, b.Shard) }) {
+	s.sendCommands(elsewhere)
+}
+
+// sendCommands sends each shard its commands, in a fixed order.
+func (s *replicas) sendCommands(commands map[mail.Address][]byte) {
+	if len(commands) == 0 {
+		return
+	}
+	byAddress := func(a, b mail.Address) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Shard, b.Shard)) }
+	for _, to := range slices.SortedFunc(maps.Keys(commands), byAddress) {
 		s.machine.SendMessage(&mail.Message{Kind: mail.MessageReplicaCommand, From: s.machine.Address(), To: to,
-			Body: elsewhere[to]})
+			Body: commands[to]})
 	}
 }

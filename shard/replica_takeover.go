@@ -37,7 +37,7 @@ func (r *localReplica) expectToServe() {
 	r.replicas.held.until = r.takeoverUntil
 }
 
-// expectToLead records that the controller has proposed this node as the leader of an epoch.
+// expectToLead records that the controller or the current leader has proposed this node as the leader of an epoch.
 func (r *localReplica) expectToLead(epoch core.Term) {
 	if epoch > r.assignment.Epoch {
 		r.proposedEpoch = epoch

@@ -86,11 +86,34 @@ func (r *localReplica) startTransfer(to core.NodeID, forced bool) {
 // advanceTransfers checks the transfers that wait for acks. It runs after the partitions have sent their
 // responses.
 func (s *replicas) advanceTransfers() {
+	var notices map[mail.Address][]byte
 	s.transferring = slices.DeleteFunc(s.transferring, func(r *localReplica) bool {
+		wasServing := r.transfer.stage == transferCatchingUp
 		r.advanceTransfer()
+		if wasServing && r.transfer.stage != transferCatchingUp {
+			notices = r.appendTransferNotice(notices)
+		}
 		return !r.transfer.waitsForAcks()
 	})
+	s.sendCommands(notices)
 	s.sendReport()
+}
+
+// appendTransferNotice adds the notice that makes the transferee hold requests. The controller sends one too, but
+// only with its proposal, and a redirected client can overtake that.
+func (r *localReplica) appendTransferNotice(notices map[mail.Address][]byte) map[mail.Address][]byte {
+	m := r.machine()
+	if r.transfer.to == r.assignment.Leader || !m.HasLevel(core.LevelRecovery) {
+		return notices
+	}
+	if notices == nil {
+		notices = map[mail.Address][]byte{}
+	}
+	notice := controller.Report{Kind: controller.ReportProposed, Partition: r.applied.ID,
+		Epoch: core.LeaderEpoch(r.assignment.Epoch + 1)}
+	to := m.AddressAt(r.transfer.to, r.applied.ID)
+	notices[to] = notice.Append(notices[to])
+	return notices
 }
 
 // advanceTransfer moves the transfer to its next stages, as far as possible.
