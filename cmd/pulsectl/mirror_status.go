@@ -59,7 +59,7 @@ func (s *session) noteHeldSelections(topics []mirror.TopicStatus) {
 		if len(names) > 1 {
 			where = fmt.Sprintf("%d topics, including %s", len(names), names[0])
 		}
-		fmt.Fprintf(s.err, "note: the groups that match %q are held in %s; to change that, restart mirror run with release 0.9 or later\n",
+		fmt.Fprintf(s.err, "note: the groups that match %q are held in %s; to change that, restart mirror run with other --group, --exclude-group or --hold-groups flags\n",
 			patterns, where)
 	}
 }

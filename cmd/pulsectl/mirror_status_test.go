@@ -17,7 +17,7 @@ func TestMirrorStatusReportsThePatternsThatHoldGroups(t *testing.T) {
 	standby.Ctl.Run("topic alter a --config mirror.held.selection=*,!cache")
 	standby.Ctl.Run("topic alter b --config mirror.held.selection=*,!cache")
 	status := "mirror status --from kafka://" + source.Kafka
-	const note = `note: the groups that match "*,!cache" are held in 2 topics, including a`
+	const note = `note: the groups that match "*,!cache" are held in 2 topics, including a; to change that, restart mirror run with other --group`
 	if r := standby.Ctl.Try(status); strings.Count(r.Stderr, "note:") != 1 || !strings.Contains(r.Stderr, note) {
 		t.Errorf("got %+v, want only this note: %s", r, note)
 	}
