@@ -59,6 +59,13 @@ func (im *importer) hasOwnMessages() bool {
 		!im.table.Standby() && im.Replica.LogEndOffset() > 0 && im.Shard.HasLevel(core.LevelProgress)
 }
 
+// getsFirstSource reports whether an import is the first from a schedule topic, after imports that named the mirror's
+// source topic because that had no schedule topic yet.
+func (im *importer) getsFirstSource(source core.TopicID) bool {
+	target, stored := im.target(), im.table.Copy.Source
+	return stored != source && target != nil && target.Config.Mirror && stored.String() == target.Config.MirrorState.Source
+}
+
 // dropOwnMessages makes the table an empty standby. The caller must then replace the engine.
 func (im *importer) dropOwnMessages(source core.TopicID) *proto.Error {
 	if im.Commits.Len() >= requestsMax {

@@ -146,6 +146,28 @@ func TestADemotedTopicReplacesItsMessagesWithTheNewSources(t *testing.T) {
 	}
 }
 
+func TestAnImportWithoutAScheduleTopicGivesWayToTheFirstOne(t *testing.T) {
+	source, demoted := newNode(t, 4<<10, 1), newNode(t, 4<<10, 1)
+	demoted.schedule(record("", "stale", after(time.Second)))
+	demoted.mirrorOf(core.TopicID{9})
+	nothing := func() *proto.ImportScheduledRequest { return &proto.ImportScheduledRequest{SourceID: core.TopicID{9}} }
+	demoted.must(demoted.command(nothing()))
+	demoted.crash(1, time.Second)
+	demoted.must(demoted.command(nothing()))
+	source.schedule(record("", "copied", after(time.Second)))
+	demoted.must(demoted.command(demoted.nextPage(source)))
+	shardtest.WantCode(t, demoted.One(demoted.command(nothing())).Err, proto.CodeInvalidRequest) // from a slower mirror
+	demoted.setMirror("false")
+	demoted.schedule(record("", "after", after(2*time.Second)))
+	shardtest.WantCode(t, demoted.One(demoted.command(nothing())).Err, proto.CodeInvalidRequest)
+	for range 5 {
+		demoted.pass(time.Second)
+	}
+	if got, want := demoted.delivered(), []string{"copied", "after"}; !slices.Equal(got, want) {
+		t.Errorf("delivered %v, want %v", got, want)
+	}
+}
+
 func TestAScheduleThatTheSourceLacksIsLoggedWithoutItsMessage(t *testing.T) {
 	n := newNode(t, 4<<10, 1)
 	n.must(n.command(&proto.AlterScheduleRequest{Schedule: proto.RecurringSchedule{Name: "report", Cron: "@daily", TimeZone: "UTC",

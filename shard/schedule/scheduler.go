@@ -80,7 +80,7 @@ func (s *Scheduler) receive(r *mail.Request) *proto.Error {
 }
 
 func (s *Scheduler) receiveImport(r *mail.Request, body *proto.ImportScheduledRequest) *proto.Error {
-	if body.SourceID != (core.TopicID{}) && s.engine.importer.hasOwnMessages() {
+	if body.SourceID != (core.TopicID{}) && (s.engine.importer.hasOwnMessages() || s.engine.importer.getsFirstSource(body.SourceID)) {
 		if err := s.engine.importer.dropOwnMessages(body.SourceID); err != nil {
 			return err
 		}
