@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -180,6 +179,8 @@ func (c *check) checkScheduled(ctx context.Context, sources []sourceTopic) {
 	eachInParallel(parallelMax, topics, func(t *topic) {
 		if at, found := locations[t.name]; found {
 			c.standbyFailed(unlessOld(c.compareScheduled(ctx, t, at)), "topic", t.name, action, permission)
+		} else if err == nil && c.mirrors[t.name] {
+			c.standbyFailed(c.checkOnlyHere(ctx, t), "topic", t.name, action, permission)
 		}
 	})
 }
@@ -231,16 +232,28 @@ func (c *check) compareScheduled(ctx context.Context, t *topic, at location) err
 	return nil
 }
 
-// scheduledAtDestination returns the summary of a mirror's schedule topic, without creating that topic.
-func (c *check) scheduledAtDestination(ctx context.Context, t *topic) (*proto.ExportScheduledResponse, error) {
-	ctx, cancel := c.request(ctx)
-	defer cancel()
-	if _, err := c.admin.DescribeTopic(ctx, proto.ScheduleTopic(t.name)); errors.Is(err, pulsemq.ErrUnknownTopic) {
-		return new(proto.ExportScheduledResponse), nil
-	} else if err != nil {
-		return nil, err
+// checkOnlyHere finds the scheduled messages of a mirror whose source has no schedule topic.
+func (c *check) checkOnlyHere(ctx context.Context, t *topic) error {
+	const advice = "Run pulsectl mirror run with --scheduled, which removes them. To keep them, create them at the source first."
+	here, err := c.scheduledAtDestination(ctx, t)
+	if err != nil {
+		return err
 	}
-	return summaryOf(ctx, c.scheduleTopicOf(t))
+	severity := Warning // a migration keeps an unused topic's cron schedules
+	if c.options.Scheduled {
+		severity = Critical
+	}
+	for _, s := range here.Schedules {
+		c.add(severity, "topic", t.name+": "+s.Name, "Only the destination has the cron schedule.", advice)
+	}
+	if here.EndOffset == 0 {
+		return nil
+	}
+	pending, err := exportScheduled(ctx, c.scheduleTopicOf(t), proto.ScheduledSelection{BelowOffset: here.EndOffset}, true)
+	if err == nil && (len(pending.Positions) > 0 || pending.More) {
+		c.add(severity, "topic", t.name, "Only the destination has delayed messages.", advice)
+	}
+	return err
 }
 
 // schedulesByName encodes each schedule without its next run and its creator, so that equal ones have equal texts.

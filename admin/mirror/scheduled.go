@@ -36,6 +36,7 @@ var (
 // seconds, so the mirror finds the canceled messages by comparing the two clusters' lists.
 type scheduledCopy struct {
 	wanted, checked bool // see wantsScheduled
+	cleared         bool // see clearScheduled
 	warning         sync.Once
 
 	end int64 // the destination has the messages below this offset
@@ -67,7 +68,7 @@ func (r *stateReader) copyScheduled(ctx context.Context, topics []*topic) error 
 	return inParallel(parallelMax, topics, func(t *topic) error {
 		at, found := locations[t.name]
 		if !found {
-			return nil
+			return scheduledError(t, r.clearScheduled(ctx, t))
 		}
 		if wanted, err := r.wantsScheduled(ctx, t); !wanted {
 			return scheduledError(t, err)
@@ -92,14 +93,8 @@ func (m *Mirror) wantsScheduled(ctx context.Context, t *topic) (bool, error) {
 	if s.wanted = s.wanted || m.options.Scheduled || m.roleOf(t.name).demoted; s.wanted || s.checked {
 		return s.wanted, nil
 	}
-	request, cancel := m.request(ctx)
-	defer cancel()
-	stored := new(proto.ExportScheduledResponse)
-	_, err := m.admin.DescribeTopic(request, proto.ScheduleTopic(t.name)) // the summary alone would create it
-	if err == nil {
-		stored, err = summaryOf(ctx, m.scheduleTopicOf(t))
-	}
-	if err != nil && !errors.Is(err, pulsemq.ErrUnknownTopic) {
+	stored, err := m.scheduledAtDestination(ctx, t)
+	if err != nil {
 		return false, err
 	}
 	if s.wanted, s.checked = stored.EndOffset > 0 || stored.Copy.BelowOffset > 0 || len(stored.Schedules) > 0, true; !s.wanted {
@@ -109,6 +104,18 @@ func (m *Mirror) wantsScheduled(ctx context.Context, t *topic) (bool, error) {
 		})
 	}
 	return s.wanted, nil
+}
+
+// scheduledAtDestination returns the summary of a mirror's schedule topic, without creating that topic.
+func (m *Mirror) scheduledAtDestination(ctx context.Context, t *topic) (*proto.ExportScheduledResponse, error) {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	if _, err := m.admin.DescribeTopic(ctx, proto.ScheduleTopic(t.name)); errors.Is(err, pulsemq.ErrUnknownTopic) {
+		return new(proto.ExportScheduledResponse), nil
+	} else if err != nil {
+		return nil, err
+	}
+	return summaryOf(ctx, m.scheduleTopicOf(t))
 }
 
 func (m *Mirror) scheduleTopicOf(t *topic) jobstate.Partition {

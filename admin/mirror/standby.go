@@ -74,7 +74,7 @@ func (m *Mirror) checkStandby(ctx context.Context, topics []*topic) (err error) 
 	defer m.mu.Unlock()
 	clear(m.standby.oldBrokers)
 	for _, t := range topics {
-		t.scheduled.written, t.scheduled.checked = nil, false
+		t.scheduled.written, t.scheduled.checked, t.scheduled.cleared = nil, false, false
 		for _, p := range t.partitions {
 			maps.DeleteFunc(p.archives, func(group string, _ *archives) bool { return p.jobs[group] == nil })
 			p.jobs, p.deadLetters = nil, nil

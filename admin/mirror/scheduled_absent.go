@@ -1,0 +1,83 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// A source creates its schedule topic on first use. Until then, it has no scheduled messages, and that must replace
+// those that the destination has from before a demotion. The import then names the source's topic instead of its
+// schedule topic. The broker rejects it after a promotion, or if it has copied from a schedule topic before.
+
+// clearScheduled removes the destination's own scheduled messages if the source has no schedule topic. A migration
+// without Options.Scheduled keeps them, because they are cron schedules that were prepared for the promotion.
+func (m *Mirror) clearScheduled(ctx context.Context, t *topic) error {
+	role := m.roleOf(t.name)
+	if t.scheduled.cleared || !m.options.Scheduled && !role.returning && !role.demoted {
+		return nil
+	}
+	stored, err := m.scheduledAtDestination(ctx, t)
+	if err == nil && (stored.EndOffset > 0 || len(stored.Schedules) > 0) {
+		err = m.importNothing(ctx, t)
+	}
+	if lasting(err) && !denied(err) { // it must not hold back the groups' offsets
+		m.warn("keeping delayed messages or cron schedules that the source may lack; cancel them if they must not run here",
+			err, "topic", t.name)
+		err = nil
+	}
+	t.scheduled.cleared = err == nil
+	return err
+}
+
+func (m *Mirror) importNothing(ctx context.Context, t *topic) error {
+	if lacks, err := m.lacksScheduleTopic(ctx, t); err != nil {
+		return err
+	} else if !lacks {
+		return errStillCopying
+	}
+	// An older broker would reject the source's schedule topic afterward. Reading the feature level needs the operate
+	// permission, so this tries a setting of that level instead.
+	request, cancel := m.request(ctx)
+	defer cancel()
+	if err := m.alterSettings(request, t.name, map[string]string{keyHeldSelection: "*"}, true); errors.Is(err, pulsemq.ErrInvalidConfig) {
+		return permanent{fmt.Errorf("the destination needs feature %v to remove them", core.LevelIntegrity)}
+	} else if err != nil {
+		return err
+	}
+	err := importScheduled(ctx, m.scheduleTopicOf(t), proto.ImportScheduledRequest{SourceID: t.sourceID})
+	if err == nil {
+		m.options.Log.Info("removed a topic's delayed messages and cron schedules, because the source has none", "topic", t.name)
+	}
+	return err
+}
+
+// lacksScheduleTopic reports whether the source is known to have no schedule topic for a topic. One broker that is
+// in contact with its cluster must describe the topic itself, and must say that the schedule topic doesn't exist.
+func (m *Mirror) lacksScheduleTopic(ctx context.Context, t *topic) (bool, error) {
+	version, err := m.readVersion(ctx, sourceVersion{})
+	if err != nil {
+		return false, err
+	}
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	schedule, request := proto.ScheduleTopic(t.name), kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &t.name}, {Topic: &schedule}}
+	response, err := request.RequestWith(ctx, m.source.client.Broker(int(version.broker)))
+	if err != nil {
+		return false, err
+	}
+	var described, unknown bool
+	for _, listed := range response.Topics {
+		described = described || listed.ErrorCode == 0 && listed.TopicID == t.sourceID
+		unknown = unknown || listed.ErrorCode == kerr.UnknownTopicOrPartition.Code && listed.Topic != nil && *listed.Topic == schedule
+	}
+	return described && unknown, nil
+}

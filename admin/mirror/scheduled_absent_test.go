@@ -1,0 +1,105 @@
+package mirror
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// failOverWithUncopiedSchedules returns a demoted site whose delayed message and cron schedule were never copied,
+// and the active site, which has no schedule topic.
+func failOverWithUncopiedSchedules(t *testing.T) (home, away *fixture) {
+	home, away = startFixture(t), startFixture(t)
+	home.create("jobs", 1)
+	home.produce("jobs", 0, "copied")
+	m := runMirror(home, away, Options{Scheduled: true})
+	m.awaitCheckpoint()
+	m.stop()
+	home.send(delayed("uncopied", time.Hour))
+	home.setCron("uncopied")
+	away.force()
+	_, err := home.tryDemote(Options{}, DemoteOptions{})
+	must(t, err)
+	return home, away
+}
+
+func TestAFailbackReplacesScheduledMessagesWhateverTheSourceHas(t *testing.T) {
+	for _, first := range []string{"never", "before the mirror", "after the mirror"} {
+		for _, scheduled := range []bool{false, true} {
+			t.Run(fmt.Sprintf("the source schedules %s, Scheduled=%v", first, scheduled), func(t *testing.T) {
+				home, away := failOverWithUncopiedSchedules(t)
+				var want []string
+				scheduleIf := func(when string) {
+					if first == when {
+						away.send(delayed("new", time.Hour))
+						away.setCron("new")
+						want = away.pending()
+					}
+				}
+				expect := func(when string) {
+					t.Helper()
+					if got := home.pending(); !slices.Equal(got, want) {
+						t.Fatalf("%s, home has the scheduled messages %v, want %v", when, got, want)
+					}
+				}
+				scheduleIf("before the mirror")
+				m := runMirror(away, home, Options{Scheduled: scheduled})
+				m.awaitCheckpoint()
+				expect("as the standby")
+				scheduleIf("after the mirror")
+				m.awaitCheckpoint()
+				away.switchTo(home)
+				expect("after the failback")
+				home.send(delayed("due", time.Second))
+				home.wantRun("copied/1", "due/1")
+			})
+		}
+	}
+}
+
+func TestCheckFindsScheduledMessagesThatTheSourceNeverHad(t *testing.T) {
+	home, away := failOverWithUncopiedSchedules(t)
+	m := newMirror(away, home, Options{})
+	m.mode = modeRun
+	must(t, m.findTopics(home.ctx)) // it continues the topic, but copies nothing
+	found, err := newMirror(away, home, Options{Scheduled: true}).Check(home.ctx)
+	must(t, err)
+	found = slices.DeleteFunc(found, func(d Difference) bool { return d.Kind != "topic" })
+	wantDifferences(t, found, "[jobs] Only the destination has delayed messages", "[jobs: uncopied] Only the destination has the cron")
+}
+
+func TestAMigrationKeepsTheCronSchedulesOfAnUnusedTopic(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	source.create("jobs", 1)
+	destination.create("jobs", 1)
+	destination.setCron("own")
+	runMirror(source, destination, Options{}).awaitCheckpoint()
+	if got := destination.pending(); len(got) != 1 {
+		t.Errorf("got the schedules %v, want the destination's own", got)
+	}
+}
+
+func TestOnlyProofThatTheSourceHasNoScheduleTopicCounts(t *testing.T) {
+	source := startSecured(t)
+	id := source.create("jobs", 1)
+	source.addUser("nobody")
+	expect := func(when, user string, id pulsemq.TopicID, want bool) {
+		t.Helper()
+		m := usersMirror(source, source, user, Options{})
+		if got, err := m.lacksScheduleTopic(source.ctx, &topic{name: "jobs", sourceID: id}); got != want {
+			t.Errorf("%s: got %v (%v), want %v", when, got, err, want)
+		}
+	}
+	expect("without a schedule topic", "ops", id, true)
+	expect("without the permission", "nobody", id, false)
+	expect("with a failed login", "unknown", id, false)
+	expect("for a recreated topic", "ops", pulsemq.TopicID{1}, false)
+	source.setCron("first")
+	expect("with a schedule topic", "ops", id, false)
+	_, err := source.admin.DeleteTopic(source.ctx, "jobs")
+	must(t, err)
+	expect("for a deleted topic", "ops", id, false)
+}
