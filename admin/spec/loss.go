@@ -13,6 +13,8 @@ import (
 var lossRules = map[string]func(before, after *core.TopicConfig) bool{
 	"retention.ms":    func(b, a *core.TopicConfig) bool { return a.RetentionTime < b.RetentionTime },
 	"retention.bytes": func(b, a *core.TopicConfig) bool { return a.RetentionBytes < b.RetentionBytes },
+	// Unlike reject-producers, keep lets retention.bytes delete unfinished jobs. It also lets retention.ms delete the
+	// jobs that are waiting for the topic's first queue group.
 	"retention.unfinished": func(b, a *core.TopicConfig) bool {
 		return a.RetentionUnfinished != b.RetentionUnfinished &&
 			(a.RetentionUnfinished == core.UnfinishedDelete || b.RetentionUnfinished == core.UnfinishedReject)
