@@ -1,6 +1,7 @@
 package access
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -26,6 +27,39 @@ func DeadLetterRoutes(view core.View) (routes []DeadLetterRoute) {
 		return true
 	})
 	return routes
+}
+
+// DeadLetterTopics has the dead-letter topics of a cluster, by the name of the topic or queue group that uses them.
+type DeadLetterTopics struct {
+	Topics map[string]string `json:"topics"`
+	Groups map[string]string `json:"groups"`
+}
+
+// DeadLetterTopicsOf is like DeadLetterRoutes, but keeps the names of the groups.
+func DeadLetterTopicsOf(view core.View) DeadLetterTopics {
+	all := DeadLetterTopics{Topics: map[string]string{}, Groups: map[string]string{}}
+	for g := range view.QueueGroups {
+		if to := g.Config.Retry.OwnDeadLetterTopic(); to != "" {
+			all.Groups[g.Name] = to
+		}
+	}
+	for _, route := range DeadLetterRoutes(view) {
+		if route.From != "" {
+			all.Topics[route.From] = route.To
+		}
+	}
+	return all
+}
+
+// Routes returns the routes, sorted by From. An empty dead-letter topic means none.
+func (d DeadLetterTopics) Routes() (routes []DeadLetterRoute) {
+	for _, group := range slices.Sorted(maps.Keys(d.Groups)) {
+		routes = append(routes, DeadLetterRoute{To: d.Groups[group]})
+	}
+	for _, topic := range slices.Sorted(maps.Keys(d.Topics)) {
+		routes = append(routes, DeadLetterRoute{topic, d.Topics[topic]})
+	}
+	return slices.DeleteFunc(routes, func(r DeadLetterRoute) bool { return r.To == "" })
 }
 
 // WithDeadLetters extends each deny on reading a topic to its dead-letter topic. Otherwise, an allow

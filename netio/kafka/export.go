@@ -43,7 +43,7 @@ func (s *session) export(encoded []byte) {
 	case proto.CommandDescribeAccess:
 		set(s.exportAccess(payload))
 	case proto.CommandDescribeBroker:
-		set(s.exportSettings(payload))
+		set(s.exportReport(payload))
 	default:
 		if e := p.addExport(command, payload, done); e != nil {
 			set(nil, e)

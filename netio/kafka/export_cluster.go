@@ -35,19 +35,34 @@ func (s *session) exportAccess(payload []byte) (proto.Message, *proto.Error) {
 	return s.conn.DescribeAccess(access.Of(s.reactor.View()), &m)
 }
 
-// exportSettings serves the settings report of DESCRIBE_BROKER.
-func (s *session) exportSettings(payload []byte) (proto.Message, *proto.Error) {
+// exportReport serves the reports of DESCRIBE_BROKER that a mirror needs.
+func (s *session) exportReport(payload []byte) (proto.Message, *proto.Error) {
 	var m proto.DescribeBrokerRequest
 	if err := m.Decode(payload); err != nil {
 		return nil, proto.AsError(err)
+	}
+	if m.Report == proto.KafkaDeadLetterReport {
+		return s.exportDeadLetterTopics()
 	}
 	if e := s.conn.Allow(proto.ResourceCluster, "", proto.RightOperate); e != nil {
 		return nil, e
 	}
 	if m.Report != "settings" {
-		return nil, proto.CodeInvalidRequest.Errorf("the Kafka port has only the settings report, not %.40q", m.Report)
+		return nil, proto.CodeInvalidRequest.Errorf("the Kafka port has only the settings report and the report of dead-letter topics, not %.40q", m.Report)
 	}
 	return &proto.DescribeBrokerResponse{Document: s.reactor.settings.Report}, nil
+}
+
+// exportDeadLetterTopics is like exportAccess for the settings through which topics inherit denies.
+func (s *session) exportDeadLetterTopics() (proto.Message, *proto.Error) {
+	if e := s.conn.Allow(proto.ResourceCluster, "", proto.RightSecure); e != nil {
+		return nil, e
+	}
+	if s.reactor.Stale() {
+		return nil, errStaleExport
+	}
+	document, _ := json.Marshal(access.DeadLetterTopicsOf(s.reactor.View())) // strings always encode
+	return &proto.DescribeBrokerResponse{Document: document}, nil
 }
 
 // settingsReport returns the keys and values of the settings report.

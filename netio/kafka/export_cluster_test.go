@@ -34,7 +34,8 @@ func TestAnIsolatedNodeExportsNoUsers(t *testing.T) {
 		t.Fatalf("got %v, want the epoch", e)
 	}
 	b.views.SetStale("it cannot reach a controller")
-	for _, request := range []proto.Message{&proto.MetadataRequest{}, &proto.DescribeAccessRequest{}} {
+	for _, request := range []proto.Message{&proto.MetadataRequest{}, &proto.DescribeAccessRequest{},
+		&proto.DescribeBrokerRequest{Report: proto.KafkaDeadLetterReport}} {
 		if e := exportError(t, b, request); e == nil || e.Text != errStaleExport.Text {
 			t.Errorf("%v: got %v, want %v", request.Command(), e, errStaleExport)
 		}
