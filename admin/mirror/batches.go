@@ -61,6 +61,20 @@ func committedBatches(data []byte, aborted []abortedTransaction) (batches []prot
 	}
 }
 
+// hasDeadLetters reports whether the source's broker has written one of the fetched batches as dead letters.
+func hasDeadLetters(data []byte) bool {
+	for {
+		size, ok := proto.BatchBytes(data)
+		if !ok || size < proto.BatchHeaderBytes || size > int64(len(data)) {
+			return false
+		}
+		if proto.Batch(data).ProducerID() >= int64(core.DeadLetterProducerMin) {
+			return true
+		}
+		data = data[size:]
+	}
+}
+
 // storableBatch makes a batch plain in place, and returns it in the form that PulseMQ stores.
 func storableBatch(b proto.Batch) (_ proto.Batch, err error) {
 	if b.MakePlain(); b.BaseTimestamp() == proto.NoTimestamp || b.MaxTimestamp() == proto.NoTimestamp {

@@ -17,7 +17,7 @@ func (c *check) checkStandbyUsers(ctx context.Context) {
 	var source *access.Policy
 	version, err := c.readVersion(ctx, sourceVersion{})
 	if err == nil {
-		source, err = c.readUsers(ctx, version.broker)
+		source, err = c.readUsers(ctx, version.broker, true)
 	}
 	if errors.Is(err, errCannotDescribe) {
 		c.add(c.unavailable(), "user", "", "Users, permissions, quotas and most broker settings of a source before release 0.8 are not compared.",
@@ -39,6 +39,7 @@ func (c *check) checkStandbyUsers(ctx context.Context) {
 	comparison, err := c.usersComparison(ctx, source)
 	if !c.standbyFailed(err, "user", "", "read the destination's users", "secure on the destination") {
 		c.compareUsers(comparison)
+		c.checkInheritedDenies(ctx, version.broker, source)
 	}
 }
 
@@ -103,4 +104,25 @@ func userDifference(c *proto.AccessChange) (kind, name, text string) {
 		return "acl", access.ACLText(c.ACL), "Only the destination has the ACL."
 	}
 	return "quota", c.Principal, "The quota differs."
+}
+
+// checkInheritedDenies finds the mirrors that lack a deny that they inherit at the source. Release 0.8 didn't compare
+// that, so it changes the exit code only with Options.Users.
+func (c *check) checkInheritedDenies(ctx context.Context, broker int32, policy *access.Policy) {
+	const advice = "Add a deny for this topic at the source, or also mirror the topics and groups whose dead.letter.topic it is."
+	var exposed map[string]string
+	routes, err := c.readDeniedRoutes(ctx, broker, policy)
+	if err == nil {
+		exposed, err = c.findExposures(ctx, routes, false)
+	}
+	c.standbyFailed(err, "topic", "", "compare the denies that dead-letter topics inherit", "see on all topics and groups")
+	severity := Warning
+	if c.options.Users {
+		severity = Critical
+	}
+	for topic, reader := range exposed {
+		if c.mirrors[topic] {
+			c.add(severity, "topic", topic, reader+" can read the dead letters here, but inherits a deny at the source.", advice)
+		}
+	}
 }

@@ -20,7 +20,8 @@
 // If that takes long, they are copied as provisional offsets in the meantime (provisional.go).
 //
 // Users and permissions are copied independently of the rounds (users.go), so that a stalled topic can't delay a
-// revocation.
+// revocation. So are the settings through which a dead-letter topic inherits a deny, and dead letters wait for
+// them (inherited_denies.go).
 //
 // Several mirrors share a topic's stored problem. If only one of them has a problem, the others keep clearing it.
 package mirror

@@ -62,6 +62,7 @@ type Mirror struct {
 
 	standby standby
 	users   usersCopy
+	routes  routesCopy
 
 	// Only the goroutine that runs the rounds uses these.
 	pending *checkpoint                        // waits for the partitions to reach its watermarks
@@ -90,6 +91,7 @@ type Mirror struct {
 	// Why the last round, and the last attempt to write offsets, failed.
 	roundErr, offsetsErr error
 	usersErr             error // why users and permissions may differ from the source's
+	routesErr            error // the same for the denies that dead-letter topics inherit
 
 	served   int64 // counts the parts of responses that had data
 	totals   Totals
@@ -126,6 +128,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 	m.goroutines.Go(func() { m.followLimits(ctx) })
 	if m.options.Users {
 		m.goroutines.Go(func() { m.followUsers(ctx) })
+		m.goroutines.Go(func() { m.followRoutes(ctx) })
 	}
 	for n := 0; ctx.Err() == nil; n++ {
 		m.round(ctx, n%checkRounds == 0)

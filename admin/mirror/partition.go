@@ -155,6 +155,7 @@ func (m *Mirror) copy(ctx context.Context, p *partition, fetched *kmsg.FetchResp
 	} else if err != nil {
 		return fmt.Errorf("cannot fetch from the source: %w", err)
 	}
+	deadLetters := hasDeadLetters(fetched.RecordBatches) // committedBatches removes the evidence
 	batches, next, invalid := committedBatches(fetched.RecordBatches, fetched.AbortedTransactions)
 	if p.tail != nil {
 		if err := m.compareTail(ctx, p, fetched, batches, next); err != nil {
@@ -167,6 +168,11 @@ func (m *Mirror) copy(ctx context.Context, p *partition, fetched *kmsg.FetchResp
 	}
 	if err := m.checkTombstones(ctx, p, fetched.RecordBatches, next); err != nil {
 		return err
+	}
+	if len(covering) > 0 {
+		if err := m.protect(ctx, p, deadLetters); err != nil {
+			return err
+		}
 	}
 	if err := m.write(ctx, p, covering); err != nil {
 		return err

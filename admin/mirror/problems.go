@@ -165,7 +165,7 @@ func (m *Mirror) generalProblem(topics []*topic) string {
 			return fmt.Sprintf("topic %s is not mirrored: %s", core.Quote(t.name), errorText(t.problem))
 		}
 	}
-	return errorText(cmp.Or(m.hidden.err(), m.roundErr, m.offsetsErr, m.usersErr))
+	return errorText(cmp.Or(m.hidden.err(), m.roundErr, m.offsetsErr, m.usersErr, m.routesErr))
 }
 
 // problemToStore is called once per round. It returns the topic's problem, or else the one in also,

@@ -78,8 +78,8 @@ func (v sourceVersion) follows(earlier sourceVersion) error {
 	return nil
 }
 
-// readUsers returns the source's whole policy, with its password verifiers.
-func (m *Mirror) readUsers(ctx context.Context, broker int32) (*access.Policy, error) {
+// readUsers returns the source's whole policy. The source audits a request for password verifiers.
+func (m *Mirror) readUsers(ctx context.Context, broker int32, withVerifiers bool) (*access.Policy, error) {
 	var own proto.DescribeAccessResponse
 	if err := m.describeSource(ctx, broker, &proto.DescribeAccessRequest{After: afterAllPrincipals}, &own); err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (m *Mirror) readUsers(ctx context.Context, broker int32) (*access.Policy, e
 	}
 	var principals []access.Entry
 	var acls []access.ACL
-	for request := (proto.DescribeAccessRequest{WithVerifiers: true, WithACLs: true}); ; {
+	for request := (proto.DescribeAccessRequest{WithVerifiers: withVerifiers, WithACLs: true}); ; {
 		var page proto.DescribeAccessResponse
 		if err := m.describeSource(ctx, broker, &request, &page); err != nil {
 			return nil, err

@@ -38,6 +38,7 @@ type topic struct {
 	checked
 
 	failure       error  // why the last check failed
+	exposed       error  // it lacks a deny that it inherits at the source
 	unstored      string // a divergence that the destination doesn't have yet
 	problemRounds int    // consecutive rounds with a problem
 

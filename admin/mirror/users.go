@@ -66,6 +66,8 @@ func (m *Mirror) copyUsersLast(ctx context.Context) error {
 		m.options.Log.Warn("a topic has been promoted, so users and permissions are no longer copied", "topic", promoted.topic)
 	} else if err != nil {
 		return fmt.Errorf("cannot copy all users and permissions: %w", err)
+	} else {
+		_, _ = m.updateRoutes(ctx, -1, nil) // it logs a failure, which a promotion doesn't make worse
 	}
 	return nil
 }
@@ -82,7 +84,7 @@ func (m *Mirror) updateUsers(ctx context.Context, all bool) error {
 		return err
 	}
 	if u.source == nil || version.epoch != u.version.epoch {
-		source, err := m.readUsers(ctx, version.broker)
+		source, err := m.readUsers(ctx, version.broker, true)
 		if err != nil {
 			return fmt.Errorf("cannot read the source's users: %w", err)
 		}

@@ -118,13 +118,49 @@ func (p *planner) exposuresOf(readers []DeniedReader) map[access.DeadLetterRoute
 	for _, reader := range readers {
 		has, gets := reader.permissions.WithDeadLetters(before), reader.permissions.WithDeadLetters(kept)
 		gains := func(topic string) bool {
-			reads := func(p *access.Permissions) bool { return p.On(proto.ResourceTopic, topic).Has(proto.RightConsume) }
-			return p.remains(topic) && deniesReading(has, topic) && !deniesReading(gets, topic) &&
-				(reads(gets) || slices.ContainsFunc(reader.others, reads))
+			return p.remains(topic) && reader.gains(topic, has, gets)
 		}
 		for _, route := range ending {
 			if _, found := exposures[route]; !found && deniesReading(has, route.From) && slices.ContainsFunc(p.deadLetterChain(route.To), gains) {
 				exposures[route] = reader.name
+			}
+		}
+	}
+	return exposures
+}
+
+// gains reports whether the reader loses a deny on a topic if its permissions change, and can then read the topic.
+func (r DeniedReader) gains(topic string, has, gets *access.Permissions) bool {
+	reads := func(p *access.Permissions) bool { return p.On(proto.ResourceTopic, topic).Has(proto.RightConsume) }
+	return deniesReading(has, topic) && !deniesReading(gets, topic) && (reads(gets) || slices.ContainsFunc(r.others, reads))
+}
+
+// DeniedRoutes returns the dead-letter topics that can inherit a reader's deny.
+func DeniedRoutes(readers []DeniedReader, all access.DeadLetterTopics) access.DeadLetterTopics {
+	denied, routes := access.DeadLetterTopics{Topics: map[string]string{}, Groups: all.Groups}, all.Routes()
+	for _, reader := range readers {
+		has := reader.permissions.WithDeadLetters(routes)
+		for from, to := range all.Topics {
+			if deniesReading(has, from) {
+				denied.Topics[from] = to
+			}
+		}
+	}
+	return denied
+}
+
+// Exposures returns the topics that inherit a deny in one cluster, but not in another with the same policy. Each has
+// the name of a reader that can read it there.
+func Exposures(readers []DeniedReader, from, to access.DeadLetterTopics) map[string]string {
+	exposures, before, after := map[string]string{}, from.Routes(), to.Routes()
+	if slices.Equal(before, after) {
+		return exposures
+	}
+	for _, reader := range readers {
+		has, gets := reader.permissions.WithDeadLetters(before), reader.permissions.WithDeadLetters(after)
+		for _, route := range before {
+			if exposures[route.To] == "" && reader.gains(route.To, has, gets) {
+				exposures[route.To] = reader.name
 			}
 		}
 	}
