@@ -13,7 +13,9 @@ public sealed record ImportScheduledRequest : IMessage<ImportScheduledRequest>
     public required Guid TopicId { get; init; }
 
     /// <summary>
-    /// The ID of the other cluster's schedule topic. It must be the same in all requests.
+    /// The ID of the other cluster's schedule topic. It must be the same in all requests. From
+    /// feature level 14, the topic's `mirror.source.id` can take its place until that cluster has
+    /// a schedule topic.
     /// </summary>
     public required Guid SourceId { get; init; }
 

@@ -16,7 +16,8 @@ class ImportScheduledRequest(Message):
     topic_id: The ID of the schedule topic. If it is zero, the broker only checks the
         feature level.
     source_id: The ID of the other cluster's schedule topic. It must be the same in all
-        requests.
+        requests. From feature level 14, the topic's `mirror.source.id` can take its place
+        until that cluster has a schedule topic.
     released: Removes the messages that the other cluster has delivered.
     canceled: Removes up to 1,000 other messages.
     schedules: Replaces all recurring schedules, and keeps their next run times. They

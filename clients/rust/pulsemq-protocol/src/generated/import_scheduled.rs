@@ -11,7 +11,9 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 pub struct ImportScheduledRequest {
     /// The ID of the schedule topic. If it is zero, the broker only checks the feature level.
     pub topic_id: [u8; 16],
-    /// The ID of the other cluster's schedule topic. It must be the same in all requests.
+    /// The ID of the other cluster's schedule topic. It must be the same in all requests. From
+    /// feature level 14, the topic's `mirror.source.id` can take its place until that cluster has
+    /// a schedule topic.
     pub source_id: [u8; 16],
     /// Removes the messages that the other cluster has delivered.
     pub released: Vec<ScheduledMark>,
