@@ -20,6 +20,7 @@ var actions = map[string]action{
 		w.send(partitionNamed(a[0], a[1]), 3)
 	}},
 	"send-all": {nil, func(w *world, _ []string) { w.sendToAll() }},
+	"schedule": {nil, func(w *world, _ []string) { w.schedule() }},
 	"settle":   {nil, func(w *world, _ []string) { w.settleAll() }},
 
 	"join": {[][]string{clientKinds, {"earliest", "latest"}, topics, {activeFirst, standbyFirst, activeOnly}}, func(w *world, a []string) {

@@ -14,13 +14,16 @@ func generate(seed int) history {
 	g.holdGroups = seed%4 != 3
 	g.addSome(3, "send", "send", "mirror")
 	g.add("join", "join")
+	if seed%3 == 2 { // in the others, a site can be promoted without a schedule topic
+		g.add("schedule")
+	}
 	for range 1 + g.IntN(3) {
 		g.addWork()
 		switch g.IntN(7) {
 		case 0:
 			g.add("cancel")
 		case 1:
-			g.add("mirror-stop", "send", "failover", "send")
+			g.add("mirror-stop", "send", "schedule", "failover", "send")
 		case 2:
 			g.add("failover", "send-all")
 		default:

@@ -13,6 +13,7 @@ func (w *world) switchAsPlanned(keepOldMirror, startNewMirror bool) {
 	w.active, w.standby = w.standby, w.active
 	w.active.serving.Store(true)
 	w.active.order("promotion", fmt.Sprint("mirror promote --execute --quiet-period 250ms --wait ", patience, mirrorPace, w.standby.from()))
+	w.active.checkScheduled(w.standby)
 	w.retireMirrors(keepOldMirror)
 	w.moveGroups()
 	w.checkBookmarks()

@@ -10,8 +10,9 @@ var earlierFaults = []string{
 	"hold-groups send:events:0 join:consumer:latest:events:standby-first switch:stop-old:mirror-later send-all",
 	// It did so after a forced promotion.
 	"hold-groups send:events:0 join:consumer:latest:events:active-first send:events:1 stop:oldest start:oldest cancel send-all",
-	// It did so after a failover, if its group had never been copied.
-	"hold-groups mirror-stop join:sdk:latest:orders:standby-first join:classic:latest:events:active-first " +
+	// It did so after a failover, if its group had never been copied. The old site also kept its scheduled messages,
+	// because the new one had none.
+	"hold-groups mirror-stop schedule join:sdk:latest:orders:standby-first join:classic:latest:events:active-first " +
 		"join:share:latest:orders:active-first failover:keep-old:crashed send-all",
 	// The old mirror advised deleting the promoted topic.
 	"hold-groups send-all failover:keep-old:crashed send-all send-all return",

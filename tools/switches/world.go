@@ -17,13 +17,14 @@ type world struct {
 	holdGroups    bool
 	journal       *os.File // lists the steps, and the commands with their output
 
-	active, standby *site
-	mirrors         []*mirror
-	following       bool // a mirror has reached every topic of the standby since the last switch
-	groups, caches  []*group
-	groupsCreated   int
-	bookmarks       map[partition]int64
-	ledger          ledger
+	active, standby  *site
+	mirrors          []*mirror
+	following        bool // a mirror has reached every topic of the standby since the last switch
+	groups, caches   []*group
+	groupsCreated    int
+	scheduledCreated int
+	bookmarks        map[partition]int64
+	ledger           ledger
 }
 
 // play runs a history, and returns its failure or nil.
@@ -74,6 +75,7 @@ func (w *world) finish() {
 	w.sendToAll()
 	w.settleAll()
 	w.awaitMirrorRound()
+	w.standby.checkScheduled(w.active)
 	w.awaitNoAlerts()
 	w.ledger.count("lost message", w.active)
 	w.ledger.count("uncopied message", w.standby)
