@@ -55,11 +55,11 @@ func (s *session) exportReport(payload []byte) (proto.Message, *proto.Error) {
 
 // exportDeadLetterTopics is like exportAccess for the settings through which topics inherit denies.
 func (s *session) exportDeadLetterTopics() (proto.Message, *proto.Error) {
-	if e := s.conn.Allow(proto.ResourceCluster, "", proto.RightSecure); e != nil {
-		return nil, e
-	}
 	if s.reactor.Stale() {
 		return nil, errStaleExport
+	}
+	if e := s.conn.Allow(proto.ResourceCluster, "", proto.RightSecure); e != nil {
+		return nil, e
 	}
 	document, _ := json.Marshal(access.DeadLetterTopicsOf(s.reactor.View())) // strings always encode
 	return &proto.DescribeBrokerResponse{Document: document}, nil
