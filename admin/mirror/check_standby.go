@@ -234,13 +234,13 @@ func (c *check) compareScheduled(ctx context.Context, t *topic, at location) err
 
 // checkOnlyHere finds the scheduled messages of a mirror whose source has no schedule topic.
 func (c *check) checkOnlyHere(ctx context.Context, t *topic) error {
-	const advice = "Run pulsectl mirror run with --scheduled, which removes them. To keep them, create them at the source first."
+	const advice = "In a failback, pulsectl mirror run removes them. To keep them, create them at the source first."
 	here, err := c.scheduledAtDestination(ctx, t)
 	if err != nil {
 		return err
 	}
 	severity := Warning // a migration keeps an unused topic's cron schedules
-	if c.options.Scheduled {
+	if c.options.Scheduled && here.EndOffset > 0 {
 		severity = Critical
 	}
 	for _, s := range here.Schedules {

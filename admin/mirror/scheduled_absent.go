@@ -17,15 +17,15 @@ import (
 // those that the destination has from before a demotion. The import then names the source's topic instead of its
 // schedule topic. The broker rejects it after a promotion, or if it has copied from a schedule topic before.
 
-// clearScheduled removes the destination's own scheduled messages if the source has no schedule topic. A migration
-// without Options.Scheduled keeps them, because they are cron schedules that were prepared for the promotion.
+// clearScheduled removes the destination's own scheduled messages if the source has no schedule topic. If there are
+// only cron schedules, it does so only in a failback. Otherwise they were prepared for an unused topic's promotion.
 func (m *Mirror) clearScheduled(ctx context.Context, t *topic) error {
 	role := m.roleOf(t.name)
 	if t.scheduled.cleared || !m.options.Scheduled && !role.returning && !role.demoted {
 		return nil
 	}
 	stored, err := m.scheduledAtDestination(ctx, t)
-	if err == nil && (stored.EndOffset > 0 || len(stored.Schedules) > 0) {
+	if err == nil && (stored.EndOffset > 0 || role.returning && len(stored.Schedules) > 0) {
 		err = m.importNothing(ctx, t)
 	}
 	if lasting(err) && !denied(err) { // it must not hold back the groups' offsets

@@ -72,13 +72,39 @@ func TestCheckFindsScheduledMessagesThatTheSourceNeverHad(t *testing.T) {
 }
 
 func TestAMigrationKeepsTheCronSchedulesOfAnUnusedTopic(t *testing.T) {
-	source, destination := startFixture(t), startFixture(t)
-	source.create("jobs", 1)
-	destination.create("jobs", 1)
-	destination.setCron("own")
-	runMirror(source, destination, Options{}).awaitCheckpoint()
-	if got := destination.pending(); len(got) != 1 {
-		t.Errorf("got the schedules %v, want the destination's own", got)
+	for _, scheduled := range []bool{false, true} {
+		t.Run(fmt.Sprint("Scheduled=", scheduled), func(t *testing.T) {
+			source, destination := startFixture(t), startFixture(t)
+			source.create("jobs", 1)
+			destination.create("jobs", 1)
+			destination.setCron("own")
+			runMirror(source, destination, Options{Scheduled: scheduled}).awaitCheckpoint()
+			found, err := newMirror(source, destination, Options{Scheduled: scheduled}).Check(source.ctx)
+			must(t, err)
+			wantDifferences(t, slices.DeleteFunc(found, func(d Difference) bool { return d.Kind != "topic" }),
+				"warning topic [jobs: own] Only the destination has the cron")
+			source.switchTo(destination)
+			if got := destination.pending(); len(got) != 1 {
+				t.Errorf("got the schedules %v, want the destination's own", got)
+			}
+		})
+	}
+}
+
+func TestAFailbackRemovesACronScheduleWithoutDelayedMessages(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("jobs", 1)
+	home.produce("jobs", 0, "copied")
+	m := runMirror(home, away, Options{})
+	m.awaitCheckpoint()
+	m.stop()
+	home.setCron("uncopied")
+	away.force()
+	_, err := home.tryDemote(Options{}, DemoteOptions{})
+	must(t, err)
+	runMirror(away, home, Options{}).awaitCheckpoint()
+	if got := home.pending(); len(got) > 0 {
+		t.Errorf("got the schedules %v, want none", got)
 	}
 }
 
