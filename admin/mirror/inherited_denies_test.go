@@ -157,6 +157,24 @@ func TestADenyThatTheStandbyCannotInheritHoldsBackTheDeadLetters(t *testing.T) {
 	}
 }
 
+// The source rejects every request about the group, so its route can never be copied.
+func TestAHiddenGroupDoesNotHoldBackATopicWithItsOwnDeny(t *testing.T) {
+	source, destination := startWithDeniedReader(t)
+	routeGroup(source)
+	source.failJob(1)
+	source.denyReading("failed")
+	source.addUser("mirror")
+	for _, grant := range []pulsemq.Grant{
+		{Right: proto.RightSecure, Resource: proto.ResourceCluster},
+		{Right: proto.RightConsume, Resource: proto.ResourceTopic, Prefix: true},
+	} {
+		source.alter(pulsemq.AccessChange{Op: proto.AccessOpGrant, Principal: "user:mirror", Grant: &grant})
+	}
+	usersMirror(source, destination, "mirror", Options{}).run(source.ctx)
+	awaitUsers(source, destination)
+	awaitCopy(source.fixture, destination.fixture, "failed", 1)
+}
+
 func TestRoutesAreAlsoReadWithoutTheExport(t *testing.T) {
 	source, destination := startWithDeniedReader(t)
 	routeTopic(source)

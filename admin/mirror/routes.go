@@ -24,7 +24,7 @@ func (m *Mirror) findExposures(ctx context.Context, routes deniedRoutes, repair 
 			ctx, cancel := m.request(ctx)
 			defer cancel()
 			target, err := here(ctx, name, source[name], repair)
-			if errors.Is(err, pulsemq.ErrUnknownTopic) || errors.Is(err, pulsemq.ErrNotAllowed) || errors.Is(err, pulsemq.ErrInvalidConfig) {
+			if errors.Is(err, pulsemq.ErrUnknownTopic) || lasting(err) {
 				err = nil // the route counts as missing, which is a problem only if it exposes a topic
 			} else if err != nil {
 				target = source[name]
