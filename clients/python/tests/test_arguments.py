@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
+import types
 from array import array
+from collections.abc import AsyncIterator, Iterator
 from datetime import timedelta
+from functools import partial
 from typing import Any
 
 import pytest
@@ -12,6 +16,7 @@ import pytest
 import pulsemq
 import pulsemq.sync
 from pulsemq.testing import Broker
+from pulsemq.worker import BatchWorker, Worker
 
 
 async def test_buffers_are_sent_as_their_bytes(client: pulsemq.Client, topic: str) -> None:
@@ -87,3 +92,71 @@ async def test_wrong_names(
         pytest.raises(TypeError, match=message),
     ):
         getattr(blocking, method)(*arguments, **options)
+
+
+def generator(_: object) -> Iterator[None]:
+    yield
+
+
+async def async_generator(_: object) -> AsyncIterator[None]:
+    yield
+
+
+class GeneratorObject:
+    def __call__(self, _: object) -> Iterator[None]:
+        yield
+
+
+@pytest.mark.parametrize(
+    "handler",
+    [generator, async_generator, partial(generator), GeneratorObject(), GeneratorObject().__call__],
+)
+async def test_a_generator_function_is_not_a_handler(
+    shared_broker: Broker, client: pulsemq.Client, topic: str, handler: Any
+) -> None:
+    rejected = partial(pytest.raises, TypeError, match="is a generator function")
+    for consumer in client.group_consumer("g", topic), client.queue_consumer("q", topic):
+        await consumer.close()  # so that a call that accepts the handler returns
+        with rejected():
+            await consumer.handle(handler)
+        with rejected():
+            await consumer.handle_batches(handler, 2)
+    with rejected():
+        client.producer().responder(handler, topic)
+    with pulsemq.sync.connect(shared_broker.address) as blocking:
+        group = blocking.group_consumer("g", topic)
+        group.close()
+        with rejected():
+            group.handle(handler)
+        with rejected():
+            group.handle_batches(handler)
+        with rejected():
+            Worker(blocking, "q", topic, handler=handler)
+        with rejected():
+            BatchWorker(blocking, "q", topic, handler=handler, batch_size=2)
+        with rejected():
+            blocking.producer().responder(handler, topic)
+
+
+@pytest.mark.parametrize("awaitable", [False, True])
+async def test_a_handler_may_return_a_generator(
+    client: pulsemq.Client, topic: str, awaitable: bool
+) -> None:
+    called = asyncio.Event()
+
+    def ordinary(record: object) -> Iterator[None]:
+        called.set()
+        return generator(record)
+
+    @types.coroutine
+    def coroutine(_: object) -> Any:
+        yield
+        called.set()
+
+    await client.producer().send_batch(topic, ["v"])
+    async with client.group_consumer(topic, topic) as consumer:
+        handling = asyncio.create_task(
+            consumer.handle(partial(coroutine) if awaitable else ordinary)
+        )
+        await asyncio.wait_for(called.wait(), 60)
+    await handling

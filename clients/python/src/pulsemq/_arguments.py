@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import inspect
 import operator
+from functools import partial
 from typing import Any
 
 _BATCH_SIZE_MAX = 10_000
@@ -42,6 +44,21 @@ def require_producer_topic(topic: object, kind: object) -> None:
         raise TypeError("a producer with a type or serializer needs a topic")
     if isinstance(kind, str):
         raise TypeError(f"kind is {kind!r}; it must be a type or a Serializer, so {advice}")
+
+
+def reject_generator(handler: Any) -> None:
+    """Reject a handler whose call would return without running its body."""
+    while isinstance(handler, partial):
+        handler = handler.func
+    for function in handler, type(handler).__call__:
+        if inspect.isasyncgenfunction(function) or (
+            inspect.isgeneratorfunction(function)
+            and not function.__code__.co_flags & inspect.CO_ITERABLE_COROUTINE  # types.coroutine
+        ):
+            raise TypeError(
+                "the handler is a generator function, so its body would never run; "
+                "pass a function that doesn't use yield"
+            )
 
 
 def require_batch_size(size: Any) -> None:

@@ -11,6 +11,7 @@ from functools import partial
 from typing import Any
 
 from pulsemq import _threads
+from pulsemq._arguments import reject_generator
 from pulsemq._loop import Loop
 
 
@@ -28,6 +29,7 @@ class HandlerThreads:
     def __init__(self, loop: Loop, handler: Callable[[Any], object]) -> None:
         if inspect.iscoroutinefunction(handler):
             raise TypeError("the handler is async; use the asyncio client, pulsemq.connect")
+        reject_generator(handler)
         self._loop, self._handler = loop, handler
         self._calls: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         self._started = self._running = 0

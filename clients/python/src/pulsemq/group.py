@@ -7,7 +7,7 @@ from collections.abc import Callable
 from time import monotonic
 from typing import Self, Unpack
 
-from pulsemq._arguments import to_int
+from pulsemq._arguments import reject_generator, to_int
 from pulsemq._cluster import Cluster
 from pulsemq._handler_loop import HandlerLoop, current_call
 from pulsemq._handover import HandingOver, revoking_consumer
@@ -114,6 +114,7 @@ class GroupConsumer(HandingOver):
         running handlers, and canceling it again cancels them. A handler that is not async runs on
         the event loop, so it must not block.
         """
+        reject_generator(handler)
         await self._handle(lambda records: handler(records[0]), 1)
 
     async def handle_batches(
@@ -124,6 +125,7 @@ class GroupConsumer(HandingOver):
         Batches have the size of poll(batch_size). If the handler raises an exception, its whole
         batch is redelivered.
         """
+        reject_generator(handler)
         await self._handle(handler, batch_size)
 
     async def _handle(

@@ -14,7 +14,7 @@ from time import monotonic, time_ns
 from typing import Literal, Unpack, cast
 
 from pulsemq import _attributes, _codec, _headers
-from pulsemq._arguments import to_bytes, to_int
+from pulsemq._arguments import reject_generator, to_bytes, to_int
 from pulsemq._backoff import retry
 from pulsemq._batch import HEADER_BYTES, PLAIN_MAX, PLAIN_OVERHEAD
 from pulsemq._cluster import Cluster, Topic
@@ -383,6 +383,7 @@ class Producer(Closing):
         is sent as a ReplyError. A request is acked once its reply is stored. It is rejected unless
         its reply topic is one of those given.
         """
+        reject_generator(respond)
 
         async def handle(request: QueueMessage) -> None:
             reply = Reply(request.record, (reply_topic, *more))

@@ -12,7 +12,7 @@ from functools import partial
 from time import monotonic
 from typing import Any, TypeVar
 
-from pulsemq._arguments import require_batch_size
+from pulsemq._arguments import reject_generator, require_batch_size
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
 from pulsemq._handle_timeout import HandleTimeout
@@ -270,6 +270,7 @@ class QueueConsumer(Closing):
         If this raises a broker's error, the worker leaves its group. After a temporary error, call
         it again to continue.
         """
+        reject_generator(handler)
         await self._handle(self.__aiter__, handler)
 
     async def handle_batches(
@@ -280,6 +281,7 @@ class QueueConsumer(Closing):
         The jobs that the handler has not settled are acked when it returns. If it raises, they are
         retried one at a time. Up to concurrency batches run at the same time.
         """
+        reject_generator(handler)
         await self._handle(lambda: self.batches(batch_size), lambda jobs: handler(jobs.copy()))
 
     async def _handle(

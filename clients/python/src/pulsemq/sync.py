@@ -21,7 +21,7 @@ from itertools import repeat
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack, overload
 
 import pulsemq
-from pulsemq._arguments import require_producer_topic
+from pulsemq._arguments import reject_generator, require_producer_topic
 from pulsemq._blocking_token import BlockingToken
 from pulsemq._handler_threads import HandlerFailed, HandlerThreads
 from pulsemq._loop import Loop
@@ -193,6 +193,7 @@ class Producer(_Closing):
         self, respond: Callable[[Record], bytes | str | None], reply_topic: str, *more: str
     ) -> Callable[[QueueMessage], None]:
         """Return a handler for a Worker that replies to requests, as pulsemq.Producer does."""
+        reject_generator(respond)
 
         def handle(request: QueueMessage) -> None:
             reply = Reply(request.record, (reply_topic, *more))

@@ -14,7 +14,7 @@ from functools import partial
 from time import monotonic
 from typing import Any, Self, Unpack, cast
 
-from pulsemq._arguments import require_batch_size
+from pulsemq._arguments import reject_generator, require_batch_size
 from pulsemq._tasks import log
 from pulsemq.errors import Closed, PartitionError
 from pulsemq.options import QueueOptions
@@ -49,6 +49,7 @@ class Worker:
     ) -> None:
         if inspect.iscoroutinefunction(handler):
             raise TypeError("the handler is async; pass it to pulsemq.QueueConsumer.handle instead")
+        reject_generator(handler)
         if not grace >= 0:
             raise ValueError(f"grace is {grace}; it must be 0 or more seconds")
         self._jobs = client.queue_consumer(group, *topics, **options)
