@@ -39,6 +39,7 @@ class Reading(Closing):
         self._errors: deque[Exception] = deque()  # to be raised once each
         self._failure: Exception | None = None  # to be raised from now on
         self._at_hand: Partition | None = None  # of what was returned last, until more is asked for
+        self._polled = False  # whether a poll returned it, and not a loop
         self._touched: set[Partition] = set()  # only these can have an offset to commit
         self._reader: asyncio.Task[Any] | None = None  # who asks
         self._asked = Signal()
@@ -77,7 +78,7 @@ class Reading(Closing):
             p.processed, p.processed_epoch = p.position, p.position_epoch
         elif not (p := await self._next()):
             raise StopAsyncIteration
-        record = p.records.pop()
+        record, self._polled = p.records.pop(), False
         p.position, p.position_epoch = record.offset + 1, p.records_epoch
         if self._interceptors:
             notify_received(self._interceptors, record, self._group)
@@ -95,7 +96,7 @@ class Reading(Closing):
         """
         return await self._poll(most, yielding=True)
 
-    async def _poll(self, most: int | None, *, yielding: bool) -> list[Record]:
+    async def _poll(self, most: int | None, *, yielding: bool, loop: bool = False) -> list[Record]:
         if most is not None:
             most = to_int("most", most, "the maximum number of messages, not a timeout")
             require_positive(most=most)
@@ -103,6 +104,7 @@ class Reading(Closing):
         p = await self._next(yielding)
         if p is None:
             return []
+        self._polled = not loop
         records = self._collect(p, most)
         self._poll_limit.returned(len(records), monotonic())
         for record in records if self._interceptors else ():

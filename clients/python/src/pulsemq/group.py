@@ -99,7 +99,7 @@ class GroupConsumer(HandingOver):
 
     def __aiter__(self) -> Self:
         """Start a loop. If the previous loop exited early, its current message is redelivered."""
-        if (p := self._at_hand) and p.position != p.processed:
+        if (p := self._at_hand) and not self._polled and p.position != p.processed:
             self._restart(p, p.processed, p.processed_epoch)
         return self
 
@@ -139,7 +139,9 @@ class GroupConsumer(HandingOver):
             require_positive(batch_size=to_int("batch_size", batch_size, "a number of messages"))
         if self._handler_loop or self._reads:
             raise Error(_ONE_HANDLER_LOOP)
-        self.__aiter__()  # which redelivers the last read's unfinished messages
+        self.__aiter__()  # which redelivers a loop's unfinished message
+        if p := self._at_hand:
+            p.processed, p.processed_epoch = p.position, p.position_epoch
         self._at_hand = self._reader = None
         self._poll_limit.polling(monotonic())
         self._asked.notify()

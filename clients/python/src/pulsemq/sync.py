@@ -290,14 +290,18 @@ class Consumer(_Closing):
         return self
 
     def __next__(self) -> Record:
-        for record in self.poll(1):
+        for record in self._read(1, None, loop=True):
             return record
         raise StopIteration
 
     def poll(self, most: int | None = None, timeout: float | None = None) -> list[Record]:
         """Wait for messages. The result is empty after the timeout or if the consumer is closed."""
-        self._reader, poll = threading.current_thread(), self._consumer._poll
-        return self._loop.wait(lambda: _or_none(poll(most, yielding=False), timeout)) or []
+        return self._read(most, timeout, loop=False)
+
+    def _read(self, most: int | None, timeout: float | None, *, loop: bool) -> list[Record]:
+        self._reader = threading.current_thread()
+        poll = partial(self._consumer._poll, most, yielding=False, loop=loop)
+        return self._loop.wait(lambda: _or_none(poll(), timeout)) or []
 
     def positions(self) -> dict[tuple[str, int], int]:
         """Return the offset of the next message by topic and partition."""
