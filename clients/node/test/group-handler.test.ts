@@ -259,3 +259,25 @@ void test('a close warns before it returns if the last commit gets no response',
   await nodes.finish(group.close(20));
   assert.match(log.join(), /closed before its finished messages were committed/);
 });
+
+for (const commitInterval of [1000, false] as const) {
+  void test(`a loop or handler continues after a poll, with commitInterval ${commitInterval}`, async (t) => {
+    const { nodes, group } = await join(t, [4], { commitInterval });
+    const poll = (): Promise<ConsumerRecord[]> => nodes.finish(group.poll({ most: 1 }));
+    const records = await poll();
+    const loop = group.records();
+    records.push((await nodes.finish(loop.next())).value as ConsumerRecord);
+    await nodes.finish(group.commit());
+    await nodes.finish(loop.return());
+    records.push(...(await poll()));
+    const handling = group.handle((record) => {
+      records.push(record);
+      void group.close();
+    });
+    await nodes.finish(handling);
+    assert.deepEqual(
+      records.map((record) => record.offset),
+      [0n, 1n, 2n, 3n],
+    );
+  });
+}
