@@ -2,6 +2,7 @@
 
 import type { CreateQueueOptions, TopicOptions } from './admin.js';
 import type {
+  Abortable,
   ConnectOptions,
   ConsumerOptions,
   GroupOptions,
@@ -26,10 +27,11 @@ function checker<Options extends object>(
     for (const name in options) {
       if (seen.has(name)) continue;
       seen.add(name);
-      process.emitWarning(
-        `${call} ignores the unknown option "${name}"; its options are ${names.join(', ')}`,
-        { code: 'PULSEMQ_UNKNOWN_OPTION' },
-      );
+      const advice =
+        name === 'onError' ? 'pass it to connect instead' : `its options are ${names.join(', ')}`;
+      process.emitWarning(`${call} ignores the unknown option "${name}"; ${advice}`, {
+        code: 'PULSEMQ_UNKNOWN_OPTION',
+      });
     }
   };
 }
@@ -39,6 +41,15 @@ export function rejectExtraTopic(options: unknown, advice: string): void {
   if (typeof options !== 'string' && !Array.isArray(options)) return;
   const given = typeof options === 'string' ? `"${options}"` : 'an array';
   throw new TypeError(`options is ${given}; it must be an object, so ${advice}`);
+}
+
+/** Rejects a handler whose call would return without running its body. */
+export function rejectGenerator(handler: unknown): void {
+  // Unlike util.types.isGeneratorFunction, the tag also identifies a bound function.
+  if (!Object.prototype.toString.call(handler).endsWith('GeneratorFunction]')) return;
+  throw new TypeError(
+    'the handler is a generator function, so its body would never run; pass an ordinary or async function',
+  );
 }
 
 const reading = {
@@ -128,5 +139,10 @@ export const checkOptions = {
     prefetch: 1,
     ackTimeout: 1,
     handleTimeout: 1,
+  }),
+  handle: checker<Abortable>('handle', { signal: 1 }),
+  handleBatches: checker<Abortable & { batchSize?: number }>('handleBatches', {
+    signal: 1,
+    batchSize: 1,
   }),
 };

@@ -7,7 +7,7 @@ import type { Call } from './net/connection.js';
 import { CatchUp } from './protocol/alter-schedule.js';
 import type { RecurringSchedule, ScheduledMessage } from './protocol/shared.js';
 import { calls } from './protocol/tables.js';
-import { addAttributes, schedulePrefix } from './records/attributes.js';
+import { addAttributes, checkId, schedulePrefix } from './records/attributes.js';
 import { ownHeaders } from './records/headers.js';
 import type { ConsumerRecord, Data, SendOptions } from './records/record.js';
 import { retry } from './waiting.js';
@@ -88,8 +88,9 @@ export class Scheduler {
   }
 
   /** Cancels the messages that are not due yet and have one of the IDs (up to 1,000). */
-  cancelById(...ids: string[]): Promise<void> {
-    return this.cancel(true, ids);
+  async cancelById(...ids: string[]): Promise<void> {
+    for (const id of ids) checkId(id);
+    await this.cancel(true, ids);
   }
 
   private async cancel(byId: boolean, values: Data[]): Promise<void> {

@@ -1,9 +1,14 @@
-// A topic in the place of the options is rejected before a consumer or producer starts.
+// Wrong arguments are rejected before a consumer or producer starts, or a message is sent.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { inspect } from 'node:util';
+import { runInNewContext } from 'node:vm';
 
 import type { Client } from '../src/client.js';
-import { start } from './topic.js';
+import { prepare } from '../src/produce/message.js';
+import { findJob } from '../src/queue/find.js';
+import { join } from './group.js';
+import { commits, start } from './topic.js';
 
 type Method = keyof Client & string;
 
@@ -25,3 +30,81 @@ for (const [method, given, message] of cases) {
     assert.equal(nodes.cluster.users.size, 0);
   });
 }
+
+function* generator(): Generator<number> {
+  yield 1;
+}
+
+async function* asyncGenerator(): AsyncGenerator<number> {
+  yield await Promise.resolve(1);
+}
+
+for (const handler of [generator, asyncGenerator, generator.bind(null)]) {
+  void test(`${handler.name} is rejected as a handler`, async (t) => {
+    const { nodes, group } = await join(t, [1]);
+    const error = { name: 'TypeError', message: /is a generator function/ };
+    const stopped = { signal: AbortSignal.abort() }; // so that a call that accepts it returns
+    await assert.rejects(nodes.finish(group.handle(handler, stopped)), error);
+    await assert.rejects(nodes.finish(group.handleBatches(handler, stopped)), error);
+    const worker = nodes.client.queueConsumer('q', 't');
+    await assert.rejects(nodes.finish(worker.handle(handler, stopped)), error);
+    assert.throws(() => nodes.client.producer().responder(handler as never, 't'), error);
+  });
+}
+
+void test('a handler may return a generator', async (t) => {
+  const { nodes, group } = await join(t, [1]);
+  const handling = group.handle(() => {
+    void group.close();
+    return generator();
+  });
+  await nodes.finish(handling);
+  await nodes.finish(group.close());
+  assert.deepEqual(commits(nodes), ['0:1']);
+});
+
+const wrongTypes: [object, RegExp][] = [
+  [{ deliverAt: 5 }, /^deliverAt is 5; it must be a Date/],
+  [{ deliverAt: '2030-01-01' }, /^deliverAt is '2030-01-01'; it must be a Date/],
+  [{ expiresAt: 5 }, /^expiresAt is 5; it must be a Date/],
+  [{ id: 7 }, /^id is 7; it must be a string/],
+  [{ id: 7n }, /^id is 7n; it must be a string/],
+];
+
+for (const [options, message] of wrongTypes) {
+  void test(`send rejects ${inspect(options)}`, () => {
+    assert.throws(() => prepare('v', options), { name: 'TypeError', message });
+  });
+}
+
+void test('send accepts a Buffer as an ID, and a Date from another realm', () => {
+  const id = Buffer.from('a');
+  const { headers } = prepare('v', {
+    id,
+    deliverAt: runInNewContext('new Date(5)') as Date,
+  } as never);
+  assert.deepEqual(headers, [
+    ['mq-id', id],
+    ['mq-deliver-at', '5'],
+  ]);
+});
+
+void test('findJob and cancelById reject a numeric ID', async (t) => {
+  const [nodes] = await start(t, 1);
+  const error = { name: 'TypeError', message: /^id is 7; it must be a string/ };
+  await assert.rejects(findJob(nodes.cluster, { topic: 't', id: 7 as never }), error);
+  await assert.rejects(nodes.client.admin.scheduler('t').cancelById(7 as never), error);
+});
+
+void test('the warning about a misplaced onError says where to set it', async (t) => {
+  const { nodes, group, log } = await join(t, [0]);
+  const options = { onError: console.error, signal: AbortSignal.abort() };
+  const worker = nodes.client.queueConsumer('q', 't', options as never);
+  await nodes.finish(worker.handle(console.log, options));
+  await nodes.finish(group.handleBatches(console.log, options));
+  const warned = log.filter((text) => text.includes('"onError"; pass it to connect'));
+  assert.deepEqual(
+    warned.map((text) => text.split(' ')[0]),
+    ['queueConsumer', 'handle', 'handleBatches'],
+  );
+});

@@ -2,6 +2,7 @@
 
 import { withDefaults } from '../defaults.js';
 import { PulseError } from '../errors.js';
+import { checkOptions, rejectGenerator } from '../known-options.js';
 import { Member, timeToClose } from '../member.js';
 import type { Cluster } from '../net/cluster.js';
 import type { Abortable, GroupOptions } from '../options.js';
@@ -155,11 +156,13 @@ export class GroupConsumer extends HandingOver {
    * the other running calls and rejects with that error, and the message is redelivered. Temporary
    * errors of the consumer are logged, and don't end the loop.
    */
-  handle(
+  async handle(
     handler: (record: ConsumerRecord, context: HandlerContext) => unknown,
-    { signal }: Abortable = {},
+    options: Abortable = {},
   ): Promise<void> {
-    return this.runHandler(recordHandler(this.cluster, this.groupName, handler), signal);
+    rejectGenerator(handler);
+    checkOptions.handle(options);
+    await this.runHandler(recordHandler(this.cluster, this.groupName, handler), options.signal);
   }
 
   /**
@@ -171,6 +174,8 @@ export class GroupConsumer extends HandingOver {
     handler: (records: ConsumerRecord[], context: HandlerContext) => unknown,
     options: Abortable & { batchSize?: number } = {},
   ): Promise<void> {
+    rejectGenerator(handler);
+    checkOptions.handleBatches(options);
     withDefaults(options, { batchSize: 1 }); // throws if the size is invalid
     const { batchSize, signal } = options;
     const { cluster, groupName, pollLimit } = this;

@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 
 import { withDefaults } from '../defaults.js';
 import { PulseError } from '../errors.js';
-import { checkOptions } from '../known-options.js';
+import { checkOptions, rejectGenerator } from '../known-options.js';
 import { type Cluster, placeIn, type Topic } from '../net/cluster.js';
 import type { Abortable, ProducerOptions } from '../options.js';
 import type { QueueMessage } from '../queue/message.js';
@@ -137,6 +137,7 @@ export class Producer {
     respond: Respond,
     ...replyTopics: [string, ...string[]]
   ): (request: QueueMessage) => Promise<void> {
+    rejectGenerator(respond);
     return (request) => reply(this, request, respond, replyTopics);
   }
 

@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 
 import { withDefaults } from '../defaults.js';
 import { PulseError } from '../errors.js';
+import { checkOptions, rejectGenerator } from '../known-options.js';
 import { Member } from '../member.js';
 import type { Cluster } from '../net/cluster.js';
 import type { Abortable, QueueOptions } from '../options.js';
@@ -133,6 +134,8 @@ export class QueueConsumer {
     handler: (message: QueueMessage) => unknown,
     options: Abortable = {},
   ): Promise<void> {
+    rejectGenerator(handler);
+    checkOptions.handle(options);
     const ended = new AbortController();
     const signal = AbortSignal.any([ended.signal, options.signal ?? ended.signal]);
     const pulsemqWork = async (): Promise<void> => {

@@ -3,6 +3,7 @@
 import { toOffset } from '../defaults.js';
 import type { Cluster } from '../net/cluster.js';
 import { calls } from '../protocol/tables.js';
+import { checkId } from '../records/attributes.js';
 import type { TopicPartition } from '../records/record.js';
 
 // The states are in the order of their numbers.
@@ -52,6 +53,7 @@ export async function findJob(cluster: Cluster, query: JobQuery): Promise<JobSta
   const { topic, id = '', partition, offset = null } = given;
   if (id ? offset !== null : offset === null || partition === undefined)
     throw new TypeError('pass either a partition and an offset, or an id');
+  checkId(id);
   const request = {
     group: query.group ?? topic,
     offset: toOffset(offset ?? 0),

@@ -1,5 +1,7 @@
 /** Ids, times and priorities: "Attributes of messages" in docs/protocol/behaviour.md. */
 
+import { inspect, types } from 'node:util';
+
 import type { Attributes, Header } from './record.js';
 
 export const attributeNames = new Set([
@@ -23,7 +25,17 @@ function whole(name: string, value = 0, most = msMax): number {
   throw new RangeError(`${name} is ${value}; it must be between 0 and ${most}`);
 }
 
-const time = (name: string, at?: Date): number => (at ? whole(name, Math.max(at.getTime(), 1)) : 0);
+function time(name: string, at?: Partial<Date>): number {
+  if (!at) return 0;
+  if (typeof at.getTime === 'function') return whole(name, Math.max(at.getTime(), 1));
+  throw new TypeError(`${name} is ${inspect(at)}; it must be a Date`);
+}
+
+/** Rejects an ID of the wrong type. Plain JavaScript may also pass bytes. */
+export function checkId(id: unknown): void {
+  if (typeof id === 'string' || types.isUint8Array(id)) return;
+  throw new TypeError(`id is ${inspect(id)}; it must be a string`);
+}
 
 export function addAttributes(headers: Header[], a: Attributes): Header[] {
   const at = time('deliverAt', a.deliverAt);
@@ -34,6 +46,7 @@ export function addAttributes(headers: Header[], a: Attributes): Header[] {
   if ((at && delay) || (end && ttl))
     throw new TypeError('cannot combine deliverAt with delay, or expiresAt with ttl');
   if (a.id) {
+    checkId(a.id);
     whole('the size of id', Buffer.byteLength(a.id), idBytesMax);
     headers.push(['mq-id', a.id]);
   }
