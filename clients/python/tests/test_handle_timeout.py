@@ -41,8 +41,8 @@ def test_a_hung_handler_is_canceled(swallows: bool, caplog: pytest.LogCaptureFix
         handling = asyncio.create_task(worker.handle(handler))
         for _ in range(2):
             await asyncio.sleep(0.1)
-            push(nodes)
-            await asyncio.sleep(4)
+            push(nodes, lease_ms=1000)
+            await asyncio.sleep(4.5)
         assert outcomes(nodes) == [Settlement.NACK, Settlement.ACK]
         assert caplog.text.count("canceling a handler") == 1
         await worker.close()
@@ -64,7 +64,7 @@ def test_a_handler_that_has_acked_its_job_is_not_canceled() -> None:
         worker = client.queue_consumer("g", "t", handle_timeout=3)
         handling = asyncio.create_task(worker.handle(handler))
         await asyncio.sleep(0.1)
-        push(nodes)
+        push(nodes, lease_ms=1000)
         await asyncio.wait_for(finished.wait(), 10)
         await worker.close()
         await handling
@@ -92,6 +92,33 @@ def test_an_explicit_extension_delays_the_cancellation(seconds: float, outcome: 
     simulate(test)
 
 
+@pytest.mark.parametrize(
+    ("handle_timeout", "seconds", "outcome"),
+    [
+        (3, 59, Settlement.ACK),
+        (3, 61, Settlement.NACK),
+        (40, 89, Settlement.ACK),  # the lease is renewed after 30 seconds
+        (40, 91, Settlement.NACK),
+    ],
+)
+def test_a_job_may_use_its_last_lease(
+    handle_timeout: float, seconds: float, outcome: int, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        serve_group(nodes)
+        worker = client.queue_consumer("g", "t", handle_timeout=handle_timeout, session_timeout=300)
+        handling = asyncio.create_task(worker.handle(lambda _: asyncio.sleep(seconds)))
+        await asyncio.sleep(0.1)
+        push(nodes, lease_ms=60_000)
+        await asyncio.sleep(seconds + 1)
+        assert outcomes(nodes) == [outcome]
+        assert ("lost its lease" in caplog.text) == (outcome == Settlement.NACK)
+        await worker.close()
+        await handling
+
+    simulate(test)
+
+
 def test_a_stuck_loop_asks_for_no_job() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         serve_group(nodes)
@@ -103,7 +130,7 @@ def test_a_stuck_loop_asks_for_no_job() -> None:
 
         looping = asyncio.create_task(loop())
         await asyncio.sleep(0.1)
-        push(nodes)
+        push(nodes, lease_ms=20_000)
         await asyncio.sleep(39)
         assert credit(nodes) == 1
         await asyncio.sleep(2)

@@ -74,10 +74,10 @@ def serve_group(nodes: Nodes, partitions: int = 1) -> None:
     nodes.handlers[FetchRequest] = lambda _, r: None if r.offset else fetched
 
 
-def push(nodes: Nodes, error: Failure | None = None) -> None:
+def push(nodes: Nodes, error: Failure | None = None, lease_ms: int = 60_000) -> None:
     """Push a job or an error for partition 0."""
     payload, leases = bytearray(), [] if error else [LeasedRange(0, 1, 1)]
-    LeasedPush(bytes(16), 0, 1, 60_000, leases, error, one_record()).write(payload)
+    LeasedPush(bytes(16), 0, 1, lease_ms, leases, error, one_record()).write(payload)
     (listener,) = (each for live in nodes.connections for each in live.listeners.values())
     listener(bytes(payload))
 

@@ -1,4 +1,4 @@
-"""The handlers and loops whose jobs have outlasted the handle timeout."""
+"""The handlers and loops whose jobs have outlasted the handle timeout and their last lease."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class HandleTimeout:
             if before.get(runner) is not jobs[0]:
                 if all(job.settled for job in jobs):  # no retry would repeat the rest of this work
                     continue
-                if any(now < job._extended_until and not job.settled for job in jobs):
+                if any(job._is_leased(now) for job in jobs):
                     continue
                 self._expire(runner, jobs, limit)
             self.overdue[runner] = jobs[0]

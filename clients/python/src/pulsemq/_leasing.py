@@ -224,7 +224,8 @@ class LeasedPartition:
             if message._begun is None:
                 give_back([message])
             elif now - message._begun > self._queue._handle_timeout:
-                message._lose("it has outlasted handle_timeout")
+                if not message._is_leased(now):  # until then, it may still finish
+                    message._lose("it has outlasted handle_timeout")
             elif not self.attaching:
                 message._keep()
 

@@ -264,8 +264,8 @@ class QueueConsumer(Closing):
         retried when it raises. Canceling this call releases the running jobs without counting an
         attempt. A handler that is not async runs on the event loop, so it must not block.
 
-        A handler whose job is still unsettled at handle_timeout is canceled, and its attempt fails.
-        A lease that the handler has extended itself runs out first.
+        After handle_timeout, a job's lease is no longer renewed. If the job is still unsettled when
+        that lease ends, its handler is canceled and its attempt fails.
 
         If this raises a broker's error, the worker leaves its group. After a temporary error, call
         it again to continue.

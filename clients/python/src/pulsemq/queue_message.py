@@ -60,7 +60,6 @@ class QueueMessage(LazyRecord):
     # Most jobs never change these, and defaults in the class make a job cheaper to create.
     lost = False
     _extending = False
-    _extended_until = 0.0  # when the last explicit extension ends
     _passed = False  # its loop or handler has moved on and acked it
     _transaction: Transaction | None = None  # the open one that acks it
     _holding = False  # the broker may hold it for that transaction, so renewals can fail
@@ -131,8 +130,11 @@ class QueueMessage(LazyRecord):
     def extend(self, seconds: float = 0) -> asyncio.Future[None]:
         """Renew the lease. The duration is 0.1 seconds to 1 day, or 0 for the previous one."""
         self._lease_seconds = min(max(seconds or self._lease_seconds, 0.1), _DAY)
-        self._extended_until = monotonic() + self._lease_seconds
         return self._awaited(Settlement.EXTEND, self._lease_seconds)
+
+    def _is_leased(self, now: float) -> bool:
+        """Return whether the job is unsettled and its latest lease has not ended."""
+        return not (self.settled or self.lost) and now < self._extend_at + self._lease_seconds / 2
 
     def _require_unsettled(self) -> None:
         if self._passed:
