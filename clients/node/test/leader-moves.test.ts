@@ -266,3 +266,19 @@ void test('a handler that ignores the handle timeout keeps its slot', async (t) 
   await nodes.run(200);
   assert.equal(credit(), 2);
 });
+
+void test('a job that outlasts the handle timeout may use its last lease', async (t) => {
+  const nodes = await Nodes.start(t);
+  const log = warnings(t);
+  serveGroup(nodes, [0]);
+  const polled = nodes.client.queueConsumer('g', 't', { handleTimeout: 1 }).poll();
+  await nodes.run(35);
+  push(nodes);
+  const job = await nodes.finish(polled);
+  assert.ok(job);
+  await nodes.finish(job.extend(1000));
+  await nodes.run(900);
+  assert.deepEqual([job.signal.aborted, log], [false, []]);
+  await nodes.run(200);
+  assert.ok(job.signal.aborted, 'expected the end of the lease to abort the job');
+});

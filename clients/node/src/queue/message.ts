@@ -160,6 +160,11 @@ export class QueueMessage {
     if (this.settled) this.#source.forget(this);
   }
 
+  /** @internal When the lease ends, unless it is extended again. */
+  get leaseEnd(): number {
+    return this.extendAt + this.leaseMs / 2;
+  }
+
   /** @internal Extends the lease on the application's behalf. */
   keep(): void {
     const again = performance.now() + this.leaseMs / 2;

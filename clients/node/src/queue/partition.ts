@@ -195,12 +195,14 @@ export class LeasedPartition {
       const renewing = message.extendAt === Infinity;
       if (renewing || (now < message.extendAt && !renewAll)) continue;
       if (!message.begun) message.settle(Settlement.release, ignore);
-      else if (now - message.begun > handleTimeout) this.timeOut(message);
+      else if (now - message.begun > handleTimeout) this.timeOut(message, now);
       else if (!this.attaching) message.keep();
     }
   }
 
-  private timeOut(message: QueueMessage): void {
+  /** Gives up a job that has outlasted the handle timeout, once its last lease has ended. */
+  private timeOut(message: QueueMessage, now: number): void {
+    if (now < message.leaseEnd) return;
     const { options, running } = this.leases;
     const effect = running.has(message) ? '; no job takes its place until it ends' : '';
     message.lose(`it has outlasted handleTimeout, which is ${options.handleTimeout} ms${effect}`);
