@@ -217,7 +217,7 @@ options! {
         prefetch: Option<u32> = None,
         /// The lease duration. If unset, the topic's `queue.ack.timeout.ms` applies.
         ack_timeout: Option<Duration> = None,
-        /// How long a job may run. Its handler is then canceled, and its lease is no longer extended.
+        /// How long a running job's lease is extended. Its handler is canceled when that lease ends.
         handle_timeout: Duration = Duration::from_secs(3600),
     }
 }

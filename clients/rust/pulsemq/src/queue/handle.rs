@@ -35,15 +35,17 @@ struct Call<J> {
 struct Running<J: Borrow<QueueMessage>>(HashMap<Id, Call<J>>);
 
 impl<J: Borrow<QueueMessage>> Running<J> {
-    /// Cancels the handlers that have exceeded a limit, and returns when to check again.
+    /// Cancels the handlers that have outlasted a limit and their lease. Returns when to check again.
     fn cancel_overdue(&self, limit: Duration) -> Duration {
         let mut next = limit;
         // No retry would repeat the rest of the work on a job that is already acked.
         for call in self.0.values().filter(|call| !call.job.borrow().is_committed()) {
             let QueueMessage { queue, id, .. } = call.job.borrow();
-            let extended_until = queue.leases.lock().extended_until.get(id).copied();
-            let extension = extended_until.map_or(Duration::ZERO, |end| end - Instant::now());
-            match limit.saturating_sub(call.start.elapsed()).max(extension) {
+            let mut left = limit.saturating_sub(call.start.elapsed());
+            if left.is_zero() {
+                left = queue.leases.lock().lease_left(*id);
+            }
+            match left {
                 Duration::ZERO => call.task.abort(),
                 left => next = next.min(left),
             }
@@ -68,9 +70,9 @@ impl QueueConsumer {
     /// A close that reaches its deadline does the same.
     /// To reject or snooze a job, return a [`JobError`].
     ///
-    /// A handler that exceeds [`handle_timeout`](crate::QueueOptions::handle_timeout) is canceled,
-    /// and its attempt fails. It is not canceled if its transaction has already acked the job.
-    /// A lease that the handler has [extended](QueueMessage::extend) itself runs out first.
+    /// After [`handle_timeout`](crate::QueueOptions::handle_timeout), a job's lease is no longer
+    /// extended. When that lease ends, the handler is canceled and its attempt fails. It is not
+    /// canceled if its transaction has already acked the job.
     ///
     /// # Errors
     ///

@@ -11,13 +11,14 @@ use crate::resume_tests::worker_with_a_job;
 use crate::{Code, QueueMessage, QueueOptions, Result, test_log};
 
 const SECOND: Duration = Duration::from_secs(1);
+const LEASE: Duration = Duration::from_secs(60); // of worker_with_a_job
 
 fn timing_out_after(handle_timeout: Duration) -> QueueOptions {
     QueueOptions { handle_timeout, ..Default::default() }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_handle_timeout_cancels_a_handler_and_nacks_its_job() {
+async fn the_handle_timeout_cancels_a_handler_when_its_lease_ends() {
     let (fake, worker) = worker_with_a_job(timing_out_after(SECOND)).await;
     let resource = Arc::new(());
     let mut for_handler = Some(resource.clone());
@@ -28,10 +29,15 @@ async fn the_handle_timeout_cancels_a_handler_and_nacks_its_job() {
             pending::<Result<()>>().await
         }
     });
-    timeout(2 * SECOND, async {
+    let settled = async {
+        sleep(LEASE - SECOND).await;
+        assert_eq!(Arc::strong_count(&resource), 2, "the handler must run while it has its lease");
+        fake.next::<SettleRequest>().await
+    };
+    timeout(LEASE + SECOND, async {
         tokio::select! {
             _ = handling => panic!("the worker must continue"),
-            settle = fake.next::<SettleRequest>() => {
+            settle = settled => {
                 let range = settle.request::<SettleRequest>().ranges.remove(0);
                 assert_eq!(range.outcome, Settlement::NACK);
                 assert!(range.reason.contains("handle_timeout"));
@@ -41,6 +47,24 @@ async fn the_handle_timeout_cancels_a_handler_and_nacks_its_job() {
     })
     .await
     .expect("expected a nack");
+    assert_eq!(test_log::count("the handler was canceled"), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_handler_may_use_a_lease_that_was_renewed_before_the_handle_timeout() {
+    let (fake, worker) = worker_with_a_job(timing_out_after(5 * SECOND)).await;
+    let handler = |job: Arc<QueueMessage>| async move {
+        _ = job.extend(8 * SECOND).await;
+        pending::<Result<()>>().await
+    };
+    tokio::spawn(async move { worker.handle_jobs(handler).await });
+    for _extension_and_renewal in 0..2 {
+        let renewed = SettleResponse { ranges: vec![Default::default()], ..Default::default() };
+        fake.next::<SettleRequest>().await.respond(&renewed);
+    }
+    sleep(7 * SECOND).await;
+    assert_eq!(test_log::count("the handler was canceled"), 0);
+    sleep(2 * SECOND).await;
     assert_eq!(test_log::count("the handler was canceled"), 1);
 }
 

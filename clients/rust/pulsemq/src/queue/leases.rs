@@ -133,8 +133,8 @@ pub struct Leases {
     pub received_ends: BTreeMap<([u8; 16], u32), i64>,
     /// The jobs whose handlers have exceeded the handle timeout and are still running.
     pub overdue: BTreeSet<LeaseId>,
-    /// When each unsettled job's last explicit extension ends. It outlives a lease's entry in `held`.
-    pub extended_until: BTreeMap<LeaseId, Instant>,
+    /// When the last leases of unsettled jobs end. This outlives a lease's entry in `held`.
+    pub last_lease_ends: BTreeMap<LeaseId, Instant>,
     pub errors: VecDeque<Error>,
     pub last_id: u64,
     pub closed: bool,
@@ -148,6 +148,13 @@ pub struct Leases {
 impl Leases {
     pub fn lease(&mut self, id: LeaseId) -> Option<&mut Lease> {
         self.partitions.get_mut(&id.partition)?.held.get_mut(&id)
+    }
+
+    /// Returns how long a job's lease lasts if it is not extended again.
+    pub fn lease_left(&mut self, id: LeaseId) -> Duration {
+        let held = self.lease(id).map(|lease| lease.renewed + lease.length);
+        let end = held.or_else(|| self.last_lease_ends.get(&id).copied());
+        end.map_or(Duration::ZERO, |end| end - Instant::now())
     }
 
     /// Attaches or detaches a partition. Returns whether it was attached, or `None` if it is stopped.
@@ -242,7 +249,7 @@ impl Leases {
 
     pub fn handled(&mut self, options: &QueueOptions, id: LeaseId, bytes: usize) {
         self.overdue.remove(&id);
-        self.extended_until.remove(&id);
+        self.last_lease_ends.remove(&id);
         if let Some(p) = self.partitions.get_mut(&id.partition)
             && let Some(lease) = p.held.remove(&id)
         {
@@ -389,6 +396,7 @@ impl Leases {
                     None
                 } else if lease.in_handler {
                     self.overdue.insert(*id);
+                    self.last_lease_ends.insert(*id, lease.renewed + lease.length);
                     Some("it has exceeded handle_timeout, and keeps its slot until its handler yields")
                 } else {
                     Some("it has exceeded handle_timeout")

@@ -116,7 +116,7 @@ impl QueueMessage {
     pub fn extend(&self, length: Duration) -> Settling {
         let length = length.clamp(Duration::from_millis(100), DAY);
         let (mut leases, now) = (self.queue.leases.lock(), tokio::time::Instant::now());
-        leases.extended_until.insert(self.id, now + length);
+        leases.last_lease_ends.insert(self.id, now + length);
         if let Some(lease) = leases.lease(self.id) {
             (lease.length, lease.renewed, lease.expires) = (length, now, now + length);
         }
