@@ -46,6 +46,25 @@ class LostLeaseTest extends GroupFixture {
     assertThat(acked).succeedsWithin(TIMEOUT).as("finished without an interrupt").isEqualTo(true);
   }
 
+  @Test
+  void aHandlerIsNotInterruptedBeforeItsLeaseEnds() {
+    QueueConsumer worker = worker().handleTimeout(Duration.ofMillis(1)).build();
+    var lease = Duration.ofSeconds(2);
+    var ran = new CompletableFuture<Duration>();
+    Handler<QueueMessage> handler =
+        job -> {
+          long start = System.nanoTime();
+          try {
+            job.extend(lease);
+            new CountDownLatch(1).await();
+          } finally {
+            ran.complete(Duration.ofNanos(System.nanoTime() - start));
+          }
+        };
+    start(() -> worker.handle(handler));
+    assertThat(ran).succeedsWithin(TIMEOUT).matches(time -> time.compareTo(lease) >= 0);
+  }
+
   /** A handler may throw the interrupt, or restore the flag and return with its work undone. */
   @ParameterizedTest
   @ValueSource(booleans = {false, true})

@@ -7,6 +7,7 @@ import io.pulsemq.MqException;
 import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Loop;
+import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.PollErrors;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Settlement;
@@ -371,8 +372,18 @@ final class Inbox {
       if (message.interruptAt.passed()) {
         each.remove();
         interrupt(message);
+      } else if (message.renewAt.passed() && !message.held && !message.settler.disconnected) {
+        extendPastInterrupt(message);
       }
     }
+  }
+
+  /** Keeps a job just past its interrupt, so that its nack counts and its batch can continue. */
+  private static void extendPastInterrupt(QueueMessage message) {
+    Duration length = message.interruptAt.remaining().plus(Membership.GRACE);
+    message.renewAt = message.interruptAt;
+    message.settler.add(
+        message.record().offset(), message.attempt(), Settlement.EXTEND, length, "");
   }
 
   private void timeOut(QueueMessage message) {

@@ -6,7 +6,6 @@ import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
-import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.Require;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.LeasedRange;
@@ -199,11 +198,10 @@ public class QueueMessage {
     return inbox.extend(this, checkLease("length", length));
   }
 
-  /** A timed-out handler is interrupted just before its lease ends, so that its nack counts. */
   final void startLease(Duration length) {
     lease = length;
     renewAt = Deadline.after(length.dividedBy(2));
-    interruptAt = Deadline.after(length.minus(Membership.GRACE)).atLeast(length.dividedBy(2));
+    interruptAt = Deadline.after(length);
   }
 
   static Duration checkLease(String name, Duration length) {
