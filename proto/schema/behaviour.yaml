@@ -129,4 +129,4 @@ defaults:
   - {name: commit interval, value: 1s, doc: 'Between commits of processed offsets.'}
   - {name: start, value: earliest, doc: 'Where a group without committed offsets starts.'}
   - {name: concurrency, value: '1', doc: 'Handler calls that a group member or worker runs at a time.'}
-  - {name: handle timeout, value: 1h, doc: 'How long a job may run before its handler is canceled and its lease is no longer extended.'}
+  - {name: handle timeout, value: 1h, doc: 'How long the lease of a running job is extended. Its handler is canceled when the last lease ends.'}
