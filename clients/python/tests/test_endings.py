@@ -84,6 +84,22 @@ def test_a_close_cancels_the_handlers_that_outlast_it(
     simulate(test)
 
 
+@pytest.mark.parametrize("how", ["handler", "loop", "batches"])
+async def test_a_job_that_closes_its_worker_is_acked_without_a_warning(
+    client: Client, topic: str, how: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    await client.producer().send(topic, "v")
+    worker = client.queue_consumer(topic, topic)
+    if how == "handler":
+        await worker.handle(lambda _: worker.close(0.1))
+    else:
+        async for _ in worker.batches(2) if how == "batches" else worker:
+            await worker.close(0.1)
+    await client.close()
+    await asyncio.sleep(0.1)  # an unconfirmed ack would now fail
+    assert caplog.messages == []
+
+
 @pytest.mark.parametrize("handled", [False, True])
 def test_a_close_warns_of_unconfirmed_acks(handled: bool, caplog: pytest.LogCaptureFixture) -> None:
     async def test(client: Client, nodes: Nodes) -> None:

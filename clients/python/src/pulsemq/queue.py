@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 from pulsemq._arguments import reject_generator, require_batch_size
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
-from pulsemq._handle_timeout import HandleTimeout
+from pulsemq._handle_timeout import HandleTimeout, Running
 from pulsemq._leasing import LeasedPartition, Leasing, ack_unsettled, give_back
 from pulsemq._lost_leases import LostLeases
 from pulsemq._member import CLOSE_LEAST, Member, time_to_close
@@ -102,6 +102,7 @@ class QueueConsumer(Closing):
         self._handlers: set[asyncio.Task[None]] = (
             set()
         )  # handle's tasks, unless close canceled them
+        self._closers: Running = {}  # the loops and handlers that called close, with their jobs
         self._lost_leases, self._timeouts = LostLeases(group), HandleTimeout(group)
         self._closed_by_exception = self._warned_read_ahead = False
         self._granting = False
@@ -200,6 +201,7 @@ class QueueConsumer(Closing):
                 raise
             finally:
                 self._running.pop(task, None)
+        await self._confirm_after_close(task)
 
     async def batches(self, batch_size: int) -> AsyncIterator[list[QueueMessage]]:
         """Iterate over the batches of poll_batch, and ack each one when the next is requested.
@@ -218,6 +220,12 @@ class QueueConsumer(Closing):
                 raise
             finally:
                 self._running.pop(task, None)
+        await self._confirm_after_close(task)
+
+    async def _confirm_after_close(self, task: object) -> None:
+        """Wait for the outcomes of a loop that called close, because that close couldn't."""
+        if settlers := {job._source.settler for job in self._closers.pop(task, [])}:
+            await within(CLOSE_LEAST, self._idle.until(lambda: not any(s.busy for s in settlers)))
 
     def ack_batch(self, jobs: Iterable[QueueMessage]) -> asyncio.Future[None]:
         """Ack the jobs that you have not settled or passed to a transaction.
@@ -509,8 +517,14 @@ class QueueConsumer(Closing):
         A job that is still in a handler or loop at the timeout is released without counting an
         attempt. The attempt counts for a job from poll, or if an exception causes the close.
         Handlers that are still running are canceled, and handle returns.
+
+        If you call this from a loop or handler, settle its job first. Otherwise this waits for the
+        whole timeout, and the job is acked afterward.
         """
-        self._before_close(asyncio.current_task(), sys.exception())
+        task = asyncio.current_task()
+        if jobs := self._running.get(task):
+            self._closers[task] = jobs
+        self._before_close(task, sys.exception())
         await asyncio.shield(self._begin_closing(timeout))
 
     def _before_close(self, caller: object, raised: BaseException | None) -> None:
@@ -540,8 +554,10 @@ class QueueConsumer(Closing):
 
     def _stop_waiting(self) -> None:
         """Report the unfinished jobs, and cancel their handlers so that none runs twice at once."""
+        continuing = {job for jobs in self._closers.values() for job in jobs}
         for job in (job for p in self._partitions for job in p.held if job._begun is not None):
-            self._lost_leases.add(job, "the worker was closed before the job finished")
+            if job not in continuing:
+                self._lost_leases.add(job, "the worker was closed before the job finished")
         for task in list(self._handlers):
             jobs = self._running.get(task, [])
             if not all(job.settled for job in jobs):
