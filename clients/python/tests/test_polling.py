@@ -295,3 +295,43 @@ def test_a_suspended_member_returns_no_buffered_records() -> None:
         assert (await anext(consumer)).offset == 0  # it has rejoined
 
     simulate(test)
+
+
+@pytest.mark.parametrize(
+    ("stored", "reads", "warns"),
+    [
+        (50, [None], True),
+        (50, [None, None], True),
+        (1, [None], False),
+        (5, [None, None], False),
+        (50, [10], False),
+        (50, [None, "loop"], False),
+        (50, ["loop"], False),
+        (50, ["handler"], False),
+        (50, [None, "slow", None, "slow", None], False),  # the time limits these polls
+    ],
+)
+def test_a_group_that_closes_before_its_polls_have_grown_warns(
+    stored: int, reads: list[Any], warns: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        serve_group(nodes)
+        logs, consumer = Logs(nodes, 1), client.group_consumer("g", "t")
+        await consumer.begin()
+        await asyncio.sleep(1)
+        for _ in range(stored):
+            logs.append(0, b"v")
+        await asyncio.sleep(1)
+        for how in reads:
+            if how == "loop":
+                await anext(consumer)
+            elif how == "handler":
+                await consumer.handle_batches(lambda _: consumer.close())
+            elif how == "slow":
+                await asyncio.sleep(8)
+            else:
+                await consumer.poll(how)
+        await consumer.close()
+        assert caplog.text.count("poll(most=500)") == warns
+
+    simulate(test)

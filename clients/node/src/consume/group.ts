@@ -348,6 +348,7 @@ export class GroupConsumer extends HandingOver {
       warnOfFailedCommit(this.groupName, [...this.released, ...this.all()].filter(awaitsCommit));
     if (start === 'latest' && !commitInterval && commitStart !== false)
       warnOfMissingStart(this.groupName, this.released);
+    this.pollLimit.closed(this.groupName);
     await this.member.close(deadline);
     this.cluster.users.delete(this);
   }

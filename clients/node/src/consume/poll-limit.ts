@@ -15,6 +15,9 @@ const comparableGrowth = 1.25;
 export class PollLimit {
   /** No poll returns more records than this. */
   most = Infinity;
+  /** Whether the last read was a poll, and the small start has cut every poll short. */
+  startingSmall = false;
+  private hadFullPoll = false;
   private fitsInterval: number;
   private fitsRebalance: number;
   private scales = false; // the time of a poll grows with its size
@@ -36,9 +39,23 @@ export class PollLimit {
     return Math.min(this.fitsInterval, hasExplicitLimit ? Infinity : this.fitsRebalance);
   }
 
-  returned(count: number): void {
+  /** `moreWaiting` means that the poll had no limit and left fetched records. */
+  returned(count: number, moreWaiting: boolean): void {
     this.count = count;
     this.returnedAt = performance.now();
+    const growing = this.fitsRebalance >= growthMax * this.previous.count;
+    const cutShort = moreWaiting && growing && count >= this.fitsRebalance && count < combinedMin;
+    this.hadFullPoll ||= !cutShort;
+    this.startingSmall = !this.hadFullPoll;
+  }
+
+  /** Warns a program that exits before its polls grow, because it may never catch up. */
+  closed(group: string): void {
+    if (!this.startingSmall) return;
+    process.emitWarning(
+      `the consumer has closed with messages waiting, because polls without a limit start with one stored batch; if it polls only once or twice per run, set a limit, as in poll({ most: 500 }) (group "${group}")`,
+      { code: 'PULSEMQ_SMALL_POLL' },
+    );
   }
 
   /** Measures the last poll, because the next one starts now. */

@@ -123,7 +123,7 @@ export abstract class Reading {
       if (!p) continue; // it was sought, paused or given up since
       const records = this.combine(p, count, this.pollLimit.combined(options.most !== undefined));
       this.handOut(p);
-      this.pollLimit.returned(records.length);
+      this.pollLimit.returned(records.length, options.most === undefined && p.bufferedBytes > 0);
       for (const record of records) this.cluster.received(record, this.group);
       return records;
     }
@@ -181,6 +181,7 @@ export abstract class Reading {
    * yields to the event loop by itself sets `yields` to false.
    */
   protected async wait(signal: AbortSignal | undefined, { yields = true } = {}): Promise<boolean> {
+    this.pollLimit.startingSmall = false;
     let yielded = yields && performance.now() >= this.turnEnds;
     if (yielded) await setImmediate(); // for heartbeats
     this.waiting++;

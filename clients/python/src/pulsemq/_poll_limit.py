@@ -3,6 +3,8 @@
 import math
 import sys
 
+from pulsemq._tasks import log
+
 # A group's poll with an explicit limit combines batches up to this many records, Kafka's default,
 # until the application has shown that it can process more in time.
 _COMBINED_MIN = 500
@@ -33,13 +35,30 @@ class PollLimit:
         self._scales = False
         self._previous = 0, 0.0  # the last poll's records and seconds
         self._count, self._returned_at = 0, 0.0
+        # Whether the last read was a poll, and the small start has cut every poll short.
+        self.starting_small = False
+        self._had_full_poll = False
 
     def combined(self, *, explicit: bool) -> float:
         """Return the number of records at which a poll adds no further batch."""
         return self._combined if explicit else min(self._grown, self._combined)
 
-    def returned(self, count: int, now: float) -> None:
+    def returned(self, count: int, now: float, *, more_waiting: bool = False) -> None:
+        """Note a poll's result. With more_waiting, it had no limit and left fetched records."""
         self._count, self._returned_at = count, now
+        cut_short = more_waiting and 4 * self._previous[0] <= self._grown <= count < _COMBINED_MIN
+        self._had_full_poll |= not cut_short
+        self.starting_small = not self._had_full_poll
+
+    def closed(self, group: str | None) -> None:
+        """Warn a program that exits before its polls grow, because it may never catch up."""
+        if self.starting_small:
+            log.warning(
+                "the consumer has closed with messages waiting, because polls without a limit "
+                "start with one stored batch; if it polls only once or twice per run, set a "
+                "limit, as in poll(most=500) (group %r)",
+                group,
+            )
 
     def polling(self, now: float) -> None:
         """Note that a poll starts, which ends the work on the previous one."""

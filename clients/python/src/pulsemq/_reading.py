@@ -106,7 +106,8 @@ class Reading(Closing):
             return []
         self._polled = not loop
         records = self._collect(p, most)
-        self._poll_limit.returned(len(records), monotonic())
+        more_waiting = most is None and p.buffered > 0
+        self._poll_limit.returned(len(records), monotonic(), more_waiting=more_waiting)
         for record in records if self._interceptors else ():
             notify_received(self._interceptors, record, self._group)
         return records
@@ -160,6 +161,7 @@ class Reading(Closing):
 
         Without yielding, records that have arrived are returned before any timeout can fire.
         """
+        self._poll_limit.starting_small = False
         try:
             if yielding and monotonic() >= self._turn_ends:
                 await asyncio.sleep(0)

@@ -297,6 +297,7 @@ class GroupConsumer(HandingOver):
 
         await within(time_to_close(deadline), give_up_all())
         await self._member.close(deadline)
+        self._poll_limit.closed(self._group)
         if self._wants_start and any(p.committed < 0 <= p.start for p in self._closed_with):
             log.warning(
                 "the group has no committed offset, so its next consumer starts at the latest "
