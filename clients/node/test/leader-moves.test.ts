@@ -282,3 +282,24 @@ void test('a job that outlasts the handle timeout may use its last lease', async
   await nodes.run(200);
   assert.ok(job.signal.aborted, 'expected the end of the lease to abort the job');
 });
+
+void test('a reconnect reclaims only the rest of the last lease', async (t) => {
+  t.mock.method(Backoff.prototype, 'next', () => 10);
+  const nodes = await Nodes.start(t);
+  warnings(t);
+  serveGroup(nodes, [0]);
+  const polled = nodes.client.queueConsumer('g', 't', { handleTimeout: 1 }).poll();
+  await nodes.run(35);
+  push(nodes);
+  const job = await nodes.finish(polled);
+  assert.ok(job);
+  await nodes.finish(job.extend(1000));
+  await nodes.run(600);
+  for (const live of nodes.cluster.dialer.connections())
+    live.end(new PulseError('DISCONNECTED', ''));
+  await nodes.run(300);
+  const lengths = nodes.sent(calls.settle).map(({ request }) => request.ranges[0]?.delayMs ?? 0);
+  assert.deepEqual([lengths.map((ms) => Math.ceil(ms / 500)), job.lost], [[2, 1], false]);
+  await nodes.run(200);
+  assert.ok(job.signal.aborted, 'expected the lease to end on time');
+});

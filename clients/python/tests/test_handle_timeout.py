@@ -15,6 +15,7 @@ import pulsemq.sync
 from pulsemq import Client, QueueMessage
 from pulsemq._protocol.lease import LeaseRequest
 from pulsemq._protocol.settle import Settlement, SettleRequest
+from pulsemq.errors import Disconnected
 from pulsemq.worker import Worker
 
 
@@ -113,6 +114,29 @@ def test_a_job_may_use_its_last_lease(
         await asyncio.sleep(seconds + 1)
         assert outcomes(nodes) == [outcome]
         assert ("lost its lease" in caplog.text) == (outcome == Settlement.NACK)
+        await worker.close()
+        await handling
+
+    simulate(test)
+
+
+def test_a_reconnect_reclaims_only_the_rest_of_the_last_lease() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        serve_group(nodes)
+        worker = client.queue_consumer("g", "t", handle_timeout=1)
+        handling = asyncio.create_task(worker.handle(lambda _: asyncio.sleep(100)))
+        await asyncio.sleep(0.1)
+        push(nodes, lease_ms=10_000)
+        for _ in range(2):
+            await asyncio.sleep(4)
+            for live in [live for live in nodes.connections if live.listeners]:
+                live.end(Disconnected())
+        await asyncio.sleep(1.5)
+        ranges = [r for sent in nodes.sent(SettleRequest) for r in sent.request.ranges]
+        assert [round(r.delay_ms / 1000) for r in ranges] == [6, 2]
+        assert outcomes(nodes) == []
+        await asyncio.sleep(1)
+        assert outcomes(nodes) == [Settlement.NACK]
         await worker.close()
         await handling
 

@@ -166,14 +166,21 @@ export class QueueMessage {
   }
 
   /** @internal Extends the lease on the application's behalf. */
-  keep(): void {
-    const again = performance.now() + this.leaseMs / 2;
+  keep(ms = this.leaseMs): void {
+    const again = performance.now() + ms - this.leaseMs / 2;
     this.extendAt = Infinity;
     const done: Done = (error) => {
       this.extendAt = again;
       if (error?.code === 'LEASE_LOST' && !this.#holding) this.lose(error.message);
     };
-    this.settle(Settlement.extend, done, this.leaseMs);
+    this.settle(Settlement.extend, done, ms);
+  }
+
+  /** @internal Reclaims the lease after a reconnect. A hung job gets only the rest of its last one. */
+  reclaim(handleTimeout: number): void {
+    const now = performance.now();
+    const left = Math.min(Math.max(Math.ceil(this.leaseEnd - now), 100), this.leaseMs);
+    this.keep(this.begun && now - this.begun > handleTimeout ? left : this.leaseMs);
   }
 
   /** @internal Reserves the job for a transaction. Returns false if it already has the job. */

@@ -121,7 +121,7 @@ export class LeasedPartition {
       workers: leases.options.concurrency,
     };
     const { ended } = await this.subscription.add(this, request, this.running.signal);
-    for (const message of this.held) message.keep();
+    for (const message of this.held) message.reclaim(leases.options.handleTimeout);
     await leases.idle.until(() => !this.settler.busy);
     this.attached = true;
     this.settler.resuming = false;

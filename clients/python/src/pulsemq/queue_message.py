@@ -197,7 +197,7 @@ class QueueMessage(LazyRecord):
         self._settle(Settlement.ACK, self._source._queue._report)
 
     def _keep(self) -> None:
-        """Extend the lease on the application's behalf."""
+        """Extend the lease on the application's behalf, or reclaim the rest of the last one."""
 
         def done(error: Error | None) -> None:
             self._extending = False
@@ -205,7 +205,13 @@ class QueueMessage(LazyRecord):
                 self._lose("the broker returned LEASE_LOST")
 
         self._extending = True
-        self._settle(Settlement.EXTEND, done, self._lease_seconds)
+        now, extend_at = monotonic(), self._extend_at
+        if self._begun is None or now - self._begun <= self._source._queue._handle_timeout:
+            self._settle(Settlement.EXTEND, done, self._lease_seconds)
+        else:  # otherwise, repeated reconnects would keep a hung job forever
+            left = extend_at + self._lease_seconds / 2 - now
+            self._settle(Settlement.EXTEND, done, min(max(left, 0.1), self._lease_seconds))
+            self._extend_at = extend_at
 
     def _lose(self, cause: str) -> None:
         if not self.settled and not self.lost and not self._holding:
