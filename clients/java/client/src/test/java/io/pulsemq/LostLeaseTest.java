@@ -65,6 +65,23 @@ class LostLeaseTest extends GroupFixture {
     assertThat(ran).succeedsWithin(TIMEOUT).matches(time -> time.compareTo(lease) >= 0);
   }
 
+  @Test
+  void aCloseThatTimesOutInterruptsAHandlerInItsLastLease() throws Exception {
+    QueueConsumer worker =
+        worker().ackTimeout(Duration.ofHours(1)).handleTimeout(Duration.ofMillis(1)).build();
+    var overdue = new CompletableFuture<Void>();
+    Handler<QueueMessage> handler =
+        job -> {
+          warnings.await(WARNING + "it outlasted the handleTimeout");
+          overdue.complete(null);
+          new CountDownLatch(1).await();
+        };
+    var loop = start(() -> worker.handle(handler));
+    assertThat(overdue).succeedsWithin(TIMEOUT);
+    worker.close(Duration.ofMillis(1));
+    assertThat(loop).succeedsWithin(TIMEOUT);
+  }
+
   /** A handler may throw the interrupt, or restore the flag and return with its work undone. */
   @ParameterizedTest
   @ValueSource(booleans = {false, true})

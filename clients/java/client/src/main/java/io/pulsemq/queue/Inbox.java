@@ -295,7 +295,7 @@ final class Inbox {
 
   /** Reports the jobs that other threads still have after a close, and interrupts handlers. */
   void interruptLateJobs() {
-    for (QueueMessage message : working) {
+    for (QueueMessage message : running().toList()) {
       if (message.holder != Thread.currentThread()) {
         warnOfLoss(message, "the worker's close timed out");
         if (message.inHandler) {
@@ -441,7 +441,11 @@ final class Inbox {
   }
 
   boolean isWithAnotherThread() {
-    return working.stream().anyMatch(message -> message.holder != Thread.currentThread());
+    return running().anyMatch(message -> message.holder != Thread.currentThread());
+  }
+
+  private Stream<QueueMessage> running() {
+    return Stream.concat(working.stream(), expiring.stream());
   }
 
   /** Every poll throws this from now on. */
