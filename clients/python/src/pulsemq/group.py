@@ -7,7 +7,7 @@ from collections.abc import Callable
 from time import monotonic
 from typing import Self, Unpack
 
-from pulsemq._arguments import to_int
+from pulsemq._arguments import reject_generator, to_int
 from pulsemq._cluster import Cluster
 from pulsemq._handler_loop import HandlerLoop, current_call
 from pulsemq._handover import HandingOver, revoking_consumer
@@ -99,7 +99,7 @@ class GroupConsumer(HandingOver):
 
     def __aiter__(self) -> Self:
         """Start a loop. If the previous loop exited early, its current message is redelivered."""
-        if (p := self._at_hand) and p.position != p.processed:
+        if (p := self._at_hand) and not self._polled and p.position != p.processed:
             self._restart(p, p.processed, p.processed_epoch)
         return self
 
@@ -114,6 +114,7 @@ class GroupConsumer(HandingOver):
         running handlers, and canceling it again cancels them. A handler that is not async runs on
         the event loop, so it must not block.
         """
+        reject_generator(handler)
         await self._handle(lambda records: handler(records[0]), 1)
 
     async def handle_batches(
@@ -124,6 +125,7 @@ class GroupConsumer(HandingOver):
         Batches have the size of poll(batch_size). If the handler raises an exception, its whole
         batch is redelivered.
         """
+        reject_generator(handler)
         await self._handle(handler, batch_size)
 
     async def _handle(
@@ -137,7 +139,9 @@ class GroupConsumer(HandingOver):
             require_positive(batch_size=to_int("batch_size", batch_size, "a number of messages"))
         if self._handler_loop or self._reads:
             raise Error(_ONE_HANDLER_LOOP)
-        self.__aiter__()  # which redelivers the last read's unfinished messages
+        self.__aiter__()  # which redelivers a loop's unfinished message
+        if p := self._at_hand:
+            p.processed, p.processed_epoch = p.position, p.position_epoch
         self._at_hand = self._reader = None
         self._poll_limit.polling(monotonic())
         self._asked.notify()
@@ -293,6 +297,7 @@ class GroupConsumer(HandingOver):
 
         await within(time_to_close(deadline), give_up_all())
         await self._member.close(deadline)
+        self._poll_limit.closed(self._group)
         if self._wants_start and any(p.committed < 0 <= p.start for p in self._closed_with):
             log.warning(
                 "the group has no committed offset, so its next consumer starts at the latest "

@@ -12,10 +12,10 @@ from functools import partial
 from time import monotonic
 from typing import Any, TypeVar
 
-from pulsemq._arguments import require_batch_size
+from pulsemq._arguments import reject_generator, require_batch_size
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
-from pulsemq._handle_timeout import HandleTimeout
+from pulsemq._handle_timeout import HandleTimeout, Running
 from pulsemq._leasing import LeasedPartition, Leasing, ack_unsettled, give_back
 from pulsemq._lost_leases import LostLeases
 from pulsemq._member import CLOSE_LEAST, Member, time_to_close
@@ -102,6 +102,7 @@ class QueueConsumer(Closing):
         self._handlers: set[asyncio.Task[None]] = (
             set()
         )  # handle's tasks, unless close canceled them
+        self._closers: Running = {}  # the loops and handlers that called close, with their jobs
         self._lost_leases, self._timeouts = LostLeases(group), HandleTimeout(group)
         self._closed_by_exception = self._warned_read_ahead = False
         self._granting = False
@@ -200,6 +201,7 @@ class QueueConsumer(Closing):
                 raise
             finally:
                 self._running.pop(task, None)
+        await self._confirm_after_close(task)
 
     async def batches(self, batch_size: int) -> AsyncIterator[list[QueueMessage]]:
         """Iterate over the batches of poll_batch, and ack each one when the next is requested.
@@ -218,6 +220,12 @@ class QueueConsumer(Closing):
                 raise
             finally:
                 self._running.pop(task, None)
+        await self._confirm_after_close(task)
+
+    async def _confirm_after_close(self, task: object) -> None:
+        """Wait for the outcomes of a loop that called close, because that close couldn't."""
+        if settlers := {job._source.settler for job in self._closers.pop(task, [])}:
+            await within(CLOSE_LEAST, self._idle.until(lambda: not any(s.busy for s in settlers)))
 
     def ack_batch(self, jobs: Iterable[QueueMessage]) -> asyncio.Future[None]:
         """Ack the jobs that you have not settled or passed to a transaction.
@@ -264,12 +272,13 @@ class QueueConsumer(Closing):
         retried when it raises. Canceling this call releases the running jobs without counting an
         attempt. A handler that is not async runs on the event loop, so it must not block.
 
-        A handler whose job is still unsettled at handle_timeout is canceled, and its attempt fails.
-        A lease that the handler has extended itself runs out first.
+        After handle_timeout, a job's lease is no longer renewed. If the job is still unsettled when
+        that lease ends, its handler is canceled and its attempt fails.
 
         If this raises a broker's error, the worker leaves its group. After a temporary error, call
         it again to continue.
         """
+        reject_generator(handler)
         await self._handle(self.__aiter__, handler)
 
     async def handle_batches(
@@ -280,6 +289,7 @@ class QueueConsumer(Closing):
         The jobs that the handler has not settled are acked when it returns. If it raises, they are
         retried one at a time. Up to concurrency batches run at the same time.
         """
+        reject_generator(handler)
         await self._handle(lambda: self.batches(batch_size), lambda jobs: handler(jobs.copy()))
 
     async def _handle(
@@ -507,8 +517,14 @@ class QueueConsumer(Closing):
         A job that is still in a handler or loop at the timeout is released without counting an
         attempt. The attempt counts for a job from poll, or if an exception causes the close.
         Handlers that are still running are canceled, and handle returns.
+
+        If you call this from a loop or handler, settle its job first. Otherwise this waits for the
+        whole timeout, and the job is acked afterward.
         """
-        self._before_close(asyncio.current_task(), sys.exception())
+        task = asyncio.current_task()
+        if jobs := self._running.get(task):
+            self._closers[task] = jobs
+        self._before_close(task, sys.exception())
         await asyncio.shield(self._begin_closing(timeout))
 
     def _before_close(self, caller: object, raised: BaseException | None) -> None:
@@ -538,8 +554,10 @@ class QueueConsumer(Closing):
 
     def _stop_waiting(self) -> None:
         """Report the unfinished jobs, and cancel their handlers so that none runs twice at once."""
+        continuing = {job for jobs in self._closers.values() for job in jobs}
         for job in (job for p in self._partitions for job in p.held if job._begun is not None):
-            self._lost_leases.add(job, "the worker was closed before the job finished")
+            if job not in continuing:
+                self._lost_leases.add(job, "the worker was closed before the job finished")
         for task in list(self._handlers):
             jobs = self._running.get(task, [])
             if not all(job.settled for job in jobs):

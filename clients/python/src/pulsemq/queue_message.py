@@ -60,7 +60,6 @@ class QueueMessage(LazyRecord):
     # Most jobs never change these, and defaults in the class make a job cheaper to create.
     lost = False
     _extending = False
-    _extended_until = 0.0  # when the last explicit extension ends
     _passed = False  # its loop or handler has moved on and acked it
     _transaction: Transaction | None = None  # the open one that acks it
     _holding = False  # the broker may hold it for that transaction, so renewals can fail
@@ -131,8 +130,11 @@ class QueueMessage(LazyRecord):
     def extend(self, seconds: float = 0) -> asyncio.Future[None]:
         """Renew the lease. The duration is 0.1 seconds to 1 day, or 0 for the previous one."""
         self._lease_seconds = min(max(seconds or self._lease_seconds, 0.1), _DAY)
-        self._extended_until = monotonic() + self._lease_seconds
         return self._awaited(Settlement.EXTEND, self._lease_seconds)
+
+    def _is_leased(self, now: float) -> bool:
+        """Return whether the job is unsettled and its latest lease has not ended."""
+        return not (self.settled or self.lost) and now < self._extend_at + self._lease_seconds / 2
 
     def _require_unsettled(self) -> None:
         if self._passed:
@@ -195,7 +197,7 @@ class QueueMessage(LazyRecord):
         self._settle(Settlement.ACK, self._source._queue._report)
 
     def _keep(self) -> None:
-        """Extend the lease on the application's behalf."""
+        """Extend the lease on the application's behalf, or reclaim the rest of the last one."""
 
         def done(error: Error | None) -> None:
             self._extending = False
@@ -203,7 +205,13 @@ class QueueMessage(LazyRecord):
                 self._lose("the broker returned LEASE_LOST")
 
         self._extending = True
-        self._settle(Settlement.EXTEND, done, self._lease_seconds)
+        now, extend_at = monotonic(), self._extend_at
+        if self._begun is None or now - self._begun <= self._source._queue._handle_timeout:
+            self._settle(Settlement.EXTEND, done, self._lease_seconds)
+        else:  # otherwise, repeated reconnects would keep a hung job forever
+            left = extend_at + self._lease_seconds / 2 - now
+            self._settle(Settlement.EXTEND, done, min(max(left, 0.1), self._lease_seconds))
+            self._extend_at = extend_at
 
     def _lose(self, cause: str) -> None:
         if not self.settled and not self.lost and not self._holding:

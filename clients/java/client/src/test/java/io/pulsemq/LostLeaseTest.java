@@ -46,6 +46,42 @@ class LostLeaseTest extends GroupFixture {
     assertThat(acked).succeedsWithin(TIMEOUT).as("finished without an interrupt").isEqualTo(true);
   }
 
+  @Test
+  void aHandlerIsNotInterruptedBeforeItsLeaseEnds() {
+    QueueConsumer worker = worker().handleTimeout(Duration.ofMillis(1)).build();
+    var lease = Duration.ofSeconds(2);
+    var ran = new CompletableFuture<Duration>();
+    Handler<QueueMessage> handler =
+        job -> {
+          long start = System.nanoTime();
+          try {
+            job.extend(lease);
+            new CountDownLatch(1).await();
+          } finally {
+            ran.complete(Duration.ofNanos(System.nanoTime() - start));
+          }
+        };
+    start(() -> worker.handle(handler));
+    assertThat(ran).succeedsWithin(TIMEOUT).matches(time -> time.compareTo(lease) >= 0);
+  }
+
+  @Test
+  void aCloseThatTimesOutInterruptsAHandlerInItsLastLease() throws Exception {
+    QueueConsumer worker =
+        worker().ackTimeout(Duration.ofHours(1)).handleTimeout(Duration.ofMillis(1)).build();
+    var overdue = new CompletableFuture<Void>();
+    Handler<QueueMessage> handler =
+        job -> {
+          warnings.await(WARNING + "it outlasted the handleTimeout");
+          overdue.complete(null);
+          new CountDownLatch(1).await();
+        };
+    var loop = start(() -> worker.handle(handler));
+    assertThat(overdue).succeedsWithin(TIMEOUT);
+    worker.close(Duration.ofMillis(1));
+    assertThat(loop).succeedsWithin(TIMEOUT);
+  }
+
   /** A handler may throw the interrupt, or restore the flag and return with its work undone. */
   @ParameterizedTest
   @ValueSource(booleans = {false, true})
