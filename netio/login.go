@@ -161,7 +161,7 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 // loginFailed returns the error for credentials that were rejected. It is the same for unknown users
 // and wrong passwords.
 func (r *Reactor) loginFailed(cause error) *proto.Error {
-	if r.Stale() {
+	if r.Stale() || r.OthersKnowBetter() {
 		return errLoginStale
 	}
 	failed := *errLoginFailed

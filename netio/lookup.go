@@ -52,11 +52,32 @@ func (r *Reactor) Topic(name string, id [16]byte) (*core.Topic, *proto.Error) {
 // outdated.
 func (r *Reactor) Stale() bool { return r.views.Stale() != "" }
 
-// UnlessStale returns e, unless it reports an unknown topic or partition while the metadata is
-// stale. The topic or partition may have been created since, so the client gets a retriable error
+// IsCutOff reports whether most of the cluster is silent.
+func (r *Reactor) IsCutOff() bool {
+	silent := len(r.Silent())
+	return silent > 0 && 2*silent > len(r.view.Brokers())
+}
+
+// OthersKnowBetter reports whether a client should ask another node for a topic that this one can't find. Unlike
+// Stale, it is true before a new topic's creator gets its response, and false if all nodes have stalled alike.
+func (r *Reactor) OthersKnowBetter() bool { return r.views.Ahead() != 0 || r.IsCutOff() }
+
+// LeftBehindBy returns a node that has continued since this one stopped applying metadata changes, or 0.
+func (r *Reactor) LeftBehindBy() core.NodeID {
+	if !r.Stale() {
+		return 0
+	}
+	return r.views.Ahead()
+}
+
+// UnlessStale returns e, unless it reports an unknown topic or partition while the metadata may be
+// outdated. The topic or partition may have been created since, so the client gets a retriable error
 // instead.
 func (r *Reactor) UnlessStale(e *proto.Error) *proto.Error {
 	reason := r.views.Stale()
+	if reason == "" && r.OthersKnowBetter() {
+		reason = "it is not keeping up with the other nodes"
+	}
 	if reason == "" || e.Code != proto.CodeUnknownTopic && e.Code != proto.CodeInvalidPartition {
 		return e
 	}

@@ -360,10 +360,15 @@ func (g *Group) transferIfLagging() {
 // DiskHangs reports that one of the owner's writes has been waiting for long. If the others have committed an
 // entry that this leader's disk lacks, it transfers leadership without waiting for lagTicks.
 func (g *Group) DiskHangs() {
-	s := g.raft.BasicStatus()
-	if s.RaftState == raft.StateLeader && core.Index(s.GetCommit()) > g.log.last() && g.lag.transferee == 0 {
+	if g.raft.BasicStatus().RaftState == raft.StateLeader && g.DiskLags() && g.lag.transferee == 0 {
 		g.transferFromLag()
 	}
+}
+
+// DiskLags reports whether the other members have committed an entry that this member's disk lacks.
+func (g *Group) DiskLags() bool {
+	s := g.raft.BasicStatus()
+	return core.Index(s.GetCommit()) > g.log.last()
 }
 
 func (g *Group) transferFromLag() {

@@ -87,8 +87,16 @@ func (s *session) brokersExcept(omit func(core.NodeID) bool) []kmsg.MetadataResp
 	return list
 }
 
-// describeCluster reports this node as the controller, like Metadata, because every node accepts
-// changes.
+// controllerID returns the node to which the client should send changes. Every node accepts them, unless the others
+// have left it behind.
+func (s *session) controllerID() int32 {
+	other := int32(s.reactor.LeftBehindBy())
+	if other != 0 && slices.ContainsFunc(s.brokers(), func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == other }) {
+		return other
+	}
+	return int32(s.reactor.settings.NodeID)
+}
+
 func (s *session) describeCluster(m *kmsg.DescribeClusterRequest) {
 	response := kmsg.NewPtrDescribeClusterResponse()
 	if m.Version >= 1 && m.EndpointType != endpointTypeBroker {
@@ -100,7 +108,7 @@ func (s *session) describeCluster(m *kmsg.DescribeClusterRequest) {
 	response.ClusterAuthorizedOperations = s.operations(m.IncludeClusterAuthorizedOperations,
 		proto.ResourceCluster, "")
 	response.ClusterID = s.reactor.View().ClusterID()
-	response.ControllerID = int32(s.reactor.settings.NodeID)
+	response.ControllerID = s.controllerID()
 	for _, b := range s.brokers() {
 		response.Brokers = append(response.Brokers, kmsg.DescribeClusterResponseBroker{
 			NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})

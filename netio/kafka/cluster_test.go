@@ -107,3 +107,26 @@ func TestListingsFailIfClientsCannotAskEveryCoordinator(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeThatWasLeftBehindNamesAnotherController(t *testing.T) {
+	for name, c := range map[string]struct {
+		stale string
+		ahead core.NodeID
+		want  int32
+	}{
+		"all disks hang":                 {stale: "its disk hangs", want: 1},
+		"it is a moment late":            {ahead: 3, want: 1},
+		"only its disk hangs":            {stale: "its disk hangs", ahead: 3, want: 3},
+		"the other node has just joined": {stale: "its disk hangs", ahead: 4, want: 1},
+	} {
+		b := newRackedBench(t, 1)
+		b.reactor.laggingUntil = math.MaxInt64 // the fake shard does not report lag
+		b.views.SetStale(c.stale)
+		b.views.SetAhead(c.ahead)
+		metadata := ask(b, &kmsg.MetadataRequest{Version: 12}, kmsg.NewPtrMetadataResponse())
+		described := ask(b, kmsg.NewPtrDescribeClusterRequest(), kmsg.NewPtrDescribeClusterResponse())
+		if metadata.ControllerID != c.want || described.ControllerID != c.want {
+			t.Errorf("%s: got the controllers %d and %d, want %d", name, metadata.ControllerID, described.ControllerID, c.want)
+		}
+	}
+}

@@ -60,7 +60,11 @@ func (s *session) findCoordinator(m *kmsg.FindCoordinatorRequest) {
 		}
 		s.respond(response)
 	}
-	p.next(func() { s.afterFailover(concerns, respond) })
+	missing := func() bool {
+		topic, _ := s.coordinatorPartition(m.CoordinatorType, "")
+		return topic == nil
+	}
+	p.next(func() { s.afterFailover(concerns, missing, respond) })
 }
 
 // coordinatorPartition returns the partition whose leader coordinates a group or a transactional ID. The topic is nil

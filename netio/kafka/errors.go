@@ -1,6 +1,9 @@
 package kafka
 
-import "github.com/pulsemq/pulsemq/proto"
+import (
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
 
 // code is a Kafka error code.
 type code int16
@@ -40,6 +43,7 @@ const (
 	codeInvalidReplication        code = 38
 	codeInvalidReplicaAssignment  code = 39
 	codeInvalidConfig             code = 40
+	codeNotController             code = 41
 	codeInvalidRequest            code = 42
 	codePolicyViolation           code = 44
 	codeOutOfOrderSequence        code = 45
@@ -151,6 +155,8 @@ func codeOf(e *proto.Error) code {
 	switch {
 	case e == nil:
 		return codeNone
+	case e == mail.ErrLeftBehind:
+		return codeNotController
 	case e == errTransactionNotAllowed:
 		return codeTransactionNotAllowed
 	case e == errReassignedReplicas:

@@ -19,21 +19,23 @@ type failoverWait struct {
 	session *session
 	// concerns reports whether any of the requested partitions matches.
 	concerns func(matches func(*core.TopicPartition) bool) bool
-	serve    func()
-	began    int64
-	queued   bool // in laggingRefresh.waiting
+	// missing reports whether this node lacks a requested topic.
+	missing func() bool
+	serve   func()
+	began   int64
+	queued  bool // in laggingRefresh.waiting
 }
 
 // afterFailover calls serve once the leaders that a lookup concerns are as current as this node can know them.
-func (s *session) afterFailover(concerns func(func(*core.TopicPartition) bool) bool, serve func()) {
-	s.call = &failoverWait{session: s, concerns: concerns, serve: serve, began: s.reactor.Now()}
+func (s *session) afterFailover(concerns func(func(*core.TopicPartition) bool) bool, missing func() bool, serve func()) {
+	s.call = &failoverWait{session: s, concerns: concerns, missing: missing, serve: serve, began: s.reactor.Now()}
 	s.call.resume()
 }
 
 func (w *failoverWait) resume() {
 	s, r := w.session, w.session.reactor
 	// A node that is still in contact with the controller knows as much as any other.
-	fails := (r.isCutOff() || r.Stale()) && w.concerns(r.mayBeDeposed)
+	fails := (r.IsCutOff() || r.Stale()) && w.concerns(r.mayBeDeposed) || r.OthersKnowBetter() && w.missing()
 	if !fails && r.Phase() == netio.Serving && (w.awaitsRefresh() || w.awaitsSuccessor()) {
 		return
 	}
@@ -84,7 +86,7 @@ func (r *reactor) recentlyLost() (nodes []core.NodeID) {
 
 // wasReplaced reports whether a node is silent, and no longer leads any partition.
 func (r *reactor) wasReplaced(node core.NodeID) bool {
-	if r.isCutOff() || !slices.ContainsFunc(r.Silent(), func(n mail.LostNode) bool { return n.Node == node }) {
+	if r.IsCutOff() || !slices.ContainsFunc(r.Silent(), func(n mail.LostNode) bool { return n.Node == node }) {
 		return false
 	}
 	leads := false

@@ -9,8 +9,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// A node that is cut off from its peers still has metadata that names it as a leader. It can't know its successors,
-// so it has to make clients ask another node. A lookup is a Metadata or FindCoordinator request.
+// A node that is cut off from its peers, or whose disk hangs, still has metadata that names it as a leader. It can't
+// know its successors or any new topics, so it has to make clients ask another node. A lookup is a Metadata or
+// FindCoordinator request.
 //
 // The node reports that it doesn't know those leaders, and lists all brokers. Java and librdkafka then repeat the lookup
 // on a connection that they already have, which may be only this one, so the node closes it. Each connection's first
@@ -28,9 +29,10 @@ const (
 	franzRefusalTime = int64(1500 * time.Millisecond)
 )
 
-var errCutOff = &proto.Error{Code: proto.CodeNotLeader, Text: "this node is cut off from the other nodes; ask one of them"}
+var errCutOff = &proto.Error{Code: proto.CodeNotLeader, Text: "this node is cut off from the other nodes, or far behind them; ask one of them"}
 
-// mayBeDeposed reports whether this node leads a partition whose silent replicas are enough to replace it.
+// mayBeDeposed reports whether this node leads a partition, but would not learn of a successor. Either its silent
+// replicas are enough to replace it, or the other nodes have left it behind.
 func (r *reactor) mayBeDeposed(p *core.TopicPartition) bool {
 	count := 0
 	for _, silent := range r.Silent() {
@@ -38,19 +40,13 @@ func (r *reactor) mayBeDeposed(p *core.TopicPartition) bool {
 			count++
 		}
 	}
-	return p.Leader == r.settings.NodeID && 2*count > len(p.Voters)
-}
-
-// isCutOff reports whether most of the cluster is silent.
-func (r *reactor) isCutOff() bool {
-	silent := len(r.Silent())
-	return silent > 0 && 2*silent > len(r.View().Brokers())
+	return p.Leader == r.settings.NodeID && (2*count > len(p.Voters) || len(p.Voters) > 1 && r.LeftBehindBy() != 0)
 }
 
 // refusesFranz reports whether the client is franz-go, and this node has just been cut off.
 func (s *session) refusesFranz() bool {
 	r := s.reactor
-	return s.isFranz && r.isCutOff() &&
+	return s.isFranz && r.IsCutOff() &&
 		slices.ContainsFunc(r.Silent(), func(n mail.LostNode) bool { return r.Now()-n.At < franzRefusalTime })
 }
 
@@ -68,7 +64,7 @@ type lookups struct {
 	coordinated bool
 }
 
-// admitLookup is called before the response to a lookup, which fails if this node is cut off and may be deposed.
+// admitLookup is called before the response to a lookup, which fails if this node may be deposed or have missed a topic.
 // It returns false if it has closed the connection instead.
 func (s *session) admitLookup(fails bool) bool {
 	l, now := &s.lookups, s.reactor.Uptime()

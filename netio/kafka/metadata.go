@@ -28,7 +28,16 @@ func (s *session) metadata(m *kmsg.MetadataRequest) {
 		})
 		return found
 	}
-	s.afterFailover(concerns, func() { s.serveMetadata(m) })
+	missing := func() bool {
+		found := 0
+		s.eachRequestedTopic(m, func(t *core.Topic) {
+			if s.canSee(t.Name) { // the outcome must not reveal a hidden topic
+				found++
+			}
+		})
+		return found < len(m.Topics)
+	}
+	s.afterFailover(concerns, missing, func() { s.serveMetadata(m) })
 }
 
 // serveMetadata responds from the View. It first creates missing topics if both the client and
@@ -61,7 +70,7 @@ func (s *session) serveMetadata(m *kmsg.MetadataRequest) {
 func (s *session) metadataResponse(m *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	response := kmsg.NewPtrMetadataResponse()
 	response.ClusterID = new(s.reactor.View().ClusterID())
-	response.ControllerID, response.Brokers = int32(s.reactor.settings.NodeID), s.brokers()
+	response.ControllerID, response.Brokers = s.controllerID(), s.brokers()
 	if wantsAllTopics(m) {
 		s.eachTopic(func(t *core.Topic) {
 			response.Topics = append(response.Topics, s.describe(t, response.Brokers))
@@ -138,6 +147,9 @@ func (s *session) describeRequested(requested *kmsg.MetadataRequestTopic,
 	unknown := kmsg.NewMetadataResponseTopic()
 	unknown.Topic, unknown.TopicID, unknown.ErrorCode = requested.Topic, requested.TopicID,
 		int16(codeOf(topic.err))
+	if topic.err.Code == proto.CodeUnknownTopic && s.reactor.OthersKnowBetter() {
+		unknown.ErrorCode = int16(codeLeaderNotAvailable) // as for a topic that is being created
+	}
 	return unknown
 }
 

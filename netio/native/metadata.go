@@ -84,7 +84,7 @@ func (s *session) autoCreated(a *mail.Response) bool {
 	delete(s.creating, a.ID)
 	s.reactor.Refresh()
 	e := a.Err
-	if e == nil {
+	if e == nil || e == mail.ErrLeftBehind && m.Command() == proto.CommandMetadata { // the client needs the brokers
 		e = s.resume(a.ID, m)
 	}
 	if e != nil {
@@ -167,7 +167,7 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) *proto.Error
 	if page.rejected != nil {
 		return page.rejected
 	}
-	return s.respond(id, &proto.MetadataResponse{
+	s.respond(id, &proto.MetadataResponse{
 		MetadataEpoch:    view.Epoch(),
 		ClusterID:        view.ClusterID(),
 		Brokers:          s.brokers(),
@@ -175,6 +175,8 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) *proto.Error
 		Cursor:           page.cursor,
 		FailureTimeoutMs: uint32(s.reactor.settings.FailureTiming.At(view.Level()).Timeout.Milliseconds()),
 	})
+	s.dismissAfter(page.topics)
+	return nil
 }
 
 // metadataPage gathers topics until the page is full.

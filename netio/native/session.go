@@ -181,6 +181,9 @@ func (s *session) fail(id uint64, e *proto.Error) {
 	}
 	s.reactor.Stats.Fail(e.Code)
 	s.push(id, e)
+	if e == mail.ErrLeftBehind {
+		s.dismiss()
+	}
 }
 
 // failResponse sends an error and drops the unsent chunks of the request's response. Errors are sent

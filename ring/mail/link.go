@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring"
 )
 
@@ -64,6 +65,7 @@ type Views struct {
 	newest      atomic.Pointer[core.View]
 	unreachable atomic.Pointer[[]core.NodeID]
 	stale       atomic.Pointer[string]
+	ahead       atomic.Uint32
 	lost        atomic.Pointer[LostNode]
 	exited      atomic.Pointer[[]LostNode]
 	silent      atomic.Pointer[[]LostNode]
@@ -108,6 +110,17 @@ func (v *Views) SetStale(reason string) { v.stale.Store(&reason) }
 
 // Stale returns the reason that was last set.
 func (v *Views) Stale() string { return valueOf(v.stale.Load()) }
+
+// SetAhead records a node that has newer metadata, which this node is late to apply. 0 clears it.
+func (v *Views) SetAhead(node core.NodeID) { v.ahead.Store(uint32(node)) }
+
+// Ahead returns the node that was last set.
+func (v *Views) Ahead() core.NodeID { return core.NodeID(v.ahead.Load()) }
+
+// ErrLeftBehind rejects a request that needs the newest metadata, on a node that has stopped applying changes while
+// other nodes continue. Nothing was changed. Its code is the only one that sends any request to another node.
+var ErrLeftBehind = &proto.Error{Code: proto.CodeShuttingDown,
+	Text: "this node has fallen behind the cluster's metadata, so nothing was changed; try another node (see pulsectl cluster health)"}
 
 // SetUnreachable records the nodes that this node has not heard from for a while. That is a local
 // observation, so it is not part of a View.

@@ -126,7 +126,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, n.nodes, &out.handoff, n.options.Log)
 		ports.Members, ports.Links = &n.nodes.Members, out.peers
 		ports.ClusterClock, ports.SetStale, ports.SetExited = n.clock, n.Views.SetStale, n.Views.SetExited
-		ports.SetSilent = n.Views.SetSilent
+		ports.SetSilent, ports.SetAhead = n.Views.SetSilent, n.Views.SetAhead
 		if id == 0 {
 			out.peers.setConnected = func(node core.NodeID, connected bool) {
 				n.Views.SetConnected(node, connected, n.options.Clock.Monotonic())

@@ -23,6 +23,9 @@ type producerIDs struct {
 func (s *Service) initProducer(r *mail.Request) *proto.Error {
 	ids := &s.ids
 	if ids.next == ids.end {
+		if s.Status().LeftBehind {
+			return mail.ErrLeftBehind
+		}
 		if ids.waiting.Len() >= producerRequestsMax {
 			return errOverloaded
 		}

@@ -73,7 +73,7 @@ type raftNode struct {
 	adoption
 	control
 	nodeHealth
-	epochWaiters []mail.Message // other nodes' requests for an epoch that is not published yet
+	epochWaiters []epochWaiter // other nodes' requests for an epoch that is not published yet
 
 	timer      port.Timer
 	bootedAt   int64
@@ -89,7 +89,7 @@ func (rn *raftNode) options() cluster.Options {
 
 func (rn *raftNode) status() Status {
 	return Status{Start: rn.startCount, History: rn.history, Recovering: rn.recovering(),
-		Recovered: rn.recovered(), DiskStalled: rn.diskStalled(),
+		Recovered: rn.recovered(), DiskStalled: rn.diskStalled(), LeftBehind: rn.leftBehind,
 		Slow: rn.monitor.Verdict(), RoundTrip: rn.monitor.RoundTrip()}
 }
 

@@ -102,9 +102,23 @@ func (rn *raftNode) admit(r mail.Request) {
 			rn.shard.Options.Rules.Node, rn.stale))
 		return
 	}
+	if rn.leftBehind {
+		rn.shard.Reject(&r, mail.ErrLeftBehind)
+		return
+	}
 	waiting := new(pendingRead)
 	rn.shard.StartTimeout(&waiting.RequestTimeout, &r)
 	rn.pendingReads = append(rn.pendingReads, waiting)
+}
+
+// rejectReads rejects the requests that admit holds.
+func (rn *raftNode) rejectReads(err *proto.Error) {
+	for _, r := range rn.pendingReads {
+		if r.Stop() {
+			rn.shard.Reject(&r.Request, err)
+		}
+	}
+	rn.pendingReads = nil
 }
 
 // Done records the outcome of a proposal or a ReadIndex request.

@@ -28,6 +28,7 @@ type readiness struct {
 	leaderMessages uint64 // the group's count at the last tick
 	controllerAt   int64  // monotonic, when the node last heard from a controller
 	stale          string // why the metadata may be out of date, or ""
+	leftBehind     bool   // it is stale, and another node is known to have newer metadata
 }
 
 // expectVoters makes a new node with three or more seeds wait until the cluster can survive the

@@ -52,6 +52,7 @@ func (rn *raftNode) Expire() {
 		rn.renewToken()
 		rn.register()
 		rn.checkStale()
+		rn.checkBehind()
 		rn.publishUnreachable()
 		rn.publishSilent()
 		rn.checkStop()
@@ -169,7 +170,7 @@ func (rn *raftNode) receive(r mail.Message) {
 		}
 	case mail.MessageAwaitMetadata:
 		if len(rn.epochWaiters) < epochWaitersMax { // otherwise the sender retries
-			rn.epochWaiters = append(rn.epochWaiters, r)
+			rn.epochWaiters = append(rn.epochWaiters, epochWaiter{r, rn.shard.Now})
 		}
 	case mail.MessageWrote:
 		rn.wrote = true
@@ -237,7 +238,7 @@ func (rn *raftNode) run() {
 		s.publish(s.state)
 	}
 	if view := rn.shard.Ports.View(); len(rn.epochWaiters) > 0 && view != nil {
-		rn.epochWaiters = slices.DeleteFunc(rn.epochWaiters, func(r mail.Message) bool {
+		rn.epochWaiters = slices.DeleteFunc(rn.epochWaiters, func(r epochWaiter) bool {
 			seen := view.Epoch() >= r.Epoch
 			if seen {
 				rn.shard.RespondToRPC(r.From, r.RequestID, mail.Message{})
@@ -249,12 +250,7 @@ func (rn *raftNode) run() {
 
 // stop fails the requests that wait for the group.
 func (rn *raftNode) stop() {
-	for _, r := range rn.pendingReads {
-		if r.Stop() {
-			rn.shard.Reject(&r.Request, port.ErrShuttingDown)
-		}
-	}
-	rn.pendingReads = nil
+	rn.rejectReads(port.ErrShuttingDown)
 	for c := range rn.pending() {
 		rn.failUnknown(c)
 	}

@@ -71,6 +71,8 @@ type Status struct {
 	Recovered bool
 	// DiskStalled is true if a write to the metadata log has been waiting for too long.
 	DiskStalled bool
+	// LeftBehind is true if the node has stopped applying changes while other nodes continue.
+	LeftBehind bool
 	// Slow says why the node is much slower than the others.
 	Slow health.Verdict
 	// RoundTrip is the round-trip time to a majority of the nodes, or 0.

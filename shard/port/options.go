@@ -173,6 +173,8 @@ type Ports struct {
 	ClusterClock *core.ClusterClock
 	// SetStale tells the reactors why View may be out of date; see mail.Views. nil without a cluster.
 	SetStale func(reason string)
+	// SetAhead tells the reactors which node has metadata that View lacks; see mail.Views. nil without a cluster.
+	SetAhead func(core.NodeID)
 	// SetExited tells the reactors that another node's process has exited. nil without a cluster.
 	SetExited func(node core.NodeID, now int64)
 	// SetSilent tells the reactors with which nodes this one has lost contact. nil without a cluster.

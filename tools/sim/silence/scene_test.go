@@ -29,7 +29,7 @@ func withScene(t *testing.T, timeouts []time.Duration, test func(*scene)) {
 	c := client.NewCluster(world.New(1, len(timeouts)))
 	defer c.AbandonProcesses()
 	defer c.ReplaceEntropy()()
-	c.Plan.Light, c.Network.DelayMax = true, 500e3
+	c.Plan.Light, c.Plan.Kafka, c.Network.DelayMax = true, true, 500e3
 	for _, n := range c.Nodes {
 		n.Shards = 2
 	}
