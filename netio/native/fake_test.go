@@ -189,6 +189,8 @@ func testTopic(id core.TopicID, name string, partitions int, first core.Partitio
 
 // fakeShard keeps partitions in memory and responds immediately.
 type fakeShard struct {
+	leftBehind bool // it rejects the auto-creation of topics
+
 	links      []*mail.Link // by reactor
 	logs       map[core.PartitionID]*fakeLog
 	subs       map[fakeSubKey]*fakeSub
@@ -365,6 +367,8 @@ func (f *fakeShard) serve(reactor uint8, q *mail.Request) {
 		case *proto.MetadataRequest:
 			if f.create != nil {
 				f.create(m)
+			} else if f.leftBehind {
+				a.Kind, a.Err = mail.ResponseError, mail.ErrLeftBehind
 			}
 		case *proto.DeleteTopicRequest:
 			a.Body = &proto.DeleteTopicResponse{}

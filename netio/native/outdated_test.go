@@ -1,0 +1,45 @@
+package native
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+var missingTopicLookup = &proto.MetadataRequest{Selection: proto.TopicSelectionNames, Names: []string{"missing"}}
+
+func TestADismissedClientStillLearnsOfTheBrokers(t *testing.T) {
+	for _, autoCreate := range []bool{false, true} {
+		b := newBench(t, benchOptions{settings: func(s *Settings) { s.AutoCreate = autoCreate }})
+		b.views.SetAhead(2)
+		b.shards[0].leftBehind = true
+		s, c := b.connect()
+		got := b.ask(s, c, 5, missingTopicLookup)
+		m := decode(t, got[:1], &proto.MetadataResponse{})
+		if len(m.Brokers) == 0 || m.Topics[0].Error.Code != proto.CodeNotLeader {
+			t.Errorf("auto-create %v: got %+v, want the brokers and NOT_LEADER", autoCreate, m)
+		}
+		wantError(t, got[1:], 0, proto.CodeShuttingDown)
+	}
+}
+
+func TestAClientWithWorkIsNotDismissed(t *testing.T) {
+	for name, begin := range map[string]func(*bench, *session, *testConn){
+		"request": func(b *bench, s *session, c *testConn) {
+			b.shards[0].mute = true
+			b.ask(s, c, 4, &proto.InitProducerRequest{})
+		},
+		"subscription": func(b *bench, s *session, c *testConn) {
+			b.ask(s, c, 4, &proto.SubscribeRequest{CreditBytes: 1 << 20,
+				Add: []proto.SubscribePartition{{TopicID: topicA, LeaderEpoch: -1, LastEpoch: -1}}})
+		},
+	} {
+		b := newBench(t, benchOptions{})
+		s, c := b.connect()
+		begin(b, s, c)
+		b.views.SetAhead(2)
+		if b.ask(s, c, 5, missingTopicLookup); s.state != stateOpen {
+			t.Errorf("a connection with a %s was closed", name)
+		}
+	}
+}
