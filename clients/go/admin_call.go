@@ -25,12 +25,37 @@ func ask[R any, P responseMessage[R]](ctx context.Context, a *Admin, request pro
 		}
 		response, resend, err := askOnce[R, P](ctx, live, request)
 		if m, ok := any(response).(*proto.MetadataResponse); ok && err == nil {
-			a.client.cluster.Learn(&proto.MetadataResponse{MetadataEpoch: m.MetadataEpoch,
-				ClusterID: m.ClusterID, Brokers: m.Brokers, FailureTimeoutMs: m.FailureTimeoutMs})
+			a.learnBrokers(m)
 		}
 		rejected := errors.Is(err, ErrShuttingDown) && !errors.Is(err, ErrDisconnected)
+		if rejected && !a.client.cluster.Several() {
+			a.discoverBrokers(ctx)
+		}
 		if !resend && !rejected || !r.again(ctx, a.client.respondedBy(live.Hello.NodeID, err)) {
 			return response, err
+		}
+	}
+}
+
+func (a *Admin) learnBrokers(m *proto.MetadataResponse) {
+	a.client.cluster.Learn(&proto.MetadataResponse{MetadataEpoch: m.MetadataEpoch,
+		ClusterID: m.ClusterID, Brokers: m.Brokers, FailureTimeoutMs: m.FailureTimeoutMs})
+}
+
+// discoverBrokers asks for the other brokers, after a seed has rejected the client's first request. The wait is
+// short, because the seed may be a single broker that is stopping.
+func (a *Admin) discoverBrokers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, electionWait)
+	defer cancel()
+	for range 2 { // the seed may be closing the connection that had the rejection
+		live, err := a.client.cluster.Any(ctx)
+		if err != nil {
+			return
+		}
+		m, err := conn.Call[proto.MetadataResponse](ctx, live, &proto.MetadataRequest{Selection: proto.TopicSelectionNames})
+		if err == nil {
+			a.learnBrokers(m)
+			return
 		}
 	}
 }

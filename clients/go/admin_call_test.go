@@ -33,3 +33,19 @@ func TestAChangeThatMayHaveTakenEffectIsNotRepeated(t *testing.T) {
 		t.Errorf("got %v after %d requests, want a lost connection after 1", err, sent.Load())
 	}
 }
+
+// A node whose disk hangs rejects changes, but still lists the other nodes.
+func TestAFirstChangeIsRepeatedIfItsSeedRejectsIt(t *testing.T) {
+	c := fake(t, 3)
+	admin := connect(t, c).Admin()
+	var sent atomic.Int32
+	c.SetFault(func(m proto.Message) (fault fakebroker.Fault) {
+		if m.Command() == proto.CommandCreateTopic && sent.Add(1) == 1 {
+			fault.Reject = ErrShuttingDown.Errorf("try another node")
+		}
+		return fault
+	})
+	if _, err := admin.CreateTopic(within(t), TopicSpec{Name: "t"}); err != nil || sent.Load() != 2 {
+		t.Errorf("got %v after %d requests, want success after 2", err, sent.Load())
+	}
+}

@@ -71,6 +71,15 @@ internal static class SuspectsTests
         Assert.Equal("1", string.Join(',', metadata.Silence.Suspects(pool.Open)));
     });
 
+    public static Task LookupsLeaveASeedThatKeepsClosingTheirConnection() => Run(async (_, pool, _) =>
+    {
+        for (var attempt = 1; await pool.Any() is { Hello.NodeId: 1 } seed; attempt++)
+        {
+            Assert.Equal(true, attempt < 200);
+            seed.Close(MqException.Closed("connection"));
+        }
+    });
+
     public static Task ABrokerThatRespondsAgainIsNoLongerSuspected() => Run(async (fake, pool, metadata) =>
     {
         await WaitOn(pool, Lane.Consume);

@@ -86,7 +86,17 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
         SlotOf(node, lane).WasOpen || !Open.Exists(each => each.Hello.NodeId == node);
 
     /// <summary>Returns an open connection if there is one. A silent node is the last resort.</summary>
-    public Task<Connection> Any() => To(Connected().OrderBy(IsSilent).FirstOrDefault(AnyNode), Lane.Produce);
+    public Task<Connection> Any()
+    {
+        var node = Connected().OrderBy(IsSilent).FirstOrDefault(AnyNode);
+        if (node == AnyNode)
+        {
+            // The first seed may be a node that has just sent this client away.
+            Widen();
+        }
+
+        return To(node, Lane.Produce);
+    }
 
     /// <summary>Returns a connection to another node, preferably one that is not silent. The cluster must have one.</summary>
     public Task<Connection> AnyBut(uint node)

@@ -126,7 +126,11 @@ final class ConnectionPool {
   synchronized CompletableFuture<Connection> any() {
     List<Connection> responsive = connectedBut(silence.silent(open()));
     List<Connection> usable = responsive.isEmpty() ? connectedBut(Set.of()) : responsive;
-    return usable.isEmpty() ? to(ANY, Lane.PRODUCE) : completedFuture(pick(usable));
+    if (!usable.isEmpty()) {
+      return completedFuture(pick(usable));
+    }
+    widen(); // The first seed may be a node that has just sent this client away.
+    return to(ANY, Lane.PRODUCE);
   }
 
   /** Returns a connection to another node, preferably not a silent one. There must be another. */

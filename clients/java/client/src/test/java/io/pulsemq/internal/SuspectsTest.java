@@ -120,6 +120,16 @@ class SuspectsTest {
   }
 
   @Test
+  void lookupsLeaveASeedThatKeepsClosingTheirConnection() throws Exception {
+    Connection connection = pool.any().get();
+    for (int attempt = 1; attempt < 200 && connection.hello().nodeId() == 1; attempt++) {
+      connection.close(Cluster.closedError());
+      connection = pool.any().get();
+    }
+    assertThat(connection.hello().nodeId()).isEqualTo(2);
+  }
+
+  @Test
   void brokerThatRespondsAgainIsNoLongerSuspected() throws Exception {
     Connection waiting = waitOn(Lane.CONSUME);
     staySilent();
