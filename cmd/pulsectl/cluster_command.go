@@ -188,12 +188,7 @@ func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterCommand
 			if info := c.Info(); info.Up < info.Nodes {
 				text += fmt.Sprintf(" (%s down)", counted(info.Nodes-info.Up, "node"))
 			}
-			text += stall.reason(time.Now(), bytes, func() []alert.Finding {
-				within, cancel := context.WithTimeout(ctx, progressLineEvery)
-				defer cancel()
-				overview, _ := operate.GetOverview(within, a) // without it, the line only lacks the reason
-				return overview.Findings
-			})
+			text += stall.reason(time.Now(), bytes, func() []alert.Finding { return firingAlerts(ctx, a) })
 		}
 		if s.err.terminal {
 			s.err.show(text)
@@ -203,6 +198,14 @@ func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterCommand
 		}
 	}
 	return "", fmt.Errorf("%w; the change continues in the background", ctx.Err())
+}
+
+// firingAlerts returns the cluster's alerts, or none if it can't get them. They only add a reason to a message.
+func firingAlerts(ctx context.Context, a *pulsemq.Admin) []alert.Finding {
+	ctx, cancel := context.WithTimeout(ctx, progressLineEvery)
+	defer cancel()
+	overview, _ := operate.GetOverview(ctx, a)
+	return overview.Findings
 }
 
 // stalledMoves explains why the bytes that are left to copy don't change.

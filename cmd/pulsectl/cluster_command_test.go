@@ -42,6 +42,25 @@ func TestAStalledMoveNamesItsPossibleCause(t *testing.T) {
 	}
 }
 
+func TestClusterHealthNamesAHungDisk(t *testing.T) {
+	calls := 0
+	alerts := func() []alert.Finding {
+		calls++
+		return []alert.Finding{{Alert: "GroupStopped", Subject: "g"}, {Alert: "DiskStalled", Subject: "3"}}
+	}
+	var disks hungDisks
+	const named = "the disk of node 3 is not completing writes (see pulsectl health)"
+	for lagging, want := range []string{"", named, named} {
+		h := operate.ClusterHealth{ClusterInfo: operate.ClusterInfo{Nodes: 3, Up: 3, UnderReplicated: lagging}}
+		if disks.explain(&h, time.Unix(0, 0), alerts); strings.Join(h.Problems, "") != want {
+			t.Errorf("%d partitions lag: got %q, want %q", lagging, h.Problems, want)
+		}
+	}
+	if calls != 1 {
+		t.Errorf("collected the alerts %d times, want once", calls)
+	}
+}
+
 // A node that has not applied a move yet reports the old replicas, as if the move were canceled.
 func TestCommandThatBrieflyLooksFailedSucceeds(t *testing.T) {
 	client := processtest.Start(t).Connect()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
@@ -58,12 +59,14 @@ func (s *session) watchHealth(ctx context.Context, enough func(healthy bool) boo
 		return s.lookAtCluster(ctx, client.Admin())
 	}
 	var last operate.ClusterHealth
+	var disks hungDisks
 	for over := false; !over; over = enough(last.Healthy) || !pause(ctx, lookEvery) {
 		h := last
 		switch c, err := look(); {
 		case ctx.Err() != nil:
 		case err == nil:
 			h = c.Health()
+			disks.explain(&h, time.Now(), func() []alert.Finding { return firingAlerts(ctx, client.Admin()) })
 		case passing(err):
 			h = operate.ClusterHealth{Problems: []string{"no node is reachable at " + s.brokers +
 				"; if a node is waiting for its peers, only its admin port is open (check /readyz on that port to see why)"}}
@@ -81,6 +84,29 @@ func (s *session) watchHealth(ctx context.Context, enough func(healthy bool) boo
 		return errFindings
 	}
 	return nil
+}
+
+// hungDisks explains why replicas lag although all nodes are up.
+type hungDisks struct {
+	checkedAt time.Time
+	problems  []string
+}
+
+// explain adds the hung disks to the problems. It reuses recent alerts, because they are expensive to collect.
+func (d *hungDisks) explain(h *operate.ClusterHealth, now time.Time, alerts func() []alert.Finding) {
+	if h.Up < h.Nodes || h.UnderReplicated+h.Unavailable == 0 {
+		return
+	}
+	if now.Sub(d.checkedAt) >= progressLineEvery {
+		*d = hungDisks{checkedAt: now}
+		for _, f := range alerts() {
+			if f.Alert == "DiskStalled" {
+				d.problems = append(d.problems,
+					fmt.Sprintf("the disk of node %s is not completing writes (see pulsectl health)", printable(f.Subject)))
+			}
+		}
+	}
+	h.Problems = append(h.Problems, d.problems...)
 }
 
 func (s *session) printHealth(h *operate.ClusterHealth) error {
