@@ -142,8 +142,9 @@ func TestNodeWithAHungDiskDismissesProducersOnceItHasNoIDs(t *testing.T) {
 	withHungDisk(t, func(s *scene, hung, _ *world.Node) {
 		s.Sleep(8e9)
 		conn := s.connect(hung)
-		for range 2 * core.ProducerIDBlock {
-			s.ask(conn, &proto.InitProducerRequest{})
+		for served := true; served; {
+			m, _ := s.ask(conn, &proto.InitProducerRequest{})
+			served = m != nil
 		}
 		s.expectDismissal(hung, &proto.InitProducerRequest{})
 	})
