@@ -13,8 +13,12 @@ import (
 var errOutdated = &proto.Error{Code: proto.CodeShuttingDown,
 	Text: "this node's metadata is out of date; connect to another node"}
 
-// dismiss closes the connection, unless that would lose a response or end a subscription.
+// dismiss closes the connection, unless that would lose a response or end a subscription. Closing it also aborts
+// the client's transactions, so such a client stays while this node may only be slow.
 func (s *session) dismiss() {
+	if s.transacting && !s.reactor.Stale() {
+		return
+	}
 	if !s.Busy() && len(s.subscriptions) == 0 && !s.conn.HasUnsentRecords() {
 		s.end(0, errOutdated)
 	}

@@ -43,3 +43,19 @@ func TestAClientWithWorkIsNotDismissed(t *testing.T) {
 		}
 	}
 }
+
+// The coordinator aborts a transaction when its connection closes.
+func TestAClientWithTransactionsIsNotDismissedByANodeThatIsOnlySlow(t *testing.T) {
+	b := newBench(t, benchOptions{})
+	b.addTransactionsTopic()
+	s, c := b.connect()
+	b.ask(s, c, 4, &proto.InitTransactionRequest{Name: "name"})
+	b.views.SetAhead(2)
+	if b.ask(s, c, 5, missingTopicLookup); s.state != stateOpen {
+		t.Fatal("a node that is briefly behind closed the connection")
+	}
+	b.views.SetStale("its disk is not completing writes")
+	if b.ask(s, c, 6, missingTopicLookup); s.state != stateEnded {
+		t.Error("a node with a hung disk kept the connection")
+	}
+}

@@ -39,6 +39,8 @@ type session struct {
 	producing bool // has produced, for the metrics
 	consuming bool // has fetched or subscribed
 
+	transacting bool // has begun or ended a transaction
+
 	listed int // partitions in the lists of all topics that the current call of Receive has built
 
 	// predatesTransactions is set if the client listed its commands in HELLO, and INIT_TRANSACTION is not one.

@@ -43,6 +43,7 @@ func (s *session) sendTransaction(id uint64, m proto.Message, create bool) *prot
 		return e
 	}
 	command.View, command.Owner = r.View(), s.conn.IDOwner()
+	s.transacting = s.transacting || command.Native
 	var c *change
 	if command.Op == mail.TransactionAbort {
 		c = &change{message: "a transaction was aborted", attrs: []any{"transaction", command.ID}}
