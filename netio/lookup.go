@@ -60,7 +60,10 @@ func (r *Reactor) IsCutOff() bool {
 
 // OthersKnowBetter reports whether a client should ask another node for a topic that this one can't find. Unlike
 // Stale, it is true before a new topic's creator gets its response, and false if all nodes have stalled alike.
-func (r *Reactor) OthersKnowBetter() bool { return r.views.Ahead() != 0 || r.IsCutOff() }
+// A minority of the nodes stays current if it includes most of the metadata voters.
+func (r *Reactor) OthersKnowBetter() bool {
+	return r.views.Ahead() != 0 || r.IsCutOff() && !r.views.Quorum()
+}
 
 // LeftBehindBy returns a node that has continued since this one stopped applying metadata changes, or 0.
 func (r *Reactor) LeftBehindBy() core.NodeID {

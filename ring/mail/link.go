@@ -66,6 +66,7 @@ type Views struct {
 	unreachable atomic.Pointer[[]core.NodeID]
 	stale       atomic.Pointer[string]
 	ahead       atomic.Uint32
+	quorum      atomic.Bool
 	lost        atomic.Pointer[LostNode]
 	exited      atomic.Pointer[[]LostNode]
 	silent      atomic.Pointer[[]LostNode]
@@ -116,6 +117,12 @@ func (v *Views) SetAhead(node core.NodeID) { v.ahead.Store(uint32(node)) }
 
 // Ahead returns the node that was last set.
 func (v *Views) Ahead() core.NodeID { return core.NodeID(v.ahead.Load()) }
+
+// SetQuorum records whether most of the metadata voters are not silent.
+func (v *Views) SetQuorum(heard bool) { v.quorum.Store(heard) }
+
+// Quorum returns the value that was last set.
+func (v *Views) Quorum() bool { return v.quorum.Load() }
 
 // ErrLeftBehind rejects a request that needs the newest metadata, on a node that has stopped applying changes while
 // other nodes continue. Nothing was changed. Its code is the only one that sends any request to another node.

@@ -126,7 +126,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, n.nodes, &out.handoff, n.options.Log)
 		ports.Members, ports.Links = &n.nodes.Members, out.peers
 		ports.ClusterClock, ports.SetStale, ports.SetExited = n.clock, n.Views.SetStale, n.Views.SetExited
-		ports.SetSilent, ports.SetAhead = n.Views.SetSilent, n.Views.SetAhead
+		ports.SetSilent, ports.SetAhead, ports.SetQuorum = n.Views.SetSilent, n.Views.SetAhead, n.Views.SetQuorum
 		if id == 0 {
 			out.peers.setConnected = func(node core.NodeID, connected bool) {
 				n.Views.SetConnected(node, connected, n.options.Clock.Monotonic())

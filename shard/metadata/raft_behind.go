@@ -29,11 +29,26 @@ func (rn *raftNode) nodeAhead() core.NodeID {
 	return 0
 }
 
+// hearsQuorum reports whether most of the metadata voters are not silent.
+func (rn *raftNode) hearsQuorum() bool {
+	if rn.group == nil {
+		return false
+	}
+	voters, heard := rn.group.Members().Voters, 0
+	for _, node := range voters {
+		if !rn.isSilent(node) {
+			heard++
+		}
+	}
+	return 2*heard > len(voters)
+}
+
 // checkBehind tells the reactors whether another node is ahead. Requests for the newest metadata still wait for this
 // node to catch up, until it is also stale.
 func (rn *raftNode) checkBehind() {
 	ahead := rn.nodeAhead()
 	rn.shard.Ports.SetAhead(ahead)
+	rn.shard.Ports.SetQuorum(rn.hearsQuorum())
 	if rn.leftBehind = ahead != 0 && rn.stale != ""; rn.leftBehind {
 		rn.rejectReads(mail.ErrLeftBehind)
 	}

@@ -35,6 +35,7 @@ func (n *Node) addCluster(ports *port.Ports, options *port.Options, members *mai
 	ports.ClusterClock.Agree(n.AgreedTime)
 	ports.SetStale = func(string) {}
 	ports.SetAhead = func(core.NodeID) {}
+	ports.SetQuorum = func(bool) {}
 	ports.SetExited = func(core.NodeID, int64) {}
 	ports.SetSilent = func([]mail.LostNode) {}
 	if options.Metadata.ClusterID == "test" { // Raft stores the ID as 16 bytes
