@@ -32,9 +32,12 @@ type workerFS struct {
 	scheduler *Scheduler
 	class     Class
 	awaited   bool
-	since     int64     // monotonic
-	closed    sync.Pool // of *workerFile; see Close
+	since     int64 // monotonic
 }
+
+// closedFiles holds zeroed *workerFile values; see Close. As a field, it would keep a stopped node's memory
+// reachable for two more garbage collections.
+var closedFiles sync.Pool
 
 // Open opens an existing file.
 func (s *workerFS) Open(path string) (core.File, error) { return s.wrap(s.FS.Open(path)) }
@@ -54,7 +57,7 @@ func (s *workerFS) wrap(f core.File, err error) (core.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	file, _ := s.closed.Get().(*workerFile)
+	file, _ := closedFiles.Get().(*workerFile)
 	if file == nil {
 		file = new(workerFile)
 	}
@@ -129,8 +132,8 @@ func (f *workerFile) Sync() error {
 func (f *workerFile) Close() error {
 	err := f.File.Close()
 	if f.files.class == StateFiles {
-		f.File = nil
-		f.files.closed.Put(f)
+		*f = workerFile{}
+		closedFiles.Put(f)
 	}
 	return err
 }
