@@ -118,7 +118,7 @@ func (v *Views) SetAhead(node core.NodeID) { v.ahead.Store(uint32(node)) }
 // Ahead returns the node that was last set.
 func (v *Views) Ahead() core.NodeID { return core.NodeID(v.ahead.Load()) }
 
-// SetQuorum records whether most of the metadata voters are not silent.
+// SetQuorum records whether this node is in contact with most of the metadata voters.
 func (v *Views) SetQuorum(heard bool) { v.quorum.Store(heard) }
 
 // Quorum returns the value that was last set.

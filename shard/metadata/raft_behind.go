@@ -29,14 +29,14 @@ func (rn *raftNode) nodeAhead() core.NodeID {
 	return 0
 }
 
-// hearsQuorum reports whether most of the metadata voters are not silent.
+// hearsQuorum reports whether this node is in contact with most of the metadata voters.
 func (rn *raftNode) hearsQuorum() bool {
 	if rn.group == nil {
 		return false
 	}
 	voters, heard := rn.group.Members().Voters, 0
 	for _, node := range voters {
-		if !rn.isSilent(node) {
+		if node == rn.shard.Options.Rules.Node || !rn.down(node) && !rn.isSilent(node) {
 			heard++
 		}
 	}

@@ -175,7 +175,7 @@ type Ports struct {
 	SetStale func(reason string)
 	// SetAhead tells the reactors which node has metadata that View lacks; see mail.Views. nil without a cluster.
 	SetAhead func(core.NodeID)
-	// SetQuorum tells the reactors whether most of the metadata voters are not silent. nil without a cluster.
+	// SetQuorum tells the reactors whether this node hears most of the metadata voters. nil without a cluster.
 	SetQuorum func(heard bool)
 	// SetExited tells the reactors that another node's process has exited. nil without a cluster.
 	SetExited func(node core.NodeID, now int64)
