@@ -169,6 +169,48 @@ func TestAHungJobKeepsItsSlot(t *testing.T) {
 	})
 }
 
+func TestReconnectsDoNotRenewAHungJobsLastLease(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 1, 10)
+		q := b.worker(QueueHandleTimeout(time.Second), QueueAckTimeout(10*time.Second))
+		started := make(chan context.Context, 10)
+		go q.Handle(b.Context(), func(ctx context.Context, _ *QueueMessage) error {
+			started <- ctx
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		job := <-started
+		extensions := make(chan time.Duration, 10)
+		b.broker.SetFault(func(m proto.Message) (f fakebroker.Fault) {
+			switch m := m.(type) { // the fake broker can't restore a lease, so it would redeliver the job
+			case *proto.LeaseRequest:
+				m.CreditRecords = 0
+			case *proto.SettleRequest:
+				extensions <- (time.Duration(m.Ranges[0].DelayMs) * time.Millisecond).Round(time.Second)
+				f.Respond = &proto.SettleResponse{Ranges: []proto.SettledResult{{Settled: 1}}}
+			}
+			return f
+		})
+		for range 2 {
+			time.Sleep(4 * time.Second)
+			b.broker.Node(1).DropAll()
+		}
+		time.Sleep(1500 * time.Millisecond)
+		if job.Err() != nil || len(extensions) != 2 {
+			b.Fatalf("got the cause %v after %d extensions, want a job that both reconnects reclaimed",
+				context.Cause(job), len(extensions))
+		}
+		if first, second := <-extensions, <-extensions; first != 6*time.Second || second != 2*time.Second {
+			b.Errorf("the job was extended by %v and %v, want the rest of its lease", first, second)
+		}
+		time.Sleep(time.Second)
+		if cause := context.Cause(job); !errors.Is(cause, ErrLeaseLost) {
+			b.Errorf("got the cause %v at the end of the lease, want %v", cause, ErrLeaseLost)
+		}
+		b.must(q.Close(within(b)))
+	})
+}
+
 func TestAHungJobDoesNotStarveOtherReaders(t *testing.T) {
 	inBubble(t, 1, func(b *bubble) {
 		b.send(0, 1, 10)

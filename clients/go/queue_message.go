@@ -32,6 +32,7 @@ type QueueMessage struct {
 	extended  bool      // an extension has been queued
 	abandoned bool      // its lease is no longer extended
 	handedOff bool      // its lease is only watched; extendAt is the time of the next check
+	lastLease bool      // it was past the handle timeout when its connection ended
 	token     uint64    // the fencing token; 0 until it has a receipt
 	adrift    bool      // its connection ended; see the consumer's adrift
 	arrived   time.Time

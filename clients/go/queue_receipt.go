@@ -74,9 +74,10 @@ func (m *QueueMessage) HandOff(d time.Duration) *QueueOutcome {
 	return m.Extend(d)
 }
 
-// resumeDelay returns the duration with which to restore a lease after a reconnect.
+// resumeDelay returns the duration with which to restore a lease after a reconnect. A lease that the consumer no
+// longer renews keeps its end. Otherwise, repeated reconnects would keep a hung job forever.
 func (m *QueueMessage) resumeDelay() uint32 {
-	if !m.handedOff {
+	if !m.handedOff && !m.lastLease {
 		return 0
 	}
 	return millis(min(max(time.Until(m.until), leaseTimeoutMin), leaseTimeoutMax))

@@ -67,6 +67,7 @@ func (l *leasing) setHeldAdrift(which func(*QueueMessage) bool) {
 			continue
 		}
 		m.adrift = true
+		m.lastLease = !m.begun.IsZero() && time.Since(m.begun) >= q.config.handleMax
 		s := m.newOutcome(proto.SettlementExtend)
 		s.delay, s.resumes = m.resumeDelay(), true
 		q.setAdrift(l.partitionOf(m), &s)
@@ -150,7 +151,7 @@ func (l *leasing) resumed(m *QueueMessage, err error) {
 		m.lose(err)
 	case m.begun.IsZero() && q.closed:
 		l.release(m)
-	case m.handedOff:
+	case m.handedOff || m.lastLease:
 		l.held[m] = struct{}{}
 	default:
 		l.held[m] = struct{}{}
