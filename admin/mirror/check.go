@@ -45,6 +45,7 @@ type check struct {
 	replicas map[string]int // by topic: the replicas that it has or would get
 	tiered   map[string]bool
 	mirrors  map[string]bool // the topics that are already being mirrored from PulseMQ
+	failback map[string]bool // those of them whose source is a promoted copy of the destination's topic
 }
 
 // Check lists what would behave differently at the destination, most severe first. It changes neither cluster.
@@ -76,7 +77,7 @@ func (m *Mirror) Check(ctx context.Context) ([]Difference, error) {
 
 func newCheck(m *Mirror) *check {
 	return &check{Mirror: m, found: map[[3]string]*Difference{}, replicas: map[string]int{}, tiered: map[string]bool{},
-		mirrors: map[string]bool{}}
+		mirrors: map[string]bool{}, failback: map[string]bool{}}
 }
 
 func (c *check) differences() (all []Difference) {

@@ -66,10 +66,11 @@ func (c *check) checkMirror(ctx context.Context, t sourceTopic) {
 	if id := storedIn(&d).sourceID; err != nil || stateOf(&d) != StateMirroring || id != "" && id != t.id.String() {
 		return
 	}
+	settings, _ := c.readSettings(ctx, kmsg.ConfigResourceTypeTopic, t.name)
 	c.results.Lock()
 	c.mirrors[t.name] = true
+	c.failback[t.name] = roleIn(settings.values(), t.id, d.ID).returning
 	c.results.Unlock()
-	settings, _ := c.readSettings(ctx, kmsg.ConfigResourceTypeTopic, t.name)
 	c.compareMirror(t, settings, &d)
 }
 
@@ -240,7 +241,7 @@ func (c *check) checkOnlyHere(ctx context.Context, t *topic) error {
 		return err
 	}
 	severity := Warning // a migration keeps an unused topic's cron schedules
-	if c.options.Scheduled && here.EndOffset > 0 {
+	if c.options.Scheduled && (here.EndOffset > 0 || c.failback[t.name]) {
 		severity = Critical
 	}
 	for _, s := range here.Schedules {

@@ -102,6 +102,13 @@ func TestAFailbackRemovesACronScheduleWithoutDelayedMessages(t *testing.T) {
 	away.force()
 	_, err := home.tryDemote(Options{}, DemoteOptions{})
 	must(t, err)
+	idle := newMirror(away, home, Options{})
+	idle.mode = modeRun
+	must(t, idle.findTopics(home.ctx)) // it continues the topic, but copies nothing
+	found, err := newMirror(away, home, Options{Scheduled: true}).Check(home.ctx)
+	must(t, err)
+	wantDifferences(t, slices.DeleteFunc(found, func(d Difference) bool { return d.Kind != "topic" }),
+		"critical topic [jobs: uncopied] Only the destination has the cron")
 	runMirror(away, home, Options{}).awaitCheckpoint()
 	if got := home.pending(); len(got) > 0 {
 		t.Errorf("got the schedules %v, want none", got)
