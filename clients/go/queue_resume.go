@@ -130,6 +130,9 @@ func (l *leasing) resume(tp proto.TopicPartition) {
 		if m.lease = l; s.resumes {
 			s.resumedBy = l
 			l.resuming++
+			if m.lastLease { // time has passed since the disconnect, and the job may have been extended
+				s.delay = m.resumeDelay()
+			}
 		}
 		l.enqueue(tp, s)
 	}

@@ -121,3 +121,21 @@ func TestQueueLeaderChangesWhileAJobIsResumed(t *testing.T) {
 			first.credit(), second.resuming)
 	}
 }
+
+// An outage shortens the rest of a job's last lease, and an explicit extension during it lengthens that.
+func TestQueueReclaimsALastLeaseUntilItsCurrentEnd(t *testing.T) {
+	client := connect(t, fake(t, 1))
+	for _, atDisconnect := range []time.Duration{time.Second, time.Hour} {
+		q := &QueueConsumer{pace: pace{credit: 1, least: 1}}
+		q.client = client
+		var tp proto.TopicPartition
+		m := &QueueMessage{consumer: q, lastLease: true, until: time.Now().Add(10 * time.Minute)}
+		extension := &QueueOutcome{consumer: q, message: m, outcome: proto.SettlementExtend, resumes: true,
+			delay: millis(atDisconnect)}
+		q.setAdrift(tp, extension)
+		idleLeasing(q, tp).resume(tp)
+		if got := time.Duration(extension.delay) * time.Millisecond; got.Round(time.Minute) != 10*time.Minute {
+			t.Errorf("with %v left at the disconnect, the lease was reclaimed for %v, want 10m", atDisconnect, got)
+		}
+	}
+}
