@@ -35,13 +35,19 @@ type Difference struct {
 	Advice   string   `json:"advice"`
 }
 
+// differenceKey is equal for differences that differ only in their names.
+type differenceKey struct {
+	severity           Severity
+	kind, text, advice string
+}
+
 // check is one comparison of the two clusters.
 type check struct {
 	*Mirror
 	here destination
 
 	results  sync.Mutex // guards the rest while the topics are checked
-	found    map[[3]string]*Difference
+	found    map[differenceKey]*Difference
 	replicas map[string]int // by topic: the replicas that it has or would get
 	tiered   map[string]bool
 	mirrors  map[string]bool // the topics that are already being mirrored from PulseMQ
@@ -76,7 +82,7 @@ func (m *Mirror) Check(ctx context.Context) ([]Difference, error) {
 }
 
 func newCheck(m *Mirror) *check {
-	return &check{Mirror: m, found: map[[3]string]*Difference{}, replicas: map[string]int{}, tiered: map[string]bool{},
+	return &check{Mirror: m, found: map[differenceKey]*Difference{}, replicas: map[string]int{}, tiered: map[string]bool{},
 		mirrors: map[string]bool{}, failback: map[string]bool{}}
 }
 
@@ -97,7 +103,7 @@ func (c *check) differences() (all []Difference) {
 func (c *check) add(severity Severity, kind, name, text, advice string) {
 	c.results.Lock()
 	defer c.results.Unlock()
-	key := [3]string{kind, text, advice}
+	key := differenceKey{severity, kind, text, advice}
 	if c.found[key] == nil {
 		c.found[key] = &Difference{severity, kind, []string{}, text, advice}
 	}

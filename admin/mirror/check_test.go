@@ -30,6 +30,14 @@ func offlineCheck() *check {
 	return c
 }
 
+func TestCheckMergesOnlyDifferencesOfTheSameSeverity(t *testing.T) {
+	c := offlineCheck()
+	c.add(Warning, "topic", "a", "It differs.", "Fix it.")
+	c.add(Critical, "topic", "b", "It differs.", "Fix it.")
+	c.add(Warning, "topic", "c", "It differs.", "Fix it.")
+	wantDifferences(t, c.differences(), "critical topic [b]", "warning topic [a c]")
+}
+
 func override(setting string) sourceSettings {
 	key, value, _ := strings.Cut(setting, "=")
 	return sourceSettings{key: {Value: &value, Source: kmsg.ConfigSourceDynamicTopicConfig}}
