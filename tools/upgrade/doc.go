@@ -4,7 +4,8 @@
 //
 // The package also runs the earlier releases' own tests against this build: a sample in make upgrade-check,
 // and all of them in make compatibility. If one fails, fix the product. Only a difference that
-// docs/compatibility.md allows may be accepted, with a paragraph in differences/VERSION.txt:
+// docs/compatibility.md allows, or a race in the test itself, may be accepted. Add a paragraph to
+// differences/VERSION.txt:
 //
 //	# The reason.
 //	path/in/that/release
