@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -140,21 +141,27 @@ func TestATurnLastsAsLongAsTheBrokersDecline(t *testing.T) {
 			s.broker.Create("jobs", 2)
 			s.broker.MoveLeader("jobs", 0, 1)
 			s.broker.MoveLeader("jobs", 1, 2)
+			var declined atomic.Bool
 			s.broker.SetFault(func(m proto.Message) fakebroker.Fault {
 				if r, ok := m.(*proto.SettleRequest); ok && r.Ranges[0].Outcome == proto.SettlementDecline {
+					declined.Store(true)
 					r.Ranges[0].Outcome = proto.SettlementAck
 					return fakebroker.Fault{Lag: write}
 				}
 				return fakebroker.Fault{}
 			})
-			store(s.broker, "jobs", 0, 1, CompressionNone, "first", "second")
 			q, err := s.client.NewQueueConsumer("q", QueueTopics("jobs"))
 			s.must(err)
+			// Both brokers need credit first. A worker that already has a job grants none.
+			time.AfterFunc(100*time.Millisecond, func() { store(s.broker, "jobs", 0, 1, CompressionNone, "first", "second") })
 			job, err := q.Poll(within(s))
 			s.must(err)
 			time.Sleep(time.Second)
 			store(s.broker, "jobs", 1, 1, CompressionNone, "x")
 			time.Sleep(5 * time.Second)
+			if !declined.Load() {
+				s.Fatal("the busy worker did not decline the second broker's job")
+			}
 			began := time.Now()
 			job.Ack()
 			_, err = q.Poll(within(s))
