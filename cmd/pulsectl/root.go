@@ -39,6 +39,7 @@ type streams struct {
 
 // session is what every command of one call shares.
 type session struct {
+	args    []string
 	in      io.Reader
 	out     io.Writer
 	err     *console
@@ -58,7 +59,7 @@ type session struct {
 
 // execute runs one call and returns its exit code.
 func execute(ctx context.Context, s streams, args []string) int {
-	call := &session{in: s.in, out: s.out, err: newConsole(s.err), credentialsRejected: make(chan struct{}, 1)}
+	call := &session{args: args, in: s.in, out: s.out, err: newConsole(s.err), credentialsRejected: make(chan struct{}, 1)}
 	call.outage = &outage{session: call, gone: map[string]bool{}}
 	root := newRoot(call)
 	root.SetArgs(args)
@@ -107,6 +108,11 @@ Exit codes: 0 success, 1 failure, 2 invalid usage, 3 a check found a problem.`,
 			}
 			if call.timeout <= 0 {
 				return usagef("--timeout %v: must be greater than 0", call.timeout)
+			}
+			if !cmd.DisableFlagParsing { // shell completion parses them later
+				if err := call.checkRepeatedFlags(cmd); err != nil {
+					return err
+				}
 			}
 			return call.useProfile(cmd)
 		},
