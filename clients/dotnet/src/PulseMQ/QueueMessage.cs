@@ -64,6 +64,9 @@ public sealed class QueueMessage
     internal CancellationTokenSource LeaseLostSource =>
         LazyInitializer.EnsureInitialized(ref leaseLost, () => new());
 
+    /// <summary>Gets or sets a value indicating whether the broker may hold the job for its transaction.</summary>
+    internal bool Held { get; set; }
+
     internal Settler Settler { get; } = null!;
     internal TimeSpan ArrivedAt { get; set; }
     internal TimeSpan Lease { get; set; }

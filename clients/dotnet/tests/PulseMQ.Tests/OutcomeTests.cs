@@ -237,6 +237,35 @@ internal static class OutcomeTests
         }));
     });
 
+    public static async Task AJobInAnOpenTransactionIsCanceledLikeAnyOther()
+    {
+        var brief = TimeSpan.FromSeconds(1);
+        await Check(new() { AckTimeout = brief, HandleTimeout = brief }, (_, _) => Task.CompletedTask);
+        await Check(new(), (worker, _) => worker.CloseAsync(TimeSpan.Zero));
+        await Check(new(), async (_, job) =>
+        {
+            await job.Inbox!.Loop.Run(() => job.Settler.Add(0, 1, Settlement.Nack, Assert.Patience));
+            await Assert.Fails<MqException>(job.ExtendAsync(Assert.Patience));
+        });
+
+        // The function returns normally once it is canceled, and must commit nothing.
+        static Task Check(QueueOptions options, Func<IQueueConsumer, QueueMessage, Task> endLease) =>
+            With(1, 1, async client =>
+            {
+                var worker = client.CreateQueueConsumer("q", ["t"], options);
+                var job = (await worker.PollAsync(1, Assert.Patience))[0];
+                var aborted = await Assert.Fails<MqTransactionAbortedException>(
+                    client.TransactAsync(async tx =>
+                    {
+                        tx.Ack(job);
+                        await endLease(worker, job);
+                        await Task.WhenAny(Task.Delay(Assert.Patience, job.LeaseLost));
+                    }));
+                Assert.True(job.IsLost, "expected the job to be canceled");
+                Assert.Equal(Code.LeaseLost, ((MqException)aborted.InnerException!).Code);
+            });
+    }
+
     public static Task ARejectedRenewalCancelsTheJob() => With(1, 1, async client =>
     {
         var job = (await client.CreateQueueConsumer("q", ["t"]).PollAsync(1, Assert.Patience))[0];

@@ -57,6 +57,18 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         message.Transaction = transaction;
     }
 
+    /// <summary>Notes that the job's transaction is about to ask the broker to hold it.</summary>
+    public static void Hold(QueueMessage message)
+    {
+        // A canceled handler may have returned early.
+        if (message.IsLost)
+        {
+            throw LeaseEnded(message);
+        }
+
+        message.Held = true;
+    }
+
     public List<QueueMessage> HeldOf(Settler settler) =>
         [.. working.Concat(waiting).Where(message => message.Settler == settler)];
 
@@ -158,7 +170,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     /// <summary>The failure is null if the transaction has committed.</summary>
     public void TransactionEnded(QueueMessage message, Exception? failure)
     {
-        message.Transaction = null;
+        (message.Transaction, message.Held) = (null, false);
         if (failure is null)
         {
             Finish(message, Settlement.Ack);
@@ -230,7 +242,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         {
             var reason = $"it ran longer than HandleTimeout ({options.HandleTimeout})"
                 + (hung.Contains(message) ? "; no job takes its place until it ends" : "");
-            if (message.Transaction is not null)
+            if (message.Held)
             {
                 loop.Warn(
                     $"stopped extending the lease of {message.Record}, so it may run again unless "
@@ -278,10 +290,13 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     private static bool HasExpired(QueueMessage message) =>
         message.RenewAt.At + (message.Lease / 2) <= Deadline.Now;
 
+    private static MqException LeaseEnded(QueueMessage job) =>
+        new(Code.LeaseLost, $"the lease of {job.Record} has ended");
+
     /// <summary>A canceled handler may return early, so a lost job must never be acked.</summary>
     private static Task Send(QueueMessage job, Settlement outcome, TimeSpan delay, string reason) =>
         job.IsLost
-            ? Loop.Failed(new MqException(Code.LeaseLost, $"the lease of {job.Record} has ended"))
+            ? Loop.Failed(LeaseEnded(job))
             : job.Settler.Add(
                 job.Record.Offset,
                 job.Attempt,
@@ -352,7 +367,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         overdue.Remove(message);
 
         // The broker holds a transaction's jobs without a lease, until the transaction ends.
-        if (message is { IsLost: false, Transaction: null })
+        if (message is { IsLost: false, Held: false })
         {
             loop.Warn($"lost the lease of {message.Record}, so it may run again: {reason}");
 

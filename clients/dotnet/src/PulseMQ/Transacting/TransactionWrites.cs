@@ -98,6 +98,7 @@ internal sealed class TransactionWrites(Cluster cluster)
             .Select(b => Produce(transaction, b.Partition, [.. b.Records], b.Sequence, token));
         if (last)
         {
+            Jobs.ForEach(Inbox.Hold);
             var holds =
                 from job in Jobs
                 group job by job.Settler into same
