@@ -36,7 +36,7 @@ func (e *panicError) Error() string { return e.text }
 func failureReason(err error) string {
 	p, panicked := err.(*panicError)
 	if !panicked {
-		return err.Error()
+		return fmt.Sprint(err) // unlike Error, this accepts a nil pointer
 	}
 	reason := cut(p.text, settleReasonBytesMax/2) + proto.StackTraceSeparator
 	for line := range strings.Lines(p.stack) {

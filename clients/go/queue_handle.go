@@ -3,6 +3,7 @@ package pulsemq
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,7 +46,7 @@ func (q *QueueConsumer) Handle(ctx context.Context,
 	defer cancel(nil)
 	var workers sync.WaitGroup
 	for range q.config.concurrency {
-		workers.Go(func() {
+		keepRunning(&workers, func() {
 			for {
 				m, err := q.Poll(ctx)
 				var about *PartitionError
@@ -80,6 +81,20 @@ func (q *QueueConsumer) Handle(ctx context.Context,
 	return nil
 }
 
+// keepRunning runs a loop on a new goroutine, and on another one whenever a handler has ended that goroutine.
+func keepRunning(workers *sync.WaitGroup, loop func()) {
+	workers.Go(func() {
+		returned := false
+		defer func() {
+			if !returned {
+				keepRunning(workers, loop)
+			}
+		}()
+		loop()
+		returned = true
+	})
+}
+
 // remaining returns a message that QueueAtMostOnce has already acknowledged, which no other
 // consumer will get, or nil.
 func (q *QueueConsumer) remaining() *QueueMessage {
@@ -105,7 +120,13 @@ func (m *QueueMessage) handle(ctx context.Context,
 		cancel(m.lost)
 	}
 	m.consumer.mu.Unlock()
-	err := m.process(ctx, handle)
+	err := errHandlerExited
+	defer func() { m.handlerEnded(err) }()
+	err = m.process(ctx, handle)
+}
+
+// handlerEnded settles the message according to its handler's result.
+func (m *QueueMessage) handlerEnded(err error) {
 	if atomic.SwapInt32(&m.inHandler, 0) == 0 {
 		m.consumer.freeHungSlot()
 	}
@@ -148,7 +169,7 @@ func Rejected(err error) error { return &rejection{err} }
 
 type rejection struct{ err error }
 
-func (r *rejection) Error() string { return r.err.Error() }
+func (r *rejection) Error() string { return fmt.Sprint(r.err) }
 func (r *rejection) Unwrap() error { return r.err }
 
 // RetryAfter wraps err so that [QueueConsumer.Handle] retries the job after the given delay. A
@@ -160,7 +181,7 @@ type retry struct {
 	err   error
 }
 
-func (r *retry) Error() string { return r.err.Error() }
+func (r *retry) Error() string { return fmt.Sprint(r.err) }
 func (r *retry) Unwrap() error { return r.err }
 
 // Snooze returns an error that makes [QueueConsumer.Handle] postpone the job by d without using an
