@@ -90,6 +90,10 @@ var (
 	// cause.
 	ErrDeliveryTimeout = errors.New("pulsemq: not acknowledged within the delivery timeout")
 
+	// ErrMaybeStored accompanies the error of a send if the broker may have stored the message anyway.
+	// Sending such a message again can store it twice, unless it has an ID.
+	ErrMaybeStored = errors.New("pulsemq: the message may have been stored")
+
 	// ErrUnreachable means that the client could not connect to a broker. The error also wraps the
 	// underlying cause.
 	ErrUnreachable = cluster.ErrUnreachable
@@ -182,6 +186,9 @@ func appendReport(queued []*PartitionError, e *PartitionError) []*PartitionError
 
 // unprefixed returns the text of err without the package's name.
 func unprefixed(err error) string { return strings.TrimPrefix(err.Error(), "pulsemq: ") }
+
+// markMaybeStored returns an error with the same text that also matches ErrMaybeStored.
+func markMaybeStored(err error) error { return conn.Reword(err.Error(), err, ErrMaybeStored) }
 
 // wrapTopic adds the topic's name to an error.
 func wrapTopic(topic string, err error) error {

@@ -122,8 +122,8 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 		return result, err
 	case <-ctx.Done():
 		// Don't recycle w: its result has yet to arrive.
-		return Result{}, fmt.Errorf("pulsemq: the message is not acknowledged yet and may still be stored: %w",
-			ctx.Err())
+		return Result{}, markMaybeStored(fmt.Errorf("pulsemq: the message is not acknowledged yet and may still be stored: %w",
+			ctx.Err()))
 	}
 }
 

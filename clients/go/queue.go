@@ -143,6 +143,7 @@ func (q *queue) endInFlight(fate func(*batch) error) {
 		}
 		retry := b.retry
 		if err != nil {
+			b.maybeStored = b.maybeStored || !retry // the last attempt has no response yet
 			q.finish(b, err)
 		}
 		if err == nil || !retry {
@@ -412,6 +413,9 @@ func (q *queue) delivered(b *batch) {
 func (q *queue) finish(b *batch, err error) {
 	if b.over {
 		return
+	}
+	if err != nil && b.maybeStored {
+		err = markMaybeStored(err)
 	}
 	b.over = true
 	b.err = err

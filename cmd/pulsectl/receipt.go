@@ -175,10 +175,10 @@ func (p *receipts) summary() string {
 }
 
 // rejection extracts the broker's error for an abandoned message, without the client's wrapping. It
-// returns false if there is none, in which case the message may have been stored.
+// returns false and the whole error if the message may have been stored.
 func rejection(err error) (error, bool) {
 	var rejected *pulsemq.Error
-	if !errors.As(err, &rejected) {
+	if !errors.As(err, &rejected) || errors.Is(err, pulsemq.ErrMaybeStored) {
 		return err, false
 	}
 	if errors.Is(err, pulsemq.ErrClosed) || errors.Is(err, pulsemq.ErrDeliveryTimeout) {

@@ -86,6 +86,7 @@ func TestMissingLines(t *testing.T) {
 // What the broker said last is the one reason of a message that was given up.
 func TestRejectionExtractsTheBrokersError(t *testing.T) {
 	full := pulsemq.ErrStorageFull.Errorf("the disk is full: nothing was stored")
+	unsure := fmt.Errorf("%w of 30s: %w: %w", pulsemq.ErrDeliveryTimeout, pulsemq.ErrMaybeStored, full)
 	for _, c := range []struct {
 		err      error
 		text     string
@@ -93,8 +94,9 @@ func TestRejectionExtractsTheBrokersError(t *testing.T) {
 	}{
 		{fmt.Errorf("%w before it was acknowledged: it was never sent: %w", pulsemq.ErrClosed,
 			full), full.Error(), true},
-		{fmt.Errorf("%w of 30s: it was sent 2 times and may be stored: %w",
+		{fmt.Errorf("%w of 30s: it was sent 2 times: %w",
 			pulsemq.ErrDeliveryTimeout, full), full.Error(), true},
+		{unsure, unsure.Error(), false},
 		{fmt.Errorf("topic %q: %w", "t", full), `topic "t": ` + full.Error(), true},
 		{pulsemq.ErrDeliveryTimeout, pulsemq.ErrDeliveryTimeout.Error(), false},
 	} {
