@@ -86,7 +86,7 @@ func (t *transactionalCommit) visit(o *mail.GroupOffset) {
 		return
 	}
 	body := progress.AppendStageOffset(t.body.Transaction.ID, &offsetstate.Entry{Kind: offsetstate.Seek, Group: t.state.Name,
-		Epoch: t.epoch, Offset: o.Offset, LastEpoch: progress.ConsumerEpoch(o.LastEpoch), Metadata: o.Metadata,
+		Epoch: t.epoch, Offset: o.Offset, LastEpoch: o.LastEpoch, Metadata: o.Metadata,
 		Intent: core.IntentID{Producer: t.body.Transaction.Producer}, Number: t.number})
 	t.send(&offsetRPC{offset: o, epoch: t.epoch}, &mail.Message{Kind: mail.MessageStageOffset, Body: body})
 }

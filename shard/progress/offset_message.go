@@ -82,7 +82,7 @@ func (cs *Log) SetOffset(r *mail.Message) {
 		cs.markAdded(r)
 		return
 	}
-	e.Offset, e.LastEpoch, e.Metadata = change.Offset, ConsumerEpoch(change.LastEpoch), change.Metadata
+	e.Offset, e.LastEpoch, e.Metadata = change.Offset, change.LastEpoch, change.Metadata
 	if change.Kind == CommitBeforeLoss {
 		e.Offset = min(e.Offset, int64(cs.endOfHistory(core.Term(change.CommittedIn))))
 	}

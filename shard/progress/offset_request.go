@@ -1,8 +1,6 @@
 package progress
 
 import (
-	"cmp"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -37,10 +35,11 @@ func (cs *Log) receive(request mail.Request, reported bool) {
 	case mail.OffsetOwn:
 		e.Kind = offsetstate.Own
 	case mail.OffsetCommit:
-		e.Kind, e.LastEpoch = offsetstate.Commit, ConsumerEpoch(e.LastEpoch)
+		e.Kind = offsetstate.Commit
 	case mail.OffsetSeek:
 		e.Kind = offsetstate.Seek
 		cs.markReset(&e)
+		markCopy(&e)
 	}
 	if e.Kind != offsetstate.Own && (core.Offset(c.Offset) < cs.lowestOffset(c) || core.Offset(c.Offset) > cs.HighWatermark()) {
 		m.Reject(r, cs.OutOfRange(core.Offset(c.Offset)))
@@ -114,10 +113,6 @@ func (cs *Log) receive(request mail.Request, reported bool) {
 	m.StartTimeout(&w.RequestTimeout, r)
 	cs.Write(&w.Write)
 }
-
-// ConsumerEpoch returns the last epoch to store for a consumer's commit. No leader has epoch 0, so it means the same
-// as -1. Only a seek stores it, which is how a mirror recognizes the offsets that it has copied.
-func ConsumerEpoch(lastEpoch int32) int32 { return cmp.Or(lastEpoch, -1) }
 
 // lowestOffset returns the lowest offset that a request may store. A mirror copies a consumer group's offset even if
 // retention has passed it, so that the group's consumers learn what they have missed. A reset has no last epoch.
