@@ -14,8 +14,8 @@ READS = ["poll", "break", "raise", "handle"]
 
 
 def next_offset(first: str, second: str) -> int:
-    """Any read finishes a poll's messages. Only a poll finishes the message of an exited loop."""
-    return int(first == "poll" or (second == "poll" and first != "handle"))
+    """A new loop repeats what was read last. Only a poll finishes the message of an exited loop."""
+    return int((first, second) == ("poll", "handle") or (second == "poll" and first != "handle"))
 
 
 def fail(record: Record) -> None:
@@ -86,5 +86,20 @@ def test_a_loop_that_also_polls_repeats_its_unfinished_message() -> None:
                 break
             assert await read(consumer, "poll") == 1
         assert await read(consumer, "break") == 2
+
+    simulate(test)
+
+
+@pytest.mark.parametrize("commits", [False, True])
+def test_a_loop_repeats_a_poll_with_a_warning_unless_it_was_committed(
+    caplog: pytest.LogCaptureFixture, *, commits: bool
+) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        consumer = await Group(nodes).join(client, 6)
+        assert await read(consumer, "poll") == 0
+        if commits:
+            await consumer.commit()
+        assert await read(consumer, "break") == int(commits)
+        assert ("call commit() before the loop" in caplog.text) != commits
 
     simulate(test)

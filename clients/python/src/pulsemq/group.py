@@ -98,8 +98,17 @@ class GroupConsumer(HandingOver):
                 self._committer = supervise(commits, self._member.fail)
 
     def __aiter__(self) -> Self:
-        """Start a loop. If the previous loop exited early, its current message is redelivered."""
-        if (p := self._at_hand) and not self._polled and p.position != p.processed:
+        """Start a loop. If the previous loop exited early, its current message is redelivered.
+
+        So are the messages of a poll that has not been committed, because they may have failed.
+        """
+        if (p := self._at_hand) and p.position != p.processed:
+            if self._polled:
+                log.warning(
+                    "a loop repeats the messages of the last poll; if they are finished, call "
+                    "commit() before the loop (%s)",
+                    self._describe(p),
+                )
             self._restart(p, p.processed, p.processed_epoch)
         return self
 
@@ -139,7 +148,8 @@ class GroupConsumer(HandingOver):
             require_positive(batch_size=to_int("batch_size", batch_size, "a number of messages"))
         if self._handler_loop or self._reads:
             raise Error(_ONE_HANDLER_LOOP)
-        self.__aiter__()  # which redelivers a loop's unfinished message
+        if not self._polled:
+            self.__aiter__()  # which redelivers a loop's unfinished message
         if p := self._at_hand:
             p.processed, p.processed_epoch = p.position, p.position_epoch
         self._at_hand = self._reader = None
