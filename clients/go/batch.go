@@ -119,6 +119,7 @@ func (b *batch) split(codec Compression, ends ...int) ([]*batch, error) {
 		bytes -= piece.bytes
 		piece.flush, piece.attempts, piece.cause, piece.verdict = b.flush, b.attempts, b.cause,
 			b.verdict
+		piece.maybeStored = b.maybeStored
 		if err := piece.build(); err != nil {
 			return nil, err
 		}

@@ -25,9 +25,9 @@
 // # Send results
 //
 // Every message that SendAsync accepts gets exactly one result, within the delivery timeout. On
-// success, the [Result] has the message's offset and durability. If the broker rejected the
-// message, it was not stored. After [ErrDeliveryTimeout], or [ErrClosed] from Close, it may or may
-// not have been stored.
+// success, the [Result] has the message's offset and durability. If the error matches
+// [ErrMaybeStored], the message may have been stored anyway, as after a timeout. Otherwise it was
+// not stored.
 //
 // # Idempotence and ordering
 //

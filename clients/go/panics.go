@@ -3,6 +3,7 @@ package pulsemq
 import (
 	"fmt"
 	"path"
+	"reflect"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -26,6 +27,14 @@ func (c *clientConfig) failOnPanic(err *error) {
 	}
 }
 
+// withoutNilPointer replaces an error that is a nil pointer, because its methods would panic outside the handler.
+func withoutNilPointer(err error) error {
+	if v := reflect.ValueOf(err); v.Kind() == reflect.Pointer && v.IsNil() {
+		return fmt.Errorf("the handler returned a nil %T as its error; return a plain nil for success", err)
+	}
+	return err
+}
+
 // panicError is the error of a job whose handler has panicked.
 type panicError struct{ text, stack string }
 
@@ -36,7 +45,7 @@ func (e *panicError) Error() string { return e.text }
 func failureReason(err error) string {
 	p, panicked := err.(*panicError)
 	if !panicked {
-		return fmt.Sprint(err) // unlike Error, this accepts a nil pointer
+		return err.Error()
 	}
 	reason := cut(p.text, settleReasonBytesMax/2) + proto.StackTraceSeparator
 	for line := range strings.Lines(p.stack) {

@@ -2,21 +2,19 @@ package pulsemq
 
 import (
 	"context"
+	"io/fs"
 	"runtime"
 	"sync/atomic"
 	"testing"
 	"time"
 )
 
-type fieldError struct{ text string }
-
-func (e *fieldError) Error() string { return e.text }
-
 func TestAWorkerOutlastsEveryWayInWhichAHandlerCanFail(t *testing.T) {
 	for name, fail := range map[string]func() error{
 		"panic":           func() error { panic("injected") },
 		"exit":            func() error { runtime.Goexit(); return nil },
-		"nil pointer":     func() error { return (*fieldError)(nil) },
+		"nil pointer":     func() error { return (*fs.PathError)(nil) },
+		"wrapped pointer": func() error { return RetryAfter(0, (*fs.PathError)(nil)) },
 		"Rejected(nil)":   func() error { return Rejected(nil) },
 		"RetryAfter(nil)": func() error { return RetryAfter(0, nil) },
 	} {

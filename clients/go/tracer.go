@@ -70,5 +70,6 @@ func (m *QueueMessage) process(ctx context.Context,
 		defer func() { end(err) }()
 	}
 	defer m.consumer.client.config.failOnPanic(&err)
-	return m.keepIfUndecodable(ctx, handle(ctx, m))
+	err = errHandlerExited // for the tracer
+	return m.keepIfUndecodable(ctx, withoutNilPointer(handle(ctx, m)))
 }
