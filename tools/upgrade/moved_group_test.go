@@ -1,0 +1,61 @@
+package upgrade
+
+import (
+	"cmp"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
+)
+
+// Some Kafka clients commit with the leader epoch 0, which a mirror's copies have too.
+func TestAGroupThatMovedBeforeAnUpgradeKeepsItsOffset(t *testing.T) {
+	eachRelease(t, func(t *testing.T, old, current release) {
+		if old.level < core.LevelProgress {
+			t.Skip("earlier releases store such a commit as 0.8 does")
+		}
+		source, destination := &fixture{t, processtest.NewNode(t, "kafka.port=0")}, &fixture{t, processtest.NewNode(t, "kafka.port=0")}
+		source.with(current).Start()
+		destination.with(old).Start()
+		source.ctl(current, "topic create t --partitions 1")
+		source.ctl(current, "produce t", numbers(0, 10))
+		source.ctl(current, "consume t -g moved -n 2")
+
+		from := "--from=kafka://" + source.Kafka
+		mirror := processtest.CLI{T: t, Program: old.dir + "/pulsectl", Flags: destination.Ctl.Flags}.Command("mirror", "run", from)
+		must(0, mirror.Start())
+		stop := sync.OnceFunc(func() { _, _ = mirror.Process.Kill(), mirror.Wait() })
+		defer stop()
+		hasOffset := func(want int64) error {
+			client := destination.Connect()
+			defer client.Close()
+			offsets, err := client.Admin().GroupOffsets(t.Context(), "moved")
+			return cmp.Or(err, processtest.Want(len(offsets) == 1 && offsets[0].Committed == want, "the group has the offsets %+v", offsets))
+		}
+		processtest.Eventually(t, func() error { return hasOffset(2) })
+		stop()
+		commitWithEpochZero(t, destination.Kafka, "moved", "t", 9)
+
+		destination.Stop()
+		destination.with(current).Start()
+		destination.ctl(current, "upgrade finalize --execute")
+		destination.ctl(current, "mirror promote --execute --quiet-period 0s "+from)
+		must(0, hasOffset(9))
+	})
+}
+
+func commitWithEpochZero(t *testing.T, broker, group, topic string, offset int64) {
+	client := must(kgo.NewClient(kgo.SeedBrokers(broker), kgo.MaxVersions(kversion.V3_9_0())))
+	defer client.Close()
+	request := kmsg.NewPtrOffsetCommitRequest()
+	request.Group, request.Topics = group, []kmsg.OffsetCommitRequestTopic{{Topic: topic,
+		Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: 0}}}}
+	response := must(request.RequestWith(t.Context(), client))
+	must(0, kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))
+}
