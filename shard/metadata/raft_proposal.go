@@ -97,13 +97,13 @@ func (rn *raftNode) admit(r mail.Request) {
 		rn.shard.Reject(&r, errOverloaded)
 		return
 	}
+	if rn.leftBehind {
+		rn.shard.Reject(&r, mail.ErrLeftBehind)
+		return
+	}
 	if body, ok := r.Body.(*proto.AlterClusterRequest); ok && body.ValidateOnly && rn.stale != "" {
 		rn.shard.Reject(&r, proto.CodeNotLeader.Errorf("node %d cannot plan the change because %s; nothing was changed (see pulsectl cluster health)",
 			rn.shard.Options.Rules.Node, rn.stale))
-		return
-	}
-	if rn.leftBehind {
-		rn.shard.Reject(&r, mail.ErrLeftBehind)
 		return
 	}
 	waiting := new(pendingRead)

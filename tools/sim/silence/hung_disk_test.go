@@ -138,6 +138,21 @@ func TestNodeWithAHungDiskDismissesRequestsThatChangeTheMetadata(t *testing.T) {
 	}
 }
 
+// pulsectl asks for a plan before it changes the cluster. Clients try another node only after SHUTTING_DOWN.
+func TestNodeWithAHungDiskSendsRequestsForAPlanElsewhere(t *testing.T) {
+	withHungDisk(t, func(s *scene, hung, healthy *world.Node) {
+		s.Sleep(10e9)
+		plan := &proto.AlterClusterRequest{Action: proto.ClusterActionDrain, NodeID: uint32(hung.ID), ValidateOnly: true}
+		if _, e := s.ask(s.connect(hung), plan); e == nil || e.Code != proto.CodeShuttingDown {
+			s.Fail("%v responds with %v, want SHUTTING_DOWN", hung, e)
+		}
+		s.expectDismissal(hung, plan)
+		if m, e := s.ask(s.connect(healthy), plan); m == nil {
+			s.Fail("%v cannot plan the change: %v", healthy, e)
+		}
+	})
+}
+
 func TestNodeWithAHungDiskDismissesProducersOnceItHasNoIDs(t *testing.T) {
 	withHungDisk(t, func(s *scene, hung, _ *world.Node) {
 		s.Sleep(8e9)
