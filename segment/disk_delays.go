@@ -2,6 +2,7 @@ package segment
 
 import (
 	"cmp"
+	"math"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -70,6 +71,22 @@ func (s *Store) TakeDiskDelays(now int64) DiskDelays {
 func (s *Store) WaitsForSpace() bool {
 	commit := &s.times.commits
 	return (s.full || s.mono < s.space.refusedUntil) && (!commit.running || s.mono-commit.began < int64(time.Second))
+}
+
+// OldestWrite returns the monotonic time since which the oldest write or fsync has been due, if there is one.
+// An entry that is written, and needs no fsync yet, is not waiting for the disk.
+func (s *Store) OldestWrite() (since int64, waiting bool) {
+	since = math.MaxInt64
+	for _, l := range s.logs.active {
+		switch r := &l.pending; {
+		case r.count == 0 || l.state == logDropped:
+		case r.written < r.count:
+			since = min(since, l.flushDeadline(), r.frames[(r.head+r.written)&(len(r.frames)-1)].at)
+		default:
+			since = min(since, l.flushDeadline())
+		}
+	}
+	return since, since <= s.mono
 }
 
 // readProbe opens a file that always exists, reads its first page and closes it.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/metadata"
@@ -22,6 +23,7 @@ type Machine struct {
 	requests      int   // since the last Tick
 	census        census
 	meter         loadMeter
+	stall         replica.StandaloneStall // unused in a cluster
 
 	partitions map[core.PartitionID]*partition // the serving copies
 	replicas   *replicas

@@ -25,6 +25,9 @@ func (m *Machine) Tick() {
 	m.requests = 0
 	m.tickMemory()
 	m.meter.tick()
+	if !m.clustered() && m.stall.Tick(m.Store, m.Now) {
+		m.Ports.Log.Warn("the disk is not completing writes")
+	}
 }
 
 // Flush ends a turn: it completes requests whose logs have advanced, runs reads, submits appends to

@@ -100,9 +100,9 @@ var Table = []*Alert{down, {
 }, {
 	Name: "DiskStalled", Severity: Act, Scope: Node, Page: "operations/cluster.md",
 	Summary: "The disk of node %s is not completing writes",
-	Meaning: "writes have made no progress for several seconds, so the node hands its partitions to other nodes",
-	Check:   "Look for I/O errors in the kernel log, and for a frozen or detached volume.",
-	Next:    "Fix the volume, or stop the node and replace it.",
+	Meaning: "writes have made no progress for several seconds, so sends time out unless another replica takes over",
+	Check:   "Look for I/O errors in the kernel log, and for a frozen or detached volume. A single broker raises this alert once a write has waited for 10 seconds.",
+	Next:    "Fix the volume, and work resumes automatically. In a cluster, you can instead stop the node and replace it.",
 	when:    positive("pulsemq_disk_stalled_shards"),
 }, {
 	Name: "ShardStalled", Severity: Act, Scope: Node, Page: "operations/monitoring.md",

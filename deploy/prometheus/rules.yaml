@@ -75,7 +75,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk of node {{ $labels.instance }} is not completing writes"
-          description: "Writes have made no progress for several seconds, so the node hands its partitions to other nodes. Fix the volume, or stop the node and replace it."
+          description: "Writes have made no progress for several seconds, so sends time out unless another replica takes over. Fix the volume, and work resumes automatically. In a cluster, you can instead stop the node and replace it."
       - alert: PulseMQShardStalled
         expr: |
           max by (job, instance) (pulsemq_shard_stalled_seconds) > 10
