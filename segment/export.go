@@ -249,6 +249,8 @@ func (j *exportJob) Done() {
 	if j.unreadable != nil && errors.Is(j.Err, format.ErrUnreadable) {
 		s.suspectError(j.unreadable.segment, j.next, j.unreadable.readErr)
 		j.Err = s.readFailed(j.unreadable.path, j.Err)
+	} else if j.unopened != nil {
+		j.Err = s.readFailed(j.unopened.path, j.Err)
 	}
 	if errors.Is(j.Err, ErrExportGap) && l.state != logDropped && j.Gap.Next > l.LocalStart() {
 		if j.lostMarker != 0 {

@@ -35,6 +35,7 @@ type exportScan struct {
 
 	lostMarker core.Offset // if not 0, the gap has intact records whose marker was lost here
 	unreadable *exportFile // a read has failed outside its bad sectors, so a gap may be temporary
+	unopened   *exportFile // the disk has failed to open it
 }
 
 // Run passes the frames to the sink.
@@ -67,6 +68,9 @@ func (j *exportJob) Run() {
 // scanFile adds the frames of a segment. A missing file or unreadable blocks leave a gap.
 func (j *exportJob) scanFile(f *exportFile) error {
 	file, err := j.store.workerFS.copies.OpenRead(f.path)
+	if isDiskError(err) {
+		j.unopened = f
+	}
 	if err != nil {
 		return format.IgnoreMissing(err)
 	}

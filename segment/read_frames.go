@@ -156,7 +156,10 @@ func (r *frameRead) indexLoaded(err error) {
 	}
 }
 
-func (r *frameRead) fileReady(_ *segment, err error) {
+func (r *frameRead) fileReady(g *segment, err error) {
+	if isDiskError(err) {
+		err = r.reads.readFailed(g.path, err)
+	}
 	if r.acquired = err == nil; err != nil {
 		r.finish(err)
 		return

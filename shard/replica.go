@@ -53,6 +53,7 @@ type localReplica struct {
 	handOverEpoch     core.Term // the last epoch in which it waited for a replica with the whole state
 	declinedEpoch     core.Term // the last epoch in which it declined a transfer to a corrupt replica
 	missingOffer      missingOffer
+	unreadable        unreadableHandover
 	moveReports       moveReports
 	traffic           traffic
 

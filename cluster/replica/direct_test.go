@@ -160,6 +160,7 @@ func (o directOwner) Committed(s Slot) {
 }
 func (o directOwner) EpochEstablished(_ Slot, epoch core.Term) { o.report("holds %d", epoch) }
 func (o directOwner) LeadershipConfirmed(_ Slot, round uint32) { o.report("newest %d", round) }
+func (o directOwner) ReadsFailing(Slot, int64)                 {}
 func (o directOwner) NeedsCopy(_ Slot, node core.NodeID)       { o.report("has nothing for %d", node) }
 func (o directOwner) UncleanElection(Slot)                     { o.report("unclean") }
 func (o directOwner) Diverged(Slot)                            { o.report("diverged") }

@@ -147,6 +147,7 @@ func (r *Replicator) readPiece(s *copySource, charged int) {
 	l.store.ReadPiece(l.log, w.from, bytes, &s.round, func(piece *transfer.Piece, err error) {
 		c.pieceReads--
 		r.pieceReadBytes -= bytes
+		l.noteReadFor(c.Node, err)
 		current := restarts == s.restarts
 		if err != nil || c.node.shards == 0 || !current && w.from != s.window.from {
 			if current {

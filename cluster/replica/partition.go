@@ -140,7 +140,8 @@ type follower struct {
 	corruptUntil   int64       // monotonic; it reported corruption recently
 	stateLostUntil int64       // monotonic; it reported lost state recently
 
-	losses *followerLosses // nil until a move asks for them
+	losses      *followerLosses // nil until a move asks for them
+	failedReads failedReads
 
 	// noRoomAt is the entry that the follower rejected for lack of disk space. The rejection expires
 	// at the monotonic time noRoomUntil.

@@ -78,6 +78,9 @@ type Owner interface {
 	// NeedsCopy reports that a node needs entries that this log no longer has, so it must copy the
 	// log.
 	NeedsCopy(s Slot, node core.NodeID)
+	// ReadsFailing reports a disk error in a read that only a leader does. That reader has had no successful
+	// read for the given time, and will retry.
+	ReadsFailing(s Slot, nanos int64)
 	// UncleanElection reports that an epoch is opening without replicas that may have more entries.
 	UncleanElection(s Slot)
 	// Diverged reports that the leader's log lacks some of this replica's committed entries. The

@@ -16,6 +16,8 @@ type Replica struct {
 	// replicated is nil on a single broker, where an entry is committed once the log has stored it.
 	replicated *Replicated
 	epoch      core.Term // the epoch in which it may append to a replicated log
+
+	failedExports failedReads
 }
 
 // New returns the only replica of a partition, given its open log.

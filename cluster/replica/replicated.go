@@ -229,6 +229,9 @@ func (l *Replicated) SavePromise(p Promise) {
 // Read reads frames from memory or disk.
 func (l *Replicated) Read(from core.Index, bytesMax int, id ReadID) {
 	l.store.ReadFrames(l.log, from, bytesMax, func(frames []byte, slab *core.Slab, err error) {
+		if id.node != nil {
+			l.noteReadFor(id.node.id, err)
+		}
 		if err != nil && !errors.Is(err, segment.ErrFramesUnavailable) {
 			l.replicator.ReadFailed(id)
 			return

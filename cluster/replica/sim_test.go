@@ -282,8 +282,9 @@ func (o simOwner) NeedsCopy(s Slot, node core.NodeID) {
 	o.fail(o.find(s), "has nothing for node %d", node)
 }
 
-func (o simOwner) UncleanElection(s Slot) { o.fail(o.find(s), "counts suspects") }
-func (o simOwner) Diverged(s Slot)        { o.fail(o.find(s), "has diverged") }
+func (o simOwner) ReadsFailing(Slot, int64) {}
+func (o simOwner) UncleanElection(s Slot)   { o.fail(o.find(s), "counts suspects") }
+func (o simOwner) Diverged(s Slot)          { o.fail(o.find(s), "has diverged") }
 
 func (o simOwner) Outdated(s Slot)  { o.fail(o.find(s), "is outdated") }
 func (o simOwner) Discarded(s Slot) { o.fail(o.find(s), "has discarded its tail") }

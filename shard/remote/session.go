@@ -150,6 +150,7 @@ func (s *session) exported(e *segment.Export) {
 		return
 	}
 	s.wake()
+	s.Replica.NoteExport(e.Err)
 	if n := len(e.Skipped); n > 0 {
 		s.Shard.Ports.Log.Error("a tiered partition is uploaded without records that are corrupt on every replica",
 			s.logAttrs("offsets", fmt.Sprintf("[%d, %d)", e.Skipped[0].First, e.Skipped[n-1].Next))...)

@@ -49,15 +49,19 @@ func (o outage) run(t *testing.T) {
 
 // play runs the phases, and then audits the workload.
 func (s *scene) play(t *testing.T, phases ...func()) {
+	s.runPhases(t, append(phases, func() { s.work.finish() })...)
+	t.Logf("alerts: %v", s.alerts.raised)
+}
+
+func (s *scene) runPhases(t *testing.T, phases ...func()) {
 	defer s.AbandonProcesses()
 	defer s.ReplaceEntropy()()
 	s.configure()
-	for _, phase := range append(phases, func() { s.work.finish() }) {
+	for _, phase := range phases {
 		if phase(); s.Failed != nil {
 			t.Fatalf("with -seed %d, at %v: %v", *seed, time.Duration(s.Clock.Elapsed), s.Failed)
 		}
 	}
-	t.Logf("alerts: %v", s.alerts.raised)
 }
 
 // configure makes background work frequent. All backoffs keep their defaults.

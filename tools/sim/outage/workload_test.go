@@ -56,11 +56,15 @@ func (w *workload) addQueue(configure func(*client.Topic)) {
 	deadLetters.Resize(1)
 	configure(t)
 	w.CreateAll(deadLetters, t)
-	for range backlogBatches {
-		send(t.Partitions[0], w.NewSizedBatch(t.Partitions[0], 4, 2*directBytes/4).Data, func() {})
-		w.Await(world.HealTime, w.Changed)
-	}
+	sendBacklog(w.Cluster, t)
 	w.queues, w.deadLetters = append(w.queues, t), append(w.deadLetters, deadLetters)
+}
+
+func sendBacklog(c *client.Cluster, t *client.Topic) {
+	for range backlogBatches {
+		send(t.Partitions[0], c.NewSizedBatch(t.Partitions[0], 4, 2*directBytes/4).Data, func() {})
+		c.Await(world.HealTime, c.Changed)
+	}
 }
 
 func send(h *client.History, batch proto.Batch, then func()) {
