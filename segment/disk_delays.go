@@ -74,10 +74,15 @@ func (s *Store) WaitsForSpace() bool {
 }
 
 // OldestWrite returns the monotonic time since which the oldest write or fsync has been due, if there is one.
-// An entry that is written, and needs no fsync yet, is not waiting for the disk.
+// An entry that is written, and needs no fsync yet, is not waiting for the disk. Its writeback counts only once the
+// buffers are full, because that rejects appends. Until then, the disk scheduler may be holding it back.
 func (s *Store) OldestWrite() (since int64, waiting bool) {
 	since = math.MaxInt64
+	cacheFull := s.tails.cache.overLimit(s.options.CacheBytes)
 	for _, l := range s.logs.active {
+		if w := l.writing.writer; w != nil && w.waiting > 0 && (cacheFull || s.needsBurst(l)) {
+			since = min(since, w.submittedAt)
+		}
 		switch r := &l.pending; {
 		case r.count == 0 || l.state == logDropped:
 		case r.written < r.count:

@@ -49,3 +49,17 @@ func (s *scene) hang() {
 		s.Fail("after %d operations have hung, the alerts are %v, and a node has warned: %t", s.rule.Hits(), firing, warned)
 	}
 }
+
+// The journal still works, so no message is waiting for the disk. The broker rejects new ones, because it can't
+// free its buffers. The seeds vary whether a large batch is accepted before that.
+func TestHungWritebackIsReported(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
+	defer func(first uint64) { *seed = first }(*seed)
+	for range 4 {
+		*seed++
+		s := newScene(outage{fault: topicFaults(core.DiskWrite)[0], nodes: 1})
+		s.runPhases(t, s.prepare, s.hang)
+	}
+}
