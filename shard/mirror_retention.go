@@ -6,17 +6,24 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // withoutCopiedRetention removes the limits that a mirror has copied from its source. They may be outdated, and
-// pulsectl mirror deletes messages when the source does (ADR 25).
-func withoutCopiedRetention(c core.TopicConfig) core.TopicConfig {
-	s := &c.MirrorState
+// pulsectl mirror deletes messages when the source does (ADR 25). A demoted topic has no limits at all, because the
+// other site may have raised any of them.
+func withoutCopiedRetention(t *core.Topic) core.TopicConfig {
+	c, s := t.Config, &t.Config.MirrorState
 	// A mirror that has stored no state may be running with --keep-history, and then never deletes messages.
-	if !c.Mirror || s.KeepHistory || s.CaughtUp == "" && s.Selection == "" {
+	hasState := s.CaughtUp != "" || s.Selection != "" || strings.HasPrefix(s.SourceAges, core.SourceAgesPending)
+	var own []string
+	switch {
+	case port.Demoted(t):
+	case !c.Mirror || s.KeepHistory || !hasState:
 		return c
+	default:
+		own = strings.FieldsFunc(s.OwnSettings, func(r rune) bool { return r == ',' || r == ' ' })
 	}
-	own := strings.FieldsFunc(s.OwnSettings, func(r rune) bool { return r == ',' || r == ' ' })
 	if !slices.Contains(own, proto.TopicConfigRetentionMs) {
 		c.RetentionTime = core.DurationUnlimited
 	}

@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"encoding/hex"
 	"math"
 	"slices"
 	"strings"
@@ -225,6 +226,7 @@ func TestMirrorAppliesOnlyItsOwnRetention(t *testing.T) {
 		"retention.bytes 1MiB" + running:                                     false,
 		"message.ttl.ms 10s queue.ack.timeout.ms 1s" + running:               false,
 		"retention.ms 10s" + running + "mirror.own.settings retention.bytes": false,
+		"retention.ms 10s mirror.source.ages pending":                        false, // it has just been taken over
 
 		"retention.ms 10s": true,
 		"retention.ms 10s" + running + "mirror.keep.history true":                                     true,
@@ -251,6 +253,40 @@ func TestMirrorAppliesOnlyItsOwnRetention(t *testing.T) {
 		}
 		if promote(n, "t"); !deletes() {
 			t.Errorf("%s: the promoted topic has deleted nothing", settings)
+		}
+	}
+}
+
+func TestADemotedTopicAppliesNoRetention(t *testing.T) {
+	for _, settings := range []string{
+		"retention.ms 10s",
+		"retention.bytes 1MiB",
+		"message.ttl.ms 10s queue.ack.timeout.ms 1s",
+		"retention.ms 10s mirror.keep.history true",
+	} {
+		n := shardtest.New(t, 1)
+		topic := n.Create("t", 1, strings.Fields("mirror true mirror.selection * "+settings)...)
+		id := topic.Partitions[0].ID
+		for offset := range int64(25) {
+			b := n.Batch(shardtest.BatchSpec{Records: 1, Value: 100_000, Producer: -1})
+			b.SetBaseOffset(offset)
+			mustMirror(n, id, b)
+		}
+		if a := n.Admin(&proto.AlterTopicRequest{Name: "t", Unset: []string{"mirror.selection"},
+			Set: []proto.TopicConfig{{Key: "mirror.source.id", Value: hex.EncodeToString(topic.ID[:])}}}); a.Err != nil {
+			t.Fatal(a.Err)
+		}
+		deletes := func() bool {
+			for range 30 {
+				n.Clock.Advance(5 * time.Second)
+				n.RunUntilIdle()
+			}
+			return n.Owner(id).Parts(id).Replica.LogStartOffset() > 0
+		}
+		if deletes() {
+			t.Errorf("%s: the demoted topic has deleted messages", settings)
+		} else if promote(n, "t"); !deletes() {
+			t.Errorf("%s: the topic has deleted nothing since the demotion was canceled", settings)
 		}
 	}
 }

@@ -47,14 +47,14 @@ func newPartition(m *Machine, id core.PartitionID, topic *core.Topic,
 }
 
 // logOptions returns the topic settings that apply to storage.
-func logOptions(c core.TopicConfig) segment.LogOptions {
+func logOptions(t *core.Topic) segment.LogOptions {
 	bound := func(n int64) int64 {
 		if n == math.MaxInt64 {
 			return -1
 		}
 		return n
 	}
-	limits := withoutCopiedRetention(c)
+	c, limits := &t.Config, withoutCopiedRetention(t)
 	return segment.LogOptions{
 		Durability:     c.Durability,
 		FlushNanos:     int64(c.FlushTime),

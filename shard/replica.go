@@ -70,7 +70,7 @@ func (r *localReplica) isAssignedLeader() bool {
 }
 
 func (r *localReplica) logOptions() segment.LogOptions {
-	o := logOptions(r.applied.Topic.Config)
+	o := logOptions(r.applied.Topic)
 	if m := r.machine(); m.clustered() {
 		o.Replicated, o.OnlyReplica = true, r.assignment.IsOnlyReplica(m.Options.Rules.Node)
 	}

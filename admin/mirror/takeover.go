@@ -42,6 +42,9 @@ func (m *Mirror) takeOver(ctx context.Context, s sourceTopic, d *pulsemq.TopicDe
 	if err := m.holdBeforeTakeover(ctx, d); err != nil {
 		return err
 	}
+	if err := m.raiseRetention(ctx, d); err != nil {
+		return err
+	}
 	change := pulsemq.TopicChange{Set: map[string]string{keySource: "", keyAges: core.SourceAgesPending}, Unset: []string{keyProblem, keyDivergence}}
 	if s.id != (pulsemq.TopicID{}) {
 		change.Set[keySource] = s.id.String()
