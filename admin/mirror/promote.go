@@ -251,7 +251,7 @@ func (p *Promotion) execute(ctx context.Context, m *Mirror) error {
 }
 
 // makeWritable promotes one topic. It replaces the mirror's state with the partitions' ends, if the
-// destination can store them.
+// destination can store them. The topic remembers --keep-history and --config, because it may become a standby again.
 func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
@@ -263,11 +263,13 @@ func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
 	if ages := promotedAges(&d); ages != "" {
 		change.Set[keyAges] = ages
 	}
-	for _, key := range []string{keyKeepHistory, keyOwnSettings, keyAges, keyProblem, keyDivergence, keyCaughtUp, keyHeld,
-		keyHeldSelection, keyReleased, keyLagMax} {
+	for _, key := range []string{keyAges, keyProblem, keyDivergence, keyCaughtUp, keyHeld, keyHeldSelection, keyReleased, keyLagMax} {
 		if setting(&d, key).Source == pulsemq.ConfigSourceTopic && change.Set[key] == "" {
 			change.Unset = append(change.Unset, key)
 		}
+	}
+	if s := storedIn(&d); s.hasChoices && !s.keepHistory {
+		change.Unset = append(change.Unset, keyKeepHistory)
 	}
 	change.Set[keyPromoted] = promotedOffsets(&d)
 	if _, err = m.admin.AlterTopic(ctx, topic, change); errors.Is(err, pulsemq.ErrInvalidConfig) {
