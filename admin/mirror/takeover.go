@@ -152,9 +152,14 @@ func (m *Mirror) checkTakeover(ctx context.Context, s sourceTopic, d *pulsemq.To
 	case source[keySource] != d.ID.String():
 		return mustDiscard(d.Name, "the source is not a promoted copy of this demoted topic")
 	case source[keyPromoted] == "":
-		return m.checkLastMessages(ctx, s, d)
+		err = m.checkLastMessages(ctx, s, d)
+	default:
+		err = checkPromotedOffsets(d, source[keyPromoted])
 	}
-	return checkPromotedOffsets(d, source[keyPromoted])
+	if err != nil {
+		return err
+	}
+	return m.checkDeadLetters(ctx, s, d)
 }
 
 // explainOrdinary adds advice to errOrdinary. If the source is read-only, the destination is the active site, and its
