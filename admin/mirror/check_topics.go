@@ -94,6 +94,12 @@ func (c *check) tryExisting(ctx context.Context, t sourceTopic, d *pulsemq.Topic
 	} else if err != nil || !mayTakeOver && id != "" && id != t.id.String() {
 		c.add(Critical, "topic", t.name, "The destination already has another topic with this name.",
 			"Use --exclude-topic, or back up that topic and then delete it.")
+	} else if stateOf(d) == StateMirroring {
+		if err := c.checkGap(ctx, t, d); errors.As(err, &permanent{}) {
+			c.add(Critical, "topic", t.name, "The destination's topic can't be promoted: "+errorText(err), "Fix that before you switch sites.")
+		} else {
+			c.failed(err, "topic", t.name, "compare the topic's oldest messages", "Describe on the source's topic and its groups")
+		}
 	}
 }
 

@@ -114,8 +114,8 @@ func (m *Mirror) topicObstacle(t *topic, c *checkpoint, stable map[partitionKey]
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	name, lag, waiting := core.Quote(t.name), int64(0), false
-	if t.skipped != nil {
-		return Obstacle{ReasonError, t.name, fmt.Sprintf("topic %s: %s", name, errorText(t.skipped))}, true
+	if err := cmp.Or(t.skipped, t.gap); err != nil {
+		return Obstacle{ReasonError, t.name, fmt.Sprintf("topic %s: %s", name, errorText(err))}, true
 	}
 	for _, p := range t.partitions {
 		mark := c.watermarks[p.key]

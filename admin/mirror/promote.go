@@ -75,6 +75,8 @@ func (m *Mirror) blocker(p *Promotion) error {
 				name, t.divergence(), keyDivergence)
 		case lasting(t.skipped):
 			return fmt.Errorf("topic %s: %s. %s", name, errorText(t.skipped), remedy)
+		case lasting(t.gap):
+			return fmt.Errorf("topic %s: %s. %s", name, errorText(t.gap), remedy)
 		}
 	}
 	if err := m.hidden.err(); err != nil && len(p.Topics) > 0 {

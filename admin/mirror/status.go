@@ -111,7 +111,7 @@ func (t *topic) status() TopicStatus {
 		}
 		s.Lag, s.Partitions = s.Lag+ps.Lag, append(s.Partitions, ps)
 	}
-	s.Problem = cmp.Or(s.Problem, errorText(cmp.Or(t.exposed, t.skipped, t.lateWrites, t.failure)))
+	s.Problem = cmp.Or(s.Problem, errorText(cmp.Or(t.exposed, t.skipped, t.gap, t.lateWrites, t.failure)))
 	return s
 }
 

@@ -55,6 +55,7 @@ type topic struct {
 type checked struct {
 	stored     stored
 	skipped    error         // why some of the source's settings are not in effect
+	gap        error         // see checkGap
 	awaited    string        // a dead-letter topic that the destination doesn't have yet
 	tombstones time.Duration // see tombstoneRetention
 
@@ -163,7 +164,7 @@ func (m *Mirror) changed(s sourceTopic) bool {
 	t := m.topics[s.name]
 	return t == nil || t.stale.Swap(false) || t.sourceID != s.id || t.problem == errDeleted || denied(t.problem) ||
 		errors.Is(t.problem, errSourceNotPromoted) || errors.Is(t.problem, errBothDemoted) ||
-		t.failure != nil || t.state == StateUnreadable || t.skipped != nil && !lasting(t.skipped) ||
+		t.failure != nil || t.state == StateUnreadable || t.skipped != nil && !lasting(t.skipped) || t.gap != nil && !lasting(t.gap) ||
 		m.topics[t.awaited] != nil && m.topics[t.awaited].exists() && m.topics[t.awaited].state == StateMirroring ||
 		t.state == StateMirroring && len(t.partitions) < len(s.leaders)
 }
@@ -273,6 +274,9 @@ func (m *Mirror) updateTopic(ctx context.Context, t *topic, s sourceTopic, d *pu
 		}
 	}
 	t.tombstones = tombstoneRetention(settingsOf(d)) // in case the source's settings can't be read
+	if t.gap = m.checkGap(ctx, s, d); errors.As(t.gap, &permanent{}) && m.mode == modeRun {
+		m.warn("a topic can't be promoted", t.gap, "topic", s.name)
+	}
 	if m.mode == modeInspect && !m.planning {
 		return nil
 	}
