@@ -47,7 +47,8 @@ var actions = map[string]action{
 	"failover": {[][]string{oldMirrorChoices, {crashed, crashed, disksLost, rebuilt}}, func(w *world, a []string) {
 		w.failOver(a[0] == "keep-old", a[1])
 	}},
-	"return": {nil, func(w *world, _ []string) { w.bringBack() }},
+	"diverge": {[][]string{{trimmed, discarded}}, func(w *world, a []string) { w.diverge(a[0]) }},
+	"return":  {nil, func(w *world, _ []string) { w.bringBack() }},
 }
 
 func number(text string) int { return must(strconv.Atoi(text)) }

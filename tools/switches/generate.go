@@ -34,6 +34,9 @@ func generate(seed int) history {
 			g.add("return")
 		}
 	}
+	if g.IntN(8) == 0 {
+		g.add("diverge", "switch")
+	}
 	return g.history
 }
 

@@ -32,6 +32,10 @@ var earlierFaults = []string{
 	"hold-groups reprocess:sdk:same-kind:orders:mirror-up reprocess:classic:delete-offset:events:mirror-down switch:stop-old:mirror-now",
 	// It also kept its old kind.
 	"plain reprocess:sdk:other-kind:orders:mirror-restart reprocess:worker:other-kind:events:mirror-up failover:stop-old:disks-lost",
+	// A failback deleted the messages that the old site lacked.
+	"hold-groups diverge:trim switch:stop-old:mirror-now",
+	// It also brought back the state of a dead letter that had never been copied.
+	"hold-groups diverge:dead-letter",
 }
 
 // sample returns the histories that CI runs. A seed's index is its number.
