@@ -18,6 +18,7 @@ const (
 func (w *world) diverge(change string) {
 	w.awaitMirrorRound()
 	w.killMirrorsInto(w.standby)
+	w.killMirrorsInto(w.active) // an old one would report the change before the test expects it
 	admin, end := w.active.client.Admin(), w.active.committed(clock.topic, clock.topic)[clock]
 	if change == trimmed {
 		must(admin.DeleteRecords(w.ctx, clock.topic, clock.number, end))
