@@ -11,7 +11,7 @@ const readBytesMax = 1 << 20
 // requestPromise requests a replica's promise and log end. The leader repeats it on each new link.
 func (r *Replicator) requestPromise(p *partition, f *follower) {
 	r.becomeProbe(f)
-	f.responded = false
+	f.responded, f.failedReads = false, failedReads{}
 	if p.savedPromise != p.Promise || p.role == roleFollower {
 		return // PromiseSaved asks once the leader's own promise is durable
 	}

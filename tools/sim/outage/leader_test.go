@@ -190,3 +190,30 @@ func TestLeadershipSettlesIfNoReplicaCanRead(t *testing.T) {
 		s.awaitJob(int64(long + time.Minute))
 	})
 }
+
+// No read succeeds between the two errors, because the follower is down.
+func TestBriefReadErrorsFarApartMoveNoLeader(t *testing.T) {
+	withLeaderScenes(t, core.DiskRead, func(s *leaderScene, release func()) {
+		behind := slices.IndexFunc(s.Nodes, func(n *world.Node) bool { return n.KeptDown })
+		if behind < 0 { // the job needs no follower
+			return
+		}
+		leader, follower := s.leader(), s.Nodes[behind]
+		rule := s.failReads(leader)
+		release()
+		s.awaitHit(rule)
+		follower.KeptDown = true
+		follower.Kill()
+		s.Sleep(4e9)
+		leader.Files.ClearFaults()
+		s.Sleep(60e9)
+
+		rule = s.failReads(leader)
+		release()
+		s.awaitHit(rule)
+		leader.Files.ClearFaults()
+		if s.awaitJob(2 * resumeTime); s.leaderChanges() > 0 {
+			s.Fail("the leader has changed %d times", s.leaderChanges())
+		}
+	})
+}
