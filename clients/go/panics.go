@@ -1,9 +1,9 @@
 package pulsemq
 
 import (
+	"errors"
 	"fmt"
 	"path"
-	"reflect"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -27,10 +27,11 @@ func (c *clientConfig) failOnPanic(err *error) {
 	}
 }
 
-// withoutNilPointer replaces an error that is a nil pointer, because its methods would panic outside the handler.
-func withoutNilPointer(err error) error {
-	if v := reflect.ValueOf(err); v.Kind() == reflect.Pointer && v.IsNil() {
-		return fmt.Errorf("the handler returned a nil %T as its error; return a plain nil for success", err)
+// tryMethods calls the methods of a handler's error and of all errors that it wraps. If one panics, as that of a nil
+// pointer can, it does so while failOnPanic still applies.
+func tryMethods(err error) error {
+	if err != nil {
+		_, _ = err.Error(), errors.As(err, new(*panicError))
 	}
 	return err
 }

@@ -165,7 +165,7 @@ func (q *QueueConsumer) freeHungSlot() {
 }
 
 // Rejected wraps err so that [QueueConsumer.Handle] dead-letters the job without retrying it.
-func Rejected(err error) error { return &rejection{withoutNilPointer(err)} }
+func Rejected(err error) error { return &rejection{err} }
 
 type rejection struct{ err error }
 
@@ -174,7 +174,7 @@ func (r *rejection) Unwrap() error { return r.err }
 
 // RetryAfter wraps err so that [QueueConsumer.Handle] retries the job after the given delay. A
 // delay of 0 or less uses the configured queue.backoff.ms. Delays are capped at 7 days.
-func RetryAfter(delay time.Duration, err error) error { return &retry{delay, withoutNilPointer(err)} }
+func RetryAfter(delay time.Duration, err error) error { return &retry{delay, err} }
 
 type retry struct {
 	after time.Duration

@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"context"
+	"fmt"
 	"io/fs"
 	"runtime"
 	"sync/atomic"
@@ -14,7 +15,8 @@ func TestAWorkerOutlastsEveryWayInWhichAHandlerCanFail(t *testing.T) {
 		"panic":           func() error { panic("injected") },
 		"exit":            func() error { runtime.Goexit(); return nil },
 		"nil pointer":     func() error { return (*fs.PathError)(nil) },
-		"wrapped pointer": func() error { return RetryAfter(0, (*fs.PathError)(nil)) },
+		"wrapped pointer": func() error { return fmt.Errorf("open: %w", (*fs.PathError)(nil)) },
+		"empty error":     func() error { return &fs.PathError{} },
 		"Rejected(nil)":   func() error { return Rejected(nil) },
 		"RetryAfter(nil)": func() error { return RetryAfter(0, nil) },
 	} {

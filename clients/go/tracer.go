@@ -71,5 +71,5 @@ func (m *QueueMessage) process(ctx context.Context,
 	}
 	defer m.consumer.client.config.failOnPanic(&err)
 	err = errHandlerExited // for the tracer
-	return m.keepIfUndecodable(ctx, withoutNilPointer(handle(ctx, m)))
+	return m.keepIfUndecodable(ctx, tryMethods(handle(ctx, m)))
 }
