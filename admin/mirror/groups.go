@@ -132,7 +132,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 	}
 	previousNegative, currentNegative := m.copiedNegative, map[string]map[partitionKey]commit{}
 	compared, restored := map[string]groupForm{}, m.mayBeRestored(c)
-	restarts := m.newRestartCheck(ctx, c, confirm)
+	restarts := &restartCheck{m, c, confirm, sync.OnceValues(func() (map[string]*sourceGroup, error) { return m.listSourceGroups(ctx) })}
 	err := inParallel(parallelGroupsMax, c.groups, func(g *sourceGroup) (err error) {
 		commits, result := m.mirroredCommits(g, c), GroupResult{Group: g.name}
 		result.Partitions = len(commits)

@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/core"
 )
 
 // A group starts over at the source if it is deleted and created again, or if some of its offsets are deleted. Its
@@ -24,23 +22,6 @@ type restartCheck struct {
 	checkpoint *checkpoint
 	confirm    confirmer
 	listed     func() (map[string]*sourceGroup, error) // the source's groups after the checkpoint
-	upgrading  func() (bool, error)                    // see isUpgrading
-}
-
-func (m *Mirror) newRestartCheck(ctx context.Context, c *checkpoint, confirm confirmer) *restartCheck {
-	return &restartCheck{m, c, confirm,
-		sync.OnceValues(func() (map[string]*sourceGroup, error) { return m.listSourceGroups(ctx) }),
-		sync.OnceValues(func() (bool, error) { return m.isUpgrading(ctx) })}
-}
-
-// isUpgrading reports whether the destination is known to be below feature level 14. A node with release 0.8 may then
-// lead a partition, and report a Kafka consumer's commit as a copy. Reading the level needs the operate permission.
-func (m *Mirror) isUpgrading(ctx context.Context) (bool, error) {
-	cluster, err := within(ctx, m, m.admin.DescribeCluster)
-	if errors.Is(err, pulsemq.ErrNotAllowed) {
-		return false, nil
-	}
-	return err == nil && core.Level(cluster.Level) < core.LevelIntegrity, err
 }
 
 // groupForm is the kind of a source's group. That counts only once the group has offsets in a mirrored topic.
@@ -96,7 +77,7 @@ func (r *restartCheck) follow(ctx context.Context, g *sourceGroup, previous map[
 	if err != nil || len(offsets) == 0 || slices.ContainsFunc(offsets, func(o pulsemq.GroupOffset) bool { return !r.isIdle(&d, o.Topic) }) {
 		return previous, err
 	}
-	if err := r.dropUnreliableMarks(g, offsets); err != nil {
+	if err := r.dropUnreliableMarks(ctx, g, offsets); err != nil {
 		return previous, err
 	}
 	if otherKind {
@@ -129,17 +110,19 @@ func (r *restartCheck) follow(ctx context.Context, g *sourceGroup, previous map[
 }
 
 // dropUnreliableMarks clears Replaced in the offsets that would be lowered, if a consumer may have committed them.
-func (r *restartCheck) dropUnreliableMarks(g *sourceGroup, offsets []pulsemq.GroupOffset) error {
+// Below feature level 14, a partition's leader may have release 0.8, which reports some Kafka commits as copies.
+func (r *restartCheck) dropUnreliableMarks(ctx context.Context, g *sourceGroup, offsets []pulsemq.GroupOffset) error {
 	for i, o := range offsets {
 		source := g.commits[partitionKey{o.Topic, int32(o.Partition)}]
-		if !o.Replaced || o.Committed <= source.offset || r.holds(o.Topic, g.name) {
+		if !o.Replaced || o.Committed <= source.offset || r.holds(o.Topic, g.name) ||
+			!r.isMirrored(partitionKey{o.Topic, int32(o.Partition)}) {
 			continue
 		}
-		upgrading, err := r.upgrading()
+		finalized, err := r.hasLevel14(ctx, o.Topic)
 		if err != nil {
 			return fmt.Errorf("cannot read the destination's feature level: %w", err)
 		}
-		offsets[i].Replaced = !upgrading
+		offsets[i].Replaced = finalized
 	}
 	return nil
 }

@@ -2,13 +2,11 @@ package mirror
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -43,14 +41,11 @@ func (m *Mirror) importNothing(ctx context.Context, t *topic) error {
 	} else if !lacks {
 		return errStillCopying
 	}
-	// An older broker would reject the source's schedule topic afterward. Reading the feature level needs the operate
-	// permission, so this tries a setting of that level instead.
-	request, cancel := m.request(ctx)
-	defer cancel()
-	if err := m.alterSettings(request, t.name, map[string]string{keyHeldSelection: "*"}, true); errors.Is(err, pulsemq.ErrInvalidConfig) {
-		return permanent{fmt.Errorf("the destination needs feature %v to remove them", core.LevelIntegrity)}
-	} else if err != nil {
+	// An older broker would reject the source's schedule topic afterward.
+	if finalized, err := m.hasLevel14(ctx, t.name); err != nil {
 		return err
+	} else if !finalized {
+		return permanent{fmt.Errorf("the destination needs feature %v to remove them", core.LevelIntegrity)}
 	}
 	err := importScheduled(ctx, m.scheduleTopicOf(t), proto.ImportScheduledRequest{SourceID: t.sourceID})
 	if err == nil {

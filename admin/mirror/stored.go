@@ -120,6 +120,18 @@ func (m *Mirror) storeAtLevel13(ctx context.Context, topic string, values map[st
 	return err == nil, err
 }
 
+// hasLevel14 reports whether the destination has that feature level. Reading the level needs the operate permission,
+// so this validates a setting of that level for a mirrored topic instead.
+func (m *Mirror) hasLevel14(ctx context.Context, topic string) (bool, error) {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	err := m.alterSettings(ctx, topic, map[string]string{keyHeldSelection: "*"}, true)
+	if errors.Is(err, pulsemq.ErrInvalidConfig) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 func (m *Mirror) noteLowLevel() {
 	m.belowLevel13.Store(true)
 	m.warnOfLevel.Do(func() {

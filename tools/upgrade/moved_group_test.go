@@ -20,34 +20,44 @@ func TestAGroupThatMovedBeforeAnUpgradeKeepsItsOffset(t *testing.T) {
 		if old.level < core.LevelProgress {
 			t.Skip("earlier releases store such a commit as 0.8 does")
 		}
-		source, destination := &fixture{t, processtest.NewNode(t, "kafka.port=0")}, &fixture{t, processtest.NewNode(t, "kafka.port=0")}
-		source.with(current).Start()
-		destination.with(old).Start()
-		source.ctl(current, "topic create t --partitions 1")
-		source.ctl(current, "produce t", numbers(0, 10))
-		source.ctl(current, "consume t -g moved -n 2")
-
-		from := "--from=kafka://" + source.Kafka
-		mirror := processtest.CLI{T: t, Program: old.dir + "/pulsectl", Flags: destination.Ctl.Flags}.Command("mirror", "run", from)
-		must(0, mirror.Start())
-		stop := sync.OnceFunc(func() { _, _ = mirror.Process.Kill(), mirror.Wait() })
-		defer stop()
-		hasOffset := func(want int64) error {
-			client := destination.Connect()
-			defer client.Close()
-			offsets, err := client.Admin().GroupOffsets(t.Context(), "moved")
-			return cmp.Or(err, processtest.Want(len(offsets) == 1 && offsets[0].Committed == want, "the group has the offsets %+v", offsets))
-		}
-		processtest.Eventually(t, func() error { return hasOffset(2) })
-		stop()
-		commitWithEpochZero(t, destination.Kafka, "moved", "t", 9)
-
-		destination.Stop()
-		destination.with(current).Start()
-		destination.ctl(current, "upgrade finalize --execute")
-		destination.ctl(current, "mirror promote --execute --quiet-period 0s "+from)
-		must(0, hasOffset(9))
+		t.Run("finalized", func(t *testing.T) { promoteMovedGroup(t, old, current, true) })
+		t.Run("unfinalized", func(t *testing.T) { promoteMovedGroup(t, old, current, false) })
 	})
+}
+
+func promoteMovedGroup(t *testing.T, old, current release, finalize bool) {
+	source, destination := &fixture{t, processtest.NewNode(t, "kafka.port=0")}, &fixture{t, processtest.NewNode(t, "kafka.port=0")}
+	source.with(current).Start()
+	destination.with(old).Start()
+	source.ctl(current, "topic create t --partitions 1")
+	source.ctl(current, "produce t", numbers(0, 10))
+	source.ctl(current, "consume t -g moved -n 2")
+
+	from := "--from=kafka://" + source.Kafka
+	mirror := processtest.CLI{T: t, Program: old.dir + "/pulsectl", Flags: destination.Ctl.Flags}.Command("mirror", "run", from)
+	must(0, mirror.Start())
+	stop := sync.OnceFunc(func() { _, _ = mirror.Process.Kill(), mirror.Wait() })
+	defer stop()
+	hasOffset := func(want int64) error {
+		client := destination.Connect()
+		defer client.Close()
+		offsets, err := client.Admin().GroupOffsets(t.Context(), "moved")
+		return cmp.Or(err, processtest.Want(len(offsets) == 1 && offsets[0].Committed == want, "the group has the offsets %+v", offsets))
+	}
+	processtest.Eventually(t, func() error { return hasOffset(2) })
+	stop()
+	commitWithEpochZero(t, destination.Kafka, "moved", "t", 9)
+
+	destination.Stop()
+	destination.with(current).Start()
+	if finalize {
+		destination.ctl(current, "upgrade finalize --execute")
+	} else { // this reads as the consumer's commit does while a leader still has release 0.8
+		admin := destination.Connect().Admin()
+		must(0, admin.ReplaceGroupOffsets(t.Context(), "moved", must(admin.GroupOffsets(t.Context(), "moved"))))
+	}
+	destination.ctl(current, "mirror promote --execute --quiet-period 0s "+from)
+	must(0, hasOffset(9))
 }
 
 func commitWithEpochZero(t *testing.T, broker, group, topic string, offset int64) {
