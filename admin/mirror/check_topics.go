@@ -95,11 +95,20 @@ func (c *check) tryExisting(ctx context.Context, t sourceTopic, d *pulsemq.Topic
 		c.add(Critical, "topic", t.name, "The destination already has another topic with this name.",
 			"Use --exclude-topic, or back up that topic and then delete it.")
 	} else if stateOf(d) == StateMirroring {
-		if err := c.checkGap(ctx, t, d); errors.As(err, &permanent{}) {
-			c.add(Critical, "topic", t.name, "The destination's topic can't be promoted: "+errorText(err), "Fix that before you switch sites.")
-		} else {
-			c.failed(err, "topic", t.name, "compare the topic's oldest messages", "Describe on the source's topic and its groups")
-		}
+		c.compareOldestMessages(ctx, t, d)
+	}
+}
+
+// compareOldestMessages reports a gap. Before a switch has begun, that is only a warning, because a migration ignores it.
+func (c *check) compareOldestMessages(ctx context.Context, t sourceTopic, d *pulsemq.TopicDescription) {
+	severity, err := Critical, c.checkGap(ctx, t, d)
+	if err == nil && c.source.isPulseMQ.Load() {
+		severity, err = Warning, c.findGap(ctx, t, d, true)
+	}
+	if errors.As(err, &permanent{}) {
+		c.add(severity, "topic", t.name, "The destination's topic can't be promoted in a switch: "+errorText(err), "Fix that before you switch sites.")
+	} else {
+		c.failed(err, "topic", t.name, "compare the topic's oldest messages", "Describe on the source's topic and its groups")
 	}
 }
 

@@ -30,3 +30,19 @@ func TestAStandbyRemembersItsChoicesThroughASwitchAndBack(t *testing.T) {
 		t.Errorf("the standby has the offsets %s and %s=%s, want 0-4 and 200KiB", bounds, keySize, away.setting("t", keySize))
 	}
 }
+
+func TestAMigrationsConfigDoesNotUndoALaterChangeInAFailback(t *testing.T) {
+	const keyRetention = "retention.ms"
+	old, home, away := startFixture(t), startFixture(t), startFixture(t)
+	old.create("t", 1)
+	old.produce("t", 0, "a")
+	copyOnce(old, home, Options{Config: map[string]string{keyRetention: "24h"}})
+	home.force()
+	copyOnce(home, away, Options{})
+	home.switchTo(away)
+	away.alter("t", pulsemq.TopicChange{Set: map[string]string{keyRetention: "720h"}})
+	copyOnce(away, home, Options{})
+	if got, want := home.setting("t", keyRetention), away.setting("t", keyRetention); got != want {
+		t.Errorf("the old site has %s=%s, want %s", keyRetention, got, want)
+	}
+}

@@ -23,6 +23,11 @@ import (
 // checkGap returns a permanent error if a mirror lacks old messages that its source still needs. It checks only the
 // topics that take part in a switch between two sites.
 func (m *Mirror) checkGap(ctx context.Context, s sourceTopic, d *pulsemq.TopicDescription) error {
+	return m.findGap(ctx, s, d, false)
+}
+
+// findGap does that check. With beforeSwitch, it also checks a topic whose source has not been demoted yet.
+func (m *Mirror) findGap(ctx context.Context, s sourceTopic, d *pulsemq.TopicDescription, beforeSwitch bool) error {
 	var keys []partitionKey
 	for i, p := range d.Partitions[:min(len(d.Partitions), len(s.leaders))] {
 		if p.Err != nil || p.LogStartOffset > 0 {
@@ -36,8 +41,12 @@ func (m *Mirror) checkGap(ctx context.Context, s sourceTopic, d *pulsemq.TopicDe
 	if m.mode == modeInspect && denied(err) {
 		return nil // mirror status needs no permission for that, and shows what a running mirror has found
 	}
-	if r := roleIn(source, s.id, d.ID); err != nil || !r.returning && !r.demoted || m.choseToKeepLess(d, source) {
+	if r := roleIn(source, s.id, d.ID); err != nil || !r.returning && !r.demoted && !beforeSwitch {
 		return err
+	}
+	// A source with --keep-history has more on purpose, and keeps that as a standby.
+	if source[keyKeepHistory] == "true" || m.choseToKeepLess(d, source) {
+		return nil
 	}
 	starts, err := m.source.offsets(ctx, logStart, keys...)
 	if err != nil {
@@ -90,9 +99,6 @@ func retentionOf(settings map[string]string) (time.Duration, core.Size) {
 // source's log starts.
 func (m *Mirror) checkRetained(ctx context.Context, d *pulsemq.TopicDescription, source map[string]string,
 	keys []partitionKey, starts map[partitionKey]int64) error {
-	if source[keyKeepHistory] == "true" { // it has more on purpose, and keeps that as a standby
-		return nil
-	}
 	age, size := retentionOf(wantedSettings(source))
 	kept, err := m.firstKept(ctx, age, source[keyAges], keys)
 	if err != nil {

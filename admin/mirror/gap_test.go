@@ -32,7 +32,7 @@ func TestAFailbackNeedsTheOldestMessagesThatTheSourceKeeps(t *testing.T) {
 		"expiring-read":  {source: expiringIn(time.Hour), committed: 2},
 		"expiring-lag":   {source: expiringIn(time.Hour), committed: 1, want: unread},
 		"history":        {source: history},
-		"history-unread": {source: history, committed: 1, want: unread},
+		"history-unread": {source: history, committed: 1},
 		"own-shorter":    {here: map[string]string{keyOwnSettings: "retention.ms", "retention.ms": "1h"}, committed: 1},
 		"own-longer":     {here: map[string]string{keyOwnSettings: "retention.ms", "retention.ms": "40h"}, want: kept},
 	}
@@ -90,4 +90,20 @@ func TestAFailbackNeedsTheOldestMessagesThatTheSourceKeeps(t *testing.T) {
 	away.trim("unlimited", 2)
 	_, err = newMirror(away, home, only("kept", "unlimited")).Promote(home.ctx, promptly(nil))
 	must(t, err)
+}
+
+func TestCheckWarnsOfAGapBeforeTheSourceIsDemoted(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("t", 1)
+	home.produce("t", 0, "a", "b", "c")
+	copyOnce(home, away, Options{})
+	away.trim("t", 2)
+	c := newCheck(newMirror(home, away, Options{}).Mirror)
+	sources, err := c.connect(home.ctx)
+	must(t, err)
+	c.compareTopic(home.ctx, sources[0])
+	if found := c.differences(); len(found) != 1 || found[0].Severity != Warning {
+		t.Errorf("got %+v, want one warning", found)
+	}
+	wantDifferences(t, c.differences(), "partition 0 lacks offsets 0 to 1")
 }

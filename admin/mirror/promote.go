@@ -253,7 +253,8 @@ func (p *Promotion) execute(ctx context.Context, m *Mirror) error {
 }
 
 // makeWritable promotes one topic. It replaces the mirror's state with the partitions' ends, if the
-// destination can store them. The topic remembers --keep-history and --config, because it may become a standby again.
+// destination can store them. The topic remembers --keep-history and the --config that goes with it, because it may become
+// a standby again. Any other --config may be a migration's, and must not undo later changes in a failback.
 func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
@@ -270,8 +271,10 @@ func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
 			change.Unset = append(change.Unset, key)
 		}
 	}
-	if s := storedIn(&d); s.hasChoices && !s.keepHistory {
-		change.Unset = append(change.Unset, keyKeepHistory)
+	for _, key := range []string{keyKeepHistory, keyOwnSettings} {
+		if setting(&d, key).Source == pulsemq.ConfigSourceTopic && !storedIn(&d).keepHistory {
+			change.Unset = append(change.Unset, key)
+		}
 	}
 	change.Set[keyPromoted] = promotedOffsets(&d)
 	if _, err = m.admin.AlterTopic(ctx, topic, change); errors.Is(err, pulsemq.ErrInvalidConfig) {

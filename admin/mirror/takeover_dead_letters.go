@@ -58,6 +58,6 @@ func uncopiedState(key partitionKey, offset int64, state proto.DeadLetterState) 
 	if state == proto.DeadLetterStateDiscarded {
 		verb = "discarded"
 	}
-	return permanent{fmt.Errorf("the dead letter at partition %d offset %d was %s here, but is still waiting at the source; to copy the topic again, back it up, and then run pulsectl mirror demote --topic %s --discard --execute",
+	return permanent{fmt.Errorf("the dead letter at partition %d offset %d was %s here, but is still waiting at the source; replay or discard it there, or to copy the topic again, back it up, and then run pulsectl mirror demote --topic %s --discard --execute",
 		key.number, offset, verb, core.Quote(key.topic))}
 }
