@@ -17,8 +17,8 @@ import (
 // Some Kafka clients commit with the leader epoch 0, which a mirror's copies have too.
 func TestAGroupThatMovedBeforeAnUpgradeKeepsItsOffset(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old, current release) {
-		if old.level < core.LevelProgress {
-			t.Skip("earlier releases store such a commit as 0.8 does")
+		if old.level < core.LevelMirroring {
+			t.Skip("the release has no mirrors")
 		}
 		t.Run("finalized", func(t *testing.T) { promoteMovedGroup(t, old, current, true) })
 		t.Run("unfinalized", func(t *testing.T) { promoteMovedGroup(t, old, current, false) })
