@@ -27,11 +27,11 @@ func (c *clientConfig) failOnPanic(err *error) {
 	}
 }
 
-// tryMethods calls the methods of a handler's error and of all errors that it wraps. If one panics, as that of a nil
+// tryMethods calls the methods of a handler's error that handlerEnded will call. If one panics, as that of a nil
 // pointer can, it does so while failOnPanic still applies.
 func tryMethods(err error) error {
 	if err != nil {
-		_, _ = err.Error(), errors.As(err, new(*panicError))
+		_, _ = err.Error(), errors.As(err, new(*rejection))
 	}
 	return err
 }
