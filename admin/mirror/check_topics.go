@@ -99,14 +99,14 @@ func (c *check) tryExisting(ctx context.Context, t sourceTopic, d *pulsemq.Topic
 	}
 }
 
-// compareOldestMessages reports a gap. Before a switch has begun, that is only a warning, because a migration ignores it.
+// compareOldestMessages reports a gap. It is only a warning if it blocks no promotion, as before a switch has begun.
 func (c *check) compareOldestMessages(ctx context.Context, t sourceTopic, d *pulsemq.TopicDescription) {
 	severity, err := Critical, c.checkGap(ctx, t, d)
 	if err == nil && c.source.isPulseMQ.Load() {
 		severity, err = Warning, c.findGap(ctx, t, d, true)
 	}
 	if errors.As(err, &permanent{}) {
-		c.add(severity, "topic", t.name, "The destination's topic can't be promoted in a switch: "+errorText(err), "Fix that before you switch sites.")
+		c.add(severity, "topic", t.name, "A switch to the destination would lose messages: "+errorText(err), "Fix that before you switch sites.")
 	} else {
 		c.failed(err, "topic", t.name, "compare the topic's oldest messages", "Describe on the source's topic and its groups")
 	}

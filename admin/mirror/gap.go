@@ -26,8 +26,8 @@ func (m *Mirror) checkGap(ctx context.Context, s sourceTopic, d *pulsemq.TopicDe
 	return m.findGap(ctx, s, d, false)
 }
 
-// findGap does that check. With beforeSwitch, it also checks a topic whose source has not been demoted yet.
-func (m *Mirror) findGap(ctx context.Context, s sourceTopic, d *pulsemq.TopicDescription, beforeSwitch bool) error {
+// findGap does that check. With advisory, it also finds the gaps that block no promotion.
+func (m *Mirror) findGap(ctx context.Context, s sourceTopic, d *pulsemq.TopicDescription, advisory bool) error {
 	var keys []partitionKey
 	for i, p := range d.Partitions[:min(len(d.Partitions), len(s.leaders))] {
 		if p.Err != nil || p.LogStartOffset > 0 {
@@ -41,12 +41,8 @@ func (m *Mirror) findGap(ctx context.Context, s sourceTopic, d *pulsemq.TopicDes
 	if m.mode == modeInspect && denied(err) {
 		return nil // mirror status needs no permission for that, and shows what a running mirror has found
 	}
-	if r := roleIn(source, s.id, d.ID); err != nil || !r.returning && !r.demoted && !beforeSwitch {
+	if r := roleIn(source, s.id, d.ID); err != nil || !r.returning && !r.demoted && !advisory || m.choseToKeepLess(d, source) {
 		return err
-	}
-	// A source with --keep-history has more on purpose, and keeps that as a standby.
-	if source[keyKeepHistory] == "true" || m.choseToKeepLess(d, source) {
-		return nil
 	}
 	starts, err := m.source.offsets(ctx, logStart, keys...)
 	if err != nil {
@@ -65,10 +61,15 @@ func (m *Mirror) findGap(ctx context.Context, s sourceTopic, d *pulsemq.TopicDes
 	if len(keys) == 0 {
 		return nil
 	}
+	// A source with --keep-history has more on purpose, and keeps that as a standby. It also keeps what an abandoned group
+	// has not read, so only a group with consumers blocks a promotion.
+	if source[keyKeepHistory] == "true" {
+		return m.checkUnread(ctx, d, keys, starts, !advisory)
+	}
 	if err := m.checkRetained(ctx, d, source, keys, starts); err != nil {
 		return err
 	}
-	return m.checkUnread(ctx, d, keys, starts)
+	return m.checkUnread(ctx, d, keys, starts, false)
 }
 
 // choseToKeepLess reports whether --config has given a topic a lower limit than its source has.
@@ -139,11 +140,13 @@ func (m *Mirror) firstKept(ctx context.Context, retention time.Duration, ages st
 
 // checkUnread fails if a group at the source would next read a message that the destination has deleted. It ignores a
 // group that the source's own retention has already passed.
-func (m *Mirror) checkUnread(ctx context.Context, d *pulsemq.TopicDescription, keys []partitionKey, starts map[partitionKey]int64) error {
+func (m *Mirror) checkUnread(ctx context.Context, d *pulsemq.TopicDescription, keys []partitionKey, starts map[partitionKey]int64,
+	onlyActive bool) error {
 	groups, err := m.source.groups(ctx, m.options.Groups)
 	if err != nil {
 		return err
 	}
+	groups = slices.DeleteFunc(groups, func(g *sourceGroup) bool { return onlyActive && !g.hasMembers() })
 	m.source.readCommits(ctx, groups, false, keys)
 	for _, g := range groups {
 		if g.err != nil {

@@ -107,3 +107,27 @@ func TestCheckWarnsOfAGapBeforeTheSourceIsDemoted(t *testing.T) {
 	}
 	wantDifferences(t, c.differences(), "partition 0 lacks offsets 0 to 1")
 }
+
+func TestASourceThatKeepsItsHistoryBlocksAFailbackOnlyForAGroupWithConsumers(t *testing.T) {
+	const unread = `group "readers" has not read them`
+	home, away := startFixture(t), startFixture(t)
+	home.create("t", 1)
+	home.produce("t", 0, "a", "b", "c")
+	home.commit("readers", "t", 1)
+	copyOnce(home, away, Options{KeepHistory: true})
+	away.force()
+	home.trim("t", 2)
+	home.demote()
+	copyOnce(away, home, Options{})
+
+	expectStatus(away, home, "t", StateMirroring, "")
+	c := newCheck(newMirror(away, home, Options{}).Mirror)
+	sources, err := c.connect(home.ctx)
+	must(t, err)
+	c.compareTopic(home.ctx, sources[0])
+	wantDifferences(t, c.differences(), unread)
+
+	away.join("readers", "t")
+	away.awaitMember("readers")
+	expectStatus(away, home, "t", StateMirroring, unread)
+}

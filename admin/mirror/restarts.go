@@ -109,20 +109,22 @@ func (r *restartCheck) follow(ctx context.Context, g *sourceGroup, previous map[
 	return last, r.copyNegativeCommits(ctx, g, deleted, last, r.confirm) // clients read -1 as no offset
 }
 
-// dropUnreliableMarks clears Replaced in the offsets that would be lowered, if a consumer may have committed them.
+// dropUnreliableMarks clears Replaced if an offset would be lowered although a consumer may have committed it.
 // Below feature level 14, a partition's leader may have release 0.8, which reports some Kafka commits as copies.
 func (r *restartCheck) dropUnreliableMarks(ctx context.Context, g *sourceGroup, offsets []pulsemq.GroupOffset) error {
+	doubtful := slices.IndexFunc(offsets, func(o pulsemq.GroupOffset) bool {
+		key := partitionKey{o.Topic, int32(o.Partition)}
+		return o.Replaced && o.Committed > g.commits[key].offset && !r.holds(o.Topic, g.name) && r.isMirrored(key)
+	})
+	if doubtful < 0 {
+		return nil
+	}
+	finalized, err := r.hasLevel14(ctx, offsets[doubtful].Topic)
+	if err != nil {
+		return fmt.Errorf("cannot read the destination's feature level: %w", err)
+	}
 	for i, o := range offsets {
-		source := g.commits[partitionKey{o.Topic, int32(o.Partition)}]
-		if !o.Replaced || o.Committed <= source.offset || r.holds(o.Topic, g.name) ||
-			!r.isMirrored(partitionKey{o.Topic, int32(o.Partition)}) {
-			continue
-		}
-		finalized, err := r.hasLevel14(ctx, o.Topic)
-		if err != nil {
-			return fmt.Errorf("cannot read the destination's feature level: %w", err)
-		}
-		offsets[i].Replaced = finalized
+		offsets[i].Replaced = o.Replaced && (finalized || r.holds(o.Topic, g.name))
 	}
 	return nil
 }
