@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/pulsemq/pulsemq/tools/process"
 )
@@ -42,13 +43,20 @@ func (b *batch) awaitMove(n *broker) {
 	}
 }
 
+// moveWaitMax is how long a transaction stays open for a move. A shard moves one partition at a time, so it can
+// take several seconds to reach the right one if many histories share the broker.
+const moveWaitMax = 10 * time.Second
+
 // lingerForMove gives the main topic time to move while a transaction is open there.
 func (a *application) lingerForMove() {
 	if !a.broker.shuffles.Load() {
 		return
 	}
 	before := a.broker.moves(a.name)
-	if a.linger(func() bool { return a.broker.moves(a.name) > before }) {
+	err := process.Poll(a.ctx, moveWaitMax, func() error {
+		return process.Want(a.broker.moves(a.name) > before, "the topic has not moved")
+	})
+	if err == nil {
 		a.movesInTransaction++
 	}
 }

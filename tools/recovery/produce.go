@@ -137,6 +137,10 @@ func (a *application) transact(r *rand.Rand) bool {
 		return sum
 	}
 	before, awaitsMove := written(), r.IntN(2) == 0
+	var options []pulsemq.TxOption
+	if awaitsMove {
+		options = append(options, pulsemq.TxTimeout(2*moveWaitMax))
+	}
 	err := a.client.Transact(a.ctx, func(tx *pulsemq.Tx) error {
 		for _, m := range messages {
 			if err := tx.Send(a.encode(m)); err != nil {
@@ -153,7 +157,7 @@ func (a *application) transact(r *rand.Rand) bool {
 			return nil
 		}
 		return errAbort
-	})
+	}, options...)
 	if !errors.Is(err, errAbort) {
 		check(err)
 	}
