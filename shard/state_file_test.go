@@ -93,9 +93,8 @@ func writeStateFiles(t *testing.T, n *shardtest.Node) string {
 
 	id = create("offsets")
 	shardtest.ProduceN(n, id, 1, 5, 8)
-	n.Own(id, "readers", 3)
-	// The golden file has the last epoch 0, which only a seek stores.
-	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "readers", Owner: 4, Offset: 3,
+	n.Own(id, "readers", 4)
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "readers", Owner: 4, Offset: 3,
 		Metadata: "note"})
 
 	id = create("everything", "dedup.window.ms", "3600000")

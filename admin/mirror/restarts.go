@@ -110,7 +110,7 @@ func (r *restartCheck) follow(ctx context.Context, g *sourceGroup, previous map[
 }
 
 // dropUnreliableMarks clears Replaced if an offset would be lowered although a consumer may have committed it.
-// Below feature level 14, a partition's leader may have release 0.8, which reports some Kafka commits as copies.
+// Below feature level 14, the destination reports some Kafka commits as copies.
 func (r *restartCheck) dropUnreliableMarks(ctx context.Context, g *sourceGroup, offsets []pulsemq.GroupOffset) error {
 	doubtful := slices.IndexFunc(offsets, func(o pulsemq.GroupOffset) bool {
 		key := partitionKey{o.Topic, int32(o.Partition)}

@@ -38,7 +38,7 @@ type stored struct {
 
 	held          []string // see held.go
 	heldSelection string   // see held_all.go
-	marksCopies   bool     // the broker has release 0.9, so GroupOffset.Replaced is reliable
+	marksCopies   bool     // the broker has release 0.9, so GroupOffset.Replaced is reliable from feature level 14
 
 	problem, divergence string
 	caughtUp            time.Time     // zero if unknown

@@ -90,7 +90,7 @@ type GroupOffset struct {
 	// NegativeCommit is the negative offset that a Kafka client has committed, or 0. Committed is then -1.
 	NegativeCommit int64
 	// Replaced is set if [Admin.ReplaceGroupOffsets] or [Admin.ForceGroupOffsets] stored the offset, and no consumer
-	// has committed since. A broker before 0.9 can also set it for a consumer's commit.
+	// has committed since. Below feature level 14, it can also be set for a consumer's commit.
 	Replaced bool
 }
 

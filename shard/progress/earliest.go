@@ -29,7 +29,7 @@ func (cs *Log) position(group string) offsetstate.State {
 	if s.LastEpoch == earliestMark && s.Offset >= 0 && cs.Table.Window(group) == nil {
 		s.Offset = max(s.Offset, int64(cs.Replica.LogStartOffset()))
 	}
-	s.LastEpoch = reportedEpoch(s.LastEpoch)
+	s.LastEpoch = cs.reportedEpoch(s.LastEpoch)
 	return s
 }
 

@@ -39,7 +39,7 @@ func (cs *Log) receive(request mail.Request, reported bool) {
 	case mail.OffsetSeek:
 		e.Kind = offsetstate.Seek
 		cs.markReset(&e)
-		markCopy(&e)
+		cs.markCopy(&e)
 	}
 	if e.Kind != offsetstate.Own && (core.Offset(c.Offset) < cs.lowestOffset(c) || core.Offset(c.Offset) > cs.HighWatermark()) {
 		m.Reject(r, cs.OutOfRange(core.Offset(c.Offset)))

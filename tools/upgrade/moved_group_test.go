@@ -52,9 +52,6 @@ func promoteMovedGroup(t *testing.T, old, current release, finalize bool) {
 	destination.with(current).Start()
 	if finalize {
 		destination.ctl(current, "upgrade finalize --execute")
-	} else { // this reads as the consumer's commit does while a leader still has release 0.8
-		admin := destination.Connect().Admin()
-		must(0, admin.ReplaceGroupOffsets(t.Context(), "moved", must(admin.GroupOffsets(t.Context(), "moved"))))
 	}
 	destination.ctl(current, "mirror promote --execute --quiet-period 0s "+from)
 	must(0, hasOffset(9))
