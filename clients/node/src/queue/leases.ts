@@ -55,9 +55,12 @@ export class Leases {
       if (given.get(idOf(p.place))?.ownerEpoch === p.place.ownerEpoch) given.delete(idOf(p.place));
       else p.stop();
     }
-    for (const place of given.values()) {
+    const earlier = new Map<string, LeasedPartition[]>([...given.keys()].map((id) => [id, []]));
+    for (const p of this.partitions) earlier.get(idOf(p.place))?.push(p);
+    for (const [id, place] of given) {
       const start = known.isNew(place) ? 'earliest' : this.options.start;
-      this.partitions.add(new LeasedPartition(this, { ...place, group, memberId }, start));
+      const owned = { ...place, group, memberId };
+      this.partitions.add(new LeasedPartition(this, owned, start, earlier.get(id) ?? []));
     }
   }
 

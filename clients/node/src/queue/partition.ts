@@ -48,6 +48,7 @@ export class LeasedPartition {
     private readonly leases: Leases,
     readonly place: Place & { ownerEpoch: bigint; group: string; memberId: string },
     private readonly start: Start,
+    private earlier: LeasedPartition[], // the same partition under earlier assignments
   ) {
     this.settler = new Settler(leases.cluster, place, leases.idle);
     this.recovery = new Recovery(leases.faults, nameOf(place));
@@ -110,8 +111,19 @@ export class LeasedPartition {
     this.suspended = false;
   }
 
+  /** Keeps the broker from leasing the jobs of earlier assignments to this one. */
+  private async reclaimEarlierJobs(): Promise<void> {
+    const { idle, options } = this.leases;
+    for (const message of this.earlier.flatMap((p) => [...p.held])) {
+      const renewing = message.extendAt === Infinity;
+      if (!renewing) message.reclaim(options.handleTimeout);
+    }
+    await idle.until(() => this.earlier.every((p) => !p.settler.busy), this.running.signal);
+  }
+
   private async lease(live: Connection, startOffset: bigint): Promise<never> {
     const { leases, place } = this;
+    await this.reclaimEarlierJobs();
     this.running.signal.throwIfAborted();
     this.subscription = leases.subscribe(this, live);
     this.subscription.partitions.set(idOf(place), this);
@@ -211,6 +223,7 @@ export class LeasedPartition {
   stop(): void {
     if (this.stopped) return;
     this.running.abort();
+    this.earlier = [];
     this.recovery.forget();
     this.leases.active.add(this);
     this.renewAllAt = performance.now() + stoppedRenewal;

@@ -77,8 +77,11 @@ def ack_unsettled(jobs: Iterable[QueueMessage], done: Done, *, automatic: bool =
 class LeasedPartition:
     """One partition under one membership. Once stopped it lives on until all is settled."""
 
-    def __init__(self, queue: QueueConsumer, place: Place, owner_epoch: int) -> None:
+    def __init__(
+        self, queue: QueueConsumer, place: Place, owner_epoch: int, earlier: list[LeasedPartition]
+    ) -> None:
         self._queue, self.place, self.owner_epoch = queue, place, owner_epoch
+        self._earlier = earlier  # the same partition under earlier assignments
         self.member = queue._member.id
         self.settler = Settler(
             queue._cluster, queue._group, self.member, place, queue._idle, queue._member.fail
@@ -142,11 +145,20 @@ class LeasedPartition:
             self._queue._interrupted(self._stopped_by(e))
         await self._recovery.wait_to_resume()
 
+    async def _reclaim_earlier_jobs(self) -> None:
+        """Keep the broker from leasing the jobs of earlier assignments to this one."""
+        for p in self._earlier:
+            for message in p.held:
+                if not message._extending:
+                    message._keep()
+        await self._queue._idle.until(lambda: not any(p.settler.busy for p in self._earlier))
+
     async def _lease(self, new: bool) -> None:
         queue, key = self._queue, self.place[1:]
         at = queue._member.start_of(self.place, queue._start)
         start = await queue._cluster.offset(self.place, at) if new else -1
         async with queue._cluster.leader("consume", self.place) as live:
+            await self._reclaim_earlier_jobs()
             subscription = queue._subscribe(self, live)
             subscription.partitions[key] = self
             if key in subscription.added:
@@ -232,7 +244,7 @@ class LeasedPartition:
     def stop(self) -> None:
         if self.stopped:
             return
-        self.stopped = True
+        self.stopped, self._earlier = True, []
         self._queue._active[self] = None
         self._renew_all_at = monotonic() + _STOPPED_RENEWAL
         self._task.cancel()

@@ -398,8 +398,12 @@ class QueueConsumer(Closing):
                 p.stop()
         if not self._ending:
             new = given.keys() - {p.place for p in self._partitions if not p.stopped}
+            earlier: dict[Place, list[LeasedPartition]] = {place: [] for place in new}
+            for p in self._partitions:
+                if p.place in new:
+                    earlier[p.place].append(p)
             for place in new:
-                self._partitions[LeasedPartition(self, place, given[place])] = None
+                self._partitions[LeasedPartition(self, place, given[place], earlier[place])] = None
 
     async def _lose_all(self, failure: Error | None) -> None:
         await self._apply({})

@@ -53,6 +53,13 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
         }
     }
 
+    /// <summary>Completes when the broker has responded to the extensions and earlier outcomes.</summary>
+    public Task ExtendRunning()
+    {
+        inbox.ExtendRunning(settler);
+        return settler.Flushed();
+    }
+
     public void Detach(LeaseSubscription from, MqException failure)
     {
         if (from == subscription)
@@ -166,6 +173,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
     private async Task Lease(Ownership ownership, long startOffset)
     {
         var (_, leader) = await cluster.Leader(partition, Lane.Consume);
+        await session.ReclaimEarlierJobs(ownership);
         if (wanted != ownership)
         {
             return;

@@ -101,7 +101,7 @@ internal sealed class QueueMember
         if (active is not null && !sessions.Any(session => session.MemberId == active.MemberId))
         {
             sessions.Add(
-                new(cluster, options, starts, Inbox, leaseOutages, join.Group, active.MemberId));
+                new(cluster, options, starts, Inbox, leaseOutages, join.Group, active.MemberId, sessions));
         }
 
         sessions.ForEach(s => s.Want(s.MemberId == active?.MemberId ? active.Partitions : []));

@@ -8,7 +8,8 @@ internal sealed class QueueSession(
     Inbox inbox,
     Outages<Partition> outages,
     string group,
-    string memberId)
+    string memberId,
+    IReadOnlyList<QueueSession> sessions)
 {
     private readonly Dictionary<(Guid TopicId, uint Partition), LeaseSource> sources = [];
     private readonly Dictionary<uint, LeaseSubscription> byNode = [];
@@ -30,6 +31,13 @@ internal sealed class QueueSession(
 
     public LeaseSource? SourceOf(LeasedPush push) =>
         sources.GetValueOrDefault((push.TopicId, push.Partition));
+
+    /// <summary>Keeps the broker from leasing the jobs of earlier member IDs to this one.</summary>
+    public Task ReclaimEarlierJobs(Ownership ownership) =>
+        Task.WhenAll(sessions
+            .Where(session => session != this)
+            .Select(session => session.sources.GetValueOrDefault((ownership.TopicId, ownership.Partition.Index)))
+            .Select(source => source?.ExtendRunning() ?? Task.CompletedTask));
 
     public LeaseSubscription SubscriptionAt(Connection leader) =>
         byNode.GetValueOrDefault(leader.Hello.NodeId) is { IsOpen: true } open

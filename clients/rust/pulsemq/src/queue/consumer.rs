@@ -277,9 +277,13 @@ impl Owner for Arc<Shared> {
         for kept in leases.partitions.values().filter(|p| p.task.is_some()) {
             given.remove(&kept.settler.place);
         }
+        let mut stopped = HashMap::<_, Vec<u64>>::new();
+        for (id, p) in leases.partitions.iter().filter(|(_, p)| p.task.is_none()) {
+            stopped.entry(p.settler.place.key()).or_default().push(*id);
+        }
         for (place, owner_epoch) in given {
             leases.last_id += 1;
-            let id = leases.last_id;
+            let (id, earlier) = (leases.last_id, stopped.remove(&place.key()).unwrap_or_default());
             let settler = Arc::new(Settler {
                 cluster: self.cluster.clone(),
                 group: self.group.clone(),
@@ -287,7 +291,8 @@ impl Owner for Arc<Shared> {
                 place,
                 state: Watched::default(),
             });
-            let subscriber = Subscriber { queue: self.clone(), id, settler: settler.clone() };
+            let subscriber =
+                Subscriber { queue: self.clone(), id, earlier, settler: settler.clone() };
             let (task, held) = (Some(self.cluster.spawn(subscriber.run())), Default::default());
             leases.partitions.insert(
                 id,

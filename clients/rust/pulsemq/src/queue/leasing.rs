@@ -169,6 +169,8 @@ impl Drop for Leasing {
 pub struct Subscriber {
     pub queue: Arc<Shared>,
     pub id: u64,
+    /// The same partition under earlier assignments, whose jobs may still be running.
+    pub earlier: Vec<u64>,
     pub settler: Arc<Settler>,
 }
 
@@ -228,6 +230,19 @@ impl Subscriber {
             .ok_or_else(|| ErrorKind::Closed.because("the partition was revoked"))
     }
 
+    /// Keeps the broker from leasing the jobs of earlier assignments to this one.
+    async fn reclaim_earlier_jobs(&self) {
+        for id in &self.earlier {
+            let settler = self.queue.leases.lock().partitions.get_mut(id).map(|p| {
+                p.held.values_mut().for_each(|lease| lease.extend(&p.settler));
+                p.settler.clone()
+            });
+            if let Some(settler) = settler {
+                settler.idle().await;
+            }
+        }
+    }
+
     async fn lease(
         &self,
         live: Arc<Connection>,
@@ -235,6 +250,7 @@ impl Subscriber {
         outage: &mut Outage,
     ) -> Result<Infallible> {
         let Self { queue, settler, .. } = self;
+        self.reclaim_earlier_jobs().await;
         let subscription = Leasing::find(queue, live, &settler.member_id).await?;
         let ((end, ended), (topic_id, partition)) = (oneshot::channel(), settler.place.key());
         let added = self.partition(|p, received_end| {

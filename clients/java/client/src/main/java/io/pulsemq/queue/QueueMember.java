@@ -84,6 +84,10 @@ final class QueueMember implements Membership.Listener {
   /** A partition under one member id. It stays until that id has nothing left to settle. */
   private static final class Source {
     final Settler settler;
+
+    /** The partition's settlers under former member IDs, whose jobs may still be running. */
+    final List<Settler> earlier;
+
     final Backoff backoff = Backoff.reconnect();
     final Backoff resume = Backoff.resume();
     CompletableFuture<Void> pause = completedFuture(null);
@@ -97,8 +101,9 @@ final class QueueMember implements Membership.Listener {
     boolean needsStart;
     boolean busy;
 
-    Source(Settler settler) {
+    Source(Settler settler, List<Settler> earlier) {
       this.settler = settler;
+      this.earlier = earlier;
     }
 
     Partition partition() {
@@ -187,11 +192,10 @@ final class QueueMember implements Membership.Listener {
         inbox.release(message -> true);
       } else {
         String memberId = assignment.memberId();
+        List<String> knownIds = sources.keySet().stream().map(Key::memberId).distinct().toList();
         for (Ownership each : assignment.partitions()) {
           var key = new Key(memberId, each.topicId(), each.partition().number());
-          Source source =
-              sources.computeIfAbsent(
-                  key, absent -> new Source(new Settler(context, memberId, each, this::settled)));
+          Source source = sources.computeIfAbsent(key, absent -> newSource(key, each, knownIds));
           source.wanted = each;
           unwanted.remove(key);
         }
@@ -203,6 +207,16 @@ final class QueueMember implements Membership.Listener {
         assignment.applied().run();
       }
     }
+  }
+
+  private Source newSource(Key key, Ownership ownership, List<String> knownIds) {
+    List<Settler> earlier =
+        knownIds.stream()
+            .map(id -> sources.get(new Key(id, key.topicId, key.partition)))
+            .filter(Objects::nonNull)
+            .map(source -> source.settler)
+            .toList();
+    return new Source(new Settler(context, key.memberId, ownership, this::settled), earlier);
   }
 
   private void revisit(Source source) {
@@ -289,22 +303,35 @@ final class QueueMember implements Membership.Listener {
     step(
         source,
         start.thenCompose(offset -> cluster.leader(source.partition(), Lane.CONSUME)),
-        route -> {
-          source.subscription = subscription(route.connection(), source.settler.memberId);
-          source.settler.resuming = source.subscription.fresh;
-          source.added = ownership;
-          var id = new PartitionId(ownership.topicId(), ownership.partition().number());
-          step(
-              source,
-              source.subscription.add(ownership, start.join(), receivedEnds.getOrDefault(id, 1L)),
-              done -> {
-                source.needsStart = false;
-                confirmResumed(source);
-                if (source.settler.disconnected && source.added != null) {
-                  source.settler.disconnected = false;
-                  inbox.reclaim(source.settler);
-                }
-              });
+        route ->
+            step(
+                source,
+                reclaimEarlierJobs(source),
+                done -> subscribe(source, ownership, route.connection(), start.join())));
+  }
+
+  /** Keeps the broker from leasing the jobs of former member IDs to this one. */
+  private CompletableFuture<Void> reclaimEarlierJobs(Source source) {
+    source.earlier.forEach(inbox::extendRunning);
+    return CompletableFuture.allOf(
+        source.earlier.stream().map(Settler::whenIdle).toArray(CompletableFuture<?>[]::new));
+  }
+
+  private void subscribe(Source source, Ownership ownership, Connection leader, long start) {
+    source.subscription = subscription(leader, source.settler.memberId);
+    source.settler.resuming = source.subscription.fresh;
+    source.added = ownership;
+    var id = new PartitionId(ownership.topicId(), ownership.partition().number());
+    step(
+        source,
+        source.subscription.add(ownership, start, receivedEnds.getOrDefault(id, 1L)),
+        done -> {
+          source.needsStart = false;
+          confirmResumed(source);
+          if (source.settler.disconnected && source.added != null) {
+            source.settler.disconnected = false;
+            inbox.reclaim(source.settler);
+          }
         });
   }
 
@@ -461,7 +488,8 @@ final class QueueMember implements Membership.Listener {
   private void extendUnsubscribed() {
     for (Key key : unwanted) {
       Source source = sources.get(key);
-      if (!source.settler.hasUnsentExtension()) {
+      // On a slow link, more extensions would keep an awaited settler from ever becoming idle.
+      if (!source.settler.hasUnsentExtension() && !source.settler.isAwaited()) {
         inbox.extendRunning(source.settler);
       }
     }

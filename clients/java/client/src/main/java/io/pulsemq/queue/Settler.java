@@ -56,6 +56,7 @@ final class Settler {
   /** Whether the gathered outcomes must not be deferred. */
   private boolean urgent;
 
+  private CompletableFuture<Void> idle = CompletableFuture.completedFuture(null);
   private boolean scheduled;
   private boolean closed;
 
@@ -118,6 +119,18 @@ final class Settler {
     return closed || gathered.isEmpty() && !ordinary.busy && !deferred.busy;
   }
 
+  /** Completes when no outcome is left to send or confirm. */
+  CompletableFuture<Void> whenIdle() {
+    if (idle.isDone() && !isIdle()) {
+      idle = new CompletableFuture<>();
+    }
+    return idle;
+  }
+
+  boolean isAwaited() {
+    return !idle.isDone();
+  }
+
   boolean hasUnsentExtension() {
     return gathered.stream().anyMatch(each -> each.range.outcome() == Settlement.EXTEND);
   }
@@ -168,6 +181,7 @@ final class Settler {
       urgent &= !gathered.isEmpty();
       send(slot);
     } else if (isIdle()) {
+      idle.complete(null);
       onIdle.run();
     }
   }
