@@ -19,6 +19,9 @@ import (
 // faultsSideBySide is how many fault cases run at a time. They spend nearly all of their time in backoffs.
 const faultsSideBySide = 64
 
+// topicChangesMax keeps the cases' setup well below the broker's limit of 64 metadata changes in flight.
+const topicChangesMax = 16
+
 // All requesters share these topics, and one responder.
 const requestTopic, replyTopic = "requests", "replies"
 
@@ -27,6 +30,7 @@ type faultKit struct {
 	token     string
 	reference *object // a Go client without a proxy
 	uncovered []string
+	changes   chan struct{} // a slot for each topic that is being created or deleted
 }
 
 // testFaults runs the cases that the flags -faults and -run select.
@@ -66,7 +70,8 @@ func newFaultKit(address, token string) (*faultKit, error) {
 			return nil, fmt.Errorf("%s: %w", step.verb, err)
 		}
 	}
-	return &faultKit{token: token, reference: reference, uncovered: uncoveredCommands()}, nil
+	return &faultKit{token: token, reference: reference, uncovered: uncoveredCommands(),
+		changes: make(chan struct{}, topicChangesMax)}, nil
 }
 
 // runFaults runs fault cases side by side, and reports on them.

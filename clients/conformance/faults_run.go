@@ -79,11 +79,19 @@ func (r *faultRun) call(o *object, verb, fields string) (line.Fields, error) {
 	return got, err
 }
 
+// changeTopic creates or deletes the case's topic.
+func (r *faultRun) changeTopic(verb, fields string) error {
+	r.changes <- struct{}{}
+	defer func() { <-r.changes }()
+	_, err := r.call(r.reference, verb, fields)
+	return err
+}
+
 func (r *faultRun) run() (outcome string, err error) {
-	if _, err := r.call(r.reference, "create_topic", "partitions=1"); err != nil {
+	if err := r.changeTopic("create_topic", "partitions=1"); err != nil {
 		return "", err
 	}
-	defer r.call(r.reference, "delete_topic", "")
+	defer r.changeTopic("delete_topic", "")
 	if _, err := r.call(r.feeder, "producer", "client="+r.reference.name); err != nil {
 		return "", err
 	}
