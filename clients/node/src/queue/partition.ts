@@ -30,6 +30,8 @@ const waitedOut = new Set<Code>([
  */
 const stoppedRenewal = 200;
 
+const isRenewing = (message: QueueMessage): boolean => message.extendAt === Infinity;
+
 /** One partition under one membership. Once stopped it lives on until all is settled. */
 export class LeasedPartition {
   readonly settler: Settler;
@@ -115,8 +117,7 @@ export class LeasedPartition {
   private async reclaimEarlierJobs(): Promise<void> {
     const { idle, options } = this.leases;
     for (const message of this.earlier.flatMap((p) => [...p.held])) {
-      const renewing = message.extendAt === Infinity;
-      if (!renewing) message.reclaim(options.handleTimeout);
+      if (!isRenewing(message)) message.reclaim(options.handleTimeout);
     }
     await idle.until(() => this.earlier.every((p) => !p.settler.busy), this.running.signal);
   }
@@ -201,11 +202,11 @@ export class LeasedPartition {
   /** Sees to the leases of which half has passed. */
   tick(now: number): void {
     const { handleTimeout } = this.leases.options;
-    const renewAll = now >= this.renewAllAt;
+    // On a slow link, overlapping extensions would keep the settler from becoming idle.
+    const renewAll = now >= this.renewAllAt && ![...this.held].some(isRenewing);
     if (renewAll) this.renewAllAt = now + stoppedRenewal;
     for (const message of this.held) {
-      const renewing = message.extendAt === Infinity;
-      if (renewing || (now < message.extendAt && !renewAll)) continue;
+      if (isRenewing(message) || (now < message.extendAt && !renewAll)) continue;
       if (!message.begun) message.settle(Settlement.release, ignore);
       else if (now - message.begun > handleTimeout) this.timeOut(message, now);
       else if (!this.attaching) message.keep();

@@ -230,7 +230,8 @@ class LeasedPartition:
     def tick(self, now: float) -> None:
         """See to the leases of which half has passed."""
         due = now
-        if now >= self._renew_all_at:
+        # On a slow link, overlapping extensions would keep the settler from becoming idle.
+        if now >= self._renew_all_at and not any(m._extending for m in self.held):
             due, self._renew_all_at = math.inf, now + _STOPPED_RENEWAL
         for message in [m for m in self.held if m._extend_at <= due and not m._extending]:
             if message._begun is None:

@@ -383,7 +383,8 @@ impl Leases {
             };
             let held = p.held.len();
             p.give_back(|_, lease| due(lease));
-            let probing = p.task.is_none();
+            // On a slow link, overlapping extensions would keep the settler from becoming idle.
+            let probing = p.task.is_none() && p.held.values().all(|l| l.extension.is_none());
             let mut losses = BTreeMap::<_, usize>::new();
             p.held.retain(|id, lease| {
                 // Without a subscription, the broker may be unable to report the loss.

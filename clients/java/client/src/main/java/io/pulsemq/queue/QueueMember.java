@@ -98,6 +98,10 @@ final class QueueMember implements Membership.Listener {
     @Nullable Ownership added;
     @Nullable Ownership refused;
     @Nullable LeaseSubscription subscription;
+
+    /** The connection that it will subscribe on once its earlier settlers are idle. */
+    @Nullable Connection awaited;
+
     boolean needsStart;
     boolean busy;
 
@@ -257,8 +261,7 @@ final class QueueMember implements Membership.Listener {
       }
     }
     for (LeaseSubscription subscription : subscriptions) {
-      if (!subscription.fresh
-          || sourcesOf(subscription).allMatch(source -> !source.busy && source.settler.isIdle())) {
+      if (!subscription.fresh || hasReclaimed(subscription)) {
         if (subscription.fresh) {
           sourcesOf(subscription).forEach(source -> source.settler.resuming = false);
         }
@@ -266,6 +269,14 @@ final class QueueMember implements Membership.Listener {
         subscription.grant(() -> context.results().isFull() ? 0 : inbox.demandFrom(node));
       }
     }
+  }
+
+  private boolean hasReclaimed(LeaseSubscription subscription) {
+    return sources.values().stream()
+        .filter(
+            source ->
+                source.subscription == subscription || source.awaited == subscription.connection)
+        .allMatch(source -> !source.busy && source.settler.isIdle());
   }
 
   /** Returns whether the worker leases from several brokers, and may decline the jobs of all. */
@@ -303,11 +314,18 @@ final class QueueMember implements Membership.Listener {
     step(
         source,
         start.thenCompose(offset -> cluster.leader(source.partition(), Lane.CONSUME)),
-        route ->
-            step(
-                source,
-                reclaimEarlierJobs(source),
-                done -> subscribe(source, ownership, route.connection(), start.join())));
+        route -> {
+          source.awaited = route.connection();
+          step(
+              source,
+              reclaimEarlierJobs(source),
+              done -> {
+                source.awaited = null;
+                if (ownership.equals(source.wanted)) {
+                  subscribe(source, ownership, route.connection(), start.join());
+                }
+              });
+        });
   }
 
   /** Keeps the broker from leasing the jobs of former member IDs to this one. */
