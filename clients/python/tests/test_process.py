@@ -54,6 +54,26 @@ for job in worker:
     assert (await client.admin.describe_queue(topic))[topic, 0].low_offset == 1
 
 
+async def test_a_handler_can_terminate_its_child(
+    shared_broker: Broker, client: pulsemq.Client, topic: str
+) -> None:
+    await client.producer().send(topic, "v")
+    body = """
+import multiprocessing
+from pulsemq.worker import Worker
+def convert(job):
+    child = multiprocessing.get_context("fork").Process(target=threading.Event().wait)
+    child.start()
+    child.terminate()
+    child.join(30)
+    print(child.exitcode)
+    child.kill()
+    signal.raise_signal(signal.SIGTERM)
+Worker(client, topic, topic, handler=convert).run()
+"""
+    assert script(shared_broker, topic, body) == "-15\n"
+
+
 def test_name_lookup_after_main_thread_returns(shared_broker: Broker) -> None:
     body = f"""
 def work():

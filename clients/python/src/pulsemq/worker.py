@@ -7,7 +7,6 @@ import contextlib
 import inspect
 import os
 import queue
-import signal
 import threading
 from collections.abc import Callable
 from functools import partial
@@ -15,6 +14,7 @@ from time import monotonic
 from typing import Any, Self, Unpack, cast
 
 from pulsemq._arguments import reject_generator, require_batch_size
+from pulsemq._signals import on_shutdown_signal
 from pulsemq._tasks import log
 from pulsemq.errors import Closed, PartitionError
 from pulsemq.options import QueueOptions
@@ -74,18 +74,13 @@ class Worker:
         permission if the worker has never joined its group.
         """
         self._in_run = True
-        numbers = (signal.SIGINT, signal.SIGTERM)
-        previous = {n: signal.signal(n, lambda *_: self._wake.put(None)) for n in numbers}
-        try:
+        with on_shutdown_signal(partial(self._wake.put, None)):
             self.start()
             # Python runs handlers on the main thread, but a signal may wake up another thread.
             while True:
                 with contextlib.suppress(queue.Empty):
                     self._wake.get(timeout=_SIGNAL_CHECK_SECONDS)
                     break
-        finally:
-            for number, handler in previous.items():
-                signal.signal(number, handler)
         self.stop()
         if self._failure:
             raise self._failure
