@@ -46,6 +46,25 @@ func TestANackAfterTheLoopMovedOnFailsAndIsLogged(t *testing.T) {
 	}
 }
 
+func TestANackOfAJobThatATransactionHasAckedFailsAndIsLogged(t *testing.T) {
+	c, log := fake(t, 1), lineCounter{text: "will not be retried or rejected"}
+	client := connect(t, c, log.option())
+	queued(t, c, client, "jobs", 1, 1)
+	for job, err := range queueConsumer(t, client).Messages(within(t)) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = client.Transact(within(t), func(tx *Tx) error {
+			tx.Ack(job)
+			return job.Nack(0, "").Wait(within(t))
+		})
+		if !errors.Is(err, ErrSettled) || log.lines.Load() != 1 {
+			t.Errorf("got %v and %d warnings, want ErrSettled and 1", err, log.lines.Load())
+		}
+		break
+	}
+}
+
 func TestProducersThatPileUpAreLoggedOnce(t *testing.T) {
 	log := lineCounter{text: "many open producers"}
 	client := connect(t, fake(t, 1), log.option())

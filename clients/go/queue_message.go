@@ -117,8 +117,12 @@ func (m *QueueMessage) Lost() error {
 func (m *QueueMessage) decline(outcome proto.Settlement, delay time.Duration, reason string) *QueueOutcome {
 	result, q := m.settle(outcome, delay, reason), m.consumer
 	q.mu.Lock()
-	late := m.autoAcked && m.final.outcome == proto.SettlementAck
+	late, reserved := m.autoAcked && m.final.outcome == proto.SettlementAck, m.tx != nil
 	q.mu.Unlock()
+	if reserved {
+		q.client.config.warn("the job will not be retried or rejected if its open transaction commits; to abort that, return an error",
+			"outcome", outcome.String(), "topic", m.Topic, "partition", m.Partition, "offset", m.Offset)
+	}
 	if late {
 		q.client.config.warn("the job will not run again, because it was acked when its loop or handler moved on; to run jobs in parallel, use Handle with QueueConcurrency, or Poll",
 			"outcome", outcome.String(), "topic", m.Topic, "partition", m.Partition, "offset", m.Offset)

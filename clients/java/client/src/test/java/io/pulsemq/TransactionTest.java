@@ -87,6 +87,21 @@ class TransactionTest {
   }
 
   @Test
+  void nackOfAnAcknowledgedJobFailsAndIsLogged() throws Exception {
+    client.admin().createTopic(topic, 1);
+    client.producer(topic).send("job").join();
+    var job = client.queueConsumer(topic, topic).poll(1, Duration.ofMinutes(2)).get(0);
+    try (var warnings = new Warnings()) {
+      client.transact(
+          tx -> {
+            tx.ack(job);
+            assertThat(job.reject("invalid")).isCompletedExceptionally();
+          });
+      warnings.await("will not be retried or rejected");
+    }
+  }
+
+  @Test
   void newLoopDoesNotRepeatACommittedMessage() {
     client.admin().createTopic(topic, 1);
     GroupConsumer consumer = consumerOfNumbers(2);

@@ -121,12 +121,19 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
 
   /**
    * Returns an iterator that waits for each message until the consumer is closed. If the previous
-   * loop exited early, its last message is redelivered unless it was marked or committed.
+   * loop exited early, its last message is redelivered unless it was marked or committed. So is the
+   * message during which the thread was interrupted, because its work may have been cut short.
    */
   @Override
   public Iterator<ConsumerRecord> iterator() {
     handout.takeBack();
-    return new PollingIterator<>(this::poll);
+    return new PollingIterator<>(
+        (max, timeout) -> {
+          if (Thread.currentThread().isInterrupted()) {
+            handout.takeBack();
+          }
+          return poll(max, timeout);
+        });
   }
 
   /**

@@ -147,6 +147,7 @@ final class Handout {
   /** Throws the next error, or else takes records from the fetcher if the member may have any. */
   private boolean take(BooleanSupplier fromFetcher) {
     errors.throwNext();
+    Deadline.throwIfInterrupted();
     if (!rewinds.rewindAll() || withheld > 0 || sessionEnd.passed()) {
       return false;
     }

@@ -134,6 +134,13 @@ public record Deadline(long nanoTime) {
     await(new Object(), () -> false);
   }
 
+  /** Reports an interrupt in a call that doesn't have to wait. */
+  public static void throwIfInterrupted() {
+    if (Thread.currentThread().isInterrupted()) {
+      throw interrupted();
+    }
+  }
+
   private static MqException interrupted() {
     Thread.currentThread().interrupt();
     return new MqException(Kind.INTERRUPTED, "interrupted while waiting");

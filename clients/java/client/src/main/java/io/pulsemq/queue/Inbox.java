@@ -139,6 +139,7 @@ final class Inbox {
 
   private List<QueueMessage> take(int max) {
     throwFailure();
+    Deadline.throwIfInterrupted();
     List<QueueMessage> messages = new ArrayList<>();
     while (messages.size() < max && !waiting.isEmpty()) {
       QueueMessage message = waiting.remove();
@@ -167,6 +168,13 @@ final class Inbox {
   synchronized CompletableFuture<Void> settle(
       QueueMessage message, int outcome, Duration delay, String reason, boolean deferrable) {
     if (message.transaction != null) {
+      if (outcome != Settlement.ACK) {
+        LOG.log(
+            Level.WARNING,
+            "{0} will not be retried or rejected if its open transaction commits:"
+                + " to abort that, throw an exception",
+            message);
+      }
       return failedFuture(inTransaction(message));
     }
     if (message.outcome == null) {

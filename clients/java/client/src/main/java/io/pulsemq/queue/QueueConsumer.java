@@ -107,7 +107,10 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
     loopAtHand.set(atHand);
     return new PollingIterator<>(
         (max, timeout) -> {
-          atHand.forEach(message -> member.inbox.finish(message, null));
+          // A loop that restores the flag after an InterruptedException has not finished its job.
+          String failure =
+              Thread.currentThread().isInterrupted() ? "the worker's loop was interrupted" : null;
+          atHand.forEach(message -> member.inbox.finish(message, failure));
           atHand.clear();
           atHand.addAll(poll(max, timeout));
           return atHand;

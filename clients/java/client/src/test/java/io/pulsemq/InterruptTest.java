@@ -1,0 +1,73 @@
+package io.pulsemq;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.pulsemq.consumer.GroupConsumer;
+import io.pulsemq.queue.QueueConsumer;
+import io.pulsemq.queue.QueueMessage;
+import java.util.ArrayList;
+import java.util.List;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
+import org.junit.jupiter.api.Test;
+
+/** Tests loops whose code catches InterruptedException, restores the flag and returns. */
+class InterruptTest extends GroupFixture {
+  private final List<String> seen = new ArrayList<>();
+
+  private void work(String text) {
+    seen.add(text);
+    if (text.equals("b")) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  private static void assertInterrupted(ThrowingCallable loop) {
+    try {
+      assertThatThrownBy(loop)
+          .isInstanceOfSatisfying(
+              MqException.class, e -> assertThat(e.kind()).isEqualTo(MqException.Kind.INTERRUPTED));
+    } finally {
+      assertThat(Thread.interrupted()).isTrue();
+    }
+  }
+
+  @Test
+  void groupHandlerStopsAndKeepsTheInterruptedMessage() {
+    send(0, "a", "b", "c");
+    try (GroupConsumer consumer = group().build()) {
+      assertInterrupted(() -> consumer.handle(record -> work(record.text())));
+    }
+    assertThat(seen).containsExactly("a", "b");
+    assertThat(committed(0)).isOne();
+  }
+
+  @Test
+  void groupLoopContinuesWithTheInterruptedMessage() {
+    send(0, "a", "b", "c");
+    GroupConsumer consumer = group().build();
+    assertInterrupted(() -> consumer.forEach(record -> work(record.text())));
+    assertThat(consumer.iterator().next().text()).isEqualTo("b");
+  }
+
+  @Test
+  void groupPollReturnsNoBufferedMessage() {
+    send(0, "b", "c");
+    GroupConsumer consumer = group().build();
+    work(consumer.poll(1, TIMEOUT).get(0).text());
+    assertInterrupted(() -> consumer.poll(1, TIMEOUT));
+    assertThat(consumer.poll(1, TIMEOUT).get(0).text()).isEqualTo("c");
+  }
+
+  @Test
+  void workerLoopStopsAndRetriesTheInterruptedJob() {
+    send(0, "a", "b", "c");
+    QueueConsumer worker = client.newQueueConsumer(topic).topics(topic).prefetch(10).build();
+    assertInterrupted(() -> worker.forEach(job -> work(job.text())));
+    assertThat(seen).containsExactly("a", "b");
+    assertThat(worker.poll(1, TIMEOUT).get(0).text()).isEqualTo("c");
+    QueueMessage retry = worker.poll(1, TIMEOUT).get(0);
+    assertThat(retry.text()).isEqualTo("b");
+    assertThat(retry.attempt()).isEqualTo(2);
+  }
+}
