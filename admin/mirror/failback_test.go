@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
@@ -157,6 +159,32 @@ func TestAMirrorTakesOverOnlyUnusedTopics(t *testing.T) {
 		t.Errorf("got the schedules %v, want %v in a tiered topic", got, want)
 	}
 	destination.wantRun("ready/1")
+}
+
+// An application that creates its topics was deployed at the standby first.
+func TestAMirrorTakesOverUnusedTopicsWhoseClassicConsumerIsWaiting(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	for _, s := range []*fixture{home, away} {
+		s.create("jobs", 1)
+		s.create("events", 1)
+	}
+	client := away.kafkaClient(kgo.ConsumerGroup("waiting"), kgo.ConsumeTopics("jobs", "events"), kgo.SessionTimeout(6*time.Second),
+		kgo.HeartbeatInterval(2*time.Second), kgo.FetchMaxWait(100*time.Millisecond))
+	received := away.receive(func(ctx context.Context, in *inbox) {
+		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) { in.add(r.Value) })
+	}, func() {})
+	processtest.Eventually(t, func() error {
+		topics, err := newMirror(home, away, Options{}).assignedTopics(away.ctx, "waiting")
+		return processtest.Want(len(topics) == 2, "the consumer has partitions of %v: %v", topics, err)
+	})
+	home.commit("waiting", "jobs", 0)
+	home.produce("jobs", 0, "job")
+	home.produce("events", 0, "event")
+	m := runMirror(home, away, Options{HoldGroups: true})
+	awaitCopy(home, away, "jobs", 1)
+	awaitCopy(home, away, "events", 1)
+	m.awaitRounds(10)
+	received.await(t, "waiting")
 }
 
 func TestAMirrorInTheWrongDirectionTakesOverNothing(t *testing.T) {
