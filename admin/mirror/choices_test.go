@@ -7,11 +7,11 @@ import (
 )
 
 func TestAStandbyRemembersItsChoicesThroughASwitchAndBack(t *testing.T) {
-	const keySize = "max.message.bytes"
+	const keyRetention = "retention.ms"
 	home, away := startFixture(t), startFixture(t)
 	home.create("t", 1)
 	home.produce("t", 0, "a", "b", "c")
-	copyOnce(home, away, Options{KeepHistory: true, Config: map[string]string{keySize: "200KiB"}})
+	copyOnce(home, away, Options{KeepHistory: true, Config: map[string]string{keyPolicy: "delete", keyRetention: "240h"}})
 	home.trim("t", 2)
 	home.switchTo(away)
 
@@ -20,14 +20,16 @@ func TestAStandbyRemembersItsChoicesThroughASwitchAndBack(t *testing.T) {
 		t.Errorf("the other site has got the choices %q and %q", keep, own)
 	}
 	away.switchTo(home)
-	home.alter("t", pulsemq.TopicChange{Set: map[string]string{keySize: "100KiB"}})
-	home.produce("t", 0, "d")
+	home.alter("t", pulsemq.TopicChange{Set: map[string]string{keyPolicy: "compact,delete", keyRetention: "720h"}})
 	m := runMirror(home, away, Options{})
 	m.awaitCheckpoint()
 	m.awaitRounds(3)
 	bounds, err := away.bounds("t")
-	if must(t, err); bounds != "0-4" || away.setting("t", keySize) != "200KiB" {
-		t.Errorf("the standby has the offsets %s and %s=%s, want 0-4 and 200KiB", bounds, keySize, away.setting("t", keySize))
+	if must(t, err); bounds != "0-3" || away.setting("t", keyPolicy) != "delete" {
+		t.Errorf("the standby has the offsets %s and %s=%s, want 0-3 and delete", bounds, keyPolicy, away.setting("t", keyPolicy))
+	}
+	if got, want := away.setting("t", keyRetention), home.setting("t", keyRetention); got != want {
+		t.Errorf("the standby has %s=%s, want the source's longer %s", keyRetention, got, want)
 	}
 }
 

@@ -253,8 +253,7 @@ func (p *Promotion) execute(ctx context.Context, m *Mirror) error {
 }
 
 // makeWritable promotes one topic. It replaces the mirror's state with the partitions' ends, if the
-// destination can store them. The topic remembers --keep-history and the --config that goes with it, because it may become
-// a standby again. Any other --config may be a migration's, and must not undo later changes in a failback.
+// destination can store them. The topic remembers --keep-history, because it may become a standby again.
 func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
@@ -271,10 +270,15 @@ func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
 			change.Unset = append(change.Unset, key)
 		}
 	}
-	for _, key := range []string{keyKeepHistory, keyOwnSettings} {
-		if setting(&d, key).Source == pulsemq.ConfigSourceTopic && !storedIn(&d).keepHistory {
-			change.Unset = append(change.Unset, key)
-		}
+	stored := storedIn(&d)
+	if stored.hasChoices && !stored.keepHistory {
+		change.Unset = append(change.Unset, keyKeepHistory)
+	}
+	// Only a --config that prevents compaction lasts too. Any other could undo a later change, such as a longer retention.
+	if stored.keepHistory && slices.Contains(stored.own, keyPolicy) && !compacts(setting(&d, keyPolicy).Value) {
+		change.Set[keyOwnSettings] = keyPolicy
+	} else if setting(&d, keyOwnSettings).Source == pulsemq.ConfigSourceTopic {
+		change.Unset = append(change.Unset, keyOwnSettings)
 	}
 	change.Set[keyPromoted] = promotedOffsets(&d)
 	if _, err = m.admin.AlterTopic(ctx, topic, change); errors.Is(err, pulsemq.ErrInvalidConfig) {

@@ -17,13 +17,13 @@ import (
 
 // clearScheduled removes the destination's own scheduled messages if the source has no schedule topic. If there are
 // only cron schedules, it does so only in a failback. Otherwise they were prepared for an unused topic's promotion.
+// It needs --scheduled, because a site that mirrors without that flag has their only copy.
 func (m *Mirror) clearScheduled(ctx context.Context, t *topic) error {
-	role := m.roleOf(t.name)
-	if t.scheduled.cleared || !m.options.Scheduled && !role.returning && !role.demoted {
+	if t.scheduled.cleared || !m.options.Scheduled {
 		return nil
 	}
 	stored, err := m.scheduledAtDestination(ctx, t)
-	if err == nil && (stored.EndOffset > 0 || role.returning && len(stored.Schedules) > 0) {
+	if err == nil && (stored.EndOffset > 0 || m.roleOf(t.name).returning && len(stored.Schedules) > 0) {
 		err = m.importNothing(ctx, t)
 	}
 	if lasting(err) && !denied(err) { // it must not hold back the groups' offsets

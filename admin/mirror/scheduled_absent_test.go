@@ -26,12 +26,15 @@ func failOverWithUncopiedSchedules(t *testing.T) (home, away *fixture) {
 	return home, away
 }
 
-func TestAFailbackReplacesScheduledMessagesWhateverTheSourceHas(t *testing.T) {
+func TestAFailbackReplacesScheduledMessagesIfAskedOrIfTheSourceHasSome(t *testing.T) {
 	for _, first := range []string{"never", "before the mirror", "after the mirror"} {
 		for _, scheduled := range []bool{false, true} {
 			t.Run(fmt.Sprintf("the source schedules %s, Scheduled=%v", first, scheduled), func(t *testing.T) {
 				home, away := failOverWithUncopiedSchedules(t)
 				var want []string
+				if !scheduled {
+					want = home.pending()
+				}
 				scheduleIf := func(when string) {
 					if first == when {
 						away.send(delayed("new", time.Hour))
@@ -109,7 +112,7 @@ func TestAFailbackRemovesACronScheduleWithoutDelayedMessages(t *testing.T) {
 	must(t, err)
 	wantDifferences(t, slices.DeleteFunc(found, func(d Difference) bool { return d.Kind != "topic" }),
 		"critical topic [jobs: uncopied] Only the destination has the cron")
-	runMirror(away, home, Options{}).awaitCheckpoint()
+	runMirror(away, home, Options{Scheduled: true}).awaitCheckpoint()
 	if got := home.pending(); len(got) > 0 {
 		t.Errorf("got the schedules %v, want none", got)
 	}

@@ -130,16 +130,13 @@ func (a *application) transact(r *rand.Rand) bool {
 		}
 	}
 	a.transactions = append(a.transactions, messages)
-	written := func() (sum int64) {
-		for _, p := range a.describe().Partitions {
-			sum += p.LogEndOffset
-		}
-		return sum
-	}
-	before, awaitsMove := written(), r.IntN(2) == 0
+	awaitsMove := r.IntN(2) == 0
 	var options []pulsemq.TxOption
 	if awaitsMove {
 		options = append(options, pulsemq.TxTimeout(2*moveWaitMax))
+	}
+	if !a.facts.get("topic " + a.fillerTopic()).is(present) {
+		a.createTopic(a.fillerTopic(), 1, nil)
 	}
 	err := a.client.Transact(a.ctx, func(tx *pulsemq.Tx) error {
 		for _, m := range messages {
@@ -148,7 +145,9 @@ func (a *application) transact(r *rand.Rand) bool {
 			}
 		}
 		if awaitsMove || !commits {
-			a.linger(func() bool { return written() > before })
+			if err := a.writeEarly(tx); err != nil {
+				return err
+			}
 		}
 		if awaitsMove {
 			a.lingerForMove()
@@ -163,6 +162,29 @@ func (a *application) transact(r *rand.Rand) bool {
 	}
 	a.awaitVisible()
 	return true
+}
+
+func (a *application) fillerTopic() string { return a.name + ".filler" }
+
+// writeEarly opens a transaction on the broker. The SDK holds its messages back until the commit, or until a batch is
+// full, so this fills one in another topic.
+func (a *application) writeEarly(tx *pulsemq.Tx) error {
+	written := func() (sum int64) {
+		for _, p := range a.describe().Partitions {
+			sum += p.LogEndOffset
+		}
+		return sum
+	}
+	before := written()
+	for range 2 {
+		if err := tx.Send(&pulsemq.Message{Topic: a.fillerTopic(), Value: make([]byte, largeBytes)}); err != nil {
+			return err
+		}
+	}
+	a.await("buffered transaction", func() error {
+		return process.Want(written() > before, "the SDK has not written the messages of the transaction")
+	})
+	return nil
 }
 
 // delay schedules a message. First, it may deliver or cancel those that are waiting.
