@@ -142,12 +142,16 @@ func (m *Mirror) runningConsumers(ctx context.Context, topics []string) (obstacl
 }
 
 // assignedTopics returns the topic of each partition that a group's members have or are giving up.
-func (m *Mirror) assignedTopics(ctx context.Context, group string) (topics []string, _ error) {
+func (m *Mirror) assignedTopics(ctx context.Context, group string) ([]string, error) {
 	d, err := m.admin.DescribeGroup(ctx, group)
+	return topicsOf(&d), err
+}
+
+func topicsOf(d *pulsemq.GroupDescription) (topics []string) {
 	for _, member := range d.Members {
 		for _, p := range slices.Concat(member.Partitions, member.Leaving) {
 			topics = append(topics, p.Topic)
 		}
 	}
-	return topics, err
+	return topics
 }

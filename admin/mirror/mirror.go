@@ -60,6 +60,10 @@ type Mirror struct {
 	warnOfACLs, warnOfRelease, warnOfSelection sync.Once
 	compressed                                 sync.Map // the topics that warnOfCompression has logged
 
+	// These have the times of takeover_consumers.go.
+	readingSince sync.Map // by heldReader, when it was first seen
+	removedUntil sync.Map // by group, when the sessions of its removed consumers end
+
 	standby standby
 	users   usersCopy
 	routes  routesCopy

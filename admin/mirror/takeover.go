@@ -80,9 +80,7 @@ func (m *Mirror) demoteUnused(ctx context.Context, s sourceTopic, d *pulsemq.Top
 	return err
 }
 
-// holdBeforeTakeover makes a demoted topic hold the source's groups. It fails while one of their consumers still has
-// a partition, because that consumer would read the first copied messages. The next round tries again.
-// Consumers that are only waiting for an unused topic's first message don't count. See delayCopying.
+// holdBeforeTakeover makes a demoted topic hold the source's groups. It fails while one of their consumers may be reading.
 func (m *Mirror) holdBeforeTakeover(ctx context.Context, d *pulsemq.TopicDescription) error {
 	if held := alsoHolding(d, core.ParseHeldGroups(m.heldAtFirst(d.Name))); held != setting(d, keyHeld).Value {
 		err := m.alterAndDescribe(ctx, d, pulsemq.TopicChange{Set: map[string]string{keyHeld: held}})
@@ -94,38 +92,11 @@ func (m *Mirror) holdBeforeTakeover(ctx context.Context, d *pulsemq.TopicDescrip
 		return err
 	}
 	for _, group := range heldIn(d) {
-		if g := m.survey().here[group]; g.Members == 0 || g.Kind == pulsemq.GroupQueue {
-			continue
-		}
-		reading, err := m.assignedTopics(ctx, group)
-		if err != nil {
+		if err := m.awaitHeldConsumers(ctx, group, d.Name); err != nil {
 			return err
-		}
-		if !slices.Contains(reading, d.Name) {
-			continue
-		}
-		if waiting, err := m.onlyWaits(ctx, group, reading); err != nil {
-			return err
-		} else if !waiting {
-			return fmt.Errorf("group %s is still reading the topic here; %s", core.Quote(group), stillReadingAdvice)
 		}
 	}
 	return nil
-}
-
-// onlyWaits reports whether each of a group's topics holds it and has never had a message. The mirror can then remove
-// its consumers. With Kafka's classic protocol, they would not give up their partitions by themselves.
-func (m *Mirror) onlyWaits(ctx context.Context, group string, topics []string) (bool, error) {
-	for _, topic := range slices.Compact(slices.Sorted(slices.Values(topics))) {
-		d, err := m.admin.DescribeTopic(ctx, topic)
-		if err != nil || !holdsNow(&d, group) {
-			return false, err
-		}
-		if unused, err := m.isUnused(ctx, &d); !unused {
-			return false, err
-		}
-	}
-	return true, nil
 }
 
 // alterAndDescribe changes a topic, and updates its description.

@@ -1,0 +1,73 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// A takeover waits until no consumer of a held group has a partition of the topic, because it would read the first copied
+// messages. Most consumers give up their partitions within a session timeout, but those with Kafka's classic protocol never do.
+// If they are only waiting for a first message, the mirror removes them. They may keep fetching for another session timeout.
+
+// heldReader is a held group that has partitions of a demoted topic.
+type heldReader struct{ group, topic string }
+
+// awaitHeldConsumers fails while a consumer of a held group may be reading a topic. The next round tries again.
+func (m *Mirror) awaitHeldConsumers(ctx context.Context, group, topic string) error {
+	if g := m.survey().here[group]; g.Members > 0 && g.Kind != pulsemq.GroupQueue {
+		d, err := m.admin.DescribeGroup(ctx, group)
+		if err != nil {
+			return err
+		}
+		if slices.Contains(topicsOf(&d), topic) {
+			if err := m.removeIfWaiting(ctx, &d, topic); err != nil {
+				return err
+			}
+			return fmt.Errorf("group %s is still reading the topic here; %s", core.Quote(group), stillReadingAdvice)
+		}
+	}
+	m.readingSince.Delete(heldReader{group, topic})
+	// This comes last, because the check of another topic may have just removed the consumers.
+	if end, found := m.removedUntil.Load(group); found && time.Now().Before(end.(time.Time)) {
+		return fmt.Errorf("copying starts at %s, because the held group %s may be reading here until its session timeout",
+			end.(time.Time).UTC().Format(time.RFC3339), core.Quote(group))
+	}
+	return nil
+}
+
+// removeIfWaiting removes a group's consumers if they have kept a topic for a session timeout, and have never had a message.
+func (m *Mirror) removeIfWaiting(ctx context.Context, d *pulsemq.GroupDescription, topic string) error {
+	var session time.Duration
+	for _, member := range d.Members {
+		session = max(session, member.SessionTimeout)
+	}
+	since, _ := m.readingSince.LoadOrStore(heldReader{d.Group, topic}, time.Now())
+	if time.Since(since.(time.Time)) < session {
+		return nil
+	}
+	if waiting, err := m.onlyWaits(ctx, d); !waiting {
+		return err
+	}
+	m.options.Log.Info("removing the consumers of a held group that are waiting for an empty topic", "topic", topic, "group", d.Group)
+	m.removedUntil.Store(d.Group, time.Now().Add(session))
+	return m.admin.ForceGroupOffsets(ctx, d.Group, nil)
+}
+
+// onlyWaits reports whether each of a group's topics holds it and has never had a message.
+func (m *Mirror) onlyWaits(ctx context.Context, g *pulsemq.GroupDescription) (bool, error) {
+	for _, topic := range slices.Compact(slices.Sorted(slices.Values(topicsOf(g)))) {
+		d, err := m.admin.DescribeTopic(ctx, topic)
+		if err != nil || !holdsNow(&d, g.Group) {
+			return false, err
+		}
+		if unused, err := m.isUnused(ctx, &d); !unused {
+			return false, err
+		}
+	}
+	return true, nil
+}
