@@ -1,6 +1,7 @@
-"""Signal handlers that a forked child does not inherit.
+"""The signal handlers of a worker.
 
-A child that kept a worker's handler would ignore multiprocessing's terminate.
+A forked child gets the earlier handler for SIGTERM back, or it would ignore multiprocessing's
+terminate. It still ignores SIGINT, so that Ctrl-C lets its job finish.
 """
 
 from __future__ import annotations
@@ -18,19 +19,14 @@ _forking = threading.local()
 
 @contextmanager
 def on_shutdown_signal(handler: Callable[[], None]) -> Iterator[None]:
-    """Call the handler for SIGINT and SIGTERM, in this process only."""
+    """Call the handler for SIGINT and SIGTERM."""
     for number in (signal.SIGINT, signal.SIGTERM):
         _replaced[number] = signal.signal(number, lambda *_: handler())
     try:
         yield
     finally:
-        _restore_handlers()
-
-
-def _restore_handlers() -> None:
-    for number, handler in _replaced.items():
-        signal.signal(number, handler)
-    _replaced.clear()
+        while _replaced:
+            signal.signal(*_replaced.popitem())
 
 
 def _block() -> None:
@@ -43,7 +39,9 @@ def _unblock() -> None:
 
 
 def _reset_in_child() -> None:
-    _restore_handlers()
+    if signal.SIGTERM in _replaced:
+        signal.signal(signal.SIGTERM, _replaced[signal.SIGTERM])
+    _replaced.clear()
     _unblock()
 
 

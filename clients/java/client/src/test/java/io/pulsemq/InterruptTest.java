@@ -60,14 +60,14 @@ class InterruptTest extends GroupFixture {
   }
 
   @Test
-  void workerLoopStopsAndRetriesTheInterruptedJob() {
+  void workerLoopStopsAndReleasesTheInterruptedJob() {
     send(0, "a", "b", "c");
     QueueConsumer worker = client.newQueueConsumer(topic).topics(topic).prefetch(10).build();
     assertInterrupted(() -> worker.forEach(job -> work(job.text())));
     assertThat(seen).containsExactly("a", "b");
-    assertThat(worker.poll(1, TIMEOUT).get(0).text()).isEqualTo("c");
-    QueueMessage retry = worker.poll(1, TIMEOUT).get(0);
-    assertThat(retry.text()).isEqualTo("b");
-    assertThat(retry.attempt()).isEqualTo(2);
+    List<QueueMessage> rest =
+        List.of(worker.poll(1, TIMEOUT).get(0), worker.poll(1, TIMEOUT).get(0));
+    assertThat(rest).extracting(QueueMessage::text).containsExactlyInAnyOrder("b", "c");
+    assertThat(rest).allSatisfy(job -> assertThat(job.attempt()).isOne());
   }
 }

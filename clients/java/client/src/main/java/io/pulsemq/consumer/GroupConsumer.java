@@ -130,7 +130,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     return new PollingIterator<>(
         (max, timeout) -> {
           if (Thread.currentThread().isInterrupted()) {
-            handout.takeBack();
+            handout.takeBackInterrupted();
           }
           return poll(max, timeout);
         });

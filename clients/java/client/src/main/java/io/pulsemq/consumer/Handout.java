@@ -230,6 +230,14 @@ final class Handout {
     }
   }
 
+  /** Like {@link #takeBack}, and the record stays unfinished even after a close. */
+  void takeBackInterrupted() {
+    synchronized (fetcher) {
+      takeBack();
+      positions.abandoned = null;
+    }
+  }
+
   void setHandlingInline(boolean running) {
     synchronized (fetcher) {
       handlingInline = running;

@@ -224,6 +224,13 @@ final class Inbox {
     }
   }
 
+  /** Releases a job, unless the application or a transaction has decided its outcome. */
+  synchronized void releaseUnfinished(QueueMessage message) {
+    if (message.transaction == null && message.outcome == null && message.abortReason == null) {
+      message.release();
+    }
+  }
+
   /** Reserves a job for a transaction. Returns false if that transaction already has it. */
   synchronized boolean reserve(QueueMessage message, TransactionJobs transaction) {
     if (message.transaction == transaction) {

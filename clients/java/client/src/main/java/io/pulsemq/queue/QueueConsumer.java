@@ -94,7 +94,8 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
   /**
    * Returns an iterator that waits for each job. Advancing it acks the previous job, unless you
    * already acked, nacked, rejected or released it. If this thread's previous loop exited early,
-   * that loop's last job is nacked.
+   * that loop's last job is nacked. If the thread was interrupted, the job is released instead of
+   * acked, because its work may have been cut short.
    */
   @Override
   public Iterator<QueueMessage> iterator() {
@@ -108,9 +109,10 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
     return new PollingIterator<>(
         (max, timeout) -> {
           // A loop that restores the flag after an InterruptedException has not finished its job.
-          String failure =
-              Thread.currentThread().isInterrupted() ? "the worker's loop was interrupted" : null;
-          atHand.forEach(message -> member.inbox.finish(message, failure));
+          if (Thread.currentThread().isInterrupted()) {
+            atHand.forEach(member.inbox::releaseUnfinished);
+          }
+          atHand.forEach(message -> member.inbox.finish(message, null));
           atHand.clear();
           atHand.addAll(poll(max, timeout));
           return atHand;
