@@ -33,6 +33,22 @@ func TestAStandbyRemembersItsChoicesThroughASwitchAndBack(t *testing.T) {
 	}
 }
 
+func TestAStandbyForgetsItsPolicyOnceThatCompacts(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("t", 1)
+	home.produce("t", 0, "a")
+	copyOnce(home, away, Options{KeepHistory: true, Config: map[string]string{keyPolicy: "delete"}})
+	home.switchTo(away)
+	away.alter("t", pulsemq.TopicChange{Set: map[string]string{keyPolicy: "compact"}})
+	copyOnce(away, home, Options{})
+	away.switchTo(home)
+	home.alter("t", pulsemq.TopicChange{Set: map[string]string{keyPolicy: "delete"}})
+	copyOnce(home, away, Options{})
+	if got := away.setting("t", keyPolicy); got != "delete" {
+		t.Errorf("the standby has %s=%s, want the source's delete", keyPolicy, got)
+	}
+}
+
 func TestAMigrationsConfigDoesNotUndoALaterChangeInAFailback(t *testing.T) {
 	const keyRetention = "retention.ms"
 	old, home, away := startFixture(t), startFixture(t), startFixture(t)

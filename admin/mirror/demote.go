@@ -133,5 +133,9 @@ func (m *Mirror) demote(ctx context.Context, d *pulsemq.TopicDescription) error 
 			change.Unset = append(change.Unset, key)
 		}
 	}
+	// A promotion remembers only a policy that prevents compaction, and it has been changed since then.
+	if setting(d, keyOwnSettings).Source == pulsemq.ConfigSourceTopic && compacts(setting(d, keyPolicy).Value) {
+		change.Unset = append(change.Unset, keyOwnSettings)
+	}
 	return m.alterAndDescribe(ctx, d, change)
 }

@@ -47,14 +47,18 @@ func (m *Mirror) removeIfWaiting(ctx context.Context, d *pulsemq.GroupDescriptio
 		session = max(session, member.SessionTimeout)
 	}
 	since, _ := m.readingSince.LoadOrStore(heldReader{d.Group, topic}, time.Now())
-	if time.Since(since.(time.Time)) < session {
+	reading := time.Since(since.(time.Time))
+	if reading < session/2 {
 		return nil
 	}
 	if waiting, err := m.onlyWaits(ctx, d); !waiting {
 		return err
 	}
+	m.removedUntil.Store(d.Group, time.Now().Add(session)) // this is early, because another mirror may remove them first
+	if reading < session {
+		return nil
+	}
 	m.options.Log.Info("removing the consumers of a held group that are waiting for an empty topic", "topic", topic, "group", d.Group)
-	m.removedUntil.Store(d.Group, time.Now().Add(session))
 	return m.admin.ForceGroupOffsets(ctx, d.Group, nil)
 }
 

@@ -44,7 +44,8 @@ Give the flag to every mirror, and name this cluster's own groups with --exclude
 A consumer that assigns its own partitions can't be held, so start it after the promotion.
 
 You can restart the command at any time, and run several at once. The topics remember
---keep-history and --config, so leaving out one of these flags later changes nothing.`,
+--keep-history and --config, so leaving out one of these flags later changes nothing.
+A promotion forgets --config, except for a cleanup.policy=delete with --keep-history.`,
 		Example: `  pulsectl mirror run --from kafka://kafka-1:9092
   pulsectl mirror run --from kafka://kafka-1:9092 --topic 'orders*' --metrics 127.0.0.1:9464
   pulsectl mirror run --from kafkas://kafka-1:9093 --from-user mirror --from-secret-file password.txt`,
