@@ -67,7 +67,7 @@ func (b *diskBench) turn() {
 		for b.driver.Pending() > 0 {
 			n := b.driver.Reap(b.out)
 			for _, op := range b.out[:n] {
-				op.Owner.Complete(op)
+				s.Complete(op)
 			}
 			if n == 0 {
 				runtime.Gosched()

@@ -29,11 +29,11 @@ func (d *nullDisk) Submit(op *core.DiskOp) bool {
 
 // reap completes the operations in flight. An owner may resubmit an operation from its completion
 // callback, so the list is detached first.
-func (d *nullDisk) reap(spare []*core.DiskOp) []*core.DiskOp {
+func (d *nullDisk) reap(s *Store, spare []*core.DiskOp) []*core.DiskOp {
 	ended := d.ops
 	d.ops = spare[:0]
 	for _, op := range ended {
-		op.Owner.Complete(op)
+		s.Complete(op)
 	}
 	return ended
 }
@@ -122,7 +122,7 @@ func (b *bench) append(l *Log) bool {
 
 func (b *bench) turn() {
 	b.r.store.Flush(1e9)
-	b.spare = b.disk.reap(b.spare)
+	b.spare = b.disk.reap(b.r.store, b.spare)
 	for _, j := range b.r.workers.jobs {
 		j.Done()
 	}

@@ -104,7 +104,7 @@ func benchmarkDisk(b *testing.B, partitions, records, size, inFlight int) {
 		}
 		n := driver.Reap(out)
 		for _, op := range out[:n] {
-			op.Owner.Complete(op)
+			store.Complete(op)
 		}
 		for {
 			select {

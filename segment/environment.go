@@ -20,6 +20,7 @@ type environment struct {
 	options Options
 	log     *slog.Logger
 
+	watched      *watchedDisk      // the same as ports.Disk
 	queue        *background.Queue // for all I/O but the journal's commits
 	workerFS     workerFS
 	syncObserver func(journal bool, began, ended int64) // may be nil

@@ -198,7 +198,7 @@ func (r *fixture) reap() {
 	}
 	n := r.driver.Reap(r.ops)
 	for _, op := range r.ops[:n] {
-		op.Owner.Complete(op)
+		r.store.Complete(op)
 	}
 	r.store.queue.Flush() // so that the driver has an operation pending until a chain has finished
 	jobs := r.workers.jobs

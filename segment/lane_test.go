@@ -17,7 +17,7 @@ func TestWritesThatAcksWaitForHaveTheirOwnLanes(t *testing.T) {
 			}
 			for range 20 {
 				r.store.Flush(r.clock.mono)
-				for ops := make([]*core.DiskOp, 1); r.driver.Reap(ops) > 0; ops[0].Owner.Complete(ops[0]) {
+				for ops := make([]*core.DiskOp, 1); r.driver.Reap(ops) > 0; r.store.Complete(ops[0]) {
 					if ops[0].Kind == core.DiskWrite {
 						lanes[ops[0].Lane]++
 					}

@@ -20,12 +20,14 @@ func OpenStore(dir *datadir.Dir, shard core.ShardID, ports Ports, options Option
 	if ports.Scheduler == nil {
 		ports.Scheduler = background.NewScheduler(core.DurationUnlimited, ports.Clock, nil)
 	}
+	watched := &watchedDisk{Disk: ports.Disk}
+	ports.Disk = watched
 	s := newStore(&environment{
 		dataDir: dir, shard: shard, ports: ports, options: options.withDefaults(),
 		log: ports.Log.With("shard", int(shard)), wall: ports.Clock.Now(),
 		mono: ports.Clock.Monotonic(),
 
-		queue: ports.Scheduler.NewQueue(ports.Disk), workerFS: newWorkerFS(ports, dir.JournalFS()),
+		watched: watched, queue: ports.Scheduler.NewQueue(ports.Disk), workerFS: newWorkerFS(ports, dir.JournalFS()),
 	})
 	s.clock.start()
 	s.saltState = dir.Salt()

@@ -230,7 +230,7 @@ func (d *recordingDisk) Submit(op *core.DiskOp) bool {
 // Every write ends on a 4 KiB boundary and no durable byte is written again.
 func TestDurableBytesAreNeverRewritten(t *testing.T) {
 	r := newFixture(t, func(o *storeFixtureOptions) { o.log.SegmentBytes = 256 << 10 })
-	disk := &recordingDisk{Disk: r.store.ports.Disk, t: t, written: map[string]int64{}}
+	disk := &recordingDisk{Disk: r.store.watched.Disk, t: t, written: map[string]int64{}}
 	r.useDisk(disk)
 	owners := r.serve(16, 17, 18)
 	for i := range 300 {

@@ -12,8 +12,8 @@ import (
 
 // useDisk makes an idle store submit its operations to another disk.
 func (r *fixture) useDisk(disk core.Disk) {
-	r.store.ports.Disk = disk
-	r.store.queue = r.store.ports.Scheduler.NewQueue(disk)
+	r.store.watched.Disk = disk
+	r.store.queue = r.store.ports.Scheduler.NewQueue(r.store.watched)
 }
 
 // slowFixture returns a store on a disk that moves 200 MB per second.

@@ -19,11 +19,12 @@ type Machine struct {
 	// BusyNanos is the time that all turns have taken. The loop adds to it.
 	BusyNanos int64
 
-	storeTickedAt int64 // monotonic, when the store was last ticked
-	requests      int   // since the last Tick
-	census        census
-	meter         loadMeter
-	stall         replica.StandaloneStall // unused in a cluster
+	storeTickedAt  int64 // monotonic, when the store was last ticked
+	requests       int   // since the last Tick
+	census         census
+	meter          loadMeter
+	stall          replica.StandaloneStall // unused in a cluster
+	operationStall replica.OperationStall
 
 	partitions map[core.PartitionID]*partition // the serving copies
 	replicas   *replicas

@@ -16,7 +16,7 @@ type Replication struct {
 	Suspects        int   `metric:"pulsemq_suspect_replicas Replicas that may have lost acknowledged data and have not caught up yet."`
 	SetAside        int   `metric:"pulsemq_set_aside_replicas Replicas that stopped replicating because the leader's log contradicts messages that they had committed."`
 	ClockSkewNanos  int64 `metric:"pulsemq_clock_skew_seconds How far this node's clock is from the other nodes' clocks; 0 while it is within cluster.clock-skew-max."`
-	StalledShards   int   `metric:"pulsemq_disk_stalled_shards Shards of this node whose disk writes have made no progress for several seconds."`
+	StalledShards   int   `metric:"pulsemq_disk_stalled_shards Shards of this node whose disk operations have made no progress for several seconds."`
 	LagRecords      int64 `metric:"pulsemq_replication_lag_records Committed messages that this node's followers have not yet received, summed over followers."`
 	LagBytes        int64 `metric:"pulsemq_replication_lag_bytes Committed bytes that this node's followers have not yet received, estimated from the average message size."`
 	LagNanos        int64 `metric:"pulsemq_replication_lag_seconds Time by which this node's slowest follower lags."`

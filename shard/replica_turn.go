@@ -137,7 +137,7 @@ func (s *replicas) Expire() {
 
 // ineligible reports whether this shard should give up its leaderships.
 func (s *replicas) ineligible() bool {
-	return s.shuttingDown || s.machine.Store.Full() || s.replicator.Stalled()
+	return s.shuttingDown || s.machine.Store.Full() || s.replicator.Stalled() || s.machine.operationStall.Stalled()
 }
 
 func (s *replicas) tickWatched() {

@@ -129,6 +129,9 @@ func (m *Machine) BeginSnapshot() *SnapshotBuilder {
 	} else if m.stall.Stalled() {
 		s.StalledShards = 1
 	}
+	if m.operationStall.Stalled() {
+		s.StalledShards = 1
+	}
 	return b
 }
 

@@ -8,7 +8,7 @@ import (
 // This file holds the methods that the loop calls in each turn.
 
 // Complete passes a finished disk operation to its owner.
-func (m *Machine) Complete(op *core.DiskOp) { op.Owner.Complete(op) }
+func (m *Machine) Complete(op *core.DiskOp) { m.Store.Complete(op) }
 
 // storeTickNanos is how often a busy shard ticks the store. The store's shortest interval is a
 // millisecond.
@@ -27,6 +27,9 @@ func (m *Machine) Tick() {
 	m.meter.tick()
 	if !m.clustered() && m.stall.Tick(m.Store, m.Now) {
 		m.Ports.Log.Warn("the disk is not completing writes")
+	}
+	if kind, began := m.operationStall.Tick(m.Store, m.Now); began {
+		m.Ports.Log.Warn("the disk is not completing an operation", "operation", kind.String())
 	}
 }
 

@@ -99,9 +99,9 @@ var Table = []*Alert{down, {
 	when:    positive("pulsemq_set_aside_replicas"),
 }, {
 	Name: "DiskStalled", Severity: Act, Scope: Node, Page: "operations/cluster.md",
-	Summary: "The disk of node %s is not completing writes",
-	Meaning: "writes have made no progress for several seconds, so sends time out unless another replica takes over",
-	Check:   "Look for I/O errors in the kernel log, and for a frozen or detached volume. A single broker raises this alert once a write has waited for 10 seconds.",
+	Summary: "The disk of node %s is not completing reads or writes",
+	Meaning: "a disk operation has hung for several seconds, so sends or fetches fail unless another replica takes over",
+	Check:   "Look for I/O errors in the kernel log, and for a frozen or detached volume. A single broker raises this alert once an operation has waited for 10 seconds.",
 	Next:    "Fix the volume, and work resumes automatically. In a cluster, you can instead stop the node and replace it.",
 	when:    positive("pulsemq_disk_stalled_shards"),
 }, {

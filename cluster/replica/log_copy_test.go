@@ -148,7 +148,7 @@ func (s *stored) turn() {
 		n.store.Flush(s.now)
 		s.deliver(core.NodeID(i + 1))
 		for _, op := range ops[:n.driver.Reap(ops[:])] {
-			op.Owner.Complete(op)
+			n.store.Complete(op)
 		}
 		if n.holdsJobs != nil && n.holdsJobs() {
 			continue

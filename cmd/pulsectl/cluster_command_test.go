@@ -49,7 +49,7 @@ func TestClusterHealthNamesAHungDisk(t *testing.T) {
 		return []alert.Finding{{Alert: "GroupStopped", Subject: "g"}, {Alert: "DiskStalled", Subject: "3"}}
 	}
 	var disks hungDisks
-	const named = "the disk of node 3 is not completing writes (see pulsectl health)"
+	const named = "the disk of node 3 is not completing reads or writes (see pulsectl health)"
 	for lagging, want := range []string{"", named, named} {
 		h := operate.ClusterHealth{ClusterInfo: operate.ClusterInfo{Nodes: 3, Up: 3, UnderReplicated: lagging}}
 		if disks.explain(&h, time.Unix(0, 0), alerts); strings.Join(h.Problems, "") != want {

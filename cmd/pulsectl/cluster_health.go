@@ -102,7 +102,7 @@ func (d *hungDisks) explain(h *operate.ClusterHealth, now time.Time, alerts func
 		for _, f := range alerts() {
 			if f.Alert == "DiskStalled" {
 				d.problems = append(d.problems,
-					fmt.Sprintf("the disk of node %s is not completing writes (see pulsectl health)", printable(f.Subject)))
+					fmt.Sprintf("the disk of node %s is not completing reads or writes (see pulsectl health)", printable(f.Subject)))
 			}
 		}
 	}

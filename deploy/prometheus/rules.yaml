@@ -74,8 +74,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The disk of node {{ $labels.instance }} is not completing writes"
-          description: "Writes have made no progress for several seconds, so sends time out unless another replica takes over. Fix the volume, and work resumes automatically. In a cluster, you can instead stop the node and replace it."
+          summary: "The disk of node {{ $labels.instance }} is not completing reads or writes"
+          description: "A disk operation has hung for several seconds, so sends or fetches fail unless another replica takes over. Fix the volume, and work resumes automatically. In a cluster, you can instead stop the node and replace it."
       - alert: PulseMQShardStalled
         expr: |
           max by (job, instance) (pulsemq_shard_stalled_seconds) > 10

@@ -38,6 +38,10 @@ type Scheduler struct {
 	journalBytes atomic.Int64 // of the commits in flight
 	demand       atomic.Int64 // see Queue.publishDemand
 	written      atomic.Int64 // bytes submitted to segments so far
+
+	// See WorkerReads.
+	workerReads        atomic.Int32
+	workerReadProgress atomic.Uint64
 }
 
 // NewScheduler returns a scheduler whose bulk work should delay a commit by about delayMax. With

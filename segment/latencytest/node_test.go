@@ -149,7 +149,7 @@ func (h *shard) turn() {
 	h.behind = slices.DeleteFunc(h.behind, (*partition).append)
 	var ops [32]*core.DiskOp
 	for _, op := range ops[:h.driver.Reap(ops[:])] {
-		op.Owner.Complete(op)
+		h.store.Complete(op)
 	}
 	for _, r := range h.readers {
 		r.fetch()
