@@ -18,6 +18,7 @@ var unscheduled = map[string]string{
 	"they set up the scheduler's views":  `newWorkerFS environment.awaitedFS`,
 	"the scheduler protects the journal": `journal.submit journal.syncStandalone`,
 	"it measures the disk itself":        `readProbe.submit`,
+	"it is the disk below the scheduler": `watchedDisk.Submit`,
 	"they transfer no data": `fileCache.acquire fileCache.close journal.resubmit spaceJob.Run
 		Store.DiskSpace Store.Exists`,
 	"they write one small file, rarely": `clockMonitor.save scrubber.saveCorruption scrubber.save`,
