@@ -140,8 +140,8 @@ type DiskDriver interface {
 	Disk
 	// Flush passes the submitted operations to the kernel without waiting.
 	Flush() error
-	// Reap stores completed operations in out and returns their number. The caller then calls
-	// Owner.Complete for each.
+	// Reap stores completed operations in out and returns their number. The caller then passes
+	// each to its store's Complete, which calls Owner.Complete.
 	Reap(out []*DiskOp) int
 	// Pending is the number of operations submitted and not yet reaped.
 	Pending() int

@@ -53,7 +53,7 @@ func (r *localReplica) committedEnd() core.Offset {
 // An unreachable voter might have become the leader, and the follower would not notice, because the
 // old leader is still up and simply has nothing to send.
 func (r *localReplica) caughtUp() bool {
-	return r.log != nil && r.log.KeepsUp() && !r.machine().Stopping &&
+	return r.log != nil && r.log.KeepsUp() && !r.machine().Stopping && !r.machine().operationStall.Stalled() &&
 		!slices.ContainsFunc(r.assignment.Voters[:], func(node core.NodeID) bool {
 			return node != 0 && !r.log.IsReachable(node)
 		})

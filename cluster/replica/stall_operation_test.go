@@ -54,6 +54,7 @@ func TestAWorkersHungReadIsAStall(t *testing.T) {
 		wait := func() {
 			for range c.seconds {
 				clock.now += int64(time.Second)
+				_, _ = scheduler.AwaitedFiles(slowFS{wait: func() {}}, background.Read).OpenRead("another worker's")
 				if kind, began := stall.Tick(store, clock.now); began && kind == core.DiskRead {
 					stalls++
 				}

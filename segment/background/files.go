@@ -41,15 +41,13 @@ var closedFiles sync.Pool
 
 // Open opens an existing file.
 func (s *workerFS) Open(path string) (core.File, error) {
-	s.beginRead()
-	defer s.endRead()
+	defer s.endRead(s.beginRead())
 	return s.wrap(s.FS.Open(path))
 }
 
 // OpenRead opens an existing file for reading.
 func (s *workerFS) OpenRead(path string) (core.File, error) {
-	s.beginRead()
-	defer s.endRead()
+	defer s.endRead(s.beginRead())
 	return s.wrap(s.FS.OpenRead(path))
 }
 
@@ -75,25 +73,6 @@ func (s *workerFS) wrap(f core.File, err error) (core.File, error) {
 
 func (s *workerFS) do(bytes int, work func() error) error {
 	return s.scheduler.do(s.class, s.pressure(), int64(bytes), work)
-}
-
-// WorkerReads reports whether the disk is opening or reading a file for a worker of the class Read, for example
-// an index that a fetch needs. progress changes whenever such an operation ends, or the first one begins.
-func (s *Scheduler) WorkerReads() (progress uint64, waiting bool) {
-	return s.workerReadProgress.Load(), s.workerReads.Load() > 0
-}
-
-func (s *workerFS) beginRead() {
-	if s.class == Read && s.scheduler.workerReads.Add(1) == 1 {
-		s.scheduler.workerReadProgress.Add(1)
-	}
-}
-
-func (s *workerFS) endRead() {
-	if s.class == Read {
-		s.scheduler.workerReads.Add(-1)
-		s.scheduler.workerReadProgress.Add(1)
-	}
 }
 
 func (s *workerFS) pressure() Pressure {
@@ -123,8 +102,7 @@ func (f *workerFile) ReadAt(p []byte, offset int64) (done int, err error) {
 	for done < len(p) && err == nil {
 		piece := p[done:][:f.files.pieceBytes(len(p)-done)]
 		err = f.files.do(len(piece), func() error {
-			f.files.beginRead()
-			defer f.files.endRead()
+			defer f.files.endRead(f.files.beginRead())
 			n, err := f.File.ReadAt(piece, offset+int64(done))
 			done += n
 			return err

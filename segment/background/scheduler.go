@@ -39,9 +39,7 @@ type Scheduler struct {
 	demand       atomic.Int64 // see Queue.publishDemand
 	written      atomic.Int64 // bytes submitted to segments so far
 
-	// See WorkerReads.
-	workerReads        atomic.Int32
-	workerReadProgress atomic.Uint64
+	workerReads workerReads
 }
 
 // NewScheduler returns a scheduler whose bulk work should delay a commit by about delayMax. With

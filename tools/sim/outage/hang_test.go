@@ -85,9 +85,12 @@ func (s *scene) hangOneNode() {
 
 // hang delays the operations, and requires the log and an alert to say so.
 func (s *scene) hang() {
-	warned := false
+	warned, warning := false, "the disk is not completing an operation"
+	if s.disk == core.DiskWrite || s.disk == core.DiskSync {
+		warning = "the disk is not completing writes"
+	}
 	s.OnLog = append(s.OnLog, func(_ *world.Node, r slog.Record) {
-		warned = warned || strings.HasPrefix(r.Message, "the disk is not completing")
+		warned = warned || strings.HasPrefix(r.Message, warning)
 	})
 	s.Plan.DiskFaults = true
 	s.rule = &mem.Fault{Kind: s.disk, Path: s.path, Count: -1, Action: mem.FaultDelay, Delay: int64(hangTime)}
