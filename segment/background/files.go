@@ -40,10 +40,16 @@ type workerFS struct {
 var closedFiles sync.Pool
 
 // Open opens an existing file.
-func (s *workerFS) Open(path string) (core.File, error) { return s.wrap(s.FS.Open(path)) }
+func (s *workerFS) Open(path string) (core.File, error) {
+	defer s.endRead(s.beginRead())
+	return s.wrap(s.FS.Open(path))
+}
 
 // OpenRead opens an existing file for reading.
-func (s *workerFS) OpenRead(path string) (core.File, error) { return s.wrap(s.FS.OpenRead(path)) }
+func (s *workerFS) OpenRead(path string) (core.File, error) {
+	defer s.endRead(s.beginRead())
+	return s.wrap(s.FS.OpenRead(path))
+}
 
 // Create makes a new file.
 func (s *workerFS) Create(path string) (core.File, error) { return s.wrap(s.FS.Create(path)) }
@@ -96,6 +102,7 @@ func (f *workerFile) ReadAt(p []byte, offset int64) (done int, err error) {
 	for done < len(p) && err == nil {
 		piece := p[done:][:f.files.pieceBytes(len(p)-done)]
 		err = f.files.do(len(piece), func() error {
+			defer f.files.endRead(f.files.beginRead())
 			n, err := f.File.ReadAt(piece, offset+int64(done))
 			done += n
 			return err

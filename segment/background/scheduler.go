@@ -38,6 +38,8 @@ type Scheduler struct {
 	journalBytes atomic.Int64 // of the commits in flight
 	demand       atomic.Int64 // see Queue.publishDemand
 	written      atomic.Int64 // bytes submitted to segments so far
+
+	workerReads workerReads
 }
 
 // NewScheduler returns a scheduler whose bulk work should delay a commit by about delayMax. With
