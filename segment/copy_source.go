@@ -171,7 +171,9 @@ func (r *pieceRead) Done() {
 	}
 	g.noteSkipped(j.BadSectors)
 	s.recordHoles(l, g.path, j.Holes, msgCorruptSegment)
-	switch {
+	switch err := l.awaitConfirmation(g.header.BaseOffset, g.next); {
+	case err != nil && (len(j.Frames) == 0 || j.AfterHole):
+		r.done(nil, err)
 	case len(j.Frames) > 0:
 		r.piece.Frames, r.piece.Compacted, r.next = j.Frames, g.header.ReplacesNext != 0, j.Last+1
 		r.piece.AfterLoss = r.piece.Compacted && (r.skipped || j.AfterHole) && l.transactional()

@@ -12,6 +12,8 @@ type CorruptRange struct {
 	// outage is set if only the background scrub has failed to read the range, and it is too wide for a bad sector.
 	// Another replica takes over and repairs it, but operators see it as a read error.
 	outage bool
+	// suspectedAt is when a read or a scan found the range, or 0 once it is confirmed (corruption_check.go).
+	suspectedAt int64 // monotonic
 }
 
 // harmlessCorruption is corruption that affects no record: in a header, a write mark, padding, or a

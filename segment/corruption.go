@@ -59,6 +59,7 @@ func (s *environment) recordCorruption(l *Log, d CorruptRange, message string) (
 					max(d.IndexNext, known.IndexNext)
 			}
 			isNew, d.outage = isNew && known.outage && !d.outage, d.outage && known.outage
+			d.suspectedAt = max(d.suspectedAt, known.suspectedAt)
 			l.corruptRanges = slices.Delete(l.corruptRanges, i, i+1)
 			i--
 		}
@@ -92,7 +93,7 @@ func (s *environment) recordHoles(l *Log, file string, holes []format.Hole, mess
 			}
 			continue
 		}
-		if s.recordCorruption(l, CorruptRange{
+		if s.recordSuspected(l, CorruptRange{
 			Start: h.OffsetFirst, Next: h.OffsetNext, IndexFirst: h.IndexFirst,
 			IndexNext: h.IndexNext, File: file, Cause: h.Cause,
 		}, message) {
@@ -199,7 +200,7 @@ func (l *Log) logAttrs() []any {
 // recovery did not see the gap if its scan started at a later position.
 func (s *environment) recordMissing(l *Log, start, next core.Offset, cause error) error {
 	if next = max(next, start+1); next > l.start {
-		s.recordCorruption(l, CorruptRange{Start: start, Next: next, Cause: cause}, msgMissingRecords)
+		s.recordSuspected(l, CorruptRange{Start: start, Next: next, Cause: cause}, msgMissingRecords)
 	}
 	return &CorruptError{Start: start, Next: next, Cause: cause}
 }

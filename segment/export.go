@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sort"
@@ -258,6 +259,7 @@ func (j *exportJob) Done() {
 		} else if g := l.segmentAt(j.Gap.First); g == nil || holeAt(g.badSectors.Holes(), j.Gap.First) == nil {
 			_ = s.recordMissing(l, j.Gap.First, j.Gap.Next, errNoFrame)
 		}
+		j.Err = cmp.Or(l.awaitConfirmation(j.Gap.First, max(j.Gap.Next, j.lostMarker)), j.Err)
 	}
 	j.Sink.Exported(j.Export)
 }

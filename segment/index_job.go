@@ -136,7 +136,7 @@ func (j *indexJob) Done() {
 			g.index = j.index
 		}
 		g.indexFrom = format.FileHeaderBytes
-		g.indexUsed, g.indexSkipped = s.mono, j.skipped
+		g.indexUsed, g.indexSkipped, g.headerSuspectedAt = s.mono, j.skipped, 0
 		g.cacheIndexStats()
 		if len(j.skipped) == 0 {
 			g.measure()

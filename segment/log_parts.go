@@ -86,7 +86,9 @@ type logScrub struct {
 	requested bool  // it is scrubbed ahead of the other logs
 	confirms  bool  // an operator requested that scrub, so it confirms bad sectors
 
-	remembered []CorruptRange // found before the last restart, and not checked since
+	// confirmedUntil is until when new corrupt ranges need no confirmation.
+	confirmedUntil int64          // monotonic
+	remembered     []CorruptRange // found before the last restart, and not checked since
 }
 
 // logCompaction is how far a log has been compacted. It belongs to the compactor.

@@ -8,12 +8,12 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// LostOffsets returns the offsets after the log start that this replica is proven to lack: they are corrupt, in
-// a confirmed bad sector, or missing. A replacement of the log may lack only those.
+// LostOffsets returns the offsets after the log start that this replica is proven to lack: they are missing, or in
+// a confirmed corrupt range or bad sector. A replacement of the log may lack only those.
 func (l *Log) LostOffsets() OffsetSet {
 	lost := []format.OffsetRange{{First: l.offloadLimit(), Next: l.firstStored()}}
 	for _, d := range l.corruptRanges {
-		if _, unreadable := errors.AsType[*format.BlockError](d.Cause); !unreadable && !errors.Is(d.Cause, syscall.EIO) {
+		if _, unreadable := errors.AsType[*format.BlockError](d.Cause); !unreadable && !errors.Is(d.Cause, syscall.EIO) && !d.unconfirmed() {
 			lost = append(lost, format.OffsetRange{First: d.Start, Next: d.Next})
 		}
 	}

@@ -139,7 +139,7 @@ func (o *oldRead) stopAtUnknown(until core.Offset) error {
 	err := o.reads.awaitMarkers(r.Log)
 	if err == nil {
 		o.reads.recordLostMarker(r.Log, markerAt)
-		err = &CorruptError{Start: r.Offset, Next: lost.Next, Cause: errMarkerLost}
+		err = r.confirmedOnly(&CorruptError{Start: r.Offset, Next: lost.Next, Cause: errMarkerLost})
 	}
 	if len(known) == 0 {
 		return err

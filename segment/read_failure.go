@@ -29,6 +29,9 @@ type readFailures struct {
 	suspects []*suspect // in the order of their next checks
 	checkAt  int64      // delays all checks during an outage
 	checking bool
+
+	unconfirmed bool // a log may have an unconfirmed corrupt range
+	corruption  corruptionCheck
 }
 
 // isDiskError reports whether an error came from the device, unlike a missing file for example.

@@ -38,6 +38,9 @@ type Read struct {
 	// Internal marks an internal read, which is not counted as a consumer's and does not keep the
 	// cache warm.
 	Internal bool
+	// ConfirmedOnly marks a reader that gives up corrupt records permanently. It gets ErrReadFailed until the
+	// corruption is confirmed.
+	ConfirmedOnly bool
 	// AlsoExpired lets the read begin before the log start, from Log.ReadableOffset on.
 	AlsoExpired bool
 	// Uncommitted marks a reader that also wants the batches of aborted transactions.

@@ -54,6 +54,9 @@ type segment struct {
 	stateFrameBytes int64
 	statsKnown      bool
 
+	// headerSuspectedAt is since when the index can't be built for a Read with ConfirmedOnly, or 0.
+	headerSuspectedAt int64 // monotonic
+
 	// badSectors are the unreadable holes that readers and scans may skip.
 	badSectors format.BadSectors
 	// suspectHoles are the unreadable holes that are still being checked, in order.

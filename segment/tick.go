@@ -67,6 +67,7 @@ func (s *Store) Tick(now int64) {
 	s.preallocator.submit()
 	s.compactor.tick(visits)
 	s.scrubber.tick()
+	s.checkCorruption()
 }
 
 // takeVisits returns how many logs the round must visit now to keep its pace.

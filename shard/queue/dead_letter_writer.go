@@ -200,7 +200,7 @@ func (b *deadLetterWriter) begin() {
 	b.state = deadLetterReading
 	b.read.Offset, b.read.Limit = b.readFrom(), p.Replica.LogEndOffset()
 	b.read.Uncommitted = true // it uses only jobs that were leased, and so are committed
-	b.read.BytesMax, b.read.Owner, b.read.Internal = core.ResponseChunkBytesMax, b, true
+	b.read.BytesMax, b.read.Owner, b.read.Internal, b.read.ConfirmedOnly = core.ResponseChunkBytesMax, b, true, true
 	p.Read(&b.read)
 }
 

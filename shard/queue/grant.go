@@ -38,7 +38,7 @@ func (s *consumer) reserve(v *level, span window.Span) *grant {
 	s.subscription.Reserve(&g.Delivery, s.queue.partition.Partition,
 		push.ReadRange{Offset: core.Offset(span.Base), Bytes: s.bytesMax,
 			Records: int(span.Next-span.Base) + v.expiredRun}, int64(span.Records), g)
-	g.Read.Limit = s.queue.readLimit()
+	g.Read.Limit, g.Read.ConfirmedOnly = s.queue.readLimit(), true
 	if v.scanner != nil {
 		g.Read.BytesMax = min(g.Read.BytesMax, v.scanner.readBytes(span))
 	}

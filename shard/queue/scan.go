@@ -208,7 +208,7 @@ func (s *scanner) begin() {
 	s.busy, s.download.returned = true, false
 	p.shard.Memory.Responses += queueGrantBytes
 	r.Offset, r.Limit = core.Offset(s.level.window.Unread()), s.level.queue.readLimit()
-	r.BytesMax, r.RecordsMax, r.Owner = queueGrantBytes, scanRecordsMax, s
+	r.BytesMax, r.RecordsMax, r.Owner, r.ConfirmedOnly = queueGrantBytes, scanRecordsMax, s, true
 	p.Read(r)
 }
 

@@ -41,7 +41,7 @@ func (r *reader) load(offset, limit core.Offset) bool {
 		r.wakeIn(r.retryAt - r.Shard.Now)
 		return false
 	}
-	r.read.Owner, r.read.Internal, r.busy = r, true, true
+	r.read.Owner, r.read.Internal, r.read.ConfirmedOnly, r.busy = r, true, true, true
 	r.read.Offset, r.read.Limit, r.read.BytesMax = offset, limit, stepBytesMax
 	r.read.RecordsMax = int(min(limit-offset, math.MaxInt32)) // shortens the disk read
 	r.Read(&r.read)

@@ -107,7 +107,7 @@ func (t *moveTask) begin() {
 	}
 	p.Shard.Memory.Responses += readBytesMax
 	t.source = segment.Read{Offset: core.Offset(first), Limit: p.StableOffset(), BytesMax: readBytesMax,
-		RecordsMax: int(t.jobs[len(t.jobs)-1].Offset + 1 - first), Owner: t, Internal: true}
+		RecordsMax: int(t.jobs[len(t.jobs)-1].Offset + 1 - first), Owner: t, Internal: true, ConfirmedOnly: true}
 	p.Read(&t.source)
 }
 

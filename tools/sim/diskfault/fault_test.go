@@ -16,10 +16,11 @@ import (
 
 // operation is something that a node asks of its disk or of the bucket.
 type operation struct {
-	node   core.NodeID
-	disk   mem.Op
-	bucket core.BucketOpKind // 0 for the disk
-	key    string
+	node    core.NodeID
+	disk    mem.Op
+	bucket  core.BucketOpKind // 0 for the disk
+	key     string
+	serving bool // the node has started
 }
 
 func (o operation) String() string {
@@ -34,6 +35,11 @@ func (o operation) changes() bool {
 }
 
 func (o operation) readsDisk() bool { return o.disk.Kind == core.DiskRead }
+
+// readsLog reports whether the operation reads a partition's files after startup.
+func (o operation) readsLog() bool {
+	return o.serving && o.readsDisk() && strings.HasPrefix(o.disk.Path, "topics/")
+}
 
 // notClose is for the patterns of several failures. One that begins with a close is like one that begins with
 // the next operation.
@@ -64,6 +70,7 @@ type pattern struct {
 
 	takesEffect bool // the operation runs, and then reports an error
 	cutsPower   bool
+	misreads    bool // the read succeeds, but returns wrong bytes
 }
 
 const outageTime = 60e9
@@ -79,6 +86,8 @@ var patterns = []pattern{
 		follows: func(later, first operation) bool { return later.sameDevice(first) && later.readsDisk() }},
 	{name: "took-effect", suits: operation.changes, takesEffect: true},
 	{name: "power-cut", suits: operation.changes, cutsPower: true},
+	{name: "wrong-bytes", suits: operation.readsLog, lasts: 3e9, misreads: true,
+		follows: func(later, first operation) bool { return later.sameDevice(first) && later.readsLog() }},
 }
 
 // fault is a pattern that begins with one of a scene's operations.
@@ -126,11 +135,14 @@ func (in *injector) attach(n *world.Node) {
 }
 
 func (in *injector) onDisk(n *world.Node, op mem.Op) *mem.Fault {
-	if !slices.Contains(in.victims, n) || !in.fails(n, operation{node: n.ID, disk: op}) {
+	if !slices.Contains(in.victims, n) || !in.fails(n, operation{node: n.ID, disk: op, serving: n.State == world.NodeUp}) {
 		return nil
 	}
 	if in.fault.takesEffect {
 		return &mem.Fault{Action: mem.FaultFailLate}
+	}
+	if in.fault.misreads {
+		return &mem.Fault{Action: mem.FaultFlip, Bit: in.Random.Int64N(8 * max(op.End-op.Start, 1))}
 	}
 	return &mem.Fault{}
 }
@@ -199,6 +211,9 @@ func (in *injector) list(n *world.Node, op operation) {
 		fmt.Printf("%12.6fs operation %d: %v\n", float64(in.Clock.Elapsed)/1e9, in.seen, op)
 	}
 }
+
+// misreads reports whether the disk returns wrong bytes in this run. The broker must then report corruption.
+func (in *injector) misreads() bool { return in.fault != nil && in.fault.misreads }
 
 // inOutage reports whether a lasting fault has begun and has not ended.
 func (in *injector) inOutage() bool {

@@ -159,14 +159,14 @@ var corruptionWords = regexp.MustCompile(`corrupt|damage|quarantin|bad sector`)
 
 // checkLog collects the warnings that call data corrupt.
 func (r *run) checkLog(n *world.Node, line slog.Record) {
-	if !r.scene.corrupts && line.Level >= slog.LevelWarn && corruptionWords.MatchString(line.Message) &&
+	if !r.scene.corrupts && !r.injector.misreads() && line.Level >= slog.LevelWarn && corruptionWords.MatchString(line.Message) &&
 		!strings.HasPrefix(line.Message, "cannot read") {
 		r.complaints = append(r.complaints, fmt.Sprintf("%v logs %q", n, line.Message))
 	}
 }
 
 func (r *run) checkCounters(n *world.Node) {
-	if n.State != world.NodeUp || r.scene.corrupts {
+	if n.State != world.NodeUp || r.scene.corrupts || r.injector.misreads() {
 		return
 	}
 	for _, snapshot := range n.Step.Snapshots() {
