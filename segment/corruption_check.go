@@ -80,6 +80,32 @@ func (d *diskRead) awaitHeader(cause error) error {
 	return d.reads.readFailed(g.path, cause)
 }
 
+// suspectIndex schedules another build of an index whose scan has found corruption. The index may lack timestamps and
+// transaction markers that are intact. The builds are about 1, 4 and 16 seconds after the first.
+func (s *indexLoader) suspectIndex(g *segment) {
+	g.indexSuspectedAt = cmp.Or(g.indexSuspectedAt, max(s.mono, 1))
+	for age := int64(sectorCheckNanos); age < format.BadSectorNanos; age *= 4 {
+		if at := g.indexSuspectedAt + age; at > s.mono {
+			g.indexRebuildAt, s.readFailures.unconfirmed = at, true
+			return
+		}
+	}
+}
+
+// rebuildSuspect starts that build, if it is due.
+func (s *indexLoader) rebuildSuspect(g *segment) {
+	if g.indexRebuildAt == 0 || g.removing || g.log.state == logDropped {
+		return
+	}
+	s.readFailures.unconfirmed = true
+	if s.mono >= g.indexRebuildAt && g.indexJob == nil && g.log.state == logServing && !g.log.swapping() && !s.stopping {
+		s.drop(g)
+		g.statsKnown, g.indexRebuildAt, g.indexJob = false, 0, s.newJob(g)
+		g.indexJob.discardsFile = true
+		s.jobs.submit(g.indexJob)
+	}
+}
+
 // corruptionCheck reads a shard's unconfirmed ranges again, one at a time, in the way that a consumer would.
 type corruptionCheck struct {
 	store   *Store
@@ -100,6 +126,7 @@ func (s *Store) checkCorruption() {
 	if !f.unconfirmed || len(k.left) > 0 || s.mono < k.roundAt {
 		return
 	}
+	f.unconfirmed = false
 	for _, id := range s.scrubber.ids {
 		if l := s.logs.byID[id]; l != nil {
 			for _, d := range l.corruptRanges {
@@ -107,9 +134,12 @@ func (s *Store) checkCorruption() {
 					k.left = append(k.left, checkedRange{l, d.Start, d.Next})
 				}
 			}
+			for _, g := range l.segments {
+				s.reads.indexes.rebuildSuspect(g)
+			}
 		}
 	}
-	k.store, k.roundAt, f.unconfirmed = s, s.mono+sectorCheckNanos, len(k.left) > 0
+	k.store, k.roundAt, f.unconfirmed = s, s.mono+sectorCheckNanos, f.unconfirmed || len(k.left) > 0
 	k.advance(0)
 }
 
@@ -167,9 +197,6 @@ func (k *corruptionCheck) conclude(err error) core.Offset {
 	case err == nil:
 		s.log.Warn(msgCorruptionGone, append(l.logAttrs(), "offsets", fmt.Sprintf("[%d, %d)", d.Start, d.Next), "file", d.File)...)
 		l.corruptRanges = slices.Delete(l.corruptRanges, i, i+1)
-		if g := l.segmentAt(c.start); g != nil && g.indexJob == nil {
-			s.reads.indexes.drop(g) // it may have been built from the wrong bytes
-		}
 		s.scrubber.requestLog(l) // this also evicts them from the page cache
 	case (corrupt || errors.Is(err, fs.ErrNotExist)) && s.mono-d.suspectedAt >= format.BadSectorNanos:
 		if d.suspectedAt = 0; d.Start < d.Next {

@@ -24,21 +24,24 @@ type indexWaiter interface {
 
 // indexJob loads or rebuilds the index of one segment on a worker.
 type indexJob struct {
-	indexes *indexLoader
-	files   core.FS
-	segment *segment
-	header  format.FileHeader
-	stem    string
-	sealed  format.SealedPoint
-	active  bool  // index the active segment, below upTo
-	upTo    int64 // file position
+	indexes   *indexLoader
+	files     core.FS
+	segment   *segment
+	header    format.FileHeader
+	stem      string
+	sealed    format.SealedPoint
+	active    bool       // index the active segment, below upTo
+	upTo      int64      // file position
+	lastIndex core.Index // of the last entry that the scan should find
 
 	transactional bool // a corrupt range may have held a transaction marker
 	badSectors    format.BadSectors
+	discardsFile  bool // the index file may have been built from wrong bytes
 
 	index   *format.Index
 	holes   []format.Hole
 	rebuilt bool
+	suspect bool  // the scan could read the segment, but has found corruption
 	saveErr error // the index is valid, but its file could not be written
 	err     error
 	waiters []indexWaiter
@@ -73,9 +76,12 @@ func (s *indexLoader) await(g *segment, w indexWaiter) {
 func (s *indexLoader) newJob(g *segment, waiters ...indexWaiter) *indexJob {
 	j := &indexJob{indexes: s, segment: g, header: g.header, stem: g.stem(), sealed: g.end(),
 		files: s.awaitedFS(background.Read), transactional: g.log.transactional(), waiters: waiters,
-		badSectors: g.badSectors}
+		badSectors: g.badSectors, lastIndex: g.lastIndex}
 	if g == g.log.active() {
 		j.active, j.upTo = true, g.indexStart()
+		if g.index != nil && len(g.index.Entries) > 0 {
+			j.lastIndex = g.index.Entries[0].Index - 1
+		}
 	}
 	return j
 }
@@ -83,7 +89,11 @@ func (s *indexLoader) newJob(g *segment, waiters ...indexWaiter) *indexJob {
 // Run loads the index from its file, or rebuilds it from the segment.
 func (j *indexJob) Run() {
 	var sc format.Scanner
+	if j.discardsFile && !j.active {
+		_ = j.files.Remove(j.stem + format.IndexExtension)
+	}
 	j.load(&sc)
+	j.suspect = len(sc.Skipped()) == 0 && (len(sc.Holes) > 0 || j.index != nil && j.index.LastIndex < j.lastIndex)
 	if j.skipped = sc.Skipped(); j.err != nil && !j.badSectors.Covers(j.skipped...) {
 		j.index, j.err = nil, sc.SkipError() // readers would skip the whole segment
 	}
@@ -128,6 +138,11 @@ func (j *indexJob) Done() {
 	if j.err == nil {
 		if j.rebuilt {
 			s.stats.IndexesRebuilt++
+		}
+		if j.suspect {
+			s.suspectIndex(g)
+		} else if j.rebuilt {
+			g.indexSuspectedAt, g.indexRebuildAt = 0, 0
 		}
 		if j.active && g.index != nil {
 			g.index.Prepend(j.index)

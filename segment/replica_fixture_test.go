@@ -234,8 +234,19 @@ func (r *fixtureReplica) catchUp(leader *fixtureReplica) {
 	}
 }
 
-// readPiece returns a piece of a copy as it would arrive from the network.
+// readPiece returns a piece of a copy as it would arrive from the network. It waits for corruption to be confirmed.
 func (r *fixtureReplica) readPiece(from core.Index, bytesMax int) (p *transfer.Piece, err error) {
+	r.t.Helper()
+	p, err = r.tryPiece(from, bytesMax)
+	for i := 0; err != nil && r.log.awaitConfirmation(0, r.log.end) != nil && i < 25; i++ {
+		r.pass(1e9)
+		r.settle()
+		p, err = r.tryPiece(from, bytesMax)
+	}
+	return p, err
+}
+
+func (r *fixtureReplica) tryPiece(from core.Index, bytesMax int) (p *transfer.Piece, err error) {
 	r.t.Helper()
 	r.store.ReadPiece(r.log, from, bytesMax, nil, func(read *transfer.Piece, e error) {
 		if err = e; e == nil {

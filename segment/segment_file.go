@@ -54,6 +54,8 @@ type segment struct {
 	stateFrameBytes int64
 	statsKnown      bool
 
+	// indexSuspectedAt is since when the scans for the index find corruption, and indexRebuildAt when the next is due.
+	indexSuspectedAt, indexRebuildAt int64 // monotonic, or 0
 	// headerSuspectedAt is since when the index can't be built for a Read with ConfirmedOnly, or 0.
 	headerSuspectedAt int64 // monotonic
 

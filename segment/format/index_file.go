@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io/fs"
 	"math"
 	"slices"
 	"strings"
@@ -167,8 +166,7 @@ func LoadIndex(files core.FS, path string, segment *FileHeader, sealed SealedPoi
 // may have held a transaction marker.
 func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoint,
 	transactional bool, scanner *Scanner) (x *Index, rebuilt bool, err error) {
-	x, loadErr := LoadIndex(files, stem+IndexExtension, segment, sealed)
-	if loadErr == nil {
+	if x, err := LoadIndex(files, stem+IndexExtension, segment, sealed); err == nil {
 		return x, false, nil
 	}
 	f, size, err := OpenSized(files, stem+LogExtension)
@@ -188,9 +186,6 @@ func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoi
 	}
 	if len(scanner.Skipped()) > 0 {
 		return x, true, nil // the next scan may find the entries that this one could not read
-	}
-	if len(scanner.Holes) > 0 && !errors.Is(loadErr, fs.ErrNotExist) && !errors.Is(loadErr, ErrIndexStale) {
-		return x, true, nil // the disk may have returned wrong bytes for both files
 	}
 	return x, true, SaveIndex(files, stem+IndexExtension, segment, x)
 }

@@ -62,7 +62,11 @@ func (r *run) try(n *world.Node, request proto.Message) (response proto.Message,
 func (r *run) ask(to func() *world.Node, request proto.Message, accepted ...proto.Code) (response proto.Message, e *proto.Error) {
 	r.await(func() string {
 		n := to()
-		if response, e = r.try(n, request); e == nil || slices.Contains(accepted, e.Code) {
+		response, e = r.try(n, request)
+		if e != nil && e.Code == proto.CodeCorruptRecord && r.injector.mayReportCorruption() {
+			return e.Error()
+		}
+		if e == nil || slices.Contains(accepted, e.Code) {
 			return ""
 		}
 		if !client.IsTransient(e) && e.Code != proto.CodeUnknownTopic { // a lagging node may not know the topic yet

@@ -73,7 +73,7 @@ type pattern struct {
 	misreads    bool // the read succeeds, but returns wrong bytes
 }
 
-const outageTime = 60e9
+const outageTime, recheckTime = 60e9, 5e9
 
 var patterns = []pattern{
 	{name: "once", suits: func(operation) bool { return true }},
@@ -214,6 +214,11 @@ func (in *injector) list(n *world.Node, op operation) {
 
 // misreads reports whether the disk returns wrong bytes in this run. The broker must then report corruption.
 func (in *injector) misreads() bool { return in.fault != nil && in.fault.misreads }
+
+// mayReportCorruption reports whether the disk returns wrong bytes, or the broker has had no time to check them again.
+func (in *injector) mayReportCorruption() bool {
+	return in.misreads() && in.hits > 0 && in.Clock.Elapsed < in.busyUntil+recheckTime
+}
 
 // inOutage reports whether a lasting fault has begun and has not ended.
 func (in *injector) inOutage() bool {

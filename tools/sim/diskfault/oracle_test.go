@@ -120,7 +120,12 @@ func (r *run) checkLookups(t *topic) {
 		if m.offset == forwarded || m.offset >= t.lost.BaseOffset && t.lost.NextOffset > 0 {
 			return
 		}
-		if got := r.listOffset(t, proto.OffsetKindTimestamp, m.timestamp()); got != m.offset {
+		got := r.listOffset(t, proto.OffsetKindTimestamp, m.timestamp())
+		if got != m.offset && r.injector.mayReportCorruption() { // a lookup skips the records that look corrupt
+			r.sleep(r.injector.busyUntil + recheckTime - r.Clock.Elapsed)
+			got = r.listOffset(t, proto.OffsetKindTimestamp, m.timestamp())
+		}
+		if got != m.offset {
 			r.fail("a time lookup in %s finds offset %d for %v", t.name, got, m)
 		}
 	}

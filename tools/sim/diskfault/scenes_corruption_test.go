@@ -29,13 +29,13 @@ var corruptionScenes = []*scene{
 			r.sleep(5e9)
 			r.expect(r.Nodes[0], "a scrub", func(s *storeStats) bool { return s.ScrubPasses > 0 })
 		}},
-	{name: "corrupt-segment", sizes: single, corrupts: true, prepare: prepareCorruptSegment, play: func(r *run) {
+	{name: "corrupt-segment", noMisreads: true, sizes: single, corrupts: true, prepare: prepareCorruptSegment, play: func(r *run) {
 		t := r.startWatchingLeader("orders")
 		t.lost = damagedOffsets
 		r.scrub(t)
 		r.sleep(2e9)
 	}},
-	{name: "bad-sector", sizes: single, corrupts: true, prepare: func(r *run) { r.fillForDamage() }, play: playBadSector},
+	{name: "bad-sector", noMisreads: true, sizes: single, corrupts: true, prepare: func(r *run) { r.fillForDamage() }, play: playBadSector},
 	{name: "repair", sizes: cluster, corrupts: true, prepare: prepareCorruptSegment, play: func(r *run) {
 		t, n := r.topic("orders"), r.Nodes[0]
 		r.start()

@@ -16,7 +16,7 @@ import (
 var replicationScenes = []*scene{
 	{name: "replica-move-source", sizes: cluster, prepare: prepareOnlyReplica, play: func(r *run) { playReplicaMove(r, r.Nodes[0]) }},
 	{name: "replica-move-target", sizes: cluster, prepare: prepareOnlyReplica, play: func(r *run) { playReplicaMove(r, r.Nodes[1]) }},
-	{name: "replica-move-bad-sector", sizes: cluster, corrupts: true, prepare: prepareOnlyReplicaForDamage, play: playMovePastBadSector},
+	{name: "replica-move-bad-sector", noMisreads: true, sizes: cluster, corrupts: true, prepare: prepareOnlyReplicaForDamage, play: playMovePastBadSector},
 	{name: "copy-canceled", sizes: cluster, prepare: prepareOnlyReplica, play: playCanceledCopy},
 	{name: "catch-up-leader", sizes: cluster, prepare: leaveNodeBehind, play: func(r *run) { playCatchUp(r, r.leader) }},
 	{name: "catch-up-follower", sizes: cluster, prepare: leaveNodeBehind, play: func(r *run) {

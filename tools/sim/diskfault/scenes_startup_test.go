@@ -36,8 +36,8 @@ var startupScenes = []*scene{
 		r.Nodes[0].Shards = 2
 		playStartup(r)
 	}},
-	{name: "reopen", sizes: anySize, prepare: fillAndKill, play: func(r *run) { playReopen(r, unlimitedSpace) }},
-	{name: "reopen-on-a-full-disk", sizes: single, prepare: fillAndKill, play: func(r *run) { playReopen(r, 0) }},
+	{name: "reopen", noMisreads: true, sizes: anySize, prepare: fillAndKill, play: func(r *run) { playReopen(r, unlimitedSpace) }},
+	{name: "reopen-on-a-full-disk", noMisreads: true, sizes: single, prepare: fillAndKill, play: func(r *run) { playReopen(r, 0) }},
 }
 
 func fillAndKill(r *run) {

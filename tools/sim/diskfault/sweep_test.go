@@ -37,6 +37,7 @@ type scene struct {
 	shards         int   // 0 means 1
 	bucket         bool
 	corrupts       bool // it damages files on purpose
+	noMisreads     bool // it has an exception to S22: wrong bytes during recovery, or next to real corruption
 	listsMeta      bool // its cases include startup's reads of meta/, which are the same in most scenes
 	configure      func(*core.Config)
 	configureShard func(*port.Options)
@@ -130,7 +131,7 @@ func (s *stagedScene) command(name string) string {
 // faults returns the cases of one pattern.
 func (s *stagedScene) faults(p *pattern) (list []*fault) {
 	for _, op := range s.operations {
-		if p.suits(op.operation) {
+		if p.suits(op.operation) && !(p.misreads && s.noMisreads) {
 			list = append(list, &fault{p, op.number, op.operation})
 		}
 	}
