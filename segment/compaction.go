@@ -141,7 +141,7 @@ func (c *compactor) maybeCompact(l *Log) bool {
 	dirty, all := compact.DirtyBytes(segments, keepState)
 	points := compact.CleanPoints(segments)
 	droppable := points.Droppable(c.steady.At(c.mono), l.tombstoneNanos())
-	worth := l.compaction.repeats && len(segments) > 0 || dirty > 0 && dirty*100 >= all*compactDirtyPercent ||
+	worth := dirty > 0 && dirty*100 >= all*compactDirtyPercent ||
 		droppable > l.compaction.dropped || c.overdue(l, l.segments[:len(segments)], points.Next())
 	if !worth {
 		return false
@@ -248,12 +248,6 @@ func (c *compactor) passDone(job *compact.Pass) {
 	if job.StartedOver {
 		c.log.Warn("compaction starts over, because an earlier pass skipped part of this partition", "log", l.id.String())
 	}
-	if len(job.Skipped) > 0 {
-		l.compaction.skippedAt = cmp.Or(l.compaction.skippedAt, max(c.mono, 1))
-	} else if job.Err == nil {
-		l.compaction.skippedAt = 0
-	}
-	l.compaction.repeats = l.compaction.skippedAt != 0 && c.mono-l.compaction.skippedAt < format.BadSectorNanos
 	if overtaken || job.Err != nil || job.StartedOver {
 		l.compaction.dropped = 0 // so that expired tombstones cause another pass
 	}

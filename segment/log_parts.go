@@ -96,9 +96,6 @@ type logCompaction struct {
 	at      int64       // monotonic; no pass starts before then
 	dropped core.Offset // tombstones below this offset were already dropped or checked
 	paused  bool        // see Store.PauseCompaction
-	// skippedAt is since when every pass has skipped a corrupt segment, or 0.
-	skippedAt int64 // monotonic
-	repeats   bool  // another pass is due, because the disk may have returned wrong bytes
 
 	copiedAt int64  // monotonic; when a replica last asked for a piece of a copy
 	swaps    uint32 // outputs that have replaced their segments

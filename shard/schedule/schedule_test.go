@@ -183,6 +183,9 @@ func TestCorruptionLosesOnlyItsBlock(t *testing.T) {
 	n.RunUntilIdle()
 	n.Stop()
 	n.crash(1, time.Hour)
+	for range 25 { // until the corruption is confirmed
+		n.pass(time.Second)
+	}
 	same(t, "delivered", n.delivered(), []string{large, "last" + large})
 	if n.Owner(n.id).Snapshot().ScheduledCorruptions == 0 || n.Alerts["ScheduledDamage"] == 0 {
 		t.Fatal("the corruption is not counted, or raises no alert")

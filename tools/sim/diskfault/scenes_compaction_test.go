@@ -94,6 +94,9 @@ func (r *run) awaitCompaction(t *topic, nodes ...*world.Node) {
 				extra := len(records) - len(latestValues(records))
 				examined, problem = names, unless(err == nil && extra == 0, fmt.Sprintf("%v has not compacted %d messages (%v)", n, extra, err))
 			}
+			if r.injector.misreads() && r.injector.hits > 0 && !r.injector.mayReportCorruption() {
+				return "" // a segment that looked corrupt waits for the next pass, which needs more messages
+			}
 			return problem
 		})
 	}
