@@ -261,6 +261,13 @@ func TestCopyRepairsCorruption(t *testing.T) {
 	if _, err := r.reader().read(4, 5, 1); err == nil {
 		t.Fatalf("the damage was not found: %v", err)
 	}
+	if err := r.copyFrom(leader, func() {}); !errors.Is(err, ErrReadFailed) {
+		t.Fatalf("a copy gives up offset 8 before its corruption is confirmed: %v", err)
+	}
+	for range 22 {
+		r.pass(1e9)
+		r.settle()
+	}
 	if r.mustCopy(leader); len(r.log.CorruptRanges()) != 1 {
 		t.Fatalf("behind the copy: %+v", r.log.CorruptRanges())
 	}

@@ -21,7 +21,7 @@ const msgCorruptionGone = "messages that looked corrupt are intact; the disk has
 // mayBeMisread reports whether wrong bytes from the disk can explain why a range looks corrupt.
 func mayBeMisread(cause error) bool {
 	_, batch := errors.AsType[*proto.BatchError](cause) // the checksum of its frame was correct
-	return !batch && !isDiskError(cause) && !errors.Is(cause, fs.ErrNotExist) && cause != errNoSegment
+	return !batch && !errors.Is(cause, format.ErrBatch) && !isDiskError(cause) && !errors.Is(cause, fs.ErrNotExist) && cause != errNoSegment
 }
 
 // recordSuspected is recordCorruption for the finding of a read or a scan. Shortly after a log's corruption was confirmed,
