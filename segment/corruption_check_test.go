@@ -27,14 +27,13 @@ func (r *fixtureReplica) readError(offset core.Offset, confirmedOnly bool) error
 func TestCorruptionIsReportedAtOnceAndConfirmedOnceForManyRanges(t *testing.T) {
 	r, _ := coldReplicas(t)
 	offsets := []core.Offset{1, 3, 5}
-	for _, offset := range offsets {
-		r.corrupt(offset)
-	}
+	r.corrupt(offsets[0])
 	if err := r.readError(offsets[0], false); !errors.As(err, new(*CorruptError)) || len(r.log.ListedCorruption()) != 1 {
 		t.Fatalf("a consumer gets %v, and the operator sees %v", err, r.log.ListedCorruption())
 	}
 	began := r.clock.mono
 	for _, offset := range offsets {
+		r.corrupt(offset) // only now, or the scrubber would find it first
 		for errors.Is(r.readError(offset, true), ErrReadFailed) {
 			if lost := r.log.LostOffsets(); len(lost) > 0 || r.clock.mono-began > 2*format.BadSectorNanos {
 				t.Fatalf("offset %d is still unconfirmed, and the lost offsets are %v", offset, lost)

@@ -192,6 +192,32 @@ func TestCorruptionLosesOnlyItsBlock(t *testing.T) {
 	}
 }
 
+func TestBriefWrongReadsLoseNothing(t *testing.T) {
+	n := newNode(t, 128<<10, 1)
+	var want []string
+	for i := range 3 {
+		want = append(want, fmt.Sprint(i, strings.Repeat("x", 300<<10)))
+		n.schedule(record("", want[i], after(time.Minute)))
+		n.RunUntilIdle()
+	}
+	n.Stop()
+	n.crash(1, time.Second)
+	n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: core.DiskRead, Path: n.segments(), Count: -1,
+		Action: mem.FaultFlip, Bit: 8 * 20 << 10})
+	n.pass(time.Minute)
+	for range 3 {
+		n.pass(time.Second)
+	}
+	if len(n.delivered()) > 0 {
+		t.Fatal("the messages were not read from the disk")
+	}
+	n.Disks[0].Dir.FS.ClearFaults()
+	for range 5 {
+		n.pass(time.Second)
+	}
+	same(t, "delivered", n.delivered(), want)
+}
+
 func TestCatchingUpAfterADowntime(t *testing.T) {
 	for catchUp, want := range map[proto.CatchUp][]int64{proto.CatchUpAll: {0, 1, 2, 3},
 		proto.CatchUpLatest: {2, 3}, proto.CatchUpNone: {3}} {

@@ -166,7 +166,7 @@ func (p *plan) flipReads(ctx context.Context) error {
 		if err := p.surfaced(mark, s.path[1:]); err != nil {
 			return err
 		}
-		// The broker treats a range as corrupt once it has read wrong bytes there twice, even if the
+		// The broker reports a range as corrupt until it has read the range correctly, even if the
 		// file itself is intact. Later checks must therefore accept these gaps.
 		s.ledger.mu.Lock()
 		s.ledger.hurt = true
