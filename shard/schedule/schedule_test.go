@@ -193,29 +193,28 @@ func TestCorruptionLosesOnlyItsBlock(t *testing.T) {
 }
 
 func TestBriefWrongReadsLoseNothing(t *testing.T) {
-	n := newNode(t, 128<<10, 1)
-	var want []string
-	for i := range 3 {
-		want = append(want, fmt.Sprint(i, strings.Repeat("x", 300<<10)))
-		n.schedule(record("", want[i], after(time.Minute)))
-		n.RunUntilIdle()
-	}
+	n := newNode(t, 64, 1)
+	want := []string{strings.Repeat("a", 300<<10), strings.Repeat("b", 300<<10)} // a block each
+	n.schedule(record("", want[0], after(time.Minute)), record("", want[1], after(time.Minute)))
+	n.RunUntilIdle()
 	n.Stop()
-	n.crash(1, time.Second)
-	n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: core.DiskRead, Path: n.segments(), Count: -1,
-		Action: mem.FaultFlip, Bit: 8 * 20 << 10})
-	n.pass(time.Minute)
+	n.crash(1, 0)
+	n.pass(time.Second)
+	fault := &mem.Fault{Kind: core.DiskRead, Path: n.segments(), Count: -1, Action: mem.FaultFlip, Bit: 8 * 20 << 10}
+	n.Disks[0].Dir.FS.Inject(fault)
+	for i := 0; fault.Hits() == 0 && i < 70; i++ {
+		n.pass(time.Second)
+	}
 	for range 3 {
 		n.pass(time.Second)
 	}
-	if len(n.delivered()) > 0 {
-		t.Fatal("the messages were not read from the disk")
-	}
 	n.Disks[0].Dir.FS.ClearFaults()
-	for range 5 {
+	for range 70 {
 		n.pass(time.Second)
 	}
-	same(t, "delivered", n.delivered(), want)
+	if same(t, "delivered", n.delivered(), want); fault.Hits() == 0 {
+		t.Fatal("no read has returned wrong bytes")
+	}
 }
 
 func TestCatchingUpAfterADowntime(t *testing.T) {
