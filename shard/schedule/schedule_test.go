@@ -183,9 +183,37 @@ func TestCorruptionLosesOnlyItsBlock(t *testing.T) {
 	n.RunUntilIdle()
 	n.Stop()
 	n.crash(1, time.Hour)
+	for range 25 { // until the corruption is confirmed
+		n.pass(time.Second)
+	}
 	same(t, "delivered", n.delivered(), []string{large, "last" + large})
 	if n.Owner(n.id).Snapshot().ScheduledCorruptions == 0 || n.Alerts["ScheduledDamage"] == 0 {
 		t.Fatal("the corruption is not counted, or raises no alert")
+	}
+}
+
+func TestBriefWrongReadsLoseNothing(t *testing.T) {
+	n := newNode(t, 64, 1)
+	want := []string{strings.Repeat("a", 300<<10), strings.Repeat("b", 300<<10)} // a block each
+	n.schedule(record("", want[0], after(time.Minute)), record("", want[1], after(time.Minute)))
+	n.RunUntilIdle()
+	n.Stop()
+	n.crash(1, 0)
+	n.pass(time.Second)
+	fault := &mem.Fault{Kind: core.DiskRead, Path: n.segments(), Count: -1, Action: mem.FaultFlip, Bit: 8 * 20 << 10}
+	n.Disks[0].Dir.FS.Inject(fault)
+	for i := 0; fault.Hits() == 0 && i < 70; i++ {
+		n.pass(time.Second)
+	}
+	for range 3 {
+		n.pass(time.Second)
+	}
+	n.Disks[0].Dir.FS.ClearFaults()
+	for range 70 {
+		n.pass(time.Second)
+	}
+	if same(t, "delivered", n.delivered(), want); fault.Hits() == 0 {
+		t.Fatal("no read has returned wrong bytes")
 	}
 }
 

@@ -120,7 +120,12 @@ func (r *run) checkLookups(t *topic) {
 		if m.offset == forwarded || m.offset >= t.lost.BaseOffset && t.lost.NextOffset > 0 {
 			return
 		}
-		if got := r.listOffset(t, proto.OffsetKindTimestamp, m.timestamp()); got != m.offset {
+		got := r.listOffset(t, proto.OffsetKindTimestamp, m.timestamp())
+		if got != m.offset && r.injector.mayReportCorruption() { // a lookup skips the records that look corrupt
+			r.sleep(r.injector.busyUntil + recheckTime - r.Clock.Elapsed)
+			got = r.listOffset(t, proto.OffsetKindTimestamp, m.timestamp())
+		}
+		if got != m.offset {
 			r.fail("a time lookup in %s finds offset %d for %v", t.name, got, m)
 		}
 	}
@@ -159,14 +164,14 @@ var corruptionWords = regexp.MustCompile(`corrupt|damage|quarantin|bad sector`)
 
 // checkLog collects the warnings that call data corrupt.
 func (r *run) checkLog(n *world.Node, line slog.Record) {
-	if !r.scene.corrupts && line.Level >= slog.LevelWarn && corruptionWords.MatchString(line.Message) &&
+	if !r.scene.corrupts && !r.injector.misreads() && line.Level >= slog.LevelWarn && corruptionWords.MatchString(line.Message) &&
 		!strings.HasPrefix(line.Message, "cannot read") {
 		r.complaints = append(r.complaints, fmt.Sprintf("%v logs %q", n, line.Message))
 	}
 }
 
 func (r *run) checkCounters(n *world.Node) {
-	if n.State != world.NodeUp || r.scene.corrupts {
+	if n.State != world.NodeUp || r.scene.corrupts || r.injector.misreads() {
 		return
 	}
 	for _, snapshot := range n.Step.Snapshots() {
