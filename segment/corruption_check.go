@@ -92,13 +92,19 @@ func (s *indexLoader) suspectIndex(g *segment) {
 	}
 }
 
-// rebuildSuspect starts that build, if it is due.
+// awaitsRebuild reports whether such a build is due or running.
+func (g *segment) awaitsRebuild() bool {
+	return g.indexRebuildAt != 0 && !g.removing || g.indexJob != nil && g.indexJob.discardsFile
+}
+
+// rebuildSuspect starts that build, if it is due. A scan would miss the writes that are in flight.
 func (s *indexLoader) rebuildSuspect(g *segment) {
 	if g.indexRebuildAt == 0 || g.removing || g.log.state == logDropped {
 		return
 	}
 	s.readFailures.unconfirmed = true
-	if s.mono >= g.indexRebuildAt && g.indexJob == nil && g.log.state == logServing && !g.log.swapping() && !s.stopping {
+	if s.mono >= g.indexRebuildAt && g.indexJob == nil && g.log.state == logServing && !g.log.swapping() && !s.stopping &&
+		g.log.writtenEnd(g) == g.position {
 		s.drop(g)
 		g.statsKnown, g.indexRebuildAt, g.indexJob = false, 0, s.newJob(g)
 		g.indexJob.discardsFile = true
@@ -150,9 +156,9 @@ func (k *corruptionCheck) advance(from core.Offset) {
 		switch l := c.log; {
 		case s.stopping || l.state == logDropped || l.swapping():
 			from = k.conclude(ErrStoreBusy)
-		case c.start == c.next: // a read doesn't verify entries without offsets
+		case c.start == c.next || c.next <= l.LocalStart(): // a read can't verify entries without offsets, or deleted ones
 			from = k.conclude(&CorruptError{})
-		case max(from, l.LocalStart()) >= c.next:
+		case from >= c.next:
 			from = k.conclude(nil)
 		default:
 			from = max(from, c.start, l.LocalStart())

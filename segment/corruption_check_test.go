@@ -46,3 +46,23 @@ func TestCorruptionIsReportedAtOnceAndConfirmedOnceForManyRanges(t *testing.T) {
 		t.Errorf("after %d ns, the lost offsets are %v", waited, r.log.LostOffsets())
 	}
 }
+
+func TestTrimmedCorruptionIsFoundOnlyOnce(t *testing.T) {
+	r, _ := coldReplicas(t)
+	r.lead(2)
+	r.write(1, 100)
+	r.commitAll()
+	r.corrupt(0)
+	if err := r.store.Trim(r.log, 1); err != nil {
+		t.Fatal(err)
+	}
+	r.store.scrubber.requestLog(r.log)
+	for range 60 {
+		r.commitAll()
+		r.pass(1e9)
+		r.settle()
+	}
+	if found := r.store.stats.Corruptions; found != 1 || r.log.LocalStart() != 1 {
+		t.Errorf("the corruption below offset %d was found %d times, want once", r.log.LocalStart(), found)
+	}
+}

@@ -253,6 +253,9 @@ func (j *exportJob) Done() {
 	} else if j.unopened != nil {
 		j.Err = s.readFailed(j.unopened.path, j.Err)
 	}
+	if errors.Is(j.Err, ErrExportGap) && l.state != logDropped && j.lostMarker != 0 {
+		j.Err = cmp.Or(s.awaitMarkers(l), j.Err)
+	}
 	if errors.Is(j.Err, ErrExportGap) && l.state != logDropped && j.Gap.Next > l.LocalStart() {
 		if j.lostMarker != 0 {
 			s.recordLostMarker(l, j.lostMarker)

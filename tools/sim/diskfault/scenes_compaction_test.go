@@ -80,6 +80,7 @@ func playCompaction(r *run) {
 // awaitCompaction waits until the nodes' segments have no tombstone and no value that was replaced.
 func (r *run) awaitCompaction(t *topic, nodes ...*world.Node) {
 	incident := 0 // the abrupt exits that a roll has followed
+	refilled := false
 	for _, n := range nodes {
 		var examined []string
 		var problem string
@@ -94,8 +95,12 @@ func (r *run) awaitCompaction(t *topic, nodes ...*world.Node) {
 				extra := len(records) - len(latestValues(records))
 				examined, problem = names, unless(err == nil && extra == 0, fmt.Sprintf("%v has not compacted %d messages (%v)", n, extra, err))
 			}
-			if r.injector.misreads() && r.injector.hits > 0 && !r.injector.mayReportCorruption() {
-				return "" // a segment that looked corrupt waits for the next pass, which needs more messages
+			if problem != "" && !refilled && r.injector.misreads() && r.injector.hits > 0 && !r.injector.mayReportCorruption() {
+				refilled = true // a segment that looked corrupt waits for the next pass, which needs more messages
+				r.fillSegment(t, "more", 7)
+				r.fillSegment(t, "most", 7)
+				r.roll(t)
+				r.roll(t)
 			}
 			return problem
 		})
