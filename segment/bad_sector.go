@@ -3,7 +3,6 @@ package segment
 import (
 	"cmp"
 	"errors"
-	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -73,13 +72,11 @@ func (s *environment) awaitIndex(g *segment) error {
 	return s.readFailed(g.path, format.ErrUnreadable)
 }
 
-// awaitMarkers returns ErrReadFailed if markers that are missing may only be unreadable or misread for now. Their transactions
+// awaitMarkers returns ErrReadFailed if markers that are missing may only be unreadable for now. Their transactions
 // must then not count as corrupt.
 func (s *environment) awaitMarkers(l *Log) (err error) {
 	for _, g := range l.segments {
-		if err = cmp.Or(err, s.awaitIndex(g)); err == nil && g.awaitsRebuild() {
-			err = fmt.Errorf("%w %s correctly, and its index is being checked", ErrReadFailed, g.path)
-		}
+		err = cmp.Or(err, s.awaitIndex(g))
 	}
 	return err
 }

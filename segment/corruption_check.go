@@ -57,14 +57,10 @@ func (r *Read) confirmedOnly(err error) error {
 	if !ok || !r.ConfirmedOnly {
 		return err
 	}
-	first, next := corrupt.Start, corrupt.Next
 	if corrupt.Cause == errMarkerLost { // the marker comes later
-		next = r.Log.end
+		return cmp.Or(r.Log.awaitConfirmation(corrupt.Start, r.Log.end), awaitRebuilds(r.Log.segments...), err)
 	}
-	if wait := r.Log.awaitConfirmation(first, next); wait != nil {
-		return wait
-	}
-	return err
+	return cmp.Or(r.Log.awaitConfirmation(corrupt.Start, corrupt.Next), err)
 }
 
 // awaitHeader is confirmedOnly for a segment whose index can't be built, usually because of its header. That is not a
@@ -92,9 +88,14 @@ func (s *indexLoader) suspectIndex(g *segment) {
 	}
 }
 
-// awaitsRebuild reports whether such a build is due or running.
-func (g *segment) awaitsRebuild() bool {
-	return g.indexRebuildAt != 0 && !g.removing || g.indexJob != nil && g.indexJob.discardsFile
+// awaitRebuilds returns ErrReadFailed if such a build is due or running for one of the segments.
+func awaitRebuilds(segments ...*segment) error {
+	for _, g := range segments {
+		if g.indexRebuildAt != 0 && !g.removing || g.indexJob != nil && g.indexJob.discardsFile {
+			return fmt.Errorf("%w %s correctly, and its index is being checked", ErrReadFailed, g.path)
+		}
+	}
+	return nil
 }
 
 // rebuildSuspect starts that build, if it is due. A scan would miss the writes that are in flight.

@@ -254,7 +254,7 @@ func (j *exportJob) Done() {
 		j.Err = s.readFailed(j.unopened.path, j.Err)
 	}
 	if errors.Is(j.Err, ErrExportGap) && l.state != logDropped && j.lostMarker != 0 {
-		j.Err = cmp.Or(s.awaitMarkers(l), j.Err)
+		j.Err = cmp.Or(awaitRebuilds(l.segments...), j.Err)
 	}
 	if errors.Is(j.Err, ErrExportGap) && l.state != logDropped && j.Gap.Next > l.LocalStart() {
 		if j.lostMarker != 0 {

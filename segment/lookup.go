@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -134,7 +135,7 @@ func (u *timeLookup) failsAt(g *segment) bool {
 	if g.next <= u.query.First {
 		return false
 	}
-	err := u.lookups.awaitIndex(g)
+	err := cmp.Or(u.lookups.awaitIndex(g), awaitRebuilds(g))
 	if err != nil {
 		u.finish(noMatch, err)
 	}

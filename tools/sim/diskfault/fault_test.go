@@ -86,7 +86,7 @@ var patterns = []pattern{
 		follows: func(later, first operation) bool { return later.sameDevice(first) && later.readsDisk() }},
 	{name: "took-effect", suits: operation.changes, takesEffect: true},
 	{name: "power-cut", suits: operation.changes, cutsPower: true},
-	{name: "wrong-bytes", suits: operation.readsLog, lasts: 3e9, misreads: true,
+	{name: "wrong-bytes", suits: operation.readsLog, lasts: 6e9, misreads: true,
 		follows: func(later, first operation) bool { return later.sameDevice(first) && later.readsLog() }},
 }
 
