@@ -206,7 +206,7 @@ func (k *corruptionCheck) conclude(err error) core.Offset {
 		l.corruptRanges = slices.Delete(l.corruptRanges, i, i+1)
 		s.scrubber.requestLog(l) // this also evicts them from the page cache
 	case (corrupt || errors.Is(err, fs.ErrNotExist)) && s.mono-d.suspectedAt >= format.BadSectorNanos:
-		if d.suspectedAt = 0; d.Start < d.Next {
+		if d.suspectedAt = 0; max(d.Start, l.LocalStart()) < d.Next {
 			l.scrub.confirmedUntil = s.mono + format.BadSectorNanos
 		}
 	}

@@ -66,3 +66,18 @@ func TestTrimmedCorruptionIsFoundOnlyOnce(t *testing.T) {
 		t.Errorf("the corruption below offset %d was found %d times, want once", r.log.LocalStart(), found)
 	}
 }
+
+func TestALogStaysOnItsShardUntilASuspectIndexIsRebuilt(t *testing.T) {
+	r, _ := coldReplicas(t)
+	r.store.reads.indexes.suspectIndex(r.log.segments[0])
+	if r.store.CanMove(r.log) {
+		t.Error("the log can move, although only this store would rebuild its index")
+	}
+	for range 3 {
+		r.pass(1e9)
+		r.settle()
+	}
+	if !r.store.CanMove(r.log) {
+		t.Error("the log still can't move after the rebuild")
+	}
+}

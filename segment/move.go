@@ -35,6 +35,9 @@ func (s *Store) CanMove(l *Log) bool {
 	if slices.ContainsFunc(l.segments, func(g *segment) bool { return len(g.suspectHoles) > 0 }) {
 		return false // only this store checks those holes
 	}
+	if awaitRebuilds(l.segments...) != nil {
+		return false // only this store builds those indexes again
+	}
 	if s.removals.unfinished[l].waiting > 0 {
 		return false // only this store retries those removals
 	}

@@ -134,7 +134,7 @@ func (m *Mirror) demote(ctx context.Context, d *pulsemq.TopicDescription) error 
 		}
 	}
 	// A promotion remembers only a policy that prevents compaction, and it has been changed since then.
-	if setting(d, keyOwnSettings).Source == pulsemq.ConfigSourceTopic && compacts(setting(d, keyPolicy).Value) {
+	if setting(d, keyOwnSettings).Value == keyPolicy && compacts(setting(d, keyPolicy).Value) {
 		change.Unset = append(change.Unset, keyOwnSettings)
 	}
 	return m.alterAndDescribe(ctx, d, change)

@@ -105,8 +105,8 @@ var recovery = []mutant{
 	{
 		Name:  "bad-sector-lookup",
 		Rule:  "A lookup by time trusts no index that was built around a read error.",
-		Find:  "err := u.lookups.awaitIndex(g)",
-		Put:   "var err error",
+		Find:  "err := cmp.Or(u.lookups.awaitIndex(g), awaitRebuilds(g))",
+		Put:   "err := cmp.Or(awaitRebuilds(g))",
 		Tests: []string{"TestLookupTrustsNoIndexThatWasBuiltAroundAReadError"},
 	},
 	{
