@@ -83,10 +83,12 @@ func (b *batch) createLateTopic(admin *pulsemq.Admin) {
 }
 
 // postponeLatePoints changes the late groups' coordinators, which would otherwise upload their next change at once.
-func (b *batch) postponeLatePoints(admin *pulsemq.Admin) {
+// It returns the coordinators' partitions.
+func (b *batch) postponeLatePoints(admin *pulsemq.Admin) []pulsemq.PartitionDescription {
 	b.createLateGroups(admin)
 	check(admin.DeleteGroup(b.ctx, lateQueueGroup))
 	check(admin.DeleteGroup(b.ctx, lateConsumerGroup))
+	return must(admin.DescribeTopic(b.ctx, core.GroupsTopic)).Partitions
 }
 
 func (b *batch) createLateGroups(admin *pulsemq.Admin) {
@@ -94,8 +96,9 @@ func (b *batch) createLateGroups(admin *pulsemq.Admin) {
 	check(admin.SeekGroup(b.ctx, lateConsumerGroup, lateTopic, offsets{0: 0}, false))
 }
 
-// uploadLateGroups creates the groups, and waits until their partition's restore point has them.
-func (b *batch) uploadLateGroups(admin *pulsemq.Admin) {
+// uploadLateGroups creates the groups, and waits until their partition's restore point has them. Their coordinators
+// must upload none, unless they have had a new leader since postponeLatePoints. A new leader uploads at once.
+func (b *batch) uploadLateGroups(admin *pulsemq.Admin, coordinators []pulsemq.PartitionDescription) {
 	partitions := func(topic string) []pulsemq.RemotePartition {
 		topics := must(admin.DescribeRemote(b.ctx, topic))
 		return topics[slices.IndexFunc(topics, func(t pulsemq.RemoteTopic) bool { return t.Name == topic })].Partitions
@@ -109,7 +112,8 @@ func (b *batch) uploadLateGroups(admin *pulsemq.Admin) {
 	})
 	for _, name := range []string{lateQueueGroup, lateConsumerGroup} {
 		i := proto.PartitionForKey([]byte(name), uint32(len(before)))
-		if partitions(core.GroupsTopic)[i].RestorePointIndex > before[i].Index {
+		if partitions(core.GroupsTopic)[i].RestorePointIndex > before[i].Index &&
+			must(admin.DescribeTopic(b.ctx, core.GroupsTopic)).Partitions[i].LeaderEpoch == coordinators[i].LeaderEpoch {
 			fail("no lost group", "the coordinator of %s has a newer restore point, so the restore would not lose the group", name)
 		}
 	}

@@ -157,7 +157,7 @@ func (b *batch) restoreBucket() *broker {
 	must(client.Admin().CreateTopic(b.ctx, pulsemq.TopicSpec{Name: "empty"}))
 	b.createLateTopic(client.Admin())
 	b.play(source, 0, 1)
-	b.postponeLatePoints(client.Admin())
+	coordinators := b.postponeLatePoints(client.Admin())
 	succeed("flush", b.pulsectl(source.address(), "remote flush --wait"))
 	b.each(source, func(a *application) {
 		a.play(2, func() {})
@@ -176,7 +176,7 @@ func (b *batch) restoreBucket() *broker {
 		b.beginOutage(source)
 		succeed("flush", b.pulsectl(source.address(), "remote flush __groups --wait"))
 	}
-	b.uploadLateGroups(client.Admin())
+	b.uploadLateGroups(client.Admin(), coordinators)
 	source.kill()
 	for _, a := range b.applications {
 		a.dropPreferences()
