@@ -272,7 +272,9 @@ func TestRealBrokerGroupDrain(t *testing.T) {
 	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t", 1, 5)
 	a := openApp(t, client, "g", "t", pulsemq.GroupConsumerOptions(pulsemq.ConsumerPollRecords(3)))
-	if records, err := a.Poll(within(t)); err != nil || len(records) != 3 {
+	// A poll can stop early at the end of a batch, and the producer's timing decides where that is.
+	records, err := a.Poll(within(t))
+	if err != nil || len(records) == 0 || len(records) > 3 {
 		t.Fatalf("%v, %v", records, err)
 	}
 	drained := make(chan error, 1)
@@ -289,7 +291,7 @@ func TestRealBrokerGroupDrain(t *testing.T) {
 	if err := <-drained; err != nil {
 		t.Error(err)
 	}
-	leftAt(t, client, "g", 3)
+	leftAt(t, client, "g", int64(len(records)))
 }
 
 // TestRealBrokerGroupDrainWithoutPoll ends programs that do not poll again once they are told to
