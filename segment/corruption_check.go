@@ -77,21 +77,28 @@ func (d *diskRead) awaitHeader(cause error) error {
 }
 
 // suspectIndex schedules another build of an index whose scan has found corruption. The index may lack timestamps and
-// transaction markers that are intact. The builds are about 1, 4 and 16 seconds after the first.
+// transaction markers that are intact, so only the last build saves it.
 func (s *indexLoader) suspectIndex(g *segment) {
 	g.indexSuspectedAt = cmp.Or(g.indexSuspectedAt, max(s.mono, 1))
+	if at := s.nextRebuild(g); at != 0 {
+		g.indexRebuildAt, s.readFailures.unconfirmed = at, true
+	}
+}
+
+// nextRebuild returns when a suspect index is built again, or 0. The builds are about 1, 4 and 16 seconds after the first.
+func (s *indexLoader) nextRebuild(g *segment) int64 {
 	for age := int64(sectorCheckNanos); age < format.BadSectorNanos; age *= 4 {
 		if at := g.indexSuspectedAt + age; at > s.mono {
-			g.indexRebuildAt, s.readFailures.unconfirmed = at, true
-			return
+			return at
 		}
 	}
+	return 0
 }
 
 // awaitRebuilds returns ErrReadFailed if such a build is due or running for one of the segments.
 func awaitRebuilds(segments ...*segment) error {
 	for _, g := range segments {
-		if g.indexRebuildAt != 0 && !g.removing || g.indexJob != nil && g.indexJob.discardsFile {
+		if g.indexRebuildAt != 0 && !g.removing || g.indexJob != nil && g.indexJob.rechecks {
 			return fmt.Errorf("%w %s correctly, and its index is being checked", ErrReadFailed, g.path)
 		}
 	}
@@ -107,8 +114,8 @@ func (s *indexLoader) rebuildSuspect(g *segment) {
 	if s.mono >= g.indexRebuildAt && g.indexJob == nil && g.log.state == logServing && !g.log.swapping() && !s.stopping &&
 		g.log.writtenEnd(g) == g.position {
 		s.drop(g)
-		g.statsKnown, g.indexRebuildAt, g.indexJob = false, 0, s.newJob(g)
-		g.indexJob.discardsFile = true
+		g.statsKnown, g.indexRebuildAt, g.indexJob = false, 0, s.newJob(g, indexRebuildWaiter{g})
+		g.indexJob.rechecks = true
 		s.jobs.submit(g.indexJob)
 	}
 }

@@ -81,3 +81,61 @@ func TestALogStaysOnItsShardUntilASuspectIndexIsRebuilt(t *testing.T) {
 		t.Error("the log still can't move after the rebuild")
 	}
 }
+
+// flip inverts a byte of the frame at a file position. A second call restores it.
+func (r *fixtureReplica) flip(g *segment, frame int64) {
+	r.t.Helper()
+	f, err := r.fs.Open(g.path)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	b := make([]byte, 1)
+	_, readErr := f.ReadAt(b, frame+1000)
+	b[0] ^= 0xff
+	_, writeErr := f.WriteAt(b, frame+1000)
+	if err := errors.Join(readErr, writeErr, f.Sync(), f.Close()); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// A restart forgets that an index is suspect, and would trust its file.
+func TestASuspectIndexIsNotSaved(t *testing.T) {
+	for _, state := range []string{"sealed", "active"} {
+		t.Run(state, func(t *testing.T) {
+			r := newReplica(t, smallSegments)
+			r.lead(1)
+			r.writeLarge(3)
+			if state == "sealed" {
+				r.writeLarge(9)
+			}
+			r.commitAll()
+			r.tick(1e9)
+			r.restart()
+			g := r.log.segments[0]
+			path := g.stem() + format.IndexExtension
+			if err := format.RemoveIfExists(r.fs, path); err != nil {
+				t.Fatal(err)
+			}
+			r.store.indexes.drop(g)
+			r.flip(g, format.FileHeaderBytes)
+			r.store.indexes.load(g, noopIndexWaiter{})
+			r.settle()
+			r.flip(g, format.FileHeaderBytes)
+			if g.indexSuspectedAt == 0 || (g == r.log.active()) != (state == "active") {
+				t.Fatal("the test has not built a suspect index of such a segment")
+			}
+			r.lead(2)
+			r.writeLarge(9)
+			if _, err := format.LoadIndex(r.fs, path, &g.header, g.end()); err == nil {
+				t.Error("the index was saved, although its scan has skipped an intact frame")
+			}
+			for range 3 {
+				r.pass(1e9)
+				r.settle()
+			}
+			if _, err := format.LoadIndex(r.fs, path, &g.header, g.end()); err != nil || g.indexSuspectedAt != 0 {
+				t.Errorf("the rebuilt index is still suspect, or was not saved: %v", err)
+			}
+		})
+	}
+}

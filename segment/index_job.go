@@ -36,7 +36,8 @@ type indexJob struct {
 
 	transactional bool // a corrupt range may have held a transaction marker
 	badSectors    format.BadSectors
-	discardsFile  bool // the index file may have been built from wrong bytes
+	rechecks      bool // the last index may have been built from wrong bytes
+	confirms      bool // scans have found corruption for so long that this one's index is final
 
 	index   *format.Index
 	holes   []format.Hole
@@ -76,7 +77,7 @@ func (s *indexLoader) await(g *segment, w indexWaiter) {
 func (s *indexLoader) newJob(g *segment, waiters ...indexWaiter) *indexJob {
 	j := &indexJob{indexes: s, segment: g, header: g.header, stem: g.stem(), sealed: g.end(),
 		files: s.awaitedFS(background.Read), transactional: g.log.transactional(), waiters: waiters,
-		badSectors: g.badSectors, lastIndex: g.lastIndex}
+		badSectors: g.badSectors, lastIndex: g.lastIndex, confirms: g.indexSuspectedAt != 0 && s.nextRebuild(g) == 0}
 	if g == g.log.active() {
 		j.active, j.upTo = true, g.indexStart()
 		if g.index != nil && len(g.index.Entries) > 0 {
@@ -89,9 +90,6 @@ func (s *indexLoader) newJob(g *segment, waiters ...indexWaiter) *indexJob {
 // Run loads the index from its file, or rebuilds it from the segment.
 func (j *indexJob) Run() {
 	var sc format.Scanner
-	if j.discardsFile && !j.active {
-		_ = j.files.Remove(j.stem + format.IndexExtension)
-	}
 	j.load(&sc)
 	j.suspect = len(sc.Skipped()) == 0 && (len(sc.Holes) > 0 || j.index != nil && j.index.LastIndex < j.lastIndex)
 	if j.skipped = sc.Skipped(); j.err != nil && !j.badSectors.Covers(j.skipped...) {
@@ -104,6 +102,9 @@ func (j *indexJob) load(sc *format.Scanner) {
 		j.index, j.rebuilt, j.err = format.OpenIndex(j.files, j.stem, &j.header,
 			j.sealed, j.transactional, sc)
 		j.holes = sc.Holes
+		if j.index != nil && j.confirms && len(sc.Holes) > 0 && len(sc.Skipped()) == 0 {
+			j.err = format.SaveIndex(j.files, j.stem+format.IndexExtension, &j.header, j.index)
+		}
 		if j.index != nil {
 			j.saveErr, j.err = j.err, nil // only costs another rebuild at the next load
 		}
@@ -141,7 +142,7 @@ func (j *indexJob) Done() {
 		}
 		if j.suspect {
 			s.suspectIndex(g)
-		} else if j.rebuilt {
+		} else {
 			g.indexSuspectedAt, g.indexRebuildAt = 0, 0
 		}
 		if j.active && g.index != nil {

@@ -256,6 +256,8 @@ func TestCorruptionWithoutOffsetsIsRepairedOnlyWithTransactions(t *testing.T) {
 		g := x.log.segments[0]
 		x.store.indexes.load(g, noopIndexWaiter{})
 		x.settle()
+		x.tick(format.BadSectorNanos) // until the corruption is confirmed, and the index is saved
+		x.settle()
 		index, err := format.LoadIndex(x.fs, g.stem()+format.IndexExtension, &g.header, g.end())
 		if err != nil || index.Markers.Empty() == transactional {
 			t.Errorf("transactional %t: the saved index is %+v: %v", transactional, index, err)

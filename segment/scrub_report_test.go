@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
@@ -126,7 +127,8 @@ func TestScrubReportsEachCorruptionOnce(t *testing.T) {
 	if stated.stateVerified || stated.statePoint != 0 {
 		t.Error("a state that is damaged still counts for retention")
 	}
-	// The rebuilt index is intact, and another flip counts as a new corruption.
+	// Once the segment's corruption is confirmed, the rebuilt index is intact, and another flip counts as a new corruption.
+	r.pass(time.Minute)
 	if _, err := format.LoadIndex(r.fs, g.stem()+format.IndexExtension, &g.header,
 		g.end()); err != nil {
 		t.Fatal(err)

@@ -447,7 +447,7 @@ func (c *scrubber) reportDerivedFile(l *Log, file string, cause error, msgCorrup
 type indexRebuildWaiter struct{ segment *segment }
 
 func (w indexRebuildWaiter) indexLoaded(err error) {
-	if err == nil {
+	if err == nil && w.segment.indexRebuildAt == 0 {
 		w.segment.log.clearHarmlessCorruption(w.segment.stem() + format.IndexExtension)
 	}
 }

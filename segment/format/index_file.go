@@ -160,10 +160,10 @@ func LoadIndex(files core.FS, path string, segment *FileHeader, sealed SealedPoi
 }
 
 // OpenIndex loads the index of a sealed segment from its file. If that fails, it rebuilds the index
-// by scanning the segment, saves it, and returns rebuilt as true. After a scan, scanner.Holes lists
-// the segment's corrupt ranges. If saving fails, OpenIndex returns the error along with a valid
-// index, and the next call rebuilds it again. The transactional argument says whether a corrupt range
-// may have held a transaction marker.
+// by scanning the segment, and returns rebuilt as true. After a scan, scanner.Holes lists the
+// segment's corrupt ranges, and the index is saved only if there are none. If saving fails, OpenIndex
+// returns the error along with a valid index, and the next call rebuilds it again. The transactional
+// argument says whether a corrupt range may have held a transaction marker.
 func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoint,
 	transactional bool, scanner *Scanner) (x *Index, rebuilt bool, err error) {
 	if x, err := LoadIndex(files, stem+IndexExtension, segment, sealed); err == nil {
@@ -184,7 +184,7 @@ func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoi
 	if !transactional {
 		x.Markers.ForgetLoss()
 	}
-	if len(scanner.Skipped()) > 0 {
+	if len(scanner.Skipped()) > 0 || len(scanner.Holes) > 0 {
 		return x, true, nil // the next scan may find the entries that this one could not read
 	}
 	return x, true, SaveIndex(files, stem+IndexExtension, segment, x)

@@ -111,10 +111,10 @@ var recovery = []mutant{
 	},
 	{
 		Name:  "bad-sector-index-file",
-		Rule:  "An index that was built around a read error is not saved.",
-		Find:  "if len(scanner.Skipped()) > 0 {",
+		Rule:  "An index that was built around a read error, or around unconfirmed corruption, is not saved.",
+		Find:  "if len(scanner.Skipped()) > 0 || len(scanner.Holes) > 0 {",
 		Put:   "if false {",
-		Tests: []string{"TestLookupTrustsNoIndexThatWasBuiltAroundAReadError"},
+		Tests: []string{"TestLookupTrustsNoIndexThatWasBuiltAroundAReadError", "TestASuspectIndexIsNotSaved"},
 	},
 	{
 		Name:  "audit-compaction",
