@@ -135,6 +135,7 @@ func TestRealBrokerASlowPartitionDoesNotDelayOthers(t *testing.T) {
 		return ctx.Err()
 	})
 	<-failed
+	processtest.Eventually(t, func() bool { return g.Positions()[1].Position == 999 }) // the loop has seen the failure
 	processtest.Must(t, g.Commit(within(t)))
 	f.wantCommitted(0, 999)
 	if len(result) > 0 {
@@ -190,7 +191,8 @@ func (f *groupFixture) awaitRevocation(g *pulsemq.GroupConsumer) {
 func TestRealBrokerARebalanceWaitsForHandlersUntilItsDeadline(t *testing.T) {
 	for name, inTime := range map[string]bool{"in time": true, "too late": false} {
 		t.Run(name, func(t *testing.T) {
-			f, timeout := newGroupFixture(t, 2, 2), 4*time.Second
+			// The consumer has the last quarter of the timeout to hand its partition over.
+			f, timeout := newGroupFixture(t, 2, 2), 12*time.Second
 			if inTime {
 				timeout = time.Minute
 			}

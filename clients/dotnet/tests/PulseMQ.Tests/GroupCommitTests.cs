@@ -61,10 +61,12 @@ internal static class GroupCommitTests
         var group = await ReadBothPartitions(test);
         var second = test.Join();
 
-        // The partition would move within these short polls if the rebalance didn't wait.
+        // The partition would move within these polls if the rebalance didn't wait.
+        // A poll that waited could span a pause of the process, and count as idle.
         for (var i = 0; i < 15; i++)
         {
-            await group.PollAsync(1, TimeSpan.FromMilliseconds(100));
+            await group.PollAsync(1, TimeSpan.Zero);
+            await Task.Delay(100);
         }
 
         await group.CommitAsync();

@@ -132,16 +132,18 @@ internal static class GroupHandlerTests
 
     public static Task AFailureWaitsForTheOtherCalls() => With(2, 2, async test =>
     {
-        var (group, started) = (test.Join(Two), Gate());
+        var (group, started, failing) = (test.Join(Two), Gate(), Gate());
         await Assert.Fails<IOException>(group.HandleAsync(async (record, cancel) =>
         {
             if (record.Partition.Number == 1)
             {
                 await started.Task;
+                failing.SetResult();
                 throw new IOException();
             }
 
             started.SetResult();
+            await failing.Task;
             await Task.Delay(1000, cancel);
         }));
         await group.CloseAsync(Assert.Patience);

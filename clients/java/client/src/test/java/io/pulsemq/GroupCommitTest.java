@@ -102,8 +102,10 @@ class GroupCommitTest extends GroupFixture {
   @Test
   void aRebalanceWaitsForAManualCommit() throws Exception {
     GroupConsumer consumer = rebalancingWithUncommitted(group());
+    // A poll that waited could span a pause of the JVM, and count as idle.
     for (int i = 0; i < 30; i++) {
-      assertThat(consumer.poll(1, Duration.ofMillis(50))).isEmpty();
+      assertThat(consumer.poll(1, Duration.ZERO)).isEmpty();
+      Thread.sleep(50);
     }
     consumer.commit();
     assertThat(List.of(committed(0), committed(1))).containsExactly(2L, 1L);

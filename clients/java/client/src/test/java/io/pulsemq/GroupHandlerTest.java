@@ -219,7 +219,8 @@ class GroupHandlerTest extends GroupFixture {
 
   @Test
   void aCallThatOutlastsARebalanceIsCanceledAndRepeated() throws Exception {
-    GroupConsumer consumer = group().concurrency(2).rebalanceTimeout(Duration.ofSeconds(4)).build();
+    // The consumer has the last quarter of the timeout to hand its partition over.
+    var consumer = group().concurrency(2).rebalanceTimeout(Duration.ofSeconds(12)).build();
     var loop = handle(consumer);
     String repeated = joinDuringCalls(consumer).poll(1, TIMEOUT).get(0).text();
     warnings.await("moved before its messages were committed");
