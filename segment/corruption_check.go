@@ -80,9 +80,7 @@ func (d *diskRead) awaitHeader(cause error) error {
 // transaction markers that are intact, so only the last build saves it.
 func (s *indexLoader) suspectIndex(g *segment) {
 	g.indexSuspectedAt = cmp.Or(g.indexSuspectedAt, max(s.mono, 1))
-	if at := s.nextRebuild(g); at != 0 {
-		g.indexRebuildAt, s.readFailures.unconfirmed = at, true
-	}
+	g.indexRebuildAt, s.readFailures.unconfirmed = cmp.Or(s.nextRebuild(g), s.mono), true
 }
 
 // nextRebuild returns when a suspect index is built again, or 0. The builds are about 1, 4 and 16 seconds after the first.

@@ -139,3 +139,37 @@ func TestASuspectIndexIsNotSaved(t *testing.T) {
 		})
 	}
 }
+
+func TestAFailedRebuildConfirmsNoCorruption(t *testing.T) {
+	r, _ := coldReplicas(t)
+	g := r.log.segments[0]
+	path := g.stem() + format.IndexExtension
+	if err := format.RemoveIfExists(r.fs, path); err != nil {
+		t.Fatal(err)
+	}
+	misread := func() {
+		r.store.indexes.drop(g)
+		r.flip(g, format.FileHeaderBytes)
+		r.store.indexes.load(g, noopIndexWaiter{})
+		r.settle()
+		r.flip(g, format.FileHeaderBytes)
+	}
+	rename := func(from, to string) {
+		if err := r.fs.Rename(from, to); err != nil {
+			t.Fatal(err)
+		}
+	}
+	misread()
+	rename(g.path, g.path+".away")
+	for range 2 {
+		r.pass(1e9)
+		r.settle()
+	}
+	rename(g.path+".away", g.path)
+	r.clock.advance(2 * format.BadSectorNanos)
+	r.pass(1)
+	misread()
+	if _, err := format.LoadIndex(r.fs, path, &g.header, g.end()); err == nil || g.indexRebuildAt == 0 {
+		t.Error("two brief misreads have made an index final")
+	}
+}

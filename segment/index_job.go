@@ -140,10 +140,11 @@ func (j *indexJob) Done() {
 		if j.rebuilt {
 			s.stats.IndexesRebuilt++
 		}
-		if j.suspect {
-			s.suspectIndex(g)
-		} else {
+		switch {
+		case !j.suspect:
 			g.indexSuspectedAt, g.indexRebuildAt = 0, 0
+		case !j.confirms:
+			s.suspectIndex(g)
 		}
 		if j.active && g.index != nil {
 			g.index.Prepend(j.index)
@@ -164,6 +165,8 @@ func (j *indexJob) Done() {
 			s.logs.activate(g.log)
 		}
 		s.recordHoles(g.log, g.path, slices.DeleteFunc(j.holes, g.isUnconfirmed), msgCorruptSegment)
+	} else if j.rechecks {
+		g.indexSuspectedAt = 0 // no build follows, so time alone would confirm the next finding
 	}
 	for _, w := range j.waiters {
 		w.indexLoaded(j.err)
