@@ -172,6 +172,9 @@ func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 	for items := range slices.Chunk(leaderChange.items, itemsMax) {
 		o.Commands = append(o.Commands, &cluster.PartitionsAssignLeaders{Items: items})
 	}
+	for items := range slices.Chunk(leaderChange.plans, itemsMax) {
+		o.Commands = append(o.Commands, &cluster.PartitionsPlan{Items: items})
+	}
 	return o
 }
 
@@ -187,6 +190,7 @@ func (c *Controller) maintenanceDue(now int64) bool {
 type leaderAssignments struct {
 	items   []cluster.LeaderChange
 	decided map[core.PartitionID]bool
+	plans   []cluster.Plan // the moves that these assignments undo, to be planned again after them
 }
 
 func (a *leaderAssignments) add(item cluster.LeaderChange) {

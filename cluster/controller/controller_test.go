@@ -137,6 +137,29 @@ func TestNewestLogLeadsWhenAnOlderOneCannotOpen(t *testing.T) {
 		})
 }
 
+// A move can take the vote from the only replica that has the newest log. If the new voters can't copy
+// its entries, it must lead again, and the move must still finish.
+func TestAMoveResumesFromTheOldReplicaWhenNoVoterCanOpen(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	id := w.topic("orders", 1, 1).Partitions[0].ID
+	w.until(50, "the partition is led", w.served)
+	a, _ := w.m.LeaderAssignment(id)
+	old := w.nodes[a.Leader]
+	target := slices.DeleteFunc([]core.NodeID{1, 2, 3}, func(node core.NodeID) bool { return node == old.id })
+	old.last[id] = 100
+	w.apply(&cluster.PartitionsAssignLeaders{Items: []cluster.LeaderChange{
+		{Partition: id, Epoch: a.Epoch + 1, Leader: target[0], Voters: target}}})
+	w.nodes[target[0]].leads[id] = -(a.Epoch + 1)
+	w.until(200, "the move has finished", func(topic *core.Topic, _ core.PartitionID, a *cluster.LeaderAssignment) bool {
+		for _, c := range w.commands {
+			if c, ok := c.(*cluster.PartitionsAssignLeaders); ok && w.nodes[c.Items[0].Leader].last[id] < 100 {
+				w.nodes[c.Items[0].Leader].leads[id] = -c.Items[0].Epoch // the entries that it lacks are trimmed
+			}
+		}
+		return w.served(topic, id, a) && slices.Equal(a.Voters, target)
+	})
+}
+
 func TestControllerWaitsForASilentNode(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[3].end()

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// election finds leaders for partitions that have none. It asks each partition's voters where their
+// election finds leaders for partitions that have none. It asks each partition's replicas where their
 // logs end, and assigns the voter with the newest log, so that the new leader has no entries to
 // copy. One election runs at a time. It covers all partitions that lack a leader when it starts.
 type election struct {
@@ -58,7 +58,7 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, leaderChange *leaderA
 	requests := map[core.NodeID]int{} // indexes into o.PositionRequests
 	for _, id := range partitions {
 		a, _ := m.LeaderAssignment(id)
-		for _, node := range a.Voters {
+		for _, node := range withVoters(a.Voters, a.Base...) {
 			if !c.responsive(node, now) {
 				continue
 			}
@@ -166,7 +166,9 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 				best = p
 			}
 		}
-		if best != nil {
+		if newest && c.lacksLeader(now, id, &a) && c.reinstate(now, e.candidates[id], &a, epoch+1, leaderChange) {
+			o.Resigned++
+		} else if best != nil {
 			switch {
 			case c.gone(a.Leader, now):
 				o.Down++
@@ -179,6 +181,35 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 			leaderChange.add(cluster.LeaderChange{Partition: id, Epoch: epoch + 1, Leader: best.Node})
 		}
 	}
+}
+
+// reinstate assigns a replica that a move has just removed from the voters, if its log is newer than all of theirs. They
+// can never start an epoch if it has trimmed or compacted the entries that they lack. As a leader it sends them a copy,
+// and the move is planned again.
+func (c *Controller) reinstate(now int64, positions []Report, a *cluster.LeaderAssignment, epoch core.LeaderEpoch,
+	leaderChange *leaderAssignments) bool {
+	newest := slices.MaxFunc(positions, func(p, q Report) int {
+		return cmp.Or(compareLogs(&p, &q), core.CompareBools(slices.Contains(a.Voters, p.Node), slices.Contains(a.Voters, q.Node)))
+	})
+	next := *a
+	if next.Voters = withVoters(a.Voters, newest.Node); len(next.Voters) > core.ReplicasMax {
+		next.Voters = a.Base
+	}
+	if slices.Contains(a.Voters, newest.Node) || !slices.Contains(a.Base, newest.Node) || !c.canLead(newest.Node, &next, now) {
+		return false
+	}
+	leaderChange.add(cluster.LeaderChange{Partition: newest.Partition, Epoch: epoch, Leader: newest.Node, Voters: next.Voters})
+	if a.Target == nil {
+		leaderChange.plans = append(leaderChange.plans, cluster.Plan{Partition: newest.Partition, Target: a.Voters})
+	}
+	return true
+}
+
+// withVoters returns the voters and more nodes, in ascending order and without duplicates.
+func withVoters(voters []core.NodeID, more ...core.NodeID) []core.NodeID {
+	all := slices.Concat(voters, more)
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // stuck reports whether an epoch has taken too long to become active, and its leader is the cause.
