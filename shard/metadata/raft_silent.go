@@ -32,10 +32,12 @@ func (rn *raftNode) publishSilent() {
 }
 
 // isSilent reports whether contact with a node has ended, although its process may still be running. The check for a
-// node that is down covers a cluster in which the failure detector is off.
+// node that is down covers a cluster in which the failure detector is off. A node that has sent no heartbeat yet
+// counts only if there is no controller either, because this one may just have started.
 func (rn *raftNode) isSilent(node core.NodeID) bool {
 	_, heard := rn.lastHeard[node] // not since its exit
+	expected := heard || rn.stale == staleCluster && !rn.exited[node]
 	verdict := rn.shard.Ports.Members.Failures.Verdict()
-	return heard && node != rn.shard.Options.Rules.Node &&
+	return expected && node != rn.shard.Options.Rules.Node &&
 		(slices.Contains(verdict.Silent, node) || slices.Contains(verdict.Lost, node) || rn.down(node))
 }

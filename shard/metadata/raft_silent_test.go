@@ -10,6 +10,19 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
+// A node can be cut off after its startup, and before the first heartbeats arrive.
+func TestNodesThatWereNeverHeardAreSilentWithoutAController(t *testing.T) {
+	shard, views := &port.Shard{}, &mail.Views{}
+	views.Publish(threeBrokers{})
+	views.Failures.SetVerdict(&link.Verdict{})
+	shard.Ports.Members, shard.Ports.SetSilent, shard.Options.Rules.Node = views, views.SetSilent, 1
+	rn := &raftNode{shard: shard}
+	rn.stale, rn.exited = staleCluster, map[core.NodeID]bool{2: true}
+	if rn.publishSilent(); !slices.Equal(views.Silent(), []mail.LostNode{{Node: 3}}) {
+		t.Errorf("the silent nodes are %v, want node 3, because node 2 has exited", views.Silent())
+	}
+}
+
 func TestSilentNodesAreThoseThatMayStillBeRunning(t *testing.T) {
 	const now = 10 * int64(peerTimeout)
 	both := []core.NodeID{2, 3}
