@@ -126,6 +126,7 @@ func (j *indexJob) Done() {
 	if j.active && j.err == nil && g.indexStart() != j.upTo && !g.removing && g.log.state != logDropped {
 		// A failed write has discarded the rest of the index. The result alone would lack markers.
 		g.indexJob = s.newJob(g, j.waiters...)
+		g.indexJob.rechecks = j.rechecks
 		s.jobs.submit(g.indexJob)
 		return
 	}
