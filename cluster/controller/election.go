@@ -58,7 +58,7 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, leaderChange *leaderA
 	requests := map[core.NodeID]int{} // indexes into o.PositionRequests
 	for _, id := range partitions {
 		a, _ := m.LeaderAssignment(id)
-		for _, node := range withVoters(a.Voters, a.Base...) {
+		for _, node := range votersAndBase(&a) {
 			if !c.responsive(node, now) {
 				continue
 			}
@@ -183,19 +183,17 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 	}
 }
 
-// reinstate assigns a replica that a move has just removed from the voters, if its log is newer than all of theirs. They
-// can never start an epoch if it has trimmed or compacted the entries that they lack. As a leader it sends them a copy,
-// and the move is planned again.
+// reinstate undoes a move if a replica that it has just removed has a newer log than all voters. They can never start an
+// epoch if that replica has trimmed or compacted the entries that they lack. It leads again, and the move starts over.
 func (c *Controller) reinstate(now int64, positions []Report, a *cluster.LeaderAssignment, epoch core.LeaderEpoch,
 	leaderChange *leaderAssignments) bool {
 	newest := slices.MaxFunc(positions, func(p, q Report) int {
 		return cmp.Or(compareLogs(&p, &q), core.CompareBools(slices.Contains(a.Voters, p.Node), slices.Contains(a.Voters, q.Node)))
 	})
 	next := *a
-	if next.Voters = withVoters(a.Voters, newest.Node); len(next.Voters) > core.ReplicasMax {
-		next.Voters = a.Base
-	}
-	if slices.Contains(a.Voters, newest.Node) || !slices.Contains(a.Base, newest.Node) || !c.canLead(newest.Node, &next, now) {
+	next.Voters = a.Base
+	removed := slices.Contains(a.Base, newest.Node) && !slices.Contains(a.Voters, newest.Node)
+	if !removed || c.CommandsPending || !c.canLead(newest.Node, &next, now) {
 		return false
 	}
 	leaderChange.add(cluster.LeaderChange{Partition: newest.Partition, Epoch: epoch, Leader: newest.Node, Voters: next.Voters})
@@ -205,9 +203,9 @@ func (c *Controller) reinstate(now int64, positions []Report, a *cluster.LeaderA
 	return true
 }
 
-// withVoters returns the voters and more nodes, in ascending order and without duplicates.
-func withVoters(voters []core.NodeID, more ...core.NodeID) []core.NodeID {
-	all := slices.Concat(voters, more)
+// votersAndBase returns the voters of this epoch and of the last active one, in ascending order.
+func votersAndBase(a *cluster.LeaderAssignment) []core.NodeID {
+	all := slices.Concat(a.Voters, a.Base)
 	slices.Sort(all)
 	return slices.Compact(all)
 }

@@ -233,4 +233,11 @@ var cluster = []mutant{
 		Put:   "",
 		Tests: []string{"TestAJoinOnlyNodeDoesNotBootstrap"},
 	},
+	{
+		Name:  "move-is-undone",
+		Rule:  "A move is undone if its new voters can't get the entries of the replica that it has removed.",
+		Find:  "if !removed || c.CommandsPending ||",
+		Put:   "if true || !removed || c.CommandsPending ||",
+		Tests: []string{"TestAMoveResumesFromTheOldReplicaWhenNoVoterCanOpen"},
+	},
 }
