@@ -21,17 +21,24 @@ func TestARetryIsStoredOnceAfterAFloodOfProducers(t *testing.T) {
 			n.Responses()
 		}
 	}
+	want := core.Offset(producers)
 	expectOnce := func(when string) {
 		t.Helper()
 		n.One(firstBatch(0))
-		if end := n.Owner(id).Parts(id).Replica.LogEndOffset(); end != producers {
-			t.Fatalf("%s: the log has %d messages, want one from each of the %d producers", when, end, producers)
+		if end := n.Owner(id).Parts(id).Replica.LogEndOffset(); end != want {
+			t.Fatalf("%s: the log has %d messages, want %d", when, end, want)
 		}
 	}
 	expectOnce("at first")
 	shardtest.PowerLoss(n)
 	expectOnce("after a power loss")
-	n.Stop()
+	owner := n.Owner(id)
+	written := owner.Snapshot().Store.StatesWritten
+	shardtest.ProduceN(n, id, 3, 1, 700<<10) // a short log gets no state file, and the restart would replay it
+	want += 3
+	if n.Stop(); owner.Snapshot().Store.StatesWritten == written {
+		t.Fatal("no state file was written")
+	}
 	shardtest.PowerLoss(n)
 	expectOnce("after a clean restart")
 	if n.AllowMoves(); !n.MovePartition(id, 1-n.Owner(id).Options.Shard) {
