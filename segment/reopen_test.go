@@ -188,6 +188,18 @@ func TestAReopenedReplicaIsSuspectIfStartupWouldHaveMadeItSo(t *testing.T) {
 			t.Errorf("%s, but the replica is not suspect after a power cut", name)
 		}
 	}
+	// The file in held/ has the suspect flag only if the replica has a promise, which the corruption may have destroyed.
+	for corruptions := range 2 {
+		r := &fixtureReplica{fixture: newFixture(t, nil)}
+		r.serve(replicaID)[0].append(1, 100<<10)
+		r.settle()
+		r.crash(1, dropAll)
+		r.store.replay.Corruptions = corruptions
+		u := r.startWithout(replicaID, r.logOptions(), r)
+		if got := r.reopenLog(u, r).Suspect(); got != (corruptions > 0) {
+			t.Errorf("with %d corruptions in the journal, a replica without a promise is suspect: %t", corruptions, got)
+		}
+	}
 }
 
 // A replacement fails at each of its steps. If it has moved any files, the replica that opens is suspect.
@@ -244,9 +256,11 @@ func TestASuspectMarkerAppliesToAReopenedReplica(t *testing.T) {
 	if err := markSuspect(r.fs, replicaID); err != nil {
 		t.Fatal(err)
 	}
-	r.reopenLog(u, r)
-	if r.powerCut(); !r.log.Suspect() {
+	if !r.reopenLog(u, r).Suspect() { // the next startup would find the marker by itself
 		t.Fatal("the replica is not suspect")
+	}
+	if r.powerCut(); !r.log.Suspect() {
+		t.Fatal("the replica is not suspect after a power cut")
 	}
 }
 
@@ -265,11 +279,16 @@ func TestReopeningWaitsForRoomOnTheDisk(t *testing.T) {
 	}
 	r.fs.SetCapacity(1 << 50)
 	r.until("saving the journal data", func() bool { r.tick(1e9); return r.store.CanReopen() })
-	r.fs.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*", Err: core.ErrDiskFull, Count: -1})
-	if r.recoverLog(u, o) != nil || !u.Temporary() {
-		t.Fatalf("got %v, want a temporary failure", u.Err)
+	// The disk fills up at each write in turn. Recovery rewrites the segment's end before it adds the frames in held/.
+	for skip := 0; !strings.Contains(u.Err.Error(), "cannot restore its saved journal data"); skip++ {
+		r.fs.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*", Err: core.ErrDiskFull, Skip: skip, Count: -1})
+		if r.recoverLog(u, o) != nil {
+			t.Fatalf("the log was recovered on a disk that is full from write %d on", skip)
+		}
+		if r.fs.ClearFaults(); !errors.Is(u.Err, core.ErrDiskFull) || !u.Temporary() {
+			t.Fatalf("write %d: got %v, want a temporary failure for the full disk", skip, u.Err)
+		}
 	}
-	r.fs.ClearFaults()
 	r.reopenLog(u, o)
 	r.settle()
 	r.crash(1, dropAll)
