@@ -170,7 +170,15 @@ var recovery = []mutant{
 		Rule:  "Compaction drops a tombstone only if no older record has its key.",
 		Find:  "return a.checkTombstones()",
 		Put:   "return nil",
+		Also:  []overlay.Edit{{Find: "&& applied < points.Next() {", Put: "&& applied < 0 {"}},
 		Tests: []string{"TestASkippedSegmentThatRecoversBringsNoKeyBack", "TestABadSectorNeitherStopsCompactionNorBringsKeysBack"},
+	},
+	{
+		Name:  "recovered-segment-starts-over",
+		Rule:  "Compaction's bounds cover no tombstone that a skipped segment has missed.",
+		Find:  "&& applied < points.Next() {",
+		Put:   "&& applied < 0 {",
+		Tests: []string{"TestBoundsCoverNoTombstoneThatASkippedSegmentHasMissed"},
 	},
 	{
 		Name:  "audit-missed-aborts",
@@ -279,7 +287,22 @@ var recovery = []mutant{
 		Rule:  "A journal file that meta/ lists and that is missing is loss, never a fresh start.",
 		Find:  "	if err != nil {\n\t\treturn nil, fmt.Errorf(\"journal of shard %d: a file that",
 		Put:   "	if err != nil && d.Layout > 0 {\n\t\treturn &File{Listed: listed, Path: name}, nil\n\t}\n\tif err != nil {\n\t\treturn nil, fmt.Errorf(\"journal of shard %d: a file that",
+		Also:  []overlay.Edit{{Find: "\t\tif f.Truncated() {", Put: "\t\tif false {"}},
 		Tests: []string{"TestMissingJournalFileIsLoss"},
+	},
+	{
+		Name:  "journal-truncated-file",
+		Rule:  "The broker doesn't start with a journal file that has lost its end.",
+		Find:  "\t\tif f.Truncated() {",
+		Put:   "\t\tif false {",
+		Tests: []string{"TestTruncatedJournalFileStopsTheStartup"},
+	},
+	{
+		Name:  "journal-copy-stays-suspect",
+		Rule:  "A replica stays suspect when its frames are copied out of a corrupt journal.",
+		Find:  "p.Checkpoint.Flags |= format.CheckpointSuspect",
+		Put:   "",
+		Tests: []string{"TestACopyOfACorruptJournalLeavesItsReplicasSuspect"},
 	},
 	{
 		Name:  "journal-torn-last-only",
