@@ -79,11 +79,25 @@ func TestACopySkipsNothingThatOneReadHasGarbled(t *testing.T) {
 		if offsets, err := leader.readPieces(); err != nil || offsets.String() != "[0, 12)" {
 			t.Fatalf("with read %d garbled, the copy has offsets %v and the error %v", skip, offsets, err)
 		}
+		if leader.store.Stats().Corruptions > 0 {
+			t.Fatalf("with read %d garbled, the copy has reported corruption instead of reading again", skip)
+		}
 		if fault.Hits() == 0 {
 			if skip == 0 {
 				t.Fatal("nothing was read from the disk")
 			}
 			return
+		}
+	}
+}
+
+func TestACopySkipsNothingThatSeveralReadsHaveGarbled(t *testing.T) {
+	for reads := 2; reads <= 6; reads++ {
+		leader, _ := coldReplicas(t)
+		leader.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: "topics/*.log", Count: reads,
+			Action: mem.FaultFlip, Bit: 8 * 20_000})
+		if offsets, err := leader.readPieces(); err != nil || offsets.String() != "[0, 12)" {
+			t.Fatalf("with %d reads garbled, the copy has offsets %v and the error %v", reads, offsets, err)
 		}
 	}
 }

@@ -23,6 +23,27 @@ func TestATemporaryReadErrorLeavesNoGap(t *testing.T) {
 	if s := b.status(); fault.Hits() == 0 || s.LastErr == nil || s.PointIndex != 0 {
 		t.Fatalf("after %d read errors, expected an error and no restore point, but got %+v", fault.Hits(), s)
 	}
+	if n := b.Owner(b.id).Snapshot().Store.Corruptions; n > 0 {
+		t.Fatalf("the upload has reported %d unreadable ranges as corrupt", n)
+	}
+	disk.ClearFaults()
+	b.wait(time.Minute)
+	b.wantProtected()
+}
+
+func TestBrieflyGarbledReadsLeaveNoGap(t *testing.T) {
+	b := newBroker(t, func(*port.RemoteOptions) {}, "remote.storage.enable", "false")
+	b.produce(2000)
+	b.restart()
+	disk := b.Disks[0].Dir.FS
+	disk.Inject(&diskmem.Fault{Kind: core.DiskRead, Path: "topics/*.log", Count: -1, Action: diskmem.FaultFlip, Bit: 8 * 20_000})
+	b.set("remote.storage.enable", "true")
+	for range 10 {
+		b.wait(time.Second)
+	}
+	if b.Owner(b.id).Snapshot().Store.Corruptions == 0 {
+		t.Fatal("the upload has read no wrong bytes")
+	}
 	disk.ClearFaults()
 	b.wait(time.Minute)
 	b.wantProtected()
