@@ -202,6 +202,13 @@ var recovery = []mutant{
 		Tests: []string{"TestRecoveryReadsBackTheSegmentThatReplacesAnother"},
 	},
 	{
+		Name:  "copy-awaits-confirmation",
+		Rule:  "A copy skips corrupt entries only after their corruption is confirmed.",
+		Find:  "case err != nil && (len(j.Frames) == 0 || j.AfterHole):",
+		Put:   "case false:",
+		Tests: []string{"TestACopySkipsNothingThatSeveralReadsHaveGarbled"},
+	},
+	{
 		Name:  "stale-output-removed",
 		Rule:  "No compaction pass overlaps an output whose swap has failed.",
 		Find:  "job.Leftovers = l.compaction.leftovers",

@@ -255,6 +255,13 @@ var tiering = []mutant{
 		Tests: []string{"TestATemporaryReadErrorLeavesNoGap"},
 	},
 	{
+		Name:  "upload-awaits-confirmation",
+		Rule:  "An upload skips corrupt records only after their corruption is confirmed.",
+		Find:  "j.Err = cmp.Or(l.awaitConfirmation(j.Gap.First, max(j.Gap.Next, j.lostMarker)), j.Err)",
+		Put:   "",
+		Tests: []string{"TestBrieflyGarbledReadsLeaveNoGap"},
+	},
+	{
 		Name:  "replace-manifest-continues",
 		Rule:  "A manifest lists an object only if it continues the one before.",
 		Find:  "s.checkContinues(&u.entry); err != nil {",
