@@ -181,6 +181,7 @@ func stoppedPartitionIsReportedAndMakesOffsetsProvisional(t *testing.T, source, 
 	m := runMirror(source, destination, only("input", "output"))
 	awaitCopy(source, destination, "input", 2)
 	destination.awaitSetting("output", keyProblem, stoppedPrefix)
+	m.awaitRounds(3) // the offset may have been provisional before the partition stopped
 	destination.awaitSafe("processor", "input", 2, -1)
 	m.stop()
 	expectStatus(source, destination, "output", StateStopped, "the destination rejected the batch at offset 0")
