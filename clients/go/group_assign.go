@@ -173,6 +173,11 @@ func (g *GroupConsumer) loseAll() {
 // drop stops reading partitions that other members now own. Given an owner epoch, it drops only the
 // partitions held under that epoch.
 func (g *GroupConsumer) drop(keys []partKey, owner int64) {
+	g.runCallback(g.ctx, g.config.lost, g.dropWithoutCallback(keys, owner))
+}
+
+// dropWithoutCallback is like drop, but returns the positions that the callback for lost partitions must get.
+func (g *GroupConsumer) dropWithoutCallback(keys []partKey, owner int64) []GroupPartition {
 	g.mu.Lock()
 	keys = slices.DeleteFunc(slices.Clone(keys), func(key partKey) bool {
 		p := g.owned[key]
@@ -183,12 +188,12 @@ func (g *GroupConsumer) drop(keys []partKey, owner int64) {
 	}
 	g.mu.Unlock()
 	if len(keys) == 0 {
-		return
+		return nil
 	}
 	g.stopReading(keys)
 	positions := g.revoke(keys)
 	g.forget(keys)
-	g.runCallback(g.ctx, g.config.lost, positions)
+	return positions
 }
 
 // taking is a partition that this member is taking over.

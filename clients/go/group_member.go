@@ -152,6 +152,8 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 		now, stuck := g.applied, g.atHand.isStuck(&g.config)
 		g.mu.Unlock()
 		if stuck {
+			cancel()
+			applier.Wait() // it could still take over a partition
 			g.leaveStuck()
 			return errStuck
 		}
@@ -208,5 +210,9 @@ func (g *GroupConsumer) leaveStuck() {
 	g.atHand.stuck = true
 	id, epoch := g.memberID, g.epoch
 	g.mu.Unlock()
+	// Other members can own the partitions before the response arrives.
+	// The callback runs last, because it may end the program.
+	lost := g.dropWithoutCallback(g.keys(), -1)
 	g.config.quit(g.ctx, g.client, g.group, id, epoch)
+	g.runCallback(g.ctx, g.config.lost, lost)
 }
