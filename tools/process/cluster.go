@@ -3,13 +3,10 @@ package process
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
@@ -160,25 +157,3 @@ func (c *Cluster) Said() string {
 	}
 	return b.String()
 }
-
-// FreeAddress is a port of the loopback for a server that has to be known before it starts, and
-// again after a restart. It lies below those that systems give to outgoing connections, and the UDP
-// port of the same number is held as a claim against other callers until this process ends.
-func FreeAddress() (address string, err error) {
-	for range 100 {
-		address = fmt.Sprint("127.0.0.1:", 12000+rand.IntN(20000))
-		var claim net.PacketConn
-		if claim, err = net.ListenPacket("udp", address); err != nil {
-			continue
-		}
-		claims.Store(address, claim)
-		var l net.Listener
-		if l, err = net.Listen("tcp", address); err == nil {
-			return address, l.Close()
-		}
-	}
-	return "", fmt.Errorf("find a free port: %w", err)
-}
-
-// claims keeps the sockets of FreeAddress from the garbage collector.
-var claims sync.Map
