@@ -15,7 +15,9 @@ use tokio::sync::mpsc;
 
 /// Starts an example, which `cargo test` has built.
 fn start_example(broker: &Broker, name: &str) -> Child {
-    let program = std::env::current_exe().unwrap().with_file_name("../examples").join(name);
+    let this_test = std::env::current_exe().unwrap();
+    let mut candidates = this_test.ancestors().map(|dir| dir.join("examples").join(name));
+    let program = candidates.find(|path| path.is_file()).expect("cargo test builds the examples");
     Command::new(program).arg(broker.address()).stdout(Stdio::piped()).spawn().unwrap()
 }
 
