@@ -41,7 +41,7 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0} # the upgrade and recovery tests build earlier releases
       - uses: actions/setup-go@v5
-        with: {go-version: 1.26.x, check-latest: true, cache-dependency-path: "**/go.sum"}
+        with: {go-version: 1.27.x, check-latest: true, cache-dependency-path: "**/go.sum"}
       - uses: ./.github/actions/toolchains
       - uses: mamba-org/setup-micromamba@v2
       # .ci/run installs system packages and calls the make target. System tests need root.

@@ -43,11 +43,11 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}
       - uses: actions/setup-go@v5
-        with: {go-version: 1.26.x, check-latest: true, cache-dependency-path: "**/go.sum"}
+        with: {go-version: 1.27.x, check-latest: true, cache-dependency-path: "**/go.sum"}
       - uses: ./.github/actions/toolchains
       - if: matrix.target == 'release release-check'
         uses: actions/setup-node@v4
-        with: {node-version: 24, check-latest: true} # release-check runs npm stage
+        with: {node-version: 26, check-latest: true} # release-check runs npm stage
       - if: matrix.conda
         uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run packages
@@ -70,6 +70,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
-        with: {go-version: 1.26.x, check-latest: true}
+        with: {go-version: 1.27.x, check-latest: true}
       - run: make demo demo-cluster
       - run: go test -run 'PauseStopsReading|SocketInADeepDirectory|GoClientConforms' ./netio ./tools/security ./clients/conformance

@@ -40,11 +40,11 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}
       - uses: actions/setup-go@v5
-        with: {go-version: 1.26.x, check-latest: true}
+        with: {go-version: 1.27.x, check-latest: true}
       - run: make vulncheck MODULES=.
       - uses: ./.github/actions/toolchains
       - uses: actions/setup-node@v4
-        with: {node-version: 24, check-latest: true} # release-check runs npm stage
+        with: {node-version: 26, check-latest: true} # release-check runs npm stage
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo apt-get -qq update && sudo apt-get -qq install --no-install-recommends mmdebstrap debian-archive-keyring doxygen
       - run: sudo --preserve-env env "PATH=$PATH" make release release-check
@@ -89,7 +89,7 @@ jobs:
 
       - if: matrix.part == 'node'
         uses: actions/setup-node@v4
-        with: {node-version: 24, check-latest: true} # its npm supports staged and trusted publishing
+        with: {node-version: 26, check-latest: true} # its npm supports staged and trusted publishing
       - if: matrix.part == 'node'
         env:
           NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
@@ -133,7 +133,7 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}
       - uses: actions/setup-go@v5
-        with: {go-version: 1.26.x, check-latest: true}
+        with: {go-version: 1.27.x, check-latest: true}
       - uses: mamba-org/setup-micromamba@v2
       - id: site
         run: |

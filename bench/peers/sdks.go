@@ -41,7 +41,7 @@ const dotnet = `PATH="$PATH:$PWD/clients/dotnet/.sdk/lib/dotnet" DOTNET_LTTNG=0 
 var languages = []language{
 	{"go", "Go", 4e6, `go build -C bench/peers -o "$WORK/speed" ./clients/go`, "", []client{
 		{"PulseMQ", `"$WORK/speed" pulsemq`},
-		{"franz-go 1.22.4", `"$WORK/speed" franz-go`},
+		{"franz-go 1.22.6", `"$WORK/speed" franz-go`},
 	}},
 	{"python", "Python", 1e6, `python3 -m venv "$WORK" && "$WORK/bin/pip" install -q ./clients/python`,
 		`"$WORK/bin/pip" install -q confluent-kafka==2.16.2`, []client{

@@ -1,6 +1,6 @@
 # Builds the image from source, with or without BuildKit. The build context is the repository's root.
 # `make image` and releases compile on the host instead, and use only the last stage: see context.sh.
-ARG GO_IMAGE=golang:1.26
+ARG GO_IMAGE=golang:1.27
 FROM $GO_IMAGE AS build
 COPY . /src
 RUN /src/deploy/image/context.sh /context

@@ -2,7 +2,7 @@
 // they need out of the broker's dependencies.
 module github.com/pulsemq/pulsemq/tools/lint
 
-go 1.26.0
+go 1.27.0
 
 tool (
 	github.com/rhysd/actionlint/cmd/actionlint

@@ -6,11 +6,11 @@ runs:
     - uses: actions/setup-python@v5
       with: {python-version: "3.11"}
     - uses: actions/setup-node@v4
-      with: {node-version: 20}
+      with: {node-version: 26}
     - uses: actions/setup-java@v4
-      with: {distribution: temurin, java-version: 17, cache: maven}
+      with: {distribution: temurin, java-version: 25, cache: maven}
     - uses: actions/setup-dotnet@v4
       with: {dotnet-version: 10.0.x}
     # Clippy's warnings are errors, and each version of Rust adds some.
     - shell: bash
-      run: rustup toolchain install 1.95.0 --profile minimal --component clippy,rustfmt && rustup default 1.95.0
+      run: rustup toolchain install 1.100.1 --profile minimal --component clippy,rustfmt && rustup default 1.100.1

@@ -1,7 +1,7 @@
 // The client libraries of late 2023, for go build -modfile.
 module github.com/pulsemq/pulsemq/tools/kafka
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/IBM/sarama v1.42.1
