@@ -223,7 +223,7 @@ class Transaction:
                 self.sdk.ack(source.last)
             else:
                 self.sdk.ack(source.last, source.sdk)
-        except (pulsemq.Error, ValueError):
+        except pulsemq.Error, ValueError:
             return {"accepted": "false"}
         return {"accepted": "true"}
 

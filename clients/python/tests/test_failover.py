@@ -19,7 +19,7 @@ def connect(node: int, write: Mock) -> Connection:
 
 async def test_idle_connections_share_the_pings_of_a_busy_one() -> None:
     writes = [Mock(), Mock(), Mock()]
-    busy, idle, _ = connections = list(map(connect, (1, 1, 2), writes))
+    busy, idle, _ = connections = list(map(connect, (1, 1, 2), writes, strict=True))
     busy.listeners[1] = Mock()
     for _tick in range(12):
         assert not probe(connections)

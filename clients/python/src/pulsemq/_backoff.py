@@ -5,13 +5,10 @@ from __future__ import annotations
 import asyncio
 import random
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 from weakref import WeakKeyDictionary
 
 from pulsemq._tasks import within
 from pulsemq.errors import Error, Refused, Unreachable
-
-T = TypeVar("T")
 
 # The backoff after one of these errors ends when its event is set. The event is not an attribute,
 # because applications pickle errors.
@@ -47,7 +44,7 @@ class Backoff:
             await within(max(self.next(), least), wakeups.get(cause, asyncio.Event()).wait())
 
 
-async def follow_redirects(attempt: Callable[[], Awaitable[T]]) -> T:
+async def follow_redirects[T](attempt: Callable[[], Awaitable[T]]) -> T:
     """Repeat an attempt only if it failed at a leader that has been replaced."""
     while True:
         try:
@@ -57,7 +54,7 @@ async def follow_redirects(attempt: Callable[[], Awaitable[T]]) -> T:
                 raise
 
 
-async def retry(
+async def retry[T](
     attempt: Callable[[], Awaitable[T]],
     seconds: float | None = None,
     who: str = "the broker",

@@ -16,7 +16,7 @@ from weakref import WeakSet
 from pulsemq import _address
 from pulsemq._address import Address
 from pulsemq._backoff import retry, wakeups
-from pulsemq._connection import Connection, M
+from pulsemq._connection import Connection
 from pulsemq._dialer import Dialer, Role, Settings, is_token_failure, was_refused
 from pulsemq._partitioner import partition_for
 from pulsemq._protocol.hello import Limits
@@ -377,7 +377,7 @@ class Cluster:
         if not moved.is_set():  # the next attempt has to look again
             topic.fresh_until, topic.failing = 0, True
 
-    async def ask_partition(
+    async def ask_partition[M: Message](
         self, topic: str, number: int, request: Callable[[bytes], Message], kind: type[M]
     ) -> M:
         """Ask a partition's leader until the request timeout. request gets the topic's ID."""
@@ -389,7 +389,7 @@ class Cluster:
 
         return await retry(attempt, self.settings.request_timeout)
 
-    async def ask_coordinator(
+    async def ask_coordinator[M: Message](
         self, group: str, request: Message, kind: type[M], wait: float = 0
     ) -> M:
         """Ask the broker that keeps a group, once."""

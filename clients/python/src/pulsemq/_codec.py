@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import importlib
 import zlib
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 from pulsemq._wire import Data, Malformed
-
-T = TypeVar("T", bytes, bytearray)
 
 Compression = Literal["none", "gzip", "snappy", "lz4", "zstd"]
 
@@ -84,7 +82,7 @@ def decompress(codec: int, data: Data) -> bytes:
     return _bounded(out)
 
 
-def _bounded(data: T) -> T:
+def _bounded[T: (bytes, bytearray)](data: T) -> T:
     if len(data) > _DECOMPRESSED_MAX:
         raise Malformed(f"a batch decompresses to more than {_DECOMPRESSED_MAX} bytes")
     return data

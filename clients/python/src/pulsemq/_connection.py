@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from struct import Struct
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from pulsemq._protocol.credit import CreditPush
 from pulsemq._protocol.fetch import FetchResponse
@@ -41,8 +41,6 @@ _ENDS_CONNECTION = {
     Code.SLOW_CONSUMER,
     Code.LOGIN_ENDED,
 }
-
-M = TypeVar("M", bound=Message)
 
 
 @dataclass(slots=True)
@@ -101,7 +99,7 @@ class Connection(asyncio.BufferedProtocol):
             raise Malformed(f"not a PulseMQ broker: its magic number is {self.hello.magic:#x}")
         self._watch()  # until now, only the connect timeout applies
 
-    def ask(
+    def ask[M: Message](
         self,
         request: Message,
         kind: type[M],

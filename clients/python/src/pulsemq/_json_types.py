@@ -142,7 +142,7 @@ def _convert_union(kind: Any, value: Any, where: str, fallback: bool | None) -> 
             fits[member] = convert(member, value, where, fallback)
         except _Ambiguous:
             raise
-        except (TypeError, ValueError, ArithmeticError):
+        except TypeError, ValueError, ArithmeticError:
             continue
         except NotImplementedError:
             if not fits:

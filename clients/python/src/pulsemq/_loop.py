@@ -7,20 +7,16 @@ import os
 import threading
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import ParamSpec, TypeVar
 
 from pulsemq import _threads
 from pulsemq._tasks import shared
 from pulsemq.errors import Closed
 
-T = TypeVar("T")
-P = ParamSpec("P")
-
 
 class _ThreadPerCall(ThreadPoolExecutor):
     """Runs name lookups and callbacks. A real pool stops working when the main thread returns."""
 
-    def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+    def submit[**P, T](self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         future: Future[T] = Future()
         future.set_running_or_notify_cancel()
 
@@ -60,7 +56,7 @@ class Loop:
             self._thread = 0  # a new thread may get the same ID
             self._on_exit(None)
 
-    def wait(self, begin: Callable[[], Awaitable[T]]) -> T:
+    def wait[T](self, begin: Callable[[], Awaitable[T]]) -> T:
         """Call a function on the loop, and wait for what it has begun."""
         started: list[asyncio.Task[T]] = []
 
@@ -88,7 +84,7 @@ class Loop:
             raise Closed("the client is closed")
         return task.result()
 
-    def call(self, function: Callable[[], T]) -> T:
+    def call[T](self, function: Callable[[], T]) -> T:
         """Call a plain function on the loop."""
         return self.wait(lambda: asyncio.sleep(0, function()))
 

@@ -12,7 +12,6 @@ from typing import Protocol
 from pulsemq._arguments import require_string, require_topics
 from pulsemq._backoff import Backoff, follow_redirects
 from pulsemq._cluster import Cluster, Place
-from pulsemq._connection import M
 from pulsemq._known_topics import KnownTopics
 from pulsemq._protocol.heartbeat import HeartbeatRequest, HeartbeatResponse
 from pulsemq._protocol.join_group import JoinGroupRequest, JoinGroupResponse
@@ -112,10 +111,10 @@ class Member:
     def can_resume_after(self, e: Error) -> bool:
         return e.temporary or (self.in_background and e.code == Code.UNAUTHENTICATED)
 
-    async def _ask(self, request: Message, kind: type[M], wait: float = 0) -> M:
+    async def _ask[M: Message](self, request: Message, kind: type[M], wait: float = 0) -> M:
         return await self._cluster.ask_coordinator(self.group, request, kind, wait)
 
-    async def _renew(self, request: Message, kind: type[M], wait: float = 0) -> M:
+    async def _renew[M: Message](self, request: Message, kind: type[M], wait: float = 0) -> M:
         """Send a join or a heartbeat."""
         sent = monotonic()
         response = await self._ask(request, kind, wait)
@@ -125,7 +124,7 @@ class Member:
         self.on_renewed()
         return response
 
-    async def _persist(self, attempt: Callable[[], Awaitable[M]]) -> M:
+    async def _persist[M: Message](self, attempt: Callable[[], Awaitable[M]]) -> M:
         """Repeat a join or a heartbeat until it succeeds or fails permanently."""
         while True:
             try:

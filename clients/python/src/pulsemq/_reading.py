@@ -139,7 +139,7 @@ class Reading(Closing):
             try:
                 if not prefetched.decode(p):
                     return records
-            except (Malformed, ImportError):  # the next poll reports it
+            except Malformed, ImportError:  # the next poll reports it
                 return records
 
     def _session_expired(self) -> bool:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Generic, TypeVar
 
 from pulsemq._connection import Connection
 from pulsemq._protocol.lease import LeaseResponse
@@ -12,10 +11,8 @@ from pulsemq._tasks import fail
 from pulsemq._wire import Message
 from pulsemq.errors import Error, Refused
 
-Key = TypeVar("Key")
 
-
-class Subscription(Generic[Key]):
+class Subscription[Key]:
     """One subscription on one connection. It is opened empty; partitions add themselves."""
 
     def __init__(

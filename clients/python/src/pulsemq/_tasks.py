@@ -5,18 +5,16 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from pulsemq.errors import Error
-
-T = TypeVar("T")
 
 log = logging.getLogger("pulsemq")
 
 _running: set[asyncio.Task[Any]] = set()  # the event loop keeps only weak references
 
 
-def spawn(work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+def spawn[T](work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
     task = asyncio.create_task(work)
     _running.add(task)
     task.add_done_callback(_running.discard)
@@ -47,7 +45,7 @@ def report_crash(cause: Exception) -> Error:
     return error
 
 
-def shared(work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+def shared[T](work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
     """Spawn what many may wait for, behind a shield, or nobody any more when it fails."""
     task = spawn(work)
     task.add_done_callback(lambda _: task.cancelled() or task.exception())

@@ -13,11 +13,9 @@ from _queue import Empty, SimpleQueue  # gevent replaces the one in the queue mo
 from collections.abc import Callable
 from importlib import import_module
 from threading import get_ident
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from pulsemq._tasks import log
-
-T = TypeVar("T")
 
 CALLBACKS_MAX = 1 << 16
 _WAIT_MAX = 1e9  # seconds; a queue rejects an infinite timeout
@@ -51,7 +49,7 @@ def start(name: str, run: Callable[[], object]) -> None:
         threading.Thread(target=run, name=name, daemon=True).start()
 
 
-def relay(function: Callable[[T], None]) -> Callable[[T], None]:
+def relay[T](function: Callable[[T], None]) -> Callable[[T], None]:
     """Wrap a function that wakes the current thread, so that another thread can call it once."""
     gevent = _gevent()
     if not gevent:
@@ -70,7 +68,7 @@ def relay(function: Callable[[T], None]) -> Callable[[T], None]:
     return send
 
 
-class Mailbox(Generic[T]):
+class Mailbox[T]:
     """Passes one value from any thread to the thread or greenlet that created the mailbox.
 
     It has no lock, so a signal handler can use another mailbox while this one is in use.

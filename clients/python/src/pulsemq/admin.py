@@ -5,12 +5,12 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pulsemq import _create_queue, _dead_letters
 from pulsemq._backoff import retry
 from pulsemq._cluster import GROUPS, Cluster, Place, Topic
-from pulsemq._connection import Connection, M
+from pulsemq._connection import Connection
 from pulsemq._protocol.alter_queue import AlterQueueRequest, AlterQueueResponse
 from pulsemq._protocol.alter_topic import AlterTopicRequest, AlterTopicResponse
 from pulsemq._protocol.commit_offset import (
@@ -47,9 +47,6 @@ from pulsemq.job_status import JobStatus, _find
 from pulsemq.options import Start, require_start
 from pulsemq.scheduler import Scheduler
 
-T = TypeVar("T")
-Covering = TypeVar("Covering", FetchOffsetsResponse, DescribeQueueResponse)
-
 _BY_NAME = bytes(16)
 
 
@@ -84,10 +81,10 @@ class Admin:
     def __init__(self, cluster: Cluster, names: Names) -> None:
         self._cluster, self._names = cluster, names
 
-    async def _retry(self, attempt: Callable[[], Awaitable[T]]) -> T:
+    async def _retry[T](self, attempt: Callable[[], Awaitable[T]]) -> T:
         return await retry(attempt, self._cluster.settings.request_timeout)
 
-    async def _ask(self, request: Message, kind: type[M], node: int | None = None) -> M:
+    async def _ask[M: Message](self, request: Message, kind: type[M], node: int | None = None) -> M:
         reach = self._cluster.any if node is None else partial(self._cluster.node, "produce", node)
         return await (await reach()).ask(request, kind)
 
@@ -97,12 +94,12 @@ class Admin:
         await live.ask(PingRequest(0), PingResponse)
         return live
 
-    async def _change_topic(self, name: str, request: Message, kind: type[M]) -> M:
+    async def _change_topic[M: Message](self, name: str, request: Message, kind: type[M]) -> M:
         answer = await self._change(request, kind)
         self._cluster.topics.pop(name, None)
         return answer
 
-    async def _change(self, request: Message, kind: type[M]) -> M:
+    async def _change[M: Message](self, request: Message, kind: type[M]) -> M:
         """Send a change. Its metadata epoch keeps a delayed request from undoing a later one."""
         if not isinstance(request, AlterTopicRequest | DeleteTopicRequest | AlterQueueRequest):
             return await (await self._retry(self._checked_connection)).ask(request, kind)
@@ -236,7 +233,7 @@ class Admin:
         ask = partial(self._cluster.ask_coordinator, group, DescribeGroupRequest(group))
         return await self._retry(lambda: ask(DescribeGroupResponse))
 
-    async def _ask_leaders(
+    async def _ask_leaders[Covering: (FetchOffsetsResponse, DescribeQueueResponse)](
         self, request: Message, kind: type[Covering]
     ) -> tuple[dict[bytes, str], list[Covering]]:
         """Return the names of all topics, and the response of each partition leader."""

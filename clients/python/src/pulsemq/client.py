@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import ssl
 import sys
-from typing import Any, TypeVar, Unpack, overload
+from typing import Any, Unpack, overload
 
 from pulsemq import _address, _failover
 from pulsemq._arguments import require_producer_topic
@@ -34,8 +34,6 @@ from pulsemq.requester import Requester
 from pulsemq.serializer import Serializer, serializer_for
 from pulsemq.transaction import Transaction
 from pulsemq.typed_producer import TypedProducer
-
-T = TypeVar("T")
 
 
 class Client(Closing):
@@ -75,7 +73,7 @@ class Client(Closing):
     def producer(self, topic: str, **options: Unpack[ProducerOptions]) -> TypedProducer[Any]: ...
 
     @overload
-    def producer(
+    def producer[T](
         self, topic: str, kind: type[T] | Serializer[T], **options: Unpack[ProducerOptions]
     ) -> TypedProducer[T]: ...
 

@@ -11,7 +11,8 @@ from pulsemq.options import SendOptions
 T_co = TypeVar("T_co", covariant=True)
 
 
-class Message(Generic[T_co]):
+# A type parameter would be inferred as invariant, because `value` can be assigned.
+class Message(Generic[T_co]):  # noqa: UP046
     """A value for send_batch with its own key, headers or other options of send."""
 
     __slots__ = ("options", "value")

@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 from functools import partial
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any
 
 from pulsemq._arguments import reject_generator, require_batch_size
 from pulsemq._cluster import Cluster, Place
@@ -34,8 +34,6 @@ from pulsemq.errors import Code, Error, Undecodable
 from pulsemq.interceptor import notify_received
 from pulsemq.options import Start, require_positive, require_start
 from pulsemq.queue_message import QueueMessage
-
-_Work = TypeVar("_Work", QueueMessage, list[QueueMessage])
 
 _TICK = 0.025
 
@@ -292,8 +290,8 @@ class QueueConsumer(Closing):
         reject_generator(handler)
         await self._handle(lambda: self.batches(batch_size), lambda jobs: handler(jobs.copy()))
 
-    async def _handle(
-        self, loop: Callable[[], AsyncIterator[_Work]], handler: Callable[[_Work], object]
+    async def _handle[Work: (QueueMessage, list[QueueMessage])](
+        self, loop: Callable[[], AsyncIterator[Work]], handler: Callable[[Work], object]
     ) -> None:
         async def work() -> None:
             task, timeouts = asyncio.current_task(), self._timeouts

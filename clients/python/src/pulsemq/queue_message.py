@@ -7,7 +7,7 @@ from collections.abc import Callable
 from datetime import timedelta
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, overload
 
 from pulsemq._attributes import span
 from pulsemq._protocol.leased import LeasedRange
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from pulsemq._leasing import LeasedPartition
     from pulsemq.transaction import Transaction
 
-T = TypeVar("T")
 
 _DAY = 86400
 
@@ -83,7 +82,7 @@ class QueueMessage(LazyRecord):
         return jobs
 
     @overload
-    def decode(self, kind: type[T] | Serializer[T]) -> T: ...
+    def decode[T](self, kind: type[T] | Serializer[T]) -> T: ...
 
     @overload
     def decode(self, kind: object) -> Any: ...  # a union or another type that is not a class

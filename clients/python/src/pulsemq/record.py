@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple, TypeVar, overload
+from typing import Any, NamedTuple, overload
 
 from pulsemq._json_types import Mismatch
 from pulsemq.errors import Undecodable
 from pulsemq.serializer import Json, Serializer, serializer_for
-
-T = TypeVar("T")
 
 Header = tuple[str, bytes | None]
 
@@ -25,7 +23,7 @@ class Record(NamedTuple):
     headers: tuple[Header, ...] = ()
 
     @overload
-    def decode(self, kind: type[T] | Serializer[T]) -> T: ...
+    def decode[T](self, kind: type[T] | Serializer[T]) -> T: ...
 
     @overload
     def decode(self, kind: object) -> Any: ...  # a union or another type that is not a class

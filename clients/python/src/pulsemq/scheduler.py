@@ -10,7 +10,6 @@ from pulsemq import _attributes, _headers
 from pulsemq._arguments import to_bytes
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster
-from pulsemq._connection import M
 from pulsemq._protocol.alter_schedule import AlterScheduleRequest, AlterScheduleResponse
 from pulsemq._protocol.cancel_scheduled import (
     CancelScheduledRequest,
@@ -158,7 +157,7 @@ class Scheduler:
 
         return await retry(attempt, self._cluster.settings.request_timeout)
 
-    async def _ask(self, request: Callable[[bytes], Message], kind: type[M]) -> M:
+    async def _ask[M: Message](self, request: Callable[[bytes], Message], kind: type[M]) -> M:
         return await self._cluster.ask_partition(self._name, 0, request, kind)
 
 

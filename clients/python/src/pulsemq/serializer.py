@@ -7,17 +7,15 @@ import json
 from datetime import date, time
 from decimal import Decimal
 from enum import Enum
-from typing import Any, Generic, Protocol, TypeVar, cast, get_origin, overload
+from typing import Any, Protocol, cast, get_origin, overload
 from uuid import UUID
 
 from pulsemq._json_types import convert
 
-T = TypeVar("T")
-
 _STRINGS = (str, str | None)
 
 
-class Serializer(Protocol[T]):
+class Serializer[T](Protocol):
     """Converts values of one type to and from bytes. Any object with these methods will do."""
 
     def serialize(self, value: T) -> bytes:
@@ -29,7 +27,7 @@ class Serializer(Protocol[T]):
         ...
 
 
-class Json(Generic[T]):
+class Json[T]:
     """A serializer for pydantic models, dataclasses and plain JSON values.
 
     A dataclass may contain other dataclasses, models, lists, dicts with str keys, unions, enums,
@@ -81,7 +79,7 @@ def _is_plain_text(data: bytes) -> bool:
         return True
 
 
-def serializer_for(kind: type[T] | Serializer[T]) -> Serializer[T]:
+def serializer_for[T](kind: type[T] | Serializer[T]) -> Serializer[T]:
     """Return a serializer as it is, and Json for a type."""
     given: Any = kind
     is_type = isinstance(given, type) or get_origin(given) or hasattr(given, "__value__")

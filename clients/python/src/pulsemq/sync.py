@@ -18,7 +18,7 @@ from concurrent.futures import Future
 from contextlib import contextmanager
 from functools import partial, wraps
 from itertools import repeat
-from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack, overload
+from typing import Any, Concatenate, Self, Unpack, overload
 
 import pulsemq
 from pulsemq._arguments import reject_generator, require_producer_topic
@@ -45,9 +45,6 @@ from pulsemq.options import (
 from pulsemq.record import Record, Result
 from pulsemq.serializer import Serializer, serializer_for
 
-P = ParamSpec("P")
-T = TypeVar("T")
-
 
 class _Blocking:
     """Wraps an object of the asyncio API."""
@@ -56,7 +53,7 @@ class _Blocking:
         self._loop, self._inner = loop, inner
 
 
-def _blocking(
+def _blocking[**P, T](
     method: Callable[Concatenate[Any, P], Awaitable[T]],
 ) -> Callable[Concatenate[_Blocking, P], T]:
     """Return the blocking version of a method, with the same signature and documentation."""
@@ -83,7 +80,7 @@ class _Closing(_Blocking):
         self.close()
 
 
-async def _or_none(work: Awaitable[T], timeout: float | None) -> T | None:
+async def _or_none[T](work: Awaitable[T], timeout: float | None) -> T | None:
     try:
         async with asyncio.timeout(timeout):
             return await work
@@ -91,7 +88,7 @@ async def _or_none(work: Awaitable[T], timeout: float | None) -> T | None:
         return None
 
 
-class _Result(Future[T]):
+class _Result[T](Future[T]):
     """A future whose callbacks run on the client's callback thread."""
 
     def __init__(self, loop: Loop) -> None:
@@ -168,7 +165,7 @@ class Producer(_Closing):
 
         return self._start(future, submit)
 
-    def _start(
+    def _start[T](
         self,
         future: _Result[T],
         submit: Callable[[Callable[[T | Exception], None]], Awaitable[None]],
@@ -229,7 +226,7 @@ class Producer(_Closing):
         return failed
 
 
-class TypedProducer(_Closing, Generic[T]):
+class TypedProducer[T](_Closing):
     """The blocking version of pulsemq.TypedProducer. It serializes on the calling thread."""
 
     def __init__(self, producer: Producer, topic: str, serializer: Serializer[T]) -> None:
@@ -396,7 +393,7 @@ class QueueMessage(_Blocking, LazyRecord):
         return self._inner.lost
 
     @overload
-    def decode(self, kind: type[T] | Serializer[T]) -> T: ...
+    def decode[T](self, kind: type[T] | Serializer[T]) -> T: ...
 
     @overload
     def decode(self, kind: object) -> Any: ...  # a union or another type that is not a class
@@ -608,7 +605,7 @@ class Client(_Closing):
     def producer(self, topic: str, **options: Unpack[ProducerOptions]) -> TypedProducer[Any]: ...
 
     @overload
-    def producer(
+    def producer[T](
         self, topic: str, kind: type[T] | Serializer[T], **options: Unpack[ProducerOptions]
     ) -> TypedProducer[T]: ...
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import wraps
 from time import time_ns
-from typing import ParamSpec, Self, TypeVar, Unpack, overload
+from typing import Self, Unpack, overload
 
 from pulsemq import _attributes, _headers
 from pulsemq._arguments import to_bytes, to_int
@@ -33,9 +33,6 @@ from pulsemq.group import GroupConsumer
 from pulsemq.options import Attributes
 from pulsemq.queue_message import QueueMessage
 from pulsemq.record import Header, Record, Result
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 _BUFFER_BYTES_MAX = 4 << 20
 _TIMEOUT_MS_MAX = 2**32 - 1
@@ -85,7 +82,7 @@ class Transaction:
         self._offsets: set[StagedOffset] = set()
         self._consumers: set[GroupConsumer] = set()  # passed to ack, even if that failed
 
-    def _counted(self, send: Callable[P, T]) -> Callable[P, T]:
+    def _counted[**P, T](self, send: Callable[P, T]) -> Callable[P, T]:
         """Count the calls to send. A coroutine that is never awaited cannot count itself."""
 
         @wraps(send)

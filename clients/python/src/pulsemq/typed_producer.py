@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Generic, TypeVar, Unpack
+from typing import Unpack
 
 from pulsemq._tasks import Closing
 from pulsemq.delivery import BatchDelivery, Delivery
@@ -13,10 +13,8 @@ from pulsemq.producer import Producer
 from pulsemq.record import Result
 from pulsemq.serializer import Serializer
 
-T = TypeVar("T")
 
-
-class TypedProducer(Closing, Generic[T]):
+class TypedProducer[T](Closing):
     """Serializes objects and sends them to one topic. Create it with client.producer(topic)."""
 
     def __init__(self, producer: Producer, topic: str, serializer: Serializer[T]) -> None:

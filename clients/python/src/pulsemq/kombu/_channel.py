@@ -9,7 +9,7 @@ import weakref
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from amqp.exceptions import ChannelError, NotFound, RecoverableConnectionError
 from amqp.protocol import queue_declare_ok_t
@@ -29,7 +29,6 @@ from pulsemq.kombu._virtual_host import VirtualHost
 if TYPE_CHECKING:
     from pulsemq.kombu._connection import Connection
 
-T = TypeVar("T")
 Arguments = Mapping[str, Any] | None
 
 _NOTIFICATION_TIMEOUT = 5.0
@@ -58,12 +57,14 @@ def _call_if_alive(method: weakref.WeakMethod[Any], *arguments: object) -> bool:
     return bool(alive and alive(*arguments))
 
 
-async def _unless_unreachable(work: Callable[[VirtualHost], Awaitable[T]], host: VirtualHost) -> T:
+async def _unless_unreachable[T](
+    work: Callable[[VirtualHost], Awaitable[T]], host: VirtualHost
+) -> T:
     await host.client._cluster.any()  # which raises if no broker is reachable
     return await work(host)
 
 
-async def _publish_within(
+async def _publish_within[T](
     seconds: float, work: Callable[[VirtualHost], Awaitable[T]], host: VirtualHost
 ) -> T:
     try:
@@ -104,7 +105,7 @@ class Channel(StdChannel):  # type: ignore[misc]
             self.connection.require_own_process()
         return self.connection
 
-    def _run(
+    def _run[T](
         self,
         work: Callable[[VirtualHost], Awaitable[T]],
         *,

@@ -127,5 +127,5 @@ def _time(text: Any) -> datetime | None:
     """Parse a time in a task's header. The worker reports one that is invalid."""
     try:
         return datetime.fromisoformat(text) if text else None
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None

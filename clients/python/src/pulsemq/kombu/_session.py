@@ -10,7 +10,6 @@ import asyncio
 import os
 import threading
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from pulsemq import _address
 from pulsemq._cluster import Cluster
@@ -22,8 +21,6 @@ from pulsemq.errors import Code, Error
 from pulsemq.kombu._errors import translate
 from pulsemq.kombu._settings import Settings
 from pulsemq.kombu._virtual_host import VirtualHost
-
-T = TypeVar("T")
 
 _CLOSE_WAIT = 2.0
 
@@ -61,7 +58,7 @@ class Session:
         finally:
             self.loop.end()
 
-    def run(self, work: Callable[[VirtualHost], Awaitable[T]]) -> T:
+    def run[T](self, work: Callable[[VirtualHost], Awaitable[T]]) -> T:
         """Run a function on the event loop and wait for it. Its errors become Kombu's."""
 
         async def connected() -> T:
