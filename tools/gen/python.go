@@ -87,7 +87,7 @@ func (m *pythonModule) need(name string) string {
 
 func (m *pythonModule) source(homes map[string]string, self string) []byte {
 	var b strings.Builder
-	b.WriteString(generated("#") + "from __future__ import annotations\n\n")
+	b.WriteString(generated("#"))
 	if len(m.layouts) > 0 {
 		b.WriteString("from struct import Struct\n\n")
 	}

@@ -1,7 +1,5 @@
 """The adapter for the conformance kit: clients/conformance/README.md."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import gc

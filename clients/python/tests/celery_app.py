@@ -1,7 +1,5 @@
 """The Celery application that test_celery.py runs workers for. It never imports pulsemq."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

@@ -1,7 +1,5 @@
 """A broker's process for the tests that need one."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

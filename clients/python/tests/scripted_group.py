@@ -1,7 +1,5 @@
 """A group's coordinator and stored offsets, for tests in simulated time."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 from typing import Any

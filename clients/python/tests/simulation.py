@@ -1,7 +1,5 @@
 """Runs the client against scripted nodes in simulated time."""
 
-from __future__ import annotations
-
 import asyncio
 import selectors
 import sys

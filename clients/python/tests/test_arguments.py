@@ -1,7 +1,5 @@
 """Arguments are honored or rejected, never dropped or misread."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import types

@@ -1,7 +1,5 @@
 """An unexpected exception in a consumer's background task reaches the application."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Record batches, codecs and keys, held to the golden vectors."""
 
-from __future__ import annotations
-
 import json
 from hashlib import sha256
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Each code of docs/protocol/behaviour.md is met once, by the producer and the consumer."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Real Celery workers with PulseMQ as their broker."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Celery and Kombu against a broker that requires TLS and authentication."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

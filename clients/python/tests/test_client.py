@@ -1,7 +1,5 @@
 """The client against a real broker's process."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from datetime import UTC, datetime, timedelta

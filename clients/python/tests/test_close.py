@@ -1,7 +1,5 @@
 """Closing while loops, reads and callbacks are still active."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 from contextlib import closing, nullcontext, suppress

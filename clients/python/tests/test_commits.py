@@ -1,7 +1,5 @@
 """Explicit commits and handovers, in simulated time."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import nullcontext, suppress
 from typing import Any

@@ -1,7 +1,5 @@
 """Replaying and discarding dead letters, and looking up jobs."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """Acks that the broker may defer."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

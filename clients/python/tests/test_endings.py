@@ -1,7 +1,5 @@
 """Whatever ends a membership or a lease is reported, in simulated time."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The events that every SDK writes: clients/conformance/events.json."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from datetime import UTC, datetime

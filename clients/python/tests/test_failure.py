@@ -1,7 +1,5 @@
 """What a worker reports when something goes wrong."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import uuid

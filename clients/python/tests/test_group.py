@@ -1,7 +1,5 @@
 """Members of groups, against a real broker's process."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import suppress

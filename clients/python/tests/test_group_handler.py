@@ -1,7 +1,5 @@
 """A group's handler loop. The asyncio API runs in simulated time."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import threading

@@ -1,7 +1,5 @@
 """Ten times the load costs about ten times the work, and leaves nothing behind."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import sys

@@ -1,7 +1,5 @@
 """A hung handler doesn't stop its worker, and a stuck worker takes no jobs."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from contextlib import suppress

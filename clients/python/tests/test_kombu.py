@@ -1,7 +1,5 @@
 """The Kombu transport without Celery workers."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import gc

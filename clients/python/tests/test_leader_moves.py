@@ -1,7 +1,5 @@
 """The client follows a leader without backing off. By default, a backoff here lasts an hour."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """When batches wait for more messages, in simulated time."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

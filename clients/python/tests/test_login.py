@@ -1,7 +1,5 @@
 """SCRAM against the exchange of RFC 7677, which the golden frames of AUTH have."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from unittest.mock import AsyncMock, Mock

@@ -1,7 +1,5 @@
 """Polls, loops and handlers that take turns on one group consumer."""
 
-from __future__ import annotations
-
 import pytest
 from scripted_group import Group
 from simulation import Nodes, simulate

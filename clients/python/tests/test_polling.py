@@ -1,7 +1,5 @@
 """Polling, buffering and committing, in simulated time."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import tracemalloc

@@ -1,7 +1,5 @@
 """Signals, interpreter exit, event loops and logging."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The producer's fast path for messages that have only a value."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
 

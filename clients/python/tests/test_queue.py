@@ -1,7 +1,5 @@
 """What the conformance kit does not reach of queue consumers: handle, and leaving a loop."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Working on many jobs at a time."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from typing import Any

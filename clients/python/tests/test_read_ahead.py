@@ -1,7 +1,5 @@
 """Loops that ask for the next message before the previous one is processed."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 

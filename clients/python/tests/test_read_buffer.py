@@ -1,7 +1,5 @@
 """The order and cost of fetches that wait for memory."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The README's programs and the examples run, with the package that is installed."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

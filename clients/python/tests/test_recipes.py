@@ -1,7 +1,5 @@
 """The recipes run under their real servers, process a job and exit cleanly on SIGTERM."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

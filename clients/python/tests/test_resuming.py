@@ -1,7 +1,5 @@
 """Resuming after a fault, in simulated time. The conformance kit tries every error code."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Iterator

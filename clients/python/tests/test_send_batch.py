@@ -1,7 +1,5 @@
 """Sending many messages in one call."""
 
-from __future__ import annotations
-
 import asyncio
 import pickle
 import random

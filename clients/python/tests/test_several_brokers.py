@@ -1,7 +1,5 @@
 """A busy worker shares its concurrency among brokers, in simulated time."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

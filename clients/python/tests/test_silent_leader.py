@@ -1,7 +1,5 @@
 """The client keeps pace with the cluster's failure timeout. A backoff here lasts an hour."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

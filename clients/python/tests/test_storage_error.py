@@ -1,7 +1,5 @@
 """Consumers warn of an object that is missing from tiered storage, and skip nothing."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

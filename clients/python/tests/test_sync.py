@@ -1,7 +1,5 @@
 """The client without an event loop, against a real broker's process."""
 
-from __future__ import annotations
-
 import threading
 from itertools import islice
 

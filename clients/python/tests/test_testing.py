@@ -1,7 +1,5 @@
 """The test broker's controls, and the search for its binary."""
 
-from __future__ import annotations
-
 import platform
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Transactions, beyond what the conformance scenarios cover."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

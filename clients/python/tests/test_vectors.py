@@ -1,7 +1,5 @@
 """Every golden frame and every invalid payload of the protocol, read and written."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

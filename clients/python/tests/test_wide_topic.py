@@ -1,7 +1,5 @@
 """Reading many partitions, in simulated time."""
 
-from __future__ import annotations
-
 import asyncio
 import struct
 from collections import defaultdict

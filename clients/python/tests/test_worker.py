@@ -1,7 +1,5 @@
 """The threaded worker, and the parts of the blocking client that it is used with."""
 
-from __future__ import annotations
-
 import threading
 from queue import SimpleQueue
 from unittest.mock import create_autospec, patch

@@ -1,7 +1,5 @@
 """Waiting for a state, in the Kombu and Celery tests."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """The list of brokers that a program names."""
 
-from __future__ import annotations
-
 import ipaddress
 
 PORT_DEFAULT = 9090

@@ -1,7 +1,5 @@
 """Checks and conversions for the arguments of public calls."""
 
-from __future__ import annotations
-
 import inspect
 import operator
 from functools import partial

@@ -1,7 +1,5 @@
 """Ids, times and priorities: "Attributes of messages" in docs/protocol/behaviour.md."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 from pulsemq.record import Header

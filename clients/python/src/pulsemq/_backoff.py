@@ -1,7 +1,5 @@
 """How long to wait after failures."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Awaitable, Callable

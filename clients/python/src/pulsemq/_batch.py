@@ -1,7 +1,5 @@
 """Record batches: docs/protocol/record-batch.md."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import cache
 from itertools import repeat, starmap

@@ -1,7 +1,5 @@
 """Calling the token function of a blocking client."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

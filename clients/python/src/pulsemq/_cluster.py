@@ -1,7 +1,5 @@
 """Brokers and topics, and which broker a request goes to."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Compression of the records of a batch: docs/protocol/compression.md."""
 
-from __future__ import annotations
-
 import importlib
 import zlib
 from typing import Any, Literal

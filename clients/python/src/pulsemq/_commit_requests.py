@@ -1,7 +1,5 @@
 """Combining a group member's commits into one request per broker."""
 
-from __future__ import annotations
-
 import asyncio
 
 from pulsemq._connection import Connection

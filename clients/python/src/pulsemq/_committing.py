@@ -1,7 +1,5 @@
 """Fetching and committing a group's offsets."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Coroutine

@@ -1,7 +1,5 @@
 """One connection to one broker: docs/protocol/framing.md and flow-control.md."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Making connections, and making them again."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import socket

@@ -1,7 +1,5 @@
 """Leaving a broker that hangs: "A silent leader" in docs/protocol/behaviour.md."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

@@ -1,7 +1,5 @@
 """Reading ahead, by FETCH or SUBSCRIBE: "Reading" in docs/protocol/behaviour.md."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 from pulsemq import _batch

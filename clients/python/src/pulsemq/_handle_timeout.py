@@ -1,7 +1,5 @@
 """The handlers and loops whose jobs have outlasted the handle timeout and their last lease."""
 
-from __future__ import annotations
-
 import asyncio
 
 from pulsemq._tasks import log

@@ -1,7 +1,5 @@
 """The threads that run a blocking group handler."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import inspect

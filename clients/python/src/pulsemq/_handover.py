@@ -1,7 +1,5 @@
 """Taking and giving up a group's partitions: "Handovers" in docs/protocol/behaviour.md."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 from collections.abc import Coroutine

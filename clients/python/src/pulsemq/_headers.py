@@ -1,7 +1,5 @@
 """The headers that are sent: "Reserved headers" in docs/protocol/behaviour.md."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 
 from pulsemq import _attributes

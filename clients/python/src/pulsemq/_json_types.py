@@ -1,7 +1,5 @@
 """Converts parsed JSON to the application's types. Fractions are parsed as Decimal."""
 
-from __future__ import annotations
-
 import dataclasses
 from datetime import date, datetime, time
 from decimal import Decimal

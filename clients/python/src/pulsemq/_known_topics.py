@@ -1,7 +1,5 @@
 """The topics that exist when a group member starts."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 

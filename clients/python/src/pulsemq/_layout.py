@@ -5,8 +5,6 @@ widths, keys of the same size and no headers, the fields before their values for
 can then check and decode a whole column at once. The values can differ in size.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import lru_cache
 from io import BytesIO

@@ -1,7 +1,5 @@
 """Logging in: docs/protocol/auth.md."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import hmac

@@ -1,7 +1,5 @@
 """Warnings about running jobs that have lost their leases."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 

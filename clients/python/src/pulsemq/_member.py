@@ -1,7 +1,5 @@
 """Belonging to a group of either kind: "The member's loop" in docs/protocol/behaviour.md."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import uuid

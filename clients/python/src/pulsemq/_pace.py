@@ -1,7 +1,5 @@
 """How many jobs a worker prefetches: "Prefetch" in docs/protocol/behaviour.md."""
 
-from __future__ import annotations
-
 import math
 
 # How many seconds a prefetched job may wait here while another worker may be idle.

@@ -1,7 +1,5 @@
 """Which partition a key belongs to: docs/protocol/partitioner.md."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from struct import Struct, unpack
 

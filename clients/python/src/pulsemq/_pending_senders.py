@@ -1,7 +1,5 @@
 """A producer's delivery timeout."""
 
-from __future__ import annotations
-
 import asyncio
 from time import monotonic
 

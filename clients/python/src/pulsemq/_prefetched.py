@@ -1,7 +1,5 @@
 """A consumer's buffered records: "Polling and buffering" in docs/protocol/behaviour.md."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable, Container
 from typing import cast

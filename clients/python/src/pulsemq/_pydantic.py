@@ -1,7 +1,5 @@
 """Decoding with pydantic, which is imported only if the application uses it."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from collections.abc import Callable, Iterator

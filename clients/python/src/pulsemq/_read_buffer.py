@@ -1,7 +1,5 @@
 """The memory limit of a consumer."""
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import itertools

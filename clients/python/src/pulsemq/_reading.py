@@ -1,7 +1,5 @@
 """Handing records to the application: what a consumer and the member of a group have in common."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from time import monotonic

@@ -1,7 +1,5 @@
 """Describes the exceptions that an application raises."""
 
-from __future__ import annotations
-
 import os
 import traceback
 from collections.abc import Callable

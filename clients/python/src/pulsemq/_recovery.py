@@ -1,7 +1,5 @@
 """Retrying in the background: "Resuming after a fault" in docs/protocol/behaviour.md."""
 
-from __future__ import annotations
-
 import asyncio
 from time import monotonic
 

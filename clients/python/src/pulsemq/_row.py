@@ -1,7 +1,5 @@
 """Records as plain tuples, which are cheaper to create and which the garbage collector skips."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from pulsemq.record import Header, Record

@@ -1,7 +1,5 @@
 """Telling the leader of one partition what became of leased records."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from operator import itemgetter

@@ -4,8 +4,6 @@ A forked child gets the earlier handler for SIGTERM back, or it would ignore mul
 terminate. It still ignores SIGINT, so that Ctrl-C lets its job finish.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import threading

@@ -1,7 +1,5 @@
 """Which brokers are suspected, in a cluster that reports its failure timeout."""
 
-from __future__ import annotations
-
 from time import monotonic
 
 from pulsemq._connection import Connection

@@ -1,7 +1,5 @@
 """What brokers push: records to a consumer, and leased ones to the member of a queue group."""
 
-from __future__ import annotations
-
 import asyncio
 
 from pulsemq._connection import Connection

@@ -1,7 +1,5 @@
 """Polling for the successors of a suspected broker, at the pace of the failure timeout."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

@@ -1,7 +1,5 @@
 """Waiting, and work in the background."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Coroutine

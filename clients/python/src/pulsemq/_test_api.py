@@ -1,7 +1,5 @@
 """The test broker's controls, which use a node's HTTP API."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import http.client

@@ -1,7 +1,5 @@
 """Finding the test broker's binary, and running one node."""
 
-from __future__ import annotations
-
 import contextlib
 import importlib.util
 import json

@@ -4,8 +4,6 @@ Python tracks the running event loop per OS thread. If the client's loop ran in 
 other greenlet would see it, and Django would refuse to run database queries.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading

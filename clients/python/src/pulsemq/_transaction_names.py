@@ -1,7 +1,5 @@
 """The names that transactions run under: "Names" in docs/protocol/behaviour.md."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import uuid

@@ -1,7 +1,5 @@
 """The batches and job acks of a transaction: "Writing" in docs/protocol/behaviour.md."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import partial
 

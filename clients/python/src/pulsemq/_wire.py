@@ -4,8 +4,6 @@ The modules in _protocol are generated and use nothing but this one. Whatever a 
 checked before memory is taken for it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from struct import Struct
 from typing import Any, ClassVar, Self

@@ -1,7 +1,5 @@
 """Administration of topics and groups."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial

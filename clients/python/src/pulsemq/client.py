@@ -1,7 +1,5 @@
 """Connecting to a cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 import sys

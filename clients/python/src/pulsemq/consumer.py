@@ -1,7 +1,5 @@
 """Reading partitions without a group."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from functools import partial

@@ -1,7 +1,5 @@
 """The pending result of a send."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Generator, Iterable
 from itertools import chain, repeat, starmap

@@ -1,7 +1,5 @@
 """Consumer groups, which divide partitions among their members and store committed offsets."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from time import monotonic

@@ -1,7 +1,5 @@
 """Hooks for tracing and metrics."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 

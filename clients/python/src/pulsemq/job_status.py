@@ -1,7 +1,5 @@
 """Looking up what has happened to a job."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from functools import partial
 from typing import Literal, NamedTuple, get_args

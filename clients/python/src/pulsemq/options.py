@@ -1,7 +1,5 @@
 """Keyword arguments for connect, producers and consumers. Durations are in seconds."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from datetime import datetime, timedelta
 from ssl import SSLContext

@@ -1,7 +1,5 @@
 """OpenTelemetry tracing: connect(..., interceptors=[Tracing()]). Requires the otel extra."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Sending messages."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import inspect

@@ -1,7 +1,5 @@
 """Fixtures that pytest loads automatically when this package is installed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

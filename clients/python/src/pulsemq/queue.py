@@ -1,7 +1,5 @@
 """Work queues, in which each job goes to one worker and is acked individually."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import sys

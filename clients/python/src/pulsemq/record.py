@@ -1,7 +1,5 @@
 """Consumed messages and send results."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple, overload
 
 from pulsemq._json_types import Mismatch

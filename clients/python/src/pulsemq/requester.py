@@ -1,7 +1,5 @@
 """The calling side of "Request and reply" in docs/protocol/behaviour.md."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import secrets

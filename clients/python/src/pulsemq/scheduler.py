@@ -1,7 +1,5 @@
 """Delayed messages and recurring schedules."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Literal, NamedTuple, get_args

@@ -1,7 +1,5 @@
 """Typed payloads: converting between objects and the bytes of a message."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from datetime import date, time

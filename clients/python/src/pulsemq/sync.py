@@ -6,8 +6,6 @@ consumers are thread-safe. Other consumers belong to one thread, although any th
 Buffered messages are flushed when the interpreter exits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import os

@@ -1,7 +1,5 @@
 """A throwaway broker for tests. With pytest, use the fixtures in pulsemq.pytest_plugin."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

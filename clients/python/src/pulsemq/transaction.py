@@ -1,7 +1,5 @@
 """Sending messages and acking jobs or records atomically."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable, Iterator, Sequence

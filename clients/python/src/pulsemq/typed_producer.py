@@ -1,7 +1,5 @@
 """Sending objects to one topic."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Unpack
 

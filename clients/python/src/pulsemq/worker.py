@@ -1,7 +1,5 @@
 """A complete queue worker for plain functions."""
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import inspect

@@ -5,8 +5,6 @@ when that thread ends. A later thread can get the same ID, and must not lose its
 consumer.
 """
 
-from __future__ import annotations
-
 import threading
 import weakref
 

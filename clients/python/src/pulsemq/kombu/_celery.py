@@ -3,8 +3,6 @@
 Every use of Celery's internals is in this module. Connections to other brokers are not affected.
 """
 
-from __future__ import annotations
-
 import functools
 import inspect
 import sys

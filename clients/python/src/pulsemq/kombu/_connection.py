@@ -1,7 +1,5 @@
 """What Kombu sees as an open connection."""
 
-from __future__ import annotations
-
 import atexit
 import itertools
 import os

@@ -4,8 +4,6 @@ A Consumer reads ahead and can't tell when it has reached the end. The registry 
 to know that, and a private queue that nobody consumes should cause no traffic.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from pulsemq import _batch

@@ -1,7 +1,5 @@
 """A channel's consumers and unacked messages. Everything here runs on the session's event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections import deque

@@ -1,7 +1,5 @@
 """How a Kombu message is stored: its body is the value, and the rest is JSON in one header."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 from dataclasses import dataclass

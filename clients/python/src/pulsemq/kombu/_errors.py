@@ -1,7 +1,5 @@
 """The exceptions that Kombu and Celery expect from a transport."""
 
-from __future__ import annotations
-
 from amqp.exceptions import ChannelError, RecoverableConnectionError
 
 from pulsemq.errors import Closed, Code, Error

@@ -1,7 +1,5 @@
 """Passing work from the session's thread to the thread that drains a connection."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 from collections import deque

@@ -1,7 +1,5 @@
 """The topics that store Kombu's queues and exchanges."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 

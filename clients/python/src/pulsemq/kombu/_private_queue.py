@@ -4,8 +4,6 @@ Celery creates one for each worker, monitor, remote control call and rpc:// clie
 only a set of positions in topics that all private queues share, one topic per exchange.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import deque

@@ -1,7 +1,5 @@
 """The exchanges, work queues and bindings that all processes share, in a compacted topic."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from time import monotonic

@@ -1,7 +1,5 @@
 """Matching routing keys against bindings, by AMQP's rules."""
 
-from __future__ import annotations
-
 EXCHANGE_TYPES = ("direct", "fanout", "topic")
 
 

@@ -4,8 +4,6 @@ Celery declares a reply queue on one connection and reads it on another, so priv
 belong to a connection. Sharing also saves sockets, because Celery opens many connections.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading

@@ -1,7 +1,5 @@
 """Reading a Kombu connection's URL, TLS settings and transport options."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Mapping
 from dataclasses import dataclass, field

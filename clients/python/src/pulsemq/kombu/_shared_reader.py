@@ -4,8 +4,6 @@ Celery has a reply queue for each thread or greenlet, and never cancels a greenl
 each queue polled for itself, every result would be fetched once per queue in its partition.
 """
 
-from __future__ import annotations
-
 import asyncio
 import copy
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """What a channel needs from either kind of queue."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Literal, NamedTuple, Protocol
 

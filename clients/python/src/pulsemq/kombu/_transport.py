@@ -1,7 +1,5 @@
 """The entry point that Kombu loads."""
 
-from __future__ import annotations
-
 import sys
 from importlib import metadata
 from typing import Any

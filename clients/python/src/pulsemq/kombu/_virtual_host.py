@@ -1,7 +1,5 @@
 """AMQP's queues, exchanges and bindings, built from topics."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Callable, Mapping

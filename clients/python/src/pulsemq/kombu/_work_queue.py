@@ -1,7 +1,5 @@
 """Queues that workers share. Each is a topic and a queue group of the same name."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Mapping
