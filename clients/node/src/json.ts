@@ -1,6 +1,13 @@
 /** Reads and writes JSON with large integers and exact decimals. */
 
-import { randomUUID } from 'node:crypto';
+/** The parts of JSON that TypeScript's libraries do not declare yet. */
+declare const JSON: {
+  rawJSON(text: string): unknown;
+  parse(
+    text: string,
+    reviver: (key: string, value: unknown, context: { source: string }) => unknown,
+  ): unknown;
+} & typeof globalThis.JSON;
 
 /** Like JSON.stringify, but writes a bigint as a number. */
 export function stringify(value: unknown): string {
@@ -8,13 +15,10 @@ export function stringify(value: unknown): string {
   try {
     text = JSON.stringify(value) as string | undefined;
   } catch {
-    // Node 20 has no JSON.rawJSON. An error that no bigint caused is thrown again here.
-    const mark = randomUUID();
+    // A replacer is slow, so it is the second choice. An error that no bigint caused recurs here.
     text = JSON.stringify(value, (_, item: unknown) =>
-      typeof item === 'bigint' ? `${mark}${String(item)}${mark}` : item,
-    )
-      .replaceAll(`"${mark}`, '')
-      .replaceAll(`${mark}"`, '');
+      typeof item === 'bigint' ? JSON.rawJSON(String(item)) : item,
+    );
   }
   if (text === undefined || ArrayBuffer.isView(value))
     throw new TypeError('JSON cannot represent undefined, a function or a buffer');
@@ -25,17 +29,14 @@ let warned = false;
 
 /** Like JSON.parse, but can keep the digits of unsafe integers and of the fields in `asStrings`. */
 export function parse(text: string, asStrings: readonly string[], bigints: boolean): unknown {
-  const rounded: unknown = JSON.parse(text); // the code below relies on valid syntax
   const checkIntegers = (bigints || !warned) && /(?:^|[:,[\s-])\d{16}/.test(text);
-  if (!asStrings.length && !checkIntegers) return rounded;
+  if (!asStrings.length && !checkIntegers) return JSON.parse(text);
 
-  // Node 20 does not show a reviver the source text, so each number is replaced by its index.
+  // A reviver does not know which field an array belongs to, so a second pass converts the numbers.
   const numbers: string[] = [];
-  let inString = false;
-  const indexed = text.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
-    if (token === '"') inString = !inString;
-    return inString || token === '"' ? token : String(numbers.push(token) - 1);
-  });
+  const indexed = JSON.parse(text, (_, value, { source }) =>
+    typeof value === 'number' ? numbers.push(source) - 1 : value,
+  );
   const restore = (value: unknown, field: string): unknown => {
     if (typeof value === 'number') {
       const digits = numbers[value] ?? '';
@@ -45,7 +46,7 @@ export function parse(text: string, asStrings: readonly string[], bigints: boole
     if (typeof value !== 'object' || value === null) return value;
     return Object.fromEntries(Object.entries(value).map(([key, v]) => [key, restore(v, key)]));
   };
-  return restore(JSON.parse(indexed), '');
+  return restore(indexed, '');
 }
 
 function toNumber(digits: string, bigints: boolean): number | bigint {

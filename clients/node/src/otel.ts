@@ -18,9 +18,7 @@ export function contextOf(record: ConsumerRecord): otel.Context {
  * Returns an interceptor that records a span for each message sent, received or handled. The
  * global propagator writes the headers.
  */
-export function tracing(
-  provider: otel.TracerProvider = otel.trace.getTracerProvider(),
-): Interceptor {
+export function tracing(provider = otel.trace.getTracerProvider()): Interceptor {
   const tracer = provider.getTracer('pulsemq');
   const start = (
     operation: string,

@@ -1,10 +1,10 @@
 /** Describes whatever an application has thrown, which need not be an Error. */
 
-import { inspect, types } from 'node:util';
+import { inspect } from 'node:util';
 
 /** Also recognizes an error from another realm. Under Jest, that includes Node's own errors. */
 export const isError = (thrown: unknown): thrown is Error =>
-  thrown instanceof Error || types.isNativeError(thrown);
+  thrown instanceof Error || Error.isError(thrown);
 
 /** Like String, which throws for an object without a prototype or with a broken toString. */
 export function textOf(thrown: unknown): string {

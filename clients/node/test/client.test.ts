@@ -1,7 +1,6 @@
 // What the conformance kit does not reach: loops, signals, handlers, hooks and wrong arguments.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { once } from 'node:events';
 import { after, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { inspect, promisify } from 'node:util';
@@ -10,6 +9,7 @@ import { connect, type ConsumerRecord, type Interceptor, json } from 'pulsemq';
 import { startBroker as start } from 'pulsemq/testing';
 
 import { startBroker } from './broker.js';
+import { warning } from './warning.js';
 
 const broker = await startBroker();
 const reported: string[] = [];
@@ -113,7 +113,7 @@ void test('results and jobs can be serialized and logged', async () => {
 
 void test('an unknown option causes a warning', async () => {
   await fill('typo', 0);
-  const warned = once(process, 'warning');
+  const warned = warning();
   await client.producer().send('typo', 'v', { dealy: 1 } as never);
   assert.match(String(await warned), /send ignores the unknown option "dealy"/);
 });

@@ -1,22 +1,15 @@
 // What a worker reports when something goes wrong.
 import assert from 'node:assert/strict';
-import { on } from 'node:events';
 import { after, test } from 'node:test';
 
 import { connect } from 'pulsemq';
 
 import { startBroker } from './broker.js';
+import { warning } from './warning.js';
 
 const broker = await startBroker();
 const client = await connect(broker.address);
 after(() => client.close().then(broker.stop));
-
-/** Resolves to the next process warning that matches. */
-async function warning(pattern: RegExp): Promise<Error & { detail?: string }> {
-  for await (const [found] of on(process, 'warning', { signal: AbortSignal.timeout(60_000) }))
-    if (pattern.test(String(found))) return found as Error;
-  assert.fail();
-}
 
 /** Fails a job in a new queue, and returns the reason in its dead letter. */
 async function reasonOf(queue: string, handler: () => unknown): Promise<string> {

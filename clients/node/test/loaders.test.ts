@@ -1,7 +1,6 @@
 // The package in a sandbox, as Jest loads it, and without Node's module system, as in a bundle.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { on } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -10,6 +9,7 @@ import { test } from 'node:test';
 import { compileFunction, createContext, runInNewContext } from 'node:vm';
 
 import { startBroker } from './broker.js';
+import { warning } from './warning.js';
 
 /** Loads the package in a realm that has its own Error, Date and Uint8Array. */
 function loadInSandbox(): typeof import('pulsemq') {
@@ -35,12 +35,6 @@ function loadInSandbox(): typeof import('pulsemq') {
     return modules.get(filename)?.exports;
   };
   return load(resolve('build/cjs/index.js')) as typeof import('pulsemq');
-}
-
-async function warning(pattern: RegExp): Promise<{ code?: string; detail?: string }> {
-  for await (const [found] of on(process, 'warning', { signal: AbortSignal.timeout(60_000) }))
-    if (pattern.test(String(found))) return found as object;
-  assert.fail('no warning');
 }
 
 void test('errors, dates and buffers cross the boundary of a sandbox', async (t) => {
