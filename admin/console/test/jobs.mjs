@@ -19,7 +19,7 @@ async function brokerWithDeadLetters() {
   const lease = async () =>
     (await broker.post("groups/emails/lease", { topic: "emails", max: 56, wait_seconds: 30 }))
       .items;
-  for (let left = messages.length; left > 0; ) {
+  for (let left = messages.length; left > 0;) {
     const jobs = (await lease()).map(({ receipt, offset, value }) => {
       const error = offset ? `550 <${JSON.parse(value).to}>: no such user` : "KeyError('template')";
       return { receipt, outcome: "reject", reason: `${error}\nStack trace:\n${stack}` };
