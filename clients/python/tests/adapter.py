@@ -1,7 +1,5 @@
 """The adapter for the conformance kit: clients/conformance/README.md."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import gc
@@ -223,7 +221,7 @@ class Transaction:
                 self.sdk.ack(source.last)
             else:
                 self.sdk.ack(source.last, source.sdk)
-        except (pulsemq.Error, ValueError):
+        except pulsemq.Error, ValueError:
             return {"accepted": "false"}
         return {"accepted": "true"}
 

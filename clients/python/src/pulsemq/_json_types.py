@@ -1,7 +1,5 @@
 """Converts parsed JSON to the application's types. Fractions are parsed as Decimal."""
 
-from __future__ import annotations
-
 import dataclasses
 from datetime import date, datetime, time
 from decimal import Decimal
@@ -142,7 +140,7 @@ def _convert_union(kind: Any, value: Any, where: str, fallback: bool | None) -> 
             fits[member] = convert(member, value, where, fallback)
         except _Ambiguous:
             raise
-        except (TypeError, ValueError, ArithmeticError):
+        except TypeError, ValueError, ArithmeticError:
             continue
         except NotImplementedError:
             if not fits:

@@ -1,7 +1,5 @@
 """Handing records to the application: what a consumer and the member of a group have in common."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from time import monotonic
@@ -139,7 +137,7 @@ class Reading(Closing):
             try:
                 if not prefetched.decode(p):
                     return records
-            except (Malformed, ImportError):  # the next poll reports it
+            except Malformed, ImportError:  # the next poll reports it
                 return records
 
     def _session_expired(self) -> bool:

@@ -1,7 +1,5 @@
 """The messages of a batch call."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Generic, TypeVar, Unpack
 
@@ -11,7 +9,8 @@ from pulsemq.options import SendOptions
 T_co = TypeVar("T_co", covariant=True)
 
 
-class Message(Generic[T_co]):
+# A type parameter would be inferred as invariant, because `value` can be assigned.
+class Message(Generic[T_co]):  # noqa: UP046
     """A value for send_batch with its own key, headers or other options of send."""
 
     __slots__ = ("options", "value")

@@ -1,7 +1,5 @@
 """Keyword arguments for connect, producers and consumers. Durations are in seconds."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from datetime import datetime, timedelta
 from ssl import SSLContext
@@ -49,7 +47,7 @@ class ConnectOptions(TypedDict, total=False):
 
 class ProducerOptions(TypedDict, total=False):
     compression: Compression
-    """The codec for batches. snappy, lz4 and zstd require the extra of the same name."""
+    """The codec for batches. snappy and lz4 require the extra of the same name."""
     linger: float
     """How long a batch may wait for more messages.
 

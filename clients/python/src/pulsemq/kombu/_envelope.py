@@ -1,7 +1,5 @@
 """How a Kombu message is stored: its body is the value, and the rest is JSON in one header."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 from dataclasses import dataclass
@@ -127,5 +125,5 @@ def _time(text: Any) -> datetime | None:
     """Parse a time in a task's header. The worker reports one that is invalid."""
     try:
         return datetime.fromisoformat(text) if text else None
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
