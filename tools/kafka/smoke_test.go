@@ -21,13 +21,19 @@ type smokeClient struct {
 	repeats  bool // it hands out what it has fetched for a generation that is over
 }
 
+// withPython2023 changes a python3 command to use the clients of 2023 and the Python that they need.
+func withPython2023(dir string, command []string) []string {
+	return append([]string{"env", "PYTHONPATH=" + dir + "/python-2023", dir + "/python-3.11/bin/python3"},
+		command[1:]...)
+}
+
 func TestSmoke(t *testing.T) {
 	dir, consumer := installed(t), []string{"group.protocol=consumer"}
 	python := func(client string) []string {
 		return []string{"python3", "smoke/python/smoke.py", client}
 	}
 	python2023 := func(client string) []string {
-		return append([]string{"env", "PYTHONPATH=" + dir + "/python-2023"}, python(client)...)
+		return withPython2023(dir, python(client))
 	}
 	for name, client := range map[string]smokeClient{
 		"java-2.8":            {java(t, "clients-2.8", "Smoke"), nil, 5, false},
@@ -137,7 +143,7 @@ func TestSmokeTransactions(t *testing.T) {
 	dir := installed(t)
 	python := func(client string) []string { return []string{"python3", "smoke/python/transact.py", client} }
 	python2023 := func(client string) []string {
-		return append([]string{"env", "PYTHONPATH=" + dir + "/python-2023"}, python(client)...)
+		return withPython2023(dir, python(client))
 	}
 	for name, command := range map[string][]string{
 		"librdkafka": python("librdkafka"), "2023-librdkafka": python2023("librdkafka"),
