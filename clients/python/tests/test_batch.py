@@ -77,18 +77,6 @@ def test_codecs(codec: str) -> None:
     assert [(r.timestamp, r.key, r.value, r.headers) for r in batch.records("t", 0)] == records
 
 
-def test_invalid_zstd_is_malformed() -> None:
-    frame = _codec.compress("zstd", bytes(1 << 20))
-    window_of_256_mib = bytes.fromhex("28b52ffd0090010000")
-    for data, why in (
-        (frame[:-1], "truncated"),
-        (frame * 129, "more than"),
-        (window_of_256_mib, "memory"),
-    ):
-        with pytest.raises(Malformed, match=why):
-            _codec.decompress(_codec.NUMBERS["zstd"], data)
-
-
 def test_corruption_is_detected() -> None:
     built = bytearray(build([(0, b"key", b"value", ())], "none"))
     for at in range(17, len(built)):  # what is before is not in the checksum

@@ -25,13 +25,6 @@ def _library(codec: str, module: str, package: str) -> Any:
         raise ImportError(f"compression {codec} requires the {package} package") from e
 
 
-def _zstd() -> Any:
-    try:
-        return importlib.import_module("compression.zstd")
-    except ImportError as e:
-        raise ImportError("compression zstd requires a Python that was built with libzstd") from e
-
-
 def require(codec: str) -> None:
     """Refuse a codec that cannot be written, before records wait for it."""
     if codec not in NAMES:
@@ -58,7 +51,7 @@ def compress(codec: str, data: bytes) -> bytes:
             )
         )
     if codec == "zstd":
-        return bytes(_zstd().compress(data))
+        return bytes(_library(codec, "zstandard", "zstandard").ZstdCompressor().compress(data))
     return data
 
 
@@ -76,9 +69,15 @@ def decompress(codec: int, data: Data) -> bytes:
     if name == "lz4":
         lz4 = _library(name, "lz4.frame", "lz4")
         return _members(bytes(data), lz4.LZ4FrameDecompressor, RuntimeError)
-    zstd = _zstd()
-    options = {zstd.DecompressionParameter.window_log_max: 27}
-    return _members(bytes(data), lambda: zstd.ZstdDecompressor(options=options), zstd.ZstdError)
+    zstd = _library(name, "zstandard", "zstandard")
+    reader = zstd.ZstdDecompressor(max_window_size=1 << 27).stream_reader(
+        bytes(data), read_across_frames=True
+    )
+    try:
+        out = bytes(reader.read(_DECOMPRESSED_MAX + 1))
+    except zstd.ZstdError as e:
+        raise Malformed(f"zstd: {e}") from e
+    return _bounded(out)
 
 
 def _bounded[T: (bytes, bytearray)](data: T) -> T:
