@@ -4,7 +4,7 @@ runs:
   using: composite
   steps:
     - uses: actions/setup-python@v5
-      with: {python-version: "3.11"}
+      with: {python-version-file: .python-version}
     - uses: actions/setup-node@v4
       with: {node-version: 26}
     - uses: actions/setup-java@v4
