@@ -57,7 +57,8 @@ class GrowthTest {
     Runnable send =
         () -> {
           producer.send("value");
-          waits.addAndGet(threads.getThreadInfo(Thread.currentThread().getId()).getWaitedCount());
+          long id = Thread.currentThread().threadId();
+          waits.addAndGet(threads.getThreadInfo(id).getWaitedCount());
         };
     List<Thread> senders = Stream.generate(() -> new Thread(send)).limit(count).toList();
     senders.forEach(Thread::start);
