@@ -28,7 +28,7 @@
 
   <properties>
     <spring-boot.version>${spring-boot3.version}</spring-boot.version>
-    <spring-boot3.version>3.5.7</spring-boot3.version>
+    <spring-boot3.version>3.5.16</spring-boot3.version>
     <!-- Spring's classes name annotations of optional libraries; no processor claims them. -->
     <javac.lint>all,-classfile,-processing</javac.lint>
   </properties>
@@ -57,7 +57,7 @@
         <jdk>[1,)</jdk>
       </activation>
       <properties>
-        <spring-boot.version>4.0.10</spring-boot.version>
+        <spring-boot.version>4.2.1</spring-boot.version>
       </properties>
     </profile>
   </profiles>

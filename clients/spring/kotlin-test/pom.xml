@@ -56,9 +56,9 @@
       <plugin>
         <groupId>org.jetbrains.kotlin</groupId>
         <artifactId>kotlin-maven-plugin</artifactId>
-        <version>2.2.21</version>
+        <version>2.5.0</version>
         <configuration>
-          <jvmTarget>17</jvmTarget>
+          <jvmTarget>${maven.compiler.release}</jvmTarget>
           <!-- The compiler is slow and never incremental, so it runs only with the tests. -->
           <skip>${skipTests}</skip>
         </configuration>

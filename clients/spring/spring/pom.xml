@@ -37,7 +37,7 @@
     <dependency>
       <groupId>tools.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
-      <version>3.1.8</version> <!-- Spring Boot 3 doesn't manage it. -->
+      <version>3.1.9</version> <!-- Matches Spring Boot 4. Spring Boot 3 doesn't manage it. -->
     </dependency>
     <dependency>
       <groupId>io.micrometer</groupId>
@@ -72,7 +72,7 @@
     <dependency>
       <groupId>org.springframework.cloud</groupId>
       <artifactId>spring-cloud-context</artifactId>
-      <version>5.0.0</version>
+      <version>5.1.1</version>
       <scope>test</scope>
     </dependency>
     <dependency>

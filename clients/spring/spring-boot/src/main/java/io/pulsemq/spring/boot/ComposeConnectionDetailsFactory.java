@@ -14,6 +14,7 @@ final class ComposeConnectionDetailsFactory
 
   /** Skips a service that publishes no client port, because the image also runs pulsectl. */
   @Override
+  @SuppressWarnings("removal") // Spring Boot 3.5 lacks getTcp, which replaces ConnectionPorts.get.
   protected @Nullable MqContainerConnectionDetails getDockerComposeConnectionDetails(
       DockerComposeConnectionSource source) {
     RunningService service = source.getRunningService();

@@ -197,8 +197,7 @@ public final class MqAutoConfiguration implements SmartInitializingSingleton {
       MqPropertiesMapper.consumer(
           properties.consumer(), containers, client, Binder.get(environment));
       MqPropertiesMapper.listener(properties.listener(), containers);
-      if (environment.getProperty("spring.threads.virtual.enabled", Boolean.class, false)
-          && Runtime.version().feature() >= 21) {
+      if (environment.getProperty("spring.threads.virtual.enabled", Boolean.class, false)) {
         containers.setTaskExecutor(new VirtualThreadTaskExecutor("mq-listener-"));
       }
       errorHandler.ifUnique(containers::setErrorHandler);

@@ -29,8 +29,6 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledForJreRange;
-import org.junit.jupiter.api.condition.JRE;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -155,7 +153,6 @@ class MqAutoConfigurationTest {
   }
 
   @Test
-  @EnabledForJreRange(min = JRE.JAVA_21)
   void listenersFollowSpringsVirtualThreadSetting() {
     runner
         .withBean(Orders.class)

@@ -41,7 +41,7 @@ final class FailureExit extends Thread {
       wasLast = last;
       try {
         do {
-          Thread.sleep(MqListenerContainer.POLL_TIMEOUT.toMillis());
+          Thread.sleep(MqListenerContainer.POLL_TIMEOUT);
         } while (blocker != null && blocker.isAlive() && !resolved.getAsBoolean());
       } catch (InterruptedException e) {
         return;
