@@ -212,7 +212,7 @@ final class DeadLetterReplay {
         ProducerRecord.of(origin, letter.value())
             .withKey(letter.key())
             .withTimestamp(timestamp)
-            .withPriority((int) Math.min(3, Math.max(0, number(letter, "mq-priority"))));
+            .withPriority(Math.clamp(number(letter, "mq-priority"), 0, 3));
     for (RecordHeader header : letter.headers()) {
       if (!header.name().startsWith("mq-")) {
         record = record.withHeader(header.name(), header.value());

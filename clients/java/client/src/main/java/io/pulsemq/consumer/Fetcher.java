@@ -137,7 +137,7 @@ final class Fetcher {
 
   /** Buffers records again, and returns true, if they are the last ones taken from a partition. */
   boolean putBack(List<ConsumerRecord> records) {
-    ConsumerRecord last = records.get(records.size() - 1);
+    ConsumerRecord last = records.getLast();
     Cursor cursor = cursors.get(last.partition());
     if (cursor == null || cursor.start != null || !cursor.given.equals(Place.after(last))) {
       return false;

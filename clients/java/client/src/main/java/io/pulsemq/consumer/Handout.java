@@ -109,10 +109,10 @@ final class Handout {
   }
 
   Call beginCall(List<ConsumerRecord> records, PollLimit batchLimit) {
-    GroupOffsets.Progress progress = offsets.owned().get(records.get(0).partition());
+    GroupOffsets.Progress progress = offsets.owned().get(records.getFirst().partition());
     var call = new Call(progress, records, batchLimit);
     calls.add(call);
-    positions.give(progress, records.get(0), records.get(records.size() - 1));
+    positions.give(progress, records.getFirst(), records.getLast());
     offsets.activate(progress);
     return call;
   }

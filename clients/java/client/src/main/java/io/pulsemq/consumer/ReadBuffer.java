@@ -70,7 +70,7 @@ final class ReadBuffer {
       while (into.size() < max && !decoded.isEmpty()) {
         into.add(decoded.remove());
       }
-      cursor.given = Place.after(into.get(into.size() - 1));
+      cursor.given = Place.after(into.getLast());
       cursor.position = cursor.given;
       cursor.start = null;
     }

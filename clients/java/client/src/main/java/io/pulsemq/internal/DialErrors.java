@@ -17,14 +17,13 @@ final class DialErrors {
 
   /** Describes a socket error, such as "connection refused at localhost:9090". */
   static MqException at(Address address, IOException cause) {
-    String reason = cause.toString();
-    if (cause instanceof ConnectException) {
-      reason = "connection refused";
-    } else if (cause instanceof SocketTimeoutException) {
-      reason = "connection timed out";
-    } else if (cause instanceof UnknownHostException) {
-      reason = "unknown host";
-    }
+    String reason =
+        switch (cause) {
+          case ConnectException _ -> "connection refused";
+          case SocketTimeoutException _ -> "connection timed out";
+          case UnknownHostException _ -> "unknown host";
+          default -> cause.toString();
+        };
     return withCause(reason + " at " + address, cause);
   }
 

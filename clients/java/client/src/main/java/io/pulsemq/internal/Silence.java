@@ -47,8 +47,7 @@ final class Silence {
   }
 
   void learn(long millis) {
-    timeoutMillis =
-        millis == 0 ? 0 : Math.min(Math.max(millis, TIMEOUT_MIN_MILLIS), TIMEOUT_MAX_MILLIS);
+    timeoutMillis = millis == 0 ? 0 : Math.clamp(millis, TIMEOUT_MIN_MILLIS, TIMEOUT_MAX_MILLIS);
   }
 
   /** Records that a broker has lost a partition to another one. */

@@ -65,7 +65,7 @@ final class Suspects {
       return;
     }
     long outage = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - began);
-    long pause = Math.min(Math.max(outage / 16, POLL_MIN_MILLIS), POLL_MAX_MILLIS);
+    long pause = Math.clamp(outage / 16, POLL_MIN_MILLIS, POLL_MAX_MILLIS);
     pool.after(Duration.ofMillis(pause), () -> pollAbout(node, began));
   }
 

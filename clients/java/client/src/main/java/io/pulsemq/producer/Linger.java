@@ -58,7 +58,7 @@ final class Linger {
   long nanos() {
     long nanos =
         Math.min(busyCount * NANOS_PER_BUSY_PARTITION, pending * NANOS_PER_PENDING_MESSAGE);
-    return fixed != null ? fixed.toNanos() : Math.max(NANOS_MIN, Math.min(NANOS_MAX, nanos));
+    return fixed != null ? fixed.toNanos() : Math.clamp(nanos, NANOS_MIN, NANOS_MAX);
   }
 
   private long nanosLeft(long openedNanos) {

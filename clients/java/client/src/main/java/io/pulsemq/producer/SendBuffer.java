@@ -174,7 +174,7 @@ final class SendBuffer {
     boolean hasAttributes = record.attributes().any();
     Generation generation = generations.getLast();
     if (!incoming.isEmpty()) {
-      PendingRecord.Shared previous = incoming.get(incoming.size() - 1).shared();
+      PendingRecord.Shared previous = incoming.getLast().shared();
       if (previous.body() == body
           && previous.timestamp() == timestamp
           && previous.topic().equals(topic)

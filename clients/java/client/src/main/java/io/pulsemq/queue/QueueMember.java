@@ -451,7 +451,7 @@ final class QueueMember implements Membership.Listener {
       source.backoff.reset();
       source.resume.reset();
       source.settler.node = subscription.connection.hello().nodeId();
-      long end = push.leases().get(push.leases().size() - 1).nextOffset();
+      long end = push.leases().getLast().nextOffset();
       receivedEnds.merge(new PartitionId(push.topicId(), push.partition()), end, Math::max);
       // If the partition has a new subscription, its leader was told that these never arrived.
       accept(source, push, source.subscription != null && source.subscription != subscription);
@@ -468,7 +468,7 @@ final class QueueMember implements Membership.Listener {
     try {
       for (RecordBatch batch : RecordBatch.split(push.batches())) {
         batch
-            .records(source.partition(), push.leases().get(0).baseOffset())
+            .records(source.partition(), push.leases().getFirst().baseOffset())
             .forEach(record -> records.put(record.offset(), record));
       }
     } catch (Malformed e) {

@@ -104,14 +104,8 @@ public class Requester implements AutoCloseable {
     String id = UUID.randomUUID().toString();
     var reply = new CompletableFuture<ConsumerRecord>();
     pending.put(id, reply);
-    // Before Java 21, orTimeout keeps the timer of a future that fails, so it gets its own future.
-    var timer = new CompletableFuture<Boolean>().orTimeout(timeout.toNanos(), TimeUnit.NANOSECONDS);
-    timer.exceptionally(reply::completeExceptionally);
-    reply.whenComplete(
-        (value, failure) -> {
-          pending.remove(id);
-          timer.complete(false);
-        });
+    reply.orTimeout(timeout.toNanos(), TimeUnit.NANOSECONDS);
+    reply.whenComplete((value, failure) -> pending.remove(id));
     MqException ended = end;
     CompletableFuture<SendResult> sent =
         ended != null

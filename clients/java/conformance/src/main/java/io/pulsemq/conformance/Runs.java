@@ -36,7 +36,7 @@ final class Runs {
     count++;
     bytes += record.value() == null ? 0 : record.value().length;
     int partition = record.partition().number();
-    Run last = runs.isEmpty() ? null : runs.get(runs.size() - 1);
+    Run last = runs.isEmpty() ? null : runs.getLast();
     if (last != null && last.partition == partition && last.first + last.count == record.offset()) {
       runs.set(runs.size() - 1, new Run(partition, last.first, last.count + 1));
     } else {
