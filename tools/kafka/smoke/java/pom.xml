@@ -8,12 +8,12 @@
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-api</artifactId>
-      <version>2.0.17</version>
+      <version>2.0.20</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>2.0.17</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
   <profiles>
@@ -83,7 +83,7 @@
         <dependency>
           <groupId>org.springframework.kafka</groupId>
           <artifactId>spring-kafka</artifactId>
-          <version>4.2.0</version>
+          <version>4.2.1</version>
         </dependency>
       </dependencies>
     </profile>
@@ -118,7 +118,7 @@
         <dependency>
           <groupId>io.debezium</groupId>
           <artifactId>debezium-connector-postgres</artifactId>
-          <version>3.7.1.Final</version>
+          <version>3.8.0.Final</version>
         </dependency>
       </dependencies>
     </profile>
