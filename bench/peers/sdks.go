@@ -65,7 +65,7 @@ var languages = []language{
 		}},
 	{"java", "Java", 4e6, `mvn -B -q -f clients/java package -DskipTests`,
 		`for jar in org.apache.kafka:kafka-clients:4.4.0 org.slf4j:slf4j-api:2.0.20; do
-			mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy \
+			mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy \
 				-Dartifact=$jar -DoutputDirectory="$WORK" || exit
 		done && javac -cp "$WORK/*" -d "$WORK" "$KAFKA/Speed.java"`, []client{
 			{"PulseMQ", `cd clients/java/conformance/target &&

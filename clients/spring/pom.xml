@@ -28,7 +28,8 @@
 
   <properties>
     <spring-boot.version>${spring-boot3.version}</spring-boot.version>
-    <spring-boot3.version>3.5.16</spring-boot3.version>
+    <!-- The oldest supported version. Gradle would move applications to a later one. -->
+    <spring-boot3.version>3.5.7</spring-boot3.version>
     <!-- Spring's classes name annotations of optional libraries; no processor claims them. -->
     <javac.lint>all,-classfile,-processing</javac.lint>
   </properties>
