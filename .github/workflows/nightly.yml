@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [soak, memory-limit, vulncheck, cross, kafka, kafka-differences, kafka-suites, sdk-installs, tutorial-check, upgrade-cluster]
+        target: [soak, memory-limit, vulncheck, cross, kafka-differences, kafka-suites, sdk-installs, tutorial-check, upgrade-cluster]
         include:
           - {target: memory-limit THREADS=4x2}
           - {target: memory-limit MEMORY_SETTINGS=storage.disk=posix}
@@ -28,6 +28,7 @@ jobs:
           - {target: sdks EVERYDAY=all WHOLE=1}
           - {target: sdks FAULT_TABLE=all WHOLE=1}
           - {target: sdks APPLICATIONS=all WHOLE=1}
+          - {target: kafka, conda: true}
           - {target: deploy-check, conda: true}
           - {target: docker-check}
           - {target: docker-faults FAULTS=100}

@@ -9,6 +9,8 @@ runs:
       with: {node-version: 26}
     - uses: actions/setup-java@v4
       with: {distribution: temurin, java-version: 25, cache: maven}
+    - uses: stCarolas/setup-maven@v5
+      with: {maven-version: 3.10.3}
     - uses: actions/setup-dotnet@v4
       with: {dotnet-version: 10.0.x}
     # Clippy's warnings are errors, and each version of Rust adds some.
