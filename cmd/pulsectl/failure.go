@@ -5,10 +5,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"strconv"
+	"math/big"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -84,24 +85,29 @@ func (s *session) authenticationFailure() string {
 	return "Authentication is required. Use --user with --secret-file, or --token-file, or --cert."
 }
 
-// flagFault replaces a number parser's error with a description of the values the flag accepts.
+// flagFault replaces the error of an integer flag with a description of the values the flag accepts.
 func flagFault(cmd *cobra.Command, err error) error {
 	// The flags of a misspelled subcommand are unknown too, but the subcommand is the cause.
 	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
 		return unknownCommand(cmd, args[0])
 	}
-	var number *strconv.NumError
-	if !errors.As(err, &number) {
+	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok {
+		return usageError{err}
+	}
+	kind := strings.TrimRight(invalid.GetFlag().Value.Type(), "0123456789")
+	if kind != "int" && kind != "uint" {
 		return usageError{err}
 	}
 	wants := "a whole number"
-	if number.Func == "ParseUint" {
+	if kind == "uint" {
 		wants += ", 0 or more"
 	}
-	if errors.Is(number, strconv.ErrRange) {
+	// pflag gives the same reason for a number that is out of range as for any other text.
+	if n, ok := new(big.Int).SetString(invalid.GetValue(), 0); ok && n.Sign() > 0 {
 		wants = "a smaller number"
 	}
-	return usagef("%s: must be %s", strings.TrimSuffix(err.Error(), ": "+number.Error()), wants)
+	return usagef("%smust be %s", strings.TrimSuffix(err.Error(), invalid.Unwrap().Error()), wants)
 }
 
 // oneArgument requires exactly one argument, called name in the usage text.
