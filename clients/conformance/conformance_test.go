@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"regexp"
 	"slices"
@@ -15,7 +16,12 @@ import (
 
 func TestGoClientConforms(t *testing.T) {
 	processtest.Broker(t) // puts the test in the process layer
-	if err := conform("go", nil, scenarios(), "", false, false); err != nil {
+	err := conform("go", nil, scenarios(), "", false, false)
+	names, _ := errors.AsType[failedScenarios](err)
+	for _, name := range names { // so that test reports name them
+		t.Run(name, func(t *testing.T) { t.Error("the scenario failed; its steps are in the package's output") })
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -110,6 +111,11 @@ func withAdapter(sdk string, command []string, test func(*kit, adapter) error) e
 	return test(k, tested)
 }
 
+// failedScenarios is an error that lists scenarios by name.
+type failedScenarios []string
+
+func (f failedScenarios) Error() string { return "these scenarios failed: " + strings.Join(f, ", ") }
+
 // runAll runs scenarios side by side and reports on them.
 func (k *kit) runAll(tested adapter, all []scenario, out io.Writer, verbose bool) (results, error) {
 	var (
@@ -117,6 +123,7 @@ func (k *kit) runAll(tested adapter, all []scenario, out io.Writer, verbose bool
 		mu      sync.Mutex
 		found   = results{}
 		counts  = map[string]int{}
+		names   failedScenarios
 		slots   = make(chan struct{}, sideBySide)
 	)
 	for i, s := range all {
@@ -131,7 +138,7 @@ func (k *kit) runAll(tested adapter, all []scenario, out io.Writer, verbose bool
 			if errors.Is(err, errUnsupported) {
 				outcome = unsupported
 			} else if err != nil {
-				outcome = failed
+				outcome, names = failed, append(names, s.name)
 				r.note("%v", err)
 			}
 			found[s.name] = outcome
@@ -145,8 +152,8 @@ func (k *kit) runAll(tested adapter, all []scenario, out io.Writer, verbose bool
 	running.Wait()
 	fmt.Fprintf(out, "%d passed, %d failed, %d unsupported\n", counts[passed], counts[failed],
 		counts[unsupported])
-	if counts[failed] > 0 {
-		return nil, errors.New("some scenarios failed")
+	if len(names) > 0 {
+		return nil, names
 	}
 	return found, nil
 }
