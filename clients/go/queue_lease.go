@@ -26,7 +26,7 @@ type leasing struct {
 	member  string
 	open    int       // credit that the broker has
 	askedAt time.Time // when the LEASE in flight was sent
-	// Messages from the previous connection that must be resumed before credit is granted.
+	// Outcomes and extensions from the previous connection that must be confirmed before credit is granted.
 	resuming int
 	retired  bool // leases no more; ends once the held messages are settled
 
@@ -142,6 +142,10 @@ func (l *leasing) credit() int {
 	}
 	if owed <= 0 || l.retired || l.consumer.closed || l.resuming > 0 || len(l.resumes) > 0 ||
 		small {
+		return 0
+	}
+	if l.formerMemberResumes() {
+		l.consumer.sharing.withheld = true
 		return 0
 	}
 	if l.consumer.sharesCredit() {

@@ -249,7 +249,7 @@ type QueueOutcome struct {
 	alone    bool // resend on its own, after a combined request was rejected
 	// An extension sent over a different connection from the one that leased the message.
 	resumes bool
-	// The subscription that waits for that extension. The message may have moved on to another.
+	// The subscription whose credit waits for this outcome, or nil. The message may have moved on to another.
 	resumedBy *leasing
 	again     error       // why it is resent; it may have reached the broker already
 	traced    func(error) // nil without a Tracer
@@ -292,13 +292,18 @@ func (s *QueueOutcome) finish(err error) {
 	if m == nil {
 		return
 	}
+	l := s.stopHoldingCredit()
 	switch {
 	case s.resumes:
-		s.resumedBy.resumed(m, err)
+		l.resumed(m, err)
 	case q.config.atMostOnce && s == &m.final && m.begun.IsZero() &&
 		s.outcome == proto.SettlementAck:
 		q.ackedAhead(m, err)
 	case err != nil:
 		m.lose(err)
+	}
+	if l != nil {
+		l.change()
+		q.grantWithheld()
 	}
 }

@@ -11,8 +11,8 @@ import (
 // When a connection ends, the broker reclaims the messages leased over it and offers them to any
 // worker. A message that has not been leased again still belongs to this consumer. On the next
 // connection, the consumer first resends the outcomes that were lost, and an extension for each
-// message that is in progress or prefetched. Only then does it grant credit, so that none of them
-// is redelivered. The same applies to a single partition whose leader changes.
+// message that is in progress or prefetched. It grants credit only once the broker has responded, so that
+// none of them is redelivered. The same applies to a single partition whose leader changes.
 
 // noteReceived records the end of a delivery. A new leader doesn't wait for jobs that reached no worker. The caller
 // must hold the lock.
@@ -81,9 +81,7 @@ func (t *settler) setAdrift(sent []*QueueOutcome, err error) {
 	all := slices.Concat(sent, t.waiting)
 	t.waiting = nil
 	for i, s := range all {
-		if s.resumes {
-			t.leasing.resuming--
-		}
+		s.stopHoldingCredit()
 		switch {
 		case s.message == nil:
 			s.finish(err)
@@ -127,25 +125,50 @@ func (l *leasing) resume(tp proto.TopicPartition) {
 			s.supersede()
 			continue
 		}
-		if m.lease = l; s.resumes {
-			s.resumedBy = l
-			l.resuming++
-			if m.lastLease { // time has passed since the disconnect, and the job may have been extended
-				s.delay = m.resumeDelay()
-			}
+		m.lease = l
+		s.holdCredit(l)
+		if s.resumes && m.lastLease { // time has passed since the disconnect, and the job may have been extended
+			s.delay = m.resumeDelay()
 		}
 		l.enqueue(tp, s)
 	}
-	// They share one request, so that new credit can't overtake an ack and have its job delivered again.
 	if t := l.settlers[tp]; t != nil && len(t.waiting) > 0 {
 		t.urgent = true
 		t.send()
 	}
 }
 
+// holdCredit makes a subscription's credit wait for an outcome, so that its job is not delivered again.
+func (s *QueueOutcome) holdCredit(l *leasing) {
+	if s.resumedBy == nil {
+		s.resumedBy = l
+		l.resuming++
+	}
+}
+
+// stopHoldingCredit undoes holdCredit, and returns the subscription that was waiting, or nil.
+func (s *QueueOutcome) stopHoldingCredit() *leasing {
+	l := s.resumedBy
+	if l != nil {
+		s.resumedBy = nil
+		l.resuming--
+	}
+	return l
+}
+
+// formerMemberResumes reports whether the worker is still resuming jobs at this broker under the member ID that it
+// had before it rejoined.
+func (l *leasing) formerMemberResumes() bool {
+	for other := range l.consumer.all {
+		if other.retired && other.node == l.node && other.resuming > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // resumed handles the broker's response for a resumed message.
 func (l *leasing) resumed(m *QueueMessage, err error) {
-	l.resuming--
 	q := l.consumer
 	switch {
 	case m.settled || m.lost != nil:
@@ -167,7 +190,6 @@ func (l *leasing) resumed(m *QueueMessage, err error) {
 			q.wakeExtend()
 		}
 	}
-	l.change()
 }
 
 // forgetAdrift fails the leftovers for which no connection came in time, or all of them if all is

@@ -112,13 +112,38 @@ func TestQueueLeaderChangesWhileAJobIsResumed(t *testing.T) {
 	first.settlers[tp].sent, first.settlers[tp].waiting = []*QueueOutcome{extension}, nil
 
 	m.settled = true
-	first.settle(tp, &QueueOutcome{consumer: q, message: m, outcome: proto.SettlementAck})
+	ack := &QueueOutcome{consumer: q, message: m, outcome: proto.SettlementAck}
+	first.settle(tp, ack)
 	first.leaderChanged(tp, nil, ErrNotLeader)
 	second.resume(tp)
 	extension.finish(ErrLeaseLost)
-	if first.credit() != 1 || second.resuming != 0 {
-		t.Errorf("the first broker's credit is %d, and the second waits for %d jobs; want 1 and 0",
-			first.credit(), second.resuming)
+	if first.credit() != 1 || second.credit() != 0 {
+		t.Errorf("the brokers' credit is %d and %d before the ack is confirmed, want 1 and 0", first.credit(), second.credit())
+	}
+	ack.finish(nil)
+	if n := second.credit(); n != 1 {
+		t.Errorf("the second broker's credit is %d after the ack is confirmed, want 1", n)
+	}
+}
+
+// A job is acked while the extension that resumes it waits to be resent. The ack replaces that extension.
+func TestQueueCreditWaitsForTheAckThatReplacesAnExtension(t *testing.T) {
+	q := &QueueConsumer{pace: pace{credit: 1, least: 1}}
+	q.client = connect(t, fake(t, 1))
+	var tp proto.TopicPartition
+	l, m := idleLeasing(q, tp), &QueueMessage{consumer: q}
+	q.setAdrift(tp, &QueueOutcome{consumer: q, message: m, outcome: proto.SettlementExtend, resumes: true})
+	l.resume(tp)
+
+	m.settled = true
+	ack := &QueueOutcome{consumer: q, message: m, outcome: proto.SettlementAck}
+	l.settle(tp, ack)
+	if n := l.credit(); n != 0 {
+		t.Errorf("the credit is %d before the ack is confirmed, want 0", n)
+	}
+	ack.finish(nil)
+	if n := l.credit(); n != 1 {
+		t.Errorf("the credit is %d after the ack is confirmed, want 1", n)
 	}
 }
 

@@ -59,7 +59,7 @@ func (l *leasing) enqueue(tp proto.TopicPartition, s *QueueOutcome) *settler {
 		case s.outcome == proto.SettlementExtend:
 			m.extended = true
 		case m.extended: // search only if needed: the list may be long
-			t.outdo(m)
+			t.outdo(s)
 		}
 	}
 	t.waiting, t.urgent = append(t.waiting, s), t.urgent || !s.deferrable()
@@ -82,11 +82,15 @@ func (t *settler) inFlight(request *proto.SettleRequest) *[]*QueueOutcome {
 // unconfirmed returns all queued and in-flight outcomes.
 func (t *settler) unconfirmed() []*QueueOutcome { return slices.Concat(t.deferred, t.sent, t.waiting) }
 
-// outdo removes a message's queued extensions, now that it has an outcome.
-func (t *settler) outdo(m *QueueMessage) {
+// outdo removes a message's queued extensions, now that it has an outcome. Credit that waited for one of
+// them waits for that outcome instead.
+func (t *settler) outdo(outcome *QueueOutcome) {
 	t.waiting = slices.DeleteFunc(t.waiting, func(s *QueueOutcome) bool {
-		if s.message != m {
+		if s.message != outcome.message {
 			return false
+		}
+		if s.resumedBy != nil {
+			outcome.holdCredit(s.resumedBy)
 		}
 		s.finish(nil)
 		return true

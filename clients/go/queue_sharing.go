@@ -18,7 +18,7 @@ type sharing struct {
 	turns      []uint32 // the brokers whose jobs were declined, and that have not had their turn since
 	turn       uint32   // the only broker that gets credit until turnEnds
 	turnEnds   time.Time
-	withheld   bool // a subscription has less credit than it would have alone, or without hung jobs
+	withheld   bool // a subscription has less credit because of another one, or because of hung jobs
 
 	delays map[uint32]time.Duration // how long each broker took to confirm its last decline
 }

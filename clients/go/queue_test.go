@@ -355,14 +355,9 @@ func TestQueueRenewalKeepsTheJobsAckTimeout(t *testing.T) {
 	}
 	locked(func() { q.leaseLasts(10 * time.Minute) })
 	for name, renew := range map[string]func(){
-		"Extend(0)": func() { m.Extend(0) },
-		"automatic": func() { q.extendAll(time.Now().Add(31 * time.Minute)) },
-		"after a reconnect": func() {
-			locked(func() {
-				m.lease.resuming++
-				m.lease.resumed(m, nil)
-			})
-		},
+		"Extend(0)":         func() { m.Extend(0) },
+		"automatic":         func() { q.extendAll(time.Now().Add(31 * time.Minute)) },
+		"after a reconnect": func() { locked(func() { m.lease.resumed(m, nil) }) },
 	} {
 		begun := time.Now()
 		locked(func() { m.until = begun })
