@@ -173,7 +173,7 @@ func (r *run) doProxy(o *object, verb string, f line.Fields) (line.Fields, error
 	case "ping":
 		o.proxy.Ping()
 	case "move":
-		o.proxy.Move(uint32(f.Int("leader")), f["told"] == "hint")
+		o.proxy.Move(proxy.Move{Node: uint32(f.Int("leader")), Told: proxy.Told(f["told"]), AllRequests: f["requests"] == "all"})
 	default:
 		o.proxy.Enter(verb)
 	}

@@ -394,7 +394,7 @@ func (a *Admin) withLeader(ctx context.Context, topic string, partition uint32,
 		}
 		live, err := a.client.leaderOf(ctx, t, partition)
 		if err == nil {
-			err = a.client.respondedBy(t.Partitions[partition].Leader, f(live, t))
+			err = a.client.respondedAbout(partKey{topic, partition}, t.Partitions[partition].Leader, f(live, t))
 		}
 		if !r.again(ctx, err) {
 			return err

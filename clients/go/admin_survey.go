@@ -207,7 +207,8 @@ func (s *survey[T]) collect(ctx context.Context, node uint32, expected []proto.T
 			case ErrUnknownGroup, ErrGroupKindMismatch, ErrUnknownTopic:
 				s.results[p] = nil
 			default:
-				s.missing[partKey{s.names[p.TopicID], p.Partition}] = s.admin.client.respondedBy(node, e)
+				key := partKey{s.names[p.TopicID], p.Partition}
+				s.missing[key] = s.admin.client.respondedAbout(key, node, e)
 			}
 		}
 	}

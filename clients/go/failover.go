@@ -142,6 +142,13 @@ func retried[R any](ctx context.Context, c *Client, call func() (R, error), topi
 	}
 }
 
+// respondedAbout is respondedBy for a request about one partition, and also follows the hint in the error.
+// A refresh is no substitute for the hint, because it may reach a broker whose metadata is stale.
+func (c *Client) respondedAbout(key partKey, node uint32, err error) error {
+	c.followHint(key, err)
+	return c.respondedBy(node, err)
+}
+
 // respondedBy returns a broker's error. A broker that is no longer the leader may be partitioned and
 // unaware of its successor, so the other brokers are asked.
 func (c *Client) respondedBy(node uint32, err error) error {

@@ -453,9 +453,7 @@ func (c *Client) commitOnce(ctx context.Context, group string, commits []commit,
 					fail(k, ErrInternal.Errorf("the broker returned %d results for %d commits",
 						len(response.Items), len(list)))
 				default:
-					c.followHint(k.key, response.Items[i].Error.Err())
-					done(k, response.Items[i].Committed,
-						c.respondedBy(leader, response.Items[i].Error.Err()))
+					done(k, response.Items[i].Committed, c.respondedAbout(k.key, leader, response.Items[i].Error.Err()))
 				}
 			}
 		})

@@ -147,7 +147,7 @@ func (a *Admin) readOffsetsFrom(ctx context.Context, leader uint32, group string
 	offsets := make([]GroupOffset, len(keys))
 	for i, k := range keys {
 		if offsets[i] = groupOffset(&response.Items[i]); offsets[i].Err != nil {
-			return nil, fmt.Errorf("topic %q partition %d: %w", k.topic, k.number, a.client.respondedBy(leader, offsets[i].Err))
+			return nil, fmt.Errorf("topic %q partition %d: %w", k.topic, k.number, a.client.respondedAbout(k, leader, offsets[i].Err))
 		}
 		offsets[i].Topic = k.topic
 	}

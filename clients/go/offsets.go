@@ -34,7 +34,7 @@ func (a *Admin) ListOffsets(ctx context.Context, topic string, spec OffsetSpec,
 		results[i].Partition, ask[i] = p, i
 	}
 	for r := (failover{client: a.client}); ; {
-		listOffsetsOnce(ctx, c, t, spec, results, ask)
+		listOffsetsOnce(ctx, a.client, t, spec, results, ask)
 		ask = slices.DeleteFunc(ask, func(i int) bool {
 			number, err := int(results[i].Partition), results[i].Err
 			return !staleMetadata(err) && (!leaderless(err) ||
@@ -50,7 +50,7 @@ func (a *Admin) ListOffsets(ctx context.Context, topic string, spec OffsetSpec,
 }
 
 // listOffsetsOnce fills in the results at the indexes in ask, querying all leaders concurrently.
-func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, t *cluster.Topic,
+func listOffsetsOnce(ctx context.Context, c *Client, t *cluster.Topic,
 	spec OffsetSpec, results []PartitionOffset, ask []int) {
 	byLeader := map[uint32][]int{}
 	for _, i := range ask {
@@ -72,7 +72,7 @@ func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, t *cluster.Topic,
 						LeaderEpoch: t.Partitions[number].LeaderEpoch, Kind: spec.kind,
 						TimestampMs: spec.ms})
 			}
-			response, err := callNode[proto.ListOffsetsResponse](ctx, c, leader, request)
+			response, err := callNode[proto.ListOffsetsResponse](ctx, c.cluster, leader, request)
 			if err == nil && len(response.Items) != len(positions) {
 				err = ErrInternal.Errorf("the broker returned %d results for %d offsets", len(response.Items), len(positions))
 			}
@@ -82,9 +82,7 @@ func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, t *cluster.Topic,
 					continue
 				}
 				found := &response.Items[n]
-				if results[i].Err = found.Error.Err(); leaderless(results[i].Err) {
-					c.Suspect(leader)
-				}
+				results[i].Err = c.respondedAbout(partKey{t.Name, results[i].Partition}, leader, found.Error.Err())
 				if results[i].Err == nil {
 					results[i].Offset, results[i].LeaderEpoch = found.Offset, found.LeaderEpoch
 					if spec.actual {

@@ -179,5 +179,7 @@ func askPartition[R any, P responseMessage[R]](ctx context.Context, a *Admin, to
 	if int(partition) >= len(t.Partitions) {
 		return nil, partitionError(topic, partition, len(t.Partitions))
 	}
-	return callNode[R, P](ctx, a.client.cluster, t.Partitions[partition].Leader, request(t.ID))
+	leader := t.Partitions[partition].Leader
+	response, err := callNode[R, P](ctx, a.client.cluster, leader, request(t.ID))
+	return response, a.client.respondedAbout(partKey{topic, partition}, leader, err)
 }

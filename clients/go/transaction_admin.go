@@ -169,6 +169,6 @@ func askTxCoordinator[R any, P responseMessage[R]](ctx context.Context, c *Clien
 			return nil, err
 		}
 		response, err := conn.Call[R, P](ctx, live, request)
-		return response, c.respondedBy(live.Hello.NodeID, err)
+		return response, c.txCoordinatorResponded(id, live, err)
 	}, proto.TransactionsTopic)
 }

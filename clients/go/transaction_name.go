@@ -106,7 +106,7 @@ func (n *txName) initialize(ctx context.Context, c *Client) error {
 		if err == nil {
 			n.ref.ProducerID, n.ref.ProducerEpoch = response.ProducerID, response.ProducerEpoch
 		}
-		return c.respondedBy(n.conn.Hello.NodeID, err)
+		return c.txCoordinatorResponded(n.ref.Name, n.conn, err)
 	})
 	if errors.Is(err, ErrUnknownCommand) {
 		return ErrUnknownCommand.Errorf("the broker does not support transactions; upgrade it to release 0.3 or later")
@@ -147,7 +147,7 @@ func (n *txName) end(ctx context.Context, c *Client, commit bool) (sent int, err
 				n.conn = live
 			}
 		}
-		return c.respondedBy(live.Hello.NodeID, err)
+		return c.txCoordinatorResponded(n.ref.Name, live, err)
 	})
 	return sent, err
 }

@@ -70,6 +70,17 @@ func (c *Client) txCoordinator(ctx context.Context, id string) (*conn.Conn, erro
 	return c.leaderOf(ctx, t, proto.TransactionCoordinator(id, uint32(len(t.Partitions))))
 }
 
+// txCoordinatorResponded is respondedAbout for a request on a connection from txCoordinator.
+func (c *Client) txCoordinatorResponded(id string, live *conn.Conn, err error) error {
+	if err == nil {
+		return nil
+	}
+	if t := c.cluster.Cached(proto.TransactionsTopic); t != nil && len(t.Partitions) > 0 {
+		c.followHint(partKey{t.Name, proto.TransactionCoordinator(id, uint32(len(t.Partitions)))}, err)
+	}
+	return c.respondedBy(live.Hello.NodeID, err)
+}
+
 // leaderOf connects to a partition's leader.
 func (c *Client) leaderOf(ctx context.Context, t *cluster.Topic, number uint32) (*conn.Conn, error) {
 	leader, err := leaderID(t, number)
@@ -93,7 +104,7 @@ func (c *Client) txWrite(ctx context.Context, key partKey,
 			if err != nil {
 				return err
 			}
-			return c.respondedBy(live.Hello.NodeID, send(live, t))
+			return c.respondedAbout(key, live.Hello.NodeID, send(live, t))
 		})
 	}
 	err := write()

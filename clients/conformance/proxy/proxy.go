@@ -23,6 +23,7 @@ type Proxy struct {
 	faults []*fault
 	state  string // "", or one of Enter's
 	leader leader
+	listed leader // in METADATA, which can be stale
 	seen   map[proto.Command]traffic
 	pongs  int
 

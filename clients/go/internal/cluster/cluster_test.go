@@ -158,6 +158,29 @@ func TestPollsAvoidASilentBroker(t *testing.T) {
 	}
 }
 
+// Both healthy brokers are suspects if they have rejected requests, and the third may be cut off from them.
+func TestPollsAskASuspectThatResponds(t *testing.T) {
+	f := fakebroker.New(3)
+	t.Cleanup(f.Close)
+	f.Create("t", 1)
+	c := newCluster(t, dial, f.Node(1).Address())
+	if _, err := c.Topic(within(t), "t"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Link(RoleProduce, 3).Get(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	c.mu.Lock()
+	c.suspects[2], c.suspects[3] = time.Now(), time.Now()
+	c.mu.Unlock()
+	for range 64 {
+		if c.witnesses(2)[0].node == 3 {
+			return
+		}
+	}
+	t.Fatal("expected some polls about node 2 to ask node 3, but all asked node 1")
+}
+
 func TestMetadataUpdates(t *testing.T) {
 	c := newCluster(t, dial)
 	respond := func(epoch uint64, id byte, leader uint32, leaderEpoch int32) {

@@ -44,6 +44,15 @@ func (c *Cluster) suspectLocked(node uint32) {
 	}
 }
 
+// checkElsewhere asks another broker once whether a broker's metadata is out of date.
+func (c *Cluster) checkElsewhere(node uint32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.brokers) > 1 {
+		c.startPollingLocked(node)
+	}
+}
+
 // startPollingLocked starts polling about a broker, unless that is in progress.
 func (c *Cluster) startPollingLocked(node uint32) {
 	if _, polled := c.suspects[node]; !polled && !c.closed {
@@ -127,17 +136,20 @@ func (c *Cluster) poll(suspect uint32) bool {
 	return true
 }
 
-// witnesses returns the links on which to ask about a suspect. Other suspects and silent brokers come last,
-// and so do seeds, which may lead to the suspect under another name.
+// witnesses returns the links on which to ask about a suspect, in random order. Brokers that don't respond come
+// last, and so do seeds, which may lead to the suspect under another name. A suspect that responds takes its
+// turn, because the only broker that has rejected nothing may be one that is cut off from the others.
 func (c *Cluster) witnesses(suspect uint32) []*Link {
-	links := c.candidates()
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	var trusted, doubtful []*Link
-	for _, l := range links {
-		switch _, suspected := c.suspects[l.node]; {
+	for _, l := range c.candidates() {
+		live := l.Current()
+		c.mu.Lock()
+		_, suspected := c.suspects[l.node]
+		unresponsive := c.silentLocked(l.node) || suspected && (live == nil || live.Stalled())
+		c.mu.Unlock()
+		switch {
 		case l.node == suspect:
-		case l.node == 0 || suspected || c.silentLocked(l.node):
+		case l.node == 0 || unresponsive:
 			doubtful = append(doubtful, l)
 		default:
 			trusted = append(trusted, l)

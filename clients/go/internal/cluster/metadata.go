@@ -161,6 +161,10 @@ func (c *Cluster) ask(ctx context.Context, name string) (*Topic, error) {
 		return nil, err
 	}
 	if t := c.Cached(name); t != nil {
+		// A broker that is cut off from the others never learns of the next leader.
+		if slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Leader == 0 }) {
+			c.checkElsewhere(live.Hello.NodeID)
+		}
 		return t, nil
 	}
 	return nil, proto.CodeInternal.Errorf("invalid metadata response: asked for topic %q, got topic %q of cluster %q",
