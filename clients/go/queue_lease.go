@@ -387,7 +387,7 @@ func (l *leasing) idle() {
 	if l.consumer.closed {
 		l.consumer.some.fire() // for awaitRemovals
 	}
-	if !l.retired || l.ended || l.asking || len(l.held) > 0 || len(l.remove) > 0 && l.id != 0 {
+	if !l.retired || l.ended || l.asking || len(l.held) > 0 || l.resuming > 0 || len(l.remove) > 0 && l.id != 0 {
 		return
 	}
 	for _, s := range l.settlers {
