@@ -28,9 +28,10 @@ type survey[T any] struct {
 	identify func(*T) (proto.TopicPartition, *proto.Error)
 
 	names   map[TopicID]string
-	results map[proto.TopicPartition]*T // nil if the group doesn't use the partition
-	missing map[partKey]error           // in the last round
-	unused  map[TopicID]bool            // the coordinator's response for each topic that it was asked about
+	results map[proto.TopicPartition]*T               // nil if the group doesn't use the partition
+	hints   map[proto.TopicPartition]proto.LeaderHint // from rejections, in case the metadata is stale
+	missing map[partKey]error                         // in the last round
+	unused  map[TopicID]bool                          // the coordinator's response for each topic that it was asked about
 }
 
 // run returns the results of all topics, or only of the given one, sorted by topic and partition. It
@@ -39,7 +40,7 @@ type survey[T any] struct {
 func (s *survey[T]) run(ctx context.Context, only string) ([]T, error) {
 	a := s.admin
 	s.names, s.results = map[TopicID]string{}, map[proto.TopicPartition]*T{}
-	s.unused = map[TopicID]bool{}
+	s.unused, s.hints = map[TopicID]bool{}, map[proto.TopicPartition]proto.LeaderHint{}
 	var last error
 	for r, skipAt := (failover{client: a.client}), time.Now().Add(partialWait(ctx)); ; {
 		err := s.round(ctx, only)
@@ -94,6 +95,9 @@ func (s *survey[T]) round(ctx context.Context, only string) error {
 		s.names[topic.ID] = topic.Name
 		for _, p := range topic.Partitions {
 			id := proto.TopicPartition{TopicID: topic.ID, Partition: p.Number}
+			if hint := s.hints[id]; hint.NodeID != 0 && hint.LeaderEpoch > p.LeaderEpoch {
+				p.Leader = hint.NodeID
+			}
 			if _, done := s.results[id]; !done && !s.admin.absent.skipped(partKey{topic.Name, p.Number}) {
 				pending[p.Leader] = append(pending[p.Leader], id)
 			}
@@ -207,8 +211,10 @@ func (s *survey[T]) collect(ctx context.Context, node uint32, expected []proto.T
 			case ErrUnknownGroup, ErrGroupKindMismatch, ErrUnknownTopic:
 				s.results[p] = nil
 			default:
-				key := partKey{s.names[p.TopicID], p.Partition}
-				s.missing[key] = s.admin.client.respondedAbout(key, node, e)
+				s.missing[partKey{s.names[p.TopicID], p.Partition}] = s.admin.client.respondedBy(node, e)
+				if e.Leader != nil {
+					s.hints[p] = *e.Leader
+				}
 			}
 		}
 	}

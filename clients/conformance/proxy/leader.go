@@ -98,15 +98,32 @@ func (l *link) leadOther(f *frame, rejection *proto.Error) bool {
 	if rejection == nil {
 		return true
 	}
+	if empty := emptyListing(f); empty != nil {
+		l.client.Write(proto.AppendFrame(nil, f.RequestID, empty))
+		return false
+	}
 	switch f.Command {
 	case proto.CommandListOffsets, proto.CommandLease, proto.CommandFetchOffsets, proto.CommandCommitOffset:
 		l.rejectPartitions(f, rejection)
-	case proto.CommandSettle, proto.CommandDeleteRecords, proto.CommandJoinGroup, proto.CommandHeartbeat,
+	case proto.CommandSettle, proto.CommandDeleteRecords, proto.CommandDescribeQueue, proto.CommandJoinGroup, proto.CommandHeartbeat,
 		proto.CommandLeaveGroup, proto.CommandDescribeGroup, proto.CommandInitTransaction, proto.CommandEndTransaction:
 		l.reject(f, rejection)
 		return false
 	}
 	return true
+}
+
+// emptyListing returns the response of a node that leads nothing, if the request is for all that it leads.
+func emptyListing(f *frame) proto.Message {
+	switch nothing := new(proto.Coverage); {
+	case f.Command == proto.CommandListGroups:
+		return &proto.ListGroupsResponse{Coverage: nothing}
+	case f.Command == proto.CommandFetchOffsets && decode[proto.FetchOffsetsRequest](f).All:
+		return &proto.FetchOffsetsResponse{Coverage: nothing}
+	case f.Command == proto.CommandDescribeQueue && decode[proto.DescribeQueueRequest](f).All:
+		return &proto.DescribeQueueResponse{Coverage: nothing}
+	}
+	return nil
 }
 
 // notLeader returns the error for a request to this link's node, or nil if that node is the leader.

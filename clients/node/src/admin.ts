@@ -75,6 +75,12 @@ export class Admin {
     return retry(attempt, this.cluster.settings.requestTimeout);
   }
 
+  /** Retries a query of all leaders. Its argument says whether to doubt the list of leaders. */
+  private survey<T>(attempt: (doubtful: boolean) => Promise<T>): Promise<T> {
+    let failures = 0;
+    return this.retry(() => attempt(failures++ > 0));
+  }
+
   private async ask<Q, A>(call: Call<Q, A>, request: NoInfer<Q>, node?: number): Promise<A> {
     const live = node === undefined ? this.cluster.any() : this.cluster.node('produce', node);
     return (await live).ask(call, request);
@@ -163,11 +169,13 @@ export class Admin {
     return found;
   }
 
-  async topics(): Promise<MetadataTopic[]> {
+  topics(): Promise<MetadataTopic[]> {
+    return this.retry(() => this.listTopics());
+  }
+
+  private async listTopics(at?: Connection): Promise<MetadataTopic[]> {
     const selection = TopicSelection.all;
-    const all = await this.retry(() =>
-      pages((cursor) => this.cluster.metadata({ selection, cursor })),
-    );
+    const all = await pages((cursor) => this.cluster.metadata({ selection, cursor }, at));
     return all.flatMap((page) => page.topics);
   }
 
@@ -194,7 +202,8 @@ export class Admin {
   }
 
   groups(): Promise<ListedGroup[]> {
-    return this.retry(async () => {
+    return this.survey(async (doubtful) => {
+      if (doubtful) this.cluster.suspect('__groups');
       const topic = await this.cluster.groupsTopic(true);
       const topics = topic ? [topic] : [];
       const lists = leadersOf(topics).map(async (node) => {
@@ -291,8 +300,8 @@ export class Admin {
     call: Call<Q, { items: Item[]; coverage?: Coverage }>,
     request: NoInfer<Q>,
   ): Promise<(Item & { topic: string })[]> {
-    return this.retry(async () => {
-      const topics = await this.topics();
+    return this.survey(async (doubtful) => {
+      const topics = await this.listTopics(doubtful ? this.cluster.secondOpinion() : undefined);
       const names = new Map(topics.map((t) => [t.topicId, t.name]));
       const answers = await Promise.all(
         leadersOf(topics).map(async (node) => {

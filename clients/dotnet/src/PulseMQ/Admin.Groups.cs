@@ -207,6 +207,7 @@ public sealed partial class Admin
                 }
                 catch (MqException e) when (e.Retriable && !deadline.Passed)
                 {
+                    cluster.Pool.Widen();
                     await Task.Delay(deadline.AtMost(backoff.Next(e)).Timeout, cancel);
                 }
             }

@@ -202,10 +202,18 @@ export class Cluster {
    * A broker that is cut off from the others would name a deposed leader for ever. So all are
    * connected to in the background, and one of those that have answered is drawn.
    */
-  private secondOpinion(): Connection | undefined {
+  secondOpinion(): Connection | undefined {
     for (const at of this.brokers.values()) this.dialer.connect('produce', at).catch(ignore);
     const all = this.usable('produce');
     return all[Math.floor(Math.random() * all.length)];
+  }
+
+  /** Marks a topic's metadata as stale because one of its leaders has failed. */
+  suspect(name: string): void {
+    const topic = this.topics.get(name);
+    if (!topic) return;
+    topic.freshUntil = 0;
+    topic.failing = true;
   }
 
   /** Asks a broker for a topic, unless it is known and not old. Callers share the request. */

@@ -177,9 +177,10 @@ class Cluster:
             self.dialer.reject(role, address, live, reason)
         raise Unreachable(reason)
 
-    async def metadata(self, request: MetadataRequest) -> MetadataResponse:
+    async def metadata(self, request: MetadataRequest, doubtful: bool = False) -> MetadataResponse:
+        """Ask a broker for metadata. Set doubtful if the last response may have been stale."""
         live = await self.any()
-        if any(name in self.topics and self.topics[name].failing for name in request.names):
+        if doubtful or any(n in self.topics and self.topics[n].failing for n in request.names):
             # A broker that is cut off from the others would name a deposed leader for ever. So all
             # are connected to in the background, and one of those that have answered is drawn.
             for address in self.brokers.values():
@@ -200,10 +201,15 @@ class Cluster:
         self.silence.learn(answer.failure_timeout_ms if len(self.brokers) > 1 else 0)
         return answer
 
-    async def all_topics(self) -> list[MetadataTopic]:
+    def suspect(self, name: str) -> None:
+        """Mark a topic's metadata as stale because one of its leaders has failed."""
+        if topic := self.topics.get(name):
+            topic.fresh_until, topic.failing = 0, True
+
+    async def all_topics(self, doubtful: bool = False) -> list[MetadataTopic]:
         topics, request = [], MetadataRequest(TopicSelection.ALL, [], [], b"", 0)
         while True:
-            page = await self.metadata(request)
+            page = await self.metadata(request, doubtful)
             topics += page.topics
             request.cursor = page.cursor
             if not page.cursor:

@@ -102,6 +102,15 @@ impl Admin {
         self.0.node(Role::Produce, node).await?.ask(request).await
     }
 
+    /// Retries a query of all leaders. Its argument says whether to doubt the list of leaders.
+    async fn survey<T, F>(&self, attempt: impl Fn(bool) -> F) -> Result<T>
+    where
+        F: Future<Output = Result<T>>,
+    {
+        let mut doubtful = false;
+        retry(self.limit(), || attempt(std::mem::replace(&mut doubtful, true))).await
+    }
+
     pub(crate) async fn topic(&self, name: &str) -> Result<Arc<Topic>> {
         self.0.doubt(name);
         retry(self.limit(), || self.0.topic(name)).await
@@ -202,9 +211,13 @@ impl Admin {
 
     /// Lists all topics.
     pub async fn topics(&self) -> Result<Vec<MetadataTopic>> {
+        self.list_topics(false).await
+    }
+
+    async fn list_topics(&self, doubtful: bool) -> Result<Vec<MetadataTopic>> {
         let (mut topics, mut request) = (Vec::new(), MetadataRequest::default());
         loop {
-            let page = retry(self.limit(), || self.0.metadata(&request)).await?;
+            let page = retry(self.limit(), || self.0.ask_metadata(&request, doubtful)).await?;
             topics.extend(page.topics);
             request.cursor = page.cursor;
             if request.cursor.is_empty() {
@@ -242,12 +255,16 @@ impl Admin {
 
     /// Lists all groups.
     pub async fn groups(&self) -> Result<Vec<ListedGroup>> {
-        retry(self.limit(), || self.list_groups()).await
+        self.survey(|doubtful| self.list_groups(doubtful)).await
     }
 
-    async fn list_groups(&self) -> Result<Vec<ListedGroup>> {
+    async fn list_groups(&self, doubtful: bool) -> Result<Vec<ListedGroup>> {
         let mut groups = Vec::new();
-        self.0.doubt(Cluster::GROUPS);
+        if doubtful {
+            self.0.suspect(Cluster::GROUPS);
+        } else {
+            self.0.doubt(Cluster::GROUPS);
+        }
         let Some(topic) = self.0.groups_topic().await? else { return Ok(groups) };
         let topics = [(Cluster::GROUPS, topic.id, &topic.partitions[..])];
         for node in leaders(&topics)? {
@@ -276,8 +293,13 @@ impl Admin {
         group: &str,
     ) -> Result<BTreeMap<TopicPartition, FetchOffsetsResult>> {
         let request = FetchOffsetsRequest { group: group.into(), all: true, ..Default::default() };
-        retry(self.limit(), || {
-            self.ask_leaders(&request, |a| (a.items, a.coverage), |p| (p.topic_id, p.partition))
+        self.survey(|doubtful| {
+            self.ask_leaders(
+                &request,
+                doubtful,
+                |a| (a.items, a.coverage),
+                |p| (p.topic_id, p.partition),
+            )
         })
         .await
     }
@@ -288,8 +310,13 @@ impl Admin {
         group: &str,
     ) -> Result<BTreeMap<TopicPartition, QueuePartition>> {
         let request = DescribeQueueRequest { group: group.into(), all: true, ..Default::default() };
-        retry(self.limit(), || {
-            self.ask_leaders(&request, |a| (a.items, a.coverage), |p| (p.topic_id, p.partition))
+        self.survey(|doubtful| {
+            self.ask_leaders(
+                &request,
+                doubtful,
+                |a| (a.items, a.coverage),
+                |p| (p.topic_id, p.partition),
+            )
         })
         .await
     }
@@ -330,10 +357,11 @@ impl Admin {
     async fn ask_leaders<R: Request, T>(
         &self,
         request: &R,
+        doubtful: bool,
         split: Split<R::Response, T>,
         key: fn(&T) -> ([u8; 16], u32),
     ) -> Result<BTreeMap<TopicPartition, T>> {
-        let (topics, mut all) = (self.topics().await?, BTreeMap::new());
+        let (topics, mut all) = (self.list_topics(doubtful).await?, BTreeMap::new());
         let names: HashMap<_, _> = topics.iter().map(|t| (t.topic_id, t.name.as_str())).collect();
         let led: Vec<_> =
             topics.iter().map(|t| (t.name.as_str(), t.topic_id, &t.partitions[..])).collect();

@@ -248,8 +248,18 @@ impl Cluster {
     }
 
     pub async fn metadata(&self, request: &MetadataRequest) -> Result<MetadataResponse> {
+        let failing = request.names.iter().any(|name| self.known(name).is_some_and(|t| t.failing));
+        self.ask_metadata(request, failing).await
+    }
+
+    /// Asks a broker for metadata. Set `doubtful` if the last response may have been stale.
+    pub async fn ask_metadata(
+        &self,
+        request: &MetadataRequest,
+        doubtful: bool,
+    ) -> Result<MetadataResponse> {
         let mut live = self.any(Role::Produce).await?;
-        if request.names.iter().any(|name| self.known(name).is_some_and(|t| t.failing)) {
+        if doubtful {
             live = self.second_opinion().unwrap_or(live);
         }
         // The first request stays in flight, because the broker or the link may only be slow.
@@ -321,7 +331,7 @@ impl Cluster {
     }
 
     /// Marks a topic's metadata as stale because one of its leaders has failed.
-    pub(super) fn suspect(&self, name: &str) {
+    pub fn suspect(&self, name: &str) {
         if let Some(topic) = self.state.lock().topics.get_mut(name).map(Arc::make_mut) {
             (topic.asked, topic.failing) = (None, true);
         }

@@ -640,6 +640,7 @@ public class Admin {
         if (!e.retriable() || deadline.passed()) {
           throw e;
         }
+        cluster.widen();
         deadline.atMost(backoff.next(e)).sleep();
       }
     }

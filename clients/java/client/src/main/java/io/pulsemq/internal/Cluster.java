@@ -130,6 +130,11 @@ public final class Cluster {
     return pool.any();
   }
 
+  /** Connects to one more broker, because the connected ones may be cut off from the others. */
+  public void widen() {
+    pool.widen();
+  }
+
   /** Asks any broker. */
   public <T> CompletableFuture<T> callAny(Call<T> call) {
     return any().thenCompose(connection -> connection.call(call));
