@@ -173,7 +173,8 @@ func (r *run) doProxy(o *object, verb string, f line.Fields) (line.Fields, error
 	case "ping":
 		o.proxy.Ping()
 	case "move":
-		o.proxy.Move(proxy.Move{Node: uint32(f.Int("leader")), Told: proxy.Told(f["told"]), AllRequests: f["requests"] == "all"})
+		o.proxy.Move(proxy.Move{Node: uint32(f.Int("leader")), Told: proxy.Told(f["told"]),
+			AllRequests: f["requests"] == "all", Outdated: uint32(f.Int("outdated"))})
 	default:
 		o.proxy.Enter(verb)
 	}

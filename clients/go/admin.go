@@ -295,10 +295,7 @@ func verification(number int, p *proto.VerifyPartition) Verification {
 // created or deleted during the iteration may or may not appear.
 func (a *Admin) Topics(ctx context.Context) iter.Seq2[Topic, error] {
 	return func(yield func(Topic, error) bool) {
-		var cursor []byte
-		for {
-			page, err := ask[proto.MetadataResponse](ctx, a,
-				&proto.MetadataRequest{Selection: proto.TopicSelectionAll, Cursor: cursor})
+		for page, err := range a.topicPages(ctx) {
 			if err != nil {
 				yield(Topic{}, err)
 				return
@@ -317,9 +314,20 @@ func (a *Admin) Topics(ctx context.Context) iter.Seq2[Topic, error] {
 					return
 				}
 			}
-			if cursor = page.Cursor; len(cursor) == 0 {
+		}
+	}
+}
+
+// topicPages iterates over the METADATA responses that list all topics. It ends after an error.
+func (a *Admin) topicPages(ctx context.Context) iter.Seq2[*proto.MetadataResponse, error] {
+	return func(yield func(*proto.MetadataResponse, error) bool) {
+		for cursor := []byte(nil); ; {
+			page, err := ask[proto.MetadataResponse](ctx, a,
+				&proto.MetadataRequest{Selection: proto.TopicSelectionAll, Cursor: cursor})
+			if !yield(page, err) || err != nil || len(page.Cursor) == 0 {
 				return
 			}
+			cursor = page.Cursor
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -27,6 +28,8 @@ type survey[T any] struct {
 	// identify returns a result's partition and error.
 	identify func(*T) (proto.TopicPartition, *proto.Error)
 
+	topics  []proto.MetadataTopic
+	epoch   uint64 // the metadata version of topics
 	names   map[TopicID]string
 	results map[proto.TopicPartition]*T               // nil if the group doesn't use the partition
 	hints   map[proto.TopicPartition]proto.LeaderHint // from rejections, in case the metadata is stale
@@ -81,24 +84,44 @@ func (s *survey[T]) run(ctx context.Context, only string) ([]T, error) {
 	return all, nil
 }
 
-// round asks the current leaders for the partitions that have no result yet.
-func (s *survey[T]) round(ctx context.Context, only string) error {
-	s.missing = map[partKey]error{}
-	pending := map[uint32][]proto.TopicPartition{}
-	for topic, err := range s.admin.Topics(ctx) {
+// listTopics updates the survey's topics, unless an earlier round had newer ones. A broker that is cut off from
+// the others can lack topics.
+func (s *survey[T]) listTopics(ctx context.Context) error {
+	var topics []proto.MetadataTopic
+	epoch := uint64(math.MaxUint64)
+	for page, err := range s.admin.topicPages(ctx) {
 		if err != nil {
 			return err
 		}
-		if only != "" && topic.Name != only || s.unused[topic.ID] {
+		topics, epoch = append(topics, page.Topics...), min(epoch, page.MetadataEpoch)
+	}
+	if epoch >= s.epoch {
+		s.topics, s.epoch = topics, epoch
+	}
+	return nil
+}
+
+// round asks the current leaders for the partitions that have no result yet.
+func (s *survey[T]) round(ctx context.Context, only string) error {
+	s.missing = map[partKey]error{}
+	if err := s.listTopics(ctx); err != nil {
+		return err
+	}
+	pending := map[uint32][]proto.TopicPartition{}
+	for _, topic := range s.topics {
+		if err := topic.Error.Err(); err != nil {
+			return err
+		}
+		if only != "" && topic.Name != only || s.unused[topic.TopicID] {
 			continue
 		}
-		s.names[topic.ID] = topic.Name
-		for _, p := range topic.Partitions {
-			id := proto.TopicPartition{TopicID: topic.ID, Partition: p.Number}
+		s.names[topic.TopicID] = topic.Name
+		for number, p := range topic.Partitions {
+			id := proto.TopicPartition{TopicID: topic.TopicID, Partition: uint32(number)}
 			if hint := s.hints[id]; hint.NodeID != 0 && hint.LeaderEpoch > p.LeaderEpoch {
 				p.Leader = hint.NodeID
 			}
-			if _, done := s.results[id]; !done && !s.admin.absent.skipped(partKey{topic.Name, p.Number}) {
+			if _, done := s.results[id]; !done && !s.admin.absent.skipped(partKey{topic.Name, id.Partition}) {
 				pending[p.Leader] = append(pending[p.Leader], id)
 			}
 		}

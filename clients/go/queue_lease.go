@@ -382,7 +382,8 @@ func (l *leasing) retire() {
 }
 
 // idle is called when some of the subscription's work has ended. It closes a retired subscription once it holds no
-// messages, and has no requests left to send or to wait for. It also wakes a consumer that is closing.
+// messages, and has no requests left to send or to wait for. It also wakes a consumer that is closing. While a
+// response is being applied, only resuming shows that some of its jobs have yet to return to held.
 func (l *leasing) idle() {
 	if l.consumer.closed {
 		l.consumer.some.fire() // for awaitRemovals

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"math"
+	"slices"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -24,6 +26,8 @@ type Move struct {
 	// AllRequests applies the move to every request for a leader or coordinator, and checks leader epochs.
 	// Otherwise it applies only to PRODUCE, FETCH and subscriptions.
 	AllRequests bool
+	// Outdated is a node whose METADATA is from before any topic existed, or 0.
+	Outdated uint32
 }
 
 // leader is the result of the last move.
@@ -172,6 +176,10 @@ func (l *link) advertise(f *frame) {
 		m.MetadataEpoch += uint64(listed.epoch)
 		m.FailureTimeoutMs = 1000
 	}
+	if l.node == l.leader.Outdated {
+		m.MetadataEpoch = 1
+		forgetTopics(&m)
+	}
 	m.Brokers = nil
 	for node := uint32(1); node <= nodes; node++ {
 		m.Brokers = append(m.Brokers, proto.MetadataBroker{NodeID: node, Host: "127.0.0.1",
@@ -186,4 +194,12 @@ func (l *link) advertise(f *frame) {
 		}
 	}
 	f.payload = m.AppendTo(nil)
+}
+
+// forgetTopics makes a response look like that of a node that was cut off before the topics were created.
+func forgetTopics(m *proto.MetadataResponse) {
+	m.Topics = slices.DeleteFunc(m.Topics, func(t proto.MetadataTopic) bool { return !strings.HasPrefix(t.Name, "__") })
+	for i, t := range m.Topics { // internal topics, which were requested by name
+		m.Topics[i] = proto.MetadataTopic{Name: t.Name, Error: *proto.CodeNotLeader.Errorf("this node's metadata may be out of date")}
+	}
 }

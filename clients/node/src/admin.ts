@@ -60,6 +60,12 @@ async function pages<Page extends { cursor: Uint8Array }>(
   return all;
 }
 
+/** All topics, and the metadata version of the oldest page that they came in. */
+interface TopicList {
+  epoch: bigint;
+  topics: MetadataTopic[];
+}
+
 /**
  * Manages topics and groups. Queries are retried until the request timeout. Changes are sent only
  * once.
@@ -73,12 +79,6 @@ export class Admin {
 
   private retry<T>(attempt: () => Promise<T>): Promise<T> {
     return retry(attempt, this.cluster.settings.requestTimeout);
-  }
-
-  /** Retries a query of all leaders. Its argument says whether to doubt the list of leaders. */
-  private survey<T>(attempt: (doubtful: boolean) => Promise<T>): Promise<T> {
-    let failures = 0;
-    return this.retry(() => attempt(failures++ > 0));
   }
 
   private async ask<Q, A>(call: Call<Q, A>, request: NoInfer<Q>, node?: number): Promise<A> {
@@ -169,14 +169,15 @@ export class Admin {
     return found;
   }
 
-  topics(): Promise<MetadataTopic[]> {
-    return this.retry(() => this.listTopics());
+  async topics(): Promise<MetadataTopic[]> {
+    return (await this.retry(() => this.listTopics())).topics;
   }
 
-  private async listTopics(at?: Connection): Promise<MetadataTopic[]> {
+  private async listTopics(at?: Connection): Promise<TopicList> {
     const selection = TopicSelection.all;
     const all = await pages((cursor) => this.cluster.metadata({ selection, cursor }, at));
-    return all.flatMap((page) => page.topics);
+    const epoch = all.map((page) => page.metadataEpoch).reduce((a, b) => (a < b ? a : b));
+    return { epoch, topics: all.flatMap((page) => page.topics) };
   }
 
   /** Returns the offset that a start position resolves to in each partition. */
@@ -202,19 +203,25 @@ export class Admin {
   }
 
   groups(): Promise<ListedGroup[]> {
-    return this.survey(async (doubtful) => {
-      if (doubtful) this.cluster.suspect('__groups');
-      const topic = await this.cluster.groupsTopic(true);
-      const topics = topic ? [topic] : [];
-      const lists = leadersOf(topics).map(async (node) => {
-        const all = await pages((cursor) =>
-          this.ask(calls.listGroups, { cursor, pageGroupsMax: 0 }, node),
-        );
-        checkCoverage(topics, node, all);
-        return all;
-      });
-      return (await Promise.all(lists)).flat().flatMap((page) => page.groups);
+    return this.retry(() =>
+      this.listGroups().catch((e: unknown) => {
+        this.cluster.suspect('__groups');
+        throw e;
+      }),
+    );
+  }
+
+  private async listGroups(): Promise<ListedGroup[]> {
+    const topic = await this.cluster.groupsTopic(true);
+    const topics = topic ? [topic] : [];
+    const lists = leadersOf(topics).map(async (node) => {
+      const all = await pages((cursor) =>
+        this.ask(calls.listGroups, { cursor, pageGroupsMax: 0 }, node),
+      );
+      checkCoverage(topics, node, all);
+      return all;
     });
+    return (await Promise.all(lists)).flat().flatMap((page) => page.groups);
   }
 
   /** Returns a group's state, its members and their partitions. */
@@ -300,8 +307,12 @@ export class Admin {
     call: Call<Q, { items: Item[]; coverage?: Coverage }>,
     request: NoInfer<Q>,
   ): Promise<(Item & { topic: string })[]> {
-    return this.survey(async (doubtful) => {
-      const topics = await this.listTopics(doubtful ? this.cluster.secondOpinion() : undefined);
+    let newest: TopicList | undefined;
+    return this.retry(async () => {
+      // A retry may get the topics from another broker. Either one may be cut off from the others.
+      const listed = await this.listTopics(newest && this.cluster.secondOpinion());
+      if (!newest || listed.epoch >= newest.epoch) newest = listed;
+      const { topics } = newest;
       const names = new Map(topics.map((t) => [t.topicId, t.name]));
       const answers = await Promise.all(
         leadersOf(topics).map(async (node) => {

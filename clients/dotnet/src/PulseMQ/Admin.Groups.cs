@@ -174,9 +174,13 @@ public sealed partial class Admin
         CancellationToken cancel)
         where T : IMessage<T>
         {
+        (ulong Epoch, List<MetadataTopic> Topics) newest = (0, []);
         return Retry(async () =>
         {
-            var topics = await Topics(null);
+            // A retry may reach a broker that is cut off from the others, and lacks topics.
+            var listed = await ListTopics(null);
+            newest = listed.Epoch >= newest.Epoch ? listed : newest;
+            var topics = newest.Topics;
             var lists = await Task.WhenAll(Leaders(topics).Select(async node =>
             {
                 var leader = await cluster.Node(node, Lane.Produce);
@@ -216,6 +220,8 @@ public sealed partial class Admin
 
     private static IEnumerable<uint> Leaders(List<MetadataTopic> topics)
     {
+        // NOT_LEADER means that the broker's metadata is out of date.
+        MqException.ThrowIfSet(topics.Find(topic => topic.Error.Code == Code.NotLeader)?.Error);
         CheckCoverage(topics, 0, []);
         return topics.SelectMany(topic => topic.Partitions).Select(each => each.Leader).Distinct();
     }

@@ -186,17 +186,23 @@ public sealed partial class Admin : IAdmin
         Partition partition, Func<Task<T>> call, CancellationToken cancel) =>
         cluster.Loop.Run(() => cluster.Retry(partition, call), cancel);
 
-    internal async Task<List<MetadataTopic>> Topics(string[]? names)
+    internal async Task<List<MetadataTopic>> Topics(string[]? names) =>
+        (await ListTopics(names)).Topics;
+
+    /// <summary>Returns topics, and the metadata version of their oldest page.</summary>
+    private async Task<(ulong Epoch, List<MetadataTopic> Topics)> ListTopics(string[]? names)
     {
         List<MetadataTopic> topics = [];
         ReadOnlyMemory<byte> cursor = default;
+        var epoch = ulong.MaxValue;
         do
         {
             var page = await cluster.Metadata.Ask(Metadata.Request(names, cursor));
             topics.AddRange(page.Topics);
             cursor = page.Cursor;
+            epoch = Math.Min(epoch, page.MetadataEpoch);
         }
         while (!cursor.IsEmpty);
-        return topics;
+        return (epoch, topics);
     }
 }

@@ -60,6 +60,13 @@ class Place(NamedTuple):
     number: int
 
 
+class TopicList(NamedTuple):
+    """All topics, and the metadata version of the oldest page that they came in."""
+
+    epoch: int
+    topics: list[MetadataTopic]
+
+
 class Topic:
     """A topic as METADATA has shown it. leaders has the broker of each partition; 0 is none."""
 
@@ -206,14 +213,17 @@ class Cluster:
         if topic := self.topics.get(name):
             topic.fresh_until, topic.failing = 0, True
 
-    async def all_topics(self, doubtful: bool = False) -> list[MetadataTopic]:
-        topics, request = [], MetadataRequest(TopicSelection.ALL, [], [], b"", 0)
-        while True:
-            page = await self.metadata(request, doubtful)
-            topics += page.topics
-            request.cursor = page.cursor
-            if not page.cursor:
-                return topics
+    async def all_topics(self) -> list[MetadataTopic]:
+        return (await self.list_topics()).topics
+
+    async def list_topics(self, doubtful: bool = False) -> TopicList:
+        pages: list[MetadataResponse] = []
+        request = MetadataRequest(TopicSelection.ALL, [], [], b"", 0)
+        while not pages or request.cursor:
+            pages.append(await self.metadata(request, doubtful))
+            request.cursor = pages[-1].cursor
+        epoch = min(page.metadata_epoch for page in pages)
+        return TopicList(epoch, [topic for page in pages for topic in page.topics])
 
     async def topic(self, name: str, refresh: bool = False) -> Topic:
         """Ask a broker for a topic, unless it is known and not old. Callers share the request."""

@@ -1,14 +1,13 @@
 """Administration of topics and groups."""
 
 import contextlib
-import itertools
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 from typing import NamedTuple
 
 from pulsemq import _create_queue, _dead_letters
 from pulsemq._backoff import retry
-from pulsemq._cluster import GROUPS, Cluster, Place, Topic
+from pulsemq._cluster import GROUPS, Cluster, Place, Topic, TopicList
 from pulsemq._connection import Connection
 from pulsemq._protocol.alter_queue import AlterQueueRequest, AlterQueueResponse
 from pulsemq._protocol.alter_topic import AlterTopicRequest, AlterTopicResponse
@@ -82,11 +81,6 @@ class Admin:
 
     async def _retry[T](self, attempt: Callable[[], Awaitable[T]]) -> T:
         return await retry(attempt, self._cluster.settings.request_timeout)
-
-    async def _survey[T](self, attempt: Callable[[bool], Awaitable[T]]) -> T:
-        """Retry a query of all leaders. Its argument says whether to doubt the list of leaders."""
-        failures = itertools.count()
-        return await self._retry(lambda: attempt(next(failures) > 0))
 
     async def _ask[M: Message](self, request: Message, kind: type[M], node: int | None = None) -> M:
         reach = self._cluster.any if node is None else partial(self._cluster.node, "produce", node)
@@ -214,15 +208,20 @@ class Admin:
     async def groups(self) -> list[ListedGroup]:
         """Return all groups, sorted by name."""
         try:
-            return sorted(await self._survey(self._groups), key=lambda found: found.group)
+            return sorted(await self._retry(self._groups), key=lambda found: found.group)
         except Refused as e:
             if e.code != Code.UNKNOWN_TOPIC:
                 raise
             return []  # there has never been one
 
-    async def _groups(self, doubtful: bool) -> list[ListedGroup]:
-        if doubtful:
+    async def _groups(self) -> list[ListedGroup]:
+        try:
+            return await self._list_groups()
+        except Error:
             self._cluster.suspect(GROUPS)
+            raise
+
+    async def _list_groups(self) -> list[ListedGroup]:
         groups, topic = [], await self._cluster.topic(GROUPS, refresh=True)
         _check_coverage([topic], 0, [])
         for node in set(topic.leaders):
@@ -240,23 +239,33 @@ class Admin:
         return await self._retry(lambda: ask(DescribeGroupResponse))
 
     async def _ask_leaders[Covering: (FetchOffsetsResponse, DescribeQueueResponse)](
-        self, request: Message, kind: type[Covering], doubtful: bool
+        self, request: Message, kind: type[Covering]
     ) -> tuple[dict[bytes, str], list[Covering]]:
-        """Return the names of all topics, and the response of each partition leader."""
-        listed = await self._cluster.all_topics(doubtful)
-        topics, responses = [Topic(topic, 0) for topic in listed], []
-        _check_coverage(topics, 0, [])
-        for node in {leader for topic in topics for leader in topic.leaders}:
-            responses.append(await self._ask(request, kind, node))
-            _check_coverage(topics, node, [responses[-1].coverage])
-        return {bytes(topic.topic_id): topic.name for topic in listed}, responses
+        """Return the names of all topics, and the response of each partition leader.
+
+        A retry may get the topics from another broker. Either one may be cut off from the others,
+        so the newest list counts.
+        """
+        newest: TopicList | None = None
+
+        async def attempt() -> tuple[dict[bytes, str], list[Covering]]:
+            nonlocal newest
+            listed = await self._cluster.list_topics(doubtful=newest is not None)
+            if newest is None or listed.epoch >= newest.epoch:
+                newest = listed
+            topics, responses = [Topic(topic, 0) for topic in newest.topics], []
+            _check_coverage(topics, 0, [])
+            for node in {leader for topic in topics for leader in topic.leaders}:
+                responses.append(await self._ask(request, kind, node))
+                _check_coverage(topics, node, [responses[-1].coverage])
+            return {bytes(topic.topic_id): topic.name for topic in newest.topics}, responses
+
+        return await self._retry(attempt)
 
     async def group_offsets(self, group: str) -> dict[tuple[str, int], GroupOffset]:
         """Return a group's committed offsets by topic and partition."""
         request = FetchOffsetsRequest(group, True, [])
-        names, answers = await self._survey(
-            partial(self._ask_leaders, request, FetchOffsetsResponse)
-        )
+        names, answers = await self._ask_leaders(request, FetchOffsetsResponse)
         return {
             (names.get(bytes(p.topic_id), ""), p.partition): GroupOffset(
                 p.committed,
@@ -269,9 +278,7 @@ class Admin:
     async def describe_queue(self, group: str) -> dict[tuple[str, int], QueuePartition]:
         """Return a queue group's counts of ready, leased and dead jobs by topic and partition."""
         request = DescribeQueueRequest(group, True, [])
-        names, found = await self._survey(
-            partial(self._ask_leaders, request, DescribeQueueResponse)
-        )
+        names, found = await self._ask_leaders(request, DescribeQueueResponse)
         return {(names.get(bytes(p.topic_id), ""), p.partition): p for a in found for p in a.items}
 
     async def alter_queue(self, group: str, config: Mapping[str, str | None]) -> None:

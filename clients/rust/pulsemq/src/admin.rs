@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::error::{check, exactly};
 use crate::net::{Cluster, Role, Topic};
 use crate::protocol::*;
-use crate::waiting::retry;
+use crate::waiting::{Watched, retry};
 use crate::{ErrorKind, Result, Start, TopicPartition};
 
 /// The options for a new topic. A count of 0 selects the broker's default.
@@ -20,6 +20,15 @@ pub struct TopicOptions<'a> {
     /// The topic settings, such as `("retention.ms", "7d")`.
     pub config: &'a [(&'a str, &'a str)],
 }
+
+/// All topics, and the metadata version of the oldest page that they came in.
+struct TopicList {
+    epoch: u64,
+    topics: Vec<MetadataTopic>,
+}
+
+/// The newest list that the attempts of one query have received.
+type NewestTopics = Watched<Option<Arc<TopicList>>>;
 
 /// A topic's name, ID and partitions.
 type Led<'a> = (&'a str, [u8; 16], &'a [MetadataPartition]);
@@ -100,15 +109,6 @@ impl Admin {
 
     async fn ask<R: Request>(&self, node: u32, request: &R) -> Result<R::Response> {
         self.0.node(Role::Produce, node).await?.ask(request).await
-    }
-
-    /// Retries a query of all leaders. Its argument says whether to doubt the list of leaders.
-    async fn survey<T, F>(&self, attempt: impl Fn(bool) -> F) -> Result<T>
-    where
-        F: Future<Output = Result<T>>,
-    {
-        let mut doubtful = false;
-        retry(self.limit(), || attempt(std::mem::replace(&mut doubtful, true))).await
     }
 
     pub(crate) async fn topic(&self, name: &str) -> Result<Arc<Topic>> {
@@ -211,19 +211,31 @@ impl Admin {
 
     /// Lists all topics.
     pub async fn topics(&self) -> Result<Vec<MetadataTopic>> {
-        self.list_topics(false).await
+        Ok(self.list_topics(false).await?.topics)
     }
 
-    async fn list_topics(&self, doubtful: bool) -> Result<Vec<MetadataTopic>> {
-        let (mut topics, mut request) = (Vec::new(), MetadataRequest::default());
+    async fn list_topics(&self, doubtful: bool) -> Result<TopicList> {
+        let mut list = TopicList { epoch: u64::MAX, topics: Vec::new() };
+        let mut request = MetadataRequest::default();
         loop {
             let page = retry(self.limit(), || self.0.ask_metadata(&request, doubtful)).await?;
-            topics.extend(page.topics);
+            list.epoch = list.epoch.min(page.metadata_epoch);
+            list.topics.extend(page.topics);
             request.cursor = page.cursor;
             if request.cursor.is_empty() {
-                return Ok(topics);
+                return Ok(list);
             }
         }
+    }
+
+    /// Lists the topics for one attempt of a query. A retry may get them from another broker.
+    /// Either one may be cut off from the others, so the newest list counts.
+    async fn newest_topics(&self, newest: &NewestTopics) -> Result<Arc<TopicList>> {
+        let known = newest.lock().clone();
+        let listed = Arc::new(self.list_topics(known.is_some()).await?);
+        let list = known.filter(|known| known.epoch > listed.epoch).unwrap_or(listed);
+        *newest.lock() = Some(list.clone());
+        Ok(list)
     }
 
     /// Resolves a start position to an offset in each partition.
@@ -255,16 +267,14 @@ impl Admin {
 
     /// Lists all groups.
     pub async fn groups(&self) -> Result<Vec<ListedGroup>> {
-        self.survey(|doubtful| self.list_groups(doubtful)).await
+        let attempt =
+            || async { self.list_groups().await.inspect_err(|_| self.0.suspect(Cluster::GROUPS)) };
+        retry(self.limit(), attempt).await
     }
 
-    async fn list_groups(&self, doubtful: bool) -> Result<Vec<ListedGroup>> {
+    async fn list_groups(&self) -> Result<Vec<ListedGroup>> {
         let mut groups = Vec::new();
-        if doubtful {
-            self.0.suspect(Cluster::GROUPS);
-        } else {
-            self.0.doubt(Cluster::GROUPS);
-        }
+        self.0.doubt(Cluster::GROUPS);
         let Some(topic) = self.0.groups_topic().await? else { return Ok(groups) };
         let topics = [(Cluster::GROUPS, topic.id, &topic.partitions[..])];
         for node in leaders(&topics)? {
@@ -293,10 +303,11 @@ impl Admin {
         group: &str,
     ) -> Result<BTreeMap<TopicPartition, FetchOffsetsResult>> {
         let request = FetchOffsetsRequest { group: group.into(), all: true, ..Default::default() };
-        self.survey(|doubtful| {
+        let newest = NewestTopics::default();
+        retry(self.limit(), || {
             self.ask_leaders(
                 &request,
-                doubtful,
+                &newest,
                 |a| (a.items, a.coverage),
                 |p| (p.topic_id, p.partition),
             )
@@ -310,10 +321,11 @@ impl Admin {
         group: &str,
     ) -> Result<BTreeMap<TopicPartition, QueuePartition>> {
         let request = DescribeQueueRequest { group: group.into(), all: true, ..Default::default() };
-        self.survey(|doubtful| {
+        let newest = NewestTopics::default();
+        retry(self.limit(), || {
             self.ask_leaders(
                 &request,
-                doubtful,
+                &newest,
                 |a| (a.items, a.coverage),
                 |p| (p.topic_id, p.partition),
             )
@@ -357,11 +369,11 @@ impl Admin {
     async fn ask_leaders<R: Request, T>(
         &self,
         request: &R,
-        doubtful: bool,
+        newest: &NewestTopics,
         split: Split<R::Response, T>,
         key: fn(&T) -> ([u8; 16], u32),
     ) -> Result<BTreeMap<TopicPartition, T>> {
-        let (topics, mut all) = (self.list_topics(doubtful).await?, BTreeMap::new());
+        let (topics, mut all) = (&self.newest_topics(newest).await?.topics, BTreeMap::new());
         let names: HashMap<_, _> = topics.iter().map(|t| (t.topic_id, t.name.as_str())).collect();
         let led: Vec<_> =
             topics.iter().map(|t| (t.name.as_str(), t.topic_id, &t.partitions[..])).collect();

@@ -232,7 +232,10 @@ public class Admin {
 
   /** Returns the names of all topics, sorted. */
   public List<String> topics() {
-    return allTopics().stream().map(MetadataTopic::name).toList();
+    return topicPages().stream()
+        .flatMap(page -> page.topics().stream())
+        .map(MetadataTopic::name)
+        .toList();
   }
 
   /**
@@ -339,13 +342,15 @@ public class Admin {
 
   /** Returns a group's committed offsets, sorted by topic and partition. */
   public List<GroupOffset> groupOffsets(String group) {
-    return retry(() -> readGroupOffsets(group));
+    var newest = new NewestTopics();
+    return retry(() -> readGroupOffsets(group, newest.update(topicPages())));
   }
 
-  private List<GroupOffset> readGroupOffsets(String group) {
+  private List<GroupOffset> readGroupOffsets(String group, List<MetadataTopic> topics) {
     var request = new FetchOffsetsRequest(group, true, List.of());
     List<GroupOffset> offsets = new ArrayList<>();
     askLeaders(
+        topics,
         new Call<>(Command.FETCH_OFFSETS, request::write, FetchOffsetsResponse::read),
         FetchOffsetsResponse::coverage,
         (answer, names) -> {
@@ -367,13 +372,15 @@ public class Admin {
 
   /** Returns a queue group's job counts, sorted by topic and partition. */
   public List<QueueInfo> describeQueue(String group) {
-    return retry(() -> readQueue(group));
+    var newest = new NewestTopics();
+    return retry(() -> readQueue(group, newest.update(topicPages())));
   }
 
-  private List<QueueInfo> readQueue(String group) {
+  private List<QueueInfo> readQueue(String group, List<MetadataTopic> topics) {
     var request = new DescribeQueueRequest(group, true, List.of());
     List<QueueInfo> found = new ArrayList<>();
     askLeaders(
+        topics,
         new Call<>(Command.DESCRIBE_QUEUE, request::write, DescribeQueueResponse::read),
         DescribeQueueResponse::coverage,
         (answer, names) -> {
@@ -664,8 +671,10 @@ public class Admin {
   }
 
   private <T> void askLeaders(
-      Call<T> call, Function<T, Coverage> coverage, BiConsumer<T, Map<UUID, String>> answers) {
-    List<MetadataTopic> topics = allTopics();
+      List<MetadataTopic> topics,
+      Call<T> call,
+      Function<T, Coverage> coverage,
+      BiConsumer<T, Map<UUID, String>> answers) {
     Map<UUID, String> names =
         topics.stream().collect(Collectors.toMap(MetadataTopic::topicId, MetadataTopic::name));
     for (long node : Leaders.of(topics)) {
@@ -680,17 +689,15 @@ public class Admin {
     return ask(() -> cluster.metadata().refresh(name));
   }
 
-  private List<MetadataTopic> allTopics() {
-    List<MetadataTopic> topics = new ArrayList<>();
+  private List<MetadataResponse> topicPages() {
+    List<MetadataResponse> pages = new ArrayList<>();
     ByteBuffer cursor = FIRST_PAGE;
     do {
       ByteBuffer from = cursor;
-      MetadataResponse page =
-          ask(() -> cluster.metadata().ask(TopicSelection.ALL, List.of(), from));
-      topics.addAll(page.topics());
-      cursor = page.cursor();
+      pages.add(ask(() -> cluster.metadata().ask(TopicSelection.ALL, List.of(), from)));
+      cursor = pages.getLast().cursor();
     } while (cursor.hasRemaining());
-    return topics;
+    return pages;
   }
 
   private static List<TopicConfig> configs(Map<String, String> settings) {

@@ -19,6 +19,11 @@ final class Leaders {
 
   /** Returns the brokers that lead the topics' partitions. It throws if one has no leader. */
   static List<Long> of(List<MetadataTopic> topics) {
+    for (MetadataTopic topic : topics) {
+      if (topic.error().code() == Code.NOT_LEADER.number) { // The broker's metadata is out of date.
+        throw new MqException(topic.error());
+      }
+    }
     checkCoverage(topics, 0, List.of());
     return topics.stream()
         .flatMap(topic -> topic.partitions().stream())
