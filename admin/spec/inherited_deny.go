@@ -2,6 +2,7 @@ package spec
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -216,8 +217,10 @@ func (p *planner) keepInheritedDenies(kind, name string, at path, change setting
 		p.warnOfExposure(at, route)
 		return change
 	}
-	p.leave(kind, name, at, "keeps %s=%s, because changing it would end the deny that keeps %s from reading the failed jobs there; "+
+	text := fmt.Sprintf("keeps %s=%s, because changing it would end the deny that keeps %s from reading the failed jobs there; "+
 		"add a deny for that topic, or add --prune", keyDeadLetter, route.To, reader)
+	_, requested := change.set[keyDeadLetter]
+	p.unresolved = append(p.unresolved, Change{Kind: kind, Name: name, Text: text, Unresolved: true, Requested: requested, at: at})
 	return change.without(func(key string) bool { return key == keyDeadLetter })
 }
 

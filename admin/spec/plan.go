@@ -53,6 +53,8 @@ type Change struct {
 	Command string `json:"-"`
 	// Unresolved marks a difference that applying leaves as it is, or something that could not be compared.
 	Unresolved bool `json:"unresolved,omitempty"`
+	// Requested marks an unresolved difference from a value that the wanted state sets, rather than leaves out.
+	Requested bool `json:"-"`
 	// Cron is the expression of the schedule that the change sets, if any.
 	Cron string `json:"-"`
 

@@ -40,6 +40,9 @@ type declaredACL struct {
 
 func (d declaration) disabled() bool { return d.Disabled != nil && *d.Disabled }
 
+// saysEnabled reports whether the entry has disabled: false. Leaving the key out says nothing.
+func (d declaration) saysEnabled() bool { return d.Disabled != nil && !*d.Disabled }
+
 func (d declaration) addTo(f *spec.Access, name string) (err error) {
 	if d.ACLs != nil {
 		f.AllDenies = true
@@ -158,7 +161,10 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 			s.warn(&clusterFile{name: file}, slices.Concat(p.warnings, p.refusals))
 			s.warnOfUnresolved(p.unresolved)
 			if verb == "apply" {
-				return s.alterAccess(cmd.Context(), p.changes...)
+				if err := s.alterAccess(cmd.Context(), p.changes...); err != nil {
+					return err
+				}
+				return s.reportWithheld(file, p.unresolved)
 			}
 			if err := s.printChanges(p.changes); err != nil || len(p.changes)+len(p.unresolved) == 0 {
 				return err

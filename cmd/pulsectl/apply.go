@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -61,7 +62,8 @@ that the file leaves out of a topic or group returns to its default.
 
 If a change can lose messages or jobs, nothing is changed without --` + allowLossFlag + `.
 Nothing is changed if you lack a permission, either. A deny stays without --prune, and a
-disabled principal stays disabled without --` + enableFlag + `.
+disabled principal stays disabled without --` + enableFlag + `. If the file asks for
+such a change, as with disabled: false, apply makes all the others and exits with 3.
 
 The file has no passwords. Give each new user one with pulsectl user rotate.`,
 		Example: `  pulsectl apply -f cluster.yaml
@@ -190,8 +192,28 @@ func (s *session) apply(ctx context.Context, p *filePlan, flags *applyFlags) err
 			return err
 		}
 	}
-	s.warnOfUnresolved(slices.Concat(p.Unresolved, p.access.unresolved))
-	return s.applyAccess(ctx, p.target.Admin, p.access.changes[p.access.first:])
+	unresolved := slices.Concat(p.Unresolved, p.access.unresolved)
+	s.warnOfUnresolved(unresolved)
+	if err := s.applyAccess(ctx, p.target.Admin, p.access.changes[p.access.first:]); err != nil {
+		return err
+	}
+	return s.reportWithheld(p.file.name, unresolved)
+}
+
+// reportWithheld fails an apply that left out a change which the file asks for, so that a pipeline doesn't take it for done.
+// It comes last, because one such change must not keep the others, such as a revoked permission, from taking effect.
+func (s *session) reportWithheld(file string, unresolved []spec.Change) error {
+	var subjects []string
+	for _, c := range unresolved {
+		if c.Requested {
+			subjects = append(subjects, subjectOf(c))
+		}
+	}
+	if len(subjects) == 0 {
+		return nil
+	}
+	fmt.Fprintln(s.err, "pulsectl:", printable(fmt.Sprintf("%s was only partly applied: see the warnings about %s", file, strings.Join(subjects, ", "))))
+	return errFindings
 }
 
 func (s *session) warnOfUnresolved(differences []spec.Change) {

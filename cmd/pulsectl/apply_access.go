@@ -87,6 +87,15 @@ func (p *accessPlan) leave(name, text string) {
 	p.unresolved = append(p.unresolved, spec.Change{Kind: spec.KindPrincipal, Name: name, Text: text, Unresolved: true})
 }
 
+func (p *accessPlan) leaveDisabled(name string, requested bool) {
+	reason := "the file doesn't disable it"
+	if requested {
+		reason = "the file has disabled: false"
+	}
+	text := fmt.Sprintf("stays disabled, although %s; to enable it, run pulsectl user enable %s, or add --%s", reason, operate.ShellWord(name), enableFlag)
+	p.unresolved = append(p.unresolved, spec.Change{Kind: spec.KindPrincipal, Name: name, Text: text, Unresolved: true, Requested: requested})
+}
+
 // declared checks a file's principals, and returns them. roleRemains judges the roles that the file doesn't list.
 func (p *accessPlan) declared(all map[string]declaration, roleRemains func(role string) bool) *spec.Access {
 	wanted := newWantedAccess()
@@ -129,8 +138,13 @@ func (p *accessPlan) compare(all map[string]declaration, wanted *spec.Access, ac
 	p.checkNewACLs(all, wanted, actual)
 	p.warnOfNewAdministrators(actual)
 	for _, name := range wanted.Lockouts(actual, o) {
-		p.leave(name, "stays disabled, although the file doesn't disable it; to enable it, run pulsectl user enable "+
-			operate.ShellWord(name)+", or add --"+enableFlag)
+		p.leaveDisabled(name, all[name].saysEnabled())
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if all[name].saysEnabled() && wanted.Principals[name] == nil {
+			p.warnings = append(p.warnings, accessProblem("disabled has no effect under "+name+", which can have only ACLs: "+
+				"remove the key, or move it to an entry such as user:NAME", name, "disabled"))
+		}
 	}
 	for _, acl := range wanted.KeptACLs(actual, o) {
 		text := fmt.Sprintf("keeps the ACL %q, which the file doesn't list; to remove it, run %s, or ", access.ACLText(&acl), deleteACLCommand(acl))

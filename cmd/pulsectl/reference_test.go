@@ -51,7 +51,7 @@ terminal, and **act immediately in a script**. Use '--dry-run' to preview them.
 | %d | Success. |
 | %d | The command failed, or 'access diff' found a difference. |
 | %d | Invalid usage, such as an unknown flag or a missing argument. |
-| %d | A check did not pass: 'diff', 'health', 'cluster health', 'cluster can-stop', 'upgrade check', 'upgrade next', 'restore --match-users', 'remote status', 'remote flush', 'remote verify', 'mirror check', 'mirror copy-acls' or 'mirror status'. |
+| %d | A check did not pass: 'diff', 'health', 'cluster health', 'cluster can-stop', 'upgrade check', 'upgrade next', 'restore --match-users', 'remote status', 'remote flush', 'remote verify', 'mirror check', 'mirror copy-acls' or 'mirror status'. Or 'apply' or 'access apply' [applied only part of its file](operations/cluster-file.md#exit-codes). |
 
 ## Environment
 
