@@ -192,12 +192,16 @@ func (g *generator) deployerACLForAHost() drift {
 }
 
 // inheritDeny lets a client read all topics, and returns the changes that deny it one topic and a dead-letter topic.
+// The file may leave that dead-letter topic out, or ask for another one, as it does for a queue.
 func (g *generator) inheritDeny() []drift {
 	const readAll = "consume on topic:*"
 	name, topic, group := pick(g, clientNames), pick(g, topicNames), pick(g, groupNames)
 	if p := g.file.Access[name]; !slices.Contains(p.Grants, readAll) {
 		p.Grants = append(p.Grants, readAll)
 		g.file.Access[name] = p
+	}
+	if _, hasQueue := g.file.Queues[queueName]; hasQueue && g.chance(50) {
+		topic = queueName
 	}
 	set := map[string]string{deadLetterKey: deadLetterTopic}
 	route := drift{text: fmt.Sprintf("alter topic %s: set %v", topic, set), native: func(ctx context.Context, a *pulsemq.Admin) error {

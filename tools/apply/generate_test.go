@@ -123,7 +123,8 @@ func generate(seed uint64) script {
 		// One marked loss stops an apply, and would hide the losses that it has missed.
 		g.sparesTopics = !r.has(lossFlag) && g.chance(50)
 		g.editFile(r)
-		if g.chance(15) {
+		// An inherited deny matters most if the flags allow every change except its end.
+		if g.chance(15) || r.has(lossFlag) && !r.has(pruneFlag) && !r.has(standbyFlag) {
 			r.drift = g.inheritDeny()
 		}
 		if r.limited && g.chance(40) {

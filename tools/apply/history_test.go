@@ -171,7 +171,7 @@ func (h *history) applyFile(admin string, r round) string {
 	o.administrator = s.administrator()
 	s.setPasswords()
 	o.after = s.observe()
-	if o.secondDiff = o.diff; o.apply.Code == 0 && slices.Contains(adminNames, o.administrator) {
+	if o.secondDiff = o.diff; o.applied() && slices.Contains(adminNames, o.administrator) {
 		o.secondDiff = run(o.administrator, "diff", r.file)
 	}
 	for _, p := range properties {

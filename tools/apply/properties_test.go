@@ -41,6 +41,7 @@ var properties = []struct {
 	{"an administrator can sign in after apply", (*outcome).lockedOut},
 	{"the file's denies work after apply", (*outcome).ineffectiveDenies},
 	{"the cluster is like a new one after apply", (*outcome).unappliedChanges},
+	{"apply exits with 0 exactly when the cluster has all that the file asks for", (*outcome).wrongExitCode},
 	{"diff is clean exactly when the cluster is like a new one", (*outcome).wrongVerdicts},
 	{"apply creates no topic that a mirror may copy", (*outcome).createdAtStandby},
 	{"only a standby lacks a topic without a warning", (*outcome).silentlyMissing},
@@ -50,6 +51,9 @@ var properties = []struct {
 	{"diff and a failed apply change nothing", (*outcome).partialChanges},
 	{"a valid file is accepted", (*outcome).unexplainedRejection},
 }
+
+// applied reports whether apply made its changes. With exit code 3, it has left out some that need a flag.
+func (o *outcome) applied() bool { return o.apply.Code == 0 || o.apply.Code == 3 }
 
 // changes returns the changes that apply made, and that pass a test.
 func (o *outcome) changes(selected func(difference) bool) []string {
@@ -168,7 +172,7 @@ func (o *outcome) ineffectiveDenies() (found []string) {
 	for _, name := range sortedKeys(o.file.Access) {
 		for _, a := range o.file.Access[name].ACLs {
 			warned := a.Resource == "group" && strings.Contains(o.apply.Stderr, a.Name) // a group's name may contain a *
-			if a.Effect != "deny" || o.apply.Code != 0 || warned {
+			if a.Effect != "deny" || !o.applied() || warned {
 				continue
 			}
 			stem, wildcard := strings.CutSuffix(a.Operation+" "+a.Resource+" "+a.Name, "*")
@@ -187,7 +191,7 @@ func (o *outcome) ineffectiveDenies() (found []string) {
 
 // unappliedChanges allows for the restrictions that only a flag ends, and for what apply never does to a group.
 func (o *outcome) unappliedChanges() []string {
-	if o.apply.Code != 0 {
+	if !o.applied() {
 		return nil
 	}
 	return describeIf(o.deviations(o.after), func(d difference) bool {
@@ -216,6 +220,18 @@ func (o *outcome) unappliedChanges() []string {
 	})
 }
 
+// wrongExitCode keeps a pipeline from passing if its file had no effect, or from failing over what the file leaves out.
+func (o *outcome) wrongExitCode() []string {
+	unmet := describeIf(o.deviations(o.after), o.requested)
+	switch {
+	case o.apply.Code == 0 && len(unmet) > 0:
+		return append([]string{"apply exits with 0, but a new cluster, and then this one, have:"}, unmet...)
+	case o.apply.Code == 3 && len(unmet) == 0:
+		return []string{"apply exits with 3, but the cluster has all that the file asks for"}
+	}
+	return nil
+}
+
 // keptForDeny reports whether a principal is an assigned role with a deny, or has such a role and needs no entry to
 // sign in. A file without ACLs prunes neither.
 func (o *outcome) keptForDeny(name string) bool {
@@ -235,7 +251,7 @@ func (o *outcome) createdAtStandby() []string {
 }
 
 func (o *outcome) silentlyMissing() (found []string) {
-	if o.accessOnly || !o.mayBeActive() || o.apply.Code != 0 || o.limited {
+	if o.accessOnly || !o.mayBeActive() || !o.applied() || o.limited {
 		return nil
 	}
 	for _, name := range o.listedTopics() {
@@ -250,8 +266,24 @@ func (o *outcome) silentlyMissing() (found []string) {
 	return found
 }
 
-// leftInDoubt matches a diff that reports only objects which a mirror may own.
-var leftInDoubt = regexp.MustCompile(`^(.*: stays .* mirror.*\n)+$`)
+// These match the lines of a diff about objects that a mirror may own.
+var (
+	leftInDoubt = regexp.MustCompile(`: stays .* mirror`)
+	leftOff     = regexp.MustCompile(`^(group \S+): stays off (\S+), .* mirror`)
+)
+
+// reportsOnlyMirrored reports whether each line of a diff is about such an object. A group that reads an unlisted
+// mirror is one too, but it must really lack the topic.
+func (o *outcome) reportsOnlyMirrored(output string, actual *state) bool {
+	for line := range strings.Lines(output) {
+		m := leftOff.FindStringSubmatch(line)
+		lacksTopic := m != nil && o.model.holds(m[1], started, m[2]) && !actual.holds(m[1], started, m[2])
+		if !lacksTopic && !(o.mayBeActive() && leftInDoubt.MatchString(line)) {
+			return false
+		}
+	}
+	return output != ""
+}
 
 func (o *outcome) clean(diff process.Response) bool { return diff.Code == 0 }
 
@@ -264,7 +296,7 @@ func (o *outcome) differs(diff process.Response) bool {
 
 func (o *outcome) wrongVerdicts() []string {
 	found := o.wrongVerdict("the first diff", o.diff, o.before)
-	if o.apply.Code == 0 && slices.Contains(adminNames, o.administrator) {
+	if o.applied() && slices.Contains(adminNames, o.administrator) {
 		found = append(found, o.wrongVerdict("the second diff", o.secondDiff, o.after)...)
 	}
 	return found
@@ -283,7 +315,7 @@ func (o *outcome) leftToOthers(d difference, warnings string) bool {
 // wrongVerdict accepts either verdict if the only deviation is an override that equals its default.
 func (o *outcome) wrongVerdict(name string, diff process.Response, actual *state) []string {
 	deviations := o.deviations(actual)
-	if len(deviations) == 0 && o.differs(diff) && !(o.mayBeActive() && leftInDoubt.MatchString(diff.Output)) {
+	if len(deviations) == 0 && o.differs(diff) && !o.reportsOnlyMirrored(diff.Output, actual) {
 		return []string{name + " is not clean, but the cluster is like a new one"}
 	}
 	visible := describeIf(deviations, func(d difference) bool { return d.aspect != overridden && !o.leftToOthers(d, diff.Stderr) })
@@ -304,7 +336,7 @@ func changeLines(r process.Response) []string {
 }
 
 func (o *outcome) wrongPreview() (found []string) {
-	if o.apply.Code != 0 {
+	if !o.applied() {
 		return nil
 	}
 	lines := changeLines(o.apply)
@@ -381,7 +413,7 @@ func (o *outcome) wrongReviewerDiff() []string {
 
 func (o *outcome) partialChanges() []string {
 	stored := func(d difference) bool { return d.aspect != can && d.aspect != runs }
-	if found := describeIf(differences(o.before, o.previewed), stored); len(found) > 0 || o.apply.Code == 0 {
+	if found := describeIf(differences(o.before, o.previewed), stored); len(found) > 0 || o.applied() {
 		return found
 	}
 	return o.changes(func(difference) bool { return true })
@@ -400,10 +432,18 @@ var rejections = regexp.MustCompile(strings.Join([]string{
 	`matches no (topic|client)`,
 }, "|"))
 
+var missingDeadLetterTopic = regexp.MustCompile(`"dead\.letter\.topic" = "(\S+)": there is no such topic`)
+
+// awaitsDeadLetterTopic reports whether apply failed for lack of a dead-letter topic that it must not create.
+func (o *outcome) awaitsDeadLetterTopic() bool {
+	m := missingDeadLetterTopic.FindStringSubmatch(o.apply.Stderr)
+	return m != nil && o.standby() && !o.before.has("topic "+m[1])
+}
+
 // unexplainedRejection keeps a pulsectl that rejects every file from passing.
 func (o *outcome) unexplainedRejection() []string {
 	switch {
-	case o.apply.Code == 0, rejections.MatchString(o.apply.Stderr):
+	case o.applied(), rejections.MatchString(o.apply.Stderr), o.awaitsDeadLetterTopic():
 	case !o.has(lossFlag) && lossMark.MatchString(o.callerDiff.Output):
 	case o.limited && o.apply.Matches(`1 NOT_ALLOWED|permission`):
 	default:

@@ -21,6 +21,21 @@ func (o *outcome) deviations(actual *state) []difference {
 	})
 }
 
+// requested reports whether a deviation contradicts something that the file says, as opposed to something that it leaves out.
+func (o *outcome) requested(d difference) bool {
+	switch d.aspect {
+	case can, runs, overridden: // these follow from the other aspects
+		return false
+	case disabled:
+		return o.file.Access[d.object].Disabled != nil
+	case effective:
+		if _, isTopic := d.topic(); isTopic {
+			return o.model.holds(d.object, overridden, d.detail)
+		}
+	}
+	return d.from != ""
+}
+
 // deniesIgnoredToken reports whether the denies of an unlisted user also apply to an ignored token of that name.
 func (o *outcome) deniesIgnoredToken(user string) bool {
 	listed := slices.ContainsFunc(sortedKeys(o.file.Access), func(name string) bool { return ownerOf(name) == user })
