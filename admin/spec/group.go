@@ -21,10 +21,10 @@ func (p *planner) planGroups() {
 		if p.groupLeftToMirror(name) {
 			p.reportGroup(name, settings)
 			continue
-		} else if !p.mayPlanGroup(name, settings) {
+		} else if !p.mayPlanGroup(name) {
 			continue
 		}
-		p.alterGroup(name, g.path, compareSettings(settings, p.actual.groups[name].own, core.QueueGroupKeyNames()))
+		p.alterGroup(name, g.path, p.compareGroup(name, settings))
 		for i, topic := range g.Topics {
 			if slices.Index(g.Topics, topic) == i {
 				p.startGroup(name, topic, g.path.to("topics", fmt.Sprint(i+1)))
@@ -66,10 +66,10 @@ func leaveCommands(group string, topics []string) string {
 // mayPlanGroup reports whether the caller knows enough about a wanted group to change it. A caller who may alter
 // a group, but not see it, sets the file's settings and gets a warning. Only the group's current
 // settings show whether a new dead.letter.topic ends one of the denies that the caller knows of.
-func (p *planner) mayPlanGroup(name string, settings map[string]string) bool {
+func (p *planner) mayPlanGroup(name string) bool {
 	at, see := p.wanted.Groups[name].path, onGroup(name, proto.RightSee)
 	_, exists := p.actual.groups[name]
-	_, reroutes := settings[keyDeadLetter]
+	_, reroutes := p.wanted.Groups[name].Config[keyDeadLetter]
 	mayEndDeny := reroutes && len(p.DeniedReaders)+len(p.CurrentReaders) > 0
 	switch hidden := p.Caller.lacks(see); {
 	case len(hidden) == 0 && !exists:
@@ -83,6 +83,20 @@ func (p *planner) mayPlanGroup(name string, settings map[string]string) bool {
 		return true
 	}
 	return p.mayCompare(KindGroup, name, "the group", at, see, onGroup(name, access.DescribeConfigs).unlessDenied())
+}
+
+// compareGroup also resets the settings of a hidden group for which the file spells out the default. Those are not
+// among the wanted overrides, and the caller can't tell whether the group has another value.
+func (p *planner) compareGroup(name string, settings map[string]string) settingsChange {
+	change := compareSettings(settings, p.actual.groups[name].own, core.QueueGroupKeyNames())
+	if p.Caller.has(onGroup(name, proto.RightSee)) {
+		return change
+	}
+	change.unset = slices.DeleteFunc(sortedKeys(p.wanted.Groups[name].Config), func(key string) bool {
+		_, overridden := settings[key]
+		return overridden
+	})
+	return change
 }
 
 func (p *planner) prunesGroup(name string) bool {

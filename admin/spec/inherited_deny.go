@@ -206,8 +206,9 @@ func (p *planner) deadLetterChain(topic string) (chain []string) {
 // jobs. Pruning may end a deny, so it only gets a warning. So does a caller who can't find out.
 func (p *planner) keepInheritedDenies(kind, name string, at path, change settingsChange) settingsChange {
 	route := access.DeadLetterRoute{From: name, To: p.actual.topics[name].own[keyDeadLetter]}
+	config := p.wanted.Topics[name].Config
 	if kind == KindGroup {
-		route = access.DeadLetterRoute{To: p.actual.groups[name].own[keyDeadLetter]}
+		route, config = access.DeadLetterRoute{To: p.actual.groups[name].own[keyDeadLetter]}, p.wanted.Groups[name].Config
 	}
 	if !change.touches(keyDeadLetter) {
 		return change
@@ -218,8 +219,8 @@ func (p *planner) keepInheritedDenies(kind, name string, at path, change setting
 		return change
 	}
 	text := fmt.Sprintf("keeps %s=%s, because changing it would end the deny that keeps %s from reading the failed jobs there; "+
-		"add a deny for that topic, or add --prune", keyDeadLetter, route.To, reader)
-	_, requested := change.set[keyDeadLetter]
+		"add a deny for topic %[2]s, or add --prune", keyDeadLetter, route.To, reader)
+	_, requested := config[keyDeadLetter]
 	p.unresolved = append(p.unresolved, Change{Kind: kind, Name: name, Text: text, Unresolved: true, Requested: requested, at: at})
 	return change.without(func(key string) bool { return key == keyDeadLetter })
 }

@@ -47,15 +47,17 @@ func (c settingsChange) touches(key string) bool {
 
 // describe lists each setting with the override that it replaces.
 func (c settingsChange) describe(own map[string]string) (parts []string) {
-	for _, key := range sortedKeys(c.set) {
-		part := fmt.Sprintf("set %s=%s", key, c.set[key])
+	was := func(key string) string {
 		if old, overridden := own[key]; overridden {
-			part += " (was " + cmp.Or(old, `""`) + ")"
+			return " (was " + cmp.Or(old, `""`) + ")"
 		}
-		parts = append(parts, part)
+		return ""
+	}
+	for _, key := range sortedKeys(c.set) {
+		parts = append(parts, fmt.Sprintf("set %s=%s%s", key, c.set[key], was(key)))
 	}
 	for _, key := range c.unset {
-		parts = append(parts, fmt.Sprintf("unset %s (was %s)", key, cmp.Or(own[key], `""`)))
+		parts = append(parts, "unset "+key+was(key))
 	}
 	return parts
 }

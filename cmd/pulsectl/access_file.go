@@ -40,9 +40,6 @@ type declaredACL struct {
 
 func (d declaration) disabled() bool { return d.Disabled != nil && *d.Disabled }
 
-// saysEnabled reports whether the entry has disabled: false. Leaving the key out says nothing.
-func (d declaration) saysEnabled() bool { return d.Disabled != nil && !*d.Disabled }
-
 func (d declaration) addTo(f *spec.Access, name string) (err error) {
 	if d.ACLs != nil {
 		f.AllDenies = true
@@ -174,6 +171,13 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 	}
 	if verb == "diff" {
 		cmd.Short = "Show what apply would change, and exit with 1 if there are differences"
+	} else {
+		cmd.Long = `Makes the changes that pulsectl access diff shows. Give each new user a password with
+pulsectl user rotate.
+
+A deny stays without --prune, and a disabled principal stays disabled without
+--` + enableFlag + `. If the file has disabled: false for that principal, apply makes
+all other changes and exits with 3.`
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "YAML `file` in the format that export prints")
 	_ = cmd.MarkFlagRequired("file")

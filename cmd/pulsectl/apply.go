@@ -62,8 +62,10 @@ that the file leaves out of a topic or group returns to its default.
 
 If a change can lose messages or jobs, nothing is changed without --` + allowLossFlag + `.
 Nothing is changed if you lack a permission, either. A deny stays without --prune, and a
-disabled principal stays disabled without --` + enableFlag + `. If the file asks for
-such a change, as with disabled: false, apply makes all the others and exits with 3.
+disabled principal stays disabled without --` + enableFlag + `.
+
+If the file has disabled: false for that principal, or a new dead-letter topic that would
+end an inherited deny, apply makes all other changes and exits with 3.
 
 The file has no passwords. Give each new user one with pulsectl user rotate.`,
 		Example: `  pulsectl apply -f cluster.yaml

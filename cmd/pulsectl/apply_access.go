@@ -87,15 +87,6 @@ func (p *accessPlan) leave(name, text string) {
 	p.unresolved = append(p.unresolved, spec.Change{Kind: spec.KindPrincipal, Name: name, Text: text, Unresolved: true})
 }
 
-func (p *accessPlan) leaveDisabled(name string, requested bool) {
-	reason := "the file doesn't disable it"
-	if requested {
-		reason = "the file has disabled: false"
-	}
-	text := fmt.Sprintf("stays disabled, although %s; to enable it, run pulsectl user enable %s, or add --%s", reason, operate.ShellWord(name), enableFlag)
-	p.unresolved = append(p.unresolved, spec.Change{Kind: spec.KindPrincipal, Name: name, Text: text, Unresolved: true, Requested: requested})
-}
-
 // declared checks a file's principals, and returns them. roleRemains judges the roles that the file doesn't list.
 func (p *accessPlan) declared(all map[string]declaration, roleRemains func(role string) bool) *spec.Access {
 	wanted := newWantedAccess()
@@ -137,15 +128,7 @@ func (p *accessPlan) compare(all map[string]declaration, wanted *spec.Access, ac
 	p.changes = wanted.Changes(actual, o)
 	p.checkNewACLs(all, wanted, actual)
 	p.warnOfNewAdministrators(actual)
-	for _, name := range wanted.Lockouts(actual, o) {
-		p.leaveDisabled(name, all[name].saysEnabled())
-	}
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if all[name].saysEnabled() && wanted.Principals[name] == nil {
-			p.warnings = append(p.warnings, accessProblem("disabled has no effect under "+name+", which can have only ACLs: "+
-				"remove the key, or move it to an entry such as user:NAME", name, "disabled"))
-		}
-	}
+	p.leaveLockouts(all, wanted, actual, o)
 	for _, acl := range wanted.KeptACLs(actual, o) {
 		text := fmt.Sprintf("keeps the ACL %q, which the file doesn't list; to remove it, run %s, or ", access.ACLText(&acl), deleteACLCommand(acl))
 		if wanted.AllDenies || !acl.Deny {

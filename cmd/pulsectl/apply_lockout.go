@@ -1,0 +1,37 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	"github.com/pulsemq/pulsemq/admin/spec"
+	"github.com/pulsemq/pulsemq/cluster/access"
+)
+
+// leaveLockouts reports the principals that stay disabled, although the file doesn't disable them.
+func (p *accessPlan) leaveLockouts(all map[string]declaration, wanted *spec.Access, actual *access.Policy, o spec.AccessOptions) {
+	saysEnabled := map[string]bool{}
+	for name, d := range all {
+		if d.Disabled != nil && !*d.Disabled {
+			saysEnabled[access.PrincipalOf(name)] = true
+		}
+	}
+	leave := func(name, reason, alternative string) {
+		text := fmt.Sprintf("stays disabled, %s; to enable it, run pulsectl user enable %s, or %s", reason, operate.ShellWord(name), alternative)
+		p.unresolved = append(p.unresolved, spec.Change{Kind: spec.KindPrincipal, Name: name, Text: text, Unresolved: true, Requested: saysEnabled[name]})
+	}
+	for _, name := range wanted.Lockouts(actual, o) {
+		reason := "although the file doesn't disable it"
+		if saysEnabled[name] {
+			reason = "although the file has disabled: false"
+		}
+		leave(name, reason, "add --"+enableFlag)
+	}
+	// An entry in an ACL's spelling, such as User:shop, doesn't declare the principal, so not even the flag enables it.
+	prunes := o.Prunes(actual)
+	for _, e := range actual.Entries() {
+		if e.Disabled && saysEnabled[e.Name] && wanted.Principals[e.Name] == nil && !prunes(e.Name) {
+			leave(e.Name, "because disabled: false has no effect in the entry for its ACLs", "list "+e.Name+" and add --"+enableFlag)
+		}
+	}
+}
