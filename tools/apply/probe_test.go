@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -122,11 +123,13 @@ func kafkaBatch(key string) []byte {
 	return batch.AppendTo(nil)
 }
 
+// probes numbers the probes of all sites, because a mirror copies the jobs of its source's probes.
+var probes atomic.Int64
+
 // probeGroups sends one job of each kind to each topic that a group reads, and records which ones the
 // group runs. A last job, which every filter selects, marks the end.
 func (s *site) probeGroups(found *state) {
-	s.probes++
-	label := fmt.Sprint("probe ", s.probes, " ")
+	label := fmt.Sprint("probe ", probes.Add(1), " ")
 	producer := must(s.client.NewProducer())
 	defer func() { check(producer.Close(s.ctx)) }()
 	sent := map[string]bool{}

@@ -41,7 +41,7 @@ var properties = []struct {
 	{"an administrator can sign in after apply", (*outcome).lockedOut},
 	{"the file's denies work after apply", (*outcome).ineffectiveDenies},
 	{"the cluster is like a new one after apply", (*outcome).unappliedChanges},
-	{"apply exits with 0 exactly when the cluster has all that the file asks for", (*outcome).wrongExitCode},
+	{"apply exits with 3 exactly when it leaves out what the file asks for", (*outcome).wrongExitCode},
 	{"diff is clean exactly when the cluster is like a new one", (*outcome).wrongVerdicts},
 	{"apply creates no topic that a mirror may copy", (*outcome).createdAtStandby},
 	{"only a standby lacks a topic without a warning", (*outcome).silentlyMissing},
@@ -194,7 +194,7 @@ func (o *outcome) unappliedChanges() []string {
 	if !o.applied() {
 		return nil
 	}
-	return describeIf(o.deviations(o.after), func(d difference) bool {
+	return describeIf(o.unapplied(), func(d difference) bool {
 		_, isGroup := d.group()
 		switch {
 		case d.aspect == overridden:
@@ -222,7 +222,7 @@ func (o *outcome) unappliedChanges() []string {
 
 // wrongExitCode keeps a pipeline from passing if its file had no effect, or from failing over what the file leaves out.
 func (o *outcome) wrongExitCode() []string {
-	unmet := describeIf(o.deviations(o.after), o.requested)
+	unmet := describeIf(o.unapplied(), o.requested)
 	switch {
 	case o.apply.Code == 0 && len(unmet) > 0:
 		return append([]string{"apply exits with 0, but a new cluster, and then this one, have:"}, unmet...)

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -29,12 +30,31 @@ func (o *outcome) requested(d difference) bool {
 	case disabled:
 		return o.file.Access[d.object].Disabled != nil
 	case effective:
-		if _, isTopic := d.topic(); isTopic {
-			return o.model.holds(d.object, overridden, d.detail)
+		if name, isGroup := d.group(); isGroup {
+			_, listed := o.file.Groups[name].Config[d.detail]
+			return listed
 		}
+		return o.model.holds(d.object, overridden, d.detail)
 	}
 	return d.from != ""
 }
+
+// unapplied returns the deviations after apply. A limited caller on a standby can't tell a topic that it may not see from one
+// that the mirror has yet to create, so a warning excuses that topic and its groups.
+func (o *outcome) unapplied() []difference {
+	deviations := o.deviations(o.after)
+	m := missingAtStandby.FindStringSubmatch(o.apply.Stderr)
+	if m == nil || !o.limited || !o.standby() {
+		return deviations
+	}
+	return slices.DeleteFunc(deviations, func(d difference) bool {
+		return slices.ContainsFunc(strings.Split(m[1], ", "), func(topic string) bool {
+			return d.object == "topic "+topic || o.model.holds(d.object, started, topic)
+		})
+	})
+}
+
+var missingAtStandby = regexp.MustCompile(`these missing topics are left to the mirror: (.*)\. If`)
 
 // deniesIgnoredToken reports whether the denies of an unlisted user also apply to an ignored token of that name.
 func (o *outcome) deniesIgnoredToken(user string) bool {

@@ -32,7 +32,6 @@ type site struct {
 	issuer *logintest.Issuer
 	client *pulsemq.Client
 	admin  *pulsemq.Admin
-	probes int // how often jobs have been sent to the groups
 }
 
 func startSite(t *testing.T, issuer *logintest.Issuer) *site {
