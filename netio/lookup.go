@@ -73,14 +73,20 @@ func (r *Reactor) LeftBehindBy() core.NodeID {
 	return r.views.Ahead()
 }
 
+// StaleReason says why this node's metadata may be outdated, or returns "" if it is current.
+func (r *Reactor) StaleReason() string {
+	reason := r.views.Stale()
+	if reason == "" && r.OthersKnowBetter() {
+		return "it is not keeping up with the other nodes"
+	}
+	return reason
+}
+
 // UnlessStale returns e, unless it reports an unknown topic or partition while the metadata may be
 // outdated. The topic or partition may have been created since, so the client gets a retriable error
 // instead.
 func (r *Reactor) UnlessStale(e *proto.Error) *proto.Error {
-	reason := r.views.Stale()
-	if reason == "" && r.OthersKnowBetter() {
-		reason = "it is not keeping up with the other nodes"
-	}
+	reason := r.StaleReason()
 	if reason == "" || e.Code != proto.CodeUnknownTopic && e.Code != proto.CodeInvalidPartition {
 		return e
 	}

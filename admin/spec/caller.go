@@ -92,6 +92,11 @@ func (c *Caller) has(n need) bool {
 	return c.permissions.On(n.resource, n.name).Has(n.permission)
 }
 
+// SeesEverything reports whether the caller may see all topics and groups.
+func (c *Caller) SeesEverything() bool {
+	return c.has(onTopic("", proto.RightSee)) && c.has(onGroup("", proto.RightSee))
+}
+
 // lacks describes each of the needs that the caller doesn't have.
 func (c *Caller) lacks(needs ...need) (texts []string) {
 	for _, n := range needs {

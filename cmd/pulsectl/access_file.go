@@ -189,10 +189,12 @@ all other changes and exits with 3.`
 // planAccessFile compares an access file with the cluster.
 func (s *session) planAccessFile(ctx context.Context, all map[string]declaration, wanted *spec.Access,
 	o spec.AccessOptions) (p accessPlan, _ error) {
-	r, err := s.reviewAccess(ctx)
+	client, r, err := s.connectForReview(ctx)
 	if err != nil {
 		return p, err
-	} else if !r.complete() {
+	}
+	client.Close()
+	if !r.complete() {
 		return p, lacksSecure(r.Access)
 	}
 	p.compare(all, wanted, r.policy, o)
@@ -201,6 +203,7 @@ func (s *session) planAccessFile(ctx context.Context, all map[string]declaration
 	if after == nil {
 		return p, nil
 	}
+	p.warnOfRestrictions(after)
 	if !r.caller.UsesAdminSocket() {
 		p.checkAdministrator(r.policy, after, &r.caller)
 	}

@@ -89,6 +89,7 @@ func newACLChange(s *session, verb string, op proto.AccessOp, short string) *cob
 			}
 			if err = s.alterAccess(cmd.Context(), changes...); err == nil {
 				s.warnIfStillAllowed(cmd.Context(), changes[:1])
+				s.warnOfRestriction(cmd.Context(), &changes[0])
 			}
 			if err == nil && op == proto.AccessOpAddACL && acl.Deny && acl.Resource == proto.ACLResourceTopic {
 				s.warnBeyondDeny(cmd.Context(), &acl)

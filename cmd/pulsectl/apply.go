@@ -83,12 +83,12 @@ func (s *session) withPlan(cmd *cobra.Command, run func(context.Context, *filePl
 		if err != nil {
 			return err
 		}
-		client, err := s.connect(cmd.Context())
+		client, review, err := s.connectForReview(cmd.Context())
 		if err != nil {
 			return err
 		}
 		defer client.Close()
-		plan, err := s.planFile(cmd.Context(), client.Admin(), file, &flags)
+		plan, err := s.planFile(cmd.Context(), client.Admin(), review, file, &flags)
 		if err != nil {
 			return err
 		}
@@ -101,12 +101,8 @@ func (s *session) withPlan(cmd *cobra.Command, run func(context.Context, *filePl
 	return cmd
 }
 
-func (s *session) planFile(ctx context.Context, a *pulsemq.Admin, file *clusterFile, flags *applyFlags) (_ *filePlan, err error) {
+func (s *session) planFile(ctx context.Context, a *pulsemq.Admin, r accessReview, file *clusterFile, flags *applyFlags) (_ *filePlan, err error) {
 	p := &filePlan{file: file, target: spec.Target{Admin: a, Timeout: s.timeout}, Plan: new(spec.Plan)}
-	r, err := s.reviewAccess(ctx)
-	if err != nil {
-		return nil, err
-	}
 	planAccess := func(restrictFirst bool) {
 		p.access = planFileAccess(file.Access, r.policy, &r.caller,
 			spec.AccessOptions{Prune: flags.prune, Ignore: file.Ignore.Principals, Enable: flags.enable}, restrictFirst)

@@ -30,43 +30,6 @@ type accessPlan struct {
 	afterFirst *access.Policy // the result of those, or nil if there are none
 }
 
-// accessReview is what a broker reports about its policy and the caller.
-type accessReview struct {
-	*pulsemq.Access
-	policy *access.Policy
-	caller spec.Caller
-}
-
-func (s *session) reviewAccess(ctx context.Context) (r accessReview, err error) {
-	err = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) (err error) {
-		r.Access, err = a.DescribeAccessForReview(ctx)
-		return err
-	})
-	if err != nil {
-		return r, err
-	}
-	if r.policy, err = spec.PolicyOf(r.Principals, r.ACLs); err != nil {
-		return r, err
-	}
-	r.caller, err = spec.CallerOf(r.Access)
-	return r, err
-}
-
-// complete reports whether the policy has all principals and ACLs.
-func (r accessReview) complete() bool { return r.Complete || r.Review != nil && r.Review.AllPrincipals }
-
-// mayHaveDenies assumes that an anonymous caller is on a cluster without authentication, where it sees every deny that applies.
-func (r accessReview) mayHaveDenies() bool {
-	return r.policy.HasDenies() || r.OnlyOwnACLs && r.Caller != access.Anonymous
-}
-
-func (r accessReview) lacksReview() error {
-	if r.Review == nil {
-		return fmt.Errorf("%s lacks the secure permission on the cluster", r.Caller)
-	}
-	return fmt.Errorf("%s lacks the secure permission on the cluster, or the read-only ACLs describe and describe_configs on it", r.Caller)
-}
-
 func (p *accessPlan) requireSecure(r accessReview) {
 	if len(p.changes) > 0 && !r.Complete {
 		p.refusals = append(p.refusals, accessProblem(lacksSecure(r.Access).Error()))
@@ -113,6 +76,7 @@ func planFileAccess(all map[string]declaration, actual *access.Policy, caller *s
 	if after := p.rehearse(actual, caller); after != nil {
 		p.after = after
 		p.checkAdministrator(actual, after, caller)
+		p.warnOfRestrictions(after)
 		for name, d := range all {
 			p.addProblem(cmp.Or(checkRoleLimits(d.Quota, roleLimitsFor(after, name)),
 				d.Quota.checkUnlimited(defaultsFor(after, name))), name, "quota")
@@ -267,7 +231,7 @@ func (p *accessPlan) checkAdministrator(before, after *access.Policy, caller *sp
 	switch {
 	case hasUsers(after) && !hasUsers(before) && !after.HasAdministrator(),
 		len(spec.Administrators(before)) > 0 && len(spec.Administrators(after)) == 0:
-		p.addProblem(errors.New("the cluster would have no administrator: give a principal roles: [admin]"))
+		p.addProblem(errors.New("the cluster would have no administrator: give roles: [admin] to a principal that is not disabled"))
 	case caller.UsesAdminSocket() || !before.Manageable(methods) || after.Manageable(methods):
 	case after.Manageable(access.AnySignIn):
 		p.addProblem(errors.New("the last administrator would need a certificate or a token, which the broker doesn't accept: keep a user with a password, or set tls.client-ca-file or oidc.issuer"))

@@ -103,9 +103,17 @@ quotas, sorted by name. It leaves out defaults, internal topics and passwords.`,
 			if err != nil {
 				return err
 			}
+			caller, err := spec.CallerOf(reported)
+			if err != nil {
+				return err
+			}
 			var f clusterFile
 			if reported.Complete {
 				f.Access = declareAll(policy)
+				if !caller.SeesEverything() {
+					fmt.Fprintf(s.err, "warning: the export has only the topics and groups that %s may see; exporting all needs the see permission on topic:* and group:*\n",
+						printable(caller.Name))
+				}
 			} else {
 				fmt.Fprintf(s.err, "warning: the export has no access section, and only the topics and groups that you may see: %v\n",
 					lacksSecure(reported))

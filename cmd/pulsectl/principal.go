@@ -134,7 +134,11 @@ func newPrincipalChange(s *session, kind string, op proto.AccessOp, short string
 					return err
 				}
 			}
-			return s.alterAccess(cmd.Context(), changes...)
+			if err := s.alterAccess(cmd.Context(), changes...); err != nil {
+				return err
+			}
+			s.warnOfRestriction(cmd.Context(), &changes[0])
+			return nil
 		}}
 	if op == proto.AccessOpDelete { // no dry run by default: a revocation must not be a no-op
 		c.atOnce = true

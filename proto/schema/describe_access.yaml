@@ -2,10 +2,11 @@ command: DESCRIBE_ACCESS
 number: 61
 version: 1
 answered: true
-errors: [INVALID_REQUEST]
+errors: [INVALID_REQUEST, NOT_LEADER]
 doc: |-
   Identifies the caller and lists principals with their grants. Results are paginated and sorted by name. A caller
-  without the `secure` permission sees only its own principal, groups and roles.
+  without the `secure` permission sees only its own principal, groups and roles. A node whose metadata may be outdated
+  rejects for_review with NOT_LEADER.
 request:
   doc: Selects a page.
   fields:

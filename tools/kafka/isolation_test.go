@@ -1,7 +1,10 @@
 package kafka
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,22 +24,46 @@ func leaderOfOnlyTopic(t *testing.T, nodes []*broker) (leader, other *broker) {
 	return nodes[id-1], nodes[id%3]
 }
 
+// knowsLeader reports whether a node names a leader for the first partition.
+func knowsLeader(t *testing.T, b *broker) bool {
+	c := dial(t, b.kafka)
+	defer c.Close()
+	m := c.ask(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse)
+	return m.Topics[0].Partitions[0].Leader > 0
+}
+
 func TestIsolatedNodeStopsNamingItselfAsLeader(t *testing.T) {
 	t.Parallel()
 	nodes, network := startClusterOnNetwork(t)
 	createTopic(t, newClient(t, nodes[0]), "orders", 1)
 	leader, _ := leaderOfOnlyTopic(t, nodes)
-	knowsLeader := func() bool {
-		c := dial(t, leader.kafka)
-		defer c.Close()
-		m := c.ask(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse)
-		return m.Topics[0].Partitions[0].Leader > 0
-	}
 	network.isolateNode(leader)
-	processtest.Eventually(t, func() bool { return !knowsLeader() })
+	processtest.Eventually(t, func() bool { return !knowsLeader(t, leader) })
 	awaitBrokers(t, leader, 3)
 	network.heal()
-	processtest.Eventually(t, knowsLeader)
+	processtest.Eventually(t, func() bool { return knowsLeader(t, leader) })
+}
+
+// The isolated node's metadata still matches the file, but the cluster's doesn't.
+func TestAFileIsNotComparedWithAnIsolatedNode(t *testing.T) {
+	t.Parallel()
+	nodes, network := startClusterOnNetwork(t)
+	createTopic(t, newClient(t, nodes[0]), "orders", 1)
+	isolated, other := leaderOfOnlyTopic(t, nodes)
+	file := filepath.Join(t.TempDir(), "cluster.yaml")
+	must(t, os.WriteFile(file, []byte("topics: {orders: {}}"), 0o600))
+	network.isolateNode(isolated)
+	processtest.Eventually(t, func() bool { return !knowsLeader(t, isolated) })
+	other.Ctl.Run("topic create extra")
+	if r := isolated.Ctl.Try("diff --prune --timeout 2s -f " + file); r.Code != 1 || !strings.Contains(r.Stderr, "may be out of date") {
+		t.Errorf("with only the isolated node, diff returned %+v, want an error", r)
+	}
+	both := processtest.Pulsectl(t, isolated.native+","+other.native)
+	for range 5 { // the client picks a node at random
+		if r := both.Try("diff --prune -f " + file); r.Code != 3 || !strings.Contains(r.Output, "topic extra: delete") {
+			t.Fatalf("diff returned %+v, want the topic that only the other nodes have", r)
+		}
+	}
 }
 
 // A consumer of one partition often gets its metadata only from that partition's leader, because it has no other connection.
