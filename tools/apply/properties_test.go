@@ -356,6 +356,9 @@ func (o *outcome) wrongPreview() (found []string) {
 		if d.aspect == can || d.aspect == runs || d.aspect == started && !o.after.has("topic "+d.detail) {
 			return false
 		}
+		if d.detail == "filter.backlog" && d.to == "" { // the broker resets it along with a new filter
+			return o.before.setting(d.object, groupFilter.key) == o.after.setting(d.object, groupFilter.key)
+		}
 		changed[d.object] = true
 		_, isTopic := d.topic()
 		if d.ofPrincipal() || isTopic && (!o.after.has(d.object) || !o.before.has(d.object) && d.aspect == effective) {
