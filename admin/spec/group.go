@@ -21,7 +21,7 @@ func (p *planner) planGroups() {
 		if p.groupLeftToMirror(name) {
 			p.reportGroup(name, settings)
 			continue
-		} else if !p.mayPlanGroup(name) {
+		} else if !p.mayPlanGroup(name, settings) {
 			continue
 		}
 		p.alterGroup(name, g.path, p.compareGroup(name, settings))
@@ -66,10 +66,10 @@ func leaveCommands(group string, topics []string) string {
 // mayPlanGroup reports whether the caller knows enough about a wanted group to change it. A caller who may alter
 // a group, but not see it, sets the file's settings and gets a warning. Only the group's current
 // settings show whether a new dead.letter.topic ends one of the denies that the caller knows of.
-func (p *planner) mayPlanGroup(name string) bool {
+func (p *planner) mayPlanGroup(name string, settings map[string]string) bool {
 	at, see := p.wanted.Groups[name].path, onGroup(name, proto.RightSee)
 	_, exists := p.actual.groups[name]
-	_, reroutes := p.wanted.Groups[name].Config[keyDeadLetter]
+	_, reroutes := settings[keyDeadLetter]
 	mayEndDeny := reroutes && len(p.DeniedReaders)+len(p.CurrentReaders) > 0
 	switch hidden := p.Caller.lacks(see); {
 	case len(hidden) == 0 && !exists:
@@ -86,16 +86,23 @@ func (p *planner) mayPlanGroup(name string) bool {
 }
 
 // compareGroup also resets the settings of a hidden group for which the file spells out the default. Those are not
-// among the wanted overrides, and the caller can't tell whether the group has another value.
+// among the wanted overrides, and the caller can't tell whether the group has another value. The filter and the
+// dead-letter topic stay, because resetting them blindly could run unwanted jobs or end a deny.
 func (p *planner) compareGroup(name string, settings map[string]string) settingsChange {
 	change := compareSettings(settings, p.actual.groups[name].own, core.QueueGroupKeyNames())
 	if p.Caller.has(onGroup(name, proto.RightSee)) {
 		return change
 	}
-	change.unset = slices.DeleteFunc(sortedKeys(p.wanted.Groups[name].Config), func(key string) bool {
-		_, overridden := settings[key]
-		return overridden
-	})
+	g := p.wanted.Groups[name]
+	for _, key := range sortedKeys(g.Config) {
+		switch _, overridden := settings[key]; {
+		case overridden:
+		case key == "filter", key == keyDeadLetter:
+			p.leave(KindGroup, name, g.path, "keeps its %s if it has one, because resetting that needs the see permission", key)
+		default:
+			change.unset = append(change.unset, key)
+		}
+	}
 	return change
 }
 
