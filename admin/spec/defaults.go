@@ -44,21 +44,19 @@ func (t Target) readDefaults(ctx context.Context, s *state) {
 	}
 }
 
-// brokerSettings returns the configuration of the first broker that responds.
+// brokerSettings returns the configuration of a broker that the client is connected to. A new connection could lead
+// to a node that is cut off, and the client would use it for later requests too.
 func (t Target) brokerSettings(ctx context.Context) (map[string]string, error) {
-	brokers, err := t.Admin.Brokers(ctx)
-	for _, b := range brokers {
-		var document []byte
-		if document, err = t.Admin.DescribeBroker(ctx, b.NodeID, "settings", nil); err != nil {
-			continue
-		}
-		var list []struct{ Key, Value string }
-		err = json.Unmarshal(document, &list)
-		settings := map[string]string{}
-		for _, s := range list {
-			settings[s.Key] = s.Value
-		}
-		return settings, err
+	const anyBroker = 0
+	document, err := t.Admin.DescribeBroker(ctx, anyBroker, "settings", nil)
+	if err != nil {
+		return nil, err
 	}
-	return nil, err
+	var list []struct{ Key, Value string }
+	err = json.Unmarshal(document, &list)
+	settings := map[string]string{}
+	for _, s := range list {
+		settings[s.Key] = s.Value
+	}
+	return settings, err
 }

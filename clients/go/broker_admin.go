@@ -9,12 +9,15 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// DescribeBroker requests a report from one of the brokers that [Admin.Brokers] lists. The query
-// and the report are JSON. The reports are listed in docs/protocol/describe_broker.md.
+// DescribeBroker requests a report from one of the brokers that [Admin.Brokers] lists, or from any
+// broker if node is 0. The query and the report are JSON. The reports are listed in docs/protocol/describe_broker.md.
 func (a *Admin) DescribeBroker(ctx context.Context, node uint32, report string,
 	query []byte) ([]byte, error) {
-	// A status check must not wait for the reconnect backoff of a broker that is down.
-	live, err := a.client.cluster.Link(cluster.RoleProduce, node).Probe(ctx)
+	connect := a.client.cluster.Any
+	if node != 0 { // a status check must not wait for the reconnect backoff of a broker that is down
+		connect = a.client.cluster.Link(cluster.RoleProduce, node).Probe
+	}
+	live, err := connect(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -91,6 +91,9 @@ func declareAll(p *access.Policy) map[string]declaration {
 
 func (d declaration) entry(name string) (e *access.Entry, err error) {
 	if problem := access.NameProblem(name); problem != "" {
+		if principal := access.PrincipalOf(name); access.NameProblem(principal) == "" {
+			return nil, fmt.Errorf("this spelling can have only acls: write %s for the other keys", principal)
+		}
 		return nil, errors.New(problem)
 	}
 	e = &access.Entry{Name: name, Disabled: d.disabled()}
@@ -114,11 +117,15 @@ func newAccessExport(s *session) *cobra.Command {
 		Example: "  pulsectl access export > access.yaml",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			p, err := s.wholePolicy(cmd.Context())
+			client, r, err := s.connectForExport(cmd.Context())
 			if err != nil {
 				return err
 			}
-			all := declareAll(p)
+			client.Close()
+			if !r.Complete {
+				return lacksSecure(r.Access)
+			}
+			all := declareAll(r.policy)
 			if s.output == outputJSON {
 				return printJSON(s, all)
 			}
@@ -145,10 +152,15 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("%s: %w", file, err)
 			}
-			p, err := s.planAccessFile(cmd.Context(), all, wanted, options)
+			client, r, err := s.connectForReview(cmd.Context())
 			if err != nil {
 				return err
 			}
+			defer client.Close()
+			if !r.complete() {
+				return lacksSecure(r.Access)
+			}
+			p := planAccessFile(r, all, wanted, options)
 			if verb == "apply" {
 				p.problems = append(p.problems, p.refusals...)
 			}
@@ -158,7 +170,9 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 			s.warn(&clusterFile{name: file}, slices.Concat(p.warnings, p.refusals))
 			s.warnOfUnresolved(p.unresolved)
 			if verb == "apply" {
-				if err := s.alterAccess(cmd.Context(), p.changes...); err != nil {
+				ctx, cancel := context.WithTimeout(cmd.Context(), s.timeout)
+				defer cancel()
+				if err := s.sendAccessChanges(ctx, client.Admin(), p.changes); err != nil {
 					return err
 				}
 				return s.reportWithheld(file, p.unresolved)
@@ -187,21 +201,12 @@ all other changes and exits with 3.`
 }
 
 // planAccessFile compares an access file with the cluster.
-func (s *session) planAccessFile(ctx context.Context, all map[string]declaration, wanted *spec.Access,
-	o spec.AccessOptions) (p accessPlan, _ error) {
-	client, r, err := s.connectForReview(ctx)
-	if err != nil {
-		return p, err
-	}
-	client.Close()
-	if !r.complete() {
-		return p, lacksSecure(r.Access)
-	}
+func planAccessFile(r accessReview, all map[string]declaration, wanted *spec.Access, o spec.AccessOptions) (p accessPlan) {
 	p.compare(all, wanted, r.policy, o)
 	p.requireSecure(r)
 	after := p.rehearse(r.policy, &r.caller)
 	if after == nil {
-		return p, nil
+		return p
 	}
 	p.warnOfRestrictions(after)
 	if !r.caller.UsesAdminSocket() {
@@ -210,7 +215,7 @@ func (s *session) planAccessFile(ctx context.Context, all map[string]declaration
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		p.addProblem(checkRoleLimits(all[name].Quota, roleLimitsFor(after, name)), name)
 	}
-	return p, nil
+	return p
 }
 
 func readDeclarations(path string) (map[string]declaration, *spec.Access, error) {

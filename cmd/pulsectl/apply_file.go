@@ -99,30 +99,22 @@ quotas, sorted by name. It leaves out defaults, internal topics and passwords.`,
 		Example: "  pulsectl export > cluster.yaml",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			reported, policy, err := s.describeAccess(cmd.Context())
-			if err != nil {
-				return err
-			}
-			caller, err := spec.CallerOf(reported)
-			if err != nil {
-				return err
-			}
-			var f clusterFile
-			if reported.Complete {
-				f.Access = declareAll(policy)
-				if !caller.SeesEverything() {
-					fmt.Fprintf(s.err, "warning: the export has only the topics and groups that %s may see; exporting all needs the see permission on topic:* and group:*\n",
-						printable(caller.Name))
-				}
-			} else {
-				fmt.Fprintf(s.err, "warning: the export has no access section, and only the topics and groups that you may see: %v\n",
-					lacksSecure(reported))
-			}
-			client, err := s.connect(cmd.Context())
+			client, r, err := s.connectForExport(cmd.Context())
 			if err != nil {
 				return err
 			}
 			defer client.Close()
+			var f clusterFile
+			if r.Complete {
+				f.Access = declareAll(r.policy)
+				if !r.caller.SeesEverything() {
+					fmt.Fprintf(s.err, "warning: the export has only the topics and groups that %s may see; to export all, use an administrator\n",
+						printable(r.Caller))
+				}
+			} else {
+				fmt.Fprintf(s.err, "warning: the export has no access section, and only the topics and groups that you may see: %v\n",
+					lacksSecure(r.Access))
+			}
 			if f.Cluster, err = (spec.Target{Admin: client.Admin(), Timeout: s.timeout}).Export(cmd.Context()); err != nil {
 				return err
 			}

@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	"github.com/pulsemq/pulsemq/admin/spec"
@@ -11,9 +13,17 @@ import (
 // leaveLockouts reports the principals that stay disabled, although the file doesn't disable them.
 func (p *accessPlan) leaveLockouts(all map[string]declaration, wanted *spec.Access, actual *access.Policy, o spec.AccessOptions) {
 	saysEnabled := map[string]bool{}
-	for name, d := range all {
-		if d.Disabled != nil && !*d.Disabled {
-			saysEnabled[access.PrincipalOf(name)] = true
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if d := all[name]; d.Disabled == nil || *d.Disabled {
+			continue
+		}
+		principal, warning := access.PrincipalOf(name), nameWarning(name)
+		saysEnabled[principal] = true
+		if access.NameProblem(principal) != "" { // such as a certificate's subject
+			warning = "disabled has no effect under " + name + ", which can have only acls"
+		}
+		if warning != "" {
+			p.warnings = append(p.warnings, accessProblem(warning, name))
 		}
 	}
 	leave := func(name, reason, alternative string) {

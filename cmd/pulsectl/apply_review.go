@@ -22,32 +22,49 @@ type accessReview struct {
 // client, because one that has met an outdated node could send its later requests there.
 func (s *session) connectForReview(ctx context.Context) (*pulsemq.Client, accessReview, error) {
 	for deadline := time.Now().Add(s.timeout); ; {
-		client, err := s.connect(ctx)
-		if err != nil {
-			return nil, accessReview{}, err
+		client, r, err := s.connectAndDescribe(ctx, (*pulsemq.Admin).DescribeAccessForReview)
+		if !errors.Is(err, pulsemq.ErrNotLeader) || time.Now().After(deadline) {
+			return client, r, err
 		}
-		r, err := s.reviewAccess(ctx, client.Admin())
-		if err == nil {
-			return client, r, nil
-		}
-		client.Close()
-		if !errors.Is(err, pulsemq.ErrNotLeader) || time.Now().After(deadline) || !pause(ctx, lookEvery) {
-			return nil, r, err
+		s.outage.mute() // each attempt would report the same unreachable nodes
+		if !pause(ctx, lookEvery) {
+			return nil, r, ctx.Err()
 		}
 	}
 }
 
-func (s *session) reviewAccess(ctx context.Context, a *pulsemq.Admin) (r accessReview, err error) {
+// connectForExport prefers a node whose metadata is current. An export from another one is still useful during an
+// outage, so it only gets a warning.
+func (s *session) connectForExport(ctx context.Context) (*pulsemq.Client, accessReview, error) {
+	client, r, err := s.connectForReview(ctx)
+	if !errors.Is(err, pulsemq.ErrNotLeader) {
+		return client, r, err
+	}
+	fmt.Fprintln(s.err, "warning: the export may lack recent changes:", s.formatError(err))
+	return s.connectAndDescribe(ctx, (*pulsemq.Admin).DescribeAccessWithACLs)
+}
+
+// connectAndDescribe returns an open client, unless it fails.
+func (s *session) connectAndDescribe(ctx context.Context,
+	describe func(*pulsemq.Admin, context.Context) (*pulsemq.Access, error)) (_ *pulsemq.Client, r accessReview, _ error) {
+	client, err := s.connect(ctx)
+	if err != nil {
+		return nil, r, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	if r.Access, err = a.DescribeAccessForReview(ctx); err != nil {
-		return r, err
+	r.Access, err = describe(client.Admin(), ctx)
+	if err == nil {
+		r.policy, err = spec.PolicyOf(r.Principals, r.ACLs)
 	}
-	if r.policy, err = spec.PolicyOf(r.Principals, r.ACLs); err != nil {
-		return r, err
+	if err == nil {
+		r.caller, err = spec.CallerOf(r.Access)
 	}
-	r.caller, err = spec.CallerOf(r.Access)
-	return r, err
+	if err != nil {
+		client.Close()
+		return nil, r, err
+	}
+	return client, r, nil
 }
 
 // complete reports whether the policy has all principals and ACLs.

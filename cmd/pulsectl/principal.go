@@ -77,18 +77,20 @@ func lacksSecure(reported *pulsemq.Access) error {
 
 // alterAccess makes changes and prints them.
 func (s *session) alterAccess(ctx context.Context, changes ...proto.AccessChange) error {
-	return s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
-		for _, some := range pulsemq.SplitAccessChanges(changes) {
-			if err := a.AlterAccess(ctx, some...); err != nil {
-				return err
-			}
-			if err := s.printChanges(some); err != nil {
-				return err
-			}
+	return s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error { return s.sendAccessChanges(ctx, a, changes) })
+}
+
+func (s *session) sendAccessChanges(ctx context.Context, a *pulsemq.Admin, changes []proto.AccessChange) error {
+	for _, some := range pulsemq.SplitAccessChanges(changes) {
+		if err := a.AlterAccess(ctx, some...); err != nil {
+			return err
 		}
-		s.warnIfDenied(ctx, a, changes)
-		return nil
-	})
+		if err := s.printChanges(some); err != nil {
+			return err
+		}
+	}
+	s.warnIfDenied(ctx, a, changes)
+	return nil
 }
 
 func (s *session) printChanges(changes []proto.AccessChange) (err error) {
@@ -97,7 +99,7 @@ func (s *session) printChanges(changes []proto.AccessChange) (err error) {
 		if s.output == outputJSON {
 			err = printJSON(s, map[string]string{"principal": name, "change": access.ChangeText(&changes[i])})
 		} else {
-			_, err = fmt.Fprintf(s.out, "%s: %s\n", name, text)
+			_, err = fmt.Fprintln(s.out, printable(name+": "+text))
 		}
 	}
 	return err

@@ -18,14 +18,22 @@ func restrictionWarning(c *proto.AccessChange, policy *access.Policy) string {
 		return ""
 	}
 	given, _ := describeAccessChange(c)
-	name := access.PrincipalOf(given)
-	switch {
-	case strings.HasSuffix(name, access.Wildcard) && name != access.User+access.Wildcard:
-		return given + " matches only a name that ends with a literal *: name each principal instead"
-	case strings.HasPrefix(strings.ToLower(name), access.Cert+"cn="):
-		return given + " matches only a certificate whose name includes CN=: write cert:NAME, or use User:CN=NAME in an ACL"
+	switch name := access.PrincipalOf(given); {
+	case isDeny && name == access.RoleAdmin:
+		return fmt.Sprintf("no deny applies to the admin role, so the ACL %q has no effect", access.ACLText(c.ACL))
 	case isDeny && policy != nil && policy.Entry(name) != nil && slices.Contains(policy.Entry(name).Roles, access.RoleAdmin):
 		return fmt.Sprintf("%s has the admin role, so the ACL %q doesn't apply to it", name, access.ACLText(c.ACL))
+	}
+	return nameWarning(given)
+}
+
+// nameWarning says why a principal's name probably doesn't mean what its author thinks, or returns "".
+func nameWarning(given string) string {
+	switch name := strings.ToLower(given); {
+	case strings.HasSuffix(name, access.Wildcard) && name != access.User+access.Wildcard:
+		return given + " matches only a name that ends with a literal *: name each principal instead"
+	case strings.HasPrefix(name, access.Cert) && strings.Contains(name, "cn="):
+		return given + " matches only a certificate whose name includes CN=: write cert:NAME, or use User:CN=NAME in an ACL"
 	}
 	return ""
 }

@@ -27,13 +27,8 @@ func (s *session) alterAccess(id uint64, m *proto.AlterAccessRequest) *proto.Err
 	return nil
 }
 
-// describeAccess responds from the current policy. It rejects a review of metadata that may be outdated, because the
-// client could find nothing to change, and report success.
+// describeAccess responds from the current policy.
 func (s *session) describeAccess(id uint64, m *proto.DescribeAccessRequest) *proto.Error {
-	if reason := s.reactor.StaleReason(); reason != "" && m.ForReview {
-		return proto.CodeNotLeader.Errorf("the metadata of node %d may be out of date because %s; try another node (see pulsectl cluster health)",
-			s.reactor.settings.NodeID, reason)
-	}
 	policy := s.reactor.Policy()
 	response, e := s.conn.DescribeAccess(policy, m)
 	if e != nil {

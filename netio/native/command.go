@@ -53,6 +53,9 @@ func (s *session) decodeAndHandle(id uint64, command proto.Command, p []byte) *p
 	case *proto.AlterAccessRequest:
 		return s.alterAccess(id, m)
 	case *proto.DescribeAccessRequest:
+		if m.ForReview {
+			return s.beginReview(id, m)
+		}
 		return s.describeAccess(id, m)
 	case *proto.MetadataRequest:
 		return s.metadata(id, m)

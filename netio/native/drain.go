@@ -27,7 +27,7 @@ func (s *session) drain() {
 	s.rejected = make(map[uint64]struct{}, len(ids))
 	for _, id := range ids {
 		s.rejected[id] = struct{}{}
-		delete(s.creating, id) // or it would resume and get a second response
+		delete(s.parked, id) // or it would resume and get a second response
 		s.conn.Withdraw(id)
 		s.reject(id, errShuttingDown)
 	}

@@ -64,27 +64,34 @@ func (s *session) topicsToCreate(m *proto.MetadataRequest) (missing []string) {
 
 // awaitCreation asks the metadata shard to create topics, and parks the request m until the shard responds.
 func (s *session) awaitCreation(id uint64, m proto.Message, create any) *proto.Error {
-	if e := s.forwardAdmin(id, create, 0, nil); e != nil {
+	return s.park(id, m, create, 0)
+}
+
+// park sends a request to the metadata shard, and holds the client's request m until the shard responds.
+func (s *session) park(id uint64, m proto.Message, request any, timeoutMs uint32) *proto.Error {
+	if e := s.forwardAdmin(id, request, timeoutMs, nil); e != nil {
 		return e
 	}
-	if s.creating == nil {
-		s.creating = make(map[uint64]proto.Message)
+	if s.parked == nil {
+		s.parked = make(map[uint64]proto.Message)
 	}
-	s.creating[id] = m
+	s.parked[id] = m
 	return nil
 }
 
-// autoCreated resumes a parked request with a View that includes its new topics. It returns false
-// if the response is for some other request.
-func (s *session) autoCreated(a *mail.Response) bool {
-	m := s.creating[a.ID]
+// resumeParked resumes a parked request with the newest View, which includes any topics that it has created. It
+// returns false if the response is for some other request.
+func (s *session) resumeParked(a *mail.Response) bool {
+	m := s.parked[a.ID]
 	if m == nil {
 		return false
 	}
-	delete(s.creating, a.ID)
+	delete(s.parked, a.ID)
 	s.reactor.Refresh()
 	e := a.Err
-	if e == nil || e == mail.ErrLeftBehind && m.Command() == proto.CommandMetadata { // the client needs the brokers
+	if review, ok := m.(*proto.DescribeAccessRequest); ok {
+		e = s.finishReview(a, review)
+	} else if e == nil || e == mail.ErrLeftBehind && m.Command() == proto.CommandMetadata { // the client needs the brokers
 		e = s.resume(a.ID, m)
 	}
 	if e != nil {

@@ -156,7 +156,7 @@ func TestAutoCreate(t *testing.T) {
 		m.Topics[2].Error.Code != proto.CodeInvalidName || m.MetadataEpoch != 6 {
 		t.Fatalf("%+v", m)
 	}
-	if s.inFlight.count != 0 || len(s.creating) != 0 {
+	if s.inFlight.count != 0 || len(s.parked) != 0 {
 		t.Fatal("the request is still under way")
 	}
 	// Topics after this page are left for the request that fetches their page.

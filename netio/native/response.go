@@ -28,7 +28,7 @@ func (s *session) HandleResponse(shard core.ShardID, a *mail.Response) {
 		return
 	}
 	s.reactor.Return(shard, a.Batches)
-	if s.autoCreated(a) {
+	if s.resumeParked(a) {
 		return
 	}
 	if result, ok := a.Body.(*mail.TransactionResult); ok {

@@ -498,7 +498,7 @@ func TestDrainRespondsOnceToAHeartbeatThatWaitsForTheGroupsTopic(t *testing.T) {
 	b.reactor.Refresh()
 	s, c := b.connect()
 	b.receive(s, proto.AppendFrame(nil, 7, &proto.HeartbeatRequest{Group: "g", MemberID: "m"}))
-	if len(s.creating) != 1 {
+	if len(s.parked) != 1 {
 		t.Fatalf("the heartbeat did not wait for the topic, and got %v", frames(t, c.sent))
 	}
 	b.reactor.Drain()

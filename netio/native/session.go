@@ -63,8 +63,8 @@ type session struct {
 	scatterID uint32
 	blocked   []*scatter // waiting for backlog space
 
-	// creating holds requests that wait for their topics to be created. It is usually nil.
-	creating map[uint64]proto.Message
+	// parked holds requests that wait for the metadata shard, mostly to create their topics. It is usually nil.
+	parked map[uint64]proto.Message
 	// changes holds requests to be logged when they finish. It is usually nil.
 	changes map[uint64]*change
 	// listing holds LIST_GROUPS requests in flight to a coordinator. It is usually nil.

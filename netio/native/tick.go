@@ -98,7 +98,7 @@ func (s *session) frameTimeout() int64 {
 func (s *session) trim() {
 	if s.inFlight.trim() { // these maps have at most one entry for each request in flight
 		s.reserved, s.scatters = core.CompactMap(s.reserved), core.CompactMap(s.scatters)
-		s.creating, s.changes = core.CompactMap(s.creating), core.CompactMap(s.changes)
+		s.parked, s.changes = core.CompactMap(s.parked), core.CompactMap(s.changes)
 		s.listing = core.CompactMap(s.listing)
 	}
 	s.delayed.Trim()

@@ -5,8 +5,8 @@ answered: true
 errors: [INVALID_REQUEST, NOT_LEADER]
 doc: |-
   Identifies the caller and lists principals with their grants. Results are paginated and sorted by name. A caller
-  without the `secure` permission sees only its own principal, groups and roles. A node whose metadata may be outdated
-  rejects for_review with NOT_LEADER.
+  without the `secure` permission sees only its own principal, groups and roles. With for_review, the node first confirms
+  that it has every earlier change of the cluster's metadata, and returns NOT_LEADER if it can't.
 request:
   doc: Selects a page.
   fields:

@@ -50,11 +50,12 @@ func TestAFileIsNotComparedWithAnIsolatedNode(t *testing.T) {
 	nodes, network := startClusterOnNetwork(t)
 	createTopic(t, newClient(t, nodes[0]), "orders", 1)
 	isolated, other := leaderOfOnlyTopic(t, nodes)
+	other.Ctl.Run("topic alter orders --config retention.ms=1h") // makes diff ask a broker for the default
 	file := filepath.Join(t.TempDir(), "cluster.yaml")
 	must(t, os.WriteFile(file, []byte("topics: {orders: {}}"), 0o600))
 	network.isolateNode(isolated)
 	processtest.Eventually(t, func() bool { return !knowsLeader(t, isolated) })
-	other.Ctl.Run("topic create extra")
+	other.Ctl.Run("topic create extra --config retention.ms=1h")
 	if r := isolated.Ctl.Try("diff --prune --timeout 2s -f " + file); r.Code != 1 || !strings.Contains(r.Stderr, "may be out of date") {
 		t.Errorf("with only the isolated node, diff returned %+v, want an error", r)
 	}

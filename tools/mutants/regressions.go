@@ -61,7 +61,7 @@ var regressions = []mutant{
 	{
 		Name:  "drain-forgets-parked-requests",
 		Rule:  "A request that a shutdown has rejected does not resume once its topic exists.",
-		Find:  "delete(s.creating, id)",
+		Find:  "delete(s.parked, id)",
 		Put:   "",
 		Tests: []string{"TestDrainRespondsOnceToAHeartbeatThatWaitsForTheGroupsTopic"},
 	},

@@ -1,0 +1,38 @@
+package native
+
+import (
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// A client sends DESCRIBE_ACCESS with for_review before it compares the cluster with a file. With outdated metadata, it
+// could find nothing to change, or miss a deny. A node that was paused doesn't know that it has missed changes, so each
+// review waits until the controller has confirmed the metadata.
+
+// reviewWaitMs limits that wait, so that the client has time left to try another node.
+const reviewWaitMs = 1000
+
+func (s *session) beginReview(id uint64, m *proto.DescribeAccessRequest) *proto.Error {
+	if reason := s.reactor.StaleReason(); reason != "" {
+		return s.outdatedReview(reason)
+	}
+	return s.park(id, m, &mail.MetadataEpoch{}, reviewWaitMs)
+}
+
+// finishReview responds if the reactor has the confirmed metadata. It adopts a new policy only between turns.
+func (s *session) finishReview(confirmation *mail.Response, m *proto.DescribeAccessRequest) *proto.Error {
+	if confirmation.Err != nil {
+		return s.outdatedReview("no controller has confirmed it")
+	}
+	view := s.reactor.View()
+	if view.Epoch() < confirmation.Body.(*mail.MetadataEpoch).Epoch || s.reactor.Policy() != access.Of(view) {
+		return s.outdatedReview("it is still applying changes")
+	}
+	return s.describeAccess(confirmation.ID, m)
+}
+
+func (s *session) outdatedReview(reason string) *proto.Error {
+	return proto.CodeNotLeader.Errorf("the metadata of node %d may be out of date because %s; try another node (see pulsectl cluster health)",
+		s.reactor.settings.NodeID, reason)
+}
