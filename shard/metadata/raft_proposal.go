@@ -195,6 +195,8 @@ func (rn *raftNode) Apply(index core.Index, b []byte) any {
 			c.outcome.Partitions = PartitionIDs(c.state)
 		}
 		s.queued.Push(c)
+	} else { // the epoch has advanced anyway, and without a new view, the reactors would seem out of date
+		s.queued.Push(&change{service: s, state: s.cloneState(), index: index, responded: true})
 	}
 	rn.publishMembers()
 	return c

@@ -4,13 +4,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/sim/client"
 )
+
+var review = &proto.DescribeAccessRequest{WithACLs: true, ForReview: true}
 
 // A node that was just cut off, like one that was paused, doesn't know yet that it may have missed changes.
 func TestAReviewNeedsConfirmedMetadata(t *testing.T) {
-	review := &proto.DescribeAccessRequest{WithACLs: true, ForReview: true}
 	for i := range 3 { // one of them is the controller
 		withScene(t, all(3, core.FailureTimeoutDefault), func(s *scene) {
 			n := s.Nodes[i]
@@ -32,4 +36,41 @@ func TestAReviewNeedsConfirmedMetadata(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Each node accepts the deletion, so the later ones may be rejected only once they are in the log. That advances the epoch too.
+// Any accepted change would hide the effect, so there are several rounds.
+func TestMetadataIsCurrentAfterARejectedChange(t *testing.T) {
+	withScene(t, all(3, core.FailureTimeoutDefault), func(s *scene) {
+		s.askKafka(s.connectKafka(s.Nodes[0]), &kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: "billing"})
+		for range 5 {
+			s.create(s.Nodes[0], "old")
+			s.Sleep(2e9)
+			s.deleteAtEveryNode("old")
+			s.Sleep(1e8)
+			listsOffsets := false
+			for _, n := range s.Nodes {
+				if _, e := s.ask(s.connect(n), review); e != nil {
+					t.Fatalf("a review at %v got %v, although the cluster is healthy", n, e)
+				}
+				r, ok := s.askKafka(s.connectKafka(n), &kmsg.OffsetFetchRequest{Version: 5, Group: "billing"}).(*kmsg.OffsetFetchResponse)
+				listsOffsets = listsOffsets || ok && r.ErrorCode == 0
+			}
+			if !listsOffsets {
+				t.Fatal("the coordinator doesn't list all offsets of a group")
+			}
+		}
+	})
+}
+
+func (s *scene) deleteAtEveryNode(topic string) {
+	var conns []*client.Conn
+	for _, n := range s.Nodes {
+		conns = append(conns, s.connect(n))
+	}
+	responses := 0
+	for _, conn := range conns {
+		conn.Request(&proto.DeleteTopicRequest{Name: topic}, func(proto.Message, *proto.Error) { responses++ })
+	}
+	s.await("the deletions", func() bool { return responses == len(conns) })
 }
