@@ -3,6 +3,7 @@ package netio
 import (
 	"time"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -35,6 +36,13 @@ func (c *Conn) enforcePolicy() {
 	if !c.LoggedIn() && c.received > unauthenticatedBytesMax {
 		c.endWithError(ErrLoginRequired)
 	}
+}
+
+// HasCurrentPolicy reports whether the reactor's view has been applied to the connection's permissions. That may not be
+// the case when a shard responds, because enforcePolicy doesn't run then.
+func (c *Conn) HasCurrentPolicy() bool {
+	g := &c.reactor.auth
+	return c.login.version == g.version && (g.Security == nil || g.policy == access.Of(c.reactor.view))
 }
 
 // checkAccess closes a connection whose credentials have been revoked or have expired, or that did

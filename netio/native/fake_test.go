@@ -201,8 +201,9 @@ type fakeShard struct {
 	seen       []mail.Request    // without slabs, when keep is set
 	keep       bool
 	create     func(*proto.MetadataRequest)
-	mute       bool // answers nothing
-	chunk      int  // batches per fetch answer
+	confirm    func() uint64 // returns the epoch for a mail.MetadataEpoch
+	mute       bool          // answers nothing
+	chunk      int           // batches per fetch answer
 
 	leasings []*fakeLeasing
 	begun    map[core.PartitionID]bool        // by a queue group
@@ -370,6 +371,8 @@ func (f *fakeShard) serve(reactor uint8, q *mail.Request) {
 			} else if f.leftBehind {
 				a.Kind, a.Err = mail.ResponseError, mail.ErrLeftBehind
 			}
+		case *mail.MetadataEpoch:
+			a.Body = &mail.MetadataEpoch{Epoch: f.confirm()}
 		case *proto.DeleteTopicRequest:
 			a.Body = &proto.DeleteTopicResponse{}
 		case *proto.AlterTopicRequest:

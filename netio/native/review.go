@@ -1,7 +1,6 @@
 package native
 
 import (
-	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -20,13 +19,12 @@ func (s *session) beginReview(id uint64, m *proto.DescribeAccessRequest) *proto.
 	return s.park(id, m, &mail.MetadataEpoch{}, reviewWaitMs)
 }
 
-// finishReview responds if the reactor has the confirmed metadata. It adopts a new policy only between turns.
+// finishReview responds if the confirmed metadata is in effect, also for the caller's own permissions. Otherwise the client retries.
 func (s *session) finishReview(confirmation *mail.Response, m *proto.DescribeAccessRequest) *proto.Error {
 	if confirmation.Err != nil {
 		return s.outdatedReview("no controller has confirmed it")
 	}
-	view := s.reactor.View()
-	if view.Epoch() < confirmation.Body.(*mail.MetadataEpoch).Epoch || s.reactor.Policy() != access.Of(view) {
+	if s.reactor.View().Epoch() < confirmation.Body.(*mail.MetadataEpoch).Epoch || !s.conn.HasCurrentPolicy() {
 		return s.outdatedReview("it is still applying changes")
 	}
 	return s.describeAccess(confirmation.ID, m)
