@@ -149,11 +149,13 @@ func (s *Service) controllerTerm() core.Term {
 	return s.decider.leaderTerm()
 }
 
-// publish shows a state to the reactors. The node has to be registered before it is ready.
+// publish shows a state to the reactors. The node becomes ready only with a state that has its registration, because
+// an earlier one can lack changes that the node missed while it was down.
 func (s *Service) publish(state *cluster.Metadata) {
 	view := state.View()
 	wasReady := s.ready
-	if s.ready = len(view.Brokers()) > 0 && s.decider.mayServe(); s.ready && !wasReady {
+	s.ready = len(view.Brokers()) > 0 && s.decider.mayServe() && (wasReady || s.decider.registeredIn(state))
+	if s.ready && !wasReady {
 		s.started = true
 		s.decider.reportWaiting() // now, because the broker can finish starting before the next tick
 	}
