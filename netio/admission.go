@@ -39,7 +39,7 @@ func (c *Conn) enforcePolicy() {
 }
 
 // HasCurrentPolicy reports whether the reactor's view has been applied to the connection's permissions. That may not be
-// the case when a shard responds, because enforcePolicy doesn't run then.
+// the case when a shard responds without records, because enforcePolicy doesn't run then.
 func (c *Conn) HasCurrentPolicy() bool {
 	g := &c.reactor.auth
 	return c.login.version == g.version && (g.Security == nil || g.policy == access.Of(c.reactor.view))
