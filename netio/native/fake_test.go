@@ -123,9 +123,10 @@ func (a *testArena) Get(n int) *core.Slab {
 func (a *testArena) Put(*core.Slab)       { a.out.Add(-1) }
 func (a *testArena) Discard(s *core.Slab) { s.Release() }
 
-type kicks struct{ count int }
+// kicks counts atomically, because a login kicks the reactor from its own goroutine.
+type kicks struct{ count atomic.Int64 }
 
-func (k *kicks) Kick() { k.count++ }
+func (k *kicks) Kick() { k.count.Add(1) }
 
 // testView is a fixed set of topics.
 type testView struct {

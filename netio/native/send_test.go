@@ -129,14 +129,14 @@ func TestChunksFollowAtOnce(t *testing.T) {
 	b.shards[0].step()
 	kicks := b.links[0].Reactor.(*kicks)
 	for len(frames(t, c.sent)) < 4 {
-		kicks.count = 0
+		kicks.count.Store(0)
 		before := len(c.sent)
 		b.reactor.Turn()
 		if len(c.sent) == before {
 			t.Fatal("a turn sent nothing")
 		}
-		if more := len(frames(t, c.sent)) < 4; more != (kicks.count > 0) {
-			t.Fatalf("data waits: %v, the reactor calls itself %d times", more, kicks.count)
+		if more := len(frames(t, c.sent)) < 4; more != (kicks.count.Load() > 0) {
+			t.Fatalf("data waits: %v, the reactor calls itself %d times", more, kicks.count.Load())
 		}
 	}
 }
