@@ -1,6 +1,7 @@
 package native
 
 import (
+	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -15,6 +16,11 @@ const reviewWaitMs = 1000
 func (s *session) beginReview(id uint64, m *proto.DescribeAccessRequest) *proto.Error {
 	if reason := s.reactor.StaleReason(); reason != "" {
 		return s.outdatedReview(reason)
+	}
+	for _, parked := range s.parked {
+		if parked.Command() == proto.CommandDescribeAccess { // all connections share the room for waiting reviews
+			return netio.ErrOverloaded
+		}
 	}
 	return s.park(id, m, &mail.MetadataEpoch{}, reviewWaitMs)
 }

@@ -6,7 +6,8 @@ errors: [INVALID_REQUEST, NOT_LEADER]
 doc: |-
   Identifies the caller and lists principals with their grants. Results are paginated and sorted by name. A caller
   without the `secure` permission sees only its own principal, groups and roles. With for_review, the node first confirms
-  that it has every earlier change of the cluster's metadata, and returns NOT_LEADER if it can't.
+  that it has every earlier change of the cluster's metadata, and returns NOT_LEADER if it can't. A connection
+  can have one such request at a time, and further ones get OVERLOADED.
 request:
   doc: Selects a page.
   fields:

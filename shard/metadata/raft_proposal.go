@@ -93,7 +93,7 @@ func (rn *raftNode) failUnknown(c *change) {
 
 // admit holds a request until this node has applied all earlier changes.
 func (rn *raftNode) admit(r mail.Request) {
-	if len(rn.pendingReads) >= changesMax {
+	if rn.waitingLike(&r) >= changesMax {
 		rn.shard.Reject(&r, errOverloaded)
 		return
 	}
@@ -109,6 +109,18 @@ func (rn *raftNode) admit(r mail.Request) {
 	waiting := new(pendingRead)
 	rn.shard.StartTimeout(&waiting.RequestTimeout, &r)
 	rn.pendingReads = append(rn.pendingReads, waiting)
+}
+
+// waitingLike counts the held requests that share a limit with r. Requests for the epoch have a limit of their own,
+// because any client may cause them, and they must not crowd out an administrator's changes.
+func (rn *raftNode) waitingLike(r *mail.Request) (count int) {
+	_, wantsEpoch := r.Body.(*mail.MetadataEpoch)
+	for _, held := range rn.pendingReads {
+		if _, also := held.Request.Body.(*mail.MetadataEpoch); also == wantsEpoch {
+			count++
+		}
+	}
+	return count
 }
 
 // rejectReads rejects the requests that admit holds.

@@ -74,3 +74,38 @@ func (s *scene) deleteAtEveryNode(topic string) {
 	}
 	s.await("the deletions", func() bool { return responses == len(conns) })
 }
+
+// Any client may ask for a review, so reviews must not use up the room for other clients' requests.
+func TestReviewsDoNotCrowdOutOtherRequests(t *testing.T) {
+	for name, c := range map[string]struct {
+		connections, reviews int
+		other                proto.Message
+	}{
+		"few connections and a change":  {3, 30, creation("new")},
+		"few connections and a review":  {3, 30, review},
+		"many connections and a change": {200, 1, creation("new")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withScene(t, all(3, core.FailureTimeoutDefault), func(s *scene) {
+				n := s.Nodes[0]
+				var flood []*client.Conn
+				for range c.connections {
+					flood = append(flood, s.connect(n))
+				}
+				conn := s.connect(n)
+				for _, other := range s.Nodes[1:] { // the reviews pile up meanwhile
+					s.Cut(n, other, 50e6)
+				}
+				for _, f := range flood {
+					for range c.reviews {
+						f.Request(review, func(proto.Message, *proto.Error) {})
+					}
+				}
+				s.Sleep(20e6)
+				if _, e := s.ask(conn, c.other); e != nil {
+					t.Fatalf("%v got %v", c.other.Command(), e)
+				}
+			})
+		})
+	}
+}
