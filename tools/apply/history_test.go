@@ -161,7 +161,7 @@ func (h *history) applyFile(admin string, r round) string {
 	}
 	caller := admin
 	if o.callerDiff = o.diff; r.limited {
-		caller = deployer
+		caller, o.callerSees = deployer, s.visibleTopics(deployer)
 		o.callerDiff = run(caller, "diff", r.file)
 	}
 	o.previewed = s.describe()

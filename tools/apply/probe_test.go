@@ -51,6 +51,18 @@ func (s *site) administrator() (name string) {
 	return name
 }
 
+// visibleTopics returns the topics that a user can list, or none if it can't sign in.
+func (s *site) visibleTopics(user string) (names []string) {
+	s.withKafka(user, func(k *kgo.Broker) {
+		if signsIn, _ := s.probeSignIn(k); signsIn {
+			for _, t := range must(kmsg.NewPtrMetadataRequest().RequestWith(s.ctx, k)).Topics {
+				names = append(names, *t.Topic)
+			}
+		}
+	})
+	return names
+}
+
 // probeSignIn asks for an invalid ACL, which only an administrator is told about.
 func (s *site) probeSignIn(k *kgo.Broker) (signsIn, administers bool) {
 	request := kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{Principal: "no kind", Host: "*",

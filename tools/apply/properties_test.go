@@ -21,6 +21,7 @@ type outcome struct {
 	diff          process.Response  // as an administrator
 	viewerDiff    *process.Response // without the access section; nil if the file has nothing else
 	reviewerDiff  *process.Response // replaces viewerDiff if the cluster has a reviewer
+	callerSees    []string          // the topics that a limited caller could list before apply
 	callerDiff    process.Response  // as the user who runs apply
 	apply         process.Response
 	secondDiff    process.Response // after apply, as an administrator

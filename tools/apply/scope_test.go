@@ -49,7 +49,7 @@ func (o *outcome) unapplied() []difference {
 	}
 	return slices.DeleteFunc(deviations, func(d difference) bool {
 		return slices.ContainsFunc(strings.Split(m[1], ", "), func(topic string) bool {
-			return d.object == "topic "+topic || o.model.holds(d.object, started, topic)
+			return !slices.Contains(o.callerSees, topic) && (d.object == "topic "+topic || o.model.holds(d.object, started, topic))
 		})
 	})
 }
