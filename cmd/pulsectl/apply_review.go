@@ -21,6 +21,7 @@ type accessReview struct {
 // connectForReview connects to a node whose metadata is current, and returns that node's review. Each attempt has a new
 // client, because one that has met an outdated node could send its later requests there.
 func (s *session) connectForReview(ctx context.Context) (*pulsemq.Client, accessReview, error) {
+	defer s.outage.setMuted(false)
 	for deadline := time.Now().Add(s.timeout); ; {
 		client, r, err := s.connectAndDescribe(ctx, (*pulsemq.Admin).DescribeAccessForReview)
 		if !errors.Is(err, pulsemq.ErrNotLeader) || time.Now().After(deadline) {

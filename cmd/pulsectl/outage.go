@@ -34,10 +34,12 @@ func (o *outage) dial(ctx context.Context, network, address string) (net.Conn, e
 }
 
 // mute disables reporting, for commands whose output already shows which brokers are down.
-func (o *outage) mute() {
+func (o *outage) mute() { o.setMuted(true) }
+
+func (o *outage) setMuted(muted bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.muted = true
+	o.muted = muted
 }
 
 func (o *outage) note(address string, err error) {

@@ -52,7 +52,10 @@ func (p *accessPlan) warnOfRestrictions(after *access.Policy) {
 func (s *session) warnOfRestriction(ctx context.Context, c *proto.AccessChange) {
 	var policy *access.Policy
 	if c.Op == proto.AccessOpAddACL && c.ACL.Deny {
-		policy, _ = s.wholePolicy(ctx) // the change was made, so a failure only costs a warning
+		var err error
+		if policy, err = s.wholePolicy(ctx); err != nil {
+			fmt.Fprintf(s.err, "warning: the ACL was created, but the check whether it applies to an administrator failed: %v\n", err)
+		}
 	}
 	if text := restrictionWarning(c, policy); text != "" {
 		fmt.Fprintln(s.err, "warning:", printable(text))
