@@ -285,7 +285,8 @@ func (n *Node) openPartitions(l *Loop, metadata *cluster.Metadata, abandoned fun
 func (n *Node) serve(l *Loop, steps *steps) error {
 	err := l.machine.Boot()
 	for err == nil && !l.machine.Ready() && !l.stopping.Load() {
-		if _, err = l.turn(); err == nil {
+		var worked bool
+		if worked, err = l.turn(); err == nil && !worked && !l.machine.Busy() {
 			err = l.park()
 		}
 	}
