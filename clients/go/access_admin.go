@@ -127,7 +127,8 @@ func (a *Admin) DescribeAccessWithVerifiers(ctx context.Context) (*Access, error
 
 // DescribeAccessForReview is like DescribeAccessWithACLs, but includes what a tool needs to check changes in
 // advance. It also lists all principals to a client that has Describe and DescribeConfigs ACLs on the cluster.
-// It returns [ErrNotLeader] if the node can't confirm that its metadata is up to date.
+// It returns [ErrNotLeader] if the node can't confirm that its metadata is up to date. Overlapping calls
+// on one client can return [ErrOverloaded].
 func (a *Admin) DescribeAccessForReview(ctx context.Context) (*Access, error) {
 	return a.describeAccess(ctx, proto.DescribeAccessRequest{WithACLs: true, ForReview: true})
 }

@@ -54,7 +54,7 @@ func (s *session) warnOfRestriction(ctx context.Context, c *proto.AccessChange) 
 	if c.Op == proto.AccessOpAddACL && c.ACL.Deny {
 		var err error
 		if policy, err = s.wholePolicy(ctx); err != nil {
-			fmt.Fprintf(s.err, "warning: the ACL was created, but the check whether it applies to an administrator failed: %v\n", err)
+			fmt.Fprintf(s.err, "warning: the ACL was created, but pulsectl could not check whether its principal has the admin role: %v\n", err)
 		}
 	}
 	if text := restrictionWarning(c, policy); text != "" {

@@ -1,7 +1,6 @@
 package native
 
 import (
-	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -13,13 +12,16 @@ import (
 // reviewWaitMs limits that wait, so that the client has time left to try another node.
 const reviewWaitMs = 1000
 
+var errReviewInProgress = &proto.Error{Code: proto.CodeOverloaded,
+	Text: "this connection already has a review in progress; wait for its response"}
+
 func (s *session) beginReview(id uint64, m *proto.DescribeAccessRequest) *proto.Error {
 	if reason := s.reactor.StaleReason(); reason != "" {
 		return s.outdatedReview(reason)
 	}
 	for _, parked := range s.parked {
 		if parked.Command() == proto.CommandDescribeAccess { // all connections share the room for waiting reviews
-			return netio.ErrOverloaded
+			return errReviewInProgress
 		}
 	}
 	return s.park(id, m, &mail.MetadataEpoch{}, reviewWaitMs)
@@ -27,7 +29,9 @@ func (s *session) beginReview(id uint64, m *proto.DescribeAccessRequest) *proto.
 
 // finishReview responds if the confirmed metadata is in effect, also for the caller's own permissions. Otherwise the client retries.
 func (s *session) finishReview(confirmation *mail.Response, m *proto.DescribeAccessRequest) *proto.Error {
-	if confirmation.Err != nil {
+	if e := confirmation.Err; e != nil && e.Code == proto.CodeOverloaded {
+		return s.outdatedReview("too many requests are waiting for the controller")
+	} else if e != nil {
 		return s.outdatedReview("no controller has confirmed it")
 	}
 	if s.reactor.View().Epoch() < confirmation.Body.(*mail.MetadataEpoch).Epoch || !s.conn.HasCurrentPolicy() {

@@ -40,3 +40,12 @@ func TestAReviewShowsNoPolicyThatRevokesItsCaller(t *testing.T) {
 	}
 	wantError(t, b.ask(s, c, 5, reviewRequest), 5, proto.CodeNotLeader)
 }
+
+func TestAConnectionHasOneReviewAtATime(t *testing.T) {
+	b, s, c := loginWith(t, secureGrant)
+	b.shards[0].mute, b.shards[0].confirm = true, func() uint64 { return b.view.epoch }
+	if got := b.ask(s, c, 5, reviewRequest); len(got) != 0 {
+		t.Fatalf("got %v before the shard responded", got)
+	}
+	wantError(t, b.ask(s, c, 6, reviewRequest), 6, proto.CodeOverloaded)
+}

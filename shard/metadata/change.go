@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// changesMax limits the changes in flight, and the requests that wait to be admitted.
+	// changesMax limits the changes in flight, the changes that wait to be admitted, and the confirmations that wait.
 	changesMax = 64
 
 	// commandsPerTurnMax limits the orders that are sent in one turn. A command asks a shard to apply

@@ -111,16 +111,24 @@ func (rn *raftNode) admit(r mail.Request) {
 	rn.pendingReads = append(rn.pendingReads, waiting)
 }
 
-// waitingLike counts the held requests that share a limit with r. Requests for the epoch have a limit of their own,
-// because any client may cause them, and they must not crowd out an administrator's changes.
+// waitingLike counts the held requests that share a limit with r. Confirmations have a limit of their own, because
+// any client may cause them, and they must not crowd out an administrator's changes.
 func (rn *raftNode) waitingLike(r *mail.Request) (count int) {
-	_, wantsEpoch := r.Body.(*mail.MetadataEpoch)
 	for _, held := range rn.pendingReads {
-		if _, also := held.Request.Body.(*mail.MetadataEpoch); also == wantsEpoch {
+		if isConfirmation(&held.Request) == isConfirmation(r) {
 			count++
 		}
 	}
 	return count
+}
+
+// isConfirmation reports whether a request only asks for the newest metadata.
+func isConfirmation(r *mail.Request) bool {
+	switch r.Body.(type) {
+	case *mail.MetadataEpoch, *mail.ConfirmLeaders:
+		return true
+	}
+	return false
 }
 
 // rejectReads rejects the requests that admit holds.

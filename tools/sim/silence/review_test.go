@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/sim/client"
+	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
 
 var review = &proto.DescribeAccessRequest{WithACLs: true, ForReview: true}
@@ -93,9 +94,7 @@ func TestReviewsDoNotCrowdOutOtherRequests(t *testing.T) {
 					flood = append(flood, s.connect(n))
 				}
 				conn := s.connect(n)
-				for _, other := range s.Nodes[1:] { // the reviews pile up meanwhile
-					s.Cut(n, other, 50e6)
-				}
+				s.holdUp(n)
 				for _, f := range flood {
 					for range c.reviews {
 						f.Request(review, func(proto.Message, *proto.Error) {})
@@ -107,5 +106,36 @@ func TestReviewsDoNotCrowdOutOtherRequests(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// These Kafka requests wait for the controller too, before any permission is checked.
+func TestKafkaListingsDoNotCrowdOutChanges(t *testing.T) {
+	for _, listing := range []kmsg.Request{&kmsg.ListGroupsRequest{}, &kmsg.OffsetFetchRequest{Version: 5, Group: "billing"}} {
+		withScene(t, all(3, core.FailureTimeoutDefault), func(s *scene) {
+			n := s.Nodes[0]
+			var flood []*client.KafkaConn
+			for range 100 {
+				flood = append(flood, s.connectKafka(n))
+			}
+			conn := s.connect(n)
+			s.holdUp(n)
+			for _, f := range flood {
+				f.Send(listing, func(kmsg.Response) {})
+			}
+			s.Sleep(20e6)
+			if _, e := s.ask(conn, creation("new")); e != nil {
+				t.Errorf("creating a topic during a flood of %T got %v", listing, e)
+			}
+		})
+	}
+}
+
+// holdUp delays a node's messages to the others for a moment, so that requests which need the controller pile up.
+func (s *scene) holdUp(n *world.Node) {
+	for _, other := range s.Nodes {
+		if other != n {
+			s.Cut(n, other, 50e6)
+		}
 	}
 }
