@@ -80,7 +80,7 @@ func askNode[R any, P responseMessage[R]](ctx context.Context, a *Admin, node ui
 // isn't sent over a connection whose broker is already gone.
 func askOnce[R any, P responseMessage[R]](ctx context.Context, live *conn.Conn,
 	request proto.Message) (response *R, resend bool, err error) {
-	change := !readOnly(request.Command())
+	change := !readOnly(request)
 	if change {
 		_, err := conn.Call[proto.PingResponse](ctx, live, &proto.PingRequest{})
 		if lost := errors.Is(err, ErrDisconnected); lost || err != nil && ctx.Err() != nil {
@@ -91,11 +91,24 @@ func askOnce[R any, P responseMessage[R]](ctx context.Context, live *conn.Conn,
 	return response, !change && errors.Is(err, ErrDisconnected), err
 }
 
-func readOnly(command proto.Command) bool {
-	switch command {
+// readOnly reports whether a request changes nothing, so that it can be repeated.
+func readOnly(request proto.Message) bool {
+	switch m := request.(type) {
+	case *proto.CreateTopicRequest:
+		return m.ValidateOnly
+	case *proto.AlterTopicRequest:
+		return m.ValidateOnly
+	case *proto.AlterQueueRequest:
+		return m.ValidateOnly
+	case *proto.AlterClusterRequest:
+		return m.ValidateOnly
+	case *proto.BalanceShardsRequest:
+		return m.ValidateOnly
+	}
+	switch request.Command() {
 	case proto.CommandMetadata, proto.CommandDescribeTopic, proto.CommandVerifyTopic,
 		proto.CommandDescribeAccess, proto.CommandDescribeQueue, proto.CommandDescribeQueueConfig,
-		proto.CommandListGroups, proto.CommandFetchOffsets:
+		proto.CommandListGroups, proto.CommandFetchOffsets, proto.CommandDescribeBroker:
 		return true
 	}
 	return false

@@ -13,16 +13,20 @@ import (
 // broker if node is 0. The query and the report are JSON. The reports are listed in docs/protocol/describe_broker.md.
 func (a *Admin) DescribeBroker(ctx context.Context, node uint32, report string,
 	query []byte) ([]byte, error) {
-	connect := a.client.cluster.Any
-	if node != 0 { // a status check must not wait for the reconnect backoff of a broker that is down
-		connect = a.client.cluster.Link(cluster.RoleProduce, node).Probe
+	request := &proto.DescribeBrokerRequest{Report: report, Query: query}
+	if node == 0 {
+		response, err := ask[proto.DescribeBrokerResponse](ctx, a, request)
+		if err != nil {
+			return nil, err
+		}
+		return response.Document, nil
 	}
-	live, err := connect(ctx)
+	// A status check must not wait for the reconnect backoff of a broker that is down.
+	live, err := a.client.cluster.Link(cluster.RoleProduce, node).Probe(ctx)
 	if err != nil {
 		return nil, err
 	}
-	response, err := conn.Call[proto.DescribeBrokerResponse](ctx, live,
-		&proto.DescribeBrokerRequest{Report: report, Query: query})
+	response, err := conn.Call[proto.DescribeBrokerResponse](ctx, live, request)
 	if err != nil {
 		return nil, err
 	}

@@ -109,7 +109,7 @@ func (r *failover) again(ctx context.Context, err error, topics ...string) bool 
 	case err == nil || ctx.Err() != nil:
 		return false
 	case r.failures == 1 && (staleMetadata(err) || errors.Is(err, ErrDisconnected)):
-	case !leaderless(err) || !c.Several() || time.Since(r.began) > r.client.config.requestTimeout:
+	case !leaderless(err) || !c.MayBeSeveral() || time.Since(r.began) > r.client.config.requestTimeout:
 		return false
 	default:
 		select {

@@ -30,6 +30,13 @@ func (c *Cluster) Several() bool {
 	return len(c.brokers) > 1
 }
 
+// MayBeSeveral is like Several, but goes by the number of seeds until a broker has listed the others.
+func (c *Cluster) MayBeSeveral() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.brokers) > 1 || len(c.brokers) == 0 && len(c.seeds) > 1
+}
+
 // Suspect records that a broker is unresponsive or no longer leads a partition as expected.
 func (c *Cluster) Suspect(node uint32) {
 	c.mu.Lock()
