@@ -158,7 +158,7 @@ func (t Target) Plan(ctx context.Context, wanted Cluster, o Options) (*Plan, err
 		if errors.Is(err, pulsemq.ErrNotAllowed) {
 			p.denials.add(c.at, "%v", err)
 		} else if errors.Is(err, pulsemq.ErrTopicExists) {
-			return nil, fmt.Errorf("another client has just created topic %s; nothing was changed, so run the command again", c.Name)
+			return nil, fmt.Errorf("topic %s exists, but was not listed: another client has just created it, or you may not see it; nothing was changed", c.Name)
 		} else if _, rejected := proto.CodeOf(err); rejected && !pulsemq.Retriable(err) {
 			plan.Problems = append(plan.Problems, Problem{c.at, err.Error()})
 		} else {

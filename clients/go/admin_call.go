@@ -102,8 +102,6 @@ func readOnly(request proto.Message) bool {
 		return m.ValidateOnly
 	case *proto.AlterClusterRequest:
 		return m.ValidateOnly
-	case *proto.BalanceShardsRequest:
-		return m.ValidateOnly
 	}
 	switch request.Command() {
 	case proto.CommandMetadata, proto.CommandDescribeTopic, proto.CommandVerifyTopic,

@@ -53,17 +53,41 @@ func TestAFirstChangeIsRepeatedIfItsSeedRejectsIt(t *testing.T) {
 // A broker that is about to exit rejects METADATA too, so only the list of seeds shows that there are others.
 func TestAFirstCallOutlastsASeedThatIsStopping(t *testing.T) {
 	c := fake(t, 3)
-	admin := connect(t, c).Admin()
-	var sent atomic.Int32
+	admin, ctx := connect(t, c).Admin(), within(t)
+	var exited atomic.Bool
+	attempts, done := make(chan struct{}, 3), make(chan error, 1)
 	c.SetFault(func(m proto.Message) (fault fakebroker.Fault) {
-		creates := m.Command() == proto.CommandCreateTopic
-		if creates && sent.Add(1) <= 3 || m.Command() == proto.CommandMetadata && sent.Load() <= 3 {
+		if !exited.Load() && m.Command() != proto.CommandPing && m.Command() != proto.CommandHello {
 			fault.Reject = ErrShuttingDown.Errorf("the broker is shutting down")
+		}
+		if m.Command() == proto.CommandCreateTopic {
+			select {
+			case attempts <- struct{}{}:
+			default:
+			}
 		}
 		return fault
 	})
-	if _, err := admin.CreateTopic(within(t), TopicSpec{Name: "t"}); err != nil {
-		t.Errorf("got %v after %d requests, want success", err, sent.Load())
+	go func() {
+		_, err := admin.CreateTopic(ctx, TopicSpec{Name: "t", ValidateOnly: true}) // the exit may interrupt an attempt
+		done <- err
+	}()
+	for range cap(attempts) {
+		select {
+		case <-attempts:
+		case err := <-done:
+			t.Fatalf("got %v while the seed was stopping, want further attempts", err)
+		}
+	}
+	for id := uint32(1); id <= 3; id++ {
+		if c.Node(id).Sessions() > 0 {
+			c.Node(id).Stop()
+			break
+		}
+	}
+	exited.Store(true)
+	if err := <-done; err != nil {
+		t.Errorf("got %v, want success at another seed", err)
 	}
 }
 
