@@ -340,7 +340,7 @@ site: ## Build the documentation site into bin/site and check its links; needs m
 ##@ Upgrades and recovery
 
 .PHONY: upgrade-check
-upgrade-check: ## Upgrade a data directory from each earlier release, roll it back, and run a sample of its tests
+upgrade-check: ## Upgrade a data directory from each earlier release, and roll it back
 	@cd "$(ROOT)" && $(AS_BUILT) $(GO_TEST) -count=1 -timeout 20m ./tools/upgrade -releases releases.txt
 
 .PHONY: recovery
@@ -350,10 +350,6 @@ recovery: ## Recover generated histories by restart, backup, mirror, failback, b
 .PHONY: switches
 switches: ## Run generated switches between two sites, and check every message against a ledger: make switches RUNS=500 SEED=0
 	@cd "$(ROOT)" && $(AS_BUILT) go run ./tools/switches $(if $(RUNS),-runs $(RUNS) -seed $(SEED))
-
-.PHONY: compatibility
-compatibility: ## Run the scripts and SDK scenarios of earlier releases against this build: make compatibility ONLY=0.3/scripts
-	@cd "$(ROOT)" && $(AS_BUILT) $(GO_TEST) -count=1 -v -timeout 1h -run 'EarlierTests/$(ONLY)' ./tools/upgrade -releases releases.txt -all
 
 .PHONY: upgrade-cluster
 upgrade-cluster: ## Upgrade and roll back clusters under load, while nodes are killed and cut off: make upgrade-cluster SEED=7

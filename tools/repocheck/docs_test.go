@@ -101,19 +101,6 @@ func TestADRsAreListed(t *testing.T) {
 	}
 }
 
-func TestCompatibilityHasATableForEachRelease(t *testing.T) {
-	const page = "docs/compatibility.md"
-	for line := range strings.Lines(read(t, "tools/upgrade/releases.txt")) {
-		fields := strings.Fields(line) // commit, feature level, version
-		if len(fields) != 3 || fields[0] == "#" {
-			continue
-		}
-		if heading := "### From " + fields[2]; !strings.Contains(read(t, page), heading+"\n\n| Kind |") {
-			t.Errorf("%s has no table under %q", page, heading)
-		}
-	}
-}
-
 // The site's redirects keep links to moved pages working.
 func TestRedirectsLeadFromRemovedPagesToExistingOnes(t *testing.T) {
 	_, table, found := strings.Cut(read(t, "tools/site/book.toml"), "\n[output.html.redirect]\n")

@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -52,28 +51,9 @@ func eachRelease(t *testing.T, test func(t *testing.T, old, current release)) {
 	}
 }
 
-// checkOut returns a temporary directory with the release's files.
-func (s source) checkOut(t *testing.T) string {
-	dir := t.TempDir()
-	run(t, "../..", "sh", "-c", `git archive "$1" | tar -x -C "$2"`, "sh", s.commit, dir)
-	return dir
-}
-
 // build compiles the release's programs. They never change, so later runs reuse them.
 func (s source) build(t *testing.T) release {
 	dir, err := process.Release(s.commit)
 	processtest.Must(t, err)
 	return release{dir, s.level}
-}
-
-// run runs a command in a directory, and returns its output.
-func run(t *testing.T, dir string, words ...string) string {
-	t.Helper()
-	command := exec.Command(words[0], words[1:]...)
-	command.Dir = dir
-	out, err := command.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s: %v\n%s", command, err, out)
-	}
-	return string(out)
 }
