@@ -38,11 +38,11 @@ jobs:
           - install-check
           - cross-build
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {fetch-depth: 0} # the upgrade and recovery tests build earlier releases
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with: {go-version: 1.27.x, check-latest: true, cache-dependency-path: "**/go.sum"}
       - uses: ./.github/actions/toolchains
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       # .ci/run installs system packages and calls the make target. System tests need root.
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.step }}

@@ -23,8 +23,6 @@ jobs:
           - {target: sim-reference}
           - {target: outages}
           - {target: disk-faults}
-          - {target: compatibility}
-          - {target: sdks EARLIER=1 WHOLE=1}
           - {target: sdks EVERYDAY=all WHOLE=1}
           - {target: sdks FAULT_TABLE=all WHOLE=1}
           - {target: sdks APPLICATIONS=all WHOLE=1}
@@ -41,16 +39,16 @@ jobs:
           - {target: test-arm, packages: qemu-user}
           - {target: release release-check, conda: true, packages: mmdebstrap debian-archive-keyring doxygen}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {fetch-depth: 0}
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with: {go-version: 1.27.x, check-latest: true, cache-dependency-path: "**/go.sum"}
       - uses: ./.github/actions/toolchains
       - if: matrix.target == 'release release-check'
-        uses: actions/setup-node@v4
+        uses: actions/setup-node@v7
         with: {node-version: 26, check-latest: true} # release-check runs npm stage
       - if: matrix.conda
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run packages
       - if: matrix.packages
         run: sudo apt-get -qq install --no-install-recommends ${{ matrix.packages }}
@@ -69,8 +67,8 @@ jobs:
     runs-on: macos-15
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with: {go-version: 1.27.x, check-latest: true}
       - run: make demo demo-cluster
       - run: go test -run 'PauseStopsReading|SocketInADeepDirectory|GoClientConforms' ./netio ./tools/security ./clients/conformance

@@ -37,18 +37,18 @@ jobs:
           if grep ': false$' <<<"$SETUP"; then
             echo "These are missing. See deploy/README.md." && exit 1
           fi
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {fetch-depth: 0}
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with: {go-version: 1.27.x, check-latest: true}
       - run: make vulncheck MODULES=.
       - uses: ./.github/actions/toolchains
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with: {node-version: 26, check-latest: true} # release-check runs npm stage
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: sudo apt-get -qq update && sudo apt-get -qq install --no-install-recommends mmdebstrap debian-archive-keyring doxygen
       - run: sudo --preserve-env env "PATH=$PATH" make release release-check
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with: {name: release, path: bin/release}
 
   # Each registry has a job of its own, so that one upload can be retried.
@@ -65,9 +65,9 @@ jobs:
       matrix:
         part: [binaries, image, chart, python, python-broker, node, java, rust, dotnet]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {fetch-depth: 0} # the other tags show whether this release is the latest
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: {name: release, path: bin/release}
 
       - if: matrix.part == 'binaries'
@@ -88,7 +88,7 @@ jobs:
         with: {packages-dir: "bin/release/${{ matrix.part }}", skip-existing: true}
 
       - if: matrix.part == 'node'
-        uses: actions/setup-node@v4
+        uses: actions/setup-node@v7
         with: {node-version: 26, check-latest: true} # its npm supports staged and trusted publishing
       - if: matrix.part == 'node'
         env:
@@ -130,17 +130,17 @@ jobs:
       pages: write
       id-token: write
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {fetch-depth: 0}
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with: {go-version: 1.27.x, check-latest: true}
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - id: site
         run: |
           make site
           echo "latest=$(git tag --list 'v*' --sort=v:refname | grep -v - | tail -1)" >>"$GITHUB_OUTPUT"
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v5
         with: {path: bin/site, name: "site-${{ github.run_attempt }}"}
       - if: steps.site.outputs.latest == github.ref_name # a patch of an older release leaves the site alone
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5
         with: {artifact_name: "site-${{ github.run_attempt }}"}
