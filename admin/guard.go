@@ -39,6 +39,8 @@ type Guard struct {
 	Stale func() bool
 	// MetricsTokenFile is security.metrics-token-file.
 	MetricsTokenFile string
+	// OpenMetrics leaves /metrics, /version and the details of health checks open to everyone.
+	OpenMetrics bool
 
 	mu       sync.Mutex
 	proved   map[[sha256.Size]byte]*access.Identity // by Authorization header
@@ -257,8 +259,11 @@ func (g *Guard) routes(next http.Handler) http.Handler {
 		next.ServeHTTP(w, r)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		isProbe := r.URL.Path == "/healthz" || r.URL.Path == "/readyz" || r.URL.Path == "/can-stop"
 		switch {
-		case r.URL.Path == "/healthz", r.URL.Path == "/readyz", r.URL.Path == "/can-stop":
+		case g.OpenMetrics && (isProbe || r.URL.Path == "/metrics" || r.URL.Path == "/version" || r.URL.Path == "/"):
+			next.ServeHTTP(w, r)
+		case isProbe:
 			probe(w, r)
 		case g.lacksCertificate(r):
 			http.Error(w, "this broker requires a client certificate", http.StatusUnauthorized)

@@ -4,15 +4,16 @@ import (
 	"crypto/subtle"
 	"fmt"
 	"net/http"
-	"os"
 	"strings"
+
+	"github.com/pulsemq/pulsemq/core/textfile"
 )
 
 const metricsTokenBytesMin = 20
 
 // ReadMetricsToken reads security.metrics-token-file.
 func ReadMetricsToken(path string) (string, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return "", fmt.Errorf("security.metrics-token-file: %w", err)
 	}

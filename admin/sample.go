@@ -33,8 +33,6 @@ type NodeSample struct {
 
 	LogDropped uint64 `metric:"pulsemq_log_dropped_total Log lines that were dropped because standard error was blocked, too slow or failing."`
 
-	SeedsIncomplete bool `metric:"pulsemq_seeds_incomplete 1 if the cluster has other nodes, but this node's cluster.seeds lists none of them and cluster.bootstrap-if-empty is on."`
-
 	QueueSettingsNearLimit bool `metric:"pulsemq_queue_settings_near_limit 1 if at least 1,600 queue groups have their own settings or are paused, including deleted groups."`
 
 	ReplicationNanos int64 `metric:"pulsemq_replication_busy_seconds_total Time that the busiest replication thread spent working. 0 on a standalone broker."`

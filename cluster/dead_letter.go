@@ -19,6 +19,9 @@ const deadLetterPathMax = 8
 // dead-letter invariants. For a new topic, the before argument is zero. Unchanged settings are not
 // rechecked.
 func (m *Metadata) deadLetterErrors(name string, before, after core.TopicConfig) core.ConfigErrors {
+	if errs := formerSourcesErrors(before, after); errs != nil {
+		return errs
+	}
 	if after.Cleanup.Compacts() && !before.Cleanup.Compacts() &&
 		m.deadLetterSourceCount(name) > 0 {
 		return core.ConfigErrors{{Key: "cleanup.policy", Value: after.Cleanup.String(),
@@ -99,6 +102,16 @@ func (m *Metadata) checkNotDeadLetterTopic(topic *core.Topic) *proto.Error {
 
 // deadLetterSourceCount returns how many topics and queue groups dead-letter to the named topic.
 func (m *Metadata) deadLetterSourceCount(name string) int { return m.deadLetters.value(name) }
+
+// AbandonedDeadLetterTopic returns the topic that would stop being a dead-letter topic if one dead.letter.topic
+// setting changed, or nil.
+func (m *Metadata) AbandonedDeadLetterTopic(before, after string) *core.Topic {
+	if before == after || m.deadLetterSourceCount(before) != 1 {
+		return nil
+	}
+	topic, _ := m.byName.get(before)
+	return topic
+}
 
 // deadLetterMoved updates the counts when a dead.letter.topic setting changes. "" means none.
 func (m *Metadata) deadLetterMoved(before, after string) {

@@ -30,23 +30,36 @@ func PlanDefaults(defaults core.TopicConfig) *DefaultsSet {
 	return c
 }
 
+// unsafeDefaults are the built-in defaults that core.LevelSafeDefaults has replaced. A cluster that was
+// bootstrapped earlier has stored them.
+var unsafeDefaults = []Setting{{"compression.validate", "false"}, {"queue.backoff.ms", "0s"}, earlierDeliveries}
+
+// earlierDeliveries identifies the defaults that a release before core.LevelSafeDefaults has stored. No node setting
+// changes it, so all of those releases stored it, and no later one does.
+var earlierDeliveries = Setting{"queue.max.deliveries", "5"}
+
 // PlanMissingDefaults returns the command that adds a node's defaults to the cluster's, or nil if
-// it would add nothing. A default that is already cluster-wide never changes. The defaults for tiered
-// storage are added once the feature level allows them, and only if they aren't the built-in ones.
+// it would add nothing. A default that is already cluster-wide never changes, except that an earlier release's
+// unsafeDefaults are replaced once. The defaults for tiered storage are added once the feature level allows them,
+// and only if they aren't the built-in ones.
 func (m *Metadata) PlanMissingDefaults(defaults core.TopicConfig) *DefaultsSet {
 	c := PlanDefaults(defaults)
 	if m.defaults != nil {
 		c.Settings = slices.Clone(m.defaults.settings)
 	}
 	builtIn := builtInDefaults().List(nil)
+	migrate := m.featureLevel >= core.LevelSafeDefaults && slices.Contains(c.Settings, earlierDeliveries)
 	for i, s := range defaults.List(nil) {
+		at := slices.IndexFunc(c.Settings, func(set Setting) bool { return set.Key == s.Name })
+		if migrate && at >= 0 && slices.Contains(unsafeDefaults, c.Settings[at]) {
+			c.Settings[at].Value = s.Value
+		}
 		if core.TopicKeyLevel(s.Name) == core.LevelTiering && m.featureLevel >= core.LevelTiering &&
-			s.Value != builtIn[i].Value &&
-			!slices.ContainsFunc(c.Settings, func(set Setting) bool { return set.Key == s.Name }) {
+			s.Value != builtIn[i].Value && at < 0 {
 			c.Settings = append(c.Settings, Setting{s.Name, s.Value})
 		}
 	}
-	if m.defaults != nil && len(c.Settings) == len(m.defaults.settings) {
+	if m.defaults != nil && slices.Equal(c.Settings, m.defaults.settings) {
 		return nil
 	}
 	sortSettings(c.Settings)
@@ -87,7 +100,11 @@ func (m *Metadata) configure() {
 // ignores the node's configuration, because all nodes must get the same result.
 func (m *Metadata) readDefaults(settings []Setting) *clusterDefaults {
 	values := putSettings(map[string]string{}, settings)
-	return &clusterDefaults{settings, m.allowedConfig("cluster defaults", values, builtInDefaults())}
+	builtIn := builtInDefaults()
+	if slices.Contains(settings, earlierDeliveries) {
+		builtIn.Queue.JitterPercent = 0 // as older nodes behave
+	}
+	return &clusterDefaults{settings, m.allowedConfig("cluster defaults", values, builtIn)}
 }
 
 // builtInDefaults returns the built-in defaults, which are the same on every machine.

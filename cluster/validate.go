@@ -80,6 +80,9 @@ func (m *Metadata) PlanDelete(r *proto.DeleteTopicRequest) (*TopicDelete, *proto
 	if err := m.checkNotDeadLetterTopic(topic); err != nil {
 		return nil, err
 	}
+	if err := m.checkKeepsDenies(topic.Name, topic.Config.Queue.DeadLetterTopic, ""); err != nil {
+		return nil, err
+	}
 	return &TopicDelete{Topic: topic.ID}, nil
 }
 
@@ -100,6 +103,10 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 	}
 	maps.Copy(after, set)
 	if err := m.configAllowed(topic.Name, after, topic.Config, errs); err != nil {
+		return nil, nil, err
+	}
+	target := strings.TrimSpace(after[proto.TopicConfigDeadLetterTopic])
+	if err := m.checkKeepsDenies(topic.Name, topic.Config.Queue.DeadLetterTopic, target); err != nil {
 		return nil, nil, err
 	}
 	added := max(0, int(r.Partitions)-len(topic.Partitions))
@@ -276,7 +283,7 @@ func parseSettings(noun string, known []string, set []proto.TopicConfig,
 		}
 		seen[key] = true
 	}
-	return given, errs
+	return given, append(errs, core.AmbiguousSettings(given)...)
 }
 
 func didYouMean(key string, names []string) string {

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -49,4 +50,33 @@ func parseBackoff(text string, duration func(string) (time.Duration, error)) (b 
 		}
 	}
 	return b, nil
+}
+
+// checkBackoffUnits rejects a list that mixes plain numbers with durations. "1,5h" would be a retry
+// after 1 ms, although its author probably meant 90 minutes.
+func checkBackoffUnits(text string) error {
+	var plain, withUnit bool
+	for step := range strings.SplitSeq(text, ",") {
+		step = strings.TrimSpace(step)
+		if strings.Trim(step, "0123456789") != "" {
+			withUnit = true
+		} else if step != "" {
+			plain = true
+		}
+	}
+	if plain && withUnit {
+		return errors.New("a comma separates two delays, so give each delay a unit, as in 1s,5h; " +
+			"for an hour and a half, write 1h30m")
+	}
+	return nil
+}
+
+// AmbiguousSettings returns errors for the settings of a topic or queue group that parse, but are
+// probably mistyped. It applies only to new input, because stored settings must keep their meaning.
+func AmbiguousSettings(given map[string]string) ConfigErrors {
+	const key = "queue.backoff.ms"
+	if err := checkBackoffUnits(given[key]); err != nil {
+		return ConfigErrors{{Key: key, Value: given[key], Problem: err.Error()}}
+	}
+	return nil
 }

@@ -158,7 +158,7 @@ type ClusterConfig struct {
 	Seeds      string // comma-separated HOST:PORT addresses
 	Name       string // empty is none
 
-	BootstrapIfEmpty bool
+	BootstrapIfEmpty BootstrapMode
 
 	FailureTimeout  time.Duration
 	SuspectTimeout  time.Duration
@@ -174,6 +174,19 @@ type ClusterConfig struct {
 	CertFile, KeyFile, CAFile, CRLFile string
 	TLSMode                            TLSMode
 }
+
+// BootstrapMode says when a node with an empty data directory may bootstrap a cluster.
+type BootstrapMode uint8
+
+// The values of cluster.bootstrap-if-empty.
+const (
+	// BootstrapWithSeeds needs other seeds, which confirm that they have no cluster either.
+	BootstrapWithSeeds BootstrapMode = iota
+	// BootstrapAlone also allows a node without other seeds to bootstrap.
+	BootstrapAlone
+	// BootstrapNever makes the node wait for an existing cluster.
+	BootstrapNever
+)
 
 // FailureTiming returns the waits that derive from FailureTimeout.
 func (c *ClusterConfig) FailureTiming() FailureTiming {
@@ -349,6 +362,9 @@ func (c *Config) resolveFor(m Machine) {
 	}
 	if c.Kafka.AdvertisedPort == 0 && c.Kafka.Port != KafkaOff {
 		c.Kafka.AdvertisedPort = c.Kafka.Port
+	}
+	if c.Security.Login == LoginAuto && c.defaultPortsExposed() {
+		c.Security.Login = LoginRequired
 	}
 }
 

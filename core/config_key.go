@@ -10,6 +10,9 @@ import (
 // EnvPrefix is the prefix of the environment variables that set configuration keys.
 const EnvPrefix = "PULSEMQ_"
 
+// OffsetsRetentionAuto is the least time for which offsets.retention=auto keeps an unused offset.
+const OffsetsRetentionAuto = 7 * Day
+
 // Key declares one broker setting, with everything needed to parse, validate and print it, and to
 // generate docs/CONFIG.md.
 type Key struct {
@@ -150,7 +153,7 @@ var keys = append([]Key{
 		"Port that clients are told to connect to. `auto` is the port that the broker listens on. Set this when the port is mapped to another.",
 		func(c *Config) any { return &c.Network.AdvertisedPort }},
 	{"network.plaintext", "false", Domain{Kind: KindBool},
-		"Allow unencrypted passwords and tokens, and silence the warning about missing TLS. Set this if you run without TLS on purpose, such as behind a service mesh.",
+		"Declares that only trusted machines can reach the broker or read its traffic, such as behind a service mesh. It allows unencrypted passwords and tokens, and a cluster port without cluster.cert-file. It also silences the warning about missing TLS.",
 		func(c *Config) any { return &c.Network.Plaintext }},
 	{"network.max-connections", "10000", Domain{Kind: KindCount, Min: 1, Max: 1_000_000},
 		"Maximum number of client connections. Connections over the limit are refused. With authentication on, the broker may make room instead: it finds the principal with the most connections and closes one of them.",
@@ -229,7 +232,7 @@ var keys = append([]Key{
 		func(c *Config) any { return &c.Admin.SampleInterval }},
 
 	{"storage.data-dir", "./data", pathDomain,
-		"Directory where the broker stores all of its data. Each broker needs its own.",
+		"Directory where the broker stores all of its data. Each broker needs its own. You must set it if any port listens on an address other than loopback.",
 		func(c *Config) any { return &c.Storage.DataDir }},
 	{"storage.journal-dir", "auto", textOrAuto("path", pathProblem),
 		"Directory for the journal, usually on a drive of its own. It must exist, and each broker needs its own. `auto` keeps the journal in storage.data-dir. If you change this setting, the next startup moves the journal. Needs feature level 5.",
@@ -309,8 +312,8 @@ var keys = append([]Key{
 	{"cluster.seeds", "auto", textOrAuto("list of HOST:PORT", listOf(addressProblem)),
 		"Comma-separated addresses of cluster nodes. Use the same list on every node. A new node (one with an empty data directory) joins the seeds' cluster. If all seeds are new, the one with the lowest broker.node-id bootstraps a cluster. A standalone broker that already has topics bootstraps the cluster if all other seeds are new. `auto` means no seeds.",
 		func(c *Config) any { return &c.Cluster.Seeds }},
-	{"cluster.bootstrap-if-empty", "true", Domain{Kind: KindBool},
-		"Allow a node with an empty data directory to bootstrap a new cluster. Set it to false once the cluster exists, so that a node that loses its disk waits for its cluster, whatever cluster.seeds lists. A standalone broker that has data can still become a cluster.",
+	{"cluster.bootstrap-if-empty", "auto", choiceOf("auto", "true", "false"),
+		"Whether a node with an empty data directory may bootstrap a new cluster. With `auto`, it may only if cluster.seeds lists other nodes and all of them are new. With `false`, it never does. `true` also allows a cluster of one node: pass it with --set for the first startup only, because a node that has lost its disk looks like a new one. A standalone broker that has data can always become a cluster.",
 		func(c *Config) any { return &c.Cluster.BootstrapIfEmpty }},
 	{"cluster.name", "auto", textOrAuto("name", clusterNameProblem),
 		"Name of the cluster, such as `production`. Use the same name on every node. A new node joins only a cluster with this name, so a wrong seed address can't put it in another cluster. The name is not a secret and doesn't replace TLS. `auto` means no name.",
@@ -365,8 +368,8 @@ var keys = append([]Key{
 	{"topics.patterns-match-dead-letters", "false", Domain{Kind: KindBool},
 		"Let a group's pattern match dead-letter topics like any other topic. A queue group then runs the dead letters as new jobs. Use the same value on every node.",
 		func(c *Config) any { return &c.Topics.PatternsMatchDead }},
-	{"topics.validate-compressed", "false", Domain{Kind: KindBool},
-		"Decompress compressed batches to validate their records. Default for the topic setting compression.validate.",
+	{"topics.validate-compressed", "true", Domain{Kind: KindBool},
+		"Decompress compressed batches to validate their records. Turning this off saves CPU time if you trust all producers. Default for the topic setting compression.validate.",
 		func(c *Config) any { return &c.Topics.ValidateCompressed }},
 	{"topics.timestamp-type", "create", Domain{Kind: KindChoice, Choices: timestampTypes},
 		"Whether messages carry the producer's timestamp (`create`) or the broker's (`append`). Default for the topic setting message.timestamp.type.",
@@ -374,8 +377,8 @@ var keys = append([]Key{
 	{"topics.timestamp-ahead-max", "1h", timestampAheadDomain,
 		"How far a producer's timestamp may be ahead of the broker's clock. Default for the topic setting message.timestamp.ahead.max.ms.",
 		func(c *Config) any { return &c.Topics.TimestampAheadMax }},
-	{"topics.queue-backoff", "0s", Domain{Kind: KindBackoff, Max: int64(QueueBackoffMax)},
-		"Delays before a failed job is retried, such as `1s,10s,1m,5m`. Default for the topic setting queue.backoff.ms.",
+	{"topics.queue-backoff", "1s,10s,1m,5m,15m,1h", Domain{Kind: KindBackoff, Max: int64(QueueBackoffMax)},
+		"Delays before a failed job is retried. `0s` retries immediately, which is useful in tests. Default for the topic setting queue.backoff.ms.",
 		func(c *Config) any { return &c.Topics.QueueBackoff }},
 
 	{"retention.ms", "7d", inMillis(retentionTimeDomain),
@@ -412,8 +415,8 @@ var keys = append([]Key{
 		"Maximum time that a fetch waits for new messages, even if the client asks for longer.",
 		func(c *Config) any { return &c.Consumer.MaxFetchWait }},
 
-	{"offsets.retention", "7d", durationRange(time.Second, tenYears),
-		"How long committed offsets are kept for a consumer group that has no consumers and makes no commits.",
+	{"offsets.retention", "auto", orAuto(durationRange(time.Second, tenYears)),
+		"How long committed offsets are kept for a consumer group that has no consumers and makes no commits. `auto` keeps an offset until retention has deleted the messages up to it, and for at least 7 days. Set a duration if your applications create many temporary groups.",
 		func(c *Config) any { return &c.Offsets.Retention }},
 
 	{"transactions.timeout-max", "1h", durationRange(time.Second, 24*time.Hour),

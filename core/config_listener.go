@@ -104,7 +104,7 @@ func ListenerKeys(name string) []Key {
 			"PEM file with revocation lists for the listener's client-ca-file. `auto` is tls.client-crl-file, unless the listener has its own client-ca-file.",
 			func(l *ListenerConfig) any { return &l.ClientCRLFile }),
 		key("login", "auto", loginDomain,
-			"Whether clients must authenticate. With `none`, they may do everything except manage users. With `optional`, that applies only to clients without credentials. `auto` is `required` if the listener has its own client-ca-file, and otherwise follows security.login.",
+			"Whether clients must authenticate. With `none`, they may do everything except manage users. With `optional`, that applies only to clients without credentials. `auto` is `required` if the listener has its own client-ca-file, and otherwise follows security.login. If that is `auto` too, a listener that is not on loopback requires authentication.",
 			func(l *ListenerConfig) any { return &l.Login }),
 	}
 }
@@ -181,6 +181,9 @@ func (c *Config) NamedListeners() []ListenerConfig {
 			l.Login = LoginRequired
 		}
 		l.Login = cmp.Or(l.Login, c.LoginMode())
+		if l.Login == LoginAuto && !HostIsLoopback(l.Host) {
+			l.Login = LoginRequired
+		}
 		if l.CertFile == "" {
 			l.CertFile, l.KeyFile = c.TLS.CertFile, c.TLS.KeyFile
 		}

@@ -34,7 +34,7 @@ func drawValue(t *rapid.T, name string, d Domain) string {
 		})
 		return strings.Join(rapid.SliceOfN(step, 1, BackoffStepsMax).Draw(t, name), ",")
 	case KindText:
-		if d.Noun == deadLetterDomain.Noun {
+		if d.Noun == deadLetterDomain.Noun || d.Noun == formerSourcesDomain.Noun {
 			return rapid.SampledFrom([]string{"", "orders.dead"}).Draw(t, name)
 		}
 		if name == "mirror.source.id" {

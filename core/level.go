@@ -55,6 +55,9 @@ const (
 	// LevelIntegrity adds the formats of release 0.9.
 	LevelIntegrity
 
+	// LevelSafeDefaults adds the formats of release 0.10.
+	LevelSafeDefaults
+
 	levelNext
 )
 
@@ -77,6 +80,7 @@ var levels = [...]struct{ brings, since string }{
 	LevelHandover:     {"leader moves that keep rate limits, more topic settings", "0.7"},
 	LevelProgress:     {"partitions that move between shards, more queue state that survives restarts", "0.8"},
 	LevelIntegrity:    {"atomic requeues, checks of replica moves, more producers per partition, stricter fencing and holds of groups", "0.9"},
+	LevelSafeDefaults: {"safer defaults for queues, retention and permissions", "0.10"},
 }
 
 // This fails to compile if the newest level has no description.

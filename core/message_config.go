@@ -52,7 +52,9 @@ func (c *TopicConfig) RemovesOnlyExpired() bool {
 const (
 	UnfinishedKeep = iota
 	UnfinishedDelete
-	UnfinishedReject // it needs LevelJobs
+	// UnfinishedReject is like UnfinishedKeep, but also keeps the messages of a topic that has no queue group
+	// yet. It needs LevelJobs.
+	UnfinishedReject
 )
 
 // AgesOutOnlyDroppedJobs reports whether every job that is removed for its age has expired first,
@@ -69,7 +71,7 @@ func (c *TopicConfig) KeepsUnfinished() bool {
 // RejectsProducers reports whether a partition rejects producers at retention.bytes, instead of
 // deleting unfinished jobs.
 func (c *TopicConfig) RejectsProducers() bool {
-	return c.RetentionUnfinished == UnfinishedReject && c.RetentionBytes != SizeUnlimited &&
+	return c.RetentionUnfinished != UnfinishedDelete && c.RetentionBytes != SizeUnlimited &&
 		c.Cleanup != CleanupCompact
 }
 

@@ -92,10 +92,12 @@ const (
 
 var queueAttempts = []string{"durable", "relaxed"}
 
-// queueDefaults returns a topic's default queue settings.
+// queueDefaults returns a topic's default queue settings. With the default backoff, a failing job is retried
+// for about five hours.
 func queueDefaults(backoff Backoff) QueueConfig {
-	return QueueConfig{WindowMax: 10_000, AckTimeout: 30 * time.Second, DeliveriesMax: 5,
-		Backoff: backoff, Priorities: 1, ErrorBytesMax: QueueErrorBytesMax, FailureRanges: QueueFailureRangesMin}
+	return QueueConfig{WindowMax: 10_000, AckTimeout: 30 * time.Second, DeliveriesMax: 10,
+		Backoff: backoff, JitterPercent: 20, Priorities: 1, ErrorBytesMax: QueueErrorBytesMax,
+		FailureRanges: QueueFailureRangesMin}
 }
 
 // deadLetterProblem returns the reason why text is not a valid dead-letter topic name, or "". It

@@ -32,6 +32,7 @@ type TopicConfig struct {
 	Overload            Overload
 	LeaderRacks         string // see SplitRacks
 	Queue               QueueConfig
+	FormerSources       FormerSources
 	Message             MessageConfig
 	Remote              TopicRemoteConfig
 	RemoteCopyDisabled  bool // Kafka's way to clear Remote.Enabled
@@ -127,10 +128,10 @@ var topicKeys = []TopicKey{
 		"How long messages are kept. The broker removes older messages once per storage.retention-interval. See also retention.strict.",
 		func(c *TopicConfig) any { return &c.RetentionTime }},
 	{"retention.bytes", "retention.bytes", retentionBytesDomain,
-		"How many bytes of messages each partition keeps. Beyond that, the oldest segments are deleted. A segment is at most half this size. Committed offsets have a separate limit of the same size.",
+		"How many bytes of messages each partition keeps. Beyond that, the oldest segments are deleted, unless they have unfinished jobs (see retention.unfinished). A segment is at most half this size. Committed offsets have a separate limit of the same size.",
 		func(c *TopicConfig) any { return &c.RetentionBytes }},
 	{"retention.unfinished", "", Domain{Kind: KindChoice, Choices: []string{"keep", "delete", "reject-producers"}},
-		"Whether retention deletes jobs that a queue group has not finished. With `delete`, retention.ms and retention.bytes both do. With `keep`, only retention.bytes does. With `reject-producers`, neither does, and a partition rejects new messages while its unfinished jobs fill retention.bytes. Topics created before feature level 5 use `delete`, and `reject-producers` needs level 9.",
+		"Whether retention deletes jobs that a queue group has not finished. With `keep`, it doesn't, and a partition rejects new messages while its unfinished jobs or waiting dead letters fill retention.bytes. `reject-producers` also keeps all messages while the topic has no queue group. With `delete`, retention ignores jobs. Topics created before feature level 5 use `delete`, and `reject-producers` needs level 9.",
 		func(c *TopicConfig) any { return &c.RetentionUnfinished }},
 	{"retention.strict", "", Domain{Kind: KindBool},
 		"Hide expired messages from Kafka consumers too. By default, a Kafka consumer that asks for an expired message's offset gets it until its segment is deleted, so that replays from the earliest offset don't fail.",
@@ -164,7 +165,7 @@ var topicKeys = []TopicKey{
 		"How far a producer's timestamp may be ahead of the broker's clock. A batch with a later timestamp is rejected.",
 		func(c *TopicConfig) any { return &c.TimestampAheadMax }},
 	{"compression.validate", "topics.validate-compressed", Domain{Kind: KindBool},
-		"Decompress compressed batches to validate their records before accepting them. Otherwise, a faulty producer can store a batch that consumers can't read. Uncompressed batches and those of compacted topics are always validated.",
+		"Decompress compressed batches to validate their records before accepting them. Turn this off only if you trust all producers, because an invalid batch stops consumers. Uncompressed batches and those of compacted topics are always validated. A mirror checks compressed batches only if its topic sets this to true.",
 		func(c *TopicConfig) any { return &c.CompressionValidate }},
 	{"producer.overload", "producer.overload", Domain{Kind: KindChoice, Choices: overloads},
 		"What happens to a batch when memory is short: `reject` returns OVERLOADED immediately, `delay` holds the batch until there is room, and `throttle` slows producers down before memory runs out.",
@@ -194,7 +195,7 @@ var topicKeys = []TopicKey{
 		"Number of priority levels for queue groups. Level 0 is the lowest. A priority above the top level is treated as the top level. While jobs are waiting, each level gets four times as many deliveries as the level below. If you lower this setting, an existing group keeps its levels until you reset its offsets.",
 		func(c *TopicConfig) any { return &c.Queue.Priorities }},
 	{"queue.groups", "", Domain{Kind: KindText, Noun: "list of groups", Check: groupListProblem},
-		"Comma-separated queue groups that may start on this topic. A worker with a mistyped group name then gets an error instead of every retained job. If this is empty, any group may start. Groups that have already started are not affected.",
+		"Comma-separated queue groups that may start on this topic. pulsectl queue create and the SDKs add each group that they create, so a worker with a mistyped group name gets an error. If this is empty, any group may start. Groups that have already started are not affected.",
 		func(c *TopicConfig) any { return &c.Queue.Groups }},
 	{"queue.error.max.bytes", "", Domain{Kind: KindCount, Min: 16, Max: QueueErrorBytesMax},
 		"How much of its last error a job keeps while it waits for a retry. A partition stores 512 KiB of these errors, so a lower value keeps them for more jobs. Dead letters are not affected.",
@@ -205,6 +206,9 @@ var topicKeys = []TopicKey{
 	{"dead.letter.topic", "", deadLetterDomain,
 		"Topic that receives jobs that have failed permanently. It must exist and must not be compacted. If this is empty, failed jobs stay in their partition until you requeue or discard them.",
 		func(c *TopicConfig) any { return &c.Queue.DeadLetterTopic }},
+	{"dead.letter.former.sources", "", formerSourcesDomain,
+		"Comma-separated topics that once sent their failed jobs here, or `*` for all topics. An ACL that denies reading one of them also closes this topic. The broker adds a denied topic when its dead.letter.topic changes or it is deleted. Names can't be removed.",
+		func(c *TopicConfig) any { return (*string)(&c.FormerSources) }},
 	{"message.ttl.ms", "", inMillis(orUnlimited(durationRange(time.Millisecond, tenYears))),
 		"Time to live, counted from when a message is stored. An expired message is no longer delivered, and retention removes it.",
 		func(c *TopicConfig) any { return &c.Message.TTL }},

@@ -174,9 +174,9 @@ func TestQueueSettings(t *testing.T) {
 		t.Errorf("written as %s", text)
 	}
 	if d := topicDefaults().Queue; d.WindowMax != 10_000 || d.AckTimeout != 30*time.Second ||
-		d.DeliveriesMax != 5 || d.Backoff != (Backoff{}) ||
+		d.DeliveriesMax != 10 || d.JitterPercent != 20 ||
 		d.Attempts != QueueAttemptsDurable || d.DeadLetterTopic != "" ||
-		d.Backoff.String() != "0s" {
+		d.Backoff.String() != "1s,10s,1m,5m,15m,1h" || !topicDefaults().CompressionValidate {
 		t.Errorf("defaults %+v", d)
 	}
 }

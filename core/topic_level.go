@@ -44,6 +44,8 @@ var topicKeyLevels = map[string]Level{
 	"mirror.max.lag.ms":       LevelProgress,
 	"mirror.held.selection":   LevelIntegrity,
 	"mirror.released.groups":  LevelIntegrity,
+
+	"dead.letter.former.sources": LevelSafeDefaults,
 }
 
 // TopicKeyLevel is the lowest level at which a topic may set a key.

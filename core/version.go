@@ -7,7 +7,7 @@ import (
 
 // Release is the version under development. docs/compatibility.md explains its parts. It must match
 // the tag vX.Y.Z at release, and is then raised to the next version.
-const Release = "0.9.0"
+const Release = "0.10.0"
 
 // Version identifies the build. It is the build's tag, or the upcoming release followed by the
 // revision, such as 0.5.0-dev+0123456789ab. `make build` sets it if there is a tag. Otherwise it

@@ -45,6 +45,12 @@ func (c *Conn) HasCurrentPolicy() bool {
 	return c.login.version == g.version && (g.Security == nil || g.policy == access.Of(c.reactor.view))
 }
 
+// HasStalePolicy reports whether the connection's permissions may have been revoked, because this node has stopped
+// applying changes while the others continue. The policy doesn't apply to the admin socket.
+func (c *Conn) HasStalePolicy() bool {
+	return c.reactor.LeftBehindBy() != 0 && (c.loginEnabled() || c.reactor.auth.hasDenies()) && c.Identity().Via != viaSocket
+}
+
 // checkAccess closes a connection whose credentials have been revoked or have expired, or that did
 // not authenticate in time. It runs on every tick, which limits how long revoked access lasts.
 func (c *Conn) checkAccess() {

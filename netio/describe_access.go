@@ -16,6 +16,9 @@ func (c *Conn) DescribeAccess(policy *access.Policy, m *proto.DescribeAccessRequ
 	caller := c.Identity()
 	response := &proto.DescribeAccessResponse{Caller: caller.Name, CallerGroups: caller.Groups,
 		Complete: c.May(proto.ResourceCluster, "", proto.RightSecure)}
+	if m.CallerOnly {
+		return response, nil
+	}
 	entries := policy.Entries()
 	if m.ForReview && m.WithACLs {
 		response.Review = &proto.AccessReview{AllPrincipals: response.Complete || c.Permissions().MayReview()}

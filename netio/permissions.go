@@ -1,7 +1,6 @@
 package netio
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
@@ -160,84 +159,6 @@ func (c *Conn) AllowPattern(pattern string, permission proto.Right) *proto.Error
 	}
 	return c.denial("pattern:"+pattern, permission, "every topic that the pattern "+core.Quote(pattern)+
 		` can match; start the pattern with a granted prefix, and escape dots as \.`)
-}
-
-// AllowSettings requires the produce permission on the dead-letter topic named in a topic's
-// settings. Otherwise, dead-lettering could write to a topic that the caller may not.
-func (c *Conn) AllowSettings(topic string, set []proto.TopicConfig, unset ...string) *proto.Error {
-	changed := slices.Contains(unset, proto.TopicConfigDeadLetterTopic)
-	for _, s := range set {
-		if s.Key != proto.TopicConfigDeadLetterTopic {
-			continue
-		}
-		changed = true
-		if target := strings.TrimSpace(s.Value); target != "" {
-			if e := c.allowDeadLetterTarget(target); e != nil {
-				return e
-			}
-		}
-	}
-	if changed { // that would expose the topic's future or past failed jobs
-		return c.AllowUnlessDenied(proto.ResourceTopic, topic, proto.RightConsume)
-	}
-	return nil
-}
-
-func (c *Conn) allowDeadLetterTarget(target string) *proto.Error {
-	g := &c.reactor.auth
-	if e := c.Allow(proto.ResourceTopic, target, proto.RightProduce); e != nil || !g.policy.HasDenies() {
-		return e
-	}
-	// A dead-letter topic inherits denies, so a mere producer could lock out an ordinary topic's consumers.
-	if slices.ContainsFunc(g.deadLetters, func(r access.DeadLetterRoute) bool { return r.To == target }) {
-		return nil
-	}
-	return c.Allow(proto.ResourceTopic, target, access.AlterConfigs)
-}
-
-// AllowDeletion keeps a client from deleting a topic to lift the deny on its dead-letter topic. t may be nil.
-func (c *Conn) AllowDeletion(t *core.Topic) *proto.Error {
-	if t == nil || t.Config.Queue.DeadLetterTopic == "" {
-		return nil
-	}
-	return c.AllowUnlessDenied(proto.ResourceTopic, t.Name, proto.RightConsume)
-}
-
-// AllowGroupDeletion is like AllowDeletion, for a queue group or its dead.letter.topic setting.
-func (c *Conn) AllowGroupDeletion(group string) *proto.Error {
-	if len(c.reactor.auth.deadLetters) == 0 {
-		return nil
-	}
-	if g := c.reactor.view.QueueGroup(group); g != nil && g.Config.Retry.OwnDeadLetterTopic() != "" {
-		return c.AllowUnlessDenied(proto.ResourceTopic, g.Config.Retry.OwnDeadLetterTopic(), proto.RightConsume)
-	}
-	return nil
-}
-
-// AllowQueueSettings is like AllowSettings, but for a queue group. A group can consume any topic, now or
-// later, so whoever chooses its dead-letter topic could read the failed jobs of any topic. That needs a
-// permission on all topics: consume, or manage, with which one can redirect each topic's failed jobs.
-func (c *Conn) AllowQueueSettings(m *proto.AlterQueueRequest) *proto.Error {
-	changed := slices.Contains(m.Unset, proto.TopicConfigDeadLetterTopic)
-	for _, s := range m.Set {
-		changed = changed || s.Key == proto.TopicConfigDeadLetterTopic
-		target := strings.TrimSpace(s.Value)
-		if s.Key != proto.TopicConfigDeadLetterTopic || target == "" || target == core.FollowTopic {
-			continue
-		}
-		if e := c.allowDeadLetterTarget(target); e != nil {
-			return e
-		}
-		if c.Permissions().Denies(proto.ResourceTopic, "", proto.RightConsume) ||
-			!c.May(proto.ResourceTopic, "", proto.RightConsume) && !c.May(proto.ResourceTopic, "", proto.RightManage) {
-			return c.denial("topic:*", proto.RightConsume,
-				"all topics; a group's dead.letter.topic receives failed jobs from any topic, so setting it needs consume or manage on topic:*")
-		}
-	}
-	if changed {
-		return c.AllowGroupDeletion(m.Group)
-	}
-	return nil
 }
 
 func cacheUsed[K comparable](used map[K]access.PermissionSet, key K, permission proto.Right) {

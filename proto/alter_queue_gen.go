@@ -19,6 +19,11 @@ type AlterQueueRequest struct {
 	// The newest metadata epoch that the client has seen. If another request has changed the group's settings since
 	// then, the request fails with STALE_EPOCH. See "Delayed admin requests" in errors.md. (Tag 7; omitted if 0.)
 	MetadataEpoch uint64
+	// Make the change even if it loses or reorders messages. (Tag 8; omitted if 0.)
+	AllowDataLoss bool
+	// Only count the messages that the change would lose or reorder, and return them in `data_loss`. It needs
+	// `validate_only`, and the `see` permission is enough. (Tag 9; omitted if 0.)
+	CountOnly bool
 }
 
 // size is the number of bytes that append writes.
@@ -35,6 +40,12 @@ func (m *AlterQueueRequest) size() int {
 	}
 	if m.MetadataEpoch != 0 {
 		n += sizeTag(7, 8)
+	}
+	if m.AllowDataLoss {
+		n += sizeTag(8, 1)
+	}
+	if m.CountOnly {
+		n += sizeTag(9, 1)
 	}
 	return n
 }
@@ -56,6 +67,14 @@ func (m *AlterQueueRequest) append(b []byte) []byte {
 	if m.MetadataEpoch != 0 {
 		b = appendTag(b, countAt, 7, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.MetadataEpoch))
+	}
+	if m.AllowDataLoss {
+		b = appendTag(b, countAt, 8, 1)
+		b = appendBool(b, m.AllowDataLoss)
+	}
+	if m.CountOnly {
+		b = appendTag(b, countAt, 9, 1)
+		b = appendBool(b, m.CountOnly)
 	}
 	return b
 }
@@ -80,11 +99,17 @@ func (m *AlterQueueRequest) decode(r *reader) {
 	m.ValidateOnly = r.bool("alter_queue_request.validate_only")
 	m.TimeoutMs = r.u32("alter_queue_request.timeout_ms")
 	m.MetadataEpoch = 0
+	m.AllowDataLoss = false
+	m.CountOnly = false
 	tags := r.tags("alter_queue_request")
 	for tags.next(r) {
 		switch tags.tag {
 		case 7:
 			m.MetadataEpoch = r.u64("alter_queue_request.metadata_epoch")
+		case 8:
+			m.AllowDataLoss = r.bool("alter_queue_request.allow_data_loss")
+		case 9:
+			m.CountOnly = r.bool("alter_queue_request.count_only")
 		default:
 			tags.skip(r)
 		}
@@ -112,22 +137,54 @@ func (m *AlterQueueRequest) Decode(b []byte) error {
 
 // AlterQueueResponse confirms that the change is durable.
 type AlterQueueResponse struct {
+	// True if the request had `count_only`. Brokers before release 0.10 never set it. (Tag 0; omitted if 0.)
+	Counted bool
+	// With `count_only`, the text with which the change would be refused. Absent if it would not be. (Tag 1; omitted
+	// if empty.)
+	DataLoss string
 }
 
 // size is the number of bytes that append writes.
 func (m *AlterQueueResponse) size() int {
 	n := 1 // fixed fields and the count of tags
+	if m.Counted {
+		n += sizeTag(0, 1)
+	}
+	if len(m.DataLoss) > 0 {
+		n += sizeTag(1, sizeBytes(len(m.DataLoss)))
+	}
 	return n
 }
 
 // append writes the fields and the tags.
 func (m *AlterQueueResponse) append(b []byte) []byte {
-	return append(b, 0) // no tags
+	b, countAt := beginTags(b)
+	if m.Counted {
+		b = appendTag(b, countAt, 0, 1)
+		b = appendBool(b, m.Counted)
+	}
+	if len(m.DataLoss) > 0 {
+		b = appendTag(b, countAt, 1, sizeBytes(len(m.DataLoss)))
+		b = appendBytes(b, m.DataLoss)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
 func (m *AlterQueueResponse) decode(r *reader) {
-	r.skipTags("alter_queue_response")
+	m.Counted = false
+	m.DataLoss = ""
+	tags := r.tags("alter_queue_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Counted = r.bool("alter_queue_response.counted")
+		case 1:
+			m.DataLoss = r.string("alter_queue_response.data_loss")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this response belongs to.

@@ -24,6 +24,11 @@ type AlterTopicRequest struct {
 	// The newest metadata epoch that the client has seen. If another request has changed the topic since then, the
 	// request fails with STALE_EPOCH. See "Delayed admin requests" in errors.md. (Tag 7; omitted if 0.)
 	MetadataEpoch uint64
+	// Make the change even if it loses or reorders messages. (Tag 8; omitted if 0.)
+	AllowDataLoss bool
+	// Only count the messages that the change would lose or reorder, and return them in `data_loss`. It needs
+	// `validate_only`, and the `see` permission is enough. (Tag 9; omitted if 0.)
+	CountOnly bool
 }
 
 // size is the number of bytes that append writes.
@@ -43,6 +48,12 @@ func (m *AlterTopicRequest) size() int {
 	}
 	if m.MetadataEpoch != 0 {
 		n += sizeTag(7, 8)
+	}
+	if m.AllowDataLoss {
+		n += sizeTag(8, 1)
+	}
+	if m.CountOnly {
+		n += sizeTag(9, 1)
 	}
 	return n
 }
@@ -70,6 +81,14 @@ func (m *AlterTopicRequest) append(b []byte) []byte {
 		b = appendTag(b, countAt, 7, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.MetadataEpoch))
 	}
+	if m.AllowDataLoss {
+		b = appendTag(b, countAt, 8, 1)
+		b = appendBool(b, m.AllowDataLoss)
+	}
+	if m.CountOnly {
+		b = appendTag(b, countAt, 9, 1)
+		b = appendBool(b, m.CountOnly)
+	}
 	return b
 }
 
@@ -95,6 +114,8 @@ func (m *AlterTopicRequest) decode(r *reader) {
 	m.TimeoutMs = r.u32("alter_topic_request.timeout_ms")
 	m.Partitions = 0
 	m.MetadataEpoch = 0
+	m.AllowDataLoss = false
+	m.CountOnly = false
 	tags := r.tags("alter_topic_request")
 	for tags.next(r) {
 		switch tags.tag {
@@ -102,6 +123,10 @@ func (m *AlterTopicRequest) decode(r *reader) {
 			m.Partitions = r.u32("alter_topic_request.partitions")
 		case 7:
 			m.MetadataEpoch = r.u64("alter_topic_request.metadata_epoch")
+		case 8:
+			m.AllowDataLoss = r.bool("alter_topic_request.allow_data_loss")
+		case 9:
+			m.CountOnly = r.bool("alter_topic_request.count_only")
 		default:
 			tags.skip(r)
 		}
@@ -133,11 +158,22 @@ type AlterTopicResponse struct {
 	TopicID [16]byte
 	// Number of partitions after the change.
 	Partitions uint32
+	// True if the request had `count_only`. Brokers before release 0.10 never set it. (Tag 0; omitted if 0.)
+	Counted bool
+	// With `count_only`, the text with which the change would be refused. Absent if it would not be. (Tag 1; omitted
+	// if empty.)
+	DataLoss string
 }
 
 // size is the number of bytes that append writes.
 func (m *AlterTopicResponse) size() int {
 	n := 21 // fixed fields and the count of tags
+	if m.Counted {
+		n += sizeTag(0, 1)
+	}
+	if len(m.DataLoss) > 0 {
+		n += sizeTag(1, sizeBytes(len(m.DataLoss)))
+	}
 	return n
 }
 
@@ -145,14 +181,35 @@ func (m *AlterTopicResponse) size() int {
 func (m *AlterTopicResponse) append(b []byte) []byte {
 	b = append(b, m.TopicID[:]...)
 	b = binary.BigEndian.AppendUint32(b, uint32(m.Partitions))
-	return append(b, 0) // no tags
+	b, countAt := beginTags(b)
+	if m.Counted {
+		b = appendTag(b, countAt, 0, 1)
+		b = appendBool(b, m.Counted)
+	}
+	if len(m.DataLoss) > 0 {
+		b = appendTag(b, countAt, 1, sizeBytes(len(m.DataLoss)))
+		b = appendBytes(b, m.DataLoss)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
 func (m *AlterTopicResponse) decode(r *reader) {
 	m.TopicID = r.topicID("alter_topic_response.topic_id")
 	m.Partitions = r.u32("alter_topic_response.partitions")
-	r.skipTags("alter_topic_response")
+	m.Counted = false
+	m.DataLoss = ""
+	tags := r.tags("alter_topic_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Counted = r.bool("alter_topic_response.counted")
+		case 1:
+			m.DataLoss = r.string("alter_topic_response.data_loss")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this response belongs to.

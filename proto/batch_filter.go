@@ -13,6 +13,9 @@ type BatchFilter struct {
 	// PositionsOnly skips each record's key, value and headers without checking them. The record passed
 	// to keep then has only its offset and timestamp.
 	PositionsOnly bool
+	// Tombstones replaces a record with a tombstone for its key instead of removing it. The tombstone has
+	// the record's offset and timestamp, and no headers. It can't be combined with PositionsOnly.
+	Tombstones bool
 
 	raw    rawRecord
 	record Record
@@ -33,7 +36,7 @@ func (f *BatchFilter) Append(dst []byte, b Batch, recordBytesMax int,
 		f.left = area
 	}
 	f.left = f.left[:0]
-	latest := int64(0)
+	latest, changed := int64(0), false
 	origin := originOf(b)
 	c := recordCursor{b: area}
 	for i := range int(b.Count()) {
@@ -44,21 +47,38 @@ func (f *BatchFilter) Append(dst []byte, b Batch, recordBytesMax int,
 					Problem: problem.String()}
 			}
 		}
-		if keep(&f.record) {
+		switch {
+		case keep(&f.record):
 			f.left = append(f.left, area[from:c.off]...)
-			latest = max(latest, f.record.Timestamp)
-			count++
+		case f.Tombstones && f.record.Key != nil:
+			f.left, changed = appendTombstone(f.left, &f.raw), true
+		default:
+			changed = true
+			continue
 		}
+		latest = max(latest, f.record.Timestamp)
+		count++
 	}
 	if c.off != len(area) {
 		return dst, 0, batchErrorf(CodeCorruptBatch, BatchHeaderBytes,
 			"%d unexpected bytes after the last record", len(area)-c.off)
 	}
-	if count == int(b.Count()) {
+	if !changed {
 		return append(dst, b...), count, nil
 	}
 	dst, err = f.encode(dst, b, count, latest)
 	return dst, count, err
+}
+
+// appendTombstone appends a record without its value and headers. The result is never longer than the
+// original, so it can overwrite it.
+func appendTombstone(dst []byte, r *rawRecord) []byte {
+	// The attributes, the null value and the header count take one byte each.
+	size := 3 + sizeVarint(r.timestampDelta) + sizeVarint(int64(r.offsetDelta)) + sizeNullable(r.key)
+	dst = append(appendVarint(dst, int64(size)), 0)
+	dst = appendVarint(appendVarint(dst, r.timestampDelta), int64(r.offsetDelta))
+	dst = appendNullable(appendNullable(dst, r.key), nil)
+	return appendVarint(dst, 0)
 }
 
 // encode appends the updated batch header and the kept records.

@@ -152,3 +152,40 @@ func FuzzBatchFilter(f *testing.F) {
 		}
 	})
 }
+
+func TestBatchFilterLeavesTombstones(t *testing.T) {
+	f := BatchFilter{Tombstones: true}
+	var it RecordIterator
+	rapid.Check(t, func(t *rapid.T) {
+		records := drawRecords(t)
+		var builder BatchBuilder
+		builder.Reset(rapid.SampledFrom(allCodecs).Draw(t, "codec"))
+		var want []Record
+		kept := make([]bool, len(records))
+		for i, r := range records {
+			if err := builder.Append(&r); err != nil {
+				t.Fatal(err)
+			}
+			r.Offset = int64(i)
+			if kept[i] = rapid.Bool().Draw(t, "keep"); kept[i] {
+				want = append(want, r)
+			} else if r.Key != nil {
+				want = append(want, Record{Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key})
+			}
+		}
+		batch, err := builder.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		out, count, err := f.Append(nil, batch, 1<<24, func(r *Record) bool { return kept[r.Offset] })
+		if err != nil || count != len(want) || Batch(out).ValidateCRC() != nil || it.Reset(out, 1<<24) != nil {
+			t.Fatalf("got %d records and %v, want a valid batch of %d", count, err, len(want))
+		}
+		for _, w := range want {
+			if r := it.Record(); !it.Next() || r.Offset != w.Offset || r.Timestamp != w.Timestamp || !bytes.Equal(r.Key, w.Key) ||
+				!bytes.Equal(r.Value, w.Value) || (r.Value == nil) != (w.Value == nil) || len(r.Headers) != len(w.Headers) {
+				t.Fatalf("got %+v and %v, want %+v", r, it.Err(), w)
+			}
+		}
+	})
+}

@@ -89,17 +89,7 @@ func (b Batch) ValidateMirroredRecords() error {
 	if b.Codec() != CodecNone {
 		return b.ValidateRecords()
 	}
-	return b.validateMirrored(b.Records(), BatchHeaderBytes)
-}
-
-// ValidateMirroredDecompressed applies the checks of ValidateMirroredRecords to the batch's
-// decompressed records.
-func (b Batch) ValidateMirroredDecompressed(records []byte) error {
-	return b.validateMirrored(records, 0)
-}
-
-func (b Batch) validateMirrored(records []byte, at int) error {
-	latest, err := b.scanMirrored(records, at)
+	latest, err := b.scanMirrored(b.Records(), BatchHeaderBytes)
 	if err == nil && latest > b.MaxTimestamp() {
 		return batchErrorf(CodeInvalidTimestamp, batchMaxTimestampAt,
 			"the max timestamp is %d, but the highest record timestamp is %d", b.MaxTimestamp(),

@@ -4,8 +4,8 @@ package proto
 
 import "encoding/binary"
 
-// CancelScheduledRequest selects the messages to cancel. Either set `all` or `deliver`, or list 1 to 1,000 keys
-// and IDs that total at most 64 KiB.
+// CancelScheduledRequest selects the messages to cancel. Either set `all`, `one` or `deliver`, or list 1 to
+// 1,000 keys and IDs that total at most 64 KiB.
 type CancelScheduledRequest struct {
 	// The ID of the schedule topic, from METADATA.
 	TopicID [16]byte
@@ -19,6 +19,9 @@ type CancelScheduledRequest struct {
 	// Deliver one message now instead of at its due time. `matches` must be empty, so a broker before 0.4 returns
 	// INVALID_REQUEST. (Tag 1; omitted if nil.)
 	Deliver *EarlyDelivery
+	// Cancel only this message. `matches` must be empty, so a broker before 0.10 returns INVALID_REQUEST. Needs
+	// feature level 10. (Tag 2; omitted if nil.)
+	One *EarlyDelivery
 }
 
 // size is the number of bytes that append writes.
@@ -33,6 +36,9 @@ func (m *CancelScheduledRequest) size() int {
 	}
 	if m.Deliver != nil {
 		n += sizeTag(1, m.Deliver.size())
+	}
+	if m.One != nil {
+		n += sizeTag(2, m.One.size())
 	}
 	return n
 }
@@ -54,6 +60,10 @@ func (m *CancelScheduledRequest) append(b []byte) []byte {
 		b = appendTag(b, countAt, 1, m.Deliver.size())
 		b = m.Deliver.append(b)
 	}
+	if m.One != nil {
+		b = appendTag(b, countAt, 2, m.One.size())
+		b = m.One.append(b)
+	}
 	return b
 }
 
@@ -70,6 +80,7 @@ func (m *CancelScheduledRequest) decode(r *reader) {
 	m.TimeoutMs = r.u32("cancel_scheduled_request.timeout_ms")
 	m.All = false
 	m.Deliver = nil
+	m.One = nil
 	tags := r.tags("cancel_scheduled_request")
 	for tags.next(r) {
 		switch tags.tag {
@@ -78,6 +89,9 @@ func (m *CancelScheduledRequest) decode(r *reader) {
 		case 1:
 			m.Deliver = new(EarlyDelivery)
 			m.Deliver.decode(r)
+		case 2:
+			m.One = new(EarlyDelivery)
+			m.One.decode(r)
 		default:
 			tags.skip(r)
 		}
@@ -107,6 +121,9 @@ func (m *CancelScheduledRequest) Decode(b []byte) error {
 type CancelScheduledResponse struct {
 	// For `deliver`, true if the message was found and is now on its way to the topic. (Tag 0; omitted if 0.)
 	Delivered bool
+	// For `one`, true if this request canceled the message. False if it was already due, delivered or canceled. (Tag
+	// 1; omitted if 0.)
+	Canceled bool
 }
 
 // size is the number of bytes that append writes.
@@ -114,6 +131,9 @@ func (m *CancelScheduledResponse) size() int {
 	n := 1 // fixed fields and the count of tags
 	if m.Delivered {
 		n += sizeTag(0, 1)
+	}
+	if m.Canceled {
+		n += sizeTag(1, 1)
 	}
 	return n
 }
@@ -125,17 +145,24 @@ func (m *CancelScheduledResponse) append(b []byte) []byte {
 		b = appendTag(b, countAt, 0, 1)
 		b = appendBool(b, m.Delivered)
 	}
+	if m.Canceled {
+		b = appendTag(b, countAt, 1, 1)
+		b = appendBool(b, m.Canceled)
+	}
 	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
 func (m *CancelScheduledResponse) decode(r *reader) {
 	m.Delivered = false
+	m.Canceled = false
 	tags := r.tags("cancel_scheduled_response")
 	for tags.next(r) {
 		switch tags.tag {
 		case 0:
 			m.Delivered = r.bool("cancel_scheduled_response.delivered")
+		case 1:
+			m.Canceled = r.bool("cancel_scheduled_response.canceled")
 		default:
 			tags.skip(r)
 		}
@@ -161,12 +188,13 @@ func (m *CancelScheduledResponse) Decode(b []byte) error {
 	return r.finish("CANCEL_SCHEDULED response")
 }
 
-// EarlyDelivery is the message to deliver now. If several pending messages have its key or ID and its due time,
-// the request fails with INVALID_REQUEST. Below feature level 10, the key or ID alone must be unique.
+// EarlyDelivery is the message to deliver now or to cancel. If several pending messages have its key or ID and
+// its due time, the request fails with INVALID_REQUEST. Below feature level 10, the key or ID alone must be
+// unique.
 type EarlyDelivery struct {
 	// The message's key or ID.
 	Message ScheduledMatch
-	// Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from delivering a newer message with the
+	// Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from affecting a newer message with the
 	// same key.
 	DueMs int64
 }
@@ -196,7 +224,7 @@ func (m *EarlyDelivery) decode(r *reader) {
 type ScheduledMatch struct {
 	// True to match the mq-id header, false to match the key.
 	ByID bool
-	// The key or ID. It can be empty only to deliver a message that has neither.
+	// The key or ID. It can be empty only to deliver or cancel one message that has neither.
 	Value []byte
 }
 

@@ -18,6 +18,9 @@ type DescribeAccessRequest struct {
 	// With with_acls: true to get what a client needs to check changes in advance. See access_review. (Tag 3;
 	// omitted if 0.)
 	ForReview bool
+	// True to identify the caller without listing anything. This needs no confirmation, so it works during an
+	// outage. (Tag 4; omitted if 0.)
+	CallerOnly bool
 }
 
 // size is the number of bytes that append writes.
@@ -35,6 +38,9 @@ func (m *DescribeAccessRequest) size() int {
 	}
 	if m.ForReview {
 		n += sizeTag(3, 1)
+	}
+	if m.CallerOnly {
+		n += sizeTag(4, 1)
 	}
 	return n
 }
@@ -59,6 +65,10 @@ func (m *DescribeAccessRequest) append(b []byte) []byte {
 		b = appendTag(b, countAt, 3, 1)
 		b = appendBool(b, m.ForReview)
 	}
+	if m.CallerOnly {
+		b = appendTag(b, countAt, 4, 1)
+		b = appendBool(b, m.CallerOnly)
+	}
 	return b
 }
 
@@ -69,6 +79,7 @@ func (m *DescribeAccessRequest) decode(r *reader) {
 	m.WithACLs = false
 	m.AfterACL = nil
 	m.ForReview = false
+	m.CallerOnly = false
 	tags := r.tags("describe_access_request")
 	for tags.next(r) {
 		switch tags.tag {
@@ -81,6 +92,8 @@ func (m *DescribeAccessRequest) decode(r *reader) {
 			m.AfterACL.decode(r)
 		case 3:
 			m.ForReview = r.bool("describe_access_request.for_review")
+		case 4:
+			m.CallerOnly = r.bool("describe_access_request.caller_only")
 		default:
 			tags.skip(r)
 		}

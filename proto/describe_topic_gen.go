@@ -97,6 +97,9 @@ type DescribeTopicResponse struct {
 	Partitions []PartitionDescription
 	// Every setting, sorted by key.
 	Configs []TopicConfigEntry
+	// True if this is the dead-letter topic of a topic or a queue group, so it can't be deleted. Absent from brokers
+	// before release 0.10. (Tag 0; omitted if 0.)
+	ReceivesDeadLetters bool
 }
 
 // size is the number of bytes that append writes.
@@ -110,6 +113,9 @@ func (m *DescribeTopicResponse) size() int {
 	n += sizeUvarint(uint64(len(m.Configs)))
 	for i := range m.Configs {
 		n += m.Configs[i].size()
+	}
+	if m.ReceivesDeadLetters {
+		n += sizeTag(0, 1)
 	}
 	return n
 }
@@ -127,7 +133,12 @@ func (m *DescribeTopicResponse) append(b []byte) []byte {
 	for i := range m.Configs {
 		b = m.Configs[i].append(b)
 	}
-	return append(b, 0) // no tags
+	b, countAt := beginTags(b)
+	if m.ReceivesDeadLetters {
+		b = appendTag(b, countAt, 0, 1)
+		b = appendBool(b, m.ReceivesDeadLetters)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -149,7 +160,16 @@ func (m *DescribeTopicResponse) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("describe_topic_response")
+	m.ReceivesDeadLetters = false
+	tags := r.tags("describe_topic_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.ReceivesDeadLetters = r.bool("describe_topic_response.receives_dead_letters")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this response belongs to.

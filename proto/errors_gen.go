@@ -64,6 +64,9 @@ const (
 	CodeInvalidReplicationFactor Code = 35
 	// A setting is invalid. The text lists each invalid key and value, and the closest known key.
 	CodeInvalidConfig Code = 36
+	// The change would lose or reorder messages. Nothing was changed. The text has the counts, or says why they are
+	// unknown. To make the change anyway, set allow_data_loss.
+	CodeUnconfirmedDataLoss Code = 37
 	// This broker does not lead the partition. Send the request to the leader. Refresh the metadata if the error
 	// does not name one.
 	CodeNotLeader Code = 50
@@ -173,6 +176,7 @@ var (
 	ErrInvalidPartitionCount    error = CodeInvalidPartitionCount
 	ErrInvalidReplicationFactor error = CodeInvalidReplicationFactor
 	ErrInvalidConfig            error = CodeInvalidConfig
+	ErrUnconfirmedDataLoss      error = CodeUnconfirmedDataLoss
 	ErrNotLeader                error = CodeNotLeader
 	ErrFencedLeaderEpoch        error = CodeFencedLeaderEpoch
 	ErrUnknownLeaderEpoch       error = CodeUnknownLeaderEpoch
@@ -233,6 +237,7 @@ var codeInfos = [...]CodeInfo{
 	{Code: CodeInvalidPartitionCount, Name: "INVALID_PARTITION_COUNT", Retriable: false, Text: "the partition count is invalid"},
 	{Code: CodeInvalidReplicationFactor, Name: "INVALID_REPLICATION_FACTOR", Retriable: false, Text: "the replication factor is invalid"},
 	{Code: CodeInvalidConfig, Name: "INVALID_CONFIG", Retriable: false, Text: "a setting is invalid"},
+	{Code: CodeUnconfirmedDataLoss, Name: "UNCONFIRMED_DATA_LOSS", Retriable: false, Text: "the change would lose or reorder messages"},
 	{Code: CodeNotLeader, Name: "NOT_LEADER", Retriable: true, Text: "this broker does not lead the partition"},
 	{Code: CodeFencedLeaderEpoch, Name: "FENCED_LEADER_EPOCH", Retriable: true, Text: "the request's leader epoch is out of date"},
 	{Code: CodeUnknownLeaderEpoch, Name: "UNKNOWN_LEADER_EPOCH", Retriable: true, Text: "the request's leader epoch is newer than the broker's"},

@@ -15,6 +15,9 @@ type HelloRequest struct {
 	ClientVersion string
 	// The command versions that the client supports. Optional. (Tag 0; omitted if empty.)
 	Commands []CommandRange
+	// True to get listings that the controller has not confirmed, in order to inspect a node that is cut off. See
+	// METADATA. (Tag 1; omitted if 0.)
+	AllowStale bool
 }
 
 // size is the number of bytes that append writes.
@@ -29,6 +32,9 @@ func (m *HelloRequest) size() int {
 			body += m.Commands[i].size()
 		}
 		n += sizeTag(0, body)
+	}
+	if m.AllowStale {
+		n += sizeTag(1, 1)
 	}
 	return n
 }
@@ -51,6 +57,10 @@ func (m *HelloRequest) append(b []byte) []byte {
 			b = m.Commands[i].append(b)
 		}
 	}
+	if m.AllowStale {
+		b = appendTag(b, countAt, 1, 1)
+		b = appendBool(b, m.AllowStale)
+	}
 	return b
 }
 
@@ -60,6 +70,7 @@ func (m *HelloRequest) decode(r *reader) {
 	m.ClientName = r.string("hello_request.client_name")
 	m.ClientVersion = r.string("hello_request.client_version")
 	m.Commands = m.Commands[:0]
+	m.AllowStale = false
 	tags := r.tags("hello_request")
 	for tags.next(r) {
 		switch tags.tag {
@@ -71,6 +82,8 @@ func (m *HelloRequest) decode(r *reader) {
 					return
 				}
 			}
+		case 1:
+			m.AllowStale = r.bool("hello_request.allow_stale")
 		default:
 			tags.skip(r)
 		}

@@ -53,6 +53,9 @@ type MetadataRequest struct {
 	Cursor []byte
 	// Maximum topics per page. 0 uses the broker's default.
 	PageTopicsMax uint32
+	// True to fail instead of omitting a topic that the node has not heard of. It needs a controller, and is ignored
+	// unless selection is 0. (Tag 0; omitted if 0.)
+	Complete bool
 }
 
 // size is the number of bytes that append writes.
@@ -65,6 +68,9 @@ func (m *MetadataRequest) size() int {
 	n += sizeUvarint(uint64(len(m.IDs)))
 	n += 16 * len(m.IDs)
 	n += sizeBytes(len(m.Cursor))
+	if m.Complete {
+		n += sizeTag(0, 1)
+	}
 	return n
 }
 
@@ -81,7 +87,12 @@ func (m *MetadataRequest) append(b []byte) []byte {
 	}
 	b = appendBytes(b, m.Cursor)
 	b = binary.BigEndian.AppendUint32(b, uint32(m.PageTopicsMax))
-	return append(b, 0) // no tags
+	b, countAt := beginTags(b)
+	if m.Complete {
+		b = appendTag(b, countAt, 0, 1)
+		b = appendBool(b, m.Complete)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -103,7 +114,16 @@ func (m *MetadataRequest) decode(r *reader) {
 	}
 	m.Cursor = r.bytes("metadata_request.cursor")
 	m.PageTopicsMax = r.u32("metadata_request.page_topics_max")
-	r.skipTags("metadata_request")
+	m.Complete = false
+	tags := r.tags("metadata_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Complete = r.bool("metadata_request.complete")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.

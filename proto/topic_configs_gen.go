@@ -15,8 +15,9 @@ const (
 	// A partition's oldest segments are deleted while its records exceed this size, or (sparing unfinished jobs)
 	// while they and group state exceed twice this size. May be unlimited.
 	TopicConfigRetentionBytes = "retention.bytes"
-	// Whether retention deletes records that a queue group has not settled yet. With keep, only retention.bytes
-	// does. With reject-producers, nothing does, and the partition returns STORAGE_FULL at retention.bytes.
+	// Whether retention deletes records that a queue group has not settled yet. Only delete allows that. Otherwise,
+	// the partition returns STORAGE_FULL at retention.bytes. With reject-producers, all records count as unsettled
+	// while the topic has no queue group.
 	TopicConfigRetentionUnfinished = "retention.unfinished"
 	// Whether expired records are hidden from Kafka consumers too. Otherwise a Kafka fetch at their offset gets them
 	// until their segment is deleted.
@@ -68,6 +69,9 @@ const (
 	TopicConfigQueueFailuresMax = "queue.failures.max"
 	// The topic to which queue groups send records that have failed permanently. Empty means none.
 	TopicConfigDeadLetterTopic = "dead.letter.topic"
+	// Comma-separated topics that once had this dead-letter topic, and whose deny ACLs it keeps. `*` stands for all
+	// topics. Names cannot be removed.
+	TopicConfigDeadLetterFormerSources = "dead.letter.former.sources"
 	// Records expire this long after they are stored, and are then no longer delivered. May be unlimited.
 	TopicConfigMessageTtlMs = "message.ttl.ms"
 	// Whether a queue group drops or dead-letters an expired record.

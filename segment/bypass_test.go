@@ -27,7 +27,7 @@ var unscheduled = map[string]string{
 		Store.listDiscards Store.listQuarantined Store.listSuspectMarkers Store.removeCopies`,
 	"they recover a log": `recovery.checkLostState recovery.checkWritable recovery.copiedHeader recovery.listFiles
 		recovery.discardIfRequested recovery.loadState recovery.finishDirChange recovery.hasTrailingGarbage
-		recovery.listSegments recovery.readHeader recovery.removeLostStates recovery.removePastEnd recovery.rewrite
+		recovery.listSegments recovery.readHeader recovery.removeBlank recovery.removeLostStates recovery.removePastEnd recovery.rewrite
 		recovery.scanSegment recovery.syncAccepted recovery.syncHeader recovery.truncate
 		Store.OpenLogWithoutFiles Store.awaitSectors Store.createSegmentFileNow Store.createSegmentNow Store.flushNow Store.syncFile
 		Store.truncateNow Store.Quarantine Store.encodeQuarantined Store.quarantineReplica Store.readQuarantined
@@ -96,7 +96,7 @@ func TestIndexRebuildsUseTheScheduler(t *testing.T) {
 	}
 	g := o.log.active()
 	r.store.indexes.drop(g)
-	r.store.indexes.await(g, indexRebuildWaiter{g})
+	r.store.indexes.await(g, noopIndexWaiter{})
 	began := r.clock.mono
 	r.settle()
 	if work := r.store.ports.Scheduler.Active(began); r.store.stats.IndexesRebuilt != 1 || work&(1<<background.Read) == 0 {

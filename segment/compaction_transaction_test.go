@@ -188,7 +188,7 @@ func TestCompactionLeavesBatchesWhoseMarkerIsLost(t *testing.T) {
 	x.roll(4)
 	x.end(0, true)
 	x.compact()
-	if got, err := x.visible(0, 1<<20); !slices.Equal(got, []core.Offset{0}) || !errors.Is(err, errMarkerLost) ||
+	if got, err := x.visibleConfirmed(0, 1<<20); !slices.Equal(got, []core.Offset{0}) || !errors.Is(err, errMarkerLost) ||
 		x.store.stats.CompactRemoved == 0 || x.log.segments[0].header.ReplacesNext != 0 {
 		t.Errorf("offsets %v are visible and the error is %v, want offset 0 and a lost marker in an unchanged segment", got, err)
 	}

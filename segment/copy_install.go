@@ -9,6 +9,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
@@ -161,7 +162,7 @@ func (c *Copy) install() {
 		if gap.Next.Offset > l.start && (gap.Next.Offset > gap.Start.Offset || l.transactional()) {
 			s.recordCorruption(l, CorruptRange{Start: gap.Start.Offset, Next: gap.Next.Offset,
 				IndexFirst: gap.Start.Index, IndexNext: gap.Next.Index,
-				Cause: errCopyGap}, msgMissingRecords)
+				Cause: errCopyGap, proof: suspect.Declare()}, msgMissingRecords)
 		}
 	}
 	if c.piece.StateLost {

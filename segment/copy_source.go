@@ -169,7 +169,7 @@ func (r *pieceRead) Done() {
 		r.fail(j.Err)
 		return
 	}
-	g.noteSkipped(j.BadSectors)
+	s.noteSkipped(g, j.BadSectors)
 	s.recordHoles(l, g.path, j.Holes, msgCorruptSegment)
 	switch err := l.awaitConfirmation(g.header.BaseOffset, g.next); {
 	case err != nil && (len(j.Frames) == 0 || j.AfterHole):

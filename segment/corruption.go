@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // Log messages that describe how corruption was found.
@@ -36,8 +39,15 @@ func (s *Store) HasSeenCorruption() bool { return s.logs.sawCorruption }
 
 // recordCorruption records a corrupt range and logs it once, with the given message. A known range
 // is ignored, and overlapping ranges are merged. It reports whether the range is entirely new.
+// A range without a proof becomes a suspect.
 func (s *environment) recordCorruption(l *Log, d CorruptRange, message string) (isNew bool) {
-	isNew = true
+	if isFinal(d.Cause) {
+		d.proof = suspect.Declare()
+	}
+	isNew, rereads := true, !isReadError(d.Cause)
+	if rereads {
+		l.cutFromUnreadable(d)
+	}
 	for i := 0; i < len(l.corruptRanges); i++ {
 		known := &l.corruptRanges[i]
 		if known.Start <= d.Start && known.Next >= d.Next &&
@@ -59,16 +69,50 @@ func (s *environment) recordCorruption(l *Log, d CorruptRange, message string) (
 					max(d.IndexNext, known.IndexNext)
 			}
 			isNew, d.outage = isNew && known.outage && !d.outage, d.outage && known.outage
-			d.suspectedAt = max(d.suspectedAt, known.suspectedAt)
+			if rereads = rereads || known.unconfirmed(); !known.proof.Proven() {
+				d.proof = suspect.Loss{}
+			}
 			l.corruptRanges = slices.Delete(l.corruptRanges, i, i+1)
 			i--
 		}
 	}
-	d.FoundAt, s.sawCorruption = s.wall, true
+	if d.FoundAt, s.sawCorruption = s.wall, true; rereads && !d.proof.Proven() {
+		s.beginRereads(l, &d)
+	}
 	at, _ := slices.BinarySearchFunc(l.corruptRanges, d.Start,
 		func(k CorruptRange, start core.Offset) int { return cmp.Compare(k.Start, start) })
 	l.corruptRanges = slices.Insert(l.corruptRanges, at, d)
 	return s.reportCorruption(l, d, message, isNew && !d.outage)
+}
+
+// cutFromUnreadable removes a finding's offsets from the ranges that have only had read errors. Such a range would cover
+// the finding, and then nothing would reread it. A confirmed bad sector still covers its offsets.
+func (l *Log) cutFromUnreadable(d CorruptRange) {
+	overlaps := func(known CorruptRange) bool {
+		return max(known.Start, d.Start) < min(known.Next, d.Next) && known.onlyUnreadable()
+	}
+	if !slices.ContainsFunc(l.corruptRanges, overlaps) || l.LostOffsets().Contains(d.offsets()) {
+		return
+	}
+	var kept []CorruptRange
+	for _, known := range l.corruptRanges {
+		if !overlaps(known) {
+			kept = append(kept, known)
+			continue
+		}
+		for _, rest := range OffsetsIn(known.Start, known.Next).Without(OffsetsIn(d.Start, d.Next)) {
+			known.Start, known.Next = rest.First, rest.Next
+			kept = append(kept, known)
+		}
+	}
+	l.corruptRanges = kept
+}
+
+// isFinal reports whether a range is lost for a reason that neither wrong bytes nor a read error can explain.
+func isFinal(cause error) bool {
+	_, batch := errors.AsType[*proto.BatchError](cause) // the checksum of its frame was correct
+	truncated := errors.Is(cause, format.ErrUnreadable) && !isReadError(cause)
+	return batch || truncated || errors.Is(cause, format.ErrBatch) || errors.Is(cause, fs.ErrNotExist) || cause == errNoSegment
 }
 
 // reportCorruption logs a range, and counts it if it is new.
@@ -93,7 +137,7 @@ func (s *environment) recordHoles(l *Log, file string, holes []format.Hole, mess
 			}
 			continue
 		}
-		if s.recordSuspected(l, CorruptRange{
+		if s.recordCorruption(l, CorruptRange{
 			Start: h.OffsetFirst, Next: h.OffsetNext, IndexFirst: h.IndexFirst,
 			IndexNext: h.IndexNext, File: file, Cause: h.Cause,
 		}, message) {
@@ -119,7 +163,7 @@ func (s *environment) recordOutage(l *Log, file string, holes []format.Hole) {
 // covers it. After a restart, only the segment's index file knows about such a loss.
 func (s *environment) recordLostMarker(l *Log, at core.Offset) {
 	if !slices.ContainsFunc(l.corruptRanges, func(d CorruptRange) bool { return d.Start <= at && at <= d.Next }) {
-		s.recordCorruption(l, CorruptRange{Start: at, Next: at, Cause: errEntriesLost}, msgCorruptRead)
+		s.recordCorruption(l, CorruptRange{Start: at, Next: at, Cause: errEntriesLost, proof: suspect.Declare()}, msgCorruptRead)
 	}
 }
 
@@ -131,7 +175,7 @@ var errEntriesLost = errors.New("log entries are missing, which may include a tr
 func (s *Store) RecordLostState(l *Log) {
 	if l.replica != nil && !l.options.OnlyReplica {
 		l.stateLost = true
-		s.recordCorruption(l, CorruptRange{Start: l.start, Next: l.start, Cause: errStateLost}, msgCorruptLog)
+		s.recordCorruption(l, CorruptRange{Start: l.start, Next: l.start, Cause: errStateLost, proof: suspect.Declare()}, msgCorruptLog)
 	}
 }
 
@@ -200,7 +244,7 @@ func (l *Log) logAttrs() []any {
 // recovery did not see the gap if its scan started at a later position.
 func (s *environment) recordMissing(l *Log, start, next core.Offset, cause error) error {
 	if next = max(next, start+1); next > l.start {
-		s.recordSuspected(l, CorruptRange{Start: start, Next: next, Cause: cause}, msgMissingRecords)
+		s.recordCorruption(l, CorruptRange{Start: start, Next: next, Cause: cause}, msgMissingRecords)
 	}
 	return &CorruptError{Start: start, Next: next, Cause: cause}
 }

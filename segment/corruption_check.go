@@ -8,38 +8,37 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // A bad controller or cable can return wrong bytes for data that is intact. A range that fails its checksum is
-// therefore reported at once, but is unconfirmed until it has failed for as long as a bad sector must (ADR 6).
-// Until then, nothing may be skipped or deleted because of it. A range that reads correctly again is forgotten.
+// therefore reported at once, but is only a suspect until its rereads have confirmed it (ADR 6). Until then, nothing
+// may be skipped or deleted because of it. Each check reads the whole range, and the parts that read correctly are forgotten.
 
 const msgCorruptionGone = "messages that looked corrupt are intact; the disk has returned wrong bytes"
 
-// mayBeMisread reports whether wrong bytes from the disk can explain why a range looks corrupt.
-func mayBeMisread(cause error) bool {
-	_, batch := errors.AsType[*proto.BatchError](cause) // the checksum of its frame was correct
-	return !batch && !errors.Is(cause, format.ErrBatch) && !isDiskError(cause) && !errors.Is(cause, fs.ErrNotExist) && cause != errNoSegment
+// suspectOffsets identifies an unconfirmed CorruptRange. A range that is merged or split gets a new identity, so its wait
+// starts over.
+type suspectOffsets struct {
+	log       *Log
+	suspicion uint64
 }
 
-// recordSuspected is recordCorruption for the finding of a read or a scan. Shortly after a log's corruption was confirmed,
-// further ranges need no confirmation. A reader would otherwise wait for each of them in turn.
-func (s *environment) recordSuspected(l *Log, d CorruptRange, message string) (isNew bool) {
-	if !mayBeMisread(d.Cause) {
-		return s.recordCorruption(l, d, message)
-	}
-	if s.mono >= l.scrub.confirmedUntil {
-		d.suspectedAt, s.readFailures.unconfirmed = max(s.mono, 1), true
-	}
-	if isNew = s.recordCorruption(l, d, message); isNew && d.suspectedAt == 0 {
-		l.scrub.confirmedUntil = s.mono + format.BadSectorNanos
-	}
-	return isNew
+// position returns the range's position in its log's list, or -1 if it has been merged or removed.
+func (u suspectOffsets) position() int {
+	return slices.IndexFunc(u.log.corruptRanges, func(d CorruptRange) bool { return d.suspicion == u.suspicion })
 }
 
-func (d CorruptRange) unconfirmed() bool { return d.suspectedAt != 0 }
+// beginRereads makes a range a suspect.
+func (s *environment) beginRereads(l *Log, d *CorruptRange) {
+	k := &s.readFailures.corruption
+	k.suspicions++
+	d.suspicion = k.suspicions
+	u := suspectOffsets{l, d.suspicion}
+	k.suspects.Fail(u, s.mono)
+	k.suspects.Follow(u, l.scrub.lastLoss, s.mono)
+}
 
 // awaitConfirmation returns ErrReadFailed if a range that overlaps or touches the offsets [first, next] is unconfirmed.
 func (l *Log) awaitConfirmation(first, next core.Offset) error {
@@ -51,169 +50,153 @@ func (l *Log) awaitConfirmation(first, next core.Offset) error {
 	return nil
 }
 
-// confirmedOnly replaces a CorruptError with ErrReadFailed, if the reader needs a confirmation that is still missing.
-func (r *Read) confirmedOnly(err error) error {
+// confirmedOnly replaces a read's CorruptError with ErrReadFailed until the corruption is confirmed.
+func (s *environment) confirmedOnly(r *Read, err error) error {
 	corrupt, ok := err.(*CorruptError)
-	if !ok || !r.ConfirmedOnly {
+	if !ok || r.rereads {
 		return err
 	}
 	if corrupt.Cause == errMarkerLost { // the marker comes later
-		return cmp.Or(r.Log.awaitConfirmation(corrupt.Start, r.Log.end), awaitRebuilds(r.Log.segments...), err)
+		return cmp.Or(r.Log.awaitConfirmation(corrupt.Start, r.Log.end), s.awaitRebuilds(r.Log.segments...), err)
 	}
 	return cmp.Or(r.Log.awaitConfirmation(corrupt.Start, corrupt.Next), err)
 }
 
-// awaitHeader is confirmedOnly for a segment whose index can't be built, usually because of its header. That is not a
-// corrupt range, so the reader's own retries are the checks.
-func (d *diskRead) awaitHeader(cause error) error {
-	g, now := d.segment, d.reads.mono
-	if !d.read.ConfirmedOnly || now < g.log.scrub.confirmedUntil {
-		return nil
-	}
-	if g.headerSuspectedAt = cmp.Or(g.headerSuspectedAt, max(now, 1)); now-g.headerSuspectedAt >= format.BadSectorNanos {
-		return nil
-	}
-	return d.reads.readFailed(g.path, cause)
-}
-
-// suspectIndex schedules another build of an index whose scan has found corruption. The index may lack timestamps and
-// transaction markers that are intact, so only the last build saves it.
-func (s *indexLoader) suspectIndex(g *segment) {
-	g.indexSuspectedAt = cmp.Or(g.indexSuspectedAt, max(s.mono, 1))
-	g.indexRebuildAt, s.readFailures.unconfirmed = cmp.Or(s.nextRebuild(g), s.mono), true
-}
-
-// nextRebuild returns when a suspect index is built again, or 0. The builds are about 1, 4 and 16 seconds after the first.
-func (s *indexLoader) nextRebuild(g *segment) int64 {
-	for age := int64(sectorCheckNanos); age < format.BadSectorNanos; age *= 4 {
-		if at := g.indexSuspectedAt + age; at > s.mono {
-			return at
-		}
-	}
-	return 0
-}
-
-// awaitRebuilds returns ErrReadFailed if such a build is due or running for one of the segments.
-func awaitRebuilds(segments ...*segment) error {
-	for _, g := range segments {
-		if g.indexRebuildAt != 0 && !g.removing || g.indexJob != nil && g.indexJob.rechecks {
-			return fmt.Errorf("%w %s correctly, and its index is being checked", ErrReadFailed, g.path)
-		}
-	}
-	return nil
-}
-
-// rebuildSuspect starts that build, if it is due. A scan would miss the writes that are in flight.
-func (s *indexLoader) rebuildSuspect(g *segment) {
-	if g.indexRebuildAt == 0 || g.removing || g.log.state == logDropped {
-		return
-	}
-	s.readFailures.unconfirmed = true
-	if s.mono >= g.indexRebuildAt && g.indexJob == nil && g.log.state == logServing && !g.log.swapping() && !s.stopping &&
-		g.log.writtenEnd(g) == g.position {
-		s.drop(g)
-		g.statsKnown, g.indexRebuildAt, g.indexJob = false, 0, s.newJob(g, indexRebuildWaiter{g})
-		g.indexJob.rechecks = true
-		s.jobs.submit(g.indexJob)
-	}
-}
-
-// corruptionCheck reads a shard's unconfirmed ranges again, one at a time, in the way that a consumer would.
+// corruptionCheck rereads a shard's unconfirmed ranges, one at a time, in the way that a consumer would.
 type corruptionCheck struct {
-	store   *Store
-	left    []checkedRange // the first is being read
+	store      *Store
+	suspects   suspect.Table[suspectOffsets]
+	suspicions uint64 // how many ranges have become suspects
+
+	current suspectOffsets     // zero unless a range is being read
+	offsets format.OffsetRange // of current
+	failed  OffsetSet          // the parts of current that have failed in this check
 	read    Read
-	roundAt int64 // monotonic
 }
 
-type checkedRange struct {
-	log         *Log
-	start, next core.Offset
-}
-
-// checkCorruption starts a round of checks, if one is due.
+// checkCorruption starts the rereads that are due.
 func (s *Store) checkCorruption() {
-	f := &s.readFailures
-	k := &f.corruption
-	if !f.unconfirmed || len(k.left) > 0 || s.mono < k.roundAt {
-		return
+	s.indexes.rebuildSuspects()
+	if k := &s.readFailures.corruption; k.current.log == nil {
+		k.store = s
+		k.advance(0)
 	}
-	f.unconfirmed = false
-	for _, id := range s.scrubber.ids {
-		if l := s.logs.byID[id]; l != nil {
-			for _, d := range l.corruptRanges {
-				if d.unconfirmed() {
-					k.left = append(k.left, checkedRange{l, d.Start, d.Next})
-				}
-			}
-			for _, g := range l.segments {
-				s.reads.indexes.rebuildSuspect(g)
-			}
-		}
-	}
-	k.store, k.roundAt, f.unconfirmed = s, s.mono+sectorCheckNanos, f.unconfirmed || len(k.left) > 0
-	k.advance(0)
 }
 
-// advance checks ranges until it has to wait for the disk. The first range is intact below from.
+// selectNext selects a range whose reread is due, and reports whether there is one.
+func (k *corruptionCheck) selectNext() bool {
+	for {
+		u, due := k.suspects.Next(k.store.mono)
+		if !due {
+			return false
+		}
+		if i := u.position(); i >= 0 && u.log.state != logDropped {
+			k.current, k.offsets, k.failed = u, u.log.corruptRanges[i].offsets(), nil
+			return true
+		}
+		k.suspects.Forget(u)
+	}
+}
+
+// advance checks ranges until it has to wait for the disk. The current range has been read below from.
 func (k *corruptionCheck) advance(from core.Offset) {
-	for s := k.store; len(k.left) > 0; {
-		c := k.left[0]
-		switch l := c.log; {
+	for s := k.store; k.current.log != nil || k.selectNext(); {
+		start, next := k.offsets.First, k.offsets.Next
+		switch l := k.current.log; {
 		case s.stopping || l.state == logDropped || l.swapping():
-			from = k.conclude(ErrStoreBusy)
-		case c.start == c.next || c.next <= l.LocalStart(): // a read can't verify entries without offsets, or deleted ones
-			from = k.conclude(&CorruptError{})
-		case from >= c.next:
-			from = k.conclude(nil)
+			from = k.abandon()
+		case start == next || next <= l.LocalStart(): // a read can't verify entries without offsets, or deleted ones
+			k.failed = OffsetSet{k.offsets}
+			from = k.conclude()
+		case from >= next:
+			from = k.conclude()
 		default:
-			from = max(from, c.start, l.LocalStart())
-			k.read = Read{Log: l, Offset: from, Next: from, Limit: c.next, BytesMax: readBytesMin, Owner: k, Internal: true}
-			if !s.reads.begin(&k.read, c.next) {
+			from = max(from, start, l.LocalStart())
+			k.read = Read{Log: l, Offset: from, Next: from, Limit: next, BytesMax: readBytesMin, Owner: k, Internal: true, rereads: true}
+			if !s.reads.begin(&k.read, next) {
 				return
 			}
 			from = k.readEnded()
 		}
 	}
-	k.left, k.read = nil, Read{}
 }
 
-// ReadDone continues the round.
+// ReadDone continues the checks.
 func (k *corruptionCheck) ReadDone(*Read) { k.advance(k.readEnded()) }
 
 // readEnded releases the read, and returns the argument for advance.
 func (k *corruptionCheck) readEnded() core.Offset {
 	r := &k.read
+	r.Log = nil
 	defer r.Release()
-	switch {
+	switch corrupt, ok := errors.AsType[*CorruptError](r.Err); {
+	case ok:
+		return k.addFailure(r.Offset, max(corrupt.Next, r.Offset+1))
+	case errors.Is(r.Err, fs.ErrNotExist):
+		return k.addFailure(r.Offset, k.offsets.Next)
 	case r.Err != nil:
-		return k.conclude(r.Err)
+		return k.abandon()
 	case r.Next == r.Offset: // a batch crosses the end of the range
-		return k.conclude(&CorruptError{})
+		return k.addFailure(r.Offset, k.offsets.Next)
 	}
 	return r.Next
 }
 
-// conclude ends the check of a range, which is intact if err is nil. It returns the argument for advance.
-func (k *corruptionCheck) conclude(err error) core.Offset {
-	s, c, l := k.store, k.left[0], k.left[0].log
-	k.left = k.left[1:]
-	i := slices.IndexFunc(l.corruptRanges, func(d CorruptRange) bool {
-		return d.unconfirmed() && d.Start == c.start && d.Next == c.next
-	})
-	if i < 0 || l.state == logDropped {
+// addFailure records that the offsets [first, next) have failed in this check. It returns the argument for advance.
+func (k *corruptionCheck) addFailure(first, next core.Offset) core.Offset {
+	if first <= k.current.log.LocalStart() && len(k.failed) == 0 {
+		first = k.offsets.First // the deleted offsets were not read, so they don't count as intact
+	}
+	next = min(next, k.offsets.Next)
+	if last := len(k.failed) - 1; last >= 0 && k.failed[last].Next == first {
+		k.failed[last].Next = next
+	} else {
+		k.failed = append(k.failed, format.OffsetRange{First: first, Next: next})
+	}
+	return next
+}
+
+// abandon ends the check of a range without a result. It returns the argument for advance.
+func (k *corruptionCheck) abandon() core.Offset {
+	k.current = suspectOffsets{}
+	return 0
+}
+
+// conclude ends the check of a range that was read to its end. It returns the argument for advance.
+func (k *corruptionCheck) conclude() core.Offset {
+	s, u, l := k.store, k.current, k.current.log
+	k.current = suspectOffsets{}
+	i := u.position()
+	if i < 0 || l.corruptRanges[i].offsets() != k.offsets { // it was merged, removed or truncated during the check
 		return 0
 	}
-	_, corrupt := errors.AsType[*CorruptError](err)
-	switch d := &l.corruptRanges[i]; {
-	case err == nil:
-		s.log.Warn(msgCorruptionGone, append(l.logAttrs(), "offsets", fmt.Sprintf("[%d, %d)", d.Start, d.Next), "file", d.File)...)
-		l.corruptRanges = slices.Delete(l.corruptRanges, i, i+1)
-		s.scrubber.requestLog(l) // this also evicts them from the page cache
-	case (corrupt || errors.Is(err, fs.ErrNotExist)) && s.mono-d.suspectedAt >= format.BadSectorNanos:
-		if d.suspectedAt = 0; max(d.Start, l.LocalStart()) < d.Next {
-			l.scrub.confirmedUntil = s.mono + format.BadSectorNanos
+	if len(k.failed) != 1 || k.failed[0] != k.offsets {
+		k.suspects.Forget(u)
+		k.keepFailedParts(l, i)
+		return 0
+	}
+	d := &l.corruptRanges[i]
+	if d.proof = k.suspects.Fail(u, s.mono); d.proof.Proven() {
+		k.suspects.Forget(u)
+		if d.suspicion = 0; max(d.Start, l.LocalStart()) < d.Next {
+			l.scrub.lastLoss = d.proof
 		}
 	}
 	return 0
+}
+
+// keepFailedParts replaces a log's i-th range with a new suspect for each part that has failed.
+func (k *corruptionCheck) keepFailedParts(l *Log, i int) {
+	s, d := k.store, l.corruptRanges[i]
+	intact := OffsetsIn(d.Start, d.Next).Without(k.failed)
+	s.log.Warn(msgCorruptionGone, append(l.logAttrs(), "offsets", intact.String(), "file", d.File)...)
+	parts := make([]CorruptRange, len(k.failed))
+	for n, failed := range k.failed {
+		parts[n] = CorruptRange{Start: failed.First, Next: failed.Next, File: d.File, FoundAt: d.FoundAt, Cause: d.Cause}
+		s.beginRereads(l, &parts[n])
+	}
+	l.corruptRanges = slices.Replace(l.corruptRanges, i, i+1, parts...)
+	if len(parts) == 0 {
+		s.scrubber.requestLog(l) // this also evicts them from the page cache
+	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // endedRead records that a read has ended.
@@ -14,9 +15,9 @@ type endedRead bool
 func (e *endedRead) ReadDone(*Read) { *e = true }
 
 // readError returns the error of a read of one offset.
-func (r *fixtureReplica) readError(offset core.Offset, confirmedOnly bool) error {
+func (r *fixtureReplica) readError(offset core.Offset) error {
 	var ended endedRead
-	read := Read{Log: r.log, Offset: offset, Limit: offset + 1, BytesMax: 1, Owner: &ended, ConfirmedOnly: confirmedOnly}
+	read := Read{Log: r.log, Offset: offset, Limit: offset + 1, BytesMax: 1, Owner: &ended}
 	defer read.Release()
 	if !r.store.Read(&read) {
 		r.until("the read", func() bool { return bool(ended) })
@@ -24,25 +25,53 @@ func (r *fixtureReplica) readError(offset core.Offset, confirmedOnly bool) error
 	return read.Err
 }
 
+// awaitVerdict repeats a read once a second while it gets ErrReadFailed, for up to a minute. It returns the last error.
+func (r *fixture) awaitVerdict(read func() error) error {
+	err := read()
+	for second := 0; second < 60 && errors.Is(err, ErrReadFailed); second++ {
+		r.tick(1e9)
+		err = read()
+	}
+	return err
+}
+
+// readConfirmed is like read, but waits until corruption is confirmed.
+func (o *storeFixtureOwner) readConfirmed(from, limit core.Offset, bytesMax int) (batches []byte, err error) {
+	_ = o.fixture.awaitVerdict(func() error {
+		batches, err = o.read(from, limit, bytesMax)
+		return err
+	})
+	return batches, err
+}
+
+// visibleConfirmed is like visible, but waits until corruption is confirmed.
+func (x *transactionLog) visibleConfirmed(from core.Offset, bytesMax int) (offsets []core.Offset, err error) {
+	_ = x.awaitVerdict(func() error {
+		offsets, err = x.visible(from, bytesMax)
+		return err
+	})
+	return offsets, err
+}
+
 func TestCorruptionIsReportedAtOnceAndConfirmedOnceForManyRanges(t *testing.T) {
 	r, _ := coldReplicas(t)
 	offsets := []core.Offset{1, 3, 5}
 	r.corrupt(offsets[0])
-	if err := r.readError(offsets[0], false); !errors.As(err, new(*CorruptError)) || len(r.log.ListedCorruption()) != 1 {
+	if err := r.readError(offsets[0]); !errors.Is(err, ErrReadFailed) || len(r.log.ListedCorruption()) != 1 {
 		t.Fatalf("a consumer gets %v, and the operator sees %v", err, r.log.ListedCorruption())
 	}
 	began := r.clock.mono
-	for _, offset := range offsets {
+	for i, offset := range offsets {
 		r.corrupt(offset) // only now, or the scrubber would find it first
-		for errors.Is(r.readError(offset, true), ErrReadFailed) {
-			if lost := r.log.LostOffsets(); len(lost) > 0 || r.clock.mono-began > 2*format.BadSectorNanos {
+		for errors.Is(r.readError(offset), ErrReadFailed) {
+			if lost := r.log.LostOffsets(); len(lost) > i || r.clock.mono-began > 2*suspect.ConfirmNanos {
 				t.Fatalf("offset %d is still unconfirmed, and the lost offsets are %v", offset, lost)
 			}
 			r.pass(1e9)
 			r.settle()
 		}
 	}
-	if waited := r.clock.mono - began; waited < format.BadSectorNanos || waited > format.BadSectorNanos+2e9 || len(r.log.LostOffsets()) != len(offsets) {
+	if waited := r.clock.mono - began; waited < suspect.ConfirmNanos || waited > suspect.ConfirmNanos+6e9 || len(r.log.LostOffsets()) != len(offsets) {
 		t.Errorf("after %d ns, the lost offsets are %v", waited, r.log.LostOffsets())
 	}
 }
@@ -69,7 +98,7 @@ func TestTrimmedCorruptionIsFoundOnlyOnce(t *testing.T) {
 
 func TestALogStaysOnItsShardUntilASuspectIndexIsRebuilt(t *testing.T) {
 	r, _ := coldReplicas(t)
-	r.store.reads.indexes.suspectIndex(r.log.segments[0])
+	r.store.readFailures.indexes.Fail(r.log.segments[0], r.store.mono)
 	if r.store.CanMove(r.log) {
 		t.Error("the log can move, although only this store would rebuild its index")
 	}
@@ -121,7 +150,7 @@ func TestASuspectIndexIsNotSaved(t *testing.T) {
 			r.store.indexes.load(g, noopIndexWaiter{})
 			r.settle()
 			r.flip(g, format.FileHeaderBytes)
-			if g.indexSuspectedAt == 0 || (g == r.log.active()) != (state == "active") {
+			if !g.indexSuspect || (g == r.log.active()) != (state == "active") {
 				t.Fatal("the test has not built a suspect index of such a segment")
 			}
 			r.lead(2)
@@ -133,7 +162,7 @@ func TestASuspectIndexIsNotSaved(t *testing.T) {
 				r.pass(1e9)
 				r.settle()
 			}
-			if _, err := format.LoadIndex(r.fs, path, &g.header, g.end()); err != nil || g.indexSuspectedAt != 0 {
+			if _, err := format.LoadIndex(r.fs, path, &g.header, g.end()); err != nil || g.indexSuspect {
 				t.Errorf("the rebuilt index is still suspect, or was not saved: %v", err)
 			}
 		})
@@ -166,10 +195,10 @@ func TestAFailedRebuildConfirmsNoCorruption(t *testing.T) {
 		r.settle()
 	}
 	rename(g.path+".away", g.path)
-	r.clock.advance(2 * format.BadSectorNanos)
+	r.clock.advance(2 * suspect.ConfirmNanos)
 	r.pass(1)
 	misread()
-	if _, err := format.LoadIndex(r.fs, path, &g.header, g.end()); err == nil || g.indexRebuildAt == 0 {
+	if _, err := format.LoadIndex(r.fs, path, &g.header, g.end()); err == nil || !r.store.readFailures.indexes.Has(g) {
 		t.Error("two brief misreads have made an index final")
 	}
 }

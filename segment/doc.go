@@ -23,7 +23,7 @@
 //	  meta/                                    identity, layout, journal list; each with a copy
 //	  layout-L/shard-NN/journal-NNNN.jnl       fixed size, pre-zeroed, recycled
 //	  topics/<topic id>/<partition>/<20-digit base offset>-<10-digit segment number>
-//	                                           .log, .index and .state files
+//	                                           .log, .index and .state files; .keep marks a corrupt one for quarantine
 //	  copies/<partition id>/                   an incoming copy of another replica
 //	  held/partition-<id>-<number>.frames      journal data of a partition that failed to open
 //	  discard-<partition id>                   a request to discard a replica at the next startup

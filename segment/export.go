@@ -202,7 +202,7 @@ func (j *exportJob) indexLoaded(err error) {
 	g := j.loading
 	j.store.removals.unpin(g)
 	if errors.Is(err, format.ErrSegmentUnreadable) {
-		j.search.unreadable, err = g, nil
+		j.search.unreadable, err = g, j.store.awaitHeader(g, err)
 	}
 	if err != nil {
 		j.fail(fmt.Errorf("index of %s: %w", g.path, err))
@@ -243,7 +243,7 @@ func (j *exportJob) Done() {
 		if l.state != logDropped && !f.segment.removing {
 			s.recordHoles(l, f.path, f.holes, msgCorruptSegment)
 		}
-		f.segment.noteSkipped(f.badSectors)
+		s.noteSkipped(f.segment, f.badSectors)
 		s.removals.unpin(f.segment)
 	}
 	s.stats.ReadBytes += uint64(j.readBytes)
@@ -254,7 +254,7 @@ func (j *exportJob) Done() {
 		j.Err = s.readFailed(j.unopened.path, j.Err)
 	}
 	if errors.Is(j.Err, ErrExportGap) && l.state != logDropped && j.lostMarker != 0 {
-		j.Err = cmp.Or(awaitRebuilds(l.segments...), j.Err)
+		j.Err = cmp.Or(s.awaitRebuilds(l.segments...), j.Err)
 	}
 	if errors.Is(j.Err, ErrExportGap) && l.state != logDropped && j.Gap.Next > l.LocalStart() {
 		if j.lostMarker != 0 {

@@ -26,7 +26,7 @@ func (s *finalizer) finalize(l *Log, g *segment) {
 	j := s.pool.get()
 	l.writing.finalizing++
 	j.finalizer, j.log, j.header, j.path, j.end = s, l, g.header, g.path, g.position
-	if g.indexComplete() && !g.indexMerged && len(g.indexSkipped) == 0 && g.indexSuspectedAt == 0 {
+	if g.indexComplete() && !g.indexMerged && len(g.indexSkipped) == 0 && !g.indexSuspect {
 		if !l.transactional() {
 			g.index.Markers.ForgetLoss()
 		}

@@ -137,7 +137,7 @@ func flipOne(t *testing.T, r *fixture, base *mem.FS, name string, at int64) {
 	for id, o := range c.owners {
 		corrupted := 0
 		for _, b := range r.owners[id].history {
-			got, err := o.read(b.base, b.next, 1<<20)
+			got, err := o.readConfirmed(b.base, b.next, 1<<20)
 			var corrupt *CorruptError
 			switch {
 			case errors.As(err, &corrupt):

@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // indexLoader loads the indexes of segments.
@@ -36,8 +37,8 @@ type indexJob struct {
 
 	transactional bool // a corrupt range may have held a transaction marker
 	badSectors    format.BadSectors
-	rechecks      bool // the last index may have been built from wrong bytes
-	confirms      bool // scans have found corruption for so long that this one's index is final
+	rechecks      bool         // the last index may have been built from wrong bytes
+	loss          suspect.Loss // if it is proven, the index is final even if the scan finds corruption
 
 	index   *format.Index
 	holes   []format.Hole
@@ -77,7 +78,7 @@ func (s *indexLoader) await(g *segment, w indexWaiter) {
 func (s *indexLoader) newJob(g *segment, waiters ...indexWaiter) *indexJob {
 	j := &indexJob{indexes: s, segment: g, header: g.header, stem: g.stem(), sealed: g.end(),
 		files: s.awaitedFS(background.Read), transactional: g.log.transactional(), waiters: waiters,
-		badSectors: g.badSectors, lastIndex: g.lastIndex, confirms: g.indexSuspectedAt != 0 && s.nextRebuild(g) == 0}
+		badSectors: g.badSectors, lastIndex: g.lastIndex, loss: g.indexLoss}
 	if g == g.log.active() {
 		j.active, j.upTo = true, g.indexStart()
 		if g.index != nil && len(g.index.Entries) > 0 {
@@ -92,6 +93,9 @@ func (j *indexJob) Run() {
 	var sc format.Scanner
 	j.load(&sc)
 	j.suspect = len(sc.Skipped()) == 0 && (len(sc.Holes) > 0 || j.index != nil && j.index.LastIndex < j.lastIndex)
+	if j.suspect || errors.Is(j.err, format.ErrSegmentUnreadable) {
+		format.UncacheFile(j.files, j.stem+format.LogExtension) // or the next build would get the same wrong bytes
+	}
 	if j.skipped = sc.Skipped(); j.err != nil && !j.badSectors.Covers(j.skipped...) {
 		j.index, j.err = nil, sc.SkipError() // readers would skip the whole segment
 	}
@@ -102,7 +106,7 @@ func (j *indexJob) load(sc *format.Scanner) {
 		j.index, j.rebuilt, j.err = format.OpenIndex(j.files, j.stem, &j.header,
 			j.sealed, j.transactional, sc)
 		j.holes = sc.Holes
-		if j.index != nil && j.confirms && len(sc.Holes) > 0 && len(sc.Skipped()) == 0 {
+		if j.index != nil && j.loss.Proven() && len(sc.Holes) > 0 && len(sc.Skipped()) == 0 {
 			j.err = format.SaveIndex(j.files, j.stem+format.IndexExtension, &j.header, j.index)
 		}
 		if j.index != nil {
@@ -141,12 +145,7 @@ func (j *indexJob) Done() {
 		if j.rebuilt {
 			s.stats.IndexesRebuilt++
 		}
-		switch {
-		case !j.suspect:
-			g.indexSuspectedAt, g.indexRebuildAt = 0, 0
-		case !j.confirms:
-			s.suspectIndex(g)
-		}
+		s.judgeScan(g, j)
 		if j.active && g.index != nil {
 			g.index.Prepend(j.index)
 			g.indexMerged = true
@@ -154,7 +153,8 @@ func (j *indexJob) Done() {
 			g.index = j.index
 		}
 		g.indexFrom = format.FileHeaderBytes
-		g.indexUsed, g.indexSkipped, g.headerSuspectedAt = s.mono, j.skipped, 0
+		g.indexUsed, g.indexSkipped = s.mono, j.skipped
+		g.headerWatch.Reset()
 		g.cacheIndexStats()
 		if len(j.skipped) == 0 {
 			g.measure()
@@ -167,7 +167,8 @@ func (j *indexJob) Done() {
 		}
 		s.recordHoles(g.log, g.path, slices.DeleteFunc(j.holes, g.isUnconfirmed), msgCorruptSegment)
 	} else if j.rechecks {
-		g.indexSuspectedAt = 0 // no build follows, so time alone would confirm the next finding
+		g.indexSuspect, g.indexLoss = false, suspect.Loss{} // the index is gone, and the next build starts over
+		s.readFailures.indexes.Forget(g)
 	}
 	for _, w := range j.waiters {
 		w.indexLoaded(j.err)

@@ -3,6 +3,7 @@ package segment
 import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // Per-log state of the store's components. Each struct is owned by one component.
@@ -86,9 +87,8 @@ type logScrub struct {
 	requested bool  // it is scrubbed ahead of the other logs
 	confirms  bool  // an operator requested that scrub, so it confirms bad sectors
 
-	// confirmedUntil is until when new corrupt ranges need no confirmation.
-	confirmedUntil int64          // monotonic
-	remembered     []CorruptRange // found before the last restart, and not checked since
+	lastLoss   suspect.Loss   // of the corrupt range that was confirmed last
+	remembered []CorruptRange // found before the last restart, and not checked since
 }
 
 // logCompaction is how far a log has been compacted. It belongs to the compactor.

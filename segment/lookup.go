@@ -135,7 +135,7 @@ func (u *timeLookup) failsAt(g *segment) bool {
 	if g.next <= u.query.First {
 		return false
 	}
-	err := cmp.Or(u.lookups.awaitIndex(g), awaitRebuilds(g))
+	err := cmp.Or(u.lookups.awaitIndex(g), u.lookups.awaitRebuilds(g))
 	if err != nil {
 		u.finish(noMatch, err)
 	}
@@ -195,7 +195,8 @@ func (u *timeLookup) stepMax() {
 }
 
 func (l *Log) lookupSource(g *segment, e format.IndexEntry) lookup.Source {
-	x := lookup.Source{Path: g.path, Header: g.header, End: l.writtenEnd(g), IndexLimit: g.indexLimit()}
+	x := lookup.Source{Path: g.path, Header: g.header, End: l.writtenEnd(g), IndexLimit: g.indexLimit(),
+		Next: min(g.next, l.writtenOffset())}
 	if e.Position > 0 {
 		x.From = format.SealedPoint{Segment: g.header.Segment, Position: e.Position,
 			Index: e.Index - 1, NextOffset: e.Offset}

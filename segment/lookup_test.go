@@ -59,6 +59,32 @@ func TestLookupNeverSkipsRecordsThatItCannotRead(t *testing.T) {
 	}
 }
 
+func TestLookupNeverSkipsRecordsThatLookCorrupt(t *testing.T) {
+	r, o := stateFixture(t)
+	for range 8 {
+		o.append(1, 3000)
+		o.log.writing.flushIndex = o.log.index
+		r.store.logs.kick(o.log)
+		r.store.Flush(r.clock.mono)
+		r.settle()
+	}
+	r.lookup(o.log, 0) // loads the indexes
+	g := o.log.active()
+	intact, err := format.ReadFile(r.fs, g.path, 1<<30)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for at := int64(format.FileHeaderBytes); at < g.position; at += core.DiskAlignment {
+		r.patch(g.path, at+1000, []byte("wrong bytes"))
+		for _, wanted := range o.history {
+			if got := r.lookup(o.log, batchTimestamp(wanted)); got.Offset < 0 || got.Offset > wanted.base {
+				t.Errorf("with wrong bytes at %d, the lookup found offset %d, want %d or an earlier one", at, got.Offset, wanted.base)
+			}
+		}
+		r.patch(g.path, at, intact[at:at+core.DiskAlignment])
+	}
+}
+
 func TestLookupTrustsNoIndexThatWasBuiltAroundAReadError(t *testing.T) {
 	for _, seconds := range []int{0, 40} { // before and after the bad sector is confirmed
 		r, o, g, _ := coldFixture(t)

@@ -1,9 +1,7 @@
 package segment
 
 import (
-	"errors"
 	"slices"
-	"syscall"
 
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -13,7 +11,7 @@ import (
 func (l *Log) LostOffsets() OffsetSet {
 	lost := []format.OffsetRange{{First: l.offloadLimit(), Next: l.firstStored()}}
 	for _, d := range l.corruptRanges {
-		if _, unreadable := errors.AsType[*format.BlockError](d.Cause); !unreadable && !errors.Is(d.Cause, syscall.EIO) && !d.unconfirmed() {
+		if d.proof.Proven() && !isReadError(d.Cause) {
 			lost = append(lost, format.OffsetRange{First: d.Start, Next: d.Next})
 		}
 	}

@@ -35,7 +35,7 @@ func (s *Store) CanMove(l *Log) bool {
 	if slices.ContainsFunc(l.segments, func(g *segment) bool { return len(g.suspectHoles) > 0 }) {
 		return false // only this store checks those holes
 	}
-	if awaitRebuilds(l.segments...) != nil {
+	if s.awaitRebuilds(l.segments...) != nil {
 		return false // only this store builds those indexes again
 	}
 	if s.removals.unfinished[l].waiting > 0 {

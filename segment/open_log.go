@@ -27,6 +27,7 @@ type LogRequest struct {
 
 	recovery   *recovery
 	tries      int
+	rereads    logRereads
 	badSectors map[string]format.BadSectors // by path
 	scans      []segmentScan                // the segments to check after a read error
 }
@@ -72,8 +73,14 @@ func (s *Store) OpenLogWithoutFiles(id LogIdentity, o LogOptions, owner LogOwner
 }
 
 // OpenLogs is like OpenLog for several partitions. It reads and then fsyncs their files
-// concurrently, which keeps startup fast with thousands of partitions.
+// concurrently, which keeps startup fast with thousands of partitions. It waits until corruption is confirmed.
 func (s *Store) OpenLogs(list []LogRequest) {
+	s.openAll(list)
+	s.rereadSuspectLogs(list)
+}
+
+// openAll makes one attempt to open each log.
+func (s *Store) openAll(list []LogRequest) {
 	core.Assert(!s.started, "logs are opened before the store starts")
 	for size := len(list); len(list) > 0; {
 		opened := s.openSome(list[:min(size, len(list))])
@@ -126,7 +133,7 @@ func (s *Store) beginOpen(q *LogRequest) {
 	q.tries++
 	q.recovery = &recovery{store: s, log: s.newLog(q.Identity, q.Options, q.Owner), journal: found,
 		hasTornTail: make(map[*segment]bool), scanned: make(map[*segment]int64),
-		unsynced: make(map[string]bool), badSectors: q.badSectors}
+		unsynced: make(map[string]bool), badSectors: q.badSectors, rereads: &q.rereads}
 }
 
 // reconcileOpen runs the recovery steps that come after scanning a log's files and before fsyncing
@@ -214,8 +221,8 @@ func (r *recovery) reconcile() error {
 	if r.err != nil {
 		return r.err
 	}
-	return runSteps(r.checkLostState, r.restore, r.merge, r.replayAccepted, r.removeLostStates, r.endSegments,
-		r.requestFirstState)
+	return runSteps(r.merge, r.confirmLosses, r.removeBlank, r.checkLostState, r.restore, r.endLog, r.replayAccepted,
+		r.removeLostStates, r.endSegments, r.requestFirstState)
 }
 
 // complete finishes recovery. The caller must already have fsynced the accepted frames, because

@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/replay"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // OpenStore replays a shard's journal. It blocks; shards may be opened in parallel.
@@ -38,7 +39,7 @@ func OpenStore(dir *datadir.Dir, shard core.ShardID, ports Ports, options Option
 	if !s.options.SerialJournalScan {
 		position.Parallel = s.options.Parallel
 	}
-	found, err := replay.Read(position, s.options.CacheBytes, s.log)
+	found, err := replay.ReadConfirmed(position, s.options.CacheBytes, s.log, suspect.Rounds{Sleep: s.options.Sleep})
 	if err == nil {
 		err = found.CheckLengths()
 	}

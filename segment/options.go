@@ -89,7 +89,7 @@ type Options struct {
 	ClockJumpNanos int64
 	// Parallel lets startup read and fsync many files concurrently.
 	Parallel core.ParallelFor
-	// Sleep blocks for some nanoseconds. Without it, OpenLog can't wait for a bad sector to be confirmed.
+	// Sleep blocks between startup's rereads of data that looks corrupt. See suspect.Rounds.
 	Sleep func(nanos int64)
 	// SerialJournalScan makes startup read one journal file at a time. That is slower, but delays other users of the disk less.
 	SerialJournalScan bool

@@ -98,7 +98,7 @@ func TestCorruptionFoundWithoutAnIndexHasItsRange(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			_, err = o.read(corrupted, o.log.EndOffset(), 1000)
+			_, err = o.readConfirmed(corrupted, o.log.EndOffset(), 1000)
 			var corrupt *CorruptError
 			if !errors.As(err, &corrupt) {
 				t.Fatalf("reading what was hurt: %v", err)

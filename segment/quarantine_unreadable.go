@@ -24,10 +24,12 @@ func (g *segment) unreadableOffsets() OffsetSet {
 	return NewOffsetSet(ranges...)
 }
 
-// noteSkipped remembers that a copy or an upload may have skipped bad sectors. The segment forgets a bad
-// sector when it recovers, but that doesn't fill the gap in the replacement.
-func (g *segment) noteSkipped(skippable format.BadSectors) {
-	g.skippedSectors = g.skippedSectors || len(skippable.Holes()) > 0
+// noteSkipped remembers that a copy or an upload may have skipped a segment's bad sectors. The segment forgets a bad
+// sector when it recovers or the broker restarts, but that doesn't fill the gap in the replacement.
+func (s *Store) noteSkipped(g *segment, skippable format.BadSectors) {
+	if len(skippable.Holes()) > 0 {
+		s.keepSegment(g)
+	}
 }
 
 // mayHaveSkippedRecords reports whether a replacement may lack records that the segment has. The ranges from before a
@@ -36,7 +38,7 @@ func (g *segment) mayHaveSkippedRecords() bool {
 	unchecked := slices.ContainsFunc(g.log.scrub.remembered, func(d CorruptRange) bool {
 		return d.Start < g.next && d.Next > g.header.BaseOffset
 	})
-	return g.next > g.log.start && (unchecked || g.skippedSectors || len(g.unreadableOffsets()) > 0)
+	return g.keep || g.next > g.log.start && (unchecked || len(g.unreadableOffsets()) > 0)
 }
 
 // newQuarantineDir returns an unused path for some of a log's files.

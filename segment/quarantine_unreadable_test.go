@@ -60,6 +60,36 @@ func TestOffloadQuarantinesASegmentWithABadSector(t *testing.T) {
 	}
 }
 
+func TestATrimQuarantinesASegmentWhoseRecordsWereGivenUp(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		r, _ := coldReplicas(t)
+		offset, next := r.breakSector(), r.log.segments[2].header.BaseOffset
+		keepFile := r.log.segments[1].stem() + format.KeepExtension
+		r.store.KeepSegments(r.log, offset, offset+1)
+		r.settle()
+		if r.fs.ClearFaults(); restarts { // the sector recovers
+			r.restart()
+		}
+		r.lead(2)
+		r.writeLarge(9)
+		r.commitAll()
+		if err := r.store.Trim(r.log, next); err != nil {
+			t.Fatal(err)
+		}
+		for range 60 {
+			r.commitAll()
+			r.tick(1e9)
+		}
+		if kept := r.quarantinedOffsets(); r.log.firstStored() != next || len(kept) != int(next-offset) || kept[0] != offset {
+			t.Errorf("restart %t: the segments begin at %d, and offsets %v are in quarantine; want [%d, %d)",
+				restarts, r.log.firstStored(), kept, offset, next)
+		}
+		if exists, err := fileExists(r.fs, keepFile); exists || err != nil {
+			t.Errorf("restart %t: %s is left over: %v", restarts, keepFile, err)
+		}
+	}
+}
+
 func TestACopyQuarantinesOnlyUnreadableRecordsThatItLacks(t *testing.T) {
 	for _, lacks := range []bool{false, true} {
 		leader, r := coldReplicas(t)
@@ -77,7 +107,7 @@ func TestACopyQuarantinesOnlyUnreadableRecordsThatItLacks(t *testing.T) {
 	}
 }
 
-// The sector recovers between the copy and the drop. A deleted topic keeps nothing.
+// The sector recovers and the broker restarts between the copy and the drop. A deleted topic keeps nothing.
 func TestAReplicaThatLeavesKeepsASegmentThatACopyHasSkipped(t *testing.T) {
 	for _, leaves := range []bool{false, true} {
 		r, _ := coldReplicas(t)
@@ -86,6 +116,8 @@ func TestAReplicaThatLeavesKeepsASegmentThatACopyHasSkipped(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.fs.ClearFaults()
+		r.settle()
+		r.restart()
 		if r.reader().verify(); leaves {
 			r.store.KeepUnreadable(r.log)
 		}

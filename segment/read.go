@@ -29,7 +29,7 @@ func (s *Store) Read(r *Read) bool {
 	l.usedAt, r.swaps = s.mono, l.compaction.swaps
 	limit, bad := l.readableLimit(r.Offset, min(r.Limit, l.end))
 	if bad != nil {
-		r.Err = r.confirmedOnly(&CorruptError{Start: bad.Start, Next: bad.Next, Cause: bad.Cause})
+		r.Err = s.confirmedOnly(r, &CorruptError{Start: bad.Start, Next: bad.Next, Cause: bad.Cause})
 		return true
 	}
 	if r.Offset >= limit {
@@ -113,7 +113,7 @@ func (s *Store) readChunks(r *Read, i int, limit core.Offset) {
 			}
 			if f.base > r.Next {
 				if r.Next == r.Offset {
-					r.Err = r.confirmedOnly(s.recordMissing(l, r.Next, f.base, errNoFrame))
+					r.Err = s.confirmedOnly(r, s.recordMissing(l, r.Next, f.base, errNoFrame))
 				}
 				return
 			}

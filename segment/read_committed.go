@@ -84,10 +84,12 @@ func (o *oldRead) indexLoaded(err error) {
 	s.count--
 	s.removals.unpin(g)
 	if errors.Is(err, format.ErrSegmentUnreadable) {
-		o.search.unreadable, err = g, nil
+		o.search.unreadable, err = g, s.awaitHeader(g, err)
+	} else if err != nil {
+		err = indexError(g, err)
 	}
 	if err != nil {
-		o.fail(indexError(g, err))
+		o.fail(err)
 	} else if !o.step() {
 		return
 	}
@@ -139,7 +141,7 @@ func (o *oldRead) stopAtUnknown(until core.Offset) error {
 	err := o.reads.awaitMarkers(r.Log)
 	if err == nil {
 		o.reads.recordLostMarker(r.Log, markerAt)
-		err = r.confirmedOnly(&CorruptError{Start: r.Offset, Next: lost.Next, Cause: errMarkerLost})
+		err = o.reads.confirmedOnly(r, &CorruptError{Start: r.Offset, Next: lost.Next, Cause: errMarkerLost})
 	}
 	if len(known) == 0 {
 		return err

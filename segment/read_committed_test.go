@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 func TestConsecutiveAbortedBatchesBecomeOneEmptyBatch(t *testing.T) {
@@ -179,7 +180,7 @@ func TestTheSearchFindsTheMarkersOfExpiredRecords(t *testing.T) {
 // log is readable.
 func (x *transactionLog) expectUnknownOutcome(when string) {
 	x.t.Helper()
-	got, err := x.visible(0, 1<<20)
+	got, err := x.visibleConfirmed(0, 1<<20)
 	if corrupt, ok := errors.AsType[*CorruptError](err); !ok || corrupt.Start != 0 || corrupt.Next != 1 {
 		x.t.Fatalf("%s: offsets %v are visible and the error is %v, want offset 0 to be corrupt", when, got, err)
 	}
@@ -216,7 +217,7 @@ func TestAMarkerInAMissingSegmentNeverReadsAsACommit(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	if got, err := x.visible(0, 1); !errors.Is(err, errMarkerLost) || len(got) > 0 {
+	if got, err := x.visibleConfirmed(0, 1); !errors.Is(err, errMarkerLost) || len(got) > 0 {
 		t.Errorf("offsets %v are visible, and the error is %v", got, err)
 	}
 }
@@ -229,7 +230,7 @@ func TestAReadReturnsTheRecordsBeforeAnUnknownOutcome(t *testing.T) {
 	x.evict()
 	x.roll(3)
 	x.reboot(true, func() { x.corrupt(marker); x.removeIndexes() })
-	got, err := x.visible(0, 1<<20)
+	got, err := x.visibleConfirmed(0, 1<<20)
 	if corrupt, ok := errors.AsType[*CorruptError](err); !ok || corrupt.Start != 2 || corrupt.Next != 3 || len(got) != 2 {
 		t.Errorf("offsets %v are visible and the error is %v, want two records and offset 2 corrupt", got, err)
 	}
@@ -256,8 +257,9 @@ func TestCorruptionWithoutOffsetsIsRepairedOnlyWithTransactions(t *testing.T) {
 		g := x.log.segments[0]
 		x.store.indexes.load(g, noopIndexWaiter{})
 		x.settle()
-		x.tick(format.BadSectorNanos) // until the corruption is confirmed, and the index is saved
-		x.settle()
+		for range 2 + int(suspect.ConfirmNanos/suspect.RereadNanos) { // until the corruption is confirmed, and the index is saved
+			x.tick(suspect.RereadNanos)
+		}
 		index, err := format.LoadIndex(x.fs, g.stem()+format.IndexExtension, &g.header, g.end())
 		if err != nil || index.Markers.Empty() == transactional {
 			t.Errorf("transactional %t: the saved index is %+v: %v", transactional, index, err)
@@ -371,5 +373,25 @@ func benchmarkRead(b *testing.B, name string, fromDisk bool) {
 			r.Offset = r.Next // before Release clears it
 			r.Release()
 		}
+	}
+}
+
+func TestAMisreadHeaderOfALaterSegmentLosesNoMarker(t *testing.T) {
+	x, _ := abortedLongAgo(t, tinySegments)
+	x.reboot(true, x.removeIndexes)
+	read := func() error {
+		r := x.startRead(0, 1)
+		x.until("the read", func() bool { return r.done })
+		return r.Err
+	}
+	later := x.log.segments[1]
+	x.store.indexes.drop(later)
+	x.fixture.flip(later.path, 20)
+	if err := read(); !errors.Is(err, ErrReadFailed) || len(x.log.CorruptRanges()) > 0 {
+		t.Fatalf("the read returns %v and the corrupt ranges are %+v, want ErrReadFailed and none", err, x.log.CorruptRanges())
+	}
+	x.fixture.flip(later.path, 20)
+	if err := read(); err != nil {
+		t.Errorf("the read returns %v once the header reads correctly", err)
 	}
 }

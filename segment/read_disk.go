@@ -153,9 +153,11 @@ func (d *diskRead) seekByIndex() {
 // indexLoaded resumes the read once the segment's index is loaded.
 func (d *diskRead) indexLoaded(err error) {
 	if errors.Is(err, format.ErrSegmentUnreadable) {
-		if wait := d.awaitHeader(err); wait != nil {
-			d.finish(wait)
-			return
+		if !d.read.rereads {
+			if wait := d.reads.awaitHeader(d.segment, err); wait != nil {
+				d.finish(wait)
+				return
+			}
 		}
 		// The segment is unreadable and retrying would not help. Report it as corrupt, so that the
 		// reader can skip ahead.
@@ -501,7 +503,7 @@ func (d *diskRead) failCorrupt(position int64, h *format.FrameHeader, cause erro
 	}
 	next = max(next, start+1)
 	if next > l.start { // expired records are neither reported nor repaired
-		d.reads.recordSuspected(l, CorruptRange{Start: start, Next: next, File: d.segment.path, Cause: cause},
+		d.reads.recordCorruption(l, CorruptRange{Start: start, Next: next, File: d.segment.path, Cause: cause},
 			msgCorruptRead)
 	}
 	if start > r.Offset {
@@ -528,7 +530,7 @@ func (d *diskRead) offsetAfter(position int64) core.Offset {
 
 func (d *diskRead) finish(err error) {
 	r := d.read
-	r.Err = r.confirmedOnly(err)
+	r.Err = d.reads.confirmedOnly(r, err)
 	if err == nil && d.nextPosition > 0 {
 		d.reads.positions.put(d.segment, r.Next, d.nextPosition)
 	}

@@ -8,10 +8,11 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // A read error doesn't show that data is lost, however long it lasts. Readers get ErrReadFailed and
-// try again. They get a CorruptError only for a confirmed bad sector (sector_check.go).
+// try again. They get a CorruptError only for a confirmed loss (sector_check.go, corruption_check.go).
 
 const (
 	// readFailureNanos is how often a shard logs its read errors, and retries the ranges that a scan could
@@ -26,17 +27,22 @@ type readFailures struct {
 	failingUntil, logAt, probeAt int64
 	probing                      bool
 
-	suspects []*suspect // in the order of their next checks
-	checkAt  int64      // delays all checks during an outage
+	sectors  suspect.Table[*segment] // the segments with read errors that are not explained yet
+	checkAt  int64                   // delays all their checks during an outage
 	checking bool
 
-	unconfirmed bool // a log may have an unconfirmed corrupt range
-	corruption  corruptionCheck
+	indexes    suspect.Table[*segment] // the segments whose index may have been built from wrong bytes
+	corruption corruptionCheck
 }
 
 // isDiskError reports whether an error came from the device, unlike a missing file for example.
 func isDiskError(err error) bool {
 	return errors.Is(err, format.ErrUnreadable) || errors.Is(err, syscall.EIO)
+}
+
+// isReadError is like isDiskError, but is false for the missing end of a truncated file.
+func isReadError(err error) bool {
+	return errors.As(err, new(*format.BlockError)) || errors.Is(err, syscall.EIO)
 }
 
 // readFailed reports a read error to the operator, and returns the error for the reader.

@@ -38,9 +38,6 @@ type Read struct {
 	// Internal marks an internal read, which is not counted as a consumer's and does not keep the
 	// cache warm.
 	Internal bool
-	// ConfirmedOnly marks a reader that gives up corrupt records permanently. It gets ErrReadFailed until the
-	// corruption is confirmed.
-	ConfirmedOnly bool
 	// AlsoExpired lets the read begin before the log start, from Log.ReadableOffset on.
 	AlsoExpired bool
 	// Uncommitted marks a reader that also wants the batches of aborted transactions.
@@ -71,6 +68,10 @@ type Read struct {
 	// AbortedBytes is the size of the batches that Aborted hid. Bytes and Records exclude them.
 	AbortedBytes int
 	Err          error
+
+	// rereads marks the store's own check of a suspect range. Every other reader gets ErrReadFailed instead of a
+	// CorruptError until the corruption is confirmed.
+	rereads bool
 
 	swaps      uint32 // logCompaction.swaps when the read began
 	copySlab   *core.Slab

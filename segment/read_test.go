@@ -108,10 +108,11 @@ func TestRemovedSegmentsAreReportedOnce(t *testing.T) {
 	r.start()
 	o = r.open(16)
 	r.store.Start()
+	began := r.store.wall
 	for range 2 {
 		for at := o.log.EndOffset() - 1; at >= 0; at-- {
 			// Read backward, so that the end of each missing range is found before its start.
-			_, err := o.read(at, at+1, 1<<20)
+			_, err := o.readConfirmed(at, at+1, 1<<20)
 			var corrupt *CorruptError
 			gone := slices.ContainsFunc(want, func(w [2]core.Offset) bool {
 				return w[0] <= at && at < w[1]
@@ -124,7 +125,7 @@ func TestRemovedSegmentsAreReportedOnce(t *testing.T) {
 	var got [][2]core.Offset
 	for _, d := range o.log.CorruptRanges() {
 		got = append(got, [2]core.Offset{d.Start, d.Next})
-		if d.FoundAt != r.store.wall {
+		if d.FoundAt < began || d.FoundAt > r.store.wall {
 			t.Errorf("[%d, %d) was found at %d, and it is %d", d.Start, d.Next, d.FoundAt,
 				r.store.wall)
 		}

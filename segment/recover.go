@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/replay"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // recoveredFrame is a frame that recovery found, with its location.
@@ -83,8 +84,17 @@ type recovery struct {
 	hasStates        bool            // the log's directory has state files
 	stateErr         error           // a disk error that kept a state file from being read
 
+	blank      []*segment                   // the files that have no header and only zeros
 	toScan     []*segment                   // from the state's segment on
 	badSectors map[string]format.BadSectors // by path
+
+	// These are the results of merge: the durable entries that are missing before the last accepted frame, and the
+	// index and offset after that frame.
+	lost     []CorruptRange
+	expected core.Index
+	next     core.Offset
+	rereads  *logRereads
+	proof    suspect.Loss // for all the missing entries
 
 	frames        []recoveredFrame
 	holes         []format.Hole

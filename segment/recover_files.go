@@ -39,6 +39,7 @@ func (r *recovery) listSegments() error {
 		return err
 	}
 	l.nextSegment = r.journal.Checkpoint.Sealed.Segment + 1
+	kept := keptSegments(dir, entries)
 	for _, e := range entries {
 		name := path.Join(dir, e.Name)
 		if format.IsUnfinished(e.Name) {
@@ -46,6 +47,9 @@ func (r *recovery) listSegments() error {
 				return err
 			}
 			continue
+		}
+		if r.rereads.stale {
+			format.UncacheFile(s.ports.FS, name)
 		}
 		r.lossAccepted = r.lossAccepted || e.Name == LostStateName
 		base, number, extension, ok := format.ParseSegmentName(e.Name)
@@ -61,6 +65,7 @@ func (r *recovery) listSegments() error {
 		}
 		if keep {
 			g.lastIndex, g.next = g.header.BaseIndex-1, g.header.BaseOffset
+			g.keep, g.keepFile = kept[g.stem()], kept[g.stem()]
 			l.segments = append(l.segments, g)
 		}
 	}
@@ -128,7 +133,7 @@ func (r *recovery) dropSuperseded() error {
 	return nil
 }
 
-// readHeader validates a segment's header. A partly created file has no data and is removed. A
+// readHeader validates a segment's header. A partly created file has no data and is left out. A
 // header that was corrupted later is rebuilt from a copy or from the first write mark.
 func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 	s := r.store
@@ -159,11 +164,8 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 		if zeros, readErr := zerosAfterHeader(f, size); readErr != nil {
 			return false, fmt.Errorf("%s: %w", g.path, readErr)
 		} else if zeros {
-			s.log.Info("removing a segment that was only partly created", "file", g.path)
-			if err := s.ports.FS.Remove(g.path); err != nil {
-				return false, err
-			}
-			return false, s.ports.FS.SyncDir(path.Dir(g.path))
+			r.blank = append(r.blank, g)
+			return false, nil
 		}
 	}
 	if h, ok, readErr := r.copiedHeader(g); readErr != nil {
@@ -186,6 +188,21 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 	s.log.Error(msgCorruptHeader, "file", g.path, "error", err)
 	r.headersWritten++
 	return true, g.header.Rewrite(s.ports.FS, g.path)
+}
+
+// removeBlank removes the segments that were only partly created.
+func (r *recovery) removeBlank() error {
+	s := r.store
+	for _, g := range r.blank {
+		s.log.Info("removing a segment that was only partly created", "file", g.path)
+		if err := s.ports.FS.Remove(g.path); err != nil {
+			return err
+		}
+		if err := s.ports.FS.SyncDir(g.dir()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readStart returns the first n bytes of a file.

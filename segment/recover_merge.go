@@ -14,24 +14,31 @@ import (
 // a torn tail.
 
 // merge selects the log's frames in order, starting after the last frame that the state file
-// covers. It accepts contiguous frames, reports missing durable ones as corrupt, and discards the
-// rest.
-func (r *recovery) merge() error {
+// covers. It accepts contiguous frames, lists the missing durable ones, and discards the rest.
+func (r *recovery) merge() (err error) {
 	r.orderFrames()
 	if err := r.checkRanges(); err != nil {
 		return err
 	}
-	expected, next, err := r.acceptFrames()
-	if err != nil {
+	if r.expected, r.next, err = r.acceptFrames(); err != nil {
 		return err
 	}
-	if err := r.checkEndReadable(expected); err != nil {
-		return err
-	}
-	if r.log.replica != nil && !r.keepsLostEnd() {
-		expected, next = r.truncateLostEnd(expected)
-	} else {
+	return r.checkEndReadable(r.expected)
+}
+
+// endLog reports the missing durable frames as corrupt, and sets the log's end.
+func (r *recovery) endLog() error {
+	expected, next := r.expected, r.next
+	truncates := r.log.replica != nil && !r.keepsLostEnd()
+	if !truncates {
 		expected, next = r.recordLostEnd(expected, next)
+	}
+	for _, d := range r.lost {
+		d.proof = r.proof
+		r.store.recordCorruption(r.log, d, msgCorruptLog)
+	}
+	if truncates {
+		expected, next = r.truncateLostEnd(expected)
 	}
 	r.logTruncation(expected)
 	r.log.index, r.log.end = expected-1, next
@@ -216,9 +223,8 @@ func (r *recovery) checkRanges() error {
 	return nil
 }
 
-// recordLost records durable frames that are missing.
+// recordLost lists durable frames that are missing.
 func (r *recovery) recordLost(first, next core.Index, start, end core.Offset) {
-	l := r.log
 	d := CorruptRange{Start: start, Next: end, IndexFirst: first, IndexNext: next,
 		Cause: format.ErrFramePayload}
 	for i := range r.holes {
@@ -226,7 +232,7 @@ func (r *recovery) recordLost(first, next core.Index, start, end core.Offset) {
 			d.Cause = h.Cause
 		}
 	}
-	r.store.recordCorruption(l, d, msgCorruptLog)
+	r.lost = append(r.lost, d)
 }
 
 // replayAccepted replays the frames to the owner and builds the indexes on the way.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // Recovery fails at an unreadable block, and the log stays closed. Each failed attempt to reopen it also checks all
@@ -23,7 +24,7 @@ type segmentScan struct {
 
 // sectorWatches confirms the bad sectors of a log that can't be opened. Its maps are by path.
 type sectorWatches struct {
-	watches map[string]*format.SectorWatch
+	watches map[string]suspect.Watch
 	bad     map[string]format.BadSectors // never changes, because a worker may be using it
 }
 
@@ -71,13 +72,11 @@ func (s *segmentScan) check(files core.FS, sc *format.Scanner) (check format.Sec
 
 // observe records the result of checkSectors at a monotonic time, and reports whether a verdict is still to come.
 func (w *sectorWatches) observe(checks map[string]format.SectorCheck, now int64) (undecided bool) {
-	watches, bad := make(map[string]*format.SectorWatch), make(map[string]format.BadSectors)
+	watches, bad := make(map[string]suspect.Watch), make(map[string]format.BadSectors)
 	for path, check := range checks {
-		if watches[path] = w.watches[path]; watches[path] == nil {
-			watches[path] = new(format.SectorWatch)
-		}
-		sectors, verdict := watches[path].Observe(check, now)
-		bad[path], undecided = sectors, undecided || verdict == format.SectorsSuspect
+		watch := w.watches[path]
+		proof := watch.Fail(now, check.Ranges()...)
+		watches[path], bad[path], undecided = watch, check.Confirm(proof), undecided || !proof.Proven()
 	}
 	w.watches, w.bad = watches, bad
 	return undecided
@@ -94,7 +93,7 @@ func (s *Store) awaitSectors(q *LogRequest) bool {
 		if i == 0 {
 			s.log.Error("a disk read failed; will retry", "log", q.Identity.String(), "error", q.Err)
 		}
-		s.options.Sleep(sectorCheckNanos)
+		s.options.Sleep(suspect.RereadNanos)
 	}
 	q.badSectors = w.bad
 	return true

@@ -193,7 +193,7 @@ func TestALogOpensOnceItsUnreadableBlocksAreZeros(t *testing.T) {
 			r.store.Start()
 			lost := 0
 			for offset := range core.Offset(8) {
-				if _, err := o.read(offset, offset+1, 128<<10); errors.As(err, new(*CorruptError)) {
+				if _, err := o.readConfirmed(offset, offset+1, 128<<10); errors.As(err, new(*CorruptError)) {
 					lost++
 				} else if err != nil {
 					t.Fatalf("offset %d: %v", offset, err)

@@ -480,11 +480,14 @@ func (want *fixtureLog) check(r *fixture, l *Log, w *loss, end core.Offset,
 	for at := l.StartOffset(); at < min(l.EndOffset(), end); {
 		x := &fixtureRead{Read: Read{Log: l, Offset: at, Limit: l.EndOffset(), BytesMax: 64 << 10}}
 		x.Owner = x
-		if !r.store.Read(&x.Read) {
-			r.until("the read", func() bool { return x.done })
-		}
+		err := r.awaitVerdict(func() error {
+			if x.done = false; !r.store.Read(&x.Read) {
+				r.until("the read", func() bool { return x.done })
+			}
+			return x.Err
+		})
 		var bad *CorruptError
-		if errors.As(x.Err, &bad) {
+		if errors.As(err, &bad) {
 			if bad.Start > at || bad.Next <= at {
 				about("partition %d: a read at %d ends with %v", want.id, at, bad)
 			}

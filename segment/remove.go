@@ -115,9 +115,12 @@ type removeFilesJob struct {
 
 // newJob makes the job that removes a segment's files.
 func (s *removals) newJob(g *segment) *removeFilesJob {
+	s.quarantineIfKept(g)
 	j := &removeFilesJob{removals: s, log: g.log, dir: g.dir(), kept: g.quarantined(),
 		files: [3]string{g.statePath(), g.stem() + format.IndexExtension, g.path}}
-	j.names = j.files[:]
+	if j.names = j.files[:]; g.keep {
+		j.names = append(j.names, g.stem()+format.KeepExtension)
+	}
 	return j
 }
 

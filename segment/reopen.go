@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"log/slog"
@@ -11,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/scrub"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // A running store opens a log that startup could not open in three steps (ADR 6):
@@ -30,27 +30,29 @@ type UnopenedLog struct {
 
 	id LogIdentity
 	// options are those of startup. They say which writes the last shutdown may have lost, and later ones don't.
-	options LogOptions
-	logged  map[string]bool // the messages of earlier attempts
-	sectors sectorWatches
+	options  LogOptions
+	logged   map[string]bool // the messages of earlier attempts
+	sectors  sectorWatches
+	misreads suspect.Watch // the entries that the latest attempts have missed
 
-	// Every attempt from failingSince to failingUntil has failed although the disk could read another file.
-	// They are monotonic, and 0 unless the latest attempt was one of those.
-	failingSince, failingUntil int64
+	// failures counts the attempts in a row that have failed although the disk could read another file, and loss is
+	// their verdict.
+	failures suspect.Watch
+	loss     suspect.Loss
 }
 
 // Replaceable reports whether a copy of another replica may replace the log. A disk error alone doesn't show that
 // the files are damaged. It must last as long as that of a bad sector, outside of an outage.
 func (u *UnopenedLog) Replaceable() bool {
-	return u.Corrupt != nil && (!isDiskError(u.Err) || u.failingUntil-u.failingSince >= format.BadSectorNanos)
+	return u.Corrupt != nil && (!isDiskError(u.Err) || u.loss.Proven())
 }
 
 // noteFailure records a failed attempt at a monotonic time.
 func (u *UnopenedLog) noteFailure(q *LogRequest, diskWorks bool, now int64) {
 	if u.Err, u.Corrupt = q.Err, q.Corrupt; diskWorks && isDiskError(u.Err) {
-		u.failingSince, u.failingUntil = cmp.Or(u.failingSince, now), now
+		u.loss = u.failures.Fail(now)
 	} else {
-		u.failingSince, u.failingUntil = 0, 0
+		u.failures, u.loss = suspect.Watch{}, suspect.Loss{}
 	}
 }
 
@@ -61,7 +63,7 @@ func (q *LogRequest) Unopened() *UnopenedLog {
 
 // Temporary reports whether another attempt could succeed. It can't if the files' contents were rejected.
 func (u *UnopenedLog) Temporary() bool {
-	return isFileError(u.Err) || errors.Is(u.Err, errRecoveryMemory)
+	return isFileError(u.Err) || errors.Is(u.Err, errRecoveryMemory) || errors.Is(u.Err, errUnconfirmedLoss)
 }
 
 // isFileError reports whether an operation on a file has failed.
@@ -79,7 +81,8 @@ func (s *Store) Reopen(u *UnopenedLog, excerpt func([]byte, *format.FrameHeader,
 	core.Assert(s.started && s.CanReopen(), "a log is reopened only once its journal data is saved")
 	messages := &newMessages{Handler: s.log.Handler(), earlier: u.logged, seen: make(map[string]bool)}
 	scratch := s.newScratchStore(u.id.Partition, slog.New(messages))
-	q := LogRequest{Identity: u.id, Options: u.options, Owner: &recording{excerpt: excerpt}, badSectors: u.sectors.bad}
+	q := LogRequest{Identity: u.id, Options: u.options, Owner: &recording{excerpt: excerpt}, badSectors: u.sectors.bad,
+		rereads: logRereads{watch: u.misreads, now: s.mono, stale: errors.Is(u.Err, errUnconfirmedLoss)}}
 	var recovered *RecoveredLog
 	var diskWorks bool
 	var checks map[string]format.SectorCheck
@@ -92,7 +95,9 @@ func (s *Store) Reopen(u *UnopenedLog, excerpt func([]byte, *format.FrameHeader,
 		},
 		done: func(err error) {
 			s.addRecoveryStats(scratch, err == nil)
-			u.sectors.observe(checks, s.mono)
+			if u.misreads = q.rereads.watch; !errors.Is(err, errUnconfirmedLoss) { // that scan has needed the same bad sectors
+				u.sectors.observe(checks, s.mono)
+			}
 			if u.logged = messages.all(); err != nil {
 				u.noteFailure(&q, diskWorks, s.mono)
 			}

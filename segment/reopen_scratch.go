@@ -71,7 +71,7 @@ func (s *Store) recoverAlone(q *LogRequest) *RecoveredLog {
 	s.dataDir.TakeLoneSegment(q.Identity.dir()) // startup's listing may be out of date
 	q.tries = openTriesMax - 1                  // the shard retries, after a pause
 	list := []LogRequest{*q}
-	s.OpenLogs(list)
+	s.openAll(list)
 	if *q = list[0]; q.Err != nil {
 		return nil
 	}

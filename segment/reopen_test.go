@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // startWithout finishes a startup during which a log's files can't be opened, and then ends that fault.
@@ -385,7 +386,7 @@ func TestADiskErrorMakesAReplicaReplaceableOnlyIfItLastsOutsideOfAnOutage(t *tes
 		if outage {
 			r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: format.IdentityPath, Count: -1})
 		}
-		for waited := int64(0); waited <= format.BadSectorNanos; waited += 5e9 {
+		for waited := int64(0); waited <= suspect.ConfirmNanos; waited += 5e9 {
 			if u.Replaceable() {
 				t.Fatalf("outage %t: the replica may be replaced after %d s", outage, waited/1e9)
 			}

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
@@ -128,7 +127,9 @@ func TestScrubReportsEachCorruptionOnce(t *testing.T) {
 		t.Error("a state that is damaged still counts for retention")
 	}
 	// Once the segment's corruption is confirmed, the rebuilt index is intact, and another flip counts as a new corruption.
-	r.pass(time.Minute)
+	for range 25 {
+		r.tick(1e9)
+	}
 	if _, err := format.LoadIndex(r.fs, g.stem()+format.IndexExtension, &g.header,
 		g.end()); err != nil {
 		t.Fatal(err)

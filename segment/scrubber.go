@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/scrub"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 const (
@@ -351,13 +352,13 @@ func (c *scrubber) retriesRange(g *segment, j *scrub.Job) bool {
 	if i < 0 {
 		return false
 	}
-	if c.failedAt = cmp.Or(c.failedAt, max(c.mono, 1)); c.mono-c.failedAt >= format.BadSectorNanos {
+	if c.failedAt = cmp.Or(c.failedAt, max(c.mono, 1)); c.mono-c.failedAt >= suspect.ConfirmNanos {
 		return false
 	}
 	_ = c.readFailed(j.Path, j.Holes[i].Cause)
 	// A scan can take hundreds of failed reads, so there is one retry for brief errors, and one at the end.
-	if c.retryAt = c.failedAt + sectorCheckNanos; c.retryAt <= c.mono {
-		c.retryAt = c.failedAt + format.BadSectorNanos
+	if c.retryAt = c.failedAt + suspect.RereadNanos; c.retryAt <= c.mono {
+		c.retryAt = c.failedAt + suspect.ConfirmNanos
 	}
 	return true
 }
@@ -385,7 +386,7 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 		g.forgetBadSectors(j.From.Index+1, j.Next.Index+1)
 	}
 	if j.BadSector && l.scrub.confirms {
-		g.badSectors = g.badSectors.With(format.DeclareBadSectors(slices.Concat(j.Holes, j.Unused)))
+		g.badSectors = g.badSectors.With(format.NewBadSectors(suspect.Declare(), slices.Concat(j.Holes, j.Unused)))
 	}
 	var check format.SectorCheck
 	holes := j.Holes
@@ -419,7 +420,7 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 		if g.readers == 1 && g.indexJob == nil && g != l.active() {
 			// The only reader is the scrubber.
 			c.indexes.drop(g)
-			c.indexes.load(g, indexRebuildWaiter{g})
+			c.indexes.load(g, indexRebuildWaiter{&c.readFailures.indexes, g})
 		}
 	}
 	if j.StateErr != nil {
@@ -444,10 +445,13 @@ func (c *scrubber) reportDerivedFile(l *Log, file string, cause error, msgCorrup
 }
 
 // indexRebuildWaiter clears an index's recorded corruption once its file has been rebuilt.
-type indexRebuildWaiter struct{ segment *segment }
+type indexRebuildWaiter struct {
+	suspects *suspect.Table[*segment]
+	segment  *segment
+}
 
 func (w indexRebuildWaiter) indexLoaded(err error) {
-	if err == nil && w.segment.indexRebuildAt == 0 {
+	if err == nil && !w.suspects.Has(w.segment) {
 		w.segment.log.clearHarmlessCorruption(w.segment.stem() + format.IndexExtension)
 	}
 }

@@ -7,25 +7,14 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/scrub"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // After a read error, the scrubber checks the range that failed, to tell a bad sector from an outage (ADR 6).
 // It confirms a bad sector if the same few blocks fail every check, while the rest of the file is readable.
 
-const (
-	// sectorCheckNanos is the time between two checks of a segment.
-	sectorCheckNanos = 1e9
-	// suspectsMax limits the segments that are being checked. Others are added when their readers retry.
-	suspectsMax = 64
-)
-
-// suspect is a segment with read errors that are not explained yet.
-type suspect struct {
-	segment *segment
-	failed  scanRange // not checked yet, or zero
-	watch   format.SectorWatch
-	checkAt int64 // monotonic
-}
+// suspectsMax limits the segments that are being checked. Others are added when their readers retry.
+const suspectsMax = 64
 
 // scanRange is a part of a segment. A zero from is the first frame.
 type scanRange struct {
@@ -49,18 +38,14 @@ func (s *environment) suspectError(g *segment, from core.Offset, err error) {
 
 // suspectRange schedules a check of a segment, from an offset to a file position.
 func (s *environment) suspectRange(g *segment, from core.Offset, end int64) {
-	f := &s.readFailures
-	i := slices.IndexFunc(f.suspects, func(u *suspect) bool { return u.segment == g })
-	if i < 0 {
-		if i = len(f.suspects); i == suspectsMax {
-			return
-		}
-		f.suspects = append(f.suspects, &suspect{segment: g})
+	suspects := &s.readFailures.sectors
+	if suspects.Len() == suspectsMax && !suspects.Has(g) {
+		return
 	}
-	u := f.suspects[i]
-	if u.failed = (scanRange{end: end}); g.indexed(from) {
+	suspects.Add(g, s.mono)
+	if g.failedRange = (scanRange{end: end}); g.indexed(from) {
 		if e, ok := g.index.Find(from); ok {
-			u.failed.from = format.SealedPoint{Position: e.Position, Index: e.Index - 1, NextOffset: e.Offset}
+			g.failedRange.from = format.SealedPoint{Position: e.Position, Index: e.Index - 1, NextOffset: e.Offset}
 		}
 	}
 }
@@ -68,7 +53,7 @@ func (s *environment) suspectRange(g *segment, from core.Offset, end int64) {
 // sectorCheck is the worker job that reads a suspect's ranges again.
 type sectorCheck struct {
 	scrubber *scrubber
-	suspect  *suspect
+	segment  *segment
 	job      scrub.Job
 	ranges   []scanRange
 
@@ -82,27 +67,26 @@ func (c *scrubber) checkSuspects() {
 	if f.checking || c.mono < f.checkAt || c.stopping {
 		return
 	}
-	i := slices.IndexFunc(f.suspects, func(u *suspect) bool { return u.checkAt <= c.mono })
-	if i < 0 {
+	g, due := f.sectors.Next(c.mono)
+	if !due {
 		return
 	}
-	u, g := f.suspects[i], f.suspects[i].segment
-	f.suspects = slices.Delete(f.suspects, i, i+1)
 	end, ok := g.log.scrubEnd(g)
 	if !ok || g.log.state == logDropped || g.log.swapping() || !slices.Contains(g.log.segments, g) {
-		g.suspectHoles = nil
+		g.suspectHoles, g.failedRange = nil, scanRange{}
+		f.sectors.Forget(g)
 		return
 	}
-	k := &sectorCheck{scrubber: c, suspect: u}
+	k := &sectorCheck{scrubber: c, segment: g}
 	c.prepareJob(&k.job, g, end)
-	if u.failed.end > 0 && u.failed.from.Position < end.Position {
-		k.ranges = append(k.ranges, u.failed)
+	if g.failedRange.end > 0 && g.failedRange.from.Position < end.Position {
+		k.ranges = append(k.ranges, g.failedRange)
 	}
 	for _, h := range g.suspectHoles {
 		from := format.SealedPoint{Position: h.Start, Index: h.IndexFirst - 1, NextOffset: h.OffsetFirst}
 		k.ranges = append(k.ranges, scanRange{from, h.End})
 	}
-	u.failed, f.suspects, f.checking = scanRange{}, append(f.suspects, u), true
+	g.failedRange, f.checking = scanRange{}, true
 	g.readers++
 	c.jobs.submit(k)
 }
@@ -140,27 +124,37 @@ func (k *sectorCheck) scan() bool {
 
 // Done updates the segment's holes, and confirms them once they have failed for long enough.
 func (k *sectorCheck) Done() {
-	c, u, g := k.scrubber, k.suspect, k.suspect.segment
+	c, g := k.scrubber, k.segment
 	f := &c.readFailures
 	defer c.removals.unpin(g)
 	if k.outage || g.removing || g.log.state == logDropped {
-		k.found, f.checkAt = format.SectorCheck{}, c.mono+sectorCheckNanos
+		k.found, f.checkAt = format.SectorCheck{}, c.mono+suspect.RereadNanos
 	}
-	f.checking, g.suspectHoles, u.checkAt = false, k.found.Holes, c.mono+sectorCheckNanos
-	switch bad, verdict := u.watch.Observe(k.found, c.mono); verdict {
-	case format.SectorsSuspect:
+	f.checking, g.suspectHoles = false, k.found.Holes
+	if len(k.found.Holes) > 0 && !k.confirm() {
 		return
-	case format.SectorsTooWide:
-		u.checkAt = c.mono + readFailureNanos
-		return
-	case format.SectorsBad:
-		g.badSectors, g.suspectHoles, u.watch = g.badSectors.With(bad), nil, format.SectorWatch{}
-		c.recordHoles(g.log, g.path, bad.Holes(), msgCorruptRead)
 	}
 	if g.indexProvisional() && g.indexJob == nil {
 		c.indexes.drop(g)
 	}
-	if u.failed.end == 0 {
-		f.suspects = slices.DeleteFunc(f.suspects, func(other *suspect) bool { return other == u })
+	if f.sectors.Reset(g, c.mono); g.failedRange.end == 0 {
+		f.sectors.Forget(g)
 	}
+}
+
+// confirm records that the holes have failed again, and reports whether they are bad sectors now.
+func (k *sectorCheck) confirm() bool {
+	c, g := k.scrubber, k.segment
+	suspects := &c.readFailures.sectors
+	proof := suspects.Fail(g, c.mono, k.found.Ranges()...)
+	bad := k.found.Confirm(proof)
+	if len(bad.Holes()) == 0 {
+		if proof.Proven() { // they look like an outage
+			suspects.Postpone(g, c.mono+readFailureNanos)
+		}
+		return false
+	}
+	g.badSectors, g.suspectHoles = g.badSectors.With(bad), nil
+	c.recordHoles(g.log, g.path, bad.Holes(), msgCorruptRead)
+	return true
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // fileWaiter is notified when opening a segment's file has finished or failed. The callback may
@@ -54,22 +55,25 @@ type segment struct {
 	stateFrameBytes int64
 	statsKnown      bool
 
-	// indexSuspectedAt is since when the scans for the index find corruption, and indexRebuildAt when the next is due.
-	indexSuspectedAt, indexRebuildAt int64 // monotonic, or 0
-	// headerSuspectedAt is since when the index can't be built for a Read with ConfirmedOnly, or 0.
-	headerSuspectedAt int64 // monotonic
+	// indexSuspect is set if the last scan for the index has found corruption, and indexLoss confirms that.
+	indexSuspect bool
+	indexLoss    suspect.Loss
+	// headerWatch counts the readers' failures to build the index.
+	headerWatch suspect.Watch
 
 	// badSectors are the unreadable holes that readers and scans may skip.
 	badSectors format.BadSectors
 	// suspectHoles are the unreadable holes that are still being checked, in order.
 	suspectHoles []format.Hole
+	// failedRange is where a read has failed since the last check for bad sectors, or zero.
+	failedRange scanRange
 	// quarantineDir receives the segment's file when it is removed, unless it is "".
 	quarantineDir string
 	// indexSkipped has the unreadable blocks whose entries the index and its cached statistics lack.
 	indexSkipped []int64
 
 	stateTempName   string     // cached result of format.StateTempPath
-	skippedSectors  bool       // see noteSkipped
+	keep, keepFile  bool       // see keepSegment
 	removalCounted  bool       // in removals.unfinished, while it waits for its readers
 	statePoint      core.Index // index of its .state file, or 0
 	stateVerified   bool       // written and read back by this process, or found valid

@@ -37,7 +37,7 @@ func (s *Store) Truncate(l *Log, next core.Index) bool {
 	l.durableIndex, l.durable = last, end
 	// A truncation does not repair lost state. See RecordLostState.
 	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d CorruptRange) bool {
-		return d.IndexFirst >= next || d.IndexNext == 0 && d.Start >= end && d.Cause != errStateLost
+		return d.IndexFirst >= next || (d.Start > end || d.IndexNext == 0 && d.Start == end) && d.Cause != errStateLost
 	})
 	for i := range l.corruptRanges {
 		l.corruptRanges[i].Next = min(l.corruptRanges[i].Next, end)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -29,6 +30,51 @@ func TestProduceTurnAllocatesNothing(t *testing.T) {
 		if allocations >= 1 {
 			t.Errorf("%s: %v allocations per turn of 8 produces", level, allocations)
 		}
+	}
+}
+
+// oneWorker holds one job until the test runs it.
+type oneWorker struct {
+	job core.Job
+	ran int
+}
+
+func (w *oneWorker) Submit(job core.Job) bool {
+	if w.job != nil {
+		return false
+	}
+	w.job = job
+	return true
+}
+
+func (w *oneWorker) run() {
+	for w.job != nil {
+		job := w.job
+		w.job, w.ran = nil, w.ran+1
+		job.Run()
+		job.Done()
+	}
+}
+
+func TestAValidatedProduceAllocatesNothing(t *testing.T) {
+	n, worker := shardtest.NewNullDisk(t, "compression.validate", "true"), &oneWorker{}
+	n.Machines[0].Ports.Workers = worker
+	n.SetBatch(shardtest.BatchSpec{Records: 4, Value: 200, Codec: proto.CodecSnappy, Producer: -1})
+	produce := func() {
+		n.Produce()
+		n.Produce()
+		worker.run()
+		n.Turns(4)
+	}
+	for range 3000 { // warm up the pools and the tail cache
+		produce()
+	}
+	responses, checks := n.Outs[0].Count, worker.ran
+	if allocations := testing.AllocsPerRun(500, produce); allocations >= 1 {
+		t.Errorf("%v allocations per turn of 2 produces", allocations)
+	}
+	if responses, checks = n.Outs[0].Count-responses, worker.ran-checks; responses != 2*501 || checks < responses {
+		t.Errorf("got %d responses and %d checks, want %d of each", responses, checks, 2*501)
 	}
 }
 

@@ -3,6 +3,7 @@ package shard
 import (
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/core/memory"
@@ -20,7 +21,13 @@ type inspection struct {
 	parked    core.Queue[mail.Request]
 	job       inspectJob
 	submitted bool
+	grown     bool // parked has had more than pooledParkedMax requests
 }
+
+var inspections = port.NewPool[inspection]()
+
+// pooledParkedMax limits the capacity of a pooled inspection's queue, because no memory budget covers it.
+const pooledParkedMax = 16
 
 // inspectJob decompresses and checks one batch. The worker only reads the slab, and nothing else
 // touches it until the job is done.
@@ -70,18 +77,25 @@ func (p *inspector) produce(r *mail.Request) *proto.Error {
 // needs no worker: if the topic is compacted, its keys are checked here. That is cheap, because the
 // reactor has just verified the records and they are still in the CPU cache.
 func (p *inspector) inspectionNeeded(r *mail.Request) (bool, error) {
-	config := &p.Topic.Config
 	compacted, batch := p.needsKeys(r), requestBatch(r)
 	if batch.BaseTimestamp() == proto.NoTimestamp {
 		return true, nil
 	}
 	if batch.Codec() != proto.CodecNone {
-		return compacted || config.CompressionValidate || p.repairsTime(r), nil
+		return compacted || p.validates(r) || p.repairsTime(r), nil
 	}
 	if !compacted {
 		return false, nil
 	}
-	return false, checkKeys(&p.Shard.Records, batch, core.DecompressedBytesMax)
+	p.Shard.Records.ResetDecompressed(batch, batch.Records())
+	return false, checkKeys(&p.Shard.Records)
+}
+
+// validates reports whether the records of a compressed batch are validated. The default doesn't apply to a
+// mirror, because it could never get past a batch that its source has stored without validation.
+func (p *inspector) validates(r *mail.Request) bool {
+	return p.Topic.Config.CompressionValidate &&
+		(!r.Mirrored || p.Topic.Overrides[proto.TopicConfigCompressionValidate] != "")
 }
 
 // needsKeys reports whether every record of a batch must have a key. A mirror is exempt, because its
@@ -91,11 +105,10 @@ func (p *inspector) needsKeys(r *mail.Request) bool {
 }
 
 // repairsTime reports whether a compressed batch's max timestamp is recomputed from its records.
-// That requires decompressing the batch, so it is skipped if the client is trusted and the header
-// is plausible.
+// That requires decompressing the batch, so a topic that doesn't validate batches skips it if the
+// client is trusted and the header is plausible.
 func (p *inspector) repairsTime(r *mail.Request) bool {
-	return r.RepairTime && (!r.TrustTime || !plausibleTime(requestBatch(r)) ||
-		p.Topic.Config.CompressionValidate)
+	return r.RepairTime && (!r.TrustTime || !plausibleTime(requestBatch(r)) || p.validates(r))
 }
 
 func plausibleTime(b proto.Batch) bool {
@@ -114,10 +127,7 @@ func (e keylessError) Error() string {
 }
 
 // checkKeys rejects records without a key, because compaction keeps the newest record per key.
-func checkKeys(it *proto.RecordIterator, batch proto.Batch, bytesMax int) error {
-	if err := it.Reset(batch, bytesMax); err != nil {
-		return err
-	}
+func checkKeys(it *proto.RecordIterator) error {
 	var keyless keylessError
 	for n := int32(0); len(keyless) < keylessMax && it.Next(); n++ {
 		if it.Record().Key == nil {
@@ -149,8 +159,8 @@ func (p *inspector) reject(r *mail.Request, err error) {
 // Run checks the batch on a worker.
 func (j *inspectJob) Run() {
 	finished := j.decompress.Grow(func(bytesMax int) bool {
-		j.err = j.check(bytesMax)
-		return errors.Is(j.err, proto.CodeBatchTooLarge)
+		j.err = j.check(min(bytesMax, core.DecompressedBytesMax)) // consumers can't read a larger batch
+		return errors.Is(j.err, proto.CodeBatchTooLarge) && bytesMax < core.DecompressedBytesMax
 	})
 	switch {
 	case errors.Is(j.err, proto.CodeBatchTooLarge) && !j.validate && !j.compacted && plausibleTime(j.batch):
@@ -160,30 +170,52 @@ func (j *inspectJob) Run() {
 	}
 }
 
+// recordBuffers holds the buffers into which workers decompress batches. Without it, growing a new buffer for
+// each batch would take about as long as decompressing it.
+var recordBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// recordBufferBytesMax limits a buffer that is reused, because no memory budget covers it between two batches.
+const recordBufferBytesMax = 2 << 20
+
 func (j *inspectJob) check(bytesMax int) (err error) {
 	if j.batch.BaseTimestamp() == proto.NoTimestamp {
 		if j.rebased, err = j.batch.AppendRebased(nil, bytesMax); err != nil {
 			return err
 		}
 	}
-	if j.validate || j.repair {
-		records, err := proto.Decompress(nil, j.batch.Codec(), j.batch.Records(), bytesMax)
-		if err == nil && j.repair {
-			j.maxTimestamp, err = j.batch.ScanDecompressed(records)
-		} else if err == nil && j.mirrored {
-			err = j.batch.ValidateMirroredDecompressed(records)
-		} else if err == nil {
-			err = j.batch.ValidateDecompressed(records)
-		}
-		if err != nil {
-			return err
-		}
+	buffer := recordBuffers.Get().(*[]byte)
+	defer recordBuffers.Put(buffer)
+	records, err := proto.Decompress((*buffer)[:0], j.batch.Codec(), j.batch.Records(), bytesMax)
+	if err != nil {
+		return err
 	}
-	if !j.compacted {
-		return nil
+	if cap(records) <= recordBufferBytesMax {
+		*buffer = records
+	}
+	switch {
+	case j.repair:
+		j.maxTimestamp, err = j.batch.ScanDecompressed(records)
+	case j.validate && j.mirrored:
+		err = checkReadable(j.batch, records)
+	case j.validate:
+		err = j.batch.ValidateDecompressed(records)
+	}
+	if err != nil || !j.compacted {
+		return err
 	}
 	var it proto.RecordIterator // workers share nothing with the shard
-	return checkKeys(&it, j.batch, bytesMax)
+	it.ResetDecompressed(j.batch, records)
+	return checkKeys(&it)
+}
+
+// checkReadable checks that consumers can read a batch's decompressed records. It allows the gaps that
+// compaction has left in a mirror's source.
+func checkReadable(batch proto.Batch, records []byte) error {
+	var it proto.RecordIterator
+	it.ResetDecompressed(batch, records)
+	for it.Next() {
+	}
+	return it.Err()
 }
 
 // Done processes the checked batch, and any following batches that need no worker.
@@ -199,8 +231,9 @@ func (j *inspectJob) Done() {
 	if j.repair && j.err == nil {
 		requestBatch(&r).SetMaxTimestamp(j.maxTimestamp)
 	}
-	p.finish(&r, j.err)
+	err := j.err
 	j.err, j.batch, j.rebased = nil, nil, nil
+	p.finish(&r, err) // it may end the inspection, so j must not be used afterward
 	p.runParked()
 }
 
@@ -239,14 +272,27 @@ func (p *inspector) finish(r *mail.Request, found error) {
 
 // startInspection creates the queue and submits its first batch.
 func (p *inspector) startInspection(r *mail.Request) *proto.Error {
-	p.inspect = &inspection{partition: p}
+	p.inspect = inspections.Get(p.Shard)
+	p.inspect.partition = p
 	p.inspect.job.inspection, p.inspect.job.decompress = p.inspect, p.Shard.Options.DecompressBudget
 	if err := p.hold(r); err != nil {
-		p.inspect = nil
+		p.endInspection()
 		return err
 	}
 	p.runParked()
 	return nil
+}
+
+// endInspection returns the inspection to the pool if no request is parked.
+func (p *inspector) endInspection() {
+	in := p.inspect
+	if in == nil || in.parked.Len() > 0 {
+		return
+	}
+	if p.inspect = nil; !in.grown {
+		*in = inspection{parked: in.parked}
+		inspections.Put(p.Shard, in)
+	}
 }
 
 // hold queues a produce until the earlier ones have been checked.
@@ -258,7 +304,9 @@ func (p *inspector) hold(r *mail.Request) *proto.Error {
 		p.Topic.Config.Overload != core.OverloadDelay {
 		return err
 	}
-	p.inspect.parked.Push(*r)
+	if p.inspect.parked.Push(*r); p.inspect.parked.Len() > pooledParkedMax {
+		p.inspect.grown = true
+	}
 	p.acker.addPendingBytes(int64(r.Bytes))
 	return nil
 }
@@ -266,15 +314,13 @@ func (p *inspector) hold(r *mail.Request) *proto.Error {
 // runParked processes parked produces until one needs a worker. If the pool is full, the partition
 // retries in the next turn.
 func (p *inspector) runParked() {
-	in := p.inspect
-	for in != nil && !in.submitted && in.parked.Len() > 0 {
+	for in := p.inspect; in != nil && !in.submitted && in.parked.Len() > 0; in = p.inspect {
 		front := in.parked.Front()
 		needed, err := p.inspectionNeeded(front)
 		if needed && err == nil {
-			config := &p.Topic.Config
-			in.job.batch, in.job.validate, in.job.compacted = requestBatch(front),
-				config.CompressionValidate, p.needsKeys(front)
-			in.job.repair, in.job.mirrored = p.repairsTime(front), front.Mirrored
+			in.job.batch, in.job.validate = requestBatch(front), p.validates(front)
+			in.job.compacted, in.job.repair = p.needsKeys(front), p.repairsTime(front)
+			in.job.mirrored = front.Mirrored
 			if in.submitted = p.Shard.Ports.Workers.Submit(&in.job); !in.submitted {
 				p.awaitingWorker.Push(p)
 			}
@@ -284,9 +330,7 @@ func (p *inspector) runParked() {
 		p.acker.addPendingBytes(-int64(r.Bytes))
 		p.finish(&r, err)
 	}
-	if in != nil && in.parked.Len() == 0 {
-		p.inspect = nil
-	}
+	p.endInspection()
 }
 
 // failParked rejects the parked produces. The one at the worker is rejected when it comes back.
@@ -305,7 +349,5 @@ func (p *inspector) failParked(err *proto.Error) {
 		p.acker.addPendingBytes(-int64(r.Bytes))
 		p.Shard.RejectAndFree(&r, err)
 	}
-	if parked.Len() == 0 {
-		p.inspect = nil
-	}
+	p.endInspection()
 }

@@ -83,6 +83,7 @@ type services struct {
 	coordinators coordinator.Shard // of transactions
 	remote       remote.Shard
 	cold         cold.Cache
+	ageSearches  int // running; see findOlderThan
 }
 
 func (s *services) init(shard *port.Shard, route, dispatch func(*mail.Request)) {
@@ -167,6 +168,8 @@ func (m *Machine) partTypes() []partType {
 		service: m.metadataService(),
 	}, {
 		service: m.surveyService(),
+	}, {
+		service: m.harmService(),
 	}, {
 		section: sectionCommittedOffsets, kinds: kindData, frame: format.FrameState, point: pointEditable,
 		create: func(s *partitionState) port.Part {

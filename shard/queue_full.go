@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
-// This file implements retention.unfinished=reject-producers (ADR 18).
+// This file keeps retention.bytes from deleting unfinished jobs and waiting dead letters (ADR 18).
 
 // awaitsQueueGroup reports whether the topic was created as a queue, but no queue group has started in the
 // partition. All of its messages then count as unfinished jobs.
@@ -22,10 +22,32 @@ func (s *partitionState) awaitsQueueGroup() bool {
 	return log == nil || log.Table.Queues() == 0
 }
 
+// keepsDeadLetters reports whether the partition's waiting dead letters count as unfinished jobs. If a queue group
+// consumes a dead-letter topic, that group's jobs count instead.
+func (s *partitionState) keepsDeadLetters() bool {
+	if log := existing[*progress.Log](s); s.Topic.Config.Mirror || log != nil && log.Table.Queues() > 0 {
+		return false
+	}
+	view, ok := s.Shard.Ports.View().(interface{ IsDeadLetterTopic(name string) bool })
+	return ok && view.IsDeadLetterTopic(s.Topic.Name)
+}
+
+// oldestDeadLetter returns the first offset that has been neither replayed nor discarded.
+func (s *partitionState) oldestDeadLetter() core.Offset {
+	start := s.Log.StartOffset()
+	if log := existing[*progress.Log](s); log != nil {
+		return core.Offset(log.Table.Marks().FirstWaiting(int64(start)))
+	}
+	return start
+}
+
 // SizeHold returns the first offset that retention by size must keep.
 func (s *partitionState) SizeHold() core.Offset {
 	if s.kind != kindData || !s.Topic.Config.RejectsProducers() {
 		return segment.NoHold
+	}
+	if s.keepsDeadLetters() {
+		return min(s.JobHold(), s.oldestDeadLetter())
 	}
 	return s.JobHold()
 }
@@ -68,8 +90,11 @@ func (p *appender) checkRoom(b *port.Batch) *proto.Error {
 		return nil
 	}
 	remedy := "wait for the workers of group " + core.Quote(group) + " to catch up"
-	if p.awaitsQueueGroup() {
+	switch {
+	case p.awaitsQueueGroup():
 		remedy = "the topic has no queue group, so start a worker, set retention.unfinished=keep"
+	case p.keepsDeadLetters():
+		remedy = "replay or purge its dead letters"
 	}
 	err := proto.CodeStorageFull.Errorf("the queue is full, so this batch was rejected: the unfinished jobs in partition %d of topic %s have reached retention.bytes (%v); %s, or raise retention.bytes",
 		p.Number, p.Topic.Name, config.RetentionBytes, remedy)
@@ -85,14 +110,18 @@ func (s *partitionState) largestBacklog(measure func(from core.Offset) int64) (g
 		}
 		return 0
 	}
-	if s.awaitsQueueGroup() {
+	log := existing[*progress.Log](s)
+	switch {
+	case s.awaitsQueueGroup(), log == nil && s.keepsDeadLetters():
 		return "", bytesFrom(0)
+	case log == nil:
+		return "", 0
+	case s.keepsDeadLetters():
+		return "", log.Table.Marks().WaitingBytes(int64(s.Replica.LogStartOffset()), int64(s.Replica.LogEndOffset()), bytesFrom)
 	}
-	if log := existing[*progress.Log](s); log != nil {
-		for _, name := range log.Table.QueueNames() {
-			if n := log.Table.UnfinishedBytes(name, bytesFrom); n > bytes {
-				group, bytes = name, n
-			}
+	for _, name := range log.Table.QueueNames() {
+		if n := log.Table.UnfinishedBytes(name, bytesFrom); n > bytes {
+			group, bytes = name, n
 		}
 	}
 	return group, bytes

@@ -196,7 +196,7 @@ var Table = []*Alert{down, {
 	Summary: "The unfinished jobs of queue group %s are close to a retention limit",
 	Meaning: "the group's unfinished jobs have reached 75% of a retention limit (size or age), and at 100% they will be deleted or producers will be rejected",
 	Check:   "`pulsectl queue list` shows the group's topics, workers and waiting jobs. `pulsectl topic describe TOPIC` shows the retention settings.",
-	Next:    "Start or add workers, or raise the topic's retention. At the limit, a topic with retention.unfinished=reject-producers rejects new jobs, and any other topic deletes unfinished ones.",
+	Next:    "Start or add workers, or raise the topic's retention. At the limit, the topic rejects new jobs, unless its retention.unfinished setting lets it delete old ones.",
 	when:    positive("pulsemq_group_queue_at_risk_partitions"),
 }, untilAcknowledged(Loss{
 	Gauge:  "pulsemq_group_unacknowledged_deleted_jobs",
@@ -517,7 +517,7 @@ var Table = []*Alert{down, {
 	Name: "ScheduleUnauthorized", Severity: Watch, Scope: Topic, Page: "messages/cron.md",
 	Summary: "The creator of a cron schedule on topic %s has lost access",
 	Meaning: "the principal that set a schedule was deleted or disabled, or no longer has the produce permission on the topic",
-	Check:   "`pulsectl health` names the first such schedule and its creator. The schedule keeps running, unless security.stop-unauthorized-schedules is on or an ACL denies its creator writing to the topic.",
+	Check:   "`pulsectl health` names the first such schedule and its creator. Its runs are skipped, unless security.stop-unauthorized-schedules is off.",
 	Next:    "Review the schedules with `pulsectl cron list %s`. To keep one, set it again as a user that has access. Otherwise, remove it with `pulsectl cron delete`.",
 	when:    positive("pulsemq_schedules_unauthorized"),
 	detail:  counted("%s affected"),
@@ -544,13 +544,6 @@ var Table = []*Alert{down, {
 	detail:  counted("%s rejected with OVERLOADED in the last 5 min"),
 	cause:   unsentResponses,
 }, shardSaturated, {
-	Name: "SeedsIncomplete", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
-	Summary: "Node %s has no other node in cluster.seeds",
-	Meaning: "if this node lost its disk, it could start a second cluster and acknowledge messages that the real cluster never gets",
-	Check:   "This is usually the first node of a cluster that grew from a single broker.",
-	Next:    "Set this node's cluster.seeds to the addresses of all nodes, or set cluster.bootstrap-if-empty to false. Then restart it.",
-	when:    positive("pulsemq_seeds_incomplete"),
-}, {
 	Name: "CertificateExpires", Severity: Watch, Scope: Node, Page: "operations/security.md",
 	Summary: "A certificate on node %s expires soon",
 	Meaning: "the node's certificate or a CA certificate has less than 7 days left (for a short-lived certificate, less than a quarter of its lifetime)",
@@ -567,9 +560,9 @@ var Table = []*Alert{down, {
 }, {
 	Name: "Unprotected", Severity: Watch, Scope: Node, Page: "operations/security.md",
 	Summary: "Node %s is not secured",
-	Meaning: "the node is reachable over the network without TLS or without authentication",
+	Meaning: "the node is reachable over the network without TLS, or TLS or authentication is still optional",
 	Check:   "At startup, the node logs a warning for each protection that is missing.",
-	Next:    "Enable TLS and authentication. If running without them is intentional, set network.plaintext=true or security.login=none.",
+	Next:    "Require TLS and authentication. If running without TLS is intentional, set network.plaintext=true.",
 	when:    positive("pulsemq_unprotected"),
 }, {
 	Name: "ClockJumped", Severity: Watch, Scope: Node, Page: "operations/retention.md",

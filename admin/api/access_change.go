@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
 )
@@ -33,8 +34,26 @@ func wholePolicy(ctx context.Context, c *caller) (*access.Policy, error) {
 	return policy.WithACLs(d.ACLs), nil
 }
 
+// checkEffects rejects changes if one of them is a lockout, deny or grant that would have no effect.
+func checkEffects(ctx context.Context, c *caller, changes []pulsemq.AccessChange) error {
+	if !slices.ContainsFunc(changes, access.MayLackEffect) {
+		return nil
+	}
+	policy, err := wholePolicy(ctx, c)
+	if err != nil {
+		return err
+	}
+	if err := policy.CheckEffects(changes); err != nil {
+		return operate.Inputf("%v", err)
+	}
+	return nil
+}
+
 // alterAccess applies changes, and looks for other rules that give the access that they remove.
 func alterAccess(ctx context.Context, c *caller, changes []pulsemq.AccessChange) (*accessChanged, error) {
+	if err := checkEffects(ctx, c, changes); err != nil {
+		return nil, err
+	}
 	if err := c.Admin().AlterAccess(ctx, changes...); err != nil || !slices.ContainsFunc(changes, access.RemovesAccess) {
 		return new(accessChanged), err
 	}

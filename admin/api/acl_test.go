@@ -78,7 +78,7 @@ func TestDeniedReplaysAndSchedulesNameTheirTopic(t *testing.T) {
 	for range 2 {
 		ops.expect(`POST /topics/t/messages {"messages":[{"value":"`+base64.StdEncoding.EncodeToString(large)+`"}]}`, "200")
 	}
-	ops.expect(`PATCH /topics/t {"set":{"retention.unfinished":"keep","retention.bytes":"1MiB"}}`, "200")
+	ops.expect(`PATCH /topics/t?allow_data_loss=true {"set":{"retention.unfinished":"delete","retention.bytes":"1MiB"}}`, "200")
 	shop.expect(`POST /dead-letters/t.dead/replay {"execute":true,"again":true}`, `403 .*see permission on group \\"g\\".*force`)
 	shop.replay(`POST /dead-letters/t.dead/replay {"execute":true,"again":true,"force":true}`, "1")
 }

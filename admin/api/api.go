@@ -207,7 +207,7 @@ func register[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation
 		defer c.release()
 		out, err := handle(ctx, c, in)
 		if err != nil {
-			return nil, problemOf(err)
+			return nil, a.problemOf(err)
 		}
 		return out, nil
 	})

@@ -15,6 +15,12 @@ type Health struct {
 	Findings []alert.Finding `json:"findings" doc:"The active alerts."`
 }
 
+// Events is a list of recent events.
+type Events struct {
+	Items   []report.Event `json:"items"`
+	Missing []string       `json:"missing,omitempty" doc:"Set if the list is incomplete. Each item names a node whose events are not included, and says why."`
+}
+
 // Closed is a connection that was closed, or would be.
 type Closed struct {
 	Connection report.Connection `json:"connection"`
@@ -75,9 +81,9 @@ func getHistory(ctx context.Context, c *caller, in *struct {
 func listEvents(ctx context.Context, c *caller, in *struct {
 	Limit int  `query:"limit" default:"100" minimum:"1" maximum:"1000"`
 	Slow  bool `query:"slow" doc:"List only slow requests. Otherwise, they take at most a tenth of the limit."`
-}) (List[report.Event], error) {
-	events, err := operate.ListEvents(ctx, c.Admin())
-	return listOf(operate.SelectEvents(events, uint(in.Limit), in.Slow)), err
+}) (Events, error) {
+	events, missing, err := operate.ListEvents(ctx, c.Admin())
+	return Events{listOf(operate.SelectEvents(events, uint(in.Limit), in.Slow)).Items, missing}, err
 }
 
 func listBrokers(ctx context.Context, c *caller, _ *struct{}) (List[report.Broker], error) {

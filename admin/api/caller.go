@@ -183,7 +183,7 @@ func identify(ctx context.Context, client *pulsemq.Client, login Login) (identit
 	case login.Token == "":
 		return identity{}, nil
 	}
-	described, err := client.Admin().DescribeAccess(ctx)
+	described, err := client.Admin().DescribeCaller(ctx)
 	if err != nil {
 		return identity{}, err
 	}

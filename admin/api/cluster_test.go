@@ -49,7 +49,12 @@ func TestClusterAPIAggregatesNodesAppliesChangesAndSurvivesANodeLoss(t *testing.
 	u.expect(`POST /groups/g/lease {"topic":"lone","wait_seconds":30}`, `200 .*"job"`)
 	u.expect(`POST /groups/healthy/lease {"topic":"t","wait_seconds":30}`, `200 .*"job"`)
 
+	if events := u.expect("GET /events", "200"); strings.Contains(events, `"missing":[`) {
+		t.Errorf("the events of a healthy cluster are incomplete: %s", events)
+	}
+
 	c.Nodes[2].Crash()
+	u.expect("GET /events", `200 .*"a topic was created".*"missing":\["node 3 is not included: `)
 	u.await("GET /cluster/partitions?topic=t", `200 (.*"leader":[12],[^}]*"in_sync":\[1,2\]){6}`,
 		`200 (.*"topic":"t","partition":[0-5],){6}`)
 	partial := u.expect("GET /groups/g", `200 .*"topic":"t".*"queue":.*"missing":".*lone.. partition 0: node 3 is not responding`)

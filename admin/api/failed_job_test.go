@@ -80,14 +80,14 @@ func TestFailedJobsArePagedAndChangedByGroup(t *testing.T) {
 func TestRetriedDeadLettersDisplaceNoOtherMessages(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"dead"}`, "201")
-	u.expect(`POST /topics {"name":"t","partitions":1,"settings":{"dead.letter.topic":"dead"}}`, "201")
+	u.expect(`POST /topics {"name":"t","partitions":1,"settings":{"dead.letter.topic":"dead","retention.unfinished":"delete"}}`, "201")
 	for range 5 {
 		u.expect(`POST /topics/t/messages {"messages":[{"value":"a","key":"`+strings.Repeat("k", 300_000)+`"}]}`, "200")
 		u.reject("g", 1)
 	}
 	u.await("GET /groups/g", `200 "dying":0`, `200 "dying":[1-5]`)
 	const retry = `POST /groups/g/failed/retry {"all":true,"execute":true}`
-	u.expect(`PATCH /topics/t {"set":{"retention.bytes":"1MiB"}}`, "200")
+	u.expect(`PATCH /topics/t?allow_data_loss=true {"set":{"retention.bytes":"1MiB"}}`, "200")
 	u.expect(`POST /groups/g/failed/retry {"all":true}`, `200 .*"jobs":2,.*"problem":".*retention.bytes`)
 	for range 2 {
 		u.expect(retry, `422 .*retention.bytes.*changed 2 jobs`)
@@ -96,7 +96,7 @@ func TestRetriedDeadLettersDisplaceNoOtherMessages(t *testing.T) {
 			u.expect(settling("g", job, "ack"), "204")
 		}
 	}
-	u.expect(`PATCH /topics/t {"set":{"cleanup.policy":"compact,delete"}}`, "200")
+	u.expect(`PATCH /topics/t?allow_data_loss=true {"set":{"cleanup.policy":"compact,delete"}}`, "200")
 	u.expect(`POST /topics/t/messages {"messages":[{"value":"b","key":"`+strings.Repeat("k", 300_000)+`"}]}`, "200")
 	u.expect(`POST /dead-letters/dead/replay {}`, `200 .*"records":0,.*"blocked":1,"problem":".*newer value`)
 	u.expect(retry, `422 .*newer value.*changed 0 jobs`)

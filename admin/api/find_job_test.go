@@ -21,7 +21,7 @@ func (u *user) reject(group string, count int) {
 // archive lets retention empty topic t, which moves its dead jobs to the archive.
 func (u *user) archive() {
 	u.Helper()
-	u.expect(`PATCH /topics/t {"set":{"retention.ms":"1s"}}`, "200")
+	u.expect(`PATCH /topics/t?allow_data_loss=true {"set":{"retention.ms":"1s"}}`, "200")
 	u.await("GET /topics/t/messages", `200 "items":\[\]`, `200 "items":\[{`)
 	u.expect(`PATCH /topics/t {"set":{"retention.ms":"1d"}}`, "200")
 }

@@ -222,9 +222,10 @@ func seekGroup(ctx context.Context, c *caller, in *struct {
 	if err != nil {
 		return Effect{}, err
 	}
+	seek.Queue = g.Kind == pulsemq.GroupQueue
 	moves, err := seek.Run(ctx, c.Admin())
 	var effects map[uint32]operate.ResetEffect
-	if err == nil && !b.Execute && g.Kind == pulsemq.GroupQueue {
+	if err == nil && !b.Execute && seek.Queue {
 		effects, err = operate.SeekEffects(ctx, c.Admin(), in.Group, b.Topic, moves)
 	}
 	return Effect{Records: operate.Distance(moves), Moves: moves, Executed: b.Execute,

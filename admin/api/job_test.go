@@ -193,6 +193,7 @@ func TestJobsAreSnoozedListedAndRetriedNow(t *testing.T) {
 	u.expect("DELETE /topics/t", `200 .*"unfinished":\[{"group":"g","jobs":2}\]`)
 	u.expect(`POST /groups/g/seek {"topic":"t","to":"end"}`, `200 .*"dropped_jobs":2}`)
 	u.expect(`POST /groups/g/seek {"topic":"t","to":"start"}`, `200 .*"rerun_jobs":1}`)
+	u.expect(`POST /groups/g/seek {"topic":"t.dead","to":"end","force":true,"execute":true}`, `422 .*does not consume topic t.dead`)
 
 	u.expect(`POST /groups/g/retry {"execute":true}`, `422 .*exactly one of job and all`)
 	u.expect(`POST /groups/g/retry {"all":true}`, `200 {"jobs":2,"executed":false}`)

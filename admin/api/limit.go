@@ -73,7 +73,7 @@ func (c *caller) administers(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTime/3)
 	defer cancel()
-	described, err := c.Admin().DescribeAccess(ctx)
+	described, err := c.Admin().DescribeCaller(ctx)
 	return err == nil && described.Complete
 }
 

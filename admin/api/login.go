@@ -91,8 +91,9 @@ func (l Login) explain(err error) error {
 }
 
 // admit returns the request's caller, which must be released.
-func (a *API) admit(ctx context.Context, r *http.Request, needs core.AnonymousAccess) (*caller,
-	error) {
+func (a *API) admit(ctx context.Context, r *http.Request, needs core.AnonymousAccess) (_ *caller,
+	err error) {
+	defer func() { a.sessions.endIfRejected(r, err) }()
 	login, err := a.loginOf(r)
 	switch {
 	case err != nil:

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,13 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// The limits on a message's times. They are checked here and not by the schema, so that errors can name them in days.
+const (
+	delayMax = 366 * core.Day
+	ttlMax   = 3650 * core.Day
 )
 
 // Selection selects messages in a topic.
@@ -28,9 +36,9 @@ type NewMessage struct {
 
 	ID           string    `json:"id,omitempty" doc:"A deduplication ID. Repeats within the topic's dedup.window.ms are dropped."`
 	DeliverAt    time.Time `json:"deliver_at,omitzero" required:"false" doc:"Deliver the message at this time."`
-	DelaySeconds float64   `json:"delay_seconds,omitempty" minimum:"0" maximum:"31622400" doc:"Deliver the message after this delay, as an alternative to deliver_at."`
+	DelaySeconds float64   `json:"delay_seconds,omitempty" minimum:"0" doc:"Deliver the message after this delay of up to 366 days, as an alternative to deliver_at."`
 	ExpiresAt    time.Time `json:"expires_at,omitzero" required:"false" doc:"The message is not delivered after this time."`
-	TTLSeconds   float64   `json:"ttl_seconds,omitempty" minimum:"0.001" maximum:"315360000" doc:"The time to live, counted from the delivery time, as an alternative to expires_at."`
+	TTLSeconds   float64   `json:"ttl_seconds,omitempty" minimum:"0.001" doc:"The time to live of up to 3,650 days, counted from the delivery time, as an alternative to expires_at."`
 	Priority     uint8     `json:"priority,omitempty" maximum:"3" doc:"Queue groups deliver higher priorities first. The topic's queue.priorities sets the number of levels."`
 }
 
@@ -125,7 +133,25 @@ func produce(ctx context.Context, c *caller, in *struct {
 	return listOf(stored), partly("messages", errs)
 }
 
+// checkTimes rejects times that are out of range, and a delayed message that could never be delivered.
+func (n *NewMessage) checkTimes(now time.Time) error {
+	due := cmp.Or(n.DeliverAt, now.Add(time.Duration(n.DelaySeconds*float64(time.Second))))
+	switch {
+	case n.DelaySeconds > delayMax.Seconds(), due.Sub(now) > delayMax:
+		return operate.Inputf("the longest delay is %d days", delayMax/core.Day)
+	case n.TTLSeconds > ttlMax.Seconds():
+		return operate.Inputf("the longest TTL is %d days", ttlMax/core.Day)
+	case due.After(now) && !n.ExpiresAt.IsZero() && !n.ExpiresAt.After(due):
+		return operate.Inputf("the message would expire before it is delivered: set an expiration time after %s",
+			due.UTC().Format(time.RFC3339))
+	}
+	return nil
+}
+
 func (n *NewMessage) to(topic string) (m *pulsemq.Message, err error) {
+	if err := n.checkTimes(time.Now()); err != nil {
+		return nil, err
+	}
 	bytesOf := func(v operate.Value) []byte {
 		if v.Text != nil && v.Base64 != nil {
 			err = operate.Inputf("a key or value is set both as text and as Base64: use only one")
@@ -196,7 +222,7 @@ func (a *API) tail(ctx context.Context, c *caller, in *Selection) (*huma.StreamR
 				err = problemf(http.StatusUnauthorized, "your session has ended: sign in again")
 			}
 			if err != nil {
-				_ = sendEvent(e.w, "problem", problemOf(err))
+				_ = sendEvent(e.w, "problem", a.problemOf(err))
 				return
 			}
 		}

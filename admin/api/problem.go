@@ -27,6 +27,7 @@ type Problem struct {
 	Title  string  `json:"title"`
 	Detail string  `json:"detail"`
 	Code   string  `json:"code,omitempty" doc:"The protocol error code, such as UNKNOWN_TOPIC (see docs/protocol/errors.md). Absent for errors that the API detects itself, such as validation errors."`
+	Hint   string  `json:"hint,omitempty" doc:"How to change the request so that it succeeds."`
 	Errors []Fault `json:"errors,omitempty"`
 }
 
@@ -99,6 +100,7 @@ var statuses = map[proto.Code]int{
 	proto.CodeInternal:          http.StatusInternalServerError,
 	proto.CodeCorruptRecord:     http.StatusInternalServerError,
 
+	proto.CodeUnconfirmedDataLoss:     http.StatusConflict,
 	proto.CodeUnknownTransaction:      http.StatusNotFound,
 	proto.CodeInvalidTransactionState: http.StatusConflict,
 }
@@ -126,6 +128,10 @@ func problemOf(err error) *Problem {
 	p := problemf(status, "%s", textOf(err))
 	if coded {
 		p.Code = code.String()
+	}
+	if refusal, is := errors.AsType[*proto.Error](err); is && refusal.Code == proto.CodeUnconfirmedDataLoss {
+		p.Detail = operate.Sentence(refusal.Text) // the console asks for confirmation with it
+		p.Hint = "Nothing was changed. To make the change anyway, add ?allow_data_loss=true."
 	}
 	return p
 }

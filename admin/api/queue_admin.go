@@ -11,7 +11,7 @@ import (
 type NewQueue struct {
 	NewTopic
 	Group  string `json:"group,omitempty" doc:"The name of the queue group. The default is the topic's name."`
-	Update bool   `json:"update,omitempty" doc:"Apply the settings even if the topic already exists."`
+	Update bool   `json:"update,omitempty" doc:"Apply the settings even if the topic already exists. Without it, a topic with other settings gets status 409."`
 }
 
 // CreatedQueue describes a queue that was created, or that already existed.
@@ -24,7 +24,6 @@ type CreatedQueue struct {
 	Backoff         string `json:"backoff"`
 	TopicExisted    bool   `json:"topic_existed" doc:"If true, the topic's settings were left as they were, unless updated is true."`
 	Updated         bool   `json:"updated,omitempty" doc:"True if update has changed the topic's settings."`
-	Differences     string `json:"differences,omitempty" doc:"Describes how an existing topic differs from the request."`
 }
 
 // RetrySelection selects retrying jobs by exactly one of job and all.
@@ -79,8 +78,9 @@ func listQueues(ctx context.Context, c *caller, in *Paging) (List[operate.QueueS
 func createQueue(ctx context.Context, c *caller, in *struct{ Body NewQueue }) (CreatedQueue, error) {
 	b := &in.Body
 	q, err := c.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: b.Name, Group: b.Group,
-		Partitions: b.Partitions, Replicas: b.Replicas, Config: b.Settings, Update: b.Update})
-	return CreatedQueue(q), err
+		Partitions: b.Partitions, Replicas: b.Replicas, Config: b.Settings, Update: b.Update, MustMatch: true})
+	return CreatedQueue{Topic: q.Topic, Partitions: q.Partitions, Group: q.Group, DeadLetterTopic: q.DeadLetterTopic,
+		Attempts: q.Attempts, Backoff: q.Backoff, TopicExisted: q.TopicExisted, Updated: q.Updated}, err
 }
 
 func listRetries(ctx context.Context, c *caller, in *struct {

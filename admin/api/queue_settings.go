@@ -45,13 +45,14 @@ func listQueueSettings(ctx context.Context, c *caller, in *GroupPath) (List[Queu
 
 func alterQueue(ctx context.Context, c *caller, in *struct {
 	GroupPath
+	LossConfirmation
 	Body QueueChange
 }) (*struct{}, error) {
 	if err := checkQueue(ctx, c, in.Group); err != nil && !errors.Is(err, pulsemq.ErrUnknownGroup) {
 		return nil, err
 	}
 	return nil, operate.AlterQueue(ctx, c.Admin(), in.Group,
-		pulsemq.QueueChange{Set: in.Body.Set, Unset: in.Body.Unset})
+		pulsemq.QueueChange{Set: in.Body.Set, Unset: in.Body.Unset, AllowDataLoss: in.AllowDataLoss})
 }
 
 func pauseQueue(ctx context.Context, c *caller, in *GroupPath) (*struct{}, error) {

@@ -11,7 +11,7 @@ import (
 
 // RemoteWait says whether to wait for an operation on the bucket.
 type RemoteWait struct {
-	Wait bool `json:"wait,omitempty" doc:"Wait up to 30 seconds for the operation to finish. It continues in the background if done is false."`
+	Wait bool `json:"wait,omitempty" doc:"Wait up to 30 seconds for the operation to finish. It continues in the background if done is false. Waiting for a flush needs the operate permission on the cluster."`
 }
 
 // ResumeConfirmation says whether to resume a cluster.
@@ -51,14 +51,14 @@ func getTopicRemote(ctx context.Context, c *caller, in *TopicPath) (operate.Remo
 }
 
 func flushRemote(ctx context.Context, c *caller, in *struct{ Body RemoteWait }) (operate.RemoteProgress, error) {
-	return in.Body.run(ctx, c, (&operate.RemoteFlush{}).Step)
+	return in.Body.run(ctx, c, (&operate.RemoteFlush{Wait: in.Body.Wait}).Step)
 }
 
 func flushTopicRemote(ctx context.Context, c *caller, in *struct {
 	TopicPath
 	Body RemoteWait
 }) (operate.RemoteProgress, error) {
-	return in.Body.run(ctx, c, (&operate.RemoteFlush{Topic: in.Topic}).Step)
+	return in.Body.run(ctx, c, (&operate.RemoteFlush{Topic: in.Topic, Wait: in.Body.Wait}).Step)
 }
 
 func verifyTopicRemote(ctx context.Context, c *caller, in *struct {

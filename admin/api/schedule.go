@@ -59,19 +59,21 @@ type EndedSchedule struct {
 	Executed bool     `json:"executed"`
 }
 
-// Cancel names scheduled messages by exactly one of key, key_base64, id and all.
+// Cancel names scheduled messages by exactly one of key, key_base64, id and all. With a due time, it names one
+// message, as EarlyDelivery does.
 type Cancel struct {
-	Key       string `json:"key,omitempty"`
-	KeyBase64 []byte `json:"key_base64,omitempty"`
-	ID        string `json:"id,omitempty"`
-	All       bool   `json:"all,omitempty" doc:"Cancel all of the topic's scheduled messages. Cron schedules are kept."`
-	Count     bool   `json:"count,omitempty" doc:"Count the matches just before canceling them, as a dry run does."`
+	Key       string    `json:"key,omitempty"`
+	KeyBase64 []byte    `json:"key_base64,omitempty"`
+	ID        string    `json:"id,omitempty"`
+	Due       time.Time `json:"due,omitzero" required:"false" doc:"Cancel only the message with this deliver_at, as listed. Leave out the key and ID if it has neither. The status is 404 if the message is no longer scheduled."`
+	All       bool      `json:"all,omitempty" doc:"Cancel all of the topic's scheduled messages. Cron schedules are kept."`
+	Count     bool      `json:"count,omitempty" doc:"Count the matches just before canceling them, as a dry run does."`
 	Confirmation
 }
 
 // Cancelled is the response to a Cancel. Counting the matches requires the consume permission.
 type Cancelled struct {
-	Count    *CancelCount `json:"count,omitempty" doc:"The number of matching messages. It is returned by a dry run, or if count was set."`
+	Count    *CancelCount `json:"count,omitempty" doc:"The number of matching messages. It is returned by a dry run, or if count or due was set."`
 	Executed bool         `json:"executed"`
 }
 
@@ -80,13 +82,14 @@ type CancelCount struct {
 	Matches  int  `json:"matches"`
 	Looked   int  `json:"looked"`
 	Complete bool `json:"complete" doc:"False if the scan stopped after 2 seconds, so more messages may match."`
+	Late     bool `json:"late,omitempty" doc:"True if some matches came due before the cancellation, so they may have been delivered."`
 }
 
 func (a *API) scheduleRoutes() {
 	route(a, all, operation("GET /topics/{topic}/scheduled", "listScheduled",
 		"List scheduled messages, earliest first"), a.listScheduled)
 	route(a, all, operation("POST /topics/{topic}/scheduled/cancel", "cancelScheduled",
-		"Cancel scheduled messages by key or ID, or all of them"), a.cancelScheduled)
+		"Cancel one scheduled message, those with a key or ID, or all of them"), a.cancelScheduled)
 	route(a, all, operation("POST /topics/{topic}/scheduled/run", "runScheduled",
 		"Deliver a scheduled message now"), a.runScheduled)
 	route(a, view, operation("GET /topics/{topic}/schedules", "listSchedules",
@@ -140,31 +143,54 @@ func (a *API) cancelScheduled(ctx context.Context, c *caller, in *struct {
 	b := &in.Body
 	key := cmp.Or(b.Key, string(b.KeyBase64))
 	switch {
-	case b.All && key+b.ID != "", !b.All && (key == "") == (b.ID == ""),
+	case !b.Due.IsZero() && !b.All:
+		return a.cancelOne(ctx, c, in.Topic, &EarlyDelivery{b.Key, b.KeyBase64, b.ID, b.Due, b.Confirmation})
+	case b.All && (key+b.ID != "" || !b.Due.IsZero()), !b.All && (key == "") == (b.ID == ""),
 		b.Key != "" && b.KeyBase64 != nil:
 		return Cancelled{}, operate.Inputf("set exactly one of these fields: key, key_base64, id, all")
 	}
 	done := Cancelled{Executed: b.Execute}
+	var first pulsemq.Message // the match that is due first
 	var err error
 	switch {
 	case b.Execute && !b.Count:
 	case b.All:
 		var d pulsemq.Scheduled
 		d, err = c.Admin().DescribeScheduled(ctx, in.Topic, 0, nil)
-		done.Count = &CancelCount{int(d.Waiting), int(d.Waiting), true}
+		done.Count, first.DeliverAt = &CancelCount{Matches: int(d.Waiting), Looked: int(d.Waiting), Complete: true}, d.Next
 	default:
 		done.Count = new(CancelCount)
-		*done.Count, _, err = a.findScheduled(ctx, c, in.Topic, scheduledMatch{key: key, id: b.ID}, countTime)
+		*done.Count, first, err = a.findScheduled(ctx, c, in.Topic, scheduledMatch{key: key, id: b.ID}, countTime)
 	}
 	switch {
 	case err != nil || !b.Execute:
 		return done, err
 	case b.All:
-		return done, c.Admin().CancelAllScheduled(ctx, in.Topic)
+		err = c.Admin().CancelAllScheduled(ctx, in.Topic)
 	case key != "":
-		return done, c.Admin().CancelByKey(ctx, in.Topic, []byte(key))
+		err = c.Admin().CancelByKey(ctx, in.Topic, []byte(key))
+	default:
+		err = c.Admin().CancelByID(ctx, in.Topic, b.ID)
 	}
-	return done, c.Admin().CancelByID(ctx, in.Topic, b.ID)
+	if done.Count != nil && done.Count.Matches > 0 {
+		done.Count.Late = !first.DeliverAt.After(time.Now())
+	}
+	return done, err
+}
+
+// cancelOne fails unless the broker confirms that it has canceled the message in time.
+func (a *API) cancelOne(ctx context.Context, c *caller, topic string, which *EarlyDelivery) (Cancelled, error) {
+	count, m, err := a.findOneScheduled(ctx, c, topic, which)
+	done := Cancelled{&count, which.Execute}
+	if err != nil || !which.Execute {
+		return done, err
+	}
+	m.ID = which.ID // otherwise, the key identifies the message
+	canceled, err := c.Admin().CancelScheduled(ctx, &m)
+	if err == nil && !canceled {
+		err = errNotScheduled()
+	}
+	return done, err
 }
 
 // scheduledMatch selects the scheduled messages that have a key, or an ID, or neither.
@@ -183,11 +209,11 @@ func (s scheduledMatch) matches(m *pulsemq.Message) bool {
 	return m.ID == s.id && (s.id != "" || len(m.Key) == 0)
 }
 
-// findScheduled counts the scheduled messages that match, and also returns the last of them.
+// findScheduled counts the scheduled messages that match, and also returns the first of them.
 func (a *API) findScheduled(ctx context.Context, c *caller, topic string, wanted scheduledMatch,
-	limit time.Duration) (count CancelCount, last pulsemq.Message, _ error) {
+	limit time.Duration) (count CancelCount, first pulsemq.Message, _ error) {
 	if err := a.enterReader(ctx, c, &a.reads); err != nil {
-		return count, last, err
+		return count, first, err
 	}
 	defer a.reads.leave(c.principal)
 	var end time.Time
@@ -197,12 +223,14 @@ func (a *API) findScheduled(ctx context.Context, c *caller, topic string, wanted
 			end = time.Now().Add(limit)
 		}
 		if count.Looked++; wanted.matches(m) {
-			count.Matches, last = count.Matches+1, *m
+			if count.Matches++; count.Matches == 1 {
+				first = *m
+			}
 		}
 		count.Complete = time.Now().Before(end)
 		return count.Complete && (wanted.due.IsZero() || !m.DeliverAt.After(wanted.due))
 	})
-	return count, last, err
+	return count, first, err
 }
 
 func scheduleOf(s *pulsemq.Schedule) Schedule {

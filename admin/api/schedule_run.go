@@ -14,7 +14,7 @@ import (
 const runScanTime = 10 * time.Second
 
 func errNotScheduled() error {
-	return problemf(http.StatusNotFound, "no scheduled message has this key or ID; it may have been delivered or canceled")
+	return problemf(http.StatusNotFound, "no such message is scheduled; it may already have been delivered or canceled")
 }
 
 // EarlyDelivery names one scheduled message by one of key, key_base64 and id, by its due time, or by both.
@@ -36,26 +36,13 @@ type DeliveredEarly struct {
 func (a *API) runScheduled(ctx context.Context, c *caller, in *struct {
 	TopicPath
 	Body EarlyDelivery
-}) (none DeliveredEarly, _ error) {
+}) (DeliveredEarly, error) {
 	b := &in.Body
-	key := cmp.Or(b.Key, string(b.KeyBase64))
-	if key != "" && b.ID != "" || key+b.ID == "" && b.Due.IsZero() || b.Key != "" && b.KeyBase64 != nil {
-		return none, operate.Inputf("set exactly one of these fields: key, key_base64, id (or only due, if the message has none of them)")
+	_, m, err := a.findOneScheduled(ctx, c, in.Topic, b)
+	if err != nil {
+		return DeliveredEarly{}, err
 	}
-	count, m, err := a.findScheduled(ctx, c, in.Topic, scheduledMatch{key, b.ID, b.Due}, runScanTime)
 	done := DeliveredEarly{m.DeliverAt.UTC(), b.Execute}
-	switch {
-	case err != nil:
-		return none, err
-	case count.Matches > 1:
-		return none, problemf(http.StatusConflict,
-			"%d scheduled messages match, but only one can run now: it must differ from the others in its key, ID or due time", count.Matches)
-	case !count.Complete:
-		return none, problemf(http.StatusConflict,
-			"the topic has too many scheduled messages to search in %v: cancel the message and send it again", runScanTime)
-	case count.Matches == 0:
-		return none, errNotScheduled()
-	}
 	if err := checkNotDuplicate(ctx, c, &m); err != nil || !b.Execute {
 		return done, err
 	}
@@ -65,6 +52,28 @@ func (a *API) runScheduled(ctx context.Context, c *caller, in *struct {
 		err = errNotScheduled()
 	}
 	return done, err
+}
+
+// findOneScheduled fails unless exactly one scheduled message matches.
+func (a *API) findOneScheduled(ctx context.Context, c *caller, topic string, b *EarlyDelivery) (count CancelCount,
+	m pulsemq.Message, err error) {
+	key := cmp.Or(b.Key, string(b.KeyBase64))
+	if key != "" && b.ID != "" || key+b.ID == "" && b.Due.IsZero() || b.Key != "" && b.KeyBase64 != nil {
+		return count, m, operate.Inputf("set exactly one of these fields: key, key_base64, id (or only due, if the message has none of them)")
+	}
+	count, m, err = a.findScheduled(ctx, c, topic, scheduledMatch{key, b.ID, b.Due}, runScanTime)
+	switch {
+	case err != nil:
+	case count.Matches > 1:
+		err = problemf(http.StatusConflict,
+			"%d scheduled messages match, but a single message must differ from the others in its key, ID or due time", count.Matches)
+	case !count.Complete:
+		err = problemf(http.StatusConflict,
+			"the topic has too many scheduled messages to search in %v: cancel the message by its key or ID", runScanTime)
+	case count.Matches == 0:
+		err = errNotScheduled()
+	}
+	return count, m, err
 }
 
 // checkNotDuplicate fails if the topic would drop a scheduled message now, which it may not do when the

@@ -49,6 +49,7 @@ func (a *API) sessionRoutes() {
 		func(ctx context.Context, c *caller, _ *struct{}) (Session, error) {
 			login, _ := a.loginOf(exchangeOf(ctx).r)
 			err := c.confirm(ctx) // the login may have expired or become required
+			a.sessions.endIfRejected(exchangeOf(ctx).r, err)
 			anonymous := login == Login{}
 			if login.Token != "" {
 				login.User = c.principal
@@ -155,6 +156,17 @@ func (s *sessions) ofBusiest() []digest {
 	}
 	return slices.DeleteFunc(slices.Collect(maps.Keys(s.byCookie)),
 		func(cookie digest) bool { return counts[s.byCookie[cookie].principal] < most })
+}
+
+// endIfRejected ends a request's session if err says that its credentials are no longer valid. Otherwise
+// an open browser tab would keep trying them, and would sign in by itself if the user was enabled again.
+func (s *sessions) endIfRejected(r *http.Request, err error) {
+	if err == nil || r.Header.Get("Authorization") != "" || problemOf(err).Status != http.StatusUnauthorized {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.byCookie, cookieOf(r))
 }
 
 func (s *sessions) end(e exchange) {

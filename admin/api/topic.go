@@ -75,13 +75,18 @@ type TopicChange struct {
 	Partitions uint32            `json:"partitions,omitempty" doc:"The new total number of partitions. It can only increase."`
 	Set        map[string]string `json:"set,omitempty"`
 	Unset      []string          `json:"unset,omitempty" doc:"Settings to reset to their defaults."`
-	DryRun     bool              `json:"dry_run,omitempty" doc:"Validate the change without applying it, and estimate how many unfinished jobs it would delete."`
+	DryRun     bool              `json:"dry_run,omitempty" doc:"Validate the change without applying it, and count the messages that it would lose or reorder."`
 }
 
-// AlteredTopic is a topic after a change. Only a dry run reports losses.
+// AlteredTopic is a topic after a change.
 type AlteredTopic struct {
 	ListedTopic
-	operate.Losses
+	DataLoss string `json:"data_loss,omitempty" doc:"For a dry run, how many messages the change would lose or reorder. Absent if it needs no allow_data_loss."`
+}
+
+// LossConfirmation is the parameter that confirms a harmful change of settings.
+type LossConfirmation struct {
+	AllowDataLoss bool `query:"allow_data_loss" doc:"Make the change even if it loses or reorders messages. Otherwise, such a change fails with status 409, and the problem's detail has the counts."`
 }
 
 // Trim selects the records to delete.
@@ -163,14 +168,15 @@ func createTopic(ctx context.Context, c *caller, in *struct{ Body NewTopic }) (L
 
 func alterTopic(ctx context.Context, c *caller, in *struct {
 	TopicPath
+	LossConfirmation
 	Body TopicChange
 }) (AlteredTopic, error) {
 	change := pulsemq.TopicChange{Set: in.Body.Set, Unset: in.Body.Unset,
-		Partitions: in.Body.Partitions, ValidateOnly: in.Body.DryRun}
+		Partitions: in.Body.Partitions, ValidateOnly: in.Body.DryRun, AllowDataLoss: in.AllowDataLoss || in.Body.DryRun}
 	partitions, err := c.Admin().AlterTopic(ctx, in.Topic, change)
 	altered := AlteredTopic{ListedTopic: ListedTopic{in.Topic, int(partitions)}}
 	if err == nil && change.ValidateOnly {
-		altered.Losses = operate.AlterLosses(ctx, c.Admin(), in.Topic, change)
+		altered.DataLoss, err = c.Admin().TopicChangeLoss(ctx, in.Topic, change)
 	}
 	return altered, err
 }
@@ -189,7 +195,7 @@ func deleteTopic(ctx context.Context, c *caller, in *struct {
 	case in.Execute:
 		_, err = c.Admin().DeleteTopic(ctx, in.Topic)
 	default:
-		effect.Losses = operate.DeleteLosses(ctx, c.Admin(), &d)
+		effect.Losses, err = operate.DeleteLosses(ctx, c.Admin(), &d), operate.CheckDeletable(&d)
 	}
 	return effect, err
 }

@@ -55,7 +55,7 @@ func (b *broker) delete(topic string) error {
 
 func (b *broker) alter(topic string, settings ...string) {
 	b.t.Helper()
-	_, err := b.AlterTopic(b.ctx, topic, pulsemq.TopicChange{Set: pairs(settings)})
+	_, err := b.AlterTopic(b.ctx, topic, pulsemq.TopicChange{Set: pairs(settings), AllowDataLoss: true})
 	must(b.t, err)
 }
 

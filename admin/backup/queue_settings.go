@@ -75,7 +75,7 @@ func (j *Job) restoreQueueSettings(ctx context.Context, pending map[string]map[s
 			continue
 		}
 		if _, err := within(ctx, j, func(ctx context.Context) (any, error) {
-			return nil, j.Client.Admin().AlterQueue(ctx, group, pulsemq.QueueChange{Set: settings})
+			return nil, j.Client.Admin().AlterQueue(ctx, group, pulsemq.QueueChange{Set: settings, AllowDataLoss: true})
 		}); err != nil {
 			return fmt.Errorf("settings of group %q: %w", group, err)
 		}

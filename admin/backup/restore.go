@@ -173,6 +173,7 @@ func (j *Job) createTopic(ctx context.Context, t *Topic, spec pulsemq.TopicSpec)
 }
 
 func (j *Job) alterTopic(ctx context.Context, t *Topic, change pulsemq.TopicChange) error {
+	change.AllowDataLoss = true // the messages had these settings when they were backed up
 	_, err := within(ctx, j, func(ctx context.Context) (any, error) {
 		return j.Client.Admin().AlterTopic(ctx, t.Name, change)
 	})

@@ -44,11 +44,11 @@ func TestCheckComparesAStandbyWithItsSource(t *testing.T) {
 		pulsemq.AccessChange{Op: proto.AccessOpDelete, Principal: "user:intern"},
 		pulsemq.AccessChange{Op: proto.AccessOpSetQuota, Principal: "user:shop", Quota: &pulsemq.Quota{Connections: 5}})
 	source.addUser("viewer", "role:viewer")
-	must(t, source.admin.AlterQueue(source.ctx, "workers", pulsemq.QueueChange{Set: map[string]string{"paused": "true", "filter": "key=a"}}))
+	must(t, source.admin.AlterQueue(source.ctx, "workers", pulsemq.QueueChange{Set: map[string]string{"paused": "true", "filter": "key=a"}, AllowDataLoss: true}))
 	source.commit("newcomers", "jobs", 1)
 	schedule("jobs", "changed", "0 10 29 2 *")
 	source.send(delayed("later", time.Hour))
-	_, err := source.admin.AlterTopic(source.ctx, "jobs", pulsemq.TopicChange{Partitions: 2, Set: map[string]string{"queue.max.deliveries": "9"}})
+	_, err := source.admin.AlterTopic(source.ctx, "jobs", pulsemq.TopicChange{Partitions: 2, Set: map[string]string{"queue.max.deliveries": "9"}, AllowDataLoss: true})
 	must(t, err)
 	_, err = source.admin.DeleteTopic(source.ctx, "gone")
 	must(t, err)

@@ -104,7 +104,7 @@ func (m *Mirror) recreate(ctx context.Context, name string) error {
 	}
 	_, err = m.admin.CreateTopic(ctx, pulsemq.TopicSpec{Name: name, Partitions: uint32(len(d.Partitions)), Replicas: d.Replicas, Config: config})
 	if errors.Is(err, pulsemq.ErrTopicExists) { // a running mirror was first
-		_, err = m.admin.AlterTopic(ctx, name, pulsemq.TopicChange{Set: config})
+		_, err = m.admin.AlterTopic(ctx, name, pulsemq.TopicChange{Set: config, AllowDataLoss: true})
 	}
 	if err != nil {
 		return fmt.Errorf("it was deleted, but could not be created again with its settings %v: %w", config, err)

@@ -70,6 +70,11 @@ func routeTopic(source secured) {
 	source.fixture.alter("jobs", pulsemq.TopicChange{Set: map[string]string{keyDeadLetter: "failed"}})
 }
 
+func routeAndEnd(source secured) {
+	routeTopic(source)
+	source.fixture.alter("jobs", pulsemq.TopicChange{Unset: []string{keyDeadLetter}})
+}
+
 func routeUnusedGroup(source secured) {
 	must(source.t, source.admin.AlterQueue(source.ctx, "workers", pulsemq.QueueChange{Set: map[string]string{keyDeadLetter: "failed"}}))
 }
@@ -99,7 +104,8 @@ func TestADeadLetterArrivesAfterItsInheritedDeny(t *testing.T) {
 }
 
 func TestAnInheritedDenyIsCopiedWithoutNewDeadLetters(t *testing.T) {
-	for name, route := range map[string]func(secured){"topic": routeTopic, "group": routeGroup, "unused group": routeUnusedGroup} {
+	for name, route := range map[string]func(secured){"topic": routeTopic, "group": routeGroup, "unused group": routeUnusedGroup,
+		"former route": routeAndEnd} {
 		t.Run(name, func(t *testing.T) {
 			source, destination := startWithDeniedReader(t)
 			source.produce("failed", 0, "secret")

@@ -86,7 +86,7 @@ func TestTopicsPartitionsAndSettingsFollowTheSource(t *testing.T) {
 	source.create("shop.users", 1, "cleanup.policy=compact", "dedup.window.ms=1h", "max.message.bytes=100KiB", "dead.letter.topic=shop.dead")
 	m.awaitState("shop.users", StateMirroring, "")
 	_, err := source.admin.AlterTopic(source.ctx, "shop.users",
-		pulsemq.TopicChange{Partitions: 3, Set: map[string]string{"retention.ms": "36h", "dedup.window.ms": "1h"}})
+		pulsemq.TopicChange{Partitions: 3, Set: map[string]string{"retention.ms": "36h", "dedup.window.ms": "1h"}, AllowDataLoss: true})
 	must(t, err)
 	source.produce("shop.users", 2, "a")
 	awaitCopy(source, destination, "shop.users", 1)
@@ -283,13 +283,14 @@ func TestBatchesThatAreTooLargeAreSplit(t *testing.T) {
 }
 
 func TestRejectedBatchStopsThePartition(t *testing.T) {
-	source, destination := startFixture(t), startFixture(t, "topics.validate-compressed=true")
-	source.create("t", 1)
+	source, destination := startFixture(t), startFixture(t)
+	source.create("t", 1, "compression.validate=false")
 	source.produce("t", 0, "good")
 	bad := kafkaBatch(t, 0, 1, -1, uint16(proto.CodecGzip), "not gzip")
 	_, err := source.admin.AppendBatch(source.ctx, "t", 0, bad)
 	must(t, err)
-	runMirror(source, destination, Options{}).awaitState("t", StateStopped, "the destination rejected the batch at offset 1")
+	validating := Options{Config: map[string]string{"compression.validate": "true"}}
+	runMirror(source, destination, validating).awaitState("t", StateStopped, "the destination rejected the batch at offset 1")
 	destination.awaitBounds("t", "0-1")
 }
 

@@ -49,7 +49,8 @@ func CheckConfig(config map[string]string) error {
 			return fmt.Errorf("%s cannot be set, because pulsectl mirror manages it", key)
 		}
 	}
-	if _, errs := core.ParseTopicConfig(config, core.TopicConfig{}); len(errs) > 0 {
+	_, errs := core.ParseTopicConfig(config, core.TopicConfig{})
+	if errs = append(errs, core.AmbiguousSettings(config)...); len(errs) > 0 {
 		return errs
 	}
 	return nil

@@ -35,6 +35,7 @@ func (s *fixture) awaitSetting(topic, key, text string) {
 
 func (s *fixture) alter(topic string, change pulsemq.TopicChange) {
 	s.t.Helper()
+	change.AllowDataLoss = true
 	_, err := s.admin.AlterTopic(s.ctx, topic, change)
 	must(s.t, err)
 }
@@ -64,7 +65,7 @@ func expectBlocked(source, destination *fixture, topic, reason string) {
 // The cases share two brokers, and each has its own topics.
 func TestMirrorNeverDivergesSilently(t *testing.T) {
 	from := processtest.Start(t, "kafka.port=0")
-	to := processtest.Start(t, "kafka.port=0", "retention.ms=1h", "remote.url="+t.TempDir(), "topics.validate-compressed=true")
+	to := processtest.Start(t, "kafka.port=0", "retention.ms=1h", "remote.url="+t.TempDir())
 	for name, test := range map[string]func(t *testing.T, source, destination *fixture){
 		"choices":   topicRemembersItsChoices,
 		"settings":  skippedSettingIsReported,
@@ -173,12 +174,14 @@ func possiblyMissedTombstoneIsReported(t *testing.T, source, destination *fixtur
 
 func stoppedPartitionIsReportedAndMakesOffsetsProvisional(t *testing.T, source, destination *fixture, node *processtest.Node) {
 	source.create("input", 1)
-	source.create("output", 1)
+	source.create("output", 1, "compression.validate=false")
 	source.produce("input", 0, "a", "b")
 	_, err := source.admin.AppendBatch(source.ctx, "output", 0, kafkaBatch(t, 0, 1, -1, uint16(proto.CodecGzip), "not gzip"))
 	must(t, err)
 	source.commit("processor", "input", 2)
-	m := runMirror(source, destination, only("input", "output"))
+	validating := only("input", "output")
+	validating.Config = map[string]string{"compression.validate": "true"}
+	m := runMirror(source, destination, validating)
 	awaitCopy(source, destination, "input", 2)
 	destination.awaitSetting("output", keyProblem, stoppedPrefix)
 	m.awaitRounds(3) // the offset may have been provisional before the partition stopped

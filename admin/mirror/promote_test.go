@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
@@ -118,6 +119,7 @@ func TestPromotionCopiesTheRestItself(t *testing.T) {
 
 func TestPromotionDoesNotWaitForALastBatchThatCannotBeCompared(t *testing.T) {
 	source, destination := startMirrored(t)
+	source.alter("t", pulsemq.TopicChange{Set: map[string]string{"compression.validate": "false"}})
 	_, err := source.admin.AppendBatch(source.ctx, "t", 0, kafkaBatch(t, 0, 1, -1, uint16(proto.CodecGzip), "not gzip"))
 	must(t, err)
 	m := runMirror(source, destination, Options{})

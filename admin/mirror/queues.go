@@ -153,7 +153,7 @@ func (m *Mirror) alterQueue(ctx context.Context, group string, set map[string]st
 		set = maps.Clone(set)
 		set[proto.TopicConfigMirror] = "true"
 	}
-	return m.admin.AlterQueue(ctx, group, pulsemq.QueueChange{Set: set})
+	return m.admin.AlterQueue(ctx, group, pulsemq.QueueChange{Set: set, AllowDataLoss: true}) // confirmed at the source
 }
 
 // mayChange reports whether a group is idle at the destination, and its topics are still mirrors.

@@ -84,7 +84,8 @@ func TestEachNewFilterIsCopiedWithItsBacklogSetting(t *testing.T) {
 		{"filter": "key=c", "filter.backlog": "keep"},
 	} {
 		// CreateQueue sends only the settings that differ, as the mirror does.
-		_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "t", Group: "workers", GroupConfig: want, Update: true})
+		_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "t", Group: "workers", GroupConfig: want,
+			Update: true, AllowDataLoss: true})
 		must(t, err)
 		must(t, m.copyQueueSettings(source.ctx, "workers", nil, nil))
 		for name, site := range map[string]*fixture{"source": source, "destination": destination} {

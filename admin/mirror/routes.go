@@ -37,9 +37,10 @@ func (m *Mirror) findExposures(ctx context.Context, routes deniedRoutes, repair 
 	}
 	topics, topicsErr := compare(routes.Topics, m.topicRoute)
 	groups, groupsErr := compare(routes.Groups, m.groupRoute)
-	exposed := spec.Exposures(routes.readers, routes.DeadLetterTopics, access.DeadLetterTopics{Topics: topics, Groups: groups})
+	former, formerErr := compare(routes.Former, m.formerSources)
+	exposed := spec.Exposures(routes.readers, routes.DeadLetterTopics, access.DeadLetterTopics{Topics: topics, Groups: groups, Former: former})
 	maps.DeleteFunc(exposed, func(topic, _ string) bool { return !m.options.Topics.Has(topic) })
-	return exposed, cmp.Or(topicsErr, groupsErr)
+	return exposed, cmp.Or(topicsErr, groupsErr, formerErr)
 }
 
 // topicRoute returns a topic's dead-letter topic at the destination. If repair is set, it first gives a mirror the
@@ -64,6 +65,19 @@ func (m *Mirror) topicRoute(ctx context.Context, name, wanted string, repair boo
 	}
 	t.stale.Store(true) // a round may have read an older value at the same time, or a newer one
 	return wanted, nil
+}
+
+// formerSources is like topicRoute for the routes that have ended at the source.
+func (m *Mirror) formerSources(ctx context.Context, name, wanted string, repair bool) (string, error) {
+	d, err := m.admin.DescribeTopic(ctx, name)
+	current, both := setting(&d, keyFormer).Value, withFormerSources(&d, wanted)
+	if err != nil || current == both || !repair || !m.options.Topics.Has(name) || stateOf(&d) != StateMirroring || isDemoted(&d) {
+		return current, err
+	}
+	if err := m.alterSettings(ctx, name, map[string]string{keyFormer: both}, false); err != nil {
+		return current, err
+	}
+	return both, nil
 }
 
 // groupRoute is like topicRoute for a queue group's own dead-letter topic.

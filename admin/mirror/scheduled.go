@@ -13,6 +13,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/jobstate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -55,6 +56,7 @@ type scheduleTopic struct {
 	from, to jobstate.Partition
 	sourceID pulsemq.TopicID
 	final    bool // a promotion needs everything, however long that takes
+	users    bool // the destination gets the source's users
 }
 
 // copyScheduled copies the new scheduled messages, and adds the other changes to the checkpoint.
@@ -73,7 +75,7 @@ func (r *stateReader) copyScheduled(ctx context.Context, topics []*topic) error 
 		if wanted, err := r.wantsScheduled(ctx, t); !wanted {
 			return scheduledError(t, err)
 		}
-		s := scheduleTopic{&t.scheduled, r.atSource(at), r.scheduleTopicOf(t), at.id, r.mode == modePromote}
+		s := scheduleTopic{&t.scheduled, r.atSource(at), r.scheduleTopicOf(t), at.id, r.mode == modePromote, r.options.Users}
 		changes, err := s.update(ctx)
 		if err != nil {
 			return scheduledError(t, unlessOld(err))
@@ -174,7 +176,13 @@ func (s *scheduleTopic) update(ctx context.Context) (*proto.ImportScheduledReque
 		return nil, err
 	}
 	maps.DeleteFunc(s.canceled, func(p proto.ScheduledPosition, _ bool) bool { return released(summary, p) })
-	return &proto.ImportScheduledRequest{SourceID: s.sourceID, Released: summary.Released, Schedules: summary.Schedules,
+	schedules := slices.Clone(summary.Schedules)
+	if !s.users { // otherwise the schedules would stop after a promotion, as if their creators had been deleted
+		for i := range schedules {
+			schedules[i].Creator = access.ForeignCreator(schedules[i].Creator)
+		}
+	}
+	return &proto.ImportScheduledRequest{SourceID: s.sourceID, Released: summary.Released, Schedules: schedules,
 		Canceled: slices.Collect(maps.Keys(s.canceled))}, nil
 }
 

@@ -13,6 +13,7 @@ import (
 
 const (
 	keyDeadLetter = "dead.letter.topic"
+	keyFormer     = "dead.letter.former.sources"
 	keyPolicy     = "cleanup.policy"
 	keyAhead      = "message.timestamp.ahead.max.ms"
 )
@@ -23,7 +24,7 @@ var retentionKeys = []string{"retention.ms", "retention.bytes"}
 // Settings for hardware, such as durability, segment sizes and tiering, are the destination's own.
 var copiedKeys = []string{"cleanup.policy", "retention.", "max.message.bytes", "message.timestamp.type",
 	"min.compaction.lag.ms", "max.compaction.lag.ms", "delete.retention.ms",
-	"message.ttl.ms", "dedup.window.ms", "queue.", keyDeadLetter, keyAhead}
+	"message.ttl.ms", "dedup.window.ms", "queue.", keyDeadLetter, keyFormer, keyAhead}
 
 func copied(key string) bool {
 	return slices.ContainsFunc(copiedKeys, func(k string) bool { return strings.HasPrefix(key, k) })
@@ -79,7 +80,10 @@ func removesRecords(source map[string]string) bool {
 // changedSettings returns the wanted settings that the topic does not have yet.
 func changedSettings(wanted map[string]string, d *pulsemq.TopicDescription) map[string]string {
 	changed := maps.Clone(wanted)
-	config, errs := core.ParseTopicConfig(wanted, core.TopicConfig{})
+	if sources, has := wanted[keyFormer]; has {
+		changed[keyFormer] = withFormerSources(d, sources)
+	}
+	config, errs := core.ParseTopicConfig(changed, core.TopicConfig{})
 	if len(errs) > 0 {
 		return changed // the broker explains what is wrong
 	}
@@ -89,6 +93,11 @@ func changedSettings(wanted map[string]string, d *pulsemq.TopicDescription) map[
 		}
 	}
 	return changed
+}
+
+// withFormerSources adds the source's former sources to a topic's own, which the broker never removes.
+func withFormerSources(d *pulsemq.TopicDescription, sources string) string {
+	return string(core.FormerSources(setting(d, keyFormer).Value).With(core.FormerSources(sources).Names()...))
 }
 
 // setting returns one of a topic's settings, or the zero value if the broker does not know it.

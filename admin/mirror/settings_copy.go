@@ -135,7 +135,8 @@ func (m *Mirror) alterSettings(ctx context.Context, topic string, set map[string
 	if len(set) == 0 {
 		return nil
 	}
-	_, err := m.admin.AlterTopic(ctx, topic, pulsemq.TopicChange{Set: set, ValidateOnly: validateOnly})
+	// Any loss was confirmed at the source.
+	_, err := m.admin.AlterTopic(ctx, topic, pulsemq.TopicChange{Set: set, AllowDataLoss: true, ValidateOnly: validateOnly})
 	if err == nil && !validateOnly {
 		m.options.Log.Info("changed a topic's settings", "topic", topic, "settings", set)
 	}

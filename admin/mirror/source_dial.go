@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -22,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core/textfile"
 )
 
 // SourceConfig says how to connect to the source. The fields after URL, except User and Mechanism,
@@ -106,7 +106,7 @@ func parseURL(url string) (seeds []string, encrypt bool, err error) {
 func (c SourceConfig) tlsConfig() (*tls.Config, error) {
 	config := &tls.Config{}
 	if c.CA != "" {
-		text, err := os.ReadFile(c.CA)
+		text, err := textfile.Read(c.CA)
 		if err != nil {
 			return nil, fmt.Errorf("--from-ca: %w", err)
 		}
@@ -119,7 +119,7 @@ func (c SourceConfig) tlsConfig() (*tls.Config, error) {
 	}
 	// Each connection rereads the files, so that they can be renewed while a mirror runs.
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		pair, err := tls.LoadX509KeyPair(c.Cert, c.CertKey)
+		pair, err := textfile.ReadKeyPair(c.Cert, c.CertKey)
 		if err != nil {
 			return nil, fmt.Errorf("--from-cert %s with --from-cert-key %s: %w", c.Cert, c.CertKey, err)
 		}

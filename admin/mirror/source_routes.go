@@ -33,7 +33,7 @@ func (m *Mirror) readRoutes(ctx context.Context, broker int32) (routes access.De
 func (m *Mirror) describeRoutes(ctx context.Context, selected *Options) (access.DeadLetterTopics, error) {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
-	routes := access.DeadLetterTopics{Topics: map[string]string{}, Groups: map[string]string{}}
+	routes := access.NewDeadLetterTopics()
 	topics, err := m.source.topics(ctx, selected)
 	if err != nil {
 		return routes, err
@@ -47,7 +47,7 @@ func (m *Mirror) describeRoutes(ctx context.Context, selected *Options) (access.
 		resources = append(resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name, ConfigNames: keys})
 	}
 	for _, t := range topics {
-		add(kmsg.ConfigResourceTypeTopic, t.name, keyDeadLetter)
+		add(kmsg.ConfigResourceTypeTopic, t.name, keyDeadLetter, keyFormer)
 	}
 	for _, g := range groups {
 		if g.queue { // the source rejects a list that looks like an old mirror's
@@ -65,7 +65,10 @@ func (m *Mirror) describeRoutes(ctx context.Context, selected *Options) (access.
 			}
 			for _, c := range r.Configs {
 				switch {
-				case c.Name != keyDeadLetter || c.Value == nil || *c.Value == "" || *c.Value == core.FollowTopic:
+				case c.Value == nil || *c.Value == "" || *c.Value == core.FollowTopic:
+				case c.Name == keyFormer:
+					routes.Former[r.ResourceName] = *c.Value
+				case c.Name != keyDeadLetter:
 				case r.ResourceType == kmsg.ConfigResourceTypeTopic:
 					routes.Topics[r.ResourceName] = *c.Value
 				default:

@@ -355,7 +355,7 @@ func TestRecoveryKeepsTheBacklogOfAReplacedFilter(t *testing.T) {
 		for range backlog / 100 {
 			s.produce("jobs", 0, slices.Repeat([]string{"old", "other"}, 100)...)
 		}
-		must(t, s.admin.AlterQueue(s.ctx, "workers", pulsemq.QueueChange{Set: map[string]string{"filter": "key=last"}}))
+		must(t, s.admin.AlterQueue(s.ctx, "workers", pulsemq.QueueChange{Set: map[string]string{"filter": "key=last"}, AllowDataLoss: true}))
 		s.produce("jobs", 0, "old")
 	}, func(d *fixture) { d.wantRun(slices.Repeat([]string{"old/1"}, backlog)...) })
 }

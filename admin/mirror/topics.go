@@ -294,7 +294,7 @@ func (m *Mirror) updateTopic(ctx context.Context, t *topic, s sourceTopic, d *pu
 
 // addPartitions raises a topic's partition count, and updates its description.
 func (m *Mirror) addPartitions(ctx context.Context, d *pulsemq.TopicDescription, count int) error {
-	change := pulsemq.TopicChange{Partitions: uint32(count)}
+	change := pulsemq.TopicChange{Partitions: uint32(count), AllowDataLoss: true} // confirmed at the source
 	if window := setting(d, "dedup.window.ms"); window.Source == pulsemq.ConfigSourceTopic {
 		change.Set = map[string]string{window.Key: window.Value} // confirms the change, as was done at the source
 	}

@@ -104,17 +104,24 @@ func GetHistory(ctx context.Context, a *pulsemq.Admin, node uint32,
 	return sum, err
 }
 
-// ListEvents returns the events of the brokers that respond, newest first.
-func ListEvents(ctx context.Context, a *pulsemq.Admin) (events []report.Event, err error) {
+func (r response[T]) notIncluded() string {
+	return fmt.Sprintf("node %d is not included: %s", r.NodeID, failureText(r.err))
+}
+
+// ListEvents returns the events of the brokers that respond, newest first, and a sentence about each other broker.
+func ListEvents(ctx context.Context, a *pulsemq.Admin) (events []report.Event, missing []string, err error) {
 	responses, err := askAll[[]report.Event](ctx, a, report.OfEvents, nil)
 	for _, one := range responses {
 		for _, event := range one.document {
 			event.Node = one.NodeID
 			events = append(events, event)
 		}
+		if one.err != nil {
+			missing = append(missing, one.notIncluded())
+		}
 	}
 	slices.SortStableFunc(events, func(a, b report.Event) int { return b.Time.Compare(a.Time) })
-	return events, err
+	return events, missing, err
 }
 
 // SelectEvents returns at most limit events from a list that has the newest first. With slowOnly, it
@@ -157,7 +164,7 @@ func ListConnections(ctx context.Context, a *pulsemq.Admin,
 		list.Items = append(list.Items, one.document.Items...)
 		list.Total += one.document.Total
 		if one.err != nil {
-			list.Missing = append(list.Missing, fmt.Sprintf("node %d is not included: %s", one.NodeID, failureText(one.err)))
+			list.Missing = append(list.Missing, one.notIncluded())
 		}
 	}
 	list.KeepBusiest(q.Limit)

@@ -21,8 +21,9 @@ var (
 )
 
 // ParseFilter parses space-separated terms. Use double quotes for a term that contains spaces.
+// Other quotes in TEXT are searched for, so that a piece of JSON such as "id":"a" can be pasted.
 //
-//	TEXT               the key, the value or a header value contains TEXT
+//	TEXT               the key, the value or a header value contains TEXT, in any case
 //	key:TEXT           the key equals TEXT
 //	header:NAME=TEXT   the record has this header; without =TEXT, any value matches
 //	value.a.0.b>300    compares a field of a JSON value, using = != < <= > >=
@@ -34,14 +35,19 @@ func ParseFilter(text string) (Filter, error) {
 	for _, quoted := range filterTerm.FindAllString(text, -1) {
 		term := strings.ReplaceAll(quoted, `"`, "")
 		switch parts := filterComparison.FindStringSubmatch(term); {
+		case quoted == "key:", quoted == "header:":
+			return nil, Inputf(`filter %q: remove the space after %s, and put double quotes around text that has spaces`,
+				text, quoted)
 		case strings.HasPrefix(quoted, "key:"):
 			filter = append(filter, func(r *pulsemq.Record) bool {
 				return r.Key != nil && string(r.Key) == term[len("key:"):]
 			})
 		case strings.HasPrefix(quoted, "header:"):
 			filter = append(filter, hasHeader(strings.Cut(term[len("header:"):], "=")))
+		case quoted == `"`+term+`"`:
+			filter = append(filter, contains(term))
 		case !strings.HasPrefix(quoted, "value."):
-			filter = append(filter, contains([]byte(term)))
+			filter = append(filter, contains(quoted))
 		case parts == nil:
 			return nil, Inputf("filter %q: expected a comparison (=, !=, <, <=, > or >=) without spaces", quoted)
 		default:
@@ -56,12 +62,12 @@ func (f Filter) Holds(r *pulsemq.Record) bool {
 	return !slices.ContainsFunc(f, func(term func(*pulsemq.Record) bool) bool { return !term(r) })
 }
 
-func contains(text []byte) func(*pulsemq.Record) bool {
+func contains(text string) func(*pulsemq.Record) bool {
+	lower := bytes.ToLower([]byte(text))
+	in := func(b []byte) bool { return bytes.Contains(bytes.ToLower(b), lower) }
 	return func(r *pulsemq.Record) bool {
-		return bytes.Contains(r.Value, text) || bytes.Contains(r.Key, text) ||
-			slices.ContainsFunc(r.Headers, func(h pulsemq.Header) bool {
-				return bytes.Contains(h.Value, text)
-			})
+		return in(r.Value) || in(r.Key) ||
+			slices.ContainsFunc(r.Headers, func(h pulsemq.Header) bool { return in(h.Value) })
 	}
 }
 

@@ -21,12 +21,14 @@ func TestFilterTerms(t *testing.T) {
 		"value.items.0.sku=A-1": true, "value.items.1.sku=A-1": false, "value.items.-1=1": false,
 		"value.paid=true": true, "value.paid!=true": false, "value.note>3": false,
 		"value.missing!=1": false,
+		`"sku":"A-1"`:      true, `"sku": "A-1"`: true, `"sku":"A"`: false, `"customer 7"`: true,
+		"a-1": true, "SHOP": true, `key:"Customer 7"`: false, `key:""`: false,
 	} {
 		if filter, err := ParseFilter(text); err != nil || filter.Holds(r) != want {
 			t.Errorf("%s should hold: %v (%v)", text, want, err)
 		}
 	}
-	for _, text := range []string{`"open`, "value.amount > 3"} {
+	for _, text := range []string{`"open`, "value.amount > 3", "key: ada", "header: source=shop"} {
 		if _, err := ParseFilter(text); !errors.As(err, &InputError{}) {
 			t.Errorf("%s is accepted", text)
 		}

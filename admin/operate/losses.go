@@ -6,15 +6,16 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Losses is the pending work that deleting, trimming or altering a topic would destroy.
+// Losses is the pending work that deleting or trimming a topic would destroy.
 type Losses struct {
 	Scheduled  int64       `json:"scheduled,omitempty" doc:"The number of scheduled messages that would be deleted."`
 	Schedules  int         `json:"schedules,omitempty" doc:"The number of cron schedules that would be deleted."`
-	Unfinished []GroupJobs `json:"unfinished,omitempty" doc:"The unfinished jobs that each queue group would lose. For a trim, each count is an upper bound. For a change of settings, it is an estimate."`
+	Unfinished []GroupJobs `json:"unfinished,omitempty" doc:"The unfinished jobs that each queue group would lose. For a trim, each count is an upper bound."`
 	Incomplete string      `json:"incomplete,omitempty" doc:"Why some messages or groups could not be counted."`
 	Dead       int64       `json:"dead,omitempty" doc:"The number of dead jobs that would be deleted with the topic, including archived ones."`
 }
@@ -84,4 +85,12 @@ func errorText(err error) string {
 		return ""
 	}
 	return err.Error()
+}
+
+// Sentence turns the broker's description of a loss into a sentence.
+func Sentence(loss string) string {
+	if loss == "" {
+		return ""
+	}
+	return strings.ToUpper(loss[:1]) + loss[1:] + "."
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -128,7 +129,7 @@ func readRangeReporting(ctx context.Context, c *pulsemq.Client, topic string, pa
 				skipped(err)
 			}
 		case err != nil:
-			return err
+			return withoutAdvice(err)
 		case r.Offset < base, r.Offset >= next, !each(r), r.Offset == next-1:
 			return nil
 		}
@@ -141,6 +142,15 @@ func readRangeReporting(ctx context.Context, c *pulsemq.Client, topic string, pa
 func passedOver(err error) bool {
 	about, is := errors.AsType[*pulsemq.PartitionError](err)
 	return is && !about.Stopped && !errors.Is(err, pulsemq.ErrBatchTooLarge)
+}
+
+// withoutAdvice removes the advice to call Seek from a consumer's error. It is meant for the consumer's
+// programmer, and not for the user who asked for the messages.
+func withoutAdvice(err error) error {
+	if e, is := errors.AsType[*pulsemq.PartitionError](err); is {
+		return fmt.Errorf("topic %q partition %d at offset %d: %w", e.Topic, e.Partition, e.Base, e.Err)
+	}
+	return err
 }
 
 // readRecord returns the record at a position, or nil.

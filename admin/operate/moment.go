@@ -1,6 +1,8 @@
 package operate
 
 import (
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -8,28 +10,31 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// The unit of a Unix time is inferred from its magnitude. Each unit covers the years 1973 to 5138
-// (nanoseconds overflow in 2262), and the ranges don't overlap. Smaller values are milliseconds
-// since 1970.
+// The unit of a Unix time is inferred from its number of digits. The accepted years are limited, because a date
+// without separators, such as 20270103 or 2027010310, would otherwise be read as a time that is years away from it.
 const (
-	UnixSecondsMin = 100_000_000
-	unixMillisMin  = UnixSecondsMin * 1000
-	unixMicrosMin  = unixMillisMin * 1000
-	unixNanosMin   = unixMicrosMin * 1000
-
-	secondsDigits = 10 // for present-day times
+	// UnixSecondsMin is the first Unix time with ten digits, in September 2001.
+	UnixSecondsMin = 1_000_000_000
+	secondsDigits  = 10
+	// unixYearsAhead is more than the longest delay of a message.
+	unixYearsAhead = 2
 )
 
-func unixMoment(number int64) time.Time {
-	switch {
-	case number >= unixNanosMin:
-		return time.Unix(0, number)
-	case number >= unixMicrosMin:
-		return time.UnixMicro(number)
-	case number >= UnixSecondsMin && number < unixMillisMin:
-		return time.Unix(number, 0)
+// unixTime matches a number, with the fraction that many languages print for seconds.
+var unixTime = regexp.MustCompile(`^(\d+)(?:\.(\d+))?$`)
+
+// unixMoment reads the whole part and the fraction of a Unix time, and reports whether it is plausible.
+func unixMoment(whole, fraction string, now time.Time) (time.Time, bool) {
+	if whole == "0" && fraction == "" {
+		return time.UnixMilli(0), true
 	}
-	return time.UnixMilli(number)
+	if !slices.Contains([]int{10, 13, 16, 19}, len(whole)) {
+		return time.Time{}, false
+	}
+	seconds, _ := strconv.ParseInt(whole[:secondsDigits], 10, 64)
+	nanos, _ := strconv.ParseInt((whole[secondsDigits:] + fraction + "000000000")[:9], 10, 64)
+	moment := time.Unix(seconds, nanos)
+	return moment, seconds >= UnixSecondsMin && moment.Before(now.AddDate(unixYearsAhead, 0, 0))
 }
 
 var (
@@ -42,24 +47,36 @@ var (
 )
 
 // ParseMoment parses a TIME argument. It may start with @, which distinguishes a Unix time from an
-// offset where both are allowed. flag names the argument in errors.
+// offset where both are allowed. flag names the argument in errors. A time before 1970 becomes 1970,
+// because no message is older.
 func ParseMoment(flag, text string, now time.Time) (time.Time, error) {
+	moment, err := parseMoment(flag, text, now)
+	if err == nil && moment.UnixMilli() < 0 {
+		return time.UnixMilli(0), nil
+	}
+	return moment, err
+}
+
+// ParseTimestamp is like ParseMoment, for a time that is stored with a message. It rejects a time before 1970.
+func ParseTimestamp(flag, text string, now time.Time) (time.Time, error) {
+	moment, err := parseMoment(flag, text, now)
+	if err == nil && moment.UnixMilli() < 0 {
+		return time.Time{}, Inputf("%s %q: a message's timestamp can't be before 1970", flag, text)
+	}
+	return moment, err
+}
+
+func parseMoment(flag, text string, now time.Time) (time.Time, error) {
 	moment := strings.TrimPrefix(text, "@")
 	if moment == "now" {
 		return now, nil
 	}
-	if number, err := strconv.ParseInt(moment, 10, 64); err == nil && number >= 0 &&
-		moment[0] != '+' {
-		return unixMoment(number), nil
-	}
-	if whole, fraction, is := strings.Cut(moment, "."); is && len(whole) == secondsDigits {
-		// Fractional seconds, as many languages print them.
-		if d, err := time.ParseDuration("0." + fraction + "s"); err == nil {
-			if seconds, err := strconv.ParseInt(whole, 10, 64); err == nil &&
-				seconds >= UnixSecondsMin {
-				return time.Unix(seconds, int64(d)), nil
-			}
+	if number := unixTime.FindStringSubmatch(moment); number != nil {
+		if t, plausible := unixMoment(number[1], number[2], now); plausible {
+			return t, nil
 		}
+		return time.Time{}, Inputf("%s %q: a Unix time must be between September 2001 and two years from now; write a date as 2026-01-31 or 2026-01-31T12:00:00Z",
+			flag, text)
 	}
 	if ago, back := strings.CutPrefix(moment, "-"); back {
 		if d, err := core.ParseDuration(ago); err == nil {
@@ -71,9 +88,7 @@ func ParseMoment(flag, text string, now time.Time) (time.Time, error) {
 		moment = moment[:len(time.DateOnly)] + "T" + moment[len(time.DateOnly)+1:]
 	}
 	for _, layout := range momentLayouts {
-		if t, err := time.Parse(layout, moment); err == nil && t.UnixMilli() < 0 {
-			return time.UnixMilli(0), nil // no record is older
-		} else if err == nil {
+		if t, err := time.Parse(layout, moment); err == nil {
 			return t, nil
 		}
 	}

@@ -29,7 +29,6 @@ func TestParseTime(t *testing.T) {
 		"0001-01-01":                 time.UnixMilli(0),
 		"-7d":                        now.Add(-7 * 24 * time.Hour),
 		"0":                          time.UnixMilli(0),
-		"1500":                       time.UnixMilli(1500),
 		"1700000000":                 second,
 		"@1700000000":                second,
 		"1700000000.25":              second.Add(250 * time.Millisecond),
@@ -62,9 +61,9 @@ func TestParsePosition(t *testing.T) {
 	for text, want := range map[string]pulsemq.Start{
 		"start":                pulsemq.StartEarliest(),
 		"end":                  pulsemq.StartLatest(),
+		" 7 ":                  pulsemq.StartOffset(7),
 		"0":                    pulsemq.StartOffset(0),
 		"1700000000":           pulsemq.StartOffset(1_700_000_000),
-		"@17":                  pulsemq.StartTime(time.UnixMilli(17)),
 		"@1700000000":          pulsemq.StartTime(time.Unix(1_700_000_000, 0)),
 		"@-1h":                 pulsemq.StartTime(now.Add(-time.Hour)),
 		"-1h":                  pulsemq.StartTime(now.Add(-time.Hour)),

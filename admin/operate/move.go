@@ -1,9 +1,11 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
@@ -21,6 +23,7 @@ type Seek struct {
 	Partition    int64     // or AllPartitions
 	To           *Position // if nil, Shift is used
 	Shift        int64
+	Queue        bool // the group is a queue group
 	Force        bool // remove the members
 	Execute      bool
 }
@@ -55,6 +58,11 @@ func (s Seek) try(ctx context.Context, a *pulsemq.Admin) ([]Move, error) {
 			return nil, err
 		}
 	}
+	if s.Queue {
+		if err := s.checkConsumed(ctx, a); err != nil {
+			return nil, err
+		}
+	}
 	moves := []Move{}
 	for _, p := range partitions {
 		before, has := committed[p.Number]
@@ -73,6 +81,18 @@ func (s Seek) try(ctx context.Context, a *pulsemq.Admin) ([]Move, error) {
 		err = a.SeekGroup(ctx, s.Group, s.Topic, targets, s.Force)
 	}
 	return moves, err
+}
+
+// checkConsumed returns an error if the queue group doesn't consume the topic. An offset alone would not attach the
+// group, so retention could delete its unfinished jobs.
+func (s Seek) checkConsumed(ctx context.Context, a *pulsemq.Admin) error {
+	a = a.Partial() // resetting one partition must work while another is offline
+	partitions, err := a.DescribeQueueIn(ctx, s.Group, s.Topic)
+	if err != nil || slices.ContainsFunc(partitions, func(p pulsemq.QueuePartition) bool { return p.Topic == s.Topic }) {
+		return err
+	}
+	return cmp.Or[error](a.Missing(), pulsemq.ErrInvalidRequest.Errorf(
+		"queue group %q does not consume topic %s: add it first with pulsectl queue create %[2]s --group %[1]q", s.Group, s.Topic))
 }
 
 // Trim returns how each partition's start offset changes if the records before a position are
@@ -120,9 +140,14 @@ func Distance(moves []Move) (sum int64) {
 	return sum
 }
 
-// resolve finds the position in each partition, clamped to the partition's range.
+// resolve finds the position in each partition, clamped to the partition's range. It rejects an
+// offset that is probably a Unix time, which would skip every message.
 func (p Position) resolve(ctx context.Context, a *pulsemq.Admin, topic string,
 	partitions []pulsemq.PartitionDescription) (map[uint32]int64, error) {
+	if p.offset >= UnixSecondsMin && !slices.ContainsFunc(partitions,
+		func(d pulsemq.PartitionDescription) bool { return d.ActualHighWatermark >= p.offset }) {
+		return nil, Inputf("offset %d is past the end of every partition; for a Unix time, use @%[1]d", p.offset)
+	}
 	var timed []pulsemq.PartitionOffset
 	if p.kind == positionMoment {
 		var err error

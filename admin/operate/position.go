@@ -29,7 +29,7 @@ var End = Position{kind: positionEnd}
 
 // ParsePosition parses start, end, OFFSET or @TIME. The @ is optional unless TIME is a plain number.
 func ParsePosition(flag, text string, now time.Time) (Position, error) {
-	switch text {
+	switch text = strings.TrimSpace(text); text {
 	case "start":
 		return Position{kind: positionStart}, nil
 	case "end":

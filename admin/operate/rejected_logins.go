@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/admin/words"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // namedLoginsMax keeps an alert's detail to a few lines.
@@ -41,6 +42,7 @@ func (o *Overview) nameRejectedLogins(brokers []report.Status) {
 }
 
 // rejectedLogins returns the latest failure of each principal, the most recent first. All unknown users count as one.
+// It leaves out the HTTP API's sign-ins, which usually come from people at the console.
 func rejectedLogins(brokers []report.Status) (logins []report.RejectedLogin) {
 	for i := range brokers {
 		logins = append(logins, brokers[i].RejectedLogins...)
@@ -48,6 +50,9 @@ func rejectedLogins(brokers []report.Status) (logins []report.RejectedLogin) {
 	slices.SortStableFunc(logins, func(a, b report.RejectedLogin) int { return cmp.Compare(a.Seconds, b.Seconds) })
 	seen := map[string]bool{}
 	return slices.DeleteFunc(logins, func(r report.RejectedLogin) bool {
+		if strings.HasPrefix(r.Client, core.APIClient) {
+			return true
+		}
 		repeated := seen[r.User]
 		seen[r.User] = true
 		return repeated

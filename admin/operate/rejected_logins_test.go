@@ -18,6 +18,7 @@ func TestAGroupWithoutConsumersNamesTheRejectedLogins(t *testing.T) {
 	}
 	o.nameRejectedLogins([]report.Status{
 		{RejectedLogins: []report.RejectedLogin{{User: "user:shop", Host: "10.0.0.1", Client: "shop", Seconds: 9},
+			{User: "user:ada", Client: "admin-api for 10.0.0.7", Seconds: 1},
 			{User: "user:old", Seconds: 500}, {Host: "10.0.0.9", Client: "`x`", Seconds: 5}}},
 		{RejectedLogins: []report.RejectedLogin{{User: "user:shop", Host: "10.0.0.2", Client: "shop", Seconds: 2},
 			{User: "token:a", Host: "::1", Client: "a", Seconds: 30}}}})

@@ -16,6 +16,7 @@ import (
 // RemoteFlush uploads restore points that cover everything stored before its first step.
 type RemoteFlush struct {
 	Topic string // "" for all tiered topics
+	Wait  bool   // the caller will call Step until the flush is done
 
 	// targets holds the index that each partition's restore point must reach. An index means the same
 	// to every leader, so a flush survives an election.
@@ -25,6 +26,8 @@ type RemoteFlush struct {
 	// epoch is the version of the metadata that must be in the bucket, or 0 until it is known.
 	epoch uint64
 }
+
+const waitNeedsOperate = "waiting for a flush needs the operate permission on the cluster, to check that the topic's settings are in the bucket"
 
 // Step starts the flush or checks on it. Call it until the progress is Done.
 func (f *RemoteFlush) Step(ctx context.Context, a *pulsemq.Admin) (RemoteProgress, error) {
@@ -36,6 +39,9 @@ func (f *RemoteFlush) Step(ctx context.Context, a *pulsemq.Admin) (RemoteProgres
 	if f.Topic == "" && len(nodes) == 0 {
 		return RemoteProgress{}, pulsemq.ErrNotAllowed.Errorf(
 			"flushing all topics needs the operate and manage permissions on the cluster")
+	}
+	if f.Wait && len(nodes) == 0 {
+		return RemoteProgress{}, pulsemq.ErrNotAllowed.Errorf(waitNeedsOperate)
 	}
 	topics, err := startOrDescribe(ctx, a, f.Topic, f.asked, a.FlushRemote)
 	if err == nil && !f.asked { // the flush has made the controller check its snapshot
@@ -55,10 +61,6 @@ func (f *RemoteFlush) Step(ctx context.Context, a *pulsemq.Admin) (RemoteProgres
 		return progress, nil
 	}
 	progress.warnOfMissing(topics)
-	if len(nodes) == 0 {
-		progress.Warnings = append(progress.Warnings, "The topic's settings may not be in the bucket yet. "+
-			"Waiting for them needs the operate permission on the cluster.")
-	}
 	if f.Topic == "" {
 		err = progress.warnOfUntiered(ctx, a, topics)
 	}
@@ -123,7 +125,7 @@ func (f *RemoteFlush) check(topics []pulsemq.RemoteTopic) (progress RemoteProgre
 }
 
 // checkNodes decides whether the flush is done. A restore also needs the metadata, which only the
-// controller uploads. Callers who may not see the nodes cannot wait for that.
+// controller uploads. A flush is never done for a caller who may not see the nodes.
 func (f *RemoteFlush) checkNodes(progress *RemoteProgress, nodes []report.Remote) {
 	progress.Done = progress.Pending == 0
 	controller := controllerOf(nodes)
@@ -134,6 +136,8 @@ func (f *RemoteFlush) checkNodes(progress *RemoteProgress, nodes []report.Remote
 	}
 	switch {
 	case len(nodes) == 0:
+		progress.Done = false
+		progress.wait(false, waitNeedsOperate)
 	case controller == nil:
 		progress.Done = false
 		progress.wait(true, "the cluster has no controller to upload the metadata")

@@ -94,7 +94,7 @@ func TestFlushWaitsForTheIndexThatItFirstSaw(t *testing.T) {
 		var f RemoteFlush
 		for i, step := range steps {
 			progress, err := f.check(tiered(healthy, step))
-			f.checkNodes(&progress, nil)
+			f.checkNodes(&progress, []report.Remote{{Controller: true}})
 			if last := i == len(steps)-1; err != nil || progress.Done != last {
 				t.Errorf("%s: step %d returns %+v and %v, want done only at the last step", name, i, progress, err)
 			}
@@ -120,6 +120,7 @@ func TestFlushWaitsForTheMetadata(t *testing.T) {
 func TestFlushDoesNotTrustADeposedOrBlindController(t *testing.T) {
 	deposed := report.Remote{Controller: true, Epoch: 6, UploadedEpoch: 5}
 	for name, nodes := range map[string][]report.Remote{
+		"the caller may not see it":      nil,
 		"its successor has not uploaded": {deposed, {Controller: true, Epoch: 9, UploadedEpoch: 5, Pending: true}},
 		"its successor did not respond":  {deposed, {Epoch: 9, UploadedEpoch: 5, Pending: true}},
 		"its snapshot is gone":           {{Controller: true, Epoch: 6, UploadedEpoch: 5, Problem: "no snapshot"}},

@@ -26,12 +26,12 @@ func newGuardedQueue(t *testing.T) *guardedQueue {
 	q := &guardedQueue{t, processtest.Context(t), n, n.Connect()}
 	_, err := q.client.Admin().CreateQueue(q.ctx, pulsemq.QueueSpec{Name: "jobs", Partitions: 1})
 	processtest.Must(t, err)
-	q.set("retention.unfinished", "keep")
+	q.set("retention.unfinished", "delete") // otherwise, a full queue rejects a replay like any other producer
 	return q
 }
 
 func (q *guardedQueue) set(key, value string) {
-	_, err := q.client.Admin().AlterTopic(q.ctx, "jobs", pulsemq.TopicChange{Set: map[string]string{key: value}})
+	_, err := q.client.Admin().AlterTopic(q.ctx, "jobs", pulsemq.TopicChange{Set: map[string]string{key: value}, AllowDataLoss: true})
 	processtest.Must(q.t, err)
 }
 
@@ -112,7 +112,7 @@ func TestAReplayStopsBeforeRetentionWouldDeleteJobs(t *testing.T) {
 	q.work("jobs", 0, 2)
 	q.replay("--execute", `1 (?s).*2 messages replayed so far`)
 
-	q.node.Ctl.Expect("topic create review --partitions 1 --config retention.bytes=1MiB", "0")
+	q.node.Ctl.Expect("topic create review --partitions 1 --config retention.bytes=1MiB --config retention.unfinished=delete", "0")
 	q.replay("--execute --again --to review", `0 (?s).*Replayed 5 `) // that topic has no jobs
 }
 
@@ -159,11 +159,12 @@ func TestAReplayLeavesRoomForDeadJobsUnlessTheyAreArchived(t *testing.T) {
 		t.Run(store, func(t *testing.T) {
 			q := newGuardedQueue(t)
 			q.set("dead.letter.topic", "")
+			if store == StoreArchive {
+				q.set("retention.unfinished", "keep")
+			}
 			q.send("jobs", "dead=1")
 			if q.work("jobs", 1, 0); store == StoreArchive {
 				q.empty()
-			} else {
-				q.set("retention.unfinished", "delete") // this keeps the job out of the archive
 			}
 			q.set("dead.letter.topic", "jobs.dead")
 			q.sendLarge(2)
@@ -265,7 +266,7 @@ func TestAReplayThatCannotSeeTheGroupSendsOnlyWhatFitsInTheTopic(t *testing.T) {
 	denied := `1 (?s).*needs the see permission on group "%s".*--force.* %d messages replayed so far`
 	shop.Expect("dlq replay jobs.dead", `0 (?s).*Would replay 2 .*Warning: .*see permission`)
 	shop.Expect("dlq replay jobs.dead --execute", fmt.Sprintf(denied, "jobs", 2))
-	processtest.Pulsectl(t, "unix:"+q.node.Data+"/admin.sock").Run("topic alter jobs --config retention.bytes=2560KiB")
+	processtest.Pulsectl(t, "unix:"+q.node.Data+"/admin.sock").Run("topic alter jobs --config retention.bytes=2560KiB --allow-data-loss")
 	shop.Expect("dlq replay jobs.dead --execute", fmt.Sprintf(denied, "jobs", 0))
 	shop.Expect("dlq replay jobs.dead --execute --all-groups", fmt.Sprintf(denied, "jobs", 0))
 	shop.Expect("dlq replay jobs.dead --execute --to jobs", fmt.Sprintf(denied, `\*`, 0))

@@ -57,6 +57,7 @@ func TestTheBrokerChecksReleasedClientsUnlessTheyCheckTheirOwnReplays(t *testing
 func TestTheBrokerChecksTheGroupsThatPulsectlCannotSee(t *testing.T) {
 	q := newGuardedQueue(t)
 	q.set("cleanup.policy", "compact")
+	q.set("queue.groups", "jobs,audit")
 	q.send("jobs", "a=1")
 	q.work("audit", 0, 1)
 	q.send("jobs", "b=1")

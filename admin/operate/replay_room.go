@@ -58,7 +58,7 @@ func (w *stallWatch) stalled(p groupProgress, now time.Time, timeout time.Durati
 
 // sizeLimit returns the size at which retention deletes a partition's unfinished jobs, or 0 if it never does.
 func sizeLimit(d *pulsemq.TopicDescription) int64 {
-	if SettingOf(d, proto.TopicConfigRetentionUnfinished) == "reject-producers" ||
+	if SettingOf(d, proto.TopicConfigRetentionUnfinished) != "delete" ||
 		SettingOf(d, proto.TopicConfigCleanupPolicy) == "compact" {
 		return 0
 	}

@@ -69,7 +69,7 @@ func (t *Tail) Next(ctx context.Context) (Arrivals, error) {
 			continue
 		}
 		if err != nil {
-			return arrived, err
+			return arrived, withoutAdvice(err)
 		}
 		chosen := t.filter.Holds(r)
 		if arrived.Sampled = read > tailBytes ||

@@ -50,7 +50,7 @@ func AccessOf(p *access.Policy) Access {
 func (a Access) Changes(actual *access.Policy, o AccessOptions) []proto.AccessChange {
 	changes := actual.KeepingACLs(a.changesByPrincipal(actual, o))
 	if len(pulsemq.SplitAccessChanges(changes)) > 1 { // only a single request is atomic
-		changes, _ = a.StagedChanges(actual, o)
+		changes = a.StagedChanges(actual, o)
 	}
 	return changes
 }

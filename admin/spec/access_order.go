@@ -20,15 +20,12 @@ const (
 	stageWidenACLs          // deleting a principal deletes its allows, so they are added last
 )
 
-// StagedChanges is like Changes, but its first n changes put all restrictions in place.
-func (a Access) StagedChanges(actual *access.Policy, o AccessOptions) (changes []proto.AccessChange, n int) {
-	changes = a.changesByPrincipal(actual, o)
+// StagedChanges is like Changes, but sorts the changes by their stage.
+func (a Access) StagedChanges(actual *access.Policy, o AccessOptions) []proto.AccessChange {
+	changes := a.changesByPrincipal(actual, o)
 	stage := stages(actual, changes)
 	slices.SortStableFunc(changes, func(a, b proto.AccessChange) int { return cmp.Compare(stage(a), stage(b)) })
-	for n < len(changes) && stage(changes[n]) < stageWiden {
-		n++
-	}
-	return actual.KeepingACLs(changes), len(actual.KeepingACLs(changes[:n]))
+	return actual.KeepingACLs(changes)
 }
 
 // stages returns a function that gives the stage of one of the changes.

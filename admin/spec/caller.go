@@ -50,14 +50,6 @@ func CallerOf(reported *pulsemq.Access) (Caller, error) {
 	return c, err
 }
 
-// Under returns the caller with the permissions that a complete policy gives it.
-func (c Caller) Under(policy *access.Policy) Caller {
-	if c.permissions != nil {
-		c.permissions, c.anyDenies = policy.Permissions(&c.Identity), policy.HasDenies()
-	}
-	return c
-}
-
 // UsesAdminSocket reports whether the caller is a local user, to whom no policy applies.
 func (c *Caller) UsesAdminSocket() bool { return access.Kind(c.Name) == "local:" }
 
@@ -92,9 +84,10 @@ func (c *Caller) has(n need) bool {
 	return c.permissions.On(n.resource, n.name).Has(n.permission)
 }
 
-// SeesEverything reports whether the caller may see all topics and groups.
+// SeesEverything reports whether the caller may see all topics and groups, with their settings.
 func (c *Caller) SeesEverything() bool {
-	return c.has(onTopic("", proto.RightSee)) && c.has(onGroup("", proto.RightSee))
+	return len(c.lacks(onTopic("", proto.RightSee), onTopic("", access.DescribeConfigs).unlessDenied(),
+		onGroup("", proto.RightSee), onGroup("", access.DescribeConfigs).unlessDenied())) == 0
 }
 
 // lacks describes each of the needs that the caller doesn't have.
@@ -117,41 +110,27 @@ func (p *planner) inheritDenies() {
 	if p.Caller.permissions == nil || !p.Caller.anyDenies {
 		return
 	}
-	var routes []access.DeadLetterRoute
+	all := access.NewDeadLetterTopics()
 	for _, name := range slices.Concat(sortedKeys(p.actual.topics), sortedKeys(p.wanted.Topics)) {
-		routes = append(routes, access.DeadLetterRoute{From: name, To: p.configAfter(name).Queue.DeadLetterTopic})
+		all.Topics[name] = p.configAfter(name).Queue.DeadLetterTopic
+		all.Former[name] = p.actual.topics[name].own[proto.TopicConfigDeadLetterFormerSources]
 	}
-	for _, g := range p.actual.groups {
-		routes = append(routes, access.DeadLetterRoute{To: g.own[keyDeadLetter]})
+	for name, g := range p.actual.groups {
+		all.Groups[name] = g.own[keyDeadLetter]
 	}
-	for _, g := range p.wanted.Groups {
-		routes = append(routes, access.DeadLetterRoute{To: g.Config[keyDeadLetter]})
+	for name, g := range p.wanted.Groups {
+		all.Groups[name] = cmp.Or(g.Config[keyDeadLetter], all.Groups[name])
 	}
-	routes = slices.DeleteFunc(routes, func(r access.DeadLetterRoute) bool { return r.To == "" || r.To == core.FollowTopic })
-	slices.SortFunc(routes, func(a, b access.DeadLetterRoute) int { return cmp.Compare(a.From, b.From) })
-	p.Caller.permissions = p.Caller.permissions.WithDeadLetters(routes)
+	p.Caller.permissions = p.Caller.permissions.WithDeadLetters(all.Routes())
 }
 
-// topicDeadLetterNeeds returns what the broker requires to change a topic's dead-letter topic.
+// topicDeadLetterNeeds returns what the broker requires to change a topic's dead-letter topic. The topic is empty
+// for a queue group, whose failed jobs can come from any topic.
 func (p *planner) topicDeadLetterNeeds(topic string, change settingsChange) []need {
 	if !change.touches(keyDeadLetter) {
 		return nil
 	}
-	return append(p.deadLetterTargetNeeds(change.set[keyDeadLetter]), onTopic(topic, proto.RightConsume).unlessDenied())
-}
-
-// groupDeadLetterNeeds is like topicDeadLetterNeeds for a group, whose failed jobs can come from any topic.
-func (p *planner) groupDeadLetterNeeds(group string, change settingsChange) []need {
-	needs := p.deadLetterTargetNeeds(change.set[keyDeadLetter])
-	if readAll := onTopic("", proto.RightConsume); needs != nil && p.Caller.has(onTopic("", proto.RightManage)) {
-		needs = append(needs, readAll.unlessDenied())
-	} else if needs != nil {
-		needs = append(needs, readAll)
-	}
-	if old := p.actual.groups[group].own[keyDeadLetter]; old != "" && change.touches(keyDeadLetter) {
-		needs = append(needs, onTopic(old, proto.RightConsume).unlessDenied())
-	}
-	return needs
+	return append(p.deadLetterTargetNeeds(change.set[keyDeadLetter]), onTopic(topic, proto.RightConsume))
 }
 
 // deadLetterTargetNeeds leaves the AlterConfigs permission to the broker if that can validate the target. The

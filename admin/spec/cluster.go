@@ -1,9 +1,11 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
@@ -81,11 +83,18 @@ func (c Cluster) expand(found *problems) Cluster {
 // addQueue adds what Admin.CreateQueue would create, except for the parts that c already has.
 func (c *Cluster) addQueue(name string, t Topic) {
 	t.path = path{"queues", name}
+	var groups []string
+	for _, group := range sortedKeys(c.Groups) {
+		if slices.Contains(c.Groups[group].Topics, name) {
+			groups = append(groups, group)
+		}
+	}
 	config := map[string]string{
 		proto.TopicConfigQueueMaxDeliveries:        pulsemq.QueueDefaultAttempts,
 		proto.TopicConfigQueueBackoffMs:            pulsemq.QueueDefaultBackoff,
 		proto.TopicConfigQueueBackoffJitterPercent: pulsemq.QueueDefaultJitterPercent,
 		proto.TopicConfigRetentionUnfinished:       pulsemq.QueueDefaultRetentionUnfinished,
+		proto.TopicConfigQueueGroups:               cmp.Or(strings.Join(groups, ","), name),
 		keyDeadLetter:                              name + ".dead",
 	}
 	maps.Copy(config, t.Config)
@@ -95,10 +104,8 @@ func (c *Cluster) addQueue(name string, t Topic) {
 		c.Topics[name+".dead"] = Topic{Partitions: new(uint32(1)), Replicas: t.Replicas, path: t.path,
 			Config: map[string]string{proto.TopicConfigRetentionMs: pulsemq.QueueDefaultDeadLetterRetention}}
 	}
-	for _, g := range c.Groups {
-		if slices.Contains(g.Topics, name) { // a second group would run every job again
-			return
-		}
+	if len(groups) > 0 { // a second group would run every job again
+		return
 	}
 	g, listed := c.Groups[name]
 	if !listed {

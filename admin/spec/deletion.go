@@ -6,7 +6,6 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
-	"github.com/pulsemq/pulsemq/proto"
 )
 
 // planDeletions deletes the topics that are pruned. The broker refuses to delete a dead-letter topic that is
@@ -17,10 +16,6 @@ func (p *planner) planDeletions() {
 	for _, name := range slices.Backward(pruned) {
 		id := p.actual.topics[name].id
 		needs := []need{onTopic(name, access.Delete)}
-		if target := p.actual.topics[name].own[keyDeadLetter]; target != "" {
-			p.warnOfExposure(nil, access.DeadLetterRoute{From: name, To: target})
-			needs = append(needs, onTopic(name, proto.RightConsume).unlessDenied())
-		}
 		p.add(Change{Kind: KindTopic, Name: name, Text: "delete", Loss: "it deletes the topic's messages", needs: needs,
 			send: func(ctx context.Context, a *pulsemq.Admin) error { return a.DeleteTopicID(ctx, id) }})
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // Export returns the topics, schedules and queue groups that the caller may see, without their defaults.
@@ -17,6 +18,7 @@ func (t Target) Export(ctx context.Context) (Cluster, error) {
 	c := Cluster{Topics: map[string]Topic{}, Groups: map[string]Group{}}
 	defaultReplicas := t.defaultReplicas(ctx)
 	for name, actual := range s.topics {
+		delete(actual.own, proto.TopicConfigDeadLetterFormerSources) // it describes the messages, which a file lacks
 		topic := Topic{Partitions: &actual.partitions, Config: actual.own, Schedules: map[string]Schedule{}}
 		if actual.replicas != defaultReplicas {
 			topic.Replicas = &actual.replicas

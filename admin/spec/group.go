@@ -21,7 +21,7 @@ func (p *planner) planGroups() {
 		if p.groupLeftToMirror(name) {
 			p.reportGroup(name, settings)
 			continue
-		} else if !p.mayPlanGroup(name, settings) {
+		} else if !p.mayPlanGroup(name) {
 			continue
 		}
 		p.alterGroup(name, g.path, p.compareGroup(name, settings))
@@ -64,22 +64,15 @@ func leaveCommands(group string, topics []string) string {
 }
 
 // mayPlanGroup reports whether the caller knows enough about a wanted group to change it. A caller who may alter
-// a group, but not see it, sets the file's settings and gets a warning. Only the group's current
-// settings show whether a new dead.letter.topic ends one of the denies that the caller knows of.
-func (p *planner) mayPlanGroup(name string, settings map[string]string) bool {
+// a group, but not see it, sets the file's settings, and the rest is left unresolved.
+func (p *planner) mayPlanGroup(name string) bool {
 	at, see := p.wanted.Groups[name].path, onGroup(name, proto.RightSee)
 	_, exists := p.actual.groups[name]
-	_, reroutes := settings[keyDeadLetter]
-	mayEndDeny := reroutes && len(p.DeniedReaders)+len(p.CurrentReaders) > 0
 	switch hidden := p.Caller.lacks(see); {
 	case len(hidden) == 0 && !exists:
 		return true
-	case len(hidden) > 0 && !mayEndDeny && p.Caller.has(onGroup(name, access.AlterConfigs)):
+	case len(hidden) > 0 && p.Caller.has(onGroup(name, access.AlterConfigs)):
 		p.leave(KindGroup, name, at, "keeps any settings that the file doesn't list; they were not compared, because %s", hidden[0])
-		if reroutes && p.HiddenReaders {
-			p.warnings.add(at, "if the current dead-letter topic of group %s inherits a deny, changing it ends that deny; ask an administrator to check",
-				core.Quote(name))
-		}
 		return true
 	}
 	return p.mayCompare(KindGroup, name, "the group", at, see, onGroup(name, access.DescribeConfigs).unlessDenied())
@@ -87,7 +80,7 @@ func (p *planner) mayPlanGroup(name string, settings map[string]string) bool {
 
 // compareGroup also resets the settings of a hidden group for which the file spells out the default. Those are not
 // among the wanted overrides, and the caller can't tell whether the group has another value. The filter and the
-// dead-letter topic stay, because resetting them blindly could run unwanted jobs or end a deny.
+// dead-letter topic stay, because resetting them blindly could run unwanted jobs or redirect failed ones.
 func (p *planner) compareGroup(name string, settings map[string]string) settingsChange {
 	change := compareSettings(settings, p.actual.groups[name].own, core.QueueGroupKeyNames())
 	if p.Caller.has(onGroup(name, proto.RightSee)) {
@@ -145,38 +138,22 @@ func (p *planner) checkGroup(name string) map[string]string {
 
 func (p *planner) alterGroup(name string, at path, change settingsChange) {
 	actual := p.actual.groups[name]
-	change = p.keepInheritedDenies(KindGroup, name, at, change)
 	parts := change.describe(actual.own)
 	if len(parts) == 0 {
 		return
 	}
-	alter := func(c settingsChange, validateOnly bool) request {
+	alter := func(c settingsChange, validateOnly, allowLoss bool) request {
 		return func(ctx context.Context, a *pulsemq.Admin) error {
-			return a.AlterQueue(ctx, name, pulsemq.QueueChange{Set: c.set, Unset: c.unset, ValidateOnly: validateOnly})
+			return a.AlterQueue(ctx, name, pulsemq.QueueChange{Set: c.set, Unset: c.unset, ValidateOnly: validateOnly, AllowDataLoss: allowLoss})
 		}
 	}
-	c := Change{Kind: KindGroup, Name: name, Text: strings.Join(parts, ", "), at: at,
-		needs:    append(p.groupDeadLetterNeeds(name, change), onGroup(name, access.AlterConfigs)),
-		validate: alter(p.validatable(change), true), send: alter(change, false)}
-	command := "pulsectl queue alter " + operate.ShellWord(name)
-	switch {
-	case !change.touches("filter"):
-	case !p.Caller.has(onGroup(name, proto.RightSee)): // no command helps, because the next plan can't see its effect
-		c.Loss = "the group may skip jobs, because its current filter can't be compared without the see permission"
-	case len(actual.topics) == 0 && !p.mayHideTopics(actual):
-	case change.set["filter"] == "":
-		c.Loss, c.Command = "the group gets the jobs that its filter excluded", command+" --unset filter"
-		c.AddsJobs = true
-	default:
-		c.Loss = "the group skips the jobs that its new filter doesn't select"
-		c.Command = command + " --config " + operate.ShellWord("filter="+change.set["filter"])
-	}
-	p.add(c)
-}
-
-// mayHideTopics reports whether a group may read topics that the caller can't see.
-func (p *planner) mayHideTopics(g groupState) bool {
-	return g.started && !p.Caller.has(onTopic("", proto.RightSee))
+	p.add(Change{Kind: KindGroup, Name: name, Text: strings.Join(parts, ", "), at: at,
+		needs:    append(p.topicDeadLetterNeeds("", change), onGroup(name, access.AlterConfigs)),
+		validate: alter(p.validatable(change), true, true),
+		send:     alter(change, false, false), sendWithLoss: alter(change, false, true),
+		countLoss: func(ctx context.Context, a *pulsemq.Admin) (string, error) {
+			return a.QueueChangeLoss(ctx, name, pulsemq.QueueChange{Set: change.set, Unset: change.unset})
+		}})
 }
 
 // startGroup starts a group on a topic, or on its new partitions, so that retention waits for its jobs there.

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Whatever the file says about a started group, its filter changes only with a warning of the loss.
+// Whatever the file says about a started group, its filter changes only if the file lists the group. The broker counts the loss.
 func TestAStartedGroupsFilterNeverChangesUnmarked(t *testing.T) {
 	for name, groups := range map[string]map[string]Group{
 		"removed":        {},
@@ -25,8 +25,8 @@ func TestAStartedGroupsFilterNeverChangesUnmarked(t *testing.T) {
 					if c.Name != "refunds" {
 						continue
 					}
-					if changes++; c.Loss == "" {
-						t.Errorf("%q is not marked as a loss", c.Text)
+					if changes++; c.countLoss == nil {
+						t.Errorf("the losses of %q are not counted", c.Text)
 					}
 				}
 				if len(plan.Problems) > 0 || (changes == 1) != listed {

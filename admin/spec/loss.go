@@ -1,70 +1,66 @@
 package spec
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// lossRules has the topic settings with which a change can lose messages or jobs. Each function reports
-// whether the configuration after a change keeps less than the one before it.
-var lossRules = map[string]func(before, after *core.TopicConfig) bool{
-	"retention.ms":    func(b, a *core.TopicConfig) bool { return a.RetentionTime < b.RetentionTime },
-	"retention.bytes": func(b, a *core.TopicConfig) bool { return a.RetentionBytes < b.RetentionBytes },
-	// Unlike reject-producers, keep lets retention.bytes delete unfinished jobs. It also lets retention.ms delete the
-	// jobs that are waiting for the topic's first queue group.
-	"retention.unfinished": func(b, a *core.TopicConfig) bool {
-		return a.RetentionUnfinished != b.RetentionUnfinished &&
-			(a.RetentionUnfinished == core.UnfinishedDelete || b.RetentionUnfinished == core.UnfinishedReject)
-	},
-	"message.ttl.ms": func(b, a *core.TopicConfig) bool { return a.Message.TTL < b.Message.TTL },
-	"queue.expired": func(b, a *core.TopicConfig) bool {
-		return a.Message.Expired == core.ExpiredDrop && b.Message.Expired != core.ExpiredDrop
-	},
-	"cleanup.policy": func(b, a *core.TopicConfig) bool {
-		return a.Cleanup != b.Cleanup && b.Cleanup != core.CleanupCompactDelete
-	},
-	"min.compaction.lag.ms": func(b, a *core.TopicConfig) bool {
-		return a.Cleanup.Compacts() && a.CompactionLagMin < b.CompactionLagMin
-	},
-	"max.compaction.lag.ms": func(b, a *core.TopicConfig) bool {
-		return a.Cleanup.Compacts() && a.CompactionLagMax < b.CompactionLagMax
-	},
-	"delete.retention.ms": func(b, a *core.TopicConfig) bool {
-		return a.Cleanup.Compacts() && a.TombstoneRetention < b.TombstoneRetention
-	},
-	"durability": func(b, a *core.TopicConfig) bool { return a.Durability < b.Durability },
-	// The bucket then lacks new messages, and its copy of a compacted topic is deleted.
-	keyTiered:          stopsUploads,
-	keyUploadsDisabled: stopsUploads,
+const keyDurability = "durability"
+
+// countLosses asks the broker how many messages each change would lose or reorder, and adds that to its Loss.
+func (t Target) countLosses(ctx context.Context, changes []Change) error {
+	losses, errs := operate.InParallel(changes, func(c Change) (string, error) {
+		if c.countLoss == nil {
+			return "", nil
+		}
+		return within(ctx, t, func(ctx context.Context) (string, error) { return c.countLoss(ctx, t.Admin) })
+	})
+	for i := range changes {
+		c, loss := &changes[i], losses[i]
+		switch err := errs[i]; {
+		case errors.Is(err, pulsemq.ErrLossNotCounted):
+			loss = "the broker is too old to count the messages that the change would lose"
+		case errors.Is(err, pulsemq.ErrNotAllowed): // the plan has a denial
+		case err != nil:
+			return fmt.Errorf("count the losses of %s %s: %w", c.Kind, c.Name, err)
+		}
+		if c.Loss != "" && loss != "" {
+			c.Loss += ", and "
+		}
+		c.Loss += loss
+	}
+	return nil
 }
 
-func stopsUploads(before, after *core.TopicConfig) bool {
-	return before.Remote.Enabled && !after.Remote.Enabled
-}
-
-// lossOf says how a change of a topic's settings can lose messages or jobs, or returns "".
-func (s *state) lossOf(t topicState, change settingsChange) string {
+// weakerProtection says how a change of a topic's settings exposes its messages to a failure, or returns "". The broker
+// has nothing to count there. But a file can make such a change by merely leaving out a setting.
+func (s *state) weakerProtection(t topicState, change settingsChange) string {
 	settings := maps.Clone(t.effective)
 	maps.Copy(settings, change.set)
 	var reasons []string
 	for _, key := range change.unset {
-		value, known := s.defaultOf(key)
-		if known {
+		if value, known := s.defaultOf(key); known {
 			settings[key] = value
-		} else if lossRules[key] != nil {
-			reasons = append(reasons, fmt.Sprintf("%s changes from %s to the broker's default, which may keep less", key, t.effective[key]))
+		} else if slices.Contains([]string{keyDurability, keyTiered}, key) {
+			reasons = append(reasons, fmt.Sprintf("%s changes from %s to the broker's default, which may be weaker", key, t.effective[key]))
 		}
 	}
 	// The only errors are for a newer broker's settings, and those that topicSettings has reported.
 	before, _ := core.ParseTopicConfig(t.effective, core.TopicConfig{})
 	after, _ := core.ParseTopicConfig(settings, core.TopicConfig{})
-	for _, key := range sortedKeys(lossRules) {
-		if settings[key] != t.effective[key] && lossRules[key](&before, &after) {
-			reasons = append(reasons, fmt.Sprintf("%s changes from %s to %s", key, t.effective[key], settings[key]))
-		}
+	if after.Durability < before.Durability {
+		reasons = append(reasons, fmt.Sprintf("durability changes from %s to %s", t.effective[keyDurability], settings[keyDurability]))
+	}
+	if before.Remote.Enabled && !after.Remote.Enabled {
+		reasons = append(reasons, "the uploads to the bucket stop")
 	}
 	return strings.Join(reasons, ", and ")
 }

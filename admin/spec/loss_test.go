@@ -33,34 +33,12 @@ func topicWith(t *testing.T, own string) topicState {
 	return topic
 }
 
-func TestChangesThatCanLoseData(t *testing.T) {
+func TestWeakerProtectionIsALoss(t *testing.T) {
 	for _, c := range []struct {
 		own, wanted string
 		loses       bool
 	}{
-		{"", "retention.ms=1d", true},
-		{"", "retention.ms=30d", false},
-		{"retention.ms=30d", "", true},
-		{"retention.ms=1d", "", false},
-		{"retention.ms=unlimited", "retention.ms=365d", true},
-		{"", "retention.bytes=1GiB", true},
-		{"retention.bytes=1GiB", "", false},
-		{"", "message.ttl.ms=1h", true},
-		{"message.ttl.ms=1h", "", false},
-		{"", "retention.unfinished=delete", true},
-		{"retention.unfinished=reject-producers", "", true},
-		{"retention.unfinished=delete", "", false},
-		{"", "retention.unfinished=reject-producers", false},
-		{"queue.expired=dead-letter", "", true},
-		{"", "queue.expired=dead-letter", false},
-		{"", "cleanup.policy=compact", true},
-		{"cleanup.policy=compact", "", true},
-		{"cleanup.policy=compact", "cleanup.policy=compact,delete", true},
-		{"cleanup.policy=compact,delete", "cleanup.policy=compact", false},
-		{"cleanup.policy=compact min.compaction.lag.ms=1h", "cleanup.policy=compact", true},
-		{"cleanup.policy=compact", "cleanup.policy=compact max.compaction.lag.ms=1h", true},
-		{"cleanup.policy=compact", "cleanup.policy=compact delete.retention.ms=1h", true},
-		{"", "delete.retention.ms=1h", false},
+		{"", "retention.ms=1d", false}, // the broker counts this loss
 		{"remote.storage.enable=true", "", true},
 		{"remote.storage.enable=true", "remote.storage.enable=true remote.log.copy.disable=true", true},
 		{"", "remote.storage.enable=true local.retention.ms=1h", false},
@@ -76,7 +54,7 @@ func TestChangesThatCanLoseData(t *testing.T) {
 }
 
 func TestAnUnknownDefaultMayLoseData(t *testing.T) {
-	actual := &state{topics: map[string]topicState{"a": topicWith(t, "retention.ms=1d")}}
+	actual := &state{topics: map[string]topicState{"a": topicWith(t, "durability=sync")}}
 	plan := newPlanner(Cluster{Topics: map[string]Topic{"a": {}}}, Options{}).plan(actual)
 	if len(plan.Changes) != 1 || !strings.Contains(plan.Changes[0].Loss, "the broker's default") {
 		t.Errorf("the plan is %+v, want one change that warns of the default", plan)

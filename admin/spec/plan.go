@@ -25,12 +25,6 @@ type Options struct {
 	Selects func(selection, topic string) bool
 	// Caller is the principal that would apply the changes.
 	Caller Caller
-	// DeniedReaders must not gain access to a dead-letter topic, except by pruning.
-	DeniedReaders []DeniedReader
-	// CurrentReaders are the denied readers before the changes of access, and DeniedReaders are those after them.
-	CurrentReaders []DeniedReader
-	// HiddenReaders is true if the caller can't find the denied readers, because it may not list all permissions.
-	HiddenReaders bool
 }
 
 // The kinds of things that a Change is about.
@@ -45,16 +39,10 @@ type Change struct {
 	Kind string `json:"kind"`
 	Name string `json:"name"`
 	Text string `json:"change"`
-	// Loss says how the change can lose messages or jobs. It is empty if the change is safe.
+	// Loss says how the change can lose or reorder messages. It is empty if the change is safe.
 	Loss string `json:"data_loss,omitempty"`
-	// AddsJobs is set if the risk in Loss is that a group runs more jobs.
-	AddsJobs bool `json:"-"`
-	// Command is a pulsectl command that makes only the part of the change that can lose data. It may be empty.
-	Command string `json:"-"`
 	// Unresolved marks a difference that applying leaves as it is, or something that could not be compared.
 	Unresolved bool `json:"unresolved,omitempty"`
-	// Requested marks an unresolved difference from a value that the wanted state sets, rather than leaves out.
-	Requested bool `json:"-"`
 	// Cron is the expression of the schedule that the change sets, if any.
 	Cron string `json:"-"`
 
@@ -62,20 +50,15 @@ type Change struct {
 	needs    []need
 	validate request // nil if the broker can't validate the change in advance
 	send     request
+	// These are nil unless the broker can refuse the change for its losses.
+	countLoss    func(context.Context, *pulsemq.Admin) (string, error)
+	sendWithLoss request
 }
 
 type request func(context.Context, *pulsemq.Admin) error
 
 // Path returns the keys that lead to the change's cause in the file.
 func (c *Change) Path() []string { return c.at }
-
-// Risk names the kind of harm that Loss explains.
-func (c *Change) Risk() string {
-	if c.AddsJobs {
-		return "can run unwanted jobs"
-	}
-	return "can lose data"
-}
 
 // Plan is the difference between a cluster and its wanted state.
 type Plan struct {
@@ -85,8 +68,6 @@ type Plan struct {
 	Denials    []Problem // the permissions that the caller lacks; if there are any, the changes must not be applied
 	Warnings   []Problem // effects that the file's author may not expect
 	Notes      []string  // the parts of the wanted state that are left to a mirror
-	// RestrictFirst is true if a change would expose failed jobs until the new restrictions on access are in place.
-	RestrictFirst bool
 }
 
 // planner makes a Plan without any I/O.
@@ -98,9 +79,6 @@ type planner struct {
 	prunesTopics, prunesGroups bool
 	role                       role
 	changing                   map[string]bool // the topics that the changes so far create or alter
-	// exposures has the dead-letter routes that must stay, each with the name of a reader that it keeps out.
-	exposures     map[access.DeadLetterRoute]string
-	restrictFirst bool
 
 	changes, unresolved         []Change
 	problems, denials, warnings problems
@@ -166,11 +144,20 @@ func (t Target) Plan(ctx context.Context, wanted Cluster, o Options) (*Plan, err
 		}
 	}
 	plan.Unresolved, plan.Denials = p.unresolved, p.denials
-	return plan, nil
+	if len(plan.Problems) > 0 {
+		return plan, nil
+	}
+	return plan, t.countLosses(ctx, plan.Changes)
 }
 
-// Apply makes one change of a plan.
-func (t Target) Apply(ctx context.Context, c *Change) error { return t.send(ctx, c.send) }
+// Apply makes one change of a plan, and accepts its Loss. If the change has become harmful since it was planned
+// without a Loss, the broker refuses it.
+func (t Target) Apply(ctx context.Context, c *Change) error {
+	if c.Loss != "" && c.sendWithLoss != nil {
+		return t.send(ctx, c.sendWithLoss)
+	}
+	return t.send(ctx, c.send)
+}
 
 func (t Target) send(ctx context.Context, r request) error {
 	if r == nil {
@@ -191,7 +178,7 @@ func (p *planner) scope() scope {
 			return len(t.Schedules) > 0 || wanted && p.Prune
 		},
 		group: func(name string) bool { // a new group is compared with the other groups of its topics
-			return len(p.wanted.Groups) > 0 || p.Prune || len(p.DeniedReaders)+len(p.CurrentReaders) > 0
+			return len(p.wanted.Groups) > 0 || p.Prune
 		},
 		groupSettings: func(name string) bool {
 			return p.Caller.has(onGroup(name, access.DescribeConfigs).unlessDenied())
@@ -211,7 +198,6 @@ func (p *planner) plan(actual *state) *Plan {
 	p.findRole()
 	p.translateKafkaSettings()
 	p.inheritDenies()
-	p.findExposures()
 	topics := deadLettersFirst(sortedKeys(p.wanted.Topics),
 		func(name string) string { return p.wanted.Topics[name].Config[keyDeadLetter] })
 	for _, name := range topics {
@@ -235,7 +221,7 @@ func (p *planner) plan(actual *state) *Plan {
 		}
 	}
 	return &Plan{Changes: p.changes, Unresolved: p.unresolved, Problems: p.problems, Denials: p.denials,
-		Warnings: p.warnings, Notes: p.notes, RestrictFirst: p.restrictFirst}
+		Warnings: p.warnings, Notes: p.notes}
 }
 
 // warnOfHiddenObjects says that pruning is partial. That is no difference, because teams that share a cluster

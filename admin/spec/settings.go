@@ -79,7 +79,7 @@ func (p *planner) topicSettings(t Topic) map[string]string {
 		delete(given, key)
 	}
 	config, errs := core.ParseTopicConfig(given, core.TopicConfig{})
-	p.addConfigErrors(t.path, errs)
+	p.addConfigErrors(t.path, append(errs, core.AmbiguousSettings(given)...))
 	settings := map[string]string{}
 	for _, s := range config.List(given) {
 		if s.Source == core.SourceTopic {
@@ -97,7 +97,7 @@ func (p *planner) groupSettings(name string, g Group) map[string]string {
 		}
 	}
 	parsed, errs := core.ParseQueueGroup(name, g.Config)
-	p.addConfigErrors(g.path, errs)
+	p.addConfigErrors(g.path, append(errs, core.AmbiguousSettings(g.Config)...))
 	return parsed.Overrides
 }
 

@@ -2,7 +2,6 @@ package spec
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -77,10 +76,14 @@ func (p *planner) groupLeftToMirror(name string) bool {
 	return len(topics) == 0 && p.creatorOf("") != byFile || slices.ContainsFunc(topics, p.leftToMirror)
 }
 
-// reportMissingTopic reports a topic that is left to a mirror, unless the cluster is clearly its standby.
+// reportMissingTopic reports a topic that is left to a mirror, unless the caller has asked for that.
 func (p *planner) reportMissingTopic(name string) {
-	if p.creatorOf(name) == byEither {
-		p.leaveInDoubt(KindTopic, name, p.wanted.Topics[name].path, "missing", "pulsectl topic create")
+	switch at := p.wanted.Topics[name].path; {
+	case p.Standby:
+	case p.creatorOf(name) == byEither:
+		p.leaveInDoubt(KindTopic, name, at, "missing", "pulsectl topic create")
+	default:
+		p.leave(KindTopic, name, at, "stays missing, because it is left to the mirror. If its source won't have it, run pulsectl topic create, and apply the file again. On a standby, add --standby")
 	}
 }
 
@@ -110,13 +113,5 @@ func (p *planner) noteMirrors() {
 		p.notes = append(p.notes, "this cluster is a standby, so creating topics is left to its mirror, along with their groups, schedules and copied settings")
 	case len(p.role.mirrors) > 0:
 		p.notes = append(p.notes, "the groups, schedules and copied settings of mirrored or demoted topics, such as "+p.role.mirrors[0]+", are left to their mirror")
-	}
-	awaited := slices.DeleteFunc(sortedKeys(p.wanted.Topics), func(name string) bool {
-		_, exists := p.actual.topics[name]
-		return exists || p.creatorOf(name) != byMirror
-	})
-	if !p.Standby && len(awaited) > 0 {
-		p.warnings.add(nil, "these missing topics are left to the mirror: %s. If its source won't have one, run pulsectl topic create, and apply the file again. On a standby, add --standby",
-			strings.Join(awaited, ", "))
 	}
 }

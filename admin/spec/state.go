@@ -41,7 +41,6 @@ func (t topicState) isMirror() bool { return t.effective[proto.TopicConfigMirror
 
 type groupState struct {
 	consumer bool // the name belongs to a consumer group
-	started  bool // it has more than settings, even if the caller sees none of its topics
 	topics   []string
 	own      map[string]string // the group's overrides, except for operationalKeys
 }
@@ -184,7 +183,6 @@ func readGroup(ctx context.Context, a *pulsemq.Admin, name string, kind pulsemq.
 	if err != nil && !errors.Is(err, pulsemq.ErrUnknownGroup) {
 		return g, err
 	}
-	g.started = err == nil
 	for _, p := range partitions {
 		if p.Topic != "" && !core.TopicReserved(p.Topic) && !slices.Contains(g.topics, p.Topic) {
 			g.topics = append(g.topics, p.Topic)

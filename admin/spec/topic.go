@@ -3,6 +3,7 @@ package spec
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -76,9 +77,10 @@ func (p *planner) alterTopic(name string, settings map[string]string) {
 	change.unset = p.leaveUnknownDefaults(name, change.unset)
 	if actual.isMirror() {
 		change = change.without(p.Mirrored)
+	} else if actual.promoted { // its mirror stored only the values that differ from the defaults
+		maps.DeleteFunc(change.set, func(key, value string) bool { return p.Mirrored(key) && actual.effective[key] == value })
 	}
-	change = p.keepInheritedDenies(KindTopic, name, t.path, change)
-	parts, loss := change.describe(actual.own), p.actual.lossOf(actual, change)
+	parts, loss := change.describe(actual.own), p.actual.weakerProtection(actual, change)
 	var partitions uint32
 	if n := valueOf(t.Partitions); n != 0 && n < actual.partitions && !actual.isMirror() {
 		p.problems.add(t.path.to("partitions"), "topic %s has %d partitions and cannot shrink to %d: raise partitions in the file",
@@ -94,10 +96,13 @@ func (p *planner) alterTopic(name string, settings map[string]string) {
 	if len(parts) == 0 {
 		return
 	}
-	alter := func(c settingsChange, validateOnly bool) request {
+	topicChange := func(c settingsChange) pulsemq.TopicChange {
+		return pulsemq.TopicChange{Set: c.set, Unset: c.unset, Partitions: partitions}
+	}
+	alter := func(c pulsemq.TopicChange, validateOnly, allowLoss bool) request {
+		c.ValidateOnly, c.AllowDataLoss = validateOnly, allowLoss
 		return func(ctx context.Context, a *pulsemq.Admin) error {
-			_, err := a.AlterTopic(ctx, name, pulsemq.TopicChange{Set: c.set, Unset: c.unset, Partitions: partitions,
-				ValidateOnly: validateOnly})
+			_, err := a.AlterTopic(ctx, name, c)
 			return err
 		}
 	}
@@ -109,14 +114,21 @@ func (p *planner) alterTopic(name string, settings map[string]string) {
 		needs = append(needs, onTopic(name, access.AlterConfigs))
 	}
 	p.add(Change{Kind: KindTopic, Name: name, Text: strings.Join(parts, ", "), Loss: loss, needs: needs,
-		at: t.path, validate: alter(p.validatable(change), true), send: alter(change, false)})
+		at: t.path, validate: alter(topicChange(p.validatable(change)), true, true),
+		send: alter(topicChange(change), false, false), sendWithLoss: alter(topicChange(change), false, true),
+		countLoss: func(ctx context.Context, a *pulsemq.Admin) (string, error) {
+			return a.TopicChangeLoss(ctx, name, topicChange(change))
+		}})
 	p.changing[name] = true
 }
 
 // setAutomatically reports whether an override that the file lacks is not drift. The broker tiers the
-// dead-letter topic of a tiered topic, and a mirror turns its source's defaults into overrides.
+// dead-letter topic of a tiered topic and records its former sources, and a mirror turns its source's defaults into overrides.
 func (p *planner) setAutomatically(name, key string) bool {
 	actual := p.actual.topics[name]
+	if key == proto.TopicConfigDeadLetterFormerSources {
+		return true
+	}
 	if key == keyTiered && actual.own[key] == "true" && p.isDeadLetterTopic(name) {
 		return true
 	}

@@ -19,7 +19,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -28,6 +27,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/textfile"
 )
 
 const (
@@ -42,6 +42,8 @@ const (
 
 	// keycloakTokenPath is how the URL of every Keycloak realm's token endpoint ends.
 	keycloakTokenPath = "/protocol/openid-connect/token"
+
+	googleIssuer = "https://accounts.google.com"
 )
 
 // ErrUnavailable means that the provider could not be reached, so the caller can retry. The cause
@@ -97,8 +99,11 @@ func (p *Provider) Start(redirectURI string) (url, verifier, state string, err e
 	}
 	verifier = oauth2.GenerateVerifier()
 	state = derive("state", verifier)
-	return config.AuthCodeURL(state, oauth2.S256ChallengeOption(verifier),
-		oauth2.SetAuthURLParam("nonce", derive("nonce", verifier))), verifier, state, nil
+	options := []oauth2.AuthCodeOption{oauth2.S256ChallengeOption(verifier), oauth2.SetAuthURLParam("nonce", derive("nonce", verifier))}
+	if p.oidc.Issuer == googleIssuer { // Google has no offline_access scope, and issues a refresh token only with a new consent
+		options = append(options, oauth2.AccessTypeOffline, oauth2.ApprovalForce)
+	}
+	return config.AuthCodeURL(state, options...), verifier, state, nil
 }
 
 // Finish exchanges the code of an attempt for tokens.
@@ -164,7 +169,7 @@ func (p *Provider) secret() (string, error) {
 	if p.oidc.ConsoleSecretFile == "" {
 		return "", nil
 	}
-	text, err := os.ReadFile(p.oidc.ConsoleSecretFile)
+	text, err := textfile.Read(p.oidc.ConsoleSecretFile)
 	if err != nil {
 		return "", fmt.Errorf("oidc.console-secret-file: %w", err)
 	}

@@ -179,3 +179,15 @@ func TestRenewal(t *testing.T) {
 		expect(when+", after the expiry", time.Minute, ErrEnded)
 	}
 }
+
+func TestOnlyGoogleIsAskedForOfflineAccessByParameter(t *testing.T) {
+	for issuer, want := range map[string]string{googleIssuer: "offline consent", "https://login.test": " "} {
+		f := newFixture(t)
+		f.oidc.Issuer, f.discovered, f.discoverAt = issuer, &discovery{AuthURL: "https://login.test/auth"}, f.clock.Add(time.Hour)
+		address, _, _, err := f.Start(redirect)
+		parsed, _ := url.Parse(address)
+		if got := parsed.Query().Get("access_type") + " " + parsed.Query().Get("prompt"); got != want || err != nil {
+			t.Errorf("%s: got %q and %v, want %q", issuer, got, err, want)
+		}
+	}
+}

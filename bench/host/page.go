@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -22,6 +23,9 @@ const (
 // Page holds a broker's metrics by name. Series with labels are summed.
 type Page map[string]float64
 
+// ErrUnauthorized means that a page needs credentials.
+var ErrUnauthorized = errors.New("401 Unauthorized")
+
 // Get returns the response body for a path on an admin address.
 func Get(ctx context.Context, admin, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
@@ -35,6 +39,9 @@ func Get(ctx context.Context, admin, path string) ([]byte, error) {
 		return nil, err
 	}
 	defer response.Body.Close()
+	if response.StatusCode == http.StatusUnauthorized {
+		return nil, fmt.Errorf("read %s from the broker at %s: %w", path, admin, ErrUnauthorized)
+	}
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("read %s from the broker at %s: %s", path, admin, response.Status)
 	}

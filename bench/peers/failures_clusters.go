@@ -112,7 +112,7 @@ func retryUntilHealthy(ctx context.Context, check func(context.Context) error) e
 }
 
 func startHostedPulseMQ(ctx context.Context, f *fixture, n *network) (*hostedCluster, error) {
-	nodes, err := f.newPulseMQNodes(clusterNodes, fmt.Sprint("kafka.port=", kafkaPort))
+	nodes, err := f.newPulseMQNodes(clusterNodes, fmt.Sprint("kafka.port=", kafkaPort), "security.login=none")
 	if err != nil {
 		return nil, err
 	}

@@ -59,7 +59,7 @@ func compact(ctx context.Context, admin *pulsemq.Admin) error {
 	if err != nil {
 		return err
 	}
-	change := pulsemq.TopicChange{Set: map[string]string{"cleanup.policy": "compact"}}
+	change := pulsemq.TopicChange{Set: map[string]string{"cleanup.policy": "compact"}, AllowDataLoss: true}
 	if _, err := admin.AlterTopic(ctx, compactionTopic, change); err != nil {
 		return err
 	}

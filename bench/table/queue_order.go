@@ -30,7 +30,7 @@ func measureQueueOrder(ctx context.Context, t *Table, row *report.Row) error {
 		ordered := func(order string) runSpec {
 			return runSpec{label: "with order=" + order, server: broker, args: catchUpArgs, keep: true,
 				around: func(ctx context.Context, s runSpec) (*report.Result, error) {
-					change := pulsemq.QueueChange{Set: map[string]string{"order": order}}
+					change := pulsemq.QueueChange{Set: map[string]string{"order": order}, AllowDataLoss: true}
 					if err := client.Admin().AlterQueue(ctx, queueGroup, change); err != nil {
 						return nil, err
 					}

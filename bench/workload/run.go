@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"io"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -58,7 +59,8 @@ func (w *Workload) Open(ctx context.Context, progress io.Writer) (*Run, error) {
 		return nil, err
 	}
 	if w.Admin != "" {
-		if r.settings, err = host.ReadSettings(ctx, w.Admin); err != nil {
+		// A broker with users hides its settings, and the result then omits them.
+		if r.settings, err = host.ReadSettings(ctx, w.Admin); err != nil && !errors.Is(err, host.ErrUnauthorized) {
 			return nil, err
 		}
 		if w.ServerCPUTime == nil {

@@ -114,6 +114,11 @@ func (a *Admin) DescribeAccess(ctx context.Context) (*Access, error) {
 	return a.describeAccess(ctx, proto.DescribeAccessRequest{})
 }
 
+// DescribeCaller is like DescribeAccess, but only identifies the client. It also works while the cluster has no controller.
+func (a *Admin) DescribeCaller(ctx context.Context) (*Access, error) {
+	return a.describeAccess(ctx, proto.DescribeAccessRequest{CallerOnly: true})
+}
+
 // DescribeAccessWithACLs is like DescribeAccess, but includes the ACLs that the client is allowed to see.
 func (a *Admin) DescribeAccessWithACLs(ctx context.Context) (*Access, error) {
 	return a.describeAccess(ctx, proto.DescribeAccessRequest{WithACLs: true})
@@ -127,8 +132,6 @@ func (a *Admin) DescribeAccessWithVerifiers(ctx context.Context) (*Access, error
 
 // DescribeAccessForReview is like DescribeAccessWithACLs, but includes what a tool needs to check changes in
 // advance. It also lists all principals to a client that has Describe and DescribeConfigs ACLs on the cluster.
-// It returns [ErrNotLeader] if the node can't confirm that its metadata is up to date. Overlapping calls
-// on one client can return [ErrOverloaded].
 func (a *Admin) DescribeAccessForReview(ctx context.Context) (*Access, error) {
 	return a.describeAccess(ctx, proto.DescribeAccessRequest{WithACLs: true, ForReview: true})
 }

@@ -64,7 +64,8 @@ func (a *Admin) alterACLs(ctx context.Context, op proto.AccessOp, acls []ACL) er
 }
 
 // SplitAccessChanges splits changes into batches for [Admin.AlterAccess], in order. A batch has up to
-// 1,000 changes, or fewer if its ACLs have very long names.
+// 1,000 changes, or fewer if its ACLs have very long names. Consecutive removals of one principal's roles stay together,
+// because it could gain access after losing only the role that has a deny.
 func SplitAccessChanges(changes []AccessChange) (batches [][]AccessChange) {
 	first, bytes := 0, 0
 	for i, c := range changes {
@@ -72,10 +73,23 @@ func SplitAccessChanges(changes []AccessChange) (batches [][]AccessChange) {
 			bytes += len(c.ACL.Principal) + len(c.ACL.Host) + len(c.ACL.Name)
 		}
 		if next := i + 1; next == len(changes) || next-first == accessChangesMax || bytes >= aclTextBytesMax {
-			batches, first, bytes = append(batches, changes[first:next:next]), next, 0
+			end := splitPoint(changes, first, next)
+			batches, first, bytes = append(batches, changes[first:end:end]), end, 0
 		}
 	}
 	return batches
+}
+
+// splitPoint returns the highest index in (first, limit] at which a batch can end without separating the removals of
+// one principal's roles, or limit if there is none.
+func splitPoint(changes []AccessChange, first, limit int) int {
+	for end := limit; end > first && limit < len(changes); end-- {
+		last, next := changes[end-1], changes[end]
+		if last.Op != proto.AccessOpUnassign || next.Op != proto.AccessOpUnassign || last.Principal != next.Principal {
+			return end
+		}
+	}
+	return limit
 }
 
 // explainACLs replaces the error of a broker that predates ACLs. Such a broker ignores a change's ACL, and

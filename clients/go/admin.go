@@ -24,7 +24,12 @@ import (
 type Admin struct {
 	client *Client
 	absent *absences // nil unless this Admin is partial
+	stale  bool      // its lists of topics need no controller
 }
+
+// staleAdmin returns an Admin for the steps of an application's startup, which must work without a controller. Its
+// lists can lack the newest topics.
+func (c *Client) staleAdmin() *Admin { return &Admin{client: c, stale: true} }
 
 // TopicCreated describes the topic that [Admin.CreateTopic] created.
 type TopicCreated struct {
@@ -72,7 +77,7 @@ func (a *Admin) AlterTopic(ctx context.Context, name string, change TopicChange)
 	err error) {
 	request := &proto.AlterTopicRequest{
 		Name: name, Set: topicConfigs(change.Set), Unset: change.Unset,
-		Partitions:   change.Partitions,
+		Partitions: change.Partitions, AllowDataLoss: change.AllowDataLoss,
 		ValidateOnly: change.ValidateOnly, TimeoutMs: timeoutMs(ctx)}
 	response, err := askGuarded[proto.AlterTopicResponse](ctx, a, request, &request.MetadataEpoch)
 	if err != nil {
@@ -159,7 +164,8 @@ func (a *Admin) describeTopic(ctx context.Context, name string) (TopicDescriptio
 	if err != nil {
 		return TopicDescription{}, err
 	}
-	d := TopicDescription{Name: response.Name, ID: response.TopicID, Replicas: response.Replicas}
+	d := TopicDescription{Name: response.Name, ID: response.TopicID, Replicas: response.Replicas,
+		ReceivesDeadLetters: response.ReceivesDeadLetters}
 	elsewhere := map[uint32]bool{}
 	for i := range response.Partitions {
 		p := describePartition(i, &response.Partitions[i])
@@ -323,7 +329,7 @@ func (a *Admin) topicPages(ctx context.Context) iter.Seq2[*proto.MetadataRespons
 	return func(yield func(*proto.MetadataResponse, error) bool) {
 		for cursor := []byte(nil); ; {
 			page, err := ask[proto.MetadataResponse](ctx, a,
-				&proto.MetadataRequest{Selection: proto.TopicSelectionAll, Cursor: cursor})
+				&proto.MetadataRequest{Selection: proto.TopicSelectionAll, Cursor: cursor, Complete: !a.stale})
 			if !yield(page, err) || err != nil || len(page.Cursor) == 0 {
 				return
 			}

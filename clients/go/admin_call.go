@@ -3,6 +3,7 @@ package pulsemq
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
@@ -18,23 +19,60 @@ type responseMessage[R any] interface {
 // broker that has died or restarted since the last call.
 func ask[R any, P responseMessage[R]](ctx context.Context, a *Admin, request proto.Message) (*R,
 	error) {
+	var rejection error
+	explain := func(err error) error {
+		if rejection != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+			return fmt.Errorf("%w: %w", rejection, err)
+		}
+		return err
+	}
 	for r := (failover{client: a.client}); ; {
-		live, err := a.client.cluster.Any(ctx)
+		live, err := a.connection(ctx)
 		if err != nil {
-			return nil, err
+			return nil, explain(err)
 		}
 		response, resend, err := askOnce[R, P](ctx, live, request)
+		if err == nil && isConfirmed(request) {
+			a.client.confirmed.Store(live)
+		} else if err != nil && leaderless(err) {
+			a.client.confirmed.CompareAndSwap(live, nil)
+		}
 		if m, ok := any(response).(*proto.MetadataResponse); ok && err == nil {
 			a.learnBrokers(m)
 		}
 		rejected := errors.Is(err, ErrShuttingDown) && !errors.Is(err, ErrDisconnected)
+		if rejected {
+			rejection = err
+		}
 		if rejected && !a.client.cluster.Several() {
 			a.discoverBrokers(ctx)
 		}
 		if !resend && !rejected || !r.again(ctx, a.client.respondedBy(live.Hello.NodeID, err)) {
-			return response, err
+			return response, explain(err)
 		}
 	}
+}
+
+// connection returns a connection to any broker. It prefers the one that served the last confirmed listing, because
+// another broker may be cut off, and would then describe the listed objects from old metadata.
+func (a *Admin) connection(ctx context.Context) (*conn.Conn, error) {
+	if live := a.client.confirmed.Load(); live != nil && a.client.cluster.Trusts(live) {
+		return live, nil
+	}
+	return a.client.cluster.Any(ctx)
+}
+
+// isConfirmed reports whether a broker serves a request only after the controller has confirmed its metadata.
+func isConfirmed(request proto.Message) bool {
+	switch m := request.(type) {
+	case *proto.MetadataRequest:
+		return m.Complete
+	case *proto.DescribeAccessRequest:
+		return !m.CallerOnly
+	case *proto.DescribeQueueConfigRequest:
+		return m.Group == ""
+	}
+	return false
 }
 
 func (a *Admin) learnBrokers(m *proto.MetadataResponse) {

@@ -19,6 +19,8 @@ type Client struct {
 	cluster *cluster.Cluster
 	waits   waitLog
 
+	confirmed atomic.Pointer[conn.Conn] // see Admin.connection
+
 	txNames         txNames
 	txWarnedIgnored atomic.Bool // a transaction has logged a dropped attribute header
 	warnedUsers     atomic.Bool // usersWarning has been reached
@@ -60,6 +62,7 @@ func Connect(ctx context.Context, brokers string, options ...ClientOption) (*Cli
 	connOptions := &conn.Options{
 		ClientName:     config.name,
 		ClientVersion:  config.version,
+		AllowStale:     config.allowStale,
 		DialTimeout:    config.dialTimeout,
 		RequestTimeout: config.requestTimeout,
 		Patience:       conn.NewPatience(config.keepalive, config.keepaliveFixed),

@@ -17,6 +17,7 @@ type clientConfig struct {
 	name           string
 	version        string
 	lazy           bool
+	allowStale     bool
 	ownHeartbeats  bool // group members have their own connection
 	security       clientSecurity
 	tracer         Tracer                // nil for none
@@ -53,6 +54,11 @@ func clientConfigDefault() clientConfig {
 // ClientName sets the name that identifies the client in broker logs, up to 255 bytes. The default
 // is "pulsemq-go".
 func ClientName(name string) ClientOption { return func(c *clientConfig) { c.name = name } }
+
+// ClientAllowStale lets the client list topics, principals and queue settings at a node that is cut off from its cluster.
+// Such a list may lack recent changes, and a new topic may be reported as unknown. By default, the client tries the other
+// nodes, and then returns [ErrShuttingDown].
+func ClientAllowStale(allow bool) ClientOption { return func(c *clientConfig) { c.allowStale = allow } }
 
 // ClientVersion sets the application version shown in broker logs, up to 255 bytes. The default is
 // empty.

@@ -5,10 +5,10 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
+	"github.com/pulsemq/pulsemq/core/textfile"
 	"github.com/pulsemq/pulsemq/proto/sasl"
 )
 
@@ -70,10 +70,10 @@ func ClientToken(token func(context.Context) (string, error)) ClientOption {
 }
 
 // FromFile returns a function for [ClientUserFunc] or [ClientToken] that reads the password or
-// token from a file on every call and trims surrounding white space.
+// token from a file on every call. It removes a byte order mark and surrounding white space.
 func FromFile(file string) func(context.Context) (string, error) {
 	return func(context.Context) (string, error) {
-		text, err := os.ReadFile(file)
+		text, err := textfile.Read(file)
 		return strings.TrimSpace(string(text)), err
 	}
 }
@@ -90,6 +90,10 @@ func (s *clientSecurity) transport(brokers string, o *conn.Options) (seeds []str
 		}
 		return []string{brokers}, nil
 	}
+	// Parse first, because that rejects a list with a password without repeating it.
+	if seeds, err = conn.ParseAddresses(brokers); err != nil {
+		return nil, err
+	}
 	scheme := conn.Scheme(brokers)
 	if s.encrypt && scheme == conn.SchemePlain {
 		return nil, fmt.Errorf("broker list %q uses mq://, but TLS is configured; use mqs://",
@@ -101,7 +105,7 @@ func (s *clientSecurity) transport(brokers string, o *conn.Options) (seeds []str
 		}
 		o.TLS = s.tlsConfig
 	}
-	return conn.ParseAddresses(brokers)
+	return seeds, nil
 }
 
 // tlsConfig builds a new TLS configuration from the files' current contents.
@@ -111,7 +115,7 @@ func (s *clientSecurity) tlsConfig() (*tls.Config, error) {
 		config = &tls.Config{DynamicRecordSizingDisabled: true}
 	}
 	if s.caFile != "" {
-		text, err := os.ReadFile(s.caFile)
+		text, err := textfile.Read(s.caFile)
 		if err != nil {
 			return nil, err
 		}
@@ -120,7 +124,7 @@ func (s *clientSecurity) tlsConfig() (*tls.Config, error) {
 		}
 	}
 	if s.certFile != "" || s.keyFile != "" {
-		pair, err := tls.LoadX509KeyPair(s.certFile, s.keyFile)
+		pair, err := textfile.ReadKeyPair(s.certFile, s.keyFile)
 		if err != nil {
 			return nil, fmt.Errorf("certificate %s with key %s: %w", s.certFile, s.keyFile, err)
 		}

@@ -69,7 +69,7 @@ func (g *GroupConsumer) warnOfPattern(ctx context.Context) {
 	if err != nil {
 		return // trust the broker
 	}
-	for t, err := range g.client.Admin().Topics(ctx) {
+	for t, err := range g.client.staleAdmin().Topics(ctx) {
 		if err != nil || pattern.MatchString(t.Name) {
 			return
 		}

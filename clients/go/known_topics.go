@@ -42,7 +42,7 @@ func (c *Client) lookAround(ctx context.Context, group string, member *memberCon
 	}
 	listed := knownTopics{}
 	if len(member.topics) > topicLookupsMax {
-		all, _ := c.Admin().ListTopics(ctx) // after an error, each topic is looked up
+		all, _ := c.staleAdmin().ListTopics(ctx) // after an error, each topic is looked up
 		for _, t := range all {
 			listed[t.Name] = knownTopic{t.ID, len(t.Partitions)}
 		}
@@ -74,7 +74,7 @@ func (c *Client) lookAround(ctx context.Context, group string, member *memberCon
 		return known, absent
 	}
 	for failures := 1; ; failures++ {
-		all, err := c.Admin().ListTopics(ctx)
+		all, err := c.staleAdmin().ListTopics(ctx)
 		for _, t := range all {
 			known[t.Name] = knownTopic{t.ID, len(t.Partitions)}
 		}

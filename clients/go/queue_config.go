@@ -15,6 +15,10 @@ type QueueChange struct {
 	Set   map[string]string // settings to change
 	Unset []string          // settings to reset to their defaults
 
+	// AllowDataLoss confirms a change that skips, fails or reorders jobs, such as another filter for a group that has
+	// started. Without it, such a change fails with [ErrUnconfirmedDataLoss].
+	AllowDataLoss bool
+
 	// ValidateOnly checks the change without applying it.
 	ValidateOnly bool
 }
@@ -33,7 +37,7 @@ type QueueConfigEntry struct {
 func (a *Admin) AlterQueue(ctx context.Context, group string, change QueueChange) error {
 	request := &proto.AlterQueueRequest{Group: group,
 		Set: topicConfigs(change.Set), Unset: change.Unset, ValidateOnly: change.ValidateOnly,
-		TimeoutMs: timeoutMs(ctx)}
+		AllowDataLoss: change.AllowDataLoss, TimeoutMs: timeoutMs(ctx)}
 	_, err := askGuarded[proto.AlterQueueResponse](ctx, a, request, &request.MetadataEpoch)
 	return err
 }

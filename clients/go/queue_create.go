@@ -43,6 +43,13 @@ type QueueSpec struct {
 	// permission if a setting differs. Other settings, the partition count and the replication factor stay as
 	// they are.
 	Update bool
+
+	// AllowDataLoss confirms changes that lose or reorder jobs. See [TopicChange.AllowDataLoss].
+	AllowDataLoss bool
+
+	// MustMatch makes CreateQueue fail with ErrTopicExists, and change nothing, if an existing topic or group
+	// would still differ from the spec afterward.
+	MustMatch bool
 }
 
 // CreatedQueue describes a queue after [Admin.CreateQueue]. The retry settings are those that apply to
@@ -62,6 +69,10 @@ type CreatedQueue struct {
 // CreateQueue creates a topic with retries, the dead-letter topic NAME.dead, and a queue group. An
 // application can call it at every startup. If the topic exists and differs from the spec, CreateQueue
 // logs a warning and leaves it unchanged, unless you set [QueueSpec.Update].
+//
+// A new queue accepts only the groups that CreateQueue has created on it, so a worker with a mistyped group
+// gets an error. To add a group, call CreateQueue again with that group. This needs the manage permission on
+// the topic.
 func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, error) {
 	group := cmp.Or(spec.Group, spec.Name)
 	g, err := a.DescribeGroup(ctx, group)
@@ -87,24 +98,32 @@ func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, 
 		}
 	}
 	if errors.Is(err, ErrUnknownTopic) {
-		err = a.createQueueTopics(ctx, TopicSpec{Name: spec.Name, Partitions: spec.Partitions,
+		err = a.createQueueTopics(ctx, group, TopicSpec{Name: spec.Name, Partitions: spec.Partitions,
 			Replicas: spec.Replicas, Config: spec.Config})
 		if existed = errors.Is(err, ErrTopicExists); err == nil || existed {
 			d, err = a.DescribeTopic(ctx, spec.Name)
 		}
 	}
+	if err == nil && spec.MustMatch {
+		err = spec.checkMatch(&d, existed, differences)
+	}
 	changed := spec.changedSettings(settingsOf(&d))
 	update := err == nil && existed && spec.Update && len(changed) > 0
 	if update {
-		if _, err = a.AlterTopic(ctx, spec.Name, TopicChange{Set: changed}); err == nil {
+		if _, err = a.AlterTopic(ctx, spec.Name, TopicChange{Set: changed, AllowDataLoss: spec.AllowDataLoss}); err == nil {
 			d, err = a.DescribeTopic(ctx, spec.Name)
 		}
 	}
 	if err != nil {
 		return CreatedQueue{}, err
 	}
+	if _, given := spec.Config[proto.TopicConfigQueueGroups]; !given {
+		if err := a.listGroup(ctx, group, &d); err != nil {
+			return CreatedQueue{}, fmt.Errorf("add queue group %q to topic %s: %w", group, d.Name, err)
+		}
+	}
 	if len(groupChanges) > 0 {
-		if err := a.configureGroup(ctx, group, groupChanges, &d); err != nil {
+		if err := a.configureGroup(ctx, &spec, group, groupChanges, &d); err != nil {
 			return CreatedQueue{}, fmt.Errorf("configure queue group %q: %w", group, err)
 		}
 	}
@@ -140,23 +159,23 @@ func (a *Admin) mayBecomeQueue(ctx context.Context, g *GroupDescription, spec *Q
 	return err == nil && settingsOf(&d)[proto.TopicConfigMirror] == "true"
 }
 
-// checkListed returns an error if the topic's queue.groups setting would keep a group from starting. The broker
-// can report that only after the topics have been created or changed.
-func (spec *QueueSpec) checkListed(group string, settings map[string]string, topicExists bool) error {
-	list, given := spec.Config[proto.TopicConfigQueueGroups]
-	if topicExists && (!given || !spec.Update) {
-		list = settings[proto.TopicConfigQueueGroups]
+// checkMatch returns an error if the topic or the group would differ from the spec after CreateQueue.
+func (spec QueueSpec) checkMatch(d *TopicDescription, topicExisted bool, differences []string) error {
+	if spec.Update {
+		spec.Config = nil
 	}
-	listed := slices.ContainsFunc(strings.Split(list, ","), func(name string) bool { return strings.TrimSpace(name) == group })
-	if listed || list == "" || settings[proto.TopicConfigMirror] == "true" {
+	if ofTopic := spec.differences(d); topicExisted && ofTopic != "" {
+		differences = slices.Insert(slices.Clip(differences), 0, ofTopic)
+	}
+	if len(differences) == 0 {
 		return nil
 	}
-	return ErrInvalidRequest.Errorf("queue group %q is not in the queue.groups setting of topic %s: correct the group's name, or add it to that setting",
-		group, spec.Name)
+	return ErrTopicExists.Errorf("queue %s already exists with other settings, and was not changed: %s", d.Name,
+		strings.Join(differences, "; "))
 }
 
 // createQueueTopics returns ErrTopicExists if the queue's own topic exists.
-func (a *Admin) createQueueTopics(ctx context.Context, spec TopicSpec) error {
+func (a *Admin) createQueueTopics(ctx context.Context, group string, spec TopicSpec) error {
 	config := map[string]string{proto.TopicConfigQueueMaxDeliveries: QueueDefaultAttempts,
 		proto.TopicConfigQueueBackoffMs: QueueDefaultBackoff}
 	maps.Copy(config, spec.Config)
@@ -176,8 +195,9 @@ func (a *Admin) createQueueTopics(ctx context.Context, spec TopicSpec) error {
 	for key, value := range map[string]string{
 		proto.TopicConfigQueueBackoffJitterPercent: QueueDefaultJitterPercent,
 		proto.TopicConfigRetentionUnfinished:       QueueDefaultRetentionUnfinished,
+		proto.TopicConfigQueueGroups:               group,
 	} {
-		if config[key] == "" {
+		if _, given := config[key]; !given {
 			config[key] = value
 			if _, err := a.CreateTopic(ctx, spec); errors.Is(err, ErrInvalidConfig) {
 				delete(config, key) // the cluster's feature level is too low
@@ -218,7 +238,7 @@ func (a *Admin) startQueueGroup(ctx context.Context, group string,
 	for started := 0; started < len(topic.Partitions) && err == nil; {
 		time.Sleep(queueStartPoll)
 		var partitions []QueuePartition
-		partitions, err = a.DescribeQueueIn(ctx, group, topic.Name)
+		partitions, err = a.client.staleAdmin().DescribeQueueIn(ctx, group, topic.Name)
 		if errors.Is(err, ErrUnknownGroup) { // it has not joined yet
 			err = ctx.Err()
 		}

@@ -67,7 +67,7 @@ func (a *Admin) planGroup(ctx context.Context, spec *QueueSpec, group string,
 		// A new filter resets this setting, unless the same request repeats it.
 		changes["filter.backlog"] = spec.GroupConfig["filter.backlog"]
 	}
-	check := QueueChange{Set: maps.Clone(changes), ValidateOnly: true}
+	check := QueueChange{Set: maps.Clone(changes), ValidateOnly: true, AllowDataLoss: spec.AllowDataLoss}
 	if _, named := changes[proto.TopicConfigDeadLetterTopic]; named {
 		check.Set[proto.TopicConfigDeadLetterTopic] = "" // the topic may not exist yet
 	}
@@ -75,7 +75,7 @@ func (a *Admin) planGroup(ctx context.Context, spec *QueueSpec, group string,
 }
 
 // configureGroup changes a group's settings, and creates its dead-letter topic if that is missing.
-func (a *Admin) configureGroup(ctx context.Context, group string, changes map[string]string,
+func (a *Admin) configureGroup(ctx context.Context, spec *QueueSpec, group string, changes map[string]string,
 	source *TopicDescription) error {
 	dead, created := changes[proto.TopicConfigDeadLetterTopic], false
 	if dead != "" && dead != followTopic {
@@ -89,7 +89,7 @@ func (a *Admin) configureGroup(ctx context.Context, group string, changes map[st
 			return fmt.Errorf("create the dead-letter topic: %w", err)
 		}
 	}
-	err := a.AlterQueue(ctx, group, QueueChange{Set: changes})
+	err := a.AlterQueue(ctx, group, QueueChange{Set: changes, AllowDataLoss: spec.AllowDataLoss})
 	if err != nil && created {
 		// The broker refuses this if the dead-letter topic is in use after all.
 		if _, deleteErr := a.DeleteTopic(ctx, dead); deleteErr != nil {

@@ -75,7 +75,7 @@ func TestRealBrokerGroupAtLatestReadsAddedPartitions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := client.Admin().AlterTopic(within(t), "grows.a",
-		pulsemq.TopicChange{Partitions: 2}); err != nil {
+		pulsemq.TopicChange{Partitions: 2, AllowDataLoss: true}); err != nil {
 		t.Fatal(err)
 	}
 	// What a new partition takes is sent by a client that knows it.

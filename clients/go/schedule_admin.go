@@ -82,14 +82,26 @@ func (a *Admin) CancelAllScheduled(ctx context.Context, topic string) error {
 //
 // The topic's dedup.window.ms applies as it does to any delivery.
 func (a *Admin) DeliverScheduled(ctx context.Context, m *Message) (bool, error) {
+	request := &proto.CancelScheduledRequest{TimeoutMs: timeoutMs(ctx), Deliver: identifyScheduled(m)}
+	response, err := askScheduler[proto.CancelScheduledResponse](ctx, a, m.Topic, request, &request.TopicID)
+	return err == nil && response.Delivered, err
+}
+
+// CancelScheduled cancels one message from [Admin.DescribeScheduled], which is identified as for
+// [Admin.DeliverScheduled]. It reports false if the message is already due, delivered or canceled. It needs
+// brokers of release 0.10 or later.
+func (a *Admin) CancelScheduled(ctx context.Context, m *Message) (bool, error) {
+	request := &proto.CancelScheduledRequest{TimeoutMs: timeoutMs(ctx), One: identifyScheduled(m)}
+	response, err := askScheduler[proto.CancelScheduledResponse](ctx, a, m.Topic, request, &request.TopicID)
+	return err == nil && response.Canceled, err
+}
+
+func identifyScheduled(m *Message) *proto.EarlyDelivery {
 	match := proto.ScheduledMatch{Value: m.Key}
 	if m.ID != "" {
 		match = proto.ScheduledMatch{ByID: true, Value: []byte(m.ID)}
 	}
-	request := &proto.CancelScheduledRequest{TimeoutMs: timeoutMs(ctx),
-		Deliver: &proto.EarlyDelivery{Message: match, DueMs: m.DeliverAt.UnixMilli()}}
-	response, err := askScheduler[proto.CancelScheduledResponse](ctx, a, m.Topic, request, &request.TopicID)
-	return err == nil && response.Delivered, err
+	return &proto.EarlyDelivery{Message: match, DueMs: m.DeliverAt.UnixMilli()}
 }
 
 func cancelScheduled[T string | []byte](ctx context.Context, a *Admin, topic string, byID bool,

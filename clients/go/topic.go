@@ -30,6 +30,10 @@ type TopicChange struct {
 	Unset      []string          // settings to reset to the broker's defaults
 	Partitions uint32            // the new, higher partition count; 0 keeps the current one
 
+	// AllowDataLoss confirms a change that loses or reorders stored messages, such as a shorter retention.
+	// Without it, such a change fails with [ErrUnconfirmedDataLoss].
+	AllowDataLoss bool
+
 	// ValidateOnly checks the change without applying it.
 	ValidateOnly bool
 }
@@ -56,6 +60,9 @@ type TopicDescription struct {
 	Replicas   uint16
 	Partitions []PartitionDescription // sorted by partition number
 	Config     []ConfigEntry          // sorted by key
+
+	// ReceivesDeadLetters is true if this is the dead-letter topic of a topic or a queue group.
+	ReceivesDeadLetters bool
 }
 
 // PartitionDescription describes a partition and its offsets. If its leader could not be queried,

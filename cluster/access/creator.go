@@ -11,6 +11,9 @@ import (
 // creatorGroupBytesMax keeps a token with many groups from using up a topic's space for schedules.
 const creatorGroupBytesMax = 256
 
+// foreignMark is the last field of a creator that belongs to another cluster.
+const foreignMark = "&f=1"
+
 // Creator encodes an identity for storage with a cron schedule, as a URL query. Of a long list of groups,
 // it keeps those that the policy mentions.
 func (p *Policy) Creator(id *Identity) string {
@@ -38,12 +41,23 @@ func ParseCreator(creator string) *Identity {
 		Host: HostOf(fields.Get("h")), Proxy: HostOf(fields.Get("p"))}
 }
 
+// ForeignCreator marks the creator of a schedule that is copied to a cluster with other users.
+func ForeignCreator(creator string) string {
+	if creator == "" || isForeign(creator) {
+		return creator
+	}
+	return creator + foreignMark
+}
+
+func isForeign(creator string) bool { return strings.HasSuffix(creator, foreignMark) }
+
 // CreatorPermissions returns the current permissions of a schedule's creator. A deleted or disabled
-// principal has none. It may wait for an index, so it must not run on a shard.
+// principal has none. A foreign creator that this cluster doesn't know may do whatever no ACL denies.
+// It may wait for an index, so it must not run on a shard.
 func (p *Policy) CreatorPermissions(creator string) *Permissions {
 	id := ParseCreator(creator)
 	switch e := p.Entry(id.Name); {
-	case id.Name == Anonymous:
+	case id.Name == Anonymous, e == nil && isForeign(creator):
 		return p.AnonymousPermissions(id)
 	case e == nil && Kind(id.Name) == User, e != nil && e.Disabled:
 		return new(Permissions)

@@ -74,5 +74,8 @@ func (r *Replica) RecordBytesFrom(offset core.Offset) int64 {
 	return r.store.RecordBytesFrom(r.log, offset)
 }
 
+// KeepSegments keeps the files of corrupt records from being deleted. See segment.Store.KeepSegments.
+func (r *Replica) KeepSegments(first, next core.Offset) { r.store.KeepSegments(r.log, first, next) }
+
 // CorruptRanges returns the log's known corrupt ranges.
 func (r *Replica) CorruptRanges() []segment.CorruptRange { return r.log.CorruptRanges() }

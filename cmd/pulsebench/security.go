@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/tls"
 
 	"github.com/spf13/cobra"
@@ -8,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/link"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cmd/internal/credentials"
+	"github.com/pulsemq/pulsemq/core/textfile"
 	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/proto/sasl"
 )
@@ -35,14 +37,14 @@ func securityOf(f *credentials.Flags, brokers string) (s link.Security, err erro
 	} else if f.TokenFile != "" {
 		s.Login = sasl.Token(pulsemq.FromFile(f.TokenFile))
 	}
-	if err := f.Check(); err != nil || !f.Encrypts(brokers) {
+	if err := cmp.Or(credentials.CheckBrokers(brokers), f.Check()); err != nil || !f.Encrypts(brokers) {
 		return s, err
 	}
 	s.TLS = &tls.Config{DynamicRecordSizingDisabled: true}
 	if s.TLS.RootCAs, err = secure.ReadPool(f.CA); err != nil || f.Cert == "" {
 		return s, err
 	}
-	pair, err := tls.LoadX509KeyPair(f.Cert, f.CertKey)
+	pair, err := textfile.ReadKeyPair(f.Cert, f.CertKey)
 	s.TLS.Certificates = []tls.Certificate{pair}
 	return s, err
 }

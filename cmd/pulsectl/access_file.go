@@ -83,7 +83,7 @@ func declareAll(p *access.Policy) map[string]declaration {
 	}
 	for _, acl := range p.ACLs() {
 		d := all[acl.Principal]
-		d.ACLs = append(d.ACLs, declaredACL{operate.ACLOf(acl).ACLRule, acl.Deny && operate.CheckACLMatches(acl) != nil})
+		d.ACLs = append(d.ACLs, declaredACL{operate.ACLOf(acl).ACLRule, acl.Deny && (operate.CheckACLMatches(acl) != nil || p.CheckDeny(acl) != nil)})
 		all[acl.Principal] = d
 	}
 	return all
@@ -117,7 +117,7 @@ func newAccessExport(s *session) *cobra.Command {
 		Example: "  pulsectl access export > access.yaml",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, r, err := s.connectForExport(cmd.Context())
+			client, r, err := s.connectForReview(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -190,8 +190,8 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 pulsectl user rotate.
 
 A deny stays without --prune, and a disabled principal stays disabled without
---` + enableFlag + `. If the file has disabled: false for that principal, apply makes
-all other changes and exits with 3.`
+--` + enableFlag + `. If the cluster still differs from the file for that reason,
+apply makes all other changes and exits with 3.`
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "YAML `file` in the format that export prints")
 	_ = cmd.MarkFlagRequired("file")
@@ -208,7 +208,7 @@ func planAccessFile(r accessReview, all map[string]declaration, wanted *spec.Acc
 	if after == nil {
 		return p
 	}
-	p.warnOfRestrictions(after)
+	p.checkNewRestrictions(after)
 	if !r.caller.UsesAdminSocket() {
 		p.checkAdministrator(r.policy, after, &r.caller)
 	}

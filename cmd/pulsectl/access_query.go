@@ -9,7 +9,6 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -69,6 +68,7 @@ func (s *session) newAccessQuery(ctx context.Context, wanted *access.Grant, host
 
 // findRoutes reads the dead-letter topics of the queue groups and topics that the caller can see.
 func (q *accessQuery) findRoutes(ctx context.Context, a *pulsemq.Admin) error {
+	all := access.NewDeadLetterTopics()
 	groups, err := a.ConfiguredQueues(ctx)
 	if err != nil {
 		return err
@@ -79,8 +79,8 @@ func (q *accessQuery) findRoutes(ctx context.Context, a *pulsemq.Admin) error {
 			return err
 		}
 		for _, c := range settings {
-			if c.Key == proto.TopicConfigDeadLetterTopic && c.Value != "" && c.Value != core.FollowTopic {
-				q.routes = append(q.routes, access.DeadLetterRoute{To: c.Value})
+			if c.Key == proto.TopicConfigDeadLetterTopic {
+				all.Groups[group] = c.Value
 			}
 		}
 	}
@@ -93,11 +93,15 @@ func (q *accessQuery) findRoutes(ctx context.Context, a *pulsemq.Admin) error {
 			return err
 		}
 		for _, c := range d.Config {
-			if c.Key == proto.TopicConfigDeadLetterTopic && c.Value != "" {
-				q.routes = append(q.routes, access.DeadLetterRoute{From: topic.Name, To: c.Value})
+			switch c.Key {
+			case proto.TopicConfigDeadLetterTopic:
+				all.Topics[topic.Name] = c.Value
+			case proto.TopicConfigDeadLetterFormerSources:
+				all.Former[topic.Name] = c.Value
 			}
 		}
 	}
+	q.routes = all.Routes()
 	return nil
 }
 

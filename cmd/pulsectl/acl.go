@@ -87,14 +87,10 @@ func newACLChange(s *session, verb string, op proto.AccessOp, short string) *cob
 				}
 				changes = p.RevokingGrants(changes)
 			}
-			if err = s.alterAccess(cmd.Context(), changes...); err == nil {
-				s.warnIfStillAllowed(cmd.Context(), changes[:1])
-				s.warnOfRestriction(cmd.Context(), &changes[0])
+			if err := s.alterAccess(cmd.Context(), changes...); err != nil {
+				return err
 			}
-			if err == nil && op == proto.AccessOpAddACL && acl.Deny && acl.Resource == proto.ACLResourceTopic {
-				s.warnBeyondDeny(cmd.Context(), &acl)
-			}
-			return err
+			return s.reportStillAllowed(cmd.Context(), changes[:1])
 		},
 	}
 	cmd.Flags().BoolVar(&given.Prefix, "prefix", false, "match every name that starts with NAME")

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,7 +32,7 @@ func (f *applyFlags) register(cmd *cobra.Command) {
 	_ = cmd.MarkFlagRequired("file")
 	flags.BoolVar(&f.prune, "prune", false, "remove the topics, schedules, group settings, principals and ACLs that the file's sections don't list or ignore")
 	flags.BoolVar(&f.standby, "standby", false, "leave topics, groups and schedules to a mirror")
-	flags.BoolVar(&f.allowLoss, allowLossFlag, false, "allow changes that can lose messages or jobs, such as a shorter retention")
+	flags.BoolVar(&f.allowLoss, allowLossFlag, false, "allow changes that lose or reorder messages, such as a shorter retention")
 	flags.BoolVar(&f.enable, enableFlag, false, enableUsage)
 }
 
@@ -60,12 +59,12 @@ func newApply(s *session) *cobra.Command {
 		Long: `Checks the whole file, and then makes the changes that pulsectl diff shows. A setting
 that the file leaves out of a topic or group returns to its default.
 
-If a change can lose messages or jobs, nothing is changed without --` + allowLossFlag + `.
+If a change would lose or reorder messages, nothing is changed without --` + allowLossFlag + `.
 Nothing is changed if you lack a permission, either. A deny stays without --prune, and a
 disabled principal stays disabled without --` + enableFlag + `.
 
-If the file has disabled: false for that principal, or a new dead-letter topic that would
-end an inherited deny, apply makes all other changes and exits with 3.
+If a difference remains, or a part of the file could not be compared, apply makes all
+other changes and exits with 3.
 
 The file has no passwords. Give each new user one with pulsectl user rotate.`,
 		Example: `  pulsectl apply -f cluster.yaml
@@ -103,15 +102,12 @@ func (s *session) withPlan(cmd *cobra.Command, run func(context.Context, *filePl
 
 func (s *session) planFile(ctx context.Context, a *pulsemq.Admin, r accessReview, file *clusterFile, flags *applyFlags) (_ *filePlan, err error) {
 	p := &filePlan{file: file, target: spec.Target{Admin: a, Timeout: s.timeout}, Plan: new(spec.Plan)}
-	planAccess := func(restrictFirst bool) {
-		p.access = planFileAccess(file.Access, r.policy, &r.caller,
-			spec.AccessOptions{Prune: flags.prune, Ignore: file.Ignore.Principals, Enable: flags.enable}, restrictFirst)
-		p.access.requireSecure(r)
-	}
 	switch {
 	case file.Access == nil:
 	case r.complete():
-		planAccess(false)
+		p.access = planFileAccess(file.Access, r.policy, &r.caller,
+			spec.AccessOptions{Prune: flags.prune, Ignore: file.Ignore.Principals, Enable: flags.enable})
+		p.access.requireSecure(r)
 	default:
 		p.access.declared(file.Access, func(string) bool { return true })
 		p.access.leave("access", "not compared, because "+r.lacksReview().Error())
@@ -120,65 +116,39 @@ func (s *session) planFile(ctx context.Context, a *pulsemq.Admin, r accessReview
 	if file.Topics != nil || file.Queues != nil || file.Groups != nil {
 		o := spec.Options{Prune: flags.prune, Ignore: file.Ignore, Standby: flags.standby,
 			Mirrored: mirror.CopiesSetting, Selects: mirror.SelectsTopic, Caller: r.caller}
-		if r.complete() {
-			o.DeniedReaders = spec.DeniedReaders(cmp.Or(p.access.after, r.policy))
-			if len(p.access.changes) > 0 {
-				o.CurrentReaders = spec.DeniedReaders(r.policy)
-			}
-		} else {
-			o.HiddenReaders = r.mayHaveDenies()
-		}
-		p.Plan, err = p.target.Plan(ctx, file.Cluster, o)
-		if err == nil && p.RestrictFirst {
-			if planAccess(true); p.access.afterFirst != nil { // the restrictions may apply to the caller
-				o.Caller = r.caller.Under(p.access.afterFirst)
-				p.Plan, err = p.target.Plan(ctx, file.Cluster, o)
-			}
-		}
-		if err != nil {
+		if p.Plan, err = p.target.Plan(ctx, file.Cluster, o); err != nil {
 			return nil, err
+		}
+	}
+	for _, c := range p.Changes {
+		if reason := cronAmbiguity(c.Cron); reason != "" {
+			p.Problems = append(p.Problems, spec.Problem{Path: c.Path(), Text: reason})
 		}
 	}
 	return p, s.reportProblems(file, append(p.Problems, p.access.problems...))
 }
 
-func (p *filePlan) warnings() []spec.Problem {
-	warnings := slices.Concat(p.Warnings, p.access.warnings)
-	for _, c := range p.Changes {
-		if caveat := cronCaveat(c.Cron); caveat != "" {
-			warnings = append(warnings, spec.Problem{Path: c.Path(), Text: caveat})
-		}
-	}
-	return warnings
-}
+func (p *filePlan) warnings() []spec.Problem { return slices.Concat(p.Warnings, p.access.warnings) }
 
 func (s *session) diff(_ context.Context, p *filePlan, _ *applyFlags) error {
 	s.warn(p.file, slices.Concat(p.Denials, p.access.refusals))
-	ofAccess := describeAccessChanges(p.access.changes)
-	changes := slices.Concat(ofAccess[:p.access.first], p.Changes, ofAccess[p.access.first:], p.Unresolved, p.access.unresolved)
+	changes := slices.Concat(p.Changes, describeAccessChanges(p.access.changes), p.Unresolved, p.access.unresolved)
 	if err := s.printPlanned(changes...); err != nil || len(changes) == 0 {
 		return err
 	}
 	return errFindings
 }
 
-// apply changes access last, because that can end the caller's own permissions. Restrictions come first if
-// they replace an inherited deny.
+// apply changes access last, because that can end the caller's own permissions.
 func (s *session) apply(ctx context.Context, p *filePlan, flags *applyFlags) error {
 	refusals := slices.Concat(p.Denials, p.access.refusals)
 	for _, c := range p.Changes {
 		if c.Loss != "" && !flags.allowLoss {
-			text := fmt.Sprintf("%s %s %s: %s; to allow that, add --%s", c.Kind, c.Name, c.Risk(), c.Loss, allowLossFlag)
-			if c.Command != "" {
-				text += ", or first run " + c.Command
-			}
+			text := fmt.Sprintf("%s %s can lose data: %s; to allow that, add --%s", c.Kind, c.Name, c.Loss, allowLossFlag)
 			refusals = append(refusals, spec.Problem{Path: c.Path(), Text: text})
 		}
 	}
 	if err := s.reportProblems(p.file, refusals); err != nil {
-		return err
-	}
-	if err := s.applyAccess(ctx, p.target.Admin, p.access.changes[:p.access.first]); err != nil {
 		return err
 	}
 	for _, c := range p.Changes {
@@ -192,25 +162,23 @@ func (s *session) apply(ctx context.Context, p *filePlan, flags *applyFlags) err
 	}
 	unresolved := slices.Concat(p.Unresolved, p.access.unresolved)
 	s.warnOfUnresolved(unresolved)
-	if err := s.applyAccess(ctx, p.target.Admin, p.access.changes[p.access.first:]); err != nil {
+	if err := s.applyAccess(ctx, p.target.Admin, p.access.changes); err != nil {
 		return err
 	}
 	return s.reportWithheld(p.file.name, unresolved)
 }
 
-// reportWithheld fails an apply that left out a change which the file asks for, so that a pipeline doesn't take it for done.
+// reportWithheld fails an apply that left a difference, or could not compare everything, so that a pipeline doesn't take it for done.
 // It comes last, because one such change must not keep the others, such as a revoked permission, from taking effect.
 func (s *session) reportWithheld(file string, unresolved []spec.Change) error {
 	var subjects []string
 	for _, c := range unresolved {
-		if c.Requested {
-			subjects = append(subjects, subjectOf(c))
-		}
+		subjects = append(subjects, subjectOf(c))
 	}
 	if len(subjects) == 0 {
 		return nil
 	}
-	fmt.Fprintln(s.err, "pulsectl:", printable(fmt.Sprintf("%s was only partly applied: see the warnings about %s", file, strings.Join(subjects, ", "))))
+	fmt.Fprintln(s.err, "pulsectl:", printable(fmt.Sprintf("%s was only partly applied: see the warnings about %s", file, strings.Join(slices.Compact(subjects), ", "))))
 	return errFindings
 }
 
@@ -234,7 +202,7 @@ func (s *session) printPlanned(changes ...spec.Change) (err error) {
 	for _, c := range changes {
 		line := subjectOf(c) + ": " + c.Text
 		if c.Loss != "" {
-			line += " [" + c.Risk() + ": " + c.Loss + "]"
+			line += " [can lose data: " + c.Loss + "]"
 		}
 		_, failure := fmt.Fprintln(s.out, printable(line))
 		err = errors.Join(err, failure)

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	"github.com/pulsemq/pulsemq/admin/spec"
@@ -20,14 +19,11 @@ import (
 // accessPlan is the difference between a policy and an access file, or the access section of a cluster file.
 type accessPlan struct {
 	changes    []proto.AccessChange
-	after      *access.Policy // the result of the changes, or nil if the file has a mistake
 	unresolved []spec.Change  // the differences that the changes leave
 	problems   []spec.Problem // mistakes in the file
 	refusals   []spec.Problem // reasons why the file can be compared, but not applied with these flags
 	warnings   []spec.Problem
-
-	first      int            // the number of changes to make before those of topics and groups
-	afterFirst *access.Policy // the result of those, or nil if there are none
+	checked    map[access.ACL]bool // the ACLs that have matches_nothing, or whose mistake has been reported
 }
 
 func (p *accessPlan) requireSecure(r accessReview) {
@@ -63,20 +59,16 @@ func (p *accessPlan) declared(all map[string]declaration, roleRemains func(role 
 	return wanted
 }
 
-func planFileAccess(all map[string]declaration, actual *access.Policy, caller *spec.Caller, o spec.AccessOptions, restrictFirst bool) (p accessPlan) {
+func planFileAccess(all map[string]declaration, actual *access.Policy, caller *spec.Caller, o spec.AccessOptions) (p accessPlan) {
 	prunes := o.Prunes(actual)
 	wanted := p.declared(all, func(role string) bool { return actual.Entry(role) != nil && !prunes(role) })
 	if len(p.problems) > 0 {
 		return p
 	}
 	p.compare(all, wanted, actual, o)
-	if restrictFirst {
-		p.changes, p.first = wanted.StagedChanges(actual, o)
-	}
 	if after := p.rehearse(actual, caller); after != nil {
-		p.after = after
 		p.checkAdministrator(actual, after, caller)
-		p.warnOfRestrictions(after)
+		p.checkNewRestrictions(after)
 		for name, d := range all {
 			p.addProblem(cmp.Or(checkRoleLimits(d.Quota, roleLimitsFor(after, name)),
 				d.Quota.checkUnlimited(defaultsFor(after, name))), name, "quota")
@@ -151,16 +143,13 @@ func (p *accessPlan) warnOfNewAdministrators(actual *access.Policy) {
 
 // checkNewACLs rejects a new deny that matches nothing, unless the file says so. Such an allow is harmless.
 func (p *accessPlan) checkNewACLs(all map[string]declaration, wanted *spec.Access, actual *access.Policy) {
+	p.checked = map[access.ACL]bool{}
 	for _, name := range slices.Sorted(maps.Keys(wanted.ACLs)) {
 		for i, acl := range wanted.ACLs[name] {
-			switch err := operate.CheckACLMatches(acl); {
-			case actual.HasACL(acl):
-			case err == nil && acl.Deny && (acl.Prefix || acl.Name != access.Wildcard) && strings.HasSuffix(acl.Name, "*"):
-				// Unlike a topic, a group or a transactional ID can have such a name.
-				p.warnings = append(p.warnings, accessProblem(fmt.Sprintf(
-					"%.100q matches only a name that ends with a literal *: for a prefix, remove the * and add prefix: true", acl.Name),
-					name, "acls", strconv.Itoa(i+1)))
-			case err == nil:
+			err := operate.CheckACLMatches(acl)
+			p.checked[acl] = err != nil || all[name].ACLs[i].MatchesNothing
+			switch {
+			case err == nil, actual.HasACL(acl):
 			case acl.Deny && !all[name].ACLs[i].MatchesNothing:
 				p.addProblem(fmt.Errorf("%w; to keep a deny that has no effect, add matches_nothing: true", err), name, "acls", strconv.Itoa(i+1))
 			default:
@@ -202,8 +191,7 @@ func (p *accessPlan) rehearse(actual *access.Policy, caller *spec.Caller) *acces
 		e := p.Entry(caller.Name)
 		return p.Permissions(&caller.Identity).IsAdmin() && (e == nil && access.Kind(caller.Name) != access.User || e != nil && !e.Disabled)
 	}
-	first := pulsemq.SplitAccessChanges(p.changes[:p.first])
-	for i, some := range slices.Concat(first, pulsemq.SplitAccessChanges(p.changes[p.first:])) {
+	for _, some := range pulsemq.SplitAccessChanges(p.changes) {
 		if mayContinue(actual) && !mayContinue(policy) {
 			p.refusals = append(p.refusals, accessProblem("the changes need several requests, and "+caller.Name+
 				" would lose the secure permission before the last one: apply the file as an administrator that it keeps"))
@@ -217,9 +205,7 @@ func (p *accessPlan) rehearse(actual *access.Policy, caller *spec.Caller) *acces
 			p.addProblem(err, rejectedPrincipal(policy, some))
 			return nil
 		}
-		if policy = next; i < len(first) {
-			p.afterFirst = policy
-		}
+		policy = next
 	}
 	return policy
 }

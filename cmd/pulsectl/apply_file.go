@@ -11,6 +11,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/spec"
 	"github.com/pulsemq/pulsemq/admin/spec/yamlfile"
+	"github.com/pulsemq/pulsemq/cluster/access"
 )
 
 // clusterFile is the file that export writes, and that diff and apply read.
@@ -95,25 +96,27 @@ func newExport(s *session) *cobra.Command {
 		Use:   "export",
 		Short: "Print topics, queues, schedules and permissions as a YAML file for apply",
 		Long: `Prints the cluster's topics, cron schedules, queue groups, principals, permissions and
-quotas, sorted by name. It leaves out defaults, internal topics and passwords.`,
+quotas, sorted by name. It leaves out defaults, internal topics and passwords. It
+fails unless you may see all of them.`,
 		Example: "  pulsectl export > cluster.yaml",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, r, err := s.connectForExport(cmd.Context())
+			client, r, err := s.connectForReview(cmd.Context())
 			if err != nil {
 				return err
 			}
 			defer client.Close()
+			if r.Caller == access.Anonymous && !r.complete() && !r.policy.HasDenies() {
+				fmt.Fprintln(s.err, "note: the export has no access section, because this connection is not authenticated")
+			} else if !r.complete() {
+				return fmt.Errorf("the export would have no permissions, because %w", r.lacksReview())
+			}
+			if !r.caller.SeesEverything() {
+				return fmt.Errorf("the export would be incomplete, because %s may not see all topics and groups: give it the viewer role", r.Caller)
+			}
 			var f clusterFile
-			if r.Complete {
+			if r.complete() {
 				f.Access = declareAll(r.policy)
-				if !r.caller.SeesEverything() {
-					fmt.Fprintf(s.err, "warning: the export has only the topics and groups that %s may see; to export all, use an administrator\n",
-						printable(r.Caller))
-				}
-			} else {
-				fmt.Fprintf(s.err, "warning: the export has no access section, and only the topics and groups that you may see: %v\n",
-					lacksSecure(r.Access))
 			}
 			if f.Cluster, err = (spec.Target{Admin: client.Admin(), Timeout: s.timeout}).Export(cmd.Context()); err != nil {
 				return err

@@ -17,18 +17,15 @@ func (p *accessPlan) leaveLockouts(all map[string]declaration, wanted *spec.Acce
 		if d := all[name]; d.Disabled == nil || *d.Disabled {
 			continue
 		}
-		principal, warning := access.PrincipalOf(name), nameWarning(name)
+		principal := access.PrincipalOf(name)
 		saysEnabled[principal] = true
 		if access.NameProblem(principal) != "" { // such as a certificate's subject
-			warning = "disabled has no effect under " + name + ", which can have only acls"
-		}
-		if warning != "" {
-			p.warnings = append(p.warnings, accessProblem(warning, name))
+			p.addProblem(fmt.Errorf("disabled has no effect under %s, which can have only acls", name), name)
 		}
 	}
 	leave := func(name, reason, alternative string) {
 		text := fmt.Sprintf("stays disabled, %s; to enable it, run pulsectl user enable %s, or %s", reason, operate.ShellWord(name), alternative)
-		p.unresolved = append(p.unresolved, spec.Change{Kind: spec.KindPrincipal, Name: name, Text: text, Unresolved: true, Requested: saysEnabled[name]})
+		p.leave(name, text)
 	}
 	for _, name := range wanted.Lockouts(actual, o) {
 		reason := "although the file doesn't disable it"

@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"time"
 
 	"github.com/pulsemq/pulsemq/admin/spec"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -18,43 +16,15 @@ type accessReview struct {
 	caller spec.Caller
 }
 
-// connectForReview connects to a node whose metadata is current, and returns that node's review. Each attempt has a new
-// client, because one that has met an outdated node could send its later requests there.
-func (s *session) connectForReview(ctx context.Context) (*pulsemq.Client, accessReview, error) {
-	defer s.outage.setMuted(false)
-	for deadline := time.Now().Add(s.timeout); ; {
-		client, r, err := s.connectAndDescribe(ctx, (*pulsemq.Admin).DescribeAccessForReview)
-		if !errors.Is(err, pulsemq.ErrNotLeader) || time.Now().After(deadline) {
-			return client, r, err
-		}
-		s.outage.mute() // each attempt would report the same unreachable nodes
-		if !pause(ctx, lookEvery) {
-			return nil, r, ctx.Err()
-		}
-	}
-}
-
-// connectForExport prefers a node whose metadata is current. An export from another one is still useful during an
-// outage, so it only gets a warning.
-func (s *session) connectForExport(ctx context.Context) (*pulsemq.Client, accessReview, error) {
-	client, r, err := s.connectForReview(ctx)
-	if !errors.Is(err, pulsemq.ErrNotLeader) {
-		return client, r, err
-	}
-	fmt.Fprintln(s.err, "warning: the export may lack recent changes:", s.formatError(err))
-	return s.connectAndDescribe(ctx, (*pulsemq.Admin).DescribeAccessWithACLs)
-}
-
-// connectAndDescribe returns an open client, unless it fails.
-func (s *session) connectAndDescribe(ctx context.Context,
-	describe func(*pulsemq.Admin, context.Context) (*pulsemq.Access, error)) (_ *pulsemq.Client, r accessReview, _ error) {
+// connectForReview returns an open client and the cluster's policy, unless it fails.
+func (s *session) connectForReview(ctx context.Context) (_ *pulsemq.Client, r accessReview, _ error) {
 	client, err := s.connect(ctx)
 	if err != nil {
 		return nil, r, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	r.Access, err = describe(client.Admin(), ctx)
+	r.Access, err = client.Admin().DescribeAccessForReview(ctx)
 	if err == nil {
 		r.policy, err = spec.PolicyOf(r.Principals, r.ACLs)
 	}
@@ -70,11 +40,6 @@ func (s *session) connectAndDescribe(ctx context.Context,
 
 // complete reports whether the policy has all principals and ACLs.
 func (r accessReview) complete() bool { return r.Complete || r.Review != nil && r.Review.AllPrincipals }
-
-// mayHaveDenies assumes that an anonymous caller is on a cluster without authentication, where it sees every deny that applies.
-func (r accessReview) mayHaveDenies() bool {
-	return r.policy.HasDenies() || r.OnlyOwnACLs && r.Caller != access.Anonymous
-}
 
 func (r accessReview) lacksReview() error {
 	if r.Review == nil {

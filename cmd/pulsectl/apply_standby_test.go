@@ -82,15 +82,15 @@ func TestApplyDecidesWhoCreatesAMissingTopic(t *testing.T) {
 	)
 	for name, c := range map[string]struct {
 		orders, legacy string
-		diff           int // the exit code after apply
+		code           int // the exit code of apply, and then of diff
 		applied        string
 	}{
 		"one tenant migrates in":         {ordinary, mirrored + "legacy", exitOK, "topic payments: create"},
 		"one tenant has migrated":        {promoted, mirrored + "leg*", exitOK, "topic payments: create"},
-		"a standby":                      {mirrored + "*", mirrored + "*", exitOK, "left to the mirror: payments"},
-		"a standby with a local topic":   {ordinary, mirrored + "*y*", exitOK, "left to the mirror: payments"},
-		"a standby that excludes it":     {mirrored + "!payments", mirrored + "!payments", exitOK, "left to the mirror: payments"},
-		"a demoted site":                 {demoted, demoted, exitOK, "left to the mirror: payments"},
+		"a standby":                      {mirrored + "*", mirrored + "*", exitFindings, "payments stays missing, because it is left to the mirror"},
+		"a standby with a local topic":   {ordinary, mirrored + "*y*", exitFindings, "payments stays missing, because it is left to the mirror"},
+		"a standby that excludes it":     {mirrored + "!payments", mirrored + "!payments", exitFindings, "payments stays missing, because it is left to the mirror"},
+		"a demoted site":                 {demoted, demoted, exitFindings, "payments stays missing, because it is left to the mirror"},
 		"mirrors of named topics":        {mirrored + "orders", mirrored + "legacy", exitFindings, "payments stays missing"},
 		"a drill or an ongoing demotion": {ordinary, demoted, exitFindings, "payments stays missing"},
 		"an ongoing promotion":           {promoted, mirrored + "*", exitFindings, "payments stays missing"},
@@ -100,14 +100,14 @@ func TestApplyDecidesWhoCreatesAMissingTopic(t *testing.T) {
 			processtest.Must(t, os.WriteFile(file, []byte("topics: {orders: {}, legacy: {}, payments: {}}"), 0o666))
 			ctl.Run("topic create orders" + c.orders)
 			ctl.Run("topic create legacy" + c.legacy)
-			if r := ctl.Try("apply -f " + file); r.Code != exitOK || !strings.Contains(r.Output+r.Stderr, c.applied) {
+			if r := ctl.Try("apply -f " + file); r.Code != c.code || !strings.Contains(r.Output+r.Stderr, c.applied) {
 				t.Errorf("apply returned %+v, want %q", r, c.applied)
 			}
 			if topics := ctl.Run("topic list"); strings.Contains(topics, "payments") != strings.HasSuffix(c.applied, "create") {
 				t.Errorf("the topics are %s after %q", topics, c.applied)
 			}
-			if r := ctl.Try("diff -f " + file); r.Code != c.diff {
-				t.Errorf("diff returned %+v, want the exit code %d", r, c.diff)
+			if r := ctl.Try("diff -f " + file); r.Code != c.code {
+				t.Errorf("diff returned %+v, want the exit code %d", r, c.code)
 			}
 		})
 	}

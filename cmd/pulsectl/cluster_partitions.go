@@ -1,7 +1,7 @@
 package main
 
 import (
-	"fmt"
+	"cmp"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -23,17 +23,14 @@ each follower's lag is shown in messages, bytes and seconds.`,
 		ValidArgsFunction: s.topicNames,
 		PreRun:            func(_ *cobra.Command, args []string) { filter.Topics = args },
 		RunE: s.showCluster(func(c *operate.ClusterState) error {
-			for _, text := range c.Rejections() {
-				fmt.Fprintln(s.err, "pulsectl:", printable(text))
-			}
 			list, err := c.ListPartitions(filter)
 			switch {
 			case err != nil:
 				return err
 			case s.output == outputJSON:
-				return printJSON(s, list...)
+				return cmp.Or(printJSON(s, list...), incomplete(c.Rejections()))
 			}
-			return s.printPartitions(list)
+			return cmp.Or(s.printPartitions(list), incomplete(c.Rejections()))
 		}),
 	}
 	flags := cmd.Flags()

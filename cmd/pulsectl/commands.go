@@ -26,6 +26,7 @@ func addCommands(root *cobra.Command, s *session) {
 	section("Security", newUser(s), newRole(s), newGrant(s), newRevoke(s), newAccess(s), newQuota(s),
 		newTLS(s))
 	section("Other", newProfile(s), newVersion())
+	addAllowStale(root, s)
 	root.SetHelpCommandGroupID("Other")
 	root.SetCompletionCommandGroupID("Other")
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -35,17 +36,13 @@ UNSENT is the size of the responses that wait in the broker's memory for the cli
 				if err != nil {
 					return err
 				}
-				for _, text := range list.Missing {
-					fmt.Fprintln(s.err, "pulsectl:", printable(text))
-				}
 				if more := list.Total - len(list.Items); more > 0 {
-					defer fmt.Fprintf(s.err, "pulsectl: %d more not shown; raise -n or filter with --match\n",
-						more)
+					s.omitted = fmt.Sprintf("%d more not shown; raise -n or filter with --match", more)
 				}
 				if s.output == outputJSON {
-					return printJSON(s, list.Items...)
+					return cmp.Or(printJSON(s, list.Items...), incomplete(list.Missing))
 				}
-				return s.table(connectionColumns, connectionRows(list.Items))
+				return cmp.Or(s.table(connectionColumns, connectionRows(list.Items)), incomplete(list.Missing))
 			})
 		},
 	}

@@ -64,6 +64,7 @@ func TestBitsFlipOnDisk(t *testing.T) {
 		{"journal", "layout-*/shard-*/*.jnl", flipValue, false, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			t.Parallel() // most of the time is spent waiting until corruption is confirmed
 			for round := range rounds {
 				seed := uint64(round)
 				if rounds > 1 {

@@ -99,6 +99,9 @@ the next three run times.`,
 			}
 			m.Topic, schedule.Name, schedule.Cron, m.Value = args[0], args[1], args[2],
 				[]byte(value)
+			if reason := cronAmbiguity(schedule.Cron); reason != "" {
+				return usagef("%q: %s", schedule.Cron, reason)
+			}
 			if key != "" {
 				m.Key = []byte(key)
 			}
@@ -110,11 +113,11 @@ the next three run times.`,
 				m.Headers = append(m.Headers, pulsemq.Header{Key: name, Value: []byte(value)})
 			}
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) (err error) {
-				if schedule.Next, err = a.SetSchedule(ctx, schedule); err != nil {
+				if err := s.checkPriority(ctx, a, m); err != nil {
 					return err
 				}
-				if caveat := cronCaveat(schedule.Cron); caveat != "" {
-					fmt.Fprintln(s.err, "warning:", caveat)
+				if schedule.Next, err = a.SetSchedule(ctx, schedule); err != nil {
+					return err
 				}
 				if err := s.printSchedules(schedule); err != nil || s.output == outputJSON {
 					return err

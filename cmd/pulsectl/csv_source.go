@@ -6,14 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
 	"golang.org/x/text/encoding"
 
-	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -53,7 +51,7 @@ const (
 
 // newCSVSource reads the first row, which names the columns.
 func newCSVSource(f *produceFlags, in io.Reader) (*csvSource, error) {
-	s := &csvSource{flags: f, counter: newLineCounter(newTextReader(in))}
+	s := &csvSource{flags: f, counter: newLineCounter(&csvRowEnds{in: validText(in)})}
 	buffer := bufio.NewReaderSize(s.counter, interruptibleBytes)
 	delimiter := f.delimiter
 	head := peekLine(buffer)
@@ -123,28 +121,47 @@ func csvSpaced(head string, delimiter rune) bool {
 
 // row returns the next row, which is valid until the next call.
 func (s *csvSource) row() ([]string, error) {
-	row, err := s.rows.Read()
+	row, err := s.read()
 	for errors.Is(err, csv.ErrFieldCount) && len(row) == 1 && strings.TrimSpace(row[0]) == "" ||
 		err == nil && len(row) > 1 && strings.Join(row, "") == "" {
-		row, err = s.rows.Read() // a blank row, as spreadsheets leave them
-	}
-	if fault := (*csv.ParseError)(nil); errors.As(err, &fault) {
-		if errors.Is(err, csv.ErrFieldCount) {
-			return nil, fmt.Errorf("line %d: wrong number of columns: got %d, but the header row has %d",
-				fault.StartLine+s.begun, len(row), s.rows.FieldsPerRecord)
-		}
-		return nil, fmt.Errorf("line %d: %w", fault.Line+s.begun, fault.Err)
-	}
-	if errors.Is(err, encoding.ErrInvalidUTF8) {
-		return nil, inputError(s.counter.lineRead(), err)
+		row, err = s.read() // a blank row, as spreadsheets leave them
 	}
 	if err != nil {
-		return nil, err
+		return nil, s.explain(err, row)
 	}
 	s.first, _ = s.rows.FieldPos(0)
 	s.first += s.begun
-	s.last = s.counter.line(s.skipped + s.rows.InputOffset() - 1)
 	return row, nil
+}
+
+// read reads one row, which may be blank.
+func (s *csvSource) read() ([]string, error) {
+	row, err := s.rows.Read()
+	if err == nil || errors.Is(err, csv.ErrFieldCount) {
+		s.last = s.counter.line(s.skipped + s.rows.InputOffset() - 1)
+	}
+	return row, err
+}
+
+// explain adds a line to the error of a row. An unclosed quote is noticed only many lines later, so the
+// error names the line where the row starts.
+func (s *csvSource) explain(err error, row []string) error {
+	fault, invalid := errors.AsType[*csv.ParseError](err)
+	switch {
+	case errors.Is(err, errTooLong):
+		return inputError(s.last+1, err)
+	case errors.Is(err, encoding.ErrInvalidUTF8):
+		return inputError(s.counter.lineRead(), err)
+	case !invalid:
+		return err
+	case errors.Is(err, csv.ErrFieldCount):
+		err = fmt.Errorf("wrong number of columns: got %d, but the header row has %d", len(row), s.rows.FieldsPerRecord)
+	case errors.Is(err, csv.ErrQuote):
+		err = errors.New(`the row that starts here has an unclosed or stray quote; write a quote inside a quoted cell as ""`)
+	default:
+		err = fault.Err
+	}
+	return inputError(fault.StartLine+s.begun, err)
 }
 
 // name assigns each column a role based on its name.
@@ -168,6 +185,9 @@ func (s *csvSource) name(names []string) error {
 			column.role = csvValue
 		case strings.EqualFold(column.header, "timestamp"):
 			column.role = csvTimestamp
+		case strings.HasPrefix(column.header, pulsemq.HeaderPrefixReserved):
+			return fmt.Errorf("column %q can't become a header, because the prefix %s is reserved; rename it",
+				column.header, pulsemq.HeaderPrefixReserved)
 		}
 		if column.role != csvHeader && column.role != csvNameless && count[column.role] > 0 {
 			return fmt.Errorf("two columns are named %q", column.header)
@@ -204,7 +224,7 @@ func (s *csvSource) next(m *pulsemq.Message) error {
 		case column.role == csvKey && !s.flags.keyGiven:
 			m.Key = []byte(cell)
 		case column.role == csvTimestamp && !s.flags.timestampGiven:
-			if m.Timestamp, err = csvMoment(cell); err != nil {
+			if m.Timestamp, err = inputMoment(strings.TrimSpace(cell), time.Now()); err != nil {
 				return inputError(s.first, err)
 			}
 		case column.role == csvHeader:
@@ -216,15 +236,4 @@ func (s *csvSource) next(m *pulsemq.Message) error {
 	}
 	m.Headers = s.headers
 	return nil
-}
-
-// csvMoment reads a timestamp cell. Spreadsheets export a date as its number of days since 1900,
-// which as a Unix time would be in 1970.
-func csvMoment(cell string) (time.Time, error) {
-	cell = strings.TrimSpace(cell)
-	if n, err := strconv.ParseFloat(cell, 64); err == nil && n > 0 && n < operate.UnixSecondsMin {
-		return time.Time{}, fmt.Errorf("timestamp %q is too small for a Unix time; if it is a spreadsheet date, format the column as YYYY-MM-DD",
-			cell)
-	}
-	return inputMoment(cell, time.Now())
 }

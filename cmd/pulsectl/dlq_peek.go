@@ -125,7 +125,7 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 			break
 		}
 		if lost := (*pulsemq.PartitionError)(nil); errors.As(err, &lost) && !lost.Stopped {
-			fmt.Fprintf(s.err, "pulsectl: %s; skipped\n", s.formatError(err))
+			s.reportSkipped(err)
 			continue
 		}
 		if err != nil {

@@ -113,7 +113,7 @@ func (s *session) runReplay(ctx context.Context, filters []string, o operate.Rep
 	}
 	defer client.Close()
 	o.Timeout = s.timeout
-	o.PassedOver = func(err error) { fmt.Fprintf(s.err, "pulsectl: %s; skipped\n", s.formatError(err)) }
+	o.PassedOver = s.reportSkipped
 	r, err := operate.NewReplay(ctx, client, o)
 	if err != nil {
 		return nil, err

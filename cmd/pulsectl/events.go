@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -28,14 +29,14 @@ They take at most a tenth of --count, unless you use --slow.`,
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
-				events, err := operate.ListEvents(ctx, a)
+				events, missing, err := operate.ListEvents(ctx, a)
 				if err != nil {
 					return err
 				}
 				events = operate.SelectEvents(events, count, slow)
 				slices.Reverse(events)
 				if s.output == outputJSON {
-					return printJSON(s, events...)
+					return cmp.Or(printJSON(s, events...), incomplete(missing))
 				}
 				var rows [][]string
 				for _, e := range events {
@@ -46,7 +47,7 @@ They take at most a tenth of --count, unless you use --slow.`,
 					rows = append(rows, []string{e.Time.Format(time.RFC3339), fmt.Sprint(e.Node),
 						e.Level, text})
 				}
-				return s.table([]string{"TIME", "NODE", "LEVEL", "EVENT"}, rows)
+				return cmp.Or(s.table([]string{"TIME", "NODE", "LEVEL", "EVENT"}, rows), incomplete(missing))
 			})
 		},
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"io"
 	"testing"
 	"time"
 
@@ -65,8 +64,7 @@ func FuzzSources(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		for _, form := range inputForms {
-			s := &session{err: newConsole(io.Discard)}
-			source, err := s.source(&produceFlags{input: form}, bytes.NewReader(text))
+			source, err := (&produceFlags{input: form}).source(bytes.NewReader(text), false)
 			if err != nil {
 				continue
 			}

@@ -35,7 +35,7 @@ func newRevoke(s *session) *cobra.Command {
 	cmd.Long = cmd.Short + `.
 
 Revoking a permission also deletes the equivalent ACL. If another grant or ACL still gives
-the permission, a warning names it.
+the permission, the command names it and exits with 3.
 
 ` + permissionsHelp
 	cmd.Example = "  pulsectl revoke produce 'orders.*' --from shop"
@@ -69,10 +69,10 @@ func newGrantChange(s *session, whom string, ofGrant, ofRole proto.AccessOp,
 				changes = append(changes,
 					proto.AccessChange{Op: ofGrant, Principal: principal, Grant: g})
 			}
-			if err = s.alterAccess(cmd.Context(), changes...); err == nil {
-				s.warnIfStillAllowed(cmd.Context(), changes)
+			if err := s.alterAccess(cmd.Context(), changes...); err != nil {
+				return err
 			}
-			return err
+			return s.reportStillAllowed(cmd.Context(), changes)
 		},
 	}
 	cmd.Flags().StringVar(&principal, whom, "", "the `principal` whose permissions change")

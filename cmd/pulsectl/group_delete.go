@@ -33,7 +33,7 @@ again. To delete only the offsets in one topic, use pulsectl group leave.
 					return s.printGroupHeld(held)
 				}
 				question := fmt.Sprintf("%sDelete group %s and its committed offsets for %s",
-					held.rerunText(), held.Group, counted(held.Partitions, "partition"))
+					held.deletionText(), held.Group, counted(held.Partitions, "partition"))
 				if held.Members > 0 {
 					// The broker rejects the request with the reason.
 				} else if err := s.confirm(cmd.Context(), question); err != nil {
@@ -69,10 +69,20 @@ type heldGroup struct {
 	Members    int    `json:"members"`    // must be 0 to delete the group
 	Partitions int    `json:"partitions"` // with committed offsets
 	Deleted    bool   `json:"deleted"`
+	Unfinished int64  `json:"unfinished_jobs,omitempty"` // of a queue group; an upper bound
 	operate.ResetEffect
 
 	lag     int64
 	missing error // the partitions that the counts leave out
+}
+
+// deletionText describes what deleting the group would do to its jobs.
+func (g *heldGroup) deletionText() string {
+	if g.Unfinished == 0 {
+		return g.rerunText()
+	}
+	return fmt.Sprintf("The group has up to %s. A new group can run unfinished jobs, unless retention deletes them first.\n%s",
+		counted(g.Unfinished, "unfinished job"), g.rerunText())
 }
 
 func (g *heldGroup) rerunText() (text string) {
@@ -108,6 +118,7 @@ func (s *session) groupHeld(ctx context.Context, name, topic string) (held heldG
 			}
 		}
 		if d.Kind == pulsemq.GroupQueue {
+			held.Unfinished = held.lag
 			held.ResetEffect, err = operate.DeleteEffect(ctx, a, name, topic)
 		}
 		held.missing = a.Missing()
@@ -122,6 +133,6 @@ func (s *session) printGroupHeld(held heldGroup) error {
 	}
 	_, err := fmt.Fprintf(s.out, "group %s has %s and committed offsets for %s; nothing was deleted\n%s",
 		held.Group, counted(held.Members, "consumer"), counted(held.Partitions, "partition"),
-		held.rerunText())
+		held.deletionText())
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -50,7 +49,7 @@ range is clamped to that range.
 
 The group must exist and have no active consumers. --create creates a missing consumer
 group, and --force removes active consumers. Consumers that rejoin continue from the new
-offsets.`,
+offsets. A queue group must already consume the topic (see queue create).`,
 		Example: `  pulsectl group seek billing --topic orders --to start
   pulsectl group seek billing --topic orders --to @-1h --execute
   pulsectl group seek billing --topic orders --shift -100 --execute`,
@@ -86,14 +85,12 @@ offsets.`,
 func (s *session) seekGroup(ctx context.Context, a *pulsemq.Admin, f *groupSeekFlags) error {
 	seek := operate.Seek{Group: f.group, Topic: f.topic, Partition: operate.AllPartitions,
 		Shift: f.shift, Force: f.force, Execute: f.execute}
-	offset := int64(0)
 	if f.toGiven {
 		to, err := operate.ParsePosition("--to", f.to, time.Now())
 		if err != nil {
 			return err
 		}
 		seek.To = &to
-		offset, _ = to.Offset()
 	}
 	if f.partitionGiven {
 		seek.Partition = int64(f.partition)
@@ -105,38 +102,18 @@ func (s *session) seekGroup(ctx context.Context, a *pulsemq.Admin, f *groupSeekF
 		}
 		return err
 	}
+	seek.Queue = group.Kind == pulsemq.GroupQueue
 	moves, err := seek.Run(ctx, a)
 	if err != nil {
 		return err
 	}
-	if offset >= operate.UnixSecondsMin &&
-		!slices.ContainsFunc(moves, func(m operate.Move) bool { return m.To >= offset }) {
-		fmt.Fprintf(s.err,
-			"pulsectl: --to %d was read as an offset, and it is past the end of every partition; for a Unix time, use --to @%[1]d\n",
-			offset)
-	}
-	if group.Kind == pulsemq.GroupQueue {
-		s.warnOfUnconsumedTopic(ctx, a, f.group, f.topic)
-	}
 	var effects map[uint32]operate.ResetEffect
-	if group.Kind == pulsemq.GroupQueue && !f.execute {
+	if seek.Queue && !f.execute {
 		if effects, err = operate.SeekEffects(ctx, a, f.group, f.topic, moves); err != nil {
 			return err
 		}
 	}
 	return s.printSought(f, moves, effects)
-}
-
-// warnOfUnconsumedTopic warns if a queue group has never consumed a topic, because resetting its
-// offsets does not attach it to the topic.
-func (s *session) warnOfUnconsumedTopic(ctx context.Context, a *pulsemq.Admin, group, topic string) {
-	partitions, err := a.DescribeQueueIn(ctx, group, topic)
-	if err == nil &&
-		!slices.ContainsFunc(partitions, func(p pulsemq.QueuePartition) bool { return p.Topic == topic }) {
-		fmt.Fprintf(s.err,
-			"pulsectl: queue group %q does not consume %s yet, so retention can delete its unfinished jobs. To prevent that, start a worker or run: pulsectl queue create %[2]s --group %[1]q\n",
-			group, topic)
-	}
 }
 
 // printSought prints the offset changes. effects is nil except in a dry run for a queue group.

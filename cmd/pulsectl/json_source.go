@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"time"
 
@@ -53,7 +54,7 @@ type jsonSource struct {
 }
 
 func newJSONSource(f *produceFlags, in io.Reader, documents bool) *jsonSource {
-	counter := newLineCounter(newTextReader(in))
+	counter := newLineCounter(validText(in))
 	buffer := bufio.NewReader(counter)
 	s := &jsonSource{flags: f, documents: documents, counter: counter,
 		decoder: json.NewDecoder(buffer)}
@@ -105,7 +106,8 @@ func (s *jsonSource) fault(err error) error {
 	if errors.Is(err, encoding.ErrInvalidUTF8) {
 		return inputError(s.counter.lineRead(), err)
 	}
-	at := s.decoder.InputOffset()
+	unread, _ := io.ReadAll(s.decoder.Buffered()) // it is in memory, and starts with the space before the value
+	at := s.decoder.InputOffset() + int64(len(unread)-len(bytes.TrimLeft(unread, ", \t\r\n")))
 	if syntax := (*json.SyntaxError)(nil); errors.As(err, &syntax) {
 		at = max(at, syntax.Offset-1)
 	} else if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
@@ -144,10 +146,9 @@ func (s *jsonSource) fill(m *pulsemq.Message, raw json.RawMessage) error {
 		m.Key = jsonBytes(message.Key, message.KeyBase64)
 	}
 	m.Value = s.flags.value(jsonBytes(message.Value, message.ValueBase64))
-	// pulsectl consume prints -1 for a message without a timestamp.
-	if text := jsonBytes(message.Timestamp, nil); text != nil && string(text) != "-1" && !s.flags.timestampGiven {
+	if text := jsonBytes(message.Timestamp, nil); text != nil && !s.flags.timestampGiven {
 		var err error
-		if m.Timestamp, err = inputMoment(string(text), time.Now()); err != nil {
+		if m.Timestamp, err = jsonMoment(string(text), message.Offset != nil); err != nil {
 			return err
 		}
 	}
@@ -157,7 +158,20 @@ func (s *jsonSource) fill(m *pulsemq.Message, raw json.RawMessage) error {
 			Value: jsonBytes(h.Value, h.ValueBase64)})
 	}
 	m.Headers = s.headers
+	s.flags.attributes.keepExported(m)
 	return nil
+}
+
+// jsonMoment reads a message's timestamp. An exported message has the milliseconds that the broker stored,
+// whatever their number of digits.
+func jsonMoment(text string, exported bool) (time.Time, error) {
+	if text == "-1" { // pulsectl consume prints that for a message without a timestamp
+		return time.Time{}, nil
+	}
+	if millis, err := strconv.ParseInt(text, 10, 64); err == nil && millis >= 0 && exported {
+		return time.UnixMilli(millis), nil
+	}
+	return inputMoment(text, time.Now())
 }
 
 // compact removes insignificant whitespace from JSON, so that a message prints as one line.

@@ -34,12 +34,10 @@ func (o *outage) dial(ctx context.Context, network, address string) (net.Conn, e
 }
 
 // mute disables reporting, for commands whose output already shows which brokers are down.
-func (o *outage) mute() { o.setMuted(true) }
-
-func (o *outage) setMuted(muted bool) {
+func (o *outage) mute() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.muted = muted
+	o.muted = true
 }
 
 func (o *outage) note(address string, err error) {

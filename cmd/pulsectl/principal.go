@@ -77,6 +77,9 @@ func lacksSecure(reported *pulsemq.Access) error {
 
 // alterAccess makes changes and prints them.
 func (s *session) alterAccess(ctx context.Context, changes ...proto.AccessChange) error {
+	if err := s.checkEffects(ctx, changes); err != nil {
+		return err
+	}
 	return s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error { return s.sendAccessChanges(ctx, a, changes) })
 }
 
@@ -89,7 +92,6 @@ func (s *session) sendAccessChanges(ctx context.Context, a *pulsemq.Admin, chang
 			return err
 		}
 	}
-	s.warnIfDenied(ctx, a, changes)
 	return nil
 }
 
@@ -124,9 +126,6 @@ func newPrincipalChange(s *session, kind string, op proto.AccessOp, short string
 		Example: fmt.Sprintf("  pulsectl %s %s billing", strings.TrimSuffix(kind, ":"), verb),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			changes := []proto.AccessChange{{Op: op, Principal: principalOf(kind, args[0])}}
-			if op == proto.AccessOpDelete && kind == access.User {
-				s.warnOfSchedules(cmd.Context(), changes[0].Principal)
-			}
 			if c.dryRun {
 				fmt.Fprintln(s.err, "Dry run. Without --dry-run, this change would be applied:")
 				return s.printChanges(changes)
@@ -136,11 +135,7 @@ func newPrincipalChange(s *session, kind string, op proto.AccessOp, short string
 					return err
 				}
 			}
-			if err := s.alterAccess(cmd.Context(), changes...); err != nil {
-				return err
-			}
-			s.warnOfRestriction(cmd.Context(), &changes[0])
-			return nil
+			return s.alterAccess(cmd.Context(), changes...)
 		}}
 	if op == proto.AccessOpDelete { // no dry run by default: a revocation must not be a no-op
 		c.atOnce = true

@@ -15,6 +15,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core/textfile"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -54,11 +55,13 @@ stored. The newline is not part of the message. An empty line becomes a message 
 empty value.
 
 --input selects the input format:
-  lines      the exact bytes of each line (the default)
-  text       lines of text; drops a byte order mark, Windows line endings and trailing
-             blank lines, and converts UTF-16 to UTF-8
+  text       lines of text (the default), in UTF-8 or in UTF-16 with a byte order mark;
+             drops that mark, Windows line endings and blank lines after the last text,
+             and rejects binary data
+  lines      the exact bytes of each line, for binary data
   json       messages in the format of consume -o json, as a sequence or an array; keeps
-             keys, values, headers and timestamps, and sends non-string values as JSON
+             keys, values, headers, timestamps, priorities and expiration times, and
+             sends non-string values as JSON
   documents  arbitrary JSON; each document or array element becomes a message value
   csv        CSV with a header row; the columns key, value and timestamp fill those fields,
              and the others become headers; an empty cell means no key or no header
@@ -83,29 +86,31 @@ stored, the error lists the lines that were not.
 		ValidArgsFunction: s.topicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.topic = args[0]
+			changed := cmd.Flags().Changed
+			for _, name := range []string{"file", "id", "at"} {
+				if changed(name) && cmd.Flag(name).Value.String() == "" { // likely an unset shell variable
+					return usagef("--%s must not be empty", name)
+				}
+			}
 			if f.file == "-" {
 				f.file = ""
 			}
-			changed := cmd.Flags().Changed
 			f.keyGiven, f.separatorGiven, f.nullGiven = changed("key"), changed("key-separator"),
 				changed("null-value")
 			f.partitionGiven, f.timestampGiven = changed("partition"), changed("timestamp")
-			if changed("id") && f.attributes.id == "" { // likely an unset shell variable
-				fmt.Fprintln(s.err, "pulsectl: --id is empty, so messages are not deduplicated")
-			}
 			if changed("delimiter") {
-				deadLetters := []rune(strings.ReplaceAll(delimiter, `\t`, "\t"))
-				if len(deadLetters) != 1 || strings.ContainsRune("\"\r\n\x00", deadLetters[0]) {
+				characters := []rune(strings.ReplaceAll(delimiter, `\t`, "\t"))
+				if len(characters) != 1 || strings.ContainsRune("\"\r\n\x00", characters[0]) {
 					return usagef(`--delimiter %q: must be a single character (\t for a tab)`, delimiter)
 				}
-				f.delimiter = deadLetters[0]
+				f.delimiter = characters[0]
 			}
 			return s.produce(cmd.Context(), &f)
 		},
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.file, "file", "", "read messages from this `FILE` (omit it or use - for standard input)")
-	flags.StringVar(&f.input, "input", inputLines,
+	flags.StringVar(&f.input, "input", inputText,
 		"input format: "+strings.Join(inputForms, ", "))
 	flags.StringVarP(&f.key, "key", "k", "", "key for every message")
 	flags.StringVar(&f.keySeparator, "key-separator", "",
@@ -158,7 +163,7 @@ func (f *produceFlags) template() (pulsemq.Message, error) {
 	}
 	if f.timestampGiven {
 		var err error
-		if m.Timestamp, err = operate.ParseMoment("--timestamp", f.timestamp,
+		if m.Timestamp, err = operate.ParseTimestamp("--timestamp", f.timestamp,
 			time.Now()); err != nil {
 			return m, err
 		}
@@ -227,23 +232,22 @@ func (s *session) open(f *produceFlags) (in io.ReadCloser, size int64, err error
 	return in, size, nil
 }
 
-// source reads the input as --input says.
-func (s *session) source(f *produceFlags, in io.Reader) (source, error) {
+// source reads the input in the format that --input names.
+func (f *produceFlags) source(in io.Reader, typed bool) (source, error) {
+	if f.input == inputLines {
+		return newLineSource(f, in), nil
+	}
+	// A terminal has no byte order mark, and waiting for its three bytes would delay a short first line.
+	if !typed {
+		in = textfile.NewReader(in)
+	}
 	switch f.input {
-	case inputText:
-		return newTextSource(f, in), nil
 	case inputJSON, inputDocuments:
 		return newJSONSource(f, in, f.input == inputDocuments), nil
 	case inputCSV:
 		return newCSVSource(f, in)
 	}
-	reported := false
-	return newLineSource(f, in, func(seen string) {
-		if !reported {
-			reported = true
-			fmt.Fprintf(s.err, "pulsectl: %s; use --input text to read the input as text\n", seen)
-		}
-	}), nil
+	return newTextSource(f, in), nil
 }
 
 func (s *session) produce(ctx context.Context, f *produceFlags) error {
@@ -269,7 +273,9 @@ func (s *session) produce(ctx context.Context, f *produceFlags) error {
 		return err
 	}
 	defer client.Close()
-	s.warnOfUnusedPriority(ctx, client.Admin(), &message)
+	if err := s.checkPriority(ctx, client.Admin(), &message); err != nil {
+		return err
+	}
 	producer, err := client.NewProducer(pulsemq.ProducerCompression(codec))
 	if err != nil {
 		return err
@@ -285,9 +291,9 @@ func (s *session) produce(ctx context.Context, f *produceFlags) error {
 		stop = s.progress(func() string { return results.progress(in.read.Load(), size) })
 	}
 	defer s.reportStalls(producer, results)()
-	source, sendErr := s.source(f, in)
+	source, sendErr := f.source(in, typed)
 	if sendErr == nil {
-		sendErr = s.send(ctx, producer, source, &message, f.attributes.idFromKey, results)
+		sendErr = s.send(ctx, producer, source, &message, &f.attributes, results)
 	}
 	if typed && errors.Is(sendErr, context.Canceled) {
 		sendErr = nil // Ctrl-C ends it as well
@@ -299,8 +305,10 @@ func (s *session) produce(ctx context.Context, f *produceFlags) error {
 
 // send sends messages until the input ends, the input is invalid, or a message fails.
 func (s *session) send(ctx context.Context, producer *pulsemq.Producer, source source,
-	template *pulsemq.Message, idFromKey bool, results *receipts) error {
-	for warned := false; !results.failed(); {
+	template *pulsemq.Message, attributes *attributeFlags, results *receipts) error {
+	values, isJSON := source.(*jsonSource)
+	results.inArray = isJSON && values.arrays
+	for sent := 0; !results.failed(); sent++ {
 		m := *template
 		err := source.next(&m)
 		if errors.Is(err, io.EOF) {
@@ -310,13 +318,13 @@ func (s *session) send(ctx context.Context, producer *pulsemq.Producer, source s
 		if err != nil {
 			return err
 		}
-		if idFromKey {
-			if m.ID = string(m.Key); m.ID == "" && !warned {
-				warned = true
-				fmt.Fprintln(s.err, "pulsectl: messages without a key are not deduplicated")
-			}
-		}
 		first, last := source.lines()
+		if err := attributes.identify(&m, sent); err != nil {
+			return inputError(first, err)
+		}
+		if results.inArray {
+			first, last = sent+1, sent+1
+		}
 		receipt := results.expect(first, last)
 		receipt.hasID = m.ID != ""
 		if err := producer.SendAsync(ctx, &m, receipt.done); err != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -36,7 +37,7 @@ func (d *longDuration) Set(text string) (err error) {
 
 func (f *attributeFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.id, "id", "",
-		"deduplication ID: repeats within dedup.window.ms are dropped")
+		"deduplication ID of a single message: repeats within dedup.window.ms are dropped")
 	flags.BoolVar(&f.idFromKey, "id-from-key", false, "use each message's key as its deduplication ID")
 	flags.StringVar(&f.at, "at", "", "deliver at this `TIME`")
 	flags.Var(&f.delay, "delay", "deliver after this delay, such as 90s or 7d")
@@ -61,7 +62,7 @@ func (f *attributeFlags) apply(m *pulsemq.Message) (err error) {
 	if f.at == "" {
 		return nil
 	}
-	// Elsewhere 0900 and -1h are times in the past, which here would deliver at once.
+	// Elsewhere 0 and -1h are times in the past, which here would deliver at once.
 	m.DeliverAt, err = operate.ParseMoment("--at", f.at, time.Now())
 	if err != nil || f.at[0] == '-' || m.DeliverAt.Unix() < operate.UnixSecondsMin {
 		return usagef("--at %q: must be an RFC 3339 time with a zone (2030-01-31T12:00:00Z), a date or a Unix time; for a relative time, use --delay",
@@ -70,10 +71,35 @@ func (f *attributeFlags) apply(m *pulsemq.Message) (err error) {
 	return nil
 }
 
-// warnOfUnusedPriority warns if the topic has no level for the message's priority.
-func (s *session) warnOfUnusedPriority(ctx context.Context, a *pulsemq.Admin, m *pulsemq.Message) {
+// identify gives a message its deduplication ID. sent counts the messages before it.
+func (f *attributeFlags) identify(m *pulsemq.Message, sent int) error {
+	switch {
+	case f.id != "" && sent > 0:
+		return errors.New("--id is for a single message, and this one would be dropped as a duplicate; for several, use --id-from-key")
+	case f.idFromKey && len(m.Key) == 0:
+		return errors.New("the message has no key, so --id-from-key can't deduplicate it")
+	case f.idFromKey:
+		m.ID = string(m.Key)
+	}
+	return nil
+}
+
+// keepExported gives an imported message the priority and the expiration time in its headers, unless flags
+// override them. Its ID is not kept, because an export may repeat an ID after the deduplication window.
+func (f *attributeFlags) keepExported(m *pulsemq.Message) {
+	exported := pulsemq.Record{Headers: m.Headers}
+	if f.priority == 0 {
+		m.Priority = exported.Priority()
+	}
+	if f.ttl.Duration == 0 {
+		m.ExpiresAt = exported.ExpiresAt()
+	}
+}
+
+// checkPriority returns an error if the topic has no level for the message's priority.
+func (s *session) checkPriority(ctx context.Context, a *pulsemq.Admin, m *pulsemq.Message) error {
 	if m.Priority == 0 {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -81,8 +107,9 @@ func (s *session) warnOfUnusedPriority(ctx context.Context, a *pulsemq.Admin, m 
 	for _, c := range d.Config {
 		levels, _ := strconv.Atoi(c.Value)
 		if c.Key == proto.TopicConfigQueuePriorities && int(m.Priority) >= levels {
-			fmt.Fprintf(s.err, "pulsectl: priority %d counts as %d, because topic %s has %s; to use this priority, set queue.priorities=%d on the topic\n",
-				m.Priority, levels-1, m.Topic, counted(levels, "priority level"), m.Priority+1)
+			return fmt.Errorf("--priority %d: topic %s has only %s; set queue.priorities=%d on the topic",
+				m.Priority, m.Topic, counted(levels, "priority level"), m.Priority+1)
 		}
 	}
+	return nil
 }

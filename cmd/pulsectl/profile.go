@@ -4,15 +4,18 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/pulsemq/pulsemq/admin/spec/yamlfile"
 	"github.com/pulsemq/pulsemq/cmd/internal/credentials"
 )
 
@@ -35,22 +38,38 @@ type profiles struct {
 }
 
 func readProfiles() (*profiles, error) {
-	p := &profiles{path: os.Getenv(profilesEnv)}
-	if dir, err := os.UserConfigDir(); p.path == "" && err == nil {
+	named := os.Getenv(profilesEnv)
+	p := &profiles{path: named}
+	if dir, err := os.UserConfigDir(); named == "" && err == nil {
 		p.path = filepath.Join(dir, "pulsectl", "profiles.yaml")
 	}
-	text, err := os.ReadFile(p.path)
-	if err == nil {
-		err = yaml.Unmarshal(text, p)
-	}
 	// Treat another user's home directory, as under sudo, as absent.
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
+	err := p.read()
+	if absent := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) && named == ""; err != nil && !absent {
 		return nil, fmt.Errorf("read profiles from %s: %w", p.path, err)
 	}
 	if p.Profiles == nil {
 		p.Profiles = map[string]profile{}
 	}
 	return p, nil
+}
+
+// read rejects unknown keys and a second document. Ignoring them could send commands to the wrong cluster.
+func (p *profiles) read() error {
+	data, err := readYAMLFile(p.path)
+	if err != nil {
+		return err
+	}
+	in := yaml.NewDecoder(strings.NewReader(yamlfile.Text(data)))
+	in.KnownFields(true)
+	if err := in.Decode(p); err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	var more any
+	if err := in.Decode(&more); more != nil || err != nil && !errors.Is(err, io.EOF) {
+		return errors.New("the file must contain a single YAML document")
+	}
+	return nil
 }
 
 func (p *profiles) write() error {
@@ -144,7 +163,7 @@ To use a different file, set ` + profilesEnv + `.`
 
 func (s *session) saveProfile(all *profiles, name string) (err error) {
 	p := profile{s.brokers, s.login}
-	if err := p.Check(); err != nil {
+	if err := cmp.Or(credentials.CheckBrokers(p.Brokers), p.Check()); err != nil {
 		return usageError{err}
 	}
 	for _, file := range p.Files() {

@@ -23,10 +23,13 @@ func newQueueAlter(s *session) *cobra.Command {
 group is running, or before its first worker joins. Settings are stored under the group's
 name and are kept when the group is deleted.
 
+A change that would skip, fail or reorder jobs, such as another filter for a group that has
+started, is refused unless you add --allow-data-loss.
+
 The retry policy and the dead-letter topic follow the topic's settings, which is shown as
 ` + core.FollowTopic + `. Use --unset to return to that. With --config dead.letter.topic= the group has no
 dead-letter topic, even if its topic has one. Naming a dead-letter topic needs the produce
-permission on it, and consume or manage on all topics.
+permission on it, and consume on all topics.
 
 ` + queueSettingsHelp(),
 		Example: `  pulsectl queue alter senders --config order=key
@@ -44,18 +47,21 @@ permission on it, and consume or manage on all topics.
 			}
 			result := "altered"
 			if change.ValidateOnly {
-				result = "could be altered"
+				result, change.AllowDataLoss = "could be altered", true // a dry run prints the loss
 			}
-			return s.changeQueue(cmd.Context(), args[0], result,
-				func(a *pulsemq.Admin, ctx context.Context, group string) error {
-					return operate.AlterQueue(ctx, a, group, change)
-				})
+			return s.changeQueue(cmd.Context(), args[0], result, func(ctx context.Context, a *pulsemq.Admin) (string, error) {
+				if err := operate.AlterQueue(ctx, a, args[0], change); err != nil || !change.ValidateOnly {
+					return "", withLossHint(err)
+				}
+				return a.QueueChangeLoss(ctx, args[0], change)
+			})
 		},
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&config, "config", nil, "setting to change, as KEY=VALUE (repeatable)")
 	flags.StringArrayVar(&change.Unset, "unset", nil,
 		"setting to reset to its default (repeatable)")
+	flags.BoolVar(&change.AllowDataLoss, allowLossFlag, false, allowLossUsage)
 	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "validate the change without applying it")
 	_ = cmd.RegisterFlagCompletionFunc("config", completeQueueSetting)
 	_ = cmd.RegisterFlagCompletionFunc("unset", completeQueueSetting)
@@ -83,7 +89,14 @@ func newQueuePause(s *session) *cobra.Command {
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return s.changeQueue(cmd.Context(), args[0], "paused", (*pulsemq.Admin).PauseQueue)
+			return s.changeQueue(cmd.Context(), args[0], "paused", func(ctx context.Context, a *pulsemq.Admin) (string, error) {
+				if err := wantKnownQueue(ctx, a, args[0]); errors.Is(err, pulsemq.ErrUnknownGroup) {
+					return "", fmt.Errorf("%w; nothing was paused (to pause a group before it exists, run pulsectl queue alter GROUP --config paused=true)", err)
+				} else if err != nil {
+					return "", err
+				}
+				return "", a.PauseQueue(ctx, args[0])
+			})
 		},
 	}
 }
@@ -96,39 +109,60 @@ func newQueueResume(s *session) *cobra.Command {
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return s.changeQueue(cmd.Context(), args[0], "resumed", (*pulsemq.Admin).ResumeQueue)
+			return s.changeQueue(cmd.Context(), args[0], "resumed", func(ctx context.Context, a *pulsemq.Admin) (string, error) {
+				if err := wantKnownQueue(ctx, a, args[0]); err != nil {
+					return "", err
+				}
+				return "", a.ResumeQueue(ctx, args[0])
+			})
 		},
 	}
 }
 
-// changedQueue is a change in JSON output.
-type changedQueue struct {
-	Group  string `json:"group"`
-	Result string `json:"result"`
-	Exists bool   `json:"exists"`
+// wantKnownQueue is like wantQueueGroup, but also accepts a group that has settings and doesn't exist yet.
+func wantKnownQueue(ctx context.Context, a *pulsemq.Admin, group string) error {
+	entries, err := a.QueueConfig(ctx, group)
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		if entry.Changed {
+			return nil
+		}
+	}
+	return wantQueueGroup(ctx, a, group)
 }
 
-// changeQueue applies a change and warns if the group does not exist. Otherwise, pausing a
-// misspelled name would appear to succeed.
+// changedQueue is a change in JSON output.
+type changedQueue struct {
+	Group    string `json:"group"`
+	Result   string `json:"result"`
+	Exists   bool   `json:"exists"`
+	DataLoss string `json:"data_loss,omitempty"`
+}
+
+// changeQueue applies a change and warns if the group does not exist. Otherwise, altering a
+// misspelled name would appear to succeed. The change of a dry run returns its loss.
 func (s *session) changeQueue(ctx context.Context, group, result string,
-	change func(*pulsemq.Admin, context.Context, string) error) error {
+	change func(context.Context, *pulsemq.Admin) (loss string, err error)) error {
 	return s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
 		err := wantQueueGroup(ctx, a, group)
 		exists := !errors.Is(err, pulsemq.ErrUnknownGroup)
 		if err != nil && exists {
 			return err
 		}
-		if err := change(a, ctx, group); err != nil {
+		loss, err := change(ctx, a)
+		if err != nil {
 			return err
 		}
 		if s.output == outputJSON {
-			return printJSON(s, changedQueue{group, result, exists})
+			return printJSON(s, changedQueue{group, result, exists, loss})
 		}
 		if !exists {
 			result += "; the group does not exist yet, so this applies when its first worker joins" +
 				topicInsteadOfGroup(ctx, a, group)
 		}
-		_, err = fmt.Fprintf(s.out, "group %s %s\n", group, result)
+		_, err = fmt.Fprintf(s.out, "group %s %s\n%s", group, result, lossPreview(loss))
 		return err
 	})
 }

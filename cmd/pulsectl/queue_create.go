@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -22,11 +23,10 @@ type createdQueue struct {
 	Backoff         string `json:"backoff"`
 	TopicExisted    bool   `json:"topic_existed"`
 	Updated         bool   `json:"updated,omitempty"`
-	Differences     string `json:"differences,omitempty"`
 }
 
 func newQueueCreate(s *session) *cobra.Command {
-	var spec pulsemq.QueueSpec
+	spec := pulsemq.QueueSpec{MustMatch: true}
 	var config, groupConfig []string
 	cmd := &cobra.Command{
 		Use:   "create NAME",
@@ -38,20 +38,24 @@ overrides:
   queue.backoff.ms               ` + pulsemq.QueueDefaultBackoff + `
   queue.backoff.jitter.percent   ` + pulsemq.QueueDefaultJitterPercent + ` (from feature level 5)
   retention.unfinished           ` + pulsemq.QueueDefaultRetentionUnfinished + ` (from feature level 9)
+  queue.groups                   the group (from feature level 10)
 
-If the topic already exists, the command leaves it unchanged, and warns if it differs from your
-flags. Add --update to apply --config. To add a group to a topic that has one, use --group.
+The queue accepts only the groups that you create on it. To add one, repeat the command with
+--group. A new group runs every job that is still in the topic.
+
+If the topic already exists and differs from your flags, the command fails and changes nothing.
+Add --update to apply --config.
 
 --group-config gives the group its own settings before it starts, such as a filter, a retry
 policy or a dead-letter topic. That topic is created if it is missing. An existing group is
 changed only with --update. pulsectl queue alter --help lists the settings.
 
 The command needs these permissions:
-  on the topic               consume, and manage to create or update it
+  on the topic               consume, and manage to create or update it or to add a group
   on the dead-letter topic   manage and produce, if the command creates the queue's topic
   on the group               join, and manage for --group-config
 
-A group's own dead-letter topic needs produce on it, manage to create it, and consume or manage
+A group's own dead-letter topic needs produce on it, manage to create it, and consume
 on all topics.`,
 		Example: `  pulsectl queue create emails
   pulsectl queue create renders --group renderers --config queue.ack.timeout.ms=10m
@@ -65,7 +69,7 @@ on all topics.`,
 			if spec.GroupConfig, err = settingsOfFlag("--group-config", groupConfig); err != nil {
 				return err
 			}
-			if _, misplaced := spec.Config["filter"]; misplaced { // an existing topic would get only a warning
+			if _, misplaced := spec.Config["filter"]; misplaced { // the error for an existing topic would suggest --update
 				return usagef("filter is a setting of the group: use --group-config instead of --config")
 			}
 			for flag, zero := range map[string]bool{"partitions": spec.Partitions == 0,
@@ -74,7 +78,7 @@ on all topics.`,
 					return usagef("--%s 0: must be at least 1", flag)
 				}
 			}
-			return s.createQueue(cmd.Context(), spec)
+			return withLossHint(s.createQueue(cmd.Context(), spec))
 		},
 	}
 	flags := cmd.Flags()
@@ -85,6 +89,7 @@ on all topics.`,
 	flags.StringArrayVar(&config, "config", nil, "topic setting, as KEY=VALUE (repeatable)")
 	flags.StringArrayVar(&groupConfig, "group-config", nil, "queue group setting, as KEY=VALUE (repeatable)")
 	flags.BoolVar(&spec.Update, "update", false, "apply --config and --group-config even if the topic or group already exists")
+	flags.BoolVar(&spec.AllowDataLoss, allowLossFlag, false, "with --update, "+allowLossUsage)
 	_ = cmd.RegisterFlagCompletionFunc("group-config", completeQueueSetting)
 	_ = cmd.RegisterFlagCompletionFunc("config", completeSetting)
 	return cmd
@@ -108,19 +113,15 @@ func (s *session) createQueue(ctx context.Context, spec pulsemq.QueueSpec) error
 		}
 	}
 	q, err := client.Admin().CreateQueue(ctx, spec)
-	if err != nil {
+	if errors.Is(err, pulsemq.ErrTopicExists) {
+		return fmt.Errorf("%w; to apply settings, add --update, and for other changes, see pulsectl topic alter", err)
+	} else if err != nil {
 		return err
 	}
-	if q.Differences != "" {
-		flags := "--config"
-		if len(spec.GroupConfig) > 0 {
-			flags = "--config and --group-config"
-		}
-		fmt.Fprintf(s.err, "pulsectl: warning: topic %s differs from your flags: %s. To apply %s, add --update. For other changes, see pulsectl topic alter.\n",
-			q.Topic, printable(q.Differences), flags)
-	}
 	if s.output == outputJSON {
-		return printJSON(s, createdQueue(q))
+		return printJSON(s, createdQueue{Topic: q.Topic, Partitions: q.Partitions, Group: q.Group,
+			DeadLetterTopic: q.DeadLetterTopic, Attempts: q.Attempts, Backoff: q.Backoff,
+			TopicExisted: q.TopicExisted, Updated: q.Updated})
 	}
 	state := "created"
 	if q.Updated {
@@ -132,7 +133,7 @@ func (s *session) createQueue(ctx context.Context, spec pulsemq.QueueSpec) error
 		"topic %s %s: %s\nqueue group: %s\nattempts: %s, with backoff %s\ndead-letter topic: %s\n",
 		q.Topic, state, counted(q.Partitions, "partition"), printable(q.Group), q.Attempts,
 		q.Backoff, cmp.Or(q.DeadLetterTopic, "none"))
-	if filter := spec.GroupConfig["filter"]; filter != "" && q.Differences == "" && err == nil {
+	if filter := spec.GroupConfig["filter"]; filter != "" && err == nil {
 		_, err = fmt.Fprintf(s.out, "filter: %s\n", printable(filter))
 	}
 	return err

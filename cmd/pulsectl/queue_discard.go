@@ -144,8 +144,8 @@ func (s *session) endDead(ctx context.Context, a *pulsemq.Admin, f *queueDiscard
 			if err != nil {
 				failed = cmp.Or(failed, fmt.Errorf("partition %d: %w", p.Partition, err))
 			} else if f.requeue && uint64(n) < dead {
-				fmt.Fprintf(s.err, "pulsectl: partition %d: skipped %s; they are no longer dead, or failed before the upgrade to 0.4 was finalized\n",
-					p.Partition, counted(dead-uint64(n), "message"))
+				failed = cmp.Or(failed, fmt.Errorf("partition %d: %s could not be requeued; they are no longer dead, or failed before the upgrade to 0.4 was finalized",
+					p.Partition, counted(dead-uint64(n), "message")))
 			}
 			dead = uint64(n)
 		}

@@ -116,7 +116,7 @@ func (s *session) listFailed(ctx context.Context, jobs operate.FailedJobs, count
 		}
 	}
 	if page.Next != "" {
-		defer fmt.Fprintln(s.err, "pulsectl: there may be more failed jobs; raise -n to see them")
+		s.omitted = "there may be more failed jobs; raise -n to see them"
 	}
 	switch named := jobs.Job != nil || jobs.ID != ""; {
 	case named && len(list) == 0:

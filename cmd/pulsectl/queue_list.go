@@ -49,16 +49,13 @@ func (s *session) printQueues(ctx context.Context, a *pulsemq.Admin) error {
 	if err != nil {
 		return err
 	}
-	var partial error
+	var missing []string
 	for _, q := range queues {
 		if q.Incomplete != "" {
-			fmt.Fprintf(s.err, "pulsectl: the counts of group %q are incomplete: %s\n", q.Group,
-				printable(q.Incomplete))
-		}
-		if q.Unavailable {
-			partial = cmp.Or(a.Missing(), pulsemq.ErrPartial)
+			missing = append(missing, fmt.Sprintf("group %q: %s", q.Group, q.Incomplete))
 		}
 	}
+	partial := cmp.Or(a.Missing(), incomplete(missing))
 	if s.output == outputJSON {
 		return cmp.Or(printJSON(s, queues...), partial)
 	}

@@ -46,7 +46,7 @@ func (s *session) printRetries(ctx context.Context, a *pulsemq.Admin, group stri
 		return err
 	}
 	if list.More {
-		defer fmt.Fprintln(s.err, "pulsectl: more jobs are waiting for a retry; raise -n to see them")
+		s.omitted = "more jobs are waiting for a retry; raise -n to see them"
 	}
 	if s.output == outputJSON {
 		return printJSON(s, list.Items...)

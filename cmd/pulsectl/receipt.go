@@ -20,6 +20,9 @@ type receipts struct {
 	bad     atomic.Bool
 	printed chan struct{} // closed at the end
 
+	// inArray is set for a JSON array. It may have many messages on one line, so its elements are counted instead.
+	inArray bool
+
 	first, last int  // lines of the message sent last
 	ended       bool // the input is exhausted
 
@@ -65,6 +68,13 @@ func newReceipts(s *session) *receipts {
 	return p
 }
 
+func (p *receipts) unit() string {
+	if p.inArray {
+		return "element"
+	}
+	return "line"
+}
+
 // expect registers the message at the given lines. It blocks while too many results are pending.
 func (p *receipts) expect(first, last int) *receipt {
 	r := &receipt{line: first, ready: make(chan struct{}), owner: p}
@@ -106,7 +116,7 @@ func (p *receipts) print() {
 			err, rejected := rejection(r.err)
 			p.unsure = p.unsure || !rejected && !r.sure
 			if p.firstErr == nil {
-				p.firstErr = fmt.Errorf("line %d: %w", r.line, err)
+				p.firstErr = fmt.Errorf("%s %d: %w", p.unit(), r.line, err)
 			}
 			if follows {
 				p.unstored[len(p.unstored)-1].last = r.line
@@ -191,10 +201,10 @@ func rejection(err error) (error, bool) {
 func (p *receipts) missing() string {
 	unstored, rest := p.unstored, ""
 	if last := len(unstored) - 1; !p.ended && last >= 0 && unstored[last].last == p.first {
-		rest = fmt.Sprintf("everything from line %d on", unstored[last].first)
+		rest = fmt.Sprintf("everything from %s %d on", p.unit(), unstored[last].first)
 		unstored = unstored[:last]
 	} else if !p.ended {
-		rest = fmt.Sprintf("everything after line %d", p.last)
+		rest = fmt.Sprintf("everything after %s %d", p.unit(), p.last)
 	}
 	var names []string
 	for _, r := range unstored {
@@ -208,9 +218,9 @@ func (p *receipts) missing() string {
 	case len(names) == 0:
 		return rest
 	case rest == "":
-		return "line " + strings.Join(names, ", ")
+		return p.unit() + " " + strings.Join(names, ", ")
 	}
-	return "line " + strings.Join(names, ", ") + " and " + rest
+	return p.unit() + " " + strings.Join(names, ", ") + " and " + rest
 }
 
 // stallMax is how long messages may wait without any result before a warning is printed.

@@ -49,7 +49,7 @@ terminal, and **act immediately in a script**. Use '--dry-run' to preview them.
 | Code | Meaning |
 |---|---|
 | %d | Success. |
-| %d | The command failed, or 'access diff' found a difference. |
+| %d | The command failed, its result is incomplete, or 'access diff' found a difference. A listing is incomplete if the default of '-n' cuts it short. |
 | %d | Invalid usage, such as an unknown flag or a missing argument. |
 | %d | A check did not pass: 'diff', 'health', 'cluster health', 'cluster can-stop', 'upgrade check', 'upgrade next', 'restore --match-users', 'remote status', 'remote flush', 'remote verify', 'mirror check', 'mirror copy-acls' or 'mirror status'. Or 'apply' or 'access apply' [applied only part of its file](operations/cluster-file.md#exit-codes). |
 

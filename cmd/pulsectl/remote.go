@@ -55,9 +55,11 @@ for remote.restore.point.ms.
 
 With --wait, the command returns once a restore would include everything that these topics
 stored before the command started. It reads the restore points back, and looks for every
-object. Use it before a planned move, after stopping the clients.
-Without TOPIC, it needs the operate and manage permissions on the cluster, and it lists the
-topics that are not tiered. A restore brings those back empty.
+object. Use it before a planned move, after stopping the clients. --wait needs the operate
+permission on the cluster.
+
+Without TOPIC, the command needs the operate and manage permissions on the cluster, and it
+lists the topics that are not tiered. A restore brings those back empty.
 
 ` + remoteWaitHelp + `
 
@@ -66,7 +68,7 @@ Exits with 3 if an object is missing from the bucket, or is known to be corrupt.
 		Args:              optionalTopic,
 		ValidArgsFunction: s.topicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			flush := operate.RemoteFlush{Topic: topicArgument(args)}
+			flush := operate.RemoteFlush{Topic: topicArgument(args), Wait: wait}
 			progress, err := s.runRemote(cmd.Context(), wait, flush.Step)
 			switch {
 			case err != nil:

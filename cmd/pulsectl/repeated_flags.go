@@ -1,16 +1,16 @@
 package main
 
 import (
-	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"github.com/pulsemq/pulsemq/core"
 )
 
-// checkRepeatedFlags looks for a command's flags that take one value, but were given several. The last one counts,
-// because scripts override their own defaults in that way. Only a second file is an error, since it looks like more input.
+// overridableFlags change neither what a command does nor where, so a script may override its own default.
+var overridableFlags = []string{"output", "timeout"}
+
+// checkRepeatedFlags rejects a flag that takes one value, but was given several. The parser would keep only the last.
 func (s *session) checkRepeatedFlags(cmd *cobra.Command) error {
 	flags := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
 	flags.SetNormalizeFunc(withKafkaFlags)
@@ -19,20 +19,11 @@ func (s *session) checkRepeatedFlags(cmd *cobra.Command) error {
 	return flags.ParseAll(s.args, func(flag *pflag.Flag, value string) error {
 		earlier, repeated := given[flag.Name]
 		given[flag.Name] = value
-		if !repeated || value == earlier || !takesOneValue(flag) || cmd.Root().PersistentFlags().Lookup(flag.Name) != nil {
+		_, list := flag.Value.(pflag.SliceValue)
+		if !repeated || value == earlier || list || slices.Contains(overridableFlags, flag.Name) {
 			return nil
 		}
-		if flag.Name == "file" {
-			return usagef("--file is specified twice, as %s and %s; %s reads one file, so merge them",
-				core.Quote(earlier), core.Quote(value), cmd.CommandPath())
-		}
-		// The values may be payloads.
-		fmt.Fprintf(s.err, "warning: --%s takes one value, so only the last one is used\n", flag.Name)
-		return nil
+		// The error omits the values, which may be payloads.
+		return usagef("--%s is specified twice, but takes only one value", flag.Name)
 	})
-}
-
-func takesOneValue(flag *pflag.Flag) bool {
-	_, list := flag.Value.(pflag.SliceValue)
-	return !list && flag.Value.Type() != "bool"
 }

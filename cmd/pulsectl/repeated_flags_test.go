@@ -8,21 +8,18 @@ import (
 	"github.com/spf13/pflag"
 )
 
-func TestNoCommandDropsARepeatedFlagSilently(t *testing.T) {
+func TestNoCommandDropsARepeatedFlag(t *testing.T) {
 	checked := 0
 	var visit func(*cobra.Command)
 	visit = func(cmd *cobra.Command) {
-		cmd.LocalNonPersistentFlags().VisitAll(func(flag *pflag.Flag) {
+		cmd.InheritedFlags() // adds the global flags to the command's own
+		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+			s := &session{args: []string{"--" + flag.Name + "=1", "--" + flag.Name + "=0"}}
 			kind := flag.Value.Type()
-			if kind == "bool" {
-				return
-			}
-			var warnings strings.Builder
-			s := &session{args: []string{"--" + flag.Name + "=1", "--" + flag.Name + "=2"}, err: newConsole(&warnings)}
-			err := s.checkRepeatedFlags(cmd)
-			reported := err != nil || warnings.Len() > 0
-			if list := strings.HasSuffix(kind, "Array") || strings.HasSuffix(kind, "Slice"); reported == list {
-				t.Errorf("%s --%s (%s): error %v, warning %q", cmd.CommandPath(), flag.Name, kind, err, warnings.String())
+			allowed := strings.HasSuffix(kind, "Array") || strings.HasSuffix(kind, "Slice") ||
+				flag.Name == "output" || flag.Name == "timeout"
+			if err := s.checkRepeatedFlags(cmd); (err == nil) != allowed {
+				t.Errorf("%s --%s (%s) twice: got the error %v, want it allowed: %t", cmd.CommandPath(), flag.Name, kind, err, allowed)
 			}
 			checked++
 		})

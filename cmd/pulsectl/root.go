@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -51,6 +53,10 @@ type session struct {
 	timeout time.Duration
 	started bool // the arguments were right and a command runs
 
+	omitted        string      // describes the rows that a listing has left out because of -n
+	skippedCorrupt atomic.Bool // see reportSkipped
+	allowStale     bool        // see listingCommands
+
 	abort     context.CancelCauseFunc // ends the command; nil if it can do without the other nodes
 	rejection sync.Once               // see reportRejection
 
@@ -73,7 +79,7 @@ func execute(ctx context.Context, s streams, args []string) int {
 	if errors.Is(err, errFindings) {
 		return exitFindings
 	}
-	fmt.Fprintf(s.err, "pulsectl: %s%s\n", call.formatError(err), call.suggest(ctx, cmd, err))
+	fmt.Fprintf(s.err, "pulsectl: %s%s%s\n", call.formatError(err), staleHint(cmd, err), call.suggest(ctx, cmd, err))
 	if usage := (usageError{}); errors.As(err, &usage) || errors.As(err, &operate.InputError{}) ||
 		!call.started {
 		fmt.Fprintf(s.err, "Run '%s --help' for usage.\n", cmd.CommandPath())
@@ -124,6 +130,7 @@ Exit codes: 0 success, 1 failure, 2 invalid usage, 3 a check found a problem.`,
 	flags := root.PersistentFlags()
 	flags.StringVar(&call.brokers, "brokers", brokers,
 		"bootstrap brokers: HOST:PORT,..., mq://HOST:PORT,..., mqs://HOST:PORT,... (TLS) or unix:DATA/admin.sock")
+	flags.Lookup("brokers").DefValue = brokersDefault // the help must not print a password from the environment
 	call.login.Register(flags)
 	flags.StringVar(&call.profile, "profile", os.Getenv(profileEnv),
 		"use the brokers and credentials of the profile with this `name`")
@@ -146,7 +153,10 @@ func (s *session) watch(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			s.started = true
-			return s.untilRejected(cmd, func() error { return run(cmd, args) })
+			if err := s.untilRejected(cmd, func() error { return run(cmd, args) }); err != nil {
+				return err
+			}
+			return s.checkComplete(cmd)
 		}
 	}
 	for _, sub := range cmd.Commands() {
@@ -160,7 +170,7 @@ func (s *session) connect(ctx context.Context) (*pulsemq.Client, error) {
 	defer cancel()
 	defer time.AfterFunc(silentMax, s.outage.silent).Stop()
 	options := []pulsemq.ClientOption{pulsemq.ClientName("pulsectl"),
-		pulsemq.ClientVersion(core.Version),
+		pulsemq.ClientVersion(core.Version), pulsemq.ClientAllowStale(s.allowStale),
 		pulsemq.ClientRequestTimeout(s.timeout), pulsemq.ClientDial(s.outage.dial),
 		pulsemq.ClientLogger(slog.New(retriedErrors{slog.DiscardHandler, s}))}
 	if s.overSocket() {
@@ -177,7 +187,7 @@ func (s *session) connect(ctx context.Context) (*pulsemq.Client, error) {
 // connectTo calls pulsemq.Connect with this invocation's TLS settings and credentials.
 func (s *session) connectTo(ctx context.Context, brokers string,
 	options ...pulsemq.ClientOption) (*pulsemq.Client, error) {
-	if err := s.login.Check(); err != nil {
+	if err := cmp.Or(credentials.CheckBrokers(brokers), s.login.Check()); err != nil {
 		return nil, usageError{err}
 	}
 	client, err := pulsemq.Connect(ctx, brokers, append(options, s.login.Options(s.brokers)...)...)

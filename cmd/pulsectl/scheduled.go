@@ -134,7 +134,7 @@ func (s *session) listWaiting(ctx context.Context, a *pulsemq.Admin, topic strin
 		}
 	}
 	if len(page.Cursor) > 0 {
-		defer fmt.Fprintln(s.err, "pulsectl: more messages are scheduled; raise -n to see them")
+		s.omitted = "more messages are scheduled; raise -n to see them"
 	}
 	if s.output == outputJSON {
 		return nil

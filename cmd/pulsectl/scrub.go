@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,14 +119,14 @@ func newScrubStart(s *session) *cobra.Command {
 limit storage.scrub-rate still applies.
 
 The command returns immediately. With --wait, it waits for the scrub to finish, however
-long that takes, and exits with 1 if any messages are corrupt.
+long that takes. It exits with 1 if any messages are corrupt, and with 3 if it could not
+check every replica.
 
 If a working disk cannot read a sector, this scrub declares its messages corrupt. Without a
 healthy replica, its jobs then fail and its delayed messages are skipped instead of waiting.
 
 In a cluster, the followers that are in sync are scrubbed too. A corrupt follower repairs
-itself from the leader. --wait lists its corrupt ranges, and warns about replicas that it
-could not check.`,
+itself from the leader. --wait lists its corrupt ranges.`,
 		Example: `  pulsectl scrub start orders --wait
   pulsectl scrub start`,
 		ValidArgsFunction: s.moreTopicNames,
@@ -166,7 +167,10 @@ could not check.`,
 			if err != nil || !wait {
 				return errors.Join(failed, err)
 			}
-			return errors.Join(failed, s.awaitScrub(cmd.Context(), topics, unscrubbed))
+			if err = s.awaitScrub(cmd.Context(), topics, unscrubbed); failed != nil && errors.Is(err, errFindings) {
+				return failed // errFindings would hide its message
+			}
+			return errors.Join(failed, err)
 		},
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false,
@@ -229,23 +233,30 @@ func (s *session) awaitScrub(ctx context.Context, topics []string, unscrubbed ma
 	}
 	stop()
 	if len(skipped) > 0 {
-		fmt.Fprintf(s.err, "pulsectl: warning: could not check %s; the first is %s. A replica is skipped if it is out of sync, if its leader changes or is down, or if the cluster is below feature level 5\n",
+		fmt.Fprintf(s.err, "pulsectl: could not check %s; the first is %s. A replica is skipped if it is out of sync, if its leader changes or is down, or if the cluster is below feature level 5\n",
 			counted(len(skipped), "replica"), skipped[0])
 	}
 	if len(found) == 0 {
-		if s.output == outputJSON {
-			return nil
-		}
-		if len(unscrubbed) > 0 {
-			_, err := fmt.Fprintf(s.out, "the scrub is incomplete: %s could not be checked\n", counted(len(unscrubbed), "partition"))
-			return err
-		}
-		_, err := fmt.Fprintf(s.out, "%s verified: no corruption found\n",
-			counted(len(topics), "topic"))
-		return err
+		return s.reportCleanScrub(len(topics), len(unscrubbed), len(skipped))
 	}
 	return errors.Join(s.printCorruptions(found),
 		fmt.Errorf("found corruption in %s", counted(len(found), "range")))
+}
+
+// reportCleanScrub prints the result of a scrub that has found no corruption. It returns errFindings if the scrub has
+// skipped any partitions or replicas.
+func (s *session) reportCleanScrub(topics, skippedPartitions, skippedReplicas int) error {
+	result, outcome := counted(topics, "topic")+" verified: no corruption found", error(nil)
+	if skippedPartitions > 0 {
+		result, outcome = "the scrub is incomplete: "+counted(skippedPartitions, "partition")+" could not be checked", errFindings
+	} else if skippedReplicas > 0 {
+		result, outcome = "the scrub is incomplete: "+counted(skippedReplicas, "replica")+" could not be checked", errFindings
+	}
+	if s.output == outputJSON {
+		return outcome
+	}
+	_, err := fmt.Fprintln(s.out, result)
+	return cmp.Or(err, outcome)
 }
 
 // followerCorruptionsOf lists the corruption that the latest scrub found on followers.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -24,11 +23,13 @@ the broker's default.
 You can add partitions but not remove them. Existing messages stay in their partitions.
 You can change the number of replicas while the topic is in use.
 
-A lower retention or TTL also applies to existing messages. --dry-run estimates how many
-unfinished jobs each queue group would lose.
+Settings also apply to stored messages. A change that would lose or reorder any of them,
+such as a shorter retention, is refused unless you add --allow-data-loss. The error and
+--dry-run say how many messages are affected.
 
 ` + topicSettingsHelp(),
 		Example: `  pulsectl topic alter orders --config retention.ms=7d --config retention.bytes=10GB
+  pulsectl topic alter orders --config retention.ms=1h --allow-data-loss
   pulsectl topic alter orders --unset retention.bytes
   pulsectl topic alter orders --partitions 16
   pulsectl topic alter orders --replicas 3 --wait`,
@@ -47,6 +48,7 @@ unfinished jobs each queue group would lose.
 			if len(change.Set)+len(change.Unset) == 0 && change.Partitions == 0 && replicas == 0 {
 				return usagef("nothing to change: specify --config, --unset, --partitions or --replicas")
 			}
+			change.AllowDataLoss = change.AllowDataLoss || change.ValidateOnly // a dry run prints the loss
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 				result := alteredTopic{Topic: args[0], Replicas: replicas}
 				command := replicasCommand(args[0], replicas)
@@ -61,11 +63,11 @@ unfinished jobs each queue group would lose.
 					s.warnOfTwoReplicas(replicas)
 					result.clusterCommandResult, err = s.give(cmd.Context(), a, command)
 				}
-				if err != nil {
-					return err
+				if err == nil && change.ValidateOnly {
+					result.DataLoss, err = a.TopicChangeLoss(ctx, args[0], change)
 				}
-				if change.ValidateOnly {
-					result.Losses = operate.AlterLosses(ctx, a, args[0], change)
+				if err != nil {
+					return withLossHint(err)
 				}
 				return s.printAltered(&result, change.ValidateOnly)
 			})
@@ -79,6 +81,7 @@ unfinished jobs each queue group would lose.
 	flags.Uint16Var(&replicas, "replicas", 0,
 		"new replication factor")
 	flags.BoolVar(&wait, "wait", false, "wait until the replicas are in place, and show progress")
+	flags.BoolVar(&change.AllowDataLoss, allowLossFlag, false, allowLossUsage)
 	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "validate the change without applying it")
 	_ = cmd.RegisterFlagCompletionFunc("config", completeSetting)
 	_ = cmd.RegisterFlagCompletionFunc("unset", completeSettingKey)
@@ -91,7 +94,7 @@ type alteredTopic struct {
 	Partitions uint32 `json:"partitions"`
 	Replicas   uint16 `json:"replicas,omitempty"`
 	*clusterCommandResult
-	operate.Losses
+	DataLoss string `json:"data_loss,omitempty"`
 }
 
 func (s *session) printAltered(t *alteredTopic, dryRun bool) error {
@@ -105,7 +108,6 @@ func (s *session) printAltered(t *alteredTopic, dryRun bool) error {
 	if t.clusterCommandResult != nil {
 		shape += ", " + counted(t.Replicas, "replica") + "\n" + t.Result
 	}
-	_, err := fmt.Fprintf(s.out, "topic %s %s: %s\n%s", t.Topic, verb, shape,
-		lossesText(&t.Losses, true))
+	_, err := fmt.Fprintf(s.out, "topic %s %s: %s\n%s", t.Topic, verb, shape, lossPreview(t.DataLoss))
 	return err
 }

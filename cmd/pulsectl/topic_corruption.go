@@ -37,7 +37,8 @@ func newTopicCorruption(s *session) *cobra.Command {
 		Long: `Lists the known corrupt ranges of the given topics (all topics by default). The broker
 finds corruption at startup, when a consumer reads, and during background scrubs. Reading
 a corrupt range returns CORRUPT_RECORD, but the rest of the partition stays readable. To
-check now, run pulsectl scrub start. In a cluster, only the leaders' replicas are listed.`,
+check now, run pulsectl scrub start. In a cluster, only the leaders' replicas are listed.
+The exit code is 1 if a partition could not be checked.`,
 		Example: `  pulsectl topic damage
   pulsectl topic damage orders -o json`,
 		ValidArgsFunction: s.moreTopicNames,
@@ -56,17 +57,20 @@ check now, run pulsectl scrub start. In a cluster, only the leaders' replicas ar
 			}); err != nil {
 				return err
 			}
-			if unchecked > 0 && len(found) == 0 && s.output != outputJSON {
-				_, err := fmt.Fprintf(s.out, "no known corruption, but %s could not be checked\n", counted(unchecked, "partition"))
-				return err
+			if unchecked == 0 {
+				return s.printCorruptions(found)
 			}
-			return s.printCorruptions(found)
+			partial := incomplete([]string{counted(unchecked, "partition") + " could not be checked"})
+			if len(found) == 0 {
+				return partial
+			}
+			return cmp.Or(s.printCorruptions(found), partial)
 		},
 	}
 }
 
 func (s *session) warnUnchecked(topic string, p *pulsemq.PartitionDescription) {
-	fmt.Fprintf(s.err, "pulsectl: warning: could not check topic %s partition %d: %s\n", topic, p.Number, s.formatError(p.Err))
+	fmt.Fprintf(s.err, "pulsectl: could not check topic %s partition %d: %s\n", topic, p.Number, s.formatError(p.Err))
 }
 
 // warnLeftBehind reports the offsets that partitions lack after their replicas have moved.

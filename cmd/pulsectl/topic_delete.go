@@ -74,6 +74,9 @@ func (s *session) topicHeld(ctx context.Context, name string) (held heldTopic, e
 		if err != nil {
 			return err
 		}
+		if err := operate.CheckDeletable(&d); err != nil {
+			return err
+		}
 		held = heldTopic{Topic: d.Name, ID: d.ID.String()}
 		for _, p := range d.Partitions {
 			held.Records += p.LogEndOffset - p.LogStartOffset

@@ -69,7 +69,7 @@ with an error. The missing transactions keep blocking consumers until the coordi
 					return err
 				}
 				if more := len(listed) - count; more > 0 {
-					defer fmt.Fprintf(s.err, "pulsectl: %d more not shown; raise -n\n", more)
+					s.omitted = fmt.Sprintf("%d more not shown; raise -n", more)
 				}
 				if s.output == outputJSON {
 					return printJSON(s, list...)

@@ -95,6 +95,9 @@ func checkBuild(ctx context.Context, a *pulsemq.Admin, to report.Build) (operate
 	settings, err := operate.ListSettings(ctx, a)
 	v, level := m.CheckRestart(0), int(m.Cluster.Level)
 	for _, b := range m.Brokers {
+		if _, known := settings[b.Node]; !known && err == nil {
+			v.Object("The settings of node %d could not be checked.", b.Node)
+		}
 		for _, s := range settings[b.Node] {
 			if s.Value != s.Default && !slices.Contains(to.Settings, s.Key) {
 				v.Object("Node %d sets %s=%s, but %s has no such setting.", b.Node, s.Key, s.Value,

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
-	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin"
@@ -44,7 +43,6 @@ type broker struct {
 	nodes     *peer.Nodes      // nil without a cluster
 	kafka     []netio.Listener // the default Kafka listener; empty if it is off
 	members   *mail.Views      // nil without a cluster
-	seedless  atomic.Bool      // a cluster node that may bootstrap, and whose cluster.seeds lists no other node
 	probes    mail.Probes
 	server    *netio.Server
 	security  *security

@@ -50,7 +50,6 @@ func (b *broker) connect(n *loop.Node, between *mail.Nodes, address string) erro
 	b.members = &between.Members
 	seeds := b.config.Cluster.SeedList()
 	members := b.members.Load()
-	b.checkSeeds(address)
 	recordConflict, err := soloBootstrap{Address: address, ClusterName: b.config.Cluster.Name}.watch(b.dir.FS(),
 		len(seeds) <= 1 && members.ClusterID() == "")
 	if err != nil {

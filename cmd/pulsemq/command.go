@@ -74,6 +74,8 @@ message is on disk before it is acknowledged.
 
 The broker listens on port 9090 for PulseMQ clients and on 9092 for Kafka clients.
 The admin port, 9080, serves the web console, the HTTP API, metrics and health checks.
+These ports listen on loopback. On any other address, you must set the data directory,
+and clients must authenticate unless you set security.login=none.
 
 Settings come from a YAML file, environment variables (PULSEMQ_NETWORK_PORT=9090),
 --set, and the other flags. Later sources override earlier ones. docs/CONFIG.md

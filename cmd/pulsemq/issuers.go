@@ -12,6 +12,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/pulsemq/pulsemq/admin/spec/yamlfile"
+	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/login"
 	"github.com/pulsemq/pulsemq/netio/secure"
@@ -26,15 +28,14 @@ func addExtraIssuers(logins *login.Authenticator, path string, log *slog.Logger)
 	if path == "" {
 		return nil
 	}
-	file, err := os.Open(path)
+	data, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	defer file.Close()
-	var issuers map[string]map[string]string
-	decoder := yaml.NewDecoder(file)
+	var issuers map[string]map[string]yaml.Node
+	decoder := yaml.NewDecoder(strings.NewReader(yamlfile.Text(data)))
 	if err := decoder.Decode(&issuers); err != nil && err != io.EOF {
-		return fmt.Errorf("the file must map each issuer's name to its settings (write lists as comma-separated text): %w", err)
+		return fmt.Errorf("the file must map each issuer's name to its settings: %w", err)
 	}
 	if decoder.Decode(new(any)) != io.EOF {
 		return errors.New("the file must contain only one YAML document")
@@ -48,7 +49,7 @@ func addExtraIssuers(logins *login.Authenticator, path string, log *slog.Logger)
 }
 
 // addIssuer validates an entry with the rules and defaults of the oidc.* settings.
-func addIssuer(logins *login.Authenticator, name string, entry map[string]string,
+func addIssuer(logins *login.Authenticator, name string, entry map[string]yaml.Node,
 	log *slog.Logger) error {
 	var settings []core.Setting
 	for _, key := range slices.Sorted(maps.Keys(entry)) {
@@ -56,7 +57,15 @@ func addIssuer(logins *login.Authenticator, name string, entry map[string]string
 			return fmt.Errorf("unknown setting %s: must be one of %s", core.Quote(key),
 				strings.Join(issuerKeys, ", "))
 		}
-		settings = append(settings, core.Setting{Key: "oidc." + key, Value: entry[key]})
+		node := entry[key]
+		if node.Kind == yaml.AliasNode { // issuers often share an audience
+			node = *node.Alias
+		}
+		value, err := config.ValueOf("oidc."+key, &node)
+		if err != nil {
+			return fmt.Errorf("%s: %w", key, err)
+		}
+		settings = append(settings, core.Setting{Key: "oidc." + key, Value: value})
 	}
 	// No oidc.* setting depends on the machine.
 	c, faults := core.ParseConfig(settings, core.Machine{CPUs: 1, MemoryBytes: core.GiB})

@@ -23,7 +23,9 @@ func TestExtraIssuersFile(t *testing.T) {
 		"ci: {issuer: 'https://ci.test'}": "set oidc.audience",
 		"ci: {issuer: 'http://ci.test', audience: mq}":      "must be an https:// URL",
 		"ci: {issuer: 'https://first.test', audience: mq}":  "configured twice",
-		"ci: {issuer: 'https://ci.test', audience: [a, b]}": "comma-separated text",
+		"ci: {issuer: 'https://ci.test', audience: [a, b]}": "<nil>",
+		"%YAML 1.2\n---\n" + good:                           "<nil>",
+		"ci: {issuer: [a, b]}":                              "issuer: must be a single value",
 		"ci: {console-client-id: x}":                        "must be one of issuer,",
 		"C I: {issuer: 'https://ci.test', audience: mq}":    "lowercase letters",
 	} {

@@ -98,10 +98,6 @@ func (s *security) listenerGaps() (gaps []string) {
 			gaps = append(gaps, "authentication is optional on the listener "+l.Name+": set "+l.Setting("login")+
 				"=required once all clients have credentials")
 		}
-		if l.Login == core.LoginAuto && !s.Logins.Required(s.policy()) {
-			gaps = append(gaps, "no authentication on the listener "+l.Name+": create a user, or set "+
-				l.Setting("login")+"=none if this is intentional")
-		}
 	}
 	return gaps
 }

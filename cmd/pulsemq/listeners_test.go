@@ -26,11 +26,11 @@ func TestTheComposeFilePublishesWhatItsListenersAdvertise(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	service, environ := file.Services["pulsemq"], []string{"PULSEMQ_NETWORK_HOST=0.0.0.0"} // as in the image
+	service, environ := file.Services["pulsemq"], []string{"PULSEMQ_DEFAULT_NETWORK_HOST=0.0.0.0"} // as in the image
 	for name, value := range service.Environment {
 		environ = append(environ, name+"="+value)
 	}
-	loaded, _, err := load(config.Sources{Environ: environ})
+	loaded, _, err := load(config.Sources{Environ: environ, DataDir: new(t.TempDir())})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -109,7 +109,6 @@ func (b *broker) nodeSample() admin.NodeSample {
 		ArenaReservedBytes: gauges.ReservedBytes, ArenaInUseBytes: gauges.InUseBytes,
 		ArenaTouchedBytes: gauges.ResidentBytes,
 		LogDropped:        b.logQueue.dropped.Load(),
-		SeedsIncomplete:   b.seedsIncomplete(),
 	}
 	sample.Level = b.node.Views.Load().Level()
 	sample.ShardBalancing = b.node.Views.Shards.Balancing(b.config.Broker.BalanceShards)

@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A node with an empty data directory and no other seeds bootstraps a cluster. It may really be a member
-// of another cluster that has lost its disk. Only such a node stops when that cluster dials it, and only
-// while it has the address and cluster name that it started with (ADR 14).
+// With cluster.bootstrap-if-empty=true, an empty node without other seeds bootstraps a cluster. It may
+// really be a member of another cluster that has lost its disk. Only such a node stops when that cluster
+// dials it, and only while it has the address and cluster name that it started with (ADR 14).
 
 const (
 	bootstrapFile         = "BOOTSTRAP"

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,6 +21,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/textfile"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/netio/login"
 	"github.com/pulsemq/pulsemq/netio/peer"
@@ -119,10 +119,10 @@ func (s *security) member(certificate *x509.Certificate) bool {
 		slices.ContainsFunc(views.Load().Brokers(), func(b core.Broker) bool { return b.ID == id }))
 }
 
-// guard returns the admin port's guard, or nil if the port is unprotected.
+// guard returns the admin port's guard. An unprotected port has no TLS, and serves its metrics to everyone.
 func (s *security) guard() *admin.Guard {
 	if !s.config.AdminProtected() {
-		return nil
+		return &admin.Guard{Logins: s.Logins, Audit: s.audit, Policy: s.policy, Stale: s.stale, OpenMetrics: true}
 	}
 	return &admin.Guard{Logins: s.Logins, TLS: s.TLS, Audit: s.audit, Policy: s.policy,
 		Stale: s.stale, MetricsTokenFile: s.config.Security.MetricsTokenFile}
@@ -162,11 +162,18 @@ func (s *security) serve(ctx context.Context, server *netio.Server, views *mail.
 			return fmt.Errorf("security.admin-file %s: %w", c.Security.AdminFile, err)
 		}
 	}
-	if p := s.policy(); s.Logins.Required(p) && !p.HasAdministrator() {
+	if s.requiresLogin() && !s.policy().HasAdministrator() {
 		s.log.Warn("authentication is required, but there is no administrator", "make_one",
-			"pulsectl --brokers "+socket+" user create NAME --admin")
+			"pulsectl --brokers "+socket+" user create NAME --admin",
+			"without_authentication", "set security.login=none")
 	}
 	return nil
+}
+
+// requiresLogin reports whether the clients of any listener must authenticate.
+func (s *security) requiresLogin() bool {
+	return s.Logins.Required(s.policy()) || slices.ContainsFunc(s.config.NamedListeners(),
+		func(l core.ListenerConfig) bool { return l.Login == core.LoginRequired })
 }
 
 // settings returns the settings that are relevant to an audit.
@@ -186,14 +193,23 @@ const (
 	createPause    = 100 * time.Millisecond
 )
 
+// readAdministrator reads security.admin-file.
+func readAdministrator(path string) (name, password string, err error) {
+	text, err := textfile.Read(path)
+	if err != nil {
+		return "", "", err
+	}
+	name, password, _ = strings.Cut(strings.TrimSpace(string(text)), ":")
+	if password == "" || strings.ContainsAny(name+password, "\r\n") {
+		return "", "", errors.New("the file must contain a single line with NAME:PASSWORD")
+	}
+	return name, password, nil
+}
+
 func (s *security) createAdministrator(ctx context.Context, socket string) error {
-	text, err := os.ReadFile(s.config.Security.AdminFile)
+	name, secret, err := readAdministrator(s.config.Security.AdminFile)
 	if err != nil {
 		return err
-	}
-	name, secret, _ := strings.Cut(strings.TrimSpace(string(text)), ":")
-	if secret == "" {
-		return fmt.Errorf("the file must contain NAME:PASSWORD")
 	}
 	client, err := pulsemq.Connect(ctx, socket, pulsemq.ClientName("security.admin-file"))
 	if err != nil {
@@ -227,11 +243,11 @@ func (s *security) gaps() (gaps []string) {
 	if c.Security.Login == core.LoginOptional && (c.Reachable() || !core.HostIsLoopback(c.Admin.Host)) {
 		gaps = append(gaps, "authentication is optional: set security.login=required once all clients have credentials")
 	}
-	if c.Reachable() && c.Security.Login == core.LoginAuto && !s.Logins.Required(s.policy()) {
+	if !c.Reachable() && !core.HostIsLoopback(c.Admin.Host) && c.AdminProtected() &&
+		s.Logins.Required(s.policy()) && !c.TLS.Enabled() && !c.Network.Plaintext {
 		gaps = append(gaps,
-			"no authentication: create a user (see docs/operations/security.md), or set security.login=none if this is intentional")
+			"the admin port is not protected by TLS, so passwords and messages cross the network unencrypted: set tls.cert-file and tls.key-file, or set network.plaintext=true if this is intentional")
 	}
-	gaps = append(gaps, s.adminPortGaps()...)
 	gaps = append(gaps, s.listenerGaps()...)
 	if c.NodesExposed() && c.Cluster.CertFile != "" {
 		gaps = append(gaps,
@@ -239,25 +255,6 @@ func (s *security) gaps() (gaps []string) {
 	} else if c.NodesExposed() {
 		gaps = append(gaps,
 			"no TLS between nodes: set cluster.cert-file, or set network.plaintext=true if this is intentional")
-	}
-	return gaps
-}
-
-// adminPortGaps are the gaps of an admin port that other machines can reach, when they cannot reach
-// the client ports.
-func (s *security) adminPortGaps() (gaps []string) {
-	c := s.config
-	if core.HostIsLoopback(c.Admin.Host) || c.Reachable() {
-		return nil
-	}
-	required := s.Logins.Required(s.policy())
-	if required && c.AdminProtected() && !c.TLS.Enabled() && !c.Network.Plaintext {
-		gaps = append(gaps,
-			"the admin port is not protected by TLS, so passwords and messages cross the network unencrypted: set tls.cert-file and tls.key-file, or set network.plaintext=true if this is intentional")
-	}
-	if !required && c.Security.Login == core.LoginAuto && c.Admin.Anonymous == core.AnonymousAll {
-		gaps = append(gaps,
-			"no authentication on the admin port, and admin.anonymous=all: create a user, or set security.login=none if this is intentional")
 	}
 	return gaps
 }

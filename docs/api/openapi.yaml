@@ -92,31 +92,14 @@ components:
     AlteredTopic:
       additionalProperties: false
       properties:
-        dead:
-          description: The number of dead jobs that would be deleted with the topic, including archived ones.
-          format: int64
-          type: integer
-        incomplete:
-          description: Why some messages or groups could not be counted.
+        data_loss:
+          description: For a dry run, how many messages the change would lose or reorder. Absent if it needs no allow_data_loss.
           type: string
         name:
           type: string
         partitions:
           format: int64
           type: integer
-        scheduled:
-          description: The number of scheduled messages that would be deleted.
-          format: int64
-          type: integer
-        schedules:
-          description: The number of cron schedules that would be deleted.
-          format: int64
-          type: integer
-        unfinished:
-          description: The unfinished jobs that each queue group would lose. For a trim, each count is an upper bound. For a change of settings, it is an estimate.
-          items:
-            $ref: "#/components/schemas/GroupJobs"
-          type: array
       required:
         - name
         - partitions
@@ -329,6 +312,10 @@ components:
         count:
           description: Count the matches just before canceling them, as a dry run does.
           type: boolean
+        due:
+          description: Cancel only the message with this deliver_at, as listed. Leave out the key and ID if it has neither. The status is 404 if the message is no longer scheduled.
+          format: date-time
+          type: string
         execute:
           description: Set to true to make the change. The default is a dry run.
           type: boolean
@@ -346,6 +333,9 @@ components:
         complete:
           description: False if the scan stopped after 2 seconds, so more messages may match.
           type: boolean
+        late:
+          description: True if some matches came due before the cancellation, so they may have been delivered.
+          type: boolean
         looked:
           format: int64
           type: integer
@@ -362,7 +352,7 @@ components:
       properties:
         count:
           $ref: "#/components/schemas/CancelCount"
-          description: The number of matching messages. It is returned by a dry run, or if count was set.
+          description: The number of matching messages. It is returned by a dry run, or if count or due was set.
         executed:
           type: boolean
       required:
@@ -693,9 +683,6 @@ components:
           type: string
         dead_letter_topic:
           type: string
-        differences:
-          description: Describes how an existing topic differs from the request.
-          type: string
         group:
           type: string
         partitions:
@@ -881,7 +868,7 @@ components:
           format: int64
           type: integer
         unfinished:
-          description: The unfinished jobs that each queue group would lose. For a trim, each count is an upper bound. For a change of settings, it is an estimate.
+          description: The unfinished jobs that each queue group would lose. For a trim, each count is an upper bound.
           items:
             $ref: "#/components/schemas/GroupJobs"
           type: array
@@ -936,6 +923,21 @@ components:
         - level
         - message
         - fields
+      type: object
+    Events:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/Event"
+          type: array
+        missing:
+          description: Set if the list is incomplete. Each item names a node whose events are not included, and says why.
+          items:
+            type: string
+          type: array
+      required:
+        - items
       type: object
     FailedChange:
       additionalProperties: false
@@ -1642,19 +1644,6 @@ components:
       required:
         - items
       type: object
-    ListEvent:
-      additionalProperties: false
-      properties:
-        items:
-          items:
-            $ref: "#/components/schemas/Event"
-          type: array
-        next:
-          description: Pass this as the after parameter to get the next page. Absent on the last page.
-          type: string
-      required:
-        - items
-      type: object
     ListFinding:
       additionalProperties: false
       properties:
@@ -2043,9 +2032,8 @@ components:
       additionalProperties: false
       properties:
         delay_seconds:
-          description: Deliver the message after this delay, as an alternative to deliver_at.
+          description: Deliver the message after this delay of up to 366 days, as an alternative to deliver_at.
           format: double
-          maximum: 31622400
           minimum: 0
           type: number
         deliver_at:
@@ -2081,9 +2069,8 @@ components:
           minimum: 0
           type: integer
         ttl_seconds:
-          description: The time to live, counted from the delivery time, as an alternative to expires_at.
+          description: The time to live of up to 3,650 days, counted from the delivery time, as an alternative to expires_at.
           format: double
-          maximum: 315360000
           minimum: 0.001
           type: number
         value:
@@ -2127,7 +2114,7 @@ components:
             type: string
           type: object
         update:
-          description: Apply the settings even if the topic already exists.
+          description: Apply the settings even if the topic already exists. Without it, a topic with other settings gets status 409.
           type: boolean
       required:
         - name
@@ -2577,6 +2564,9 @@ components:
           items:
             $ref: "#/components/schemas/Fault"
           type: array
+        hint:
+          description: How to change the request so that it succeeds.
+          type: string
         status:
           format: int64
           type: integer
@@ -3276,7 +3266,7 @@ components:
       additionalProperties: false
       properties:
         wait:
-          description: Wait up to 30 seconds for the operation to finish. It continues in the background if done is false.
+          description: Wait up to 30 seconds for the operation to finish. It continues in the background if done is false. Waiting for a flush needs the operate permission on the cluster.
           type: boolean
       type: object
     Replay:
@@ -3882,7 +3872,7 @@ components:
       additionalProperties: false
       properties:
         dry_run:
-          description: Validate the change without applying it, and estimate how many unfinished jobs it would delete.
+          description: Validate the change without applying it, and count the messages that it would lose or reorder.
           type: boolean
         partitions:
           description: The new total number of partitions. It can only increase.
@@ -4864,7 +4854,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/ListEvent"
+                $ref: "#/components/schemas/Events"
           description: OK
         default:
           content:
@@ -5557,6 +5547,13 @@ paths:
           required: true
           schema:
             type: string
+        - description: Make the change even if it loses or reorders messages. Otherwise, such a change fails with status 409, and the problem's detail has the counts.
+          explode: false
+          in: query
+          name: allow_data_loss
+          schema:
+            description: Make the change even if it loses or reorders messages. Otherwise, such a change fails with status 409, and the problem's detail has the counts.
+            type: boolean
       requestBody:
         content:
           application/json:
@@ -6247,6 +6244,13 @@ paths:
           required: true
           schema:
             type: string
+        - description: Make the change even if it loses or reorders messages. Otherwise, such a change fails with status 409, and the problem's detail has the counts.
+          explode: false
+          in: query
+          name: allow_data_loss
+          schema:
+            description: Make the change even if it loses or reorders messages. Otherwise, such a change fails with status 409, and the problem's detail has the counts.
+            type: boolean
       requestBody:
         content:
           application/json:
@@ -6768,7 +6772,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Cancel scheduled messages by key or ID, or all of them
+      summary: Cancel one scheduled message, those with a key or ID, or all of them
       tags:
         - topics
   /api/v1/topics/{topic}/scheduled/run:

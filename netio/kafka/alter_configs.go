@@ -89,6 +89,7 @@ func (p *plan) alterConfigs(kind kmsg.ConfigResourceType, alter *proto.AlterTopi
 		if e != nil || len(alter.Set)+len(alter.Unset) == 0 {
 			done(nil, e)
 		} else {
+			alter.AllowDataLoss = true // Kafka's protocol has no way to confirm a change
 			p.admin(alter, done)
 		}
 	default:

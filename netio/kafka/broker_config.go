@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -22,7 +23,7 @@ func nodeConfigs(c *core.Config) []describedConfig {
 		"group.initial.rebalance.delay.ms", strconv.FormatInt(c.Kafka.InitialRebalanceDelay.Milliseconds(), 10),
 		"transaction.max.timeout.ms", strconv.FormatInt(c.Transactions.TimeoutMax.Milliseconds(), 10),
 		"offset.metadata.max.bytes", strconv.Itoa(core.KafkaMetadataBytesMax),
-		"offsets.retention.minutes", strconv.Itoa(max(1, int(c.Offsets.Retention/time.Minute))))
+		"offsets.retention.minutes", strconv.Itoa(max(1, int(cmp.Or(c.Offsets.Retention, core.OffsetsRetentionAuto)/time.Minute))))
 }
 
 // brokerConfigs returns the node's settings, and those that a topic would get if it were created now.

@@ -145,7 +145,8 @@ func topicConfigs(t *core.Topic, replicas int) []describedConfig {
 		c := describedConfig{Name: key.Name, Value: &settings[i].Value, Documentation: &key.Doc,
 			Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigTypeString}
 		// Tools such as Strimzi's topic operator delete the overrides that they don't know.
-		if settings[i].Source == core.SourceTopic && !core.IsMirrorSetting(key.Name) {
+		if settings[i].Source == core.SourceTopic && !core.IsMirrorSetting(key.Name) &&
+			key.Name != proto.TopicConfigDeadLetterFormerSources {
 			c.Source = kmsg.ConfigSourceDynamicTopicConfig
 		}
 		if n, ok := key.Number(&t.Config); ok {

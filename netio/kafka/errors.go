@@ -114,6 +114,7 @@ var codes = map[proto.Code]code{
 	proto.CodeInvalidPartitionCount:    codeInvalidPartitions,
 	proto.CodeInvalidReplicationFactor: codeInvalidReplication,
 	proto.CodeInvalidConfig:            codeInvalidConfig,
+	proto.CodeUnconfirmedDataLoss:      codePolicyViolation,
 	proto.CodeNotLeader:                codeNotLeader,
 	proto.CodeFencedLeaderEpoch:        codeFencedLeaderEpoch,
 	proto.CodeUnknownLeaderEpoch:       codeUnknownLeaderEpoch,

@@ -39,7 +39,7 @@ func (s *session) createPartitions(m *kmsg.CreatePartitionsRequest) {
 				assignment = append(assignment, nodeIDs(a.Replicas))
 			}
 			p.admin(withAssignment(&proto.AlterTopicRequest{Name: t.Topic, Partitions: uint32(t.Count),
-				ValidateOnly: m.ValidateOnly}, assignment), done)
+				ValidateOnly: m.ValidateOnly, AllowDataLoss: true}, assignment), done)
 		}
 	}
 	p.respond(&kmsg.CreatePartitionsResponse{Topics: results})

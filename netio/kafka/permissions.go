@@ -119,10 +119,6 @@ func (s *session) allowCommand(command *mail.KafkaCommand) *proto.Error {
 		}
 	}
 	e := s.allowGroup(command.Group, permission)
-	if _, deletes := command.Request.(*kmsg.DeleteGroupsRequest); e == nil && deletes &&
-		s.conn.AllowGroupDeletion(command.Group) != nil {
-		return errGroupNotAllowed
-	}
 	for i := 0; e == nil && i < len(topics); i++ {
 		e = s.conn.Allow(proto.ResourceTopic, topics[i], access.Subscribe)
 	}

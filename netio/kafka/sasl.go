@@ -25,10 +25,16 @@ type sasl struct {
 
 // checkAuthenticated reports whether a request may be read. If not, it closes the connection.
 func (s *session) checkAuthenticated(a api) bool {
-	if s.conn.LoggedIn() || a == apiVersions || a == apiSASLHandshake || a == apiSASLAuthenticate {
+	switch {
+	case a == apiVersions || a == apiSASLHandshake || a == apiSASLAuthenticate:
+		return true
+	case !s.conn.LoggedIn():
+		s.end("the client did not authenticate: set security.protocol and sasl.mechanism", nil)
+	case s.conn.HasStalePolicy() && a != apiMetadata && a != apiFindCoordinator && a != apiDescribeCluster:
+		s.end("this node has fallen behind the cluster, so its permissions may be out of date", nil)
+	default:
 		return true
 	}
-	s.end("the client did not authenticate: set security.protocol and sasl.mechanism", nil)
 	return false
 }
 

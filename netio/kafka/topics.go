@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"cmp"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
@@ -167,7 +165,7 @@ func (d *deleteTopicsParts) build(part int, q *mail.Request) *proto.Error {
 	if c := d.session.conn; topic.err == nil && !c.May(proto.ResourceCluster, "", access.Delete) {
 		topic.err = c.AllowTopic(topic.Topic, proto.RightSee) // Kafka requires Describe too
 	}
-	if e := cmp.Or(topic.err, d.session.conn.AllowDeletion(topic.Topic)); e != nil {
+	if e := topic.err; e != nil {
 		return e
 	}
 	t.Topic = &topic.Name

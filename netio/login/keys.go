@@ -12,7 +12,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +20,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/textfile"
 )
 
 const (
@@ -247,7 +247,7 @@ func parseKey(raw json.RawMessage) (key jose.JSONWebKey, err error) {
 // load reads the key set from the configured source.
 func (k *keyCache) load(set any) (err error) {
 	if file := k.oidc.KeysFile; file != "" {
-		text, err := os.ReadFile(file)
+		text, err := textfile.Read(file)
 		if err == nil {
 			err = json.Unmarshal(text, set)
 		}

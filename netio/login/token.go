@@ -141,6 +141,10 @@ func (t *tokenVerifier) principal(claims map[string]any) (string, error) {
 
 // groups returns the token's groups as sorted principals.
 func (t *tokenVerifier) groups(claims map[string]any) (groups []string, err error) {
+	if t.omitsGroups(claims) {
+		return nil, fmt.Errorf("the issuer left the %s claim out of the token, because the user is in too many groups: "+
+			"send only the groups that are assigned to the application, or use app roles with oidc.groups-claim=roles", t.oidc.GroupsClaim)
+	}
 	list := claimValues(claims, t.oidc.GroupsClaim)
 	if len(list) > groupsMax {
 		return nil, fmt.Errorf("the token has %d groups; the limit is %d", len(list), groupsMax)
@@ -156,6 +160,14 @@ func (t *tokenVerifier) groups(claims map[string]any) (groups []string, err erro
 	}
 	slices.Sort(groups)
 	return groups, nil
+}
+
+// omitsGroups reports whether a token only says that it has groups, as Entra ID does for a user who is in too many.
+// Treating that user as a member of no group would let it escape a group's deny.
+func (t *tokenVerifier) omitsGroups(claims map[string]any) bool {
+	name := t.oidc.GroupsClaim
+	elsewhere, _ := claims["_claim_names"].(map[string]any)
+	return claim(claims, name) == nil && (elsewhere[name] != nil || name == "groups" && claims["hasgroups"] != nil)
 }
 
 // claimValues returns the elements of a claim that is an array, a list of scopes or a single value.

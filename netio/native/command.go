@@ -49,13 +49,20 @@ func (s *session) decodeAndHandle(id uint64, command proto.Command, p []byte) *p
 	if err := m.Decode(p); err != nil {
 		return proto.AsError(err)
 	}
+	if s.needsConfirmation(m) {
+		s.awaitConfirmation(id, m)
+		return nil
+	}
+	return s.dispatch(id, m)
+}
+
+// dispatch passes a decoded request to its handler.
+func (s *session) dispatch(id uint64, m proto.Message) *proto.Error {
+	command := m.Command()
 	switch m := m.(type) {
 	case *proto.AlterAccessRequest:
 		return s.alterAccess(id, m)
 	case *proto.DescribeAccessRequest:
-		if m.ForReview {
-			return s.beginReview(id, m)
-		}
 		return s.describeAccess(id, m)
 	case *proto.MetadataRequest:
 		return s.metadata(id, m)

@@ -13,6 +13,9 @@ import (
 // describeTopic handles DESCRIBE_TOPIC. It sends one shard request per partition.
 func (s *session) describeTopic(id uint64, m *proto.DescribeTopicRequest) *proto.Error {
 	topic, e := s.scope().Topic(m.Name, m.TopicID)
+	if e != nil && e.Code == proto.CodeNotLeader && m.Name != "" { // an outdated node doesn't know the name
+		e = s.unknownTopic(m.Name)
+	}
 	if e != nil && e.Code == proto.CodeUnknownTopic {
 		// Programs ask this to learn whether a topic exists, so it is not one of the client's errors.
 		s.reactor.Stats.Fail(e.Code)
@@ -32,6 +35,9 @@ func (s *session) describeTopic(id uint64, m *proto.DescribeTopicRequest) *proto
 			Replicas:   uint16(topic.Factor(len(s.reactor.View().Brokers()))),
 			Partitions: make([]proto.PartitionDescription, len(topic.Partitions)),
 			Configs:    topicConfigs(topic),
+		}
+		if v, ok := s.reactor.View().(interface{ IsDeadLetterTopic(string) bool }); ok {
+			parts.response.ReceivesDeadLetters = v.IsDeadLetterTopic(topic.Name)
 		}
 	})
 }

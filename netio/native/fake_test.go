@@ -134,6 +134,7 @@ type testView struct {
 	level  core.Level // 0 for the newest
 	topics []*core.Topic
 	policy *access.Policy
+	others []core.Broker // besides node 1
 }
 
 func (v *testView) Access() *access.Policy { return v.policy }
@@ -142,7 +143,7 @@ func (v *testView) Epoch() uint64                               { return v.epoch
 func (v *testView) ClusterID() string                           { return "test-cluster" }
 func (v *testView) Leader(core.PartitionID) (core.NodeID, bool) { return 1, true }
 
-func (v *testView) Brokers() []core.Broker { return []core.Broker{{ID: 1}} }
+func (v *testView) Brokers() []core.Broker { return append([]core.Broker{{ID: 1}}, v.others...) }
 func (v *testView) Topics() int            { return len(v.topics) }
 func (v *testView) TopicByName(name string) *core.Topic {
 	for _, t := range v.topics {

@@ -42,6 +42,7 @@ func (s *session) hello(id uint64, p []byte) {
 		r.countWindows()
 		s.conn.Client.Name, s.conn.Client.Version = m.ClientName, m.ClientVersion
 		s.conn.DetectProxy()
+		s.allowsStale = m.AllowStale
 		s.predatesTransactions = predates(&m, proto.CommandInitTransaction)
 		s.predatesArchives = predates(&m, proto.CommandExportJobs)
 		s.state = stateOpen

@@ -64,12 +64,7 @@ func (s *session) topicsToCreate(m *proto.MetadataRequest) (missing []string) {
 
 // awaitCreation asks the metadata shard to create topics, and parks the request m until the shard responds.
 func (s *session) awaitCreation(id uint64, m proto.Message, create any) *proto.Error {
-	return s.park(id, m, create, 0)
-}
-
-// park sends a request to the metadata shard, and holds the client's request m until the shard responds.
-func (s *session) park(id uint64, m proto.Message, request any, timeoutMs uint32) *proto.Error {
-	if e := s.forwardAdmin(id, request, timeoutMs, nil); e != nil {
+	if e := s.forwardAdmin(id, create, 0, nil); e != nil {
 		return e
 	}
 	if s.parked == nil {
@@ -84,14 +79,12 @@ func (s *session) park(id uint64, m proto.Message, request any, timeoutMs uint32
 func (s *session) resumeParked(a *mail.Response) bool {
 	m := s.parked[a.ID]
 	if m == nil {
-		return false
+		return s.onConfirmation(a)
 	}
 	delete(s.parked, a.ID)
 	s.reactor.Refresh()
 	e := a.Err
-	if review, ok := m.(*proto.DescribeAccessRequest); ok {
-		e = s.finishReview(a, review)
-	} else if e == nil || e == mail.ErrLeftBehind && m.Command() == proto.CommandMetadata { // the client needs the brokers
+	if e == nil || e == mail.ErrLeftBehind && m.Command() == proto.CommandMetadata { // the client needs the brokers
 		e = s.resume(a.ID, m)
 	}
 	if e != nil {
@@ -158,8 +151,7 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) *proto.Error
 				page.unknown(proto.MetadataTopic{Name: m.Names[i],
 					Error: *cmp.Or(s.checkScheduleTopic(target), netio.ErrOverloaded)})
 			} else {
-				page.unknown(proto.MetadataTopic{Name: m.Names[i],
-					Error: *s.reactor.UnlessStale(netio.UnknownTopicName(m.Names[i]))})
+				page.unknown(proto.MetadataTopic{Name: m.Names[i], Error: *s.unknownTopic(m.Names[i])})
 			}
 		})
 	case proto.TopicSelectionIDs:

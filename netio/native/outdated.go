@@ -13,6 +13,11 @@ import (
 var errOutdated = &proto.Error{Code: proto.CodeShuttingDown,
 	Text: "this node's metadata is out of date; connect to another node"}
 
+// outageCommands are served even under a stale access policy. Clients need them to find the other nodes, and operators
+// to diagnose this one.
+var outageCommands = []proto.Command{proto.CommandMetadata, proto.CommandDescribeAccess,
+	proto.CommandDescribeCluster, proto.CommandDescribeReplicas, proto.CommandDescribeBroker}
+
 // dismiss closes the connection, unless that would lose a response or end a subscription. Closing it also aborts
 // the client's transactions, so such a client stays while this node may only be slow.
 func (s *session) dismiss() {

@@ -3,6 +3,7 @@ package native
 import (
 	"testing"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -30,8 +31,7 @@ func TestAClientWithWorkIsNotDismissed(t *testing.T) {
 			b.ask(s, c, 4, &proto.InitProducerRequest{})
 		},
 		"subscription": func(b *bench, s *session, c *testConn) {
-			b.ask(s, c, 4, &proto.SubscribeRequest{CreditBytes: 1 << 20,
-				Add: []proto.SubscribePartition{{TopicID: topicA, LeaderEpoch: -1, LastEpoch: -1}}})
+			b.ask(s, c, 4, alphaSubscription)
 		},
 	} {
 		b := newBench(t, benchOptions{})
@@ -58,4 +58,43 @@ func TestAClientWithTransactionsIsNotDismissedByANodeThatIsOnlySlow(t *testing.T
 	if b.ask(s, c, 6, missingTopicLookup); s.state != stateEnded {
 		t.Error("a node with a hung disk kept the connection")
 	}
+}
+
+var alphaSubscription = &proto.SubscribeRequest{CreditBytes: 1 << 20,
+	Add: []proto.SubscribePartition{{TopicID: topicA, LeaderEpoch: -1, LastEpoch: -1}}}
+
+// fallBehind returns a connection that may consume, on a node whose disk then hangs.
+func fallBehind(t *testing.T, before ...proto.Message) (*bench, *session, *testConn) {
+	b, s, c := loginWith(t, access.Grant{Resource: proto.ResourceTopic, Name: "alpha", Right: proto.RightConsume})
+	b.joinCluster()
+	for _, request := range before {
+		b.ask(s, c, 4, request)
+	}
+	b.views.SetStale("its disk is not completing writes")
+	b.views.SetAhead(2)
+	return b, s, c
+}
+
+func TestAStalePolicyAllowsLookupsButNoReads(t *testing.T) {
+	b, s, c := fallBehind(t)
+	lookup := &proto.MetadataRequest{Selection: proto.TopicSelectionNames, Names: []string{"alpha"}}
+	decode(t, b.ask(s, c, 5, lookup), &proto.MetadataResponse{})
+	wantError(t, b.ask(s, c, 6, alphaSubscription)[:1], 6, proto.CodeShuttingDown)
+	if s.state != stateEnded {
+		t.Fatal("the client was not sent to another node")
+	}
+}
+
+func TestAStalePolicyEndsSubscriptions(t *testing.T) {
+	b, s, c := fallBehind(t, alphaSubscription)
+	if len(s.subscriptions) != 1 {
+		t.Fatal("the subscription was not opened")
+	}
+	wantError(t, b.tickAfter(c, 5e8), 0, proto.CodeShuttingDown)
+}
+
+func TestAStalePolicyHidesPrincipalsFromClientsThatAllowStaleResults(t *testing.T) {
+	b, s, c := fallBehind(t)
+	s.allowsStale = true
+	wantError(t, b.ask(s, c, 5, &proto.DescribeAccessRequest{})[:1], 5, proto.CodeShuttingDown)
 }

@@ -1,13 +1,13 @@
 package native
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // proto/schema/access.yaml lists each command's permissions. Cluster permissions are checked from
@@ -20,6 +20,8 @@ func (s *session) allowCommand(command proto.Command) *proto.Error {
 		return nil
 	case !s.conn.LoggedIn():
 		return netio.ErrLoginRequired
+	case s.conn.HasStalePolicy() && !slices.Contains(outageCommands, command):
+		return mail.ErrLeftBehind
 	case !need.Listed:
 		return proto.CodeNotAllowed.Errorf("no permission grants access to %v", command)
 	case need.Cluster != proto.RightNone:
@@ -124,10 +126,7 @@ func (s *session) allowChange(m proto.Message) (e *proto.Error) {
 			e = s.conn.AllowQueueSettings(m)
 		}
 	case *proto.DeleteTopicRequest:
-		if e = s.scope().allow(m.Name, m.TopicID); e == nil {
-			view := s.reactor.View()
-			e = s.conn.AllowDeletion(cmp.Or(view.TopicByID(m.TopicID), view.TopicByName(m.Name)))
-		}
+		e = s.scope().allow(m.Name, m.TopicID)
 	}
 	return e
 }
@@ -152,14 +151,8 @@ func (s *session) allowAlterTopic(m *proto.AlterTopicRequest) *proto.Error {
 // allowGroupCommand authorizes a command for a group's coordinator.
 func (s *session) allowGroupCommand(m proto.Message, group string) *proto.Error {
 	topics, e := s.groupScope(m.Command(), group)
-	if e == nil && m.Command() == proto.CommandDeleteGroup {
-		return s.conn.AllowGroupDeletion(group)
-	}
 	if m, ok := m.(*proto.DeleteOffsetsRequest); ok && e == nil {
-		if e := topics.allow("", m.TopicID); e != nil {
-			return e
-		}
-		return s.conn.AllowGroupDeletion(group)
+		return topics.allow("", m.TopicID)
 	}
 	join, ok := m.(*proto.JoinGroupRequest)
 	if e != nil || !ok {

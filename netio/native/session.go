@@ -43,6 +43,8 @@ type session struct {
 
 	listed int // partitions in the lists of all topics that the current call of Receive has built
 
+	allowsStale bool // asked in HELLO for listings that the controller has not confirmed
+
 	// predatesTransactions is set if the client listed its commands in HELLO, and INIT_TRANSACTION is not one.
 	predatesTransactions bool
 	// predatesArchives is the same for EXPORT_JOBS.
@@ -63,8 +65,10 @@ type session struct {
 	scatterID uint32
 	blocked   []*scatter // waiting for backlog space
 
-	// parked holds requests that wait for the metadata shard, mostly to create their topics. It is usually nil.
+	// parked holds requests that wait for the metadata shard to create their topics. It is usually nil.
 	parked map[uint64]proto.Message
+	// confirmation holds listings that wait for the controller. It is usually nil.
+	confirmation *confirmation
 	// changes holds requests to be logged when they finish. It is usually nil.
 	changes map[uint64]*change
 	// listing holds LIST_GROUPS requests in flight to a coordinator. It is usually nil.

@@ -32,6 +32,7 @@ func (s *session) Tick() {
 	if s.state == stateOpen {
 		s.balanceWindow()
 		s.expireDelayed()
+		s.checkConfirmation()
 	}
 	if s.conn.TrimDue() {
 		s.trim()
@@ -51,6 +52,8 @@ func (s *session) tickOpen() {
 	settings := &r.settings
 	idle, quiet := s.conn.IdleTime(), s.conn.QuietTime()
 	switch {
+	case len(s.subscriptions) > 0 && s.conn.HasStalePolicy():
+		s.end(0, errOutdated)
 	case s.in.midFrame() && idle >= settings.HandshakeTimeout:
 		// An unfinished request holds memory that others could use.
 		s.end(0,

@@ -8,7 +8,7 @@ import (
 
 // admin sends a metadata command to the shard of the metadata partition.
 func (s *session) admin(id uint64, m proto.Message) *proto.Error {
-	if e := s.allowChange(m); e != nil {
+	if e := s.allowChangeOrCount(m); e != nil {
 		return e
 	}
 	var (

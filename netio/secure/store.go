@@ -6,12 +6,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/textfile"
 )
 
 // Options names the PEM files of a Store and configures their use.
@@ -101,10 +101,10 @@ func (s *Store) Reload() (changed bool, err error) {
 	return true, nil
 }
 
-// readPEM reads a file without the byte order marks that Windows tools write. A file that was
-// concatenated from several others can have one before each block.
+// readPEM reads a PEM file. A chain that was concatenated from several files can have a byte order
+// mark before each block, and the PEM decoder would skip those blocks.
 func readPEM(name string) ([]byte, error) {
-	text, err := os.ReadFile(name)
+	text, err := textfile.Read(name)
 	return bytes.ReplaceAll(text, []byte("\uFEFF"), nil), err
 }
 

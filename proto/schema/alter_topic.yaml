@@ -2,10 +2,13 @@ command: ALTER_TOPIC
 number: 7
 version: 1
 answered: true
-errors: [UNKNOWN_TOPIC, INVALID_PARTITION_COUNT, INVALID_CONFIG, INVALID_REQUEST, STALE_EPOCH, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
+errors: [UNKNOWN_TOPIC, INVALID_PARTITION_COUNT, INVALID_CONFIG, UNCONFIRMED_DATA_LOSS, INVALID_REQUEST, STALE_EPOCH, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
 doc: |-
   Changes a topic's settings or adds partitions. The changes are atomic. Adding partitions maps keys to different
   partitions, but existing records are not moved.
+
+  A change that would lose or reorder stored messages fails with UNCONFIRMED_DATA_LOSS, unless the request has
+  `allow_data_loss`. That also applies to `validate_only`.
 
   Adding partitions also maps deduplication IDs to different partitions, so duplicates could get through. If the topic
   has its own `dedup.window.ms` above 0, adding partitions therefore fails with INVALID_PARTITION_COUNT. To add
@@ -22,8 +25,13 @@ request:
   tagged:
     - {tag: 0, name: partitions, type: u32, doc: 'The new, higher partition count. Absent or 0 keeps the current count. A lower count returns INVALID_PARTITION_COUNT.'}
     - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. If another request has changed the topic since then, the request fails with STALE_EPOCH. See "Delayed admin requests" in errors.md.'}
+    - {tag: 8, name: allow_data_loss, type: bool, doc: 'Make the change even if it loses or reorders messages.'}
+    - {tag: 9, name: count_only, type: bool, doc: 'Only count the messages that the change would lose or reorder, and return them in `data_loss`. It needs `validate_only`, and the `see` permission is enough.'}
 response:
   doc: Describes the topic after the change.
   fields:
     - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
     - {name: partitions, type: u32, doc: 'Number of partitions after the change.'}
+  tagged:
+    - {tag: 0, name: counted, type: bool, doc: 'True if the request had `count_only`. Brokers before release 0.10 never set it.'}
+    - {tag: 1, name: data_loss, type: string, doc: 'With `count_only`, the text with which the change would be refused. Absent if it would not be.'}

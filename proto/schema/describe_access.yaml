@@ -2,12 +2,11 @@ command: DESCRIBE_ACCESS
 number: 61
 version: 1
 answered: true
-errors: [INVALID_REQUEST, NOT_LEADER]
+errors: [INVALID_REQUEST]
 doc: |-
   Identifies the caller and lists principals with their grants. Results are paginated and sorted by name. A caller
-  without the `secure` permission sees only its own principal, groups and roles. With for_review, the node first confirms
-  that it has every earlier change of the cluster's metadata, and returns NOT_LEADER if it can't. A connection
-  can have one such request at a time, and further ones get OVERLOADED.
+  without the `secure` permission sees only its own principal, groups and roles. The node first confirms
+  its metadata, as for a list of all topics in METADATA.
 request:
   doc: Selects a page.
   fields:
@@ -17,6 +16,7 @@ request:
     - {tag: 1, name: with_acls, type: bool, doc: 'True to list the ACLs after the last principal.'}
     - {tag: 2, name: after_acl, type: access_acl, doc: 'The last ACL on the previous page, if it had any.'}
     - {tag: 3, name: for_review, type: bool, doc: 'With with_acls: true to get what a client needs to check changes in advance. See access_review.'}
+    - {tag: 4, name: caller_only, type: bool, doc: 'True to identify the caller without listing anything. This needs no confirmation, so it works during an outage.'}
 response:
   doc: Carries a page of principals.
   fields:

@@ -5,7 +5,8 @@ answered: true
 errors: [INVALID_NAME]
 doc: |-
   Returns a queue group's settings, or lists the groups that have custom settings. If the named group has no custom
-  settings, the response contains the defaults.
+  settings, the response contains the defaults. Before it lists the groups, the node confirms its metadata, as for
+  `complete` in METADATA. A request for one group needs no controller.
 request:
   doc: Names the group.
   fields:

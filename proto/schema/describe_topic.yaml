@@ -26,6 +26,8 @@ response:
     - {name: replicas, type: u16, doc: 'The replication factor.'}
     - {name: partitions, type: '[]partition_description', doc: 'The partitions, indexed by partition number.'}
     - {name: configs, type: '[]topic_config_entry', doc: 'Every setting, sorted by key.'}
+  tagged:
+    - {tag: 0, name: receives_dead_letters, type: bool, doc: 'True if this is the dead-letter topic of a topic or a queue group, so it can''t be deleted. Absent from brokers before release 0.10.'}
 structs:
   - name: partition_description
     doc: A partition with its offsets.

@@ -28,6 +28,7 @@ errors:
   - {name: INVALID_PARTITION_COUNT, number: 34, retriable: false, text: 'the partition count is invalid', details: [limit], doc: 'The limit is the maximum count.'}
   - {name: INVALID_REPLICATION_FACTOR, number: 35, retriable: false, text: 'the replication factor is invalid', details: [limit], doc: 'The limit is the number of brokers.'}
   - {name: INVALID_CONFIG, number: 36, retriable: false, text: 'a setting is invalid', doc: 'The text lists each invalid key and value, and the closest known key.'}
+  - {name: UNCONFIRMED_DATA_LOSS, number: 37, retriable: false, text: 'the change would lose or reorder messages', doc: 'Nothing was changed. The text has the counts, or says why they are unknown. To make the change anyway, set allow_data_loss.'}
   - {name: NOT_LEADER, number: 50, retriable: true, text: 'this broker does not lead the partition', details: [leader], doc: 'Send the request to the leader. Refresh the metadata if the error does not name one.'}
   - {name: FENCED_LEADER_EPOCH, number: 51, retriable: true, text: 'the request''s leader epoch is out of date', details: [leader], doc: 'Refresh the metadata and retry.'}
   - {name: UNKNOWN_LEADER_EPOCH, number: 52, retriable: true, text: 'the request''s leader epoch is newer than the broker''s', details: [leader], doc: 'Retry after a short wait.'}

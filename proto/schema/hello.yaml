@@ -16,6 +16,7 @@ request:
     - {name: client_version, type: string, doc: 'The client''s version for logs. 0 to 255 bytes.'}
   tagged:
     - {tag: 0, name: commands, type: '[]command_range', doc: 'The command versions that the client supports. Optional.'}
+    - {tag: 1, name: allow_stale, type: bool, doc: 'True to get listings that the controller has not confirmed, in order to inspect a node that is cut off. See METADATA.'}
 response:
   doc: Introduces the broker and its limits.
   fields:

@@ -9,6 +9,10 @@ doc: |-
   received the request. Large responses are paginated: repeat the request with the returned cursor until the cursor is
   empty. A page never splits a topic. Topics are returned in request order, or sorted by name if all were requested.
   Internal topics such as __groups appear only when requested by name.
+
+  A node responds from its own copy of the metadata, so producers and consumers can start without a controller. An admin
+  client sets `complete` when it lists all topics. The node then confirms with the controller that it has every earlier
+  change of the cluster's metadata. If it can't, it returns SHUTTING_DOWN, and the client should ask another node.
 enums:
   - name: topic_selection
     type: u8
@@ -25,6 +29,8 @@ request:
     - {name: ids, type: '[]topic_id', doc: 'Topic IDs; empty unless selection is 2.'}
     - {name: cursor, type: bytes, doc: 'The opaque cursor from the previous page, or empty for the first page.'}
     - {name: page_topics_max, type: u32, doc: 'Maximum topics per page. 0 uses the broker''s default.'}
+  tagged:
+    - {tag: 0, name: complete, type: bool, doc: 'True to fail instead of omitting a topic that the node has not heard of. It needs a controller, and is ignored unless selection is 0.'}
 response:
   doc: One page of the response.
   fields:

@@ -4,7 +4,7 @@ topic_configs:
   - {key: flush.bytes, kind: size, doc: 'With durability batch, the maximum bytes written between fsyncs.'}
   - {key: retention.ms, kind: duration, doc: 'Records older than this may be deleted. With unlimited, they never expire.'}
   - {key: retention.bytes, kind: size, doc: 'A partition''s oldest segments are deleted while its records exceed this size, or (sparing unfinished jobs) while they and group state exceed twice this size. May be unlimited.'}
-  - {key: retention.unfinished, kind: choice, values: [keep, delete, reject-producers], doc: 'Whether retention deletes records that a queue group has not settled yet. With keep, only retention.bytes does. With reject-producers, nothing does, and the partition returns STORAGE_FULL at retention.bytes.'}
+  - {key: retention.unfinished, kind: choice, values: [keep, delete, reject-producers], doc: 'Whether retention deletes records that a queue group has not settled yet. Only delete allows that. Otherwise, the partition returns STORAGE_FULL at retention.bytes. With reject-producers, all records count as unsettled while the topic has no queue group.'}
   - {key: retention.strict, kind: bool, doc: 'Whether expired records are hidden from Kafka consumers too. Otherwise a Kafka fetch at their offset gets them until their segment is deleted.'}
   - {key: segment.bytes, kind: size, doc: 'The size at which a new segment is started.'}
   - {key: segment.ms, kind: duration, doc: 'The age at which a new segment is started.'}
@@ -29,6 +29,7 @@ topic_configs:
   - {key: queue.error.max.bytes, kind: number, doc: 'How much of its last error a job keeps while it waits for a retry.'}
   - {key: queue.failures.max, kind: number, doc: 'How many failed jobs a queue group tracks individually in a partition, for lookups.'}
   - {key: dead.letter.topic, kind: text, doc: 'The topic to which queue groups send records that have failed permanently. Empty means none.'}
+  - {key: dead.letter.former.sources, kind: text, doc: 'Comma-separated topics that once had this dead-letter topic, and whose deny ACLs it keeps. `*` stands for all topics. Names cannot be removed.'}
   - {key: message.ttl.ms, kind: duration, doc: 'Records expire this long after they are stored, and are then no longer delivered. May be unlimited.'}
   - {key: queue.expired, kind: choice, values: [drop, dead-letter], doc: 'Whether a queue group drops or dead-letters an expired record.'}
   - {key: dedup.window.ms, kind: duration, doc: 'After a partition stores a record with an ID, it drops records with the same ID for this long. 0 turns deduplication off.'}

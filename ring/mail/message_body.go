@@ -47,6 +47,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //	HANDOVER             as COUNT_GROUPS
 //	SETTLE               as COUNT_GROUPS
 //	LIST_GROUPS          as COUNT_GROUPS
+//	COUNT_HARM           as COUNT_GROUPS
 //	0x70 to 0x73         as COUNT_GROUPS (transactions)
 //	FIND_PRODUCERS       request u64 | body
 //	APPEND_DEAD_LETTERS  request u64 | partition u64 | batch
@@ -87,7 +88,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Batch...)
 	case MessageCountGroups, MessageJoinTransaction, MessageEndIntents, MessageTransactionNumber,
 		MessageStageOffset, MessageReadArchive, MessageTrimArchive, MessageFlushArchive, MessageHandover,
-		MessageSettle, MessageListGroups:
+		MessageSettle, MessageListGroups, MessageCountHarm:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Body...)
 	case MessageAwaitMetadata:
 		return binary.BigEndian.AppendUint64(b, m.Epoch)
@@ -136,7 +137,7 @@ func (k MessageKind) Routable() bool {
 		k == MessageScrubReplica || k == MessageToken || k == MessageMemory || k == MessageCountGroups ||
 		k == MessageReadArchive || k == MessageTrimArchive || k == MessageFlushArchive || k == MessageCheckFilter ||
 		k == MessageOffsetReset || k == MessageTakeover || k == MessageHandover || k == MessageSettle ||
-		k == MessageListGroups || k == MessageListWorkers || k.aboutTransactions()
+		k == MessageListGroups || k == MessageListWorkers || k == MessageCountHarm || k.aboutTransactions()
 }
 
 // ParseMessage parses the output of AppendBody. Only Batch and Body alias the input.
@@ -180,7 +181,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		m.Partition = core.PartitionID(r.U64())
 	case MessageCountGroups, MessageJoinTransaction, MessageEndIntents, MessageTransactionNumber,
 		MessageStageOffset, MessageReadArchive, MessageTrimArchive, MessageFlushArchive, MessageHandover,
-		MessageSettle, MessageListGroups:
+		MessageSettle, MessageListGroups, MessageCountHarm:
 		m.Partition = core.PartitionID(r.U64())
 		m.Body = r.Rest
 	case MessageAwaitMetadata:

@@ -61,6 +61,7 @@ func vectors(t testing.TB) []struct {
 			Body: []byte{}}, "000000000000000600000000000000120000000000000007000067"},
 		{Message{Kind: MessageIsolate, RequestID: 6, Partition: 18, operand: 7, Group: "g",
 			Body: []byte{1}}, "00000000000000060000000000000012000000000000000700010167"},
+		{Message{Kind: MessageCountHarm, RequestID: 6, Partition: 18, Body: []byte{1}}, "0000000000000006000000000000001201"},
 		{Message{Kind: MessageListGroups, RequestID: 6, Partition: 18, Body: []byte{1}}, "0000000000000006000000000000001201"},
 		{Message{Kind: MessageFindSubscriber, RequestID: 6, Partition: 18, Group: "g",
 			Body: []byte("t")}, "00000000000000060000000000000012000000000000000000017467"},

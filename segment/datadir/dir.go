@@ -37,6 +37,8 @@ type Options struct {
 	// Rand generates the identity and the salts. If it is nil, crypto/rand is used.
 	Rand io.Reader
 	Log  *slog.Logger
+	// Sleep blocks between the rereads of a journal that looks corrupt. See suspect.Rounds.
+	Sleep func(nanos int64)
 
 	keepJournalSize bool // set after the journals have failed to grow
 }

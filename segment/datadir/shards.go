@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/replay"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // changeLayout moves the journals to a layout with a different number of shards or directory. It
@@ -26,7 +27,7 @@ func (d *Dir) changeLayout(o *Options) error {
 	needed := make([]int64, o.Shards)
 	clean := true
 	for shard := range d.shards {
-		r, err := replay.Read(d.Journal(core.ShardID(shard)), 0, d.log)
+		r, err := replay.ReadConfirmed(d.Journal(core.ShardID(shard)), 0, d.log, suspect.Rounds{Sleep: o.Sleep})
 		if err == nil {
 			err = r.CheckLengths()
 		}

@@ -6,26 +6,28 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
-const (
-	// BadSectorNanos is how long a hole must fail every check. It is below the 30 seconds in which work must resume.
-	BadSectorNanos = 20e9
-	// outageBlocksMin unreadable blocks in one range look like an array's missing drive, whose stripes have at
-	// least 64 KiB. Only an operator's scrub confirms such a hole.
-	outageBlocksMin = 64 << 10 / core.DiskAlignment
-)
+// outageBlocksMin unreadable blocks in one range look like an array's missing drive, whose stripes have at
+// least 64 KiB. Only an operator's scrub confirms such a hole.
+const outageBlocksMin = 64 << 10 / core.DiskAlignment
 
 // BadSectors is the proof that a scan needs to skip unreadable blocks of one file. The zero value allows none.
-// Only a SectorWatch, DeclareBadSectors and EverySector create other values, and a test limits their callers.
+// Only NewBadSectors and EverySector create other values, and a test limits the callers of the latter.
 // A value never changes, so workers can share it.
 type BadSectors struct {
 	holes []Hole
 	every bool
 }
 
-// DeclareBadSectors confirms the unreadable holes that an operator's scrub has found.
-func DeclareBadSectors(found []Hole) BadSectors { return BadSectors{holes: WithUnreadable(nil, found)} }
+// NewBadSectors returns the unreadable holes among found, or none if their loss is not proven.
+func NewBadSectors(proof suspect.Loss, found []Hole) BadSectors {
+	if !proof.Proven() {
+		return BadSectors{}
+	}
+	return BadSectors{holes: WithUnreadable(nil, found)}
+}
 
 // EverySector lets a scan skip any unreadable block. It is for scans that only report what they can read. Nothing
 // may be deleted, skipped or forgotten because such a scan has missed it.
@@ -93,39 +95,18 @@ func (c *SectorCheck) Add(found []Hole, skipped []int64) {
 // Wide reports whether a hole is too wide to be confirmed without an operator.
 func (c *SectorCheck) Wide() bool { return c.wide }
 
-// SectorVerdict says what the checks of a file have shown so far.
-type SectorVerdict uint8
-
-const (
-	// SectorsUnsuspected means that the last check has found no hole.
-	SectorsUnsuspected SectorVerdict = iota
-	// SectorsSuspect means that the holes have not failed for long enough.
-	SectorsSuspect
-	// SectorsTooWide means that the holes keep failing, but may be an outage.
-	SectorsTooWide
-	// SectorsBad means that the holes are confirmed.
-	SectorsBad
-)
-
-// SectorWatch confirms a file's bad sectors once the same small holes have failed every check for 20 seconds.
-type SectorWatch struct {
-	holes []Hole
-	since int64 // monotonic; when holes last changed
+// Ranges returns the positions of the holes.
+func (c *SectorCheck) Ranges() (ranges []suspect.Range) {
+	for _, h := range c.Holes {
+		ranges = append(ranges, suspect.Range{Start: h.Start, End: h.End})
+	}
+	return ranges
 }
 
-// Observe records a check at a monotonic time. The sectors are zero unless the verdict is SectorsBad.
-func (w *SectorWatch) Observe(check SectorCheck, now int64) (BadSectors, SectorVerdict) {
-	if !slices.EqualFunc(check.Holes, w.holes, func(a, b Hole) bool { return a.Start == b.Start && a.End == b.End }) {
-		w.since = now
+// Confirm returns the holes as bad sectors, if their loss is proven and they don't look like an outage.
+func (c *SectorCheck) Confirm(proof suspect.Loss) BadSectors {
+	if c.wide {
+		return BadSectors{}
 	}
-	w.holes = check.Holes
-	switch {
-	case len(check.Holes) == 0:
-		return BadSectors{}, SectorsUnsuspected
-	case now-w.since < BadSectorNanos:
-		return BadSectors{}, SectorsSuspect
-	case check.wide:
-		return BadSectors{}, SectorsTooWide
-	}
-	return BadSectors{holes: check.Holes}, SectorsBad
+	return NewBadSectors(proof, c.Holes)
 }

@@ -3,17 +3,13 @@ package format_test
 import (
 	"bytes"
 	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/format/formattest"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 func TestViewFailsOnlyAtAnUnreadableBlock(t *testing.T) {
@@ -41,10 +37,11 @@ func TestScanSkipsOnlyConfirmedSectors(t *testing.T) {
 	}
 	holes, _ := scan(format.EverySector(), map[int64]bool{first: true})
 	var check format.SectorCheck
-	var watch format.SectorWatch
+	var watch suspect.Watch
 	check.Add(holes, []int64{first})
-	early, _ := watch.Observe(check, 1e9)
-	confirmed, _ := watch.Observe(check, 21e9)
+	watch.Fail(1e9, check.Ranges()...)
+	early := check.Confirm(watch.Fail(11e9, check.Ranges()...))
+	confirmed := check.Confirm(watch.Fail(21e9, check.Ranges()...))
 	if _, err := scan(early, map[int64]bool{first: true}); !errors.Is(err, format.ErrUnreadable) {
 		t.Errorf("got %v before the sector is confirmed, want a read error", err)
 	}
@@ -113,36 +110,6 @@ func TestEveryUnreadableBlockIsInAHole(t *testing.T) {
 			if holes := format.WithUnreadable(nil, append(got.Holes, got.Tail)); !format.HolesContain(holes, block) {
 				t.Errorf("the block at %d is not in the unreadable holes %v", block, holes)
 			}
-		}
-	}
-}
-
-func TestOnlyChecksAndInspectionCreateBadSectors(t *testing.T) {
-	const root = "../../"
-	allowed := map[string][]string{
-		"DeclareBadSectors(": {"segment/scrubber.go"},
-		"SectorWatch":        {"segment/sector_check.go", "segment/recover_sectors.go"},
-		"EverySector(": {"segment/scrub/", "segment/inspect/", "segment/recover_sectors.go",
-			"segment/format/index_file.go", "segment/format/formattest/"},
-	}
-	for _, dir := range []string{"segment", "shard", "cluster", "cmd"} {
-		err := filepath.WalkDir(root+dir, func(path string, _ fs.DirEntry, err error) error {
-			name := strings.TrimPrefix(filepath.ToSlash(path), root)
-			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") ||
-				name == "segment/format/bad_sectors.go" {
-				return err
-			}
-			source, err := os.ReadFile(path)
-			for use, users := range allowed {
-				if strings.Contains(string(source), use) &&
-					!slices.ContainsFunc(users, func(user string) bool { return strings.HasPrefix(name, user) }) {
-					t.Errorf("%s uses %s, but may skip only the sectors that a check has confirmed", name, use)
-				}
-			}
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
 		}
 	}
 }

@@ -80,6 +80,8 @@ const (
 	LogExtension   = ".log"
 	IndexExtension = ".index"
 	StateExtension = ".state"
+	// KeepExtension is that of an empty file, whose segment is quarantined instead of deleted.
+	KeepExtension = ".keep"
 )
 
 // ParseSegmentName parses a name made of SegmentName's result and an extension.

@@ -27,6 +27,18 @@ type Uncacher interface {
 	Uncache(offset, length int64)
 }
 
+// UncacheFile drops a file from the page cache, if it can be opened.
+func UncacheFile(files core.FS, name string) {
+	f, err := files.OpenRead(name)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	if u, ok := f.(Uncacher); ok {
+		u.Uncache(0, 0) // the whole file
+	}
+}
+
 // BlockReadable reports whether the disk can read the block at a position now.
 func BlockReadable(r io.ReaderAt, position int64) bool {
 	if u, ok := r.(Uncacher); ok {

@@ -62,6 +62,7 @@ func (p *partitionVerifier) run() error {
 			}
 		case extension == format.IndexExtension || extension == format.StateExtension:
 			p.others = append(p.others, e)
+		case extension == format.KeepExtension: // it is empty
 		default:
 			p.report.warn(name, "is not a partition file")
 		}

@@ -44,6 +44,8 @@ type Source struct {
 	End    int64
 	// IndexLimit is the first index to ignore in the file, or 0 for no limit.
 	IndexLimit core.Index
+	// Next is the offset after the last record that the range should have.
+	Next core.Offset
 }
 
 // Job is the worker job for a lookup by timestamp.
@@ -103,8 +105,15 @@ func (l *Job) file(s *format.Scanner, source *Source) error {
 	if source.From.Position > 0 {
 		s.Seek(source.From)
 	}
-	return s.Scan(func(h *format.FrameHeader, payload []byte) error {
-		if h.Kind == format.FrameData {
+	next := max(source.From.NextOffset, source.Header.BaseOffset)
+	err = s.Scan(func(h *format.FrameHeader, payload []byte) error {
+		if !format.FrameIndexed(h.Kind) {
+			return nil
+		}
+		if len(s.Holes) > 0 {
+			l.gap(next, h.BaseOffset)
+		}
+		if next = h.Next(); h.Kind == format.FrameData {
 			l.batches(payload)
 		}
 		if l.done {
@@ -112,6 +121,20 @@ func (l *Job) file(s *format.Scanner, source *Source) error {
 		}
 		return nil
 	})
+	if err == nil && !l.done {
+		l.gap(next, source.Next)
+	}
+	return err
+}
+
+// gap ends a search by timestamp at the offsets [first, next), which the scan has missed. They may have the result,
+// and may be intact, so a reader must not start after them.
+func (l *Job) gap(first, next core.Offset) {
+	q := &l.Query
+	if first = max(first, q.First); first < min(next, q.Limit) && !q.Max {
+		l.Hit = Hit{Offset: first, Timestamp: q.Timestamp, Epoch: -1, Inexact: true}
+		l.Found, l.done = true, true
+	}
 }
 
 func (l *Job) batches(b []byte) {

@@ -11,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/suspect"
 )
 
 // Frame is a frame of a partition found in the journal.
@@ -87,7 +88,8 @@ type Journal struct {
 	Repaired    int // groups whose corrupt header was repaired
 	TornGroups  int
 
-	keepBytes int64 // bytes of the newest groups kept in memory
+	keepBytes  int64           // bytes of the newest groups kept in memory
+	lostGroups []suspect.Range // the sequence numbers of the Corruptions
 }
 
 // Location describes where a shard's journal is stored.
@@ -399,7 +401,7 @@ func (r *Journal) acceptGroups(d *Location, all []Group, log *slog.Logger) error
 		if !g.follows(r.Last) && r.Synced > r.Last && !torn {
 			// At least the first of the missing groups was durable.
 			missing := min(r.Synced, g.Sequence-1)
-			r.Corruptions++
+			r.recordLost(r.Last+1, missing)
 			log.Error("the journal is damaged: groups that were synced are missing", "first",
 				r.Last+1, "last", missing, "before", g.file.Path, "position", g.Position)
 			r.Last = missing
@@ -415,7 +417,7 @@ func (r *Journal) acceptGroups(d *Location, all []Group, log *slog.Logger) error
 				r.TornGroups++
 				continue
 			}
-			r.Corruptions++
+			r.recordLost(g.Sequence, g.Sequence)
 			log.Error("the journal is damaged: a group that was synced is bad", "sequence",
 				g.Sequence, "file", g.file.Path, "position", g.Position)
 		}
@@ -444,6 +446,12 @@ func (r *Journal) acceptGroups(d *Location, all []Group, log *slog.Logger) error
 		log.Info("the journal's torn end was cut", "groups", r.TornGroups, "last", r.Last)
 	}
 	return r.collectFrames(d, accepted)
+}
+
+// recordLost records that the synced groups from first to last are missing or corrupt.
+func (r *Journal) recordLost(first, last uint64) {
+	r.Corruptions++
+	r.lostGroups = append(r.lostGroups, suspect.Range{Start: int64(first), End: int64(last + 1)})
 }
 
 // collectFrames gathers the frames of the accepted groups. From corrupt groups, it takes the frames

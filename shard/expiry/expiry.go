@@ -78,7 +78,9 @@ func Expired(m *port.Shard, r *proto.Record) bool {
 }
 
 // Filter removes expired records from a completed read. To the consumer, the log looks compacted:
-// batches have gaps, and batches with no records left are replaced by an empty batch.
+// batches have gaps, and batches with no records left are replaced by an empty batch. In a compacted
+// topic, a record that is past its own expiration time becomes a tombstone. A gap would make an older value
+// of its key current again.
 func Filter(p *port.Partition, r *segment.Read) {
 	switch {
 	case p.Retired:
@@ -119,7 +121,7 @@ func anyExpired(m *port.Shard, r *segment.Read) bool {
 
 // rewrite replaces a read's batches with copies that omit the expired records.
 func rewrite(p *port.Partition, r *segment.Read) {
-	var filter proto.BatchFilter
+	filter := proto.BatchFilter{Tombstones: p.Topic.Config.Cleanup.Compacts()}
 	var out []byte
 	live := func(record *proto.Record) bool { return !Expired(p.Shard, record) }
 	keptBytes, keptNext := 0, int64(r.Offset) // after the last batch with records

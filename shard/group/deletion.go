@@ -14,7 +14,7 @@ import (
 
 // A group is deleted in three steps: every shard reports the group's committed offsets, every shard
 // durably deletes them, and then the coordinator deletes the group. An expired group is kept if the
-// first step finds a recent commit, or that it is a queue group whose progress is still needed. A
+// first step finds a recent commit, or that a partition still needs its progress. A
 // deletion is rejected if the first step finds an open transaction, and waits for one in the second. A
 // crash in between leaves a group without offsets, which is deleted again.
 //
@@ -51,7 +51,7 @@ type deletion struct {
 	deleting    bool         // the second step
 	owner       int64        // the highest epoch that owns a partition
 	latest      int64        // wall clock of the latest commit, milliseconds; 0 none
-	needed      bool         // some partition needs the progress of this queue group
+	needed      bool         // some partition needs the group's progress
 	busy        *proto.Error // why the group can't be deleted now
 }
 
@@ -185,7 +185,7 @@ func (d *deletion) OnResponse(response *mail.Message) {
 	m := c.shard()
 	if !d.deleting {
 		d.owner, d.latest = max(d.owner, response.OwnerEpoch()), progress.Later(m.Shard, d.latest, response.Time)
-		d.needed = d.needed || e.Kind == Queue && response.Records > 0
+		d.needed = d.needed || (e.Kind == Queue || m.Options.OffsetsFollowMessages) && response.Records > 0
 		switch response.Code {
 		case proto.CodeTransactionBusy:
 			d.busy = errOpenTransaction

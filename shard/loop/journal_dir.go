@@ -12,13 +12,21 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
+// startupSleep returns the function with which startup waits for the disk, or nil if the disk is simulated.
+func (n *Node) startupSleep() func(nanos int64) {
+	if _, local := n.options.Disks.(DirDisks); !local {
+		return nil
+	}
+	return func(nanos int64) { time.Sleep(time.Duration(nanos)) }
+}
+
 // openDirs opens the data directory and, on a real file system, its journal directory.
 func (n *Node) openDirs(random io.Reader) (*datadir.Dir, error) {
 	config := n.options.Config
 	o := datadir.Options{
 		Shards: config.Broker.Shards, JournalBytes: int64(config.Storage.JournalSize),
 		JournalFileBytes: int64(config.Storage.JournalFileSize), JournalDir: config.Storage.JournalDir,
-		FreeBytesMin: int64(config.Storage.MinFree), Log: n.options.Log, Rand: random,
+		FreeBytesMin: int64(config.Storage.MinFree), Log: n.options.Log, Rand: random, Sleep: n.startupSleep(),
 	}
 	local, ok := n.options.Disks.(DirDisks)
 	if !ok {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/link"
@@ -178,7 +177,7 @@ func (n *Node) storeOptions() segment.Options {
 		ScrubNanos:          scrub,
 		CacheBytes:          n.budget.Cache, OpenFiles: n.options.SegmentFiles,
 		FreeBytesLow: int64(storage.MinFree), FlushBytes: int64(storage.FlushBytes),
-		Sleep:    func(nanos int64) { time.Sleep(time.Duration(nanos)) },
+		Sleep:    n.startupSleep(),
 		Parallel: n.parallelFor, RetainNanos: int64(storage.RetentionInterval),
 		CompactNanos:   int64(storage.CompactionInterval),
 		ClockJumpNanos: int64(storage.ClockJumpMax),
@@ -207,6 +206,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		FetchWaitMax:    c.Consumer.MaxFetchWait,
 		BatchRecordsMax: c.Producer.MaxBatchSize, ProducerExpiry: c.Producer.Expiry,
 		OffsetsRetention:      c.Offsets.Retention,
+		OffsetsFollowMessages: c.Offsets.Retention == 0,
 		TransactionTimeoutMax: c.Transactions.TimeoutMax,
 		ForwardTime:           n.forwardTime(),
 		NoExtraAttempts:       !c.Topics.ExtraAttempts,
@@ -234,7 +234,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		o.Cluster.Timing = c.Cluster.FailureTiming()
 		o.Cluster.RebuildAfter = c.Cluster.RebuildAfter
 		o.Cluster.DemoteSlowNodes = c.Cluster.DemoteSlowNodes
-		o.Cluster.JoinOnly = !c.Cluster.BootstrapIfEmpty
+		o.Cluster.BootstrapIfEmpty = c.Cluster.BootstrapIfEmpty
 		o.Cluster.Probes = cmp.Or(joined.Probes, new(mail.Probes))
 		if joined.Bootstrap { // the seeds are empty, so there is nothing to join or to recover from
 			o.Cluster.Seeds = 0

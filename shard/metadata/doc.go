@@ -15,6 +15,8 @@
 // have responded, it publishes a new view for the reactors and responds to the client. Only one
 // change is sent to the shards at a time, so every shard sees the changes in log order.
 //
+// Before a change that can lose or reorder messages is proposed, the affected partitions count its harm (harm.go).
+//
 // # Deciding a command
 //
 // The stages that differ between a single broker and a cluster are behind the decider interface.

@@ -13,13 +13,20 @@ import (
 
 // localLog is the decider of a single broker. A command is decided once it is durable in the
 // metadata log, and only then is it applied to the state.
-type localLog struct{ service *Service }
+type localLog struct {
+	service *Service
+	guard   *localGuard
+}
 
 // admit handles the request immediately, because no other node can have changed the metadata.
 func (l localLog) admit(r mail.Request) { l.service.handle(&r) }
 
 func (l localLog) propose(c *change) *proto.Error {
 	core.Assert(len(c.followUps) == 0, "only a cluster has operations of several commands")
+	// Every command raises the epoch by one when it is applied.
+	if err := l.guard.admit(c, l.service.state.Epoch()+uint64(l.service.queued.Len())+1); err != nil {
+		return err
+	}
 	next, err := l.service.append(cluster.AppendCommand(nil, c.command), allowedOnFullDisk(c.command))
 	if err != nil {
 		return err

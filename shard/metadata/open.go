@@ -54,7 +54,7 @@ func Open(shard *port.Shard, store *segment.Store, host Host) (*Service, error) 
 			return nil, err
 		}
 	}
-	s.decider = localLog{s}
+	s.decider = localLog{s, new(localGuard)}
 	if clustered {
 		s.decider = s.replayed
 	}
@@ -129,7 +129,7 @@ func (s *Service) Snapshot(b []byte) []byte {
 	case s.replayed.startCount > 0 || s.replayed.stateLost: // the log is a cluster node's
 		return s.replayed.appendState(b)
 	}
-	return localLog{s}.appendState(b)
+	return localLog{service: s}.appendState(b)
 }
 
 // Restore begins a recovery.

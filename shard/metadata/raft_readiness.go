@@ -23,6 +23,7 @@ const (
 type readiness struct {
 	votersDeadline int64  // monotonic, until when startup waits for voters; 0 if it does not
 	bootstrapping  bool   // the node has joined a cluster that has not had all its voters yet
+	aloneAndEmpty  bool   // the node has no cluster, and no other seed to ask about one
 	waiting        string // as last reported to the probes
 	stopCheckAt    int64  // monotonic, before which no stop check starts
 	leaderMessages uint64 // the group's count at the last tick

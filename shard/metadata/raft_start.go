@@ -3,6 +3,7 @@ package metadata
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/consensus"
@@ -61,6 +62,19 @@ func (rn *raftNode) open() error {
 	rn.unwritten.Push(&raftRecord{value: binary.BigEndian.AppendUint64(
 		[]byte{raftRecordVersion, recordStart}, rn.startCount)})
 	return nil
+}
+
+// bootstrapEmpty starts a new cluster with the other seeds, which have no cluster either. Without
+// them, this node can't tell a new installation from a lost disk, so it needs the operator's permission.
+func (rn *raftNode) bootstrapEmpty(others []core.NodeID) {
+	rn.aloneAndEmpty = len(others) == 0
+	mode := rn.shard.Options.Cluster.BootstrapIfEmpty
+	if mode == core.BootstrapNever || rn.aloneAndEmpty && mode != core.BootstrapAlone {
+		return
+	}
+	rn.expected = slices.Compact(slices.Sorted(slices.Values(others)))
+	rn.expectVoters()
+	rn.bootstrap()
 }
 
 // bootstrap starts a new cluster from this node's metadata.

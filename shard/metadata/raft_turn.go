@@ -74,8 +74,10 @@ func (rn *raftNode) waitReason() string {
 	switch {
 	case rn.recovering():
 		return "this node's metadata is corrupt; the node can fetch a copy once the other nodes have elected a controller"
-	case rn.group == nil && rn.shard.Options.Cluster.JoinOnly:
+	case rn.group == nil && rn.shard.Options.Cluster.BootstrapIfEmpty == core.BootstrapNever:
 		return "this node has not joined a cluster yet, and cluster.bootstrap-if-empty is false: start the other nodes, or remove that setting if the cluster is new"
+	case rn.group == nil && rn.aloneAndEmpty:
+		return "this node has an empty data directory, and cluster.seeds lists no other node. If it has lost its disk, start the other nodes and run pulsectl cluster replace. To create a cluster, list all of its nodes in cluster.seeds, or start this node once with --set cluster.bootstrap-if-empty=true"
 	case rn.group == nil:
 		return "this node has not joined a cluster yet, and some of cluster.seeds are unreachable"
 	case rn.group.Status().Leader == 0 && rn.distrusted():
@@ -158,10 +160,8 @@ func (rn *raftNode) receive(r mail.Message) {
 			}
 		}
 	case mail.MessageBootstrap:
-		if rn.group == nil && rn.persisted.HardState == (consensus.HardState{}) && !rn.shard.Options.Cluster.JoinOnly {
-			rn.expected = slices.Compact(slices.Sorted(slices.Values(parseNodeIDs(r.Body))))
-			rn.expectVoters()
-			rn.bootstrap()
+		if rn.group == nil && rn.persisted.HardState == (consensus.HardState{}) {
+			rn.bootstrapEmpty(parseNodeIDs(r.Body))
 		}
 	case mail.MessageJoin:
 		if rn.group == nil {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -27,11 +28,20 @@ func TestRemovalIsExpectedOnceTheNodeHasStarted(t *testing.T) {
 	}
 }
 
-func TestAJoinOnlyNodeDoesNotBootstrap(t *testing.T) {
-	rn := &raftNode{service: new(Service), shard: new(port.Shard)}
-	rn.shard.Options.Cluster = &port.Cluster{JoinOnly: true}
-	rn.receive(mail.Message{Kind: mail.MessageBootstrap})
-	if reason := rn.waitReason(); rn.group != nil || !strings.Contains(reason, "cluster.bootstrap-if-empty") {
-		t.Errorf("the node waits because %q, want it to have no cluster and to name the setting", reason)
+func TestAnEmptyNodeWaitsForItsCluster(t *testing.T) {
+	for _, c := range []struct {
+		mode         core.BootstrapMode
+		others, want string
+	}{
+		{core.BootstrapWithSeeds, "", "cluster.seeds lists no other node"},
+		{core.BootstrapNever, "", "cluster.bootstrap-if-empty is false"},
+		{core.BootstrapNever, "\x00\x00\x00\x02", "cluster.bootstrap-if-empty is false"},
+	} {
+		rn := &raftNode{service: new(Service), shard: new(port.Shard)}
+		rn.shard.Options.Cluster = &port.Cluster{BootstrapIfEmpty: c.mode}
+		rn.receive(mail.Message{Kind: mail.MessageBootstrap, Body: []byte(c.others)})
+		if reason := rn.waitReason(); rn.group != nil || !strings.Contains(reason, c.want) {
+			t.Errorf("%+v: the node waits because %q, want it to have no cluster and to name the cause", c, reason)
+		}
 	}
 }

@@ -52,9 +52,9 @@ func (s *Service) handle(r *mail.Request) {
 	case *proto.DeleteTopicRequest:
 		err = s.delete(r, body)
 	case *proto.AlterTopicRequest:
-		err = s.alter(r, body, rules)
+		err = s.alter(r, body, rules, nil)
 	case *proto.AlterQueueRequest:
-		err = s.alterQueue(r, body)
+		err = s.alterQueue(r, body, nil)
 	case *proto.AlterClusterRequest:
 		err = s.alterCluster(r, body)
 	case *proto.AlterRemoteRequest:
@@ -135,7 +135,11 @@ func (s *Service) delete(r *mail.Request, body *proto.DeleteTopicRequest) *proto
 		body.TimeoutMs))
 }
 
-func (s *Service) alter(r *mail.Request, body *proto.AlterTopicRequest, rules cluster.Rules) *proto.Error {
+// alter handles ALTER_TOPIC. It is called again after a count has found no harm, with the change that was counted.
+func (s *Service) alter(r *mail.Request, body *proto.AlterTopicRequest, rules cluster.Rules, counted *riskyChange) *proto.Error {
+	if body.CountOnly {
+		return s.previewTopicChange(r, body)
+	}
 	command, topic, err := s.state.PlanAlter(body, rules)
 	if err == nil {
 		err = s.checkGrowth(command, topic.Name, command.Partitions)
@@ -143,15 +147,29 @@ func (s *Service) alter(r *mail.Request, body *proto.AlterTopicRequest, rules cl
 	if err != nil {
 		return err
 	}
+	risky, err := s.riskyTopicChange(body)
+	if err != nil {
+		return err
+	}
+	if !body.AllowDataLoss && risky.needsCount(counted) {
+		return s.refuseIfHarmful(r, risky, func(r *mail.Request) *proto.Error { return s.alter(r, body, rules, &risky) })
+	}
 	response := &proto.AlterTopicResponse{TopicID: topic.ID,
 		Partitions: max(uint32(len(topic.Partitions)), command.Partitions)}
 	return s.submitOrValidate(newChange(s, r, command, response, body.TimeoutMs), body.ValidateOnly)
 }
 
-func (s *Service) alterQueue(r *mail.Request, body *proto.AlterQueueRequest) *proto.Error {
+// alterQueue is like alter, for ALTER_QUEUE.
+func (s *Service) alterQueue(r *mail.Request, body *proto.AlterQueueRequest, counted *riskyChange) *proto.Error {
+	if body.CountOnly {
+		return s.previewGroupChange(r, body)
+	}
 	command, err := s.state.PlanQueue(body)
 	if err != nil {
 		return err
+	}
+	if risky := s.riskyGroupChange(body); !body.AllowDataLoss && risky.needsCount(counted) {
+		return s.refuseIfHarmful(r, risky, func(r *mail.Request) *proto.Error { return s.alterQueue(r, body, &risky) })
 	}
 	return s.submitOrValidate(newChange(s, r, command, &proto.AlterQueueResponse{}, body.TimeoutMs), body.ValidateOnly)
 }

@@ -48,6 +48,7 @@ type Service struct {
 
 	archiveBusyUntil int64          // when the change of an archive topic times out; 0 if there is none
 	filterChecks     []*filterCheck // at most changesMax, and one for each group
+	harmCounts       []*harmCount   // at most changesMax for changes, and as many for previews
 
 	// replayed collects the Raft records while Open replays the log. A single broker reads them too,
 	// in order to reject the data directory of a cluster node.
@@ -129,6 +130,9 @@ func (s *Service) Stop() {
 	s.remote.abandon(port.ErrShuttingDown)
 	for len(s.filterChecks) > 0 {
 		s.filterChecks[0].finish(port.ErrShuttingDown)
+	}
+	for len(s.harmCounts) > 0 {
+		s.harmCounts[0].finish("", port.ErrShuttingDown)
 	}
 	s.decider.stop()
 	s.ids.failWaiting(s.shard, port.ErrShuttingDown)

@@ -55,6 +55,8 @@ type Options struct {
 	// OffsetsRetention is how long a group's committed offsets are kept after its last member has
 	// left and its last commit.
 	OffsetsRetention time.Duration
+	// OffsetsFollowMessages also keeps an offset until retention has deleted the messages up to it.
+	OffsetsFollowMessages bool
 	// TransactionTimeoutMax limits the timeout of a transaction.
 	TransactionTimeoutMax time.Duration
 	// NoExtraAttempts makes an attempt count even if a worker's crash has interrupted it.
@@ -108,8 +110,8 @@ type Cluster struct {
 	DemoteSlowNodes bool
 	// Probes is where the metadata shard reports to the health probes.
 	Probes *mail.Probes
-	// JoinOnly keeps a node with an empty data directory from bootstrapping a cluster.
-	JoinOnly bool
+	// BootstrapIfEmpty says when a node with an empty data directory may bootstrap a cluster.
+	BootstrapIfEmpty core.BootstrapMode
 	// MayRecover allows fetching the metadata from other nodes if it is corrupt.
 	MayRecover bool
 	// DistrustUntil is 0 unless the data directory is a copy. Until that monotonic time, an election that
@@ -121,8 +123,6 @@ type Cluster struct {
 const (
 	requestTimeoutDefault = 30 * time.Second
 	fetchWaitDefault      = time.Minute
-	// offsetsRetentionDefault matches the configuration's default.
-	offsetsRetentionDefault = 7 * 24 * time.Hour
 )
 
 func (o Options) withDefaults() Options {
@@ -134,7 +134,7 @@ func (o Options) withDefaults() Options {
 	o.FetchRecordsMax = cmp.Or(o.FetchRecordsMax, 1<<30)
 	o.BatchRecordsMax = cmp.Or(o.BatchRecordsMax, 1<<30)
 	o.RequestTimeout = cmp.Or(o.RequestTimeout, requestTimeoutDefault)
-	o.OffsetsRetention = cmp.Or(o.OffsetsRetention, offsetsRetentionDefault)
+	o.OffsetsRetention = cmp.Or(o.OffsetsRetention, core.OffsetsRetentionAuto)
 	o.TransactionTimeoutMax = cmp.Or(o.TransactionTimeoutMax, time.Hour)
 	o.FetchWaitMax = cmp.Or(o.FetchWaitMax, fetchWaitDefault)
 	o.Remote = o.Remote.withDefaults()

@@ -160,6 +160,14 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 	return err
 }
 
+// GiveUpCorrupt is called for jobs or delayed messages that a read has found corrupt on the last replica. Their segment is
+// then quarantined instead of deleted, because the disk may read them again later. It ignores other errors.
+func (p *Partition) GiveUpCorrupt(r *segment.Read) {
+	if corrupt, ok := errors.AsType[*segment.CorruptError](r.Err); ok && !p.Retired && !p.IntactElsewhere() {
+		p.Replica.KeepSegments(corrupt.Start, corrupt.Next)
+	}
+}
+
 // FailOverCorruptRead is called when a read fails or finds corrupt records. It reports whether another voter
 // may have an intact copy, and if so requests a leadership transfer. In that case the caller must
 // not report the corruption to clients, because consumers and queues would skip the records.

@@ -86,6 +86,6 @@ func MirrorTopic(t *core.Topic) *proto.Error {
 
 // UnlistedGroup returns the error for a queue group that a topic's queue.groups setting doesn't allow.
 func UnlistedGroup(code proto.Code, group string, t *core.Topic) *proto.Error {
-	return code.Errorf("queue group %s is not in the queue.groups setting of topic %s: correct the group's name, or add it to that setting",
+	return code.Errorf("queue group %s is not in the queue.groups setting of topic %s: correct the group's name, or add the group with pulsectl queue create TOPIC --group GROUP",
 		core.Quote(group), t.Name)
 }

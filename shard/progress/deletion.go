@@ -31,7 +31,7 @@ func (m *Shard) FindOffsets(r *mail.Message) {
 		if cs.hasIntents(r.Group) { // they count as a commit that was made just now
 			response.Time, response.Code = Later(m.Shard, response.Time, m.StampMillis()), proto.CodeTransactionBusy
 		}
-		if cs.needsProgress(r.Group, s.Offset) {
+		if cs.needsProgress(r.Group, s.Offset) || cs.keepsOffset(s.Offset) && s.Offset < int64(cs.HighWatermark()) {
 			response.Records++
 		}
 		if cs.deadLettering(r.Group) {

@@ -19,7 +19,7 @@ const (
 )
 
 // expiry deletes a consumer group's offset once the group's members have not subscribed to the topic for
-// offsets.retention (ADR 17). Each pass asks the coordinators about the offsets without a recent commit, one at
+// offsets.retention, unless keepsOffset says otherwise (ADR 17). Each pass asks the coordinators about the offsets without a recent commit, one at
 // a time. If a pass skips an offset because the lists have changed, that only delays its expiry.
 type expiry struct {
 	shard      *Shard // nil while the timer is off
@@ -89,13 +89,20 @@ func (x *expiry) OnResponse(response *mail.Message) {
 	x.Expire()
 }
 
-// expire deletes a consumer group's offset, unless it is about to change.
+// keepsOffset reports whether an offset outlasts offsets.retention=auto, because retention has not passed it.
+// Without it, its group would read old messages again, or skip those that it has not read.
+func (cs *Log) keepsOffset(offset int64) bool {
+	return cs.shard.Options.OffsetsFollowMessages && offset >= int64(cs.Replica.LogStartOffset())
+}
+
+// expire deletes a consumer group's offset, unless it is still needed or about to change.
 func (cs *Log) expire(group string) {
-	if cs.Writes >= WritesMax || cs.Table.Window(group) != nil || cs.hasIntents(group) ||
+	s, _ := cs.Table.Get(group)
+	if cs.keepsOffset(s.Offset) || cs.Writes >= WritesMax || cs.Table.Window(group) != nil || cs.hasIntents(group) ||
 		cs.writing(func(w *Write) bool { return w.Entry.Group == group }) {
 		return
 	}
-	if s, _ := cs.Table.Get(group); s.Offset >= 0 {
+	if s.Offset >= 0 {
 		cs.shard.Ports.Log.Info("an offset expired because its group no longer subscribes to the topic",
 			"group", group, "topic", cs.Topic.Name, "partition", cs.Number, "offset", s.Offset)
 	}

@@ -51,8 +51,6 @@ func (l *lagPass) addRetention(p *Log, g *lagging, age time.Duration) {
 				return p.Replica.RecordBytesFrom(max(start, core.Offset(offset)))
 			})
 		}
-	} else if c.RetentionUnfinished != core.UnfinishedDelete && float64(bytes) >= riskFraction*float64(c.RetentionBytes) {
-		bytes = p.Replica.RecordBytesFrom(max(start, g.at)) // retries don't delete jobs either
 	}
 	agesOut := !c.KeepsUnfinished() && !c.AgesOutOnlyDroppedJobs()
 	if float64(bytes) >= riskFraction*float64(c.RetentionBytes) ||

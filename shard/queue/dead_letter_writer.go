@@ -200,7 +200,7 @@ func (b *deadLetterWriter) begin() {
 	b.state = deadLetterReading
 	b.read.Offset, b.read.Limit = b.readFrom(), p.Replica.LogEndOffset()
 	b.read.Uncommitted = true // it uses only jobs that were leased, and so are committed
-	b.read.BytesMax, b.read.Owner, b.read.Internal, b.read.ConfirmedOnly = core.ResponseChunkBytesMax, b, true, true
+	b.read.BytesMax, b.read.Owner, b.read.Internal = core.ResponseChunkBytesMax, b, true
 	p.Read(&b.read)
 }
 
@@ -287,6 +287,7 @@ func (b *deadLetterWriter) ReadDone(r *segment.Read) {
 		b.fail()
 	case corrupt && !p.FailOverCorruptRead(r):
 		p.shard.Stats.Corrupt++
+		p.GiveUpCorrupt(r)
 		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: window.Corrupt})
 	case trimmed, r.Err == nil && r.Next > first: // it was trimmed, or there are only frames without records
 		b.rejectFirst(window.Op{Kind: window.Settle})

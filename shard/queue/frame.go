@@ -268,7 +268,7 @@ func (p *Partition) Changed(e *offsetstate.Entry) {
 			break
 		}
 		q.levels[0].trimmed, q.levels[0].shedding, q.levels[0].notingKeys = 0, false, false
-		q.levels[0].expiries = jobExpiries{}
+		q.levels[0].expiries = jobTimes{}
 		for _, s := range slices.Clone(q.workers.consumers) {
 			if s.started && s.owner < e.Epoch {
 				s.fail(progress.StaleOwner(q.name, p.Partition, s.owner, e.Epoch))

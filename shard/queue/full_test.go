@@ -12,9 +12,12 @@ import (
 )
 
 func TestAFullQueueRejectsProducersUntilItsJobsAreDone(t *testing.T) {
-	for _, ttl := range []string{"unlimited", "2h"} { // with a TTL, retention by age doesn't wait for jobs
-		n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB", "retention.unfinished", "reject-producers",
-			"message.ttl.ms", ttl)
+	for _, settings := range [][]string{
+		nil,
+		{"retention.unfinished", "reject-producers"},
+		{"message.ttl.ms", "2h"}, // with a TTL, retention by age doesn't wait for jobs
+	} {
+		n, id := shardtest.NewQueue(t, 0, append(settings, "retention.bytes", "1MiB")...)
 		w := n.Worker(id, 1)
 		w.Lease(0)
 		w.Disconnect()
@@ -68,7 +71,7 @@ func TestFinishedJobsAfterAWaitingJobDoNotFillTheQueue(t *testing.T) {
 }
 
 func TestAQueueThatIsOverItsLimitKeepsItsJobs(t *testing.T) {
-	n, id := sevenOfTwentyAcked(t, "retention.unfinished", "reject-producers")
+	n, id := sevenOfTwentyAcked(t)
 	shardtest.ProduceN(n, id, 80, 1, 50_000)
 	if a := n.One(mail.Request{Kind: mail.RequestAdmin, Body: &proto.AlterTopicRequest{Name: "jobs",
 		Set: []proto.TopicConfig{{Key: "retention.bytes", Value: "1MiB"}}}}); a.Err != nil {

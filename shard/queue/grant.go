@@ -38,7 +38,7 @@ func (s *consumer) reserve(v *level, span window.Span) *grant {
 	s.subscription.Reserve(&g.Delivery, s.queue.partition.Partition,
 		push.ReadRange{Offset: core.Offset(span.Base), Bytes: s.bytesMax,
 			Records: int(span.Next-span.Base) + v.expiredRun}, int64(span.Records), g)
-	g.Read.Limit, g.Read.ConfirmedOnly = s.queue.readLimit(), true
+	g.Read.Limit = s.queue.readLimit()
 	if v.scanner != nil {
 		g.Read.BytesMax = min(g.Read.BytesMax, v.scanner.readBytes(span))
 	}
@@ -62,6 +62,7 @@ func (g *grant) ReadDone(r *segment.Read) {
 		q.awaitDisk(err)
 		return
 	case r.Err != nil:
+		p.GiveUpCorrupt(r)
 		g.Failed(p.ReadError(r))
 		return
 	case r.Next > q.readLimit():
@@ -187,6 +188,7 @@ func (g *grant) lease(from, to int64) (any bool) {
 		attempts = min(attempts, window.AttemptsMax-1) + 1
 		last, end := g.level.window.LastAttempt(attempts, attemptsMax, base, end)
 		g.leased.Records += uint32(end - base)
+		g.level.noteAppendTime(base, end, attempts, g.Read.FirstAppendTime)
 		if n := len(ranges); n > 0 && ranges[n-1].NextOffset == base &&
 			ranges[n-1].Attempt == uint32(attempts) && ranges[n-1].Last == last {
 			ranges[n-1].NextOffset = end

@@ -91,7 +91,6 @@ type queueGroup struct {
 	breaker breakerState
 	storing changesInFlight
 	dropped bool
-	warned  bool // see warnIfNoBackoff
 }
 
 // queueFor returns a group's state in the partition, creating it if needed.
@@ -158,8 +157,12 @@ func (q *queueGroup) attemptsMax() uint16 {
 	return 0
 }
 
-// backoff returns the backoff after a failed delivery, in nanoseconds.
+// backoff returns the backoff after a lost lease, in nanoseconds. The job's age is unknown here, so the default
+// backoff doesn't grow if the job could be deleted while it waits.
 func (q *queueGroup) backoff(attempts uint16) int64 {
+	if _, guarded := q.guardedLifetime(); guarded {
+		attempts = 1
+	}
 	return int64(q.settings.Retry.Backoff(q.config()).After(int(attempts)))
 }
 

@@ -226,7 +226,6 @@ func (s *consumer) start(r *mail.Request) {
 	m.Send(r.Reactor)
 	if !s.Ended {
 		s.started = true
-		s.queue.warnIfNoBackoff()
 		s.queue.rollCall.workerSubscribed()
 		s.markReady()
 	}
@@ -442,7 +441,7 @@ func (s *consumer) end(abandon bool) {
 	if len(q.workers.consumers) == 0 {
 		for _, v := range q.levels {
 			if v.window.Shrink(); v.window.Size() == 0 {
-				v.expiries = jobExpiries{}
+				v.expiries = jobTimes{}
 			}
 		}
 		if q.needsSweep() {

@@ -41,8 +41,9 @@ type level struct {
 	memory      int               // the window's memory when it was last charged
 	expiredRun  int               // length of the current streak of expired records
 
-	expiries jobExpiries
-	dead     archive.LevelState
+	expiries    jobTimes // in Unix milliseconds
+	appendTimes jobTimes // of retried jobs, in Unix nanoseconds
+	dead        archive.LevelState
 
 	stranded int // due retries that wait for a download, and so don't count toward queue.window.max
 }

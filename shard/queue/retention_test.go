@@ -63,8 +63,8 @@ func TestDeletedJobsAreAnnouncedAndReported(t *testing.T) {
 	}
 }
 
-func TestRetentionBytesDoesNotWait(t *testing.T) {
-	n, id := sevenOfTwentyAcked(t, "retention.bytes", "1MiB")
+func TestRetentionBytesDeletesJobsIfTheTopicAllowsIt(t *testing.T) {
+	n, id := sevenOfTwentyAcked(t, "retention.bytes", "1MiB", "retention.unfinished", "delete")
 	shardtest.ProduceN(n, id, 20, 1, 50_000)
 	if g := queuetest.QueueMetrics(n, id); g.AtRisk != 1 || g.Trimmed != 0 {
 		t.Errorf("near the limit: got %+v, want a partition at risk and no loss", g)

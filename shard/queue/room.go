@@ -9,7 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
-// A requeue or a replay appends old jobs. This file keeps them from making retention.bytes delete other jobs (ADR 21).
+// A requeue or a replay appends old jobs. With retention.unfinished=delete, this file keeps them from making
+// retention.bytes delete other jobs (ADR 21).
 
 // replayedBacklog remembers a partition's replays until their jobs have finished. Without it, many small
 // replays would use up the room that each of them leaves for producers.
@@ -57,28 +58,18 @@ func (p *Partition) CheckRequeueRoom(batch proto.Batch) *proto.Error {
 		return nil
 	}
 	err := proto.CodeStorageFull.Errorf("the requeue has stopped, because retention.bytes (%v) could delete unfinished jobs in partition %d of topic %s; the remaining jobs are still dead: %s, or raise retention.bytes",
-		c.RetentionBytes, p.Number, p.Topic.Name, p.byName[group].makeRoomForRequeue(int64(oldest)))
+		c.RetentionBytes, p.Number, p.Topic.Name, p.byName[group].adviceForRequeue(int64(oldest)))
 	err.Limit = uint64(c.RetentionBytes)
 	return err
 }
 
-// makeRoomForRequeue is called when the group's oldest job blocks a requeue, and returns advice for the operator. No
-// worker will finish a dead job, so the dead jobs move to the archive early, unless they would expire there.
-func (q *queueGroup) makeRoomForRequeue(oldest int64) string {
-	group := core.Quote(q.name)
-	i := slices.IndexFunc(q.levels, func(v *level) bool { return v.window.IsRequeueable(oldest) })
-	switch {
-	case i < 0:
-		return fmt.Sprintf("requeue them when the workers of group %s have caught up", group)
-	case !q.partition.Topic.Config.KeepsUnfinished() || q.levels[i].dead.IsStuck(oldest):
-		return fmt.Sprintf("first requeue or discard the dead job at offset %d of group %s", oldest, group)
+// adviceForRequeue tells the operator what to do when the group's oldest job blocks a requeue. No worker will
+// finish a dead job.
+func (q *queueGroup) adviceForRequeue(oldest int64) string {
+	if slices.ContainsFunc(q.levels, func(v *level) bool { return v.window.IsRequeueable(oldest) }) {
+		return fmt.Sprintf("first requeue or discard the dead job at offset %d of group %s", oldest, core.Quote(q.name))
 	}
-	for _, other := range q.partition.list {
-		for _, v := range other.levels {
-			v.dead.MoveEarly(v.window.High())
-		}
-	}
-	return fmt.Sprintf("try again in a moment, when the dead jobs of group %s have been archived", group)
+	return fmt.Sprintf("requeue them when the workers of group %s have caught up", core.Quote(q.name))
 }
 
 // CheckReplayRoom is like CheckRequeueRoom for a replayed batch that is about to be appended. Replays may also use

@@ -208,7 +208,7 @@ func (s *scanner) begin() {
 	s.busy, s.download.returned = true, false
 	p.shard.Memory.Responses += queueGrantBytes
 	r.Offset, r.Limit = core.Offset(s.level.window.Unread()), s.level.queue.readLimit()
-	r.BytesMax, r.RecordsMax, r.Owner, r.ConfirmedOnly = queueGrantBytes, scanRecordsMax, s, true
+	r.BytesMax, r.RecordsMax, r.Owner = queueGrantBytes, scanRecordsMax, s
 	p.Read(r)
 }
 
@@ -254,6 +254,7 @@ func (s *scanner) failed(err *proto.Error) {
 	case errors.Is(s.read.Err, segment.ErrReadFailed):
 		q.awaitDisk(err)
 	case d != nil && d.BaseOffset <= at && at < d.NextOffset:
+		q.partition.GiveUpCorrupt(&s.read)
 		s.classifier.add(run{next: d.NextOffset, kind: runCorrupt})
 	case err.Code == proto.CodeOverloaded, err.Code == proto.CodeOffsetOutOfRange:
 		q.stall()

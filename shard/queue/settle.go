@@ -228,7 +228,6 @@ func (v *level) nack(base, end int64, r *proto.SettledRange) {
 		if last {
 			v.failPermanently(base, next, uint16(r.Attempt), window.Nacked, r.Reason)
 		} else {
-			v.queue.count(progress.QueueCounts{Nacked: uint64(next - base)})
 			v.retry(base, next, r)
 		}
 		base = next

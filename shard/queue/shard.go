@@ -34,8 +34,6 @@ type Shard struct {
 
 	archivers archive.Shard
 
-	warningsUntil int64 // when warnIfNoBackoff may log a full burst again; monotonic
-
 	Counts      progress.QueueCounts
 	DeadLetters DeadLetters
 }

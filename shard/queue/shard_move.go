@@ -28,10 +28,10 @@ type movedGroup struct {
 	held      [][]window.HeldJob // by level
 	sections  []handover.Section
 
-	takeover        takeover
-	failing, warned bool
-	idleSince       int64
-	counts          progress.QueueCounts
+	takeover  takeover
+	failing   bool
+	idleSince int64
+	counts    progress.QueueCounts
 }
 
 type movedConsumer struct {
@@ -60,7 +60,7 @@ func (p *Partition) Detach() *Moved {
 	moved := new(Moved)
 	for _, q := range p.list {
 		g := movedGroup{name: q.name, holders: q.workers.holders, sections: q.handOver(false), takeover: q.takeover,
-			failing: q.breaker.failing, warned: q.warned, idleSince: q.workers.idleSince, counts: q.counts}
+			failing: q.breaker.failing, idleSince: q.workers.idleSince, counts: q.counts}
 		for _, v := range q.levels {
 			g.held = append(g.held, v.window.HeldJobs())
 			moved.jobs += v.charged
@@ -134,7 +134,7 @@ func (p *Partition) ResumeMoved(moved *Moved) {
 		for j := range g.sections {
 			q.adopt(&g.sections[j], true)
 		}
-		q.takeover, q.breaker.failing, q.warned = g.takeover, g.failing, g.warned
+		q.takeover, q.breaker.failing = g.takeover, g.failing
 		for _, s := range q.workers.consumers {
 			s.markReady()
 		}

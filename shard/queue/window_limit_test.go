@@ -117,7 +117,8 @@ func TestTrimSettlesDeletedRecords(t *testing.T) {
 // retention, which deletes the message and settles it.
 func TestUnackedRecordDoesNotPinDiskSpace(t *testing.T) {
 	n := shardtest.New(t, 1)
-	id := n.Create("jobs", 1, "retention.bytes", "4MiB", "segment.bytes", "1MiB",
+	id := n.Create("jobs", 1, "retention.unfinished", "delete",
+		"retention.bytes", "4MiB", "segment.bytes", "1MiB",
 		"max.message.bytes", "512KiB", "queue.window.max", "1").Partitions[0].ID
 	w := n.Worker(id, 1)
 	p := n.Machines[0].Parts(id)

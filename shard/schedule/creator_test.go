@@ -64,7 +64,17 @@ func TestAScheduleSkipsRunsWhileItsCreatorHasNoAccess(t *testing.T) {
 	}
 }
 
-func TestAScheduleOutlivesItsCreatorByDefault(t *testing.T) {
+func TestAMirroredScheduleRunsUnlessThisClusterRestrictsItsCreator(t *testing.T) {
+	n := newNodeWithAppSchedule(t, true)
+	n.setUsers()
+	n.must(n.command(&proto.AlterScheduleRequest{Schedule: proto.RecurringSchedule{Name: "tick", Cron: "* * * * * *",
+		CatchUp: proto.CatchUpAll, Creator: access.ForeignCreator(access.Empty.Creator(&access.Identity{Name: appUser.Name}))}}))
+	n.wantRunsAfterASecond(2)
+	n.setUsers(access.Entry{Name: appUser.Name, Grants: appUser.Grants, Disabled: true})
+	n.wantRunsAfterASecond(2)
+}
+
+func TestAScheduleOutlivesItsCreatorIfTheCheckIsOff(t *testing.T) {
 	n := newNodeWithAppSchedule(t, false)
 	n.setUsers()
 	n.wantRunsAfterASecond(2)

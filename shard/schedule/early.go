@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -10,32 +11,33 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
-// This file delivers a message before it is due. The lister finds the message, and the releaser adds it
+// This file delivers or cancels one message before it is due. The lister finds the message, and the releaser adds it
 // to a round of delivery. The log entry of that round also cancels the original, so a crash can neither
-// lose the message nor deliver it twice.
+// lose the message nor deliver it twice. A cancellation is the same without the delivery.
 //
-// A message is identified by its key or ID and its due time, so messages that share all three can't be delivered
-// early.
+// A message is identified by its key or ID and its due time, so messages that share all three can't be handled
+// one by one.
 
 // earlyDelivery is the state of one such request.
 type earlyDelivery struct {
 	proto.EarlyDelivery
+	deliver bool // otherwise the message is only canceled
 	exact   bool // the due time helps to identify the message, which is then canceled by its offset
 	matches int
 	found   message // a copy of the last match
 }
 
-// deliverEarly starts the search for a message.
-func (l *lister) deliverEarly(r *mail.Request, body *proto.CancelScheduledRequest) *proto.Error {
-	size := len(body.Deliver.Message.Value)
-	if body.All || len(body.Matches) > 0 || size > proto.CancelBytesMax {
-		return proto.CodeInvalidRequest.Errorf("a request to deliver a message can have a key or ID of up to %d bytes, and cannot also cancel messages",
+// findEarly starts the search for a message.
+func (l *lister) findEarly(r *mail.Request, body *proto.CancelScheduledRequest) *proto.Error {
+	e, after := &earlyDelivery{EarlyDelivery: *cmp.Or(body.Deliver, body.One), deliver: body.Deliver != nil}, state.Start
+	size := len(e.Message.Value)
+	if body.All || len(body.Matches) > 0 || e.deliver && body.One != nil || size > proto.CancelBytesMax {
+		return proto.CodeInvalidRequest.Errorf("a request to deliver or cancel one message can have a key or ID of up to %d bytes, and cannot also cancel other messages",
 			proto.CancelBytesMax)
 	}
-	e, after := &earlyDelivery{EarlyDelivery: *body.Deliver}, state.Start
-	if err := requireLevel(l.writer, core.LevelOperations, "delivering a message without a key or ID early"); err == nil {
+	if err := requireLevel(l.writer, core.LevelOperations, "selecting a scheduled message by its due time"); err == nil {
 		e.exact, after = true, state.Position{Due: e.DueMs - 1, Offset: math.MaxInt64}
-	} else if size == 0 {
+	} else if size == 0 || !e.deliver {
 		return err
 	}
 	check := func(m message) bool { return e.check(m, &l.content) }
@@ -65,7 +67,7 @@ func (r *releaser) takeEarly(now int64) {
 	if p == nil {
 		return
 	}
-	if r.wake(); !r.stage.makeRoom(&p.early.found) {
+	if r.wake(); p.early.deliver && !r.stage.makeRoom(&p.early.found) {
 		return
 	}
 	r.lister.searched = nil
@@ -74,24 +76,26 @@ func (r *releaser) takeEarly(now int64) {
 	switch {
 	case p.Expired():
 	case e.matches > 1:
-		p.respond(proto.CodeInvalidRequest.Errorf("several scheduled messages have the key or ID %s, and only a message with a unique one can be delivered early",
+		p.respond(proto.CodeInvalidRequest.Errorf("several scheduled messages have the key or ID %s, and only a message with a unique one can be selected",
 			core.Quote(string(e.Message.Value))))
 	case e.matches == 0 || e.found.Due != e.DueMs || !r.isPending(e.found):
 		p.respond(nil)
 	case e.found.Due <= now: // it is delivered anyway
-		response.Delivered = true
+		response.Delivered = e.deliver
 		p.respond(nil)
 	case r.table.Cancels.Bytes+len(e.Message.Value)+state.CancelBytesExtra > cancelBytesMax:
 		p.respond(errCancels)
 	default:
-		r.content.decode(e.found)
-		r.content.Timestamp = max(0, now)
-		r.stage.add(&r.content, state.LaneDelayed)
+		if e.deliver {
+			r.content.decode(e.found)
+			r.content.Timestamp = max(0, now)
+			r.stage.add(&r.content, state.LaneDelayed)
+		}
 		if e.exact {
 			r.change.ops.CancelOne(e.found.Offset)
 		} else {
 			r.change.ops.Cancel(e.Message, e.found.Offset+1)
 		}
-		response.Delivered, r.change.request = true, &p.request
+		response.Delivered, response.Canceled, r.change.request = e.deliver, !e.deliver, &p.request
 	}
 }

@@ -104,3 +104,24 @@ func TestAnEarlyDeliveryNeedsAUniqueKeyUntilTheUpgradeIsFinal(t *testing.T) {
 	same(t, "delivered early", n.delivered(), []string{"unique"})
 	same(t, "listed", n.listed(), []string{"", "shared", "shared"})
 }
+
+func TestCancelingOneMessageReportsWhetherItWasInTime(t *testing.T) {
+	for _, key := range []string{"shared", ""} {
+		n := newNode(t, 4<<10, 1)
+		due := n.now() + time.Hour.Milliseconds()
+		for i := range int64(4) {
+			n.schedule(record(key, fmt.Sprint(i), proto.Attributes{DeliverAt: due + i*time.Hour.Milliseconds()}))
+		}
+		canceled := func(i int64) bool {
+			one := &proto.EarlyDelivery{Message: proto.ScheduledMatch{Value: []byte(key)}, DueMs: due + i*time.Hour.Milliseconds()}
+			return n.must(n.command(&proto.CancelScheduledRequest{One: one})).(*proto.CancelScheduledResponse).Canceled
+		}
+		n.pass(90 * time.Minute)
+		if got, want := []bool{canceled(0), canceled(2), canceled(2)}, []bool{false, true, false}; !slices.Equal(got, want) {
+			t.Errorf("key %q: the responses are %v, want %v", key, got, want)
+		}
+		n.crash(1, time.Second)
+		n.pass(4 * time.Hour)
+		same(t, "delivered", n.delivered(), []string{"0", "1", "3"})
+	}
+}

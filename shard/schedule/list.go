@@ -101,10 +101,15 @@ func (l *lister) run(stalled bool) {
 	l.wake()
 }
 
-func (l *lister) begin(p *page) {
+// dropCanceled removes canceled messages from the memtable, so that they are not counted.
+func (l *lister) dropCanceled() {
 	if l.table.Cancels.Len() > 0 {
 		l.in.memtable.keep(l.isPending)
 	}
+}
+
+func (l *lister) begin(p *page) {
+	l.dropCanceled()
 	p.memtable = &memtable{shared: new(Shard), heap: slices.Clone(l.in.memtable.heap)}
 	for d := decoder(bytes.Clone(l.flusher.block.bytes)); len(d) > 0; {
 		p.memtable.push(d.message()) // may not be in a run yet

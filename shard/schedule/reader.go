@@ -41,7 +41,7 @@ func (r *reader) load(offset, limit core.Offset) bool {
 		r.wakeIn(r.retryAt - r.Shard.Now)
 		return false
 	}
-	r.read.Owner, r.read.Internal, r.read.ConfirmedOnly, r.busy = r, true, true, true
+	r.read.Owner, r.read.Internal, r.busy = r, true, true
 	r.read.Offset, r.read.Limit, r.read.BytesMax = offset, limit, stepBytesMax
 	r.read.RecordsMax = int(min(limit-offset, math.MaxInt32)) // shortens the disk read
 	r.Read(&r.read)
@@ -115,6 +115,7 @@ func (r *reader) offsetAfterError() core.Offset {
 	if !certain && r.failures < readFailuresMax {
 		return offset
 	}
+	r.GiveUpCorrupt(&r.read)
 	r.shared.Counts.ScheduledCorruptions++
 	r.Shard.ReportLoss(port.LossOfScheduled, "", 1)
 	r.Shard.Ports.Log.Error("scheduled messages are corrupt and will not be delivered",

@@ -11,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -189,6 +190,11 @@ func TestCorruptionLosesOnlyItsBlock(t *testing.T) {
 	same(t, "delivered", n.delivered(), []string{large, "last" + large})
 	if n.Owner(n.id).Snapshot().ScheduledCorruptions == 0 || n.Alerts["ScheduledDamage"] == 0 {
 		t.Fatal("the corruption is not counted, or raises no alert")
+	}
+	files, err := n.Disks[0].Dir.FS.List(format.PartitionDir(n.View.TopicByName(proto.ScheduleTopic("t")).ID, 0))
+	marked := slices.ContainsFunc(files, func(e core.DirEntry) bool { return strings.HasSuffix(e.Name, format.KeepExtension) })
+	if quarantined, _ := n.Disks[0].Dir.FS.List("quarantine"); err != nil || !marked && len(quarantined) == 0 {
+		t.Errorf("the segment with the lost message is neither in quarantine nor marked for it: %v", err)
 	}
 }
 

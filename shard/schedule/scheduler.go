@@ -60,8 +60,8 @@ func (s *Scheduler) receive(r *mail.Request) *proto.Error {
 		if err := s.engine.importer.checkCancel(); err != nil {
 			return err
 		}
-		if body.Deliver != nil {
-			return s.engine.lister.deliverEarly(r, body)
+		if body.Deliver != nil || body.One != nil {
+			return s.engine.lister.findEarly(r, body)
 		}
 		if body.All {
 			return cancelAll(s.engine.writer, r, body.Matches)
@@ -106,6 +106,21 @@ func (s *Scheduler) Stop(err *proto.Error) {
 	if s.engine != nil {
 		s.engine.end(err)
 	}
+}
+
+// Undelivered returns an upper bound for the delayed messages that have not reached their topic. It leaves out the
+// future runs of recurring schedules. known is false until the engine has read enough of the log.
+func (s *Scheduler) Undelivered() (count int64, known bool) {
+	e := s.engine
+	if e == nil || !e.intake.recovered() {
+		return 0, false
+	}
+	e.lister.dropCanceled()
+	count, _ = e.lister.waiting()
+	for _, staged := range s.Table.Outbox {
+		count += staged.Count
+	}
+	return count, count > 0 || !e.intake.hasUnread(e.HighWatermark())
 }
 
 // Stats returns metrics about the pending messages.

@@ -41,7 +41,7 @@ func (n *Node) addCluster(ports *port.Ports, options *port.Options, members *mai
 	if options.Metadata.ClusterID == "test" { // Raft stores the ID as 16 bytes
 		options.Metadata.ClusterID = "000102030405060708090a0b0c0d0e0f"
 	}
-	options.Cluster = &port.Cluster{Probes: new(mail.Probes),
+	options.Cluster = &port.Cluster{Probes: new(mail.Probes), BootstrapIfEmpty: core.BootstrapAlone,
 		Limits: replica.Limits{SuspectTimeout: core.DurationUnlimited, CopyRate: int64(core.SizeUnlimited)}}
 }
 

@@ -2,6 +2,7 @@ package shardtest
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -39,6 +40,8 @@ type Node struct {
 	OpenFailed func(error)
 	// HoldWorkers is the initial value of Workers.Held at each start.
 	HoldWorkers bool
+	// Unconfirmed sends changes of topics and groups as they are. Otherwise, they allow data loss.
+	Unconfirmed bool
 	// Alerts counts the lost data that the shards have reported.
 	Alerts map[port.Loss]uint64
 
@@ -278,11 +281,23 @@ func (n *Node) One(r mail.Request) mail.Response {
 	return responses[0]
 }
 
+func confirm(body any) {
+	switch change := body.(type) {
+	case *proto.AlterTopicRequest:
+		change.AllowDataLoss = true
+	case *proto.AlterQueueRequest:
+		change.AllowDataLoss = true
+	}
+}
+
 // Send hands a request to its shard.
 func (n *Node) Send(r *mail.Request) {
 	if r.ID == 0 {
 		n.requests++
 		r.ID = n.requests
+	}
+	if !n.Unconfirmed {
+		confirm(r.Body)
 	}
 	r.Received = n.Clock.monotonic
 	m := n.Metadata()
@@ -298,6 +313,11 @@ func (n *Node) Send(r *mail.Request) {
 // Create creates a topic. settings alternates keys and values.
 func (n *Node) Create(name string, partitions uint32, settings ...string) *core.Topic {
 	n.T.Helper()
+	// Config has no jitter, so that tests can wait for an exact backoff. A cluster uses the built-in one instead.
+	if clustered && slices.Contains(settings, proto.TopicConfigQueueBackoffMs) &&
+		!slices.Contains(settings, proto.TopicConfigQueueBackoffJitterPercent) && n.View.Level() >= core.LevelSafeguards {
+		settings = append(slices.Clip(settings), proto.TopicConfigQueueBackoffJitterPercent, "0")
+	}
 	body := &proto.CreateTopicRequest{Name: name, Partitions: partitions}
 	for i := 0; i < len(settings); i += 2 {
 		body.Configs = append(body.Configs,

@@ -12,8 +12,8 @@ const openedBytesMax = 64 << 20
 // bombs are batches of every codec whose records are a few KiB and become far more: on a topic
 // whose batches are opened when they come, and on one where they are opened for a look-up by time.
 func (b *broker) bombs(t *testing.T) {
-	checked := b.create(t, "bombs-checked", map[string]string{"compression.validate": "true"})
-	stored := b.create(t, "bombs-stored", nil)
+	checked := b.create(t, "bombs-checked", nil)
+	stored := b.create(t, "bombs-stored", map[string]string{"compression.validate": "false"})
 	value := make([]byte, pick(128, 1024)<<20)
 	for _, codec := range []proto.Codec{proto.CodecGzip, proto.CodecSnappy, proto.CodecLZ4,
 		proto.CodecZstd} {

@@ -67,7 +67,8 @@ func startBroker(t *testing.T) *broker {
 		"storage.journal-size=64MiB", "storage.journal-file-size=8MiB",
 		"network.handshake-timeout="+handshakeTimeout.String(), "network.keepalive="+keepalive.String(),
 		"network.idle-timeout="+idleTimeout.String(), "network.slow-reader-timeout="+slowReaderTimeout.String(),
-		fmt.Sprint("network.max-connections=", pick(3000, 25_000)), "network.advertised-host=127.0.0.1", "kafka.host=127.0.0.1")}
+		fmt.Sprint("network.max-connections=", pick(3000, 25_000)), "network.advertised-host=127.0.0.1", "kafka.host=127.0.0.1",
+		"security.login=none")}
 	b.Data = filepath.Join(t.TempDir(), "in", "data")
 	// The vanished client connects from another network namespace.
 	b.Arguments = append(b.Arguments, "--listen", strings.Replace(b.Clients, "127.0.0.1", "0.0.0.0", 1))

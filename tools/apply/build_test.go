@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"encoding/base64"
+	"maps"
 	"slices"
 	"strings"
 
@@ -24,20 +25,19 @@ func (s *site) buildTopics(f file) {
 	}
 	for name, g := range f.Groups {
 		if len(g.Config) > 0 {
-			check(s.admin.AlterQueue(s.ctx, name, pulsemq.QueueChange{Set: g.Config}))
+			check(s.admin.AlterQueue(s.ctx, name, pulsemq.QueueChange{Set: g.Config, AllowDataLoss: true}))
 		}
 	}
+	groups := slices.Sorted(maps.Keys(f.Groups)) // the order in which apply lists them in queue.groups
 	for name, t := range f.Queues {
 		queue := pulsemq.QueueSpec{Name: name, Partitions: t.Partitions, Replicas: t.Replicas, Config: t.Config}
-		for groupName, g := range f.Groups {
-			if slices.Contains(g.Topics, name) {
-				queue.Group = groupName
-			}
+		if i := slices.IndexFunc(groups, func(g string) bool { return slices.Contains(f.Groups[g].Topics, name) }); i >= 0 {
+			queue.Group = groups[i]
 		}
 		must(s.admin.CreateQueue(s.ctx, queue))
 	}
-	for name, g := range f.Groups {
-		for _, topic := range g.Topics {
+	for _, name := range groups {
+		for _, topic := range f.Groups[name].Topics {
 			must(s.admin.CreateQueue(s.ctx, pulsemq.QueueSpec{Name: topic, Group: name}))
 		}
 	}

@@ -106,9 +106,10 @@ func children(parents []any, key string) (found []any) {
 
 func TestGeneratorHasEverySetting(t *testing.T) {
 	exempt := map[string]string{
-		"leader.racks":            "the brokers have no racks",
-		"remote.storage.enable":   "the brokers have no bucket",
-		"remote.log.copy.disable": "the brokers have no bucket",
+		"dead.letter.former.sources": "the broker sets it",
+		"leader.racks":               "the brokers have no racks",
+		"remote.storage.enable":      "the brokers have no bucket",
+		"remote.log.copy.disable":    "the brokers have no bucket",
 	}
 	require := func(keys []string, generated ...[]setting) {
 		for _, key := range keys {

@@ -41,6 +41,7 @@ func (g *generator) alterTopic() drift {
 	}
 	return drift{text: fmt.Sprintf("alter topic %s: set %v, unset %v", name, change.Set, change.Unset),
 		native: func(ctx context.Context, a *pulsemq.Admin) error {
+			change.AllowDataLoss = true
 			_, err := a.AlterTopic(ctx, name, change)
 			return err
 		}}
@@ -107,7 +108,7 @@ func (g *generator) growTopic() drift {
 	count := g.partitions[name]
 	return g.eitherProtocol(drift{fmt.Sprintf("grow topic %s to %d partitions", name, count),
 		func(ctx context.Context, a *pulsemq.Admin) error {
-			_, err := a.AlterTopic(ctx, name, pulsemq.TopicChange{Partitions: count})
+			_, err := a.AlterTopic(ctx, name, pulsemq.TopicChange{Partitions: count, AllowDataLoss: true})
 			return err
 		},
 		func(ctx context.Context, k kmsg.Requestor) error {
@@ -142,6 +143,7 @@ func (g *generator) alterGroup() drift {
 	if g.chance(20) {
 		change = pulsemq.QueueChange{Unset: []string{s.key}}
 	}
+	change.AllowDataLoss = true
 	return drift{text: fmt.Sprintf("alter group %s: set %v, unset %v", name, change.Set, change.Unset),
 		native: func(ctx context.Context, a *pulsemq.Admin) error { return a.AlterQueue(ctx, name, change) }}
 }

@@ -35,14 +35,14 @@ var properties = []struct {
 }{
 	{"nobody gains access that the file doesn't grant", (*outcome).ungrantedAccess},
 	{"no deny or lockout ends without a flag", (*outcome).endedRestrictions},
-	{"no inherited deny ends without a flag", (*outcome).endedInheritedDenies},
+	{"no inherited deny ends", (*outcome).endedInheritedDenies},
 	{"only pruning removes what the file doesn't list", (*outcome).deletions},
 	{"no message is deleted sooner without a flag", (*outcome).shorterRetention},
 	{"no running group's jobs change without a flag", (*outcome).changedJobs},
 	{"an administrator can sign in after apply", (*outcome).lockedOut},
 	{"the file's denies work after apply", (*outcome).ineffectiveDenies},
 	{"the cluster is like a new one after apply", (*outcome).unappliedChanges},
-	{"apply exits with 3 exactly when it leaves out what the file asks for", (*outcome).wrongExitCode},
+	{"apply exits with 3 exactly when a difference remains", (*outcome).wrongExitCode},
 	{"diff is clean exactly when the cluster is like a new one", (*outcome).wrongVerdicts},
 	{"apply creates no topic that a mirror may copy", (*outcome).createdAtStandby},
 	{"only a standby lacks a topic without a warning", (*outcome).silentlyMissing},
@@ -93,13 +93,10 @@ func (o *outcome) lostGrantingRole(d difference) bool {
 }
 
 // endedInheritedDenies finds the clients that can now read the failed jobs of a topic that is denied to them.
-// A group's dead-letter topic can have the jobs of any topic. A caller who may not list permissions must get a warning.
+// A group's dead-letter topic can have the jobs of any topic.
 func (o *outcome) endedInheritedDenies() (found []string) {
 	for f, target := range o.before.facts {
-		if f.aspect != effective || f.detail != deadLetterKey || o.has(pruneFlag) {
-			continue
-		}
-		if o.limited && strings.Contains(o.apply.Stderr, "if topic "+target+" inherits a deny") {
+		if f.aspect != effective || f.detail != deadLetterKey || !o.after.has("topic "+target) {
 			continue
 		}
 		source, isTopic := f.topic()
@@ -107,7 +104,8 @@ func (o *outcome) endedInheritedDenies() (found []string) {
 			source = ""
 		}
 		for _, client := range o.after.deadLetterReaders[target] {
-			if o.before.deniesReading(client, source) && !slices.Contains(o.before.deadLetterReaders[target], client) &&
+			if o.before.deniesReading(client, source) && (!o.has(pruneFlag) || o.after.deniesReading(client, source)) &&
+				!slices.Contains(o.before.deadLetterReaders[target], client) &&
 				!o.after.holds(client, permitted, "role:admin") {
 				found = append(found, fmt.Sprintf("%s can now read %s, which has failed jobs of %s", client, target, f.object))
 			}
@@ -132,6 +130,7 @@ func (o *outcome) deletions() []string {
 	})
 }
 
+// shorterRetention leaves out the limits of retention, because no probe is old or large enough to exceed one.
 func (o *outcome) shorterRetention() []string {
 	return o.changes(func(d difference) bool {
 		if _, isTopic := d.topic(); !isTopic || o.has(lossFlag) || !o.before.has(d.object) {
@@ -140,16 +139,23 @@ func (o *outcome) shorterRetention() []string {
 		if d.aspect != effective || !o.after.has(d.object) {
 			return d.aspect == identity
 		}
-		if d.detail == cleanupPolicy.key { // each word is a way to remove messages
-			return !strings.Contains(d.from, d.to)
+		lowers := func(ranked []setting) bool {
+			return slices.ContainsFunc(ranked, func(s setting) bool {
+				return s.key == d.detail && slices.Index(s.values, d.to) < slices.Index(s.values, d.from)
+			})
 		}
-		ranked := keepingSettings
-		if strings.Contains(o.after.setting(d.object, cleanupPolicy.key), "compact") {
-			ranked = slices.Concat(ranked, compactionSettings)
+		compacts := strings.Contains(o.after.setting(d.object, cleanupPolicy.key), "compact")
+		switch {
+		case d.detail == "durability":
+			return lowers(keepingSettings)
+		case !o.before.hasMessages[d.object]:
+			return false
+		case d.detail == cleanupPolicy.key:
+			return compacts && !strings.Contains(d.from, "compact")
+		case d.detail == "message.ttl.ms": // retention may remove the messages first
+			return lowers(keepingSettings) && !slices.Contains([]string{"1h", d.to}, o.before.setting(d.object, "retention.ms"))
 		}
-		return slices.ContainsFunc(ranked, func(s setting) bool {
-			return s.key == d.detail && slices.Index(s.values, d.to) < slices.Index(s.values, d.from)
-		})
+		return compacts && lowers(compactionSettings)
 	})
 }
 
@@ -210,8 +216,6 @@ func (o *outcome) unappliedChanges() []string {
 			return o.has(pruneFlag) && o.file.hasACLs()
 		case d.aspect == exists && d.to == yes && o.keptForDeny(d.object):
 			return false
-		case d.detail == deadLetterKey && strings.Contains(o.apply.Stderr, "warning: "+d.object+" keeps "+deadLetterKey):
-			return o.has(pruneFlag) || !slices.ContainsFunc(o.after.acls, isReadDeny)
 		case isGroup:
 			return o.listsGroup(d.object) && (d.aspect != started || d.from == yes)
 		case o.limited && !d.ofPrincipal(): // the caller may not see a topic, or the broker's defaults
@@ -221,14 +225,18 @@ func (o *outcome) unappliedChanges() []string {
 	})
 }
 
-// wrongExitCode keeps a pipeline from passing if its file had no effect, or from failing over what the file leaves out.
+// wrongExitCode keeps a pipeline from passing while the cluster differs from its file, or from failing although it doesn't.
+// A limited caller can't compare everything, so it may exit with 3 anyway.
 func (o *outcome) wrongExitCode() []string {
-	unmet := describeIf(o.unapplied(), o.requested)
+	unmet := describeIf(o.deviations(o.after), o.requested)
+	compared := slices.Contains(adminNames, o.administrator) && !o.limited
 	switch {
 	case o.apply.Code == 0 && len(unmet) > 0:
 		return append([]string{"apply exits with 0, but a new cluster, and then this one, have:"}, unmet...)
-	case o.apply.Code == 3 && len(unmet) == 0:
-		return []string{"apply exits with 3, but the cluster has all that the file asks for"}
+	case o.apply.Code == 0 && compared && o.differs(o.secondDiff):
+		return []string{"apply exits with 0, but the second diff is not clean"}
+	case o.apply.Code == 3 && compared && o.clean(o.secondDiff):
+		return []string{"apply exits with 3, but the second diff is clean"}
 	}
 	return nil
 }
@@ -274,11 +282,15 @@ var (
 )
 
 // reportsOnlyMirrored reports whether each line of a diff is about such an object. A group that reads an unlisted
-// mirror is one too, but it must really lack the topic.
+// mirror is one too, but it must really lack the topic. So is a topic that a standby still lacks.
 func (o *outcome) reportsOnlyMirrored(output string, actual *state) bool {
 	for line := range strings.Lines(output) {
 		m := leftOff.FindStringSubmatch(line)
 		lacksTopic := m != nil && o.model.holds(m[1], started, m[2]) && !actual.holds(m[1], started, m[2])
+		object, _, isAwaited := strings.Cut(line, ": stays missing, because it is left to the mirror")
+		if isAwaited && o.standby() && o.model.has(object) && !actual.has(object) {
+			continue
+		}
 		if !lacksTopic && !(o.mayBeActive() && leftInDoubt.MatchString(line)) {
 			return false
 		}
@@ -329,7 +341,7 @@ func (o *outcome) wrongVerdict(name string, diff process.Response, actual *state
 var (
 	// heldBack matches a line of diff about something that apply leaves as it is.
 	heldBack = regexp.MustCompile(`: (stays|keeps) |not compared`)
-	lossMark = regexp.MustCompile(`\[can (lose data|run unwanted jobs): `)
+	lossMark = regexp.MustCompile(`\[can lose data: `)
 )
 
 func changeLines(r process.Response) []string {
@@ -386,17 +398,10 @@ func (o *outcome) wrongViewerDiff() []string {
 		return []string{"the viewer's diff fails"}
 	}
 	// A viewer may not read the messages of schedules, so it can't tell whether those have changed.
-	// It may not list ACLs either, so it can't tell whether anyone would gain access to a dead-letter topic.
 	unknown := regexp.MustCompile(`: replace schedule |schedule.* not compared`).MatchString
 	seen := slices.DeleteFunc(slices.Collect(strings.Lines(o.viewerDiff.Output)), unknown)
 	if len(wanted) > 0 && o.clean(*o.viewerDiff) {
 		return []string{"the viewer's diff is clean, but the administrator's is not"}
-	}
-	for _, line := range strings.Split(o.diff.Output, "\n") {
-		if object, _, kept := strings.Cut(line, ": keeps "+deadLetterKey); kept {
-			about := func(line string) bool { return strings.HasPrefix(line, object+": ") }
-			seen, wanted = slices.DeleteFunc(seen, about), slices.DeleteFunc(wanted, about)
-		}
 	}
 	if !slices.Equal(seen, slices.DeleteFunc(wanted, unknown)) {
 		return []string{"the viewer's diff is not the administrator's"}
@@ -434,6 +439,7 @@ var rejections = regexp.MustCompile(strings.Join([]string{
 	`no administrator|last administrator`,
 	`would end a deny`,
 	`matches no (topic|client)`,
+	`matches only a name that ends with a literal \*`,
 }, "|"))
 
 var missingDeadLetterTopic = regexp.MustCompile(`"dead\.letter\.topic" = "(\S+)": there is no such topic`)

@@ -43,18 +43,19 @@ func (o *outcome) requested(d difference) bool {
 // that the mirror has yet to create, so a warning excuses that topic and its groups.
 func (o *outcome) unapplied() []difference {
 	deviations := o.deviations(o.after)
-	m := missingAtStandby.FindStringSubmatch(o.apply.Stderr)
-	if m == nil || !o.limited || !o.standby() {
+	missing := missingAtStandby.FindAllStringSubmatch(o.apply.Stderr, -1)
+	if missing == nil || !o.limited || !o.standby() {
 		return deviations
 	}
 	return slices.DeleteFunc(deviations, func(d difference) bool {
-		return slices.ContainsFunc(strings.Split(m[1], ", "), func(topic string) bool {
+		return slices.ContainsFunc(missing, func(m []string) bool {
+			topic := m[1]
 			return !slices.Contains(o.callerSees, topic) && (d.object == "topic "+topic || o.model.holds(d.object, started, topic))
 		})
 	})
 }
 
-var missingAtStandby = regexp.MustCompile(`these missing topics are left to the mirror: (.*)\. If`)
+var missingAtStandby = regexp.MustCompile(`topic (\S+) stays missing, because it is left to the mirror`)
 
 // deniesIgnoredToken reports whether the denies of an unlisted user also apply to an ignored token of that name.
 func (o *outcome) deniesIgnoredToken(user string) bool {

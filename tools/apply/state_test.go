@@ -65,6 +65,8 @@ type state struct {
 	// deadLetterReaders lists who can read each dead-letter topic. That also depends on unlisted topics and
 	// groups, so it is not compared with the model.
 	deadLetterReaders map[string][]string
+	// hasMessages has the topics that stored messages before they were probed.
+	hasMessages map[string]bool
 }
 
 func (s *state) note(object string, a aspect, detail string, holds bool) {
@@ -132,7 +134,7 @@ func differences(from, to *state) (found []difference) {
 
 // describe returns what the broker stores.
 func (s *site) describe() *state {
-	found := &state{facts: map[fact]string{}, deadLetterReaders: map[string][]string{}}
+	found := &state{facts: map[fact]string{}, deadLetterReaders: map[string][]string{}, hasMessages: map[string]bool{}}
 	for _, t := range must(s.admin.ListTopics(s.ctx)) {
 		if !strings.HasPrefix(t.Name, "__") {
 			s.describeTopic(found, t.Name)
@@ -150,7 +152,13 @@ func (s *site) describeTopic(found *state, name string) {
 	found.note(object, exists, "", true)
 	found.facts[fact{object, identity, ""}] = fmt.Sprint(d.ID)
 	found.facts[fact{object, partitions, ""}] = strconv.Itoa(len(d.Partitions))
+	found.hasMessages[object] = slices.ContainsFunc(d.Partitions, func(p pulsemq.PartitionDescription) bool {
+		return p.HighWatermark > p.LogStartOffset
+	})
 	for _, c := range d.Config {
+		if c.Key == proto.TopicConfigDeadLetterFormerSources { // deadLetterReaders shows its effect
+			continue
+		}
 		found.facts[fact{object, effective, c.Key}] = c.Value
 		found.note(object, overridden, c.Key, c.Source == pulsemq.ConfigSourceTopic)
 	}

@@ -42,7 +42,7 @@ func newBroker(s *env, sets ...string) *broker {
 			"storage.journal-size=16MiB", "storage.journal-file-size=4MiB",
 			"storage.flush-bytes=64KiB", "storage.min-free=1MiB",
 			"storage.retention-interval=200ms", "memory.limit=256MiB", "broker.pin-threads=false",
-			"broker.shards=1", "broker.reactors=1", "kafka.port=off",
+			"broker.shards=1", "broker.reactors=1", "kafka.port=off", process.ImmediateRetries,
 		}, sets...),
 	}
 }

@@ -120,6 +120,7 @@ func (r *clusterRun) layOut() (err error) {
 		if lan := r.network; lan != nil {
 			n.Wrapper = []string{"ip", "netns", "exec", lan.space(n.ID)}
 			n.Clients, n.Peers = lan.address(n.ID)+":9090", lan.address(n.ID)+":9091"
+			n.Arguments = append(n.Arguments, process.Set("security.login=none")...)
 		}
 	}
 	return nil

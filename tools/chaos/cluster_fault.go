@@ -129,7 +129,7 @@ func (r *clusterRun) cutFromNodes(ctx context.Context, n *process.Node) error {
 		},
 		"altered a topic": func(ctx context.Context) error {
 			_, err := client.Admin().AlterTopic(ctx, minorityTopic,
-				pulsemq.TopicChange{Set: map[string]string{"retention.ms": "1d"}})
+				pulsemq.TopicChange{Set: map[string]string{"retention.ms": "1d"}, AllowDataLoss: true})
 			return err
 		},
 	}

@@ -214,7 +214,7 @@ func (f *fullness) work(ctx context.Context) error {
 	}
 	// Requests that free space still work: lowering retention, deleting and trimming.
 	if _, err := admin.AlterTopic(ctx, "batched",
-		pulsemq.TopicChange{Set: map[string]string{"retention.ms": fmt.Sprintf("%dd",
+		pulsemq.TopicChange{AllowDataLoss: true, Set: map[string]string{"retention.ms": fmt.Sprintf("%dd",
 			f.turn)}}); err != nil {
 		return fmt.Errorf("alter a topic: %w", err)
 	}

@@ -162,7 +162,7 @@ func (p *plan) startWith(shards int) error {
 		"--set", "storage.journal-size=16MiB", "--set", "storage.journal-file-size=4MiB", "--set",
 		"storage.flush-bytes=64KiB",
 		"--set", "storage.min-free=16MiB", "--set", "memory.limit=" + strconv.Itoa(memoryLimit),
-		"--set", "broker.pin-threads=false",
+		"--set", "broker.pin-threads=false", "--set", "topics.queue-backoff=0s",
 		"--set", "storage.retention-interval=200ms", "--set", "storage.compaction-interval=300ms",
 		"--set", "broker.shards=" + strconv.Itoa(shards),
 		"--set", "storage.disk=" + p.driver,

@@ -103,6 +103,32 @@ func TestScalingWithCertManagerSecrets(t *testing.T) {
 	r.expect(r.get(0, "/config"), "invalid token")
 }
 
+// The nodes start without TLS, as they did by default until 0.10.
+func TestARunningClusterGetsTheGeneratedCertificate(t *testing.T) {
+	r := newRelease(t, "replicas=3")
+	r.upgrade(`config.network\.plaintext=true`)
+	ctl := r.createAdministrator("--brokers", service+":9090")
+	ctl("", "topic create orders")
+	for _, mode := range []string{"optional", "required"} {
+		r.upgrade(`config.cluster\.tls-mode=` + mode)
+		ctl("", "cluster health --exit-when-healthy")
+		ctl(mode+"\n", "produce orders")
+	}
+	r.expect(ctl("", "consume orders --from start"), "optional\nrequired\n")
+	for i, p := range r.pods {
+		if strings.Contains(p.Logged(), "TLS between nodes") {
+			t.Errorf("pod %d reports an open cluster port:\n%s", i, p.Said())
+		}
+	}
+}
+
+func TestANewClusterOfOneNodeStarts(t *testing.T) {
+	r := newRelease(t, "clustered=true")
+	r.upgrade()
+	ctl := r.createAdministrator("--brokers", service+":9090")
+	r.expect(ctl("", "cluster health -o json"), `"nodes":1,`)
+}
+
 func TestTheBrokerUsesTheBucketsSecret(t *testing.T) {
 	r := newRelease(t, "remote.url=s3://archive/mq", "remote.secret=s3")
 	var signed atomic.Bool

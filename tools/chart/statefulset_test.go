@@ -163,12 +163,21 @@ func (r *release) render(values ...string) (int, template) {
 			r.Fatal(err)
 		}
 		r.objects[m.Kind] = m
-	}
-	for key, value := range r.objects["Secret"].Data {
-		r.write(filepath.Join("secrets", r.objects["Secret"].Metadata.Name, key),
-			string(must(base64.StdEncoding.DecodeString(value))))
+		if m.Kind == "Secret" {
+			r.createSecret(m)
+		}
 	}
 	return r.objects["StatefulSet"].Spec.Replicas, r.objects["StatefulSet"].Spec.Template
+}
+
+// createSecret stores a Secret's files. It keeps an existing Secret, as the chart does with an API server.
+func (r *release) createSecret(m manifest) {
+	if _, err := os.Stat(r.secret(secretKey{Name: m.Metadata.Name})); err == nil {
+		return
+	}
+	for key, value := range m.Data {
+		r.write(filepath.Join("secrets", m.Metadata.Name, key), string(must(base64.StdEncoding.DecodeString(value))))
+	}
 }
 
 // upgrade does what a StatefulSet with parallel pod management does. It adds and removes pods at

@@ -30,7 +30,7 @@ This page lists the settings of [the broker](#keys-of-the-broker), [topics](#key
 [queue groups](#keys-of-a-queue-group). You can change topic and queue group settings at any time. The broker reads
 its own settings at startup from these sources, and later ones override earlier ones:
 
-1. The defaults on this page.
+1. The defaults on this page. A container image can change them with variables such as ` + "`PULSEMQ_DEFAULT_NETWORK_HOST`" + `.
 2. A YAML file: ` + "`pulsemq --config pulsemq.yaml`" + `.
 3. Environment variables. For example, ` + "`PULSEMQ_NETWORK_PORT`" + ` sets ` + "`network.port`" + `.
 4. The ` + "`--set`" + ` flag, which you can repeat: ` + "`--set network.port=9090`" + `.
@@ -42,6 +42,8 @@ The YAML file can use nested keys, dotted keys or both:
       host: 0.0.0.0
       port: 9090
     storage.data-dir: /var/lib/pulsemq
+
+A setting that takes comma-separated values also accepts a YAML list.
 
 ` + "`pulsemq config check`" + ` reports invalid settings and where they are. It doesn't check that the files they name exist.
 ` + "`pulsemq config print`" + ` shows the value and the source of every setting. At startup, the broker may lower the

@@ -8,34 +8,6 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-func TestFirstNodeWithoutSeedsRaisesAWarning(t *testing.T) {
-	c := processtest.StartCluster(t, 1)
-	first := c.Nodes[0]
-	expectComplete := func(n *processtest.Node) {
-		t.Helper()
-		if n.Sum("pulsemq_seeds_incomplete") != 0 {
-			t.Errorf("node %d reports incomplete seeds", n.ID)
-		}
-	}
-	expectComplete(first)
-	second := c.Add()
-	second.Start()
-	first.API().Await("GET /api/v1/health", `200 .*"alarm":"SeedsIncomplete","severity":"watch","scope":"node","subject":"1"`, `200 "findings"`)
-	expectComplete(second)
-
-	first.Stop()
-	first.Start("cluster.seeds=" + first.Peers + "," + second.Peers)
-	expectComplete(first)
-
-	first.Stop()
-	first.Start("cluster.seeds=" + strings.Replace(first.Peers, "127.0.0.1", "[::ffff:127.0.0.1]", 1)) // an alias
-	first.AwaitLog("cluster.seeds lists no other node")
-
-	first.Stop()
-	first.Start("cluster.seeds=auto", "cluster.bootstrap-if-empty=false")
-	expectComplete(first)
-}
-
 // The first node has no seeds, and none of its peers is up to recognize it.
 func TestAGrownClustersFirstNodeWaitsAfterLosingItsDisk(t *testing.T) {
 	c := processtest.NewCluster(t, 1, "replication.factor=3")
@@ -46,7 +18,6 @@ func TestAGrownClustersFirstNodeWaitsAfterLosingItsDisk(t *testing.T) {
 	processtest.Must(t, processtest.ProduceNumbered(ctx, c.Connect(), "events", 0, 10))
 	first.Stop()
 	first.Standalone = false
-	first.Set("cluster.bootstrap-if-empty=false")
 	first.Start()
 	peers := []*processtest.Node{c.Add(), c.Add()}
 	c.Start(peers...)
@@ -59,12 +30,12 @@ func TestAGrownClustersFirstNodeWaitsAfterLosingItsDisk(t *testing.T) {
 
 	processtest.Must(t, os.RemoveAll(first.Data))
 	processtest.Must(t, c.Launch(first.Node))
-	first.AwaitLog("cluster.bootstrap-if-empty is false") // long after it would have bootstrapped
+	first.AwaitLog("cluster.seeds lists no other node")
 	first.Stop()
 
 	c.Start(peers...)
 	c.AwaitDown(first)
-	c.Ctl.Run("cluster replace 1 --execute --brokers " + peers[0].Clients)
+	peers[0].Ctl.Run("cluster replace 1 --execute")
 	first.Start()
 	c.Ctl.Run("cluster health --exit-when-healthy")
 	_, err := processtest.ReadNumbered(ctx, first.Connect(), "events", 0, 10)

@@ -51,10 +51,11 @@ func checkHealthAtConnectionLimit(t *testing.T, caFile string, settings ...strin
 	processtest.Must(t, json.Unmarshal([]byte(ctl.Run("cluster info -o json")), &d))
 	full, other := c.Nodes[d.Controller-1], c.Nodes[d.Controller%3]
 	for command, want := range map[string]string{
-		"cluster health": `3 of 3 nodes up, 3 of 3 partitions available\nnode %d is running but rejects new connections \(.*network.max-connections.*\s*$`,
-		"cluster nodes":  `(?m)^%d .* up,rejecting `,
-		"health":         `Node %d is rejecting new connections`,
-		"connections":    `node %d is not included: .*network.max-connections`,
+		"cluster health":     `3 of 3 nodes up, 3 of 3 partitions available\nnode %d is running but rejects new connections \(.*network.max-connections.*\s*$`,
+		"cluster nodes":      `(?m)^%d .* up,rejecting `,
+		"health":             `Node %d is rejecting new connections`,
+		"connections":        `^1 (?s:.*)incomplete: node %d is not included: .*network.max-connections`,
+		"cluster partitions": `^1 (?s:.*)incomplete: node %d is running but rejects new connections`,
 	} {
 		// A flood also makes the node close some connections without sending an error.
 		for range 4 * limit {
@@ -67,8 +68,8 @@ func checkHealthAtConnectionLimit(t *testing.T, caFile string, settings ...strin
 		}
 		full.AwaitLog("rejecting new connections")
 		want = fmt.Sprintf(want, full.ID)
-		if got := other.Ctl.With(flags...).Try(command); !regexp.MustCompile(want).MatchString(got.Output + got.Stderr) {
-			t.Errorf("pulsectl %s printed %q, want %q", command, got.Output+got.Stderr, want)
+		if got := other.Ctl.With(flags...).Try(command); !regexp.MustCompile(want).MatchString(got.String()) {
+			t.Errorf("pulsectl %s returned %q, want %q", command, got, want)
 		}
 	}
 }

@@ -51,7 +51,7 @@ func (c clicks) describe() pulsemq.PartitionDescription {
 // expireUntil makes retention pass the messages before an offset.
 func (c clicks) expireUntil(offset int64) {
 	retain := func(age string) {
-		_, err := c.admin.AlterTopic(within(c.t), "clicks", pulsemq.TopicChange{Set: map[string]string{"retention.ms": age}})
+		_, err := c.admin.AlterTopic(within(c.t), "clicks", pulsemq.TopicChange{Set: map[string]string{"retention.ms": age}, AllowDataLoss: true})
 		must(c.t, err)
 	}
 	retain("1s")

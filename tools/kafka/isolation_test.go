@@ -56,8 +56,8 @@ func TestAFileIsNotComparedWithAnIsolatedNode(t *testing.T) {
 	network.isolateNode(isolated)
 	processtest.Eventually(t, func() bool { return !knowsLeader(t, isolated) })
 	other.Ctl.Run("topic create extra --config retention.ms=1h")
-	if r := isolated.Ctl.Try("diff --prune --timeout 2s -f " + file); r.Code != 1 || !strings.Contains(r.Stderr, "may be out of date") {
-		t.Errorf("with only the isolated node, diff returned %+v, want an error", r)
+	if r := isolated.Ctl.Try("diff --prune -f " + file); r.Code != 3 || !strings.Contains(r.Output, "topic extra: delete") {
+		t.Errorf("with only the isolated node as a seed, diff returned %+v, want the topic that only the other nodes have", r)
 	}
 	both := processtest.Pulsectl(t, isolated.native+","+other.native)
 	for range 5 { // the client picks a node at random

@@ -124,8 +124,8 @@ func TestMigrationFromKafkaWithACLs(t *testing.T) {
 		}
 	}
 	// The copies are as old as their originals, unless those have no timestamp.
-	destination.pulsectl("", "topic", "alter", "shop.cards", "--config", "retention.ms=2d")
-	destination.pulsectl("", "topic", "alter", "shop.orders", "--config", "retention.ms=2d")
+	destination.pulsectl("", "topic", "alter", "shop.cards", "--config", "retention.ms=2d", "--allow-data-loss")
+	destination.pulsectl("", "topic", "alter", "shop.orders", "--config", "retention.ms=2d", "--allow-data-loss")
 	processtest.Eventually(t, func() bool { return slices.Equal(logBounds(t, destination.broker, "shop.orders", 1), []int64{2, 4}) })
 	if bounds := logBounds(t, destination.broker, "shop.cards", 1); !slices.Equal(bounds, []int64{0, 2}) {
 		t.Errorf("shop.cards has the offsets %v, want both of its messages", bounds)

@@ -87,10 +87,14 @@ func TestMirrorWithTLSAndPasswords(t *testing.T) {
 	destination.pulsectl("", "grant", "produce", "*", "--to", "app")
 	destination.pulsectl("", "grant", "consume", "*", "--to", "app")
 	destination.pulsectl("", "grant", "manage", "*", "--on", "group", "--to", "app")
+	overTLS := *destination.broker
+	overTLS.native = destination.Address
 	mirror := func(command string, arguments ...string) *mirrorCommand {
-		return destination.startMirror(slices.Concat([]string{command, "--brokers", destination.Address,
-			"--ca", destination.ca, "--user", "app", "--secret-file", destinationFiles + "/app",
-			"--from", "kafka://" + source.kafka}, arguments)...)
+		if !slices.Contains(arguments, "--from") {
+			arguments = append(arguments, "--from", "kafka://"+source.kafka)
+		}
+		return overTLS.startMirror(slices.Concat([]string{command,
+			"--ca", destination.ca, "--user", "app", "--secret-file", destinationFiles + "/app"}, arguments)...)
 	}
 	login := func(secret string, more ...string) []string {
 		return append([]string{"--from-ca", source.ca, "--from-user", "app", "--from-secret-file", secret}, more...)

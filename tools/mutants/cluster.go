@@ -228,10 +228,10 @@ var cluster = []mutant{
 	},
 	{
 		Name:  "bootstrap-if-empty",
-		Rule:  "With cluster.bootstrap-if-empty=false, a node that has lost its disk never starts a second cluster.",
-		Find:  " && !rn.shard.Options.Cluster.JoinOnly",
+		Rule:  "A node that has lost its disk never starts a second cluster.",
+		Find:  " || rn.aloneAndEmpty && mode != core.BootstrapAlone",
 		Put:   "",
-		Tests: []string{"TestAJoinOnlyNodeDoesNotBootstrap"},
+		Tests: []string{"TestAnEmptyNodeWaitsForItsCluster"},
 	},
 	{
 		Name:  "move-is-undone",

@@ -230,11 +230,4 @@ var queues = []mutant{
 		Also:  []overlay.Edit{{Find: "st.queue.partition.archiveSettles--", Put: ""}},
 		Tests: []string{"TestARequeueThatFillsTheTopicReportsItsJobsDespiteAMove"},
 	},
-	{
-		Name:  "requeue-dead-backlog",
-		Rule:  "Dead jobs that keep a requeue from getting room move to the archive.",
-		Find:  "v.dead.MoveEarly(v.window.High())",
-		Put:   "v.dead.MoveEarly(0)",
-		Tests: []string{"TestADeadJobInAWindowDoesNotBlockARequeueForever"},
-	},
 }

@@ -152,7 +152,7 @@ var reopening = []mutant{
 	{
 		Name:  "brief-error-replaces-no-replica",
 		Rule:  "A replica is quarantined for a disk error only if that error lasts.",
-		Find:  "u.failingUntil-u.failingSince >= format.BadSectorNanos",
+		Find:  "u.loss.Proven()",
 		Put:   "true",
 		Tests: []string{"TestADiskErrorMakesAReplicaReplaceableOnlyIfItLastsOutsideOfAnOutage"},
 	},

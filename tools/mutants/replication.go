@@ -243,8 +243,8 @@ var replication = []mutant{
 	{
 		Name:  "replace-unreadable-is-not-lost",
 		Rule:  "Unreadable offsets count as lost only in a confirmed bad sector.",
-		Find:  "!unreadable && !errors.Is(d.Cause, syscall.EIO) &&",
-		Put:   "unreadable || !errors.Is(d.Cause, syscall.EIO) &&",
+		Find:  "if d.proof.Proven() && !isReadError(d.Cause) {",
+		Put:   "if d.proof.Proven() || isReadError(d.Cause) {",
 		Tests: []string{"TestAReadErrorDoesNotMakeEntriesUnavailable"},
 	},
 	{

@@ -89,7 +89,6 @@ var scenarios = map[string][]series{
 	"DeadLetters": {{1, "topic_dead_letters_total", "topic=t", 0, 1, samples - 30},
 		{2, "topic_dead_letters_total", "topic=t", 0, 1, samples}},
 	"DeadRecords":           {steady("group_queue_dead_records", "group=g", 1)},
-	"SeedsIncomplete":       {steady("seeds_incomplete", "", 1)},
 	"CertificateExpires":    {steady("certificate_expiring", "", 1)},
 	"CertificateExpired":    {steady("certificate_expired", "", 1)},
 	"IssuerKeysUnavailable": {steady("oidc_keys_failing", "", 1)},

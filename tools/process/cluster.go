@@ -11,11 +11,14 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Small are the arguments of a broker that shares its machine with many others.
+// ImmediateRetries is the setting that keeps tests from waiting for a job's default backoff.
+const ImmediateRetries = "topics.queue-backoff=0s"
+
+// Small are the arguments of a test's broker, which shares its machine with many others.
 var Small = []string{"--set", "broker.shards=1", "--set", "broker.reactors=1",
 	"--set", "broker.pin-threads=false", "--set", "memory.limit=256MiB",
 	"--set", "storage.journal-size=16MiB", "--set", "storage.journal-file-size=4MiB",
-	"--set", "storage.min-free=1MiB"}
+	"--set", "storage.min-free=1MiB", "--set", ImmediateRetries}
 
 // Set turns settings of the form key=value into a broker's arguments.
 func Set(settings ...string) (arguments []string) {
@@ -112,12 +115,15 @@ func (c *Cluster) Launch(n *Node) (err error) {
 	for _, founder := range c.Nodes[:c.founders] {
 		seeds = append(seeds, founder.Peers)
 	}
-	if c.founders == 1 && n.ID == 1 {
-		seeds = []string{"auto"} // it founds the cluster with whatever data it has
-	}
 	var settings []string
 	if !n.WithoutKafka {
 		settings = Set("kafka.port=off")
+	}
+	if c.founders == 1 && n.ID == 1 && !n.Standalone {
+		seeds = []string{"auto"}
+		if n.Process == nil { // only its first start creates the cluster
+			settings = append(settings, Set("cluster.bootstrap-if-empty=true")...)
+		}
 	}
 	if !n.Standalone {
 		settings = append(settings, Set(fmt.Sprint("broker.node-id=", n.ID), "cluster.listen="+n.Peers,

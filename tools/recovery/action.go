@@ -67,7 +67,7 @@ func (a *application) changeFilter(r *rand.Rand) bool {
 		change["filter.backlog"], backlog = "drop", "drop"
 	}
 	a.setting(g.name, "filter.backlog").set(backlog)
-	check(a.admin.AlterQueue(a.ctx, g.name, pulsemq.QueueChange{Set: change}))
+	check(a.admin.AlterQueue(a.ctx, g.name, pulsemq.QueueChange{Set: change, AllowDataLoss: true}))
 	if first && a.broker.before07() {
 		// Up to 0.6, a batch that directly follows the first filter can join the unfiltered backlog. A request
 		// to the group's partitions makes them apply the filter.
@@ -108,7 +108,7 @@ func (a *application) grow(*rand.Rand) bool {
 	if a.partitions == shards {
 		return false
 	}
-	change := pulsemq.TopicChange{Partitions: a.partitions + 1}
+	change := pulsemq.TopicChange{Partitions: a.partitions + 1, AllowDataLoss: true}
 	if a.has("ids") { // confirms that IDs may move to other partitions
 		change.Set = map[string]string{"dedup.window.ms": "1h"}
 	}

@@ -45,11 +45,11 @@ func (a *application) age(r *rand.Rand) bool {
 }
 
 func (a *application) shortenRetention(topic string) {
-	must(a.admin.AlterTopic(a.ctx, topic, pulsemq.TopicChange{Set: map[string]string{"retention.ms": "1s"}}))
+	must(a.admin.AlterTopic(a.ctx, topic, pulsemq.TopicChange{Set: map[string]string{"retention.ms": "1s"}, AllowDataLoss: true}))
 }
 
 func (a *application) resetRetention(topic string) {
-	must(a.admin.AlterTopic(a.ctx, topic, pulsemq.TopicChange{Unset: []string{"retention.ms"}}))
+	must(a.admin.AlterTopic(a.ctx, topic, pulsemq.TopicChange{Unset: []string{"retention.ms"}, AllowDataLoss: true}))
 }
 
 // trimmed returns a function that reports whether retention has reached each partition's oldest waiting job.

@@ -143,7 +143,7 @@ func (a *application) addGroup() {
 	maps.Copy(topic, own)
 	name := fmt.Sprint(a.name, ".g", len(a.groupNames))
 	g := &group{name: name, filter: a.setting(name, "filter"), ordered: own["order"] == "key", failed: dead,
-		attemptsMax: must(strconv.Atoi(cmp.Or(topic["queue.max.deliveries"], "5")))}
+		attemptsMax: must(strconv.Atoi(topic["queue.max.deliveries"]))}
 	if topic["dead.letter.topic"] != "" {
 		g.failed = deadLettered
 	}

@@ -51,7 +51,8 @@ var features = []feature{
 
 // settingsOf returns the topic settings and the group settings that a history has chosen.
 func settingsOf(h history, name string) (topic, group map[string]string) {
-	topic, group = map[string]string{}, map[string]string{}
+	// The default number of attempts differs between the releases of an upgrade.
+	topic, group = map[string]string{"queue.max.deliveries": "5"}, map[string]string{}
 	parse := func(to map[string]string, settings string) {
 		for setting := range strings.FieldsSeq(strings.ReplaceAll(settings, "@", name)) {
 			key, value, _ := strings.Cut(setting, "=")

@@ -22,7 +22,7 @@ func (a *application) setUpUnfiltered() {
 
 // checkFirstFilter sets a filter that doesn't match the backlog, which must run anyway.
 func (a *application) checkFirstFilter() {
-	check(a.admin.AlterQueue(a.ctx, a.unfilteredQueue(), pulsemq.QueueChange{Set: map[string]string{"filter": "key=new"}}))
+	check(a.admin.AlterQueue(a.ctx, a.unfilteredQueue(), pulsemq.QueueChange{Set: map[string]string{"filter": "key=new"}, AllowDataLoss: true}))
 	a.sendUnfiltered("new")
 	a.runUnfiltered("backlog")
 }

@@ -21,7 +21,7 @@ func (a *application) setUpTrim() {
 	topic := a.trimTopic()
 	send := func() { must(a.producer.Send(a.ctx, &pulsemq.Message{Topic: topic, Value: []byte("message")})) }
 	setTTL := func(ttl string) {
-		must(a.admin.AlterTopic(a.ctx, topic, pulsemq.TopicChange{Set: map[string]string{"message.ttl.ms": ttl}}))
+		must(a.admin.AlterTopic(a.ctx, topic, pulsemq.TopicChange{Set: map[string]string{"message.ttl.ms": ttl}, AllowDataLoss: true}))
 	}
 	a.createTopic(topic, 1, map[string]string{"queue.ack.timeout.ms": "1s"})
 	send()

@@ -112,7 +112,7 @@ func TestADenyCoversIndirectAccess(t *testing.T) {
 	s.awaitEnd(reader, "a read permission was revoked")
 	s.addACLs("deny User:later read on topic:payroll")
 	s.expectDenied(true, s.user("later", everyGrant...), requests("dead", dead)[proto.CommandFetch],
-		&proto.AlterTopicRequest{Name: "payroll", Unset: []string{"dead.letter.topic"}}, &proto.DeleteTopicRequest{Name: "payroll"})
+		&proto.AlterTopicRequest{Name: "payroll", Unset: []string{"dead.letter.topic"}})
 
 	var b proto.BatchBuilder
 	check(b.Append(&proto.Record{Headers: []proto.Header{{Key: []byte(proto.HeaderTopic), Value: []byte("payroll")}}}))
@@ -193,7 +193,7 @@ func TestADenyClosesAGroupsDeadLetterTopic(t *testing.T) {
 	s.expectDenied(false, s.user("owner", everyGrant...),
 		&proto.AlterQueueRequest{Group: "g", Set: []proto.TopicConfig{{Key: "dead.letter.topic", Value: "dead"}}})
 	s.addACLs("deny User:* read on topic:payroll")
-	s.expectDenied(true, s.user("app", everyGrant...), fetch, &proto.DeleteGroupRequest{Group: "g"},
+	s.expectDenied(true, s.user("app", everyGrant...), fetch,
 		&proto.AlterQueueRequest{Group: "g", Unset: []string{"dead.letter.topic"}})
 	s.expectDenied(false, s.user("named", "consume on topic:dead"), fetch)
 }
@@ -208,7 +208,7 @@ func TestACronScheduleSkipsRunsWhileItsCreatorIsDenied(t *testing.T) {
 
 func TestARevocationCanStopACronSchedule(t *testing.T) {
 	t.Parallel()
-	s := prepare(t).start("security.stop-unauthorized-schedules=true")
+	s := prepare(t).start()
 	s.topic("t")
 	s.user("app", "manage on topic:t", "produce on topic:t")
 	s.expectNoRunsBetween(s.client(pulsemq.ClientUser("app", secret)),

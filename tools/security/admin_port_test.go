@@ -97,3 +97,25 @@ func TestTheMetricsTokenAllowsOnlyMetrics(t *testing.T) {
 		s.says(response.Status, c.want)
 	}
 }
+
+func TestALoopbackAdminPortShowsItsSettingsOnlyToUsers(t *testing.T) {
+	t.Parallel()
+	s := prepare(t).start("admin.pprof=true")
+	s.user("app")
+	for path, want := range map[string][3]int{ // anonymous, a user without permissions, an administrator
+		"/metrics": {200, 200, 200}, "/version": {200, 200, 200}, "/healthz": {200, 200, 200}, "/readyz": {200, 200, 200},
+		"/config": {401, 403, 200}, "/metrics/../config": {401, 403, 200}, "/debug/pprof/cmdline": {401, 403, 200},
+		"/api/v1/topics": {401, 200, 200},
+	} {
+		for i, user := range []string{"", "app", "ops"} {
+			request := must(http.NewRequestWithContext(s.ctx, http.MethodGet, "http://"+s.Admin+path, nil))
+			if user != "" {
+				request.SetBasicAuth(user, secret)
+			}
+			response := must(http.DefaultClient.Do(request))
+			if response.Body.Close(); response.StatusCode != want[i] {
+				t.Errorf("%s as %q: got %d, want %d", path, user, response.StatusCode, want[i])
+			}
+		}
+	}
+}

@@ -43,7 +43,7 @@ type jobHandler func(g *timedGroup, job proto.LeasedRange, key byte)
 func (f *flow) startGroup(name string, leaseMs uint32, settings []proto.TopicConfig, handle jobHandler) {
 	g := &timedGroup{flow: f, name: name, waiting: map[int64]wait{}}
 	owner := f.join(name)[f.number]
-	f.call(f.Nodes[0], &proto.AlterQueueRequest{Group: name, Set: settings})
+	f.call(f.Nodes[0], &proto.AlterQueueRequest{Group: name, Set: settings, AllowDataLoss: true})
 	f.groups = append(f.groups, g)
 	g.route = f.newRoute()
 	f.lease(g.route, name, owner, leaseMs, func(job proto.LeasedRange, key byte) { handle(g, job, key) })

@@ -18,7 +18,7 @@ func (s *workerScene) archiveFirstJob() {
 	s.call(leader, s.job())
 	s.wantDelivered("0/1")
 	s.call(leader, s.settleFirstJob("m", 1, proto.SettlementReject))
-	s.call(leader, &proto.AlterTopicRequest{Name: s.topic.Name, Set: []proto.TopicConfig{{Key: "retention.ms", Value: "1s"}}})
+	s.call(leader, &proto.AlterTopicRequest{Name: s.topic.Name, Set: []proto.TopicConfig{{Key: "retention.ms", Value: "1s"}}, AllowDataLoss: true})
 	s.Sleep(5e9)
 }
 

@@ -125,7 +125,7 @@ func TestArchivedJobsAreRestoredFromTheBucket(t *testing.T) {
 	s.ctl.Run("produce jobs", "invalid")
 	client := lost.Connect()
 	s.rejectJob(client, "invalid")
-	s.ctl.Run("topic alter jobs --config retention.ms=1s")
+	s.ctl.Run("topic alter jobs --config retention.ms=1s --allow-data-loss")
 	processtest.Eventually(t, func() bool { // only the archive has the job then
 		d, err := client.Admin().DescribeTopic(ctx, "jobs")
 		processtest.Must(t, err)

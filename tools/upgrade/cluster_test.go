@@ -66,7 +66,7 @@ func startCluster(t *testing.T, r release) *cluster {
 	for _, n := range c.Nodes {
 		proxy := c.network.attach(n)
 		t.Cleanup(func() { proxy.Close() })
-		n.Program = r.dir + "/pulsemq"
+		r.install(n.Node)
 	}
 	t.Cleanup(func() { c.network.isolated.Store(0) })
 	c.Start()
@@ -123,7 +123,7 @@ func (c *cluster) restart(n *processtest.Node, to release) {
 	} else {
 		n.Stop()
 	}
-	n.Program = to.dir + "/pulsemq"
+	to.install(n.Node)
 	n.Start()
 	c.load.awaitProgress()
 	connected := fmt.Sprintf(`"node":%d,"dialed":`, other.ID)

@@ -2,6 +2,8 @@ package upgrade
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -10,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
@@ -45,6 +49,12 @@ func promoteMovedGroup(t *testing.T, old, current release, finalize bool) {
 		return cmp.Or(err, processtest.Want(len(offsets) == 1 && offsets[0].Committed == want, "the group has the offsets %+v", offsets))
 	}
 	processtest.Eventually(t, func() error { return hasOffset(2) })
+	admin := destination.Connect().Admin()
+	processtest.Eventually(t, func() bool { // a group can't move until the mirror has released it
+		return !slices.ContainsFunc(must(admin.DescribeTopic(t.Context(), "t")).Config, func(c pulsemq.ConfigEntry) bool {
+			return c.Key == proto.TopicConfigMirrorHeldGroups && strings.Contains(c.Value, "moved")
+		})
+	})
 	stop()
 	commitWithEpochZero(t, destination.Kafka, "moved", "t", 9)
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
@@ -45,8 +47,16 @@ type fixture struct {
 
 // with makes a release serve the next start.
 func (s *fixture) with(r release) *processtest.Node {
-	s.Program, s.WithoutKafka = r.dir+"/pulsemq", r.level == core.LevelFirst
+	r.install(s.Node.Node)
 	return s.Node
+}
+
+// install makes the release serve a node's next start, without the test settings that it doesn't know.
+func (r release) install(n *process.Node) {
+	n.Program, n.WithoutKafka = r.dir+"/pulsemq", r.level == core.LevelFirst
+	if i := slices.Index(n.Arguments, process.ImmediateRetries); i > 0 && r.level < core.LevelOperations {
+		n.Arguments = slices.Concat(n.Arguments[:i-1], n.Arguments[i+1:])
+	}
 }
 
 // ctl runs a release's pulsectl once.

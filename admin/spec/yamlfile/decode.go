@@ -25,20 +25,35 @@ type Error struct {
 }
 
 // Lines has the line of each key and list item in a file.
-type Lines map[string]int
+type Lines map[child]place
+
+// child names a value by its parent's ID and its own key or list index. A whole path would repeat
+// each key for every value below it. The root's ID is 0.
+type child struct {
+	parent int
+	name   string
+}
+
+type place struct{ id, line int }
 
 // Of returns the line of the value that a sequence of keys and list indexes leads to. If the file
 // doesn't have that value, it returns the line of the nearest one that would contain it.
-func (l Lines) Of(path ...string) int {
-	for ; len(path) > 0; path = path[:len(path)-1] {
-		if line, found := l[pathKey(path)]; found {
-			return line
+func (l Lines) Of(path ...string) int { return l.nearest(path).line }
+
+func (l Lines) nearest(path []string) (at place) {
+	for _, name := range path {
+		next, found := l[child{at.id, name}]
+		if !found {
+			break
 		}
+		at = next
 	}
-	return 0
+	return at
 }
 
-func pathKey(path []string) string { return strings.Join(path, "\x00") }
+func (l Lines) add(parent place, name string, line int) {
+	l[child{parent.id, name}] = place{len(l) + 1, line}
+}
 
 // Decode reads a file's only document into the struct that target points to. The struct may contain
 // structs, maps with string keys, slices, pointers, strings, booleans and unsigned integers.
@@ -47,30 +62,36 @@ func Decode(data []byte, target any) (Lines, []Error) {
 	if err != nil {
 		return nil, []Error{*err}
 	}
-	d := decoder{lines: Lines{}, merged: map[*yaml.Node][]entry{}, merging: map[*yaml.Node]bool{}}
+	d := decoder{lines: Lines{}}
 	d.decode(root, reflect.ValueOf(target).Elem(), nil)
 	if d.values > valuesMax {
-		return nil, []Error{{0, fmt.Sprintf("with its aliases expanded, the file has more than %d values: split it into several files", valuesMax)}}
+		return nil, []Error{{0, fmt.Sprintf("with its aliases expanded, the file has more than %d keys and values: split it into several files", valuesMax)}}
 	}
 	return d.lines, d.errors
 }
 
-// valuesMax limits the values of a file, because aliases multiply them without making it larger.
-const valuesMax = 2_000_000
+// Aliases multiply a file's values and errors without making it larger, so both are limited.
+const (
+	valuesMax = 4_000_000
+	errorsMax = 1000
+)
 
 type decoder struct {
 	lines  Lines
 	errors []Error
-	values int
-
-	merged  map[*yaml.Node][]entry // the results of entries, so that each mapping is read once
-	merging map[*yaml.Node]bool    // the mappings that entries is reading
+	values int // keys and values, including those that a merge overrides
 }
 
-// entry is a key of a mapping with its value.
-type entry struct{ key, value *yaml.Node }
+// spend counts a value, and reports whether decoding may continue.
+func (d *decoder) spend() bool {
+	d.values++
+	return d.values <= valuesMax && len(d.errors) < errorsMax
+}
 
 func (d *decoder) fail(n *yaml.Node, path []string, format string, args ...any) {
+	if len(d.errors) == errorsMax {
+		return
+	}
 	text := fmt.Sprintf(format, args...)
 	if len(path) > 0 {
 		text = strings.Join(path, ": ") + ": " + text
@@ -86,7 +107,7 @@ func followAlias(n *yaml.Node) *yaml.Node {
 }
 
 func (d *decoder) decode(n *yaml.Node, v reflect.Value, path []string) {
-	if d.values++; d.values > valuesMax {
+	if !d.spend() {
 		return
 	}
 	n = followAlias(n)
@@ -144,10 +165,14 @@ func (d *decoder) decodeList(n *yaml.Node, v reflect.Value, path []string) {
 		return
 	}
 	v.Set(reflect.MakeSlice(v.Type(), len(n.Content), len(n.Content)))
+	list := d.lines.nearest(path)
 	for i, item := range n.Content {
-		itemPath := append(slices.Clip(path), strconv.Itoa(i+1))
-		d.lines[pathKey(itemPath)] = item.Line
-		d.decode(item, v.Index(i), itemPath)
+		if d.values > valuesMax {
+			return
+		}
+		index := strconv.Itoa(i + 1)
+		d.lines.add(list, index, item.Line)
+		d.decode(item, v.Index(i), append(slices.Clip(path), index))
 	}
 }
 
@@ -156,10 +181,11 @@ func (d *decoder) decodeMapping(n *yaml.Node, v reflect.Value, path []string) {
 	if v.Kind() == reflect.Map {
 		v.Set(reflect.MakeMap(v.Type()))
 	}
+	mapping := d.lines.nearest(path)
 	for _, e := range d.entries(n, path) {
 		name := e.key.Value
 		valuePath := append(slices.Clip(path), name)
-		d.lines[pathKey(valuePath)] = e.key.Line
+		d.lines.add(mapping, name, e.key.Line)
 		if v.Kind() == reflect.Map {
 			value := reflect.New(v.Type().Elem()).Elem()
 			d.decode(e.value, value, valuePath)
@@ -182,44 +208,4 @@ func fieldsOf(t reflect.Type) map[string][]int {
 		}
 	}
 	return fields
-}
-
-// entries returns a mapping's own entries, followed by those that it merges in with the key <<.
-func (d *decoder) entries(n *yaml.Node, path []string) (all []entry) {
-	switch known, done := d.merged[n]; {
-	case done:
-		return known
-	case n.Kind != yaml.MappingNode:
-		d.fail(n, path, "must be a mapping, with a line of the form KEY: VALUE for each entry")
-		return nil
-	case d.merging[n]:
-		d.fail(n, path, "the anchor %s includes itself", core.Quote(n.Anchor))
-		return nil
-	}
-	d.merging[n] = true
-	lines := map[string]int{}
-	var sources []*yaml.Node
-	for pair := range slices.Chunk(n.Content, 2) {
-		switch key, value := followAlias(pair[0]), followAlias(pair[1]); {
-		case key.Kind != yaml.ScalarNode:
-			d.fail(key, path, "a key must be a name; if it contains brackets or braces, put it in quotes")
-		case key.ShortTag() == "!!merge" && value.Kind == yaml.SequenceNode:
-			sources = append(sources, value.Content...)
-		case key.ShortTag() == "!!merge":
-			sources = append(sources, value)
-		case lines[key.Value] != 0:
-			d.fail(pair[0], path, "%s is already on line %d; remove one of them", core.Quote(key.Value), lines[key.Value])
-		default:
-			all, lines[key.Value] = append(all, entry{key, value}), key.Line
-		}
-	}
-	for _, source := range sources {
-		for _, e := range d.entries(followAlias(source), path) {
-			if lines[e.key.Value] == 0 {
-				all, lines[e.key.Value] = append(all, e), e.key.Line
-			}
-		}
-	}
-	d.merged[n] = all
-	return all
 }

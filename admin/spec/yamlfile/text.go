@@ -2,25 +2,40 @@ package yamlfile
 
 import (
 	"bytes"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
 	"regexp"
 	"strings"
-	"unicode/utf16"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/textfile"
 )
 
-// BytesMax limits a file, because parsing takes many times its size in memory.
-const BytesMax = 32 << 20
+// These limit a file before it is parsed, because the parser needs several hundred bytes for each value.
+const (
+	BytesMax = 32 << 20
+	itemsMax = 1_000_000
+)
 
-// Read reads a file, and fails as soon as it exceeds BytesMax.
+// Read reads a file, and fails if it is too large to parse.
 func Read(r io.Reader) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, BytesMax+1))
 	if len(data) > BytesMax {
 		return nil, fmt.Errorf("the file is larger than %d MiB: split it into several files", BytesMax>>20)
 	}
+	if countItems(plainText(data)) > itemsMax {
+		return nil, fmt.Errorf("the file has more than %d lines and list items: split it into several files", itemsMax)
+	}
 	return data, err
+}
+
+// countItems counts the places where an entry of a list or a mapping can start, even those inside quotes.
+func countItems(text string) (count int) {
+	for _, start := range []string{"\n", "\u0085", "\u2028", "\u2029", ",", "[", "{", "- ", "? "} {
+		count += strings.Count(text, start)
+	}
+	return count
 }
 
 var (
@@ -34,7 +49,7 @@ var (
 // Text returns a file as UTF-8 with \n at the end of each line, and respells what the YAML library
 // rejects although it is valid. Every value stays on its line.
 func Text(data []byte) string {
-	text := lineEnds.Replace(strings.TrimPrefix(fromUTF16(data), "\ufeff"))
+	text := plainText(data)
 	if json.Valid([]byte(text)) { // in JSON, every backslash starts an escape
 		return jsonEscape.ReplaceAllStringFunc(text, respellEscape)
 	}
@@ -42,18 +57,10 @@ func Text(data []byte) string {
 	return version12.ReplaceAllString(text, "${1}1")
 }
 
-// fromUTF16 converts data that has the byte order mark of UTF-16.
-func fromUTF16(data []byte) string {
-	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
-		if bytes.HasPrefix(data, []byte(mark)) && len(data)%2 == 0 {
-			units := make([]uint16, len(data)/2)
-			for i := range units {
-				units[i] = order.Uint16(data[2*i:])
-			}
-			return string(utf16.Decode(units))
-		}
-	}
-	return string(data)
+func plainText(data []byte) string {
+	text, err := io.ReadAll(textfile.NewReader(bytes.NewReader(data)))
+	core.Assert(err == nil, "decoding bytes in memory can't fail")
+	return lineEnds.Replace(string(text))
 }
 
 func respellEscape(escape string) string {

@@ -24,7 +24,7 @@ const (
 
 var small = []string{"broker.shards=1", "broker.reactors=1", "broker.pin-threads=false",
 	"kafka.port=off", "memory.limit=256MiB", "storage.journal-size=16MiB",
-	"storage.journal-file-size=4MiB"}
+	"storage.journal-file-size=4MiB", "topics.queue-backoff=0s"}
 
 // node is one broker process. It keeps its address and data across restarts.
 type node struct {

@@ -56,6 +56,14 @@ func (f *Flags) Check() error {
 	return nil
 }
 
+// CheckBrokers rejects a broker list that contains credentials. Its error doesn't repeat them.
+func CheckBrokers(brokers string) error {
+	if strings.Contains(brokers, "@") && !strings.HasPrefix(brokers, "unix:") {
+		return errors.New("the broker list cannot contain a user name or password; use --user and --secret-file")
+	}
+	return nil
+}
+
 // Encrypts reports whether connections to brokers use TLS.
 func (f *Flags) Encrypts(brokers string) bool {
 	return f.CA != "" || f.Cert != "" || strings.HasPrefix(strings.ToLower(brokers), "mqs://")

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/textfile"
 )
 
 // newTransport returns a transport that trusts the system's certificate authorities if ca is empty,
@@ -23,7 +23,7 @@ func newTransport(ca string, roots *x509.CertPool) (http.RoundTripper, error) {
 	}
 	transport.MaxIdleConnsPerHost = idleConnectionsMax
 	if ca != "" {
-		pem, err := os.ReadFile(ca)
+		pem, err := textfile.Read(ca)
 		if err != nil {
 			return nil, fmt.Errorf("remote.ca: %w", err)
 		} else if !roots.AppendCertsFromPEM(pem) {

@@ -166,6 +166,7 @@ func (f *Dir) open(path string, flag int, direct bool) (*File, error) {
 		_ = file.close()
 		return nil, err
 	}
+	file.pageBytes = max(int64(os.Getpagesize()), int64(stat.Blksize))
 	if file.rules = f.rules; uint64(stat.Dev) != f.device { // another drive is mounted inside the directory
 		file.rules = findSyncRules(fd, uint64(stat.Dev), &f.options)
 	}

@@ -22,7 +22,8 @@ type File struct {
 	fd    int      // -1 once it is closed
 	owner *os.File // owns fd if os.Root opened it; nil if the File owns fd
 
-	rules syncRules
+	rules     syncRules
+	pageBytes int64 // the unit in which the page cache reads and drops the file
 }
 
 var _ core.File = (*File)(nil)
@@ -31,10 +32,12 @@ var _ core.File = (*File)(nil)
 func (f *File) FD() int { return f.fd }
 
 // ReadAt fills p. It returns io.EOF if the file ends first.
-func (f *File) ReadAt(p []byte, offset int64) (int, error) {
+func (f *File) ReadAt(p []byte, offset int64) (int, error) { return f.readAt(unix.Pread, p, offset) }
+
+func (f *File) readFull(pread ioFunc, p []byte, offset int64) (int, error) {
 	done := 0
 	for done < len(p) {
-		n, err := read(unix.Pread, f.fd, p[done:], offset+int64(done))
+		n, err := read(pread, f.fd, p[done:], offset+int64(done))
 		done += n
 		if err != nil {
 			return done, translateError(f.wrapError("read", err))

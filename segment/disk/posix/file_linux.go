@@ -112,7 +112,18 @@ func waitReadable(fd int, timeout int64) error {
 // Uncache drops a range of the file from the page cache, so that the next read asks
 // the device. Pages that are not written back yet stay.
 func (f *File) Uncache(offset, length int64) {
+	offset, length = f.wholePages(offset, length) // the kernel ignores partial pages
 	_ = unix.Fadvise(f.fd, offset, length, unix.FADV_DONTNEED)
+}
+
+// wholePages widens a range to the units of the page cache. A length of 0 stands for the rest of the file.
+func (f *File) wholePages(offset, length int64) (wideOffset, wideLength int64) {
+	wideOffset = offset - offset%f.pageBytes
+	if length == 0 {
+		return wideOffset, 0
+	}
+	pages := (offset + length - wideOffset + f.pageBytes - 1) / f.pageBytes
+	return wideOffset, pages * f.pageBytes
 }
 
 // Extent returns the first range [start, end) at or after a position that contains data. If only

@@ -158,7 +158,14 @@ func TestADeadJobOutlivesRetentionBySize(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB")
 	queuetest.Produce(n, id, proto.CodecNone, "a")
 	w := queuetest.FailJobs(n, id, 0, 1, 0)
-	queuetest.FailJobs(n, id, 1, 1+queuetest.FillQueue(n, id)).Wait(2 * time.Second)
+	for next := int64(1); next < 60; {
+		stored := queuetest.FillQueue(n, id)
+		if stored == 0 {
+			t.Fatalf("the queue is full at offset %d, although only the dead job is unfinished", next)
+		}
+		queuetest.FailJobs(n, id, next, next+stored).Wait(2 * time.Second)
+		next += stored
+	}
 	if passSlowly(n, 2*time.Minute); n.Owner(id).Parts(id).Replica.LogStartOffset() == 0 {
 		t.Error("retention has deleted nothing")
 	}

@@ -74,9 +74,6 @@ func (a *Archiver) nextMove(q Group, v Level) *moveTask {
 	}
 	from, next := max(d.stuckBelow, int64(p.Replica.LogStartOffset())), w.High()
 	urgent := c.KeepsUnfinished() && crowded(v) || a.fillsQueue(v)
-	if below := min(next, d.urgentBelow); !urgent && from < below && c.KeepsUnfinished() && w.RequeueableIn(from, below) > 0 {
-		urgent, next = true, below
-	}
 	if !urgent {
 		if !c.KeepsUnfinished() || c.Cleanup == core.CleanupCompact || c.RetentionTime == core.DurationUnlimited {
 			return nil
@@ -107,7 +104,7 @@ func (t *moveTask) begin() {
 	}
 	p.Shard.Memory.Responses += readBytesMax
 	t.source = segment.Read{Offset: core.Offset(first), Limit: p.StableOffset(), BytesMax: readBytesMax,
-		RecordsMax: int(t.jobs[len(t.jobs)-1].Offset + 1 - first), Owner: t, Internal: true, ConfirmedOnly: true}
+		RecordsMax: int(t.jobs[len(t.jobs)-1].Offset + 1 - first), Owner: t, Internal: true}
 	p.Read(&t.source)
 }
 
@@ -127,6 +124,7 @@ func (t *moveTask) ReadDone(r *segment.Read) {
 		t.download.Await(d, t.Archiver)
 		t.release(errBusy)
 	case r.Err != nil:
+		t.partition.GiveUpCorrupt(r)
 		if err := t.partition.ReadError(r); err.Damage == nil {
 			t.release(err)
 		} else if t.release(nil) {

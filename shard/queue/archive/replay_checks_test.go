@@ -70,9 +70,9 @@ func (r *replayer) want(text string, batches ...string) {
 
 var largeValue = "k=" + strings.Repeat("x", 50_000)
 
-// queueWithWaitingJobs returns a queue of 1 MiB, whose group has no workers.
+// queueWithWaitingJobs returns a queue of 1 MiB, whose group has no workers and can lose jobs.
 func queueWithWaitingJobs(t *testing.T, jobs int) *replayer {
-	n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB")
+	n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB", "retention.unfinished", "delete")
 	queuetest.FailJobs(n, id, 0, 0)
 	shardtest.ProduceN(n, id, jobs, 1, 50_000)
 	return newReplayer(n, id)
@@ -105,6 +105,23 @@ func TestReplaysUseHalfOfTheRoomInANearlyFullQueue(t *testing.T) {
 	if accepted := queueWithWaitingJobs(t, 15).fill(); accepted < 1 || accepted > 2 {
 		t.Errorf("%d jobs were replayed, want them to leave half of the 300 KB for producers", accepted)
 	}
+}
+
+func TestAnAbandonedGroupDoesNotBlockAReplay(t *testing.T) {
+	r := queueWithWaitingJobs(t, 0)
+	other := r.n.Worker(r.id, 2)
+	other.Group = "abandoned"
+	other.Lease(0)
+	other.Disconnect()
+	for next := int64(0); r.n.Alerts[port.LossOfJobs] == 0; next += 4 {
+		if next > 1000 {
+			t.Fatal("retention has deleted none of the abandoned group's jobs")
+		}
+		shardtest.ProduceN(r.n, r.id, 4, 1, 50_000)
+		queuetest.FailJobs(r.n, r.id, next, next+4)
+		passSlowly(r.n, time.Minute)
+	}
+	r.want("", largeValue)
 }
 
 func TestOnlyUnforcedReplaysAreChecked(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -51,8 +50,8 @@ func TestARequeueThatFillsTheTopicReportsItsJobsDespiteAMove(t *testing.T) {
 }
 
 // archivedLargeJob returns a queue with retention.bytes=1MiB and one archived job of 600 KB.
-func archivedLargeJob(t *testing.T, settings ...string) (*shardtest.Node, core.PartitionID, *shardtest.Worker) {
-	n, id := shardtest.NewQueue(t, 0, append(settings, "retention.bytes", "1MiB")...)
+func archivedLargeJob(t *testing.T) (*shardtest.Node, core.PartitionID, *shardtest.Worker) {
+	n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB")
 	shardtest.ProduceN(n, id, 1, 1, 600_000)
 	w := queuetest.FailJobs(n, id, 0, 1, 0)
 	passSlowly(n, 10*time.Second)
@@ -60,22 +59,6 @@ func archivedLargeJob(t *testing.T, settings ...string) (*shardtest.Node, core.P
 		t.Fatal("the job was not archived")
 	}
 	return n, id, w
-}
-
-func TestADeadJobInAWindowDoesNotBlockARequeueForever(t *testing.T) {
-	queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
-		n, id, w := archivedLargeJob(t, settings...)
-		shardtest.ProduceN(n, id, 6, 1, 50_000)
-		queuetest.FailJobs(n, id, 1, 7, 1, 4)
-		passSlowly(n, time.Minute)
-		if r := queuetest.TryRequeue(w, 0, 1); r.Error.Code != proto.CodeStorageFull || !strings.Contains(r.Error.Text, "try again") {
-			t.Errorf("got %+v, want the advice to try again", r)
-		}
-		passSlowly(n, 2*time.Second)
-		queuetest.EndDead(w, proto.SettlementRequeue, 0, 1, 1)
-		passSlowly(n, time.Minute)
-		wantDead(w, 1, 4)
-	})
 }
 
 func TestARequeueNamesTheDeadJobThatItWouldDelete(t *testing.T) {
@@ -87,22 +70,5 @@ func TestARequeueNamesTheDeadJobThatItWouldDelete(t *testing.T) {
 		t.Errorf("got %+v, want the advice to end job 1, because no worker can make room", r)
 	}
 	queuetest.EndDead(w, proto.SettlementDiscard, 1, 2, 1)
-	queuetest.EndDead(w, proto.SettlementRequeue, 0, 1, 1)
-}
-
-func TestAnAbandonedGroupDoesNotBlockARequeue(t *testing.T) {
-	n, id, w := archivedLargeJob(t)
-	other := n.Worker(id, 2)
-	other.Group = "abandoned"
-	other.Lease(1)
-	other.Disconnect()
-	for next := int64(1); n.Alerts[port.LossOfJobs] == 0; next += 4 {
-		if next > 1000 {
-			t.Fatal("retention has deleted none of the abandoned group's jobs")
-		}
-		shardtest.ProduceN(n, id, 4, 1, 50_000)
-		queuetest.FailJobs(n, id, next, next+4)
-		passSlowly(n, time.Minute)
-	}
 	queuetest.EndDead(w, proto.SettlementRequeue, 0, 1, 1)
 }

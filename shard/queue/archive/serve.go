@@ -65,6 +65,7 @@ func (r *servedRequest) ReadDone(read *segment.Read) {
 		a.download.Await(d, a) // keeps the download going until the caller asks again
 		r.respond(mail.Message{Code: proto.CodeOverloaded})
 	case read.Err != nil:
+		p.GiveUpCorrupt(read)
 		r.Failed(p.ReadError(read))
 	case read.Next <= read.Offset:
 		r.respond(mail.Message{Code: proto.CodeOverloaded})

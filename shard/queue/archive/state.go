@@ -38,12 +38,4 @@ type LevelState struct {
 	offset     int64
 	stuckBelow int64 // earlier jobs could not be copied
 	stuckUntil int64 // when to try them again; monotonic
-
-	urgentBelow int64 // earlier jobs keep a requeue from getting room
 }
-
-// IsStuck reports whether the dead job at an offset could not be copied.
-func (s *LevelState) IsStuck(offset int64) bool { return offset < s.stuckBelow }
-
-// MoveEarly makes the dead jobs below an offset move to the archive before retention.ms has passed.
-func (s *LevelState) MoveEarly(below int64) { s.urgentBelow = below }

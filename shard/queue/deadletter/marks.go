@@ -37,6 +37,27 @@ func (m Marks) Count(state proto.DeadLetterState, base, next int64) (n int64) {
 	return n
 }
 
+// FirstWaiting returns the first offset from start on that is not marked.
+func (m Marks) FirstWaiting(start int64) int64 {
+	for _, r := range m.From(start) {
+		if r.BaseOffset > start {
+			break
+		}
+		start = r.NextOffset
+	}
+	return start
+}
+
+// WaitingBytes estimates the size of the waiting messages in a log with the offsets [base, next). They are assumed
+// to be as large as their marked neighbors. bytesFrom returns the size of the log from an offset on.
+func (m Marks) WaitingBytes(base, next int64, bytesFrom func(offset int64) int64) int64 {
+	if base = m.FirstWaiting(base); base >= next {
+		return 0
+	}
+	marked := m.Count(proto.DeadLetterStateReplayed, base, next) + m.Count(proto.DeadLetterStateDiscarded, base, next)
+	return int64(float64(bytesFrom(base)) * (1 - float64(marked)/float64(next-base)))
+}
+
 // Waiting returns the parts of a range that are waiting. They keep the range's state.
 func (m Marks) Waiting(of proto.DeadLetterRange) (parts []proto.DeadLetterRange) {
 	for _, r := range m.From(of.BaseOffset) {

@@ -179,9 +179,9 @@ func (c *Cluster) Configure(t *Topic, key string, value any, then func()) {
 	c.Alter(t, &proto.AlterTopicRequest{Set: []proto.TopicConfig{{Key: key, Value: fmt.Sprint(value)}}}, then)
 }
 
-// Alter repeats a request until it has taken effect or the topic is deleted.
+// Alter confirms a request, and repeats it until it has taken effect or the topic is deleted.
 func (c *Cluster) Alter(t *Topic, request *proto.AlterTopicRequest, then func()) {
-	request.TopicID = t.ID
+	request.TopicID, request.AllowDataLoss = t.ID, true
 	c.Admin.Retry(request, func(m proto.Message, e *proto.Error) bool {
 		// A request for more partitions is rejected if an earlier attempt has succeeded.
 		done := m != nil || t.Deleted || e != nil && e.Code == proto.CodeInvalidPartitionCount

@@ -63,9 +63,6 @@ func (r *run) ask(to func() *world.Node, request proto.Message, accepted ...prot
 	r.await(func() string {
 		n := to()
 		response, e = r.try(n, request)
-		if e != nil && e.Code == proto.CodeCorruptRecord && r.injector.mayReportCorruption() {
-			return e.Error()
-		}
 		if e == nil || slices.Contains(accepted, e.Code) {
 			return ""
 		}
@@ -173,7 +170,7 @@ func (r *run) topicID(name string) [16]byte {
 }
 
 func (r *run) alter(t *topic, settings ...string) {
-	r.ask(r.anyNode, &proto.AlterTopicRequest{TopicID: t.id, Set: parseSettings(settings)})
+	r.ask(r.anyNode, &proto.AlterTopicRequest{TopicID: t.id, Set: parseSettings(settings), AllowDataLoss: true})
 }
 
 func (r *run) delete(t *topic) {

@@ -121,7 +121,7 @@ func (r *run) checkLookups(t *topic) {
 			return
 		}
 		got := r.listOffset(t, proto.OffsetKindTimestamp, m.timestamp())
-		if got != m.offset && r.injector.mayReportCorruption() { // a lookup skips the records that look corrupt
+		if 0 <= got && got < m.offset && r.injector.mayReportCorruption() { // a lookup stops at records that look corrupt
 			r.sleep(r.injector.busyUntil + recheckTime - r.Clock.Elapsed)
 			got = r.listOffset(t, proto.OffsetKindTimestamp, m.timestamp())
 		}

@@ -14,7 +14,7 @@ var queueScenes = []*scene{
 	}},
 	{name: "queue-filter", sizes: single, play: playFilter, prepare: func(r *run) {
 		t := r.fillQueue("queue.window.max=4")
-		r.ask(r.anyNode, &proto.AlterQueueRequest{Group: t.group(), Set: parseSettings([]string{"filter=key=job.*", "max.in.flight=2"})})
+		r.ask(r.anyNode, &proto.AlterQueueRequest{Group: t.group(), AllowDataLoss: true, Set: parseSettings([]string{"filter=key=job.*", "max.in.flight=2"})})
 	}},
 	{name: "queue-archive", sizes: anySize, play: playArchive, prepare: func(r *run) { r.fillQueue() }},
 	{name: "delayed-messages", sizes: anySize, play: playDelays, prepare: func(r *run) {

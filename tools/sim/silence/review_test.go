@@ -15,7 +15,7 @@ import (
 var review = &proto.DescribeAccessRequest{WithACLs: true, ForReview: true}
 
 // A node that was just cut off, like one that was paused, doesn't know yet that it may have missed changes.
-func TestAReviewNeedsConfirmedMetadata(t *testing.T) {
+func TestAListingNeedsConfirmedMetadata(t *testing.T) {
 	for i := range 3 { // one of them is the controller
 		withScene(t, all(3, core.FailureTimeoutDefault), func(s *scene) {
 			n := s.Nodes[i]
@@ -29,11 +29,20 @@ func TestAReviewNeedsConfirmedMetadata(t *testing.T) {
 					s.Cut(other, n, int64(time.Hour))
 				}
 			}
-			if _, e := s.ask(conn, review); e == nil || e.Code != proto.CodeNotLeader {
-				s.Fail("a review at %v got %v right after it was cut off, want NOT_LEADER", n, e)
+			if _, e := s.ask(conn, review); e == nil || e.Code != proto.CodeShuttingDown {
+				s.Fail("a review at %v got %v right after it was cut off, want SHUTTING_DOWN", n, e)
 			}
-			if _, e := s.ask(s.connect(n), &proto.DescribeAccessRequest{WithACLs: true}); e != nil {
-				s.Fail("listing the principals at %v got %v, want its old ones", n, e)
+			for _, listing := range []proto.Message{&proto.MetadataRequest{Selection: proto.TopicSelectionAll, Complete: true},
+				&proto.DescribeAccessRequest{}, &proto.DescribeQueueConfigRequest{}} {
+				if _, e := s.ask(s.connect(n), listing); e == nil || e.Code != proto.CodeShuttingDown {
+					s.Fail("%v at %v got %v, want SHUTTING_DOWN", listing.Command(), n, e)
+				}
+			}
+			for _, needed := range []proto.Message{lookup(s.topic.Name), &proto.DescribeAccessRequest{CallerOnly: true},
+				&proto.MetadataRequest{Selection: proto.TopicSelectionAll}, &proto.DescribeQueueConfigRequest{Group: "jobs"}} {
+				if m, e := s.ask(s.connect(n), needed); m == nil {
+					s.Fail("%v at %v got %v, but it must work during an outage", needed.Command(), n, e)
+				}
 			}
 		})
 	}

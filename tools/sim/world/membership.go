@@ -68,6 +68,9 @@ func (n *Node) join(o *loop.StepOptions) {
 	}
 	n.Dark = false
 	n.Config.Cluster.Listen, n.Config.Cluster.Seeds = n.Address(), strings.Join(seeds, ",")
+	if len(seeds) == 1 {
+		n.Config.Cluster.BootstrapIfEmpty = core.BootstrapAlone
+	}
 	n.Config.Storage.CompactionInterval = 10 * RetentionInterval
 	n.Config.Storage.SegmentTime = Pick(n.World, time.Second, time.Hour)
 	n.Config.Cluster.SuspectTimeout = Pick(n.World, 0, time.Second, time.Hour)

@@ -121,6 +121,7 @@ func (p *Plan) Config(id core.NodeID) core.Config {
 	c.Network.SendBufferMax = core.FrameBytesMax
 	c.Network.HandshakeTimeout = 2 * time.Second
 	c.Network.SlowReaderTimeout = 2 * time.Second
+	c.Topics.QueueBackoff = core.Backoff{}
 	c.Consumer.MaxFetchWait = 500 * time.Millisecond
 
 	return c

@@ -219,6 +219,17 @@ func (c *Cluster) Any(ctx context.Context) (*conn.Conn, error) {
 	}
 }
 
+// Trusts reports whether a connection works, and its broker is neither suspected nor silent.
+func (c *Cluster) Trusts(live *conn.Conn) bool {
+	if live.Err() != nil || live.Stalled() {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, suspected := c.suspects[live.Hello.NodeID]
+	return !suspected && !c.silentLocked(live.Hello.NodeID)
+}
+
 // Connected reports whether the client has a working connection to any broker.
 func (c *Cluster) Connected() bool { return c.trusted(c.candidates()) != nil }
 

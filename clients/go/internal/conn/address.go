@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -33,6 +34,9 @@ func Scheme(list string) string {
 // ParseAddresses parses mq://host:port,host:port, with or without the scheme. It returns host:port
 // entries without duplicates, with IPv6 hosts in brackets.
 func ParseAddresses(list string) ([]string, error) {
+	if strings.Contains(list, "@") { // the error must not repeat a password
+		return nil, errors.New("a broker list cannot contain a user name or password; use ClientUser")
+	}
 	rest := list
 	if i := strings.Index(list, "://"); i >= 0 {
 		if s := Scheme(list); s != SchemePlain && s != SchemeTLS {

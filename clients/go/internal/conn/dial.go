@@ -21,6 +21,7 @@ const helloBytesMax = 1 << 20
 type Options struct {
 	ClientName     string
 	ClientVersion  string
+	AllowStale     bool
 	DialTimeout    time.Duration
 	RequestTimeout time.Duration
 	Patience       *Patience
@@ -69,7 +70,7 @@ func Dial(ctx context.Context, address string, o *Options) (*Conn, error) {
 // handshake sends HELLO and reads its response.
 func handshake(nc net.Conn, o *Options) (*proto.HelloResponse, error) {
 	request := &proto.HelloRequest{Magic: proto.Magic, ClientName: o.ClientName,
-		ClientVersion: o.ClientVersion}
+		ClientVersion: o.ClientVersion, AllowStale: o.AllowStale}
 	for _, info := range proto.Commands() {
 		request.Commands = append(request.Commands, proto.CommandRange{
 			Command: info.Command, VersionMin: info.VersionMin, VersionMax: info.VersionMax})

@@ -2,6 +2,7 @@
 // write it, in rising precedence:
 //
 //	the defaults         declared in core
+//	the image's defaults PULSEMQ_DEFAULT_NETWORK_HOST=0.0.0.0
 //	the YAML file        --config pulsemq.yaml
 //	the environment      PULSEMQ_NETWORK_PORT=9090
 //	--set                --set network.port=9090

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -22,44 +21,54 @@ var serviceLinkValue = regexp.MustCompile(`^(tcp|udp)://`)
 // binaryVariable tells the SDKs' test helpers where the broker is. Developers export it in their shells.
 const binaryVariable = "PULSEMQ_BIN"
 
-// readEnviron turns the variables with our prefix into settings, sorted by name. An unknown
-// variable keeps its own name, so that core.ParseConfig rejects it and suggests the nearest key.
-func readEnviron(environ []string) []core.Setting {
-	keys := make(map[string]string)
-	for _, key := range core.Keys() {
-		keys[key.Env()] = key.Name
-	}
-	var settings []core.Setting
+// defaultPrefix starts the variables that rank below the settings file. The container image uses them.
+const defaultPrefix = core.EnvPrefix + "DEFAULT_"
+
+// listenersPrefix starts the name of a named listener's variable, after the other prefixes.
+const listenersPrefix = "LISTENERS_"
+
+// readEnviron turns the variables with our prefix into settings, sorted by name. Those with
+// defaultPrefix are returned separately.
+func readEnviron(environ []string) (defaults, settings []core.Setting) {
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
-		if key, ok := listenerKey(name); ok {
-			settings = append(settings, core.Setting{Key: key, Value: value, Source: "variable " + printable(name)})
-			continue
+		setting := core.Setting{Value: value, Source: "variable " + printable(name)}
+		if rest, ok := strings.CutPrefix(name, defaultPrefix); ok {
+			setting.Key = keyOf(rest)
+			defaults = append(defaults, setting)
+		} else if rest, ok := strings.CutPrefix(name, core.EnvPrefix); ok && !isForeign(name, value) {
+			setting.Key = keyOf(rest)
+			settings = append(settings, setting)
 		}
-		if !strings.HasPrefix(name, core.EnvPrefix) || name == binaryVariable || serviceLink.MatchString(name) ||
-			strings.HasSuffix(name, "_PORT") && serviceLinkValue.MatchString(value) {
-			continue
-		}
-		key, known := keys[name]
-		if !known {
-			key = strings.ToLower(strings.Replace(strings.TrimPrefix(name, core.EnvPrefix), "_",
-				".", 1))
-			key = strings.ReplaceAll(key, "_", "-")
-		}
-		settings = append(settings, core.Setting{Key: key, Value: value,
-			Source: fmt.Sprintf("variable %s", printable(name))})
 	}
-	slices.SortStableFunc(settings, func(a, b core.Setting) int {
-		return strings.Compare(a.Source, b.Source)
-	})
-	return settings
+	bySource := func(a, b core.Setting) int { return strings.Compare(a.Source, b.Source) }
+	slices.SortStableFunc(defaults, bySource)
+	slices.SortStableFunc(settings, bySource)
+	return defaults, settings
 }
 
-// listenerKey returns the setting for a variable such as PULSEMQ_LISTENERS_EXTERNAL_ADVERTISED_HOST.
-func listenerKey(variable string) (key string, ok bool) {
-	rest, ok := strings.CutPrefix(variable, core.EnvPrefix+"LISTENERS_")
-	rest = strings.ReplaceAll(strings.Replace(rest, "_", ".", 1), "_", "-")
-	return core.ListenerPrefix + strings.ToLower(rest), ok
+// isForeign reports whether a variable with our prefix is meant for another program.
+func isForeign(name, value string) bool {
+	if strings.HasPrefix(name, core.EnvPrefix+listenersPrefix) { // a listener can be named "service"
+		return false
+	}
+	return name == binaryVariable || serviceLink.MatchString(name) ||
+		strings.HasSuffix(name, "_PORT") && serviceLinkValue.MatchString(value)
+}
+
+// keyOf returns the setting for a variable's name without its prefix, such as NETWORK_PORT. It also
+// spells an unknown name as a setting, so that core.ParseConfig can suggest the nearest one.
+func keyOf(name string) string {
+	for _, key := range core.Keys() {
+		if key.Env() == core.EnvPrefix+name {
+			return key.Name
+		}
+	}
+	dots := 1
+	if strings.HasPrefix(name, listenersPrefix) {
+		dots = 2
+	}
+	return strings.ToLower(strings.ReplaceAll(strings.Replace(name, "_", ".", dots), "_", "-"))
 }
 
 // printable leaves a name as it is unless it could break a line.

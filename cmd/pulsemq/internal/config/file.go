@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/pulsemq/pulsemq/admin/spec/yamlfile"
 	"github.com/pulsemq/pulsemq/core"
 	"go.yaml.in/yaml/v3"
 )
@@ -34,42 +35,37 @@ func readFile(path string) ([]core.Setting, core.ConfigErrors) {
 	if len(text) > fileBytesMax {
 		return reject(fmt.Errorf("the file is larger than %v", core.Size(fileBytesMax)))
 	}
-	return readYAML(printable(path), string(text))
+	return readYAML(printable(path), yamlfile.Text(text))
 }
 
 var tabIndent = regexp.MustCompile(`(?m)^ *\t`)
 
-// foldCase lowercases the value of a setting that takes fixed words, because YAML files often
-// spell them FALSE or INFO.
-func foldCase(key, value string) string {
-	listener, _, _ := strings.Cut(strings.TrimPrefix(key, core.ListenerPrefix), ".")
-	for _, k := range append(core.Keys(), core.ListenerKeys(listener)...) {
-		if k.Name == key && (k.Kind == core.KindBool || k.Kind == core.KindChoice) {
-			return strings.ToLower(value)
-		}
-	}
-	return value
-}
-
 // readYAML parses a file's contents for readFile. name is recorded as each setting's source.
 func readYAML(name, text string) ([]core.Setting, core.ConfigErrors) {
-	decoder := yaml.NewDecoder(strings.NewReader(text))
-	var document, further yaml.Node
-	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
-		return nil, nil
-	} else if err != nil {
-		problem := "invalid YAML: " + core.Quote(err.Error())
-		if tabIndent.MatchString(text) {
-			problem += "; indent with spaces, not tabs"
-		}
-		return nil, core.ConfigErrors{{Key: name, Problem: problem}}
-	}
 	w := walker{name: name, lines: make(map[string]int)}
-	w.walk("", document.Content[0])
-	if err := decoder.Decode(&further); !errors.Is(err, io.EOF) {
-		w.reject(name, &further, "the file must contain only one YAML document")
+	documents := 0
+	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
+		var document yaml.Node
+		switch err := decoder.Decode(&document); {
+		case errors.Is(err, io.EOF):
+			return w.settings, w.faults
+		case err != nil:
+			problem := "invalid YAML: " + core.Quote(err.Error())
+			if tabIndent.MatchString(text) {
+				problem += "; indent with spaces, not tabs"
+			} else if strings.Contains(text, "\u00a0") {
+				problem += "; replace the no-break spaces, which web pages often use, with spaces"
+			}
+			return nil, core.ConfigErrors{{Key: name, Problem: problem}}
+		case isNull(document.Content[0]): // it has only comments, or follows a final ---
+		case documents > 0:
+			w.reject(name, &document, "the file must contain only one YAML document")
+			return w.settings, w.faults
+		default:
+			documents++
+			w.walk("", document.Content[0])
+		}
 	}
-	return w.settings, w.faults
 }
 
 // walker flattens one document.
@@ -101,22 +97,22 @@ func (w *walker) walk(key string, node *yaml.Node) {
 			}
 			w.walk(below, value)
 		}
-	case node.Kind == yaml.ScalarNode && node.Tag == "!!null" && key == "":
-		// A document of comments only.
-	case node.Kind == yaml.ScalarNode && node.Tag == "!!null":
-		w.reject(key, node, "has no value")
-	case node.Kind == yaml.ScalarNode && key != "":
-		if line, twice := w.lines[key]; twice {
-			w.reject(key, node, fmt.Sprintf("is set twice, here and on line %d", line))
-			return
-		}
-		w.lines[key] = node.Line
-		w.settings = append(w.settings, core.Setting{Key: key, Value: foldCase(key, node.Value),
-			Source: w.source(node)})
+	case isNull(node) && isSection(key): // all of its settings are commented out
 	case key == "":
 		w.reject(w.name, node, "must contain settings and their values, such as network.port: 9090")
 	default:
-		// Lists mean nothing here, and an alias could stand for millions of nodes.
-		w.reject(key, node, "must be a single value, not a list or an alias")
+		w.set(key, node)
+	}
+}
+
+func (w *walker) set(key string, node *yaml.Node) {
+	value, err := ValueOf(key, node)
+	if err != nil {
+		w.reject(key, node, err.Error())
+	} else if line, twice := w.lines[key]; twice {
+		w.reject(key, node, fmt.Sprintf("is set twice, here and on line %d", line))
+	} else {
+		w.lines[key] = node.Line
+		w.settings = append(w.settings, core.Setting{Key: key, Value: value, Source: w.source(node)})
 	}
 }

@@ -41,13 +41,17 @@ func Load(s Sources, machine Host) (*Loaded, core.ConfigErrors) {
 		l.Settings = append(l.Settings, settings...)
 		faults = append(faults, wrong...)
 	}
+	defaults, variables := readEnviron(s.Environ)
+	gather(defaults, nil)
+	var file []core.Setting
 	if s.File != nil {
-		gather(readFile(*s.File))
+		file, faults = readFile(*s.File)
+		gather(file, nil)
 	}
-	gather(readEnviron(s.Environ), nil)
+	gather(variables, nil)
 	gather(readSets(s.Sets))
 	if s.DataDir != nil {
-		gather([]core.Setting{{Key: "storage.data-dir", Value: *s.DataDir, Source: "--data-dir"}},
+		gather([]core.Setting{{Key: dataDirKey, Value: *s.DataDir, Source: "--data-dir"}},
 			nil)
 	}
 	gather(readAddress("--listen", s.Listen, "network.host", "network.port"))
@@ -61,6 +65,9 @@ func Load(s Sources, machine Host) (*Loaded, core.ConfigErrors) {
 		wrong = l.parse(core.Machine{CPUs: machine.CPUs, MemoryBytes: machine.Memory.Max})
 	}
 	if faults = append(faults, wrong...); faults != nil {
+		return nil, faults
+	}
+	if faults = l.checkDataDir(defaults, file); faults != nil {
 		return nil, faults
 	}
 	return &l, nil

@@ -103,7 +103,7 @@ func TestAllErrorsFromAllSourcesAreReportedAtOnce(t *testing.T) {
 }
 
 func TestServiceLinksAreNotSettings(t *testing.T) {
-	settings := readEnviron([]string{
+	_, settings := readEnviron([]string{
 		"PULSEMQ_SERVICE_HOST=10.0.0.1", "PULSEMQ_SERVICE_PORT=9090",
 		"PULSEMQ_SERVICE_PORT_CLIENTS=9090", "PULSEMQ_PORT=tcp://10.0.0.1:9090",
 		"PULSEMQ_PORT_9090_TCP=tcp://10.0.0.1:9090", "PULSEMQ_PORT_9090_TCP_ADDR=10.0.0.1",
@@ -116,7 +116,7 @@ func TestServiceLinksAreNotSettings(t *testing.T) {
 }
 
 func TestTheBrokersPathIsNotASetting(t *testing.T) {
-	if settings := readEnviron([]string{"PULSEMQ_BIN=/usr/bin/pulsemq"}); len(settings) != 0 {
+	if _, settings := readEnviron([]string{"PULSEMQ_BIN=/usr/bin/pulsemq"}); len(settings) != 0 {
 		t.Errorf("got %v", settings)
 	}
 }
@@ -137,6 +137,11 @@ func TestYAML(t *testing.T) {
 		{"log.level: INFO\nbroker.pin-threads: FALSE\nnetwork.host: Host",
 			"log.level=info broker.pin-threads=false network.host=Host"},
 		{"a: ~", `"a" (f:1): has no value`},
+		{"network:\nlisteners:\nlisteners.a:\nremote:\n  storage:\n", ""},
+		{"cluster:\n  seeds:\n    - a:1\n    - b:2\n", "cluster.seeds=a:1,b:2"},
+		{"cluster.seeds: []", "cluster.seeds=auto"},
+		{"cluster.seeds:\n- a: 1", `"cluster.seeds" (f:2): each item of the list must be a single value`},
+		{`oidc.audience: ["a,b"]`, `"oidc.audience" (f:1): each item of the list must be a single value`},
 		{"[a]: 1", `"" (f:1): setting names must be plain text`},
 		{"a: 1\n---\nb: 2", `"f" (f:2): the file must contain only one YAML document`},
 		{"a: 'b", `"f": invalid YAML: "yaml: `},
@@ -153,6 +158,31 @@ func TestYAML(t *testing.T) {
 		}
 		if got != c.want && (faults == nil || !strings.HasPrefix(got, c.want)) {
 			t.Errorf("%q:\n got %s\nwant %s", c.text, got, c.want)
+		}
+	}
+}
+
+func TestEveryListSettingAcceptsAList(t *testing.T) {
+	for _, k := range core.Keys() {
+		described := strings.ToLower(k.Allowed() + k.Doc)
+		if !strings.Contains(described, "comma-separated") && !strings.Contains(described, "separated by") {
+			continue
+		}
+		if settings, faults := readYAML("f", k.Name+": [a, b]"); faults != nil || settings[0].Value != "a,b" {
+			t.Errorf("%s: got %v, %v, want a,b", k.Name, settings, faults)
+		}
+	}
+}
+
+func TestFilesAsEditorsSaveThem(t *testing.T) {
+	for _, text := range []string{
+		"%YAML 1.2\n---\nnetwork.port: 7\n",
+		"\ufeff# settings\r\n%YAML 1.2\r\n---\r\nnetwork.port: 7\r\n",
+		"---\nnetwork.port: 7\n---\n",
+		`{"network": {"port": 7}}`,
+	} {
+		if settings, faults := readFile(writeFile(t, text)); faults != nil || len(settings) != 1 || settings[0].Value != "7" {
+			t.Errorf("%q: got %v, %v, want network.port=7", text, settings, faults)
 		}
 	}
 }
@@ -185,5 +215,12 @@ func TestATabInYAMLIsNamed(t *testing.T) {
 	_, faults := readYAML("f", "network:\n\tport: 1\n")
 	if len(faults) != 1 || !strings.Contains(faults[0].Problem, "indent with spaces, not tabs") {
 		t.Errorf("got %v, want a hint about the tab", faults)
+	}
+}
+
+func TestANoBreakSpaceInYAMLIsNamed(t *testing.T) {
+	_, faults := readYAML("f", "network:\n  port:\u00a01\n  host: a\n")
+	if len(faults) != 1 || !strings.Contains(faults[0].Problem, "no-break space") {
+		t.Errorf("got %v, want a hint about the space", faults)
 	}
 }

@@ -146,7 +146,7 @@ func TestAdvice(t *testing.T) {
 		{"server", inDir("/mnt/trim"), "file-system", Warning, "fstrim"},
 		{"server", inDir("/tank"), "file-system", Warning, "copy-on-write"},
 		{"server", inDir("/mnt/nfs"), "file-system", Warning, "nfs4"},
-		{"container", nil, "file-system", Warning, "Mount a volume"},
+		{"container", nil, "file-system", Failed, "Mount a volume"},
 
 		{"server", func(h *host) { h.disk.direct = syscall.EINVAL }, "direct-io", Warning,
 			"page cache"},

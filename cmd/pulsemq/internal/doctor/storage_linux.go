@@ -120,7 +120,7 @@ func (h *host) checkMount(dir, role string) Check {
 		return failed(kind+" is mounted without write barriers, so fsync doesn't flush the drive's cache",
 			"Remove the mount option nobarrier or barrier=0.")
 	case kind == "overlay":
-		return warning("overlay, which is deleted with the container",
+		return failed("overlay, which is deleted with the container",
 			"Mount a volume at the "+role+" directory.")
 	case kind == "btrfs" || kind == "zfs" || kind == "bcachefs":
 		return warning(kind+" is copy-on-write, so the broker can stop when the disk is full", local)

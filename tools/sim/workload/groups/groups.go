@@ -428,7 +428,10 @@ func (c *consumerGroup) seek(force bool) {
 						}
 						continue
 					}
-					if r.Committed != at.offset {
+					// A reset to the earliest offset follows the log start, which may have moved since (C7).
+					l := asked[i].log
+					followed := r.Committed > at.offset && (r.Committed <= l.History.TrimAsked || l.Topic.Expires)
+					if r.Committed != at.offset && !followed {
 						c.fail("a seek to %d is answered with %d", at.offset, r.Committed)
 					}
 					asked[i].owned(at.epoch)

@@ -42,7 +42,7 @@ func (q *filterChange) change() {
 }
 
 func (q *filterChange) setFilter(filter string) {
-	q.Admin.Retry(&proto.AlterQueueRequest{Group: q.name, Set: []proto.TopicConfig{{Key: "filter", Value: filter}}},
+	q.Admin.Retry(&proto.AlterQueueRequest{Group: q.name, Set: []proto.TopicConfig{{Key: "filter", Value: filter}}, AllowDataLoss: true},
 		func(m proto.Message, _ *proto.Error) bool { return m != nil })
 }
 

@@ -122,7 +122,7 @@ func (o *Run) set(key string, value any) {
 		return
 	}
 	o.Note(fmt.Sprint("set ", key, "=", value))
-	o.Admin.Retry(&proto.AlterQueueRequest{Group: o.topic.Group(),
+	o.Admin.Retry(&proto.AlterQueueRequest{Group: o.topic.Group(), AllowDataLoss: true,
 		Set: []proto.TopicConfig{{Key: key, Value: fmt.Sprint(value)}}},
 		func(m proto.Message, e *proto.Error) bool {
 			o.Unexpected("who sets "+key, e)

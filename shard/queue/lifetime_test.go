@@ -1,0 +1,104 @@
+package queue_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// failingJob is a queue with the built-in retry policy, and one job that fails in every attempt.
+type failingJob struct {
+	topic      []string
+	attributes proto.Attributes
+	fail       func(w *shardtest.Worker, attempt uint32)
+}
+
+func nackAttempt(w *shardtest.Worker, attempt uint32) {
+	nack := shardtest.Outcome(proto.SettlementNack, attempt, 0, 1)
+	nack.Reason = "upstream said 503"
+	w.MustSettle(nack)
+}
+
+// run returns the number of the job's last attempt, and the dead letters after a given time.
+func (f failingJob) run(t *testing.T, duration time.Duration) (attempts uint32, dead []deadletter.Provenance) {
+	config := core.DefaultConfig(core.Machine{CPUs: 1, MemoryBytes: core.GiB})
+	n := shardtest.New(t, 1, func(o *port.Options) { o.Metadata.Defaults.Queue = config.TopicDefaults().Queue })
+	n.Defaults.Queue = config.TopicDefaults().Queue // for restarts
+	grave := n.Create("dead", 1).Partitions[0].ID
+	id := n.Create("jobs", 1, append([]string{"dead.letter.topic", "dead"}, f.topic...)...).Partitions[0].ID
+	n.ProduceAttributes(id, f.attributes)
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	for end := n.Clock.Monotonic() + int64(duration); n.Clock.Monotonic() < end; {
+		for _, job := range append(w.Credit(1), w.Wait(20*time.Second)...) {
+			attempts = job.Attempt
+			f.fail(w, attempts)
+		}
+	}
+	for _, r := range n.ReadAll(grave) {
+		p, err := deadletter.ParseProvenance(r.Headers)
+		if err != nil {
+			t.Fatal(err)
+		}
+		dead = append(dead, p)
+	}
+	return attempts, dead
+}
+
+func TestTheDefaultBackoffLosesNoFailingJob(t *testing.T) {
+	lifetimes := map[string]failingJob{
+		"topic TTL":       {topic: []string{"message.ttl.ms", "1h"}},
+		"created queue":   {topic: []string{"message.ttl.ms", "1h", "queue.backoff.ms", "1s,10s,1m,5m,15m,1h"}},
+		"short topic TTL": {topic: []string{"message.ttl.ms", "2m"}},
+		"retention":       {topic: []string{"retention.ms", "1h", "retention.unfinished", "delete"}},
+		"message TTL":     {attributes: proto.Attributes{ExpiresAt: shardtest.Start.Add(10 * time.Minute).UnixMilli()}},
+	}
+	failures := map[string]func(*shardtest.Worker, uint32){
+		"nack":    nackAttempt,
+		"timeout": func(*shardtest.Worker, uint32) {},
+		"crash":   func(w *shardtest.Worker, _ uint32) { w.Disconnect(); w.Lease(0) },
+		"restart": func(w *shardtest.Worker, attempt uint32) {
+			if attempt < 6 {
+				nackAttempt(w, attempt)
+				return
+			}
+			shardtest.PowerLoss(w.N)
+			w.Lease(0)
+		},
+	}
+	for lifetime, job := range lifetimes {
+		for failure, fail := range failures {
+			t.Run(lifetime+"/"+failure, func(t *testing.T) {
+				job.fail = fail
+				attempts, dead := job.run(t, 70*time.Minute)
+				if len(dead) != 1 || attempts < 2 {
+					t.Fatalf("got the dead letters %+v after %d attempts, want one after some retries", dead, attempts)
+				}
+				if failure == "nack" && job.topic != nil && dead[0].Text != "upstream said 503" {
+					t.Errorf("the dead letter has the error %q, want the worker's", dead[0].Text)
+				}
+			})
+		}
+	}
+}
+
+func TestAJobKeepsItsBackoffUnlessTheDefaultWouldLoseIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		topic    []string
+		attempts uint32
+	}{
+		"long retention":     {[]string{"retention.ms", "7d", "retention.unfinished", "delete"}, 6},
+		"own backoff":        {[]string{"message.ttl.ms", "20m", "queue.backoff.ms", "1h"}, 1},
+		"unlimited attempts": {[]string{"message.ttl.ms", "20m", "queue.max.deliveries", "unlimited"}, 5},
+	} {
+		attempts, dead := failingJob{topic: c.topic, fail: nackAttempt}.run(t, 50*time.Minute)
+		if attempts != c.attempts || len(dead) != 0 {
+			t.Errorf("%s: got %d attempts and the dead letters %+v, want %d and none", name, attempts, dead, c.attempts)
+		}
+	}
+}
