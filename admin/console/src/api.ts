@@ -3,12 +3,30 @@ import { type Operations, type Problem, routes, type Series } from "./schema";
 
 export class Refusal extends Error {
   readonly status: number;
+  readonly code?: string;
 
   constructor(problem: Problem) {
     const faults = (problem.errors ?? []).filter((fault) => fault.message !== problem.detail);
-    super([problem.detail, ...faults.map((f) => `${f.location}: ${f.message}`)].join("; "));
+    // A location such as body.messages[0].priority ends with the name of its field.
+    const texts = faults.map((f) => `${f.location.split(".").at(-1)}: ${f.message}`);
+    super((problem.detail === "validation failed" ? texts : [problem.detail, ...texts]).join("; "));
     this.status = problem.status;
+    this.code = problem.code;
   }
+}
+
+export class NoResponse extends Error {
+  constructor() {
+    super("Cannot reach the broker.");
+  }
+}
+
+/** Whether a request that failed with an error may still have taken effect. */
+export function outcomeUnknown(error: unknown): boolean {
+  return (
+    error instanceof NoResponse ||
+    (error instanceof Refusal && [502, 503, 504].includes(error.status))
+  );
 }
 
 type Name = keyof Operations;
@@ -31,16 +49,17 @@ export async function call<N extends Name>(
   name: N,
   input: Operations[N]["input"],
 ): Promise<Operations[N]["output"]> {
+  const lost = (): never => {
+    throw new NoResponse();
+  };
   const answer = await fetch(url(name, input), {
     method: routes[name][0],
     headers: { "Content-Type": "application/json" },
     body: "body" in input ? JSON.stringify(input.body) : null,
     signal: AbortSignal.timeout(name === "getSession" ? 8_000 : 60_000),
-  }).catch(() => {
-    throw new Error("Cannot reach the broker.");
-  });
+  }).catch(lost);
   const body = answer.headers.get("Content-Type")?.includes("json")
-    ? await answer.json()
+    ? await answer.json().catch(lost)
     : undefined;
   if (!answer.ok) throw new Refusal(body ?? { status: answer.status, detail: answer.statusText });
   return body;

@@ -1,5 +1,6 @@
 // The console's only dialog. Actions that delete or move data show their dry run here first.
 import { html, nothing, render, type TemplateResult } from "lit-html";
+import { outcomeUnknown } from "./api";
 import { loading } from "./parts";
 import { refresh, state } from "./state";
 import { reason } from "./words";
@@ -36,6 +37,17 @@ export interface Step {
 }
 
 let shown: Step | undefined;
+let shownOn = "";
+
+/** Closes a dialog that belongs to another page, for example after the browser's Back button. */
+export function closeIfLeft(): void {
+  if (shownOn !== location.hash) close();
+}
+
+function failure(error: unknown): string {
+  if (!outcomeUnknown(error)) return reason(error);
+  return `${reason(error).replace(/\.$/, "")}. The request may still have taken effect.`;
+}
 
 export function show(step: Step): void {
   const [given = ""] = step.submit ?? [];
@@ -64,11 +76,11 @@ ${busy ? loading("Working…") : nothing}
       state.changes++;
       refresh();
     } catch (error) {
-      draw(false, reason(error));
+      draw(false, failure(error));
     }
   };
   close();
-  shown = step;
+  [shown, shownOn, state.outcome] = [step, location.hash, undefined];
   draw(false);
   dialog.showModal();
 }
@@ -79,7 +91,10 @@ export function close(): void {
   render(nothing, dialog);
 }
 
-/** Runs a change as a dry run, shows the result, and offers to run it for real. */
+/**
+ * Runs a change as a dry run, shows the result, and offers to run it for real. If a form has asked for the
+ * preview, an error is left to that form, so that the user can correct the input.
+ */
 export async function preview<T>(
   title: string,
   button: Button,
@@ -87,13 +102,15 @@ export async function preview<T>(
   describe: (dryRun: T) => unknown,
   done?: (result: T) => void,
 ): Promise<void> {
-  const waiting = { title, body: loading("Checking what would change…") };
-  show(waiting);
+  const fromForm = dialog.open;
+  if (!fromForm) show({ title, body: loading("Checking what would change…") });
+  const waiting = shown;
   let next: Step;
   try {
     const body = describe(await change(false));
     next = { title, body, submit: [button, () => change(true).then(done)] };
   } catch (error) {
+    if (fromForm) throw new Error(reason(error)); // a dry run has no effect, even without a response
     next = { title, body: html`<p class="act" role="alert">${reason(error)}</p>` };
   }
   if (shown === waiting && dialog.open) show(next);

@@ -1,11 +1,11 @@
 // The header and footer of every page.
 import { html, nothing, type TemplateResult } from "lit-html";
 import { alertCounts } from "./alerts";
-import { call } from "./api";
 import { pulseLine } from "./chart";
 import { code } from "./code";
 import { find, help, sections } from "./keys";
 import { flagged, tabs } from "./parts";
+import { signOut } from "./session";
 import { href, redraw, state } from "./state";
 import { count } from "./words";
 
@@ -24,11 +24,6 @@ function nextZone(): void {
   redraw();
 }
 
-async function logOut(): Promise<void> {
-  await call("logOut", {});
-  location.reload();
-}
-
 function vitalSigns(live: boolean): unknown {
   const o = state.overview;
   if (!o) return nothing;
@@ -40,7 +35,7 @@ function vitalSigns(live: boolean): unknown {
 function account(): unknown {
   if (state.session?.certificate) return state.session.user;
   if (state.session?.logged_in) {
-    return html`${state.session.user} <button class="plain" @click=${logOut}>Sign out</button>`;
+    return html`${state.session.user} <button class="plain" @click=${signOut}>Sign out</button>`;
   }
   return state.session?.view_only
     ? html`Read-only access (see ${code("admin.anonymous")})`

@@ -4,7 +4,7 @@ import { call, ifAllowed } from "./api";
 import { close, show } from "./dialog";
 import { table } from "./parts";
 import { href } from "./state";
-import { reason } from "./words";
+import { reason, visible } from "./words";
 
 export const sections: [key: string, title: string, path: string][] = [
   ["o", "Overview", ""],
@@ -59,7 +59,7 @@ export function find(): void {
   const results = document.createElement("div");
   const list = (found: Match[]): unknown =>
     table(found, (m) => m.to, "No matches.", [
-      ["Name", (m) => html`<a href=${m.to} @click=${close}>${m.name}</a>`],
+      ["Name", (m) => html`<a href=${m.to} @click=${close}>${visible(m.name)}</a>`],
       ["Type", (m) => m.kind, "number"],
     ]);
   const typed = async (event: Event): Promise<void> => {

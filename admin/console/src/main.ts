@@ -2,6 +2,7 @@
 import { html, nothing, render } from "lit-html";
 import { keyed } from "lit-html/directives/keyed.js";
 import { call, ifAllowed, past, Refusal } from "./api";
+import { close, closeIfLeft } from "./dialog";
 import { frame } from "./frame";
 import { onKey, sections } from "./keys";
 import { accessPage } from "./pages/access";
@@ -20,8 +21,9 @@ import { topicPage } from "./pages/topic";
 import { topicsPage } from "./pages/topics";
 import { transactionsPage } from "./pages/transactions";
 import { heading, loading } from "./parts";
+import { loadSession, signingOut } from "./session";
 import { cached, href, type Page, parseRoute, type Route, state, type View } from "./state";
-import { clock, reason } from "./words";
+import { clock, reason, visible } from "./words";
 
 const refreshMs = 2000;
 
@@ -66,7 +68,17 @@ function breadcrumbs(): unknown {
   if (!route.name) return nothing;
   return html`<nav class="breadcrumbs" aria-label="Breadcrumbs">
     <a href=${href([route.section])}>${sectionTitle()}</a> <span aria-hidden="true">/</span>
-    <span aria-current="page">${pageTitle()}</span></nav>`;
+    <span aria-current="page">${visible(pageTitle())}</span></nav>`;
+}
+
+function outcome(): unknown {
+  if (state.outcome?.hash !== location.hash) return nothing;
+  return html`<p class="notice" role="status">${state.outcome.text}</p>`;
+}
+
+function signOutView(): unknown {
+  const wait = "Your session will end as soon as this browser can reach the broker.";
+  return html`<main>${heading("Signing out", [live ? loading() : wait])}</main>`;
 }
 
 function content(): unknown {
@@ -75,12 +87,13 @@ function content(): unknown {
   const notice = problem
     ? html`<p class="notice act" role="alert">${reason(problem)}${stale}</p>`
     : nothing;
-  if (shown) return html`${breadcrumbs()}${notice}${shown.view()}`;
+  if (shown) return html`${breadcrumbs()}${notice}${outcome()}${shown.view()}`;
   return html`${breadcrumbs()}${heading(pageTitle(), [!problem && loading()])}${notice}`;
 }
 
 function draw(): void {
-  const all = frame(route.section, live, keyed(route, content()));
+  if (signingOut()) close();
+  const all = signingOut() ? signOutView() : frame(route.section, live, keyed(route, content()));
   render(all, document.getElementById("console") as HTMLElement);
 }
 
@@ -88,7 +101,7 @@ const loadAccess = cached(30, () => ifAllowed(call("getAccess", {})));
 
 async function loadShared(): Promise<void> {
   try {
-    state.session = await call("getSession", {});
+    state.session = await loadSession();
     [state.access, state.overview, state.pulse] = await Promise.all([
       state.session.logged_in ? loadAccess() : undefined,
       ifAllowed(call("getOverview", {})),
@@ -120,6 +133,8 @@ async function update(shared = true): Promise<void> {
 function navigate(): void {
   leaving.abort();
   leaving = new AbortController();
+  closeIfLeft();
+  if (state.outcome?.hash !== location.hash) state.outcome = undefined;
   route = parseRoute(leaving.signal);
   [page, shown, problem] = [pageOf(route), undefined, undefined];
   document.title = [route.name && pageTitle(), sectionTitle(), "PulseMQ"]

@@ -3,7 +3,7 @@ import { html, nothing, type TemplateResult } from "lit-html";
 import { repeat } from "lit-html/directives/repeat.js";
 import type { Finding } from "./schema";
 import { href, refresh } from "./state";
-import { bytes, count, exact } from "./words";
+import { bytes, count, exact, visible } from "./words";
 
 /** The top of a page: a title that never changes, a status line, and the page's buttons. */
 export function heading(
@@ -15,7 +15,7 @@ export function heading(
     .filter(Boolean)
     .map((fact, i) => html`${i ? " · " : ""}<span>${fact}</span>`);
   return html`<div class="heading">
-    <div><h1>${title}</h1><p class="status">${facts}</p></div>
+    <div><h1>${visible(title)}</h1><p class="status">${facts}</p></div>
     <div class="row">${actions}</div>
   </div>`;
 }
@@ -64,9 +64,10 @@ export const rowsMax = 200;
 /** Rows keep their elements by key, so that the focus stays on its row when the order changes. */
 export function table<T>(
   rows: T[],
-  key: (row: T) => unknown,
+  key: (row: T, i: number) => unknown,
   empty: string,
   all: Column<T>[],
+  most = rowsMax,
 ): TemplateResult {
   if (rows.length === 0) return html`<p class="quiet">${empty}</p>`;
   const head = ([title, , kind]: Column<T>): TemplateResult => html`<th class=${kind ?? ""}>
@@ -75,18 +76,18 @@ export function table<T>(
   const line = (row: T, i: number): TemplateResult =>
     html`<tr>${all.map(
       ([title, cell, kind]) => html`<td class=${kind ?? ""}
-        data-label=${title.startsWith("(") ? nothing : title}>${cell(row, i)}</td>`,
+        data-label=${title.startsWith("(") ? nothing : title}>${visible(cell(row, i))}</td>`,
     )}</tr>`;
-  const more = rows.length - rowsMax;
+  const more = rows.length - most;
   return html`<div class="scroll"><table>
       <thead><tr>${all.map(head)}</tr></thead>
-      <tbody>${repeat(rows.slice(0, rowsMax), key, line)}</tbody>
+      <tbody>${repeat(rows.slice(0, most), key, line)}</tbody>
     </table></div>
-    ${more > 0 ? html`<p class="quiet">Showing the first ${rowsMax} of ${exact(rows.length)} rows.</p>` : nothing}`;
+    ${more > 0 ? html`<p class="quiet">Showing the first ${most} of ${exact(rows.length)} rows.</p>` : nothing}`;
 }
 
 export function link(place: string, name: string, note: unknown = ""): TemplateResult {
-  return html`<a href=${href([place, name])}>${name}</a> <small>${note}</small>`;
+  return html`<a class="name" href=${href([place, name])}>${visible(name)}</a> <small>${note}</small>`;
 }
 
 export function tabs(
@@ -117,6 +118,11 @@ export function searchBox(label: string, set: (text: string) => void, value = ""
   };
   return html`<input type="search" aria-label=${label} placeholder=${label} value=${value}
     @input=${typed}>`;
+}
+
+/** Says which nodes a list leaves out, and why. */
+export function missingNodes(reasons: string[] = []): TemplateResult[] {
+  return reasons.map((why) => html`<p class="notice act">This list is incomplete: ${why}</p>`);
 }
 
 /** Shows a severity with a shape and text as well as a color. */

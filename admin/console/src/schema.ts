@@ -29,13 +29,9 @@ export interface Access {
 }
 
 export interface AlteredTopic {
-  dead?: number;
-  incomplete?: string;
+  data_loss?: string;
   name: string;
   partitions: number;
-  scheduled?: number;
-  schedules?: number;
-  unfinished?: GroupJobs[];
 }
 
 export interface Arrivals {
@@ -98,6 +94,7 @@ export interface Broker {
 export interface Cancel {
   all?: boolean;
   count?: boolean;
+  due?: string;
   execute?: boolean;
   id?: string;
   key?: string;
@@ -106,6 +103,7 @@ export interface Cancel {
 
 export interface CancelCount {
   complete: boolean;
+  late?: boolean;
   looked: number;
   matches: number;
 }
@@ -212,7 +210,6 @@ export interface CreatedQueue {
   attempts: string;
   backoff: string;
   dead_letter_topic: string;
-  differences?: string;
   group: string;
   partitions: number;
   topic: string;
@@ -293,6 +290,11 @@ export interface Event {
   message: string;
   node: number;
   time: string;
+}
+
+export interface Events {
+  items: Event[];
+  missing?: string[];
 }
 
 export interface FailedChange {
@@ -516,11 +518,6 @@ export interface ListDeadJobs {
 
 export interface ListDeadLetterTopic {
   items: DeadLetterTopic[];
-  next?: string;
-}
-
-export interface ListEvent {
-  items: Event[];
   next?: string;
 }
 
@@ -822,6 +819,7 @@ export interface Problem {
   code?: string;
   detail: string;
   errors?: Fault[];
+  hint?: string;
   status: number;
   title: string;
 }
@@ -1372,7 +1370,7 @@ export interface Operations {
   };
   listEvents: {
     input: { limit?: number; slow?: boolean };
-    output: ListEvent;
+    output: Events;
   };
   listGroups: {
     input: { after?: string; limit?: number; match?: string };
@@ -1455,7 +1453,7 @@ export interface Operations {
     output: ListQueueSetting;
   };
   alterQueue: {
-    input: { body: QueueChange; group: string };
+    input: { allow_data_loss?: boolean; body: QueueChange; group: string };
     output: undefined;
   };
   settleJobs: {
@@ -1551,7 +1549,7 @@ export interface Operations {
     output: Topic;
   };
   alterTopic: {
-    input: { body: TopicChange; topic: string };
+    input: { allow_data_loss?: boolean; body: TopicChange; topic: string };
     output: AlteredTopic;
   };
   deleteTopic: {

@@ -29,6 +29,8 @@ interface State {
   utc: boolean;
   /** Counts submitted forms, so that caches know when to reload. */
   changes: number;
+  /** The result of the last action, and the page that shows it. */
+  outcome?: { text: unknown; hash: string };
 }
 
 export const state: State = {
@@ -51,6 +53,12 @@ export function redraw(): void {
 
 export function refresh(): void {
   dispatchEvent(new Event("refresh"));
+}
+
+/** Shows the result of an action at the top of the current page, until the user moves on. */
+export function announce(text: unknown): void {
+  state.outcome = { text, hash: location.hash };
+  redraw();
 }
 
 export function href(path: (string | number)[], query: Record<string, string> = {}): string {

@@ -1,5 +1,6 @@
 // Formats numbers and times for people. admin/words does the same for the command line.
 import { state } from "./state";
+import { wallTime } from "./times";
 
 function short(n: number): string {
   return Math.abs(n) >= 10 ? exact(Math.round(n)) : String(Math.round(n * 10) / 10);
@@ -38,11 +39,28 @@ export function percent(share: number): string {
 
 /** The time of day, with the date when that is not today's. */
 export function clock(time: string | number, milliseconds = false): string {
-  const iso = (at: Date): string =>
-    new Date(at.getTime() - (state.utc ? 0 : at.getTimezoneOffset() * 60_000)).toISOString();
-  const text = iso(new Date(time));
-  const today = text.slice(0, 10) === iso(new Date()).slice(0, 10);
+  const text = wallTime(new Date(time));
+  const today = text.slice(0, 10) === wallTime(new Date()).slice(0, 10);
   return text.slice(today ? 11 : 0, milliseconds ? 23 : 19).replace("T", " ");
+}
+
+/** For a time that users may expect in another time zone. */
+export function clockWithZone(time: string): string {
+  return `${clock(time)} ${state.utc ? "UTC" : "local"}`;
+}
+
+/** Spells out a character as its code point. */
+export function escaped(character: string): string {
+  return `\\u{${character.codePointAt(0)?.toString(16)}}`;
+}
+
+/**
+ * Escapes the characters that are invisible or change the direction of the text. It keeps line breaks,
+ * tabs, and the joiners that emoji and some scripts need. Values other than text are unchanged.
+ */
+export function visible(value: unknown): unknown {
+  if (typeof value !== "string") return value;
+  return value.replace(/(?![\t\n\r]|\p{Join_Control})[\p{Cc}\p{Cf}]/gu, escaped);
 }
 
 export function sum<T>(items: T[], of: (item: T) => number): number {

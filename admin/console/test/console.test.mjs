@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { readdirSync, rmSync } from "node:fs";
 import { after, test } from "node:test";
 import { identityProviderTests } from "./identity.mjs";
+import { inputTests } from "./input.mjs";
 import { failedJobTests } from "./jobs.mjs";
 import { openTransaction } from "./kafka.mjs";
+import { sessionTests } from "./sessions.mjs";
 import { firstLine, open, start, startBroker, startCluster, stop } from "./site.mjs";
 
 after(stop);
@@ -338,6 +340,7 @@ test("a user with one topic gets a working overview and no forbidden buttons", a
   await see("This broker requires authentication.");
 });
 
+sessionTests();
 identityProviderTests();
 
 test("an administrator grants and revokes a user's access", async (t) => {
@@ -405,13 +408,7 @@ test("an administrator creates and deletes ACLs", async (t) => {
   broker.ctl("access acl create allow User:CN=<i>x</i> read group g");
   const headers = { Authorization: `Basic ${btoa(`shop:${secret}`)}` };
   const status = async () => (await fetch(`${broker.url}api/v1/topics/orders`, { headers })).status;
-  const { page, go, see, press, fill, accessible } = await open(t, broker.url);
-  const signIn = async (user, password) => {
-    await fill("User", user);
-    await fill("Password", password);
-    await press("Sign in");
-    await see("Sign out");
-  };
+  const { page, go, see, press, fill, signIn, accessible } = await open(t, broker.url);
   await signIn("ops", own);
   await go("access");
   await see("User:CN=<i>x</i>");
@@ -497,8 +494,11 @@ test("a cluster changes a leader, drains a node, and shows one that is lost", as
   assert.match(await unhealthy.last().innerText(), /^__/);
   await accessible();
   await go("events");
-  await see("Node 3 is down, so its events are missing");
+  await see("This list is incomplete: node 3 is not included");
   await see(/another node is down.*peer=3/);
+  await go("clients");
+  await see("busiest first");
+  await see("This list is incomplete: node 3 is not included");
   await go("");
   await see("2 of 3 nodes up");
   await page.locator(".alerts .down", { hasText: "Node 3" }).waitFor();
@@ -531,8 +531,7 @@ test("messages and schedules are created, listed and canceled", async (t) => {
   await press("Close");
   await accessible();
   await press("Cancel");
-  await see("Found 1 matching message.");
-  await press("Cancel messages");
+  await press("Cancel message");
   await see("No scheduled messages.");
   await press("Delete");
   await press("Delete schedule");
@@ -606,13 +605,14 @@ test("a queue is created, and its jobs are retried, canceled and replayed one at
     .click();
   await fill("Value", "1ms");
   await press("Save");
-  await see("up to 2 unfinished jobs of queue group hooks");
+  await see("up to 2 unfinished jobs expire sooner");
   assert.doesNotMatch(broker.ctl("topic describe hooks"), /message.ttl.ms +1ms/);
   await press("Save anyway");
   await see("1ms custom");
 });
 
 failedJobTests();
+inputTests();
 
 test("a transaction is aborted after a confirmation, but not a later one with its ID", async (t) => {
   const broker = await startBroker("kafka.port=0");

@@ -111,9 +111,23 @@ async function keyRotation(t) {
   }
 }
 
+async function tokenSignIn(t) {
+  const provider = await startProvider(t, 2 * tokenSeconds);
+  const broker = await startBroker(`oidc.issuer=${provider.issuer} oidc.audience=pulsemq`);
+  broker.ctl("topic create mine");
+  broker.ctl("grant consume mine --to token:worker");
+  const { page, see, signIn } = await open(t, broker.url);
+  await see("This broker requires authentication.");
+  await signIn("", await provider.serviceToken());
+  await see("Your topics");
+  await see("This broker requires authentication.");
+  assert.equal(await page.getByText("token:worker").count(), 0);
+}
+
 export function identityProviderTests() {
   describe("with an OpenID Connect server", { concurrency: true, timeout: 120_000 }, () => {
     test("single sign-on outlives its tokens, and ends with the account", singleSignOn);
+    test("a session that began with a token ends when the token expires", tokenSignIn);
     test("a consumer keeps running while its issuer replaces its key", keyRotation);
   });
 }

@@ -258,7 +258,7 @@ export function failedJobTests() {
     await row(/unnamed/).waitFor({ state: "detached" });
     for (const [id, button, confirmation, outcome] of [
       ["t-3", "Run now", "Run now", /^\s*Ready\s*$/],
-      ["t-4", "Cancel", "Cancel messages", "This job is no longer scheduled."],
+      ["t-4", "Cancel", "Cancel message", "This job is no longer scheduled."],
     ]) {
       await go(`queues?job=${id}`);
       await see(`Job ${id}`);

@@ -39,8 +39,7 @@ export async function firstLine(child, stream, text) {
   return Promise.race([found, once(child, "close").then(() => assert.fail(said))]);
 }
 
-export async function startBroker(more = "") {
-  const data = mkdtempSync(`${folder}/data-`);
+export async function startBroker(more = "", data = mkdtempSync(`${folder}/data-`)) {
   const settings = `storage.data-dir=${data} network.port=0 admin.port=0 kafka.port=off
     broker.shards=1 broker.reactors=1 broker.pin-threads=false memory.limit=256MiB storage.disk=posix
     storage.journal-size=16MiB storage.journal-file-size=4MiB storage.min-free=1MiB
@@ -71,6 +70,7 @@ export async function startBroker(more = "") {
     kafka,
     ctl,
     post,
+    get: async (path) => (await fetch(`http://${admin}/api/v1/${path}`)).json(),
     socket: `unix:${data}/admin.sock`,
     url: `http://${admin}/`,
   };
@@ -85,6 +85,19 @@ async function freeAddresses(count) {
     await once(server.close(), "close");
   }
   return found;
+}
+
+/** Starts a broker that keeps its data and the console's address when it is restarted. */
+export async function startRestartable() {
+  const [address] = await freeAddresses(1);
+  const port = `admin.port=${address.split(":")[1]}`;
+  const broker = await startBroker(port);
+  broker.shutDown = () => {
+    broker.child.kill();
+    return once(broker.child, "close");
+  };
+  broker.restart = async () => Object.assign(broker, await startBroker(port, broker.data));
+  return broker;
 }
 
 export async function startCluster() {
@@ -112,8 +125,8 @@ export async function stop() {
 }
 
 /** Opens a page that fails its test by an exception, a broken policy, or a foreign request. */
-export async function open(t, url, otherOrigin) {
-  const page = await browser.newPage({ viewport: { width: 1400, height: 900 } });
+export async function open(t, url, otherOrigin, options) {
+  const page = await browser.newPage({ viewport: { width: 1400, height: 900 }, ...options });
   const faults = [];
   page.setDefaultTimeout(60_000);
   page.on("pageerror", (error) => faults.push(error.stack));
@@ -127,17 +140,29 @@ export async function open(t, url, otherOrigin) {
     assert.deepEqual(faults, []);
   });
   await page.goto(url);
-  await page.evaluate(axe.source);
   // A busy dialog swallows keys and clicks, and its text can look like the result of its action.
   const idle = page.locator("body:not(:has(dialog[open] .loading))");
-  return {
+  const site = {
     page,
     go: (hash) => page.evaluate(navigate, hash),
     see: (text) => idle.getByText(text).filter({ visible: true }).first().waitFor(),
     press: (name) => idle.getByRole("button", { name, exact: true }).last().click(),
     fill: (label, text) => page.getByLabel(label).last().fill(text),
     accessible: () => accessible(page),
+    signIn: async (user, password) => {
+      await site.fill("User", user);
+      await site.fill("Password", password);
+      await site.press("Sign in");
+      await site.see("Sign out");
+    },
+    edit: async (setting, value) => {
+      const name = new RegExp(`^${setting} `);
+      await page.getByRole("row", { name }).getByRole("button").click();
+      await site.fill("Value", value);
+      await site.press("Save");
+    },
   };
+  return site;
 }
 
 /** Runs in the browser. The previous page stays visible until the hashchange event. */
@@ -149,6 +174,7 @@ async function navigate(hash) {
 }
 
 async function accessible(page) {
+  if (await page.evaluate(() => !globalThis.axe)) await page.evaluate(axe.source);
   for (const [colorScheme, options] of [
     ["light", {}],
     ["dark", { runOnly: ["color-contrast"] }],

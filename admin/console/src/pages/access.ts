@@ -26,8 +26,9 @@ function createUser(): void {
       "Create",
       async (fields) => {
         const name = fields("name");
-        showPassword(name, await call("createUser", { body: { name } }));
+        const password = await call("createUser", { body: { name } });
         location.hash = href(["access", `user:${name}`]);
+        showPassword(name, password);
       },
     ],
   });

@@ -2,11 +2,11 @@ import { html } from "lit-html";
 import { call } from "../api";
 import { code } from "../code";
 import { preview } from "../dialog";
-import { action, flagged, heading, rowsMax, searchBox, table } from "../parts";
+import { action, flagged, heading, missingNodes, rowsMax, searchBox, table } from "../parts";
 import { may } from "../permissions";
 import type { Connection, Connections } from "../schema";
 import type { Page, Route } from "../state";
-import { bytes, counted, exact, seconds } from "../words";
+import { bytes, counted, exact, seconds, visible } from "../words";
 
 function stuck(c: Connection): boolean {
   return c.blocked_seconds >= 1;
@@ -31,7 +31,9 @@ function disconnect(id: string): void {
     "Disconnect client",
     { destructive: "Disconnect" },
     (execute) => call("closeConnection", { id, execute }),
-    ({ connection: c }) => html`<p><b>${c.name}</b> from ${code(c.address)} will be disconnected,
+    ({
+      connection: c,
+    }) => html`<p><b>${visible(c.name)}</b> from ${code(c.address)} will be disconnected,
       and its leased jobs will return to the queue. Most clients reconnect immediately.</p>`,
   );
 }
@@ -48,7 +50,11 @@ export function clientsPage(route: Route): Page {
   return async () => {
     const list = await call("listConnections", { match, limit: rowsMax });
     const rows = table(list.items, (c) => c.id, "No matching connections.", [
-      ["Client", (c) => html`<b>${c.name || "unnamed"}</b> <small>${c.version}</small>`, "prose"],
+      [
+        "Client",
+        (c) => html`<b>${visible(c.name) || "unnamed"}</b> <small>${visible(c.version)}</small>`,
+        "prose",
+      ],
       ["User", (c) => c.user],
       ["Address", (c) => code(c.address)],
       ["Node", (c) => c.id.split(".")[0], "number"],
@@ -63,6 +69,7 @@ export function clientsPage(route: Route): Page {
         "number",
       ],
     ]);
-    return () => html`${heading("Clients", status(list))} <div class="row">${search}</div> ${rows}`;
+    return () => html`${heading("Clients", status(list))} ${missingNodes(list.missing)}
+      <div class="row">${search}</div> ${rows}`;
   };
 }

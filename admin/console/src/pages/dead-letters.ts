@@ -7,9 +7,8 @@ import { action, flagged, heading, link, section, table, tabs } from "../parts";
 import { may } from "../permissions";
 import type { ListedLetter, Reason, Replay, ReplayTarget } from "../schema";
 import { cached, href, type Page, type Route } from "../state";
-import { clock, counted, descending, exact } from "../words";
-import { brief, errorWithStack, jobLink, taskColumn } from "./message";
-import { messageHref } from "./messages";
+import { clock, counted, descending, exact, visible } from "../words";
+import { brief, errorWithStack, jobLink, messageHref, taskColumn } from "./message";
 
 type Filters = Record<string, string>;
 
@@ -74,7 +73,7 @@ function reasonTable(topic: string, reasons: Reason[], buttons: Buttons): Templa
   });
   const waiting = (r: Reason): number => r.letters - (r.replayed ?? 0) - (r.discarded ?? 0);
   const title = (r: Reason): TemplateResult =>
-    html`<a href=${listHref(topic, { ...filters(r), state: "all" })}>${(r.letters > 1 ? r.shape : r.text) || r.reason}</a>
+    html`<a href=${listHref(topic, { ...filters(r), state: "all" })}>${visible((r.letters > 1 ? r.shape : r.text) || r.reason)}</a>
       <small>${r.text && r.reason}</small>`;
   const key = (r: Reason): string => JSON.stringify(filters(r));
   return table(descending(reasons, waiting), key, "No dead-lettered messages.", [

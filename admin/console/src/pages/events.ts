@@ -1,8 +1,8 @@
 import { html } from "lit-html";
 import { call } from "../api";
-import { flagged, heading, searchBox, table } from "../parts";
+import { flagged, heading, missingNodes, searchBox, table } from "../parts";
 import type { Event } from "../schema";
-import { type Page, state } from "../state";
+import type { Page } from "../state";
 import { clock } from "../words";
 
 function details(e: Event): string {
@@ -21,15 +21,11 @@ export function eventsPage(): Page {
     match = text;
   });
   return async () => {
-    const { items } = await call("listEvents", { limit: 1000 });
+    const { items, missing } = await call("listEvents", { limit: 1000 });
     const rows = items.filter((e) => `${e.level} ${e.message} ${details(e)}`.includes(match));
-    const down = state.overview?.brokers.filter((b) => b.error) ?? [];
     return () => html`
       ${heading("Events", ["Changes and errors since each node started, newest first"])}
-      ${down.map(
-        (b) =>
-          html`<p class="notice act">Node ${b.node} is down, so its events are missing from this list.</p>`,
-      )}
+      ${missingNodes(missing)}
       <div class="row">${search}</div>
       ${table(rows, (e) => e, "No matching events.", [
         ["Time", (e) => clock(e.time)],

@@ -6,6 +6,7 @@ import { type Fields, field, preview, select, show } from "../dialog";
 import { action } from "../parts";
 import { may } from "../permissions";
 import type { Effect, Group } from "../schema";
+import { withZone } from "../times";
 import { counted } from "../words";
 import { moveTable } from "./topic-settings";
 
@@ -22,7 +23,7 @@ function resetOffsets(g: Group): void {
   const topics = [...new Set(g.partitions.map((p) => p.topic))];
   const force = g.members.length > 0;
   const dryRun = (fields: Fields): Promise<void> => {
-    const body = { topic: fields("topic"), to: fields("to"), force };
+    const body = { topic: fields("topic"), to: withZone(fields("to")), force };
     const warning =
       "Connected consumers will be removed from the group. If they rejoin, they resume at the new offsets.";
     return preview(

@@ -5,7 +5,7 @@ import { bar, lineChart, spanChoice } from "../chart";
 import { code } from "../code";
 import { columns, type Figure, figures, flagged, heading, link, section, table } from "../parts";
 import { may } from "../permissions";
-import type { Group, GroupActivity, Queue, QueueChange, QueueSummary } from "../schema";
+import type { Group, GroupActivity, Queue, QueueSetting, QueueSummary, Topic } from "../schema";
 import { cached, href, type Page, type Route, state } from "../state";
 import { count, counted, descending, exact, seconds } from "../words";
 import { failedSection } from "./failed";
@@ -13,7 +13,8 @@ import { groupActions } from "./group-actions";
 import { statusLabel, statusOf } from "./groups";
 import { jobLink, jobName } from "./message";
 import { retriesSection } from "./retries";
-import { settingTable } from "./topic-settings";
+import { type Alter, settingTable } from "./topic-settings";
+import { settingOf } from "./topics";
 
 function consumerNoun(g: Group): string {
   return g.queue ? "worker" : "consumer";
@@ -87,29 +88,28 @@ function jobCounts(q: Queue, summary?: QueueSummary): (Figure | false | undefine
   ];
 }
 
+/** The group's page must still load if a topic is deleted, unavailable or not permitted. */
+async function topicsOf(g: Group): Promise<Topic[]> {
+  const names = [...new Set(g.partitions.map((p) => p.topic))];
+  const topics = names.map((topic) => call("getTopic", { topic }).catch(() => undefined));
+  return (await Promise.all(topics)).filter((t) => t !== undefined);
+}
+
 /** Links to the dead-letter topic of each topic that a queue group consumes. */
-async function deadLetterLinks(g: Group): Promise<TemplateResult[]> {
-  // The group's page must still load if a topic is deleted, unavailable or not permitted.
-  const settings = await call("listQueueSettings", { group: g.name }).catch(() => undefined);
-  const own = settings?.items.find((s) => s.key === "dead.letter.topic" && s.own)?.value;
+function deadLetterLinks(settings: QueueSetting[], topics: Topic[]): unknown {
+  const own = settings.find((s) => s.key === "dead.letter.topic" && s.own)?.value;
   if (own === "") {
-    return [
-      html`<p class="quiet">This group has no dead-letter topic, so failed jobs stay in it.</p>`,
-    ];
+    return html`<p class="quiet">This group has no dead-letter topic, so failed jobs stay in it.</p>`;
   }
-  const one = async (source: string): Promise<TemplateResult> => {
-    const t = await call("getTopic", { topic: source }).catch(() => undefined);
-    if (!t) return html``;
-    const ofTopic = t.settings.find((s) => s.key === "dead.letter.topic")?.value;
-    const name = own && own !== source ? own : ofTopic;
+  return topics.map((t) => {
+    const name = own && own !== t.name ? own : settingOf(t, "dead.letter.topic");
     if (!name) {
-      return html`<p class="quiet">${source} has no dead-letter topic, so failed jobs stay in this
-        group. <a href=${href(["topics", source, "settings"])}>Set dead.letter.topic</a></p>`;
+      return html`<p class="quiet">${t.name} has no dead-letter topic, so failed jobs stay in this
+        group. <a href=${href(["topics", t.name, "settings"])}>Set dead.letter.topic</a></p>`;
     }
-    return html`<p>Failed jobs from ${source} go to the dead-letter topic
+    return html`<p>Failed jobs from ${t.name} go to the dead-letter topic
       <a href=${href(["dead-letters", name])}>${name}</a>.</p>`;
-  };
-  return Promise.all([...new Set(g.partitions.map((p) => p.topic))].map(one));
+  });
 }
 
 function partitions(g: Group): TemplateResult {
@@ -182,7 +182,7 @@ export function groupPage(route: Route): Page {
   let latest: Group;
   const retrying = retriesSection(name);
   const failedJobs = failedSection(route);
-  const deadLetters = cached(10, () => deadLetterLinks(latest));
+  const loadTopics = cached(10, () => topicsOf(latest));
   const summary = cached(10, async () => {
     const list = await call("listQueues", { match: name, limit: 20 }).catch(() => undefined);
     return list?.items.find((one) => one.group === name);
@@ -195,8 +195,8 @@ export function groupPage(route: Route): Page {
     latest = g;
     const a = state.overview?.groups.find((one) => one.name === name);
     const q = g.queue;
-    const [links, totals, retries] = q
-      ? await Promise.all([deadLetters(), summary(), retrying()])
+    const [topics = [], totals, retries] = q
+      ? await Promise.all([loadTopics(), summary(), retrying()])
       : [];
     // The list reads messages, so it is loaded only if it may have jobs.
     const failed =
@@ -204,8 +204,9 @@ export function groupPage(route: Route): Page {
     const rates = q && a && (await queueCharts(name));
     const settings = q && (await call("listQueueSettings", { group: name })).items;
     const paused = settings?.some((s) => s.key === "paused" && s.own) ?? false;
-    const alter = (body: QueueChange) => call("alterQueue", { group: name, body });
-    const limits = settings && settingTable(settings, alter, may("manage", "group", name));
+    const alter: Alter = (body, allow_data_loss) =>
+      call("alterQueue", { group: name, body, allow_data_loss });
+    const limits = settings && settingTable(settings, alter, may("manage", "group", name), topics);
     const depth: (Figure | false | undefined)[] = q
       ? jobCounts(q, totals)
       : [["Lag", count(g.lag), "messages"]];
@@ -222,7 +223,7 @@ export function groupPage(route: Route): Page {
       ${g.missing ? html`<p class="notice act">Some numbers are incomplete: ${g.missing}</p>` : ""}
       ${alerts(alertsOf("group", name))}
       ${figures([...depth, ...(a ? outlook(g, a) : [])])}
-      ${links}
+      ${settings && deadLetterLinks(settings, topics)}
       ${failed?.()} ${retries?.()} ${rates} ${a && [charts(), missingHistory()]}
       ${columns(section("Partitions", "", partitions(g)), section(q ? "Workers" : "Consumers", "", consumers(g)))}
       ${q && unfinished(g, q)} ${limits && section("Settings", "", limits)}`;

@@ -1,6 +1,7 @@
 // What happened to a job, which is named by its ID or by its position, TOPIC/PARTITION@OFFSET.
 import { html, nothing, type TemplateResult } from "lit-html";
 import { call, ifAllowed, Refusal } from "../api";
+import { preformatted } from "../code";
 import { action, figures, heading, link, section } from "../parts";
 import { may } from "../permissions";
 import type { JobRef, JobStatus } from "../schema";
@@ -9,7 +10,7 @@ import { clock } from "../words";
 import { failedButtons } from "./failed";
 import { brief, header, jobName, messageDetail, readMessage } from "./message";
 import { retryButtons } from "./retries";
-import { cancel, runNow } from "./scheduled";
+import { cancelOne, runNow } from "./scheduled";
 
 const states: Record<JobStatus["state"], string> = {
   scheduled: "Scheduled",
@@ -83,17 +84,17 @@ function deadLetterLink({ topic, partition, offset }: JobRef): TemplateResult {
 function details(j: Found, id: string): TemplateResult {
   const mayRun = may("produce", "topic", j.topic) && may("consume", "topic", j.topic);
   const waiting = j.state === "scheduled" && mayRun;
-  const which = j.key ? { key: j.key } : { id };
+  const which = { ...(j.key ? { key: j.key } : { id }), due: j.until };
   const task = j.task ?? header(j.message, "task");
   const actions = [
-    action("Run now", () => runNow(j.topic, { ...which, due: j.until }), waiting),
-    action("Cancel", () => cancel(j.topic, which), waiting, "danger"),
+    action("Run now", () => runNow(j.topic, which), waiting),
+    action("Cancel", () => cancelOne(j.topic, which), waiting, "danger"),
     j.state === "retrying" && j.job ? retryButtons(j.group, j.job) : nothing,
     j.state === "dead" && j.job ? failedButtons(j.group, j.job, j.dead_letter) : nothing,
     j.dead_letter && deadLetterLink(j.dead_letter),
   ];
   const readableCopy = may("consume", "topic", j.dead_letter?.topic) ? j.dead_letter : undefined;
-  const error = html`<pre>${j.error}${j.stack && `\n\n${j.stack}`}</pre>`;
+  const error = preformatted([j.error, j.stack].filter(Boolean).join("\n\n"));
   return html`<section class="job">
     <div class="row"><h2>${link("queues", j.group, j.job ? jobName(j.job) : j.topic)}</h2>
       <span class="right">${actions}</span></div>

@@ -1,7 +1,7 @@
 import { html, svg, type TemplateResult } from "lit-html";
 import { call, ifAllowed, past } from "../api";
 import { bar, heatMap, spanChoice } from "../chart";
-import { type Column, columns, heading, section, table } from "../parts";
+import { type Column, columns, heading, missingNodes, section, table } from "../parts";
 import type { Broker, PartitionLoad, Stage, Thread } from "../schema";
 import { href, overview, type Page, state } from "../state";
 import { descending, percent, seconds } from "../words";
@@ -159,7 +159,7 @@ export function latencyPage(): Page {
         ),
         section("Time until durable", spanChoice(), heatMap("Sync", sync, bounds)),
       )}
-      ${slow ? slowRequestSection(slow.items) : ""}
+      ${slow ? [slowRequestSection(slow.items), missingNodes(slow.missing)] : ""}
       ${columns(
         section(
           "Journal fsyncs",

@@ -2,16 +2,20 @@
 
 import { html, nothing, type TemplateResult } from "lit-html";
 import { call, url } from "../api";
-import { code } from "../code";
+import { code, preformatted } from "../code";
 import type { Column } from "../parts";
 import type { JobRef, Message } from "../schema";
 import { href, redraw, state } from "../state";
-import { bytes } from "../words";
+import { bytes, visible } from "../words";
 
 let form = "JSON";
 
 export function position(m: Record<"partition" | "offset", number | string>): string {
   return `partition ${m.partition}, offset ${m.offset}`;
+}
+
+export function messageHref(topic: string, partition: number, offset: number): string {
+  return href(["topics", topic, "messages"], { partition: `${partition}`, from: `${offset}` });
 }
 
 export function jobName(job: JobRef): string {
@@ -39,7 +43,7 @@ export function taskColumn<T>(rows: T[], task: (row: T) => string | undefined): 
 
 export function errorWithStack(error?: string, stack?: string): unknown {
   if (!stack) return error;
-  return html`${error}<details><summary>Stack trace</summary><pre>${stack}</pre></details>`;
+  return html`${visible(error)}<details><summary>Stack trace</summary>${preformatted(stack)}</details>`;
 }
 
 /** Shows a key or value on one line, distinguishing null, empty and binary. */
@@ -112,10 +116,10 @@ export function messageDetail(
     <dl class="pairs">
       <dt>Timestamp</dt><dd>${code(m.time)}</dd>
       <dt>Key</dt><dd>${brief(m.key, m.key_base64)}</dd>
-      ${m.headers?.map((h) => html`<dt>${h.key}</dt><dd>${brief(h.value, h.value_base64, 1100)}</dd>`)}
+      ${m.headers?.map((h) => html`<dt>${visible(h.key)}</dt><dd>${brief(h.value, h.value_base64, 1100)}</dd>`)}
     </dl>
     ${m.cut ? html`<p class="notice">Showing the first 64 KiB. Download the value to see all of it.</p>` : nothing}
-    <pre>${text}</pre>
+    ${preformatted(text)}
     <small><a href=${whole} download="${topic}-${m.partition}-${m.offset}">Download ${bytes(m.value_bytes)}</a>
       ${traceLink(m)}</small>
   </section>`;

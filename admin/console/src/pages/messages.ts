@@ -3,12 +3,13 @@
 import { html, nothing, type TemplateResult } from "lit-html";
 import { call, url } from "../api";
 import { fieldsOf } from "../dialog";
-import { action, loading, rowsMax, table } from "../parts";
+import { action, type Column, loading, rowsMax, table } from "../parts";
 import { may } from "../permissions";
 import type { Arrivals, Found, Message, Topic } from "../schema";
 import { href, type Route, redraw, type View } from "../state";
+import { withZone } from "../times";
 import { clock, counted, descending, exact, reason } from "../words";
-import { brief, messageDetail, position } from "./message";
+import { brief, messageDetail, messageHref, position } from "./message";
 import { send } from "./send";
 
 class Browser {
@@ -48,7 +49,7 @@ class Browser {
   async search(after?: string): Promise<void> {
     if (!after) this.reset();
     const mine = ++this.round;
-    this.searching = true;
+    [this.searching, this.problem] = [true, ""];
     redraw();
     const query = { ...this.selection, from: this.query.from, after, limit: 50 };
     const found = await call("searchMessages", query).catch(reason);
@@ -59,7 +60,7 @@ class Browser {
     } else {
       this.found = found;
       this.looked += found.looked;
-      this.messages = [...this.messages, ...found.items].slice(-rowsMax);
+      this.messages = [...this.messages, ...found.items];
       this.chosen ??= found.items[0];
     }
     redraw();
@@ -73,7 +74,9 @@ class Browser {
       redraw();
     };
     this.stream = new EventSource(url("tail", this.selection));
-    this.stream.addEventListener("problem", (event) => end(JSON.parse(event.data).detail));
+    this.stream.addEventListener("problem", (event) =>
+      end(`The live tail has ended: ${JSON.parse(event.data).detail}`),
+    );
     this.stream.onerror = () => end("The live tail was refused or disconnected.");
     this.stream.onmessage = (event) => {
       const arrived: Arrivals = JSON.parse(event.data);
@@ -90,10 +93,13 @@ class Browser {
 /** A search always reports how many messages it has scanned. */
 function progress(b: Browser): unknown {
   const scanned = `${counted(b.looked, "message")} scanned`;
-  const sample = b.sampled
-    ? " Messages are arriving too fast to show them all, so this is a sample."
-    : "";
-  if (b.problem) return html`<span class="act" role="alert">${b.problem}</span>`;
+  const sample = [
+    b.sampled ? " Messages are arriving too fast to show them all, so this is a sample." : "",
+    b.messages.length === rowsMax ? ` Showing the newest ${rowsMax}.` : "",
+  ].join("");
+  const more =
+    b.found?.next && html`<button @click=${() => b.search(b.found?.next)}>Load more</button>`;
+  if (b.problem) return html`<span class="act" role="alert">${b.problem}</span> ${more}`;
   if (b.searching) return loading("Searching…");
   if (b.stream) return b.stream.readyState ? `Live: ${scanned}.${sample}` : loading("Connecting…");
   if (!b.found) return b.looked ? `Paused: ${scanned}.${sample}` : "";
@@ -101,13 +107,17 @@ function progress(b: Browser): unknown {
   if (!next) return `Search complete: ${scanned}.`;
   const way = ["", "end"].includes(b.query.from) ? "back" : "up";
   return html`${scanned}${reached && `, ${way} to ${clock(reached)}`}. ${exact(left)} remaining.
-    <button @click=${() => b.search(next)}>Load more</button>`;
+    ${more}`;
 }
 
 function controls(b: Browser, t: Topic): TemplateResult {
   const submit = (event: SubmitEvent): void => {
     const fields = fieldsOf(event);
-    b.query = { from: fields("from"), partition: fields("partition"), filter: fields("filter") };
+    b.query = {
+      from: withZone(fields("from")),
+      partition: fields("partition"),
+      filter: fields("filter"),
+    };
     history.replaceState(null, "", href(["topics", t.name, "messages"], b.query));
     if (event.submitter?.id !== "live") b.search();
     else if (b.stream) b.stop();
@@ -126,12 +136,15 @@ function controls(b: Browser, t: Topic): TemplateResult {
     <button>Search</button>
     <button id="live" aria-pressed=${Boolean(b.stream)}>
       <span class="in" aria-hidden="true">${b.stream ? "●" : "○"}</span> Live tail</button>
-    ${action("Send message", () => send(b.topic, () => b.stream || b.search()), may("produce", "topic", b.topic), "primary")}
+    ${action("Send message", () => send(t, () => b.stream || b.search()), may("produce", "topic", b.topic), "primary")}
   </form>`;
 }
 
-export function messageHref(topic: string, partition: number, offset: number): string {
-  return href(["topics", topic, "messages"], { partition: `${partition}`, from: `${offset}` });
+function noMatches(b: Browser): string {
+  if (!b.found) return "";
+  if (!b.query.filter) return "No messages found.";
+  return `No messages found. Every term of the filter must match. Keys and headers must match exactly,
+    and need quotes if they have spaces, as in key:"John Smith".`;
 }
 
 function list(b: Browser): TemplateResult {
@@ -144,7 +157,7 @@ function list(b: Browser): TemplateResult {
       document.querySelector(".detail")?.scrollIntoView();
     }
   };
-  return table(b.messages, position, b.found ? "No messages found." : "", [
+  const columns: Column<Message>[] = [
     ["Time", (m) => html`<small class="number">${clock(m.time, true)}</small>`],
     ["Partition", (m) => m.partition, "number"],
     [
@@ -160,15 +173,16 @@ function list(b: Browser): TemplateResult {
       "clipped",
     ],
     ["Bytes", (m) => exact(m.value_bytes), "number"],
-  ]);
+  ];
+  return table(b.messages, position, noMatches(b), columns, b.messages.length);
+}
+
+export function forbiddenView(t: Topic): TemplateResult {
+  return html`<p class="quiet">You don't have permission to read these messages.</p>
+    ${action("Send message", () => send(t), may("produce", "topic", t.name), "primary")}`;
 }
 
 export function messagesView(t: Topic, route: Route): View {
-  if (!may("consume", "topic", t.name)) {
-    const sendOne = (): unknown => send(t.name, redraw);
-    return () => html`<p class="quiet">You don't have permission to read these messages.</p>
-      ${action("Send message", sendOne, may("produce", "topic", t.name), "primary")}`;
-  }
   const given = (name: string): string => route.query.get(name) ?? "";
   const b = new Browser(t.name, {
     from: given("from"),

@@ -6,7 +6,7 @@ import { preview, show } from "../dialog";
 import { action, figures, flagged, section, table } from "../parts";
 import { may } from "../permissions";
 import type { Remote, RemotePartition, RemoteResume, RemoteStatus, Topic } from "../schema";
-import { href, type View } from "../state";
+import { href, state, type View } from "../state";
 import { bytes, clock, counted, exact, seconds } from "../words";
 
 type State = RemotePartition["state"];
@@ -40,7 +40,8 @@ function inherited(s: RemoteStatus): unknown {
 }
 
 function flush(topic?: string): void {
-  const body = { wait: true };
+  // Waiting needs the operate permission, as the overview does.
+  const body = { wait: state.overview !== undefined };
   const run = async (): Promise<void> => {
     const p = await (topic
       ? call("flushTopicRemote", { topic, body })

@@ -3,28 +3,57 @@
 import { html, nothing, type TemplateResult } from "lit-html";
 import { alerts, alertsOf } from "../alerts";
 import { call, ifAllowed } from "../api";
-import { code } from "../code";
+import { code, preformatted } from "../code";
 import { type Fields, field, preview, select, show } from "../dialog";
 import { action, figures, section, table } from "../parts";
 import { may } from "../permissions";
-import type { Cancel, EarlyDelivery, NewMessage, Schedule, Topic } from "../schema";
-import { href, type Route, type View } from "../state";
-import { bytes, clock, counted, exact, reason } from "../words";
+import type { Cancel, Cancelled, EarlyDelivery, NewMessage, Schedule, Topic } from "../schema";
+import { announce, href, type Route, type View } from "../state";
+import { bytes, clockWithZone, counted, exact, reason } from "../words";
 import { brief, header, taskColumn } from "./message";
 import { contentFields, contentOf, send } from "./send";
 
-export function cancel(topic: string, which: Cancel): Promise<void> {
-  const named = which.id
-    ? html`ID ${brief(which.id)}`
-    : html`key ${brief(which.key, which.key_base64)}`;
+/** Reports what a cancellation has found, which may differ from its preview. */
+function announceCanceled({ count }: Cancelled): void {
+  if (!count) return;
+  const messages = `${count.complete ? "" : "at least "}${counted(count.matches, "scheduled message")}`;
+  if (count.late) {
+    announce(
+      "Canceled the messages that were still scheduled. Some came due first, and may have been delivered.",
+    );
+  } else if (count.matches === 0 && count.complete) {
+    announce("Nothing was canceled. The messages may already have been delivered or canceled.");
+  } else {
+    announce(`Canceled ${messages}.`);
+  }
+}
+
+function named({ id, key, key_base64 }: Cancel): unknown {
+  if (id) return html`with the ID ${brief(id)}`;
+  return key || key_base64 ? html`with the key ${brief(key, key_base64)}` : "without a key or ID";
+}
+
+export function cancelOne(topic: string, which: EarlyDelivery): Promise<void> {
+  return preview(
+    "Cancel a scheduled message",
+    { destructive: "Cancel message" },
+    (execute) => call("cancelScheduled", { topic, body: { ...which, execute } }),
+    () =>
+      html`<p>This cancels the message ${named(which)} that is due at ${which.due && clockWithZone(which.due)}.</p>`,
+    announceCanceled,
+  );
+}
+
+function cancelMatching(topic: string, which: Cancel): Promise<void> {
   return preview(
     "Cancel scheduled messages",
     { destructive: "Cancel messages" },
-    (execute) => call("cancelScheduled", { topic, body: { ...which, execute } }),
+    (execute) => call("cancelScheduled", { topic, body: { ...which, count: true, execute } }),
     ({ count }) =>
       count &&
-      html`<p>This cancels all scheduled messages with the ${named}.</p>
+      html`<p>This cancels all scheduled messages ${named(which)}.</p>
       <p>Found ${counted(count.matches, "matching message")}${count.complete ? "" : ` among the next ${exact(count.looked)}. There may be more`}.</p>`,
+    announceCanceled,
   );
 }
 
@@ -33,7 +62,7 @@ export function runNow(topic: string, which: EarlyDelivery): Promise<void> {
     "Run now",
     "Run now",
     (execute) => call("runScheduled", { topic, body: { ...which, execute } }),
-    ({ due }) => html`<p>This delivers the message now instead of at ${clock(due)}.</p>`,
+    ({ due }) => html`<p>This delivers the message now instead of at ${clockWithZone(due)}.</p>`,
   );
 }
 
@@ -41,9 +70,10 @@ function cancelAll(topic: string): Promise<void> {
   return preview(
     "Cancel all scheduled messages",
     { destructive: "Cancel messages" },
-    (execute) => call("cancelScheduled", { topic, body: { all: true, execute } }),
+    (execute) => call("cancelScheduled", { topic, body: { all: true, count: true, execute } }),
     ({ count }) => html`<p>This cancels ${counted(count?.matches ?? 0, "scheduled message")}. Cron
       schedules are not affected.</p>`,
+    announceCanceled,
   );
 }
 
@@ -51,26 +81,29 @@ function askCancel(topic: string): void {
   show({
     title: "Cancel scheduled messages",
     body: [select("Match by", "by", ["key", "id"]), field("Key or ID", "which")],
-    submit: ["Preview", (fields) => cancel(topic, { [fields("by")]: fields("which") })],
+    submit: ["Preview", (fields) => cancelMatching(topic, { [fields("by")]: fields("which") })],
   });
 }
 
 function messageTable(topic: string, messages: NewMessage[]): TemplateResult {
   const mayProduce = may("produce", "topic", topic);
   const buttons = ({ id, key, key_base64, deliver_at }: NewMessage): TemplateResult => {
-    const named = Boolean(id || key || key_base64);
-    const which = id ? { id } : { key, key_base64 };
-    return html`${action("Run now", () => runNow(topic, { ...which, due: deliver_at }), mayProduce)}
-      ${action("Cancel", () => cancel(topic, which), mayProduce && named, "danger")}`;
+    const which = { ...(id ? { id } : { key, key_base64 }), due: deliver_at };
+    return html`${action("Run now", () => runNow(topic, which), mayProduce)}
+      ${action("Cancel", () => cancelOne(topic, which), mayProduce, "danger")}`;
   };
-  return table(messages, (m) => messages.indexOf(m), "No scheduled messages.", [
-    ["Due", (m) => m.deliver_at && clock(m.deliver_at)],
+  // A row must stay with its message, or a click during a refresh would act on the next one.
+  const names = messages.map((m) => JSON.stringify([m.deliver_at, m.id, m.key, m.key_base64]));
+  const rowKey = (_: NewMessage, i: number): string =>
+    `${names[i]} ${i - names.indexOf(names[i] ?? "")}`;
+  return table(messages, rowKey, "No scheduled messages.", [
+    ["Due", (m) => m.deliver_at && clockWithZone(m.deliver_at)],
     ...taskColumn(messages, (m) => header(m, "task")),
     ["Key", (m) => brief(m.key, m.key_base64, 24)],
     ["ID", (m) => m.id && brief(m.id, undefined, 24)],
     ["Value", (m) => brief(m.value, m.value_base64), "clipped"],
     ["Priority", (m) => m.priority, "number"],
-    ["Expires", (m) => m.expires_at && clock(m.expires_at)],
+    ["Expires", (m) => m.expires_at && clockWithZone(m.expires_at)],
     ["(Actions)", buttons, "number"],
   ]);
 }
@@ -80,7 +113,7 @@ function addSchedule(topic: string, others: Schedule[]): void {
     const [name, catch_up] = [fields("name"), fields("catch_up") as Schedule["catch_up"]];
     if (others.some((s) => s.name === name))
       throw new Error(`A schedule named ${name} already exists. Delete it or choose another name.`);
-    const when = { name, catch_up, cron: fields("cron"), time_zone: fields("zone") };
+    const when = { name, catch_up, cron: fields("cron"), time_zone: fields("zone").trim() };
     return call("setSchedule", { topic, body: { ...when, message: contentOf(fields) } });
   };
   show({
@@ -99,7 +132,7 @@ async function showMessage(topic: string, schedule: string): Promise<void> {
     (s) => JSON.stringify(s.message, null, 2),
     reason,
   );
-  show({ title: `Message sent by ${schedule}`, body: html`<pre>${text}</pre>` });
+  show({ title: `Message sent by ${schedule}`, body: preformatted(text) });
 }
 
 function deleteSchedule(topic: string, schedule: string): void {
@@ -108,7 +141,7 @@ function deleteSchedule(topic: string, schedule: string): void {
     { destructive: "Delete schedule" },
     (execute) => call("deleteSchedule", { topic, schedule, execute }),
     (found) =>
-      html`<p>This cancels the next run, at ${clock(found.schedule.next_due)}, and all later runs.</p>`,
+      html`<p>This cancels the next run, at ${clockWithZone(found.schedule.next_due)}, and all later runs.</p>`,
   );
 }
 
@@ -119,13 +152,14 @@ function scheduleTable(topic: string, schedules: Schedule[]): TemplateResult {
   return table(schedules, (s) => s.name, "No cron schedules.", [
     ["Name", (s) => html`<b>${s.name}</b>`],
     ["Schedule", (s) => html`${code(s.cron)} <small>${s.time_zone ?? "UTC"}</small>`],
-    ["Next run", (s) => clock(s.next_due)],
+    ["Next run", (s) => clockWithZone(s.next_due)],
     ["Missed runs to deliver", (s) => s.catch_up],
     ["(Actions)", buttons, "number"],
   ]);
 }
 
-export async function scheduledView({ name: topic }: Topic, route: Route): Promise<View> {
+export async function scheduledView(t: Topic, route: Route): Promise<View> {
+  const topic = t.name;
   const [all, page] = await Promise.all([
     call("listSchedules", { topic }),
     ifAllowed(call("listScheduled", { topic, limit: 50, after: route.query.get("after") ?? "" })),
@@ -134,7 +168,7 @@ export async function scheduledView({ name: topic }: Topic, route: Route): Promi
   const mayProduce = may("produce", "topic", topic);
   const actions = html`${action("Cancel by key or ID", () => askCancel(topic), mayProduce, "danger")}
     ${action("Cancel all", () => cancelAll(topic), mayProduce && may("manage", "topic", topic) && all.waiting > 0, "danger")}
-    ${action("Send message", () => send(topic, sent), mayProduce)}`;
+    ${action("Send message", () => send(t, sent), mayProduce)}`;
   const later = page?.next && href(["topics", topic, "scheduled"], { after: page.next });
   const add = action(
     "Add schedule",
@@ -148,7 +182,7 @@ export async function scheduledView({ name: topic }: Topic, route: Route): Promi
         exact(all.waiting),
         bytes(all.bytes),
       ],
-      all.next_due ? ["Next delivery", clock(all.next_due)] : undefined,
+      all.next_due ? ["Next delivery", clockWithZone(all.next_due)] : undefined,
     ])}
     ${section("Cron schedules", add, scheduleTable(topic, all.items))}
     ${section("Scheduled messages", actions, page ? messageTable(topic, page.items) : "You don't have permission to read these messages.")}

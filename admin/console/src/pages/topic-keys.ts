@@ -7,17 +7,16 @@ import { action, loading, section, table } from "../parts";
 import { may } from "../permissions";
 import type { KeyShare, Keys } from "../schema";
 import { href, redraw, type View } from "../state";
-import { clock, counted, exact, percent, reason, seconds } from "../words";
+import { clock, counted, escaped, exact, percent, reason, seconds } from "../words";
 import { brief } from "./message";
 
-/** Escapes invisible characters and those that change the text direction. */
-function visible(text: string): string {
-  const spelled = (c: string): string => `\\u{${c.codePointAt(0)?.toString(16)}}`;
-  return text.replaceAll("\\", "\\\\").replace(/^ | (?= |$)|(?! )[\p{C}\p{Z}]/gu, spelled);
+/** Also escapes backslashes and unusual spaces, so that different keys never look the same. */
+function distinct(text: string): string {
+  return text.replaceAll("\\", "\\\\").replace(/^ | (?= |$)|(?! )[\p{C}\p{Z}]/gu, escaped);
 }
 
 function key(k: KeyShare): TemplateResult {
-  return brief(k.key && visible(k.key), k.key_base64, 80);
+  return brief(k.key && distinct(k.key), k.key_base64, 80);
 }
 
 function reach({ looked, of, oldest, newest, unread_partitions, ahead }: Keys): string {

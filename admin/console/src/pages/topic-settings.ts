@@ -1,13 +1,14 @@
 import { html, nothing, type TemplateResult } from "lit-html";
-import { call } from "../api";
+import { call, Refusal } from "../api";
 import { code, withCode } from "../code";
 import { field, preview, show } from "../dialog";
-import { action, section, table } from "../parts";
+import { action, link, section, table } from "../parts";
 import { may } from "../permissions";
 import type { Effect, QueueChange, Topic, TopicSetting } from "../schema";
 import type { View } from "../state";
-import { counted, descending, exact } from "../words";
-import { wholeNumber } from "./topics";
+import { withZone } from "../times";
+import { counted, descending, exact, visible } from "../words";
+import { settingOf, wholeNumber } from "./topics";
 
 /** A setting's description, which has code between backticks. */
 export function described(doc: string): TemplateResult {
@@ -22,28 +23,61 @@ export function moveTable(effect: Effect): TemplateResult {
   ]);
 }
 
-type Alter = (change: QueueChange) => Promise<unknown>;
+export type Alter = (change: QueueChange, allowDataLoss: boolean) => Promise<unknown>;
+
+/** Makes a change. If the broker says that it would lose or reorder messages, the user must confirm that. */
+async function saveOrAsk(
+  title: string,
+  save: (allowDataLoss: boolean) => Promise<unknown>,
+): Promise<void> {
+  try {
+    await save(false);
+  } catch (error) {
+    if (!(error instanceof Refusal && error.code === "UNCONFIRMED_DATA_LOSS")) throw error;
+    show({
+      title,
+      body: html`<p>${visible(error.message)}</p>`,
+      submit: [{ destructive: "Save anyway" }, () => save(true)],
+    });
+  }
+}
+
+/** The value of a queue group's setting that follows the group's topics. */
+const followsTopic = "@topic";
 
 function change(alter: Alter, s: TopicSetting): void {
+  const current = s.value === followsTopic ? "" : s.value;
   show({
     title: `Edit ${s.key}`,
-    body: [field("Value", "value", "Leave empty for the default", s.value), described(s.doc)],
+    body: [field("Value", "value", "Leave empty for the default", current), described(s.doc)],
     submit: [
       "Save",
       (fields) => {
-        const value = fields("value");
+        const value = fields("value").trim();
         const body = value ? { set: { [s.key]: value } } : { unset: [s.key] };
-        return alter(body);
+        const title = value ? `Set ${s.key} to ${value}?` : `Reset ${s.key} to its default?`;
+        return saveOrAsk(title, (allowDataLoss) => alter(body, allowDataLoss));
       },
     ],
   });
 }
 
-/** The settings of a topic or a queue group. */
+function valueInEffect({ key, value, own }: TopicSetting, topics: Topic[]): unknown {
+  if (own) return html`<b>${value}</b> <small>custom</small>`;
+  if (value !== followsTopic) return value;
+  if (topics.length === 0) return html`<small>set by the topic</small>`;
+  return topics.map(
+    (t) =>
+      html`<div>${settingOf(t, key) || "none"} <small>from ${link("topics", t.name)}</small></div>`,
+  );
+}
+
+/** The settings of a topic, or of a queue group that consumes the given topics. */
 export function settingTable(
   settings: TopicSetting[],
   alter: Alter,
   editable: boolean,
+  topics: Topic[] = [],
 ): TemplateResult {
   return table(
     descending(settings, (s) => Number(s.own)),
@@ -51,7 +85,7 @@ export function settingTable(
     "",
     [
       ["Setting", (s) => code(s.key)],
-      ["Value", (s) => (s.own ? html`<b>${s.value}</b> <small>custom</small>` : s.value)],
+      ["Value", (s) => valueInEffect(s, topics)],
       ["Description", (s) => described(s.doc), "prose"],
       ["(Edit)", (s) => action("Edit", () => change(alter, s), editable), "number"],
     ],
@@ -66,18 +100,18 @@ function grow(t: Topic): void {
         You can't remove partitions later.</small>`,
     submit: [
       "Add",
-      (fields) =>
-        call("alterTopic", {
-          topic: t.name,
-          body: { partitions: wholeNumber(fields("partitions")) },
-        }),
+      (fields) => {
+        const body = { partitions: wholeNumber(fields("partitions")) };
+        return saveOrAsk(`Add partitions to ${t.name}?`, (allow_data_loss) =>
+          call("alterTopic", { topic: t.name, body, allow_data_loss }),
+        );
+      },
     ],
   });
 }
 
-type Losses = Pick<Effect, "scheduled" | "schedules" | "unfinished" | "incomplete">;
-
-function lossesText(effect: Losses, bound: string): string {
+function lossesText(effect: Effect): string {
+  const bound = effect.moves ? "up to " : "";
   const losses = [
     effect.scheduled && counted(effect.scheduled, "scheduled message"),
     effect.schedules && counted(effect.schedules, "cron schedule"),
@@ -90,22 +124,9 @@ function lossesText(effect: Losses, bound: string): string {
 }
 
 function gone(effect: Effect): TemplateResult {
-  const losses = lossesText(effect, effect.moves ? "up to " : "");
+  const losses = lossesText(effect);
   return html`<p>This permanently deletes ${counted(effect.records, "message")}.</p>
     ${losses ? html`<p>${losses}</p>` : ""}`;
-}
-
-/** Changes a topic's settings, and asks first if that would delete unfinished jobs. */
-async function alterTopic(topic: string, body: QueueChange): Promise<unknown> {
-  const save = () => call("alterTopic", { topic, body });
-  const dryRun = await call("alterTopic", { topic, body: { ...body, dry_run: true } });
-  const losses = lossesText(dryRun, "up to ");
-  if (!losses) return save();
-  return show({
-    title: `Delete unfinished jobs from ${topic}`,
-    body: html`<p>The new setting also applies to existing messages.</p><p>${losses}</p>`,
-    submit: [{ destructive: "Save anyway" }, save],
-  });
 }
 
 function trim(topic: string): void {
@@ -119,7 +140,8 @@ function trim(topic: string): void {
         preview(
           title,
           { destructive: "Delete messages" },
-          (execute) => call("trimTopic", { topic, body: { before: fields("before"), execute } }),
+          (execute) =>
+            call("trimTopic", { topic, body: { before: withZone(fields("before")), execute } }),
           (effect) => [gone(effect), moveTable(effect)],
         ),
     ],
@@ -138,7 +160,8 @@ function remove(topic: string): void {
 
 export function settingsView(t: Topic): View {
   const allowed = may("manage", "topic", t.name);
-  const alter: Alter = (body) => alterTopic(t.name, body);
+  const alter: Alter = (body, allow_data_loss) =>
+    call("alterTopic", { topic: t.name, body, allow_data_loss });
   const deletion = html`<div class="row">
     ${action("Delete old messages", () => trim(t.name), allowed, "danger")}
     ${action("Delete topic", () => remove(t.name), allowed, "danger")}</div>`;

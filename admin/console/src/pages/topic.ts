@@ -15,19 +15,21 @@ import {
   tabs,
   traffic,
 } from "../parts";
+import { may } from "../permissions";
 import type { Partition, Topic, TopicActivity } from "../schema";
 import { href, type Page, type Route, state, type View } from "../state";
-import { bytes, count, counted, exact, sum } from "../words";
+import { bytes, count, counted, exact, sum, visible } from "../words";
 import { groupTable } from "./groups";
-import { messagesView } from "./messages";
+import { forbiddenView, messagesView } from "./messages";
 import { remoteView } from "./remote";
 import { replicasView } from "./replicas";
 import { scheduledView } from "./scheduled";
 import { keysView } from "./topic-keys";
 import { settingsView } from "./topic-settings";
+import { settingOf } from "./topics";
 
 function status(t: Topic): unknown[] {
-  const setting = (key: string): string => t.settings.find((s) => s.key === key)?.value ?? "";
+  const setting = (key: string): string => settingOf(t, key);
   const unavailable = t.partitions.filter((p) => p.error).length;
   const when =
     { sync: "after fsync", batch: "before fsync" }[setting("durability")] ?? "from memory";
@@ -115,7 +117,8 @@ async function overviewTab(
         table(writers.items, (c) => c.id, "No producers are connected.", [
           [
             "Client",
-            (c) => html`<a href=${href(["clients"], { match: c.id })}>${c.name || c.id}</a>`,
+            (c) =>
+              html`<a href=${href(["clients"], { match: c.id })}>${visible(c.name) || c.id}</a>`,
           ],
           ["Address", (c) => code(c.address)],
           ["Sent (all topics)", (c) => `${bytes(c.bytes_in)}/s`, "number"],
@@ -173,6 +176,9 @@ export function topicPage(route: Route): Page {
   return async () => {
     const t = await call("getTopic", { topic: route.name });
     const activity = state.overview?.topics.find((one) => one.name === t.name);
+    if (route.tab === "messages" && !may("consume", "topic", t.name)) {
+      return () => html`${heading(t.name, status(t))} ${choice(route)} ${forbiddenView(t)}`;
+    }
     if (route.tab === "messages") messages ??= messagesView(t, route);
     const view =
       messages ??

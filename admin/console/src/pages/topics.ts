@@ -5,7 +5,7 @@ import { spark } from "../chart";
 import { field, show } from "../dialog";
 import { action, type Column, heading, link, searchBox, table } from "../parts";
 import { may } from "../permissions";
-import type { ListedTopic, TopicActivity } from "../schema";
+import type { ListedTopic, Topic, TopicActivity } from "../schema";
 import { href, type Page, refresh, state } from "../state";
 import { bytes, count, counted, descending, sum } from "../words";
 
@@ -70,6 +70,10 @@ export function createTopic(): void {
       },
     ],
   });
+}
+
+export function settingOf(t: Topic, key: string): string {
+  return t.settings.find((s) => s.key === key)?.value ?? "";
 }
 
 export function wholeNumber(text: string): number {
