@@ -52,6 +52,8 @@ def parse(name: str, text: str) -> Any:
         return datetime.fromtimestamp(int(text[5:]) / 1000, UTC)
     if name.endswith("_at"):
         return datetime.fromtimestamp(int(text) / 1000, UTC)
+    if name == "allow_data_loss":
+        return text == "true"
     if name in ("config", "headers"):
         return [pair.split(":") for pair in text.split(",")]
     return int(text) if name.endswith(NUMBERS) else text
@@ -279,7 +281,7 @@ class Client:
                 names = ("available", "leased", "hold")
                 return {n: sum(getattr(p, n) for p in parts) for n in names}
             case "alter_queue":
-                await admin.alter_queue(group, {k: v or None for k, v in f["config"]})
+                await admin.alter_queue(group, {k: v or None for k, v in f.pop("config")}, **f)
             case "pause_queue" | "resume_queue":
                 await getattr(admin, verb)(group)
             case "queue_config":

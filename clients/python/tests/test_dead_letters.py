@@ -53,6 +53,7 @@ async def test_replay_and_discard(client: pulsemq.Client, queue: str) -> None:
                 jobs.append(job.record)
             return jobs
 
+    await client.admin.create_queue(queue, group=f"{queue}-other")
     await client.producer().send(queue, "end")
     async with asyncio.timeout(60):
         own, other = await receive(queue, 3), await receive(f"{queue}-other", 4)

@@ -241,7 +241,7 @@ async def test_latest_skips_only_the_partitions_that_existed(
         if change == "recreated":
             await client.admin.delete_topic("offers")
         if change == "grown":
-            await client.admin.alter_topic("offers", partitions=2)
+            await client.admin.alter_topic("offers", partitions=2, allow_data_loss=True)
         else:
             await client.admin.create_topic("offers", 1)
         await client.producer().send("offers", "first", partition=int(change == "grown"))

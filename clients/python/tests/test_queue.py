@@ -86,7 +86,7 @@ async def test_create_queue_leaves_no_topic_if_its_group_is_not_listed(
 async def test_create_queue_reports_or_applies_a_changed_setting(
     client: pulsemq.Client, caplog: pytest.LogCaptureFixture
 ) -> None:
-    config = {"queue.backoff.ms": "60000, 1h30m", "retention.bytes": "1024MB"}
+    config = {"queue.backoff.ms": "60000ms, 1h30m", "retention.bytes": "1024MB"}
     await client.admin.create_queue("policy", 1, config=config)
     config["queue.max.deliveries"] = "3"
     await client.admin.create_queue("policy", 2, config=config)

@@ -213,12 +213,13 @@ class Cluster:
         if topic := self.topics.get(name):
             topic.fresh_until, topic.failing = 0, True
 
-    async def all_topics(self) -> list[MetadataTopic]:
-        return (await self.list_topics()).topics
+    async def all_topics(self, *, complete: bool = False) -> list[MetadataTopic]:
+        return (await self.list_topics(complete=complete)).topics
 
-    async def list_topics(self, doubtful: bool = False) -> TopicList:
+    async def list_topics(self, doubtful: bool = False, *, complete: bool) -> TopicList:
+        """List all topics. A complete list needs a controller."""
         pages: list[MetadataResponse] = []
-        request = MetadataRequest(TopicSelection.ALL, [], [], b"", 0)
+        request = MetadataRequest(TopicSelection.ALL, [], [], b"", 0, complete=complete)
         while not pages or request.cursor:
             pages.append(await self.metadata(request, doubtful))
             request.cursor = pages[-1].cursor

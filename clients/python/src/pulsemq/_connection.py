@@ -17,7 +17,7 @@ from pulsemq._tasks import fail
 from pulsemq._wire import Data, Malformed, Message
 from pulsemq.errors import Disconnected, Error, Refused
 
-VERSION = "0.9.0"
+VERSION = "0.10.0"
 
 _MAGIC = 0x504D5131
 _HEADER = Struct(">IBBQ")

@@ -8,8 +8,11 @@ import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
+from pulsemq._protocol.alter_topic import AlterTopicRequest, AlterTopicResponse
 from pulsemq._protocol.create_topic import CreateTopicRequest, CreateTopicResponse
+from pulsemq._protocol.describe_topic import DescribeTopicResponse
 from pulsemq._protocol.join_group import GroupKind
+from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
 from pulsemq._protocol.shared import TopicConfig
 from pulsemq._tasks import log, within
 from pulsemq.errors import Code, Refused
@@ -82,7 +85,7 @@ async def create_topics(
         if error.code == Code.TOPIC_EXISTS:
             return
         raise error
-    for key, value in _NEWER_DEFAULTS.items():
+    for key, value in {**_NEWER_DEFAULTS, "queue.groups": group}.items():
         error = await refusal({key: value, **config})
         if not error or error.code != Code.INVALID_CONFIG:
             config.setdefault(key, value)
@@ -128,6 +131,39 @@ def _normal(key: str, value: str) -> object:
     return value
 
 
+async def list_group(admin: Admin, group: str, name: str) -> None:
+    """Add a group that has not started yet to the topic's queue.groups, if it has such a list."""
+    if not _list_with(group, await admin.describe_topic(name)):
+        return
+    if await _partitions_started(admin, group, name):
+        return
+    brokers = MetadataRequest(TopicSelection.NAMES, [], [], b"", 0)
+    while True:
+        # The epoch makes the change fail if another client has changed the list in between.
+        epoch = (await admin._retry(lambda: admin._cluster.metadata(brokers))).metadata_epoch
+        topic = await admin.describe_topic(name)
+        if not (groups := _list_with(group, topic)):
+            return
+        settings = [TopicConfig("queue.groups", groups)]
+        request = AlterTopicRequest("", topic.topic_id, settings, [], False, 0)
+        request.metadata_epoch = epoch
+        try:
+            await (await admin._retry(admin._checked_connection)).ask(request, AlterTopicResponse)
+            return
+        except Refused as e:
+            if e.code != Code.STALE_EPOCH:
+                raise
+
+
+def _list_with(group: str, topic: DescribeTopicResponse) -> str | None:
+    """Return the topic's queue.groups with the group added, or None if the group may start."""
+    have = {entry.key: entry.value for entry in topic.configs}
+    listed = have.get("queue.groups", "")
+    if not listed or have.get("mirror") == "true" or group in map(str.strip, listed.split(",")):
+        return None
+    return f"{listed},{group}"
+
+
 async def start_group(admin: Admin, group: str, topic: str) -> None:
     """Join until every partition knows the group. From then on, retention waits for its jobs."""
     cluster, partitions, started = admin._cluster, len(await admin._places(topic)), 0
@@ -143,7 +179,8 @@ async def start_group(admin: Admin, group: str, topic: str) -> None:
 
 async def _partitions_started(admin: Admin, group: str, topic: str) -> int:
     try:
-        return sum(name == topic for name, _ in await admin.describe_queue(group))
+        started = await admin._describe_queue(group, complete=False)
+        return sum(name == topic for name, _ in started)
     except Refused as e:
         if e.code != Code.UNKNOWN_GROUP:
             raise

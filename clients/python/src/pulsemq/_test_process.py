@@ -21,6 +21,7 @@ _SMALL = (
     "memory.limit=256MiB",
     "storage.journal-size=16MiB",
     "storage.journal-file-size=4MiB",
+    "topics.queue-backoff=0s",
 )
 START_SECONDS = 60
 

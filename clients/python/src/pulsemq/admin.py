@@ -149,20 +149,36 @@ class Admin:
         A failing job gets 10 attempts over about five hours, unless config overrides that. It is
         safe to call this at every startup. If the topic exists and differs from the arguments, it
         is left unchanged and a warning is logged. With update, config is applied to it instead.
+
+        A queue accepts only the groups that were created on it. To add one, call this again with
+        that group, which needs the manage permission on the topic.
         """
         group = group or name
         await _create_queue.require_queue_group(self, group)
         if not await _create_queue.topic_exists(self, name):
             await _create_queue.create_topics(self, name, group, partitions, replicas, config or {})
         await _create_queue.compare(self, name, partitions, replicas, config or {}, update)
+        if "queue.groups" not in (config or {}):
+            await _create_queue.list_group(self, group, name)
         await _create_queue.start_group(self, group, name)
 
     async def alter_topic(
-        self, name: str, *, partitions: int = 0, config: Mapping[str, str | None] | None = None
+        self,
+        name: str,
+        *,
+        partitions: int = 0,
+        config: Mapping[str, str | None] | None = None,
+        allow_data_loss: bool = False,
     ) -> None:
-        """Add partitions or change a topic's settings. None resets a setting to its default."""
+        """Add partitions or change a topic's settings. None resets a setting to its default.
+
+        A change that would lose or reorder messages fails with UNCONFIRMED_DATA_LOSS, unless
+        allow_data_loss is set. The error has the counts.
+        """
         settings, unset = _changes(config or {})
-        request = AlterTopicRequest(name, _BY_NAME, settings, unset, False, 0, partitions)
+        request = AlterTopicRequest(
+            name, _BY_NAME, settings, unset, False, 0, partitions, allow_data_loss=allow_data_loss
+        )
         await self._change_topic(name, request, AlterTopicResponse)
 
     async def delete_topic(self, name: str) -> None:
@@ -182,7 +198,7 @@ class Admin:
 
     async def topics(self) -> dict[str, int]:
         """Return all topics and their partition counts."""
-        found = await self._retry(self._cluster.all_topics)
+        found = await self._retry(lambda: self._cluster.all_topics(complete=True))
         return {topic.name: len(topic.partitions) for topic in found}
 
     async def _places(self, topic: str) -> list[Place]:
@@ -239,7 +255,7 @@ class Admin:
         return await self._retry(lambda: ask(DescribeGroupResponse))
 
     async def _ask_leaders[Covering: (FetchOffsetsResponse, DescribeQueueResponse)](
-        self, request: Message, kind: type[Covering]
+        self, request: Message, kind: type[Covering], *, complete: bool = True
     ) -> tuple[dict[bytes, str], list[Covering]]:
         """Return the names of all topics, and the response of each partition leader.
 
@@ -250,7 +266,7 @@ class Admin:
 
         async def attempt() -> tuple[dict[bytes, str], list[Covering]]:
             nonlocal newest
-            listed = await self._cluster.list_topics(doubtful=newest is not None)
+            listed = await self._cluster.list_topics(doubtful=newest is not None, complete=complete)
             if newest is None or listed.epoch >= newest.epoch:
                 newest = listed
             topics, responses = [Topic(topic, 0) for topic in newest.topics], []
@@ -277,13 +293,28 @@ class Admin:
 
     async def describe_queue(self, group: str) -> dict[tuple[str, int], QueuePartition]:
         """Return a queue group's counts of ready, leased and dead jobs by topic and partition."""
+        return await self._describe_queue(group, complete=True)
+
+    async def _describe_queue(
+        self, group: str, *, complete: bool
+    ) -> dict[tuple[str, int], QueuePartition]:
+        """Unless complete is set, this needs no controller and can omit the newest topics."""
         request = DescribeQueueRequest(group, True, [])
-        names, found = await self._ask_leaders(request, DescribeQueueResponse)
+        names, found = await self._ask_leaders(request, DescribeQueueResponse, complete=complete)
         return {(names.get(bytes(p.topic_id), ""), p.partition): p for a in found for p in a.items}
 
-    async def alter_queue(self, group: str, config: Mapping[str, str | None]) -> None:
-        """Change a queue group's settings, such as order or max.rate. None resets a setting."""
-        request = AlterQueueRequest(group, *_changes(config), False, 0)
+    async def alter_queue(
+        self, group: str, config: Mapping[str, str | None], *, allow_data_loss: bool = False
+    ) -> None:
+        """Change a queue group's settings, such as order or max.rate. None resets a setting.
+
+        A change that would skip, fail or reorder jobs fails with UNCONFIRMED_DATA_LOSS, unless
+        allow_data_loss is set. The error has the counts.
+        """
+        settings, unset = _changes(config)
+        request = AlterQueueRequest(
+            group, settings, unset, False, 0, allow_data_loss=allow_data_loss
+        )
         await self._change(request, AlterQueueResponse)
 
     async def pause_queue(self, group: str) -> None:

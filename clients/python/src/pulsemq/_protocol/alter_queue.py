@@ -20,6 +20,10 @@ class AlterQueueRequest(Message):
     metadata_epoch: The newest metadata epoch that the client has seen. If another
         request has changed the group's settings since then, the request fails with
         STALE_EPOCH. See "Delayed admin requests" in errors.md.
+    allow_data_loss: Make the change even if it loses or reorders messages.
+    count_only: Only count the messages that the change would lose or reorder, and
+        return them in `data_loss`. It needs `validate_only`, and the `see` permission is
+        enough.
     """
 
     __slots__ = (
@@ -29,6 +33,8 @@ class AlterQueueRequest(Message):
         "validate_only",
         "timeout_ms",
         "metadata_epoch",
+        "allow_data_loss",
+        "count_only",
     )
     COMMAND = 88
     VERSION = 1
@@ -42,6 +48,8 @@ class AlterQueueRequest(Message):
         validate_only: bool,
         timeout_ms: int,
         metadata_epoch: int = 0,
+        allow_data_loss: bool = False,
+        count_only: bool = False,
     ) -> None:
         self.group = group
         self.set = set
@@ -49,6 +57,8 @@ class AlterQueueRequest(Message):
         self.validate_only = validate_only
         self.timeout_ms = timeout_ms
         self.metadata_epoch = metadata_epoch
+        self.allow_data_loss = allow_data_loss
+        self.count_only = count_only
 
     @classmethod
     def read(cls, r: Reader) -> AlterQueueRequest:
@@ -58,9 +68,15 @@ class AlterQueueRequest(Message):
         validate_only = r.bool("alter_queue_request.validate_only")
         timeout_ms = r.one(_L0, "alter_queue_request.timeout_ms")
         metadata_epoch: int = 0
+        allow_data_loss: bool = False
+        count_only: bool = False
         for tag in r.tags("alter_queue_request"):
             if tag == 7:
                 metadata_epoch = r.one(_L1, "alter_queue_request.metadata_epoch")
+            elif tag == 8:
+                allow_data_loss = r.bool("alter_queue_request.allow_data_loss")
+            elif tag == 9:
+                count_only = r.bool("alter_queue_request.count_only")
             else:
                 r.skip_value()
         return cls(
@@ -70,6 +86,8 @@ class AlterQueueRequest(Message):
             validate_only,
             timeout_ms,
             metadata_epoch,
+            allow_data_loss,
+            count_only,
         )
 
     def write(self, b: bytearray) -> None:
@@ -87,21 +105,63 @@ class AlterQueueRequest(Message):
             value = bytearray()
             value += _L1.pack(self.metadata_epoch)
             tags.add(7, value)
+        if self.allow_data_loss:
+            value = bytearray()
+            value.append(self.allow_data_loss)
+            tags.add(8, value)
+        if self.count_only:
+            value = bytearray()
+            value.append(self.count_only)
+            tags.add(9, value)
         tags.end(b)
 
 
 class AlterQueueResponse(Message):
-    """Confirms that the change is durable."""
+    """Confirms that the change is durable.
 
-    __slots__ = ()
+    counted: True if the request had `count_only`. Brokers before release 0.10 never set
+        it.
+    data_loss: With `count_only`, the text with which the change would be refused.
+        Absent if it would not be.
+    """
+
+    __slots__ = (
+        "counted",
+        "data_loss",
+    )
     COMMAND = 88
     VERSION = 1
     ANSWER = True
 
+    def __init__(
+        self,
+        counted: bool = False,
+        data_loss: str = "",
+    ) -> None:
+        self.counted = counted
+        self.data_loss = data_loss
+
     @classmethod
     def read(cls, r: Reader) -> AlterQueueResponse:
-        r.skip_tags("alter_queue_response")
-        return cls()
+        counted: bool = False
+        data_loss: str = ""
+        for tag in r.tags("alter_queue_response"):
+            if tag == 0:
+                counted = r.bool("alter_queue_response.counted")
+            elif tag == 1:
+                data_loss = r.text("alter_queue_response.data_loss")
+            else:
+                r.skip_value()
+        return cls(counted, data_loss)
 
     def write(self, b: bytearray) -> None:
-        b.append(0)
+        tags = TagWriter()
+        if self.counted:
+            value = bytearray()
+            value.append(self.counted)
+            tags.add(0, value)
+        if self.data_loss:
+            value = bytearray()
+            put_bytes(value, self.data_loss.encode())
+            tags.add(1, value)
+        tags.end(b)

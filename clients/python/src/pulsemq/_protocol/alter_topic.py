@@ -25,6 +25,10 @@ class AlterTopicRequest(Message):
     metadata_epoch: The newest metadata epoch that the client has seen. If another
         request has changed the topic since then, the request fails with STALE_EPOCH. See
         "Delayed admin requests" in errors.md.
+    allow_data_loss: Make the change even if it loses or reorders messages.
+    count_only: Only count the messages that the change would lose or reorder, and
+        return them in `data_loss`. It needs `validate_only`, and the `see` permission is
+        enough.
     """
 
     __slots__ = (
@@ -36,6 +40,8 @@ class AlterTopicRequest(Message):
         "timeout_ms",
         "partitions",
         "metadata_epoch",
+        "allow_data_loss",
+        "count_only",
     )
     COMMAND = 7
     VERSION = 1
@@ -51,6 +57,8 @@ class AlterTopicRequest(Message):
         timeout_ms: int,
         partitions: int = 0,
         metadata_epoch: int = 0,
+        allow_data_loss: bool = False,
+        count_only: bool = False,
     ) -> None:
         self.name = name
         self.topic_id = topic_id
@@ -60,6 +68,8 @@ class AlterTopicRequest(Message):
         self.timeout_ms = timeout_ms
         self.partitions = partitions
         self.metadata_epoch = metadata_epoch
+        self.allow_data_loss = allow_data_loss
+        self.count_only = count_only
 
     @classmethod
     def read(cls, r: Reader) -> AlterTopicRequest:
@@ -71,11 +81,17 @@ class AlterTopicRequest(Message):
         timeout_ms = r.one(_L1, "alter_topic_request.timeout_ms")
         partitions: int = 0
         metadata_epoch: int = 0
+        allow_data_loss: bool = False
+        count_only: bool = False
         for tag in r.tags("alter_topic_request"):
             if tag == 0:
                 partitions = r.one(_L1, "alter_topic_request.partitions")
             elif tag == 7:
                 metadata_epoch = r.one(_L2, "alter_topic_request.metadata_epoch")
+            elif tag == 8:
+                allow_data_loss = r.bool("alter_topic_request.allow_data_loss")
+            elif tag == 9:
+                count_only = r.bool("alter_topic_request.count_only")
             else:
                 r.skip_value()
         return cls(
@@ -87,6 +103,8 @@ class AlterTopicRequest(Message):
             timeout_ms,
             partitions,
             metadata_epoch,
+            allow_data_loss,
+            count_only,
         )
 
     def write(self, b: bytearray) -> None:
@@ -109,6 +127,14 @@ class AlterTopicRequest(Message):
             value = bytearray()
             value += _L2.pack(self.metadata_epoch)
             tags.add(7, value)
+        if self.allow_data_loss:
+            value = bytearray()
+            value.append(self.allow_data_loss)
+            tags.add(8, value)
+        if self.count_only:
+            value = bytearray()
+            value.append(self.count_only)
+            tags.add(9, value)
         tags.end(b)
 
 
@@ -117,11 +143,17 @@ class AlterTopicResponse(Message):
 
     topic_id: The topic ID.
     partitions: Number of partitions after the change.
+    counted: True if the request had `count_only`. Brokers before release 0.10 never set
+        it.
+    data_loss: With `count_only`, the text with which the change would be refused.
+        Absent if it would not be.
     """
 
     __slots__ = (
         "topic_id",
         "partitions",
+        "counted",
+        "data_loss",
     )
     COMMAND = 7
     VERSION = 1
@@ -131,16 +163,42 @@ class AlterTopicResponse(Message):
         self,
         topic_id: bytes,
         partitions: int,
+        counted: bool = False,
+        data_loss: str = "",
     ) -> None:
         self.topic_id = topic_id
         self.partitions = partitions
+        self.counted = counted
+        self.data_loss = data_loss
 
     @classmethod
     def read(cls, r: Reader) -> AlterTopicResponse:
         topic_id, partitions = r.unpack(_L3, "alter_topic_response.topic_id")
-        r.skip_tags("alter_topic_response")
-        return cls(topic_id, partitions)
+        counted: bool = False
+        data_loss: str = ""
+        for tag in r.tags("alter_topic_response"):
+            if tag == 0:
+                counted = r.bool("alter_topic_response.counted")
+            elif tag == 1:
+                data_loss = r.text("alter_topic_response.data_loss")
+            else:
+                r.skip_value()
+        return cls(
+            topic_id,
+            partitions,
+            counted,
+            data_loss,
+        )
 
     def write(self, b: bytearray) -> None:
         b += _L3.pack(self.topic_id, self.partitions)
-        b.append(0)
+        tags = TagWriter()
+        if self.counted:
+            value = bytearray()
+            value.append(self.counted)
+            tags.add(0, value)
+        if self.data_loss:
+            value = bytearray()
+            put_bytes(value, self.data_loss.encode())
+            tags.add(1, value)
+        tags.end(b)

@@ -9,8 +9,8 @@ _L2 = Struct(">q")
 
 
 class CancelScheduledRequest(Message):
-    """Selects the messages to cancel. Either set `all` or `deliver`, or list 1 to 1,000 keys
-    and IDs that total at most 64 KiB.
+    """Selects the messages to cancel. Either set `all`, `one` or `deliver`, or list 1 to 1,000
+    keys and IDs that total at most 64 KiB.
 
     topic_id: The ID of the schedule topic, from METADATA.
     matches: The keys and IDs to cancel.
@@ -19,6 +19,8 @@ class CancelScheduledRequest(Message):
         must be empty. Needs feature level 5.
     deliver: Deliver one message now instead of at its due time. `matches` must be
         empty, so a broker before 0.4 returns INVALID_REQUEST.
+    one: Cancel only this message. `matches` must be empty, so a broker before 0.10
+        returns INVALID_REQUEST. Needs feature level 10.
     """
 
     __slots__ = (
@@ -27,6 +29,7 @@ class CancelScheduledRequest(Message):
         "timeout_ms",
         "all",
         "deliver",
+        "one",
     )
     COMMAND = 80
     VERSION = 1
@@ -39,12 +42,14 @@ class CancelScheduledRequest(Message):
         timeout_ms: int,
         all: bool = False,
         deliver: EarlyDelivery | None = None,
+        one: EarlyDelivery | None = None,
     ) -> None:
         self.topic_id = topic_id
         self.matches = matches
         self.timeout_ms = timeout_ms
         self.all = all
         self.deliver = deliver
+        self.one = one
 
     @classmethod
     def read(cls, r: Reader) -> CancelScheduledRequest:
@@ -53,11 +58,14 @@ class CancelScheduledRequest(Message):
         timeout_ms = r.one(_L1, "cancel_scheduled_request.timeout_ms")
         all: bool = False
         deliver: EarlyDelivery | None = None
+        one: EarlyDelivery | None = None
         for tag in r.tags("cancel_scheduled_request"):
             if tag == 0:
                 all = r.bool("cancel_scheduled_request.all")
             elif tag == 1:
                 deliver = EarlyDelivery.read(r)
+            elif tag == 2:
+                one = EarlyDelivery.read(r)
             else:
                 r.skip_value()
         return cls(
@@ -66,6 +74,7 @@ class CancelScheduledRequest(Message):
             timeout_ms,
             all,
             deliver,
+            one,
         )
 
     def write(self, b: bytearray) -> None:
@@ -83,6 +92,10 @@ class CancelScheduledRequest(Message):
             value = bytearray()
             self.deliver.write(value)
             tags.add(1, value)
+        if self.one is not None:
+            value = bytearray()
+            self.one.write(value)
+            tags.add(2, value)
         tags.end(b)
 
 
@@ -91,10 +104,13 @@ class CancelScheduledResponse(Message):
 
     delivered: For `deliver`, true if the message was found and is now on its way to the
         topic.
+    canceled: For `one`, true if this request canceled the message. False if it was
+        already due, delivered or canceled.
     """
 
     __slots__ = (
         "delivered",
+        "canceled",
     )
     COMMAND = 80
     VERSION = 1
@@ -103,18 +119,23 @@ class CancelScheduledResponse(Message):
     def __init__(
         self,
         delivered: bool = False,
+        canceled: bool = False,
     ) -> None:
         self.delivered = delivered
+        self.canceled = canceled
 
     @classmethod
     def read(cls, r: Reader) -> CancelScheduledResponse:
         delivered: bool = False
+        canceled: bool = False
         for tag in r.tags("cancel_scheduled_response"):
             if tag == 0:
                 delivered = r.bool("cancel_scheduled_response.delivered")
+            elif tag == 1:
+                canceled = r.bool("cancel_scheduled_response.canceled")
             else:
                 r.skip_value()
-        return cls(delivered)
+        return cls(delivered, canceled)
 
     def write(self, b: bytearray) -> None:
         tags = TagWriter()
@@ -122,17 +143,21 @@ class CancelScheduledResponse(Message):
             value = bytearray()
             value.append(self.delivered)
             tags.add(0, value)
+        if self.canceled:
+            value = bytearray()
+            value.append(self.canceled)
+            tags.add(1, value)
         tags.end(b)
 
 
 class EarlyDelivery(Structure):
-    """The message to deliver now. If several pending messages have its key or ID and its due
-    time, the request fails with INVALID_REQUEST. Below feature level 10, the key or ID
-    alone must be unique.
+    """The message to deliver now or to cancel. If several pending messages have its key or ID
+    and its due time, the request fails with INVALID_REQUEST. Below feature level 10, the
+    key or ID alone must be unique.
 
     message: The message's key or ID.
     due_ms: Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from
-        delivering a newer message with the same key.
+        affecting a newer message with the same key.
     """
 
     __slots__ = (
@@ -165,7 +190,8 @@ class ScheduledMatch(Structure):
     """A key or an ID.
 
     by_id: True to match the mq-id header, false to match the key.
-    value: The key or ID. It can be empty only to deliver a message that has neither.
+    value: The key or ID. It can be empty only to deliver or cancel one message that has
+        neither.
     """
 
     __slots__ = (

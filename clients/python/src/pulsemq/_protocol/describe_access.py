@@ -18,6 +18,8 @@ class DescribeAccessRequest(Message):
     after_acl: The last ACL on the previous page, if it had any.
     for_review: With with_acls: true to get what a client needs to check changes in
         advance. See access_review.
+    caller_only: True to identify the caller without listing anything. This needs no
+        confirmation, so it works during an outage.
     """
 
     __slots__ = (
@@ -26,6 +28,7 @@ class DescribeAccessRequest(Message):
         "with_acls",
         "after_acl",
         "for_review",
+        "caller_only",
     )
     COMMAND = 61
     VERSION = 1
@@ -38,12 +41,14 @@ class DescribeAccessRequest(Message):
         with_acls: bool = False,
         after_acl: AccessAcl | None = None,
         for_review: bool = False,
+        caller_only: bool = False,
     ) -> None:
         self.after = after
         self.with_verifiers = with_verifiers
         self.with_acls = with_acls
         self.after_acl = after_acl
         self.for_review = for_review
+        self.caller_only = caller_only
 
     @classmethod
     def read(cls, r: Reader) -> DescribeAccessRequest:
@@ -52,6 +57,7 @@ class DescribeAccessRequest(Message):
         with_acls: bool = False
         after_acl: AccessAcl | None = None
         for_review: bool = False
+        caller_only: bool = False
         for tag in r.tags("describe_access_request"):
             if tag == 0:
                 with_verifiers = r.bool("describe_access_request.with_verifiers")
@@ -61,6 +67,8 @@ class DescribeAccessRequest(Message):
                 after_acl = AccessAcl.read(r)
             elif tag == 3:
                 for_review = r.bool("describe_access_request.for_review")
+            elif tag == 4:
+                caller_only = r.bool("describe_access_request.caller_only")
             else:
                 r.skip_value()
         return cls(
@@ -69,6 +77,7 @@ class DescribeAccessRequest(Message):
             with_acls,
             after_acl,
             for_review,
+            caller_only,
         )
 
     def write(self, b: bytearray) -> None:
@@ -90,6 +99,10 @@ class DescribeAccessRequest(Message):
             value = bytearray()
             value.append(self.for_review)
             tags.add(3, value)
+        if self.caller_only:
+            value = bytearray()
+            value.append(self.caller_only)
+            tags.add(4, value)
         tags.end(b)
 
 

@@ -70,6 +70,8 @@ class DescribeTopicResponse(Message):
     replicas: The replication factor.
     partitions: The partitions, indexed by partition number.
     configs: Every setting, sorted by key.
+    receives_dead_letters: True if this is the dead-letter topic of a topic or a queue
+        group, so it can't be deleted. Absent from brokers before release 0.10.
     """
 
     __slots__ = (
@@ -78,6 +80,7 @@ class DescribeTopicResponse(Message):
         "replicas",
         "partitions",
         "configs",
+        "receives_dead_letters",
     )
     COMMAND = 8
     VERSION = 1
@@ -90,12 +93,14 @@ class DescribeTopicResponse(Message):
         replicas: int,
         partitions: list[PartitionDescription],
         configs: list[TopicConfigEntry],
+        receives_dead_letters: bool = False,
     ) -> None:
         self.topic_id = topic_id
         self.name = name
         self.replicas = replicas
         self.partitions = partitions
         self.configs = configs
+        self.receives_dead_letters = receives_dead_letters
 
     @classmethod
     def read(cls, r: Reader) -> DescribeTopicResponse:
@@ -104,13 +109,19 @@ class DescribeTopicResponse(Message):
         replicas = r.one(_L1, "describe_topic_response.replicas")
         partitions = [PartitionDescription.read(r) for _ in range(r.count("describe_topic_response.partitions", 46))]
         configs = [TopicConfigEntry.read(r) for _ in range(r.count("describe_topic_response.configs", 5))]
-        r.skip_tags("describe_topic_response")
+        receives_dead_letters: bool = False
+        for tag in r.tags("describe_topic_response"):
+            if tag == 0:
+                receives_dead_letters = r.bool("describe_topic_response.receives_dead_letters")
+            else:
+                r.skip_value()
         return cls(
             topic_id,
             name,
             replicas,
             partitions,
             configs,
+            receives_dead_letters,
         )
 
     def write(self, b: bytearray) -> None:
@@ -123,7 +134,12 @@ class DescribeTopicResponse(Message):
         put_uvarint(b, len(self.configs))
         for a_configs in self.configs:
             a_configs.write(b)
-        b.append(0)
+        tags = TagWriter()
+        if self.receives_dead_letters:
+            value = bytearray()
+            value.append(self.receives_dead_letters)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class PartitionDescription(Structure):

@@ -18,6 +18,8 @@ class HelloRequest(Message):
         bytes.
     client_version: The client's version for logs. 0 to 255 bytes.
     commands: The command versions that the client supports. Optional.
+    allow_stale: True to get listings that the controller has not confirmed, in order to
+        inspect a node that is cut off. See METADATA.
     """
 
     __slots__ = (
@@ -25,6 +27,7 @@ class HelloRequest(Message):
         "client_name",
         "client_version",
         "commands",
+        "allow_stale",
     )
     COMMAND = 0
     VERSION = 1
@@ -36,11 +39,13 @@ class HelloRequest(Message):
         client_name: str,
         client_version: str,
         commands: list[CommandRange] | None = None,
+        allow_stale: bool = False,
     ) -> None:
         self.magic = magic
         self.client_name = client_name
         self.client_version = client_version
         self.commands = commands
+        self.allow_stale = allow_stale
 
     @classmethod
     def read(cls, r: Reader) -> HelloRequest:
@@ -48,9 +53,12 @@ class HelloRequest(Message):
         client_name = r.text("hello_request.client_name")
         client_version = r.text("hello_request.client_version")
         commands: list[CommandRange] | None = None
+        allow_stale: bool = False
         for tag in r.tags("hello_request"):
             if tag == 0:
                 commands = [CommandRange.read(r) for _ in range(r.count("hello_request.commands", 4))]
+            elif tag == 1:
+                allow_stale = r.bool("hello_request.allow_stale")
             else:
                 r.skip_value()
         return cls(
@@ -58,6 +66,7 @@ class HelloRequest(Message):
             client_name,
             client_version,
             commands,
+            allow_stale,
         )
 
     def write(self, b: bytearray) -> None:
@@ -71,6 +80,10 @@ class HelloRequest(Message):
             for a_commands in self.commands:
                 a_commands.write(value)
             tags.add(0, value)
+        if self.allow_stale:
+            value = bytearray()
+            value.append(self.allow_stale)
+            tags.add(1, value)
         tags.end(b)
 
 

@@ -33,6 +33,8 @@ class MetadataRequest(Message):
     ids: Topic IDs; empty unless selection is 2.
     cursor: The opaque cursor from the previous page, or empty for the first page.
     page_topics_max: Maximum topics per page. 0 uses the broker's default.
+    complete: True to fail instead of omitting a topic that the node has not heard of.
+        It needs a controller, and is ignored unless selection is 0.
     """
 
     __slots__ = (
@@ -41,6 +43,7 @@ class MetadataRequest(Message):
         "ids",
         "cursor",
         "page_topics_max",
+        "complete",
     )
     COMMAND = 4
     VERSION = 1
@@ -53,12 +56,14 @@ class MetadataRequest(Message):
         ids: list[bytes],
         cursor: Data,
         page_topics_max: int,
+        complete: bool = False,
     ) -> None:
         self.selection = selection
         self.names = names
         self.ids = ids
         self.cursor = cursor
         self.page_topics_max = page_topics_max
+        self.complete = complete
 
     @classmethod
     def read(cls, r: Reader) -> MetadataRequest:
@@ -67,13 +72,19 @@ class MetadataRequest(Message):
         ids = [r.one(_L1, "metadata_request.ids") for _ in range(r.count("metadata_request.ids", 16))]
         cursor = r.bytes("metadata_request.cursor")
         page_topics_max = r.one(_L2, "metadata_request.page_topics_max")
-        r.skip_tags("metadata_request")
+        complete: bool = False
+        for tag in r.tags("metadata_request"):
+            if tag == 0:
+                complete = r.bool("metadata_request.complete")
+            else:
+                r.skip_value()
         return cls(
             selection,
             names,
             ids,
             cursor,
             page_topics_max,
+            complete,
         )
 
     def write(self, b: bytearray) -> None:
@@ -86,7 +97,12 @@ class MetadataRequest(Message):
             b += _L1.pack(a_ids)
         put_bytes(b, self.cursor)
         b += _L2.pack(self.page_topics_max)
-        b.append(0)
+        tags = TagWriter()
+        if self.complete:
+            value = bytearray()
+            value.append(self.complete)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class MetadataResponse(Message):

@@ -181,6 +181,9 @@ class Code:
         number of brokers.
     INVALID_CONFIG: A setting is invalid. The text lists each invalid key and value, and
         the closest known key.
+    UNCONFIRMED_DATA_LOSS: The change would lose or reorder messages. Nothing was
+        changed. The text has the counts, or says why they are unknown. To make the change
+        anyway, set allow_data_loss.
     NOT_LEADER: This broker does not lead the partition. Send the request to the leader.
         Refresh the metadata if the error does not name one.
     FENCED_LEADER_EPOCH: The request's leader epoch is out of date. Refresh the metadata
@@ -276,6 +279,7 @@ class Code:
     INVALID_PARTITION_COUNT = 34
     INVALID_REPLICATION_FACTOR = 35
     INVALID_CONFIG = 36
+    UNCONFIRMED_DATA_LOSS = 37
     NOT_LEADER = 50
     FENCED_LEADER_EPOCH = 51
     UNKNOWN_LEADER_EPOCH = 52
@@ -336,6 +340,7 @@ CODES: dict[int, tuple[str, bool, str]] = {
     34: ("INVALID_PARTITION_COUNT", False, "the partition count is invalid"),
     35: ("INVALID_REPLICATION_FACTOR", False, "the replication factor is invalid"),
     36: ("INVALID_CONFIG", False, "a setting is invalid"),
+    37: ("UNCONFIRMED_DATA_LOSS", False, "the change would lose or reorder messages"),
     50: ("NOT_LEADER", True, "this broker does not lead the partition"),
     51: ("FENCED_LEADER_EPOCH", True, "the request's leader epoch is out of date"),
     52: ("UNKNOWN_LEADER_EPOCH", True, "the request's leader epoch is newer than the broker's"),
