@@ -31,6 +31,14 @@ export interface TopicOptions {
   config?: Record<string, string | null>;
 }
 
+export interface AlterOptions {
+  /**
+   * Whether the change may lose or reorder messages. Default: false, and such a change fails with
+   * UNCONFIRMED_DATA_LOSS. The error has the counts.
+   */
+  allowDataLoss?: boolean;
+}
+
 export interface CreateQueueOptions extends TopicOptions {
   /** The name of the queue group. Default: the topic's name. */
   group?: string;
@@ -139,6 +147,9 @@ export class Admin {
    * attempts over about five hours, unless `config` overrides that. It is safe to call this at
    * every startup. If the topic exists and differs from the options, it is left unchanged and a
    * process warning is emitted, unless `update` is set.
+   *
+   * A queue accepts only the groups that were created on it. To add one, call this again with that
+   * group, which needs the manage permission on the topic.
    */
   createQueue(name: string, options: CreateQueueOptions = {}): Promise<void> {
     checkOptions.createQueue(options);
@@ -146,11 +157,35 @@ export class Admin {
   }
 
   /** Adds partitions to a topic or changes its settings. */
-  alterTopic(name: string, options: TopicOptions): Promise<void> {
+  alterTopic(name: string, options: TopicOptions & AlterOptions): Promise<void> {
     checkOptions.alterTopic(options);
-    const { partitions = 0, config = {} } = options;
-    const request = { ...byName, name, partitions, ...changes(config) };
+    const { partitions = 0, config = {}, allowDataLoss = false } = options;
+    const request = { ...byName, name, partitions, ...changes(config), allowDataLoss };
     return this.guarded((guard) => this.change(calls.alterTopic, { ...request, ...guard }));
+  }
+
+  /**
+   * Sets a topic setting to the result of `next`, unless that is undefined. If another client
+   * changes the topic meanwhile, `next` is called again.
+   * @internal
+   */
+  async updateSetting(
+    name: string,
+    key: string,
+    next: (topic: DescribeTopicResponse) => string | undefined,
+  ): Promise<void> {
+    for (;;) {
+      const { metadataEpoch } = await this.retry(() => this.cluster.metadata({}));
+      const value = next(await this.describeTopic(name));
+      if (value === undefined) return;
+      const request = { ...byName, name, partitions: 0, ...changes({ [key]: value }) };
+      try {
+        await this.change(calls.alterTopic, { ...request, metadataEpoch });
+        return;
+      } catch (e) {
+        if (!(e instanceof PulseError && e.code === 'STALE_EPOCH')) throw e;
+      }
+    }
   }
 
   /** Deletes a topic and all of its messages. */
@@ -170,12 +205,12 @@ export class Admin {
   }
 
   async topics(): Promise<MetadataTopic[]> {
-    return (await this.retry(() => this.listTopics())).topics;
+    return (await this.retry(() => this.listTopics(true))).topics;
   }
 
-  private async listTopics(at?: Connection): Promise<TopicList> {
+  private async listTopics(complete: boolean, at?: Connection): Promise<TopicList> {
     const selection = TopicSelection.all;
-    const all = await pages((cursor) => this.cluster.metadata({ selection, cursor }, at));
+    const all = await pages((cursor) => this.cluster.metadata({ selection, cursor, complete }, at));
     const epoch = all.map((page) => page.metadataEpoch).reduce((a, b) => (a < b ? a : b));
     return { epoch, topics: all.flatMap((page) => page.topics) };
   }
@@ -238,9 +273,23 @@ export class Admin {
     return this.askLeaders(calls.describeQueue, { group, all: true, items: [] });
   }
 
+  /**
+   * Like describeQueue, but it needs no controller and can omit the newest topics.
+   * @internal
+   */
+  describeQueueStale(group: string): Promise<(QueuePartition & { topic: string })[]> {
+    return this.askLeaders(calls.describeQueue, { group, all: true, items: [] }, false);
+  }
+
   /** Changes a queue group's settings, such as order or max.rate. null resets a setting. */
-  async alterQueue(group: string, config: Record<string, string | null>): Promise<void> {
-    const request = { group, ...changes(config), validateOnly: false, timeoutMs: 0 };
+  async alterQueue(
+    group: string,
+    config: Record<string, string | null>,
+    options: AlterOptions = {},
+  ): Promise<void> {
+    checkOptions.alterQueue(options);
+    const { allowDataLoss = false } = options;
+    const request = { group, ...changes(config), validateOnly: false, timeoutMs: 0, allowDataLoss };
     await this.guarded(async (guard) => {
       const live = await this.checkedConnection();
       await live.ask(calls.alterQueue, { ...request, ...guard });
@@ -306,11 +355,12 @@ export class Admin {
   private askLeaders<Q, Item extends { topicId: string; partition: number }>(
     call: Call<Q, { items: Item[]; coverage?: Coverage }>,
     request: NoInfer<Q>,
+    complete = true,
   ): Promise<(Item & { topic: string })[]> {
     let newest: TopicList | undefined;
     return this.retry(async () => {
       // A retry may get the topics from another broker. Either one may be cut off from the others.
-      const listed = await this.listTopics(newest && this.cluster.secondOpinion());
+      const listed = await this.listTopics(complete, newest && this.cluster.secondOpinion());
       if (!newest || listed.epoch >= newest.epoch) newest = listed;
       const { topics } = newest;
       const names = new Map(topics.map((t) => [t.topicId, t.name]));

@@ -1,5 +1,11 @@
 // The classes are exported as values so that test tools can mock them.
-export { Admin, type CreateQueueOptions, type GroupOffset, type TopicOptions } from './admin.js';
+export {
+  Admin,
+  type AlterOptions,
+  type CreateQueueOptions,
+  type GroupOffset,
+  type TopicOptions,
+} from './admin.js';
 export { Client, connect } from './client.js';
 export { Consumer } from './consume/consumer.js';
 export { GroupConsumer } from './consume/group.js';

@@ -1,6 +1,6 @@
 /** Reports unknown or misplaced options, which plain JavaScript would otherwise ignore silently. */
 
-import type { CreateQueueOptions, TopicOptions } from './admin.js';
+import type { AlterOptions, CreateQueueOptions, TopicOptions } from './admin.js';
 import type {
   Abortable,
   ConnectOptions,
@@ -112,7 +112,8 @@ export const checkOptions = {
     ...topic,
     replicas: 1,
   }),
-  alterTopic: checker<TopicOptions>('alterTopic', topic),
+  alterTopic: checker<TopicOptions & AlterOptions>('alterTopic', { ...topic, allowDataLoss: 1 }),
+  alterQueue: checker<AlterOptions>('alterQueue', { allowDataLoss: 1 }),
   createQueue: checker<CreateQueueOptions>('createQueue', {
     ...topic,
     replicas: 1,

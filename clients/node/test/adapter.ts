@@ -276,6 +276,9 @@ function queue(client: pulsemq.Client, sdk: pulsemq.QueueConsumer): Verbs {
 }
 
 function administration(admin: pulsemq.Admin): Verbs {
+  const confirmation = (f: Fields): pulsemq.AlterOptions => ({
+    allowDataLoss: 'allowDataLoss' in f,
+  });
   const topic = (f: Fields): pulsemq.TopicOptions => ({
     partitions: f.partitions,
     config: Object.fromEntries(pairs(f.config)),
@@ -283,7 +286,7 @@ function administration(admin: pulsemq.Admin): Verbs {
   return {
     create_topic: (f) => admin.createTopic(f.topic, topic(f)),
     create_queue: (f) => admin.createQueue(f.topic, { ...topic(f), group: f.group }),
-    alter_topic: (f) => admin.alterTopic(f.topic, topic(f)),
+    alter_topic: (f) => admin.alterTopic(f.topic, { ...topic(f), ...confirmation(f) }),
     delete_topic: (f) => admin.deleteTopic(f.topic),
     describe_topic: async (f) => {
       const { partitions, configs } = await admin.describeTopic(f.topic);
@@ -315,6 +318,7 @@ function administration(admin: pulsemq.Admin): Verbs {
       admin.alterQueue(
         f.group,
         Object.fromEntries(pairs(f.config).map(([k, v]) => [k, v || null])),
+        confirmation(f),
       ),
     pause_queue: (f) => admin.pauseQueue(f.group),
     resume_queue: (f) => admin.resumeQueue(f.group),

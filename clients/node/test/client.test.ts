@@ -191,7 +191,7 @@ void test('an idle producer learns of new partitions before it sends an ID', asy
 void test('createQueue reports or applies a changed setting', async (t) => {
   const warn = t.mock.method(process, 'emitWarning', () => undefined);
   const config = {
-    'queue.backoff.ms': '60000, 1h30m',
+    'queue.backoff.ms': '60s, 1h30m',
     'retention.bytes': '1024MB',
     'retention.ms': null,
   };
@@ -220,7 +220,7 @@ void test('a group that starts at the latest message reads all of a new partitio
     },
   });
   await group.poll();
-  await client.admin.alterTopic('widened', { partitions: 2 });
+  await client.admin.alterTopic('widened', { partitions: 2, allowDataLoss: true });
   const [record] = await group.poll({ signal: AbortSignal.timeout(120_000) });
   assert.equal(String(record?.value), 'new');
 });

@@ -61,6 +61,7 @@ void test('a dead letter is replayed once, or discarded', async () => {
     String([own[1]?.key, own[1]?.timestamp, own[1]?.headers.sort()]),
     'k,7,h,1,mq-group,a,mq-id,1',
   );
+  await admin.createQueue('a', { group: 'other' });
   assert.equal(values(await receive('other', 'a')), '0,1,2,end');
 });
 

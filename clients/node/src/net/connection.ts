@@ -15,7 +15,7 @@ import { optional } from '../waiting.js';
 import { Malformed, Reader, Writer } from '../wire.js';
 import type { Keepalive } from './keepalive.js';
 
-const clientVersion = '0.9.0';
+const clientVersion = '0.10.0';
 const magic = 0x504d5131;
 const headerBytes = 14;
 const answerBit = 0x80;

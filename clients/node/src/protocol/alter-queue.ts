@@ -20,6 +20,13 @@ export interface AlterQueueRequest {
    * requests" in errors.md.
    */
   metadataEpoch?: bigint;
+  /** Make the change even if it loses or reorders messages. */
+  allowDataLoss?: boolean;
+  /**
+   * Only count the messages that the change would lose or reorder, and return them in
+   * `data_loss`. It needs `validate_only`, and the `see` permission is enough.
+   */
+  countOnly?: boolean;
 }
 
 export function readAlterQueueRequest(r: Reader): AlterQueueRequest {
@@ -34,6 +41,12 @@ export function readAlterQueueRequest(r: Reader): AlterQueueRequest {
     switch (tag) {
       case 7:
         m.metadataEpoch = r.u64('alter_queue_request.metadata_epoch');
+        return true;
+      case 8:
+        m.allowDataLoss = r.bool('alter_queue_request.allow_data_loss');
+        return true;
+      case 9:
+        m.countOnly = r.bool('alter_queue_request.count_only');
         return true;
       default:
         return false;
@@ -59,19 +72,63 @@ export function writeAlterQueueRequest(w: Writer, m: AlterQueueRequest): void {
       t.u64(metadataEpoch);
     });
   }
+  const allowDataLoss = m.allowDataLoss;
+  if (allowDataLoss === true) {
+    tags.add(8, (t) => {
+      t.bool(allowDataLoss);
+    });
+  }
+  const countOnly = m.countOnly;
+  if (countOnly === true) {
+    tags.add(9, (t) => {
+      t.bool(countOnly);
+    });
+  }
   w.tags(tags);
 }
 
 /** Confirms that the change is durable. */
-export type AlterQueueResponse = Record<string, never>;
+export interface AlterQueueResponse {
+  /** True if the request had `count_only`. Brokers before release 0.10 never set it. */
+  counted?: boolean;
+  /**
+   * With `count_only`, the text with which the change would be refused. Absent if it would not
+   * be.
+   */
+  dataLoss?: string;
+}
 
 export function readAlterQueueResponse(r: Reader): AlterQueueResponse {
   const m: AlterQueueResponse = {
   };
-  r.skipTags('alter_queue_response');
+  r.tags('alter_queue_response', (tag) => {
+    switch (tag) {
+      case 0:
+        m.counted = r.bool('alter_queue_response.counted');
+        return true;
+      case 1:
+        m.dataLoss = r.string('alter_queue_response.data_loss');
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
-export function writeAlterQueueResponse(w: Writer, _m: AlterQueueResponse): void {
-  w.noTags();
+export function writeAlterQueueResponse(w: Writer, m: AlterQueueResponse): void {
+  const tags = new Tags();
+  const counted = m.counted;
+  if (counted === true) {
+    tags.add(0, (t) => {
+      t.bool(counted);
+    });
+  }
+  const dataLoss = m.dataLoss;
+  if (dataLoss !== undefined && dataLoss.length > 0) {
+    tags.add(1, (t) => {
+      t.string(dataLoss);
+    });
+  }
+  w.tags(tags);
 }

@@ -26,6 +26,13 @@ export interface AlterTopicRequest {
    * since then, the request fails with STALE_EPOCH. See "Delayed admin requests" in errors.md.
    */
   metadataEpoch?: bigint;
+  /** Make the change even if it loses or reorders messages. */
+  allowDataLoss?: boolean;
+  /**
+   * Only count the messages that the change would lose or reorder, and return them in
+   * `data_loss`. It needs `validate_only`, and the `see` permission is enough.
+   */
+  countOnly?: boolean;
 }
 
 export function readAlterTopicRequest(r: Reader): AlterTopicRequest {
@@ -44,6 +51,12 @@ export function readAlterTopicRequest(r: Reader): AlterTopicRequest {
         return true;
       case 7:
         m.metadataEpoch = r.u64('alter_topic_request.metadata_epoch');
+        return true;
+      case 8:
+        m.allowDataLoss = r.bool('alter_topic_request.allow_data_loss');
+        return true;
+      case 9:
+        m.countOnly = r.bool('alter_topic_request.count_only');
         return true;
       default:
         return false;
@@ -76,6 +89,18 @@ export function writeAlterTopicRequest(w: Writer, m: AlterTopicRequest): void {
       t.u64(metadataEpoch);
     });
   }
+  const allowDataLoss = m.allowDataLoss;
+  if (allowDataLoss === true) {
+    tags.add(8, (t) => {
+      t.bool(allowDataLoss);
+    });
+  }
+  const countOnly = m.countOnly;
+  if (countOnly === true) {
+    tags.add(9, (t) => {
+      t.bool(countOnly);
+    });
+  }
   w.tags(tags);
 }
 
@@ -85,6 +110,13 @@ export interface AlterTopicResponse {
   topicId: string;
   /** Number of partitions after the change. */
   partitions: number;
+  /** True if the request had `count_only`. Brokers before release 0.10 never set it. */
+  counted?: boolean;
+  /**
+   * With `count_only`, the text with which the change would be refused. Absent if it would not
+   * be.
+   */
+  dataLoss?: string;
 }
 
 export function readAlterTopicResponse(r: Reader): AlterTopicResponse {
@@ -92,12 +124,36 @@ export function readAlterTopicResponse(r: Reader): AlterTopicResponse {
     topicId: r.topicId('alter_topic_response.topic_id'),
     partitions: r.u32('alter_topic_response.partitions'),
   };
-  r.skipTags('alter_topic_response');
+  r.tags('alter_topic_response', (tag) => {
+    switch (tag) {
+      case 0:
+        m.counted = r.bool('alter_topic_response.counted');
+        return true;
+      case 1:
+        m.dataLoss = r.string('alter_topic_response.data_loss');
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
 export function writeAlterTopicResponse(w: Writer, m: AlterTopicResponse): void {
   w.topicId(m.topicId);
   w.u32(m.partitions);
-  w.noTags();
+  const tags = new Tags();
+  const counted = m.counted;
+  if (counted === true) {
+    tags.add(0, (t) => {
+      t.bool(counted);
+    });
+  }
+  const dataLoss = m.dataLoss;
+  if (dataLoss !== undefined && dataLoss.length > 0) {
+    tags.add(1, (t) => {
+      t.string(dataLoss);
+    });
+  }
+  w.tags(tags);
 }

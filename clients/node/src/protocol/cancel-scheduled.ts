@@ -2,8 +2,8 @@
 import { type Reader, Tags, type Writer } from '../wire.js';
 
 /**
- * Selects the messages to cancel. Either set `all` or `deliver`, or list 1 to 1,000 keys and IDs
- * that total at most 64 KiB.
+ * Selects the messages to cancel. Either set `all`, `one` or `deliver`, or list 1 to 1,000 keys
+ * and IDs that total at most 64 KiB.
  */
 export interface CancelScheduledRequest {
   /** The ID of the schedule topic, from METADATA. */
@@ -22,6 +22,11 @@ export interface CancelScheduledRequest {
    * before 0.4 returns INVALID_REQUEST.
    */
   deliver?: EarlyDelivery;
+  /**
+   * Cancel only this message. `matches` must be empty, so a broker before 0.10 returns
+   * INVALID_REQUEST. Needs feature level 10.
+   */
+  one?: EarlyDelivery;
 }
 
 export function readCancelScheduledRequest(r: Reader): CancelScheduledRequest {
@@ -37,6 +42,9 @@ export function readCancelScheduledRequest(r: Reader): CancelScheduledRequest {
         return true;
       case 1:
         m.deliver = readEarlyDelivery(r);
+        return true;
+      case 2:
+        m.one = readEarlyDelivery(r);
         return true;
       default:
         return false;
@@ -64,6 +72,12 @@ export function writeCancelScheduledRequest(w: Writer, m: CancelScheduledRequest
       writeEarlyDelivery(t, deliver);
     });
   }
+  const one = m.one;
+  if (one !== undefined) {
+    tags.add(2, (t) => {
+      writeEarlyDelivery(t, one);
+    });
+  }
   w.tags(tags);
 }
 
@@ -71,6 +85,11 @@ export function writeCancelScheduledRequest(w: Writer, m: CancelScheduledRequest
 export interface CancelScheduledResponse {
   /** For `deliver`, true if the message was found and is now on its way to the topic. */
   delivered?: boolean;
+  /**
+   * For `one`, true if this request canceled the message. False if it was already due, delivered
+   * or canceled.
+   */
+  canceled?: boolean;
 }
 
 export function readCancelScheduledResponse(r: Reader): CancelScheduledResponse {
@@ -80,6 +99,9 @@ export function readCancelScheduledResponse(r: Reader): CancelScheduledResponse 
     switch (tag) {
       case 0:
         m.delivered = r.bool('cancel_scheduled_response.delivered');
+        return true;
+      case 1:
+        m.canceled = r.bool('cancel_scheduled_response.canceled');
         return true;
       default:
         return false;
@@ -96,19 +118,25 @@ export function writeCancelScheduledResponse(w: Writer, m: CancelScheduledRespon
       t.bool(delivered);
     });
   }
+  const canceled = m.canceled;
+  if (canceled === true) {
+    tags.add(1, (t) => {
+      t.bool(canceled);
+    });
+  }
   w.tags(tags);
 }
 
 /**
- * The message to deliver now. If several pending messages have its key or ID and its due time,
- * the request fails with INVALID_REQUEST. Below feature level 10, the key or ID alone must be
- * unique.
+ * The message to deliver now or to cancel. If several pending messages have its key or ID and
+ * its due time, the request fails with INVALID_REQUEST. Below feature level 10, the key or ID
+ * alone must be unique.
  */
 export interface EarlyDelivery {
   /** The message's key or ID. */
   message: ScheduledMatch;
   /**
-   * Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from delivering a newer
+   * Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from affecting a newer
    * message with the same key.
    */
   dueMs: bigint;
@@ -133,7 +161,7 @@ export function writeEarlyDelivery(w: Writer, m: EarlyDelivery): void {
 export interface ScheduledMatch {
   /** True to match the mq-id header, false to match the key. */
   byId: boolean;
-  /** The key or ID. It can be empty only to deliver a message that has neither. */
+  /** The key or ID. It can be empty only to deliver or cancel one message that has neither. */
   value: Uint8Array;
 }
 

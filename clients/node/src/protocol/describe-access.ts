@@ -21,6 +21,11 @@ export interface DescribeAccessRequest {
    * access_review.
    */
   forReview?: boolean;
+  /**
+   * True to identify the caller without listing anything. This needs no confirmation, so it
+   * works during an outage.
+   */
+  callerOnly?: boolean;
 }
 
 export function readDescribeAccessRequest(r: Reader): DescribeAccessRequest {
@@ -40,6 +45,9 @@ export function readDescribeAccessRequest(r: Reader): DescribeAccessRequest {
         return true;
       case 3:
         m.forReview = r.bool('describe_access_request.for_review');
+        return true;
+      case 4:
+        m.callerOnly = r.bool('describe_access_request.caller_only');
         return true;
       default:
         return false;
@@ -73,6 +81,12 @@ export function writeDescribeAccessRequest(w: Writer, m: DescribeAccessRequest):
   if (forReview === true) {
     tags.add(3, (t) => {
       t.bool(forReview);
+    });
+  }
+  const callerOnly = m.callerOnly;
+  if (callerOnly === true) {
+    tags.add(4, (t) => {
+      t.bool(callerOnly);
     });
   }
   w.tags(tags);

@@ -45,6 +45,11 @@ export interface DescribeTopicResponse {
   partitions: PartitionDescription[];
   /** Every setting, sorted by key. */
   configs: TopicConfigEntry[];
+  /**
+   * True if this is the dead-letter topic of a topic or a queue group, so it can't be deleted.
+   * Absent from brokers before release 0.10.
+   */
+  receivesDeadLetters?: boolean;
 }
 
 export function readDescribeTopicResponse(r: Reader): DescribeTopicResponse {
@@ -55,7 +60,15 @@ export function readDescribeTopicResponse(r: Reader): DescribeTopicResponse {
     partitions: r.list('describe_topic_response.partitions', 46, () => readPartitionDescription(r)),
     configs: r.list('describe_topic_response.configs', 5, () => readTopicConfigEntry(r)),
   };
-  r.skipTags('describe_topic_response');
+  r.tags('describe_topic_response', (tag) => {
+    switch (tag) {
+      case 0:
+        m.receivesDeadLetters = r.bool('describe_topic_response.receives_dead_letters');
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
@@ -69,7 +82,14 @@ export function writeDescribeTopicResponse(w: Writer, m: DescribeTopicResponse):
   w.list(m.configs, (x) => {
     writeTopicConfigEntry(w, x);
   });
-  w.noTags();
+  const tags = new Tags();
+  const receivesDeadLetters = m.receivesDeadLetters;
+  if (receivesDeadLetters === true) {
+    tags.add(0, (t) => {
+      t.bool(receivesDeadLetters);
+    });
+  }
+  w.tags(tags);
 }
 
 /** A partition with its offsets. */

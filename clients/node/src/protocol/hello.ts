@@ -14,6 +14,11 @@ export interface HelloRequest {
   clientVersion: string;
   /** The command versions that the client supports. Optional. */
   commands?: CommandRange[];
+  /**
+   * True to get listings that the controller has not confirmed, in order to inspect a node that
+   * is cut off. See METADATA.
+   */
+  allowStale?: boolean;
 }
 
 export function readHelloRequest(r: Reader): HelloRequest {
@@ -26,6 +31,9 @@ export function readHelloRequest(r: Reader): HelloRequest {
     switch (tag) {
       case 0:
         m.commands = r.list('hello_request.commands', 4, () => readCommandRange(r));
+        return true;
+      case 1:
+        m.allowStale = r.bool('hello_request.allow_stale');
         return true;
       default:
         return false;
@@ -45,6 +53,12 @@ export function writeHelloRequest(w: Writer, m: HelloRequest): void {
       t.list(commands, (x) => {
     writeCommandRange(t, x);
   });
+    });
+  }
+  const allowStale = m.allowStale;
+  if (allowStale === true) {
+    tags.add(1, (t) => {
+      t.bool(allowStale);
     });
   }
   w.tags(tags);

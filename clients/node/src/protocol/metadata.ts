@@ -24,6 +24,11 @@ export interface MetadataRequest {
   cursor: Uint8Array;
   /** Maximum topics per page. 0 uses the broker's default. */
   pageTopicsMax: number;
+  /**
+   * True to fail instead of omitting a topic that the node has not heard of. It needs a
+   * controller, and is ignored unless selection is 0.
+   */
+  complete?: boolean;
 }
 
 export function readMetadataRequest(r: Reader): MetadataRequest {
@@ -34,7 +39,15 @@ export function readMetadataRequest(r: Reader): MetadataRequest {
     cursor: r.bytes('metadata_request.cursor'),
     pageTopicsMax: r.u32('metadata_request.page_topics_max'),
   };
-  r.skipTags('metadata_request');
+  r.tags('metadata_request', (tag) => {
+    switch (tag) {
+      case 0:
+        m.complete = r.bool('metadata_request.complete');
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
@@ -48,7 +61,14 @@ export function writeMetadataRequest(w: Writer, m: MetadataRequest): void {
   });
   w.bytes(m.cursor);
   w.u32(m.pageTopicsMax);
-  w.noTags();
+  const tags = new Tags();
+  const complete = m.complete;
+  if (complete === true) {
+    tags.add(0, (t) => {
+      t.bool(complete);
+    });
+  }
+  w.tags(tags);
 }
 
 /** One page of the response. */

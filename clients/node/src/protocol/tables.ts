@@ -192,6 +192,11 @@ export const codes = {
   INVALID_REPLICATION_FACTOR: { number: 35, retriable: false, text: "the replication factor is invalid" },
   /** The text lists each invalid key and value, and the closest known key. */
   INVALID_CONFIG: { number: 36, retriable: false, text: "a setting is invalid" },
+  /**
+   * Nothing was changed. The text has the counts, or says why they are unknown. To make the
+   * change anyway, set allow_data_loss.
+   */
+  UNCONFIRMED_DATA_LOSS: { number: 37, retriable: false, text: "the change would lose or reorder messages" },
   /** Send the request to the leader. Refresh the metadata if the error does not name one. */
   NOT_LEADER: { number: 50, retriable: true, text: "this broker does not lead the partition" },
   /** Refresh the metadata and retry. */

@@ -55,7 +55,7 @@ export async function createQueue(
   // Validate first, so that a wrong setting leaves no dead-letter topic behind.
   if (!exists && (await unless(create(wanted, true), 'TOPIC_EXISTS'))) {
     let config: Config = wanted;
-    for (const [key, value] of Object.entries(newerDefaults)) {
+    for (const [key, value] of Object.entries({ ...newerDefaults, 'queue.groups': group })) {
       const more = { [key]: value, ...config };
       if (await unless(create(more, true), 'INVALID_CONFIG', 'TOPIC_EXISTS')) config = more;
     }
@@ -68,7 +68,27 @@ export async function createQueue(
   }
   const topic = await admin.describeTopic(name);
   await compare(admin, topic, options);
+  if (given?.['queue.groups'] === undefined) await listGroup(admin, group, topic);
   await startGroup(admin, cluster, group, topic);
+}
+
+/** Adds a group that has not started yet to the topic's queue.groups, if it has such a list. */
+async function listGroup(admin: Admin, group: string, topic: DescribeTopicResponse): Promise<void> {
+  if (!listWith(group, topic) || (await partitionsStarted(admin, group, topic.name))) return;
+  await admin.updateSetting(topic.name, 'queue.groups', (current) => listWith(group, current));
+}
+
+/** Returns the topic's queue.groups with the group added, or undefined if the group may start. */
+function listWith(group: string, topic: DescribeTopicResponse): string | undefined {
+  const have = new Map(topic.configs.map((entry) => [entry.key, entry.value]));
+  const list = have.get('queue.groups');
+  if (!list || have.get('mirror') === 'true') return undefined;
+  return list.split(',').some((name) => name.trim() === group) ? undefined : `${list},${group}`;
+}
+
+async function partitionsStarted(admin: Admin, group: string, topic: string): Promise<number> {
+  const known = await unless(admin.describeQueueStale(group), 'UNKNOWN_GROUP');
+  return known?.value.filter((p) => p.topic === topic).length ?? 0;
 }
 
 /** Applies or warns of the settings in which the topic differs from the request. */
@@ -131,8 +151,7 @@ async function startGroup(
   try {
     while (performance.now() < deadline) {
       await limited(pollMs, (signal) => worker.poll({ signal })); // throws if it cannot join
-      const known = await unless(admin.describeQueue(group), 'UNKNOWN_GROUP');
-      if ((known?.value.filter((p) => p.topic === topic).length ?? 0) >= partitions.length) return;
+      if ((await partitionsStarted(admin, group, topic)) >= partitions.length) return;
     }
     throw new PulseError('UNREACHABLE', `queue group "${group}" did not start; repeat the call`);
   } finally {

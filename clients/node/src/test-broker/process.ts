@@ -15,6 +15,7 @@ const small = {
   'memory.limit': '256MiB',
   'storage.journal-size': '16MiB',
   'storage.journal-file-size': '4MiB',
+  'topics.queue-backoff': '0s',
 };
 export const startMs = 60_000;
 
