@@ -21,6 +21,15 @@ pub struct TopicOptions<'a> {
     pub config: &'a [(&'a str, &'a str)],
 }
 
+/// Whether a list of all topics needs a controller.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Listing {
+    /// The controller confirms the list.
+    Complete,
+    /// The list can lack the newest topics. An application's startup uses this.
+    Stale,
+}
+
 /// All topics, and the metadata version of the oldest page that they came in.
 struct TopicList {
     epoch: u64,
@@ -96,13 +105,37 @@ impl Admin {
 
     /// Sends a change with the metadata epoch, so that a delayed request can't undo a later one.
     async fn guarded<R: Request>(&self, request: impl Fn(u64) -> R) -> Result<()> {
-        let brokers = MetadataRequest { selection: TopicSelection::NAMES, ..Default::default() };
-        let mut epoch = retry(self.limit(), || self.0.metadata(&brokers)).await?.metadata_epoch;
+        let mut epoch = self.metadata_epoch().await?;
         loop {
             let Err(e) = self.change(&request(epoch)).await else { return Ok(()) };
             match e.details().filter(|d| d.code == Code::STALE_EPOCH && d.limit > epoch) {
                 Some(newer) => epoch = newer.limit, // the caller still wants the change
                 None => return Err(e),
+            }
+        }
+    }
+
+    async fn metadata_epoch(&self) -> Result<u64> {
+        let brokers = MetadataRequest { selection: TopicSelection::NAMES, ..Default::default() };
+        Ok(retry(self.limit(), || self.0.metadata(&brokers)).await?.metadata_epoch)
+    }
+
+    /// Sets a topic setting to the result of `next`, unless that is `None`. If another client
+    /// changes the topic meanwhile, `next` is called again.
+    pub(crate) async fn update_setting(
+        &self,
+        name: &str,
+        key: &str,
+        next: impl Fn(&DescribeTopicResponse) -> Option<String>,
+    ) -> Result<()> {
+        loop {
+            let metadata_epoch = self.metadata_epoch().await?;
+            let Some(value) = next(&self.describe_topic(name).await?) else { return Ok(()) };
+            let (name, set) = (name.into(), settings(&[(key, &value)]));
+            let request = AlterTopicRequest { name, set, metadata_epoch, ..Default::default() };
+            match self.change(&request).await {
+                Err(e) if e.code() == Code::STALE_EPOCH => {}
+                outcome => return outcome.map(drop),
             }
         }
     }
@@ -155,7 +188,8 @@ impl Admin {
     }
 
     /// Increases a topic's partition count, applies the settings in `set`, and resets those in
-    /// `unset` to the broker's defaults.
+    /// `unset` to the broker's defaults. A change that would lose or reorder messages fails with
+    /// `UNCONFIRMED_DATA_LOSS`, and the error has the counts.
     pub async fn alter_topic(
         &self,
         name: &str,
@@ -163,11 +197,34 @@ impl Admin {
         set: &[(&str, &str)],
         unset: &[&str],
     ) -> Result<()> {
+        self.send_topic_change(name, partitions, set, unset, false).await
+    }
+
+    /// Like [`Admin::alter_topic`], but the change may lose or reorder messages.
+    pub async fn alter_topic_allowing_data_loss(
+        &self,
+        name: &str,
+        partitions: Option<u32>,
+        set: &[(&str, &str)],
+        unset: &[&str],
+    ) -> Result<()> {
+        self.send_topic_change(name, partitions, set, unset, true).await
+    }
+
+    async fn send_topic_change(
+        &self,
+        name: &str,
+        partitions: Option<u32>,
+        set: &[(&str, &str)],
+        unset: &[&str],
+        allow_data_loss: bool,
+    ) -> Result<()> {
         let request = AlterTopicRequest {
             name: name.into(),
             partitions: partitions.unwrap_or(0),
             set: settings(set),
             unset: unset.iter().map(|key| key.to_string()).collect(),
+            allow_data_loss,
             ..Default::default()
         };
         self.guarded(|metadata_epoch| AlterTopicRequest { metadata_epoch, ..request.clone() })
@@ -211,12 +268,17 @@ impl Admin {
 
     /// Lists all topics.
     pub async fn topics(&self) -> Result<Vec<MetadataTopic>> {
-        Ok(self.list_topics(false).await?.topics)
+        self.all_topics(Listing::Complete).await
     }
 
-    async fn list_topics(&self, doubtful: bool) -> Result<TopicList> {
+    pub(crate) async fn all_topics(&self, listing: Listing) -> Result<Vec<MetadataTopic>> {
+        Ok(self.list_topics(listing, false).await?.topics)
+    }
+
+    async fn list_topics(&self, listing: Listing, doubtful: bool) -> Result<TopicList> {
         let mut list = TopicList { epoch: u64::MAX, topics: Vec::new() };
-        let mut request = MetadataRequest::default();
+        let complete = listing == Listing::Complete;
+        let mut request = MetadataRequest { complete, ..Default::default() };
         loop {
             let page = retry(self.limit(), || self.0.ask_metadata(&request, doubtful)).await?;
             list.epoch = list.epoch.min(page.metadata_epoch);
@@ -230,9 +292,13 @@ impl Admin {
 
     /// Lists the topics for one attempt of a query. A retry may get them from another broker.
     /// Either one may be cut off from the others, so the newest list counts.
-    async fn newest_topics(&self, newest: &NewestTopics) -> Result<Arc<TopicList>> {
+    async fn newest_topics(
+        &self,
+        listing: Listing,
+        newest: &NewestTopics,
+    ) -> Result<Arc<TopicList>> {
         let known = newest.lock().clone();
-        let listed = Arc::new(self.list_topics(known.is_some()).await?);
+        let listed = Arc::new(self.list_topics(listing, known.is_some()).await?);
         let list = known.filter(|known| known.epoch > listed.epoch).unwrap_or(listed);
         *newest.lock() = Some(list.clone());
         Ok(list)
@@ -307,6 +373,7 @@ impl Admin {
         retry(self.limit(), || {
             self.ask_leaders(
                 &request,
+                Listing::Complete,
                 &newest,
                 |a| (a.items, a.coverage),
                 |p| (p.topic_id, p.partition),
@@ -320,11 +387,20 @@ impl Admin {
         &self,
         group: &str,
     ) -> Result<BTreeMap<TopicPartition, QueuePartition>> {
+        self.queue_partitions(group, Listing::Complete).await
+    }
+
+    pub(crate) async fn queue_partitions(
+        &self,
+        group: &str,
+        listing: Listing,
+    ) -> Result<BTreeMap<TopicPartition, QueuePartition>> {
         let request = DescribeQueueRequest { group: group.into(), all: true, ..Default::default() };
         let newest = NewestTopics::default();
         retry(self.limit(), || {
             self.ask_leaders(
                 &request,
+                listing,
                 &newest,
                 |a| (a.items, a.coverage),
                 |p| (p.topic_id, p.partition),
@@ -334,15 +410,41 @@ impl Admin {
     }
 
     /// Applies the queue group settings in `set`, such as `order` or `max.rate`, and resets those
-    /// in `unset` to their defaults.
+    /// in `unset` to their defaults. A change that would skip, fail or reorder jobs fails with
+    /// `UNCONFIRMED_DATA_LOSS`, and the error has the counts.
     pub async fn alter_queue(
         &self,
         group: &str,
         set: &[(&str, &str)],
         unset: &[&str],
     ) -> Result<()> {
-        let (set, unset) = (settings(set), unset.iter().map(|key| key.to_string()).collect());
-        let request = AlterQueueRequest { group: group.into(), set, unset, ..Default::default() };
+        self.send_queue_change(group, set, unset, false).await
+    }
+
+    /// Like [`Admin::alter_queue`], but the change may skip, fail or reorder jobs.
+    pub async fn alter_queue_allowing_data_loss(
+        &self,
+        group: &str,
+        set: &[(&str, &str)],
+        unset: &[&str],
+    ) -> Result<()> {
+        self.send_queue_change(group, set, unset, true).await
+    }
+
+    async fn send_queue_change(
+        &self,
+        group: &str,
+        set: &[(&str, &str)],
+        unset: &[&str],
+        allow_data_loss: bool,
+    ) -> Result<()> {
+        let request = AlterQueueRequest {
+            group: group.into(),
+            set: settings(set),
+            unset: unset.iter().map(|key| key.to_string()).collect(),
+            allow_data_loss,
+            ..Default::default()
+        };
         self.guarded(|metadata_epoch| AlterQueueRequest { metadata_epoch, ..request.clone() }).await
     }
 
@@ -369,11 +471,13 @@ impl Admin {
     async fn ask_leaders<R: Request, T>(
         &self,
         request: &R,
+        listing: Listing,
         newest: &NewestTopics,
         split: Split<R::Response, T>,
         key: fn(&T) -> ([u8; 16], u32),
     ) -> Result<BTreeMap<TopicPartition, T>> {
-        let (topics, mut all) = (&self.newest_topics(newest).await?.topics, BTreeMap::new());
+        let (topics, mut all) =
+            (&self.newest_topics(listing, newest).await?.topics, BTreeMap::new());
         let names: HashMap<_, _> = topics.iter().map(|t| (t.topic_id, t.name.as_str())).collect();
         let led: Vec<_> =
             topics.iter().map(|t| (t.name.as_str(), t.topic_id, &t.partitions[..])).collect();

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::OnceLock;
 
+use crate::admin::Listing;
 use crate::member::CHECKED_TOPICS_MAX;
 use crate::net::Place;
 use crate::protocol::JoinGroupRequest;
@@ -41,7 +42,7 @@ impl Starts {
 async fn count_partitions(admin: &Admin, join: &JoinGroupRequest) -> Result<PartitionCounts> {
     if !join.pattern.is_empty() || join.topics.len() > CHECKED_TOPICS_MAX {
         return Ok(admin
-            .topics()
+            .all_topics(Listing::Stale)
             .await?
             .iter()
             .map(|t| (t.topic_id, t.partitions.len()))

@@ -94,7 +94,7 @@ async fn the_readme_worker_retries_and_dead_letters() -> Result<()> {
         failed
     };
     let (worked, failed) = tokio::join!(work(&client), watch);
-    assert!(failed?.headers.contains(&("mq-attempts".into(), Some("5".into()))));
+    assert!(failed?.headers.contains(&("mq-attempts".into(), Some("10".into()))));
     worked
 }
 

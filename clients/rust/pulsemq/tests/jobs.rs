@@ -37,12 +37,12 @@ async fn changed_settings_and_missing_topics_are_logged() -> Result<()> {
     admin.create_queue("t", "t", Default::default()).await?;
     let settings = admin.describe_topic("t").await?.configs;
     assert!(settings.iter().any(|s| s.value == "reject-producers"));
-    let config = &[("queue.backoff.ms", "60000, 90s"), ("retention.bytes", "1024MiB")];
+    let config = &[("queue.backoff.ms", "60000, 90000"), ("retention.bytes", "1024MiB")];
     let changed = TopicOptions { config, ..Default::default() };
     admin.create_queue("t", "t", changed).await?;
     admin.create_or_update_queue("t", "t", changed).await?;
     admin.create_queue("t", "t", changed).await?;
-    assert_eq!((logged("not \"60000, 90s\""), logged("not \"1024MiB\"")), (1, 1));
+    assert_eq!((logged("not \"60000, 90000\""), logged("not \"1024MiB\"")), (1, 1));
 
     let _worker = client.queue_consumer("t", &["emials"], Default::default())?;
     soon(async {

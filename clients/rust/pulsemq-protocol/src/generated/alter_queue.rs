@@ -23,6 +23,11 @@ pub struct AlterQueueRequest {
     /// group's settings since then, the request fails with STALE_EPOCH. See "Delayed admin
     /// requests" in errors.md.
     pub metadata_epoch: u64,
+    /// Make the change even if it loses or reorders messages.
+    pub allow_data_loss: bool,
+    /// Only count the messages that the change would lose or reorder, and return them in
+    /// `data_loss`. It needs `validate_only`, and the `see` permission is enough.
+    pub count_only: bool,
 }
 
 impl Structure for AlterQueueRequest {
@@ -38,6 +43,8 @@ impl Structure for AlterQueueRequest {
         r.tags("alter_queue_request", |tag, r| {
             match tag {
                 7 => m.metadata_epoch = r.u64("alter_queue_request.metadata_epoch")?,
+                8 => m.allow_data_loss = r.bool("alter_queue_request.allow_data_loss")?,
+                9 => m.count_only = r.bool("alter_queue_request.count_only")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -54,6 +61,12 @@ impl Structure for AlterQueueRequest {
         let mut tags = Tags::default();
         if self.metadata_epoch != u64::default() {
             tags.add(7, |b| b.put_number(self.metadata_epoch));
+        }
+        if self.allow_data_loss {
+            tags.add(8, |b| b.put_number(u8::from(self.allow_data_loss)));
+        }
+        if self.count_only {
+            tags.add(9, |b| b.put_number(u8::from(self.count_only)));
         }
         b.put_tags(&tags);
     }
@@ -72,18 +85,38 @@ impl crate::Request for AlterQueueRequest {
 /// Confirms that the change is durable.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AlterQueueResponse {
+    /// True if the request had `count_only`. Brokers before release 0.10 never set it.
+    pub counted: bool,
+    /// With `count_only`, the text with which the change would be refused. Absent if it would not
+    /// be.
+    pub data_loss: String,
 }
 
 impl Structure for AlterQueueResponse {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
+            ..Self::default()
         };
-        r.skip_tags("alter_queue_response")?;
+        r.tags("alter_queue_response", |tag, r| {
+            match tag {
+                0 => m.counted = r.bool("alter_queue_response.counted")?,
+                1 => m.data_loss = r.string("alter_queue_response.data_loss")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
     fn write(&self, b: &mut BytesMut) {
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.counted {
+            tags.add(0, |b| b.put_number(u8::from(self.counted)));
+        }
+        if !self.data_loss.is_empty() {
+            tags.add(1, |b| b.put_sized(self.data_loss.as_bytes()));
+        }
+        b.put_tags(&tags);
     }
 }
 

@@ -28,6 +28,11 @@ pub struct AlterTopicRequest {
     /// topic since then, the request fails with STALE_EPOCH. See "Delayed admin requests" in
     /// errors.md.
     pub metadata_epoch: u64,
+    /// Make the change even if it loses or reorders messages.
+    pub allow_data_loss: bool,
+    /// Only count the messages that the change would lose or reorder, and return them in
+    /// `data_loss`. It needs `validate_only`, and the `see` permission is enough.
+    pub count_only: bool,
 }
 
 impl Structure for AlterTopicRequest {
@@ -45,6 +50,8 @@ impl Structure for AlterTopicRequest {
             match tag {
                 0 => m.partitions = r.u32("alter_topic_request.partitions")?,
                 7 => m.metadata_epoch = r.u64("alter_topic_request.metadata_epoch")?,
+                8 => m.allow_data_loss = r.bool("alter_topic_request.allow_data_loss")?,
+                9 => m.count_only = r.bool("alter_topic_request.count_only")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -65,6 +72,12 @@ impl Structure for AlterTopicRequest {
         }
         if self.metadata_epoch != u64::default() {
             tags.add(7, |b| b.put_number(self.metadata_epoch));
+        }
+        if self.allow_data_loss {
+            tags.add(8, |b| b.put_number(u8::from(self.allow_data_loss)));
+        }
+        if self.count_only {
+            tags.add(9, |b| b.put_number(u8::from(self.count_only)));
         }
         b.put_tags(&tags);
     }
@@ -87,22 +100,42 @@ pub struct AlterTopicResponse {
     pub topic_id: [u8; 16],
     /// Number of partitions after the change.
     pub partitions: u32,
+    /// True if the request had `count_only`. Brokers before release 0.10 never set it.
+    pub counted: bool,
+    /// With `count_only`, the text with which the change would be refused. Absent if it would not
+    /// be.
+    pub data_loss: String,
 }
 
 impl Structure for AlterTopicResponse {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             topic_id: r.topic_id("alter_topic_response.topic_id")?,
             partitions: r.u32("alter_topic_response.partitions")?,
+            ..Self::default()
         };
-        r.skip_tags("alter_topic_response")?;
+        r.tags("alter_topic_response", |tag, r| {
+            match tag {
+                0 => m.counted = r.bool("alter_topic_response.counted")?,
+                1 => m.data_loss = r.string("alter_topic_response.data_loss")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
     fn write(&self, b: &mut BytesMut) {
         b.extend_from_slice(self.topic_id.as_slice());
         b.put_number(self.partitions);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.counted {
+            tags.add(0, |b| b.put_number(u8::from(self.counted)));
+        }
+        if !self.data_loss.is_empty() {
+            tags.add(1, |b| b.put_sized(self.data_loss.as_bytes()));
+        }
+        b.put_tags(&tags);
     }
 }
 

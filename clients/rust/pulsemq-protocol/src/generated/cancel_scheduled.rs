@@ -6,8 +6,8 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Selects the messages to cancel. Either set `all` or `deliver`, or list 1 to 1,000 keys and IDs
-/// that total at most 64 KiB.
+/// Selects the messages to cancel. Either set `all`, `one` or `deliver`, or list 1 to 1,000 keys
+/// and IDs that total at most 64 KiB.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CancelScheduledRequest {
     /// The ID of the schedule topic, from METADATA.
@@ -22,6 +22,9 @@ pub struct CancelScheduledRequest {
     /// Deliver one message now instead of at its due time. `matches` must be empty, so a broker
     /// before 0.4 returns INVALID_REQUEST.
     pub deliver: Option<EarlyDelivery>,
+    /// Cancel only this message. `matches` must be empty, so a broker before 0.10 returns
+    /// INVALID_REQUEST. Needs feature level 10.
+    pub one: Option<EarlyDelivery>,
 }
 
 impl Structure for CancelScheduledRequest {
@@ -36,6 +39,7 @@ impl Structure for CancelScheduledRequest {
             match tag {
                 0 => m.all = r.bool("cancel_scheduled_request.all")?,
                 1 => m.deliver = Some(EarlyDelivery::read(r)?),
+                2 => m.one = Some(EarlyDelivery::read(r)?),
                 _ => r.skip(),
             }
             Ok(())
@@ -53,6 +57,9 @@ impl Structure for CancelScheduledRequest {
         }
         if let Some(x) = &self.deliver {
             tags.add(1, |b| x.write(b));
+        }
+        if let Some(x) = &self.one {
+            tags.add(2, |b| x.write(b));
         }
         b.put_tags(&tags);
     }
@@ -73,6 +80,9 @@ impl crate::Request for CancelScheduledRequest {
 pub struct CancelScheduledResponse {
     /// For `deliver`, true if the message was found and is now on its way to the topic.
     pub delivered: bool,
+    /// For `one`, true if this request canceled the message. False if it was already due,
+    /// delivered or canceled.
+    pub canceled: bool,
 }
 
 impl Structure for CancelScheduledResponse {
@@ -83,6 +93,7 @@ impl Structure for CancelScheduledResponse {
         r.tags("cancel_scheduled_response", |tag, r| {
             match tag {
                 0 => m.delivered = r.bool("cancel_scheduled_response.delivered")?,
+                1 => m.canceled = r.bool("cancel_scheduled_response.canceled")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -95,6 +106,9 @@ impl Structure for CancelScheduledResponse {
         if self.delivered {
             tags.add(0, |b| b.put_number(u8::from(self.delivered)));
         }
+        if self.canceled {
+            tags.add(1, |b| b.put_number(u8::from(self.canceled)));
+        }
         b.put_tags(&tags);
     }
 }
@@ -105,15 +119,15 @@ impl Message for CancelScheduledResponse {
     const ANSWER: bool = true;
 }
 
-/// The message to deliver now. If several pending messages have its key or ID and its due time,
-/// the request fails with INVALID_REQUEST. Below feature level 10, the key or ID alone must be
-/// unique.
+/// The message to deliver now or to cancel. If several pending messages have its key or ID and
+/// its due time, the request fails with INVALID_REQUEST. Below feature level 10, the key or ID
+/// alone must be unique.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EarlyDelivery {
     /// The message's key or ID.
     pub message: ScheduledMatch,
-    /// Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from delivering a
-    /// newer message with the same key.
+    /// Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from affecting a newer
+    /// message with the same key.
     pub due_ms: i64,
 }
 
@@ -139,7 +153,7 @@ impl Structure for EarlyDelivery {
 pub struct ScheduledMatch {
     /// True to match the mq-id header, false to match the key.
     pub by_id: bool,
-    /// The key or ID. It can be empty only to deliver a message that has neither.
+    /// The key or ID. It can be empty only to deliver or cancel one message that has neither.
     pub value: Bytes,
 }
 

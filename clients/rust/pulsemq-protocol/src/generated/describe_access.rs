@@ -22,6 +22,9 @@ pub struct DescribeAccessRequest {
     /// With with_acls: true to get what a client needs to check changes in advance. See
     /// access_review.
     pub for_review: bool,
+    /// True to identify the caller without listing anything. This needs no confirmation, so it
+    /// works during an outage.
+    pub caller_only: bool,
 }
 
 impl Structure for DescribeAccessRequest {
@@ -36,6 +39,7 @@ impl Structure for DescribeAccessRequest {
                 1 => m.with_acls = r.bool("describe_access_request.with_acls")?,
                 2 => m.after_acl = Some(AccessAcl::read(r)?),
                 3 => m.for_review = r.bool("describe_access_request.for_review")?,
+                4 => m.caller_only = r.bool("describe_access_request.caller_only")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -57,6 +61,9 @@ impl Structure for DescribeAccessRequest {
         }
         if self.for_review {
             tags.add(3, |b| b.put_number(u8::from(self.for_review)));
+        }
+        if self.caller_only {
+            tags.add(4, |b| b.put_number(u8::from(self.caller_only)));
         }
         b.put_tags(&tags);
     }

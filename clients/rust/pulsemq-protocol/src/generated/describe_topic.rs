@@ -66,18 +66,28 @@ pub struct DescribeTopicResponse {
     pub partitions: Vec<PartitionDescription>,
     /// Every setting, sorted by key.
     pub configs: Vec<TopicConfigEntry>,
+    /// True if this is the dead-letter topic of a topic or a queue group, so it can't be deleted.
+    /// Absent from brokers before release 0.10.
+    pub receives_dead_letters: bool,
 }
 
 impl Structure for DescribeTopicResponse {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             topic_id: r.topic_id("describe_topic_response.topic_id")?,
             name: r.string("describe_topic_response.name")?,
             replicas: r.u16("describe_topic_response.replicas")?,
             partitions: r.list("describe_topic_response.partitions", 46, PartitionDescription::read)?,
             configs: r.list("describe_topic_response.configs", 5, TopicConfigEntry::read)?,
+            ..Self::default()
         };
-        r.skip_tags("describe_topic_response")?;
+        r.tags("describe_topic_response", |tag, r| {
+            match tag {
+                0 => m.receives_dead_letters = r.bool("describe_topic_response.receives_dead_letters")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -87,7 +97,11 @@ impl Structure for DescribeTopicResponse {
         b.put_number(self.replicas);
         b.put_list(&self.partitions, |b, x| x.write(b));
         b.put_list(&self.configs, |b, x| x.write(b));
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.receives_dead_letters {
+            tags.add(0, |b| b.put_number(u8::from(self.receives_dead_letters)));
+        }
+        b.put_tags(&tags);
     }
 }
 

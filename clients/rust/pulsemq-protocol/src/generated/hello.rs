@@ -18,6 +18,9 @@ pub struct HelloRequest {
     pub client_version: String,
     /// The command versions that the client supports. Optional.
     pub commands: Vec<CommandRange>,
+    /// True to get listings that the controller has not confirmed, in order to inspect a node
+    /// that is cut off. See METADATA.
+    pub allow_stale: bool,
 }
 
 impl Structure for HelloRequest {
@@ -31,6 +34,7 @@ impl Structure for HelloRequest {
         r.tags("hello_request", |tag, r| {
             match tag {
                 0 => m.commands = r.list("hello_request.commands", 4, CommandRange::read)?,
+                1 => m.allow_stale = r.bool("hello_request.allow_stale")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -45,6 +49,9 @@ impl Structure for HelloRequest {
         let mut tags = Tags::default();
         if !self.commands.is_empty() {
             tags.add(0, |b| b.put_list(&self.commands, |b, x| x.write(b)));
+        }
+        if self.allow_stale {
+            tags.add(1, |b| b.put_number(u8::from(self.allow_stale)));
         }
         b.put_tags(&tags);
     }

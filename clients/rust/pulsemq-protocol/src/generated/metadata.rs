@@ -32,18 +32,28 @@ pub struct MetadataRequest {
     pub cursor: Bytes,
     /// Maximum topics per page. 0 uses the broker's default.
     pub page_topics_max: u32,
+    /// True to fail instead of omitting a topic that the node has not heard of. It needs a
+    /// controller, and is ignored unless selection is 0.
+    pub complete: bool,
 }
 
 impl Structure for MetadataRequest {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             selection: TopicSelection(r.u8("metadata_request.selection")?),
             names: r.list("metadata_request.names", 1, |r| r.string("metadata_request.names"))?,
             ids: r.list("metadata_request.ids", 16, |r| r.topic_id("metadata_request.ids"))?,
             cursor: r.bytes("metadata_request.cursor")?,
             page_topics_max: r.u32("metadata_request.page_topics_max")?,
+            ..Self::default()
         };
-        r.skip_tags("metadata_request")?;
+        r.tags("metadata_request", |tag, r| {
+            match tag {
+                0 => m.complete = r.bool("metadata_request.complete")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -53,7 +63,11 @@ impl Structure for MetadataRequest {
         b.put_list(&self.ids, |b, x| b.extend_from_slice(x.as_slice()));
         b.put_sized(&self.cursor);
         b.put_number(self.page_topics_max);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.complete {
+            tags.add(0, |b| b.put_number(u8::from(self.complete)));
+        }
+        b.put_tags(&tags);
     }
 }
 

@@ -154,6 +154,9 @@ impl Code {
     /// A setting is invalid. The text lists each invalid key and value, and the closest known
     /// key.
     pub const INVALID_CONFIG: Self = Self(36);
+    /// The change would lose or reorder messages. Nothing was changed. The text has the counts,
+    /// or says why they are unknown. To make the change anyway, set allow_data_loss.
+    pub const UNCONFIRMED_DATA_LOSS: Self = Self(37);
     /// This broker does not lead the partition. Send the request to the leader. Refresh the
     /// metadata if the error does not name one.
     pub const NOT_LEADER: Self = Self(50);
@@ -273,6 +276,7 @@ impl Code {
             Self::INVALID_PARTITION_COUNT => ("INVALID_PARTITION_COUNT", false, "the partition count is invalid"),
             Self::INVALID_REPLICATION_FACTOR => ("INVALID_REPLICATION_FACTOR", false, "the replication factor is invalid"),
             Self::INVALID_CONFIG => ("INVALID_CONFIG", false, "a setting is invalid"),
+            Self::UNCONFIRMED_DATA_LOSS => ("UNCONFIRMED_DATA_LOSS", false, "the change would lose or reorder messages"),
             Self::NOT_LEADER => ("NOT_LEADER", true, "this broker does not lead the partition"),
             Self::FENCED_LEADER_EPOCH => ("FENCED_LEADER_EPOCH", true, "the request's leader epoch is out of date"),
             Self::UNKNOWN_LEADER_EPOCH => ("UNKNOWN_LEADER_EPOCH", true, "the request's leader epoch is newer than the broker's"),

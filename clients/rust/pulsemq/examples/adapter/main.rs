@@ -72,6 +72,10 @@ async fn administer(admin: Admin, verb: &str, f: &Fields) -> Result<String> {
             .create_queue(topic, group, TopicOptions { partitions, replicas: 0, config })
             .await
             .map(done),
+        "alter_topic" if f.get("allow_data_loss") == Some(true) => {
+            let partitions = f.get("partitions");
+            admin.alter_topic_allowing_data_loss(topic, partitions, config, &[]).await.map(done)
+        }
         "alter_topic" => admin.alter_topic(topic, f.get("partitions"), config, &[]).await.map(done),
         "delete_topic" => admin.delete_topic(topic).await.map(done),
         "describe_topic" => {
@@ -104,7 +108,11 @@ async fn administer(admin: Admin, verb: &str, f: &Fields) -> Result<String> {
         "alter_queue" => {
             let set: Vec<_> = config.iter().copied().filter(|c| !c.1.is_empty()).collect();
             let unset: Vec<_> = config.iter().filter(|c| c.1.is_empty()).map(|c| c.0).collect();
-            admin.alter_queue(group, &set, &unset).await.map(done)
+            if f.get("allow_data_loss") == Some(true) {
+                admin.alter_queue_allowing_data_loss(group, &set, &unset).await.map(done)
+            } else {
+                admin.alter_queue(group, &set, &unset).await.map(done)
+            }
         }
         "pause_queue" => admin.pause_queue(group).await.map(done),
         "resume_queue" => admin.resume_queue(group).await.map(done),

@@ -6,8 +6,9 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::QueueConsumer;
+use crate::admin::Listing;
 use crate::error::require;
-use crate::protocol::GroupKind;
+use crate::protocol::{DescribeTopicResponse, GroupKind};
 use crate::{Admin, Code, ErrorKind, QueueOptions, Result, TopicOptions};
 
 const DEFAULTS: [(&str, &str); 2] =
@@ -16,6 +17,7 @@ const DEFAULTS: [(&str, &str); 2] =
 const NEWER_DEFAULTS: [(&str, &str); 2] =
     [("queue.backoff.jitter.percent", "20"), ("retention.unfinished", "reject-producers")];
 const DEAD_LETTER_TOPIC: &str = "dead.letter.topic";
+const GROUPS: &str = "queue.groups";
 const POLL: Duration = Duration::from_millis(20);
 
 /// Turns a failure with one of the codes into `None`.
@@ -49,12 +51,23 @@ fn normalize(key: &str, value: &str) -> String {
     text.split(',').map(item).collect::<Option<Vec<_>>>().map_or(value.into(), |n| format!("{n:?}"))
 }
 
+/// Returns the topic's `queue.groups` with the group added, or `None` if the group may start.
+fn list_with(group: &str, topic: &DescribeTopicResponse) -> Option<String> {
+    let setting = |key| topic.configs.iter().find(|s| s.key == key).map_or("", |s| &s.value);
+    let list = setting(GROUPS);
+    let listed = list.split(',').any(|name| name.trim() == group);
+    (!listed && !list.is_empty() && setting("mirror") != "true").then(|| format!("{list},{group}"))
+}
+
 impl Admin {
     /// Creates a topic, the dead-letter topic `NAME.dead` and a queue group.
     ///
     /// A failing job gets 10 attempts over about five hours, unless the options' `config` overrides
     /// that. It is safe to call this at every startup. If the topic exists and differs from the
     /// options, this logs a warning and leaves the topic unchanged.
+    ///
+    /// A queue accepts only the groups that were created on it. To add one, call this again with
+    /// that group, which needs the `manage` permission on the topic.
     pub async fn create_queue(
         &self,
         name: &str,
@@ -90,10 +103,29 @@ impl Admin {
         }
         // An existing queue needs no permission to create topics.
         if unless(self.describe_topic(name).await, &[Code::UNKNOWN_TOPIC])?.is_none() {
-            unless(self.create_queue_topics(name, options).await, &[Code::TOPIC_EXISTS])?;
+            unless(self.create_queue_topics(name, group, options).await, &[Code::TOPIC_EXISTS])?;
         }
         self.compare(name, options, update).await?;
+        if options.config.iter().all(|(key, _)| *key != GROUPS) {
+            self.list_group(group, name).await?;
+        }
         self.start_group(group, name).await
+    }
+
+    /// Adds a group that has not started yet to the topic's `queue.groups`, if it has such a list.
+    async fn list_group(&self, group: &str, topic: &str) -> Result<()> {
+        if list_with(group, &self.describe_topic(topic).await?).is_none()
+            || self.partitions_started(group, topic).await? > 0
+        {
+            return Ok(());
+        }
+        self.update_setting(topic, GROUPS, |current| list_with(group, current)).await
+    }
+
+    async fn partitions_started(&self, group: &str, topic: &str) -> Result<usize> {
+        let known =
+            unless(self.queue_partitions(group, Listing::Stale).await, &[Code::UNKNOWN_GROUP])?;
+        Ok(known.unwrap_or_default().keys().filter(|p| &*p.topic == topic).count())
     }
 
     /// Logs how a topic differs from the options, except for the settings that `update` applies.
@@ -123,7 +155,12 @@ impl Admin {
         if changed.is_empty() { Ok(()) } else { self.alter_topic(name, None, &changed, &[]).await }
     }
 
-    async fn create_queue_topics(&self, name: &str, options: TopicOptions<'_>) -> Result<()> {
+    async fn create_queue_topics(
+        &self,
+        name: &str,
+        group: &str,
+        options: TopicOptions<'_>,
+    ) -> Result<()> {
         let usual = format!("{name}.dead");
         let mut wanted: BTreeMap<_, _> = DEFAULTS.iter().chain(options.config).copied().collect();
         let dead = wanted.remove(DEAD_LETTER_TOPIC).unwrap_or(&usual);
@@ -131,7 +168,7 @@ impl Admin {
         let mut config: Vec<_> = wanted.into_iter().collect();
         // Validate first, so that a wrong setting leaves no dead-letter topic behind.
         self.create(name, TopicOptions { config: &config, ..options }, true).await?;
-        for setting in NEWER_DEFAULTS {
+        for setting in NEWER_DEFAULTS.into_iter().chain([(GROUPS, group)]) {
             if config.iter().all(|(key, _)| *key != setting.0) {
                 config.push(setting);
                 let checked = self.create(name, TopicOptions { config: &config, ..options }, true);
@@ -160,9 +197,7 @@ impl Admin {
                     ended.transpose()?;
                     return Err(ErrorKind::Closed.because("the client is closed"));
                 }
-                let known = unless(self.describe_queue(group).await, &[Code::UNKNOWN_GROUP])?;
-                let known = known.unwrap_or_default();
-                if known.keys().filter(|p| &*p.topic == topic).count() >= partitions {
+                if self.partitions_started(group, topic).await? >= partitions {
                     return Ok(());
                 }
             }

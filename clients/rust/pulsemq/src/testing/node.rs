@@ -14,7 +14,7 @@ use crate::waiting::random;
 pub const START_TIMEOUT: Duration = Duration::from_secs(60);
 pub const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-const SMALL: [&str; 7] = [
+const SMALL: [&str; 8] = [
     "broker.shards=1",
     "broker.reactors=1",
     "broker.pin-threads=false",
@@ -22,6 +22,7 @@ const SMALL: [&str; 7] = [
     "memory.limit=256MiB",
     "storage.journal-size=16MiB",
     "storage.journal-file-size=4MiB",
+    "topics.queue-backoff=0s",
 ];
 
 pub fn find_program() -> PathBuf {
