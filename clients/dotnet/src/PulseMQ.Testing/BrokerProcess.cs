@@ -20,6 +20,7 @@ internal sealed class BrokerProcess(
         "storage.journal-size=16MiB",
         "storage.journal-file-size=4MiB",
         "kafka.port=off",
+        "topics.queue-backoff=0s",
     ];
 
     private Process? process;

@@ -56,6 +56,7 @@ public sealed partial class Admin
             request.Write,
             (FetchOffsetsResponse answer) => (answer.Items.AsEnumerable(), answer.Coverage),
             item => item.Committed < 0 ? item.Error : null,
+            complete: true,
             cancel).ConfigureAwait(false);
         var offsets =
             from topic in topics
@@ -69,14 +70,19 @@ public sealed partial class Admin
     }
 
     /// <inheritdoc/>
-    public async Task<QueueInfo[]> DescribeQueueAsync(
-        string group, CancellationToken cancel = default)
+    public Task<QueueInfo[]> DescribeQueueAsync(string group, CancellationToken cancel = default) =>
+        DescribeQueue(group, complete: true, cancel);
+
+    /// <summary>Unless complete, this needs no controller and can omit new topics.</summary>
+    private async Task<QueueInfo[]> DescribeQueue(
+        string group, bool complete, CancellationToken cancel)
     {
         var request = new DescribeQueueRequest { Group = group, All = true, Items = [] };
         var (topics, items) = await AtAllLeaders(
             request.Write,
             (DescribeQueueResponse answer) => (answer.Items.AsEnumerable(), answer.Coverage),
             item => item.Error,
+            complete,
             cancel).ConfigureAwait(false);
         var found =
             from topic in topics
@@ -120,6 +126,14 @@ public sealed partial class Admin
     public Task AlterQueueAsync(
         string group,
         IReadOnlyDictionary<string, string?> settings,
+        CancellationToken cancel = default) =>
+        AlterQueueAsync(group, allowDataLoss: false, settings, cancel);
+
+    /// <inheritdoc/>
+    public Task AlterQueueAsync(
+        string group,
+        bool allowDataLoss,
+        IReadOnlyDictionary<string, string?> settings,
         CancellationToken cancel = default)
     {
         var unset = settings.ToLookup(each => each.Value is null);
@@ -130,6 +144,7 @@ public sealed partial class Admin
             Unset = [.. unset[true].Select(each => each.Key)],
             ValidateOnly = false,
             TimeoutMs = TimeoutMs,
+            AllowDataLoss = allowDataLoss,
         };
         return Guarded(
             epoch => cluster.Change<AlterQueueResponse>((request with { MetadataEpoch = epoch }).Write),
@@ -171,6 +186,7 @@ public sealed partial class Admin
         Action<Writer> request,
         Func<T, (IEnumerable<TItem>, Coverage?)> split,
         Func<TItem, Failure?> errorOf,
+        bool complete,
         CancellationToken cancel)
         where T : IMessage<T>
         {
@@ -178,7 +194,7 @@ public sealed partial class Admin
         return Retry(async () =>
         {
             // A retry may reach a broker that is cut off from the others, and lacks topics.
-            var listed = await ListTopics(null);
+            var listed = await ListTopics(null, complete);
             newest = listed.Epoch >= newest.Epoch ? listed : newest;
             var topics = newest.Topics;
             var lists = await Task.WhenAll(Leaders(topics).Select(async node =>

@@ -6,6 +6,7 @@ namespace PulseMQ;
 public sealed partial class Admin
 {
     private const string DeadLetterTopic = "dead.letter.topic";
+    private const string QueueGroups = "queue.groups";
 
     // Defaults that a cluster rejects if its feature level is too low.
     private static readonly (string Key, string Value)[] NewerDefaults =
@@ -31,12 +32,62 @@ public sealed partial class Admin
             // Look first, so that an existing queue needs no permission to create topics.
             if (!await Tolerate(Code.UnknownTopic, DescribeTopicAsync(topic.Name, cancel)))
             {
-                await Tolerate(Code.TopicExists, CreateQueueTopics(topic, cancel));
+                await Tolerate(Code.TopicExists, CreateQueueTopics(topic, group, cancel));
             }
 
             await Compare(topic, update, cancel);
+            if (!topic.Settings.ContainsKey(QueueGroups))
+            {
+                await ListGroup(group, topic.Name, cancel);
+            }
+
             await StartQueueGroup(group, topic.Name, cancel);
         }, cancel);
+    }
+
+    /// <summary>Adds a group that has not started yet to the topic's queue.groups.</summary>
+    private async Task ListGroup(string group, string topic, CancellationToken cancel)
+    {
+        if (await ListWithGroup() is null || await CountStarted(group, topic, cancel) > 0)
+        {
+            return;
+        }
+
+        while (true)
+        {
+            // The epoch makes the change fail if another client has changed the list in between.
+            var metadata = await Ask(() => cluster.Metadata.Ask(Metadata.Request([])), cancel);
+            if (await ListWithGroup() is not { } list)
+            {
+                return;
+            }
+
+            var request = new AlterTopicRequest
+            {
+                Name = topic,
+                TopicId = Guid.Empty,
+                Set = [Config(QueueGroups, list)],
+                Unset = [],
+                ValidateOnly = false,
+                TimeoutMs = TimeoutMs,
+                MetadataEpoch = metadata.MetadataEpoch,
+            };
+            var change = Change<AlterTopicResponse>(topic, request.Write, cancel);
+            if (await Tolerate(Code.StaleEpoch, change))
+            {
+                return;
+            }
+        }
+
+        // Returns null if the group may start without a change.
+        async Task<string?> ListWithGroup()
+        {
+            var settings = (await DescribeTopicAsync(topic, cancel)).Settings;
+            var current = settings.GetValueOrDefault(QueueGroups, "");
+            var mayStart = current == "" || settings.GetValueOrDefault("mirror", "") == "true"
+                || current.Split(',').Any(name => name.Trim() == group);
+            return mayStart ? null : $"{current},{group}";
+        }
     }
 
     /// <summary>Logs how a topic differs, except for the settings that an update applies.</summary>
@@ -119,7 +170,7 @@ public sealed partial class Admin
         }
     }
 
-    private async Task CreateQueueTopics(NewTopic topic, CancellationToken cancel)
+    private async Task CreateQueueTopics(NewTopic topic, string group, CancellationToken cancel)
     {
         topic = topic with { Settings = new(topic.Settings) };
         topic.Settings.TryAdd("queue.max.deliveries", "10");
@@ -133,7 +184,7 @@ public sealed partial class Admin
 
         // Validate first, so that a wrong setting leaves no dead-letter topic behind.
         await CreateTopic(topic, validateOnly: true, cancel);
-        foreach (var (key, value) in NewerDefaults)
+        foreach (var (key, value) in NewerDefaults.Append((QueueGroups, group)))
         {
             if (topic.Settings.TryAdd(key, value)
                 && !await Tolerate(Code.InvalidConfig, CreateTopic(topic, validateOnly: true, cancel)))
@@ -186,7 +237,8 @@ public sealed partial class Admin
     {
         try
         {
-            return (await DescribeQueueAsync(group, cancel)).Count(q => q.Partition.Topic == topic);
+            var started = await DescribeQueue(group, complete: false, cancel);
+            return started.Count(q => q.Partition.Topic == topic);
         }
         catch (MqException e) when (e.Retriable || e.Code == Code.UnknownGroup)
         {

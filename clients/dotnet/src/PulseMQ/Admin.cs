@@ -34,6 +34,15 @@ public sealed partial class Admin : IAdmin
         string name,
         IReadOnlyDictionary<string, string?>? settings = null,
         int? partitions = null,
+        CancellationToken cancel = default) =>
+        AlterTopicAsync(name, allowDataLoss: false, settings, partitions, cancel);
+
+    /// <inheritdoc/>
+    public Task AlterTopicAsync(
+        string name,
+        bool allowDataLoss,
+        IReadOnlyDictionary<string, string?>? settings = null,
+        int? partitions = null,
         CancellationToken cancel = default)
     {
         var unset = (settings?.ToList() ?? []).ToLookup(each => each.Value is null);
@@ -46,6 +55,7 @@ public sealed partial class Admin : IAdmin
             ValidateOnly = false,
             TimeoutMs = TimeoutMs,
             Partitions = (uint)Require.Within(partitions ?? 0, 0, int.MaxValue, nameof(partitions)),
+            AllowDataLoss = allowDataLoss,
         };
         return Guarded(
             epoch => Change<AlterTopicResponse>(
@@ -70,7 +80,9 @@ public sealed partial class Admin : IAdmin
 
     /// <inheritdoc/>
     public Task<string[]> ListTopicsAsync(CancellationToken cancel = default) =>
-        Ask(async () => (await Topics(null)).Select(topic => topic.Name).ToArray(), cancel);
+        Ask(
+            async () => (await Topics(null, complete: true)).Select(topic => topic.Name).ToArray(),
+            cancel);
 
     /// <inheritdoc/>
     public async Task<Partition[]> GetPartitionsAsync(
@@ -186,18 +198,21 @@ public sealed partial class Admin : IAdmin
         Partition partition, Func<Task<T>> call, CancellationToken cancel) =>
         cluster.Loop.Run(() => cluster.Retry(partition, call), cancel);
 
-    internal async Task<List<MetadataTopic>> Topics(string[]? names) =>
-        (await ListTopics(names)).Topics;
+    internal async Task<List<MetadataTopic>> Topics(string[]? names, bool complete = false) =>
+        (await ListTopics(names, complete)).Topics;
 
     /// <summary>Returns topics, and the metadata version of their oldest page.</summary>
-    private async Task<(ulong Epoch, List<MetadataTopic> Topics)> ListTopics(string[]? names)
+    /// <remarks>A complete list of all topics needs a controller.</remarks>
+    private async Task<(ulong Epoch, List<MetadataTopic> Topics)> ListTopics(
+        string[]? names, bool complete)
     {
         List<MetadataTopic> topics = [];
         ReadOnlyMemory<byte> cursor = default;
         var epoch = ulong.MaxValue;
         do
         {
-            var page = await cluster.Metadata.Ask(Metadata.Request(names, cursor));
+            var request = Metadata.Request(names, cursor) with { Complete = complete };
+            var page = await cluster.Metadata.Ask(request);
             topics.AddRange(page.Topics);
             cursor = page.Cursor;
             epoch = Math.Min(epoch, page.MetadataEpoch);

@@ -31,6 +31,7 @@ internal sealed class ClientVerbs(MqClient client)
     {
         var settings = r.Pairs("config").ToDictionary(pair => pair[0], pair => pair[1]);
         var partitions = r.Count("partitions");
+        var allowLoss = r["allow_data_loss"] == "true";
         return r.Verb switch
         {
             "close" => client.CloseAsync(r.Timeout),
@@ -41,7 +42,7 @@ internal sealed class ClientVerbs(MqClient client)
             "mark_memory" => Task.FromResult(memoryMark = GC.GetTotalMemory(true)),
             "retained_memory" => Task.FromResult($"bytes={GC.GetTotalMemory(true) - memoryMark}"),
             "request" => SendRequest(r),
-            "alter_topic" => admin.AlterTopicAsync(r.Topic, settings!, partitions),
+            "alter_topic" => admin.AlterTopicAsync(r.Topic, allowLoss, settings!, partitions),
             "delete_topic" => admin.DeleteTopicAsync(r.Topic),
             "delete_records" => admin.DeleteRecordsAsync(r.Partition, r.Number("before") ?? 0),
             "seek_group" => admin.SeekGroupAsync(r.Group, r.Partition, r.Offset),
@@ -49,7 +50,9 @@ internal sealed class ClientVerbs(MqClient client)
             "pause_queue" => admin.PauseQueueAsync(r.Group),
             "resume_queue" => admin.ResumeQueueAsync(r.Group),
             "alter_queue" => admin.AlterQueueAsync(
-                r.Group, settings.ToDictionary(s => s.Key, s => s.Value == "" ? null : s.Value)),
+                r.Group,
+                allowLoss,
+                settings.ToDictionary(s => s.Key, s => s.Value == "" ? null : s.Value)),
             _ => Ask(r),
         };
     }

@@ -14,10 +14,10 @@ internal static class JobTests
         await client.Admin.CreateQueueAsync(new("t", 1));
         var changed = new NewTopic("t")
         {
-            Settings = { ["queue.backoff.ms"] = "60000, 90s", ["retention.bytes"] = "1024MiB" },
+            Settings = { ["queue.backoff.ms"] = "60000, 90000", ["retention.bytes"] = "1024MiB" },
         };
         await client.Admin.CreateQueueAsync(changed);
-        await NextWarningHas("not '60000, 90s'");
+        await NextWarningHas("not '60000, 90000'");
         await client.Admin.CreateOrUpdateQueueAsync(changed);
         await client.Admin.CreateQueueAsync(changed);
         var settings = (await client.Admin.DescribeTopicAsync("t")).Settings;

@@ -14,10 +14,22 @@ public interface IAdmin
 
     /// <summary>
     /// Atomically changes a topic's settings and increases its partition count. A null value resets
-    /// a setting to the broker's default.
+    /// a setting to the broker's default. A change that would lose or reorder messages fails with
+    /// <c>UNCONFIRMED_DATA_LOSS</c>.
     /// </summary>
     Task AlterTopicAsync(
         string name,
+        IReadOnlyDictionary<string, string?>? settings = null,
+        int? partitions = null,
+        CancellationToken cancel = default);
+
+    /// <summary>
+    /// Changes a topic. With <paramref name="allowDataLoss"/>, the change may lose or reorder
+    /// messages.
+    /// </summary>
+    Task AlterTopicAsync(
+        string name,
+        bool allowDataLoss,
         IReadOnlyDictionary<string, string?>? settings = null,
         int? partitions = null,
         CancellationToken cancel = default);
@@ -77,10 +89,21 @@ public interface IAdmin
 
     /// <summary>
     /// Changes queue group settings, such as <c>order</c> or <c>max.rate</c>. A null value resets a
-    /// setting to its default.
+    /// setting to its default. A change that would skip, fail or reorder jobs fails with
+    /// <c>UNCONFIRMED_DATA_LOSS</c>.
     /// </summary>
     Task AlterQueueAsync(
         string group,
+        IReadOnlyDictionary<string, string?> settings,
+        CancellationToken cancel = default);
+
+    /// <summary>
+    /// Changes queue group settings. With <paramref name="allowDataLoss"/>, the change may skip,
+    /// fail or reorder jobs.
+    /// </summary>
+    Task AlterQueueAsync(
+        string group,
+        bool allowDataLoss,
         IReadOnlyDictionary<string, string?> settings,
         CancellationToken cancel = default);
 

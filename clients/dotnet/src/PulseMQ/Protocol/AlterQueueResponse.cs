@@ -7,6 +7,17 @@ namespace PulseMQ.Protocol;
 /// <summary>Confirms that the change is durable.</summary>
 public sealed record AlterQueueResponse : IMessage<AlterQueueResponse>
 {
+    /// <summary>
+    /// True if the request had `count_only`. Brokers before release 0.10 never set it.
+    /// </summary>
+    public bool Counted { get; set; }
+
+    /// <summary>
+    /// With `count_only`, the text with which the change would be refused. Absent if it would not
+    /// be.
+    /// </summary>
+    public string DataLoss { get; set; } = "";
+
     /// <inheritdoc/>
     public static byte Command => 88;
 
@@ -20,13 +31,36 @@ public sealed record AlterQueueResponse : IMessage<AlterQueueResponse>
     public static AlterQueueResponse Read(Reader r)
     {
         var m = new AlterQueueResponse();
-        r.SkipTags("alter_queue_response");
+        foreach (var tag in r.Tags("alter_queue_response"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Counted = r.Bool("alter_queue_response.counted");
+                    break;
+                case 1:
+                    m.DataLoss = r.Text("alter_queue_response.data_loss");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
     /// <inheritdoc/>
     public void Write(Writer w)
     {
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Counted)
+        {
+            tags.Add(0, t => t.Bool(Counted));
+        }
+        if (DataLoss.Length > 0)
+        {
+            tags.Add(1, t => t.Text(DataLoss));
+        }
+        w.Tags(tags);
     }
 }

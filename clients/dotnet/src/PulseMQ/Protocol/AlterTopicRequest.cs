@@ -42,6 +42,15 @@ public sealed record AlterTopicRequest : IMessage<AlterTopicRequest>
     /// </summary>
     public ulong MetadataEpoch { get; set; }
 
+    /// <summary>Make the change even if it loses or reorders messages.</summary>
+    public bool AllowDataLoss { get; set; }
+
+    /// <summary>
+    /// Only count the messages that the change would lose or reorder, and return them in
+    /// `data_loss`. It needs `validate_only`, and the `see` permission is enough.
+    /// </summary>
+    public bool CountOnly { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 7;
 
@@ -73,6 +82,12 @@ public sealed record AlterTopicRequest : IMessage<AlterTopicRequest>
                 case 7:
                     m.MetadataEpoch = r.U64("alter_topic_request.metadata_epoch");
                     break;
+                case 8:
+                    m.AllowDataLoss = r.Bool("alter_topic_request.allow_data_loss");
+                    break;
+                case 9:
+                    m.CountOnly = r.Bool("alter_topic_request.count_only");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -98,6 +113,14 @@ public sealed record AlterTopicRequest : IMessage<AlterTopicRequest>
         if (MetadataEpoch != 0)
         {
             tags.Add(7, t => t.U64(MetadataEpoch));
+        }
+        if (AllowDataLoss)
+        {
+            tags.Add(8, t => t.Bool(AllowDataLoss));
+        }
+        if (CountOnly)
+        {
+            tags.Add(9, t => t.Bool(CountOnly));
         }
         w.Tags(tags);
     }

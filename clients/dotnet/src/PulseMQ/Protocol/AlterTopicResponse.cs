@@ -13,6 +13,17 @@ public sealed record AlterTopicResponse : IMessage<AlterTopicResponse>
     /// <summary>Number of partitions after the change.</summary>
     public required uint Partitions { get; init; }
 
+    /// <summary>
+    /// True if the request had `count_only`. Brokers before release 0.10 never set it.
+    /// </summary>
+    public bool Counted { get; set; }
+
+    /// <summary>
+    /// With `count_only`, the text with which the change would be refused. Absent if it would not
+    /// be.
+    /// </summary>
+    public string DataLoss { get; set; } = "";
+
     /// <inheritdoc/>
     public static byte Command => 7;
 
@@ -30,7 +41,21 @@ public sealed record AlterTopicResponse : IMessage<AlterTopicResponse>
             TopicId = r.TopicId("alter_topic_response.topic_id"),
             Partitions = r.U32("alter_topic_response.partitions"),
         };
-        r.SkipTags("alter_topic_response");
+        foreach (var tag in r.Tags("alter_topic_response"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Counted = r.Bool("alter_topic_response.counted");
+                    break;
+                case 1:
+                    m.DataLoss = r.Text("alter_topic_response.data_loss");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -39,6 +64,15 @@ public sealed record AlterTopicResponse : IMessage<AlterTopicResponse>
     {
         w.TopicId(TopicId);
         w.U32(Partitions);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Counted)
+        {
+            tags.Add(0, t => t.Bool(Counted));
+        }
+        if (DataLoss.Length > 0)
+        {
+            tags.Add(1, t => t.Text(DataLoss));
+        }
+        w.Tags(tags);
     }
 }

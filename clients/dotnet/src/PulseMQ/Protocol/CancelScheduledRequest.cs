@@ -5,8 +5,8 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// Selects the messages to cancel. Either set `all` or `deliver`, or list 1 to 1,000 keys and IDs
-/// that total at most 64 KiB.
+/// Selects the messages to cancel. Either set `all`, `one` or `deliver`, or list 1 to 1,000 keys
+/// and IDs that total at most 64 KiB.
 /// </summary>
 public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
 {
@@ -30,6 +30,12 @@ public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
     /// before 0.4 returns INVALID_REQUEST.
     /// </summary>
     public EarlyDelivery? Deliver { get; set; }
+
+    /// <summary>
+    /// Cancel only this message. `matches` must be empty, so a broker before 0.10 returns
+    /// INVALID_REQUEST. Needs feature level 10.
+    /// </summary>
+    public EarlyDelivery? One { get; set; }
 
     /// <inheritdoc/>
     public static byte Command => 80;
@@ -59,6 +65,9 @@ public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
                 case 1:
                     m.Deliver = EarlyDelivery.Read(r);
                     break;
+                case 2:
+                    m.One = EarlyDelivery.Read(r);
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -81,6 +90,10 @@ public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
         if (Deliver is { } deliver)
         {
             tags.Add(1, t => deliver.Write(t));
+        }
+        if (One is { } one)
+        {
+            tags.Add(2, t => one.Write(t));
         }
         w.Tags(tags);
     }

@@ -12,6 +12,12 @@ public sealed record CancelScheduledResponse : IMessage<CancelScheduledResponse>
     /// </summary>
     public bool Delivered { get; set; }
 
+    /// <summary>
+    /// For `one`, true if this request canceled the message. False if it was already due,
+    /// delivered or canceled.
+    /// </summary>
+    public bool Canceled { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 80;
 
@@ -32,6 +38,9 @@ public sealed record CancelScheduledResponse : IMessage<CancelScheduledResponse>
                 case 0:
                     m.Delivered = r.Bool("cancel_scheduled_response.delivered");
                     break;
+                case 1:
+                    m.Canceled = r.Bool("cancel_scheduled_response.canceled");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -47,6 +56,10 @@ public sealed record CancelScheduledResponse : IMessage<CancelScheduledResponse>
         if (Delivered)
         {
             tags.Add(0, t => t.Bool(Delivered));
+        }
+        if (Canceled)
+        {
+            tags.Add(1, t => t.Bool(Canceled));
         }
         w.Tags(tags);
     }

@@ -29,6 +29,12 @@ public sealed record DescribeAccessRequest : IMessage<DescribeAccessRequest>
     /// </summary>
     public bool ForReview { get; set; }
 
+    /// <summary>
+    /// True to identify the caller without listing anything. This needs no confirmation, so it
+    /// works during an outage.
+    /// </summary>
+    public bool CallerOnly { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 61;
 
@@ -61,6 +67,9 @@ public sealed record DescribeAccessRequest : IMessage<DescribeAccessRequest>
                 case 3:
                     m.ForReview = r.Bool("describe_access_request.for_review");
                     break;
+                case 4:
+                    m.CallerOnly = r.Bool("describe_access_request.caller_only");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -89,6 +98,10 @@ public sealed record DescribeAccessRequest : IMessage<DescribeAccessRequest>
         if (ForReview)
         {
             tags.Add(3, t => t.Bool(ForReview));
+        }
+        if (CallerOnly)
+        {
+            tags.Add(4, t => t.Bool(CallerOnly));
         }
         w.Tags(tags);
     }

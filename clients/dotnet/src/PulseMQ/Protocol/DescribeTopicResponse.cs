@@ -22,6 +22,12 @@ public sealed record DescribeTopicResponse : IMessage<DescribeTopicResponse>
     /// <summary>Every setting, sorted by key.</summary>
     public required IReadOnlyList<TopicConfigEntry> Configs { get; init; }
 
+    /// <summary>
+    /// True if this is the dead-letter topic of a topic or a queue group, so it can't be deleted.
+    /// Absent from brokers before release 0.10.
+    /// </summary>
+    public bool ReceivesDeadLetters { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 8;
 
@@ -42,7 +48,18 @@ public sealed record DescribeTopicResponse : IMessage<DescribeTopicResponse>
             Partitions = r.List("describe_topic_response.partitions", 46, () => PartitionDescription.Read(r)),
             Configs = r.List("describe_topic_response.configs", 5, () => TopicConfigEntry.Read(r)),
         };
-        r.SkipTags("describe_topic_response");
+        foreach (var tag in r.Tags("describe_topic_response"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.ReceivesDeadLetters = r.Bool("describe_topic_response.receives_dead_letters");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -54,6 +71,11 @@ public sealed record DescribeTopicResponse : IMessage<DescribeTopicResponse>
         w.U16(Replicas);
         w.List(Partitions, x => x.Write(w));
         w.List(Configs, x => x.Write(w));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (ReceivesDeadLetters)
+        {
+            tags.Add(0, t => t.Bool(ReceivesDeadLetters));
+        }
+        w.Tags(tags);
     }
 }

@@ -5,9 +5,9 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// The message to deliver now. If several pending messages have its key or ID and its due time,
-/// the request fails with INVALID_REQUEST. Below feature level 10, the key or ID alone must be
-/// unique.
+/// The message to deliver now or to cancel. If several pending messages have its key or ID and
+/// its due time, the request fails with INVALID_REQUEST. Below feature level 10, the key or ID
+/// alone must be unique.
 /// </summary>
 public sealed record EarlyDelivery : IStructure<EarlyDelivery>
 {
@@ -15,8 +15,8 @@ public sealed record EarlyDelivery : IStructure<EarlyDelivery>
     public required ScheduledMatch Message { get; init; }
 
     /// <summary>
-    /// Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from delivering a
-    /// newer message with the same key.
+    /// Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from affecting a newer
+    /// message with the same key.
     /// </summary>
     public required long DueMs { get; init; }
 

@@ -24,6 +24,12 @@ public sealed record HelloRequest : IMessage<HelloRequest>
     /// <summary>The command versions that the client supports. Optional.</summary>
     public IReadOnlyList<CommandRange> Commands { get; set; } = [];
 
+    /// <summary>
+    /// True to get listings that the controller has not confirmed, in order to inspect a node
+    /// that is cut off. See METADATA.
+    /// </summary>
+    public bool AllowStale { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 0;
 
@@ -49,6 +55,9 @@ public sealed record HelloRequest : IMessage<HelloRequest>
                 case 0:
                     m.Commands = r.List("hello_request.commands", 4, () => CommandRange.Read(r));
                     break;
+                case 1:
+                    m.AllowStale = r.Bool("hello_request.allow_stale");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -67,6 +76,10 @@ public sealed record HelloRequest : IMessage<HelloRequest>
         if (Commands.Count > 0)
         {
             tags.Add(0, t => t.List(Commands, x => x.Write(t)));
+        }
+        if (AllowStale)
+        {
+            tags.Add(1, t => t.Bool(AllowStale));
         }
         w.Tags(tags);
     }

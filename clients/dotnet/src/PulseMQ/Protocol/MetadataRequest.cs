@@ -22,6 +22,12 @@ public sealed record MetadataRequest : IMessage<MetadataRequest>
     /// <summary>Maximum topics per page. 0 uses the broker's default.</summary>
     public required uint PageTopicsMax { get; init; }
 
+    /// <summary>
+    /// True to fail instead of omitting a topic that the node has not heard of. It needs a
+    /// controller, and is ignored unless selection is 0.
+    /// </summary>
+    public bool Complete { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 4;
 
@@ -42,7 +48,18 @@ public sealed record MetadataRequest : IMessage<MetadataRequest>
             Cursor = r.Bytes("metadata_request.cursor"),
             PageTopicsMax = r.U32("metadata_request.page_topics_max"),
         };
-        r.SkipTags("metadata_request");
+        foreach (var tag in r.Tags("metadata_request"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Complete = r.Bool("metadata_request.complete");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -54,6 +71,11 @@ public sealed record MetadataRequest : IMessage<MetadataRequest>
         w.List(Ids, x => w.TopicId(x));
         w.Bytes(Cursor);
         w.U32(PageTopicsMax);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Complete)
+        {
+            tags.Add(0, t => t.Bool(Complete));
+        }
+        w.Tags(tags);
     }
 }

@@ -11,7 +11,7 @@ public sealed record ScheduledMatch : IStructure<ScheduledMatch>
     public required bool ById { get; init; }
 
     /// <summary>
-    /// The key or ID. It can be empty only to deliver a message that has neither.
+    /// The key or ID. It can be empty only to deliver or cancel one message that has neither.
     /// </summary>
     public required ReadOnlyMemory<byte> Value { get; init; }
 

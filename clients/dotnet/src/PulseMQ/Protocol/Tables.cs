@@ -143,6 +143,12 @@ public enum Code : ushort
     InvalidConfig = 36,
 
     /// <summary>
+    /// The change would lose or reorder messages. Nothing was changed. The text has the counts,
+    /// or says why they are unknown. To make the change anyway, set allow_data_loss.
+    /// </summary>
+    UnconfirmedDataLoss = 37,
+
+    /// <summary>
     /// This broker does not lead the partition. Send the request to the leader. Refresh the
     /// metadata if the error does not name one.
     /// </summary>
