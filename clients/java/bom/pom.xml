@@ -6,7 +6,7 @@
   <parent>
     <groupId>io.github.pulsemq</groupId>
     <artifactId>pulsemq-parent</artifactId>
-    <version>0.9.0</version>
+    <version>0.10.0</version>
   </parent>
   <artifactId>pulsemq-bom</artifactId>
   <packaging>pom</packaging>

@@ -6,7 +6,7 @@
   <parent>
     <groupId>io.github.pulsemq</groupId>
     <artifactId>pulsemq-spring-parent</artifactId>
-    <version>0.9.0</version>
+    <version>0.10.0</version>
   </parent>
   <artifactId>pulsemq-spring-boot3-test</artifactId>
   <description>Runs the jars that are built for Spring Boot 4 in a Spring Boot 3 application</description>

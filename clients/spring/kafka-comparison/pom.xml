@@ -6,7 +6,7 @@
   <parent>
     <groupId>io.github.pulsemq</groupId>
     <artifactId>pulsemq-spring-parent</artifactId>
-    <version>0.9.0</version>
+    <version>0.10.0</version>
   </parent>
   <artifactId>pulsemq-spring-kafka-comparison</artifactId>
   <description>Checks the migration guide by running listeners with spring-kafka and with the starter</description>

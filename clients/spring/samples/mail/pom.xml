@@ -6,7 +6,7 @@
   <parent>
     <groupId>io.github.pulsemq</groupId>
     <artifactId>pulsemq-spring-parent</artifactId>
-    <version>0.9.0</version>
+    <version>0.10.0</version>
     <relativePath>../..</relativePath>
   </parent>
   <artifactId>pulsemq-sample-mail</artifactId>

@@ -83,10 +83,10 @@ class WorkQueueTest {
   void aChangedRetryPolicyIsLoggedOrApplied() {
     var changed =
         new NewTopic(topic, 1)
-            .with("queue.backoff.ms", "60000, 90s")
+            .with("queue.backoff.ms", "60000, 90000")
             .with("retention.bytes", "1024MiB");
     awaitLog(
-        Admin.class.getName(), "not '60000, 90s'", () -> admin.createQueue(changed, topic));
+        Admin.class.getName(), "not '60000, 90000'", () -> admin.createQueue(changed, topic));
     assertThat(changed.differencesFrom(admin.describeTopic(topic))).contains("retention.bytes");
     admin.createOrUpdateQueue(changed, topic);
     assertThat(changed.differencesFrom(admin.describeTopic(topic))).isEmpty();
@@ -139,6 +139,7 @@ class WorkQueueTest {
   @Test
   void aReplayedJobRunsOnlyInTheGroupThatFailedIt() {
     admin.alterTopic(topic, Map.of("dedup.window.ms", "1h"));
+    admin.createQueue(new NewTopic(topic, 1), topic + "-other");
     producer.send(producer.toRecord("job").withId("id-1").withPriority(2)).join();
     QueueConsumer failing = client.queueConsumer(topic, topic);
     QueueConsumer other = client.queueConsumer(topic + "-other", topic);

@@ -72,6 +72,7 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -95,16 +96,30 @@ public class Admin {
 
   private final Cluster cluster;
   private final Duration timeout;
+  private final boolean allowDataLoss;
 
   /** Creates an instance for internal use. Applications call {@link io.pulsemq.MqClient#admin}. */
   public Admin(Cluster cluster, Duration timeout) {
+    this(cluster, timeout, false);
+  }
+
+  private Admin(Cluster cluster, Duration timeout, boolean allowDataLoss) {
     this.cluster = cluster;
     this.timeout = Require.positive("timeout", timeout);
+    this.allowDataLoss = allowDataLoss;
   }
 
   /** Returns a copy that uses a different timeout for each request. */
   public Admin withTimeout(Duration limit) {
-    return new Admin(cluster, limit);
+    return new Admin(cluster, limit, allowDataLoss);
+  }
+
+  /**
+   * Returns a copy whose changes of topics and queue groups may lose or reorder messages. By
+   * default, such a change fails with {@code UNCONFIRMED_DATA_LOSS}, and the error has the counts.
+   */
+  public Admin allowingDataLoss() {
+    return new Admin(cluster, timeout, true);
   }
 
   /** Returns the cluster ID and the addresses of its brokers. */
@@ -155,6 +170,9 @@ public class Admin {
    *
    * <p>You can call this method at every startup. If the topic exists and differs from {@code
    * topic}, it logs a warning and leaves the topic unchanged.
+   *
+   * <p>A queue accepts only the groups that were created on it. To add one, call this method again
+   * with that group, which needs the {@code manage} permission on the topic.
    */
   public void createQueue(NewTopic topic, String group) {
     new QueueCreation(cluster, this, topic, group, Map.of()).run(false);
@@ -232,7 +250,16 @@ public class Admin {
 
   /** Returns the names of all topics, sorted. */
   public List<String> topics() {
-    return topicPages().stream()
+    return topicNames(true);
+  }
+
+  /** For internal use by the Spring integration, which must start without a controller. */
+  public List<String> knownTopics() {
+    return topicNames(false);
+  }
+
+  private List<String> topicNames(boolean complete) {
+    return topicPages(complete).stream()
         .flatMap(page -> page.topics().stream())
         .map(MetadataTopic::name)
         .toList();
@@ -343,7 +370,7 @@ public class Admin {
   /** Returns a group's committed offsets, sorted by topic and partition. */
   public List<GroupOffset> groupOffsets(String group) {
     var newest = new NewestTopics();
-    return retry(() -> readGroupOffsets(group, newest.update(topicPages())));
+    return retry(() -> readGroupOffsets(group, newest.update(topicPages(true))));
   }
 
   private List<GroupOffset> readGroupOffsets(String group, List<MetadataTopic> topics) {
@@ -372,8 +399,13 @@ public class Admin {
 
   /** Returns a queue group's job counts, sorted by topic and partition. */
   public List<QueueInfo> describeQueue(String group) {
+    return describeQueue(group, true);
+  }
+
+  /** Unless {@code complete} is true, this needs no controller and can omit the newest topics. */
+  List<QueueInfo> describeQueue(String group, boolean complete) {
     var newest = new NewestTopics();
-    return retry(() -> readQueue(group, newest.update(topicPages())));
+    return retry(() -> readQueue(group, newest.update(topicPages(complete))));
   }
 
   private List<QueueInfo> readQueue(String group, List<MetadataTopic> topics) {
@@ -455,7 +487,7 @@ public class Admin {
         new AlterQueueRequest(group, configs(set), List.of(unset), false, timeout.toMillis());
     guarded(
         epoch -> {
-          var sent = request.withMetadataEpoch(epoch);
+          var sent = request.withMetadataEpoch(epoch).withAllowDataLoss(allowDataLoss);
           var call = new Call<>(Command.ALTER_QUEUE, sent::write, AlterQueueResponse::read);
           deadline().await(ask(cluster::anyChecked).call(call));
         });
@@ -601,20 +633,48 @@ public class Admin {
     return Deadline.after(timeout);
   }
 
+  /**
+   * Sets a topic setting to the result of {@code next}, unless that is empty. If another client
+   * changes the topic meanwhile, {@code next} is called again.
+   */
+  void updateSetting(String name, String key, Function<TopicInfo, Optional<String>> next) {
+    while (true) {
+      long epoch = metadataEpoch();
+      Optional<String> value = next.apply(describeTopic(name));
+      if (value.isEmpty()) {
+        return;
+      }
+      var set = configs(Map.of(key, value.get()));
+      try {
+        alter(
+            new AlterTopicRequest(name, Topic.NO_ID, set, List.of(), false, timeout.toMillis()),
+            epoch);
+        return;
+      } catch (MqException e) {
+        if (e.code() != Code.STALE_EPOCH) {
+          throw e;
+        }
+      }
+    }
+  }
+
+  private long metadataEpoch() {
+    return ask(() -> cluster.metadata().ask(TopicSelection.NAMES, List.of(), FIRST_PAGE))
+        .metadataEpoch();
+  }
+
   private void alter(AlterTopicRequest request) {
-    guarded(
-        epoch -> {
-          var sent = request.withMetadataEpoch(epoch);
-          var call = new Call<>(Command.ALTER_TOPIC, sent::write, AlterTopicResponse::read);
-          change(request.name(), call);
-        });
+    guarded(epoch -> alter(request, epoch));
+  }
+
+  private void alter(AlterTopicRequest request, long epoch) {
+    var sent = request.withMetadataEpoch(epoch).withAllowDataLoss(allowDataLoss);
+    change(request.name(), new Call<>(Command.ALTER_TOPIC, sent::write, AlterTopicResponse::read));
   }
 
   /** Sends a change with the metadata epoch, so that a delayed request can't undo a later one. */
   private void guarded(LongConsumer send) {
-    long epoch =
-        ask(() -> cluster.metadata().ask(TopicSelection.NAMES, List.of(), FIRST_PAGE))
-            .metadataEpoch();
+    long epoch = metadataEpoch();
     while (true) {
       try {
         send.accept(epoch);
@@ -689,12 +749,12 @@ public class Admin {
     return ask(() -> cluster.metadata().refresh(name));
   }
 
-  private List<MetadataResponse> topicPages() {
+  private List<MetadataResponse> topicPages(boolean complete) {
     List<MetadataResponse> pages = new ArrayList<>();
     ByteBuffer cursor = FIRST_PAGE;
     do {
       ByteBuffer from = cursor;
-      pages.add(ask(() -> cluster.metadata().ask(TopicSelection.ALL, List.of(), from)));
+      pages.add(ask(() -> cluster.metadata().list(from, complete)));
       cursor = pages.getLast().cursor();
     } while (cursor.hasRemaining());
     return pages;

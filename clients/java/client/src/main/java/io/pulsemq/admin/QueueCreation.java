@@ -7,18 +7,17 @@ import io.pulsemq.protocol.Code;
 import io.pulsemq.queue.GroupStarter;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Optional;
 
 /** The steps of {@link Admin#createQueue}. Each step can be repeated after a failure. */
 record QueueCreation(
     Cluster cluster, Admin admin, NewTopic topic, String group, Map<String, String> groupSettings) {
   private static final String DEAD_LETTER_TOPIC = "dead.letter.topic";
+  private static final String GROUPS = "queue.groups";
   private static final Logger LOG = ClientLogger.of(Admin.class);
-
-  /** Defaults that a cluster rejects if its feature level is too low. */
-  private static final Map<String, String> NEWER_DEFAULTS =
-      Map.of("queue.backoff.jitter.percent", "20", "retention.unfinished", "reject-producers");
 
   void run(boolean update) {
     tolerate(Code.UNKNOWN_GROUP, this::requireQueueGroup);
@@ -36,6 +35,11 @@ record QueueCreation(
           "queue '%s' already exists and was not changed: %s; createOrUpdateQueue applies settings"
               .formatted(topic.name(), topic.differencesFrom(existing)));
     }
+    if (!topic.settings().containsKey(GROUPS)
+        && listWithGroup(existing).isPresent()
+        && startedPartitions() == 0) {
+      admin.updateSetting(topic.name(), GROUPS, this::listWithGroup);
+    }
     if (!groupSettings.isEmpty()) {
       configureGroup(existing.replicas());
     }
@@ -43,6 +47,16 @@ record QueueCreation(
     int partitions = existing.partitions();
     GroupStarter.start(
         cluster, group, topic.name(), admin.deadline(), () -> startedPartitions() >= partitions);
+  }
+
+  /** Returns the topic's queue.groups with the group added, or nothing if the group may start. */
+  private Optional<String> listWithGroup(TopicInfo current) {
+    String list = current.settings().getOrDefault(GROUPS, "");
+    boolean mayStart =
+        list.isEmpty()
+            || "true".equals(current.settings().get("mirror"))
+            || Arrays.stream(list.split(",")).map(String::strip).anyMatch(group::equals);
+    return mayStart ? Optional.empty() : Optional.of(list + "," + group);
   }
 
   private void requireQueueGroup() {
@@ -65,7 +79,13 @@ record QueueCreation(
     // Validate first, so that a wrong setting leaves no dead-letter topic behind.
     settings.remove(DEAD_LETTER_TOPIC);
     admin.createTopic(with(settings), true);
-    NEWER_DEFAULTS.forEach(
+    // A cluster rejects these defaults if its feature level is too low.
+    Map<String, String> newerDefaults =
+        Map.ofEntries(
+            Map.entry("queue.backoff.jitter.percent", "20"),
+            Map.entry("retention.unfinished", "reject-producers"),
+            Map.entry(GROUPS, group));
+    newerDefaults.forEach(
         (key, value) -> {
           if (settings.putIfAbsent(key, value) == null
               && !tolerate(Code.INVALID_CONFIG, () -> admin.createTopic(with(settings), true))) {
@@ -109,7 +129,7 @@ record QueueCreation(
 
   private long startedPartitions() {
     try {
-      return admin.describeQueue(group).stream()
+      return admin.describeQueue(group, false).stream()
           .filter(each -> each.partition().topic().equals(topic.name()))
           .count();
     } catch (MqException e) {

@@ -172,7 +172,17 @@ public final class Metadata {
 
   CompletableFuture<MetadataResponse> ask(
       Connection broker, int selection, List<String> names, ByteBuffer cursor) {
-    var request = new MetadataRequest(selection, names, List.of(), cursor, 0);
+    return send(broker, new MetadataRequest(selection, names, List.of(), cursor, 0));
+  }
+
+  /** Asks any broker for one page of all topics. A complete list needs a controller. */
+  public CompletableFuture<MetadataResponse> list(ByteBuffer cursor, boolean complete) {
+    var request =
+        new MetadataRequest(TopicSelection.ALL, List.of(), List.of(), cursor, 0, complete);
+    return pool.any().thenCompose(broker -> send(broker, request));
+  }
+
+  private CompletableFuture<MetadataResponse> send(Connection broker, MetadataRequest request) {
     var call = new Call<>(Command.METADATA, request::write, MetadataResponse::read);
     return broker
         .call(call)

@@ -18,6 +18,9 @@ import java.util.List;
  * @param metadataEpoch The newest metadata epoch that the client has seen. If another
  *     request has changed the group's settings since then, the request fails with STALE_EPOCH.
  *     See "Delayed admin requests" in errors.md.
+ * @param allowDataLoss Make the change even if it loses or reorders messages.
+ * @param countOnly Only count the messages that the change would lose or reorder, and return
+ *     them in `data_loss`. It needs `validate_only`, and the `see` permission is enough.
  */
 public record AlterQueueRequest(
     String group,
@@ -25,7 +28,9 @@ public record AlterQueueRequest(
     List<String> unset,
     boolean validateOnly,
     long timeoutMs,
-    long metadataEpoch) {
+    long metadataEpoch,
+    boolean allowDataLoss,
+    boolean countOnly) {
   /** Omits the tagged fields. */
   public AlterQueueRequest(
       String group,
@@ -33,12 +38,45 @@ public record AlterQueueRequest(
       List<String> unset,
       boolean validateOnly,
       long timeoutMs) {
-    this(group, set, unset, validateOnly, timeoutMs, 0);
+    this(group, set, unset, validateOnly, timeoutMs, 0, false, false);
+  }
+
+  /** Omits the tagged fields after {@code metadataEpoch}. */
+  public AlterQueueRequest(
+      String group,
+      List<TopicConfig> set,
+      List<String> unset,
+      boolean validateOnly,
+      long timeoutMs,
+      long metadataEpoch) {
+    this(group, set, unset, validateOnly, timeoutMs, metadataEpoch, false, false);
+  }
+
+  /** Omits the tagged fields after {@code allowDataLoss}. */
+  public AlterQueueRequest(
+      String group,
+      List<TopicConfig> set,
+      List<String> unset,
+      boolean validateOnly,
+      long timeoutMs,
+      long metadataEpoch,
+      boolean allowDataLoss) {
+    this(group, set, unset, validateOnly, timeoutMs, metadataEpoch, allowDataLoss, false);
   }
 
   /** Returns a copy with this tagged field set. */
   public AlterQueueRequest withMetadataEpoch(long metadataEpoch) {
-    return new AlterQueueRequest(group, set, unset, validateOnly, timeoutMs, metadataEpoch);
+    return new AlterQueueRequest(group, set, unset, validateOnly, timeoutMs, metadataEpoch, allowDataLoss, countOnly);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AlterQueueRequest withAllowDataLoss(boolean allowDataLoss) {
+    return new AlterQueueRequest(group, set, unset, validateOnly, timeoutMs, metadataEpoch, allowDataLoss, countOnly);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AlterQueueRequest withCountOnly(boolean countOnly) {
+    return new AlterQueueRequest(group, set, unset, validateOnly, timeoutMs, metadataEpoch, allowDataLoss, countOnly);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -49,13 +87,17 @@ public record AlterQueueRequest(
     boolean validateOnly = r.bool("alter_queue_request.validate_only");
     long timeoutMs = r.u32("alter_queue_request.timeout_ms");
     long metadataEpoch = 0;
+    boolean allowDataLoss = false;
+    boolean countOnly = false;
     for (Reader.TaggedFields tags = r.tags("alter_queue_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 7 -> metadataEpoch = r.u64("alter_queue_request.metadata_epoch");
+        case 8 -> allowDataLoss = r.bool("alter_queue_request.allow_data_loss");
+        case 9 -> countOnly = r.bool("alter_queue_request.count_only");
         default -> tags.skip();
       }
     }
-    return new AlterQueueRequest(group, set, unset, validateOnly, timeoutMs, metadataEpoch);
+    return new AlterQueueRequest(group, set, unset, validateOnly, timeoutMs, metadataEpoch, allowDataLoss, countOnly);
   }
 
   /** Writes the structure. */
@@ -68,6 +110,12 @@ public record AlterQueueRequest(
     Tags tags = new Tags();
     if (metadataEpoch != 0) {
       tags.add(7, t -> t.u64(metadataEpoch));
+    }
+    if (allowDataLoss) {
+      tags.add(8, t -> t.bool(allowDataLoss));
+    }
+    if (countOnly) {
+      tags.add(9, t -> t.bool(countOnly));
     }
     w.tags(tags);
   }

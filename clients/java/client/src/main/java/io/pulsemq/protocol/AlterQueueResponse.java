@@ -2,18 +2,64 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
-/** Confirms that the change is durable. */
-public record AlterQueueResponse() {
+/**
+ * Confirms that the change is durable.
+ *
+ * @param counted True if the request had `count_only`. Brokers before release 0.10 never set
+ *     it.
+ * @param dataLoss With `count_only`, the text with which the change would be refused. Absent
+ *     if it would not be.
+ */
+public record AlterQueueResponse(
+    boolean counted,
+    String dataLoss) {
+  /** Omits the tagged fields. */
+  public AlterQueueResponse() {
+    this(false, "");
+  }
+
+  /** Omits the tagged fields after {@code counted}. */
+  public AlterQueueResponse(
+      boolean counted) {
+    this(counted, "");
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AlterQueueResponse withCounted(boolean counted) {
+    return new AlterQueueResponse(counted, dataLoss);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AlterQueueResponse withDataLoss(String dataLoss) {
+    return new AlterQueueResponse(counted, dataLoss);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static AlterQueueResponse read(Reader r) {
-    r.skipTags("alter_queue_response");
-    return new AlterQueueResponse();
+    boolean counted = false;
+    String dataLoss = "";
+    for (Reader.TaggedFields tags = r.tags("alter_queue_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> counted = r.bool("alter_queue_response.counted");
+        case 1 -> dataLoss = r.string("alter_queue_response.data_loss");
+        default -> tags.skip();
+      }
+    }
+    return new AlterQueueResponse(counted, dataLoss);
   }
 
   /** Writes the structure. */
   public void write(Writer w) {
-    w.noTags();
+    Tags tags = new Tags();
+    if (counted) {
+      tags.add(0, t -> t.bool(counted));
+    }
+    if (!dataLoss.isEmpty()) {
+      tags.add(1, t -> t.string(dataLoss));
+    }
+    w.tags(tags);
   }
 }

@@ -22,6 +22,9 @@ import java.util.UUID;
  * @param metadataEpoch The newest metadata epoch that the client has seen. If another
  *     request has changed the topic since then, the request fails with STALE_EPOCH. See "Delayed
  *     admin requests" in errors.md.
+ * @param allowDataLoss Make the change even if it loses or reorders messages.
+ * @param countOnly Only count the messages that the change would lose or reorder, and return
+ *     them in `data_loss`. It needs `validate_only`, and the `see` permission is enough.
  */
 public record AlterTopicRequest(
     String name,
@@ -31,7 +34,9 @@ public record AlterTopicRequest(
     boolean validateOnly,
     long timeoutMs,
     long partitions,
-    long metadataEpoch) {
+    long metadataEpoch,
+    boolean allowDataLoss,
+    boolean countOnly) {
   /** Omits the tagged fields. */
   public AlterTopicRequest(
       String name,
@@ -40,7 +45,7 @@ public record AlterTopicRequest(
       List<String> unset,
       boolean validateOnly,
       long timeoutMs) {
-    this(name, topicId, set, unset, validateOnly, timeoutMs, 0, 0);
+    this(name, topicId, set, unset, validateOnly, timeoutMs, 0, 0, false, false);
   }
 
   /** Omits the tagged fields after {@code partitions}. */
@@ -52,17 +57,54 @@ public record AlterTopicRequest(
       boolean validateOnly,
       long timeoutMs,
       long partitions) {
-    this(name, topicId, set, unset, validateOnly, timeoutMs, partitions, 0);
+    this(name, topicId, set, unset, validateOnly, timeoutMs, partitions, 0, false, false);
+  }
+
+  /** Omits the tagged fields after {@code metadataEpoch}. */
+  public AlterTopicRequest(
+      String name,
+      UUID topicId,
+      List<TopicConfig> set,
+      List<String> unset,
+      boolean validateOnly,
+      long timeoutMs,
+      long partitions,
+      long metadataEpoch) {
+    this(name, topicId, set, unset, validateOnly, timeoutMs, partitions, metadataEpoch, false, false);
+  }
+
+  /** Omits the tagged fields after {@code allowDataLoss}. */
+  public AlterTopicRequest(
+      String name,
+      UUID topicId,
+      List<TopicConfig> set,
+      List<String> unset,
+      boolean validateOnly,
+      long timeoutMs,
+      long partitions,
+      long metadataEpoch,
+      boolean allowDataLoss) {
+    this(name, topicId, set, unset, validateOnly, timeoutMs, partitions, metadataEpoch, allowDataLoss, false);
   }
 
   /** Returns a copy with this tagged field set. */
   public AlterTopicRequest withPartitions(long partitions) {
-    return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions, metadataEpoch);
+    return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions, metadataEpoch, allowDataLoss, countOnly);
   }
 
   /** Returns a copy with this tagged field set. */
   public AlterTopicRequest withMetadataEpoch(long metadataEpoch) {
-    return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions, metadataEpoch);
+    return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions, metadataEpoch, allowDataLoss, countOnly);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AlterTopicRequest withAllowDataLoss(boolean allowDataLoss) {
+    return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions, metadataEpoch, allowDataLoss, countOnly);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AlterTopicRequest withCountOnly(boolean countOnly) {
+    return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions, metadataEpoch, allowDataLoss, countOnly);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -75,14 +117,18 @@ public record AlterTopicRequest(
     long timeoutMs = r.u32("alter_topic_request.timeout_ms");
     long partitions = 0;
     long metadataEpoch = 0;
+    boolean allowDataLoss = false;
+    boolean countOnly = false;
     for (Reader.TaggedFields tags = r.tags("alter_topic_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> partitions = r.u32("alter_topic_request.partitions");
         case 7 -> metadataEpoch = r.u64("alter_topic_request.metadata_epoch");
+        case 8 -> allowDataLoss = r.bool("alter_topic_request.allow_data_loss");
+        case 9 -> countOnly = r.bool("alter_topic_request.count_only");
         default -> tags.skip();
       }
     }
-    return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions, metadataEpoch);
+    return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions, metadataEpoch, allowDataLoss, countOnly);
   }
 
   /** Writes the structure. */
@@ -99,6 +145,12 @@ public record AlterTopicRequest(
     }
     if (metadataEpoch != 0) {
       tags.add(7, t -> t.u64(metadataEpoch));
+    }
+    if (allowDataLoss) {
+      tags.add(8, t -> t.bool(allowDataLoss));
+    }
+    if (countOnly) {
+      tags.add(9, t -> t.bool(countOnly));
     }
     w.tags(tags);
   }

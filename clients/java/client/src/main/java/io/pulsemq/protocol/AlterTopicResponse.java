@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
@@ -10,22 +11,68 @@ import java.util.UUID;
  *
  * @param topicId The topic ID.
  * @param partitions Number of partitions after the change.
+ * @param counted True if the request had `count_only`. Brokers before release 0.10 never set
+ *     it.
+ * @param dataLoss With `count_only`, the text with which the change would be refused. Absent
+ *     if it would not be.
  */
 public record AlterTopicResponse(
     UUID topicId,
-    long partitions) {
+    long partitions,
+    boolean counted,
+    String dataLoss) {
+  /** Omits the tagged fields. */
+  public AlterTopicResponse(
+      UUID topicId,
+      long partitions) {
+    this(topicId, partitions, false, "");
+  }
+
+  /** Omits the tagged fields after {@code counted}. */
+  public AlterTopicResponse(
+      UUID topicId,
+      long partitions,
+      boolean counted) {
+    this(topicId, partitions, counted, "");
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AlterTopicResponse withCounted(boolean counted) {
+    return new AlterTopicResponse(topicId, partitions, counted, dataLoss);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AlterTopicResponse withDataLoss(String dataLoss) {
+    return new AlterTopicResponse(topicId, partitions, counted, dataLoss);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static AlterTopicResponse read(Reader r) {
     UUID topicId = r.topicId("alter_topic_response.topic_id");
     long partitions = r.u32("alter_topic_response.partitions");
-    r.skipTags("alter_topic_response");
-    return new AlterTopicResponse(topicId, partitions);
+    boolean counted = false;
+    String dataLoss = "";
+    for (Reader.TaggedFields tags = r.tags("alter_topic_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> counted = r.bool("alter_topic_response.counted");
+        case 1 -> dataLoss = r.string("alter_topic_response.data_loss");
+        default -> tags.skip();
+      }
+    }
+    return new AlterTopicResponse(topicId, partitions, counted, dataLoss);
   }
 
   /** Writes the structure. */
   public void write(Writer w) {
     w.topicId(topicId);
     w.u32(partitions);
-    w.noTags();
+    Tags tags = new Tags();
+    if (counted) {
+      tags.add(0, t -> t.bool(counted));
+    }
+    if (!dataLoss.isEmpty()) {
+      tags.add(1, t -> t.string(dataLoss));
+    }
+    w.tags(tags);
   }
 }

@@ -8,8 +8,8 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * Selects the messages to cancel. Either set `all` or `deliver`, or list 1 to 1,000 keys and IDs
- * that total at most 64 KiB.
+ * Selects the messages to cancel. Either set `all`, `one` or `deliver`, or list 1 to 1,000 keys
+ * and IDs that total at most 64 KiB.
  *
  * @param topicId The ID of the schedule topic, from METADATA.
  * @param matches The keys and IDs to cancel.
@@ -18,19 +18,22 @@ import java.util.UUID;
  *     must be empty. Needs feature level 5.
  * @param deliver Deliver one message now instead of at its due time. `matches` must be
  *     empty, so a broker before 0.4 returns INVALID_REQUEST.
+ * @param one Cancel only this message. `matches` must be empty, so a broker before 0.10
+ *     returns INVALID_REQUEST. Needs feature level 10.
  */
 public record CancelScheduledRequest(
     UUID topicId,
     List<ScheduledMatch> matches,
     long timeoutMs,
     boolean all,
-    EarlyDelivery deliver) {
+    EarlyDelivery deliver,
+    EarlyDelivery one) {
   /** Omits the tagged fields. */
   public CancelScheduledRequest(
       UUID topicId,
       List<ScheduledMatch> matches,
       long timeoutMs) {
-    this(topicId, matches, timeoutMs, false, null);
+    this(topicId, matches, timeoutMs, false, null, null);
   }
 
   /** Omits the tagged fields after {@code all}. */
@@ -39,17 +42,32 @@ public record CancelScheduledRequest(
       List<ScheduledMatch> matches,
       long timeoutMs,
       boolean all) {
-    this(topicId, matches, timeoutMs, all, null);
+    this(topicId, matches, timeoutMs, all, null, null);
+  }
+
+  /** Omits the tagged fields after {@code deliver}. */
+  public CancelScheduledRequest(
+      UUID topicId,
+      List<ScheduledMatch> matches,
+      long timeoutMs,
+      boolean all,
+      EarlyDelivery deliver) {
+    this(topicId, matches, timeoutMs, all, deliver, null);
   }
 
   /** Returns a copy with this tagged field set. */
   public CancelScheduledRequest withAll(boolean all) {
-    return new CancelScheduledRequest(topicId, matches, timeoutMs, all, deliver);
+    return new CancelScheduledRequest(topicId, matches, timeoutMs, all, deliver, one);
   }
 
   /** Returns a copy with this tagged field set. */
   public CancelScheduledRequest withDeliver(EarlyDelivery deliver) {
-    return new CancelScheduledRequest(topicId, matches, timeoutMs, all, deliver);
+    return new CancelScheduledRequest(topicId, matches, timeoutMs, all, deliver, one);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public CancelScheduledRequest withOne(EarlyDelivery one) {
+    return new CancelScheduledRequest(topicId, matches, timeoutMs, all, deliver, one);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -59,14 +77,16 @@ public record CancelScheduledRequest(
     long timeoutMs = r.u32("cancel_scheduled_request.timeout_ms");
     boolean all = false;
     EarlyDelivery deliver = null;
+    EarlyDelivery one = null;
     for (Reader.TaggedFields tags = r.tags("cancel_scheduled_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> all = r.bool("cancel_scheduled_request.all");
         case 1 -> deliver = EarlyDelivery.read(r);
+        case 2 -> one = EarlyDelivery.read(r);
         default -> tags.skip();
       }
     }
-    return new CancelScheduledRequest(topicId, matches, timeoutMs, all, deliver);
+    return new CancelScheduledRequest(topicId, matches, timeoutMs, all, deliver, one);
   }
 
   /** Writes the structure. */
@@ -80,6 +100,9 @@ public record CancelScheduledRequest(
     }
     if (deliver != null) {
       tags.add(1, t -> deliver.write(t));
+    }
+    if (one != null) {
+      tags.add(2, t -> one.write(t));
     }
     w.tags(tags);
   }

@@ -10,29 +10,45 @@ import io.pulsemq.wire.Writer;
  *
  * @param delivered For `deliver`, true if the message was found and is now on its way to the
  *     topic.
+ * @param canceled For `one`, true if this request canceled the message. False if it was
+ *     already due, delivered or canceled.
  */
 public record CancelScheduledResponse(
-    boolean delivered) {
+    boolean delivered,
+    boolean canceled) {
   /** Omits the tagged fields. */
   public CancelScheduledResponse() {
-    this(false);
+    this(false, false);
+  }
+
+  /** Omits the tagged fields after {@code delivered}. */
+  public CancelScheduledResponse(
+      boolean delivered) {
+    this(delivered, false);
   }
 
   /** Returns a copy with this tagged field set. */
   public CancelScheduledResponse withDelivered(boolean delivered) {
-    return new CancelScheduledResponse(delivered);
+    return new CancelScheduledResponse(delivered, canceled);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public CancelScheduledResponse withCanceled(boolean canceled) {
+    return new CancelScheduledResponse(delivered, canceled);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static CancelScheduledResponse read(Reader r) {
     boolean delivered = false;
+    boolean canceled = false;
     for (Reader.TaggedFields tags = r.tags("cancel_scheduled_response"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> delivered = r.bool("cancel_scheduled_response.delivered");
+        case 1 -> canceled = r.bool("cancel_scheduled_response.canceled");
         default -> tags.skip();
       }
     }
-    return new CancelScheduledResponse(delivered);
+    return new CancelScheduledResponse(delivered, canceled);
   }
 
   /** Writes the structure. */
@@ -40,6 +56,9 @@ public record CancelScheduledResponse(
     Tags tags = new Tags();
     if (delivered) {
       tags.add(0, t -> t.bool(delivered));
+    }
+    if (canceled) {
+      tags.add(1, t -> t.bool(canceled));
     }
     w.tags(tags);
   }

@@ -98,6 +98,12 @@ public enum Code {
   /** The text lists each invalid key and value, and the closest known key. */
   INVALID_CONFIG(36, false, "a setting is invalid"),
 
+  /**
+   * Nothing was changed. The text has the counts, or says why they are unknown. To make the
+   * change anyway, set allow_data_loss.
+   */
+  UNCONFIRMED_DATA_LOSS(37, false, "the change would lose or reorder messages"),
+
   /** Send the request to the leader. Refresh the metadata if the error does not name one. */
   NOT_LEADER(50, true, "this broker does not lead the partition"),
 

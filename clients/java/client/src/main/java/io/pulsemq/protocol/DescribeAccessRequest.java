@@ -16,24 +16,27 @@ import io.pulsemq.wire.Writer;
  * @param afterAcl The last ACL on the previous page, if it had any.
  * @param forReview With with_acls: true to get what a client needs to check changes in
  *     advance. See access_review.
+ * @param callerOnly True to identify the caller without listing anything. This needs no
+ *     confirmation, so it works during an outage.
  */
 public record DescribeAccessRequest(
     String after,
     boolean withVerifiers,
     boolean withAcls,
     AccessAcl afterAcl,
-    boolean forReview) {
+    boolean forReview,
+    boolean callerOnly) {
   /** Omits the tagged fields. */
   public DescribeAccessRequest(
       String after) {
-    this(after, false, false, null, false);
+    this(after, false, false, null, false, false);
   }
 
   /** Omits the tagged fields after {@code withVerifiers}. */
   public DescribeAccessRequest(
       String after,
       boolean withVerifiers) {
-    this(after, withVerifiers, false, null, false);
+    this(after, withVerifiers, false, null, false, false);
   }
 
   /** Omits the tagged fields after {@code withAcls}. */
@@ -41,7 +44,7 @@ public record DescribeAccessRequest(
       String after,
       boolean withVerifiers,
       boolean withAcls) {
-    this(after, withVerifiers, withAcls, null, false);
+    this(after, withVerifiers, withAcls, null, false, false);
   }
 
   /** Omits the tagged fields after {@code afterAcl}. */
@@ -50,27 +53,42 @@ public record DescribeAccessRequest(
       boolean withVerifiers,
       boolean withAcls,
       AccessAcl afterAcl) {
-    this(after, withVerifiers, withAcls, afterAcl, false);
+    this(after, withVerifiers, withAcls, afterAcl, false, false);
+  }
+
+  /** Omits the tagged fields after {@code forReview}. */
+  public DescribeAccessRequest(
+      String after,
+      boolean withVerifiers,
+      boolean withAcls,
+      AccessAcl afterAcl,
+      boolean forReview) {
+    this(after, withVerifiers, withAcls, afterAcl, forReview, false);
   }
 
   /** Returns a copy with this tagged field set. */
   public DescribeAccessRequest withWithVerifiers(boolean withVerifiers) {
-    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview);
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview, callerOnly);
   }
 
   /** Returns a copy with this tagged field set. */
   public DescribeAccessRequest withWithAcls(boolean withAcls) {
-    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview);
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview, callerOnly);
   }
 
   /** Returns a copy with this tagged field set. */
   public DescribeAccessRequest withAfterAcl(AccessAcl afterAcl) {
-    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview);
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview, callerOnly);
   }
 
   /** Returns a copy with this tagged field set. */
   public DescribeAccessRequest withForReview(boolean forReview) {
-    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview);
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview, callerOnly);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeAccessRequest withCallerOnly(boolean callerOnly) {
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview, callerOnly);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -80,16 +98,18 @@ public record DescribeAccessRequest(
     boolean withAcls = false;
     AccessAcl afterAcl = null;
     boolean forReview = false;
+    boolean callerOnly = false;
     for (Reader.TaggedFields tags = r.tags("describe_access_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> withVerifiers = r.bool("describe_access_request.with_verifiers");
         case 1 -> withAcls = r.bool("describe_access_request.with_acls");
         case 2 -> afterAcl = AccessAcl.read(r);
         case 3 -> forReview = r.bool("describe_access_request.for_review");
+        case 4 -> callerOnly = r.bool("describe_access_request.caller_only");
         default -> tags.skip();
       }
     }
-    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview);
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl, forReview, callerOnly);
   }
 
   /** Writes the structure. */
@@ -107,6 +127,9 @@ public record DescribeAccessRequest(
     }
     if (forReview) {
       tags.add(3, t -> t.bool(forReview));
+    }
+    if (callerOnly) {
+      tags.add(4, t -> t.bool(callerOnly));
     }
     w.tags(tags);
   }

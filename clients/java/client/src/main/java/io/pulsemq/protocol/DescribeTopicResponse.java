@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 import java.util.UUID;
@@ -14,13 +15,31 @@ import java.util.UUID;
  * @param replicas The replication factor.
  * @param partitions The partitions, indexed by partition number.
  * @param configs Every setting, sorted by key.
+ * @param receivesDeadLetters True if this is the dead-letter topic of a topic or a queue
+ *     group, so it can't be deleted. Absent from brokers before release 0.10.
  */
 public record DescribeTopicResponse(
     UUID topicId,
     String name,
     int replicas,
     List<PartitionDescription> partitions,
-    List<TopicConfigEntry> configs) {
+    List<TopicConfigEntry> configs,
+    boolean receivesDeadLetters) {
+  /** Omits the tagged fields. */
+  public DescribeTopicResponse(
+      UUID topicId,
+      String name,
+      int replicas,
+      List<PartitionDescription> partitions,
+      List<TopicConfigEntry> configs) {
+    this(topicId, name, replicas, partitions, configs, false);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeTopicResponse withReceivesDeadLetters(boolean receivesDeadLetters) {
+    return new DescribeTopicResponse(topicId, name, replicas, partitions, configs, receivesDeadLetters);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static DescribeTopicResponse read(Reader r) {
     UUID topicId = r.topicId("describe_topic_response.topic_id");
@@ -28,8 +47,14 @@ public record DescribeTopicResponse(
     int replicas = r.u16("describe_topic_response.replicas");
     List<PartitionDescription> partitions = r.list("describe_topic_response.partitions", 46, () -> PartitionDescription.read(r));
     List<TopicConfigEntry> configs = r.list("describe_topic_response.configs", 5, () -> TopicConfigEntry.read(r));
-    r.skipTags("describe_topic_response");
-    return new DescribeTopicResponse(topicId, name, replicas, partitions, configs);
+    boolean receivesDeadLetters = false;
+    for (Reader.TaggedFields tags = r.tags("describe_topic_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> receivesDeadLetters = r.bool("describe_topic_response.receives_dead_letters");
+        default -> tags.skip();
+      }
+    }
+    return new DescribeTopicResponse(topicId, name, replicas, partitions, configs, receivesDeadLetters);
   }
 
   /** Writes the structure. */
@@ -39,6 +64,10 @@ public record DescribeTopicResponse(
     w.u16(replicas);
     w.list(partitions, x -> x.write(w));
     w.list(configs, x -> x.write(w));
-    w.noTags();
+    Tags tags = new Tags();
+    if (receivesDeadLetters) {
+      tags.add(0, t -> t.bool(receivesDeadLetters));
+    }
+    w.tags(tags);
   }
 }

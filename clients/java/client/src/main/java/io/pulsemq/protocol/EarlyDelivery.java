@@ -5,13 +5,13 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * The message to deliver now. If several pending messages have its key or ID and its due time,
- * the request fails with INVALID_REQUEST. Below feature level 10, the key or ID alone must be
- * unique.
+ * The message to deliver now or to cancel. If several pending messages have its key or ID and
+ * its due time, the request fails with INVALID_REQUEST. Below feature level 10, the key or ID
+ * alone must be unique.
  *
  * @param message The message's key or ID.
  * @param dueMs Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from
- *     delivering a newer message with the same key.
+ *     affecting a newer message with the same key.
  */
 public record EarlyDelivery(
     ScheduledMatch message,

@@ -15,23 +15,40 @@ import java.util.List;
  *     bytes.
  * @param clientVersion The client's version for logs. 0 to 255 bytes.
  * @param commands The command versions that the client supports. Optional.
+ * @param allowStale True to get listings that the controller has not confirmed, in order to
+ *     inspect a node that is cut off. See METADATA.
  */
 public record HelloRequest(
     long magic,
     String clientName,
     String clientVersion,
-    List<CommandRange> commands) {
+    List<CommandRange> commands,
+    boolean allowStale) {
   /** Omits the tagged fields. */
   public HelloRequest(
       long magic,
       String clientName,
       String clientVersion) {
-    this(magic, clientName, clientVersion, List.of());
+    this(magic, clientName, clientVersion, List.of(), false);
+  }
+
+  /** Omits the tagged fields after {@code commands}. */
+  public HelloRequest(
+      long magic,
+      String clientName,
+      String clientVersion,
+      List<CommandRange> commands) {
+    this(magic, clientName, clientVersion, commands, false);
   }
 
   /** Returns a copy with this tagged field set. */
   public HelloRequest withCommands(List<CommandRange> commands) {
-    return new HelloRequest(magic, clientName, clientVersion, commands);
+    return new HelloRequest(magic, clientName, clientVersion, commands, allowStale);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public HelloRequest withAllowStale(boolean allowStale) {
+    return new HelloRequest(magic, clientName, clientVersion, commands, allowStale);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -40,13 +57,15 @@ public record HelloRequest(
     String clientName = r.string("hello_request.client_name");
     String clientVersion = r.string("hello_request.client_version");
     List<CommandRange> commands = List.of();
+    boolean allowStale = false;
     for (Reader.TaggedFields tags = r.tags("hello_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> commands = r.list("hello_request.commands", 4, () -> CommandRange.read(r));
+        case 1 -> allowStale = r.bool("hello_request.allow_stale");
         default -> tags.skip();
       }
     }
-    return new HelloRequest(magic, clientName, clientVersion, commands);
+    return new HelloRequest(magic, clientName, clientVersion, commands, allowStale);
   }
 
   /** Writes the structure. */
@@ -57,6 +76,9 @@ public record HelloRequest(
     Tags tags = new Tags();
     if (!commands.isEmpty()) {
       tags.add(0, t -> t.list(commands, x -> x.write(t)));
+    }
+    if (allowStale) {
+      tags.add(1, t -> t.bool(allowStale));
     }
     w.tags(tags);
   }

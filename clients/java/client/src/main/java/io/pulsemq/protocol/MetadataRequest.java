@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -15,13 +16,31 @@ import java.util.UUID;
  * @param ids Topic IDs; empty unless selection is 2.
  * @param cursor The opaque cursor from the previous page, or empty for the first page.
  * @param pageTopicsMax Maximum topics per page. 0 uses the broker's default.
+ * @param complete True to fail instead of omitting a topic that the node has not heard of.
+ *     It needs a controller, and is ignored unless selection is 0.
  */
 public record MetadataRequest(
     int selection,
     List<String> names,
     List<UUID> ids,
     ByteBuffer cursor,
-    long pageTopicsMax) {
+    long pageTopicsMax,
+    boolean complete) {
+  /** Omits the tagged fields. */
+  public MetadataRequest(
+      int selection,
+      List<String> names,
+      List<UUID> ids,
+      ByteBuffer cursor,
+      long pageTopicsMax) {
+    this(selection, names, ids, cursor, pageTopicsMax, false);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public MetadataRequest withComplete(boolean complete) {
+    return new MetadataRequest(selection, names, ids, cursor, pageTopicsMax, complete);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static MetadataRequest read(Reader r) {
     int selection = r.u8("metadata_request.selection");
@@ -29,8 +48,14 @@ public record MetadataRequest(
     List<UUID> ids = r.list("metadata_request.ids", 16, () -> r.topicId("metadata_request.ids"));
     ByteBuffer cursor = r.bytes("metadata_request.cursor");
     long pageTopicsMax = r.u32("metadata_request.page_topics_max");
-    r.skipTags("metadata_request");
-    return new MetadataRequest(selection, names, ids, cursor, pageTopicsMax);
+    boolean complete = false;
+    for (Reader.TaggedFields tags = r.tags("metadata_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> complete = r.bool("metadata_request.complete");
+        default -> tags.skip();
+      }
+    }
+    return new MetadataRequest(selection, names, ids, cursor, pageTopicsMax, complete);
   }
 
   /** Writes the structure. */
@@ -40,6 +65,10 @@ public record MetadataRequest(
     w.list(ids, x -> w.topicId(x));
     w.bytes(cursor);
     w.u32(pageTopicsMax);
-    w.noTags();
+    Tags tags = new Tags();
+    if (complete) {
+      tags.add(0, t -> t.bool(complete));
+    }
+    w.tags(tags);
   }
 }

@@ -9,7 +9,8 @@ import java.nio.ByteBuffer;
  * A key or an ID.
  *
  * @param byId True to match the mq-id header, false to match the key.
- * @param value The key or ID. It can be empty only to deliver a message that has neither.
+ * @param value The key or ID. It can be empty only to deliver or cancel one message that has
+ *     neither.
  */
 public record ScheduledMatch(
     boolean byId,

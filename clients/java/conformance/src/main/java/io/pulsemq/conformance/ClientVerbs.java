@@ -63,7 +63,7 @@ record ClientVerbs(MqClient client) implements Adapter.Verbs {
       }
       case "alter_topic" -> {
         if (!config.isEmpty()) {
-          admin.alterTopic(topic, config);
+          confirming(admin, request).alterTopic(topic, config);
         }
         request.number("partitions").ifPresent(count -> admin.growTopic(topic, count));
       }
@@ -84,7 +84,7 @@ record ClientVerbs(MqClient client) implements Adapter.Verbs {
                 .filter(key -> config.get(key).isEmpty())
                 .toArray(String[]::new);
         config.values().removeIf(String::isEmpty);
-        admin.alterQueue(group, config, unset);
+        confirming(admin, request).alterQueue(group, config, unset);
       }
       default -> {
         return ask(request, admin, topic, group);
@@ -136,5 +136,9 @@ record ClientVerbs(MqClient client) implements Adapter.Verbs {
       case "queue_config" -> "setting=" + admin.queueConfig(group).get(request.text("setting"));
       default -> new SchedulerVerbs(admin.scheduler(topic)).perform(request);
     };
+  }
+
+  private static Admin confirming(Admin admin, Request request) {
+    return request.text("allow_data_loss").equals("true") ? admin.allowingDataLoss() : admin;
   }
 }

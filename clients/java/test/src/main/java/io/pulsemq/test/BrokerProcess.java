@@ -29,6 +29,7 @@ final class BrokerProcess {
           "memory.limit=256MiB",
           "storage.journal-size=16MiB",
           "storage.journal-file-size=4MiB",
+          "topics.queue-backoff=0s",
           "kafka.port=off");
 
   private static final Duration START_TIMEOUT = Duration.ofMinutes(2);

@@ -46,7 +46,9 @@ public final class TestBroker implements AutoCloseable {
    * then survive the loss of any one broker.
    */
   public static List<TestBroker> startCluster(int size) {
-    return launch(cluster(size)).nodes.stream().map(node -> new TestBroker(List.of(node))).toList();
+    List<BrokerProcess> nodes =
+        size == 1 ? cluster(size, "cluster.bootstrap-if-empty=true") : cluster(size);
+    return launch(nodes).nodes.stream().map(node -> new TestBroker(List.of(node))).toList();
   }
 
   private static List<BrokerProcess> cluster(int size, String... settings) {

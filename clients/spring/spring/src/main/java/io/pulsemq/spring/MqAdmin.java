@@ -147,7 +147,7 @@ public class MqAdmin implements SmartInitializingSingleton, DisposableBean {
 
   /** One attempt at all declarations. A rejected one blocks only those that depend on it. */
   private final class Pass {
-    private final Set<String> existing = new HashSet<>(admin.topics());
+    private final Set<String> existing = new HashSet<>(admin.knownTopics());
     private final Set<String> visited = new HashSet<>();
     private final Set<String> failed = new HashSet<>();
     private final List<MqException> rejections = new ArrayList<>();

@@ -59,7 +59,9 @@ abstract class BrokerFixture {
   void createTopics() {
     var topics =
         List.of(
-            new NewTopic(topic, 1).with("dead.letter.topic", topic + ".dead"),
+            new NewTopic(topic, 1)
+                .with("dead.letter.topic", topic + ".dead")
+                .with("queue.max.deliveries", "5"),
             new NewTopic(topic + ".dead", 1));
     new MqAdmin(client.admin(), topics, true).initialize();
     properties.setGroup(topic);

@@ -80,7 +80,7 @@ final class EarlyTopicCreator implements BeanPostProcessor, SmartInitializingSin
       return;
     }
     try {
-      if (!admin.topics().contains(topic)) {
+      if (!admin.knownTopics().contains(topic)) {
         new MqAdmin(admin, available(NewTopic.class), available(NewQueue.class), true).initialize();
       }
     } catch (MqException e) {

@@ -117,19 +117,22 @@ class DeclarationTest extends BootFixture {
   }
 
   @Test
-  void aRedeployAppliesChangesAndKeepsAPause() {
+  void aRedeployAppliesHarmlessChangesAndKeepsAPause() {
     var queue = new NewQueue("emails", "senders").with("filter.backlog", "drop");
     runner
         .withBean(NewQueue.class, () -> queue.withFilter("key=a"))
         .run(context -> context.getBean(MqClient.class).admin().pauseQueue("senders"));
     runner
         .withBean(NewQueue.class, () -> queue.withFilter("key=b"))
+        .run(c -> assertThat(c).getFailure().hasStackTraceContaining("UNCONFIRMED_DATA_LOSS"));
+    runner
+        .withBean(NewQueue.class, () -> queue.withFilter("key=a").withMaxAttempts(20))
         .run(
             context ->
                 assertThat(context.getBean(MqClient.class).admin().queueConfig("senders"))
                     .containsEntry("paused", "true")
-                    .containsEntry("filter", "key=b")
-                    .containsEntry("filter.backlog", "drop"));
+                    .containsEntry("filter", "key=a")
+                    .containsEntry("queue.max.deliveries", "20"));
     assertThatThrownBy(() -> queue.with("paused", "false")).hasMessageContaining("resumeQueue");
   }
 
