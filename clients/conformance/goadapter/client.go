@@ -47,7 +47,7 @@ func (c client) call(ctx context.Context, verb string, f line.Fields) (line.Fiel
 			Partitions: partitions, Config: config})
 	case "alter_topic":
 		_, err = admin.AlterTopic(ctx, topic,
-			pulsemq.TopicChange{Partitions: partitions, Set: config})
+			pulsemq.TopicChange{Partitions: partitions, Set: config, AllowDataLoss: f.Has("allow_data_loss")})
 	case "delete_topic":
 		_, err = admin.DeleteTopic(ctx, topic)
 	case "delete_records":

@@ -27,7 +27,7 @@ func (c client) queues(ctx context.Context, verb string, f line.Fields) (line.Fi
 	case "resume_queue":
 		return nil, admin.ResumeQueue(ctx, group)
 	case "alter_queue":
-		change := pulsemq.QueueChange{Set: map[string]string{}}
+		change := pulsemq.QueueChange{Set: map[string]string{}, AllowDataLoss: f.Has("allow_data_loss")}
 		for _, pair := range f.List("config") {
 			if key, value, _ := strings.Cut(pair, ":"); value == "" {
 				change.Unset = append(change.Unset, key)
