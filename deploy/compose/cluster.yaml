@@ -24,8 +24,6 @@ x-settings: &settings
   PULSEMQ_ADMIN_ANONYMOUS: all
   PULSEMQ_ADMIN_ALLOWED_HOSTS: pulsemq-1,pulsemq-2,pulsemq-3
   PULSEMQ_STORAGE_DISK: posix
-  # Without a backoff, a failing job uses up its five attempts within a second.
-  PULSEMQ_TOPICS_QUEUE_BACKOFF: 1s,10s,1m,5m
   PULSEMQ_LISTENERS_LOCAL_PORT: 9190
   PULSEMQ_LISTENERS_LOCAL_ADVERTISED_HOST: 127.0.0.1
   PULSEMQ_LISTENERS_LOCALKAFKA_PROTOCOL: kafka

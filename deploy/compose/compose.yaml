@@ -15,8 +15,6 @@ services:
       PULSEMQ_ADMIN_ANONYMOUS: all
       PULSEMQ_ADMIN_ALLOWED_HOSTS: pulsemq
       PULSEMQ_STORAGE_DISK: posix
-      # Without a backoff, a failing job uses up its five attempts within a second.
-      PULSEMQ_TOPICS_QUEUE_BACKOFF: 1s,10s,1m,5m
       PULSEMQ_NETWORK_ADVERTISED_HOST: pulsemq
       PULSEMQ_LISTENERS_LOCAL_PORT: 9190
       PULSEMQ_LISTENERS_LOCAL_ADVERTISED_HOST: 127.0.0.1

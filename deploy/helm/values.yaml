@@ -22,8 +22,9 @@ secrets: []
 tls:
   # For clients. The certificate must cover NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc.
   secret: ""
-  # Between nodes. The certificate must have the common name node-*, and a CA of its own. A cluster
-  # with TLS for clients needs this, nodeCertificates or network.plaintext.
+  # Between nodes. The certificate must have the common name node-*, and a CA of its own. By default,
+  # the chart generates one. Set this if you deploy with `helm template`, which generates a new one
+  # each time.
   nodeSecret: ""
 
 # An alternative to tls.nodeSecret, with a certificate for each node. This Secret must be listed in

@@ -12,13 +12,14 @@ COPY --from=build /context/ca-certificates.crt /context/LICENSE /context/THIRD-P
 # A new volume inherits its owner from this directory.
 COPY --from=build --chown=65532:65532 /context/empty /var/lib/pulsemq
 LABEL org.opencontainers.image.title=PulseMQ org.opencontainers.image.licenses=Apache-2.0
+# The broker's settings are only defaults, so a settings file overrides them.
 ENV PATH=/bin \
     PULSECTL_BROKERS=unix:/var/lib/pulsemq/admin.sock \
     SSL_CERT_FILE=/ca-certificates.crt \
-    PULSEMQ_STORAGE_DATA_DIR=/var/lib/pulsemq \
-    PULSEMQ_SECURITY_LOGIN=required \
-    PULSEMQ_NETWORK_HOST=0.0.0.0 \
-    PULSEMQ_ADMIN_HOST=0.0.0.0
+    PULSEMQ_DEFAULT_STORAGE_DATA_DIR=/var/lib/pulsemq \
+    PULSEMQ_DEFAULT_SECURITY_LOGIN=required \
+    PULSEMQ_DEFAULT_NETWORK_HOST=0.0.0.0 \
+    PULSEMQ_DEFAULT_ADMIN_HOST=0.0.0.0
 USER 65532:65532
 VOLUME /var/lib/pulsemq
 # The admin, client, cluster and Kafka ports.

@@ -159,7 +159,7 @@ groups:
           severity: critical
         annotations:
           summary: "The unfinished jobs of queue group {{ $labels.group }} are close to a retention limit"
-          description: "The group's unfinished jobs have reached 75% of a retention limit (size or age), and at 100% they will be deleted or producers will be rejected. Start or add workers, or raise the topic's retention. At the limit, a topic with retention.unfinished=reject-producers rejects new jobs, and any other topic deletes unfinished ones."
+          description: "The group's unfinished jobs have reached 75% of a retention limit (size or age), and at 100% they will be deleted or producers will be rejected. Start or add workers, or raise the topic's retention. At the limit, the topic rejects new jobs, unless its retention.unfinished setting lets it delete old ones."
       - alert: PulseMQJobsDeleted
         expr: |
           sum by (job, group) (pulsemq_group_unacknowledged_deleted_jobs{group!~"dlq-replay\\..*"}) > 0
@@ -476,14 +476,6 @@ groups:
         annotations:
           summary: "A shard on node {{ $labels.instance }} is saturated"
           description: "A shard has been more than 90% busy for 5 minutes. This is shard {{ $labels.shard }}. {{ with printf \"topk(1, pulsemq_shard_partition_load{job=%q,instance=%q,shard=%q})\" $labels.job $labels.instance $labels.shard | query }}Its busiest partition is {{ . | first | label \"topic\" }}/{{ . | first | label \"partition\" }}. {{ end }}A partition can use at most one core. If one partition fills the shard, add partitions to its topic, or look for a hot key with `pulsectl topic keys TOPIC`. Otherwise, add shards and CPUs, or nodes. The node balances its shards by itself, unless broker.balance-shards is off or feature level 13 is not finalized."
-      - alert: PulseMQSeedsIncomplete
-        expr: |
-          sum by (job, instance) (pulsemq_seeds_incomplete) > 0
-        labels:
-          severity: warning
-        annotations:
-          summary: "Node {{ $labels.instance }} has no other node in cluster.seeds"
-          description: "If this node lost its disk, it could start a second cluster and acknowledge messages that the real cluster never gets. Set this node's cluster.seeds to the addresses of all nodes, or set cluster.bootstrap-if-empty to false. Then restart it."
       - alert: PulseMQCertificateExpires
         expr: |
           sum by (job, instance) (pulsemq_certificate_expiring) > 0
@@ -507,7 +499,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} is not secured"
-          description: "The node is reachable over the network without TLS or without authentication. Enable TLS and authentication. If running without them is intentional, set network.plaintext=true or security.login=none."
+          description: "The node is reachable over the network without TLS, or TLS or authentication is still optional. Require TLS and authentication. If running without TLS is intentional, set network.plaintext=true."
       - alert: PulseMQClockJumped
         expr: |
           sum by (job, instance) (pulsemq_clock_jumped) > 0

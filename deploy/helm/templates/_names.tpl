@@ -34,6 +34,18 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{ if or (.Values.tls).secret (hasKey .Values.config "tls.cert-file") }}true{{ end }}
 {{- end }}
 
+{{/*
+The Secret with the node certificate that the chart generates. Empty if the nodes have their own
+certificates, or need none. A release that has the Secret keeps it, because its pods require TLS.
+*/}}
+{{- define "pulsemq.generatedSecret" -}}
+{{- $own := or (.Values.tls).nodeSecret .Values.nodeCertificates (hasKey .Values.config "cluster.cert-file") -}}
+{{- $protected := or (ne (get .Values.config "security.login") "none") (include "pulsemq.clientTLS" .) (.Values.external).tlsSecret -}}
+{{- $trusted := eq (get .Values.config "network.plaintext" | toString | lower) "true" -}}
+{{- $needed := or (and $protected (not $trusted)) (contains "/tls/generated" (include "pulsemq.runningPods" .)) -}}
+{{ if and (include "pulsemq.clustered" .) $needed (not $own) }}{{ include "pulsemq.name" . }}-node-tls{{ end }}
+{{- end }}
+
 {{/* The Secret with the ServiceMonitor's token. Empty if it needs none, or has other credentials. */}}
 {{- define "pulsemq.tokenSecret" -}}
 {{- $m := .Values.monitoring -}}

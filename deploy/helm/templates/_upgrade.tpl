@@ -8,11 +8,9 @@ so it is always empty under `helm template`.
 {{- end -}}
 {{- end }}
 
-{{/* Non-empty if the nodes may talk to each other with the TLS settings that they have. */}}
-{{- define "pulsemq.nodesSecured" -}}
-{{- $plaintext := eq (get .Values.config "network.plaintext" | toString | lower) "true" -}}
-{{- $nodeTLS := or (.Values.tls).nodeSecret .Values.nodeCertificates (hasKey .Values.config "cluster.cert-file") -}}
-{{ if or (not (or (include "pulsemq.clientTLS" .) (.Values.external).tlsSecret)) $nodeTLS $plaintext }}true{{ end }}
+{{/* The pod template of the running release as JSON. It is empty if "pulsemq.running" is. */}}
+{{- define "pulsemq.runningPods" -}}
+{{ with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "pulsemq.name" .) }}{{ toJson .spec.template.spec }}{{ end }}
 {{- end }}
 
 {{/*
@@ -29,14 +27,25 @@ before the others are added.
 {{- if and (eq $running "clustered") (not $clustered) }}
   {{- fail "a cluster node cannot become a standalone broker again: add --set clustered=true" }}
 {{- end }}
-{{- if and $clustered (not (include "pulsemq.nodesSecured" .)) }}
-  {{- fail "a cluster with TLS for clients needs TLS between nodes too: set tls.nodeSecret" }}
-{{- end }}
 {{- if and (eq $running "clustered") (not (.Values.safeguards).force) }}
+  {{- include "pulsemq.checkNodeTLS" . }}
   {{- include "pulsemq.checkPods" . }}
 {{- end }}
 {{- if and (.Values.tls).nodeSecret .Values.nodeCertificates }}
   {{- fail "set either tls.nodeSecret or nodeCertificates, not both" }}
+{{- end }}
+{{- end }}
+
+{{/* Rejects an upgrade after which a new pod and the running pods could not connect to each other. */}}
+{{- define "pulsemq.checkNodeTLS" -}}
+{{- $had := contains "/tls/generated" (include "pulsemq.runningPods" .) }}
+{{- $has := include "pulsemq.generatedSecret" . }}
+{{- $several := gt (int .Values.replicas) 1 }}
+{{- if and $several $has (not $had) (ne (get .Values.config "cluster.tls-mode") "optional") }}
+  {{- fail `authentication requires TLS between nodes, which the running pods don't use yet. The chart generates the certificate: upgrade with --set 'config.cluster\.tls-mode=optional' --wait, and then again with --set 'config.cluster\.tls-mode=required'. If only trusted pods can reach the cluster port, you can add --set 'config.network\.plaintext=true' instead` }}
+{{- end }}
+{{- if and $several $had (not $has) }}
+  {{- fail (printf "the running pods trust only the CA in the Secret %s-node-tls. To use your own node certificate, replace that Secret's contents instead of changing the chart's values" (include "pulsemq.name" .)) }}
 {{- end }}
 {{- end }}
 

@@ -11,8 +11,8 @@
   {{- end }}
   {{- $_ := set $config "cluster.seeds" (join "," $seeds) }}
 {{- else if include "pulsemq.clustered" . }}
-  {{- /* Without seeds, a broker bootstraps a cluster from the data that it has. */}}
-  {{- $_ := set $config "cluster.listen" "0.0.0.0:9091" }}
+  {{- /* The only pod has no other nodes to wait for, so it bootstraps a cluster with or without data. */}}
+  {{- $_ := merge $config (dict "cluster.listen" "0.0.0.0:9091" "cluster.bootstrap-if-empty" true) }}
 {{- end }}
 {{- if (.Values.tls).secret }}
   {{- $_ := merge $config (dict "tls.cert-file" "/tls/clients/tls.crt" "tls.key-file" "/tls/clients/tls.key" "tls.ca-file" "/tls/clients/ca.crt") }}

@@ -3,7 +3,7 @@
 {{- $scheme := include "pulsemq.scheme" . | upper }}
 {{- $external := include "pulsemq.external" . | fromYaml }}
 {{- $stopWait := (.Values.safeguards).stopWaitSeconds | default 3600 | int }}
-{{- $mounts := dict "tls/external" (.Values.external).tlsSecret "tls/clients" (.Values.tls).secret "tls/nodes" (.Values.tls).nodeSecret "remote-secret" (.Values.remote).secret "metrics-token" (include "pulsemq.tokenSecret" .) }}
+{{- $mounts := dict "tls/external" (.Values.external).tlsSecret "tls/clients" (.Values.tls).secret "tls/nodes" (.Values.tls).nodeSecret "tls/generated" (include "pulsemq.generatedSecret" .) "remote-secret" (.Values.remote).secret "metrics-token" (include "pulsemq.tokenSecret" .) }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -53,8 +53,6 @@ spec:
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
           args:
             - --config=/etc/pulsemq/pulsemq.yaml
-            # A flag is needed because the image's environment overrides the file.
-            - --set=security.login={{ get .Values.config "security.login" | default "required" }}
             {{- if and (include "pulsemq.tokenSecret" .) (not (hasKey .Values.config "security.metrics-token-file")) }}
             # An old pod that restarts during an upgrade reads the new ConfigMap, but lacks this file.
             - --set=security.metrics-token-file=/metrics-token/token
@@ -64,6 +62,11 @@ spec:
             {{- end }}
             {{- if include "pulsemq.clustered" . }}
             - --set=cluster.advertised=$(POD).{{ include "pulsemq.domain" . }}:9091
+            {{- if include "pulsemq.generatedSecret" . }}
+            - --set=cluster.ca-file=/tls/generated/ca.crt
+            - --set=cluster.cert-file=/tls/generated/tls.crt
+            - --set=cluster.key-file=/tls/generated/tls.key
+            {{- end }}
             {{- with .Values.nodeCertificates }}
             - --set=cluster.ca-file=/secrets/{{ . }}/ca.pem
             - --set=cluster.cert-file=/secrets/{{ . }}/$(POD).pem
