@@ -13,21 +13,42 @@ import (
 // of a test that runs scripts.
 var heldBy = regexp.MustCompile("`((?:Test|Fuzz|Example)[A-Za-z0-9_]+)` in `([a-z0-9/]+)`(?: \\(`([a-z0-9_/]+\\.txtar)`\\))?")
 
+// guaranteeList has one table row for each guarantee: its ID, its rule and its tests.
+const guaranteeList = "tools/repocheck/guarantees.md"
+
 func TestGuaranteesAreTested(t *testing.T) {
-	const page, list = "docs/operations/guarantees.md", "tools/repocheck/guarantees.md"
-	promised, tested := numberedRows(t, page), numberedRows(t, list)
-	for id := range promised {
-		if tested[id] == "" {
-			t.Errorf("%s has no row for guarantee %s", list, id)
+	for id, line := range numberedRows(t, guaranteeList) {
+		if cells := rowCells(line); len(cells) != 3 || strings.TrimSpace(cells[1]) == "" {
+			t.Errorf("%s: row %s must have an ID, a rule and its tests", guaranteeList, id)
+		}
+		testsExist(t, guaranteeList, line)
+	}
+}
+
+var (
+	// citation matches "(D1, R12)" in a sentence, and "**D1, R12:**" before an exception.
+	citation    = regexp.MustCompile(`(?:\(|\*\*)[A-Z]\d+(?:,\s+[A-Z]\d+)*(?:\)|:\*\*)`)
+	guaranteeID = regexp.MustCompile(`[A-Z]\d+`)
+)
+
+func TestCitedGuaranteesExist(t *testing.T) {
+	rows := numberedRows(t, guaranteeList)
+	for _, file := range []string{"docs/operations/guarantees.md", "docs/limitations.md", guaranteeList} {
+		citations := citation.FindAllString(read(t, file), -1)
+		if len(citations) == 0 {
+			t.Errorf("%s cites no guarantee", file)
+		}
+		for _, id := range guaranteeID.FindAllString(strings.Join(citations, " "), -1) {
+			if rows[id] == "" {
+				t.Errorf("%s cites guarantee %s, which is not in %s", file, id, guaranteeList)
+			}
 		}
 	}
-	for id, line := range tested {
-		// The rows T1, T2 and so on are about the tests themselves, so the manual omits them.
-		if promised[id] == "" && !strings.HasPrefix(id, "T") {
-			t.Errorf("%s lists tests for %s, which is not in %s", list, id, page)
-		}
-		testsExist(t, list, line)
-	}
+}
+
+// rowCells splits a table row into its cells.
+func rowCells(line string) []string {
+	return strings.Split(strings.Trim(strings.TrimSpace(line), "|"), " | ")
 }
 
 // numberedRows returns a file's table rows by their IDs, and checks that the IDs have no gaps.
@@ -56,7 +77,7 @@ func numberedRows(t *testing.T, file string) map[string]string {
 // testsExist wants the last cell of a row to name tests, each of which there is.
 func testsExist(t *testing.T, file, line string) {
 	t.Helper()
-	cells := strings.Split(strings.TrimSuffix(strings.TrimSpace(line), "|"), " | ")
+	cells := rowCells(line)
 	tests := heldBy.FindAllStringSubmatch(cells[len(cells)-1], -1)
 	if tests == nil {
 		t.Errorf("%s names no test for: %s", file, line)
