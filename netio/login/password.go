@@ -111,7 +111,7 @@ func (x *Exchange) scramFirst(p *access.Policy, message string) ([]byte, error) 
 var errOnBehalf = errors.New("authenticating on behalf of another user is not supported")
 
 var errRepeatedNonce = errors.New(
-	"the client repeated its SCRAM nonce, as librdkafka before 2.6.1 does: upgrade it, or use PLAIN")
+	"the client repeated its SCRAM nonce, as librdkafka before 2.6.1 does: upgrade it, or use PLAIN over TLS")
 
 func (x *Exchange) scramFinal(message string) (reply []byte, id *access.Identity, err error) {
 	for i, c := range x.scram.conversations {
