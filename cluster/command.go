@@ -49,6 +49,7 @@ const (
 	kindAccessAlter        = 32
 	kindLeaderRacksSet     = 33
 	kindTopicUnpin         = 34
+	kindRetentionDefaults  = 35
 	kindAccessAlterChecked = 39 // AccessAlter that must leave an administrator who can sign in
 	kindGuarded            = 40
 	kindQueueAlter         = 56
@@ -90,6 +91,7 @@ var commandKinds = map[uint8]struct {
 	kindAccessAlter:             {core.LevelCluster, func() Command { return new(AccessAlter) }},
 	kindLeaderRacksSet:          {core.LevelHandover, func() Command { return new(LeaderRacksSet) }},
 	kindTopicUnpin:              {core.LevelHandover, func() Command { return new(TopicUnpin) }},
+	kindRetentionDefaults:       {core.LevelSafeDefaults, func() Command { return new(RetentionDefaults) }},
 	kindAccessAlterChecked:      {core.LevelIntegrity, func() Command { return &AccessAlter{access.Alteration{SignIn: access.Passwords}} }},
 	kindGuarded:                 {core.LevelSafeguards, func() Command { return new(Guarded) }},
 	kindQueueAlter:              {core.LevelQueues, func() Command { return new(QueueAlter) }},

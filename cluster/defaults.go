@@ -71,7 +71,7 @@ func (m *Metadata) Defaults() core.TopicConfig {
 	if m.defaults != nil {
 		return m.defaults.config
 	}
-	return m.options.Defaults
+	return m.localDefaults()
 }
 
 // clusterDefaults are defaults that all nodes share.
@@ -81,7 +81,7 @@ type clusterDefaults struct {
 }
 
 func (m *Metadata) defaultsSet(c *DefaultsSet, change *Change) {
-	m.configErrors = nil
+	m.retention, m.configErrors = nil, nil
 	m.defaults = m.readDefaults(c.Settings)
 	m.configure()
 	change.Defaults = true

@@ -13,7 +13,7 @@ import (
 )
 
 // Options are local to this node and never replicated. A changed default affects every topic that
-// does not override it.
+// does not override it, except for a lower retention (see RetentionDefaults).
 type Options struct {
 	ClusterID string
 	// Defaults apply unless a topic overrides them.
@@ -40,6 +40,7 @@ type Metadata struct {
 	pins         tree[core.PartitionID, []core.NodeID]
 	queueGroups  tree[string, *core.QueueGroup] // those with settings
 	defaults     *clusterDefaults               // nil: each node has its own
+	retention    *RetentionDefaults             // nil in a cluster, and until they are recorded
 	access       *access.Policy
 	partitions   int
 	ids          partitionIDs
@@ -90,6 +91,8 @@ type Change struct {
 	Tiered []*core.Topic
 	// Defaults means that the configuration of every topic may have changed.
 	Defaults bool
+	// Kept lists the former defaults that topics have kept.
+	Kept []KeptDefault
 	// Partitions lists the partitions whose leader, voters or plan changed.
 	Partitions []core.PartitionID
 	// ProducerFirst and ProducerCount are the block that was reserved.
@@ -241,6 +244,8 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 		err = m.nodeReplace(c)
 	case *DefaultsSet:
 		m.defaultsSet(c, change)
+	case *RetentionDefaults:
+		m.recordRetention(*c, change)
 	case *PartitionsAssignLeaders:
 		m.partitionsAssignLeaders(c, change)
 	case *PartitionsActive:

@@ -33,7 +33,7 @@ func (m *Metadata) AppendRemoteSnapshot(b []byte) []byte {
 	state := m
 	if m.defaults == nil {
 		state = m.Clone()
-		state.defaults = &clusterDefaults{settings: m.PlanMissingDefaults(m.options.Defaults).Settings}
+		state.defaults = &clusterDefaults{settings: m.PlanMissingDefaults(m.Defaults()).Settings}
 	}
 	start := len(b)
 	b = binary.BigEndian.AppendUint16(append(b, remoteSnapshotMagic...), remoteSnapshotVersion)

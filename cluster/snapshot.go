@@ -22,6 +22,7 @@ const (
 	snapshotVersionMaintenance = 7
 	snapshotVersionPins        = 8
 	snapshotVersionDeleted     = 9
+	snapshotVersionRetention   = 10
 )
 
 // AppendSnapshot appends the whole state to b. The same state always gives the
@@ -29,6 +30,8 @@ const (
 func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	version := uint16(snapshotVersion)
 	switch {
+	case m.retention != nil:
+		version = snapshotVersionRetention
 	case len(m.deleted) > 0:
 		version = snapshotVersionDeleted
 	case m.pins.size > 0:
@@ -94,6 +97,9 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	if version >= snapshotVersionDeleted {
 		b = m.appendDeleted(b)
 	}
+	if version >= snapshotVersionRetention {
+		b = m.retention.append(b)
+	}
 	return b
 }
 
@@ -145,9 +151,9 @@ func appendTopic(b []byte, topic *core.Topic) []byte {
 func (m *Metadata) Restore(snapshot []byte) error {
 	r := reader{core.Decoder{Rest: snapshot}}
 	version := r.U16()
-	if r.Failed || version < snapshotVersion || version > snapshotVersionDeleted {
+	if r.Failed || version < snapshotVersion || version > snapshotVersionRetention {
 		return fmt.Errorf("the metadata snapshot has version %d, but this build reads versions %d to %d",
-			version, snapshotVersion, snapshotVersionDeleted)
+			version, snapshotVersion, snapshotVersionRetention)
 	}
 	fresh := NewMetadata(m.options)
 	fresh.epoch = r.U64()
@@ -205,6 +211,11 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	}
 	if version >= snapshotVersionDeleted {
 		fresh.restoreDeleted(&r)
+	}
+	if version >= snapshotVersionRetention {
+		var recorded RetentionDefaults
+		recorded.decode(&r)
+		fresh.recordRetention(recorded, new(Change))
 	}
 	if !r.Finished() {
 		return fmt.Errorf("the metadata snapshot (%d bytes) is truncated or has trailing bytes",

@@ -45,7 +45,7 @@ func allowedOnFullDisk(command cluster.Command) bool {
 	case *cluster.TopicCreate:
 		return core.IsCoordinatorTopic(command.Name)
 	case *cluster.AccessAlter, *cluster.TopicDelete, *cluster.TopicAlter, *cluster.QueueAlter,
-		*cluster.RemoteSet:
+		*cluster.RemoteSet, *cluster.RetentionDefaults:
 		return true
 	}
 	return false
@@ -82,7 +82,15 @@ func (l localLog) apply(c *change) bool {
 
 func (l localLog) finish(c *change) {
 	l.service.publish(l.service.state)
+	l.run() // the change may have finalized a feature level
 	c.respond(nil)
+}
+
+// run records the retention defaults if the configuration has others than the metadata.
+func (l localLog) run() {
+	if s := l.service; s.state.RetentionUnrecorded() && s.shard.Now >= s.recordRetentionAt && !s.shard.Stopping {
+		s.recordRetention()
+	}
 }
 
 func (l localLog) pending() iter.Seq[*change] {
@@ -101,13 +109,17 @@ func (l localLog) boot() error {
 	s := l.service
 	level := s.state.FeatureLevel()
 	var rejected *proto.Error
-	if len(s.state.Nodes()) == 0 {
+	isNew := len(s.state.Nodes()) == 0
+	if isNew {
 		level = core.LevelNewest
 		rejected = s.submit(&change{service: s, command: &cluster.FeatureFinalize{Level: level}})
 	}
 	s.level.init(&s.shard.Ports, level)
 	if rejected != nil {
 		return fmt.Errorf("cannot finalize the feature level of a new data directory: %w", rejected)
+	}
+	if isNew || s.state.RetentionUnrecorded() {
+		s.recordRetention()
 	}
 	command, err := s.state.PlanRegister(s.shard.Options.Rules.Node, s.shard.Options.DirectoryID)
 	if err != nil {
@@ -156,7 +168,6 @@ func (l localLog) quorum() (controller core.NodeID, voters, expected []core.Node
 
 // A single broker has no peers to wait for, hear from or hand over to.
 
-func (localLog) run()                                             {}
 func (localLog) receive(mail.Message)                             {}
 func (localLog) stop()                                            {}
 func (localLog) status() Status                                   { return Status{} }

@@ -86,9 +86,13 @@ func (rn *raftNode) bootstrap() {
 	if len(state.Nodes()) == 0 { // a new data directory never needs a downgrade
 		level = core.LevelNewest
 	}
-	apply := func(c cluster.Command) {
-		_, err := state.Apply(c)
+	apply := func(c cluster.Command) cluster.Change {
+		change, err := state.Apply(c)
 		core.Assert(err == nil, "a single node must be able to bootstrap a cluster")
+		return change
+	}
+	if state.RetentionUnrecorded() { // the configuration has changed along with cluster.listen
+		rn.service.logKeptDefaults(apply(new(state.ConfiguredRetention())).Kept)
 	}
 	apply(&cluster.FeatureFinalize{Level: level})
 	if c := state.PlanMissingDefaults(options.Metadata.Defaults); c != nil {

@@ -46,9 +46,10 @@ type Service struct {
 	remote  remoteControl
 	quota   *mail.Quota // of the request that is being handled; nil if it has none
 
-	archiveBusyUntil int64          // when the change of an archive topic times out; 0 if there is none
-	filterChecks     []*filterCheck // at most changesMax, and one for each group
-	harmCounts       []*harmCount   // at most changesMax for changes, and as many for previews
+	recordRetentionAt int64          // when a single broker may next call recordRetention
+	archiveBusyUntil  int64          // when the change of an archive topic times out; 0 if there is none
+	filterChecks      []*filterCheck // at most changesMax, and one for each group
+	harmCounts        []*harmCount   // at most changesMax for changes, and as many for previews
 
 	// replayed collects the Raft records while Open replays the log. A single broker reads them too,
 	// in order to reject the data directory of a cluster node.
