@@ -110,11 +110,6 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 		return nil, nil, err
 	}
 	added := max(0, int(r.Partitions)-len(topic.Partitions))
-	if added > 0 && keepsDedupWindow(topic, set, after) {
-		return nil, nil, proto.CodeInvalidPartitionCount.Errorf(
-			"topic %s uses deduplication, and adding partitions changes which partition each deduplication ID maps to: a message from the last %v could be stored twice if it is resent. To accept that risk, set dedup.window.ms in the same change",
-			core.Quote(topic.Name), topic.Config.Message.DedupWindow)
-	}
 	altered := *topic
 	altered.Overrides = after
 	placement, err := m.place(added, &altered, rules)
@@ -210,14 +205,6 @@ func (m *Metadata) partitionsAllowed(name string, count uint32, before int,
 			core.Quote(name), added, m.partitions, core.PartitionsPerNodeMax, room))
 	}
 	return nil
-}
-
-// keepsDedupWindow reports whether a topic has its own deduplication window setting, and a settings
-// change leaves it untouched. A topic that uses the default window does not count, because every
-// topic has that window, even if its messages have no deduplication IDs.
-func keepsDedupWindow(topic *core.Topic, set, after map[string]string) bool {
-	const key = proto.TopicConfigDedupWindowMs
-	return topic.Config.Message.DedupWindow > 0 && after[key] != "" && set[key] == ""
 }
 
 // newCountAllowed is partitionsAllowed for an existing topic, which can't shrink. A count of 0 changes nothing.

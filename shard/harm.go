@@ -116,6 +116,8 @@ func (p *partition) harmOf(q *mail.HarmQuery, tooOldBelow core.Offset) (h mail.H
 		if q.Cleanup.Compacts() {
 			h[mail.StrandedMessages] = stored
 		}
+		p.ids.Expire()
+		h[mail.ForgottenIDs] = int64(p.ids.Len())
 	}
 	return h
 }

@@ -87,27 +87,20 @@ func TestATopicLeavesRoomForTheIDsOfOthers(t *testing.T) {
 	}
 }
 
-func TestDeduplicatingTopicGrowsOnlyWithConfirmation(t *testing.T) {
-	n := shardtest.New(t, 1)
-	n.Defaults.Message.DedupWindow = time.Minute
-	shardtest.PowerLoss(n) // defaults are read at startup
-	const key = "dedup.window.ms"
-	n.Create("own", 1, key, "1h")
-	n.Create("off", 1, key, "0")
-	if n.Create("default", 1).Config.Message.DedupWindow == 0 {
-		t.Fatal("there is no default window")
-	}
-	shardtest.WantCode(t, n.Admin(&proto.AlterTopicRequest{Name: "own", Partitions: 2}).Err,
-		proto.CodeInvalidPartitionCount)
-	for _, r := range []proto.AlterTopicRequest{
-		{Name: "off", Partitions: 2}, {Name: "default", Partitions: 2},
-		{Name: "own", Partitions: 1},
-		{Name: "own", Partitions: 2, Set: []proto.TopicConfig{{Key: key, Value: "1h"}}},
-		{Name: "own", Partitions: 3, Unset: []string{key}},
-	} {
-		if a := n.Admin(&r); a.Err != nil {
-			t.Errorf("%+v: %v", r, a.Err)
+func TestATopicThatRemembersIDsGrowsOnlyWithConfirmation(t *testing.T) {
+	for _, settings := range []string{"", "dedup.window.ms=1m"} {
+		s := newHarmScene(t, settings)
+		s.Defaults.Message.DedupWindow = time.Minute
+		shardtest.PowerLoss(s.Node) // defaults are read at startup
+		if s.View.TopicByName("jobs").Config.Message.DedupWindow == 0 && s.Service().State().Clustered() {
+			continue // a cluster's defaults never change
 		}
+		s.wantHarm("partitions=2", "")
+		s.ProduceAttributes(s.id, proto.Attributes{ID: []byte("a")}, proto.Attributes{ID: []byte("b")})
+		s.wantHarm("partitions=3", "stop dropping duplicates of up to 2 recent messages")
+		s.Clock.Advance(2 * time.Minute)
+		s.RunUntilIdle()
+		s.wantHarm("partitions=4", "")
 	}
 }
 

@@ -296,7 +296,7 @@ func (m *Mirror) updateTopic(ctx context.Context, t *topic, s sourceTopic, d *pu
 func (m *Mirror) addPartitions(ctx context.Context, d *pulsemq.TopicDescription, count int) error {
 	change := pulsemq.TopicChange{Partitions: uint32(count), AllowDataLoss: true} // confirmed at the source
 	if window := setting(d, "dedup.window.ms"); window.Source == pulsemq.ConfigSourceTopic {
-		change.Set = map[string]string{window.Key: window.Value} // confirms the change, as was done at the source
+		change.Set = map[string]string{window.Key: window.Value} // release 0.9 and earlier need this confirmation
 	}
 	_, failure := m.admin.AlterTopic(ctx, d.Name, change)
 	now, err := m.admin.DescribeTopic(ctx, d.Name)

@@ -88,10 +88,6 @@ func (p *planner) alterTopic(name string, settings map[string]string) {
 	} else if p.grows(name) {
 		partitions = n
 		parts = slices.Insert(parts, 0, fmt.Sprintf("grow from %d to %d partitions", actual.partitions, n))
-		if window, given := settings[proto.TopicConfigDedupWindowMs]; given { // the broker asks for this confirmation
-			change.set[proto.TopicConfigDedupWindowMs] = window
-			parts[0] += " (a message that is resent within dedup.window.ms may be stored twice)"
-		}
 	}
 	if len(parts) == 0 {
 		return

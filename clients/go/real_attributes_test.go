@@ -128,8 +128,7 @@ func TestRealBrokerDeduplicatesAcrossProducers(t *testing.T) {
 	idle, err := client.NewProducer()
 	s.check(err)
 	s.send(idle, 1, func(int, *pulsemq.Message) {})
-	_, err = s.client.Admin().AlterTopic(within(t), "t",
-		pulsemq.TopicChange{Partitions: 7, Set: map[string]string{"dedup.window.ms": "1h"}})
+	_, err = s.client.Admin().AlterTopic(within(t), "t", pulsemq.TopicChange{Partitions: 7})
 	s.check(err)
 	time.Sleep(3 * age)
 	random, err := s.client.NewProducer(pulsemq.ProducerPartitioner(pulsemq.PartitionAtRandom))

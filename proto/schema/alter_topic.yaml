@@ -10,9 +10,8 @@ doc: |-
   A change that would lose or reorder stored messages fails with UNCONFIRMED_DATA_LOSS, unless the request has
   `allow_data_loss`. That also applies to `validate_only`.
 
-  Adding partitions also maps deduplication IDs to different partitions, so duplicates could get through. If the topic
-  has its own `dedup.window.ms` above 0, adding partitions therefore fails with INVALID_PARTITION_COUNT. To add
-  partitions anyway, set or unset `dedup.window.ms` in the same request.
+  Adding partitions also maps deduplication IDs to different partitions, so duplicates could get through. While the topic
+  remembers IDs, adding partitions therefore needs `allow_data_loss` too.
 request:
   doc: Names the topic and the changes.
   fields:

@@ -81,6 +81,7 @@ const (
 	SkippedJobs
 	RefilteredPartitions
 	DeletedDeadLetters
+	ForgottenIDs
 
 	HarmKinds
 )

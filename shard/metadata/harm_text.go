@@ -23,6 +23,7 @@ var harmPhrases = [mail.HarmKinds]struct{ format, noun string }{
 	mail.SkippedJobs:          {"skip up to %s", "unfinished job"},
 	mail.RefilteredPartitions: {"skip or add jobs in %s where the group has started", "partition"},
 	mail.DeletedDeadLetters:   {"let retention.bytes delete up to %s", "waiting dead letter"},
+	mail.ForgottenIDs:         {"stop dropping duplicates of up to %s", "recent message"},
 }
 
 // describeHarm returns a sentence with the counts, or "" if they are all 0.

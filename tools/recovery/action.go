@@ -109,7 +109,7 @@ func (a *application) grow(*rand.Rand) bool {
 		return false
 	}
 	change := pulsemq.TopicChange{Partitions: a.partitions + 1, AllowDataLoss: true}
-	if a.has("ids") { // confirms that IDs may move to other partitions
+	if a.has("ids") { // release 0.9 and earlier need this confirmation
 		change.Set = map[string]string{"dedup.window.ms": "1h"}
 	}
 	a.partitions = must(a.admin.AlterTopic(a.ctx, a.name, change))
