@@ -68,7 +68,7 @@ func Decompress(dst []byte, c Codec, src []byte, bytesMax int) ([]byte, error) {
 		}
 		return append(dst, src...), nil
 	case CodecGzip:
-		return gzipDecompress(dst, src, bytesMax)
+		return gzipDecompress(dst, src, bytesMax, true)
 	case CodecSnappy:
 		return snappyDecompress(dst, src, bytesMax)
 	case CodecLZ4:
@@ -77,6 +77,15 @@ func Decompress(dst []byte, c Codec, src []byte, bytesMax int) ([]byte, error) {
 		return zstdDecompress(dst, src, bytesMax)
 	}
 	return nil, CodeUnsupportedCompression.Errorf("%s is not supported", c)
+}
+
+// DecompressProduced is Decompress for a batch that a producer has sent. It rejects more than one gzip member, because
+// librdkafka reads only the first and silently skips the records in the others.
+func DecompressProduced(dst []byte, c Codec, src []byte, bytesMax int) ([]byte, error) {
+	if c == CodecGzip {
+		return gzipDecompress(dst, src, max(bytesMax, 0), false)
+	}
+	return Decompress(dst, c, src, bytesMax)
 }
 
 // growBounded grows dst to fit n more bytes. It grows in large steps, but never past the maximum

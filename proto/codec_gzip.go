@@ -82,7 +82,7 @@ type gzipReader struct {
 
 var gzipReaders = sync.Pool{New: func() any { return new(gzipReader) }}
 
-func gzipDecompress(dst, src []byte, bytesMax int) ([]byte, error) {
+func gzipDecompress(dst, src []byte, bytesMax int, manyMembers bool) ([]byte, error) {
 	r := gzipReaders.Get().(*gzipReader)
 	defer gzipReaders.Put(r)
 	r.in.Reset(src)
@@ -90,5 +90,11 @@ func gzipDecompress(dst, src []byte, bytesMax int) ([]byte, error) {
 	if err := r.z.Reset(&r.in); err != nil {
 		return nil, decompressCorrupt(CodecGzip, err)
 	}
-	return readBounded(dst, &r.z, bytesMax)
+	r.z.Multistream(manyMembers)
+	dst, err := readBounded(dst, &r.z, bytesMax)
+	if err == nil && r.in.Len() > 0 {
+		return nil, batchErrorf(CodeCorruptBatch, BatchHeaderBytes,
+			"%d bytes follow the first gzip member; compress all records as one member", r.in.Len())
+	}
+	return dst, err
 }

@@ -185,7 +185,11 @@ func (j *inspectJob) check(bytesMax int) (err error) {
 	}
 	buffer := recordBuffers.Get().(*[]byte)
 	defer recordBuffers.Put(buffer)
-	records, err := proto.Decompress((*buffer)[:0], j.batch.Codec(), j.batch.Records(), bytesMax)
+	decompress := proto.DecompressProduced
+	if j.mirrored { // the source has already stored the batch
+		decompress = proto.Decompress
+	}
+	records, err := decompress((*buffer)[:0], j.batch.Codec(), j.batch.Records(), bytesMax)
 	if err != nil {
 		return err
 	}

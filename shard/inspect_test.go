@@ -34,6 +34,29 @@ func TestAnInvalidCompressedBatchIsRejectedWhateverItsClient(t *testing.T) {
 	}
 }
 
+func TestOnlyAMirrorMayWriteSeveralGzipMembers(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1, "compression.validate", "true").Partitions[0].ID
+	mirror := n.Create("m", 1, "mirror", "true", "compression.validate", "true").Partitions[0].ID
+	split := func(at int) proto.Batch {
+		batch := n.Batch(shardtest.BatchSpec{Records: 50, Value: 50, Codec: proto.CodecGzip, Producer: -1})
+		records, _ := proto.Decompress(nil, proto.CodecGzip, batch.Records(), 1<<20)
+		batch, _ = proto.Compress(batch[:proto.BatchHeaderBytes], proto.CodecGzip, records[:at])
+		batch, _ = proto.Compress(batch, proto.CodecGzip, records[at:])
+		binary.BigEndian.PutUint32(batch[8:], uint32(len(batch)-12))
+		binary.BigEndian.PutUint32(batch[17:], proto.CRC(batch[21:]))
+		return batch
+	}
+	for _, at := range []int{0, 1000} {
+		for _, kafka := range []bool{false, true} {
+			r := n.ProduceBatch(id, split(at))
+			r.RepairTime = kafka
+			shardtest.WantCode(t, n.One(r).Err, proto.CodeCorruptBatch)
+		}
+	}
+	mustMirror(n, mirror, split(1000))
+}
+
 func TestAMirrorCopiesABatchThatItsSourceDidNotValidate(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.Metadata.Defaults.CompressionValidate = true })
 	id := n.Create("t", 1, "mirror", "true").Partitions[0].ID
