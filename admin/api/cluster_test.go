@@ -53,8 +53,17 @@ func TestClusterAPIAggregatesNodesAppliesChangesAndSurvivesANodeLoss(t *testing.
 		t.Errorf("the events of a healthy cluster are incomplete: %s", events)
 	}
 
+	const history = "GET /history?series=pulsemq_connections"
+	if past := u.expect(history, "200"); strings.Contains(past, `"missing":[`) {
+		t.Errorf("the history of a healthy cluster is incomplete: %s", past)
+	}
+
 	c.Nodes[2].Crash()
 	u.expect("GET /events", `200 .*"a topic was created".*"missing":\["node 3 is not included: `)
+	u.expect(history, `200 .*"missing":\["node 3 is not included: `)
+	if past := u.expect(history+"&node=1", "200"); strings.Contains(past, `"missing":[`) {
+		t.Errorf("the history of a running node is incomplete: %s", past)
+	}
 	u.await("GET /cluster/partitions?topic=t", `200 (.*"leader":[12],[^}]*"in_sync":\[1,2\]){6}`,
 		`200 (.*"topic":"t","partition":[0-5],){6}`)
 	partial := u.expect("GET /groups/g", `200 .*"topic":"t".*"queue":.*"missing":".*lone.. partition 0: node 3 is not responding`)

@@ -78,11 +78,16 @@ func askAll[T any](ctx context.Context, a *pulsemq.Admin, name string, query any
 }
 
 // GetHistory returns the history of one node, or if node is 0, the sum over all brokers that
-// respond.
+// respond. Missing has a sentence about each other broker.
 func GetHistory(ctx context.Context, a *pulsemq.Admin, node uint32,
 	q report.HistoryQuery) (report.History, error) {
 	responses, err := askAll[report.History](ctx, a, report.OfHistory, q)
 	sum := report.History{Series: make([]report.Series, len(q.Series))}
+	for _, one := range responses {
+		if one.err != nil && (node == 0 || node == one.NodeID) {
+			sum.Missing = append(sum.Missing, one.notIncluded())
+		}
+	}
 	for i, name := range q.Series {
 		metric, _, _ := strings.Cut(name, ":")
 		long := report.Series{Values: []float32{}}

@@ -15,7 +15,8 @@ type HistoryQuery struct {
 
 // History has one Series for each requested series, in request order.
 type History struct {
-	Series []Series `json:"series"`
+	Series  []Series `json:"series"`
+	Missing []string `json:"missing,omitempty" doc:"Set if the values are incomplete. Each item names a node that is not included, and says why."`
 }
 
 // Series holds values at regular intervals. The last value is the current one.

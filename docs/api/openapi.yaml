@@ -1307,6 +1307,11 @@ components:
     History:
       additionalProperties: false
       properties:
+        missing:
+          description: Set if the values are incomplete. Each item names a node that is not included, and says why.
+          items:
+            type: string
+          type: array
         series:
           items:
             $ref: "#/components/schemas/Series"

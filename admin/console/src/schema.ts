@@ -418,6 +418,7 @@ export interface Health {
 }
 
 export interface History {
+  missing?: string[];
   series: Series[];
 }
 
