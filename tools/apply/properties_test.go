@@ -435,7 +435,6 @@ var rejections = regexp.MustCompile(strings.Join([]string{
 	`already has the group`,
 	`can't delete topic \S+, because it is the dead-letter topic`,
 	`"dead\.letter\.topic" = \S+ that topic is a read-only mirror`,
-	`dedup\.window\.ms`,
 	`no administrator|last administrator`,
 	`would end a deny`,
 	`matches no (topic|client)`,
