@@ -18,9 +18,9 @@ import (
 const module = "github.com/pulsemq/pulsemq"
 
 // brought is what an application has besides itself once it uses the client: nothing of the
-// broker's.
-var brought = []string{"example.com/shop", module + "/clients/go", module + "/proto",
-	"github.com/klauspost/compress", "github.com/pierrec/lz4/v4"}
+// broker's. textfile reads passwords and certificates that were saved with a byte order mark.
+var brought = []string{"example.com/shop", module + "/clients/go", module + "/proto", module + "/core/textfile",
+	"github.com/klauspost/compress", "github.com/pierrec/lz4/v4", "golang.org/x/text"}
 
 // outside is a user's machine: a home of its own, on which the repository's name leads to what lies
 // in this directory.
