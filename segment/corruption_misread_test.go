@@ -151,3 +151,24 @@ func TestAnIndexIsNotRebuiltFromCachedWrongBytes(t *testing.T) {
 		})
 	}
 }
+
+func TestSeveralReadersOfOneMisreadHeaderConfirmNothing(t *testing.T) {
+	r := unscrubbedReplica(t, nil)
+	g := r.log.segments[0]
+	if err := format.RemoveIfExists(r.fs, g.stem()+format.IndexExtension); err != nil {
+		t.Fatal(err)
+	}
+	r.store.indexes.drop(g)
+	r.fixture.flip(g.path, 20)
+	for build := range 2 {
+		if err := r.readError(1); !errors.Is(err, ErrReadFailed) {
+			t.Fatalf("build %d: the read returns %v, want ErrReadFailed", build, err)
+		}
+		for range 3 { // other readers that waited for the same build
+			if err := r.store.awaitHeader(g, format.ErrSegmentUnreadable); err == nil {
+				t.Fatalf("build %d has confirmed the corruption", build)
+			}
+		}
+		r.passSeconds(21)
+	}
+}

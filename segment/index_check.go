@@ -55,7 +55,7 @@ func (s *environment) awaitRebuilds(segments ...*segment) error {
 // awaitHeader returns ErrReadFailed until it is confirmed that a segment's index can't be built, usually because of its
 // header. That is not a corrupt range, so the readers' own retries are the rereads.
 func (s *environment) awaitHeader(g *segment, cause error) error {
-	if g.headerWatch.Fail(s.mono).Proven() {
+	if g.headerLoss.Proven() {
 		return nil
 	}
 	return s.readFailed(g.path, cause)

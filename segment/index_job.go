@@ -136,7 +136,14 @@ func (j *indexJob) Done() {
 	}
 	g.indexJob = nil
 	s.suspectBlocks(g, g.header.BaseOffset, j.skipped...)
-	if isDiskError(j.err) && !errors.Is(j.err, format.ErrSegmentUnreadable) {
+	unreadable := errors.Is(j.err, format.ErrSegmentUnreadable)
+	if unreadable {
+		g.headerLoss = g.headerWatch.Fail(s.mono)
+	} else {
+		g.headerWatch.Reset()
+		g.headerLoss = suspect.Loss{}
+	}
+	if isDiskError(j.err) && !unreadable {
 		j.err = s.readFailed(g.path, j.err)
 	} else if err := errors.Join(j.err, j.saveErr); err != nil {
 		s.log.Warn("cannot load or write a segment's index file", "segment", j.stem, "error", err)
@@ -154,7 +161,6 @@ func (j *indexJob) Done() {
 		}
 		g.indexFrom = format.FileHeaderBytes
 		g.indexUsed, g.indexSkipped = s.mono, j.skipped
-		g.headerWatch.Reset()
 		g.cacheIndexStats()
 		if len(j.skipped) == 0 {
 			g.measure()

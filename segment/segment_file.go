@@ -58,8 +58,9 @@ type segment struct {
 	// indexSuspect is set if the last scan for the index has found corruption, and indexLoss confirms that.
 	indexSuspect bool
 	indexLoss    suspect.Loss
-	// headerWatch counts the readers' failures to build the index.
+	// headerWatch counts the consecutive builds of the index that found the segment unreadable, and headerLoss confirms that.
 	headerWatch suspect.Watch
+	headerLoss  suspect.Loss
 
 	// badSectors are the unreadable holes that readers and scans may skip.
 	badSectors format.BadSectors
