@@ -49,6 +49,14 @@ func ForeignCreator(creator string) string {
 	return creator + foreignMark
 }
 
+// Adopt removes the mark of a foreign creator if this policy has that principal, so that deleting it stops the schedule.
+func (p *Policy) Adopt(creator string) string {
+	if isForeign(creator) && p.Entry(ParseCreator(creator).Name) != nil {
+		return strings.TrimSuffix(creator, foreignMark)
+	}
+	return creator
+}
+
 func isForeign(creator string) bool { return strings.HasSuffix(creator, foreignMark) }
 
 // CreatorPermissions returns the current permissions of a schedule's creator. A deleted or disabled

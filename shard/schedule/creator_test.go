@@ -96,3 +96,19 @@ func TestARunWaitsForACheckOfItsCreatorsLatestPermissions(t *testing.T) {
 		n.wantRunsAfterASecond(c.runs)
 	}
 }
+
+func TestAnImportKeepsTheMarkOnlyForACreatorThatIsUnknownHere(t *testing.T) {
+	creator := access.Empty.Creator(&access.Identity{Name: appUser.Name})
+	for want, users := range map[string][]access.Entry{creator: {appUser}, access.ForeignCreator(creator): nil} {
+		n := newNode(t, 4<<10, 1)
+		n.must(n.command(&proto.AlterScheduleRequest{Schedule: proto.RecurringSchedule{Name: "report", Cron: "@daily", TimeZone: "UTC"}}))
+		schedules := n.summary().Schedules
+		schedules[0].Creator = access.ForeignCreator(creator)
+		n.mirrorOf(core.TopicID{9})
+		n.setUsers(users...)
+		n.must(n.command(&proto.ImportScheduledRequest{SourceID: sourceID, Schedules: schedules}))
+		if got := n.summary().Schedules[0].Creator; got != want {
+			t.Errorf("with the users %v, the creator is %q, want %q", users, got, want)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -217,7 +218,9 @@ func (im *importer) replaceSchedules(ops *state.Ops, wanted []proto.RecurringSch
 		return err
 	}
 	kept, growth := map[*state.Recurring]bool{}, 0
+	policy := access.Of(im.Shard.Ports.View())
 	for _, s := range wanted {
+		s.Creator = policy.Adopt(s.Creator)
 		var stored, set state.Ops
 		old := im.table.Schedule(s.Name)
 		if kept[old] = true; old != nil {
