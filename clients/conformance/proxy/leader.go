@@ -74,6 +74,11 @@ func (l *link) lead(f *frame) bool {
 				m.Add[i].LeaderEpoch = -1
 			}
 		})
+	case proto.CommandMetadata:
+		if l.node == l.leader.Outdated && decode[proto.MetadataRequest](f).Complete {
+			l.reject(f, proto.CodeShuttingDown.Errorf("node %d can't confirm that its metadata is complete", l.node))
+			return false
+		}
 	default:
 		return !l.leader.AllRequests || l.leadOther(f, rejection)
 	}
