@@ -71,7 +71,7 @@ void test('a bundle finds the packages next to it, from any working directory', 
     bundle,
     `const module = {};
     ${readFileSync('build/src/records/libraries.cjs', 'utf8')}
-    for (const name of ['lz4-napi', '@bokuweb/zstd-wasm', '@node-rs/crc32']) module.exports(name);
+    for (const name of ['lz4-napi', '@node-rs/crc32']) module.exports(name);
     console.log(new Error('unchanged').stack);`,
   );
   const start = `import(${JSON.stringify(bundle)})`;

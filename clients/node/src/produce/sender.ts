@@ -219,7 +219,6 @@ export class Sender {
       this.renumber(); // a namesake knows none of the numbers
     }
     if (this.sequence < 0) {
-      await shared.codec.loaded;
       // Under one producer id a partition is numbered once.
       if (!shared.identity || shared.identity === this.identified) {
         shared.identity = shared.cluster.any().then((live) => live.ask(calls.initProducer, {}));

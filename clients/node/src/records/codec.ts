@@ -1,11 +1,12 @@
 /** Compression of the records of a batch: docs/protocol/compression.md. */
 
-import { gunzipSync, gzipSync } from 'node:zlib';
+import { gunzipSync, gzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 
 import { PulseError } from '../errors.js';
 import type { Compression } from '../options.js';
 import { Malformed } from '../wire.js';
 import load from './libraries.cjs';
+import { lz4Frames } from './lz4-frames.js';
 
 const names = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const;
 const decompressedMax = 128 << 20; // a few bytes can decompress to a very large number of them
@@ -14,12 +15,7 @@ const xerialBlockBytes = 32 << 10;
 
 interface Libraries {
   snappyjs: { compress(data: Buffer): Buffer; uncompress(data: Buffer, most: number): Buffer };
-  fzstd: typeof import('fzstd');
   'lz4-napi': Record<'compressFrameSync' | 'decompressFrameSync', (data: Buffer) => Buffer>;
-  '@bokuweb/zstd-wasm': {
-    init(): Promise<void>;
-    compress(data: Buffer, level: number): Uint8Array;
-  };
 }
 
 /** Loads a package when it is first needed. */
@@ -34,11 +30,7 @@ function library<Name extends keyof Libraries>(name: Name): Libraries[Name] {
 export interface Codec {
   number: number;
   compress: (data: Buffer) => Uint8Array;
-  /** To be awaited before the first compress. */
-  loaded?: Promise<void>;
 }
-
-let zstdLoaded: Promise<void> | undefined;
 
 export function codecFor(name: Compression): Codec {
   const number = names.indexOf(name);
@@ -51,11 +43,8 @@ export function codecFor(name: Compression): Codec {
       return { number, compress: toSnappy };
     case 'lz4':
       return { number, compress: library('lz4-napi').compressFrameSync };
-    case 'zstd': {
-      const zstd = library('@bokuweb/zstd-wasm');
-      zstdLoaded ??= zstd.init();
-      return { number, compress: (data) => zstd.compress(data, 3), loaded: zstdLoaded };
-    }
+    case 'zstd':
+      return { number, compress: zstdCompressSync };
   }
 }
 
@@ -99,11 +88,10 @@ export function decompress(codec: number, data: Buffer): Buffer {
       for (const block of snappyBlocks(data)) add(library('snappyjs').uncompress(block, room));
       break;
     case 'lz4': // which grows 255 times at most
-      add(library('lz4-napi').decompressFrameSync(data));
+      for (const frame of lz4Frames(data)) add(library('lz4-napi').decompressFrameSync(frame));
       break;
     case 'zstd':
-      new (library('fzstd').Decompress)(add).push(data, true);
-      break;
+      return zstdDecompressSync(data, { maxOutputLength: room });
     default:
       throw new Malformed(`unknown compression codec ${codec}`);
   }

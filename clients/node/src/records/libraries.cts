@@ -27,10 +27,9 @@ function findRequire(own: Partial<NodeJS.Module>): (name: string) => unknown {
 let requireInstalled: ((name: string) => unknown) | undefined;
 
 function load(name: string): unknown {
-  // Bundlers include the packages that are named literally. They cannot include native code or
-  // WebAssembly, so those optional packages are looked up in node_modules at run time.
+  // Bundlers include the packages that are named literally. They cannot include native code,
+  // so the optional packages are looked up in node_modules at run time.
   if (name === 'snappyjs') return require('snappyjs');
-  if (name === 'fzstd') return require('fzstd');
   requireInstalled ??= findRequire(module);
   return requireInstalled(name);
 }
