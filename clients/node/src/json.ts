@@ -25,11 +25,9 @@ export function stringify(value: unknown): string {
   return text;
 }
 
-let warned = false;
-
 /** Like JSON.parse, but can keep the digits of unsafe integers and of the fields in `asStrings`. */
 export function parse(text: string, asStrings: readonly string[], bigints: boolean): unknown {
-  const checkIntegers = (bigints || !warned) && /(?:^|[:,[\s-])\d{16}/.test(text);
+  const checkIntegers = bigints && /(?:^|[:,[\s-])\d{16}/.test(text);
   if (!asStrings.length && !checkIntegers) return JSON.parse(text);
 
   // A reviver does not know which field an array belongs to, so a second pass converts the numbers.
@@ -51,15 +49,7 @@ export function parse(text: string, asStrings: readonly string[], bigints: boole
 
 function toNumber(digits: string, bigints: boolean): number | bigint {
   const number = Number(digits);
-  if (Number.isSafeInteger(number) || !/^-?\d+$/.test(digits)) return number;
-  if (bigints) return BigInt(digits);
-  if (!warned && String(number) !== digits) {
-    warned = true;
-    process.emitWarning(
-      'a large integer in a JSON message was rounded; to keep its digits, decode with ' +
-        'json(undefined, { bigints: true }) or list its field in asStrings',
-      { code: 'PULSEMQ_ROUNDED_INTEGER' },
-    );
-  }
-  return number;
+  return bigints && !Number.isSafeInteger(number) && /^-?\d+$/.test(digits)
+    ? BigInt(digits)
+    : number;
 }

@@ -17,14 +17,14 @@ export interface Serializer<T> {
  *
  * @param options.asStrings The names of fields, at any depth, whose numbers are read as strings
  * with their exact digits. Use it for amounts of money and 64-bit IDs.
- * @param options.bigints Reads every integer beyond `Number.MAX_SAFE_INTEGER` as a bigint. By
- * default it is a number, and the first one that is rounded causes a process warning.
+ * @param options.bigints Whether an integer beyond `Number.MAX_SAFE_INTEGER` is read as a bigint.
+ * Default: true. With false, it is rounded to a number.
  */
 export function json<T = unknown>(
   validate = (value: unknown) => value as T,
   options: { asStrings?: readonly string[]; bigints?: boolean } = {},
 ): Serializer<T> {
-  const { asStrings = [], bigints = false } = options;
+  const { asStrings = [], bigints = true } = options;
   return {
     serialize: stringify,
     deserialize: (data) => validate(parse(data.toString(), asStrings, bigints)),

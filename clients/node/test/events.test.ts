@@ -22,7 +22,6 @@ const events: Record<string, unknown> = {
 void test('the events of every SDK are read', () => {
   const serializers: Record<string, ReturnType<typeof json>> = {
     decimal: json(undefined, { asStrings: ['total'] }),
-    integer: json(undefined, { bigints: true }),
     time: json((value) => ({ at: new Date((value as { at: string }).at) })),
   };
   for (const [name, bySdk] of Object.entries(written)) {
@@ -51,21 +50,14 @@ void test('events are written as the other SDKs expect', async (t) => {
   assert.equal(String((await consumer.poll())[0]?.value), written.string?.java);
 });
 
-void test('by default, large integers are numbers, and rounding warns once', (t) => {
-  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
-  for (const [value, warnings] of [
-    ['[9007199254740991,100000000000000000000," 9007199254740993",0.12345678901234567891]', 0],
-    ['{"id":9007199254740993}', 1],
-    ['[-9007199254740995]', 1],
-  ] as const) {
-    assert.deepEqual(json().deserialize(Buffer.from(value)), JSON.parse(value));
-    assert.equal(mock.callCount(), warnings);
-  }
-  assert.match(String(mock.calls[0]?.arguments[0]), /bigints: true/);
+void test('with bigints set to false, large integers are rounded', () => {
+  const value = '[9007199254740993,100000000000000000000]';
+  const rounding = json(undefined, { bigints: false });
+  assert.deepEqual(rounding.deserialize(Buffer.from(value)), JSON.parse(value));
 });
 
-void test('with bigints, every unsafe integer is a bigint', () => {
-  const exact = json(undefined, { bigints: true });
+void test('by default, every unsafe integer is a bigint', () => {
+  const exact = json();
   const value = {
     numbers: [1, -1.5e-7, 0.1 + 0.2, 2 ** 53 - 1, 1e300, true, null],
     large: [2n ** 53n, 10n ** 20n, -(2n ** 63n), { id: 10n ** 30n }],
