@@ -130,7 +130,10 @@ export class Admin {
   }
 
   /** Creates a topic. Omitted options use the broker's defaults. */
-  createTopic(name: string, options: TopicOptions & { replicas?: number } = {}): Promise<void> {
+  async createTopic(
+    name: string,
+    options: TopicOptions & { replicas?: number } = {},
+  ): Promise<void> {
     checkOptions.createTopic(options);
     return this.create(name, options, false);
   }
@@ -151,13 +154,13 @@ export class Admin {
    * A queue accepts only the groups that were created on it. To add one, call this again with that
    * group, which needs the manage permission on the topic.
    */
-  createQueue(name: string, options: CreateQueueOptions = {}): Promise<void> {
+  async createQueue(name: string, options: CreateQueueOptions = {}): Promise<void> {
     checkOptions.createQueue(options);
     return createQueue(this, this.cluster, name, options);
   }
 
   /** Adds partitions to a topic or changes its settings. */
-  alterTopic(name: string, options: TopicOptions & AlterOptions): Promise<void> {
+  async alterTopic(name: string, options: TopicOptions & AlterOptions): Promise<void> {
     checkOptions.alterTopic(options);
     const { partitions = 0, config = {}, allowDataLoss = false } = options;
     const request = { ...byName, name, partitions, ...changes(config), allowDataLoss };
@@ -336,8 +339,10 @@ export class Admin {
     topic: string,
     partition: number,
     offset: bigint | number,
-    { again = false } = {},
+    options: { again?: boolean } = {},
   ): Promise<boolean> {
+    checkOptions.replayDeadLetter(options);
+    const { again = false } = options;
     const at = { topic, partition, offset: toOffset(offset) };
     return deadLetters.replay(this, this.cluster, this.names, at, again);
   }
@@ -385,8 +390,10 @@ export class Admin {
     group: string,
     topic: string,
     offsets: Record<number, bigint | number>,
-    { force = false } = {},
+    options: { force?: boolean } = {},
   ): Promise<void> {
+    checkOptions.seekGroup(options);
+    const { force = false } = options;
     const found = await this.topic(topic);
     const wanted = Object.entries(offsets).map(([number, offset]) => ({
       ...placeIn(found, Number(number)),

@@ -99,7 +99,6 @@ export class Client {
     work: (tx: Transaction) => T | Promise<T>,
     options: TransactionOptions = {},
   ): Promise<T> {
-    checkOptions.transact(options);
     return new Transaction(this.cluster, this.names).run(work, options);
   }
 

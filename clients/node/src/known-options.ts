@@ -1,4 +1,4 @@
-/** Reports unknown or misplaced options, which plain JavaScript would otherwise ignore silently. */
+/** Rejects unknown or misplaced options, which plain JavaScript would otherwise ignore silently. */
 
 import type { AlterOptions, CreateQueueOptions, TopicOptions } from './admin.js';
 import type {
@@ -12,26 +12,23 @@ import type {
   TransactionOptions,
 } from './options.js';
 import type { SendOptions } from './records/record.js';
+import type { ScheduleOptions } from './scheduler.js';
 
-/**
- * Returns a check that warns once about each unknown name. It does not throw, because applications
- * may pass a larger object, such as their own configuration or a consumed message.
- */
+/** Returns a check that throws a TypeError for an unknown name. */
 function checker<Options extends object>(
   call: string,
   known: Record<keyof Options, 1>,
 ): (options: Options) => void {
   const names = Object.keys(known);
-  const seen = new Set(names);
+  const allowed = new Set(names);
   return (options) => {
     for (const name in options) {
-      if (seen.has(name)) continue;
-      seen.add(name);
+      if (allowed.has(name)) continue;
+      // An instance's methods are not options, so an AbortController can be passed for its signal.
+      if (typeof options[name] === 'function' && !Object.hasOwn(options, name)) continue;
       const advice =
         name === 'onError' ? 'pass it to connect instead' : `its options are ${names.join(', ')}`;
-      process.emitWarning(`${call} ignores the unknown option "${name}"; ${advice}`, {
-        code: 'PULSEMQ_UNKNOWN_OPTION',
-      });
+      throw new TypeError(`${call} has no option "${name}"; ${advice}`);
     }
   };
 }
@@ -145,5 +142,25 @@ export const checkOptions = {
   handleBatches: checker<Abortable & { batchSize?: number }>('handleBatches', {
     signal: 1,
     batchSize: 1,
+  }),
+  records: checker<Abortable>('records', { signal: 1 }),
+  poll: checker<Abortable & { most?: number }>('poll', { signal: 1, most: 1 }),
+  pollJob: checker<Abortable>("a worker's poll", { signal: 1 }),
+  messages: checker<Abortable & { autoAck?: boolean }>('messages', { signal: 1, autoAck: 1 }),
+  writeTo: checker<Abortable>('writeTo', { signal: 1 }),
+  flush: checker<Abortable>('flush', { signal: 1 }),
+  seekGroup: checker<{ force?: boolean }>('seekGroup', { force: 1 }),
+  replayDeadLetter: checker<{ again?: boolean }>('replayDeadLetter', { again: 1 }),
+  setSchedule: checker<ScheduleOptions>('setSchedule', {
+    key: 1,
+    headers: 1,
+    partition: 1,
+    priority: 1,
+    timeZone: 1,
+    catchUp: 1,
+  }),
+  json: checker<{ asStrings?: readonly string[]; bigints?: boolean }>('json', {
+    asStrings: 1,
+    bigints: 1,
   }),
 };

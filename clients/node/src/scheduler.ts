@@ -2,6 +2,7 @@
 
 import { withDefaults } from './defaults.js';
 import { PulseError } from './errors.js';
+import { checkOptions } from './known-options.js';
 import type { Cluster } from './net/cluster.js';
 import type { Call } from './net/connection.js';
 import { CatchUp } from './protocol/alter-schedule.js';
@@ -128,6 +129,7 @@ export class Scheduler {
     value: Uint8Array | string,
     options: ScheduleOptions = {},
   ): Promise<Date> {
+    checkOptions.setSchedule(options);
     const request = { remove: false, schedule: encode(name, cron, value, options), timeoutMs: 0 };
     return new Date(Number((await this.ask(calls.alterSchedule, request)).nextDueMs));
   }

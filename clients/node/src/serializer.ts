@@ -2,6 +2,7 @@
 
 import { PulseError } from './errors.js';
 import { parse, stringify } from './json.js';
+import { checkOptions } from './known-options.js';
 import type { ConsumerRecord } from './records/record.js';
 
 /** Converts values of one type to and from bytes. */
@@ -24,6 +25,7 @@ export function json<T = unknown>(
   validate = (value: unknown) => value as T,
   options: { asStrings?: readonly string[]; bigints?: boolean } = {},
 ): Serializer<T> {
+  checkOptions.json(options);
   const { asStrings = [], bigints = true } = options;
   return {
     serialize: stringify,

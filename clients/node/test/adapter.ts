@@ -38,7 +38,7 @@ type AckIn = (tx: pulsemq.Transaction) => Promise<void>;
 
 type Verbs = Record<string, ((f: Fields) => unknown) | undefined>;
 
-// Requests are passed as options, including the fields that are not options.
+// The scenarios cause many of the SDK's warnings on purpose.
 process.removeAllListeners('warning').on('warning', (warning: NodeJS.ErrnoException) => {
   if (!warning.code?.startsWith('PULSEMQ_')) console.error(warning);
 });
@@ -51,6 +51,15 @@ const encode = (data: Buffer | null): string => (data ? `x${data.toString('hex')
 const pairs = (text?: string): [string, string][] =>
   text?.split(',').map((pair) => pair.split(':') as [string, string]) ?? [];
 const errorName = (e: unknown): string => (e instanceof pulsemq.PulseError ? e.code : 'OTHER');
+
+/** The fields that are not options of the call that a request makes. */
+const notOptions = new Set(
+  `brokers client topic group values value cron name reuse unobserved full callbacks decode autoCommit
+  assignDelay ca cert certKey user secret heartbeatConnection`.split(/\s+/),
+);
+
+const optionsIn = (f: Fields): object =>
+  Object.fromEntries(Object.entries(f).filter(([name]) => !notOptions.has(name)));
 
 function show(r: pulsemq.ConsumerRecord): object {
   const headers = r.headers.map(([name, value]) => `${encode(Buffer.from(name))}:${encode(value)}`);
@@ -103,7 +112,7 @@ function steps<T>(source: AsyncIterable<T>): () => Promise<T> {
 
 function sendOptions(f: Fields): pulsemq.SendOptions {
   const headers = pairs(f.headers).map(([k, v]): pulsemq.Header => [String(decode(k)), decode(v)]);
-  return { ...f, key: decode(f.key), headers };
+  return { ...optionsIn(f), key: decode(f.key), headers };
 }
 
 function transaction(client: pulsemq.Client, { transactionTimeout: timeout }: Fields): Verbs {
@@ -209,7 +218,7 @@ function group(client: pulsemq.Client, f: Fields): Verbs {
     if (f.callbacks) throw new Error('refused');
   };
   const sdk = client.groupConsumer(f.group, f.topic, {
-    ...f,
+    ...optionsIn(f),
     ...(f.autoCommit && { commitInterval: false }),
     onAssigned: async ({ length }) => {
       counted((assigned += length));
@@ -331,7 +340,7 @@ function scheduling(of: (f: Fields) => pulsemq.Scheduler): Verbs {
     cancel_by_key: (f) => of(f).cancelByKey(...f.values.split(',')),
     cancel_by_id: (f) => of(f).cancelById(...f.values.split(',')),
     set_schedule: async (f) => {
-      const options = { ...f, headers: pairs(f.headers) };
+      const options = { ...optionsIn(f), headers: pairs(f.headers) };
       const due = await of(f).setSchedule(f.name, f.cron.replaceAll('_', ' '), f.value, options);
       return { minute: due.getUTCMinutes() };
     },
@@ -354,7 +363,7 @@ async function connect(given: Fields): Promise<Verbs> {
   if (given.user) given.credentials = { user: given.user, secret: given.secret };
   const { token } = given;
   if (typeof token === 'string') given.token = () => token;
-  const sdk = await pulsemq.connect(given.brokers, given);
+  const sdk = await pulsemq.connect(given.brokers, optionsIn(given));
   let mark = 0;
   const requesters = new Map<string, pulsemq.Requester>(); // by reply topic
   return {
@@ -365,10 +374,10 @@ async function connect(given: Fields): Promise<Verbs> {
       mark = await liveBytes();
     },
     retained_memory: async () => ({ bytes: (await liveBytes()) - mark }),
-    producer: (f) => producer(sdk.producer({ ...f, whenFull: f.full ?? 'wait' })),
-    consumer: async (f) => consumer(await sdk.consumer(f.topic, f)),
+    producer: (f) => producer(sdk.producer({ ...optionsIn(f), whenFull: f.full ?? 'wait' })),
+    consumer: async (f) => consumer(await sdk.consumer(f.topic, optionsIn(f))),
     group: (f) => group(sdk, f),
-    queue: (f) => queue(sdk, sdk.queueConsumer(f.group, f.topic, f)),
+    queue: (f) => queue(sdk, sdk.queueConsumer(f.group, f.topic, optionsIn(f))),
     request: async (f) => {
       const { replyTo = '' } = f;
       const requester = requesters.get(replyTo) ?? (await sdk.requester(replyTo));

@@ -7,6 +7,7 @@ import { runInNewContext } from 'node:vm';
 import type { Client } from '../src/client.js';
 import { prepare } from '../src/produce/message.js';
 import { findJob } from '../src/queue/find.js';
+import { json } from '../src/serializer.js';
 import { join } from './group.js';
 import { commits, start } from './topic.js';
 
@@ -96,15 +97,40 @@ void test('findJob and cancelById reject a numeric ID', async (t) => {
   await assert.rejects(nodes.client.admin.scheduler('t').cancelById(7 as never), error);
 });
 
-void test('the warning about a misplaced onError says where to set it', async (t) => {
-  const { nodes, group, log } = await join(t, [0]);
+void test('the error for a misplaced onError says where to set it', async (t) => {
+  const { nodes, group } = await join(t, [0]);
   const options = { onError: console.error, signal: AbortSignal.abort() };
-  const worker = nodes.client.queueConsumer('q', 't', options as never);
-  await nodes.finish(worker.handle(console.log, options));
-  await nodes.finish(group.handleBatches(console.log, options));
-  const warned = log.filter((text) => text.includes('"onError"; pass it to connect'));
-  assert.deepEqual(
-    warned.map((text) => text.split(' ')[0]),
-    ['queueConsumer', 'handle', 'handleBatches'],
-  );
+  const error = { name: 'TypeError', message: /"onError"; pass it to connect/ };
+  assert.throws(() => nodes.client.queueConsumer('q', 't', options as never), error);
+  const worker = nodes.client.queueConsumer('q', 't');
+  await assert.rejects(nodes.finish(worker.handle(console.log, options)), error);
+  await assert.rejects(nodes.finish(group.handleBatches(console.log, options)), error);
+});
+
+void test('an unknown option is an error', async (t) => {
+  const { nodes, group } = await join(t, [0]);
+  const { client } = nodes;
+  const worker = client.queueConsumer('q', 't');
+  const typo = { typo: 1 } as never;
+  const uses: (() => unknown)[] = [
+    () => client.producer('t', typo),
+    () => client.producer().flush(typo),
+    () => client.consumer('t', typo),
+    () => client.groupConsumer('g', 't', typo),
+    () => client.transact(() => 1, typo),
+    () => client.transact((tx) => tx.send('t', 'v', typo)),
+    () => client.admin.createQueue('t', typo),
+    () => client.admin.seekGroup('g', 't', {}, typo),
+    () => client.admin.replayDeadLetter('t', 0, 0, typo),
+    () => client.admin.scheduler('t').setSchedule('s', '* * * * *', 'v', typo),
+    () => group.poll(typo),
+    () => group.records(typo),
+    () => worker.poll(typo),
+    () => worker.messages(typo),
+    () => json(undefined, typo),
+  ];
+  for (const use of uses) {
+    const used = nodes.finish(Promise.resolve().then(use));
+    await assert.rejects(used, /has no option "typo"/, String(use));
+  }
 });

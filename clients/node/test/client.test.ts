@@ -9,7 +9,6 @@ import { connect, type ConsumerRecord, type Interceptor, json } from 'pulsemq';
 import { startBroker as start } from 'pulsemq/testing';
 
 import { startBroker } from './broker.js';
-import { warning } from './warning.js';
 
 const broker = await startBroker();
 const reported: string[] = [];
@@ -111,11 +110,12 @@ void test('results and jobs can be serialized and logged', async () => {
   assert.doesNotMatch(inspect(job, { depth: null }), /Settler/);
 });
 
-void test('an unknown option causes a warning', async () => {
+void test('a send with an unknown option fails every time, and stores nothing', async () => {
   await fill('typo', 0);
-  const warned = warning();
-  await client.producer().send('typo', 'v', { dealy: 1 } as never);
-  assert.match(String(await warned), /send ignores the unknown option "dealy"/);
+  const error = { name: 'TypeError', message: /send has no option "delayMs"; .* delay,/ };
+  for (let i = 0; i < 2; i++)
+    await assert.rejects(client.producer().send('typo', 'v', { delayMs: 1 } as never), error);
+  assert.deepEqual(await client.admin.offsets('typo'), [0n]);
 });
 
 void test('typed payloads are serialized, validated and decoded', async () => {

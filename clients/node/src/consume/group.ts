@@ -137,6 +137,7 @@ export class GroupConsumer extends HandingOver {
    * ahead must set `commitInterval` to false and call `commitRecord`.
    */
   override records(options: Abortable = {}): AsyncGenerator<ConsumerRecord, void> {
+    checkOptions.records(options);
     if (this.options.commitInterval) return this.readAhead.watch(super.records(options));
     this.manualLoop?.endIfFailed();
     this.manualLoop = new ManualLoop(

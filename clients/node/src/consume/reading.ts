@@ -4,6 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 
 import { toOffset, withDefaults } from '../defaults.js';
 import type { PartitionError, PulseError } from '../errors.js';
+import { checkOptions } from '../known-options.js';
 import type { Cluster } from '../net/cluster.js';
 import type { Abortable, ConsumerOptions } from '../options.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
@@ -88,7 +89,9 @@ export abstract class Reading {
    * Iterates over messages until the consumer is closed or the signal aborts. A problem with one
    * partition throws a PartitionError, after which you can start a new loop.
    */
-  async *records({ signal }: Abortable = {}): AsyncGenerator<ConsumerRecord, void> {
+  async *records(options: Abortable = {}): AsyncGenerator<ConsumerRecord, void> {
+    checkOptions.records(options);
+    const { signal } = options;
     this.checkRead?.();
     this.loops++;
     try {
@@ -113,6 +116,7 @@ export abstract class Reading {
    * `most`, its polls start with one stored batch, and grow to at most 10 seconds of work.
    */
   async poll(options: Abortable & { most?: number } = {}): Promise<ConsumerRecord[]> {
+    checkOptions.poll(options);
     const { most, signal } = withDefaults(options, { most: pollRecordsMax });
     this.checkRead?.();
     this.pollLimit.next();

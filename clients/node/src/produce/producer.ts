@@ -250,7 +250,9 @@ export class Producer {
   }
 
   /** Waits for all pending results and returns the number of failures since the last flush. */
-  async flush({ signal }: Abortable = {}): Promise<number> {
+  async flush(options: Abortable = {}): Promise<number> {
+    checkOptions.flush(options);
+    const { signal } = options;
     await race(this.admission, signal);
     for (const sender of this.senders()) sender.endLinger();
     const began = performance.now();

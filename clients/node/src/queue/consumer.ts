@@ -69,7 +69,9 @@ export class QueueConsumer {
    * Waits for a job, which you must then settle. It returns no job if the consumer is closed or the
    * signal aborts.
    */
-  async poll({ signal }: Abortable = {}): Promise<QueueMessage | undefined> {
+  async poll(options: Abortable = {}): Promise<QueueMessage | undefined> {
+    checkOptions.pollJob(options);
+    const { signal } = options;
     if (performance.now() > this.turnEnds) {
       await setImmediate(); // for outcomes and heartbeats, if the application never waits
       this.turnEnds = performance.now() + turnMax;
@@ -101,8 +103,10 @@ export class QueueConsumer {
    * Code that reads ahead must set `autoAck` to false and settle every job itself, as with `poll`.
    */
   messages(options: Abortable & { autoAck?: boolean } = {}): AsyncGenerator<QueueMessage, void> {
-    if (options.autoAck === false) return this.pollingLoop(options);
-    return new ReadAhead(earlyAck).watch(this.ackingLoop(options), (job) => job.settled);
+    checkOptions.messages(options);
+    const { signal, autoAck } = options;
+    if (autoAck === false) return this.pollingLoop({ signal });
+    return new ReadAhead(earlyAck).watch(this.ackingLoop({ signal }), (job) => job.settled);
   }
 
   private async *pollingLoop(options: Abortable): AsyncGenerator<QueueMessage, void> {
@@ -169,6 +173,7 @@ export class QueueConsumer {
    * rejects. Otherwise it runs as long as `handle` does. It doesn't end the stream.
    */
   async writeTo(sink: Writable, options: Abortable = {}): Promise<void> {
+    checkOptions.writeTo(options);
     if (!sink.writableObjectMode) {
       throw new TypeError(
         'writeTo() needs a stream in object mode, but got a byte stream; create it with objectMode: true, or write each job in handle()',

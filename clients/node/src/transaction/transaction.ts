@@ -254,6 +254,7 @@ export class Transaction {
     try {
       signal?.addEventListener('abort', cancel);
       signal?.throwIfAborted();
+      checkOptions.transact(options);
       this.timeoutMs = withDefaults(options, { timeout: 0 }).timeout;
     } catch (e) {
       this.fail(e); // the function still runs, so that its acks keep records from being skipped
