@@ -90,6 +90,13 @@ void test('send accepts a Buffer as an ID, and a Date from another realm', () =>
   ]);
 });
 
+void test('the header mq-id is rejected, even next to the option id', () => {
+  const headers = { 'mq-id': 'a' };
+  const error = { name: 'RangeError', message: /use the option id/ };
+  assert.throws(() => prepare('v', { headers }), error);
+  assert.throws(() => prepare('v', { headers, id: 'a' }), error);
+});
+
 void test('findJob and cancelById reject a numeric ID', async (t) => {
   const [nodes] = await start(t, 1);
   const error = { name: 'TypeError', message: /^id is 7; it must be a string/ };

@@ -151,14 +151,14 @@ void test('failures that nobody awaits are reported, also at exit', async () => 
   await fill('unsent', 0);
   const program = `
     const producer = (await (await import('pulsemq')).connect('${broker.address}')).producer();
-    await producer.submit('unsent', Buffer.alloc(2 << 20), { headers: { 'mq-id': 'old' } });
+    await producer.submit('unsent', Buffer.alloc(2 << 20), { headers: { 'mq-priority': '1' } });
     await producer.flush();
     await producer.send('unsent', 'v');
     await new Promise(setImmediate);
     void producer.send('unsent', 'v');
     process.exit();`;
   const { stderr } = await promisify(execFile)('node', ['--input-type=module', '-e', program]);
-  assert.match(stderr, /the reserved header "mq-id" is not sent/);
+  assert.match(stderr, /the reserved header "mq-priority" is not sent/);
   assert.match(stderr, /a send to topic "unsent" failed: BATCH_TOO_LARGE/);
   assert.match(stderr, /exiting with 1 unacknowledged/);
 });

@@ -1,6 +1,5 @@
 /** The headers that are sent: "Reserved headers" in docs/protocol/behaviour.md. */
 
-import { attributeNames } from './attributes.js';
 import type { Attributes, ConsumerRecord, Header, SendOptions } from './record.js';
 
 const leftOut = new Set([
@@ -13,12 +12,12 @@ const leftOut = new Set([
   'mq-reason',
   'mq-hops',
   'mq-schedule',
-  ...attributeNames,
+  'mq-expires-at',
+  'mq-priority',
 ]);
 
 /** The options that set each attribute header. */
 const optionsFor: Record<string, (keyof Attributes)[] | undefined> = {
-  'mq-id': ['id'],
   'mq-expires-at': ['ttl', 'expiresAt'],
   'mq-priority': ['priority'],
 };
@@ -34,6 +33,8 @@ export function ownHeaders(options: SendOptions): Header[] {
     if (!name.startsWith('mq-')) return true;
     if (name === 'mq-delay' || name === 'mq-deliver-at')
       throw new RangeError(`header "${name}" is reserved; use the option delay or deliverAt`);
+    if (name === 'mq-id')
+      throw new RangeError('header "mq-id" is reserved; remove it, and use the option id');
     if (!leftOut.has(name))
       throw new RangeError(`header "${name}": the prefix mq- is reserved; choose another name`);
     const instead = optionsFor[name];
