@@ -11,15 +11,11 @@ await using client = await connect(brokers);
 const producer = client.producer();
 const value = Buffer.alloc(size);
 
-async function flush(): Promise<void> {
-  if (await producer.flush()) throw new Error('some messages were not stored');
-}
-
 /** Fills the topic, reads it, works on it as a queue, and reads it with a group's handler. */
 async function peaks(): Promise<void> {
   let began = performance.now();
   for (let i = 0; i < count; i++) await producer.submit(topic, value);
-  await flush();
+  await producer.flush();
   console.log('produce', (performance.now() - began) / 1000);
 
   began = performance.now();
@@ -52,7 +48,7 @@ async function keyed(): Promise<void> {
   let key = 0;
   const send = async (left: number): Promise<void> => {
     for (; left > 0; left--) await producer.submit(topic, value, { key: String(key++) });
-    await flush();
+    await producer.flush();
   };
   await send(Math.floor(count / 4));
   const began = performance.now();
@@ -77,7 +73,7 @@ async function latency(): Promise<void> {
       value.writeDoubleBE(performance.now());
       await producer.submit(topic, value, { key: String(i) });
     }
-    await flush();
+    await producer.flush();
   };
   await Promise.all([receive(), send()]);
   const measured = times.slice(count >> 1).sort((a, b) => a - b);

@@ -104,7 +104,8 @@ export class Client {
 
   /**
    * Closes all producers, consumers and connections. Producers get `timeout` milliseconds to flush.
-   * Consumers are closed immediately, and open transactions abort.
+   * Consumers are closed immediately, and open transactions abort. Once everything is closed, it
+   * throws a SendsFailedError if sends have failed and you haven't received their errors.
    */
   async close(timeout = 30_000): Promise<void> {
     const deadline = performance.now() + timeout;
@@ -113,9 +114,13 @@ export class Client {
     const consumers = [...users].filter((user) => !(user instanceof Producer));
     await Promise.all(consumers.map((consumer) => consumer.close(0)));
     this.cluster.producersClosed = true;
-    await Promise.all([...users].map((user) => user.close(deadline - performance.now())));
+    const left = deadline - performance.now();
+    await Promise.all(
+      [...users].map((user) => (user instanceof Producer ? user.stop(left) : user.close(left))),
+    );
     this.cluster.dialer.close();
     this.names.close();
+    await this.cluster.unreported.report();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -12,6 +12,7 @@ export type Code =
   | 'DISCONNECTED' // the connection was lost; the request may have taken effect
   | 'DELIVERY_TIMEOUT'
   | 'BUFFER_FULL'
+  | 'SENDS_FAILED' // see SendsFailedError
   | 'CLOSED'
   | 'OUTCOME_UNKNOWN' // a transaction may or may not have committed
   | 'NO_REPLY' // a request timed out
@@ -75,6 +76,23 @@ export class PulseError extends Error {
   /** @internal Makes one of whatever was thrown. */
   static from(thrown: unknown, code: Code = 'INTERNAL'): PulseError {
     return thrown instanceof PulseError ? thrown : new PulseError(code, textOf(thrown), thrown);
+  }
+}
+
+/** Reports from a flush or close that sends have failed, and that nobody has awaited them. */
+export class SendsFailedError extends PulseError {
+  override name = 'SendsFailedError';
+  /** The first of their errors. */
+  declare readonly cause: PulseError;
+
+  constructor(
+    /** The number of such messages. */
+    readonly count: number,
+    topic: string,
+    cause: PulseError,
+  ) {
+    const sends = count === 1 ? '1 send' : `${count} sends`;
+    super('SENDS_FAILED', `${sends} failed, first to topic "${topic}": ${cause.message}`, cause);
   }
 }
 

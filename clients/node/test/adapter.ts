@@ -19,6 +19,7 @@ type Fields = pulsemq.ConnectOptions &
   Record<'partition' | 'partitions' | 'offset' | 'before' | 'timestamp' | 'delay', number> & {
     full?: 'refuse';
     reuse?: 'true';
+    unobserved?: 'true';
     callbacks?: 'throw';
     decode?: 'json';
     autoCommit?: 'false';
@@ -161,6 +162,7 @@ function producer(sdk: pulsemq.Producer): Verbs {
     [r.partition, r.offset ?? -1, r.durability, r.duplicate, r.scheduled].join(':');
   return {
     close: (f) => sdk.close(f.timeout),
+    flush: async () => void (await sdk.flush()),
     results: async () => ({ results: await Promise.all(results.splice(0)) }),
     submit: async (f) => {
       const { topic, values } = f;
@@ -169,7 +171,8 @@ function producer(sdk: pulsemq.Producer): Verbs {
         const buffer = decode(value);
         const taken = sdk.submit(topic, buffer, options);
         if (f.reuse) buffer?.fill(0);
-        results.push(taken.then((delivery) => delivery.result()).then(stored, errorName));
+        if (!f.unobserved)
+          results.push(taken.then((delivery) => delivery.result()).then(stored, errorName));
         await Promise.allSettled([taken]);
       }
     },

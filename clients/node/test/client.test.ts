@@ -152,7 +152,7 @@ void test('failures that nobody awaits are reported, also at exit', async () => 
   const program = `
     const producer = (await (await import('pulsemq')).connect('${broker.address}')).producer();
     await producer.submit('unsent', Buffer.alloc(2 << 20), { headers: { 'mq-priority': '1' } });
-    await producer.flush();
+    await producer.flush().catch(() => {});
     await producer.send('unsent', 'v');
     await new Promise(setImmediate);
     void producer.send('unsent', 'v');

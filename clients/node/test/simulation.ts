@@ -138,7 +138,10 @@ export class Nodes {
     replace(Connection.prototype, 'tell', ignore);
     syncBuiltinESMExports();
     this.t.after(async () => {
-      await this.finish(this.client.close(0));
+      // Many tests end with sends that are pending or have failed on purpose.
+      await this.finish(this.client.close(0)).catch((e: unknown) => {
+        if (PulseError.from(e).code !== 'SENDS_FAILED') throw e;
+      });
       for (const restore of this.restore) restore();
     });
   }

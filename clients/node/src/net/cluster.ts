@@ -4,6 +4,7 @@ import { types } from 'node:util';
 
 import { PulseError } from '../errors.js';
 import type { Start } from '../options.js';
+import { Unreported } from '../produce/unreported.js';
 import type { Limits } from '../protocol/hello.js';
 import { OffsetKind } from '../protocol/list-offsets.js';
 import {
@@ -81,6 +82,8 @@ export class Cluster {
   producersClosed = false;
   /** Consumers that are open, and producers that have messages. */
   readonly users = new Set<{ close(timeout: number): Promise<unknown> }>();
+  /** The failed sends that `Client.close` has to report, including those of idle producers. */
+  readonly unreported = new Unreported();
   limits!: Limits; // once a broker has answered
   readonly brokers = new Map<number, Address>();
   readonly silence = new Silence();

@@ -2,6 +2,8 @@
 
 import { PulseError } from '../errors.js';
 import type { Result } from '../records/record.js';
+import { race } from '../waiting.js';
+import type { Unreported } from './unreported.js';
 
 /** JSON has no bigint, so the offset is written as a string. */
 function toJSON(this: Result): object {
@@ -11,38 +13,66 @@ function toJSON(this: Result): object {
 const serializable = (result: Result): Result =>
   Object.defineProperty(result, 'toJSON', { value: toJSON });
 
+/** The messages of a batch from `from` up to `to`, with the result of the first one. */
+interface Part {
+  from: number;
+  to: number;
+  first: Result | PulseError;
+  /** Notes that the application has received a message's error. */
+  receive?: (index: number) => void;
+}
+
 /** The result of one batch. Its messages share it, because a promise each would be too slow. */
 export class Outcome {
   /** By index: the offset of the first record with its id. */
   readonly duplicates = new Map<number, bigint>();
-  /** How many results the application has asked for. */
-  awaited = 0;
-  // There are several when the batch was split; first is the result of the record at from.
-  private readonly parts: { from: number; to: number; first: Result | PulseError }[] = [];
+  private readonly parts: Part[] = []; // there are several if the batch was split
   private changed: Promise<void> | undefined;
   private wake: (() => void) | undefined;
 
-  set(from: number, count: number, first: Result | PulseError): void {
-    this.parts.push({ from, to: from + count, first });
-    this.changed = undefined;
-    this.wake?.();
+  set(from: number, count: number, first: Result): void {
+    this.add({ from, to: from + count, first });
   }
 
-  /** Reports a failure, unless the application has asked for the first `count` results. */
-  warnUnlessAwaited(count: number, topic: string, error: PulseError): void {
+  /** Fails messages. Each one counts as unreported until the application receives its error. */
+  fail(
+    from: number,
+    count: number,
+    error: PulseError,
+    topic: string,
+    unreported: Unreported,
+  ): void {
+    const received = new Set<number>();
+    const countAsReported = unreported.add(topic, error, count);
+    const receive = (index: number): void => {
+      if (!received.has(index)) countAsReported();
+      received.add(index);
+    };
+    this.add({ from, to: from + count, first: error, receive });
+    // A process that runs for a long time may never flush or close.
     setImmediate(() => {
-      if (this.awaited >= count) return;
+      if (received.size === count) return;
       process.emitWarning(`a send to topic "${topic}" failed: ${error.message}`, {
         code: 'PULSEMQ_SEND_FAILED',
       });
     });
   }
 
-  async get(index: number): Promise<Result> {
+  private add(part: Part): void {
+    this.parts.push(part);
+    this.changed = undefined;
+    this.wake?.();
+  }
+
+  /** Waits for a result. The application receives it if `awaited` is set, until the signal aborts. */
+  async get(index: number, awaited: boolean, signal?: AbortSignal): Promise<Result> {
     for (;;) {
-      for (const { from, to, first } of this.parts) {
+      for (const { from, to, first, receive } of this.parts) {
         if (index < from || index >= to) continue;
-        if (first instanceof PulseError) throw first;
+        if (first instanceof PulseError) {
+          if (awaited && !signal?.aborted) receive?.(index);
+          throw first;
+        }
         const offset = this.duplicates.get(index);
         if (offset !== undefined) return serializable({ ...first, offset, duplicate: true });
         const own = first.offset === null ? null : first.offset + BigInt(index - from);
@@ -60,13 +90,18 @@ export class Delivery {
     private readonly index: number,
   ) {}
 
+  /** Waits until the message is stored. A flush or close doesn't repeat an error from this call. */
   result(): Promise<Result> {
-    this.outcome.awaited++;
-    return this.observe();
+    return this.outcome.get(this.index, true);
+  }
+
+  /** @internal Like `result`, but a failure after the signal has aborted stays unreported. */
+  resultUntil(signal: AbortSignal | undefined): Promise<Result> {
+    return race(this.outcome.get(this.index, true, signal), signal);
   }
 
   /** @internal Returns the result without counting it as reported to the application. */
   observe(): Promise<Result> {
-    return this.outcome.get(this.index);
+    return this.outcome.get(this.index, false);
   }
 }

@@ -27,6 +27,7 @@ import {
 import { SendSlots } from './send-slots.js';
 import { PendingBatch, Sender, type Shared } from './sender.js';
 import { Turns } from './turns.js';
+import { Unreported } from './unreported.js';
 import { countUnsent } from './unsent.js';
 
 /** Scheduled records wait in the one partition of their schedule topic. */
@@ -56,6 +57,7 @@ export class Producer {
   constructor(
     private readonly cluster: Cluster,
     options: ProducerOptions,
+    unreported = new Unreported(cluster.unreported),
   ) {
     const filled = withDefaults(options, {
       compression: 'none',
@@ -73,6 +75,7 @@ export class Producer {
       codec,
       held: 0,
       failed: 0,
+      unreported,
       changed: new Condition(),
       slots: new SendSlots(filled.linger, filled.deliveryTimeout),
       turns: new Turns(),
@@ -90,7 +93,7 @@ export class Producer {
 
   /** Sends a message and waits until it is stored. Use `submit` to send without waiting. */
   async send(topic: string, value: Data, options: SendOptions = {}): Promise<Result> {
-    return race((await this.submit(topic, value, options)).result(), options.signal);
+    return (await this.submit(topic, value, options)).resultUntil(options.signal);
   }
 
   /**
@@ -249,26 +252,43 @@ export class Producer {
     return [...this.shared.running];
   }
 
-  /** Waits for all pending results and returns the number of failures since the last flush. */
+  /**
+   * Waits for all pending results. It throws a SendsFailedError if sends have failed and you haven't
+   * received their errors. Otherwise it returns the number of failures since the last flush.
+   */
   async flush(options: Abortable = {}): Promise<number> {
     checkOptions.flush(options);
-    const { signal } = options;
+    await this.awaitResults(options.signal);
+    return this.reportFailures();
+  }
+
+  private async awaitResults(signal?: AbortSignal): Promise<void> {
     await race(this.admission, signal);
     for (const sender of this.senders()) sender.endLinger();
     const began = performance.now();
     for (const s of this.senders()) {
       await this.shared.changed.until(() => (s.batches[0]?.opened ?? Infinity) > began, signal);
     }
+  }
+
+  private async reportFailures(): Promise<number> {
     const { failed } = this.shared;
     this.shared.failed = 0;
+    await this.shared.unreported.report();
     return failed;
   }
 
   /** Stops accepting messages and flushes. Messages left at the timeout fail with CLOSED. */
   async close(timeout = 30_000): Promise<number> {
+    await this.stop(timeout);
+    return this.reportFailures();
+  }
+
+  /** @internal Closes the producer without reporting its failed sends. */
+  async stop(timeout: number): Promise<void> {
     this.closed = true;
     try {
-      return await limited(timeout, (signal) => this.flush({ signal }));
+      await limited(timeout, (signal) => this.awaitResults(signal));
     } catch {
       const error = new PulseError(
         'CLOSED',
@@ -276,7 +296,7 @@ export class Producer {
       );
       this.ended.abort(error);
       for (const sender of this.senders()) sender.failAll(error);
-      return await this.flush();
+      await this.awaitResults();
     } finally {
       this.cluster.users.delete(this);
     }

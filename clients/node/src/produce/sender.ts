@@ -17,6 +17,7 @@ import { Backoff, Condition, nextTurn } from '../waiting.js';
 import type { Outcome } from './delivery.js';
 import type { SendSlots, SlotRequest } from './send-slots.js';
 import type { Turns } from './turns.js';
+import type { Unreported } from './unreported.js';
 import { countUnsent } from './unsent.js';
 
 const inFlightMax = 5;
@@ -42,6 +43,7 @@ export interface Shared extends Required<Omit<ProducerOptions, 'linger'>> {
   codec: Codec;
   held: number; // bytes without a result
   failed: number; // records, since the last flush
+  unreported: Unreported;
   changed: Condition;
   slots: SendSlots;
   turns: Turns;
@@ -404,9 +406,16 @@ export class Sender {
     this.shared.slots.messages -= batch.count;
     if (result instanceof PulseError) {
       this.shared.failed += batch.count;
-      batch.outcome.warnUnlessAwaited(batch.first + batch.count, this.destination, result);
+      batch.outcome.fail(
+        batch.first,
+        batch.count,
+        result,
+        this.destination,
+        this.shared.unreported,
+      );
+    } else {
+      batch.outcome.set(batch.first, batch.count, result);
     }
-    batch.outcome.set(batch.first, batch.count, result);
     this.shared.held -= batch.size;
     if (!this.shared.held) this.shared.onIdle();
     this.shared.changed.notify();

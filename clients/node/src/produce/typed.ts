@@ -25,7 +25,10 @@ export class TypedProducer<T> {
     return this.producer.submit(this.topic, this.serializer.serialize(value), options);
   }
 
-  /** Waits for all pending results and returns the number of failures since the last flush. */
+  /**
+   * Waits for all pending results. It throws a SendsFailedError if sends have failed and you haven't
+   * received their errors. Otherwise it returns the number of failures since the last flush.
+   */
   flush(options?: Abortable): Promise<number> {
     return this.producer.flush(options);
   }

@@ -9,6 +9,7 @@ import { checkOptions } from '../known-options.js';
 import type { Cluster } from '../net/cluster.js';
 import type { RequestOptions } from '../options.js';
 import { Producer } from '../produce/producer.js';
+import { Unreported } from '../produce/unreported.js';
 import { headerOf, listHeaders } from '../records/headers.js';
 import type { ConsumerRecord, Data, Header } from '../records/record.js';
 import { limited, race } from '../waiting.js';
@@ -29,7 +30,8 @@ export class Requester {
     private readonly cluster: Cluster,
     private readonly topic: string,
   ) {
-    this.producer = new Producer(cluster, {});
+    // Each request reports its own failure, so the client's close has nothing to add.
+    this.producer = new Producer(cluster, {}, new Unreported());
   }
 
   /** @internal */
@@ -126,7 +128,7 @@ export class Requester {
   /** Closes the requester. Pending requests fail with CLOSED. */
   async close(): Promise<void> {
     this.closed ??= closedError();
-    await Promise.all([this.replies?.close(), this.producer.close(0)]);
+    await Promise.all([this.replies?.close(), this.producer.stop(0)]);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
