@@ -140,9 +140,8 @@ export interface GroupOptions extends ConsumerOptions, MemberOptions {
   /** The interval between automatic commits. false disables them. Default: 1 s. */
   commitInterval?: number | false;
   /**
-   * Whether a group with manual commits stores a 'latest' start immediately, so that a restart
-   * skips nothing. If it is unset, the start is stored with the first commit, and closing without
-   * a committed offset causes a warning.
+   * Whether a group with manual commits stores its start immediately, so that a restart skips
+   * nothing. Default: true. With false, a 'latest' start is stored with the first commit.
    */
   commitStart?: boolean;
   /** Called with newly assigned partitions before they are read. It may seek or pause them. */

@@ -174,7 +174,7 @@ void test("a new group's first commit succeeds after an earlier poll's partition
 });
 
 for (const commitStart of [undefined, true, false]) {
-  void test(`a latest start is stored or reported: commitStart ${commitStart}`, async (t) => {
+  void test(`a latest start is stored by default: commitStart ${commitStart}`, async (t) => {
     const [nodes] = await start(t, 1);
     const log = warnings(t);
     nodes.on(calls.describeTopic, () => ({ topicId, partitions: [{}] }));
@@ -183,10 +183,40 @@ for (const commitStart of [undefined, true, false]) {
     const group = nodes.client.groupConsumer('g', 't', { ...manual, start: 'latest', ...option });
     await nodes.run(50);
     await nodes.finish(group.close());
-    assert.deepEqual(commits(nodes), commitStart ? ['0:0'] : []);
-    assert.equal(/set commitStart/.test(log.join()), commitStart === undefined);
+    assert.deepEqual(commits(nodes), commitStart === false ? [] : ['0:0']);
+    assert.deepEqual(log, []);
   });
 }
+
+for (const at of ['latest', new Date(0)] as const) {
+  void test(`the start ${JSON.stringify(at)} is sent again if its commit fails`, async (t) => {
+    const [nodes] = await start(t, 1);
+    nodes.on(calls.heartbeat, () => ({}));
+    nodes.on(calls.describeTopic, () => ({ topicId, partitions: [{}] }));
+    nodes.on(calls.fetchOffsets, () => ({ items: [{ error: ok, committed: -1n, lastEpoch: -1 }] }));
+    const recover = nodes.refuse(calls.commitOffset, 'TIMED_OUT');
+    nodes.client.groupConsumer('g', 't', { ...manual, start: at });
+    await nodes.run(50);
+    recover();
+    nodes.resetLog();
+    await nodes.run(500);
+    assert.deepEqual(commits(nodes), ['0:0']);
+  });
+}
+
+void test("a stored start doesn't make a rebalance wait for a commit", async (t) => {
+  const [nodes, topic] = await start(t, 1);
+  nodes.on(calls.heartbeat, () => ({}));
+  nodes.on(calls.describeTopic, () => ({ topicId, partitions: [{}] }));
+  const group = nodes.client.groupConsumer('g', 't', { ...manual, start: 'latest' });
+  await nodes.run(50);
+  topic.append(0);
+  assert.equal((await nodes.finish(group.poll())).length, 1);
+  reassign(nodes, []);
+  void group.poll();
+  await nodes.run(400);
+  assert.ok(handedOver(nodes));
+});
 
 void test('a consumer that outlasts its poll interval warns', async (t) => {
   const { nodes, group, log } = await join(t, [1], { pollInterval: 100 });

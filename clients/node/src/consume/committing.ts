@@ -5,11 +5,11 @@ import { setTimeout } from 'node:timers/promises';
 import { type Filled, withDefaults } from '../defaults.js';
 import { type Code, PulseError } from '../errors.js';
 import type { Member } from '../member.js';
-import type { Cluster } from '../net/cluster.js';
+import { type Cluster, topicGone } from '../net/cluster.js';
 import type { GroupOptions } from '../options.js';
 import { calls, codes } from '../protocol/tables.js';
 import { FaultLog, Recovery } from '../recovery.js';
-import { followRedirects, ignore, limited, race } from '../waiting.js';
+import { followRedirects, ignore, limited, race, retry } from '../waiting.js';
 import { resumeOffset } from './acks.js';
 import { Commits } from './commits.js';
 import { at, type Partition, type Position } from './partition.js';
@@ -20,9 +20,9 @@ export abstract class Committing extends Reading {
   protected abstract readonly member: Member;
   protected readonly options: Filled<
     GroupOptions,
-    'concurrency' | 'pollInterval' | 'commitInterval'
+    'concurrency' | 'pollInterval' | 'commitInterval' | 'commitStart'
   >;
-  protected committing: boolean; // until the group is known to commit, the SDK stores no offset
+  protected committing: boolean; // the application is known to commit
   private readonly commits: Commits;
 
   protected constructor(
@@ -35,8 +35,9 @@ export abstract class Committing extends Reading {
       concurrency: 1,
       pollInterval: 300_000,
       commitInterval: 1000,
+      commitStart: true,
     });
-    this.committing = Boolean(this.options.commitInterval) || options.commitStart === true;
+    this.committing = Boolean(this.options.commitInterval);
     this.commits = new Commits(groupName);
   }
 
@@ -89,8 +90,30 @@ export abstract class Committing extends Reading {
     if (p.acks.floor < 0) p.acks.floor = p.position.offset;
     this.uncommitted.add(p);
     if (starting) p.start = p.position;
-    if (p.committed >= 0) this.startCommitting();
-    else if (this.committing) void this.commitImplied([p]);
+    if (p.committed >= 0) {
+      if (!this.storesStart) this.startCommitting(); // otherwise the SDK may have stored the offset
+    } else if (this.storesStart && !this.options.commitInterval) {
+      void this.storeStart(p);
+    } else if (this.committing) {
+      void this.commitImplied([p]);
+    }
+  }
+
+  /** Whether a start is stored without a commit. The earliest one skips nothing, so it isn't. */
+  protected get storesStart(): boolean {
+    return this.options.commitStart && this.fetcher.options.start !== 'earliest';
+  }
+
+  /** Keeps trying while the member has the partition, because no automatic commit will follow. */
+  private async storeStart(p: Partition): Promise<void> {
+    const attempt = async (): Promise<void> => {
+      if (this.owns(p)) await this.sendCommit(p, p.start);
+    };
+    try {
+      await retry(attempt, Infinity);
+    } catch (e) {
+      if (this.owns(p) && !topicGone(PulseError.from(e))) this.throwLater(e);
+    }
   }
 
   protected startCommitting(): void {
@@ -120,7 +143,7 @@ export abstract class Committing extends Reading {
   protected override async continueAt(p: Partition, offset: bigint): Promise<void> {
     const awaitsManualCommit = !this.options.commitInterval && p.gapStart > resumeOffset(p);
     await super.continueAt(p, offset);
-    if (awaitsManualCommit || !this.committing) return;
+    if (awaitsManualCommit || !(this.committing || this.storesStart)) return;
     // If the commit fails, the gap is reported again after a restart.
     const timeout = this.member.join.rebalanceTimeoutMs / 4;
     await limited(timeout, (signal) => race(this.commitOne(p), signal)).catch(ignore);

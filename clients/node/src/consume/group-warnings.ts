@@ -1,4 +1,4 @@
-/** Warnings about messages that a group's next consumer will repeat, skip or get late. */
+/** Warnings about messages that a group's next consumer will repeat or get late. */
 
 import { nameOf } from '../recovery.js';
 import type { Partition } from './partition.js';
@@ -53,14 +53,5 @@ export function warnOfFailedCommit(group: string, uncommitted: Partition[]): voi
     uncommitted,
     'PULSEMQ_UNCOMMITTED',
     'the consumer has closed before its finished messages were committed; its next consumer may repeat them',
-  );
-}
-
-export function warnOfMissingStart(group: string, released: Partition[]): void {
-  warnOf(
-    group,
-    released.filter((p) => p.located && p.committed < 0),
-    'PULSEMQ_NO_OFFSET',
-    'the group has no committed offset, so its next consumer starts at the latest message and skips those that arrive until then; set commitStart to true to store the start, or to false if that is intended',
   );
 }

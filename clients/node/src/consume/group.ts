@@ -12,7 +12,7 @@ import type { ConsumerRecord, TopicPartition } from '../records/record.js';
 import { nameOf } from '../recovery.js';
 import { followRedirects, ignore, limited, race } from '../waiting.js';
 import { resumeOffset, type StagedOffset } from './acks.js';
-import { warnOfFailedCommit, warnOfMissingStart, warnOfUnfinished } from './group-warnings.js';
+import { warnOfFailedCommit, warnOfUnfinished } from './group-warnings.js';
 import { HandlerLoop, type Source } from './handler-loop.js';
 import { batchHandler, type Handler, type HandlerContext, recordHandler } from './handlers.js';
 import { HandingOver } from './handover.js';
@@ -344,11 +344,8 @@ export class GroupConsumer extends HandingOver {
     const given = moved.then(() => this.giveUp(this.all(), timeToClose(deadline)));
     await limited(timeToClose(deadline), (signal) => race(given, signal)).catch(ignore);
     this.revokingOnClose.disable();
-    const { start, commitInterval, commitStart } = this.options;
-    if (commitInterval)
+    if (this.options.commitInterval)
       warnOfFailedCommit(this.groupName, [...this.released, ...this.all()].filter(awaitsCommit));
-    if (start === 'latest' && !commitInterval && commitStart !== false)
-      warnOfMissingStart(this.groupName, this.released);
     this.pollLimit.closed(this.groupName);
     await this.member.close(deadline);
     this.cluster.users.delete(this);

@@ -85,6 +85,10 @@ export abstract class HandingOver extends Committing {
       const commits = given.map((p) => retry(() => this.commitOne(p), ms));
       if (closed) this.finalCommit = Promise.allSettled(commits);
       await Promise.all(commits.map((commit) => commit.catch(onError)));
+    } else if (this.storesStart) {
+      const unstored = given.filter((p) => p.committed < 0);
+      const commits = unstored.map((p) => retry(() => this.sendCommit(p, p.start), ms));
+      await Promise.all(commits.map((commit) => commit.catch(onError)));
     }
     if (this.committing && !closed) warnOfUncommitted(this.groupName, given);
   }
