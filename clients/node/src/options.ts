@@ -144,7 +144,10 @@ export interface GroupOptions extends ConsumerOptions, MemberOptions {
    * nothing. Default: true. With false, a 'latest' start is stored with the first commit.
    */
   commitStart?: boolean;
-  /** Called with newly assigned partitions before they are read. It may seek or pause them. */
+  /**
+   * Called with newly assigned partitions before they are read. It may seek or pause them. If it
+   * throws, the consumer leaves its group, and its read or handler loop fails with that error.
+   */
   onAssigned?: PartitionCallback;
   /** Called with partitions that are being revoked, before their final commit. */
   onRevoked?: PartitionCallback;

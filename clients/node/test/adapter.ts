@@ -20,7 +20,7 @@ type Fields = pulsemq.ConnectOptions &
     full?: 'refuse';
     reuse?: 'true';
     unobserved?: 'true';
-    callbacks?: 'throw';
+    callbacks?: 'throw' | 'throw_on_revoke';
     decode?: 'json';
     autoCommit?: 'false';
     assignDelay?: number;
@@ -224,7 +224,8 @@ function group(client: pulsemq.Client, f: Fields): Verbs {
     ...optionsIn(f),
     ...(f.autoCommit && { commitInterval: false }),
     onAssigned: async ({ length }) => {
-      counted((assigned += length));
+      assigned += length;
+      if (f.callbacks === 'throw') throw new Error('refused');
       if (f.assignDelay) await setTimeout(f.assignDelay);
     },
     onRevoked: ({ length }) => {

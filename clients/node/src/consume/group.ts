@@ -214,7 +214,7 @@ export class GroupConsumer extends HandingOver {
         this.uncommitted.add(p);
         return this.combine(p, most, enough);
       },
-      endedBy: (error) => error === this.failure,
+      endedBy: (error) => error === this.failure || error === this.failure?.cause,
       sessionEnds: () => this.sessionEnds,
       rewind: this.rereadUnprocessed.bind(this),
       release: (last) => {

@@ -2,9 +2,12 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 
+import { PulseError } from '../errors.js';
 import type { Assignment } from '../member.js';
 import { idOf } from '../net/cluster.js';
 import type { PartitionCallback } from '../options.js';
+import type { TopicPartition } from '../records/record.js';
+import { textOf } from '../thrown.js';
 import { Condition, retry } from '../waiting.js';
 import { Committing } from './committing.js';
 import { warnOfDelayedRebalance, warnOfUncommitted } from './group-warnings.js';
@@ -12,6 +15,9 @@ import type { HandlerLoop } from './handler-loop.js';
 import type { ManualLoop } from './manual-loop.js';
 import { Partition } from './partition.js';
 import { idleReadMs, keyOf } from './reading.js';
+
+const placesOf = (partitions: Partition[]): TopicPartition[] =>
+  partitions.map(({ place: { topic, partition } }) => ({ topic, partition }));
 
 /** Applies a group's assignments, and waits for the application before a partition moves. */
 export abstract class HandingOver extends Committing {
@@ -38,11 +44,28 @@ export abstract class HandingOver extends Committing {
     const added = places.map((place) => new Partition(place, place.ownerEpoch));
     this.hold(added);
     for (const p of added) this.partitions.set(keyOf(p.place), p);
-    await this.call(this.options.onAssigned, added);
+    try {
+      if (added.length) await this.options.onAssigned?.(placesOf(added));
+    } catch (e) {
+      this.failAssignment(e);
+      return;
+    }
     for (const p of added) {
       p.held = this.closed || !this.owns(p);
       this.fetcher.start(p);
     }
+  }
+
+  /** Ends the consumer, because the callback may not have sought or prepared its partitions. */
+  private failAssignment(error: unknown): void {
+    const ended = new PulseError('CLOSED', `onAssigned threw ${textOf(error)}`, error);
+    if (this.closed) {
+      this.cluster.settings.onError(ended); // no read is left to fail, and the close still commits
+      return;
+    }
+    this.failure ??= ended;
+    this.throwLater(error);
+    this.member.fail(ended);
   }
 
   /** Waits until the application is done with partitions that are about to move. */
@@ -115,9 +138,8 @@ export abstract class HandingOver extends Committing {
   }
 
   private async call(callback: PartitionCallback | undefined, about: Partition[]): Promise<void> {
-    const places = about.map(({ place: { topic, partition } }) => ({ topic, partition }));
     try {
-      if (places.length) await callback?.(places);
+      if (about.length) await callback?.(placesOf(about));
     } catch (e) {
       this.throwLater(e); // the application's own: its loop gets it
     }
