@@ -81,6 +81,47 @@ void test('a job is retried if its handler ignores a canceled transaction', asyn
   assert.deepEqual(attempts, [1, 2]);
 });
 
+for (const [outcome, attempt] of [
+  ['nack', 2],
+  ['release', 1],
+  ['snooze', 1],
+] as const) {
+  void test(`a job's ${outcome} aborts the transaction that has acked it`, async () => {
+    await Promise.all([fill(outcome, 'a'), fill(`${outcome}.results`)]);
+    await using worker = client.queueConsumer(outcome, outcome);
+    const job = await worker.poll();
+    assert.ok(job);
+    const declined = client.transact(async (tx) => {
+      await tx.ack(job);
+      await tx.send(`${outcome}.results`, 'never');
+      await job[outcome](1);
+    });
+    await assert.rejects(declined, {
+      code: 'TRANSACTION_ABORTED',
+      message: /INVALID_TRANSACTION_STATE/,
+    });
+    const again = await worker.poll();
+    assert.equal(again?.attempt, attempt);
+    await again.ack();
+    assert.deepEqual(await client.admin.offsets(`${outcome}.results`), [0n]);
+  });
+}
+
+void test('a handler that throws aborts the transaction that it has left open', async () => {
+  await fill('thrown', 'a');
+  await using worker = client.queueConsumer('thrown', 'thrown');
+  const stop = new AbortController();
+  const { promise: handled, resolve } = Promise.withResolvers<undefined>();
+  let transaction: Promise<unknown> = Promise.resolve();
+  await worker.handle((job) => {
+    transaction = client.transact((tx) => tx.ack(job).then(() => handled));
+    stop.abort();
+    throw new Error('failed on purpose');
+  }, stop);
+  resolve(undefined);
+  await assert.rejects(transaction, { code: 'TRANSACTION_ABORTED' });
+});
+
 void test('unawaited sends keep their order and bytes when a batch is split', async () => {
   const config = { 'max.message.bytes': '4096' };
   await client.admin.createTopic('split', { partitions: 1, config });

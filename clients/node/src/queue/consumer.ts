@@ -150,6 +150,7 @@ export class QueueConsumer {
         try {
           await this.cluster.process(message.record, this.member.join.group, pulsemqCall);
         } catch (e) {
+          message.abortTransaction(); // the handler may not have awaited it
           if (await this.wouldSkip(message, e))
             message.settle(Settlement.release, this.report, undecodableSnoozeMs);
           else message.settle(Settlement.nack, this.report, 0, reasonFor(e, pulsemqCall.name));

@@ -1,6 +1,6 @@
 /** A job that is leased to a worker. */
 
-import type { PulseError } from '../errors.js';
+import { PulseError } from '../errors.js';
 import type { LeasedRange } from '../protocol/leased.js';
 import { Settlement } from '../protocol/settle.js';
 import type { ConsumerRecord } from '../records/record.js';
@@ -15,6 +15,12 @@ const alreadySettled =
   'the message was already settled; a job is also acked when its handler returns or its loop continues';
 const reserved = 'an open transaction has acknowledged the job';
 
+/** The transaction that has acknowledged a job. */
+interface Reserver {
+  /** Makes it abort. Returns false if its commit has begun. */
+  veto(cause: unknown): boolean;
+}
+
 interface Source {
   settler: Settler;
   forget(message: QueueMessage): void;
@@ -26,6 +32,7 @@ interface Source {
  *
  * `ack`, `nack`, `reject`, `release` and `snooze` take effect without being awaited. Await them to
  * wait for the broker's confirmation. A failure rejects the promise and causes a process warning.
+ * Each of them except `ack` aborts an open transaction that has acknowledged the job.
  */
 export class QueueMessage {
   readonly key: Buffer | null;
@@ -45,7 +52,7 @@ export class QueueMessage {
   extendAt: number;
   readonly #source: Source; // hidden from loggers, which would print the whole client
   #canceled: AbortController | undefined; // created only if the application uses the signal
-  #tx: object | undefined; // the open transaction that acknowledges it
+  #tx: Reserver | undefined; // the open transaction that acknowledges it
   #holding = false; // the broker holds it for a transaction, so renewals are expected to fail
   #passed = false; // its loop or handler moved on while the transaction was open
   #failure: string | undefined; // why its transaction failed; turns an automatic ack into a nack
@@ -120,6 +127,7 @@ export class QueueMessage {
   private awaited(outcome: number, delayMs = 0, reason = ''): Promise<void> {
     if (this.settled) throw new TypeError(alreadySettled);
     if (outcome !== Settlement.extend) {
+      if (outcome !== Settlement.ack) this.abortTransaction();
       if (this.#tx) throw new TypeError(reserved);
       this.#failure = undefined;
     }
@@ -135,6 +143,12 @@ export class QueueMessage {
       this.settle(outcome, done, delayMs, reason);
     });
     return optional(answer);
+  }
+
+  /** @internal Takes the job back from its transaction, unless that has begun to commit. */
+  abortTransaction(): void {
+    const text = 'a job that the transaction had acknowledged was nacked, rejected or released';
+    if (this.#tx?.veto(new PulseError('INVALID_TRANSACTION_STATE', text))) this.#tx = undefined;
   }
 
   /** @internal Acks the job when its loop or handler moves on. */
@@ -184,7 +198,7 @@ export class QueueMessage {
   }
 
   /** @internal Reserves the job for a transaction. Returns false if it already has the job. */
-  reserve(tx: object): boolean {
+  reserve(tx: Reserver): boolean {
     if (this.#tx === tx) return false;
     if (this.#tx) throw new TypeError(reserved);
     if (this.settled) throw new TypeError(alreadySettled);

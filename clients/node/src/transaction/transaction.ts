@@ -170,6 +170,13 @@ export class Transaction {
     return false;
   }
 
+  /** @internal Makes the transaction abort. Returns false if its commit has begun. */
+  veto(cause: unknown): boolean {
+    if (this.done && !this.failure) return false;
+    this.fail(cause);
+    return true;
+  }
+
   /** Starts the work immediately. A failure is recorded, so the promise need not be awaited. */
   private call(work: () => Promise<void> | undefined): Promise<void> {
     if (this.done)
