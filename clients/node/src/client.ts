@@ -10,6 +10,7 @@ import { parseBrokers } from './net/address.js';
 import { Cluster } from './net/cluster.js';
 import { watchLeaders } from './net/failover.js';
 import { tokenFailure, tokenTimeout } from './net/login.js';
+import { rejectPlaintextToken } from './net/plaintext.js';
 import type {
   ConnectOptions,
   ConsumerOptions,
@@ -163,6 +164,7 @@ export async function connect(brokers: string, options: ConnectOptions = {}): Pr
   if (settings.tls && scheme === 'mq')
     throw new TypeError(`tls is set, but "${brokers}" is not a TLS address; use mqs://`);
   if (scheme === 'mqs') settings.tls ??= {};
+  for (const seed of seeds) rejectPlaintextToken(settings, seed);
   const cluster = new Cluster(seeds, settings);
   try {
     await retry(() => cluster.metadata({}), settings.timeout, settings.signal);

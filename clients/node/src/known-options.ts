@@ -71,6 +71,7 @@ export const checkOptions = {
     tls: 1,
     credentials: 1,
     token: 1,
+    allowPlaintextToken: 1,
     interceptors: 1,
     onError: 1,
     signal: 1,

@@ -58,6 +58,8 @@ export interface ConnectOptions extends Abortable {
   credentials?: { user: string; secret: string };
   /** A JSON Web Token, or a function that returns one for each new connection and renewal. */
   token?: string | (() => string | Promise<string>);
+  /** Whether the token may be sent over mq:// to a host other than loopback. Default: false. */
+  allowPlaintextToken?: boolean;
   interceptors?: Interceptor[];
   /** Called with background failures, such as a failed automatic ack. */
   onError?: (error: Error) => void;

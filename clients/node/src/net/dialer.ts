@@ -13,6 +13,7 @@ import { type Address, show } from './address.js';
 import { Connection } from './connection.js';
 import { Keepalive } from './keepalive.js';
 import { logIn, tokenFailure } from './login.js';
+import { rejectPlaintextToken } from './plaintext.js';
 import { Rejections } from './rejections.js';
 
 /** A fetched megabyte must not stand before acknowledgements, nor a batch before a heartbeat. */
@@ -21,7 +22,7 @@ export type Role = (typeof roles)[number];
 
 export type Settings = Filled<
   ConnectOptions,
-  Exclude<keyof ConnectOptions, 'tls' | 'credentials' | 'token' | 'signal'>
+  Exclude<keyof ConnectOptions, 'tls' | 'credentials' | 'token' | 'allowPlaintextToken' | 'signal'>
 >;
 
 interface Link {
@@ -127,8 +128,11 @@ export class Dialer {
   async connect(role: Role, address: Address): Promise<Connection> {
     if (this.closed) throw this.closed;
     const key = linkKey(role, address);
-    const link = this.links.get(key) ?? { role, backoff: new Backoff(50, 2000), retryAt: 0 };
-    this.links.set(key, link);
+    let link = this.links.get(key);
+    if (!link) {
+      rejectPlaintextToken(this.settings, address);
+      this.links.set(key, (link = { role, backoff: new Backoff(50, 2000), retryAt: 0 }));
+    }
     if (!link.attempt || (link.live?.failure && performance.now() >= link.retryAt)) {
       link.attempt = this.attempt(link, address);
     }

@@ -35,7 +35,7 @@ const unsure = new Set<Code>([
 ]);
 
 /** INIT_PRODUCER is retried after every error but these. */
-const forbidden = new Set<Code>(['NOT_ALLOWED', 'UNAUTHENTICATED', 'CLOSED']);
+const forbidden = new Set<Code>(['NOT_ALLOWED', 'UNAUTHENTICATED', 'PLAINTEXT_TOKEN', 'CLOSED']);
 
 /** What the senders of a producer have in common. */
 export interface Shared extends Required<Omit<ProducerOptions, 'linger'>> {
