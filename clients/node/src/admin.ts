@@ -3,6 +3,7 @@
 import { toOffset } from './defaults.js';
 import { PulseError } from './errors.js';
 import { checkOptions } from './known-options.js';
+import { resendIfRejected, Rotation } from './net/admin-requests.js';
 import { type Cluster, placeIn, type Topic } from './net/cluster.js';
 import type { Call, Connection } from './net/connection.js';
 import { checkCoverage, leadersOf } from './net/coverage.js';
@@ -75,8 +76,8 @@ interface TopicList {
 }
 
 /**
- * Manages topics and groups. Queries are retried until the request timeout. Changes are sent only
- * once.
+ * Manages topics and groups. Queries are retried until the request timeout. A change is sent again
+ * only if a node has rejected it, because the node is shutting down or is not the leader.
  */
 export class Admin {
   /** @internal */
@@ -89,17 +90,27 @@ export class Admin {
     return retry(attempt, this.cluster.settings.requestTimeout);
   }
 
-  private async ask<Q, A>(call: Call<Q, A>, request: NoInfer<Q>, node?: number): Promise<A> {
-    const live = node === undefined ? this.cluster.any() : this.cluster.node('produce', node);
-    return (await live).ask(call, request);
+  private resend<T>(attempt: () => Promise<T>): Promise<T> {
+    return resendIfRejected(attempt, this.cluster.settings.requestTimeout);
   }
 
-  /** Returns a connection whose broker is still there, for a change that can't be repeated. */
-  private checkedConnection(): Promise<Connection> {
-    return this.retry(async () => {
-      const live = await this.cluster.any();
-      await live.ask(calls.ping, { opaque: 0n });
-      return live;
+  private async ask<Q, A>(call: Call<Q, A>, request: NoInfer<Q>, node: number): Promise<A> {
+    return (await this.cluster.node('produce', node)).ask(call, request);
+  }
+
+  /** Sends a query that any node can serve. */
+  private read<Q, A>(call: Call<Q, A>, request: NoInfer<Q>): Promise<A> {
+    return new Rotation(this.cluster).read((live) => live.ask(call, request));
+  }
+
+  /** Sends a change to any node. It can't be repeated after a disconnect, so a PING goes first. */
+  private async write<Q>(call: Call<Q, unknown>, request: NoInfer<Q>): Promise<void> {
+    const nodes = new Rotation(this.cluster);
+    await this.resend(async () => {
+      const live = await nodes.read((each) =>
+        each.ask(calls.ping, { opaque: 0n }).then(() => each),
+      );
+      await nodes.run(live, () => live.ask(call, request));
     });
   }
 
@@ -107,7 +118,7 @@ export class Admin {
     call: Call<Q, unknown>,
     request: NoInfer<Q>,
   ): Promise<void> {
-    await (await this.checkedConnection()).ask(call, request);
+    await this.write(call, request);
     this.cluster.topics.delete(request.name);
   }
 
@@ -198,7 +209,7 @@ export class Admin {
 
   /** Returns a topic's settings and the state of each partition, as reported by its leader. */
   async describeTopic(name: string): Promise<DescribeTopicResponse> {
-    const found = await this.retry(() => this.ask(calls.describeTopic, { ...byName, name }));
+    const found = await this.read(calls.describeTopic, { ...byName, name });
     for (const node of new Set(found.partitions.filter((p) => p.error.code).map((p) => p.leader))) {
       const other = await this.ask(calls.describeTopic, { ...byName, name }, node).catch(ignore);
       for (const [i, p] of other?.partitions.entries() ?? [])
@@ -208,10 +219,10 @@ export class Admin {
   }
 
   async topics(): Promise<MetadataTopic[]> {
-    return (await this.retry(() => this.listTopics(true))).topics;
+    return (await new Rotation(this.cluster).read((live) => this.listTopics(true, live))).topics;
   }
 
-  private async listTopics(complete: boolean, at?: Connection): Promise<TopicList> {
+  private async listTopics(complete: boolean, at: Connection): Promise<TopicList> {
     const selection = TopicSelection.all;
     const all = await pages((cursor) => this.cluster.metadata({ selection, cursor, complete }, at));
     const epoch = all.map((page) => page.metadataEpoch).reduce((a, b) => (a < b ? a : b));
@@ -229,8 +240,8 @@ export class Admin {
   async deleteRecords(topic: string, partition: number, before: bigint | number): Promise<bigint> {
     const place = placeIn(await this.topic(topic), partition);
     const request = { ...place, leaderEpoch: -1, beforeOffset: toOffset(before), timeoutMs: 0 };
-    const answer = this.cluster.withLeader('produce', place, (live) =>
-      live.ask(calls.deleteRecords, request),
+    const answer = this.resend(() =>
+      this.cluster.withLeader('produce', place, (live) => live.ask(calls.deleteRecords, request)),
     );
     return (await answer).logStartOffset;
   }
@@ -293,10 +304,7 @@ export class Admin {
     checkOptions.alterQueue(options);
     const { allowDataLoss = false } = options;
     const request = { group, ...changes(config), validateOnly: false, timeoutMs: 0, allowDataLoss };
-    await this.guarded(async (guard) => {
-      const live = await this.checkedConnection();
-      await live.ask(calls.alterQueue, { ...request, ...guard });
-    });
+    await this.guarded((guard) => this.write(calls.alterQueue, { ...request, ...guard }));
   }
 
   /** Stops deliveries to a queue group. Workers can still ack or nack the jobs they hold. */
@@ -310,7 +318,7 @@ export class Admin {
 
   /** Returns every setting of a queue group. */
   async queueConfig(group: string): Promise<Record<string, string>> {
-    const { configs } = await this.retry(() => this.ask(calls.describeQueueConfig, { group }));
+    const { configs } = await this.read(calls.describeQueueConfig, { group });
     return Object.fromEntries(configs.map(({ key, value }) => [key, value]));
   }
 
@@ -363,9 +371,12 @@ export class Admin {
     complete = true,
   ): Promise<(Item & { topic: string })[]> {
     let newest: TopicList | undefined;
-    return this.retry(async () => {
+    return new Rotation(this.cluster).read(async (live) => {
       // A retry may get the topics from another broker. Either one may be cut off from the others.
-      const listed = await this.listTopics(complete, newest && this.cluster.secondOpinion());
+      const listed = await this.listTopics(
+        complete,
+        (newest && this.cluster.secondOpinion()) ?? live,
+      );
       if (!newest || listed.epoch >= newest.epoch) newest = listed;
       const { topics } = newest;
       const names = new Map(topics.map((t) => [t.topicId, t.name]));
@@ -405,15 +416,16 @@ export class Admin {
     );
     for (const place of wanted) {
       const items = [{ ...place, ownerEpoch: fence.epoch, lastEpoch: -1, metadata: '' }];
-      await this.cluster.withLeader('produce', place, async (live) => {
+      const commit = async (live: Connection): Promise<void> => {
         const answer = await live.ask(calls.commitOffset, { group, seek: true, items });
         PulseError.check(answer.items[0]);
-      });
+      };
+      await this.resend(() => this.cluster.withLeader('produce', place, commit));
     }
   }
 
   /** Deletes a group and its committed offsets. The group must have no members. */
   async deleteGroup(group: string): Promise<void> {
-    await this.cluster.askCoordinator(calls.deleteGroup, { group });
+    await this.resend(() => this.cluster.askCoordinator(calls.deleteGroup, { group }));
   }
 }

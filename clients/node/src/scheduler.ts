@@ -3,6 +3,7 @@
 import { withDefaults } from './defaults.js';
 import { PulseError } from './errors.js';
 import { checkOptions } from './known-options.js';
+import { Rotation } from './net/admin-requests.js';
 import type { Cluster } from './net/cluster.js';
 import type { Call } from './net/connection.js';
 import { CatchUp } from './protocol/alter-schedule.js';
@@ -11,7 +12,6 @@ import { calls } from './protocol/tables.js';
 import { addAttributes, checkId, schedulePrefix } from './records/attributes.js';
 import { ownHeaders } from './records/headers.js';
 import type { ConsumerRecord, Data, SendOptions } from './records/record.js';
-import { retry } from './waiting.js';
 
 const catchUps = ['latest', 'all', 'none'] as const;
 
@@ -143,16 +143,16 @@ export class Scheduler {
   /** Says whether the schedule topic exists, without making it as METADATA would. */
   private inUse(): Promise<boolean> {
     const request = { name: schedulePrefix + this.topic, topicId: '0'.repeat(32) };
-    return retry(async () => {
+    return new Rotation(this.cluster).read(async (live) => {
       try {
-        await (await this.cluster.any()).ask(calls.describeTopic, request);
+        await live.ask(calls.describeTopic, request);
         return true;
       } catch (e) {
         if (!['UNKNOWN_TOPIC', 'INVALID_NAME'].includes(PulseError.from(e).code)) throw e;
         await this.cluster.topic(this.topic, true);
         return false;
       }
-    }, this.cluster.settings.requestTimeout);
+    });
   }
 
   private ask<Q, A>(

@@ -120,10 +120,12 @@ export class Cluster {
   }
 
   /** Gives a connection to the broker that answers first. */
-  async any(role: Role = 'produce', otherThan?: number): Promise<Connection> {
+  async any(role: Role = 'produce', ...otherThan: number[]): Promise<Connection> {
     const [live] = this.usable(role, otherThan);
-    const addresses = [...this.brokers].flatMap(([node, at]) => (node === otherThan ? [] : at));
-    if (otherThan === undefined) addresses.push(...this.seeds);
+    const addresses = [...this.brokers].flatMap(([node, at]) =>
+      otherThan.includes(node) ? [] : at,
+    );
+    if (!otherThan.length) addresses.push(...this.seeds);
     try {
       return live ?? (await Promise.any(addresses.map((a) => this.dialer.connect(role, a))));
     } catch (e) {
@@ -134,9 +136,9 @@ export class Cluster {
   }
 
   /** Returns the open connections. Those to silent brokers count only if there is no other. */
-  private usable(role: Role, otherThan?: number): Connection[] {
+  private usable(role: Role, otherThan: number[] = []): Connection[] {
     const open = this.dialer.connections();
-    const others = this.dialer.connections(role).filter((c) => c.hello.nodeId !== otherThan);
+    const others = this.dialer.connections(role).filter((c) => !otherThan.includes(c.hello.nodeId));
     const responsive = others.filter((c) => !this.silence.isSilent(c.hello.nodeId, open));
     return responsive.length ? responsive : others;
   }
