@@ -159,8 +159,9 @@ export class Admin {
   /**
    * Creates a topic, the dead-letter topic NAME.dead and a queue group. A failing job gets 10
    * attempts over about five hours, unless `config` overrides that. It is safe to call this at
-   * every startup. If the topic exists and differs from the options, it is left unchanged and a
-   * process warning is emitted, unless `update` is set.
+   * every startup. An existing topic gets a dead-letter topic if it has none. If it differs from
+   * the options, the call fails with TOPIC_EXISTS and changes nothing. `update` applies a changed
+   * `config` instead, but never changes the partitions or replicas.
    *
    * A queue accepts only the groups that were created on it. To add one, call this again with that
    * group, which needs the manage permission on the topic.

@@ -298,7 +298,8 @@ function administration(admin: pulsemq.Admin): Verbs {
   });
   return {
     create_topic: (f) => admin.createTopic(f.topic, topic(f)),
-    create_queue: (f) => admin.createQueue(f.topic, { ...topic(f), group: f.group }),
+    create_queue: (f) =>
+      admin.createQueue(f.topic, { ...topic(f), group: f.group, update: 'update' in f }),
     alter_topic: (f) => admin.alterTopic(f.topic, { ...topic(f), ...confirmation(f) }),
     delete_topic: (f) => admin.deleteTopic(f.topic),
     describe_topic: async (f) => {

@@ -131,10 +131,11 @@ void test('typed payloads are serialized, validated and decoded', async () => {
 });
 
 void test('an existing queue needs no permission to create topics', async (t) => {
-  await fill('existing', 0);
+  await client.admin.createQueue('existing', { partitions: 1 });
   const create = t.mock.method(client.admin as unknown as { create(): void }, 'create');
+  const alter = t.mock.method(client.admin, 'alterTopic');
   await client.admin.createQueue('existing');
-  assert.equal(create.mock.callCount(), 0);
+  assert.equal(create.mock.callCount() + alter.mock.callCount(), 0);
 });
 
 void test('an onError that throws does not stop the worker', async () => {
@@ -188,27 +189,41 @@ void test('an idle producer learns of new partitions before it sends an ID', asy
   assert.equal((await idle.producer().send('grown', 'v', { id: 'order-7' })).duplicate, true);
 });
 
-void test('createQueue reports or applies a changed setting', async (t) => {
-  const warn = t.mock.method(process, 'emitWarning', () => undefined);
+void test('createQueue rejects or applies a changed setting', async () => {
+  const { admin } = client;
   const config = {
-    'queue.backoff.ms': '60s, 1h30m',
+    'queue.backoff.ms': '60s, 1h30m, 90m',
     'retention.bytes': '1024MB',
     'retention.ms': null,
   };
-  await client.admin.createQueue('policy', { partitions: 1, config });
+  await admin.createQueue('policy', { partitions: 1, config });
   const changed = { ...config, 'queue.max.deliveries': '3' };
-  await client.admin.createQueue('policy', { partitions: 2, config: changed });
-  await client.admin.createQueue('policy', { config: changed, update: true });
+  await assert.rejects(admin.createQueue('policy', { config: changed }), {
+    code: 'TOPIC_EXISTS',
+    message: /changed: queue.max.deliveries is "10", not "3"; pass update: true/,
+  });
+  const wider = { partitions: 2, config: changed, update: true };
+  await assert.rejects(admin.createQueue('policy', wider), /TOPIC_EXISTS.*partitions is 1, not 2$/);
+  await admin.createQueue('policy', { config: { ...config, 'queue.max.deliveries': '10' } });
+  await admin.createQueue('policy', { config: changed, update: true });
   const expected = { ...changed, 'retention.unfinished': 'reject-producers' };
-  await client.admin.createQueue('policy', { config: expected });
-  assert.deepEqual(
-    warn.mock.calls.map((call) => call.arguments[0]),
-    [
-      'queue "policy" already exists: queue.max.deliveries is "10", not "3"; pass update: true to change it',
-      'queue "policy" already exists: partitions is 1, not 2',
-    ],
-  );
+  await admin.createQueue('policy', { config: expected });
 });
+
+for (const [topic, given, expected] of [
+  ['bare', undefined, 'bare.dead'],
+  ['named', 'failures', 'failures'],
+  ['without', '', ''],
+] as const) {
+  void test(`createQueue gives an existing topic the dead-letter topic "${expected}"`, async () => {
+    await fill(topic, 0);
+    const config = given === undefined ? {} : { 'dead.letter.topic': given };
+    await client.admin.createQueue(topic, { config });
+    const { configs } = await client.admin.describeTopic(topic);
+    assert.equal(configs.find(({ key }) => key === 'dead.letter.topic')?.value, expected);
+    if (expected) await client.admin.describeTopic(expected);
+  });
+}
 
 void test('a group that starts at the latest message reads all of a new partition', async () => {
   await fill('widened', 1);
