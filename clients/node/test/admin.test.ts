@@ -64,3 +64,11 @@ void test("a change follows its partition's or group's leader", async (t) => {
   assert.equal(await nodes.finish(nodes.client.admin.deleteRecords('t', 0, 1)), 1n);
   await nodes.finish(nodes.client.admin.deleteGroup('g'));
 });
+
+void test("a group's offsets fail if a partition has no leader, instead of showing no lag", async (t) => {
+  const nodes = await Nodes.start(t, { requestTimeout: 300 });
+  const partitions = [1, 0].map((leader) => ({ leader }));
+  nodes.on(calls.metadata, () => ({ ...empty, topics: [{ name: 't', topicId: '', partitions }] }));
+  const offsets = nodes.finish(nodes.client.admin.groupOffsets('g'));
+  await assert.rejects(offsets, { code: 'PARTITION_UNAVAILABLE' });
+});
