@@ -17,7 +17,7 @@ const reserved = 'an open transaction has acknowledged the job';
 
 /** The transaction that has acknowledged a job. */
 interface Reserver {
-  /** Makes it abort. Returns false if its commit has begun. */
+  /** Makes it abort. Returns false if its function has returned. */
   veto(cause: unknown): boolean;
 }
 

@@ -170,9 +170,9 @@ export class Transaction {
     return false;
   }
 
-  /** @internal Makes the transaction abort. Returns false if its commit has begun. */
+  /** @internal Makes the transaction abort. Returns false if its function has returned. */
   veto(cause: unknown): boolean {
-    if (this.done && !this.failure) return false;
+    if (this.done) return false;
     this.fail(cause);
     return true;
   }
