@@ -162,7 +162,7 @@ function producer(sdk: pulsemq.Producer): Verbs {
     [r.partition, r.offset ?? -1, r.durability, r.duplicate, r.scheduled].join(':');
   return {
     close: (f) => sdk.close(f.timeout),
-    flush: async () => void (await sdk.flush()),
+    flush: () => sdk.flush().then(() => undefined),
     results: async () => ({ results: await Promise.all(results.splice(0)) }),
     submit: async (f) => {
       const { topic, values } = f;

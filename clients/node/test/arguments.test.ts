@@ -118,7 +118,7 @@ void test('an unknown option is an error', async (t) => {
   const { nodes, group } = await join(t, [0]);
   const { client } = nodes;
   const worker = client.queueConsumer('q', 't');
-  const typo = { typo: 1 } as never;
+  const typo: object = { typo: 1 };
   const uses: (() => unknown)[] = [
     () => client.producer('t', typo),
     () => client.producer().flush(typo),

@@ -111,7 +111,7 @@ for (const connects of [false, true]) {
 void test('a delivery timeout frees the slot', async (t) => {
   const nodes = await Nodes.start(t);
   const producer = await stall(nodes, 4, { linger: 10, deliveryTimeout: 100 });
-  await assert.rejects(nodes.finish(producer.flush()), { code: 'SENDS_FAILED', count: 4 });
+  assert.equal(await nodes.finish(producer.flush()), 4);
   nodes.resetLog();
   await submit(nodes, producer, 0);
   assert.deepEqual(await requests(nodes), [[0, 0]]);

@@ -14,6 +14,8 @@ import { ignore } from '../src/waiting.js';
 import { batchAt, ok, topicId } from './simulation.js';
 import { batchBytes, commits, open, read, start } from './topic.js';
 
+const deferredStart = { start: 'latest', commitInterval: false, commitStart: false } as const;
+
 /** Returns a batch that covers one offset and has no record. */
 function gapAt(offset: bigint): Buffer {
   const batch = batchAt(offset).subarray(0, layout.records);
@@ -99,7 +101,7 @@ void test('the first manual commit includes gaps and start positions', async (t)
   const [nodes, topic] = await start(t, 3);
   nodes.on(calls.describeTopic, () => ({ topicId, partitions: [{}, {}, {}] }));
   nodes.on(calls.fetchOffsets, () => ({ items: [{ error: ok, committed: -1n, lastEpoch: -1 }] }));
-  const group = nodes.client.groupConsumer('g', 't', { start: 'latest', commitInterval: false });
+  const group = nodes.client.groupConsumer('g', 't', deferredStart);
   await nodes.run(50);
   for (const partition of [0, 1])
     topic.push(partition, { batches: Buffer.concat([batchAt(0n), gapAt(1n)]) });
@@ -150,7 +152,7 @@ void test('the stored start position is not after a seek', async (t) => {
   nodes.on(calls.listOffsets, ({ items }) => ({
     items: items.map(() => ({ error: ok, offset: 9n })),
   }));
-  const group = nodes.client.groupConsumer('g', 't', { start: 'latest', commitInterval: false });
+  const group = nodes.client.groupConsumer('g', 't', deferredStart);
   await nodes.run(50);
   group.seek('t', 1, 2);
   topic.push(0, { batches: batchAt(9n) });
