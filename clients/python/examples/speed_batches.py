@@ -24,8 +24,7 @@ async def with_asyncio(brokers: str, topic: str, count: int, size: int) -> None:
         producer, began = client.producer(), perf_counter()
         for values in batches(count, bytes(size)):
             await producer.submit_batch(topic, values)
-        if failed := await producer.flush():
-            sys.exit(f"{failed} messages were not stored")
+        await producer.flush()
         print("produce", perf_counter() - began)
 
         consumer, left, began = client.consumer(topic), count * size, perf_counter()
@@ -49,8 +48,7 @@ def blocking(brokers: str, topic: str, count: int, size: int) -> None:
         producer, began = client.producer(), perf_counter()
         for values in batches(count, bytes(size)):
             producer.submit_batch(topic, values)
-        if failed := producer.flush():
-            sys.exit(f"{failed} messages were not stored")
+        producer.flush()
         print("produce", perf_counter() - began)
 
         consumer, left, began = client.consumer(topic), count * size, perf_counter()
@@ -81,8 +79,7 @@ async def keyed_with_asyncio(brokers: str, topic: str, count: int, size: int) ->
             began = perf_counter()
             for messages in keyed_batches(keys, bytes(size)):
                 await producer.submit_batch(topic, messages)
-            if failed := await producer.flush():
-                sys.exit(f"{failed} messages were not stored")
+            await producer.flush()
         print("keyed", perf_counter() - began)
 
 
@@ -93,8 +90,7 @@ def keyed_blocking(brokers: str, topic: str, count: int, size: int) -> None:
             began = perf_counter()
             for messages in keyed_batches(keys, bytes(size)):
                 producer.submit_batch(topic, messages)
-            if failed := producer.flush():
-                sys.exit(f"{failed} messages were not stored")
+            producer.flush()
         print("keyed", perf_counter() - began)
 
 

@@ -94,9 +94,15 @@ class Producer:
         if verb == "results":
             results, self.results = await asyncio.gather(*self.results), []
             return {"results": join(map(self.show, results))}
+        if verb == "flush":
+            await self.sdk.flush()
+            return None
         decode_message(f)
-        reuse = f.pop("reuse", False)
+        reuse, unobserved = f.pop("reuse", False), f.pop("unobserved", False)
         for text in f.pop("values").split(","):
+            if unobserved:
+                await self.sdk.submit(topic, decode(text), **f)
+                continue
             value: Any = bytearray(decode(text) or b"") if reuse else decode(text)
             self.results.append(result := asyncio.Future[pulsemq.Result | Exception]())
             try:

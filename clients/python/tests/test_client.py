@@ -165,7 +165,8 @@ async def test_close(broker: Broker, client: pulsemq.Client) -> None:
     await producer.send("end", b"1")
     broker.kill()
     lost = await producer.submit("end", b"2")
-    assert await producer.close(0.1) == 1
+    with pytest.raises(pulsemq.SendsFailed, match="1 message: the producer was closed"):
+        await producer.close(0.1)
     await producer.close()
     with pytest.raises(pulsemq.Closed):
         await lost

@@ -6,7 +6,7 @@ import random
 import pytest
 from simulation import STORED, Nodes, simulate
 
-from pulsemq import Client, Message, Producer
+from pulsemq import Client, Message, Producer, SendsFailed
 from pulsemq._protocol.produce import ProduceRequest
 from pulsemq.errors import Code, Disconnected, Error, Refused
 
@@ -111,7 +111,8 @@ def test_a_partition_uses_a_slot_only_once_it_is_connected(connects: bool, ms: i
 def test_a_delivery_timeout_frees_the_slot() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         producer = await stall(client.producer(linger=0.01, delivery_timeout=0.1), nodes, 4)
-        assert await producer.flush() == 4
+        with pytest.raises(SendsFailed, match="4 messages"):
+            await producer.flush()
         nodes.reset_log()
         await submit(producer, 0)
         assert await requests(nodes) == [(0, 0)]

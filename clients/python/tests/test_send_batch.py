@@ -163,7 +163,8 @@ def test_blocking_calls_across_a_restart_and_a_close(broker: Broker) -> None:
         pending = typed.submit_batch(range(3, 20_000))
         broker.kill()
         unsent = plain.submit_batch("numbers", ["a", "b"])
-        assert plain.close(0) == 2
+        with pytest.raises(pulsemq.SendsFailed, match="2 messages"):
+            plain.close(0)
         with pytest.raises(BatchFailed, match="2 of 2 messages failed: the producer was closed"):
             unsent.result(0)
         broker.start()

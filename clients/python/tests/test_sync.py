@@ -69,7 +69,8 @@ def test_close_counts_failures(broker: Broker) -> None:
         producer = client.producer()
         producer.send("small", "fits", headers={"kind": "text"})
         producer.submit("small", bytes(3000))
-        assert producer.close() == 1
+        with pytest.raises(pulsemq.SendsFailed, match="1 message: BATCH_TOO_LARGE"):
+            producer.close()
         assert next(client.consumer("small")).headers == (("kind", b"text"),)
 
 

@@ -32,6 +32,7 @@ from pulsemq._protocol.metadata import (
 )
 from pulsemq._silence import Silence
 from pulsemq._tasks import Closing, shared
+from pulsemq._unreported import Unreported
 from pulsemq._wire import Message
 from pulsemq.errors import Closed, Code, Disconnected, Error, Refused, Unreachable
 from pulsemq.options import Start
@@ -107,6 +108,7 @@ class Cluster:
         self.topics: dict[str, Topic] = {}
         # The open producers and consumers. Tasks and timers keep those alive that have work.
         self.users: WeakSet[Closing] = WeakSet()
+        self.unreported = Unreported()  # the failed sends of all producers
         self.on_move: set[Callable[[Topic, int], None]] = set()  # called for each new leader
         self.warned_of_header = False  # a transaction has logged a dropped reserved header
         # When to warn again, by topic or group and by error code.

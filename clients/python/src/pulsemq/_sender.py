@@ -323,8 +323,10 @@ class Sender:
             self._seal()
         if not self.batches:
             self._producer._pending.remove(self)
+        indexes = range(batch.first, batch.first + batch.count)
         if isinstance(result, Exception):
-            self._producer._count_failures(self.place.topic, batch.count, result)
-        batch.outcome.set(range(batch.first, batch.first + batch.count), result)
+            self._producer._fail(self.place.topic, batch.outcome, indexes, result)
+        else:
+            batch.outcome.set(indexes, result)
         self._producer._held -= batch.size
         self._producer._changed.notify()

@@ -2,10 +2,11 @@
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from contextlib import contextmanager
 from typing import Any, Self
 
-from pulsemq.errors import Error
+from pulsemq.errors import Error, SendsFailed
 
 log = logging.getLogger("pulsemq")
 
@@ -95,6 +96,20 @@ class Signal:
             await self.wait()
 
 
+@contextmanager
+def keeping(raised: BaseException | None) -> Iterator[None]:
+    """Close at the end of a with block, without replacing the block's exception by SendsFailed.
+
+    A cancellation or an exit is replaced, because it would end the program silently.
+    """
+    try:
+        yield
+    except SendsFailed as e:
+        if not isinstance(raised, Exception):
+            raise
+        raised.add_note(f"while closing: {e}")
+
+
 class Closing:
     """What ends with its async with statement."""
 
@@ -104,5 +119,6 @@ class Closing:
     async def __aenter__(self) -> Self:
         return self
 
-    async def __aexit__(self, *_: object) -> None:
-        await self.close()
+    async def __aexit__(self, _kind: object, raised: BaseException | None, _trace: object) -> None:
+        with keeping(raised):
+            await self.close()

@@ -125,13 +125,19 @@ class Client(Closing):
 
         Producers get timeout seconds to flush. Consumers are closed immediately. Open transactions
         abort, and those that are committing raise OutcomeUnknown.
+
+        Raises SendsFailed as Producer.flush does, for all producers together. The client is closed
+        even then.
         """
         self._before_close(asyncio.current_task(), sys.exception())
         try:
             # Consumers close first, because a rebalance callback may still send messages.
             consumers = [user for user in self._cluster.users if not isinstance(user, Producer)]
             errors = await asyncio.gather(*(c.close(0) for c in consumers), return_exceptions=True)
-            await asyncio.gather(*(p.close(timeout) for p in self._producers()))
+            await asyncio.gather(*(p._shut_down(timeout) for p in self._producers()))
+            if self._cluster.unreported:
+                await asyncio.sleep(0)  # the tasks that await these messages get their errors first
+            self._cluster.unreported.report()
             for error in errors:
                 if isinstance(error, BaseException):
                     raise error

@@ -2,16 +2,24 @@
 
 import asyncio
 from collections.abc import Callable, Generator, Iterable
+from functools import partial
 from itertools import chain, repeat, starmap
 from typing import Any
 
 from pulsemq._tasks import Signal
+from pulsemq._unreported import FailedMessages, Unreported
 from pulsemq.errors import BatchFailed
 from pulsemq.record import Result
 
 
+class Observer(partial[None]):
+    """A callback that doesn't pass errors to the application, such as an interceptor's."""
+
+
 class Outcome:
     """The result of one batch. Its messages share it, because a future each would be too slow."""
+
+    _failures: tuple[FailedMessages, ...] = ()
 
     def __init__(self) -> None:
         # By the index of their first record; there are several when the batch was split.
@@ -28,6 +36,19 @@ class Outcome:
         for index, callback in self.callbacks:
             if index in indexes and (result := self.get(index)):
                 asyncio.get_running_loop().call_soon(callback, result)
+
+    def fail(self, indexes: range, error: Exception, unreported: Unreported) -> None:
+        """Set an error that counts as unreported until the application receives it."""
+        self._failures += (FailedMessages(indexes, error, unreported),)
+        for index, callback in self.callbacks:
+            if index in indexes and not isinstance(callback, Observer):
+                self.received(range(index, index + 1))
+        self.set(indexes, error)
+
+    def received(self, indexes: range) -> None:
+        """Record that the application has received the errors of these messages."""
+        for failure in self._failures:
+            failure.received(indexes)
 
     def get(self, index: int) -> Result | Exception | None:
         for indexes, first in self._parts:
@@ -62,7 +83,8 @@ class Outcome:
 class Delivery:
     """A message that a producer has accepted.
 
-    Await it to get its Result. The message is sent whether or not you do.
+    Await it to get its Result. The message is sent whether or not you do. If it fails, and you
+    neither await it nor call when_done, the next flush or close raises SendsFailed.
     """
 
     __slots__ = ("_index", "_outcome")
@@ -75,15 +97,21 @@ class Delivery:
         while (result := self._outcome.get(self._index)) is None:
             yield from self._outcome.changed.wait().__await__()
         if isinstance(result, Exception):
+            self._received()
             raise result.with_traceback(None)
         return result
 
     def when_done(self, callback: Callable[[Result | Exception], None]) -> None:
         """Register a callback that receives the result or the error."""
         if result := self._outcome.get(self._index):
+            if isinstance(result, Exception) and not isinstance(callback, Observer):
+                self._received()
             callback(result)
         else:
             self._outcome.callbacks.append((self._index, callback))
+
+    def _received(self) -> None:
+        self._outcome.received(range(self._index, self._index + 1))
 
 
 class BatchDelivery:
@@ -103,8 +131,13 @@ class BatchDelivery:
 
     def __await__(self) -> Generator[Any, None, list[Result]]:
         if failure := (yield from self._wait().__await__()):
+            self._received()
             raise failure
         return self._results()
+
+    def _received(self) -> None:
+        for outcome, indexes in self._runs:
+            outcome.received(indexes)
 
     async def _wait(self) -> BatchFailed | None:
         failed = False

@@ -23,6 +23,7 @@ __all__ = [
     "PartitionError",
     "Refused",
     "ReplyError",
+    "SendsFailed",
     "TransactionAborted",
     "Undecodable",
     "Unreachable",
@@ -123,6 +124,23 @@ class BatchFailed(Error):
         self.results, self.__cause__ = results, errors[0]
         self.code = errors[0].code if isinstance(errors[0], Error) else None
         self._permanent = isinstance(errors[0], Error) and errors[0]._permanent
+
+
+class SendsFailed(Error):
+    """A flush or close found failed sends whose errors the application has not received.
+
+    The first of those errors is the cause, and sets code.
+
+    Attributes:
+        count: The number of messages.
+    """
+
+    def __init__(self, count: int, first: Exception) -> None:
+        messages = "1 message" if count == 1 else f"{count} messages"
+        super().__init__(f"failed to send {messages}: {text_of(first)}")
+        self.count, self.__cause__ = count, first
+        self.code = first.code if isinstance(first, Error) else None
+        self._permanent = isinstance(first, Error) and first._permanent
 
 
 class Closed(Error):

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from functools import partial
 from itertools import accumulate
 from time import monotonic, time_ns
-from typing import Literal, Unpack, cast
+from typing import Literal, Self, Unpack, cast
 
 from pulsemq import _attributes, _codec, _headers
 from pulsemq._arguments import reject_generator, to_bytes, to_int
@@ -24,7 +24,8 @@ from pulsemq._reply import Reply
 from pulsemq._send_queue import SendQueue
 from pulsemq._sender import Batch, Sender
 from pulsemq._tasks import Closing, Signal, log, within
-from pulsemq.delivery import BatchDelivery, Delivery, Outcome
+from pulsemq._unreported import Unreported
+from pulsemq.delivery import BatchDelivery, Delivery, Observer, Outcome
 from pulsemq.errors import BufferFull, Closed, Code, DeliveryTimeout, Error, Refused
 from pulsemq.message import Message, Messages, _encode, _Encoded
 from pulsemq.options import Attributes, require_one_of, require_positive
@@ -81,6 +82,7 @@ class Producer(Closing):
         self._held = 0  # bytes without a result
         self._sends_singly = False  # see _detect_burst
         self._failed = 0  # records, since the last flush
+        self._unreported = Unreported(cluster.unreported)
         self._changed = Signal()
         self._turn_ends = 0.0
         self._closed = self._warned = False
@@ -243,7 +245,7 @@ class Producer(Closing):
         delivery._outcome, delivery._index = batch.outcome, batch.count - 1
         if self._interceptors:
             for callback in filter(None, callbacks):
-                delivery.when_done(callback)
+                delivery.when_done(Observer(callback))
         return delivery
 
     def _detect_burst(self, first_size: int) -> None:
@@ -301,9 +303,8 @@ class Producer(Closing):
                         raise
                     count = len(messages) - at
                 refused = Outcome()
-                refused.set(range(count), e)
+                self._fail(topic, refused, range(count), e)
                 delivery._add(refused, 0, count)
-                self._count_failures(topic, count, e)
             else:
                 if isinstance(message, tuple) and not (self._interceptors or self._queued):
                     count += self._fill_keyed(topic, delivery, messages, hashes, at + 1)
@@ -362,9 +363,10 @@ class Producer(Closing):
         self._held += size
         return count
 
-    def _count_failures(self, topic: str, count: int, error: Exception) -> None:
-        log.warning("%d messages for topic %r failed: %s", count, topic, error)
-        self._failed += count
+    def _fail(self, topic: str, outcome: Outcome, indexes: range, error: Exception) -> None:
+        log.warning("%d messages for topic %r failed: %s", len(indexes), topic, error)
+        self._failed += len(indexes)
+        outcome.fail(indexes, error, self._unreported)
 
     def _warn_dropped(self, attributes: Attributes, header: str) -> None:
         options = _attributes.OPTIONS[header]
@@ -477,15 +479,31 @@ class Producer(Closing):
             return self._identity
 
     async def flush(self) -> int:
-        """Wait for all pending results and return the number of failures since the last flush."""
+        """Wait for all pending results and return the number of failures since the last flush.
+
+        Raises SendsFailed instead if you have not received the error of each failed message, by
+        awaiting its delivery or through a callback. A failure is reported only once.
+        """
         if self._failed:  # the end of the event loop may be the cause
             self._cluster.check_loop()
         await self._drain()
-        return self._take_failures()
+        return await self._report_failures()
 
-    def _take_failures(self) -> int:
+    async def _report_failures(self) -> int:
+        if self._unreported:
+            await asyncio.sleep(0)  # the tasks that await these messages get their errors first
         failed, self._failed = self._failed, 0
+        unreported, self._unreported = self._unreported, self._unreported.successor()
+        unreported.report()
         return failed
+
+    def _for_sdk(self) -> Self:
+        """Hide this producer's failures from the client's close.
+
+        The SDK awaits each of its own sends, and raises an error if it stops waiting.
+        """
+        self._unreported = Unreported()
+        return self
 
     def _end_lingers(self) -> None:
         for sender in self._pending.senders:
@@ -505,13 +523,16 @@ class Producer(Closing):
 
     async def close(self, timeout: float = 30.0) -> int:
         """Stop accepting messages and flush. Messages left at the timeout fail with Closed."""
+        await self._shut_down(timeout)
+        return await self._report_failures()
+
+    async def _shut_down(self, timeout: float) -> None:
         self._closed = True
         self._end_lingers()
         self._changed.notify()
         await within(timeout, self._changed.until(lambda: self._held == 0))
         self._fail_all("the producer was closed")
         self._cluster.users.discard(self)
-        return self._take_failures()
 
     def _fail_all(self, cause: str) -> None:
         for sender in list(self._pending.senders):

@@ -29,7 +29,7 @@ class Requester(Closing):
 
     def __init__(self, cluster: Cluster, reply_topic: str) -> None:
         require_string("reply_topic", reply_topic, "pass the name of one topic")
-        self._topic, self._producer = reply_topic, Producer(cluster)
+        self._topic, self._producer = reply_topic, Producer(cluster)._for_sdk()
         self._cluster = cluster
         self._replies = self._new_reader()
         self._pending: dict[bytes | None, asyncio.Future[Record]] = {}  # by correlation ID
@@ -117,4 +117,4 @@ class Requester(Closing):
     async def close(self, timeout: float = 0) -> None:
         """Close the requester. Pending requests fail with Closed."""
         await self._replies.close()
-        await self._producer.close(timeout)
+        await self._producer._shut_down(timeout)

@@ -27,9 +27,11 @@ from pulsemq._protocol.settle import Settlement
 from pulsemq._reading import Reading
 from pulsemq._reply import Reply
 from pulsemq._row import LazyRecord
-from pulsemq._tasks import spawn
+from pulsemq._send_future import BatchFuture, SendFuture
+from pulsemq._tasks import keeping, spawn
 from pulsemq._threads import relay
-from pulsemq.errors import Closed
+from pulsemq.delivery import Observer
+from pulsemq.errors import Closed, SendsFailed
 from pulsemq.message import Message, Messages, _encode, _Encoded
 from pulsemq.options import (
     Callback,
@@ -74,8 +76,9 @@ class _Closing(_Blocking):
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(self, _kind: object, raised: BaseException | None, _trace: object) -> None:
+        with keeping(raised):
+            self.close()
 
 
 async def _or_none[T](work: Awaitable[T], timeout: float | None) -> T | None:
@@ -84,39 +87,6 @@ async def _or_none[T](work: Awaitable[T], timeout: float | None) -> T | None:
             return await work
     except TimeoutError:
         return None
-
-
-class _Result[T](Future[T]):
-    """A future whose callbacks run on the client's callback thread."""
-
-    def __init__(self, loop: Loop) -> None:
-        super().__init__()
-        self._run_later = loop.callbacks.add
-        self.set_running_or_notify_cancel()  # a buffered message cannot be canceled
-
-    def add_done_callback(self, fn: Callable[[Future[T]], object]) -> None:
-        if self.done():
-            super().add_done_callback(fn)
-        else:
-            super().add_done_callback(lambda _: self._run_later(partial(fn, self)))
-
-    def _finish(self, result: T | Exception) -> None:
-        if isinstance(result, Exception):
-            self.set_exception(result)
-        else:
-            self.set_result(result)
-
-
-class _BatchResult(_Result[list[Result]]):
-    """A future that builds its results on demand, because that costs as much as sending."""
-
-    _delivery: pulsemq.BatchDelivery
-
-    def result(self, timeout: float | None = None) -> list[Result]:
-        results = super().result(timeout)
-        if not results:
-            results[:] = self._delivery._results()
-        return results
 
 
 class Producer(_Closing):
@@ -129,12 +99,18 @@ class Producer(_Closing):
     def submit(
         self, topic: str, value: bytes | str | None, **options: Unpack[SendOptions]
     ) -> Future[Result]:
-        """Buffer a message for sending and return a Future for its result."""
+        """Buffer a message for sending and return a Future for its result.
+
+        If the message fails, and you neither ask the Future for its outcome nor add a callback, the
+        next flush or close raises SendsFailed.
+        """
+        future: SendFuture[Result] = SendFuture(self._loop)
 
         async def submit(finish: Callable[[Result | Exception], None]) -> None:
-            (await self._inner.submit(topic, value, **options)).when_done(finish)
+            delivery = future.delivery = await self._inner.submit(topic, value, **options)
+            delivery.when_done(Observer(future.complete, finish))
 
-        return self._start(_Result(self._loop), submit)
+        return self._start(future, submit)
 
     def send_batch(self, topic: str, messages: Messages) -> list[Result]:
         """Send many messages and wait for all of them, as pulsemq.Producer.send_batch does."""
@@ -151,13 +127,13 @@ class Producer(_Closing):
         return self._loop.wait(send)
 
     def _submit_encoded(self, topic: str, messages: _Encoded) -> Future[list[Result]]:
-        future = _BatchResult(self._loop)
+        future = BatchFuture(self._loop)
 
         async def submit(finish: Callable[[list[Result] | Exception], None]) -> None:
             async def report() -> None:
-                finish(await future._delivery._wait() or [])
+                future.complete(finish, await future.delivery._wait() or [])
 
-            future._delivery = await self._inner._submit_encoded(topic, messages)
+            future.delivery = await self._inner._submit_encoded(topic, messages)
             self._inner._send_queue.share_cpu()
             spawn(report())
 
@@ -165,12 +141,12 @@ class Producer(_Closing):
 
     def _start[T](
         self,
-        future: _Result[T],
+        future: SendFuture[T],
         submit: Callable[[Callable[[T | Exception], None]], Awaitable[None]],
     ) -> Future[T]:
         """Run submit on the event loop, and pass it the function that completes the future."""
         self._loop.callbacks.wait_if_full()
-        finish = relay(future._finish)
+        finish = relay(future.finish)
         try:
             self._loop.wait(lambda: submit(finish))
         except Exception as e:
@@ -179,9 +155,17 @@ class Producer(_Closing):
         return future
 
     def flush(self) -> int:
-        """Wait for all pending results and return the number of failures since the last flush."""
-        failed = self._loop.wait(self._inner.flush)
-        self._loop.callbacks.wait()
+        """Wait for all pending results, and report failures as pulsemq.Producer.flush does."""
+        return self._report(self._inner.flush, None)
+
+    def _report(self, flush: Callable[[], Awaitable[int]], timeout: float | None) -> int:
+        """Flush, and wait for the callbacks even if some messages have failed."""
+        try:
+            failed = self._loop.wait(flush)
+        except SendsFailed:
+            self._loop.callbacks.wait(timeout)
+            raise
+        self._loop.callbacks.wait(timeout)
         return failed
 
     def responder(
@@ -211,17 +195,18 @@ class Producer(_Closing):
 
         async def send() -> list[Result]:
             taken = [await self._inner.submit(topic, value, key=key) for key, value in pairs]
-            return [await delivery for delivery in taken]
+            try:
+                return [await delivery for delivery in taken]
+            except Exception:  # this error stands for the whole call
+                for delivery in taken:
+                    delivery.when_done(lambda _: None)
+                raise
 
         return self._loop.wait(send)
 
     def close(self, timeout: float = 30.0) -> int:
-        """Flush and close the producer. Return the number of failures since the last flush."""
-        if self._loop.ended:
-            return 0
-        failed = self._loop.wait(lambda: self._inner.close(timeout))
-        self._loop.callbacks.wait(timeout)
-        return failed
+        """Flush and close the producer. This reports failures as flush does."""
+        return 0 if self._loop.ended else self._report(partial(self._inner.close, timeout), timeout)
 
 
 class TypedProducer[T](_Closing):
@@ -250,11 +235,11 @@ class TypedProducer[T](_Closing):
         return self._producer._submit_encoded(self._topic, encoded)
 
     def flush(self) -> int:
-        """Wait for all pending results and return the number of failures since the last flush."""
+        """Wait for all pending results, and report failures as pulsemq.Producer.flush does."""
         return self._producer.flush()
 
     def close(self, timeout: float = 30.0) -> int:
-        """Flush and close the producer. Return the number of failures since the last flush."""
+        """Flush and close the producer. This reports failures as flush does."""
         return self._producer.close(timeout)
 
 
@@ -644,14 +629,25 @@ class Client(_Closing):
         made = self._loop.call(lambda: self._client.queue_consumer(group, *topics, **options))
         return QueueConsumer(self._loop, made)
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, _kind: object, raised: BaseException | None, _trace: object) -> None:
         self._loop.post(partial(self._client._before_close, threading.get_ident(), sys.exception()))
-        self.close()
+        with keeping(raised):
+            self.close()
 
     def close(self, timeout: float = 30.0) -> None:
-        """Close all producers, consumers and connections. It is safe to call this twice."""
+        """Close all producers, consumers and connections. It is safe to call this twice.
+
+        Raises SendsFailed as pulsemq.Client.close does.
+        """
         self._loop.post(partial(self._client._before_close, None, sys.exception()))
-        super().close(timeout)
+        try:
+            super().close(timeout)
+        except SendsFailed:
+            self._end(timeout)
+            raise
+        self._end(timeout)
+
+    def _end(self, timeout: float) -> None:
         self._loop.end(timeout)
         _open.pop(self, None)
 

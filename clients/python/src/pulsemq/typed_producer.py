@@ -37,9 +37,9 @@ class TypedProducer[T](Closing):
         return await self._producer._submit_encoded(self._topic, encoded)
 
     async def flush(self) -> int:
-        """Wait for all pending results and return the number of failures since the last flush."""
+        """Wait for all pending results, and report failures as pulsemq.Producer.flush does."""
         return await self._producer.flush()
 
     async def close(self, timeout: float = 30.0) -> int:
-        """Flush and close the producer. Return the number of failures since the last flush."""
+        """Flush and close the producer. This reports failures as flush does."""
         return await self._producer.close(timeout)

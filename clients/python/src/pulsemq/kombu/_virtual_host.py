@@ -61,7 +61,8 @@ class VirtualHost:
     ) -> None:
         self.client, self._settings, self._all_hosts = client, settings, all_hosts
         self._names = Names(settings.virtual_host)
-        self._producer = client.producer(linger=0, delivery_timeout=settings.delivery_timeout)
+        producer = client.producer(linger=0, delivery_timeout=settings.delivery_timeout)
+        self._producer = producer._for_sdk()
         self._registry = Registry(client, self._producer, self._names.registry)
         self._existing: set[str] = set()  # exchange topics
         self.private: dict[str, PrivateQueue] = {}
