@@ -2,16 +2,20 @@
 
 import asyncio
 import logging
+import subprocess
+import sys
 from collections.abc import Iterator
 from logging.handlers import QueueHandler
 from queue import SimpleQueue
 
 import pytest
+from simulation import Nodes, simulate
 from test_readme import run
 
 import pulsemq
 import pulsemq.sync
 from pulsemq._loop import Loop
+from pulsemq._protocol.produce import ProduceRequest
 from pulsemq.testing import Broker
 
 Logged = SimpleQueue[logging.LogRecord]
@@ -114,27 +118,79 @@ second.close()
     assert run("-c", program) == "0 b'v'\nNone\n"
 
 
-def test_event_loop_ends(shared_broker: Broker, topic: str, logged: Logged) -> None:
-    async def first() -> pulsemq.Producer:
+def test_event_loop_ends(shared_broker: Broker, topic: str) -> None:
+    async def first() -> tuple[pulsemq.Producer, pulsemq.Delivery]:
         producer = (await pulsemq.connect(shared_broker.address)).producer()
-        await producer.submit(topic, "v")
-        return producer
+        return producer, await producer.submit(topic, "v")
 
-    producer = asyncio.run(first())
-    assert "1 unacknowledged messages" in logged.get_nowait().getMessage()
-    with pytest.raises(pulsemq.Closed, match="event loop that connected it"):
-        asyncio.run(asyncio.wait_for(producer.flush(), 60))
+    producer, delivery = asyncio.run(first())
+    assert asyncio.run(asyncio.wait_for(delivery, 60)).offset == 0
     with pytest.raises(pulsemq.Closed, match="event loop that connected it"):
         asyncio.run(asyncio.wait_for(producer.send(topic, "v", key="k"), 60))
 
 
-def test_a_delivery_fails_when_its_event_loop_ends(shared_broker: Broker, topic: str) -> None:
-    async def submit() -> pulsemq.Delivery:
-        return await (await pulsemq.connect(shared_broker.address)).producer().submit(topic, "v")
+@pytest.mark.parametrize("turns", range(8))
+def test_the_end_of_the_event_loop_flushes_at_any_stage_of_a_send(turns: int) -> None:
+    deliveries: list[pulsemq.Delivery] = []
 
-    delivery = asyncio.run(submit())
+    async def test(client: pulsemq.Client, _: Nodes) -> None:
+        producer = client.producer()
+        deliveries.extend([await producer.submit("t", "v", partition=n) for n in range(8)])
+        client._cluster.suspect("t")
+        for _turn in range(turns):
+            await asyncio.sleep(0)
+
+    simulate(test)
+    assert all(isinstance(d._outcome.get(0), pulsemq.Result) for d in deliveries)
+
+
+def test_a_delivery_fails_30_seconds_after_its_event_loop_ends(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    deliveries = []
+
+    async def test(client: pulsemq.Client, nodes: Nodes) -> None:
+        nodes.handlers[ProduceRequest] = lambda *_: None
+        deliveries.append(await client.producer(delivery_timeout=3600).submit("t", "v"))
+
+    simulate(test)
+    assert "SendsFailed: failed to send 1 message: the client stopped" in caplog.text
     with pytest.raises(pulsemq.Closed, match="the client stopped"):
-        asyncio.run(asyncio.wait_for(delivery, 60))
+        asyncio.run(asyncio.wait_for(deliveries[0], 60))
+
+
+SEND = """
+import asyncio, pulsemq.sync, sys
+address, topic = sys.argv[1:]
+async def main():
+    producer = (await pulsemq.connect(address)).producer()
+    for _ in range(1000): await producer.submit(topic, "v")
+loop = asyncio.new_event_loop()
+"""
+
+
+@pytest.mark.parametrize("ending", ["asyncio.run(main())", "loop.run_until_complete(main())"])
+async def test_exit_flushes_an_asyncio_client(
+    shared_broker: Broker, client: pulsemq.Client, topic: str, ending: str
+) -> None:
+    run_to_exit(ending, shared_broker, topic)
+    assert await client.admin.offsets(topic) == [1000]
+
+
+@pytest.mark.parametrize(
+    "ending",
+    [
+        "loop.run_until_complete(main()); loop.close()",
+        "pulsemq.sync.connect(address).producer().submit(topic, bytes(2 << 20))",
+    ],
+)
+def test_exit_reports_lost_messages(shared_broker: Broker, topic: str, ending: str) -> None:
+    assert "SendsFailed: failed to send" in run_to_exit(ending, shared_broker, topic)
+
+
+def run_to_exit(ending: str, broker: Broker, topic: str) -> str:
+    command = [sys.executable, "-c", SEND + ending, broker.address, topic]
+    return subprocess.run(command, capture_output=True, text=True, timeout=120).stderr
 
 
 def test_missing_topic_and_lost_broker_are_logged(broker: Broker, logged: Logged) -> None:

@@ -114,6 +114,11 @@ class Cluster:
         # When to warn again, by topic or group and by error code.
         self.quiet_until: dict[tuple[str, int | None], float] = {}
 
+    @property
+    def inherited(self) -> bool:
+        """Whether this process is a fork of the one that connected."""
+        return os.getpid() != self._process
+
     def check(self) -> None:
         """Refuse what would hang: a closed client, or one from another process or event loop."""
         if self.dialer.closed:
@@ -236,7 +241,7 @@ class Cluster:
         return await asyncio.shield(self._refresh(name))
 
     def _refresh(self, name: str) -> asyncio.Task[Topic]:
-        if name not in self._lookups:
+        if name not in self._lookups or self._lookups[name].cancelled():
             self._lookups[name] = shared(self._look_up(name))
         return self._lookups[name]
 

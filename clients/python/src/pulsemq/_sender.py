@@ -93,6 +93,12 @@ class Sender:
         self._queue.lingering.pop(self, None)
         self._queue.wake(self)
 
+    def restart(self) -> None:
+        """Continue after the end of asyncio.run has canceled this sender's task."""
+        if self._task and self._task.done():
+            self._task = None
+        self.end_linger()
+
     def _seal(self) -> None:
         """Stop adding records to the open batch."""
         self.open = None

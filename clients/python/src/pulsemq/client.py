@@ -10,9 +10,10 @@ from pulsemq._arguments import require_producer_topic
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster
 from pulsemq._dialer import Settings, is_token_failure
+from pulsemq._exit_flush import ExitFlush
 from pulsemq._login import TOKEN_TIMEOUT
 from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
-from pulsemq._tasks import Closing, log, spawn
+from pulsemq._tasks import Closing, spawn
 from pulsemq._transaction_names import Names
 from pulsemq.admin import Admin
 from pulsemq.consumer import Consumer
@@ -45,21 +46,7 @@ class Client(Closing):
         self._names = Names(cluster)
         self.admin = Admin(cluster, self._names)
         self._failover = spawn(_failover.watch(cluster))
-        self._failover.add_done_callback(self._report_unacknowledged)
-
-    def _report_unacknowledged(self, task: asyncio.Task[None]) -> None:
-        """Warn if the event loop shuts down, which cancels all tasks, with messages pending."""
-        for producer in self._producers():
-            producer._turn_ends = 0.0  # its next send then checks which event loop is running
-        count = sum(producer._unacknowledged() for producer in self._producers())
-        if count and task.cancelled():
-            log.warning(
-                "the client stopped with %d unacknowledged messages, which may be lost; "
-                "close it before the event loop ends",
-                count,
-            )
-            for producer in self._producers():
-                producer._fail_all("the client stopped")
+        self._exit_flush = ExitFlush(cluster, self._producers)
 
     def _producers(self) -> list[Producer]:
         return [user for user in self._cluster.users if isinstance(user, Producer)]
@@ -143,6 +130,7 @@ class Client(Closing):
                     raise error
         finally:
             self._failover.cancel()
+            self._exit_flush.cancel()
             self._cluster.dialer.close()
 
 

@@ -658,10 +658,15 @@ _open: dict[Client, int] = {}  # the process that connected each open client
 @atexit.register
 def _flush_at_exit() -> None:
     """Wait for buffered messages. Clients stay open for exit handlers that run later."""
+    failures = []
     for client, process in list(_open.items()):
         if process == os.getpid() and not client._loop.ended:
             client._loop.wait(client._drain)
             client._loop.callbacks.wait(30)
+            if failed := client._loop.call(client._client._cluster.unreported.peek):
+                failures.append(failed)
+    if failures:
+        raise ExceptionGroup("the program exited with unsent messages", failures)
 
 
 def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:
