@@ -208,15 +208,28 @@ def test_a_rebalance_does_not_wait_for_a_commit_that_may_never_come(reason: str)
     simulate(test)
 
 
-@pytest.mark.parametrize("commit_start", [None, False, True])
-def test_a_start_at_the_latest_message_is_stored_or_reported(
-    commit_start: bool | None, caplog: pytest.LogCaptureFixture
+@pytest.mark.parametrize("given", [{}, {"commit_start": True}, {"commit_start": False}])
+def test_a_start_at_the_latest_message_is_stored(
+    given: dict[str, bool], caplog: pytest.LogCaptureFixture
 ) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         group, options = Group(nodes), {"start": "latest", "commit_interval": None}
-        given = {} if commit_start is None else {"commit_start": commit_start}
         await (await group.join(client, 0, **options, **given)).close()
-        assert group.offsets == ({0: 0} if commit_start else {})
-        assert caplog.text.count("commit_start=True") == (commit_start is None)
+        assert group.offsets == ({0: 0} if given.get("commit_start", True) else {})
+        assert not caplog.messages
+
+    simulate(test)
+
+
+@pytest.mark.parametrize("stored", [{}, {0: 0}])
+def test_a_stored_start_does_not_make_a_rebalance_wait(stored: dict[int, int]) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group = Group(nodes)
+        group.offsets |= stored
+        consumer = await group.join(client, 3, start="latest", commit_interval=None)
+        await consumer.poll(3)
+        group.assign()
+        await within(0.5, consumer.poll())
+        assert group.stable
 
     simulate(test)

@@ -38,14 +38,15 @@ class Committing(Reading):
         options: ConsumerOptions,
         rebalance_timeout: float,
         commit_interval: float | None,
-        commit_start: bool | None,
+        commit_start: bool,
     ) -> None:
         super().__init__(cluster, group, options)
         self._rebalance_timeout, self._commit_interval = rebalance_timeout, commit_interval
         self._commits = CommitRequests(group)
-        # A group that never commits must start at the latest record every time. With manual
-        # commits, the SDK therefore stores nothing until it knows that the group commits.
-        self._group_commits = commit_interval is not None or bool(commit_start)
+        # Whether the application is known to commit. A rebalance doesn't wait for one that isn't.
+        self._group_commits = commit_interval is not None
+        self._stores_start = commit_start  # even before the application is known to commit
+        self._starts: set[asyncio.Task[None]] = set()  # the commits of starts, which close awaits
 
     def _lose(self, p: Partition) -> Coroutine[None, None, None]:
         """Stop reading a partition after STALE_EPOCH. The result calls on_lost."""
@@ -73,7 +74,8 @@ class Committing(Reading):
             if found.error.code != Code.OFFSET_OUT_OF_RANGE:
                 Refused.check(found.error)
         p.committed = found.committed
-        if found.committed >= 0:
+        has_start = self._fetcher.start_at != "earliest"
+        if found.committed >= 0 and not (has_start and self._stores_start):  # it may be a start
             self._begin_committing()
         new = found.committed < 0 and p.position < 0
         if p.position < 0:  # else the application has sought
@@ -85,21 +87,23 @@ class Committing(Reading):
         await super()._locate(p)
         if p.acks.began < 0:
             p.acks.began = p.position
-        if new and self._fetcher.start_at == "latest":
+        if new and has_start:
             p.start = p.position
             self._commit_start(p)
 
     def _begin_committing(self) -> None:
         if not self._group_commits:
             self._group_commits = True
-            for p in self._partitions.values():
+            for p in () if self._stores_start else self._partitions.values():
                 self._commit_start(p)
 
     def _commit_start(self, p: Partition) -> None:
         """Store the start, or the next owner would skip the messages that arrive until then."""
-        if self._group_commits and p.start > p.committed:
+        if (self._stores_start or self._group_commits) and p.start > p.committed:
             commit = partial(self._commit, p, p.start)
-            shared(retry(commit, self._rebalance_timeout, retriable=lambda e: e.temporary))
+            task = shared(retry(commit, self._rebalance_timeout, retriable=lambda e: e.temporary))
+            self._starts.add(task)
+            task.add_done_callback(self._starts.discard)
 
     async def _continue_at(self, p: Partition, offset: int) -> None:
         """Commit the offset after a gap, so that a program that exits on the error can restart."""

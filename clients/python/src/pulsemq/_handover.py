@@ -33,7 +33,7 @@ class HandingOver(Committing):
         options: ConsumerOptions,
         rebalance_timeout: float,
         commit_interval: float | None,
-        commit_start: bool | None,
+        commit_start: bool,
         on_assigned: Callback | None,
         on_revoked: Callback | None,
         on_lost: Callback | None,

@@ -51,7 +51,7 @@ class Partition:
     processed: int = -1
     processed_epoch: int = -1
     committed: int = -1
-    start: int = -1  # where a group that had no offset found the latest record
+    start: int = -1  # where a group that had no offset found the latest record, or its start time
     gap: range = range(0)  # the last offsets without records that the position has passed
     located: bool = False  # its start is known, and in a group it is taken over
     from_earliest: bool = False  # it wants the earliest record, and has read none yet

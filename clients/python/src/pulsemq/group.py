@@ -45,7 +45,7 @@ class GroupConsumer(HandingOver):
         rebalance_timeout: float = 60.0,
         poll_interval: float = 300.0,
         commit_interval: float | None = 1.0,
-        commit_start: bool | None = None,
+        commit_start: bool = True,
         on_assigned: Callback | None = None,
         on_revoked: Callback | None = None,
         on_lost: Callback | None = None,
@@ -72,7 +72,6 @@ class GroupConsumer(HandingOver):
         )
         self._poll_interval = poll_interval
         self._poll_limit = PollLimit(poll_interval, rebalance_timeout)
-        self._wants_start = commit_interval is None and commit_start is not False
         self._member.on_renewed = self._fetcher.arrived.notify
         self._fetcher.end_member = self._end_member
         self._fetcher.on_crash = self._member.fail
@@ -301,16 +300,17 @@ class GroupConsumer(HandingOver):
 
         async def give_up_all() -> None:
             async with self._moving:
+                if self._starts:
+                    await asyncio.wait(self._starts, timeout=time_to_close(deadline) * 0.3)
                 await self._give_up(list(self._partitions.values()), time_to_close(deadline) * 0.9)
 
         await within(time_to_close(deadline), give_up_all())
         await self._member.close(deadline)
         self._poll_limit.closed(self._group)
-        if self._wants_start and any(p.committed < 0 <= p.start for p in self._closed_with):
+        if self._stores_start and any(p.committed < 0 <= p.start for p in self._closed_with):
             log.warning(
-                "the group has no committed offset, so its next consumer starts at the latest "
-                "message and skips those that arrive until then; set commit_start=True to store "
-                "the start, or False if that is intended (group %r)",
+                "the group's start could not be stored, so its next consumer starts at the latest "
+                "message and skips those that arrive until then (group %r)",
                 self._group,
             )
         self._cluster.users.discard(self)

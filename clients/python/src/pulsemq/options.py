@@ -149,11 +149,10 @@ class GroupOptions(ConsumerOptions, MemberOptions, total=False):
     """
     commit_interval: float | None
     """The interval between automatic commits. None disables them. Default: 1."""
-    commit_start: bool | None
-    """Whether a group with manual commits and start="latest" stores its start immediately.
+    commit_start: bool
+    """Whether a new group stores its start immediately, even with manual commits. Default: True.
 
-    Otherwise, it skips the messages that arrive during a restart, until its first commit. The
-    default is like False, but logs a warning if the consumer closes without an offset.
+    With False, a group that starts at "latest" and never commits sees only live messages.
     """
     on_assigned: Callback | None
     """Called with newly assigned partitions before they are read. It may seek or pause them."""
