@@ -2,6 +2,7 @@
 
 import asyncio
 import errno
+import ipaddress
 import socket
 import ssl
 from collections.abc import Callable, Sequence
@@ -39,6 +40,7 @@ class Settings:
     tls: ssl.SSLContext | None = None
     credentials: tuple[str, str] | None = None
     token: Token | None = None
+    allow_plaintext_token: bool = False
     interceptors: Sequence[Interceptor] = ()
 
 
@@ -50,6 +52,27 @@ class _Link:
     down: tuple[type, object] | None = None  # the logged type and code of a failed reconnect
     rejection: str = ""  # why live was rejected, if it was
     backoff: Backoff = field(default_factory=lambda: Backoff(0.05, 2.0))
+
+
+class PlaintextToken(Error, ValueError):
+    """A token would cross the network unencrypted. Retrying can't help."""
+
+
+def _is_loopback(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host.lower() == "localhost"
+
+
+def require_safe_for_token(settings: Settings, address: Address) -> None:
+    if not settings.token or settings.tls or settings.allow_plaintext_token:
+        return
+    if not _is_loopback(address[0]):
+        raise PlaintextToken(
+            f"the token would be sent unencrypted to {address[0]}:{address[1]}; connect with "
+            "mqs://, or set allow_plaintext_token if the network is trusted"
+        )
 
 
 def was_refused(e: BaseException | None) -> bool:
@@ -149,6 +172,7 @@ class Dialer:
         return await asyncio.shield(link.attempt)
 
     async def _attempt(self, link: _Link, role: Role, address: Address) -> Connection:
+        require_safe_for_token(self._settings, address)
         peer = f"{address[0]}:{address[1]}"
         rejected, link.rejection = link.rejection, ""
         try:

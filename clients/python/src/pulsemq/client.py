@@ -9,7 +9,7 @@ from pulsemq import _address, _failover
 from pulsemq._arguments import require_producer_topic
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster
-from pulsemq._dialer import Settings, is_token_failure
+from pulsemq._dialer import Settings, is_token_failure, require_safe_for_token
 from pulsemq._exit_flush import ExitFlush
 from pulsemq._login import TOKEN_TIMEOUT
 from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
@@ -149,6 +149,8 @@ async def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:
         raise ValueError(f"tls is set, but {brokers!r} is not a TLS address; use mqs://")
     if brokers.lower().startswith("mqs://"):
         s.tls = s.tls or ssl.create_default_context()
+    for seed in seeds:
+        require_safe_for_token(s, seed)
     cluster = Cluster(seeds, s)
     cluster.dialer.keepalive_fixed = "keepalive" in options
     brokers_alone = MetadataRequest(TopicSelection.NAMES, [], [], b"", 0)

@@ -41,6 +41,8 @@ class ConnectOptions(TypedDict, total=False):
     """A user name and password for SCRAM-SHA-256."""
     token: Token | None
     """A JSON Web Token, or a function that returns one for each new connection and renewal."""
+    allow_plaintext_token: bool
+    """Whether the token may be sent over mq:// to a host other than loopback. Default: False."""
     interceptors: Sequence[Interceptor]
     """Hooks that observe every message sent or received."""
 

@@ -11,7 +11,13 @@ from pulsemq import _address, _dialer
 from pulsemq._tasks import log
 from pulsemq.options import require_positive
 
-_OPTIONS = ("delivery_timeout", "queue_config", "reverse_priorities", "token_file")
+_OPTIONS = (
+    "allow_plaintext_token",
+    "delivery_timeout",
+    "queue_config",
+    "reverse_priorities",
+    "token_file",
+)
 # Kombu and Celery keep their own retry policies among the transport options.
 _KOMBU_OPTIONS = {
     *("max_retries", "interval_start", "interval_step", "interval_max", "retry_errors"),
@@ -83,6 +89,7 @@ class Settings:
     virtual_host: str
     credentials: tuple[str, str] | None = field(repr=False)
     token_file: str | None  # not the token, because `celery inspect stats` prints the options
+    allow_plaintext_token: bool
     tls: bool | tuple[tuple[str, Any], ...]
     queue_config: tuple[tuple[str, str], ...]
     reverse_priorities: bool
@@ -109,6 +116,7 @@ class Settings:
             virtual_host=connection.virtual_host or "/",
             credentials=(connection.userid, password) if password else None,
             token_file=options.get("token_file"),
+            allow_plaintext_token=bool(options.get("allow_plaintext_token")),
             tls=tuple(tls.items()) if isinstance(tls, Mapping) else tls,
             queue_config=tuple((k, str(v)) for k, v in options.get("queue_config", {}).items()),
             reverse_priorities=bool(options.get("reverse_priorities")),
@@ -123,6 +131,7 @@ class Settings:
             connect_timeout=self.connect_timeout,
             credentials=self.credentials,
             token=self._read_token if self.token_file else None,
+            allow_plaintext_token=self.allow_plaintext_token,
             tls=self._tls_context(),
         )
 
