@@ -5,8 +5,9 @@ import contextlib
 import os
 import random
 from collections import defaultdict
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from datetime import datetime
+from functools import partial
 from time import monotonic
 from typing import NamedTuple
 from weakref import WeakSet
@@ -138,14 +139,14 @@ class Cluster:
                 "connect again on this loop, or use pulsemq.sync"
             )
 
-    async def any(self, role: Role = "produce", other_than: int | None = None) -> Connection:
+    async def any(self, role: Role = "produce", other_than: Collection[int] = ()) -> Connection:
         """Give a connection to the broker that answers first."""
         self.check()
         if usable := self._usable(role, other_than):
             return usable[0]
         failures = []
-        addresses = {address for node, address in self.brokers.items() if node != other_than}
-        if other_than is None:
+        addresses = {address for node, address in self.brokers.items() if node not in other_than}
+        if not other_than:
             addresses.update(self._seeds)
         attempts = [shared(self.dialer.connect(role, address)) for address in addresses]
         for attempt in asyncio.as_completed(attempts):
@@ -157,10 +158,10 @@ class Cluster:
             raise failure
         raise Unreachable("no broker could be reached: " + "; ".join(sorted(map(str, failures))))
 
-    def _usable(self, role: Role, other_than: int | None = None) -> list[Connection]:
+    def _usable(self, role: Role, other_than: Collection[int] = ()) -> list[Connection]:
         """Return the open connections. Those to silent brokers count only if there is no other."""
         every = self.dialer.connections()
-        others = [c for c in self.dialer.connections(role) if c.hello.node_id != other_than]
+        others = [c for c in self.dialer.connections(role) if c.hello.node_id not in other_than]
         return [c for c in others if not self.silence.is_silent(c.hello.node_id, every)] or others
 
     async def node(self, role: Role, node: int) -> Connection:
@@ -200,13 +201,33 @@ class Cluster:
             for address in self.brokers.values():
                 shared(self.dialer.connect("produce", address))
             live = random.choice(self._usable("produce") or [live])
+        ask = partial(self.ask_metadata, request)
         try:
-            return await self.ask_metadata(request, live)
-        except Error as e:
-            stopping = isinstance(e, Disconnected) or e.code == Code.SHUTTING_DOWN
-            if not stopping or len(self.brokers) < 2:
+            return await self.ask_running_node(ask, live)
+        except Disconnected:
+            if len(self.brokers) < 2:
                 raise
-            return await self.ask_metadata(request, await self.any(other_than=live.hello.node_id))
+            return await ask(await self.any(other_than=[live.hello.node_id]))
+
+    async def ask_running_node[T](
+        self, ask: Callable[[Connection], Awaitable[T]], first: Connection | None = None
+    ) -> T:
+        """Ask one node after another, while they respond with SHUTTING_DOWN.
+
+        That code means that the node has changed nothing. It is raised if no other node is left.
+        """
+        live, refused = first or await self.any(), set[int]()
+        while True:
+            try:
+                return await ask(live)
+            except Refused as e:
+                if e.code != Code.SHUTTING_DOWN or live.hello.node_id in refused:
+                    raise
+                refused.add(live.hello.node_id)
+                try:
+                    live = await self.any(other_than=refused)
+                except Unreachable:
+                    raise e from None
 
     async def ask_metadata(self, request: MetadataRequest, live: Connection) -> MetadataResponse:
         answer = await live.ask(request, MetadataResponse)
@@ -295,7 +316,7 @@ class Cluster:
     async def _refresh_elsewhere(self, name: str, node: int) -> None:
         """Ask another node for a topic. A shared lookup might be waiting for the lost one."""
         request = MetadataRequest(TopicSelection.NAMES, [name], [], b"", 0)
-        answer = await self.ask_metadata(request, await self.any(other_than=node))
+        answer = await self.ask_metadata(request, await self.any(other_than=[node]))
         if not answer.topics[0].error.code:
             self.store(answer.topics[0])
 

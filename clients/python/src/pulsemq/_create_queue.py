@@ -148,7 +148,7 @@ async def list_group(admin: Admin, group: str, name: str) -> None:
         request = AlterTopicRequest("", topic.topic_id, settings, [], False, 0)
         request.metadata_epoch = epoch
         try:
-            await (await admin._retry(admin._checked_connection)).ask(request, AlterTopicResponse)
+            await admin._send_change(request, AlterTopicResponse)
             return
         except Refused as e:
             if e.code != Code.STALE_EPOCH:

@@ -63,7 +63,7 @@ async def _poll(cluster: Cluster, node: int) -> None:
 
 async def _connect_to_other(cluster: Cluster, node: int) -> Connection:
     """Return a connection to another broker. Open a new one if all connected brokers are silent."""
-    other = await cluster.any(other_than=node)
+    other = await cluster.any(other_than=[node])
     silence, connections = cluster.silence, cluster.dialer.connections()
     candidates = [n for n in cluster.brokers if n != node and not silence.is_silent(n, connections)]
     if candidates and silence.is_silent(other.hello.node_id, connections):

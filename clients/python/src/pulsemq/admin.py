@@ -3,10 +3,11 @@
 import contextlib
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
+from time import monotonic
 from typing import NamedTuple
 
 from pulsemq import _create_queue, _dead_letters
-from pulsemq._backoff import retry
+from pulsemq._backoff import Backoff, retry
 from pulsemq._cluster import GROUPS, Cluster, Place, Topic, TopicList
 from pulsemq._connection import Connection
 from pulsemq._protocol.alter_queue import AlterQueueRequest, AlterQueueResponse
@@ -47,6 +48,9 @@ from pulsemq.scheduler import Scheduler
 
 _BY_NAME = bytes(16)
 
+# After these errors nothing has changed, and another node can make the change.
+_ANOTHER_NODE = (Code.SHUTTING_DOWN, Code.NOT_LEADER, Code.FENCED_LEADER_EPOCH)
+
 
 class GroupOffset(NamedTuple):
     """A group's progress in one partition. committed is -1 if nothing has been committed."""
@@ -73,7 +77,8 @@ def _check_coverage(topics: Iterable[Topic], node: int, pages: list[Coverage | N
 class Admin:
     """Manages topics and groups.
 
-    Queries are retried until the request timeout. Changes are sent only once.
+    Queries are retried until the request timeout. A change is sent again only if a node has
+    refused it because it is shutting down or no longer the leader.
     """
 
     def __init__(self, cluster: Cluster, names: Names) -> None:
@@ -83,14 +88,36 @@ class Admin:
         return await retry(attempt, self._cluster.settings.request_timeout)
 
     async def _ask[M: Message](self, request: Message, kind: type[M], node: int | None = None) -> M:
-        reach = self._cluster.any if node is None else partial(self._cluster.node, "produce", node)
-        return await (await reach()).ask(request, kind)
+        if node is None:
+            return await self._cluster.ask_running_node(lambda live: live.ask(request, kind))
+        return await (await self._cluster.node("produce", node)).ask(request, kind)
+
+    async def _resend[T](self, change: Callable[[], Awaitable[T]]) -> T:
+        """Repeat a change that a node has refused without making it, until the request timeout."""
+        backoff, deadline = Backoff(), monotonic() + self._cluster.settings.request_timeout
+        while True:
+            try:
+                return await change()
+            except Refused as e:
+                if e.code not in _ANOTHER_NODE or monotonic() >= deadline:
+                    raise
+                await backoff.wait(e)
+
+    async def _send_change[M: Message](self, request: Message, kind: type[M]) -> M:
+        async def attempt() -> M:
+            first = await self._retry(self._checked_connection)
+            return await self._cluster.ask_running_node(lambda live: live.ask(request, kind), first)
+
+        return await self._resend(attempt)
 
     async def _checked_connection(self) -> Connection:
         """Return a connection whose broker is still there, for a change that can't be repeated."""
-        live = await self._cluster.any()
-        await live.ask(PingRequest(0), PingResponse)
-        return live
+
+        async def ping(live: Connection) -> Connection:
+            await live.ask(PingRequest(0), PingResponse)
+            return live
+
+        return await self._cluster.ask_running_node(ping)
 
     async def _change_topic[M: Message](self, name: str, request: Message, kind: type[M]) -> M:
         answer = await self._change(request, kind)
@@ -100,13 +127,13 @@ class Admin:
     async def _change[M: Message](self, request: Message, kind: type[M]) -> M:
         """Send a change. Its metadata epoch keeps a delayed request from undoing a later one."""
         if not isinstance(request, AlterTopicRequest | DeleteTopicRequest | AlterQueueRequest):
-            return await (await self._retry(self._checked_connection)).ask(request, kind)
+            return await self._send_change(request, kind)
         brokers = MetadataRequest(TopicSelection.NAMES, [], [], b"", 0)
         metadata = await self._retry(lambda: self._cluster.metadata(brokers))
         request.metadata_epoch = metadata.metadata_epoch
         while True:
             try:
-                return await (await self._retry(self._checked_connection)).ask(request, kind)
+                return await self._send_change(request, kind)
             except Refused as e:
                 if e.code != Code.STALE_EPOCH or e.details.limit <= request.metadata_epoch:
                     raise
@@ -213,9 +240,13 @@ class Admin:
     async def delete_records(self, topic: str, partition: int, before: int) -> int:
         """Delete the messages before an offset and return the new log start offset."""
         place = (await self._places(topic))[0]._replace(number=partition)
-        async with self._cluster.leader("produce", place) as live:
-            request = DeleteRecordsRequest(place.topic_id, partition, -1, before, 0)
-            return (await live.ask(request, DeleteRecordsResponse)).log_start_offset
+        request = DeleteRecordsRequest(place.topic_id, partition, -1, before, 0)
+
+        async def delete() -> int:
+            async with self._cluster.leader("produce", place) as live:
+                return (await live.ask(request, DeleteRecordsResponse)).log_start_offset
+
+        return await self._retry(delete)  # twice does no harm
 
     def scheduler(self, topic: str) -> Scheduler:
         """Return the API for a topic's delayed messages and recurring schedules."""
@@ -379,15 +410,20 @@ class Admin:
         first = (await self._places(topic))[0]
         ask = partial(self._cluster.ask_coordinator, group, FenceGroupRequest(group, force))
         fence = await self._retry(lambda: ask(FenceGroupResponse))  # twice does no harm
-        for number, offset in offsets.items():
+
+        async def commit(number: int, offset: int) -> None:
             async with self._cluster.leader("produce", first._replace(number=number)) as live:
                 item = CommitOffsetItem(first.topic_id, number, fence.epoch, offset, -1, "")
                 request = CommitOffsetRequest(group, True, [item])
                 Refused.check((await live.ask(request, CommitOffsetResponse)).items[0].error)
 
+        for number, offset in offsets.items():
+            await self._resend(partial(commit, number, offset))
+
     async def delete_group(self, group: str) -> None:
         """Delete a group and its committed offsets. The group must have no members."""
-        await self._cluster.ask_coordinator(group, DeleteGroupRequest(group), DeleteGroupResponse)
+        ask = partial(self._cluster.ask_coordinator, group, DeleteGroupRequest(group))
+        await self._resend(lambda: ask(DeleteGroupResponse))
 
 
 def _changes(config: Mapping[str, str | None]) -> tuple[list[TopicConfig], list[str]]:
