@@ -12,7 +12,8 @@ from pulsemq._protocol.create_topic import CreateTopicRequest
 from pulsemq._protocol.delete_group import DeleteGroupRequest
 from pulsemq._protocol.delete_topic import DeleteTopicRequest
 from pulsemq._protocol.describe_topic import DescribeTopicRequest
-from pulsemq._protocol.metadata import MetadataRequest
+from pulsemq._protocol.fetch_offsets import FetchOffsetsRequest
+from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
 from pulsemq._protocol.ping import PingRequest
 
 STOPPING = Refused.of(Code.SHUTTING_DOWN, "")
@@ -51,5 +52,20 @@ def test_a_change_with_an_unknown_outcome_is_not_resent() -> None:
         nodes.handlers[DeleteGroupRequest] = lambda *_: next(responses)
         with pytest.raises(Refused, match="TIMED_OUT"):
             await client.admin.delete_group("g")
+
+    simulate(test)
+
+
+def test_an_unknown_lag_is_none() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        topic = MetadataRequest(TopicSelection.NAMES, ["t"], [], b"", 0)
+        alike = {"topic_id": bytes(16), "committed": 3, "gap_offsets": 0}
+        items = [
+            SimpleNamespace(partition=0, log_start_offset=0, high_watermark=5, **alike),
+            SimpleNamespace(partition=1, log_start_offset=-1, high_watermark=-1, **alike),
+        ]
+        nodes.handlers[MetadataRequest] = lambda node, _: nodes._metadata(node, topic)
+        nodes.handlers[FetchOffsetsRequest] = lambda *_: SimpleNamespace(items=items, coverage=None)
+        assert await client.admin.group_offsets("g") == {("t", 0): (3, 2), ("t", 1): (3, None)}
 
     simulate(test)

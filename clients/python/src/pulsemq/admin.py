@@ -34,7 +34,11 @@ from pulsemq._protocol.describe_queue_config import (
 )
 from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
 from pulsemq._protocol.fence_group import FenceGroupRequest, FenceGroupResponse
-from pulsemq._protocol.fetch_offsets import FetchOffsetsRequest, FetchOffsetsResponse
+from pulsemq._protocol.fetch_offsets import (
+    FetchOffsetsRequest,
+    FetchOffsetsResponse,
+    FetchOffsetsResult,
+)
 from pulsemq._protocol.list_groups import ListedGroup, ListGroupsRequest, ListGroupsResponse
 from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
 from pulsemq._protocol.ping import PingRequest, PingResponse
@@ -53,10 +57,19 @@ _ANOTHER_NODE = (Code.SHUTTING_DOWN, Code.NOT_LEADER, Code.FENCED_LEADER_EPOCH)
 
 
 class GroupOffset(NamedTuple):
-    """A group's progress in one partition. committed is -1 if nothing has been committed."""
+    """A group's progress in one partition. committed is -1 if nothing has been committed.
+
+    lag is None if it is unknown, because the partition is unavailable.
+    """
 
     committed: int
-    lag: int
+    lag: int | None
+
+
+def _lag(p: FetchOffsetsResult) -> int | None:
+    if p.high_watermark < 0:
+        return None
+    return max(p.high_watermark - max(p.committed, p.log_start_offset) - p.gap_offsets, 0)
 
 
 def _check_coverage(topics: Iterable[Topic], node: int, pages: list[Coverage | None]) -> None:
@@ -314,10 +327,7 @@ class Admin:
         request = FetchOffsetsRequest(group, True, [])
         names, answers = await self._ask_leaders(request, FetchOffsetsResponse)
         return {
-            (names.get(bytes(p.topic_id), ""), p.partition): GroupOffset(
-                p.committed,
-                max(p.high_watermark - max(p.committed, p.log_start_offset) - p.gap_offsets, 0),
-            )
+            (names.get(bytes(p.topic_id), ""), p.partition): GroupOffset(p.committed, _lag(p))
             for answer in answers
             for p in answer.items
         }
