@@ -52,7 +52,7 @@ def parse(name: str, text: str) -> Any:
         return datetime.fromtimestamp(int(text[5:]) / 1000, UTC)
     if name.endswith("_at"):
         return datetime.fromtimestamp(int(text) / 1000, UTC)
-    if name == "allow_data_loss":
+    if name in ("allow_data_loss", "update"):
         return text == "true"
     if name in ("config", "headers"):
         return [pair.split(":") for pair in text.split(",")]

@@ -83,20 +83,38 @@ async def test_create_queue_leaves_no_topic_if_its_group_is_not_listed(
     await client.admin.create_queue("unlisted", group="b", config={"queue.groups": "a, b"})
 
 
-async def test_create_queue_reports_or_applies_a_changed_setting(
-    client: pulsemq.Client, caplog: pytest.LogCaptureFixture
-) -> None:
-    config = {"queue.backoff.ms": "60000ms, 1h30m", "retention.bytes": "1024MB"}
+async def test_create_queue_rejects_or_applies_a_changed_setting(client: pulsemq.Client) -> None:
+    config = {
+        "queue.backoff.ms": "60000ms, 1h30m",
+        "retention.bytes": "1024MB",
+        "retention.ms": "-1",
+        "queue.groups": "policy, other",
+    }
     await client.admin.create_queue("policy", 1, config=config)
     config["queue.max.deliveries"] = "3"
-    await client.admin.create_queue("policy", 2, config=config)
+    with pytest.raises(pulsemq.Refused, match=r"^TOPIC_EXISTS: .*'10', not '3'; pass update=True"):
+        await client.admin.create_queue("policy", config=config)
+    with pytest.raises(pulsemq.Refused, match=r"exists: partitions is 1, not 2$"):
+        await client.admin.create_queue("policy", 2, config=config, update=True)
+    await client.admin.create_queue("policy", config={"queue.max.deliveries": "10"})
     await client.admin.create_queue("policy", config=config, update=True)
     await client.admin.create_queue("policy", config=config)
     await client.admin.create_queue("policy", config={"retention.unfinished": "reject-producers"})
-    assert [m.removeprefix("queue 'policy' already exists: ") for m in caplog.messages] == [
-        "queue.max.deliveries is '10', not '3'; pass update=True to change it",
-        "partitions is 1, not 2",
-    ]
+
+
+@pytest.mark.parametrize("suffix", [None, ".failed", ""])
+async def test_create_queue_adds_a_missing_dead_letter_topic(
+    client: pulsemq.Client, topic: str, suffix: str | None
+) -> None:
+    dead = f"{topic}.dead" if suffix is None else suffix and topic + suffix
+    config = {} if suffix is None else {"dead.letter.topic": dead}
+    with pytest.raises(pulsemq.Refused, match="INVALID_CONFIG"):
+        await client.admin.create_queue(topic, config=config | {"durability": "x"}, update=True)
+    assert dead not in await client.admin.topics()
+    await client.admin.create_queue(topic, config=config)
+    settings = {c.key: c.value for c in (await client.admin.describe_topic(topic)).configs}
+    assert settings["dead.letter.topic"] == dead
+    assert (dead in await client.admin.topics()) == bool(dead)
 
 
 async def test_close_counts_the_attempt_of_a_polled_job(client: pulsemq.Client, topic: str) -> None:

@@ -14,7 +14,7 @@ from pulsemq._protocol.describe_topic import DescribeTopicResponse
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
 from pulsemq._protocol.shared import TopicConfig
-from pulsemq._tasks import log, within
+from pulsemq._tasks import within
 from pulsemq.errors import Code, Refused
 from pulsemq.queue import QueueConsumer
 
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 _DEFAULTS = {"queue.max.deliveries": "10", "queue.backoff.ms": "1s,10s,1m,5m,15m,1h"}
 # A cluster with an old feature level rejects these.
 _NEWER_DEFAULTS = {"queue.backoff.jitter.percent": "20", "retention.unfinished": "reject-producers"}
+_DEAD_LETTER_TOPIC, _DEAD_CONFIG = "dead.letter.topic", {"retention.ms": "30d"}
 _UNITS = {
     "ms": {"": 1, "ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000},
     "bytes": {"": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40},
@@ -74,9 +75,8 @@ async def create_topics(
         return None
 
     config = {**_DEFAULTS, **given}
-    dead = config.pop("dead.letter.topic", f"{name}.dead")
-    if dead == name:
-        raise ValueError(f"topic {name!r} cannot be its own dead-letter topic")
+    dead = _dead_letter_topic(name, given)
+    config.pop(_DEAD_LETTER_TOPIC, None)
     if (listed := config.get("queue.groups")) and group not in map(str.strip, listed.split(",")):
         problem = f"queue group {group!r} is not in the queue.groups setting of topic {name}"
         raise Refused.of(Code.INVALID_REQUEST, f"{problem}: add it to that setting")
@@ -90,35 +90,54 @@ async def create_topics(
         if not error or error.code != Code.INVALID_CONFIG:
             config.setdefault(key, value)
     if dead:
-        kept = {"retention.ms": "30d"}
-        await admin.create_topic(dead, 1, replicas=replicas, config=kept, exist_ok=True)
-        config["dead.letter.topic"] = dead
+        await admin.create_topic(dead, 1, replicas=replicas, config=_DEAD_CONFIG, exist_ok=True)
+        config[_DEAD_LETTER_TOPIC] = dead
     await admin.create_topic(name, partitions, replicas=replicas, config=config, exist_ok=True)
 
 
-async def compare(
+def _dead_letter_topic(name: str, given: Mapping[str, str]) -> str:
+    dead = given.get(_DEAD_LETTER_TOPIC, f"{name}.dead")
+    if dead == name:
+        raise ValueError(f"topic {name!r} cannot be its own dead-letter topic")
+    return dead
+
+
+async def complete(
     admin: Admin, name: str, partitions: int, replicas: int, given: Mapping[str, str], update: bool
 ) -> None:
-    """Apply or log the settings in which the topic differs from the request."""
+    """Give an existing topic a dead-letter topic, and apply or reject the settings that differ."""
     topic = await admin.describe_topic(name)
     have = {entry.key: entry.value for entry in topic.configs}
-    changed = {
+    changes = {
         key: value
         for key, value in given.items()
         if key not in have or _normal(key, value) != _normal(key, have[key])
     }
-    if changed and update:
-        await admin.alter_topic(name, config=changed)
-    elif changed:
-        listed = "; ".join(f"{k} is {have.get(k)!r}, not {v!r}" for k, v in changed.items())
-        log.warning("queue %r already exists: %s; pass update=True to change it", name, listed)
-    counts = {
-        "partitions": (len(topic.partitions), partitions),
-        "replicas": (topic.replicas, replicas),
-    }
-    for what, (count, wanted) in counts.items():
-        if wanted not in (0, count):
-            log.warning("queue %r already exists: %s is %d, not %d", name, what, count, wanted)
+    lacks_dead = not have.get(_DEAD_LETTER_TOPIC)
+    counts = ("partitions", len(topic.partitions), partitions), ("replicas", topic.replicas, replicas)
+    fixed = [f"{what} is {n}, not {wanted}" for what, n, wanted in counts if wanted not in (0, n)]
+    settings = [
+        f"{key} is {have.get(key)!r}, not {value!r}"
+        for key, value in changes.items()
+        if not update and not (key == _DEAD_LETTER_TOPIC and lacks_dead)
+    ]
+    if fixed or settings:
+        advice = "" if fixed else "; pass update=True to change it"
+        text = f"queue {name!r} already exists: {'; '.join(fixed + settings)}{advice}"
+        raise Refused.of(Code.TOPIC_EXISTS, text)
+    # A mirror gets its dead-letter topic from its source.
+    completing = lacks_dead and have.get("mirror") != "true"
+    if (completing or _DEAD_LETTER_TOPIC in changes) and (dead := _dead_letter_topic(name, given)):
+        if not await topic_exists(admin, dead):
+            # Validate first, so that a wrong setting leaves no dead-letter topic behind.
+            others = [TopicConfig(*c) for c in changes.items() if c[0] != _DEAD_LETTER_TOPIC]
+            if others:
+                request = AlterTopicRequest("", topic.topic_id, others, [], True, 0)
+                await admin._change(request, AlterTopicResponse)
+            await admin.create_topic(dead, 1, replicas=replicas, config=_DEAD_CONFIG, exist_ok=True)
+        changes[_DEAD_LETTER_TOPIC] = dead
+    if changes:
+        await admin.alter_topic(name, config=changes)
 
 
 def _normal(key: str, value: str) -> object:
@@ -128,7 +147,7 @@ def _normal(key: str, value: str) -> object:
     parsed = [re.findall(r"(\d*)(\D*)", item)[:-1] for item in items]
     if all(number and unit in units for parts in parsed for number, unit in parts) and all(parsed):
         return [sum(int(number) * units[unit] for number, unit in parts) for parts in parsed]
-    return value
+    return "unlimited" if value == "-1" else re.sub(r"\s", "", value)
 
 
 async def list_group(admin: Admin, group: str, name: str) -> None:

@@ -187,8 +187,9 @@ class Admin:
         """Create a topic, the dead-letter topic NAME.dead and a queue group, by default named NAME.
 
         A failing job gets 10 attempts over about five hours, unless config overrides that. It is
-        safe to call this at every startup. If the topic exists and differs from the arguments, it
-        is left unchanged and a warning is logged. With update, config is applied to it instead.
+        safe to call this at every startup. An existing topic gets a dead-letter topic if it has
+        none. If it differs from the arguments, this raises TOPIC_EXISTS and changes nothing. With
+        update, config is applied to it instead, but partitions and replicas must still match.
 
         A queue accepts only the groups that were created on it. To add one, call this again with
         that group, which needs the manage permission on the topic.
@@ -197,7 +198,7 @@ class Admin:
         await _create_queue.require_queue_group(self, group)
         if not await _create_queue.topic_exists(self, name):
             await _create_queue.create_topics(self, name, group, partitions, replicas, config or {})
-        await _create_queue.compare(self, name, partitions, replicas, config or {}, update)
+        await _create_queue.complete(self, name, partitions, replicas, config or {}, update)
         if "queue.groups" not in (config or {}):
             await _create_queue.list_group(self, group, name)
         await _create_queue.start_group(self, group, name)
