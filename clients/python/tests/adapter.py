@@ -359,7 +359,7 @@ async def call(name: str, verb: str, f: Fields) -> Fields | None:
                 told[event] += len(places)
                 if event == "on_assigned" and delay:
                     await asyncio.sleep(delay)
-                if throws:
+                if throws == "throw" or (throws and event != "on_assigned"):
                     raise RuntimeError("refused")
 
             for event in ("on_assigned", "on_revoked", "on_lost"):

@@ -74,7 +74,9 @@ class HandingOver(Committing):
             new = [Partition(place, epoch, held=True) for place, epoch in given.items()]
             new = [p for p in new if key_of(p) not in self._partitions and not self._closed]
             self._partitions.update({key_of(p): p for p in new})
-            await self._call(self._on_assigned, new)
+            if (failure := await _invoke(self._on_assigned, new)) is not None:
+                self._member.fail(failure)  # the callback may have missed a seek
+                return
             for p in new:
                 p.held = self._closed
                 self._fetcher.start(p)
@@ -175,16 +177,29 @@ class HandingOver(Committing):
         self._cancel_calls(lost)
         return self._call(self._on_lost, lost)
 
-    async def _lose_all(self, failure: Error | None) -> None:
+    async def _lose_all(self, failure: Exception | None) -> None:
         await self._surrender(list(self._partitions.values()))
         self._fail(failure)
 
     async def _call(self, callback: Callback | None, partitions: list[Partition]) -> None:
-        if callback is None or not partitions:
-            return
-        try:
-            outcome = callback([key_of(p) for p in partitions])
-            if inspect.isawaitable(outcome):
-                await outcome
-        except Exception as e:  # the application's own: its loop gets it
-            self._raise_later(e)
+        if (failure := await _invoke(callback, partitions)) is not None:
+            self._raise_later(failure)  # the application's own: its loop gets it
+
+
+async def _invoke(callback: Callback | None, partitions: list[Partition]) -> Exception | None:
+    """Call a rebalance callback, and return its exception."""
+    if callback is None or not partitions:
+        return None
+    try:
+        outcome = callback([key_of(p) for p in partitions])
+        if inspect.isawaitable(outcome):
+            await outcome
+    except Exception as e:
+        return e
+    except asyncio.CancelledError as e:
+        if (task := asyncio.current_task()) and task.cancelling():
+            raise
+        failure = Error("a rebalance callback awaited a task that was canceled")
+        failure.__cause__ = e
+        return failure
+    return None

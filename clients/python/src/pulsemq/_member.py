@@ -43,7 +43,7 @@ class Owner(Protocol):
     async def _apply(self, given: dict[Place, int]) -> None:
         """Give up all but these partitions, and take them with their owner epochs."""
 
-    async def _lose_all(self, failure: Error | None) -> None:
+    async def _lose_all(self, failure: Exception | None) -> None:
         """Stop at once; with a failure, for good."""
 
     def _interrupted(self, error: Error) -> None:
@@ -140,7 +140,7 @@ class Member:
         """Apply the assignment again after the next heartbeat, even if it has not changed."""
         self._doubted = True
 
-    def fail(self, failure: Error) -> None:
+    def fail(self, failure: Exception) -> None:
         """End the membership permanently, and leave the group."""
         if self._task and not self._ending:
             log.warning("%s; leaving group %r", failure, self.group)
@@ -148,7 +148,7 @@ class Member:
             self._task.cancel()
             self._task = spawn(self._withdraw(failure))
 
-    async def _withdraw(self, failure: Error | None) -> None:
+    async def _withdraw(self, failure: Exception | None) -> None:
         await self._owner._lose_all(failure)
         await within(self._session, self._leave(returning=False))
 

@@ -169,7 +169,7 @@ class Reading(Closing):
                 self._cluster.check()
                 if self._errors:
                     raise self._errors.popleft()
-                if self._failure:
+                if self._failure is not None:
                     raise self._failure
                 if self._rewinding:
                     self._rewind()
@@ -233,7 +233,7 @@ class Reading(Closing):
         p.acks.acked = min(p.acks.acked, offset)
         self._touched.add(p)
 
-    def _fail(self, failure: Error | None) -> None:
+    def _fail(self, failure: Exception | None) -> None:
         self._failure = failure
         self._fetcher.arrived.notify()
 

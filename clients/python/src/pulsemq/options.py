@@ -157,7 +157,10 @@ class GroupOptions(ConsumerOptions, MemberOptions, total=False):
     With False, a group that starts at "latest" and never commits sees only live messages.
     """
     on_assigned: Callback | None
-    """Called with newly assigned partitions before they are read. It may seek or pause them."""
+    """Called with newly assigned partitions before they are read. It may seek or pause them.
+
+    If it raises an exception, the consumer leaves its group, and every read raises that exception.
+    """
     on_revoked: Callback | None
     """Called with partitions that are being revoked, before their final commit."""
     on_lost: Callback | None

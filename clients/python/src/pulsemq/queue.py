@@ -90,7 +90,7 @@ class QueueConsumer(Closing):
         self._prefetched: deque[QueueMessage] = deque()
         self._stale = False  # some prefetched jobs have been released or lost
         self._errors: deque[Error] = deque()  # to be raised once each
-        self._failure: Error | None = None  # to be raised from now on
+        self._failure: Exception | None = None  # to be raised from now on
         self._arrived, self._idle = Signal(), Signal()
         self._pace = Pace(concurrency)
         self._batch_size = 1  # of the latest poll
@@ -401,7 +401,7 @@ class QueueConsumer(Closing):
             for place in new:
                 self._partitions[LeasedPartition(self, place, given[place], earlier[place])] = None
 
-    async def _lose_all(self, failure: Error | None) -> None:
+    async def _lose_all(self, failure: Exception | None) -> None:
         await self._apply({})
         self._failure = failure
         self._arrived.notify()

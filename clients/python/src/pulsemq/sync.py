@@ -83,9 +83,11 @@ class _Closing(_Blocking):
 
 async def _or_none[T](work: Awaitable[T], timeout: float | None) -> T | None:
     try:
-        async with asyncio.timeout(timeout):
+        async with asyncio.timeout(timeout) as limit:
             return await work
     except TimeoutError:
+        if not limit.expired():  # a callback has raised it
+            raise
         return None
 
 

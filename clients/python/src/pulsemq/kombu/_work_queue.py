@@ -165,7 +165,7 @@ class WorkSubscription(QueueConsumer):
 
     def _on_arrival(self) -> None:
         error = self._errors.popleft() if self._errors else self._failure
-        if error:
+        if isinstance(error, Error):  # a worker has no callback that could raise another kind
             self._demand.on_error(error)
         elif self._ready:
             if self._turn:
