@@ -141,11 +141,20 @@ def test_attribute_header_is_not_dropped_silently(
     jobs: Client, caplog: pytest.LogCaptureFixture
 ) -> None:
     producer = jobs.producer()
-    producer.send("jobs", "v", headers={"mq-id": "old"}, id="new")
+    producer.send("jobs", "v", headers={"mq-priority": "1"}, priority=2)
     assert not caplog.messages
     for _ in range(2):
-        producer.send("jobs", "v", headers={"mq-id": "old"})
-    assert caplog.messages == ["the reserved header 'mq-id' is not sent; pass id= instead"]
+        producer.send("jobs", "v", headers={"mq-priority": "1"})
+    dropped = "the reserved header 'mq-priority' is not sent; pass priority= instead"
+    assert caplog.messages == [dropped]
+
+
+@pytest.mark.parametrize("message_id", [None, "new"])
+def test_an_id_header_is_rejected(jobs: Client, message_id: str | None) -> None:
+    with pytest.raises(ValueError, match="'mq-id' is reserved; pass id= instead"):
+        jobs.producer().send("jobs", "v", headers={"mq-id": "old"}, id=message_id)
+    with pytest.raises(ValueError, match="pass id= instead"), jobs.transaction() as tx:
+        tx.send("jobs", "v", headers={"mq-id": "old"}, id=message_id)
 
 
 def test_autospec() -> None:

@@ -6,7 +6,7 @@ from pulsemq.record import Header
 
 NAMES = frozenset({"mq-id", "mq-deliver-at", "mq-delay", "mq-expires-at", "mq-priority"})
 FLAGGED = NAMES | {"mq-group"}  # the broker reads these only in a batch with the attributes flag
-OPTIONS = {"mq-id": ["id"], "mq-expires-at": ["ttl", "expires_at"], "mq-priority": ["priority"]}
+OPTIONS = {"mq-expires-at": ["ttl", "expires_at"], "mq-priority": ["priority"]}
 SCHEDULE_PREFIX = "__pulsemq.scheduled."
 
 _ID_BYTES_MAX, _PRIORITY_MAX, _MS_MAX = 255, 3, 9 * 10**12

@@ -19,7 +19,8 @@ _LEFT_OUT = {
     "mq-hops",
     "mq-schedule",
 }
-_SCHEDULING = {"mq-delay": "delay", "mq-deliver-at": "deliver_at"}
+# Dropping one of these would silently lose a delay or deduplication. The values are their options.
+_REJECTED = {"mq-delay": "delay", "mq-deliver-at": "deliver_at", "mq-id": "id"}
 
 
 def encode(name: str, value: bytes | str | None) -> bytes | None:
@@ -37,8 +38,8 @@ def own(headers: Headers, on_attribute: Callable[[str], None] = lambda _: None) 
             raise TypeError(f"header name {name!r} has type {type(name).__name__}; it must be str")
         if not name.startswith("mq-"):
             listed.append((name, encode(name, value)))
-        elif name in _SCHEDULING:
-            raise ValueError(f"header {name!r} is reserved; pass {_SCHEDULING[name]}= instead")
+        elif name in _REJECTED:
+            raise ValueError(f"header {name!r} is reserved; pass {_REJECTED[name]}= instead")
         elif name in _attributes.NAMES:
             on_attribute(name)
         elif name not in _LEFT_OUT:
