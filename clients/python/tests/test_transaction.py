@@ -30,7 +30,7 @@ def test_blocking_client(shared_broker: Broker, topic: str) -> None:
                 tx.ack(record, group)
                 tx.ack(job)
                 with pytest.raises(pulsemq.Error, match="transaction"):
-                    job.nack()
+                    job.ack()
                 tx.send(topic, value)
                 tx.send(target, value)
 
@@ -132,3 +132,34 @@ async def test_falsy_exception_aborts(client: pulsemq.Client, topic: str) -> Non
         await process()
     await client.producer().send(topic, "plain")
     assert (await anext(client.consumer(topic))).value == b"plain"
+
+
+@pytest.mark.parametrize(("how", "attempt"), [("nack", 2), ("release", 1), ("raise", 2)])
+async def test_another_outcome_aborts(
+    client: pulsemq.Client, topic: str, how: str, attempt: int
+) -> None:
+    await client.producer().send(topic, "job")
+    worker, attempts = client.queue_consumer(topic, topic), asyncio.Queue[int]()
+
+    async def process() -> None:
+        async def handler(job: pulsemq.QueueMessage) -> None:
+            attempts.put_nowait(job.attempt)
+            if not acked:
+                acked.append(job)
+                tx.ack(job)
+                if how == "raise":
+                    raise KeyError
+                await getattr(job, how)()
+
+        async with asyncio.timeout(60), client.transaction() as tx:
+            await tx.send(topic, "never")
+            handling = asyncio.create_task(worker.handle(handler))
+            assert [await attempts.get(), await attempts.get()] == [1, attempt]
+            await worker.close()
+            await handling
+
+    acked: list[pulsemq.QueueMessage] = []
+    with pytest.raises(pulsemq.TransactionAborted) as aborted:
+        await process()
+    assert aborted.value.code == pulsemq.Code.INVALID_TRANSACTION_STATE
+    assert await client.admin.offsets(topic) == [1]

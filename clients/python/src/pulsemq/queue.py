@@ -344,6 +344,8 @@ class QueueConsumer(Closing):
         """Nack jobs, unless the group would then skip a job that it cannot decode."""
         reason = reason_for(error)
         for job in jobs:
+            if job._transaction:  # one that outlasts the handler's call
+                job._transaction._decline(job)
             undecodable = job.last and isinstance(error, Undecodable)
             if undecodable and not await self._has_dead_letter_topic(job.record.topic):
                 log.warning("%s; snoozing the job, because it cannot be dead-lettered", error)

@@ -155,6 +155,8 @@ class QueueMessage(LazyRecord):
             deferred()
 
     def _awaited(self, how: int, delay: float = 0, reason: str = "") -> asyncio.Future[None]:
+        if self._transaction and how not in (Settlement.ACK, Settlement.EXTEND):
+            self._transaction._decline(self)
         if how != Settlement.EXTEND or self.settled:
             self._require_unsettled()
             self._uncommitted = ""

@@ -152,7 +152,8 @@ class Transaction:
         Call this first, because an abort affects only the jobs and consumers passed to ack.
 
         After an abort, a job is unsettled again. A loop or handler then nacks it instead of acking
-        it, unless you settle it or pass it to another transaction.
+        it, unless you settle it or pass it to another transaction. If you nack, reject, release or
+        snooze the job inside the block, that takes effect and aborts the transaction.
 
         For a record, the transaction commits the offset after it, which also covers the earlier
         records of its partition. After an abort, the next poll returns to the committed offsets.
@@ -186,6 +187,14 @@ class Transaction:
             self._jobs.append(job)
         if job.lost:
             raise Refused.of(Code.LEASE_LOST, "the job's lease was lost")
+
+    def _decline(self, job: QueueMessage) -> None:
+        """Abort and free a job that gets another outcome, unless the block has already ended."""
+        if self._open:  # the broker holds no job before the commit
+            text = "a job that the transaction had acked was nacked, rejected, released or snoozed"
+            self._fail(Refused.of(Code.INVALID_TRANSACTION_STATE, text))
+            self._jobs.remove(job)
+            job._transaction = job._deferred = None
 
     def _check(self) -> None:
         if isinstance(self._error, Error):
