@@ -1,10 +1,12 @@
 """Arguments are honored or rejected, never dropped or misread."""
 
 import asyncio
+import concurrent.futures
+import queue
 import re
 import types
 from array import array
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from datetime import timedelta
 from functools import partial
 from typing import Any
@@ -136,15 +138,10 @@ async def test_a_generator_function_is_not_a_handler(
             blocking.producer().responder(handler, topic)
 
 
-@pytest.mark.parametrize("awaitable", [False, True])
-async def test_a_handler_may_return_a_generator(
-    client: pulsemq.Client, topic: str, awaitable: bool
+async def test_a_handler_may_be_a_generator_based_coroutine(
+    client: pulsemq.Client, topic: str
 ) -> None:
     called = asyncio.Event()
-
-    def ordinary(record: object) -> Iterator[None]:
-        called.set()
-        return generator(record)
 
     @types.coroutine
     def coroutine(_: object) -> Any:
@@ -153,8 +150,61 @@ async def test_a_handler_may_return_a_generator(
 
     await client.producer().send_batch(topic, ["v"])
     async with client.group_consumer(topic, topic) as consumer:
-        handling = asyncio.create_task(
-            consumer.handle(partial(coroutine) if awaitable else ordinary)
-        )
+        handling = asyncio.create_task(consumer.handle(partial(coroutine)))
         await asyncio.wait_for(called.wait(), 60)
     await handling
+
+
+UNFINISHED: list[Callable[[], object]] = [
+    lambda: generator(None),
+    lambda: async_generator(None),
+    lambda: asyncio.sleep(0),
+    concurrent.futures.Future,
+    pulsemq.Delivery,
+]
+
+
+@pytest.mark.parametrize("unfinished", UNFINISHED)
+async def test_a_group_handler_that_returns_unfinished_work_fails(
+    shared_broker: Broker, client: pulsemq.Client, topic: str, unfinished: Callable[[], object]
+) -> None:
+    async def handler(_: object) -> object:
+        return unfinished()
+
+    await client.producer().send(topic, "v")
+    async with asyncio.timeout(60), client.group_consumer(topic, topic) as consumer:
+        with pytest.raises(TypeError, match="the handler returned a"):
+            await consumer.handle(handler)
+    with pulsemq.sync.connect(shared_broker.address) as blocking:
+        group = blocking.group_consumer(topic, topic)
+        with pytest.raises(TypeError, match="the handler returned a"):
+            await asyncio.wait_for(asyncio.to_thread(group.handle, lambda _: unfinished()), 60)
+
+
+@pytest.mark.parametrize("unfinished", UNFINISHED)
+async def test_a_job_whose_handler_returns_unfinished_work_is_retried(
+    shared_broker: Broker, client: pulsemq.Client, topic: str, unfinished: Callable[[], object]
+) -> None:
+    attempts: queue.SimpleQueue[int] = queue.SimpleQueue()
+
+    def handler(job: Any) -> object:
+        attempts.put(job.attempt)
+        return unfinished() if job.attempt == 1 else "an ordinary value"
+
+    async def async_handler(job: Any) -> object:
+        return handler(job)
+
+    async def expect_a_retry() -> None:
+        await client.producer().send(topic, "v")
+        assert [await asyncio.to_thread(attempts.get, timeout=60) for _ in range(2)] == [1, 2]
+
+    async with client.queue_consumer(topic, topic) as worker:
+        handling = asyncio.create_task(worker.handle(async_handler))
+        await expect_a_retry()
+    await handling
+    with (
+        pulsemq.sync.connect(shared_broker.address) as blocking,
+        Worker(blocking, topic, topic, handler=handler),
+    ):
+        await expect_a_retry()
+    assert attempts.empty()

@@ -2,6 +2,7 @@
 
 import inspect
 import operator
+from concurrent.futures import Future
 from functools import partial
 from typing import Any
 
@@ -57,6 +58,24 @@ def reject_generator(handler: Any) -> None:
                 "the handler is a generator function, so its body would never run; "
                 "pass a function that doesn't use yield"
             )
+
+
+def require_finished(result: object) -> None:
+    """Reject a handler's result if it stands for work that may not have run."""
+    if inspect.isgenerator(result) or inspect.isasyncgen(result):
+        raise TypeError(
+            "the handler returned a generator, whose body has not run; "
+            "pass a function that doesn't use yield"
+        )
+    if isinstance(result, Future):
+        raise TypeError("the handler returned a Future; wait for it with its result method")
+    if inspect.isawaitable(result):
+        if inspect.iscoroutine(result):
+            result.close()
+        raise TypeError(
+            f"the handler returned a {type(result).__name__} without awaiting it; "
+            "await it in an async handler of the asyncio client"
+        )
 
 
 def require_batch_size(size: Any) -> None:

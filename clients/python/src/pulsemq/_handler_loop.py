@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
+from pulsemq._arguments import require_finished
 from pulsemq._cluster import TOPIC_GONE
 from pulsemq._partition import Partition
 from pulsemq._tasks import Signal, log, spawn
@@ -131,7 +132,9 @@ class HandlerLoop:
             for record in records if consumer._interceptors else ():
                 notify_received(consumer._interceptors, record, consumer._group)
             if inspect.isawaitable(outcome := self._handler(records)):
-                await outcome
+                outcome = await outcome
+            if outcome is not None:
+                require_finished(outcome)
             succeeded = True
         except (Exception, asyncio.CancelledError) as e:
             if not call.canceled:

@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any
 
 from pulsemq import _threads
-from pulsemq._arguments import reject_generator
+from pulsemq._arguments import reject_generator, require_finished
 from pulsemq._loop import Loop
 
 
@@ -53,8 +53,8 @@ class HandlerThreads:
     def _run(self, argument: object, done: asyncio.Future[BaseException | None]) -> None:
         error: BaseException | None = None
         try:
-            if inspect.isawaitable(self._handler(argument)):
-                raise TypeError("the handler returned an awaitable, which a thread cannot run")
+            if (result := self._handler(argument)) is not None:
+                require_finished(result)
         except BaseException as e:
             error = e
         self._loop.post(lambda: None if done.cancelled() else done.set_result(error))

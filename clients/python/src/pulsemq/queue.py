@@ -10,7 +10,7 @@ from functools import partial
 from time import monotonic
 from typing import Any
 
-from pulsemq._arguments import reject_generator, require_batch_size
+from pulsemq._arguments import reject_generator, require_batch_size, require_finished
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
 from pulsemq._handle_timeout import HandleTimeout, Running
@@ -266,7 +266,8 @@ class QueueConsumer(Closing):
 
         Unless the handler settles the job itself, the job is acked when the handler returns and
         retried when it raises. Canceling this call releases the running jobs without counting an
-        attempt. A handler that is not async runs on the event loop, so it must not block.
+        attempt. A handler that is not async runs on the event loop, so it must not block. A handler
+        fails if it returns a generator, or a coroutine or future that it hasn't awaited.
 
         After handle_timeout, a job's lease is no longer renewed. If the job is still unsettled when
         that lease ends, its handler is canceled and its attempt fails.
@@ -299,11 +300,13 @@ class QueueConsumer(Closing):
                         if inspect.isawaitable(outcome := handler(taken)):
                             timeouts.handlers[task] = taken if isinstance(taken, list) else [taken]
                             try:
-                                await outcome
+                                outcome = await outcome
                             finally:
                                 del timeouts.handlers[task]
                                 if task in timeouts.canceled:
                                     timeouts.end_canceled_call(task)
+                        if outcome is not None:
+                            require_finished(outcome)
                 except (Exception, asyncio.CancelledError) as e:
                     jobs = taken if isinstance(taken, list) else [taken]
                     # A CancelledError can also come from a subtask that the handler awaited.

@@ -8,6 +8,7 @@ Buffered messages are flushed when the interpreter exits.
 
 import asyncio
 import atexit
+import inspect
 import os
 import sys
 import threading
@@ -563,7 +564,9 @@ def _on_thread(callback: Callback | None) -> Callback | None:
         return None
 
     async def call(partitions: list[tuple[str, int]]) -> None:
-        await asyncio.to_thread(callback, partitions)
+        if inspect.iscoroutine(result := await asyncio.to_thread(callback, partitions)):
+            result.close()
+            raise TypeError("the callback is async; use the asyncio client, pulsemq.connect")
 
     return call
 

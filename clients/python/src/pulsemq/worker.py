@@ -11,7 +11,7 @@ from functools import partial
 from time import monotonic
 from typing import Any, Self, Unpack, cast
 
-from pulsemq._arguments import reject_generator, require_batch_size
+from pulsemq._arguments import reject_generator, require_batch_size, require_finished
 from pulsemq._signals import on_shutdown_signal
 from pulsemq._tasks import log
 from pulsemq.errors import Closed, PartitionError
@@ -143,8 +143,8 @@ class Worker:
         consumer._timeouts.handlers[threading.get_ident()] = jobs
         try:
             with consumer._processing(jobs):
-                if inspect.isawaitable(self._handler(taken)):
-                    raise TypeError("the handler returned an awaitable, which a Worker cannot run")
+                if (result := self._handler(taken)) is not None:
+                    require_finished(result)
         except BaseException as e:  # SystemExit would end only this thread
             log.warning("the handler of group %r raised an exception", self._group, exc_info=True)
             with contextlib.suppress(Closed):
