@@ -197,16 +197,13 @@ def test_does_not_guess(kind: object, value: bytes | None, reason: str) -> None:
     assert "secret" not in str(raised.value)
 
 
-def test_a_fallback_is_logged_unless_it_is_explicit(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_fallback_must_be_explicit() -> None:
     @dataclass
     class Refund(Paid):
         cents: int
 
     invalid, kind = record(b'[{"order":"o","cents":"ten"}]'), list[Refund | Paid]
-    with pytest.raises(pulsemq.Undecodable, match="Refund or Paid"):
-        invalid.decode(pulsemq.Json(kind, fallback=False))
+    with pytest.raises(pulsemq.Undecodable, match=r"an invalid Refund; .* Paid, .*fallback=True"):
+        invalid.decode(kind)
     assert invalid.decode(pulsemq.Json(kind, fallback=True)) == [Paid("o")]
     assert record(b'[{"order":"o"}]').decode(kind) == [Paid("o")]
-    assert not caplog.messages
-    assert invalid.decode(kind) == invalid.decode(kind) == [Paid("o")]
-    assert caplog.text.count("an invalid Refund was decoded as Paid") == 1

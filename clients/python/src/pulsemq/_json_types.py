@@ -10,14 +10,25 @@ from typing import Annotated, Any, Literal, Union, get_args, get_origin, get_typ
 from uuid import UUID
 
 from pulsemq import _pydantic
-from pulsemq._tasks import log
 
 
 class Mismatch(TypeError):
     """A value does not fit its type. The text never quotes the value, so it can be logged."""
 
 
-class _Ambiguous(Mismatch):
+class _Undecided(Mismatch):
+    """A union could only guess, so an enclosing union must not try its other members."""
+
+
+class _NeedsFallback(_Undecided):
+    def __init__(self, where: str, invalid: Any, later: Any) -> None:
+        super().__init__(
+            f"{where} is an invalid {_name(invalid)}; to accept it as {_name(later)}, "
+            "decode with Json(..., fallback=True)"
+        )
+
+
+class _Ambiguous(_Undecided):
     def __init__(self, where: str, kinds: list[Any]) -> None:
         names = " or ".join(map(_name, kinds))
         super().__init__(
@@ -25,7 +36,7 @@ class _Ambiguous(Mismatch):
         )
 
 
-def convert(kind: Any, value: Any, where: str, fallback: bool | None) -> Any:
+def convert(kind: Any, value: Any, where: str, fallback: bool) -> Any:
     """Return the value as the given type. Errors refer to the value as `where`."""
     if type(value) is kind and kind is not list and kind is not dict:
         return value
@@ -127,7 +138,7 @@ def _members(kind: Any) -> list[Any]:
     return [kind]
 
 
-def _convert_union(kind: Any, value: Any, where: str, fallback: bool | None) -> Any:
+def _convert_union(kind: Any, value: Any, where: str, fallback: bool) -> Any:
     members = _members(kind)
     if not isinstance(value, str):  # a number prefers int and float to Decimal
         members.sort(key=lambda member: member is Decimal)
@@ -138,7 +149,7 @@ def _convert_union(kind: Any, value: Any, where: str, fallback: bool | None) -> 
             continue
         try:
             fits[member] = convert(member, value, where, fallback)
-        except _Ambiguous:
+        except _Undecided:
             raise
         except TypeError, ValueError, ArithmeticError:
             continue
@@ -169,7 +180,7 @@ def _choose(
     fits: dict[Any, Any],
     value: dict[str, Any],
     where: str,
-    fallback: bool | None,
+    fallback: bool,
 ) -> Any:
     """Return the class that describes an object better than each other class does."""
     declared = {kind: _fields(kind, init_only=False).keys() for kind in classes}
@@ -190,7 +201,7 @@ def _choose(
                 return True
             # An invalid refund passes for a payment only if that class is listed as its fallback.
             invalid[kind] = other
-            return fallback is not False and classes.index(kind) > classes.index(other)
+            return classes.index(kind) > classes.index(other)
         if tags[other] & shared > tags[kind] & shared:
             return False
         if known[kind] == known[other]:
@@ -204,17 +215,7 @@ def _choose(
 
     for kind in classes:
         if kind in fits and all(beats(kind, other) for other in classes if other is not kind):
-            if kind in invalid and fallback is None:
-                _warn_of_fallback(invalid[kind], kind)
+            if kind in invalid and not fallback:
+                raise _NeedsFallback(where, invalid[kind], kind)
             return kind
     raise _Ambiguous(where, classes)
-
-
-@cache  # so that each pair of classes is logged once
-def _warn_of_fallback(invalid: Any, chosen: Any) -> None:
-    log.warning(
-        "an invalid %s was decoded as %s; decode with Json(..., fallback=False) to reject such "
-        "messages, or with fallback=True to accept them without this warning",
-        _name(invalid),
-        _name(chosen),
-    )

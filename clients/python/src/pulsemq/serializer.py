@@ -38,16 +38,16 @@ class Json[T]:
 
     Args:
         fallback: Whether a later class of a union may get an object that has the fields of an
-            earlier class, but is invalid for it. By default it does, and a warning is logged once.
+            earlier class, but is invalid for it. By default, such an object is an error.
     """
 
     @overload
-    def __init__(self, kind: type[T] | None = None, *, fallback: bool | None = None) -> None: ...
+    def __init__(self, kind: type[T] | None = None, *, fallback: bool = False) -> None: ...
 
     @overload  # for a union or another type that is not a class
-    def __init__(self: Json[Any], kind: object, *, fallback: bool | None = None) -> None: ...
+    def __init__(self: Json[Any], kind: object, *, fallback: bool = False) -> None: ...
 
-    def __init__(self, kind: object = None, *, fallback: bool | None = None) -> None:
+    def __init__(self, kind: object = None, *, fallback: bool = False) -> None:
         self._kind: Any = kind or Any
         self._fallback = fallback
 
