@@ -715,8 +715,8 @@ def test_a_task_reaches_a_queue_that_only_an_operator_created(
     connection: Any, native: pulsemq.sync.Client, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue = Queue("q")(connection.default_channel)
-    connection.Producer().publish("early", routing_key="q", headers={"task": "t", "id": "id-1"})
-    assert "task id-1 will not run" in caplog.text
+    with pytest.raises(NotFound, match="no queue for the routing key 'q'; declare the task's queue"):
+        connection.Producer().publish("early", routing_key="q", headers={"task": "t"})
     native.admin.create_queue(topic_of(queue))
     connection.Producer().publish("late", routing_key="q", headers={"task": "t"}, option=object())
     assert receive(connection, [queue], 1)[0].payload == "late"

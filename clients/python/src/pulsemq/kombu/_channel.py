@@ -229,7 +229,7 @@ class Channel(StdChannel):  # type: ignore[misc]
         try:
             self._run(partial(_unless_unreachable, publish) if urgent else publish, timeout=seconds)
         except NotFound as e:
-            if not self.events["basic_return"]:
+            if not (mandatory and self.events["basic_return"]):
                 raise
             for on_return in list(self.events["basic_return"]):
                 on_return(e, exchange, routing_key, self._message(message))

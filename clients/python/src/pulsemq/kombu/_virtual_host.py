@@ -10,7 +10,6 @@ from amqp.exceptions import ChannelError, NotFound, PreconditionFailed
 
 from pulsemq._cluster import Place
 from pulsemq._create_queue import topic_exists
-from pulsemq._tasks import log
 from pulsemq.client import Client
 from pulsemq.errors import Code, Error, Refused
 from pulsemq.kombu._caller import Caller
@@ -272,15 +271,15 @@ class VirtualHost:
             del self.private[name]
 
     async def publish(self, message: Envelope, headers: dict[str, bytes], mandatory: bool) -> None:
-        """Store a message in every queue that it is routed to."""
+        """Store a message in every queue that it is routed to. A task must have at least one."""
         exchange, key = message.exchange, message.routing_key
         queues, private = await (self._route(message) if exchange else self._address(message))
         if not queues and not (private if exchange else key in self.private):
             problem = f"exchange {exchange!r} has no queue for the routing key {key!r}"
+            if message.is_task:
+                raise NotFound(f"{problem}; declare the task's queue, or correct its route")
             if mandatory:
                 raise NotFound(problem)
-            if message.is_task:
-                log.warning("task %s will not run: %s", message.headers.get("id"), problem)
         sends = [self._send_to_queue(queue, message, headers) for queue in queues]
         if private:
             sends.append(self._send_to_exchange(message, headers))
