@@ -1,5 +1,6 @@
 """Record batches, codecs and keys, held to the golden vectors."""
 
+import sys
 import json
 from hashlib import sha256
 from pathlib import Path
@@ -104,6 +105,21 @@ def test_frames_of_the_reference_libraries() -> None:
         _, digest, codec = file.name.split(".")
         content = _codec.decompress(_codec.NUMBERS[codec], file.read_bytes())
         assert sha256(content).hexdigest().startswith(digest), file.name
+
+
+def test_zstd_needs_no_extra(
+    monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
+) -> None:
+    monkeypatch.setitem(sys.modules, "zstandard", None)
+    _codec._zstd.cache_clear()
+    request.addfinalizer(_codec._zstd.cache_clear)
+    test_codecs("zstd")
+    test_frames_of_the_reference_libraries()
+    frame = _codec.compress("zstd", bytes(1000))
+    large_window = bytes.fromhex("28b52ffd0090010000")  # an empty frame that declares 256 MiB
+    for invalid in frame[:-1], frame + b"junk", large_window:
+        with pytest.raises(Malformed):
+            _codec.decompress(_codec.NUMBERS["zstd"], invalid)
 
 
 def test_numbers_of_every_width() -> None:

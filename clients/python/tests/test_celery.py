@@ -211,7 +211,8 @@ def test_a_restored_queue_needs_no_optional_codec(
     with contextlib.closing(Deployment(broker.address, tmp_path)) as site:
         site.app.send_task("note", ["restored" * 100], ignore_result=True)
     pulsectl("--brokers", broker.address, "backup", backup)
-    (tmp_path / "zstandard.py").write_text("raise ImportError")
+    for module in "zstandard", "_zstd":  # the second one is behind compression.zstd
+        (tmp_path / f"{module}.py").write_text("raise ImportError")
     monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
     with Broker() as new, contextlib.closing(Deployment(new.address, tmp_path)) as site:
         pulsectl("--brokers", new.address, "restore", backup)

@@ -2,6 +2,7 @@
 
 import importlib
 import zlib
+from functools import cache
 from typing import Any, Literal
 
 from pulsemq._wire import Data, Malformed
@@ -13,6 +14,7 @@ NUMBERS: dict[str, int] = {name: number for number, name in enumerate(NAMES)}
 
 # A few bytes can decompress to a very large number of them.
 _DECOMPRESSED_MAX = 128 << 20
+_ZSTD_WINDOW_LOG_MAX = 27
 
 _XERIAL = b"\x82SNAPPY\x00"
 _XERIAL_BLOCK_BYTES = 32 << 10
@@ -23,6 +25,15 @@ def _library(codec: str, module: str, package: str) -> Any:
         return importlib.import_module(module)
     except ImportError as e:
         raise ImportError(f"compression {codec} requires the {package} package") from e
+
+
+@cache  # a failed import is slow
+def _zstd() -> Any:
+    """Return the zstandard package, or else the standard module, which a Python build may lack."""
+    try:
+        return importlib.import_module("zstandard")
+    except ImportError:
+        return _library("zstd", "compression.zstd", "zstandard")
 
 
 def require(codec: str) -> None:
@@ -51,7 +62,7 @@ def compress(codec: str, data: bytes) -> bytes:
             )
         )
     if codec == "zstd":
-        return bytes(_library(codec, "zstandard", "zstandard").ZstdCompressor().compress(data))
+        return bytes(_zstd().compress(data))
     return data
 
 
@@ -69,8 +80,11 @@ def decompress(codec: int, data: Data) -> bytes:
     if name == "lz4":
         lz4 = _library(name, "lz4.frame", "lz4")
         return _members(bytes(data), lz4.LZ4FrameDecompressor, RuntimeError)
-    zstd = _library(name, "zstandard", "zstandard")
-    reader = zstd.ZstdDecompressor(max_window_size=1 << 27).stream_reader(
+    zstd = _zstd()
+    if zstd.__name__ == "compression.zstd":
+        options = {zstd.DecompressionParameter.window_log_max: _ZSTD_WINDOW_LOG_MAX}
+        return _members(bytes(data), lambda: zstd.ZstdDecompressor(options=options), zstd.ZstdError)
+    reader = zstd.ZstdDecompressor(max_window_size=1 << _ZSTD_WINDOW_LOG_MAX).stream_reader(
         bytes(data), read_across_frames=True
     )
     try:

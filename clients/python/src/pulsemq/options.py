@@ -49,7 +49,7 @@ class ConnectOptions(TypedDict, total=False):
 
 class ProducerOptions(TypedDict, total=False):
     compression: Compression
-    """The codec for batches. snappy, lz4 and zstd require the extra of the same name."""
+    """The codec for batches. snappy and lz4 require the extra of the same name."""
     linger: float
     """How long a batch may wait for more messages.
 
