@@ -1,7 +1,7 @@
 """Record batches, codecs and keys, held to the golden vectors."""
 
-import sys
 import json
+import sys
 from hashlib import sha256
 from pathlib import Path
 from typing import Any

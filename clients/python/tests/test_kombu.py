@@ -715,7 +715,7 @@ def test_a_task_reaches_a_queue_that_only_an_operator_created(
     connection: Any, native: pulsemq.sync.Client, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue = Queue("q")(connection.default_channel)
-    with pytest.raises(NotFound, match="no queue for the routing key 'q'; declare the task's queue"):
+    with pytest.raises(NotFound, match="no queue for the routing key 'q'; declare"):
         connection.Producer().publish("early", routing_key="q", headers={"task": "t"})
     native.admin.create_queue(topic_of(queue))
     connection.Producer().publish("late", routing_key="q", headers={"task": "t"}, option=object())

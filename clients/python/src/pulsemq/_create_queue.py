@@ -114,7 +114,10 @@ async def complete(
         if key not in have or _normal(key, value) != _normal(key, have[key])
     }
     lacks_dead = not have.get(_DEAD_LETTER_TOPIC)
-    counts = ("partitions", len(topic.partitions), partitions), ("replicas", topic.replicas, replicas)
+    counts = (
+        ("partitions", len(topic.partitions), partitions),
+        ("replicas", topic.replicas, replicas),
+    )
     fixed = [f"{what} is {n}, not {wanted}" for what, n, wanted in counts if wanted not in (0, n)]
     settings = [
         f"{key} is {have.get(key)!r}, not {value!r}"

@@ -2,7 +2,6 @@
 
 import asyncio
 import atexit
-import os
 from collections.abc import Callable
 from time import monotonic
 
