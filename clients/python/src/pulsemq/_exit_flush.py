@@ -7,6 +7,7 @@ from time import monotonic
 
 from pulsemq._cluster import Cluster
 from pulsemq._tasks import spawn, within
+from pulsemq._unreported import raise_together
 from pulsemq.errors import SendsFailed
 from pulsemq.producer import Producer
 
@@ -81,5 +82,4 @@ def _flush_stopped_loops() -> None:
             flush.at_exit()
         except SendsFailed as e:
             failures.append(e)
-    if failures:
-        raise ExceptionGroup("the program exited with unsent messages", failures)
+    raise_together(failures)

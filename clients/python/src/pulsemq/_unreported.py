@@ -81,3 +81,9 @@ class FailedMessages:
         self._indexes.difference_update(indexes)
         if count := before - len(self._indexes):
             self._unreported.remove(self._error, count)
+
+
+def raise_together(failures: list[SendsFailed]) -> None:
+    """Raise one error for several clients. An exit handler doesn't print an exception group."""
+    if failures:
+        raise SendsFailed(sum(failed.count for failed in failures), failures[0].__cause__)

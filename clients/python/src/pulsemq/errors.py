@@ -135,6 +135,8 @@ class SendsFailed(Error):
         count: The number of messages.
     """
 
+    __cause__: Exception
+
     def __init__(self, count: int, first: Exception) -> None:
         messages = "1 message" if count == 1 else f"{count} messages"
         super().__init__(f"failed to send {messages}: {text_of(first)}")

@@ -31,6 +31,7 @@ from pulsemq._row import LazyRecord
 from pulsemq._send_future import BatchFuture, SendFuture
 from pulsemq._tasks import keeping, spawn
 from pulsemq._threads import relay
+from pulsemq._unreported import raise_together
 from pulsemq.delivery import Observer
 from pulsemq.errors import Closed, SendsFailed
 from pulsemq.message import Message, Messages, _encode, _Encoded
@@ -670,8 +671,7 @@ def _flush_at_exit() -> None:
             client._loop.callbacks.wait(30)
             if failed := client._loop.call(client._client._cluster.unreported.peek):
                 failures.append(failed)
-    if failures:
-        raise ExceptionGroup("the program exited with unsent messages", failures)
+    raise_together(failures)
 
 
 def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:
