@@ -73,7 +73,8 @@ def test_the_linger_ends_early(cause: str) -> None:
         producer = await stall(client.producer(linger=0.01, batch_records=2), nodes, 4)
         await submit(producer, 0)
         if cause in ("flush", "close"):
-            await getattr(producer, cause)()
+            with pytest.raises(SendsFailed, match="4 messages"):  # the stalled ones
+                await getattr(producer, cause)()
         else:
             await producer.submit("t", bytes(1 if cause == "records" else 300_000), partition=0)
         assert (await requests(nodes))[0] == (0, 0)

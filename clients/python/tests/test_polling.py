@@ -236,7 +236,7 @@ def test_a_private_queue_reads_past_expired_messages() -> None:
 @pytest.mark.parametrize(
     ("evidence", "wanted"), [("none", {}), ("commit", {0: 1, 1: 0}), ("offset", {0: 0})]
 )
-def test_manual_commits_store_the_start_only_in_a_group_that_commits(
+def test_without_commit_start_only_a_group_that_commits_stores_its_start(
     evidence: str, wanted: dict[int, int]
 ) -> None:
     def fetch_offsets(_: int, request: FetchOffsetsRequest) -> object:
@@ -249,7 +249,9 @@ def test_manual_commits_store_the_start_only_in_a_group_that_commits(
         serve_group(nodes, 2)
         Logs(nodes, 2).append(0)
         nodes.handlers[FetchOffsetsRequest] = fetch_offsets
-        async with client.group_consumer("g", "t", start="latest", commit_interval=None) as group:
+        async with client.group_consumer(
+            "g", "t", start="latest", commit_interval=None, commit_start=False
+        ) as group:
             await group.poll()
             await asyncio.sleep(2)
             if evidence == "commit":
@@ -270,7 +272,9 @@ def test_the_stored_start_is_not_after_a_seek() -> None:
             nodes.handlers[kind] = lambda *_: SimpleNamespace(items=[found, found])
         for _ in range(3):
             logs.append(0)
-        group = client.group_consumer("g", "t", start="latest", commit_interval=None)
+        group = client.group_consumer(
+            "g", "t", start="latest", commit_interval=None, commit_start=False
+        )
         await group.begin()
         await asyncio.sleep(0.1)
         await group.seek("t", 0, 1)

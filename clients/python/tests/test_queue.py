@@ -87,7 +87,8 @@ async def test_create_queue_rejects_or_applies_a_changed_setting(client: pulsemq
     config = {
         "queue.backoff.ms": "60000ms, 1h30m",
         "retention.bytes": "1024MB",
-        "retention.ms": "-1",
+        "retention.ms": "unlimited",
+        "flush.ms": "5000us",
         "queue.groups": "policy, other",
     }
     await client.admin.create_queue("policy", 1, config=config)

@@ -25,8 +25,9 @@ _DEFAULTS = {"queue.max.deliveries": "10", "queue.backoff.ms": "1s,10s,1m,5m,15m
 # A cluster with an old feature level rejects these.
 _NEWER_DEFAULTS = {"queue.backoff.jitter.percent": "20", "retention.unfinished": "reject-producers"}
 _DEAD_LETTER_TOPIC, _DEAD_CONFIG = "dead.letter.topic", {"retention.ms": "30d"}
+_MILLISECONDS = {"": 1, "ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 _UNITS = {
-    "ms": {"": 1, "ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000},
+    "ms": {"ns": 1, "us": 1000} | {unit: ms * 10**6 for unit, ms in _MILLISECONDS.items()},
     "bytes": {"": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40},
 }
 _POLL_SECONDS = 0.02
@@ -150,7 +151,7 @@ def _normal(key: str, value: str) -> object:
     parsed = [re.findall(r"(\d*)(\D*)", item)[:-1] for item in items]
     if all(number and unit in units for parts in parsed for number, unit in parts) and all(parsed):
         return [sum(int(number) * units[unit] for number, unit in parts) for parts in parsed]
-    return "unlimited" if value == "-1" else re.sub(r"\s", "", value)
+    return value
 
 
 async def list_group(admin: Admin, group: str, name: str) -> None:
