@@ -24,7 +24,6 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         Ok(())
     };
     let outcome = tokio::try_join!(group.handle(bill), shut_down);
-    client.close().await; // commits the finished messages, even after a failure
-    outcome?;
-    Ok(())
+    let closed = client.close().await; // commits the finished messages, even after a failure
+    Ok(outcome.and(closed)?)
 }

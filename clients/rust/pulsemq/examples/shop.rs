@@ -69,6 +69,5 @@ async fn main() -> Result<()> {
         println!("replayed the email to {customer}");
     }
     mail(&client, &["anna", "bert"], 1).await?;
-    client.close().await;
-    Ok(())
+    client.close().await
 }

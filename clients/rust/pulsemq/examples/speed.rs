@@ -40,7 +40,7 @@ async fn keyed(client: Client, topic: &str, count: usize, value: Vec<u8>) -> Res
         for key in keys {
             producer.submit(Message::new(topic, &value).key(&key.to_string())).await?;
         }
-        assert_eq!(producer.flush().await, 0, "some messages were not stored");
+        producer.flush().await?;
     }
     println!("keyed {}", began.elapsed().as_secs_f64());
     Ok(())
@@ -67,7 +67,7 @@ async fn latency(client: Client, topic: &str, count: usize, mut value: Vec<u8>) 
         value[..8].copy_from_slice(&began.elapsed().as_secs_f64().to_be_bytes());
         producer.submit(Message::new(topic, &value).key(&key.to_string())).await?;
     }
-    assert_eq!(producer.flush().await, 0, "some messages were not stored");
+    producer.flush().await?;
     let mut times = receiving.await??;
     times.sort_by(f64::total_cmp);
     println!("latency {}", times[times.len() / 2]);
@@ -111,7 +111,7 @@ async fn peaks(client: Client, topic: &str, count: usize, value: Vec<u8>) -> Res
     for _ in 0..count {
         producer.submit(Message::new(topic, &value)).await?;
     }
-    assert_eq!(producer.flush().await, 0, "some messages were not stored");
+    producer.flush().await?;
     println!("produce {}", began.elapsed().as_secs_f64());
 
     let began = Instant::now();

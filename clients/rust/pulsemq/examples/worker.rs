@@ -30,6 +30,6 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         Ok(())
     };
     tokio::try_join!(worker.handle_typed(Json, send_email), shut_down)?;
-    client.close().await;
+    client.close().await?;
     Ok(())
 }

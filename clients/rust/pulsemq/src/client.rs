@@ -18,7 +18,7 @@ use crate::{Error, Transaction, TransactionOptions};
 /// The client runs on the tokio runtime that connected it. Once that runtime has shut down, every
 /// call fails with [`ErrorKind::Closed`](crate::ErrorKind::Closed).
 #[derive(Clone)]
-pub struct Client(Arc<Cluster>);
+pub struct Client(pub(crate) Arc<Cluster>);
 
 impl Client {
     /// Connects to a cluster. The address is `mq://host:port,host:port`, or `mqs://` for TLS. One
@@ -145,14 +145,19 @@ impl Client {
 
     /// Closes the client's producers and consumers within 30 seconds, and then its connections. It
     /// does not wait for running jobs; close a consumer first if you need that.
-    pub async fn close(&self) {
-        self.close_within(CLOSE_TIMEOUT).await;
+    ///
+    /// # Errors
+    ///
+    /// Fails as [`Producer::flush`] does, for all of the client's producers, even dropped ones.
+    pub async fn close(&self) -> Result<()> {
+        self.close_within(CLOSE_TIMEOUT).await
     }
 
     /// Closes the client like [`close`](Self::close), with a custom timeout.
-    pub async fn close_within(&self, timeout: Duration) {
+    pub async fn close_within(&self, timeout: Duration) -> Result<()> {
         self.0.lifetime.close(timeout).await;
         self.0.close();
+        self.0.failures.report()
     }
 }
 

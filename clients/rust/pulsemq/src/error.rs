@@ -43,6 +43,12 @@ pub enum ErrorKind {
     OutcomeUnknown,
     /// A consumer group's handler failed or panicked. The error's `source` is the handler's error.
     Handler,
+    /// A flush or close found failed sends whose errors nobody has received. The error's
+    /// [`reason`](Error::reason) is the first cause.
+    SendsFailed {
+        /// The number of those sends.
+        count: usize,
+    },
 }
 
 /// The effect of an error on one partition. The other partitions are still being read.
@@ -112,7 +118,7 @@ impl Error {
             ErrorKind::Refused(code) => code.info().is_some_and(|(_, again, _)| again),
             ErrorKind::Closed | ErrorKind::Unreadable | ErrorKind::Invalid => false,
             ErrorKind::Undecodable | ErrorKind::Reply | ErrorKind::OutcomeUnknown => false,
-            ErrorKind::Handler => false,
+            ErrorKind::Handler | ErrorKind::SendsFailed { .. } => false,
             _ => true,
         }
     }
@@ -140,7 +146,8 @@ impl Error {
         self.notice.as_deref()
     }
 
-    /// Returns why a transaction was aborted, or why its outcome is unknown.
+    /// Returns why a transaction was aborted or has an unknown outcome, or the first cause of
+    /// [`ErrorKind::SendsFailed`].
     pub fn reason(&self) -> Option<&Error> {
         self.reason.as_deref()
     }

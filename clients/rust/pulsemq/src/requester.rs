@@ -71,7 +71,9 @@ impl Requester {
             ..Default::default()
         };
         let replies = Consumer::open(cluster, &[reply_topic], options, true).await?;
-        let (producer, inbox) = (Producer::new(cluster, Default::default())?, Arc::default());
+        // A request that has timed out has already reported the failure of its send.
+        let producer = Producer::new(cluster, Default::default())?.unreported();
+        let inbox = Arc::default();
         let _reading = cluster.spawn(read(Reader::clone(&replies), Arc::clone(&inbox)));
         Ok(Self { cluster: cluster.clone(), producer, replies, inbox, _reading })
     }

@@ -90,7 +90,7 @@ async fn the_readme_worker_retries_and_dead_letters() -> Result<()> {
     let mut dead = client.consumer(&["emails.dead"], Default::default()).await?;
     let watch = async {
         let failed = next(&mut dead).await;
-        client.close().await;
+        client.close().await?;
         failed
     };
     let (worked, failed) = tokio::join!(work(&client), watch);

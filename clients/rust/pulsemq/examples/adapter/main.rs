@@ -126,7 +126,10 @@ async fn administer(admin: Admin, verb: &str, f: &Fields) -> Result<String> {
 async fn submit(producer: &Producer, taken: &mut Vec<Result<Delivery>>, f: &Fields) {
     for value in f.text("values").split(',') {
         let (key, value) = (decode(f.text("key")), decode(value));
-        taken.push(producer.submit(f.message(key.as_deref(), value.as_deref())).await);
+        let delivery = producer.submit(f.message(key.as_deref(), value.as_deref())).await;
+        if f.get("unobserved") != Some(true) {
+            taken.push(delivery);
+        }
     }
 }
 
@@ -175,14 +178,17 @@ fn settle(last: &mut Option<QueueMessage>, f: &Fields) -> Settling {
 }
 
 async fn call(name: &str, verb: &str, f: &Fields) -> Result<String> {
-    let timeout = f.time("timeout").unwrap_or_default();
+    let (timeout, untimed) = (f.time("timeout").unwrap_or_default(), f.time("timeout").is_none());
     match (&*find(name), verb) {
-        (Object::Client(client), "close") => client.close_within(timeout).await,
+        (Object::Client(client), "close") if untimed => client.close().await?,
+        (Object::Client(client), "close") => client.close_within(timeout).await?,
         (Object::Client(_), "mark_memory") => bulk::mark_memory(),
         (Object::Client(_), "retained_memory") => return Ok(bulk::retained_memory()),
         (Object::Client(client), "request") => return handlers::request(client, f).await,
         (Object::Client(client), _) => return administer(client.admin(), verb, f).await,
-        (Object::Producer(producer, _), "close") => _ = producer.close_within(timeout).await,
+        (Object::Producer(producer, _), "close") if untimed => producer.close().await?,
+        (Object::Producer(producer, _), "close") => producer.close_within(timeout).await?,
+        (Object::Producer(producer, _), "flush") => producer.flush().await?,
         (Object::Producer(p, taken), "submit") => submit(p, &mut *taken.lock().await, f).await,
         (Object::Producer(_, taken), _) => {
             return Ok(results(taken.lock().await.split_off(0)).await);

@@ -16,6 +16,7 @@ use super::silence::Silence;
 use super::{Connection, Role, TriedLeader};
 use crate::error::{check, exactly};
 use crate::lifetime::{Lifetime, OnShutdown};
+use crate::produce::ClientFailures;
 use crate::protocol::{self, *};
 use crate::records::partition_for;
 use crate::transaction::Names;
@@ -88,6 +89,7 @@ pub struct Cluster {
     pub runtime: Handle,
     pub lifetime: Lifetime,
     pub names: Names,
+    pub failures: ClientFailures,
     pub(super) dialer: Arc<Dialer>,
     pub(super) silence: Watched<Silence>,
     /// Notified when a partition gets a newer leader.
@@ -112,6 +114,7 @@ impl Cluster {
             runtime,
             lifetime,
             names,
+            failures: ClientFailures::default(),
             dialer,
             silence,
             moved,

@@ -10,6 +10,7 @@ use tokio::sync::mpsc;
 
 use super::Cluster;
 use super::connection::{ANSWER, ERROR, MAGIC, decode, encode, frame};
+use crate::ConnectOptions;
 use crate::protocol::*;
 use crate::waiting::{Task, Watched};
 
@@ -74,11 +75,15 @@ pub struct Fake(pub Arc<Watched<State>>);
 impl Fake {
     /// Returns a cluster in which node 1 leads all partitions, and a client that is connected to it.
     pub async fn start(partitions: usize) -> (Self, Arc<Cluster>) {
+        Self::start_with(partitions, Default::default()).await
+    }
+
+    pub async fn start_with(partitions: usize, options: ConnectOptions) -> (Self, Arc<Cluster>) {
         let fake = Self::default();
         let partition = MetadataPartition { leader: 1, leader_epoch: 1, ..Default::default() };
         fake.0.lock().partitions = vec![partition; partitions];
         fake.0.lock().features.push("attributes".into());
-        let cluster = Cluster::new(vec![("fake".into(), 1)], Default::default());
+        let cluster = Cluster::new(vec![("fake".into(), 1)], options);
         _ = cluster.dialer.fake.set(fake.clone());
         cluster.topic("t").await.unwrap();
         (fake, cluster)

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::delivery::Outcome;
+use super::delivery::{Outcome, Part};
+use super::failures::ProducerFailures;
 use super::linger::Gate;
 use crate::net::Topic;
 use crate::records::{Batch, Builder, Numbers};
@@ -66,8 +67,8 @@ pub struct Buffer {
     pub gate: Gate,
     pub messages: usize,
     pub last_batch: u64,
-    pub held: usize,   // bytes
-    pub failed: usize, // records, since the last flush
+    pub held: usize, // bytes
+    pub failures: Arc<ProducerFailures>,
     pub closed: Option<crate::Error>,
     /// Every batch with its queue, the oldest first.
     pub pending: BTreeMap<BatchId, usize>,
@@ -91,15 +92,16 @@ impl Buffer {
             return false;
         };
         let (first, count) = (batch.id.1, batch.records.count);
-        if let Err(e) = result {
+        let failed = result.as_ref().err().map(|e| {
             log::warn!("{e}; send to topic {:?} failed (messages: {count})", name.topic);
-            self.failed += count;
-        }
+            Box::new(self.failures.add_batch(count, e))
+        });
         *last_bytes = batch.records.size();
         self.messages -= count;
         self.pending.remove(&batch.id);
         self.held -= batch.records.size();
-        batch.outcome.update(|parts| parts.push((first..first + count, result.clone())));
+        let part = Part { range: first..first + count, first: result.clone(), failed };
+        batch.outcome.update(|parts| parts.push(part));
         true
     }
 

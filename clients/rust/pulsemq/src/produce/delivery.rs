@@ -5,23 +5,39 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use super::failures::FailedBatch;
 use crate::waiting::{Ticket, Watched};
 use crate::{Result, Stored};
 
-/// What became of the records of one batch, which share it: ranges of them, each with the result of
-/// its first record. Each duplicate has a range of its own, before that of its batch.
-pub type Outcome = Watched<Vec<(Range<usize>, Result<Stored>)>>;
+/// The results of one batch, which its records share. Each duplicate has a part of its own, before
+/// that of its batch.
+pub type Outcome = Watched<Vec<Part>>;
+
+/// A range of a batch's records, with the result of the first one.
+pub struct Part {
+    pub range: Range<usize>,
+    pub first: Result<Stored>,
+    pub failed: Option<Box<FailedBatch>>,
+}
 
 /// A future for the result of a buffered message. The message is sent whether or not you await it.
+/// If it fails and you don't await it, the next flush or close fails.
 pub struct Delivery {
     outcome: Arc<Outcome>,
     index: usize,
     ticket: Ticket,
+    /// An interceptor only traces an error, so a flush must still report it.
+    for_interceptor: bool,
 }
 
 impl Delivery {
     pub(super) fn new(outcome: &Arc<Outcome>, index: usize) -> Self {
-        Self { outcome: outcome.clone(), index, ticket: Ticket::default() }
+        Self { outcome: outcome.clone(), index, ticket: Ticket::default(), for_interceptor: false }
+    }
+
+    pub(super) fn for_interceptor(mut self) -> Self {
+        self.for_interceptor = true;
+        self
     }
 }
 
@@ -41,12 +57,16 @@ impl Future for Delivery {
     type Output = Result<Stored>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let Self { outcome, index, ticket } = self.get_mut();
+        let Self { outcome, index, ticket, for_interceptor } = self.get_mut();
         let mut parts = outcome.lock();
-        let Some((range, first)) = parts.iter().find(|part| part.0.contains(index)) else {
+        let Some(part) = parts.iter_mut().find(|part| part.range.contains(index)) else {
             return parts.pending(ticket, cx);
         };
-        let (first, behind) = (first.clone()?, (*index - range.start) as i64);
-        Poll::Ready(Ok(Stored { offset: first.offset.map(|base| base + behind), ..first }))
+        let position = *index - part.range.start;
+        if let (Some(failed), false) = (&mut part.failed, *for_interceptor) {
+            failed.receive(position);
+        }
+        let first = part.first.clone()?;
+        Poll::Ready(Ok(Stored { offset: first.offset.map(|base| base + position as i64), ..first }))
     }
 }

@@ -2,6 +2,9 @@
 
 mod buffer;
 mod delivery;
+mod failures;
+#[cfg(test)]
+mod flush_tests;
 mod linger;
 mod producer;
 mod sender;
@@ -10,4 +13,5 @@ mod tests;
 mod timers;
 
 pub use delivery::Delivery;
+pub use failures::ClientFailures;
 pub use producer::Producer;

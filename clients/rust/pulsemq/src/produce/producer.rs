@@ -68,6 +68,7 @@ impl Producer {
         let (buffer, identity, busy, full) = Default::default();
         let shared =
             Arc::new(Shared { cluster: cluster.clone(), options, buffer, identity, busy, full });
+        shared.buffer.lock().failures = cluster.failures.add_producer().into();
         let (ending, orphan) = (shared.clone(), shared.clone());
         let timers = cluster.spawn(timers::run(shared.clone()));
         let fail = move |e| {
@@ -86,6 +87,12 @@ impl Producer {
             drop(timers);
         });
         Ok(Self { shared, lifetime: lifetime.into(), partitioner: None })
+    }
+
+    /// Keeps the producer's failures out of the client's close.
+    pub(crate) fn unreported(self) -> Self {
+        self.shared.buffer.lock().failures = Arc::default();
+        self
     }
 
     /// Sets the function that chooses the partition of messages that do not specify one. It gets the
@@ -134,7 +141,7 @@ impl Producer {
         };
         let taken = self.admit(&mut message).await;
         for callback in callbacks {
-            let taken = taken.clone();
+            let taken = taken.clone().map(Delivery::for_interceptor);
             cluster.runtime.spawn(async { callback(async { taken?.await }.await) });
         }
         taken
@@ -305,22 +312,32 @@ impl Producer {
         Some(queue)
     }
 
-    /// Sends lingering batches, waits for the results of all messages sent so far, and returns how
-    /// many failed since the last flush.
-    pub async fn flush(&self) -> usize {
-        let last = self.shared.buffer.lock().end_lingers();
-        let done = |b: &Buffer| b.pending.keys().next().is_none_or(|oldest| oldest.0 > last);
-        self.shared.buffer.wait(|b| done(b).then(|| std::mem::take(&mut b.failed))).await
+    /// Sends lingering batches, and waits for the results of all messages sent so far.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`ErrorKind::SendsFailed`] if a send has failed and nobody has received its
+    /// error by awaiting it. Each failure is reported once.
+    pub async fn flush(&self) -> Result<()> {
+        let buffer = &self.shared.buffer;
+        let last = buffer.lock().end_lingers();
+        buffer.until(|b| b.pending.keys().next().is_none_or(|oldest| oldest.0 > last)).await;
+        tokio::task::yield_now().await; // lets the tasks that await a send receive its error first
+        buffer.lock().failures.report()
     }
 
-    /// Stops accepting messages, flushes, and returns how many failed since the last flush.
-    /// Messages that are still unacknowledged after 30 seconds fail.
-    pub async fn close(&self) -> usize {
+    /// Stops accepting messages and flushes. Messages that are still unacknowledged after 30
+    /// seconds fail.
+    ///
+    /// # Errors
+    ///
+    /// Fails as [`flush`](Self::flush) does.
+    pub async fn close(&self) -> Result<()> {
         self.close_within(CLOSE_TIMEOUT).await
     }
 
     /// Closes the producer like [`close`](Self::close), with a custom timeout.
-    pub async fn close_within(&self, timeout: Duration) -> usize {
+    pub async fn close_within(&self, timeout: Duration) -> Result<()> {
         self.lifetime.close(timeout).await;
         self.flush().await
     }

@@ -8,6 +8,7 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::buffer::{BatchId, Buffer};
+use super::delivery::Part;
 use super::producer::Shared;
 use crate::net::{Answer, Connection, Place, Role, Topic};
 use crate::outage::Outage;
@@ -235,7 +236,8 @@ impl Sender<'_> {
         if let Some((dropped, batch)) = dropped.zip(buffer.batch(self.queue, id)) {
             batch.outcome.lock().extend(dropped.duplicates.iter().map(|known| {
                 let (index, offset) = (id.1 + known.position as usize, Some(known.offset));
-                (index..index + 1, Ok(Stored { offset, duplicate: true, ..stored }))
+                let first = Ok(Stored { offset, duplicate: true, ..stored });
+                Part { range: index..index + 1, first, failed: None }
             }));
         }
         buffer.finish(self.queue, |batch| batch.id == id, &Ok(stored));

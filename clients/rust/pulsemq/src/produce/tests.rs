@@ -75,7 +75,7 @@ async fn keyed_messages_are_batched_and_a_lone_message_does_not_wait() {
                 sleep(MS).await;
             }
         }
-        assert_eq!(test.producer.flush().await, 0);
+        test.producer.flush().await.unwrap();
     };
     tokio::select! { () = serve => {}, () = send => {} }
     println!("{requests} requests for {MESSAGES} messages");

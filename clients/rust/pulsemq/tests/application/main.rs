@@ -42,6 +42,7 @@ fn calls_fail_once_the_runtime_of_their_client_is_gone() -> Outcome {
     first.block_on(producer.send(message()))?;
     let job = first.block_on(worker.recv()).unwrap()?;
     let unsent = first.block_on(producer.submit(message()))?;
+    drop(first.block_on(producer.submit(message()))?);
     drop(first);
 
     let calls = async {
@@ -63,8 +64,8 @@ fn calls_fail_once_the_runtime_of_their_client_is_gone() -> Outcome {
             let e = e.reason().unwrap_or(&e);
             assert!(e.kind() == ErrorKind::Closed && e.to_string().contains("runtime"), "{i}: {e}");
         }
-        assert_eq!(producer.close().await, 1);
-        client.close().await;
+        assert_eq!(producer.close().await.unwrap_err().kind(), ErrorKind::SendsFailed { count: 1 });
+        client.close().await?;
         Ok(())
     };
     runtime()?.block_on(async { tokio::time::timeout(PATIENCE, calls).await? })
