@@ -126,8 +126,8 @@ impl Group {
         Ok(())
     }
 
-    /// Stores the start positions once a group with manual commits is known to commit. Otherwise,
-    /// a partition's next owner would start at a later "latest".
+    /// Stores the start positions that the fetchers of a group with manual commits have left.
+    /// Otherwise, a partition's next owner would start at a later "latest".
     async fn store_starts(self: Arc<Self>) {
         let mut outage = Outage::new(format!("storing the start of group {:?}", self.name));
         loop {
@@ -143,7 +143,7 @@ impl Group {
 
     pub fn unstored_starts(&self) -> Vec<Commit> {
         let (state, mut commits) = (self.state().lock(), Vec::new());
-        if !state.commits {
+        if !(state.commits || state.commit_start) {
             return commits;
         }
         for (id, p) in &state.partitions {

@@ -137,10 +137,11 @@ impl Fetcher<'_> {
                 p.acks = Acks::starting_at(self.next.offset);
             })?;
             // After a crash, the next member would choose a later start and skip messages.
-            let auto_commit = self.state()?.auto_commit;
-            if auto_commit && options.start != Start::Earliest {
-                self.try_commit(self.next.offset).await?;
-            } else if options.start == Start::Latest && !self.try_commit(self.next.offset).await? {
+            let commit_start = self.state()?.commit_start;
+            if options.start != Start::Earliest
+                && !self.try_commit(self.next.offset, commit_start).await?
+                && !self.state()?.auto_commit
+            {
                 self.partition(|p| p.unstored_start = Some(self.next.offset))?;
                 self.shared.starts_due.notify_one();
             }
@@ -162,7 +163,9 @@ impl Fetcher<'_> {
         if found.error.code != Code::OFFSET_OUT_OF_RANGE {
             check(&found.error)?;
         }
-        if found.committed >= 0 {
+        // An offset may be only a stored start, which doesn't show that the application commits.
+        let stores_start = self.shared.options.start != Start::Earliest && self.state()?.commit_start;
+        if found.committed >= 0 && !stores_start {
             self.shared.note_commit(&mut *self.state()?);
         }
         if self.next.offset < 0 {
@@ -296,9 +299,10 @@ impl Fetcher<'_> {
     }
 
     /// Commits an offset once, unless an earlier message is uncommitted, and returns whether it did.
-    async fn try_commit(&self, offset: i64) -> Result<bool> {
+    /// The group must be known to commit, unless `always` is set.
+    async fn try_commit(&self, offset: i64, always: bool) -> Result<bool> {
         let Shared { cluster, group: Some(group), .. } = self.shared else { return Ok(false) };
-        if !self.state()?.commits {
+        if !(always || self.state()?.commits) {
             return Ok(false);
         }
         let item = self.partition(|p| {
@@ -351,7 +355,7 @@ impl Fetcher<'_> {
             _ => return Err(e.clone()),
         };
         // Without a commit, a program that exits on the error would get it after every restart.
-        if told && offset > self.next.offset && self.try_commit(offset).await? {
+        if told && offset > self.next.offset && self.try_commit(offset, false).await? {
             // The application may close the consumer before it receives the error.
             log::warn!("{}", e.clone().about(self.place.name.clone(), Some(offset)));
         }

@@ -113,7 +113,7 @@ impl GroupConsumer {
         let reader = Reader::new(cluster, Some(name.into()), options.consumer.clone())?;
         reader.0.state.update(|state| {
             state.auto_commit = options.commit_interval.is_some();
-            state.commits = state.auto_commit;
+            (state.commits, state.commit_start) = (state.auto_commit, true);
             state.calls.concurrency = 1;
         });
         let group = Arc::new(Group {
@@ -151,17 +151,11 @@ impl GroupConsumer {
         self
     }
 
-    /// Sets whether a group with manual commits stores its start at the latest message immediately.
-    /// Otherwise, it skips the messages that arrive during a restart before its first commit. By
-    /// default, it doesn't store the start, and warns when it closes without an offset.
+    /// Sets whether a group with manual commits stores its start before its first commit. The
+    /// default is true. Turn it off for a group that never commits and wants only live messages.
     #[must_use]
     pub fn with_commit_start(self, commit_start: bool) -> Self {
-        self.group.state().update(|state| {
-            state.wants_live_only = !commit_start;
-            if commit_start {
-                self.reader.0.note_commit(state);
-            }
-        });
+        self.group.state().lock().commit_start = commit_start;
         self
     }
 

@@ -106,18 +106,6 @@ impl Group {
         _ = timeout(time_to_close(deadline), self.announce(Rebalance::Revoked, &all)).await;
         self.state().update(State::leave);
         self.commit_last(&all, time_to_close(deadline)).await;
-        if self.options.consumer.start == Start::Latest
-            && self.options.commit_interval.is_none()
-            && !self.state().lock().wants_live_only
-            && self.state().lock().partitions.values().any(|p| p.committed == Some(-1))
-        {
-            log::warn!(
-                "group {:?} has no committed offset, so its next consumer starts at the latest \
-                 message and skips those that arrive until then; call with_commit_start(true) to \
-                 store the start, or with_commit_start(false) if that is intended",
-                self.name
-            );
-        }
     }
 }
 

@@ -111,6 +111,7 @@ async fn a_rebalance_does_not_wait_for_a_group_that_reads_only_live_messages() {
     let mut options = manual();
     options.consumer.start = crate::Start::Latest;
     let (broker, group) = FakeGroup::start(1, 0, options).await;
+    let group = group.with_commit_start(false);
     sleep(SECOND).await;
     broker.0.lock().records = 3;
     collect(&group).await;
@@ -191,17 +192,32 @@ async fn a_commit_after_a_close_skips_the_message_of_a_loop_that_exited() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_start_at_the_latest_message_is_stored_or_warned_of() {
-    for commit_start in [Some(true), Some(false), None] {
-        let mut options = manual();
-        options.consumer.start = crate::Start::Latest;
-        let (broker, mut group) = FakeGroup::start(1, 0, options).await;
-        if let Some(commit_start) = commit_start {
-            group = group.with_commit_start(commit_start);
+async fn a_start_is_stored_unless_the_application_turns_that_off() {
+    for start in [crate::Start::Latest, crate::Start::Time(std::time::UNIX_EPOCH)] {
+        for commit_start in [Some(true), Some(false), None] {
+            let mut options = manual();
+            options.consumer.start = start;
+            let (broker, mut group) = FakeGroup::start(1, 0, options).await;
+            if let Some(commit_start) = commit_start {
+                group = group.with_commit_start(commit_start);
+            }
+            sleep(SECOND).await;
+            assert_eq!(broker.0.lock().committed.contains_key(&0), commit_start != Some(false));
+            group.close().await;
+            assert_eq!(test_log::count("commit"), 0);
         }
-        sleep(SECOND).await;
-        assert_eq!(broker.0.lock().committed.contains_key(&0), commit_start == Some(true));
-        group.close().await;
-        assert_eq!(test_log::count("commit_start"), usize::from(commit_start.is_none()));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stored_start_does_not_make_a_rebalance_wait_for_a_commit() {
+    let mut options = manual();
+    options.consumer.start = crate::Start::Latest;
+    let (broker, group) = FakeGroup::start(1, 3, options).await;
+    broker.0.lock().committed.insert(0, 0);
+    collect(&group).await;
+    broker.assign(0..0);
+    sleep(SECOND).await;
+    assert!(broker.has_handed_over());
+    assert_eq!(test_log::count(MOVED), 0);
 }

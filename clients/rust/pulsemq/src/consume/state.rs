@@ -51,7 +51,7 @@ pub struct Partition {
     pub fetching: bool, // it needs buffer space, unlike a partition that waits for pushes
     pub prefetched: Prefetched,
     pub last_returned: i64, // the offset of a record that only a gap separates from `position`
-    pub unstored_start: Option<i64>, // with manual commits, the "latest" offset where it began
+    pub unstored_start: Option<i64>, // with manual commits, the offset where it began
     pub held: bool,         // by the group, which is about to read it or to give it up
     pub fetcher: Option<Task>,
     pub acks: Acks,
@@ -149,11 +149,10 @@ pub struct State {
     pub left: bool,
     pub calls: Calls,
     pub auto_commit: bool,
-    /// Whether the group is known to commit. Until then, the client commits nothing by itself,
-    /// because the application may want only live messages after each start.
+    /// Whether the group is known to commit. Until then, the client commits at most its start.
     pub commits: bool,
-    /// The application has chosen not to store a start at the latest message.
-    pub wants_live_only: bool,
+    /// Whether the group stores its start before it is known to commit.
+    pub commit_start: bool,
     pub session_ends: Option<Instant>,
     /// A transaction did not commit, so the next poll must rewind its partitions.
     pub rewinding: bool,

@@ -297,12 +297,13 @@ async fn a_member_returns_nothing_after_its_session_has_expired() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_manual_group_stores_its_start_only_if_it_has_committed_before() {
+async fn a_group_without_commit_start_stores_its_start_only_if_it_has_committed_before() {
     for other in [-1, 5] {
         let (fake, cluster) = Fake::start(2).await;
         let mut options = GroupOptions { commit_interval: None, ..Default::default() };
         options.consumer.start = crate::Start::Latest;
-        let _group = GroupConsumer::new(&cluster, "g", &["t"], options).unwrap();
+        let group = GroupConsumer::new(&cluster, "g", &["t"], options).unwrap();
+        let _group = group.with_commit_start(false);
         fake.next::<DescribeTopicRequest>().await.reject(Code::INTERNAL);
         fake.assign_all().await;
         for offset in [-1, other] {
