@@ -122,6 +122,9 @@ options! {
         /// The credentials to authenticate with. They are not needed with a client certificate.
         #[cfg(feature = "security")]
         login: Option<crate::Login> = None,
+        /// Whether a token may be sent without TLS to a host other than loopback.
+        #[cfg(feature = "security")]
+        allow_plaintext_token: bool = false,
         /// The interceptors that see every sent and received message.
         interceptors: Vec<Arc<dyn Interceptor>> = Vec::new(),
     }

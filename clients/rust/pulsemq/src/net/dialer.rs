@@ -78,6 +78,8 @@ impl Dialer {
 
     /// Gives the connection. After a failure, and until its back-off is over, it gives that.
     pub async fn connect(self: Arc<Self>, role: Role, address: Address) -> Result<Arc<Connection>> {
+        #[cfg(feature = "security")]
+        super::login::protect_token(&self.options, &address.0)?;
         let key = (role, address);
         {
             let (mut state, now) = (self.state.lock(), Instant::now());

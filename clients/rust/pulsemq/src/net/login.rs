@@ -1,6 +1,7 @@
 //! Logging in: `docs/protocol/auth.md`.
 
 use std::fmt::Display;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use tokio::time::{Instant, Sleep, sleep, sleep_until};
 
 use super::Connection;
 use crate::protocol::AuthRequest;
-use crate::{Code, Error, ErrorKind, Result};
+use crate::{Code, ConnectOptions, Error, ErrorKind, Result};
 
 /// A provider may return a cached token that is about to expire.
 const RENEWAL_DELAY_MIN: Duration = Duration::from_secs(1);
@@ -105,6 +106,21 @@ impl Login {
         }
         Ok(())
     }
+}
+
+/// Fails if a connection to a host would send a token over the network unencrypted.
+pub fn protect_token(options: &ConnectOptions, host: &str) -> Result<()> {
+    if !options.login.as_ref().is_some_and(Login::is_token)
+        || options.tls.is_some()
+        || options.allow_plaintext_token
+        || host.eq_ignore_ascii_case("localhost")
+        || host.parse::<IpAddr>().is_ok_and(|ip| ip.to_canonical().is_loopback())
+    {
+        return Ok(());
+    }
+    Err(ErrorKind::Invalid.because(format!(
+        "the token would be sent to {host} unencrypted: use mqs://, or set allow_plaintext_token"
+    )))
 }
 
 /// Since when the broker has rejected a client's password: "Rejected credentials" in
@@ -252,5 +268,28 @@ async fn only_a_password_that_stays_wrong_is_a_permanent_error() {
         assert!(rejections.note(login, in_between).err().is_none_or(|e| e.temporary()));
         sleep(WRONG_PASSWORD_GRACE / 2).await;
         assert_eq!(rejections.note(login, wrong()).unwrap_err().temporary(), !permanent);
+    }
+}
+
+#[test]
+fn a_token_needs_tls_except_on_loopback() {
+    let login = Some(Login::token(|| async { Ok::<_, Error>(String::new()) }));
+    let token = ConnectOptions { login, ..Default::default() };
+    for host in ["localhost", "LocalHost", "127.0.0.1", "127.8.9.1", "::1"] {
+        protect_token(&token, host).unwrap();
+    }
+    for host in ["mq1", "localhost.example", "127.0.0.1.example", "192.0.2.1", "0.0.0.0", "::"] {
+        let e = protect_token(&token, host).unwrap_err();
+        assert!(!e.temporary() && e.to_string().contains("mqs://, or set allow_plaintext_token"));
+    }
+    let tls = tokio_rustls::rustls::ClientConfig::builder()
+        .with_root_certificates(tokio_rustls::rustls::RootCertStore::empty())
+        .with_no_client_auth();
+    for safe in [
+        ConnectOptions { allow_plaintext_token: true, ..token.clone() },
+        ConnectOptions { tls: Some(crate::Tls(tls.into())), ..token.clone() },
+        ConnectOptions { login: Some(Login::user("anna", "hush")), ..token },
+    ] {
+        protect_token(&safe, "mq1").unwrap();
     }
 }

@@ -256,3 +256,17 @@ async fn a_node_stays_connected_at_its_own_address_or_a_seed() {
         assert_eq!(cluster.dialer.connections(Some(Role::Consume)).len(), 1);
     }
 }
+
+#[cfg(feature = "security")]
+#[tokio::test(start_paused = true)]
+async fn a_token_is_not_sent_unencrypted_to_an_advertised_host() {
+    let login = Some(crate::Login::token(|| async { Ok::<_, crate::Error>(String::new()) }));
+    let ((fake, _), options) =
+        (Fake::start(1).await, crate::ConnectOptions { login, ..Default::default() });
+    let cluster = Cluster::new(vec![("localhost".into(), 1)], options);
+    _ = cluster.dialer.fake.set(fake);
+    let (producer, began) = (Producer::new(&cluster, Default::default()).unwrap(), Instant::now());
+    let e = producer.send(Message::new("t", "")).await.unwrap_err();
+    assert!(e.to_string().starts_with("the token would be sent to fake unencrypted"), "{e}");
+    assert_eq!(began.elapsed(), Duration::ZERO, "the error must not be retried");
+}
