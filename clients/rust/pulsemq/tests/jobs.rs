@@ -26,24 +26,47 @@ async fn soon<T>(work: impl Future<Output = T>) -> T {
 }
 
 #[tokio::test]
-async fn changed_settings_and_missing_topics_are_logged() -> Result<()> {
+async fn a_queue_that_differs_fails_unless_its_settings_are_updated() -> Result<()> {
+    let broker = Broker::start(&[]).unwrap();
+    let admin = Client::connect(broker.address()).await?.admin();
+    admin.create_queue("t", "t", Default::default()).await?;
+    let settings = admin.describe_topic("t").await?.configs;
+    assert!(settings.iter().any(|s| s.value == "reject-producers"));
+    let config = &[("queue.backoff.ms", "60000, 90000"), ("retention.bytes", "1024MiB")];
+    let changed = TopicOptions { config, ..Default::default() };
+    let e = admin.create_queue("t", "t", changed).await.unwrap_err();
+    assert_eq!(e.code(), Code::TOPIC_EXISTS);
+    assert!(config.iter().all(|(_, value)| e.to_string().contains(value)), "{e}");
+    let wider = admin.create_or_update_queue("t", "t", TopicOptions { partitions: 99, ..changed });
+    assert!(wider.await.unwrap_err().to_string().ends_with("not 99"));
+    assert_eq!(admin.describe_topic("t").await?.configs, settings);
+    admin.create_or_update_queue("t", "t", changed).await?;
+    admin.create_queue("t", "t", changed).await
+}
+
+#[tokio::test]
+async fn an_existing_topic_gets_a_dead_letter_topic() -> Result<()> {
+    let broker = Broker::start(&[]).unwrap();
+    let admin = Client::connect(broker.address()).await?.admin();
+    for (name, given, dead) in [("a", None, "a.dead"), ("b", Some("x"), "x"), ("c", Some(""), "")] {
+        admin.create_topic(name, Default::default()).await?;
+        let config = given.map(|given| ("dead.letter.topic", given));
+        let options = TopicOptions { config: config.as_slice(), ..Default::default() };
+        admin.create_queue(name, name, options).await?;
+        let settings = admin.describe_topic(name).await?.configs;
+        assert!(settings.iter().any(|s| s.key == "dead.letter.topic" && s.value == dead), "{name}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_missing_topic_is_logged() -> Result<()> {
     static WARNINGS: Warnings = Warnings(Mutex::new(String::new()));
     log::set_logger(&WARNINGS).unwrap();
     log::set_max_level(log::LevelFilter::Warn);
     let logged = |text| WARNINGS.0.lock().unwrap().matches(text).count();
     let broker = Broker::start(&[]).unwrap();
     let client = Client::connect(broker.address()).await?;
-    let admin = client.admin();
-    admin.create_queue("t", "t", Default::default()).await?;
-    let settings = admin.describe_topic("t").await?.configs;
-    assert!(settings.iter().any(|s| s.value == "reject-producers"));
-    let config = &[("queue.backoff.ms", "60000, 90000"), ("retention.bytes", "1024MiB")];
-    let changed = TopicOptions { config, ..Default::default() };
-    admin.create_queue("t", "t", changed).await?;
-    admin.create_or_update_queue("t", "t", changed).await?;
-    admin.create_queue("t", "t", changed).await?;
-    assert_eq!((logged("not \"60000, 90000\""), logged("not \"1024MiB\"")), (1, 1));
-
     let _worker = client.queue_consumer("t", &["emials"], Default::default())?;
     soon(async {
         while logged("topic \"emials\" does not exist") == 0 {

@@ -68,6 +68,10 @@ async fn administer(admin: Admin, verb: &str, f: &Fields) -> Result<String> {
             .create_topic(topic, TopicOptions { partitions, replicas: 0, config })
             .await
             .map(done),
+        "create_queue" if f.get("update") == Some(true) => admin
+            .create_or_update_queue(topic, group, TopicOptions { partitions, replicas: 0, config })
+            .await
+            .map(done),
         "create_queue" => admin
             .create_queue(topic, group, TopicOptions { partitions, replicas: 0, config })
             .await

@@ -18,6 +18,7 @@ const NEWER_DEFAULTS: [(&str, &str); 2] =
     [("queue.backoff.jitter.percent", "20"), ("retention.unfinished", "reject-producers")];
 const DEAD_LETTER_TOPIC: &str = "dead.letter.topic";
 const GROUPS: &str = "queue.groups";
+const OWN_DEAD_LETTER_TOPIC: &str = "a topic cannot be its own dead-letter topic";
 const POLL: Duration = Duration::from_millis(20);
 
 /// Turns a failure with one of the codes into `None`.
@@ -51,23 +52,65 @@ fn normalize(key: &str, value: &str) -> String {
     text.split(',').map(item).collect::<Option<Vec<_>>>().map_or(value.into(), |n| format!("{n:?}"))
 }
 
+fn setting<'a>(topic: &'a DescribeTopicResponse, key: &str) -> &'a str {
+    topic.configs.iter().find(|s| s.key == key).map_or("", |s| &s.value)
+}
+
+/// Returns the given settings that an existing topic must get. It fails for any other difference.
+fn plan<'a>(
+    name: &str,
+    topic: &DescribeTopicResponse,
+    options: TopicOptions<'a>,
+    update: bool,
+) -> Result<Vec<(&'a str, &'a str)>> {
+    let (mut changes, mut differences) = (Vec::new(), Vec::new());
+    for &(key, value) in options.config {
+        let current = setting(topic, key);
+        match normalize(key, current) == normalize(key, value) {
+            true => {}
+            false if update || (key == DEAD_LETTER_TOPIC && current.is_empty()) => {
+                changes.push((key, value));
+            }
+            false => differences.push(format!("{key} is {current:?}, not {value:?}")),
+        }
+    }
+    let hint =
+        if differences.is_empty() { "" } else { "; create_or_update_queue applies settings" };
+    for (what, current, wanted) in [
+        ("partition count", topic.partitions.len() as u32, options.partitions),
+        ("replication factor", topic.replicas.into(), options.replicas.into()),
+    ] {
+        if wanted != 0 && wanted != current {
+            differences.push(format!("the {what} is {current}, not {wanted}"));
+        }
+    }
+    if differences.is_empty() {
+        return Ok(changes);
+    }
+    let text = format!("topic {name:?} exists and differs: {}{hint}", differences.join("; "));
+    Err(ErrorKind::Refused(Code::TOPIC_EXISTS).because(text))
+}
+
 /// Returns the topic's `queue.groups` with the group added, or `None` if the group may start.
 fn list_with(group: &str, topic: &DescribeTopicResponse) -> Option<String> {
-    let setting = |key| topic.configs.iter().find(|s| s.key == key).map_or("", |s| &s.value);
-    let list = setting(GROUPS);
+    let list = setting(topic, GROUPS);
     let listed = list.split(',').any(|name| name.trim() == group);
-    (!listed && !list.is_empty() && setting("mirror") != "true").then(|| format!("{list},{group}"))
+    (!listed && !list.is_empty() && setting(topic, "mirror") != "true").then(|| format!("{list},{group}"))
 }
 
 impl Admin {
     /// Creates a topic, the dead-letter topic `NAME.dead` and a queue group.
     ///
     /// A failing job gets 10 attempts over about five hours, unless the options' `config` overrides
-    /// that. It is safe to call this at every startup. If the topic exists and differs from the
-    /// options, this logs a warning and leaves the topic unchanged.
+    /// that. It is safe to call this at every startup. An existing topic that has no dead-letter
+    /// topic gets one, which needs permission to create it and to manage the topic.
     ///
     /// A queue accepts only the groups that were created on it. To add one, call this again with
     /// that group, which needs the `manage` permission on the topic.
+    ///
+    /// # Errors
+    ///
+    /// Fails with `TOPIC_EXISTS`, and changes nothing, if the topic differs from the options.
     pub async fn create_queue(
         &self,
         name: &str,
@@ -78,7 +121,8 @@ impl Admin {
     }
 
     /// Like [`create_queue`](Self::create_queue), but applies the options' `config` to an existing
-    /// topic. That needs the `manage` permission if a setting differs.
+    /// topic. That needs the `manage` permission if a setting differs. A different partition or
+    /// replica count still fails.
     pub async fn create_or_update_queue(
         &self,
         name: &str,
@@ -102,10 +146,14 @@ impl Admin {
             return Err(ErrorKind::Refused(Code::GROUP_KIND_MISMATCH).because(text));
         }
         // An existing queue needs no permission to create topics.
-        if unless(self.describe_topic(name).await, &[Code::UNKNOWN_TOPIC])?.is_none() {
-            unless(self.create_queue_topics(name, group, options).await, &[Code::TOPIC_EXISTS])?;
+        if let Some(topic) = unless(self.describe_topic(name).await, &[Code::UNKNOWN_TOPIC])? {
+            self.complete(name, &topic, options, update).await?;
+        } else {
+            let created = self.create_queue_topics(name, group, options).await;
+            if unless(created, &[Code::TOPIC_EXISTS])?.is_none() {
+                self.complete(name, &self.describe_topic(name).await?, options, update).await?;
+            }
         }
-        self.compare(name, options, update).await?;
         if options.config.iter().all(|(key, _)| *key != GROUPS) {
             self.list_group(group, name).await?;
         }
@@ -128,31 +176,34 @@ impl Admin {
         Ok(known.unwrap_or_default().keys().filter(|p| &*p.topic == topic).count())
     }
 
-    /// Logs how a topic differs from the options, except for the settings that `update` applies.
-    async fn compare(&self, name: &str, options: TopicOptions<'_>, update: bool) -> Result<()> {
-        let (topic, mut changed, mut differences) =
-            (self.describe_topic(name).await?, Vec::new(), Vec::new());
-        for &(key, value) in options.config {
-            let current = topic.configs.iter().find(|s| s.key == key).map_or("", |s| &s.value);
-            match normalize(key, current) == normalize(key, value) {
-                true => {}
-                false if update => changed.push((key, value)),
-                false => differences.push(format!("{key} is {current:?}, not {value:?}")),
+    /// Gives an existing topic a dead-letter topic if it has none, and applies an update.
+    async fn complete(
+        &self,
+        name: &str,
+        topic: &DescribeTopicResponse,
+        options: TopicOptions<'_>,
+        update: bool,
+    ) -> Result<()> {
+        let (usual, mut changes) = (format!("{name}.dead"), plan(name, topic, options, update)?);
+        if setting(topic, DEAD_LETTER_TOPIC).is_empty()
+            && options.config.iter().all(|(key, _)| *key != DEAD_LETTER_TOPIC)
+        {
+            changes.push((DEAD_LETTER_TOPIC, &usual));
+        }
+        if let Some(&(_, dead)) = changes.iter().find(|(key, _)| *key == DEAD_LETTER_TOPIC)
+            && !dead.is_empty()
+        {
+            require(dead != name, OWN_DEAD_LETTER_TOPIC)?;
+            if unless(self.describe_topic(dead).await, &[Code::UNKNOWN_TOPIC])?.is_none() {
+                self.create_dead_letter_topic(dead, options.replicas).await?;
             }
         }
-        for (what, current, wanted) in [
-            ("partition count", topic.partitions.len() as u32, options.partitions),
-            ("replication factor", topic.replicas.into(), options.replicas.into()),
-        ] {
-            if wanted != 0 && wanted != current {
-                differences.push(format!("the {what} is {current}, not {wanted}"));
-            }
-        }
-        if !differences.is_empty() {
-            let (list, hint) = (differences.join("; "), "create_or_update_queue applies settings");
-            log::warn!("queue {name:?} already exists and differs: {list}; {hint}");
-        }
-        if changed.is_empty() { Ok(()) } else { self.alter_topic(name, None, &changed, &[]).await }
+        if changes.is_empty() { Ok(()) } else { self.alter_topic(name, None, &changes, &[]).await }
+    }
+
+    async fn create_dead_letter_topic(&self, name: &str, replicas: u16) -> Result<()> {
+        let options = TopicOptions { partitions: 1, replicas, config: &[("retention.ms", "30d")] };
+        unless(self.create_topic(name, options).await, &[Code::TOPIC_EXISTS]).map(drop)
     }
 
     async fn create_queue_topics(
@@ -164,7 +215,7 @@ impl Admin {
         let usual = format!("{name}.dead");
         let mut wanted: BTreeMap<_, _> = DEFAULTS.iter().chain(options.config).copied().collect();
         let dead = wanted.remove(DEAD_LETTER_TOPIC).unwrap_or(&usual);
-        require(dead != name, "a topic cannot be its own dead-letter topic")?;
+        require(dead != name, OWN_DEAD_LETTER_TOPIC)?;
         let mut config: Vec<_> = wanted.into_iter().collect();
         // Validate first, so that a wrong setting leaves no dead-letter topic behind.
         self.create(name, TopicOptions { config: &config, ..options }, true).await?;
@@ -178,9 +229,7 @@ impl Admin {
             }
         }
         if !dead.is_empty() {
-            let kept =
-                TopicOptions { partitions: 1, config: &[("retention.ms", "30d")], ..options };
-            unless(self.create_topic(dead, kept).await, &[Code::TOPIC_EXISTS])?;
+            self.create_dead_letter_topic(dead, options.replicas).await?;
             config.push((DEAD_LETTER_TOPIC, dead));
         }
         self.create_topic(name, TopicOptions { config: &config, ..options }).await
