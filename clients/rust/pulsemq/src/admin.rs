@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use crate::error::{check, exactly};
-use crate::net::{Cluster, Role, Topic};
+use crate::net::{Cluster, Connection, Role, Topic};
 use crate::protocol::*;
-use crate::waiting::{Watched, retry};
-use crate::{ErrorKind, Result, Start, TopicPartition};
+use crate::waiting::{Backoff, Watched, retry};
+use crate::{Error, ErrorKind, Result, Start, TopicPartition};
 
 /// The options for a new topic. A count of 0 selects the broker's default.
 #[derive(Clone, Copy, Debug, Default)]
@@ -72,8 +74,9 @@ fn check_coverage(topics: &[Led], node: u32, pages: &[Coverage]) -> Result<()> {
 
 /// The admin API for topics and groups.
 ///
-/// Read requests are retried until the request timeout. A change is sent only once, so it may have
-/// taken effect even if it fails with a retriable error.
+/// Read requests are retried until the request timeout. So is a change that a node rejects because
+/// it is shutting down. A change that gets no response is not sent again, so it may have taken
+/// effect even if it fails with a retriable error.
 #[derive(Clone)]
 pub struct Admin(pub(crate) Arc<Cluster>);
 
@@ -88,19 +91,41 @@ fn settings(config: &[(&str, &str)]) -> Vec<TopicConfig> {
         .collect()
 }
 
+/// Returns whether a request was never sent, or was rejected by a node that can't serve it.
+fn had_no_effect(e: &Error) -> bool {
+    e.kind() == ErrorKind::Unreachable || matches!(e.code(), Code::SHUTTING_DOWN | Code::NOT_LEADER)
+}
+
 impl Admin {
     pub(crate) fn limit(&self) -> Duration {
         self.0.options().request_timeout
     }
 
-    /// Sends a change once. A PING goes first, to avoid a connection whose broker is already gone.
+    /// Repeats a change while it is known to have had no effect, until the request timeout.
+    async fn resend_if_rejected<T, F>(&self, attempt: impl Fn() -> F) -> Result<T>
+    where
+        F: Future<Output = Result<T>>,
+    {
+        let (began, mut backoff) = (Instant::now(), Backoff::RETRY);
+        loop {
+            match attempt().await {
+                Err(e) if had_no_effect(&e) && began.elapsed() < self.limit() => {
+                    backoff.wait(&e).await;
+                }
+                outcome => return outcome,
+            }
+        }
+    }
+
+    /// Sends a change. A PING goes first, to avoid a connection whose broker is already gone.
     async fn change<R: Request>(&self, request: &R) -> Result<R::Response> {
         let checked = || async {
             let live = self.0.any(Role::Produce).await?;
             live.ask(&PingRequest::default()).await?;
             Ok(live)
         };
-        retry(self.limit(), checked).await?.ask(request).await
+        self.resend_if_rejected(|| async { retry(self.limit(), checked).await?.ask(request).await })
+            .await
     }
 
     /// Sends a change with the metadata epoch, so that a delayed request can't undo a later one.
@@ -316,19 +341,14 @@ impl Admin {
     /// Permanently deletes the messages before an offset, and returns the partition's new start
     /// offset.
     pub async fn delete_records(&self, topic: &str, partition: u32, before: i64) -> Result<i64> {
-        let place = self.topic(topic).await?.place(partition);
-        let request = DeleteRecordsRequest {
-            topic_id: place.topic_id,
+        let request = |topic_id| DeleteRecordsRequest {
+            topic_id,
             partition,
             leader_epoch: -1,
             before_offset: before,
             ..Default::default()
         };
-        Ok(self
-            .0
-            .with_leader(Role::Produce, &place, |live| live.ask(&request))
-            .await?
-            .log_start_offset)
+        Ok(self.ask_leader(topic, partition, request).await?.log_start_offset)
     }
 
     /// Lists all groups.
@@ -526,10 +546,14 @@ impl Admin {
                 ..Default::default()
             };
             let place = topic.place(partition);
-            let [result] = exactly(
-                self.0.with_leader(Role::Produce, &place, |live| live.ask(&request)).await?.items,
-            )?;
-            check(&result.error)?;
+            let seek = |live: Arc<Connection>| {
+                let response = live.ask(&request);
+                async {
+                    let [result] = exactly(response.await?.items)?;
+                    check(&result.error)
+                }
+            };
+            self.resend_if_rejected(|| self.0.with_leader(Role::Produce, &place, seek)).await?;
         }
         Ok(())
     }
@@ -537,6 +561,7 @@ impl Admin {
     /// Deletes a group and its committed offsets. The group must have no active consumers.
     pub async fn delete_group(&self, group: &str) -> Result<()> {
         let request = DeleteGroupRequest { group: group.into(), ..Default::default() };
-        self.0.ask_coordinator(group, request, Duration::ZERO).await.map(drop)
+        let attempt = || self.0.ask_coordinator(group, request.clone(), Duration::ZERO);
+        self.resend_if_rejected(attempt).await.map(drop)
     }
 }

@@ -5,6 +5,8 @@
 //! ```
 
 mod admin;
+#[cfg(test)]
+mod admin_tests;
 mod client;
 mod consume;
 mod error;
