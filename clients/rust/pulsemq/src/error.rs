@@ -42,6 +42,7 @@ pub enum ErrorKind {
     /// A transaction may or may not have committed. It is still atomic.
     OutcomeUnknown,
     /// A consumer group's handler failed or panicked. The error's `source` is the handler's error.
+    /// A rebalance callback that panics for assigned partitions also causes this.
     Handler,
     /// A flush or close found failed sends whose errors nobody has received. The error's
     /// [`reason`](Error::reason) is the first cause.

@@ -43,6 +43,9 @@ pub enum Rebalance {
 /// A callback for rebalances. Calls run in order on tokio's blocking pool, so the callback may
 /// block, for example to look up a start offset. Heartbeats and commits continue, but the rebalance
 /// waits, and the broker removes a consumer that exceeds its `rebalance_timeout`.
+///
+/// If the callback panics for assigned partitions, they are not read. The consumer returns
+/// [`ErrorKind::Handler`](crate::ErrorKind::Handler), leaves its group and ends.
 pub type OnRebalance = Arc<dyn Fn(Rebalance, &[TopicPartition], &Reader) + Send + Sync>;
 
 /// A callback that receives the result of a send.

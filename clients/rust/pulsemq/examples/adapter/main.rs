@@ -271,14 +271,15 @@ async fn serve(name: &str, verb: &str, f: &Fields) -> Result<String> {
         ),
         "group" => {
             let told = Arc::new(Mutex::new([0; 3]));
-            let (counts, throws) = (told.clone(), f.text("callbacks") == "throw");
+            let (counts, callbacks) = (told.clone(), f.text("callbacks").to_owned());
             let assign_delay = f.time("assign_delay").unwrap_or_default();
             let options = f.group(Arc::new(move |what, all, _| {
                 counts.lock().unwrap()[what as usize] += all.len();
                 if what == Rebalance::Assigned {
                     std::thread::sleep(assign_delay);
                 }
-                assert!(!throws, "refused");
+                let revoke_throws = callbacks == "throw_on_revoke" && what != Rebalance::Assigned;
+                assert!(callbacks != "throw" && !revoke_throws, "refused");
             }));
             Object::Group(client().group_consumer(group, topics, options)?, told, None.into())
         }

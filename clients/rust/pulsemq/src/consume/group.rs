@@ -1,5 +1,7 @@
 //! Reading as a member of a group, which shares partitions and remembers how far they were read.
 
+use std::any::Any;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
@@ -10,7 +12,7 @@ use tokio::time::Instant;
 use super::reader::Reader;
 use super::rebalances::Rebalances;
 use super::state::{PartitionId, State};
-use crate::error::require;
+use crate::error::{isolate, require};
 use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
 use crate::member::{Assignment, Member, Owner, Requests};
 use crate::net::Cluster;
@@ -237,6 +239,11 @@ impl Owner for Arc<Group> {
             added
         };
         self.announce(Rebalance::Assigned, &added).await;
+        if self.requests().lock().end.is_some() {
+            // The member is about to end, perhaps because the callback has failed.
+            drop(turn);
+            return std::future::pending().await;
+        }
         let mut state = self.state().lock();
         for id in added {
             state.partitions.entry(id).and_modify(|p| p.held = false);
@@ -304,7 +311,16 @@ impl Group {
         {
             partitions.sort();
             let (callback, reader) = (callback.clone(), self.reader.clone());
-            let call = move || callback(what, &partitions, &reader);
+            let call = move || {
+                let call = || callback(what, &partitions, &reader);
+                if what != Rebalance::Assigned {
+                    isolate("on_rebalance", call);
+                } else if let Err(panic) = catch_unwind(AssertUnwindSafe(call)) {
+                    // The callback may have missed a seek, so nothing may be read.
+                    let e = assignment_failure(&*panic);
+                    reader.0.requests.update(|requests| requests.end = Some(e));
+                }
+            };
             self.rebalances.push(&self.reader.0.cluster.runtime, call);
         }
     }
@@ -314,4 +330,10 @@ impl Group {
         self.tell(what, self.names(ids));
         self.rebalances.finished().await;
     }
+}
+
+fn assignment_failure(panic: &(dyn Any + Send)) -> Error {
+    let formatted = panic.downcast_ref::<String>().map(String::as_str);
+    let message = formatted.or(panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
+    ErrorKind::Handler.because(format!("on_rebalance panicked for assigned partitions: {message}"))
 }

@@ -221,3 +221,24 @@ async fn a_stored_start_does_not_make_a_rebalance_wait_for_a_commit() {
     assert!(broker.has_handed_over());
     assert_eq!(test_log::count(MOVED), 0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_assignment_callback_ends_the_consumer_before_it_reads() {
+    for with_handler in [false, true] {
+        let fail: crate::OnRebalance =
+            Arc::new(|what, _, _| assert!(what != crate::Rebalance::Assigned, "no database"));
+        let options = GroupOptions { on_rebalance: Some(fail), ..Default::default() };
+        let (broker, group) = FakeGroup::start(1, 3, options).await;
+        let e = if with_handler {
+            group.handle(|_| async { Err("a message was read") }).await.unwrap_err()
+        } else {
+            let e = group.recv().await.unwrap().unwrap_err();
+            assert!(group.recv().await.is_none());
+            e
+        };
+        assert!(!e.temporary() && e.to_string().ends_with("no database"), "{e}");
+        sleep(SECOND).await;
+        assert!(!broker.0.lock().is_member);
+        assert!(broker.0.lock().committed.is_empty());
+    }
+}

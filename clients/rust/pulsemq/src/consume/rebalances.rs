@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use tokio::runtime::Handle;
 
-use crate::error::isolate;
 use crate::waiting::Watched;
 
 /// Runs calls in order on tokio's blocking pool.
@@ -29,7 +28,7 @@ impl Rebalances {
         });
         runtime.spawn(async move {
             turns.until(|t| t.returned == turn).await;
-            _ = tokio::task::spawn_blocking(|| isolate("on_rebalance", call)).await;
+            _ = tokio::task::spawn_blocking(call).await;
             turns.update(|t| t.returned += 1);
         });
     }
