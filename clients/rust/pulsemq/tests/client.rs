@@ -221,6 +221,17 @@ async fn the_recorder_keeps_typed_messages() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test]
+async fn the_id_header_is_rejected_but_a_consumed_message_can_be_forwarded() -> Result<()> {
+    let sent = Recorder::default();
+    let e = sent.send(Message::new("t", "v").header("mq-id", "a")).await.unwrap_err();
+    assert!(e.kind() == ErrorKind::Invalid && e.to_string().contains("Message::id"), "{e}");
+    sent.send(Message::new("t", "v").header("mine", "1").id("a")).await?;
+    sent.send(Message::from(&sent.records()[0])).await?;
+    assert_eq!(sent.records()[1].headers, [("mine".into(), Some("1".into()))]);
+    Ok(())
+}
+
 struct Tracing(mpsc::UnboundedSender<String>);
 
 impl Interceptor for Tracing {

@@ -135,7 +135,7 @@ impl Buffer {
                     (Builder::default(), batch.id.1 + records.len() - rest.len());
                 let half = rest.iter().take(records.len().div_ceil(2));
                 rest =
-                    &rest[half.take_while(|r| part.add(&Message::from(*r), *bytes_max)).count()..];
+                    &rest[half.take_while(|r| part.add(&Message::exact_copy(r), *bytes_max)).count()..];
                 self.held += part.size();
                 self.pending.insert((batch.id.0, first), queue);
                 batches.push_back(PendingBatch {

@@ -168,3 +168,17 @@ async fn only_the_default_linger_grows_with_the_busy_partitions() {
         test.expect(busy, ms).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_that_is_split_keeps_its_ids() {
+    let (fake, cluster) = Fake::start(1).await;
+    let producer = Producer::new(&cluster, options()).unwrap();
+    for id in ["a", "b"] {
+        drop(producer.submit(Message::new("t", "").id(id)).await.unwrap());
+    }
+    fake.next::<ProduceRequest>().await.reject(Code::BATCH_TOO_LARGE);
+    let half = fake.next::<ProduceRequest>().await.request::<ProduceRequest>().batch;
+    let name = cluster.topic("t").await.unwrap().place(0).name;
+    let records = crate::records::Batch::split(half).unwrap()[0].records(&name).unwrap();
+    assert_eq!((records.len(), records[0].header("mq-id")), (1, Some(&b"a"[..])));
+}

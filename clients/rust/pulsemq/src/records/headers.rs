@@ -27,7 +27,11 @@ impl Message<'_> {
                     let text = format!("header {name:?} is reserved; use Message::deliver instead");
                     return Err(ErrorKind::Invalid.because(text));
                 }
-                "mq-id" => self.id.is_none(),
+                "mq-id" => {
+                    let text = "header \"mq-id\" is reserved; use Message::id instead, or \
+                                Message::from to send a consumed message again";
+                    return Err(ErrorKind::Invalid.because(text));
+                }
                 "mq-expires-at" => self.expire.is_none(),
                 "mq-priority" => self.priority == 0,
                 _ => false,
@@ -35,7 +39,7 @@ impl Message<'_> {
             if unset {
                 WARNED.call_once(|| {
                     log::warn!(
-                        "the reserved header {name:?} is not sent; use id, expire or priority"
+                        "the reserved header {name:?} is not sent; use expire or priority"
                     );
                 });
             }

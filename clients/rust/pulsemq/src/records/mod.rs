@@ -46,8 +46,8 @@ pub struct Message<'a> {
     pub key: Option<&'a [u8]>,
     /// The value. In a compacted topic, `None` is a tombstone that deletes the key.
     pub value: Option<&'a [u8]>,
-    /// The headers. The prefix `mq-` is reserved: headers that a consumed message can have, such as
-    /// `mq-id`, are dropped, and other names with that prefix are rejected.
+    /// The headers. The prefix `mq-` is reserved. Headers that a consumed message can have are
+    /// dropped, except for `mq-id`, which is rejected like any other name with that prefix.
     pub headers: Vec<Header>,
     /// The deduplication ID. The broker drops messages that repeat the ID within the topic's
     /// `dedup.window.ms`. If there is no key, the ID selects the partition.
@@ -121,9 +121,19 @@ impl Record {
     }
 }
 
-/// Converts a consumed message into one that can be sent. Change its topic to forward it.
+/// Converts a consumed message into one that can be sent. Change its topic to forward it. The copy
+/// has no deduplication ID, so the broker doesn't drop it as a duplicate.
 impl<'a> From<&'a Record> for Message<'a> {
     fn from(r: &'a Record) -> Self {
+        let mut message = Self::exact_copy(r);
+        message.headers.retain(|(name, _)| name != "mq-id");
+        message
+    }
+}
+
+impl<'a> Message<'a> {
+    /// Copies a record with all of its headers, to move it to another batch.
+    pub(crate) fn exact_copy(r: &'a Record) -> Self {
         let (key, value, headers) = (r.key.as_deref(), r.value.as_deref(), r.headers.clone());
         Self {
             topic: &r.topic,

@@ -57,7 +57,7 @@ fn batches_are_built() {
         }
         let mut builder = Builder::default();
         for record in vector["records"].as_array().unwrap() {
-            builder.add(&Message::from(&golden(record)), usize::MAX);
+            builder.add(&Message::exact_copy(&golden(record)), usize::MAX);
         }
         let numbers = Numbers {
             producer_id: number(&fields["producer_id"]),

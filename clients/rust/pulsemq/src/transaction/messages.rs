@@ -167,7 +167,7 @@ async fn produce(
                 for half in records.chunks(records.len().div_ceil(2)).rev() {
                     let mut part = Builder::default();
                     for record in half {
-                        part.add(&record.into(), usize::MAX);
+                        part.add(&Message::exact_copy(record), usize::MAX);
                     }
                     pending.push(part.seal());
                 }
