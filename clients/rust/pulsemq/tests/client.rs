@@ -479,6 +479,34 @@ async fn handler_that_ignores_an_abort_has_its_job_retried() -> Result<()> {
     }
 }
 
+#[tokio::test]
+async fn a_nack_aborts_the_transaction_of_its_job_but_a_drop_does_not() -> Result<()> {
+    let broker = Broker::start(&[]).unwrap();
+    let client = Client::connect(broker.address()).await?;
+    client.admin().create_topic("orders", TOPIC).await?;
+    client.admin().create_topic("invoices", TOPIC).await?;
+    client.producer(Default::default())?.send(Message::new("orders", "one")).await?;
+    let mut worker = client.queue_consumer("billing", &["orders"], Default::default())?;
+    for (how, attempt) in [("nack", 1), ("release", 2), ("drop", 2)] {
+        let job = next(&mut worker).await?;
+        assert_eq!(job.attempt(), attempt);
+        let transaction = client.transact(async |tx| {
+            tx.ack(&job)?;
+            match how {
+                "nack" => job.nack(Default::default(), "").await?,
+                "release" => job.release().await?,
+                _ => drop(job),
+            }
+            tx.send(Message::new("invoices", how)).await
+        });
+        let cause = transaction.await.err().map(|e| e.reason().map(Error::code));
+        assert_eq!(cause, (how != "drop").then_some(Some(Code::INVALID_TRANSACTION_STATE)));
+    }
+    let mut invoices = client.consumer(&["invoices"], Default::default()).await?;
+    assert_eq!(next(&mut invoices).await?.value.unwrap(), "drop");
+    Ok(())
+}
+
 /// Counts the warnings of storage errors.
 struct StorageWarnings(AtomicUsize);
 

@@ -131,6 +131,10 @@ impl QueueMessage {
 
     /// Gives the job its outcome. The caller must not give it another.
     pub(super) fn settle(&self, outcome: Settlement, delay: Duration, reason: &str) -> Settling {
+        self.settled.store(true, Ordering::Relaxed); // no other transaction may take the job now
+        if outcome != Settlement::ACK {
+            self.withdraw_from_transaction();
+        }
         self.finish(self.range(outcome, delay, reason), false)
     }
 
@@ -172,10 +176,12 @@ impl Drop for QueueMessage {
         if *self.settled.get_mut() {
             return;
         }
-        if self.queue.leases.lock().closed && !std::thread::panicking() {
-            self.settle(Settlement::RELEASE, Duration::ZERO, "");
+        let (outcome, reason) = if self.queue.leases.lock().closed && !std::thread::panicking() {
+            (Settlement::RELEASE, "")
         } else {
-            self.settle(Settlement::NACK, Duration::ZERO, "the job was dropped without an ack");
-        }
+            (Settlement::NACK, "the job was dropped without an ack")
+        };
+        // Unlike `settle`, this leaves the job in its transaction.
+        self.finish(self.range(outcome, Duration::ZERO, reason), false);
     }
 }

@@ -26,6 +26,8 @@ pub struct Reservation {
     held: bool,
     /// The application no longer has the job, so an abort must nack it.
     dropped: bool,
+    /// The application has given the job another outcome, so its transaction must abort.
+    withdrawn: bool,
     /// Why the job's last transaction did not commit.
     failure: Option<String>,
 }
@@ -93,6 +95,17 @@ impl QueueMessage {
         self.reservation.get()?.lock().failure.clone()
     }
 
+    /// Takes the job out of its open transaction, which then aborts. Once the commit has begun,
+    /// this does nothing.
+    pub(super) fn withdraw_from_transaction(&self) {
+        if let Some(mut state) = self.reservation.get().map(|reservation| reservation.lock())
+            && state.open.is_some()
+            && !state.held
+        {
+            (state.open, state.withdrawn) = (None, true);
+        }
+    }
+
     /// Returns the result of settling the job if a transaction decides its outcome instead.
     pub(super) fn leave_to_transaction(&self, outcome: Settlement) -> Option<Result<()>> {
         let mut state = self.reservation.get()?.lock();
@@ -105,6 +118,16 @@ impl QueueMessage {
 }
 
 impl ReservedJob {
+    fn begin_commit(&self) -> Result<()> {
+        let mut state = self.reservation.lock();
+        if state.withdrawn {
+            let text = "one of its jobs was nacked, rejected, released or snoozed";
+            return Err(ErrorKind::Refused(Code::INVALID_TRANSACTION_STATE).because(text));
+        }
+        state.held = true;
+        Ok(())
+    }
+
     fn mark_lease(&self, in_transaction: bool) {
         if let Some(lease) = self.queue.leases.lock().lease(self.id) {
             lease.in_transaction = in_transaction;
@@ -113,11 +136,14 @@ impl ReservedJob {
 
     /// Settles the job after a commit. Otherwise the job is unsettled again.
     pub fn end(self, result: &Result<()>) {
-        let dropped = self.reservation.update(|state| {
+        let (dropped, withdrawn) = self.reservation.update(|state| {
             (state.open, state.committed, state.held) = (None, result.is_ok(), result.is_ok());
             state.failure = result.as_ref().err().map(ToString::to_string);
-            state.dropped
+            (state.dropped, state.withdrawn)
         });
+        if withdrawn {
+            return;
+        }
         if result.is_err() && !dropped {
             return self.mark_lease(false);
         }
@@ -131,16 +157,17 @@ impl ReservedJob {
     }
 }
 
-/// Starts the requests that ask the jobs' partitions to hold them for a transaction.
+/// Starts the requests that ask the jobs' partitions to hold them for a transaction. It fails if
+/// the application has given a job another outcome.
 pub fn hold_jobs(
     cluster: &Arc<Cluster>,
     jobs: &[ReservedJob],
     reference: &TransactionRef,
     writes: &mut JoinSet<Result<()>>,
-) {
+) -> Result<()> {
     let mut by_settler: HashMap<_, Vec<_>> = HashMap::new();
     for job in jobs {
-        job.reservation.lock().held = true;
+        job.begin_commit()?;
         job.mark_lease(true);
         by_settler.entry(Arc::as_ptr(&job.settler)).or_default().push(job);
     }
@@ -161,6 +188,7 @@ pub fn hold_jobs(
             writes.spawn(async move { hold(&cluster, &settler, &request).await });
         }
     }
+    Ok(())
 }
 
 async fn hold(cluster: &Cluster, settler: &Settler, request: &SettleRequest) -> Result<()> {

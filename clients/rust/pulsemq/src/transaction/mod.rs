@@ -74,6 +74,9 @@ impl Transaction {
     ///
     /// After a commit, the job is settled and can be dropped. Otherwise it is unsettled again: drop
     /// it to retry it, settle it yourself, or pass it to another transaction.
+    ///
+    /// If you nack, reject, release or snooze the job before the closure returns, that outcome
+    /// applies, and the transaction aborts. Dropping the job does not abort it.
     pub fn ack(&mut self, job: &QueueMessage) -> Result<()> {
         let reserved = job.reserve(self.id, &mut self.jobs);
         self.check(reserved.and(self.require_own(job.cluster())))
@@ -154,9 +157,11 @@ impl Transaction {
             None => Name::take(&self.cluster, self.timeout_ms).await?,
         };
         let (name, mut writes) = (self.name.insert(name), JoinSet::new());
+        if last {
+            hold_jobs(&self.cluster, &self.jobs, name.reference(), &mut writes)?;
+        }
         self.messages.write(&self.cluster, name.reference(), &mut writes);
         if last {
-            hold_jobs(&self.cluster, &self.jobs, name.reference(), &mut writes);
             for offset in &self.offsets {
                 writes.spawn(offset.clone().write(self.cluster.clone(), name.reference().clone()));
             }
