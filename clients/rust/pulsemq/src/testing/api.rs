@@ -67,8 +67,9 @@ impl Api {
             return busy(&format!(
                 "{ready} ready, {running} running, {dying} being dead-lettered, {members} workers"
             ));
-        } else if queue.is_null() && count(&group["lag"]) > 0 {
-            return busy(&format!("lag {}, {members} consumers", group["lag"]));
+        } else if queue.is_null() && lag(&group) != Some(0) {
+            let lag = lag(&group).map_or("unknown".into(), |lag| lag.to_string());
+            return busy(&format!("lag {lag}, {members} consumers"));
         }
         // The counts omit the partitions that a new group has not reached yet.
         let started: HashSet<_> = items(&group["partitions"])
@@ -117,10 +118,22 @@ fn path(collection: &str, name: &str) -> String {
     name.bytes().fold(format!("/api/v1/{collection}/"), |path, byte| format!("{path}%{byte:02X}"))
 }
 
+/// Returns a consumer group's lag, or `None` if the lag of any partition is unknown.
+fn lag(group: &Value) -> Option<u64> {
+    group["lag"].as_u64().filter(|_| items(&group["partitions"]).all(|p| p.get("error").is_none()))
+}
+
 fn count(number: &Value) -> usize {
     number.as_u64().unwrap_or(0) as usize
 }
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
+}
+
+#[test]
+fn an_unknown_lag_is_not_zero() {
+    assert_eq!(lag(&json!({ "lag": 0, "partitions": [{ "lag": 0 }] })), Some(0));
+    assert_eq!(lag(&json!({ "lag": 0, "partitions": [{ "error": "no leader" }] })), None);
+    assert_eq!(lag(&json!({ "lag": null })), None);
 }
