@@ -4,17 +4,19 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::protocol::{LeaseRequest, LeaseResponse, SettleRequest, SettleResponse, Settlement};
 use crate::resume_tests::worker_with_a_job;
-use crate::{Code, QueueMessage, QueueOptions, Result, test_log};
+use crate::{Code, MemberOptions, QueueMessage, QueueOptions, Result, test_log};
 
 const SECOND: Duration = Duration::from_secs(1);
 const LEASE: Duration = Duration::from_secs(60); // of worker_with_a_job
 
 fn timing_out_after(handle_timeout: Duration) -> QueueOptions {
-    QueueOptions { handle_timeout, ..Default::default() }
+    // No heartbeat gets a response, so the session must outlast the lease.
+    let member = MemberOptions { session_timeout: 10 * LEASE, ..Default::default() };
+    QueueOptions { handle_timeout, member, ..Default::default() }
 }
 
 #[tokio::test(start_paused = true)]
@@ -66,6 +68,26 @@ async fn a_handler_may_use_a_lease_that_was_renewed_before_the_handle_timeout() 
     assert_eq!(test_log::count("the handler was canceled"), 0);
     sleep(2 * SECOND).await;
     assert_eq!(test_log::count("the handler was canceled"), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reconnect_reclaims_the_rest_of_an_overdue_jobs_last_lease() {
+    let (fake, worker) = worker_with_a_job(timing_out_after(SECOND)).await;
+    let (job, began) = (worker.recv().await.unwrap().unwrap(), Instant::now());
+    for _ in 0..2 {
+        sleep(20 * SECOND).await;
+        fake.disconnect(1);
+        for _open_and_add in 0..2 {
+            fake.next::<LeaseRequest>().await.respond(&LeaseResponse::default());
+        }
+        let settle = fake.next::<SettleRequest>().await;
+        let range = settle.request::<SettleRequest>().ranges.remove(0);
+        let end = began.elapsed() + Duration::from_millis(range.delay_ms.into());
+        assert_eq!((range.outcome, end), (Settlement::EXTEND, LEASE));
+        settle.respond(&SettleResponse { ranges: vec![Default::default()], ..Default::default() });
+    }
+    job.lost().await;
+    assert_eq!(began.elapsed().as_secs(), LEASE.as_secs());
 }
 
 #[tokio::test(start_paused = true)]

@@ -22,6 +22,9 @@ pub const TICK: Duration = Duration::from_millis(25);
 /// waits one second for it before it redelivers the job.
 const EXTEND_UNSUBSCRIBED: Duration = Duration::from_millis(200);
 
+/// The shortest lease that the broker accepts.
+pub const LEASE_MIN: Duration = Duration::from_millis(100);
+
 /// They sort in the order of their arrival.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LeaseId {
@@ -69,11 +72,22 @@ pub struct Lease {
 }
 
 impl Lease {
-    pub fn extend(&mut self, settler: &Arc<Settler>) {
+    /// Renews or reclaims the lease. An overdue job gets only the rest of its last lease, because
+    /// repeated reconnects would otherwise keep a hung job forever.
+    pub fn extend(&mut self, settler: &Arc<Settler>, options: &QueueOptions) {
+        let now = Instant::now();
+        if self.is_overdue(options, now) {
+            self.length = self.renewed + self.length - now;
+        }
+        let delay_ms = millis(self.length.max(LEASE_MIN));
         let extension = range(self.offset, self.attempt, Settlement::EXTEND);
-        self.extension =
-            Some(settler.add(SettledRange { delay_ms: millis(self.length), ..extension }));
-        self.renewed = Instant::now();
+        self.extension = Some(settler.add(SettledRange { delay_ms, ..extension }));
+        self.renewed = now;
+    }
+
+    /// Returns whether the job has exceeded the handle timeout, so that this lease is its last.
+    fn is_overdue(&self, options: &QueueOptions, now: Instant) -> bool {
+        self.begun.is_some_and(|at| now - at > options.handle_timeout)
     }
 
     /// Takes the answer to its extension, if that has come, and says whether it is lost.
@@ -131,9 +145,9 @@ pub struct Leases {
     pub ready: VecDeque<(LeaseId, Record)>,
     /// The offset after the highest one that each partition has delivered, by topic ID and number.
     pub received_ends: BTreeMap<([u8; 16], u32), i64>,
-    /// The jobs whose handlers have exceeded the handle timeout and are still running.
+    /// The jobs whose handlers have outlasted the handle timeout and their lease, and still run.
     pub overdue: BTreeSet<LeaseId>,
-    /// When the last leases of unsettled jobs end. This outlives a lease's entry in `held`.
+    /// When the explicit extensions of unsettled jobs end. This outlives a lease's entry in `held`.
     pub last_lease_ends: BTreeMap<LeaseId, Instant>,
     pub errors: VecDeque<Error>,
     pub last_id: u64,
@@ -389,31 +403,35 @@ impl Leases {
             p.held.retain(|id, lease| {
                 // Without a subscription, the broker may be unable to report the loss.
                 let unsubscribed = p.task.is_none() || !p.attached;
+                let overdue = lease.is_overdue(options, now);
+                let ended = overdue && now >= lease.renewed + lease.length;
                 let loss = if lease.found_lost() {
                     Some("the broker returned LEASE_LOST")
+                } else if ended && lease.in_handler {
+                    Some("it has exceeded handle_timeout, and keeps its slot until its handler yields")
+                } else if ended {
+                    Some("it has exceeded handle_timeout")
                 } else if unsubscribed && now > lease.expires {
                     Some("the broker did not extend it in time")
-                } else if lease.begun.is_none_or(|at| now - at <= options.handle_timeout) {
-                    None
-                } else if lease.in_handler {
-                    self.overdue.insert(*id);
-                    self.last_lease_ends.insert(*id, lease.renewed + lease.length);
-                    Some("it has exceeded handle_timeout, and keeps its slot until its handler yields")
                 } else {
-                    Some("it has exceeded handle_timeout")
+                    None
                 };
                 if let Some(cause) = loss {
+                    if overdue && lease.in_handler {
+                        self.overdue.insert(*id);
+                    }
                     if lease.begun.is_some() && !lease.in_transaction {
                         *losses.entry(cause).or_default() += 1;
                     }
                     return false;
                 }
-                let extend = due(lease) || (probing && now - lease.renewed >= EXTEND_UNSUBSCRIBED);
+                let extend = (due(lease) && !overdue)
+                    || (probing && now - lease.renewed >= EXTEND_UNSUBSCRIBED);
                 if extend
                     && lease.extension.is_none()
                     && (p.attached || p.denied || p.task.is_none())
                 {
-                    lease.extend(&p.settler);
+                    lease.extend(&p.settler, options);
                 }
                 true
             });

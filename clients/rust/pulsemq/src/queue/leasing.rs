@@ -234,7 +234,7 @@ impl Subscriber {
     async fn reclaim_earlier_jobs(&self) {
         for id in &self.earlier {
             let settler = self.queue.leases.lock().partitions.get_mut(id).map(|p| {
-                p.held.values_mut().for_each(|lease| lease.extend(&p.settler));
+                p.held.values_mut().for_each(|lease| lease.extend(&p.settler, &self.queue.options));
                 p.settler.clone()
             });
             if let Some(settler) = settler {
@@ -274,7 +274,7 @@ impl Subscriber {
         })?;
         let added = added.await.inspect_err(|e| subscription.replace_if_unknown(e))?;
         added.errors.iter().try_for_each(|refusal| check(&refusal.error))?;
-        self.partition(|p, _| p.held.values_mut().for_each(|lease| lease.extend(settler)))?;
+        self.partition(|p, _| p.held.values_mut().for_each(|lease| lease.extend(settler, &queue.options)))?;
         settler.idle().await;
         settler.state.lock().resuming = false;
         queue.leases.lock().set_attached(self.id, true);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 use super::consumer::Shared;
-use super::leases::{Lease, LeaseId, range};
+use super::leases::{LEASE_MIN, Lease, LeaseId, range};
 use super::settler::Settler;
 use super::transaction::Reservation;
 use crate::protocol::{SettledRange, Settlement};
@@ -114,7 +114,7 @@ impl QueueMessage {
 
     /// Restarts the lease with a new duration, which is clamped to between 100 ms and 24 hours.
     pub fn extend(&self, length: Duration) -> Settling {
-        let length = length.clamp(Duration::from_millis(100), DAY);
+        let length = length.clamp(LEASE_MIN, DAY);
         let (mut leases, now) = (self.queue.leases.lock(), tokio::time::Instant::now());
         leases.last_lease_ends.insert(self.id, now + length);
         if let Some(lease) = leases.lease(self.id) {
