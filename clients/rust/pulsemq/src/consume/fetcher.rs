@@ -164,7 +164,8 @@ impl Fetcher<'_> {
             check(&found.error)?;
         }
         // An offset may be only a stored start, which doesn't show that the application commits.
-        let stores_start = self.shared.options.start != Start::Earliest && self.state()?.commit_start;
+        let stores_start =
+            self.shared.options.start != Start::Earliest && self.state()?.commit_start;
         if found.committed >= 0 && !stores_start {
             self.shared.note_commit(&mut *self.state()?);
         }

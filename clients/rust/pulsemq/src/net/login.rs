@@ -282,8 +282,11 @@ fn a_token_needs_tls_except_on_loopback() {
         let e = protect_token(&token, host).unwrap_err();
         assert!(!e.temporary() && e.to_string().contains("mqs://, or set allow_plaintext_token"));
     }
-    let tls = tokio_rustls::rustls::ClientConfig::builder()
-        .with_root_certificates(tokio_rustls::rustls::RootCertStore::empty())
+    let provider = Arc::new(crate::rustls::crypto::ring::default_provider());
+    let tls = crate::rustls::ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(crate::rustls::RootCertStore::empty())
         .with_no_client_auth();
     for safe in [
         ConnectOptions { allow_plaintext_token: true, ..token.clone() },

@@ -134,8 +134,8 @@ impl Buffer {
                 let (mut part, first) =
                     (Builder::default(), batch.id.1 + records.len() - rest.len());
                 let half = rest.iter().take(records.len().div_ceil(2));
-                rest =
-                    &rest[half.take_while(|r| part.add(&Message::exact_copy(r), *bytes_max)).count()..];
+                rest = &rest
+                    [half.take_while(|r| part.add(&Message::exact_copy(r), *bytes_max)).count()..];
                 self.held += part.size();
                 self.pending.insert((batch.id.0, first), queue);
                 batches.push_back(PendingBatch {

@@ -114,7 +114,8 @@ pub struct FailedBatch {
 impl FailedBatch {
     /// Notes that the application has received the error of a message.
     pub fn receive(&mut self, index: usize) {
-        let (mut entries, key) = (self.producer.client.0.lock(), (self.producer.number, self.batch));
+        let (mut entries, key) =
+            (self.producer.client.0.lock(), (self.producer.number, self.batch));
         if !std::mem::replace(&mut self.received[index], true)
             && let Some(entry) = entries.all.get_mut(&key)
         {

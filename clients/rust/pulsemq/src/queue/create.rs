@@ -95,7 +95,8 @@ fn plan<'a>(
 fn list_with(group: &str, topic: &DescribeTopicResponse) -> Option<String> {
     let list = setting(topic, GROUPS);
     let listed = list.split(',').any(|name| name.trim() == group);
-    (!listed && !list.is_empty() && setting(topic, "mirror") != "true").then(|| format!("{list},{group}"))
+    (!listed && !list.is_empty() && setting(topic, "mirror") != "true")
+        .then(|| format!("{list},{group}"))
 }
 
 impl Admin {

@@ -274,7 +274,9 @@ impl Subscriber {
         })?;
         let added = added.await.inspect_err(|e| subscription.replace_if_unknown(e))?;
         added.errors.iter().try_for_each(|refusal| check(&refusal.error))?;
-        self.partition(|p, _| p.held.values_mut().for_each(|lease| lease.extend(settler, &queue.options)))?;
+        self.partition(|p, _| {
+            p.held.values_mut().for_each(|lease| lease.extend(settler, &queue.options))
+        })?;
         settler.idle().await;
         settler.state.lock().resuming = false;
         queue.leases.lock().set_attached(self.id, true);

@@ -38,9 +38,7 @@ impl Message<'_> {
             };
             if unset {
                 WARNED.call_once(|| {
-                    log::warn!(
-                        "the reserved header {name:?} is not sent; use expire or priority"
-                    );
+                    log::warn!("the reserved header {name:?} is not sent; use expire or priority");
                 });
             }
         }
