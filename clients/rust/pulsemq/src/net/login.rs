@@ -282,6 +282,7 @@ fn a_token_needs_tls_except_on_loopback() {
         let e = protect_token(&token, host).unwrap_err();
         assert!(!e.temporary() && e.to_string().contains("mqs://, or set allow_plaintext_token"));
     }
+    #[allow(deprecated)] // the same provider as in `Tls::from_pem`
     let provider = Arc::new(crate::rustls::crypto::ring::default_provider());
     let tls = crate::rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

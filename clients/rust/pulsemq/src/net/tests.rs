@@ -264,6 +264,7 @@ async fn a_token_is_not_sent_unencrypted_to_an_advertised_host() {
     let ((fake, _), options) =
         (Fake::start(1).await, crate::ConnectOptions { login, ..Default::default() });
     let cluster = Cluster::new(vec![("localhost".into(), 1)], options);
+    elect(&fake, 2, 2); // node 1 is also reachable at the seed's address
     _ = cluster.dialer.fake.set(fake);
     let (producer, began) = (Producer::new(&cluster, Default::default()).unwrap(), Instant::now());
     let e = producer.send(Message::new("t", "")).await.unwrap_err();
