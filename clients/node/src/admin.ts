@@ -180,6 +180,15 @@ export class Admin {
   }
 
   /**
+   * Throws if the broker would reject a change of these settings.
+   * @internal
+   */
+  validateSettings(name: string, config: Record<string, string | null>): Promise<void> {
+    const request = { ...byName, name, partitions: 0, ...changes(config), validateOnly: true };
+    return this.write(calls.alterTopic, request);
+  }
+
+  /**
    * Sets a topic setting to the result of `next`, unless that is undefined. If another client
    * changes the topic meanwhile, `next` is called again.
    * @internal

@@ -210,6 +210,30 @@ void test('createQueue rejects or applies a changed setting', async () => {
   await admin.createQueue('policy', { config: expected });
 });
 
+void test('createQueue compares microseconds and nanoseconds', async () => {
+  const create = (flush: string): Promise<void> =>
+    client.admin.createQueue('units', { partitions: 1, config: { 'flush.ms': flush } });
+  for (const flush of ['5ms', '5000us', '4ms1000000ns', '5']) await create(flush);
+  await assert.rejects(create('5001us'), { code: 'TOPIC_EXISTS' });
+});
+
+void test('createQueue leaves no dead-letter topic after an invalid update', async () => {
+  await fill('invalid', 0);
+  const options = { config: { durability: 'x' }, update: true };
+  await assert.rejects(client.admin.createQueue('invalid', options), { code: 'INVALID_CONFIG' });
+  await assert.rejects(client.admin.describeTopic('invalid.dead'), { code: 'UNKNOWN_TOPIC' });
+});
+
+void test('createQueue does not create a dead-letter topic that exists', async (t) => {
+  await fill('prepared', 0);
+  await fill('prepared.dead', 0);
+  const createTopic = t.mock.method(client.admin, 'createTopic');
+  await client.admin.createQueue('prepared');
+  assert.equal(createTopic.mock.callCount(), 0);
+  const { configs } = await client.admin.describeTopic('prepared');
+  assert.equal(configs.find(({ key }) => key === 'dead.letter.topic')?.value, 'prepared.dead');
+});
+
 for (const [topic, given, expected] of [
   ['bare', undefined, 'bare.dead'],
   ['named', 'failures', 'failures'],

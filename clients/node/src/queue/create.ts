@@ -90,7 +90,12 @@ async function complete(
   // A mirror gets its settings and its dead-letter topic from its source.
   const addsDead = dead && !settingOf(topic, deadKey) && settingOf(topic, 'mirror') !== 'true';
   const config = requiredChanges(topic, options, addsDead ? { [deadKey]: dead } : {});
-  if (config[deadKey]) await createDeadLetterTopic(admin, config[deadKey], options.replicas ?? 0);
+  const { [deadKey]: newDead, ...others } = config;
+  if (newDead && !(await unless(admin.describeTopic(newDead), 'UNKNOWN_TOPIC'))) {
+    // Validate first, so that a wrong setting leaves no dead-letter topic behind.
+    if (Object.keys(others).length) await admin.validateSettings(topic.name, others);
+    await createDeadLetterTopic(admin, newDead, options.replicas ?? 0);
+  }
   if (Object.keys(config).length) await admin.alterTopic(topic.name, { config });
 }
 

@@ -7,7 +7,7 @@ import { ConfigSource, type DescribeTopicResponse } from '../protocol/describe-t
 export type Config = Record<string, string | null>;
 
 const units: Record<string, Record<string, number> | undefined> = {
-  ms: { '': 1, ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 },
+  ms: { ns: 1, us: 1e3, '': 1e6, ms: 1e6, s: 1e9, m: 60e9, h: 3600e9, d: 86_400e9 },
   bytes: { '': 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30, t: 2 ** 40 },
 };
 
