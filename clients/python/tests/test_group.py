@@ -7,6 +7,7 @@ from contextlib import suppress
 import pytest
 
 import pulsemq
+from pulsemq._tasks import within
 from pulsemq.testing import Broker
 
 LONG = 60  # seconds that are only reached when something is broken
@@ -251,3 +252,20 @@ async def test_latest_skips_only_the_partitions_that_existed(
             with suppress(pulsemq.PartitionError):  # the deleted topic stops
                 records = await consumer.poll()
         assert [record.value for record in records] == [b"first"]
+
+
+async def test_a_group_that_stores_its_start_reports_a_gap_once(client: pulsemq.Client) -> None:
+    def join() -> pulsemq.GroupConsumer:
+        return client.group_consumer("g", "readings", start="latest", commit_interval=None)
+
+    await client.admin.create_topic("readings", 1)
+    async with join() as consumer, asyncio.timeout(LONG):
+        while consumer.positions() != {("readings", 0): 0}:
+            await within(0.01, consumer.poll())
+    await client.producer().send_batch("readings", ["deleted", "deleted", "kept"])
+    await client.admin.delete_records("readings", 0, 2)
+    async with join() as consumer, asyncio.timeout(LONG):
+        with pytest.raises(pulsemq.PartitionError, match="continuing at offset 2"):
+            await consumer.poll()
+    async with join() as consumer, asyncio.timeout(LONG):
+        assert [record.value for record in await consumer.poll()] == [b"kept"]

@@ -109,7 +109,8 @@ class Committing(Reading):
         """Commit the offset after a gap, so that a program that exits on the error can restart."""
         uncommitted = p.uncommitted_before(p.processed)
         await super()._continue_at(p, offset)
-        if self._commit_interval or (self._group_commits and not uncommitted):
+        stores_start = self._stores_start and self._fetcher.start_at != "earliest"
+        if self._commit_interval or ((self._group_commits or stores_start) and not uncommitted):
             committing = shared(follow_redirects(partial(self._commit, p, offset)))
             with contextlib.suppress(Error):  # a restart then reports the gap again
                 await within(self._rebalance_timeout / 4, asyncio.shield(committing))
