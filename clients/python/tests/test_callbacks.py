@@ -24,9 +24,13 @@ def test_nothing_is_read_and_the_member_leaves(error: Exception | None, call: st
 
     async def test(client: pulsemq.Client, nodes: Nodes) -> None:
         consumer = await Group(nodes).join(client, 3, on_assigned=fail)
+        with pytest.raises(type(error) if error else pulsemq.Error) as first:
+            await (consumer.poll() if call == "poll" else consumer.handle(print))
         for _ in range(2):
-            with pytest.raises(type(error) if error else pulsemq.Error):
+            with pytest.raises(pulsemq.Error, match="on_assigned failed") as later:
                 await (consumer.poll() if call == "poll" else consumer.handle(print))
+            assert later.value.__cause__ is first.value
+            assert (later.value.temporary, later.value.code) == (False, None)
         assert not nodes.sent(FetchOffsetsRequest)
         assert len(nodes.sent(LeaveGroupRequest)) == 1
         await consumer.close()

@@ -114,7 +114,8 @@ class HandlerLoop:
                 try:
                     return await consumer._wait_for_records(yielding=True)
                 except Error as e:
-                    if e is consumer._failure or _needs_decision(e):
+                    failure = consumer._failure
+                    if (failure and e in (failure, failure.__cause__)) or _needs_decision(e):
                         raise
                     if not (isinstance(e, PartitionError) and e.stopped):  # else already logged
                         log.warning("%s; the handler of group %r continues", e, consumer._group)

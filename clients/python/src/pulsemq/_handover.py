@@ -12,6 +12,7 @@ from pulsemq._cluster import Cluster, Place
 from pulsemq._committing import Committing
 from pulsemq._handler_loop import Call
 from pulsemq._partition import Partition, key_of
+from pulsemq._reason import text_of
 from pulsemq._tasks import log, within
 from pulsemq.errors import Error
 from pulsemq.options import Callback, ConsumerOptions
@@ -21,6 +22,16 @@ _IDLE_READ = 1.0
 
 # The consumer whose on_revoked the calling code is part of.
 revoking_consumer: ContextVar[HandingOver | None] = ContextVar("revoking_consumer", default=None)
+
+
+class _AssignmentFailed(Error):
+    """Ends a consumer whose on_assigned failed. It is permanent even if its cause is temporary."""
+
+    __cause__: Exception
+
+    def __init__(self, cause: Exception) -> None:
+        super().__init__(f"on_assigned failed: {text_of(cause)}")
+        self.__cause__ = cause
 
 
 class HandingOver(Committing):
@@ -75,7 +86,7 @@ class HandingOver(Committing):
             new = [p for p in new if key_of(p) not in self._partitions and not self._closed]
             self._partitions.update({key_of(p): p for p in new})
             if (failure := await _invoke(self._on_assigned, new)) is not None:
-                self._member.fail(failure)  # the callback may have missed a seek
+                self._member.fail(_AssignmentFailed(failure))  # it may have missed a seek
                 return
             for p in new:
                 p.held = self._closed
@@ -179,6 +190,8 @@ class HandingOver(Committing):
 
     async def _lose_all(self, failure: Exception | None) -> None:
         await self._surrender(list(self._partitions.values()))
+        if isinstance(failure, _AssignmentFailed):
+            self._errors.appendleft(failure.__cause__)  # the first read raises the callback's error
         self._fail(failure)
 
     async def _call(self, callback: Callback | None, partitions: list[Partition]) -> None:
