@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 import pulsemq
+from pulsemq._create_queue import complete, topic_exists
 
 
 async def test_handle(client: pulsemq.Client, topic: str) -> None:
@@ -83,9 +84,17 @@ async def test_create_queue_leaves_no_topic_if_its_group_is_not_listed(
     await client.admin.create_queue("unlisted", group="b", config={"queue.groups": "a, b"})
 
 
+async def test_create_queue_adds_no_dead_letter_topic_to_a_mirror(client: pulsemq.Client) -> None:
+    await client.admin.create_topic("copy", 1, config={"mirror": "true"})
+    await complete(client.admin, "copy", 0, 0, {}, update=False)
+    with pytest.raises(pulsemq.Refused, match=r"TOPIC_EXISTS.*dead\.letter\.topic"):
+        await client.admin.create_queue("copy", config={"dead.letter.topic": "copy.dead"})
+    assert not await topic_exists(client.admin, "copy.dead")
+
+
 async def test_create_queue_rejects_or_applies_a_changed_setting(client: pulsemq.Client) -> None:
     config = {
-        "queue.backoff.ms": "60000ms, 1h30m",
+        "queue.backoff.ms": "60000ms, 1h30m, 90m",
         "retention.bytes": "1024MB",
         "retention.ms": "unlimited",
         "flush.ms": "5000us",

@@ -114,7 +114,8 @@ async def complete(
         for key, value in given.items()
         if key not in have or _normal(key, value) != _normal(key, have[key])
     }
-    lacks_dead = not have.get(_DEAD_LETTER_TOPIC)
+    # A mirror gets its dead-letter topic from its source.
+    completing = not have.get(_DEAD_LETTER_TOPIC) and have.get("mirror") != "true"
     counts = (
         ("partitions", len(topic.partitions), partitions),
         ("replicas", topic.replicas, replicas),
@@ -123,14 +124,12 @@ async def complete(
     settings = [
         f"{key} is {have.get(key)!r}, not {value!r}"
         for key, value in changes.items()
-        if not update and not (key == _DEAD_LETTER_TOPIC and lacks_dead)
+        if not update and not (key == _DEAD_LETTER_TOPIC and completing)
     ]
     if fixed or settings:
         advice = "" if fixed else "; pass update=True to change it"
         text = f"queue {name!r} already exists: {'; '.join(fixed + settings)}{advice}"
         raise Refused.of(Code.TOPIC_EXISTS, text)
-    # A mirror gets its dead-letter topic from its source.
-    completing = lacks_dead and have.get("mirror") != "true"
     if (completing or _DEAD_LETTER_TOPIC in changes) and (dead := _dead_letter_topic(name, given)):
         if not await topic_exists(admin, dead):
             # Validate first, so that a wrong setting leaves no dead-letter topic behind.
@@ -150,7 +149,10 @@ def _normal(key: str, value: str) -> object:
     items = re.sub(r"i?b$|\s", "", value.lower()).split(",")
     parsed = [re.findall(r"(\d*)(\D*)", item)[:-1] for item in items]
     if all(number and unit in units for parts in parsed for number, unit in parts) and all(parsed):
-        return [sum(int(number) * units[unit] for number, unit in parts) for parts in parsed]
+        steps = [sum(int(number) * units[unit] for number, unit in parts) for parts in parsed]
+        while len(steps) > 1 and steps[-1] == steps[-2]:  # the last backoff repeats anyway
+            steps.pop()
+        return steps
     return value
 
 
