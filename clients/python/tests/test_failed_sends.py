@@ -3,6 +3,7 @@
 import asyncio
 import concurrent.futures
 import gc
+import weakref
 from collections.abc import Callable
 from typing import Any
 
@@ -13,6 +14,7 @@ import pulsemq
 import pulsemq.sync
 from pulsemq import Client, Code, Message, Refused
 from pulsemq._protocol.produce import ProduceRequest
+from pulsemq.delivery import Outcome
 from pulsemq.testing import Broker
 
 
@@ -138,3 +140,29 @@ def test_blocking_futures(shared_broker: Broker, topic: str) -> None:
         pass
     assert client._loop.ended
     client.close()
+
+
+def test_a_finished_future_is_freed_without_the_garbage_collector(
+    shared_broker: Broker, topic: str
+) -> None:
+    with pulsemq.sync.connect(shared_broker.address) as client:
+        producer = client.producer(linger=1)
+        gc.disable()
+        try:
+            kept = producer.submit(topic, "v")
+            dropped = [weakref.ref(producer.submit(topic, "v")) for _ in range(10)]
+            producer.close()
+            assert kept.result().offset == 0
+            assert not any(future() for future in dropped)
+        finally:
+            gc.enable()
+
+
+async def test_each_part_of_a_split_batch_calls_its_callbacks() -> None:
+    outcome, errors = Outcome(), [pulsemq.Error("first"), pulsemq.Error("second")]
+    seen: list[object] = []
+    outcome.callbacks += [(0, seen.append), (1, seen.append)]
+    for index, error in enumerate(errors):
+        outcome.set(range(index, index + 1), error)
+    await asyncio.sleep(0)
+    assert (seen, outcome.callbacks) == (errors, [])

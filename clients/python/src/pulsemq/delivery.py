@@ -36,6 +36,10 @@ class Outcome:
         for index, callback in self.callbacks:
             if index in indexes and (result := self.get(index)):
                 asyncio.get_running_loop().call_soon(callback, result)
+        # A callback may refer to its Delivery, which would be a cycle. Other parts of a split batch
+        # still need theirs.
+        if self.callbacks:
+            self.callbacks = [entry for entry in self.callbacks if entry[0] not in indexes]
 
     def fail(self, indexes: range, error: Exception, unreported: Unreported) -> None:
         """Set an error that counts as unreported until the application receives it."""
