@@ -18,7 +18,13 @@ pub const MOMENT: Duration = Duration::from_millis(100);
 pub struct State {
     /// The number of records in each partition.
     pub records: i64,
+    /// The first offset that retention has kept.
+    pub earliest: i64,
     pub committed: BTreeMap<u32, i64>,
+    /// The error of every commit.
+    pub commit_error: Option<Code>,
+    /// Whether commits get no response.
+    pub ignores_commits: bool,
     /// Whether another member has taken the partitions over.
     pub fenced: bool,
     /// The error of the next fetch.
@@ -99,6 +105,11 @@ impl FakeGroup {
         } else if call.is::<CommitOffsetRequest>() && state.fenced {
             call.reject(Code::STALE_EPOCH);
         } else if call.is::<CommitOffsetRequest>() {
+            if state.ignores_commits {
+                return;
+            } else if let Some(code) = state.commit_error {
+                return call.reject(code);
+            }
             let item = call.request::<CommitOffsetRequest>().items.remove(0);
             state.committed.insert(item.partition, item.offset);
             let items = vec![Default::default()];
@@ -113,6 +124,12 @@ impl FakeGroup {
             return call.reject(code);
         }
         let offsets = call.request::<FetchRequest>().offset..self.0.lock().records;
+        let earliest = self.0.lock().earliest;
+        if offsets.start < earliest {
+            let offsets = Some(OffsetRange { earliest, latest: offsets.end });
+            let code = Code::OFFSET_OUT_OF_RANGE;
+            return call.fail(&Failure { code, offsets, ..Default::default() });
+        }
         if offsets.is_empty() {
             sleep(MOMENT).await;
         }

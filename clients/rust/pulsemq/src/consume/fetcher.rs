@@ -137,13 +137,13 @@ impl Fetcher<'_> {
                 p.acks = Acks::starting_at(self.next.offset);
             })?;
             // After a crash, the next member would choose a later start and skip messages.
-            let commit_start = self.state()?.commit_start;
-            if options.start != Start::Earliest
-                && !self.try_commit(self.next.offset, commit_start).await?
-                && !self.state()?.auto_commit
-            {
-                self.partition(|p| p.unstored_start = Some(self.next.offset))?;
-                self.shared.starts_due.notify_one();
+            if options.start != Start::Earliest {
+                // A close or a rebalance can stop this task before the commit has a response.
+                let unstored = (!self.state()?.auto_commit).then_some(self.next.offset);
+                self.partition(|p| p.unstored_start = unstored)?;
+                if !self.try_commit(self.next.offset).await? {
+                    self.shared.starts_due.notify_one();
+                }
             }
         }
         let read = move |live| async move {
@@ -164,9 +164,7 @@ impl Fetcher<'_> {
             check(&found.error)?;
         }
         // An offset may be only a stored start, which doesn't show that the application commits.
-        let stores_start =
-            self.shared.options.start != Start::Earliest && self.state()?.commit_start;
-        if found.committed >= 0 && !stores_start {
+        if found.committed >= 0 && !self.stores_start()? {
             self.shared.note_commit(&mut *self.state()?);
         }
         if self.next.offset < 0 {
@@ -299,11 +297,16 @@ impl Fetcher<'_> {
         self.push(Content::Error(e.about(self.place.name.clone(), goes_on_at).into()))
     }
 
+    /// Returns whether the group stores its start even if the application never commits.
+    fn stores_start(&self) -> Result<bool> {
+        Ok(self.shared.options.start != Start::Earliest && self.state()?.commit_start)
+    }
+
     /// Commits an offset once, unless an earlier message is uncommitted, and returns whether it did.
-    /// The group must be known to commit, unless `always` is set.
-    async fn try_commit(&self, offset: i64, always: bool) -> Result<bool> {
+    /// The group must be known to commit, or must store its start.
+    async fn try_commit(&self, offset: i64) -> Result<bool> {
         let Shared { cluster, group: Some(group), .. } = self.shared else { return Ok(false) };
-        if !(always || self.state()?.commits) {
+        if !(self.stores_start()? || self.state()?.commits) {
             return Ok(false);
         }
         let item = self.partition(|p| {
@@ -356,7 +359,7 @@ impl Fetcher<'_> {
             _ => return Err(e.clone()),
         };
         // Without a commit, a program that exits on the error would get it after every restart.
-        if told && offset > self.next.offset && self.try_commit(offset, false).await? {
+        if told && offset > self.next.offset && self.try_commit(offset).await? {
             // The application may close the consumer before it receives the error.
             log::warn!("{}", e.clone().about(self.place.name.clone(), Some(offset)));
         }

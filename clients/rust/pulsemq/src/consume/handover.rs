@@ -56,8 +56,18 @@ impl Group {
 
     /// Commits for the last time before these partitions move.
     pub async fn commit_last(self: &Arc<Self>, gone: &[PartitionId], limit: Duration) {
-        _ = timeout(limit, self.send_commits(self.unstored_starts(), false)).await;
         if self.options.commit_interval.is_none() {
+            let store_starts = || {
+                let mut starts = self.unstored_starts();
+                starts.retain(|(id, ..)| gone.contains(id));
+                self.send_commits(starts, false)
+            };
+            if let Err(e) = retry(limit, store_starts).await {
+                log::warn!(
+                    "{e}; group {:?} may skip messages, because its start was not stored",
+                    self.name
+                );
+            }
             return;
         }
         if let Err(e) = retry(limit, || self.commit(gone, false)).await {

@@ -12,9 +12,16 @@ use super::tests::next;
 use crate::{Code, GroupConsumer, GroupOptions, test_log};
 
 const MOVED: &str = "has moved before its messages were committed";
+const START_LOST: &str = "its start was not stored";
 
 fn manual() -> GroupOptions {
     GroupOptions { commit_interval: None, ..Default::default() }
+}
+
+fn manual_from_latest() -> GroupOptions {
+    let mut options = manual();
+    options.consumer.start = crate::Start::Latest;
+    options
 }
 
 /// Reads as a bulk writer does, until a read times out.
@@ -108,9 +115,7 @@ async fn a_rebalance_does_not_wait_for_a_commit_that_may_never_come() {
 /// Its successor starts at the latest message, so a wait would make the group skip messages.
 #[tokio::test(start_paused = true)]
 async fn a_rebalance_does_not_wait_for_a_group_that_reads_only_live_messages() {
-    let mut options = manual();
-    options.consumer.start = crate::Start::Latest;
-    let (broker, group) = FakeGroup::start(1, 0, options).await;
+    let (broker, group) = FakeGroup::start(1, 0, manual_from_latest()).await;
     let group = group.with_commit_start(false);
     sleep(SECOND).await;
     broker.0.lock().records = 3;
@@ -211,15 +216,75 @@ async fn a_start_is_stored_unless_the_application_turns_that_off() {
 
 #[tokio::test(start_paused = true)]
 async fn a_stored_start_does_not_make_a_rebalance_wait_for_a_commit() {
-    let mut options = manual();
-    options.consumer.start = crate::Start::Latest;
-    let (broker, group) = FakeGroup::start(1, 3, options).await;
+    let (broker, group) = FakeGroup::start(1, 3, manual_from_latest()).await;
     broker.0.lock().committed.insert(0, 0);
     collect(&group).await;
     broker.assign(0..0);
     sleep(SECOND).await;
     assert!(broker.has_handed_over());
     assert_eq!(test_log::count(MOVED), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_that_stores_its_start_commits_a_gap_before_it_reports_it() {
+    let (broker, group) = FakeGroup::start(1, 8, manual_from_latest()).await;
+    broker.0.lock().committed.insert(0, 2);
+    broker.0.lock().earliest = 5;
+    let e = group.recv().await.unwrap().unwrap_err();
+    assert_eq!((e.code(), broker.committed(0)), (Code::OFFSET_OUT_OF_RANGE, 5));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gap_is_not_committed_after_an_uncommitted_message() {
+    let (broker, group) = FakeGroup::start(1, 3, manual_from_latest()).await;
+    broker.0.lock().committed.insert(0, 2);
+    collect(&group).await;
+    broker.0.update(|state| (state.earliest, state.records) = (5, 8));
+    let e = group.recv().await.unwrap().unwrap_err();
+    assert_eq!((e.code(), broker.committed(0)), (Code::OFFSET_OUT_OF_RANGE, 2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_close_retries_an_unstored_start_and_logs_a_failure() {
+    for recovers in [true, false] {
+        let (broker, group) = FakeGroup::start(1, 0, manual_from_latest()).await;
+        broker.0.lock().commit_error = Some(Code::NOT_LEADER);
+        sleep(SECOND).await;
+        tokio::join!(group.close(), async {
+            sleep(5 * SECOND).await;
+            broker.0.lock().commit_error.take_if(|_| recovers);
+        });
+        assert_eq!(broker.0.lock().committed.contains_key(&0), recovers);
+        assert_eq!(test_log::count(START_LOST), usize::from(!recovers));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_close_stores_a_start_whose_first_commit_is_still_pending() {
+    let (broker, group) = FakeGroup::start(1, 0, manual_from_latest()).await;
+    broker.0.lock().ignores_commits = true;
+    sleep(SECOND).await;
+    broker.0.lock().ignores_commits = false;
+    assert!(broker.0.lock().committed.is_empty());
+    group.close().await;
+    assert!(broker.0.lock().committed.contains_key(&0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rebalance_waits_only_for_the_starts_of_the_partitions_that_move() {
+    let (broker, _group) = FakeGroup::start(2, 0, manual_from_latest()).await;
+    broker.0.lock().commit_error = Some(Code::NOT_LEADER);
+    sleep(SECOND).await;
+    broker.assign(0..2);
+    sleep(SECOND).await;
+    assert!(broker.has_handed_over());
+    broker.assign(0..1);
+    sleep(3 * SECOND).await;
+    assert!(!broker.has_handed_over());
+    broker.0.lock().commit_error = None;
+    sleep(3 * SECOND).await;
+    assert!(broker.has_handed_over() && broker.0.lock().committed.contains_key(&1));
+    assert_eq!(test_log::count(START_LOST), 0);
 }
 
 #[tokio::test(start_paused = true)]
