@@ -236,6 +236,17 @@ impl Admin {
         self.send_topic_change(name, partitions, set, unset, true).await
     }
 
+    /// Fails if [`Admin::alter_topic`] would reject these settings, and changes nothing.
+    pub(crate) async fn validate_settings(&self, name: &str, set: &[(&str, &str)]) -> Result<()> {
+        let request = AlterTopicRequest {
+            name: name.into(),
+            set: settings(set),
+            validate_only: true,
+            ..Default::default()
+        };
+        self.change(&request).await.map(drop)
+    }
+
     async fn send_topic_change(
         &self,
         name: &str,

@@ -60,6 +60,58 @@ async fn an_existing_topic_gets_a_dead_letter_topic() -> Result<()> {
 }
 
 #[tokio::test]
+async fn a_setting_that_the_broker_spells_differently_is_no_difference() -> Result<()> {
+    let broker = Broker::start(&[]).unwrap();
+    let admin = Client::connect(broker.address()).await?.admin();
+    let mut failures = Vec::new();
+    for (name, key, value, other) in [
+        ("a", "queue.backoff.ms", "1s,5s,5s", "1s,1s,5s"),
+        ("b", "flush.ms", "5000us", "5000"),
+        ("c", "flush.ms", "5000000ns", "5ns"),
+        ("d", "durability", " batch", "sync"),
+    ] {
+        let options = TopicOptions { config: &[(key, value)], ..Default::default() };
+        admin.create_queue(name, name, options).await?;
+        failures.extend(admin.create_queue(name, name, options).await.err().map(|e| e.to_string()));
+        let differs = TopicOptions { config: &[(key, other)], ..options };
+        let e = admin.create_queue(name, name, differs).await.unwrap_err();
+        assert_eq!(e.code(), Code::TOPIC_EXISTS, "{other}");
+    }
+    assert!(failures.is_empty(), "{failures:?}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_mirror_gets_no_dead_letter_topic() -> Result<()> {
+    let broker = Broker::start(&[]).unwrap();
+    let admin = Client::connect(broker.address()).await?.admin();
+    let mirror = TopicOptions { config: &[("mirror", "true")], ..Default::default() };
+    admin.create_topic("t", mirror).await?;
+    let settings = admin.describe_topic("t").await?.configs;
+    admin.create_queue("t", "t", Default::default()).await?;
+    assert_eq!(admin.describe_topic("t.dead").await.unwrap_err().code(), Code::UNKNOWN_TOPIC);
+    let named = TopicOptions { config: &[("dead.letter.topic", "x")], ..Default::default() };
+    assert_eq!(admin.create_queue("t", "t", named).await.unwrap_err().code(), Code::TOPIC_EXISTS);
+    assert_eq!(admin.describe_topic("t").await?.configs, settings);
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_invalid_update_leaves_no_dead_letter_topic() -> Result<()> {
+    let broker = Broker::start(&[]).unwrap();
+    let admin = Client::connect(broker.address()).await?.admin();
+    admin.create_topic("t", Default::default()).await?;
+    let invalid = TopicOptions { config: &[("retention.ms", "soon")], ..Default::default() };
+    let e = admin.create_or_update_queue("t", "t", invalid).await.unwrap_err();
+    assert_eq!(e.code(), Code::INVALID_CONFIG);
+    let dead = admin.describe_topic("t.dead").await.err().map(|e| e.code());
+    assert_eq!(dead, Some(Code::UNKNOWN_TOPIC));
+    let valid = TopicOptions { config: &[("retention.ms", "1d")], ..invalid };
+    admin.create_or_update_queue("t", "t", valid).await?;
+    admin.describe_topic("t.dead").await.map(drop)
+}
+
+#[tokio::test]
 async fn a_missing_topic_is_logged() -> Result<()> {
     static WARNINGS: Warnings = Warnings(Mutex::new(String::new()));
     log::set_logger(&WARNINGS).unwrap();

@@ -20,6 +20,19 @@ const DEAD_LETTER_TOPIC: &str = "dead.letter.topic";
 const GROUPS: &str = "queue.groups";
 const OWN_DEAD_LETTER_TOPIC: &str = "a topic cannot be its own dead-letter topic";
 const POLL: Duration = Duration::from_millis(20);
+/// The nanoseconds in each unit. A number without a unit is in milliseconds.
+const DURATION_UNITS: &[(&str, u128)] = &[
+    ("ns", 1),
+    ("us", 1000),
+    ("", 1_000_000),
+    ("ms", 1_000_000),
+    ("s", 1_000_000_000),
+    ("m", 60_000_000_000),
+    ("h", 3_600_000_000_000),
+    ("d", 86_400_000_000_000),
+];
+const SIZE_UNITS: &[(&str, u128)] =
+    &[("", 1), ("k", 1 << 10), ("m", 1 << 20), ("g", 1 << 30), ("t", 1 << 40)];
 
 /// Turns a failure with one of the codes into `None`.
 fn unless<T>(outcome: Result<T>, codes: &[Code]) -> Result<Option<T>> {
@@ -31,29 +44,44 @@ fn unless<T>(outcome: Result<T>, codes: &[Code]) -> Result<Option<T>> {
 
 /// Converts durations and sizes to numbers, because the broker reports "60000" as "1m".
 fn normalize(key: &str, value: &str) -> String {
-    let units: &[(&str, u64)] = match key.rsplit('.').next() {
-        Some("ms") => &[("ms", 1), ("s", 1000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)],
-        Some("bytes") => &[("k", 1 << 10), ("m", 1 << 20), ("g", 1 << 30), ("t", 1 << 40)],
+    let value = value.trim();
+    let units = match key.rsplit('.').next() {
+        Some("ms") => DURATION_UNITS,
+        Some("bytes") => SIZE_UNITS,
         _ => return value.into(),
     };
     let sum = |item: &str| {
         let numbers = item.split(char::is_alphabetic).filter(|text| !text.is_empty());
         let mut names = item.split(char::is_numeric).filter(|text| !text.is_empty());
-        numbers.map(str::parse::<u64>).try_fold(0u64, |sum, number| {
-            let factor = match names.next().unwrap_or("").trim_end_matches(['i', 'b']) {
-                "" => 1,
-                name => units.iter().find(|unit| unit.0 == name)?.1,
-            };
+        numbers.map(str::parse::<u128>).try_fold(0u128, |sum, number| {
+            let name = names.next().unwrap_or("").trim_end_matches(['i', 'b']);
+            let factor = units.iter().find(|unit| unit.0 == name)?.1;
             sum.checked_add(number.ok()?.checked_mul(factor)?)
         })
     };
     let text = value.to_lowercase().replace(' ', "");
     let item = |item: &str| sum(item).filter(|_| item.starts_with(char::is_numeric));
-    text.split(',').map(item).collect::<Option<Vec<_>>>().map_or(value.into(), |n| format!("{n:?}"))
+    let Some(mut steps) = text.split(',').map(item).collect::<Option<Vec<_>>>() else {
+        return value.into();
+    };
+    // A backoff's last step repeats anyway, so the broker reports "1s,5s,5s" as "1s,5s".
+    while matches!(steps[..], [.., previous, last] if previous == last) {
+        steps.pop();
+    }
+    format!("{steps:?}")
 }
 
 fn setting<'a>(topic: &'a DescribeTopicResponse, key: &str) -> &'a str {
     topic.configs.iter().find(|s| s.key == key).map_or("", |s| &s.value)
+}
+
+fn is_mirror(topic: &DescribeTopicResponse) -> bool {
+    setting(topic, "mirror") == "true"
+}
+
+/// Returns whether a topic lacks a dead-letter topic. A mirror gets that setting from its source.
+fn needs_dead_letter_topic(topic: &DescribeTopicResponse) -> bool {
+    setting(topic, DEAD_LETTER_TOPIC).is_empty() && !is_mirror(topic)
 }
 
 /// Returns the given settings that an existing topic must get. It fails for any other difference.
@@ -68,7 +96,7 @@ fn plan<'a>(
         let current = setting(topic, key);
         match normalize(key, current) == normalize(key, value) {
             true => {}
-            false if update || (key == DEAD_LETTER_TOPIC && current.is_empty()) => {
+            false if update || (key == DEAD_LETTER_TOPIC && needs_dead_letter_topic(topic)) => {
                 changes.push((key, value));
             }
             false => differences.push(format!("{key} is {current:?}, not {value:?}")),
@@ -95,8 +123,7 @@ fn plan<'a>(
 fn list_with(group: &str, topic: &DescribeTopicResponse) -> Option<String> {
     let list = setting(topic, GROUPS);
     let listed = list.split(',').any(|name| name.trim() == group);
-    (!listed && !list.is_empty() && setting(topic, "mirror") != "true")
-        .then(|| format!("{list},{group}"))
+    (!listed && !list.is_empty() && !is_mirror(topic)).then(|| format!("{list},{group}"))
 }
 
 impl Admin {
@@ -104,7 +131,8 @@ impl Admin {
     ///
     /// A failing job gets 10 attempts over about five hours, unless the options' `config` overrides
     /// that. It is safe to call this at every startup. An existing topic that has no dead-letter
-    /// topic gets one, which needs permission to create it and to manage the topic.
+    /// topic gets one, unless it is a mirror. That needs permission to create the dead-letter topic
+    /// and to manage the existing one.
     ///
     /// A queue accepts only the groups that were created on it. To add one, call this again with
     /// that group, which needs the `manage` permission on the topic.
@@ -186,7 +214,7 @@ impl Admin {
         update: bool,
     ) -> Result<()> {
         let (usual, mut changes) = (format!("{name}.dead"), plan(name, topic, options, update)?);
-        if setting(topic, DEAD_LETTER_TOPIC).is_empty()
+        if needs_dead_letter_topic(topic)
             && options.config.iter().all(|(key, _)| *key != DEAD_LETTER_TOPIC)
         {
             changes.push((DEAD_LETTER_TOPIC, &usual));
@@ -196,6 +224,12 @@ impl Admin {
         {
             require(dead != name, OWN_DEAD_LETTER_TOPIC)?;
             if unless(self.describe_topic(dead).await, &[Code::UNKNOWN_TOPIC])?.is_none() {
+                // Validate first, so that a wrong setting leaves no dead-letter topic behind.
+                let mut others = changes.clone();
+                others.retain(|(key, _)| *key != DEAD_LETTER_TOPIC);
+                if !others.is_empty() {
+                    self.validate_settings(name, &others).await?;
+                }
                 self.create_dead_letter_topic(dead, options.replicas).await?;
             }
         }
