@@ -34,9 +34,12 @@ internal sealed class ClientVerbs(MqClient client)
         var allowLoss = r["allow_data_loss"] == "true";
         return r.Verb switch
         {
+            "close" when r["timeout"] is null => client.DisposeAsync().AsTask(),
             "close" => client.CloseAsync(r.Timeout),
             "create_topic" =>
                 admin.CreateTopicAsync(new(r.Topic, partitions ?? 0) { Settings = settings }),
+            "create_queue" when r["update"] == "true" => admin.CreateOrUpdateQueueAsync(
+                new(r.Topic, partitions ?? 0) { Settings = settings }, r.Group),
             "create_queue" => admin.CreateQueueAsync(
                 new(r.Topic, partitions ?? 0) { Settings = settings }, r.Group),
             "mark_memory" => Task.FromResult(memoryMark = GC.GetTotalMemory(true)),

@@ -50,10 +50,10 @@ internal static class ConsumerVerbs
             CommitInterval = made.Time("commit_interval") ?? Defaults.CommitInterval,
             AutoMark = made["auto_commit"] != "false",
             OnAssigned = (_, partitions) => Task.WhenAll(
-                Counted(assigned += partitions.Count),
+                Counted(assigned += partitions.Count, "throw"),
                 Task.Delay(made.Time("assign_delay") ?? default)),
-            OnRevoked = (_, partitions) => Counted(revoked += partitions.Count),
-            OnLost = (_, partitions) => Counted(lost += partitions.Count),
+            OnRevoked = (_, partitions) => Counted(revoked += partitions.Count, "throw", "throw_on_revoke"),
+            OnLost = (_, partitions) => Counted(lost += partitions.Count, "throw", "throw_on_revoke"),
         };
         var consumer = client.CreateGroupConsumer(made.Group, [made.Topic], options);
         var next = Steps(consumer, record =>
@@ -76,7 +76,7 @@ internal static class ConsumerVerbs
             _ => throw new NotSupportedException(r.Verb),
         };
 
-        Task<int> Counted(int count) => made["callbacks"] == "throw"
+        Task<int> Counted(int count, params string?[] failing) => failing.Contains(made["callbacks"])
             ? throw new InvalidOperationException("the callback failed")
             : Task.FromResult(count);
     }

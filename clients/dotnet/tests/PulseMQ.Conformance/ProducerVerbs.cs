@@ -33,7 +33,9 @@ internal sealed class ProducerVerbs(MqClient client, Request made)
 
     public Task Perform(Request r) => r.Verb switch
     {
+        "close" when r["timeout"] is null => producer.DisposeAsync().AsTask(),
         "close" => producer.CloseAsync(r.Timeout),
+        "flush" => producer.FlushAsync(),
         "submit" => Submit(r),
         "results" => Results(),
         _ => throw new NotSupportedException(r.Verb),
@@ -60,6 +62,12 @@ internal sealed class ProducerVerbs(MqClient client, Request made)
         foreach (var value in r.List("values"))
         {
             var record = Record(r, value);
+            if (r["unobserved"] == "true")
+            {
+                _ = await producer.SubmitAsync(record);
+                continue;
+            }
+
             results.Add(await Take(record));
             if (r["reuse"] == "true")
             {
