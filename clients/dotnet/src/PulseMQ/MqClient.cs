@@ -76,7 +76,8 @@ public sealed class MqClient : IMqClient
         var consumer = CreateConsumer(new() { Reset = Position.Earliest, SkipDamaged = true });
         await consumer.AssignAsync(replies, Position.At(end), CancellationToken.None)
             .ConfigureAwait(false);
-        return new(CreateProducer(), consumer, cluster.Options.Serializer, replies);
+        var producer = CreateProducer(new() { ReportsFailures = false });
+        return new(producer, consumer, cluster.Options.Serializer, replies);
     }
 
     /// <inheritdoc/>
@@ -92,10 +93,13 @@ public sealed class MqClient : IMqClient
     public T Decode<T>(ConsumerRecord record) => cluster.Options.Serializer.Decode<T>(record);
 
     /// <inheritdoc/>
-    public Task CloseAsync(TimeSpan timeout) =>
-        cluster.Loop.Run(() => cluster.Close(Deadline.After(timeout)));
+    public async Task CloseAsync(TimeSpan timeout)
+    {
+        await cluster.Loop.Run(() => cluster.Close(Deadline.After(timeout))).ConfigureAwait(false);
+        await cluster.Producers.Failed.Report(null).ConfigureAwait(false);
+    }
 
-    /// <summary>Closes the client, waiting up to 30 seconds.</summary>
+    /// <summary>Works like <see cref="CloseAsync"/> with a timeout of 30 seconds.</summary>
     public ValueTask DisposeAsync() => new(CloseAsync(Deadline.CloseTimeout));
 
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>

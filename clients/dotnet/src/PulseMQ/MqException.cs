@@ -33,6 +33,9 @@ public enum ErrorKind
 
     /// <summary>A transaction may or may not have committed.</summary>
     OutcomeUnknown,
+
+    /// <summary>A flush or close found failed sends whose errors nobody has received.</summary>
+    SendsFailed,
 }
 
 /// <summary>
@@ -145,6 +148,20 @@ public sealed class SendException : MqException
     public bool MaybeStored { get; }
 
     private static string State(bool unsure) => unsure ? "may have been stored" : "was not stored";
+}
+
+/// <summary>
+/// An exception from a flush or close that reports failed sends whose errors the application has not
+/// received. The inner exception is the first <see cref="SendException"/>.
+/// </summary>
+public sealed class SendsFailedException : MqException
+{
+    internal SendsFailedException(long count, SendException first)
+        : base(ErrorKind.SendsFailed, $"sends failed and were not awaited (count: {count})", first) =>
+        Count = count;
+
+    /// <summary>Gets the number of failed sends.</summary>
+    public long Count { get; }
 }
 
 /// <summary>

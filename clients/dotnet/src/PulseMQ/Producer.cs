@@ -32,11 +32,33 @@ public sealed class Producer : IProducer
     }
 
     /// <inheritdoc/>
-    public async Task<SendResult> SendAsync(
-        ProducerRecord record, CancellationToken cancel = default)
+    public Task<SendResult> SendAsync(ProducerRecord record, CancellationToken cancel = default)
     {
-        var result = await SubmitAsync(record, cancel).ConfigureAwait(false);
-        return await result.WaitAsync(cancel).ConfigureAwait(false);
+        if (cancel.IsCancellationRequested)
+        {
+            return Task.FromCanceled<SendResult>(cancel);
+        }
+
+        // This method is not async, because the record must know which task its sender has.
+        var send = Prepare(record, out var body, cancel.CanBeCanceled);
+        lock (cluster.Loop.Gate)
+        {
+            var taken = Add(send, body, cancel);
+            if (send.Record is not CancelableRecord cancelable)
+            {
+                return send.Record.Task;
+            }
+
+            var result = Wait(taken, cancelable.Task, cancel);
+            cancelable.Returned = result;
+            return result;
+        }
+
+        static async Task<SendResult> Wait(Task taken, Task<SendResult> stored, CancellationToken cancel)
+        {
+            await taken.ConfigureAwait(false);
+            return await stored.WaitAsync(cancel).ConfigureAwait(false);
+        }
     }
 
     /// <inheritdoc/>
@@ -48,9 +70,7 @@ public sealed class Producer : IProducer
         Task taken;
         lock (cluster.Loop.Gate)
         {
-            taken = buffer.TryAdd(send, body)
-                ? Task.CompletedTask
-                : buffer.AddWhenRoom(send, body, cancel);
+            taken = Add(send, body, cancel);
         }
 
         await taken.ConfigureAwait(false);
@@ -70,20 +90,29 @@ public sealed class Producer : IProducer
     }
 
     /// <inheritdoc/>
-    public Task FlushAsync(CancellationToken cancel = default) =>
-        cluster.Loop.Run(buffer.Flush, cancel);
+    public async Task FlushAsync(CancellationToken cancel = default)
+    {
+        await cluster.Loop.Run(buffer.Flush, cancel).ConfigureAwait(false);
+        await cluster.Producers.Failed.Report(buffer.Unreceived, cancel).ConfigureAwait(false);
+    }
 
     /// <inheritdoc/>
-    public Task CloseAsync(TimeSpan timeout) =>
-        cluster.Loop.Run(() => buffer.Close(Deadline.After(timeout)));
+    public async Task CloseAsync(TimeSpan timeout)
+    {
+        await cluster.Loop.Run(() => buffer.Close(Deadline.After(timeout))).ConfigureAwait(false);
+        await cluster.Producers.Failed.Report(buffer.Unreceived).ConfigureAwait(false);
+    }
 
-    /// <summary>Closes the producer, waiting up to 30 seconds.</summary>
+    /// <summary>Works like <see cref="CloseAsync"/> with a timeout of 30 seconds.</summary>
     public ValueTask DisposeAsync() => new(CloseAsync(Deadline.CloseTimeout));
 
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
-    private UnroutedRecord Prepare(ProducerRecord record, out RecordBody body)
+    private Task Add(in UnroutedRecord send, in RecordBody body, CancellationToken cancel) =>
+        buffer.TryAdd(send, body) ? Task.CompletedTask : buffer.AddWhenRoom(send, body, cancel);
+
+    private UnroutedRecord Prepare(ProducerRecord record, out RecordBody body, bool cancelable = false)
     {
         record = cluster.Options.OnSend?.Invoke(record) ?? record;
         if (record is { IsScheduled: true, Partition: null }
@@ -101,7 +130,9 @@ public sealed class Producer : IProducer
 
         var activity = Telemetry.Sending(ref record);
         body = new(record);
-        var pending = new PendingRecord(record, body.Size, activity);
+        var pending = cancelable
+            ? new CancelableRecord(record, body.Size, activity)
+            : new PendingRecord(record, body.Size, activity);
         if (body.Size > BlockPool.BodyBytesMax)
         {
             pending.Encode(body, null);

@@ -73,6 +73,9 @@ public sealed record ProducerOptions
     /// <summary>The linger that the application has set, if any.</summary>
     internal TimeSpan? FixedLinger { get; init; }
 
+    /// <summary>False for a requester, because a request that stops waiting fails by itself.</summary>
+    internal bool ReportsFailures { get; init; } = true;
+
     internal void Validate()
     {
         if (Compression is < Compression.None or > Compression.Zstd)

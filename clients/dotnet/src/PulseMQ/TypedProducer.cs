@@ -31,7 +31,7 @@ public sealed class Producer<T> : IProducer<T>
     /// <inheritdoc/>
     public Task FlushAsync(CancellationToken cancel = default) => producer.FlushAsync(cancel);
 
-    /// <summary>Closes the producer, waiting up to 30 seconds.</summary>
+    /// <summary>Works like <see cref="Producer.DisposeAsync"/>.</summary>
     public ValueTask DisposeAsync() => producer.DisposeAsync();
 
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>

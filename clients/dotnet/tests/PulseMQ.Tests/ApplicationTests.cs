@@ -81,15 +81,15 @@ internal static class ApplicationTests
         var dropped = new TaskCompletionSource();
         await using var client = new MqClient(broker.Address, new() { OnWarning = Warn });
         var producer = client.CreateProducer();
-        producer.TrySend(new("missing", []) { Headers = [Header.Of("mq-id", "1")] }, out _);
-        await producer.FlushAsync();
+        producer.TrySend(new("missing", []) { Headers = [Header.Of("mq-priority", "1")] }, out _);
+        await Assert.Fails<SendsFailedException>(producer.FlushAsync());
         Assert.True(warnings.Any(text => text.Contains("UnknownTopic")), "wanted a failed send");
         await dropped.Task;
 
         void Warn(string text, Exception? cause)
         {
             warnings.Enqueue($"{text} {cause?.Message}");
-            if (text.Contains("mq-id"))
+            if (text.Contains("mq-priority"))
             {
                 dropped.SetResult();
             }

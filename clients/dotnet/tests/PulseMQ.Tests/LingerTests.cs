@@ -100,7 +100,7 @@ internal static class LingerTests
         // Requests that end with their connection no longer count as in flight.
         cluster.On<ProduceRequest>(request => request.Respond(FakeCluster.Stored));
         open[0].Stream.Close();
-        await flushed;
+        Assert.Equal(1, (await Assert.Fails<SendsFailedException>(flushed)).Count);
         await Send(7);
 
         Task Send(int partition) => producer.SendAsync(new("t", [1]) { Partition = partition });

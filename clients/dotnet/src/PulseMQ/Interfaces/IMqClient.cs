@@ -55,7 +55,8 @@ public interface IMqClient : IAsyncDisposable, IDisposable
 
     /// <summary>
     /// Closes the client's producers and consumers, and then its connections. It does not wait for
-    /// running handlers; close a consumer first if you need that.
+    /// running handlers; close a consumer first if you need that. It reports its producers' failed
+    /// sends as <see cref="IProducer.FlushAsync"/> does.
     /// </summary>
     Task CloseAsync(TimeSpan timeout);
 }

@@ -28,14 +28,15 @@ public interface IProducer : IAsyncDisposable, IDisposable
     bool TrySend(ProducerRecord record, [NotNullWhen(true)] out Task<SendResult>? result);
 
     /// <summary>
-    /// Waits until every message sent so far has succeeded or failed. Failures go to their tasks
-    /// and to <c>OnWarning</c>.
+    /// Waits until every message sent so far has succeeded or failed. If a send has failed and
+    /// nobody has received the error from its task, this throws <see cref="SendsFailedException"/>.
+    /// Each failure is reported once.
     /// </summary>
     Task FlushAsync(CancellationToken cancel = default);
 
     /// <summary>
     /// Stops accepting messages and sends the buffered ones. Messages that are still unacknowledged
-    /// after the timeout fail.
+    /// after the timeout fail. It reports failed sends as <see cref="FlushAsync"/> does.
     /// </summary>
     Task CloseAsync(TimeSpan timeout);
 }

@@ -15,6 +15,6 @@ public interface IProducer<T> : IAsyncDisposable, IDisposable
         Func<ProducerRecord, ProducerRecord>? configure = null,
         CancellationToken cancel = default);
 
-    /// <summary>Waits until every message sent so far has succeeded or failed.</summary>
+    /// <inheritdoc cref="IProducer.FlushAsync"/>
     Task FlushAsync(CancellationToken cancel = default);
 }

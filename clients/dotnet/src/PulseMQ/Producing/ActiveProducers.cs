@@ -13,6 +13,8 @@ internal sealed class ActiveProducers(Cluster cluster)
 
     public bool Closed { get; private set; }
 
+    public FailedSends Failed { get; } = new(cluster.Loop.Gate);
+
     /// <summary>Prepares for a new producer. It throws if the client is closed.</summary>
     public void Open(ProducerOptions options)
     {

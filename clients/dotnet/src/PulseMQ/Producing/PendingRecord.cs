@@ -7,10 +7,10 @@ namespace PulseMQ.Producing;
 /// The records of a backlog survive garbage collections, so every field slows a busy producer down.
 /// That is why the destination is kept separately, and the activity is the task's state.
 /// </summary>
-internal sealed class PendingRecord(ProducerRecord record, int bodySize, Activity? activity)
+internal class PendingRecord(ProducerRecord record, int bodySize, Activity? activity)
     : TaskCompletionSource<SendResult>(activity, TaskCreationOptions.RunContinuationsAsynchronously)
 {
-    // A block of the pool, or an array that contains only this body.
+    // A block of the pool, or an array that contains only this body. After a failure, the error.
     private object? storage;
     private int offset;
 
@@ -35,6 +35,12 @@ internal sealed class PendingRecord(ProducerRecord record, int bodySize, Activit
 
     public Activity? Activity => (Activity?)Task.AsyncState;
     public int Size => bodySize + RecordBatch.RecordOverheadMax;
+
+    /// <summary>Why the send failed. Reading it from the task would count as receiving it.</summary>
+    public SendException Error => (SendException)storage!;
+
+    /// <summary>Whether the application has received the error of this send.</summary>
+    public virtual bool ErrorReceived => ObservedTasks.Contains(Task);
 
     public Deadline After(TimeSpan time) => new(SentAt + time);
 
@@ -90,6 +96,7 @@ internal sealed class PendingRecord(ProducerRecord record, int bodySize, Activit
     {
         Telemetry.Fail(Activity, failure);
         Activity?.Stop();
+        storage = failure;
         SetException(failure);
     }
 
@@ -97,6 +104,15 @@ internal sealed class PendingRecord(ProducerRecord record, int bodySize, Activit
         record.Timestamp is { } given
             ? Require.Within(given, 0, long.MaxValue, nameof(Timestamp))
             : DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+}
+
+/// <summary>A record whose sender can stop waiting, and so has a task of its own.</summary>
+internal sealed class CancelableRecord(ProducerRecord record, int bodySize, Activity? activity)
+    : PendingRecord(record, bodySize, activity)
+{
+    public Task Returned { get; set; } = System.Threading.Tasks.Task.CompletedTask;
+
+    public override bool ErrorReceived => ObservedTasks.Contains(Returned);
 }
 
 /// <summary>Records that are sent together, and what has become of the attempts.</summary>

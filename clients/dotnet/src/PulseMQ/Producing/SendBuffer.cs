@@ -27,6 +27,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     public Outages<Partition> Outages { get; } = new(cluster, "sending to");
     public Linger Linger => field ??= new(options.FixedLinger, () => Deadline.Now, () => count);
     public LingerTimer LingerTimer => field ??= new(cluster.Loop, Linger);
+    public FailedSends.Tally Unreceived { get; } = new();
     public long Failures => Interlocked.Read(ref failures);
     public int Count => Volatile.Read(ref count);
     public long PooledBytes => pool.Bytes;
@@ -163,8 +164,11 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     {
         for (var i = records.Length - 1; i >= 0; i--)
         {
-            Task result = records[i].Task;
-            await result.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            // Awaiting the task itself would count as receiving its error.
+            if (records[i].Task is { IsCompleted: false } result)
+            {
+                await Task.WhenAny(result).ConfigureAwait(false);
+            }
         }
     }
 
@@ -179,6 +183,10 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         }
 
         record.Fail(failure);
+        if (options.ReportsFailures)
+        {
+            cluster.Producers.Failed.Add(Unreceived, record);
+        }
     }
 
     private void Warn()
