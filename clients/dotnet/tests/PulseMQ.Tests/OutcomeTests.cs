@@ -206,6 +206,28 @@ internal static class OutcomeTests
         Assert.Equal(Code.LeaseLost, (await Assert.Fails<MqException>(await ack.Task)).Code);
     });
 
+    public static Task AReconnectReclaimsTheRestOfAnOverdueJobsLease() => With(1, 1, async client =>
+    {
+        var cluster = new Cluster(
+            [Address.Parse((await client.Admin.DescribeClusterAsync()).Brokers.Values.Single())], new());
+        var brief = TimeSpan.FromMilliseconds(1);
+        var worker = new QueueConsumer(
+            cluster, "q", ["t"], new() { AckTimeout = Assert.Patience, HandleTimeout = brief });
+        var job = (await worker.PollAsync(1, Assert.Patience))[0];
+        var renewAt = job.RenewAt;
+        await Assert.Eventually(() => !job.Inbox!.IsWorking, "expected the job to be overdue");
+        lock (cluster.Loop.Gate)
+        {
+            cluster.Pool.Open.ForEach(connection => connection.Close(new IOException()));
+        }
+
+        await client.CreateProducer().SendAsync("t", "next");
+        Assert.Equal("next", (await worker.PollAsync(1, Assert.Patience))[0].Record.Text);
+        Assert.Equal(renewAt.At, job.RenewAt.At, "the lease's renewal time:");
+        await job.AckAsync();
+        await cluster.Loop.Run(() => cluster.Close(default));
+    });
+
     public static Task AHungJobKeepsItsSlot() => With(1, 2, async client =>
     {
         var brief = TimeSpan.FromSeconds(1);

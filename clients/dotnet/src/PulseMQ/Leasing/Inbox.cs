@@ -5,6 +5,9 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 {
     private const int PolledMax = 4096;
 
+    // The broker rejects a shorter lease.
+    private static readonly long LeaseTicksMin = TimeSpan.FromMilliseconds(100).Ticks;
+
     private readonly Signal arrived = new(loop);
     private readonly LinkedList<QueueMessage> waiting = new();
     private readonly HashSet<QueueMessage> working = [];
@@ -70,7 +73,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     }
 
     public List<QueueMessage> HeldOf(Settler settler) =>
-        [.. working.Concat(waiting).Where(message => message.Settler == settler)];
+        [.. working.Concat(overdue).Concat(waiting).Where(message => message.Settler == settler)];
 
     public void Add(QueueMessage message, TimeSpan lease)
     {
@@ -195,9 +198,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
             }
 
             (message.Lease, message.RenewAt) = (lease, Deadline.After(lease / 2));
-            var renewal = message.Renewal = Send(message, Settlement.Extend, lease, "");
-            loop.Start(() => Watch(message, renewal));
-            return renewal;
+            return Renew(message, lease);
         }
     }
 
@@ -206,7 +207,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     {
         try
         {
-            await Extend(message, message.Lease);
+            await Keep(message);
         }
         catch (MqException)
         {
@@ -265,11 +266,11 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 
     public void ExtendRunning(Settler settler)
     {
-        foreach (var message in working)
+        foreach (var message in working.Concat(overdue))
         {
             if (message.Settler == settler && message.Renewal is not { IsCompleted: false })
             {
-                Extend(message, message.Lease);
+                Keep(message);
             }
         }
     }
@@ -287,8 +288,10 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     public void LoseRunning() =>
         working.Concat(overdue).ToList().ForEach(job => Lose(job, "the worker was closed"));
 
-    private static bool HasExpired(QueueMessage message) =>
-        message.RenewAt.At + (message.Lease / 2) <= Deadline.Now;
+    private static TimeSpan LeaseLeft(QueueMessage message) =>
+        message.RenewAt.At + (message.Lease / 2) - Deadline.Now;
+
+    private static bool HasExpired(QueueMessage message) => LeaseLeft(message) <= TimeSpan.Zero;
 
     private static MqException LeaseEnded(QueueMessage job) =>
         new(Code.LeaseLost, $"the lease of {job.Record} has ended");
@@ -304,6 +307,22 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
                 delay,
                 reason,
                 deferrable: job.Passed && outcome == Settlement.Ack);
+
+    /// <summary>
+    /// Renews a lease. An overdue job gets only the rest of its last one, or else repeated reconnects
+    /// would keep a hung job forever.
+    /// </summary>
+    private Task Keep(QueueMessage message) =>
+        overdue.Contains(message)
+            ? Renew(message, new(Math.Max(LeaseLeft(message).Ticks, LeaseTicksMin)))
+            : Extend(message, message.Lease);
+
+    private Task Renew(QueueMessage message, TimeSpan lease)
+    {
+        var renewal = message.Renewal = Send(message, Settlement.Extend, lease, "");
+        loop.Start(() => Watch(message, renewal));
+        return renewal;
+    }
 
     private void ReleaseSurplus(TimeSpan oldestArrival, bool canShareCredit)
     {
@@ -355,7 +374,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
             if (e.Code is Code.LeaseLost or Code.StaleEpoch or Code.UnknownGroup or Code.UnknownTopic
                 && message.Renewal == renewal
                 && !message.Settler.Disconnected
-                && working.Contains(message))
+                && (working.Contains(message) || overdue.Contains(message)))
             {
                 Lose(message, e.Message);
             }
