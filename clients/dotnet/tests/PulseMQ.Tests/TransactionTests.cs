@@ -43,6 +43,20 @@ internal static class TransactionTests
                 cancel: cancel);
     }
 
+    public static Task ANackAbortsTheJobsTransaction() => ClientTests.With(1, 1, async client =>
+    {
+        var job = (await client.CreateQueueConsumer("q", ["t"]).PollAsync(1, Assert.Patience))[0];
+        var aborted = await Assert.Fails<MqTransactionAbortedException>(client.TransactAsync(async tx =>
+        {
+            tx.Ack(job);
+            await tx.SendAsync("t", "never");
+            await job.NackAsync(Assert.Patience);
+        }));
+        Assert.Equal(Code.InvalidTransactionState, ((MqException)aborted.InnerException!).Code);
+        var queue = (await client.Admin.DescribeQueueAsync("q")).Single();
+        Assert.Equal([0, 0, 1], (long[])[queue.Available, queue.Leased, queue.Delayed]);
+    });
+
     public static async Task AnAbortRewindsThePartitionsThatTheFunctionDidNotReach()
     {
         using var broker = await TestBroker.StartAsync();

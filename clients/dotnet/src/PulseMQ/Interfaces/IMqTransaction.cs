@@ -21,7 +21,8 @@ public interface IMqTransaction
 
     /// <summary>
     /// Acknowledges a job if the transaction commits. After an abort, the job is unsettled, and the
-    /// worker's loop nacks it unless you choose another outcome.
+    /// worker's loop nacks it unless you choose another outcome. A nack, reject, release or snooze of
+    /// the job aborts the transaction.
     /// </summary>
     void Ack(QueueMessage job);
 

@@ -126,6 +126,11 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     {
         lock (loop.Gate)
         {
+            if (outcome != Settlement.Ack)
+            {
+                message.Transaction?.AbortFor(message);
+            }
+
             if (message.Transaction is not null)
             {
                 return Loop.Failed(new MqException(

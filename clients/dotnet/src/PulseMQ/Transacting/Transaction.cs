@@ -70,6 +70,22 @@ internal sealed class Transaction(Cluster cluster, uint timeoutMs, CancellationT
     });
 
     /// <summary>
+    /// Fails the transaction and frees a job that gets another outcome. It does nothing once the
+    /// function has returned, because the commit may have been sent. The caller must hold the gate.
+    /// </summary>
+    public void AbortFor(QueueMessage job)
+    {
+        if (!done)
+        {
+            failure ??= new MqException(
+                Code.InvalidTransactionState,
+                $"{job.Record} was nacked, rejected, released or snoozed after the transaction acked it");
+            writes.Jobs.Remove(job);
+            job.Transaction = null;
+        }
+    }
+
+    /// <summary>
     /// Runs the function even if the transaction is bound to fail, because its acks tell the
     /// consumers which messages must not count as processed.
     /// </summary>
