@@ -40,8 +40,8 @@ public record ConsumerOptions
 }
 
 /// <summary>
-/// A callback for changes to a consumer's partitions. Polls return no messages while it runs. If it
-/// throws, the exception is reported as a warning and the consumer continues.
+/// A callback for changes to a consumer's partitions. Polls return no messages while it runs. If
+/// <c>OnRevoked</c> or <c>OnLost</c> throws, the exception is logged and the consumer continues.
 /// </summary>
 public delegate Task RebalanceCallback(GroupConsumer consumer, IReadOnlyList<Partition> partitions);
 
@@ -105,7 +105,8 @@ public sealed record GroupOptions : ConsumerOptions
 
     /// <summary>
     /// Gets the callback for newly assigned partitions. It runs before any of their messages are
-    /// returned, so it is the place to seek or pause.
+    /// returned, so it is the place to seek or pause. If it throws, the consumer leaves its group,
+    /// and every read fails with an <see cref="MqException"/> that wraps the exception.
     /// </summary>
     public RebalanceCallback? OnAssigned { get; init; }
 

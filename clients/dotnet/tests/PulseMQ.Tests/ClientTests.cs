@@ -131,6 +131,22 @@ internal static class ClientTests
         Assert.Equal(2, (await queue.FirstAsync(message => message.Record.Offset == 0)).Attempt);
     });
 
+    public static Task AFailedAssignmentCallbackEndsTheConsumer() => With(1, 1, async client =>
+    {
+        foreach (var concurrency in (int[])[1, 2])
+        {
+            var cause = new IOException("the stored offsets are unavailable");
+            var group = client.CreateGroupConsumer(
+                "g", ["t"], new() { Concurrency = concurrency, OnAssigned = (_, _) => throw cause });
+            var error = await Assert.Fails<MqException>(
+                group.HandleAsync((_, _) => throw new InvalidOperationException("expected no message")));
+            Assert.True(error.InnerException == cause && !error.Temporary, $"got {error}");
+            await Assert.Fails<MqException>(group.PollAsync(1, TimeSpan.Zero).AsTask());
+        }
+
+        Assert.Equal(0, (await client.CreateGroupConsumer("g", ["t"]).FirstAsync()).Offset);
+    });
+
     public static Task ATraceGoesFromSendToHandler() => With(1, 0, async client =>
     {
         ConcurrentQueue<Activity> ended = [];

@@ -326,10 +326,10 @@ internal sealed class StreamMember(
         }
 
         taken.Clear();
-        return Tell(options.OnAssigned, begun);
+        return Tell(options.OnAssigned, begun, mustSucceed: true);
     }
 
-    private async Task Tell(RebalanceCallback? callback, List<Partition> partitions)
+    private async Task Tell(RebalanceCallback? callback, List<Partition> partitions, bool mustSucceed = false)
     {
         if (callback is not null && partitions.Count > 0)
         {
@@ -337,6 +337,11 @@ internal sealed class StreamMember(
             try
             {
                 await Task.Run(() => callback(consumer, partitions));
+            }
+            catch (Exception e) when (mustSucceed)
+            {
+                // The callback may not have done its seek, so any position could be wrong.
+                handout.Status.Fail(new(ErrorKind.Callback, $"OnAssigned failed in group '{join.Group}'", e));
             }
             catch (Exception e)
             {
