@@ -38,10 +38,10 @@ public sealed record ProducerRecord(string Topic, byte[]? Value)
     public long? Timestamp { get; init; }
 
     /// <summary>
-    /// Gets the headers. The prefix <c>mq-</c> is reserved: headers that a consumed message can
-    /// have, such as <c>mq-id</c>, are dropped so that you can forward it, and the producer warns
-    /// about the first dropped ID, expiration or priority. Other names with that prefix are
-    /// rejected.
+    /// Gets the headers. The prefix <c>mq-</c> is reserved. A consumed message's dead-letter,
+    /// schedule, expiration and priority headers are dropped, with a warning for the first expiration
+    /// or priority. Other names with that prefix are rejected, including <c>mq-id</c>: set
+    /// <see cref="Id"/> instead.
     /// </summary>
     public IReadOnlyList<Header> Headers { get; init; } = [];
 

@@ -147,6 +147,14 @@ internal static class ClientTests
         Assert.Equal(0, (await client.CreateGroupConsumer("g", ["t"]).FirstAsync()).Offset);
     });
 
+    public static Task TheIdHeaderIsRejected() => With(1, 0, async client =>
+    {
+        var record = new ProducerRecord("t", []) { Id = "a", Headers = [Header.Of("mq-id", "a")] };
+        var error = Assert.Throws<ArgumentException>(() => client.CreateProducer().TrySend(record, out _));
+        Assert.True(error.Message.Contains("set Id"), $"wanted the option's name, got {error}");
+        await Assert.Fails<MqTransactionAbortedException>(client.TransactAsync(tx => tx.SendAsync(record)));
+    });
+
     public static Task ATraceGoesFromSendToHandler() => With(1, 0, async client =>
     {
         ConcurrentQueue<Activity> ended = [];

@@ -13,7 +13,7 @@ internal static class SentHeaders
     private static readonly string[] LeftOut =
     [
         "mq-topic", "mq-partition", "mq-offset", "mq-timestamp", "mq-group", "mq-attempts",
-        "mq-reason", "mq-hops", "mq-schedule", "mq-id", "mq-expires-at", "mq-priority",
+        "mq-reason", "mq-hops", "mq-schedule", "mq-expires-at", "mq-priority",
     ];
 
     public static Header[] Of(ProducerRecord record)
@@ -27,10 +27,12 @@ internal static class SentHeaders
         var reserved = Array.Find(own, h => h.Name.StartsWith("mq-", StringComparison.Ordinal));
         if (reserved.Name is { } name)
         {
-            throw new ArgumentException(
-                name is "mq-delay" or "mq-deliver-at"
-                    ? $"The header {name} is reserved: set Delay or DeliverAt instead."
-                    : $"The header {name} uses the reserved prefix mq-: choose another name.");
+            throw new ArgumentException(name switch
+            {
+                "mq-id" => "The header mq-id is reserved: remove it, and set Id to deduplicate the message.",
+                "mq-delay" or "mq-deliver-at" => $"The header {name} is reserved: set Delay or DeliverAt instead.",
+                _ => $"The header {name} uses the reserved prefix mq-: choose another name.",
+            });
         }
 
         return record.HasAttributes ? [.. own, .. Attributes(record)] : own;
@@ -45,7 +47,6 @@ internal static class SentHeaders
         {
             var property = record.Headers[i].Name switch
             {
-                "mq-id" when record.Id is null or "" => "Id",
                 "mq-expires-at" when record.ExpiresAt is null && record.Ttl == default =>
                     "Ttl or ExpiresAt",
                 "mq-priority" when record.Priority == 0 => "Priority",
