@@ -37,6 +37,12 @@ public sealed record ClientOptions
     public Credentials? Credentials { get; init; }
 
     /// <summary>
+    /// Gets whether a bearer token may be sent without TLS to hosts other than loopback. Set it only
+    /// if something else encrypts the traffic, such as a service mesh.
+    /// </summary>
+    public bool AllowPlaintextToken { get; init; }
+
+    /// <summary>
     /// Gets a hook that intercepts each message before it is buffered, and returns the message to
     /// send.
     /// </summary>

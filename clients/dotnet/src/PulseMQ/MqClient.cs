@@ -16,7 +16,16 @@ public sealed class MqClient : IMqClient
         options ??= new();
         options.Validate();
         var (seeds, tls) = Address.ParseSeeds(brokers);
-        cluster = new Cluster(seeds, tls ? options with { Tls = options.Tls ?? new() } : options);
+        options = tls ? options with { Tls = options.Tls ?? new() } : options;
+        foreach (var seed in seeds)
+        {
+            if (PlaintextTokens.Objection(options, seed) is { } objection)
+            {
+                throw new ArgumentException(objection);
+            }
+        }
+
+        cluster = new Cluster(seeds, options);
         Admin = new Admin(cluster);
     }
 

@@ -14,7 +14,10 @@ public enum ErrorKind
     /// </summary>
     Connection,
 
-    /// <summary>The TLS handshake failed, or the broker's identity could not be verified.</summary>
+    /// <summary>
+    /// The TLS handshake failed, the broker's identity could not be verified, or a token would have
+    /// been sent unencrypted.
+    /// </summary>
     Security,
 
     /// <summary>
@@ -72,6 +75,7 @@ public class MqException : Exception
         Kind = failure.Kind;
         Details = failure.Details;
         PasswordOutdated = failure.PasswordOutdated;
+        Misconfigured = failure.Misconfigured;
     }
 
     /// <summary>Gets the category of this error.</summary>
@@ -103,6 +107,9 @@ public class MqException : Exception
 
     /// <summary>Whether the password has been wrong for so long that waiting won't help.</summary>
     internal bool PasswordOutdated { get; init; }
+
+    /// <summary>Whether the client's own options forbid the connection, so a retry can't help.</summary>
+    internal bool Misconfigured { get; init; }
 
     internal static MqException Closed(string what) =>
         new(ErrorKind.Closed, $"the {what} is closed");

@@ -13,6 +13,8 @@ internal static class LoginTests
     private static readonly Failure Disabled = Rejected with { PrincipalDisabled = true };
     private static readonly ClientOptions Impatient =
         new() { Credentials = Credentials.User("ann", "old"), PasswordPatience = TimeSpan.Zero };
+    private static readonly ClientOptions WithToken =
+        new() { Credentials = Credentials.Token(_ => Task.FromResult("token")) };
 
     public static async Task OnlyAnUnbrokenRunOfInvalidPasswordsIsPermanent()
     {
@@ -73,6 +75,44 @@ internal static class LoginTests
         Environment.ExitCode = 0;
         await builder.Build().RunAsync();
         Assert.Equal(1, Environment.ExitCode);
+    }
+
+    public static void ATokenNeedsTlsExceptOnLoopback()
+    {
+        string[] loopback = ["localhost", "LOCALHOST", "127.0.0.1", "127.9.8.7", "::1"];
+        Assert.True(loopback.All(host => Allows(WithToken, host)), "expected loopback to be allowed");
+        foreach (var host in (string[])["mq.invalid", "localhost.invalid", "127.0.0.1.invalid", "192.0.2.1", "::"])
+        {
+            Assert.True(!Allows(WithToken, host), $"expected an objection to {host}");
+            ClientOptions[] safe =
+                [WithToken with { Tls = new() }, WithToken with { AllowPlaintextToken = true }, Impatient];
+            Assert.True(safe.All(options => Allows(options, host)), $"expected no objection to {host}");
+        }
+
+        // The constructor makes no connection.
+        var error = Assert.Throws<ArgumentException>(() => _ = new MqClient("localhost,mq.invalid", WithToken));
+        Assert.True(error.Message.Contains("use mqs://, or set AllowPlaintextToken"), $"got {error}");
+
+        static bool Allows(ClientOptions options, string host) =>
+            PlaintextTokens.Objection(options, new(host, 9090)) is null;
+    }
+
+    public static async Task AnAddressThatIsLearnedLaterGetsNoPlaintextToken()
+    {
+        using var fake = new FakeCluster();
+        var cluster = new Cluster([Address.Parse(fake.Address(1))], WithToken);
+        await cluster.Loop.Run(cluster.Pool.Any);
+
+        // This address does not count as loopback, but could only reach the fake broker's port.
+        var error = await Assert.Fails<MqException>(cluster.Loop.Run(() =>
+        {
+            cluster.Pool.Advertised[2] = Address.Parse(fake.Address(2)) with { Host = "0.0.0.0" };
+            return cluster.Node(2, Lane.Consume);
+        }));
+        Assert.True(
+            error.Message.Contains("AllowPlaintextToken") && !error.Temporary && !cluster.Retries(error),
+            $"got {error}");
+        await cluster.Loop.Run(() => cluster.Close(default));
     }
 
     private static FakeCluster RejectingLogins()

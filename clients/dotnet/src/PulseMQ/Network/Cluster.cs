@@ -69,8 +69,8 @@ internal sealed class Cluster
     {
         var renewable =
             Options.Credentials?.Provider is not null || Options.Tls?.CertificateFile is not null;
-        var mayPass =
-            failure.Kind == ErrorKind.Security || (failure.Code == Code.Unauthenticated && renewable);
+        var mayPass = failure is { Kind: ErrorKind.Security, Misconfigured: false }
+            || (failure.Code == Code.Unauthenticated && renewable);
         return failure.Retriable || (mayPass && Pool.HasConnected && !failure.PasswordOutdated);
     }
 

@@ -15,6 +15,11 @@ internal sealed class Dialer(Loop loop, ClientOptions options)
 
     public async Task<Connection> Dial(Address address)
     {
+        if (PlaintextTokens.Objection(options, address) is { } objection)
+        {
+            throw new MqException(ErrorKind.Security, objection) { Misconfigured = true };
+        }
+
         var deadline = Deadline.After(options.ConnectTimeout);
         var stream = await Task.Run(() => Open(address));
         var connection = new Connection(loop, address, stream, options.RequestTimeout);
