@@ -147,7 +147,8 @@ public sealed partial class Admin
             AllowDataLoss = allowDataLoss,
         };
         return Guarded(
-            epoch => cluster.Change<AlterQueueResponse>((request with { MetadataEpoch = epoch }).Write),
+            epoch => cluster.Change<AlterQueueResponse>(
+                (request with { MetadataEpoch = epoch }).Write, cancel),
             cancel);
     }
 
@@ -164,9 +165,9 @@ public sealed partial class Admin
         string group, CancellationToken cancel = default)
     {
         var request = new DescribeQueueConfigRequest { Group = group };
-        return Ask(async () =>
+        return Ask(async node =>
         {
-            var answer = await cluster.CallAny<DescribeQueueConfigResponse>(request.Write);
+            var answer = await node.Call<DescribeQueueConfigResponse>(request.Write);
             return answer.Configs.ToDictionary(each => each.Key, each => each.Value);
         }, cancel);
     }
@@ -227,6 +228,7 @@ public sealed partial class Admin
                 }
                 catch (MqException e) when (e.Retriable && !deadline.Passed)
                 {
+                    await cluster.LearnBrokers();
                     cluster.Pool.Widen();
                     await Task.Delay(deadline.AtMost(backoff.Next(e)).Timeout, cancel);
                 }

@@ -56,7 +56,7 @@ public sealed partial class Admin
         while (true)
         {
             // The epoch makes the change fail if another client has changed the list in between.
-            var metadata = await Ask(() => cluster.Metadata.Ask(Metadata.Request([])), cancel);
+            var metadata = await Ask(node => cluster.Metadata.Ask(Metadata.Request([]), node), cancel);
             if (await ListWithGroup() is not { } list)
             {
                 return;

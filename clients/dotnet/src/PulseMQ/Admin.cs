@@ -2,8 +2,8 @@ namespace PulseMQ;
 
 /// <summary>
 /// The admin API for topics and groups. Read requests are retried while a partition has no leader.
-/// A topic change is sent only once, so it may have taken effect even if it fails with a retriable
-/// error.
+/// A request that a node rejects because it is shutting down goes to another node. A change is not
+/// repeated otherwise, so it may have taken effect even if it fails with a retriable error.
 /// </summary>
 public sealed partial class Admin : IAdmin
 {
@@ -16,9 +16,9 @@ public sealed partial class Admin : IAdmin
     /// <inheritdoc/>
     public Task<ClusterInfo> DescribeClusterAsync(CancellationToken cancel = default)
     {
-        return Ask(async () =>
+        return Ask(async node =>
         {
-            var answer = await cluster.Metadata.Ask(Metadata.Request([]));
+            var answer = await cluster.Metadata.Ask(Metadata.Request([]), node);
             var brokers = answer.Brokers.ToDictionary(
                 b => b.NodeId, b => new Address(b.Host, b.Port).ToString());
             return new ClusterInfo(answer.ClusterId, brokers);
@@ -81,14 +81,15 @@ public sealed partial class Admin : IAdmin
     /// <inheritdoc/>
     public Task<string[]> ListTopicsAsync(CancellationToken cancel = default) =>
         Ask(
-            async () => (await Topics(null, complete: true)).Select(topic => topic.Name).ToArray(),
-            cancel);
+            async node => (await ListTopics(null, complete: true, node)).Topics.Select(t => t.Name).ToArray(),
+            cancel,
+            tryAnother: e => e.Retriable);
 
     /// <inheritdoc/>
     public async Task<Partition[]> GetPartitionsAsync(
         string topic, CancellationToken cancel = default)
     {
-        var found = await Ask(() => cluster.Metadata.Refresh(topic), cancel).ConfigureAwait(false);
+        var found = await Ask(_ => cluster.Metadata.Refresh(topic), cancel).ConfigureAwait(false);
         return [.. found.Leaders.Select((_, number) => new Partition(topic, number))];
     }
 
@@ -96,7 +97,7 @@ public sealed partial class Admin : IAdmin
     public async Task<TopicInfo> DescribeTopicAsync(string name, CancellationToken cancel = default)
     {
         var request = new DescribeTopicRequest { Name = name, TopicId = Guid.Empty };
-        var answer = await Ask(() => cluster.CallAny<DescribeTopicResponse>(request.Write), cancel)
+        var answer = await Ask(node => node.Call<DescribeTopicResponse>(request.Write), cancel)
             .ConfigureAwait(false);
         var settings = answer.Configs.ToDictionary(each => each.Key, each => each.Value);
         return new(name, answer.TopicId, answer.Partitions.Count, answer.Replicas, settings);
@@ -149,7 +150,7 @@ public sealed partial class Admin : IAdmin
         {
         return cluster.Loop.Run(async () =>
         {
-            await cluster.Change<T>(request);
+            await cluster.Change<T>(request, cancel);
             cluster.Metadata.Forget(topic);
         }, cancel);
     }
@@ -161,7 +162,7 @@ public sealed partial class Admin : IAdmin
     {
         return cluster.Loop.Run(async () =>
         {
-            var metadata = await Ask(() => cluster.Metadata.Ask(Metadata.Request([])), cancel);
+            var metadata = await Ask(node => cluster.Metadata.Ask(Metadata.Request([]), node), cancel);
             for (var epoch = metadata.MetadataEpoch; ;)
             {
                 try
@@ -178,18 +179,23 @@ public sealed partial class Admin : IAdmin
         }, cancel);
     }
 
-    /// <summary>Asks once more when the connection ends.</summary>
-    private Task<T> Ask<T>(Func<Task<T>> question, CancellationToken cancel)
+    /// <summary>
+    /// Reads from any node, and once more if the connection ends. By default, it tries other nodes
+    /// only if one is shutting down.
+    /// </summary>
+    private Task<T> Ask<T>(
+        Func<Connection, Task<T>> read, CancellationToken cancel, Func<MqException, bool>? tryAnother = null)
     {
+        tryAnother ??= e => e.Code == Code.ShuttingDown;
         return cluster.Loop.Run(async () =>
         {
             try
             {
-                return await question();
+                return await cluster.TryNodes(read, tryAnother, cancel);
             }
             catch (MqException e) when (e.Kind == ErrorKind.Connection)
             {
-                return await question();
+                return await cluster.TryNodes(read, tryAnother, cancel);
             }
         }, cancel);
     }
@@ -198,13 +204,13 @@ public sealed partial class Admin : IAdmin
         Partition partition, Func<Task<T>> call, CancellationToken cancel) =>
         cluster.Loop.Run(() => cluster.Retry(partition, call), cancel);
 
-    internal async Task<List<MetadataTopic>> Topics(string[]? names, bool complete = false) =>
-        (await ListTopics(names, complete)).Topics;
+    internal async Task<List<MetadataTopic>> Topics(string[]? names) =>
+        (await ListTopics(names, complete: false)).Topics;
 
     /// <summary>Returns topics, and the metadata version of their oldest page.</summary>
     /// <remarks>A complete list of all topics needs a controller.</remarks>
     private async Task<(ulong Epoch, List<MetadataTopic> Topics)> ListTopics(
-        string[]? names, bool complete)
+        string[]? names, bool complete, Connection? node = null)
     {
         List<MetadataTopic> topics = [];
         ReadOnlyMemory<byte> cursor = default;
@@ -212,7 +218,7 @@ public sealed partial class Admin : IAdmin
         do
         {
             var request = Metadata.Request(names, cursor) with { Complete = complete };
-            var page = await cluster.Metadata.Ask(request);
+            var page = await cluster.Metadata.Ask(request, node);
             topics.AddRange(page.Topics);
             cursor = page.Cursor;
             epoch = Math.Min(epoch, page.MetadataEpoch);

@@ -37,7 +37,10 @@ public interface IAdmin
     /// <summary>Deletes a topic and all of its messages.</summary>
     Task DeleteTopicAsync(string name, CancellationToken cancel = default);
 
-    /// <summary>Returns the names of all topics, sorted.</summary>
+    /// <summary>
+    /// Returns the names of all topics, sorted. It fails if no node can confirm a complete list
+    /// within the request timeout.
+    /// </summary>
     Task<string[]> ListTopicsAsync(CancellationToken cancel = default);
 
     /// <summary>

@@ -129,21 +129,61 @@ internal sealed class Cluster
         where T : IMessage<T> => await (await Pool.Any()).Call<T>(request);
 
     /// <summary>
-    /// Sends a change once. A PING goes first, to avoid a connection whose broker is already gone.
+    /// Sends a change, and repeats it only if a node rejects it because it is shutting down. A PING
+    /// goes first, to avoid a connection whose broker is already gone.
     /// </summary>
-    public async Task<T> Change<T>(Action<Writer> request)
+    public Task<T> Change<T>(Action<Writer> request, CancellationToken cancel)
         where T : IMessage<T>
     {
+        return TryNodes(Send, e => e.Code == Code.ShuttingDown, cancel);
+
+        async Task<T> Send(Connection connection)
+        {
+            try
+            {
+                await connection.Ping();
+            }
+            catch (MqException e) when (e.Kind == ErrorKind.Connection)
+            {
+                connection = await Pool.Any();
+            }
+
+            return await connection.Call<T>(request);
+        }
+    }
+
+    /// <summary>Calls any node. After certain errors, it tries others until the request timeout.</summary>
+    public async Task<T> TryNodes<T>(
+        Func<Connection, Task<T>> call, Func<MqException, bool> tryAnother, CancellationToken cancel)
+    {
+        var (deadline, backoff) = (Deadline.After(Options.RequestTimeout), Backoff.Retry());
         var connection = await Pool.Any();
-        try
+        while (true)
         {
-            await connection.Ping();
+            try
+            {
+                return await call(connection);
+            }
+            catch (MqException e) when (tryAnother(e) && !deadline.Passed)
+            {
+                var pause = Task.Delay(deadline.AtMost(backoff.Next(e)).Timeout, cancel);
+                await LearnBrokers();
+                await pause;
+                connection = await OtherNode(connection.Hello.NodeId);
+                cancel.ThrowIfCancellationRequested();
+            }
         }
-        catch (MqException e) when (e.Kind == ErrorKind.Connection)
+    }
+
+    /// <summary>Asks for the brokers' addresses if the client knows only its seeds. It never fails.</summary>
+    public async Task LearnBrokers()
+    {
+        if (Pool.Advertised.Count == 0)
         {
-            connection = await Pool.Any();
+            var asked = Metadata.Ask(Metadata.Request([]));
+            Loop.Forget(asked);
+            await Task.WhenAny(asked, Task.Delay(Deadline.Grace));
         }
-        return await connection.Call<T>(request);
     }
 
     /// <summary>The partition whose leader coordinates a group or a transaction.</summary>
@@ -281,6 +321,20 @@ internal sealed class Cluster
         finally
         {
             Pool.Close();
+        }
+    }
+
+    /// <summary>Connects to a random other node, or else to any.</summary>
+    private async Task<Connection> OtherNode(uint node)
+    {
+        try
+        {
+            var others = Pool.Advertised.Keys.Where(each => each != node).Shuffle().ToList();
+            return await (others is [var other, ..] ? Pool.To(other, Lane.Produce) : Pool.Any());
+        }
+        catch (MqException e) when (e.Retriable)
+        {
+            return await Pool.Any();
         }
     }
 }

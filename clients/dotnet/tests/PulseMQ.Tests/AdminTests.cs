@@ -1,0 +1,52 @@
+using System.Collections.Concurrent;
+using static PulseMQ.Tests.FakeCluster;
+
+namespace PulseMQ.Tests;
+
+/// <summary>Admin calls while a node or a partition is unavailable.</summary>
+internal static class AdminTests
+{
+    private static readonly Failure ShuttingDown = Ok with { Code = Code.ShuttingDown };
+
+    public static async Task ChangesAndReadsLeaveANodeThatIsShuttingDown()
+    {
+        await Check<CreateTopicRequest, CreateTopicResponse>(admin => admin.CreateTopicAsync(new("t")));
+        await Check<AlterQueueRequest, AlterQueueResponse>(admin => admin.PauseQueueAsync("q"));
+        await Check<DescribeTopicRequest, DescribeTopicResponse>(admin => admin.DescribeTopicAsync("t"));
+
+        static async Task Check<TRequest, TResponse>(Func<Admin, Task> call)
+            where TRequest : IMessage<TRequest>
+            where TResponse : IMessage<TResponse>
+        {
+            using var cluster = new FakeCluster();
+            ConcurrentQueue<uint> nodes = [];
+            cluster.On<TRequest>(request =>
+            {
+                nodes.Enqueue(request.Node);
+                if (nodes.Count == 1)
+                {
+                    request.Fail(ShuttingDown);
+                }
+                else
+                {
+                    request.Respond(Empty<TResponse>());
+                }
+            });
+            await using var client = new MqClient(cluster.Address(1));
+            await call(client.Admin);
+            Assert.Equal([1, 2], nodes.Order().ToList());
+        }
+    }
+
+    public static async Task AChangeThatMayHaveTakenEffectIsNotResent()
+    {
+        using var cluster = new FakeCluster();
+        await using var client = new MqClient(cluster.Address(1));
+        var timedOut = client.Admin.CreateTopicAsync(new("t"));
+        (await cluster.Next<CreateTopicRequest>()).Fail(Ok with { Code = Code.TimedOut });
+        Assert.Equal(Code.TimedOut, (await Assert.Fails<MqException>(timedOut)).Code);
+        var cut = client.Admin.CreateTopicAsync(new("t"));
+        (await cluster.Next<CreateTopicRequest>()).Stream.Close();
+        Assert.Equal(ErrorKind.Connection, (await Assert.Fails<MqException>(cut)).Kind);
+    }
+}
