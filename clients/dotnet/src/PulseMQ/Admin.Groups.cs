@@ -65,7 +65,7 @@ public sealed partial class Admin
             select new GroupOffset(
                 new(topic.Name, (int)item.Partition),
                 item.Committed,
-                item.HighWatermark - item.Committed - item.GapOffsets);
+                item.HighWatermark < 0 ? -1 : item.HighWatermark - item.Committed - item.GapOffsets);
         return [.. offsets];
     }
 

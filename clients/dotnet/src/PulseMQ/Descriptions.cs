@@ -38,7 +38,7 @@ public sealed record GroupMemberInfo(
     string Host,
     IReadOnlyList<Partition> Partitions);
 
-/// <summary>A group's committed offset and lag in a partition.</summary>
+/// <summary>A group's committed offset and lag in a partition. An unknown lag is -1.</summary>
 public sealed record GroupOffset(Partition Partition, long Committed, long Lag);
 
 /// <summary>

@@ -49,4 +49,21 @@ internal static class AdminTests
         (await cluster.Next<CreateTopicRequest>()).Stream.Close();
         Assert.Equal(ErrorKind.Connection, (await Assert.Fails<MqException>(cut)).Kind);
     }
+
+    public static async Task AnUnknownLagIsMinusOne()
+    {
+        using var cluster = new FakeCluster(brokers: 1);
+        var topic = new MetadataTopic
+        {
+            Error = Ok,
+            Name = "t",
+            TopicId = TopicId,
+            Partitions = [Empty<MetadataPartition>() with { Leader = 1 }],
+        };
+        var offset = Empty<FetchOffsetsResult>() with { TopicId = TopicId, Committed = 7, HighWatermark = -1 };
+        cluster.On<MetadataRequest>(r => r.Respond(Empty<MetadataResponse>() with { Topics = [topic] }));
+        cluster.On<FetchOffsetsRequest>(r => r.Respond(Empty<FetchOffsetsResponse>() with { Items = [offset] }));
+        await using var client = new MqClient(cluster.Address(1));
+        Assert.Equal(-1, (await client.Admin.GetGroupOffsetsAsync("g")).Single().Lag);
+    }
 }
