@@ -30,12 +30,12 @@ public sealed partial class Admin
             await Tolerate(Code.UnknownGroup, RequireQueueGroup(group, cancel));
 
             // Look first, so that an existing queue needs no permission to create topics.
-            if (!await Tolerate(Code.UnknownTopic, DescribeTopicAsync(topic.Name, cancel)))
+            if (await Tolerate(Code.UnknownTopic, DescribeTopicAsync(topic.Name, cancel))
+                || !await Tolerate(Code.TopicExists, CreateQueueTopics(topic, group, cancel)))
             {
-                await Tolerate(Code.TopicExists, CreateQueueTopics(topic, group, cancel));
+                await CompleteTopic(topic, update, cancel);
             }
 
-            await Compare(topic, update, cancel);
             if (!topic.Settings.ContainsKey(QueueGroups))
             {
                 await ListGroup(group, topic.Name, cancel);
@@ -90,33 +90,58 @@ public sealed partial class Admin
         }
     }
 
-    /// <summary>Logs how a topic differs, except for the settings that an update applies.</summary>
-    private async Task Compare(NewTopic wanted, bool update, CancellationToken cancel)
+    /// <summary>
+    /// Gives an existing topic a dead-letter topic if it has none, and applies an update's settings.
+    /// Any other difference fails the call before it changes anything.
+    /// </summary>
+    private async Task CompleteTopic(NewTopic wanted, bool update, CancellationToken cancel)
     {
+        var dead = DeadLetterTopicOf(wanted);
         var topic = await DescribeTopicAsync(wanted.Name, cancel);
+        var lacksDead = Current(DeadLetterTopic) == "";
         var changed = wanted.Settings
+            .Where(s => !(lacksDead && s.Key == DeadLetterTopic))
             .Where(s => Normalize(s.Key, s.Value) != Normalize(s.Key, Current(s.Key)))
             .ToDictionary(s => s.Key, s => (string?)s.Value);
         var differences = changed.Where(_ => !update)
             .Select(s => $"{s.Key} is '{Current(s.Key)}', not '{s.Value}'").ToList();
+        var hint = differences.Count > 0 ? "; to change settings, use CreateOrUpdateQueueAsync" : "";
         Count("partition count", topic.Partitions, wanted.Partitions);
         Count("replication factor", topic.Replicas, wanted.Replicas);
         if (differences.Count > 0)
         {
-            cluster.Loop.Warn(
-                $"queue '{topic.Name}' already exists and differs: {string.Join("; ", differences)}"
-                + "; CreateOrUpdateQueueAsync applies settings");
+            throw new MqException(
+                Code.TopicExists,
+                $"topic '{topic.Name}' already exists and differs: {string.Join("; ", differences)}{hint}");
         }
 
-        if (update && changed.Count > 0)
+        // The other settings go first, so that a wrong one leaves no dead-letter topic behind.
+        var setsDead = dead != "" && (lacksDead || changed.Remove(DeadLetterTopic));
+        if (changed.Count > 0)
         {
             await AlterTopicAsync(topic.Name, changed, null, cancel);
+        }
+
+        if (setsDead)
+        {
+            await CreateDeadLetterTopic(dead, (ushort)topic.Replicas, cancel);
+            await AlterTopicAsync(
+                topic.Name, new Dictionary<string, string?> { [DeadLetterTopic] = dead }, null, cancel);
         }
 
         string Current(string key) => topic.Settings.GetValueOrDefault(key, "");
 
         void Count(string what, int current, int count) => differences.AddRange(
             count == 0 || count == current ? [] : [$"the {what} is {current}, not {count}"]);
+    }
+
+    /// <summary>Returns the dead-letter topic that a caller wants, or an empty string for none.</summary>
+    private static string DeadLetterTopicOf(NewTopic topic)
+    {
+        var dead = topic.Settings.GetValueOrDefault(DeadLetterTopic, $"{topic.Name}.dead");
+        return dead != topic.Name
+            ? dead
+            : throw new ArgumentException($"Topic '{dead}' cannot be its own dead-letter topic.");
     }
 
     /// <summary>Converts durations and sizes to numbers. The broker reports 60000 as 1m.</summary>
@@ -126,7 +151,7 @@ public sealed partial class Admin
         return size || key.EndsWith(".ms", StringComparison.Ordinal)
             ? string.Join(',', value.ToLowerInvariant().Split(',').Select(item =>
                 $"{Quantity().Replace(item, "").Trim()}{Quantity().Matches(item).Sum(Amount)}"))
-            : value;
+            : value.Trim();
 
         double Amount(Match m) =>
             double.Parse(m.Groups[1].Value, CultureInfo.InvariantCulture)
@@ -175,12 +200,8 @@ public sealed partial class Admin
         topic = topic with { Settings = new(topic.Settings) };
         topic.Settings.TryAdd("queue.max.deliveries", "10");
         topic.Settings.TryAdd("queue.backoff.ms", "1s,10s,1m,5m,15m,1h");
-        topic.Settings.Remove(DeadLetterTopic, out var dead);
-        dead ??= $"{topic.Name}.dead";
-        if (dead == topic.Name)
-        {
-            throw new ArgumentException($"Topic '{dead}' cannot be its own dead-letter topic.");
-        }
+        var dead = DeadLetterTopicOf(topic);
+        topic.Settings.Remove(DeadLetterTopic);
 
         // Validate first, so that a wrong setting leaves no dead-letter topic behind.
         await CreateTopic(topic, validateOnly: true, cancel);
@@ -195,14 +216,17 @@ public sealed partial class Admin
 
         if (dead != "")
         {
-            var letters = new NewTopic(dead, 1, topic.Replicas);
-            letters.Settings["retention.ms"] = "30d";
-            await Tolerate(Code.TopicExists, CreateTopicAsync(letters, cancel));
+            await CreateDeadLetterTopic(dead, topic.Replicas, cancel);
             topic.Settings[DeadLetterTopic] = dead;
         }
 
         await CreateTopicAsync(topic, cancel);
     }
+
+    private Task<bool> CreateDeadLetterTopic(string name, ushort replicas, CancellationToken cancel) =>
+        Tolerate(
+            Code.TopicExists,
+            CreateTopicAsync(new(name, 1, replicas) { Settings = { ["retention.ms"] = "30d" } }, cancel));
 
     /// <summary>Joins the group without leasing a job, until every partition knows it.</summary>
     private async Task StartQueueGroup(string group, string topic, CancellationToken cancel)

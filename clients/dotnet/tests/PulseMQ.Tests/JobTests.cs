@@ -16,8 +16,10 @@ internal static class JobTests
         {
             Settings = { ["queue.backoff.ms"] = "60000, 90000", ["retention.bytes"] = "1024MiB" },
         };
-        await client.Admin.CreateQueueAsync(changed);
-        await NextWarningHas("not '60000, 90000'");
+        var differs = await Assert.Fails<MqException>(client.Admin.CreateQueueAsync(changed));
+        Assert.True(
+            differs.Code == Code.TopicExists && differs.Message.Contains("not '60000, 90000'"),
+            $"wanted the difference, got {differs}");
         await client.Admin.CreateOrUpdateQueueAsync(changed);
         await client.Admin.CreateQueueAsync(changed);
         var settings = (await client.Admin.DescribeTopicAsync("t")).Settings;
@@ -32,6 +34,32 @@ internal static class JobTests
             Assert.True(warning.Contains(text), $"wanted {text}, got {warning}");
         }
     }
+
+    public static Task AnExistingTopicGetsADeadLetterTopic() => ClientTests.With(1, 0, async client =>
+    {
+        const string Key = "dead.letter.topic";
+        var admin = client.Admin;
+        await Assert.Fails<MqException>(admin.CreateOrUpdateQueueAsync(new("t", 1, Replicas: 2)));
+        await Assert.Fails<MqException>(
+            admin.CreateOrUpdateQueueAsync(new("t") { Settings = { ["durability"] = "wrong" } }));
+        await Assert.Fails<ArgumentException>(admin.CreateQueueAsync(With("t")));
+        await admin.CreateQueueAsync(With(""));
+        Assert.Equal(["t"], (await admin.ListTopicsAsync()).Where(name => name[0] != '_'));
+
+        await admin.CreateQueueAsync(With("failed"));
+        await admin.CreateQueueAsync(new("t"));
+        Assert.Equal("failed", await Current());
+        var differs = await Assert.Fails<MqException>(admin.CreateQueueAsync(With("other")));
+        Assert.Equal(Code.TopicExists, differs.Code);
+        await admin.CreateOrUpdateQueueAsync(With("other"));
+        Assert.Equal("other", await Current());
+        await admin.CreateOrUpdateQueueAsync(With(""));
+        Assert.Equal("", await Current());
+
+        static NewTopic With(string dead) => new("t") { Settings = { [Key] = dead } };
+
+        async Task<string> Current() => (await admin.DescribeTopicAsync("t")).Settings[Key];
+    });
 
     public static async Task AFailedJobIsFoundAndReplayedOnce()
     {

@@ -132,8 +132,9 @@ public interface IAdmin
     /// Creates a work queue, like <c>pulsectl queue create</c>: the topic, a queue group that has
     /// the topic's name by default, and the dead-letter topic <c>NAME.dead</c>, which keeps
     /// messages for 30 days. A job gets 10 attempts, with a backoff from 1 second to 1 hour. The
-    /// topic's settings override these defaults. You can call this method at every startup. If the
-    /// topic exists with other settings, it is left unchanged and <c>OnWarning</c> is called.
+    /// topic's settings override these defaults. You can call this method at every startup. An
+    /// existing topic gets a dead-letter topic if it has none. If a setting or count that you give
+    /// differs from the topic's, the call fails with <c>TopicExists</c> and changes nothing.
     /// </summary>
     Task CreateQueueAsync(
         NewTopic topic, string? group = null, CancellationToken cancel = default);
@@ -142,7 +143,8 @@ public interface IAdmin
 
     /// <summary>
     /// Works like <see cref="CreateQueueAsync"/>, and applies the given settings to an existing
-    /// topic. That needs the <c>manage</c> permission if a setting differs.
+    /// topic. That needs the <c>manage</c> permission if a setting differs. A different partition or
+    /// replica count still fails.
     /// </summary>
     Task CreateOrUpdateQueueAsync(
         NewTopic topic, string? group = null, CancellationToken cancel = default) =>
