@@ -49,7 +49,7 @@ internal static class LingerTests
             await cluster.Next<ProduceRequest>();
         }
 
-        await client.CloseAsync(TimeSpan.Zero);
+        Assert.Equal(16, (await Assert.Fails<SendsFailedException>(client.CloseAsync(TimeSpan.Zero))).Count);
     }
 
     public static void APartitionWithoutALeaderPassesItsTurnOn()
