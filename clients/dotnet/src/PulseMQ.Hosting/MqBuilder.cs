@@ -24,7 +24,7 @@ public sealed class MqBuilder
         }
 
         services.AddSingleton(
-            provider => provider.Client().CreateProducer<T>(topic, provider.Options().Producer));
+            provider => provider.Client().CreateProducer<T>(topic, provider.ProducerOptions()));
         return this;
     }
 

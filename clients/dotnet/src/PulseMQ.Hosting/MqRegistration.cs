@@ -29,7 +29,7 @@ public static partial class MqRegistration
         services.Configure(configure ?? (_ => { }));
         services.TryAddSingleton<IMqClient>(provider => provider.Options().CreateClient());
         services.TryAddSingleton(
-            provider => provider.Client().CreateProducer(provider.Options().Producer));
+            provider => provider.Client().CreateProducer(provider.ProducerOptions()));
         return new(services);
     }
 
@@ -49,6 +49,9 @@ public static partial class MqRegistration
 
     internal static MqOptions Options(this IServiceProvider provider) =>
         provider.GetRequiredService<IOptions<MqOptions>>().Value;
+
+    internal static ProducerOptions ProducerOptions(this IServiceProvider provider) =>
+        provider.Options().Producer with { Hosted = true };
 
     private static void AddOptions(IServiceCollection services) =>
         services.AddLogging()

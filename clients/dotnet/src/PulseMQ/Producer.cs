@@ -99,15 +99,18 @@ public sealed class Producer : IProducer
     /// <inheritdoc/>
     public async Task CloseAsync(TimeSpan timeout)
     {
-        await cluster.Loop.Run(() => buffer.Close(Deadline.After(timeout))).ConfigureAwait(false);
+        await Close(timeout).ConfigureAwait(false);
         await cluster.Producers.Failed.Report(buffer.Unreceived).ConfigureAwait(false);
     }
 
     /// <summary>Works like <see cref="CloseAsync"/> with a timeout of 30 seconds.</summary>
-    public ValueTask DisposeAsync() => new(CloseAsync(Deadline.CloseTimeout));
+    public ValueTask DisposeAsync() =>
+        new(buffer.Options.Hosted ? Close(Deadline.CloseTimeout) : CloseAsync(Deadline.CloseTimeout));
 
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+
+    private Task Close(TimeSpan timeout) => cluster.Loop.Run(() => buffer.Close(Deadline.After(timeout)));
 
     private Task Add(in UnroutedRecord send, in RecordBody body, CancellationToken cancel) =>
         buffer.TryAdd(send, body) ? Task.CompletedTask : buffer.AddWhenRoom(send, body, cancel);

@@ -76,6 +76,12 @@ public sealed record ProducerOptions
     /// <summary>False for a requester, because a request that stops waiting fails by itself.</summary>
     internal bool ReportsFailures { get; init; } = true;
 
+    /// <summary>
+    /// Whether disposing leaves failed sends for the client's close to report. A service container
+    /// stops disposing at the first exception, so it would not flush the other producers.
+    /// </summary>
+    internal bool Hosted { get; init; }
+
     internal void Validate()
     {
         if (Compression is < Compression.None or > Compression.Zstd)

@@ -130,6 +130,18 @@ internal static class HostingTests
         await Assert.Fails<MqException>(worker.ExecuteTask!);
         var entry = (await health.CheckHealthAsync()).Entries["pulsemq"];
         Assert.True($"{entry.Description}".Contains("has stopped"), "expected a failed worker");
+        Assert.Throws<SendsFailedException>(host.Dispose);
+    }
+
+    public static async Task DisposingTheHostReportsTheFailuresOfAllProducers()
+    {
+        using var broker = await TestBroker.StartAsync();
+        var builder = Builder($"Brokers={broker.Address}");
+        builder.Services.AddPulseMQ().AddProducer<Email>("missing");
+        var host = builder.Build();
+        _ = host.Services.GetRequiredService<IProducer>().SendAsync("missing", "");
+        _ = host.Services.GetRequiredService<IProducer<Email>>().SendAsync(new("anna"));
+        Assert.Equal(2, Assert.Throws<SendsFailedException>(host.Dispose).Count);
     }
 
     private static HostApplicationBuilder Builder(params string[] settings)
