@@ -115,8 +115,11 @@ public sealed partial class Admin
                 $"topic '{topic.Name}' already exists and differs: {string.Join("; ", differences)}{hint}");
         }
 
+        // A mirror gets its dead-letter topic from its source.
+        var setsDead =
+            dead != "" && (lacksDead ? Current("mirror") != "true" : changed.Remove(DeadLetterTopic));
+
         // The other settings go first, so that a wrong one leaves no dead-letter topic behind.
-        var setsDead = dead != "" && (lacksDead || changed.Remove(DeadLetterTopic));
         if (changed.Count > 0)
         {
             await AlterTopicAsync(topic.Name, changed, null, cancel);
@@ -144,14 +147,27 @@ public sealed partial class Admin
             : throw new ArgumentException($"Topic '{dead}' cannot be its own dead-letter topic.");
     }
 
-    /// <summary>Converts durations and sizes to numbers. The broker reports 60000 as 1m.</summary>
+    /// <summary>
+    /// Converts durations and sizes to numbers, and drops repeated last steps. The broker reports
+    /// 60000 as 1m, and 1s,5s,5s as 1s,5s.
+    /// </summary>
     private static string Normalize(string key, string value)
     {
         var size = key.EndsWith(".bytes", StringComparison.Ordinal);
-        return size || key.EndsWith(".ms", StringComparison.Ordinal)
-            ? string.Join(',', value.ToLowerInvariant().Split(',').Select(item =>
-                $"{Quantity().Replace(item, "").Trim()}{Quantity().Matches(item).Sum(Amount)}"))
-            : value.Trim();
+        if (!size && !key.EndsWith(".ms", StringComparison.Ordinal))
+        {
+            return value.Trim();
+        }
+
+        var steps = value.ToLowerInvariant().Split(',')
+            .Select(item => $"{Quantity().Replace(item, "").Trim()}{Quantity().Matches(item).Sum(Amount)}")
+            .ToList();
+        while (steps is [.., var previous, var last] && previous == last)
+        {
+            steps.RemoveAt(steps.Count - 1);
+        }
+
+        return string.Join(',', steps);
 
         double Amount(Match m) =>
             double.Parse(m.Groups[1].Value, CultureInfo.InvariantCulture)

@@ -61,6 +61,27 @@ internal static class JobTests
         async Task<string> Current() => (await admin.DescribeTopicAsync("t")).Settings[Key];
     });
 
+    public static Task RepeatedBackoffStepsAreNoDifference() => ClientTests.With(1, 0, async client =>
+    {
+        await client.Admin.CreateQueueAsync(With("1s,5s,5000ms"));
+        await client.Admin.CreateQueueAsync(With("1s,5s,5000ms"));
+        var differs = await Assert.Fails<MqException>(client.Admin.CreateQueueAsync(With("1s,1s,5s")));
+        Assert.Equal(Code.TopicExists, differs.Code);
+
+        static NewTopic With(string backoff) => new("q") { Settings = { ["queue.backoff.ms"] = backoff } };
+    });
+
+    public static async Task AMirrorGetsNoDeadLetterTopic()
+    {
+        using var broker = await TestBroker.StartAsync();
+        await using var client = new MqClient(broker.Address, new() { RequestTimeout = new(0, 0, 5) });
+        await client.Admin.CreateTopicAsync(new("t", 1) { Settings = { ["mirror"] = "true" } });
+
+        // Only the topics matter here, and not whether the group can start before a promotion.
+        await client.Admin.CreateQueueAsync(new("t")).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Assert.Equal(["t"], (await client.Admin.ListTopicsAsync()).Where(name => name[0] != '_'));
+    }
+
     public static async Task AFailedJobIsFoundAndReplayedOnce()
     {
         using var broker = await TestBroker.StartAsync();
