@@ -127,7 +127,12 @@ public sealed partial class Admin
 
         if (setsDead)
         {
-            await CreateDeadLetterTopic(dead, (ushort)topic.Replicas, cancel);
+            // Look first, so that an existing one needs no permission to create topics.
+            if (!await Tolerate(Code.UnknownTopic, DescribeTopicAsync(dead, cancel)))
+            {
+                await CreateDeadLetterTopic(dead, (ushort)topic.Replicas, cancel);
+            }
+
             await AlterTopicAsync(
                 topic.Name, new Dictionary<string, string?> { [DeadLetterTopic] = dead }, null, cancel);
         }
@@ -169,20 +174,32 @@ public sealed partial class Admin
 
         return string.Join(',', steps);
 
-        double Amount(Match m) =>
-            double.Parse(m.Groups[1].Value, CultureInfo.InvariantCulture)
-            * m.Groups[2].Value.TrimEnd('i', 'b') switch
-            {
-                "" or "ms" => 1,
-                [var unit] when size && "kmgt".IndexOf(unit) is >= 0 and var n =>
-                    Math.Pow(1024, n + 1),
-                "s" => 1000,
-                "m" => 60_000,
-                "h" => 3_600_000,
-                "d" => 86_400_000,
-                _ => double.NaN,
-            };
+        double Amount(Match m)
+        {
+            var number = double.Parse(m.Groups[1].Value, CultureInfo.InvariantCulture);
+            var unit = m.Groups[2].Value.TrimEnd('i', 'b');
+            return number * (size ? Bytes(unit) : Nanoseconds(unit));
+        }
     }
+
+    private static double Bytes(string unit) => unit switch
+    {
+        "" => 1,
+        [var prefix] when "kmgt".IndexOf(prefix) is >= 0 and var n => Math.Pow(1024, n + 1),
+        _ => double.NaN,
+    };
+
+    private static double Nanoseconds(string unit) => unit switch
+    {
+        "ns" => 1,
+        "us" => 1e3,
+        "" or "ms" => 1e6,
+        "s" => 1e9,
+        "m" => 60e9,
+        "h" => 3600e9,
+        "d" => 86_400e9,
+        _ => double.NaN,
+    };
 
     [GeneratedRegex("([0-9]+) *([a-z]*)")]
     private static partial Regex Quantity();

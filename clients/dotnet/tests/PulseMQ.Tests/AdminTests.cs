@@ -50,6 +50,18 @@ internal static class AdminTests
         Assert.Equal(ErrorKind.Connection, (await Assert.Fails<MqException>(cut)).Kind);
     }
 
+    public static async Task AnExistingDeadLetterTopicNeedsNoPermissionToCreateIt()
+    {
+        using var cluster = new FakeCluster();
+        cluster.On<DescribeGroupRequest>(r => r.Fail(Ok with { Code = Code.UnknownGroup }));
+        cluster.On<DescribeTopicRequest>(r => r.Respond(Empty<DescribeTopicResponse>()));
+        cluster.On<CreateTopicRequest>(r => r.Fail(Ok with { Code = Code.NotAllowed }));
+        await using var client = new MqClient(cluster.Address(1));
+        Loop.Forget(client.Admin.CreateQueueAsync(new("t")));
+        var change = (await cluster.Next<AlterTopicRequest>()).Frame.As<AlterTopicRequest>();
+        Assert.Equal("t.dead", change.Set.Single().Value);
+    }
+
     public static async Task AnUnknownLagIsMinusOne()
     {
         using var cluster = new FakeCluster(brokers: 1);

@@ -64,7 +64,7 @@ internal static class JobTests
     public static Task RepeatedBackoffStepsAreNoDifference() => ClientTests.With(1, 0, async client =>
     {
         await client.Admin.CreateQueueAsync(With("1s,5s,5000ms"));
-        await client.Admin.CreateQueueAsync(With("1s,5s,5000ms"));
+        await client.Admin.CreateQueueAsync(With("1000000us,5s,5000000000ns"));
         var differs = await Assert.Fails<MqException>(client.Admin.CreateQueueAsync(With("1s,1s,5s")));
         Assert.Equal(Code.TopicExists, differs.Code);
 
