@@ -204,11 +204,11 @@ func (j *Job) copyRecords(ctx context.Context, c *partitionCopy, topic string, n
 	})
 }
 
-// consume reads a partition from an offset to its current end, or until visit returns pulsemq.ErrEndOfLog. It
+// consume reads a partition from an offset to its stable offset, or until visit returns pulsemq.ErrEndOfLog. It
 // calls lose for the offsets that are no longer readable.
 func (j *Job) consume(ctx context.Context, p partitionName, from int64, skipCorrupt bool,
 	lose func(base, next int64), visit func(*pulsemq.Record) error) error {
-	consumer, err := j.Client.NewConsumer(pulsemq.ConsumerStopAtEnd(), pulsemq.ConsumerReuse(),
+	consumer, err := j.Client.NewConsumer(pulsemq.ConsumerStopAtStableOffset(), pulsemq.ConsumerReuse(),
 		pulsemq.ConsumerSkipCorrupt(skipCorrupt), pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest))
 	if err != nil {
 		return err

@@ -101,7 +101,7 @@ func recordBytes(r *pulsemq.Record) int {
 }
 
 // readRange calls each for a partition's records in [base, next), until it returns false. It skips
-// records that are corrupt or have since been deleted.
+// records that are corrupt or have since been deleted, and doesn't wait for an open transaction.
 func readRange(ctx context.Context, c *pulsemq.Client, topic string, partition uint32,
 	base, next int64, each func(*pulsemq.Record) bool) error {
 	return readRangeReporting(ctx, c, topic, partition, base, next, nil, each)
@@ -110,7 +110,7 @@ func readRange(ctx context.Context, c *pulsemq.Client, topic string, partition u
 // readRangeReporting is like readRange, and calls skipped, unless it is nil, for the records that it skips.
 func readRangeReporting(ctx context.Context, c *pulsemq.Client, topic string, partition uint32,
 	base, next int64, skipped func(error), each func(*pulsemq.Record) bool) error {
-	consumer, err := c.NewConsumer(pulsemq.ConsumerStopAtEnd(), pulsemq.ConsumerSkipCorrupt(true),
+	consumer, err := c.NewConsumer(pulsemq.ConsumerStopAtStableOffset(), pulsemq.ConsumerSkipCorrupt(true),
 		pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest), pulsemq.ConsumerFetchWait(0),
 		pulsemq.ConsumerFetchRecords(int(min(max(next-base, 1), 1<<20))),
 		pulsemq.ConsumerBufferBytes(1<<20))

@@ -181,22 +181,6 @@ func (k *Consumer) assign(ctx context.Context, topic string, numbers []uint32, f
 	return nil
 }
 
-// ends returns where ConsumerStopAtEnd stops in each partition. If an open transaction blocks a
-// partition before its start offset, there is nothing to read, so it ends at the start offset.
-func (k *Consumer) ends(ctx context.Context, topic string, numbers []uint32, begin []int64) ([]int64, error) {
-	end, err := k.offsets(ctx, topic, numbers, StartLatest())
-	var actual []int64
-	for i := 0; i < len(end) && err == nil; i++ {
-		if begin[i] > end[i] && actual == nil {
-			actual, err = k.offsets(ctx, topic, numbers, Start{kind: startActualEnd})
-		}
-		if actual != nil && begin[i] <= actual[i] {
-			end[i] = max(end[i], begin[i])
-		}
-	}
-	return end, err
-}
-
 func (k *Consumer) assigned(topic string, number uint32) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

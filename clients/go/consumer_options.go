@@ -49,6 +49,7 @@ type consumerConfig struct {
 	resetAt          time.Time
 	skipCorrupt      bool
 	stopAtEnd        bool
+	stopAtStable     bool // the end is the stable offset
 	reuse            bool
 	rack             string
 	retryMin         time.Duration
@@ -142,10 +143,18 @@ func ConsumerSkipCorrupt(skip bool) ConsumerOption {
 	return func(c *consumerConfig) { c.skipCorrupt = skip }
 }
 
-// ConsumerStopAtEnd makes Poll return [ErrEndOfLog], and ends Records, once every partition has
-// been read up to the end offset that it had at its first fetch. A partition that an error stops counts as
-// ended, and is not tried again.
-func ConsumerStopAtEnd() ConsumerOption { return func(c *consumerConfig) { c.stopAtEnd = true } }
+// ConsumerStopAtEnd makes Poll return [ErrEndOfLog], and ends Records, after every message that was acknowledged
+// or committed before its partition was assigned. If an open transaction blocks some of them, the consumer waits
+// for it to end. A partition that an error stops counts as ended, and is not tried again.
+func ConsumerStopAtEnd() ConsumerOption {
+	return func(c *consumerConfig) { c.stopAtEnd, c.stopAtStable = true, false }
+}
+
+// ConsumerStopAtStableOffset is like [ConsumerStopAtEnd], but stops at the first message of an open transaction
+// instead of waiting. It can miss acknowledged and committed messages, so don't use it to load state.
+func ConsumerStopAtStableOffset() ConsumerOption {
+	return func(c *consumerConfig) { c.stopAtEnd, c.stopAtStable = true, true }
+}
 
 // ConsumerReuse reuses the memory of returned records, which eliminates most garbage collection
 // work. Records, including their keys, values and headers, are then valid only until the next Poll

@@ -8,13 +8,13 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-func TestStopAtEndInsideAnOpenTransaction(t *testing.T) {
+func TestStopAtStableOffsetInsideAnOpenTransaction(t *testing.T) {
 	eachMode(t, func(t *testing.T, mode ConsumerOption) {
 		c := fake(t, 1)
 		c.Create("t", 1)
 		store(c, "t", 0, 1, CompressionNone, "0", "1")
 		c.Partition("t", 0, func(l *fakebroker.Log) { l.ActualEnd = 9 })
-		k := consumer(t, connect(t, c), mode, ConsumerStopAtEnd())
+		k := consumer(t, connect(t, c), mode, ConsumerStopAtStableOffset())
 		if err := k.AssignPartition(within(t), "t", 0, StartOffset(5)); err != nil {
 			t.Fatal(err)
 		}

@@ -151,7 +151,7 @@ func brokerAborted(err error) bool {
 
 // readRecord reads the record at an offset.
 func (a *Admin) readRecord(ctx context.Context, topic string, partition uint32, offset int64) (*Record, error) {
-	consumer, err := a.client.NewConsumer(ConsumerStopAtEnd(), ConsumerFetchRecords(1))
+	consumer, err := a.client.NewConsumer(ConsumerStopAtStableOffset(), ConsumerFetchRecords(1))
 	if err != nil {
 		return nil, err
 	}

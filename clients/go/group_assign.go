@@ -201,6 +201,7 @@ type taking struct {
 	key   partKey
 	owner int64
 	found *proto.FetchOffsetsResult // set once the member owns the partition
+	end   int64                     // where ConsumerStopAtEnd stops
 	retry *startRetry
 }
 

@@ -51,6 +51,15 @@ func (g *GroupConsumer) fail(err error) {
 	g.event()
 }
 
+// failUnlessDone is like fail, but ignores an error that the end of ctx may have caused. It takes the lock.
+func (g *GroupConsumer) failUnlessDone(ctx context.Context, err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if ctx.Err() == nil {
+		g.fail(err)
+	}
+}
+
 func (g *GroupConsumer) interrupted(err *membershipError) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

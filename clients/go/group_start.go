@@ -49,6 +49,10 @@ func (g *GroupConsumer) startAll(ctx context.Context, got []taking) {
 	if len(got) == 0 {
 		return
 	}
+	if err := g.findEnds(ctx, got); err != nil {
+		g.failUnlessDone(ctx, err)
+		return
+	}
 	begin, stopped := g.begins(ctx, got)
 	var positions []GroupPartition
 	g.mu.Lock()
@@ -96,7 +100,7 @@ func (g *GroupConsumer) start(t taking, stopped *PartitionError) (again bool) {
 		p.unresolved = stopped.Temporary()
 		return p.unresolved
 	}
-	g.reader.startAt(t.key, t.found.TopicID, handedOut{p.began, p.epoch}, t.found.HighWatermark, p.paused)
+	g.reader.startAt(t.key, t.found.TopicID, handedOut{p.began, p.epoch}, t.end, p.paused)
 	return false
 }
 
@@ -121,7 +125,7 @@ func (g *GroupConsumer) retryStarts(ctx context.Context, left []taking) {
 			}
 			at := begin[t.key]
 			p.began, p.processed, p.unresolved = at.offset, at.offset, false
-			g.reader.startAt(t.key, t.found.TopicID, at, t.found.HighWatermark, p.paused)
+			g.reader.startAt(t.key, t.found.TopicID, at, t.end, p.paused)
 			g.client.waits.resumed(&t.retry.wait)
 			started = append(started, t)
 			return true

@@ -320,7 +320,7 @@ func (p *part) onRejected(err error) {
 
 // outOfRange applies the offset reset policy and reports the error.
 func (p *part) outOfRange(err error, have *proto.OffsetRange) {
-	if p.end >= 0 {
+	if p.end >= 0 && p.next > have.Latest { // otherwise retention is the cause, and Latest may precede an open transaction
 		p.end = min(p.end, have.Latest)
 	}
 	switch {

@@ -168,7 +168,7 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 	k.mu.Unlock()
 	for {
 		if err := ctx.Err(); err != nil {
-			return taken{}, err
+			return taken{}, k.explainWait(err)
 		}
 		k.mu.Lock()
 		if k.closed {
@@ -290,15 +290,4 @@ func (p *part) pop() {
 	p.items[0] = nil
 	p.items = p.items[1:]
 	p.free(i)
-}
-
-// atEnd reports whether every partition has been consumed to its end. A stopped partition counts as
-// ended.
-func (k *Consumer) atEnd() bool {
-	for _, p := range k.parts {
-		if !p.stopped && !p.ended && p.position < p.end || len(p.items) > 0 {
-			return false
-		}
-	}
-	return true
 }

@@ -40,6 +40,8 @@ func (k *Consumer) waitsInSubscription(live *conn.Conn) bool {
 func (p *part) fetchWait(live *conn.Conn, reserve int64) time.Duration {
 	k := p.consumer
 	switch {
+	case p.blocked():
+		return fetchWaitBlocked
 	case p.end >= 0 || k.waitsInSubscription(live):
 		return 0
 	case len(k.hungry) == 0 && len(k.parts) <= k.config.fetchConcurrency &&
@@ -69,6 +71,10 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 		return
 	}
 	wait := p.fetchWait(live, reserve)
+	bytesMin := config.fetchBytesMin
+	if p.blocked() {
+		bytesMin = 1 // with 0, the broker would not wait
+	}
 	inquiry := p.inquiry
 	p.fetching, p.waiting = true, false
 	k.fetches++
@@ -78,7 +84,7 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 		Message: &proto.FetchRequest{
 			TopicID: p.id, Partition: p.number, LeaderEpoch: leader.LeaderEpoch, Offset: p.next,
 			LastEpoch: p.nextEpoch,
-			MinBytes:  uint32(config.fetchBytesMin), MaxWaitMs: uint32(wait.Milliseconds()),
+			MinBytes:  uint32(bytesMin), MaxWaitMs: uint32(wait.Milliseconds()),
 			MaxBytes: uint32(min(reserve, int64(config.fetchBytes))), MaxRecords: uint32(config.fetchRecords),
 		},
 		Keep:  true,

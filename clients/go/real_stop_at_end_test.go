@@ -1,7 +1,12 @@
 package pulsemq_test
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
 	"testing"
+	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
@@ -40,5 +45,75 @@ func TestRealBrokerStopAtEndWithLargeFetches(t *testing.T) {
 	}
 	if got != count {
 		t.Errorf("the consumer stopped after %d of %d records", got, count)
+	}
+}
+
+type poller interface {
+	Poll(context.Context) ([]pulsemq.Record, error)
+}
+
+// readersToTheEnd returns a consumer in each mode and a group's consumer, whose ends are already set.
+func (x *txTest) readersToTheEnd(topic string, from pulsemq.Start) (readers []poller) {
+	for _, mode := range []pulsemq.ConsumerModeKind{pulsemq.ConsumerPull, pulsemq.ConsumerPush} {
+		k, err := x.observer.NewConsumer(pulsemq.ConsumerMode(mode), pulsemq.ConsumerStopAtEnd())
+		x.must(err)
+		x.must(k.AssignTopic(x.ctx, topic, from))
+		readers = append(readers, k)
+	}
+	g, err := x.observer.NewGroupConsumer(topic+from.String(), pulsemq.GroupTopics(topic), pulsemq.GroupStart(from), stopAtEnd)
+	x.must(err)
+	_, err = g.WaitAssigned(x.ctx)
+	x.must(err)
+	return append(readers, g)
+}
+
+// Offsets 0 and 2 are acknowledged, and offset 1 belongs to a transaction that is open when the reads begin.
+func (x *txTest) readToTheEndWaitsForAnOpenTransaction() {
+	producer, err := x.observer.NewProducer()
+	x.must(err)
+	for outcome, want := range map[error][]int64{nil: {0, 1, 2}, errRejected: {0, 2}} {
+		topic := fmt.Sprint(x.in, len(want))
+		x.create(topic, 1)
+		send := func() {
+			_, err := producer.Send(x.ctx, &pulsemq.Message{Topic: topic})
+			x.must(err)
+		}
+		send()
+		var readers, beforeFinalGap, inside []poller
+		err := x.transact(func(tx *pulsemq.Tx) error {
+			tx.Send(&pulsemq.Message{Topic: topic})
+			x.write(tx)
+			beforeFinalGap = x.readersToTheEnd(topic, pulsemq.StartEarliest())
+			send()
+			readers, inside = x.readersToTheEnd(topic, pulsemq.StartEarliest()), x.readersToTheEnd(topic, pulsemq.StartOffset(2))
+			waiting := x.readersToTheEnd(topic, pulsemq.StartOffset(0))[0]
+			_, err := waiting.Poll(x.ctx)
+			x.must(err)
+			ctx, cancel := context.WithTimeout(x.ctx, 300*time.Millisecond)
+			defer cancel()
+			_, err = waiting.Poll(ctx)
+			x.want(err, pulsemq.ErrOpenTransaction, context.DeadlineExceeded)
+			return outcome
+		})
+		x.want(err, outcome)
+		x.wantOffsets(readers, want)
+		x.wantOffsets(beforeFinalGap, want[:len(want)-1])
+		x.wantOffsets(inside, want[len(want)-1:])
+	}
+}
+
+func (x *txTest) wantOffsets(readers []poller, want []int64) {
+	x.Helper()
+	for i, reader := range readers {
+		var got []int64
+		records, err := reader.Poll(x.ctx)
+		for ; err == nil; records, err = reader.Poll(x.ctx) {
+			for _, r := range records {
+				got = append(got, r.Offset)
+			}
+		}
+		if !errors.Is(err, pulsemq.ErrEndOfLog) || !slices.Equal(got, want) {
+			x.Errorf("reader %d got the offsets %v and %v, want %v and ErrEndOfLog", i, got, err, want)
+		}
 	}
 }

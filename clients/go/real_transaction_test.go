@@ -25,6 +25,7 @@ func TestRealBrokerTransactions(t *testing.T) {
 	b := processtest.Start(t)
 	for name, test := range map[string]func(*txTest){
 		"failures":  (*txTest).failuresCommitNothing,
+		"end":       (*txTest).readToTheEndWaitsForAnOpenTransaction,
 		"traced":    (*txTest).sendsAreTraced,
 		"split":     (*txTest).largeTransactionIsSplit,
 		"names":     (*txTest).namesAreReusedAndBounded,

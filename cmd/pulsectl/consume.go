@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,7 +38,7 @@ func newConsume(s *session) *cobra.Command {
 		Long: `Prints a topic's messages. By default, it starts at the oldest message and stops at the
 end of the log. With -n, it waits until it has printed that many messages. With --follow,
 it runs until interrupted. Control characters are escaped in a terminal, but not in a pipe.
-If it has stopped early because of an open transaction, it says so on standard error.
+If an open transaction blocks messages before the end, it waits up to --timeout, and then fails.
 
 With -g, it joins a consumer group and shares the partitions with the group's other
 consumers. It resumes from the group's committed offsets, so --from applies only to
@@ -157,10 +158,24 @@ func (s *session) consume(ctx context.Context, f *consumeFlags) error {
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) && f.follow {
 		err = nil // an interrupt is how --follow ends
 	}
-	if err = errors.Join(err, printer.flush()); err == nil && !f.follow && !f.countGiven {
-		s.noteBlockedTopics(ctx, client.Admin(), []string{f.topic})
+	return errors.Join(err, printer.flush())
+}
+
+// poll waits for records without a limit, except that it waits only until the timeout for an open transaction.
+func (s *session) poll(ctx context.Context, consumer *pulsemq.Consumer, topic string) ([]pulsemq.Record, error) {
+	for {
+		attempt, cancel := context.WithTimeout(ctx, s.timeout)
+		records, err := consumer.Poll(attempt)
+		timedOut := ctx.Err() == nil && attempt.Err() != nil && errors.Is(err, attempt.Err())
+		cancel()
+		switch {
+		case !timedOut:
+			return records, err
+		case errors.Is(err, pulsemq.ErrOpenTransaction):
+			return nil, rewordedError{fmt.Sprintf("%s; find it with: pulsectl transaction list --topic %s",
+				strings.TrimSuffix(err.Error(), ": "+context.DeadlineExceeded.Error()), printable(topic)), err}
+		}
 	}
-	return err
 }
 
 func (s *session) assign(ctx context.Context, consumer *pulsemq.Consumer, f *consumeFlags,
@@ -179,7 +194,7 @@ func (s *session) printRecords(ctx context.Context, consumer *pulsemq.Consumer,
 	printer recordPrinter, f *consumeFlags) error {
 	left := f.count
 	for {
-		records, err := consumer.Poll(ctx)
+		records, err := s.poll(ctx, consumer, f.topic)
 		if errors.Is(err, pulsemq.ErrEndOfLog) {
 			return nil
 		}

@@ -120,7 +120,7 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 		}
 	}()
 	for left := f.count; left > 0; {
-		records, err := consumer.Poll(ctx)
+		records, err := s.poll(ctx, consumer, f.topic)
 		if errors.Is(err, pulsemq.ErrEndOfLog) {
 			break
 		}

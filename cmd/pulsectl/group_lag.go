@@ -225,7 +225,7 @@ func recordTime(ctx context.Context, client *pulsemq.Client, topic string, parti
 	offset int64) (time.Time, error) {
 	consumer, err := client.NewConsumer(pulsemq.ConsumerFetchRecords(1),
 		pulsemq.ConsumerFetchBytes(1), pulsemq.ConsumerSkipCorrupt(true),
-		pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest), pulsemq.ConsumerStopAtEnd())
+		pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest), pulsemq.ConsumerStopAtStableOffset())
 	if err != nil {
 		return time.Time{}, err
 	}

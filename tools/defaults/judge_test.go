@@ -39,7 +39,7 @@ func (s *scene) judgeEffect(e effect) {
 // read returns the IDs of the messages that a user can read in a topic.
 func (s *scene) read(user, topic string) (ids []string, _ error) {
 	ctx := processtest.Context(s.t)
-	consumer, err := s.site.clients[user].NewConsumer(pulsemq.ConsumerStopAtEnd(), pulsemq.ConsumerFetchWait(time.Millisecond))
+	consumer, err := s.site.clients[user].NewConsumer(pulsemq.ConsumerStopAtStableOffset(), pulsemq.ConsumerFetchWait(time.Millisecond))
 	processtest.Must(s.t, err)
 	defer consumer.Close()
 	if err := consumer.AssignTopic(ctx, topic, pulsemq.StartEarliest()); err != nil {
