@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
@@ -36,6 +37,8 @@ func securityOf(ctx context.Context) Security {
 // Connect calls pulsemq.Connect with the run's security settings.
 func Connect(ctx context.Context, brokers string, options ...pulsemq.ClientOption) (*pulsemq.Client,
 	error) {
+	// An interrupted run must not wait for its remaining messages.
+	options = append(options, pulsemq.ClientFlushTimeout(time.Second))
 	return pulsemq.Connect(ctx, brokers, append(options, securityOf(ctx).Client...)...)
 }
 

@@ -184,12 +184,6 @@ func (r *batchResults) at(position int, millis int64) Result {
 	return one
 }
 
-// warnUnreported logs failures that the application would otherwise never hear of.
-func (c *clientConfig) warnUnreported(topic string, messages int, err error) {
-	c.warn("pulsemq: failed to deliver messages that were sent without a callback", "topic", topic,
-		"messages", messages, "error", err)
-}
-
 // report calls one message's callback.
 func (c *clientConfig) report(done func(Result, error), r Result, err error) {
 	defer c.logPanic("a SendAsync callback")

@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -101,8 +102,8 @@ func Connect(ctx context.Context, brokers string, options ...ClientOption) (*Cli
 func (c *Client) ClusterID() string { return c.cluster.ID() }
 
 // Close closes all connections and any of the client's producers and consumers that are still open.
-// Producers get one second to flush ([ClientFlushTimeout]). Their remaining messages fail with
-// [ErrClosed], and a warning counts them. Group consumers commit and leave their groups within about a
+// Producers get 30 seconds to flush ([ClientFlushTimeout]), and Close returns their errors, as
+// [Producer.Close] would. Group consumers commit and leave their groups within about a
 // second, or five if the broker is slow.
 // Open transactions abort, and those that are committing return [ErrOutcomeUnknown].
 //
@@ -125,15 +126,22 @@ func (c *Client) Close() error {
 		}
 	}
 	closing.Wait()
+	errs := make([]error, 0, len(users))
 	for u := range users {
-		if _, ok := u.(member); !ok {
+		switch u := u.(type) {
+		case member:
+		case *Producer:
+			errs = append(errs, nil)
+			err := &errs[len(errs)-1]
+			closing.Go(func() { *err = u.closeWithClient() })
+		default:
 			closing.Go(u.abandon)
 		}
 	}
 	closing.Wait()
 	c.cluster.Close()
 	close(c.ended)
-	return nil
+	return errors.Join(errs...)
 }
 
 // Admin returns the administration API for this client's cluster.

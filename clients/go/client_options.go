@@ -41,7 +41,7 @@ func clientConfigDefault() clientConfig {
 		name:           "pulsemq-go",
 		dialTimeout:    5 * time.Second,
 		requestTimeout: 30 * time.Second,
-		flushTimeout:   time.Second,
+		flushTimeout:   30 * time.Second,
 		keepalive:      3 * time.Second,
 		reconnectMin:   50 * time.Millisecond,
 		reconnectMax:   2 * time.Second,
@@ -90,7 +90,7 @@ func ClientRequestTimeout(d time.Duration) ClientOption {
 }
 
 // ClientFlushTimeout sets how long [Client.Close] waits for the messages of producers that are still open.
-// The default is 1 second.
+// The default is 30 seconds.
 func ClientFlushTimeout(d time.Duration) ClientOption {
 	return func(c *clientConfig) { c.flushTimeout = d }
 }

@@ -61,13 +61,13 @@ func (p *Producer) deliverDirectly(b *batch) {
 }
 
 func (d *deliverer) deliver(p *Producer, b *batch) {
-	direct, unreported := 0, 0
+	direct, unobserved := 0, 0
 	for _, to := range b.done {
 		if !to.callback {
 			direct++
 		}
 		if to.done == nil {
-			unreported++
+			unobserved++
 		}
 	}
 	p.buffer.give(0, int64(direct))
@@ -82,8 +82,8 @@ func (d *deliverer) deliver(p *Producer, b *batch) {
 		p.client.config.report(to.done, results.at(i, b.times[i]), b.err)
 	}
 	d.callbacks.submit(b, &results, submitted, len(b.done))
-	if b.err != nil && unreported > 0 {
-		p.client.config.warnUnreported(b.topic(), unreported, b.err)
+	if b.err != nil && unobserved > 0 {
+		p.failedUnobserved(b.topic(), unobserved, b.err)
 	}
 }
 

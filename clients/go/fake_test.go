@@ -47,7 +47,7 @@ func noneRuns(t testing.TB) {
 // connect is a client with short waits.
 func connect(t testing.TB, c *fakebroker.Cluster, options ...ClientOption) *Client {
 	t.Helper()
-	options = append([]ClientOption{ClientReconnect(time.Millisecond, 10*time.Millisecond)},
+	options = append([]ClientOption{ClientReconnect(time.Millisecond, 10*time.Millisecond), ClientFlushTimeout(time.Second)},
 		options...)
 	client, err := Connect(context.Background(), c.Addresses(), options...)
 	if err != nil {

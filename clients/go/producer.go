@@ -33,6 +33,8 @@ type Producer struct {
 	deliverer *deliverer
 	unwatch   func()
 
+	unreported unreported
+
 	warnedIgnored atomic.Bool // a dropped attribute header has been logged
 
 	ctx        context.Context // ends when nothing is sent any more
@@ -128,8 +130,8 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 }
 
 // SendAsync buffers a message for sending and calls done, which may be nil, exactly once with the
-// result. If done is nil, a failure is logged. If SendAsync returns an error, the message was not
-// accepted and done is never called. ctx limits the wait for buffer space and topic metadata, not
+// result. If done is nil, the next Flush or Close returns a failure. If SendAsync returns an error, the message
+// was not accepted and done is never called. ctx limits the wait for buffer space and topic metadata, not
 // the delivery.
 //
 // A producer's callbacks run one at a time on a dedicated goroutine, in send order per partition
@@ -342,8 +344,17 @@ func (p *Producer) connected(t task, err error) {
 func (p *Producer) Buffered() (bytes, messages int64) { return p.buffer.held() }
 
 // Flush sends lingering batches immediately and waits until every message accepted before the call
-// has a result and its callback has run.
+// has a result and its callback has run. It fails if messages without a callback have failed. The error
+// has their number and wraps the first cause, and later calls don't repeat it.
 func (p *Producer) Flush(ctx context.Context) error {
+	if err := p.awaitResults(ctx); err != nil {
+		return err
+	}
+	return p.unreported.take()
+}
+
+// awaitResults is Flush without the report of failed messages.
+func (p *Producer) awaitResults(ctx context.Context) error {
 	f := newFlush()
 	p.mu.Lock()
 	all := append([]*producerTopic(nil), p.all...)
@@ -410,12 +421,14 @@ func (p *Producer) outstanding() int64 {
 }
 
 // Close stops accepting messages and waits for the results of the buffered ones. If ctx is done
-// first, the remaining messages fail with [ErrClosed], and the returned error counts them.
+// first, the remaining messages fail with [ErrClosed], and the returned error counts them. Like
+// [Producer.Flush], Close also fails if messages without a callback have failed.
+//
 // Additional calls wait for the first one, up to their own deadline, and return the same result. Do
 // not call Close from a callback.
 func (p *Producer) Close(ctx context.Context) error {
 	if p.beginClose() {
-		return p.endClose(p.Flush(ctx))
+		return p.endClose(p.awaitResults(ctx))
 	}
 	select {
 	case <-p.ended:
@@ -426,22 +439,21 @@ func (p *Producer) Close(ctx context.Context) error {
 	}
 }
 
-// abandon closes the producer after a brief flush, when its client is closed. A Close that is already
-// running keeps its own deadline.
-func (p *Producer) abandon() {
-	if p.beginClose() {
-		ctx, cancel := context.WithTimeout(context.Background(), p.client.config.flushTimeout)
-		defer cancel()
-		if p.outstanding() > 0 {
-			_ = p.Flush(ctx) // what is left fails with ErrClosed
-		}
-		if left := p.outstanding(); left > 0 {
-			p.client.config.warn("the client was closed with unacknowledged messages; close the producer first, or raise ClientFlushTimeout",
-				"messages", left)
-		}
-		p.endClose(ErrClosed)
+func (p *Producer) abandon() { _ = p.closeWithClient() }
+
+// closeWithClient closes the producer within the client's flush timeout. A Close that is already running keeps its
+// own deadline, and its caller gets the error.
+func (p *Producer) closeWithClient() error {
+	if !p.beginClose() {
+		<-p.ended
+		return nil
 	}
-	<-p.ended
+	ctx, cancel := context.WithTimeout(context.Background(), p.client.config.flushTimeout)
+	defer cancel()
+	if p.outstanding() > 0 {
+		_ = p.awaitResults(ctx) // endClose counts what is left
+	}
+	return p.endClose(fmt.Errorf("ClientFlushTimeout is %v: %w", p.client.config.flushTimeout, ErrClosed))
 }
 
 func (p *Producer) beginClose() (first bool) {
@@ -488,6 +500,7 @@ func (p *Producer) endClose(err error) error {
 	} else if blocked {
 		p.closeErr = err
 	}
+	p.closeErr = errors.Join(p.closeErr, p.unreported.take())
 	close(p.ended)
 	return p.closeErr
 }

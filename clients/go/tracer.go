@@ -37,7 +37,7 @@ func (p *Producer) sendTraced(ctx context.Context, m *Message, to receiver) erro
 		if end(r, err); to.done != nil {
 			to.done(r, err)
 		} else if err != nil {
-			p.client.config.warnUnreported(r.Topic, 1, err)
+			p.failedUnobserved(r.Topic, 1, err)
 		}
 	}})
 	if err != nil {

@@ -190,6 +190,8 @@ func (s *session) connectTo(ctx context.Context, brokers string,
 	if err := cmp.Or(credentials.CheckBrokers(brokers), s.login.Check()); err != nil {
 		return nil, usageError{err}
 	}
+	// A command has reported its unacknowledged messages by the time it closes the client.
+	options = append(options, pulsemq.ClientFlushTimeout(time.Second))
 	client, err := pulsemq.Connect(ctx, brokers, append(options, s.login.Options(s.brokers)...)...)
 	return client, s.explainConnect(err)
 }

@@ -69,6 +69,7 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 		name = core.APIClientPrefix + login.Address
 	}
 	options := append(b.security.clientOptions(chain), pulsemq.ClientName(name),
+		pulsemq.ClientFlushTimeout(time.Second), // each request reports its own messages, and a shutdown must not wait
 		pulsemq.ClientDecompressor(b.operators.decompressor.Decompress),
 		pulsemq.ClientLogger(slog.New(slog.DiscardHandler)))
 	logins, policy := b.security.Logins, b.security.policy()

@@ -94,7 +94,7 @@ func runAckedKillLane(ctx context.Context, s *env, kills int) error {
 // ackedKillOnce is one kill: its connection is one of its own without retries, so that nothing is
 // sent again.
 func ackedKillOnce(ctx context.Context, s *env, b *broker, ledgers []*ledger, sizes []int) error {
-	client, err := pulsemq.Connect(ctx, "mq://"+b.Address)
+	client, err := pulsemq.Connect(ctx, "mq://"+b.Address, pulsemq.ClientFlushTimeout(time.Second))
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ const (
 
 // makeProbe creates the probes' topic.
 func (p *plan) makeProbe(ctx context.Context) (err error) {
-	if p.prober, err = pulsemq.Connect(ctx, "mq://"+p.process.Address,
+	if p.prober, err = pulsemq.Connect(ctx, "mq://"+p.process.Address, pulsemq.ClientFlushTimeout(time.Second),
 		pulsemq.ClientReconnect(10*time.Millisecond, 100*time.Millisecond)); err != nil {
 		return err
 	}

@@ -73,7 +73,7 @@ type workload struct {
 func newWorkload(ctx context.Context, address string, roles []role,
 	options ...pulsemq.ClientOption) (*workload, error) {
 	client, err := pulsemq.Connect(ctx, address,
-		append(options, pulsemq.ClientReconnect(10*time.Millisecond, 100*time.Millisecond))...)
+		append(options, pulsemq.ClientFlushTimeout(time.Second), pulsemq.ClientReconnect(10*time.Millisecond, 100*time.Millisecond))...)
 	if err != nil {
 		return nil, err
 	}

@@ -106,7 +106,7 @@ func (d *deployment) startStandby(ctx context.Context, arguments []string) error
 
 func connect(ctx context.Context, brokers, name string) (*pulsemq.Client, error) {
 	return pulsemq.Connect(ctx, brokers, pulsemq.ClientName(name), pulsemq.ClientDialTimeout(patience),
-		pulsemq.ClientRequestTimeout(patience/2), pulsemq.ClientLogger(slog.New(slog.DiscardHandler)))
+		pulsemq.ClientRequestTimeout(patience/2), pulsemq.ClientFlushTimeout(time.Second), pulsemq.ClientLogger(slog.New(slog.DiscardHandler)))
 }
 
 // alive returns an error if a process has exited. None is restarted, because that would hide its leaks.

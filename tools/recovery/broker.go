@@ -109,7 +109,7 @@ func (n *broker) address() string { return n.Nodes[0].Clients }
 // connect returns a client that doesn't go through the gate.
 func (n *broker) connect() *pulsemq.Client {
 	return must(pulsemq.Connect(n.ctx, n.address(), pulsemq.ClientRequestTimeout(patience), pulsemq.ClientDialTimeout(patience),
-		pulsemq.ClientLogger(slog.New(slog.DiscardHandler)),
+		pulsemq.ClientFlushTimeout(time.Second), pulsemq.ClientLogger(slog.New(slog.DiscardHandler)),
 		pulsemq.ClientDial(func(ctx context.Context, network, address string) (net.Conn, error) {
 			if n.gate != nil {
 				address = cmp.Or(n.gate.targets[address], address)

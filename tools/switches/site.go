@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/tools/process"
@@ -64,7 +65,7 @@ func (s *site) start() {
 
 func (s *site) connect() *pulsemq.Client {
 	return must(pulsemq.Connect(s.world.ctx, s.node().Clients, pulsemq.ClientRequestTimeout(patience),
-		pulsemq.ClientDialTimeout(patience), pulsemq.ClientLogger(slog.New(slog.DiscardHandler))))
+		pulsemq.ClientDialTimeout(patience), pulsemq.ClientFlushTimeout(time.Second), pulsemq.ClientLogger(slog.New(slog.DiscardHandler))))
 }
 
 // crash kills a site's broker and its applications.

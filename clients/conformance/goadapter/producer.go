@@ -36,10 +36,16 @@ func (p *producer) call(ctx context.Context, verb string, f line.Fields) (line.F
 	switch verb {
 	case "close":
 		return nil, p.Close(ctx)
+	case "flush":
+		return nil, p.Flush(ctx)
 	case "submit":
 		for _, value := range f.List("values") {
 			m := message(f, value)
-			p.submit(ctx, m)
+			if !f.Has("unobserved") {
+				p.submit(ctx, m)
+			} else if err := p.SendAsync(ctx, m, nil); err != nil {
+				return nil, err
+			}
 			if f.Has("reuse") {
 				clear(m.Value)
 			}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/bench/link"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -132,6 +133,8 @@ func (c *Cluster) Connect(options ...pulsemq.ClientOption) *pulsemq.Client {
 // Connect returns a client that is closed when the test ends.
 func Connect(t testing.TB, brokers string, options ...pulsemq.ClientOption) *pulsemq.Client {
 	t.Helper()
+	// The broker may be gone when the test ends.
+	options = append([]pulsemq.ClientOption{pulsemq.ClientFlushTimeout(time.Second)}, options...)
 	client, err := pulsemq.Connect(Context(t), brokers, options...)
 	Must(t, err)
 	t.Cleanup(func() { _ = client.Close() })
