@@ -112,13 +112,14 @@ func (g *GroupConsumer) part(ctx, patience context.Context, commitRetries time.D
 	if !joined {
 		return hangs
 	}
-	g.warnOfUnstoredStarts()
 	last, cancel := g.client.leaveContext(ctx)
 	defer cancel()
 	begun := time.Now()
 	var err error
 	if g.config.commit > 0 {
 		err = insist(last, begun, commitRetries, func() error { return g.commit(last, nil) })
+	} else {
+		err = insist(last, begun, commitRetries, func() error { return g.sendCommits(last, g.unstoredStarts()) })
 	}
 	left := insist(last, begun, closeRetries, func() error { return g.config.leave(last, g.client, g.group, member, epoch) })
 	return errors.Join(hangs, err, left)

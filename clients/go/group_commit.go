@@ -246,22 +246,45 @@ func (g *GroupConsumer) periodicCommits() []commit {
 
 // commitStarts commits the start offset of partitions that have no committed offset, unless the
 // group starts at the first record. Otherwise the group would show lag for records that it never
-// intends to read, and the next member would start over at the latest record. If this fails, the
-// first regular commit covers it.
+// intends to read, and the next member would start over at the latest record. After a failure, it
+// keeps trying in the background, and Close tries last.
 func (g *GroupConsumer) commitStarts(ctx context.Context, got []taking) {
-	var commits []commit
 	g.mu.Lock()
 	for _, t := range got {
 		// Skip partitions that were repositioned by a seek.
 		if p := g.owned[t.key]; p != nil && p.owner == t.owner && p.committed < 0 && !p.sought &&
 			p.processed >= 0 && (p.began > t.found.LogStartOffset || p.began >= 0 && g.config.start.kind == startLatest) {
-			commits = append(commits, commit{key: t.key, owner: p.owner, offset: p.began, epoch: -1})
+			p.storesStart = true
 		}
 	}
 	g.mu.Unlock()
-	bound, cancel := context.WithTimeout(ctx, g.config.rebalance/4)
-	defer cancel()
-	_ = g.sendCommits(bound, commits)
+	attempt := func() error {
+		bound, cancel := context.WithTimeout(ctx, g.config.rebalance/4)
+		defer cancel()
+		return g.sendCommits(bound, g.unstoredStarts())
+	}
+	if attempt() == nil || g.config.commit > 0 { // an automatic commit covers the start
+		return
+	}
+	g.goroutines.Go(func() {
+		for failures := 1; sleep(ctx, groupRetry.After(failures)); failures++ {
+			if attempt() == nil {
+				return
+			}
+		}
+	})
+}
+
+// unstoredStarts returns the commits for the start offsets that the broker has not confirmed.
+func (g *GroupConsumer) unstoredStarts() (commits []commit) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for key, p := range g.owned {
+		if p.storesStart && p.committed < 0 && !p.sought {
+			commits = append(commits, commit{key: key, owner: p.owner, offset: p.began, epoch: -1})
+		}
+	}
+	return commits
 }
 
 // commitSkipped commits the offset after a gap before the gap is reported, so that a program that

@@ -135,22 +135,6 @@ func (g *GroupConsumer) retryStarts(ctx context.Context, left []taking) {
 	}
 }
 
-// warnOfUnstoredStarts warns if a closing member with manual commits has failed to store its start at the latest record.
-func (g *GroupConsumer) warnOfUnstoredStarts() {
-	if g.config.commit > 0 || g.config.start.kind != startLatest {
-		return
-	}
-	var unstored []GroupPartition
-	g.mu.Lock()
-	for key, p := range g.owned {
-		if p.committed < 0 && p.processed >= 0 && !p.sought {
-			unstored = append(unstored, GroupPartition{key.topic, key.number, p.began})
-		}
-	}
-	g.mu.Unlock()
-	g.warnOfPartitions("pulsemq: the group has no committed offset, so its next consumer starts at the latest message and skips those that arrive until then; call Commit before Close", unstored)
-}
-
 // begins returns each partition's start offset: the committed offset, or else the GroupStart
 // position. A partition that cannot start gets an error to report.
 func (g *GroupConsumer) begins(ctx context.Context, got []taking) (map[partKey]handedOut, map[partKey]*PartitionError) {
