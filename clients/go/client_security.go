@@ -20,6 +20,8 @@ type clientSecurity struct {
 	certFile, keyFile string
 	login             sasl.Login
 	renewable         bool // login gets its credentials from the application each time
+	token             bool // login sends a bearer token
+	plaintextToken    bool // it may do so without TLS
 }
 
 // ClientTLS enables TLS with the given configuration. A nil config selects the defaults, as mqs://
@@ -50,23 +52,29 @@ func ClientCertificate(certFile, keyFile string) ClientOption {
 // program can be restarted with the new one. To change a password without a restart, use [ClientUserFunc].
 func ClientUser(name, secret string) ClientOption {
 	login := sasl.Secret(name, func(context.Context) (string, error) { return secret, nil })
-	return func(c *clientConfig) { c.security.login, c.security.renewable = login, false }
+	return func(c *clientConfig) { c.security.login, c.security.renewable, c.security.token = login, false, false }
 }
 
 // ClientUserFunc is like [ClientUser], but calls secret to get the password each time the client
 // authenticates. secret may be called from any goroutine.
 func ClientUserFunc(name string, secret func(context.Context) (string, error)) ClientOption {
 	login := sasl.Secret(name, conn.Interruptible("password", secret))
-	return func(c *clientConfig) { c.security.login, c.security.renewable = login, true }
+	return func(c *clientConfig) { c.security.login, c.security.renewable, c.security.token = login, true, false }
 }
 
 // ClientToken authenticates with a bearer token from the brokers' OpenID Connect issuer. token is
 // called for each connection and again after 80% of a token's lifetime, from any goroutine. It
-// should cache the token, because a client has several connections to each broker. Use TLS, because
-// anyone who intercepts a token can use it.
+// should cache the token, because a client has several connections to each broker. Without TLS,
+// a connection to any host but loopback fails with [ErrPlaintextToken].
 func ClientToken(token func(context.Context) (string, error)) ClientOption {
 	login := sasl.Token(conn.Interruptible("token", token))
-	return func(c *clientConfig) { c.security.login, c.security.renewable = login, true }
+	return func(c *clientConfig) { c.security.login, c.security.renewable, c.security.token = login, true, true }
+}
+
+// ClientAllowPlaintextToken lets the client send the token of [ClientToken] to other hosts without TLS. Use it only if
+// the network or [ClientDial] encrypts the connections, because anyone who intercepts a token can use it.
+func ClientAllowPlaintextToken() ClientOption {
+	return func(c *clientConfig) { c.security.plaintextToken = true }
 }
 
 // FromFile returns a function for [ClientUserFunc] or [ClientToken] that reads the password or
@@ -83,6 +91,7 @@ func (s *clientSecurity) transport(brokers string, o *conn.Options) (seeds []str
 	if s.login != nil && !s.renewable {
 		o.Lockout = new(conn.Lockout)
 	}
+	o.ProtectToken = s.token && !s.plaintextToken
 	if strings.HasPrefix(brokers, conn.SchemeUnix) {
 		o.Socket, o.Login = brokers, s.login
 		if s.encrypt { // only the other nodes need the files, so they aren't checked here
@@ -104,6 +113,11 @@ func (s *clientSecurity) transport(brokers string, o *conn.Options) (seeds []str
 			return nil, err
 		}
 		o.TLS = s.tlsConfig
+	}
+	for _, seed := range seeds {
+		if err := o.CheckToken(seed); err != nil {
+			return nil, err
+		}
 	}
 	return seeds, nil
 }

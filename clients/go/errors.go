@@ -98,6 +98,10 @@ var (
 	// underlying cause.
 	ErrUnreachable = cluster.ErrUnreachable
 
+	// ErrPlaintextToken means that the client has refused to send a bearer token without TLS. See
+	// [ClientAllowPlaintextToken].
+	ErrPlaintextToken = conn.ErrPlaintextToken
+
 	// ErrDisconnected means that the connection was lost before the response arrived. The request
 	// may have taken effect.
 	ErrDisconnected = conn.ErrDisconnected
@@ -116,7 +120,7 @@ var (
 // retriable.
 func Retriable(err error) bool {
 	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, ErrClosed) ||
-		errors.Is(err, ErrOutcomeUnknown) {
+		errors.Is(err, ErrOutcomeUnknown) || errors.Is(err, ErrPlaintextToken) {
 		return false
 	}
 	if code, ok := proto.CodeOf(err); ok {

@@ -14,7 +14,7 @@ var resumeBackoff = conn.Backoff{Min: 2 * time.Second, Max: 10 * time.Second}
 // temporary reports whether an error's cause can end without a change to the application. That includes
 // every failure of a connection, whatever its code.
 func temporary(err error) bool {
-	if errors.Is(err, conn.ErrLockedOut) {
+	if errors.Is(err, conn.ErrLockedOut) || errors.Is(err, ErrPlaintextToken) {
 		return false
 	}
 	code, coded := proto.CodeOf(err)

@@ -94,5 +94,5 @@ func rejectsClient(err error) bool {
 	op, _ := errors.AsType[*net.OpError](err)
 	tlsAlert := op != nil && op.Op == "remote error"
 	return plaintext || untrusted || tlsAlert || errors.Is(err, pulsemq.ErrUnauthenticated) ||
-		errors.Is(err, pulsemq.ErrHandshakeRequired)
+		errors.Is(err, pulsemq.ErrHandshakeRequired) || errors.Is(err, pulsemq.ErrPlaintextToken)
 }

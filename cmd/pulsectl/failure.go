@@ -13,6 +13,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cmd/internal/credentials"
 )
 
 // usageError is an invalid invocation, regardless of the broker's state.
@@ -32,7 +33,7 @@ func (s *session) formatError(err error) string {
 			err = fmt.Errorf("%w; use --from %d or --skip-damaged to skip the corrupt messages", err, p.Next)
 		}
 	}
-	text := strings.ReplaceAll(err.Error(), "pulsemq: ", "")
+	text := credentials.NameFlags(strings.ReplaceAll(err.Error(), "pulsemq: ", ""))
 	if errors.Is(err, context.Canceled) {
 		return strings.ReplaceAll(text, context.Canceled.Error(), "interrupted")
 	}

@@ -110,11 +110,12 @@ func (s *session) useProfile(cmd *cobra.Command) error {
 	if !given {
 		s.brokers = p.Brokers
 	}
-	ca := cmp.Or(s.login.CA, p.CA)
-	if s.login == (credentials.Flags{CA: s.login.CA}) {
+	transport := credentials.Flags{CA: s.login.CA, AllowPlaintextToken: s.login.AllowPlaintextToken}
+	if s.login == transport {
 		s.login = p.Flags
 	}
-	s.login.CA = ca
+	s.login.CA = cmp.Or(transport.CA, p.CA)
+	s.login.AllowPlaintextToken = s.login.AllowPlaintextToken || transport.AllowPlaintextToken
 	return err
 }
 

@@ -91,7 +91,8 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 	case login.User != "":
 		options = append(options, pulsemq.ClientUser(login.User, login.Secret))
 	case given:
-		options = append(options, pulsemq.ClientToken(login.NewestToken))
+		// The dialer encrypts if the cluster has TLS. Without it, the cluster gets all of its tokens in plaintext.
+		options = append(options, pulsemq.ClientToken(login.NewestToken), pulsemq.ClientAllowPlaintextToken())
 	}
 	return connectOnce(ctx, here(addressOf(b.server.Addresses())), options)
 }

@@ -20,6 +20,8 @@ type Flags struct {
 	User       string `yaml:"user,omitempty" json:"user,omitempty"`
 	SecretFile string `yaml:"secret-file,omitempty" json:"secret_file,omitempty"`
 	TokenFile  string `yaml:"token-file,omitempty" json:"token_file,omitempty"`
+
+	AllowPlaintextToken bool `yaml:"allow-plaintext-token,omitempty" json:"allow_plaintext_token,omitempty"`
 }
 
 // Register adds the flags to a command.
@@ -30,6 +32,7 @@ func (f *Flags) Register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.User, "user", "", "authenticate as the user with this `name`")
 	flags.StringVar(&f.SecretFile, "secret-file", "", "`file` that contains the password for --user")
 	flags.StringVar(&f.TokenFile, "token-file", "", "authenticate with the bearer token in this `file`")
+	flags.BoolVar(&f.AllowPlaintextToken, "allow-plaintext-token", false, "send the token to other hosts even without TLS")
 }
 
 // Files lists the flags that name files.
@@ -81,5 +84,13 @@ func (f *Flags) Options(brokers string) (options []pulsemq.ClientOption) {
 	if f.TokenFile != "" {
 		options = append(options, pulsemq.ClientToken(pulsemq.FromFile(f.TokenFile)))
 	}
+	if f.AllowPlaintextToken {
+		options = append(options, pulsemq.ClientAllowPlaintextToken())
+	}
 	return options
+}
+
+// NameFlags replaces the SDK's options in an error's text with their flags.
+func NameFlags(text string) string {
+	return strings.ReplaceAll(text, "set ClientAllowPlaintextToken", "use --allow-plaintext-token")
 }

@@ -33,11 +33,16 @@ type Options struct {
 	TLS     func() (*tls.Config, error) // called per connection; nil for plaintext
 	Login   sasl.Login                  // nil without credentials
 	Lockout *Lockout                    // nil unless Login's credentials are fixed
+
+	ProtectToken bool // Login sends a bearer token, and the application has not allowed that without TLS
 }
 
 // Dial connects to an address and performs the handshake. It resolves the host each time and tries
 // each IPv6 and IPv4 address until one responds, ctx is done or the dial timeout expires.
 func Dial(ctx context.Context, address string, o *Options) (*Conn, error) {
+	if err := o.CheckToken(address); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, o.DialTimeout)
 	defer cancel()
 	nc, err := o.connect(ctx, address)

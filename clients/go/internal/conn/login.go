@@ -46,7 +46,7 @@ func (c *Conn) auth(ctx context.Context) (*proto.AuthResponse, error) {
 				credentialBytesMax)
 		}
 		if m.Mechanism == proto.MechanismBearer {
-			if c.options.Socket != "" && c.options.TLS == nil { // the user never chose plain TCP
+			if c.options.ProtectToken && c.options.Socket != "" && c.options.TLS == nil { // the user never chose plain TCP
 				return nil, proto.CodeHandshakeRequired.Errorf(
 					"a client of the admin socket sends its token to other nodes only over TLS; configure TLS, or use a password")
 			}

@@ -101,5 +101,5 @@ func IsRejected(err error) bool {
 	op, _ := errors.AsType[*net.OpError](err)
 	alert := op != nil && op.Op == "remote error" // how crypto/tls reports one
 	return plain || untrusted || alert || errors.Is(err, proto.CodeUnauthenticated) ||
-		errors.Is(err, proto.CodeHandshakeRequired)
+		errors.Is(err, proto.CodeHandshakeRequired) || errors.Is(err, ErrPlaintextToken)
 }
