@@ -78,7 +78,7 @@ func listQueues(ctx context.Context, c *caller, in *Paging) (List[operate.QueueS
 func createQueue(ctx context.Context, c *caller, in *struct{ Body NewQueue }) (CreatedQueue, error) {
 	b := &in.Body
 	q, err := c.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: b.Name, Group: b.Group,
-		Partitions: b.Partitions, Replicas: b.Replicas, Config: b.Settings, Update: b.Update, MustMatch: true})
+		Partitions: b.Partitions, Replicas: b.Replicas, Config: b.Settings, Update: b.Update})
 	return CreatedQueue{Topic: q.Topic, Partitions: q.Partitions, Group: q.Group, DeadLetterTopic: q.DeadLetterTopic,
 		Attempts: q.Attempts, Backoff: q.Backoff, TopicExisted: q.TopicExisted, Updated: q.Updated}, err
 }

@@ -110,7 +110,7 @@ func (b *broker) wantMessages(topic, want string) {
 
 func (b *broker) addQueueGroup(topic, group string) {
 	b.t.Helper()
-	_, err := b.CreateQueue(b.ctx, pulsemq.QueueSpec{Name: topic, Group: group})
+	_, err := b.CreateQueue(b.ctx, pulsemq.QueueSpec{Name: topic, Group: group, KeepTopic: true})
 	must(b.t, err)
 }
 

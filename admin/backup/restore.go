@@ -377,7 +377,7 @@ func (j *Job) restoreGroup(ctx context.Context, topic string, g Group) error {
 	if g.Queue {
 		// The topic exists, so this only adds the group. It waits until every partition knows the
 		// queue group: an offset alone would not make retention wait for the group's jobs.
-		_, err := j.Client.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: topic, Group: g.Name})
+		_, err := j.Client.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: topic, Group: g.Name, KeepTopic: true})
 		if err != nil {
 			return err
 		}

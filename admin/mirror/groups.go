@@ -309,7 +309,7 @@ func (m *Mirror) copyGroup(ctx context.Context, c *checkpoint, g *sourceGroup, c
 		}
 		if g.queue && o.Committed < 0 && o.OwnerEpoch < 0 && !started[key.topic] {
 			// Setting offsets alone would create a consumer group, which no worker can join.
-			if _, err := m.admin.CreateQueue(ctx, pulsemq.QueueSpec{Name: key.topic, Group: g.name}); err != nil {
+			if _, err := m.admin.CreateQueue(ctx, pulsemq.QueueSpec{Name: key.topic, Group: g.name, KeepTopic: true}); err != nil {
 				return 0, err
 			}
 			started[key.topic] = true

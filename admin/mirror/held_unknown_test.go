@@ -30,7 +30,7 @@ func TestAWaitingConsumerDoesNotBlockTheCopyOfAQueueGroupWithItsName(t *testing.
 		return err
 	}, pulsemq.ErrUnknownGroup)
 
-	_, err := home.admin.CreateQueue(home.ctx, pulsemq.QueueSpec{Name: "jobs", Group: "workers",
+	_, err := home.admin.CreateQueue(home.ctx, pulsemq.QueueSpec{Name: "jobs", Group: "workers", KeepTopic: true,
 		GroupConfig: map[string]string{"queue.max.deliveries": "2"}})
 	must(t, err)
 	away.awaitCommitted("workers", "jobs", 0)

@@ -232,7 +232,7 @@ func (w *jobWriter) reset(ctx context.Context, p *partition, o pulsemq.GroupOffs
 	defer cancel()
 	stored, err := w.atDestination(p.key).Export(ctx, w.group)
 	if err == nil && stored == nil {
-		_, err = w.admin.CreateQueue(ctx, pulsemq.QueueSpec{Name: p.key.topic, Group: w.group})
+		_, err = w.admin.CreateQueue(ctx, pulsemq.QueueSpec{Name: p.key.topic, Group: w.group, KeepTopic: true})
 	}
 	if err != nil {
 		return err

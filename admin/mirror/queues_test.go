@@ -42,7 +42,7 @@ func TestAGroupsRetryPolicyIsCopiedEvenBeforeItsDeadLetterTopic(t *testing.T) {
 func TestAGroupsUnmirroredDeadLetterTopicDoesNotStopAPromotion(t *testing.T) {
 	source, destination := startMirrored(t)
 	source.create("dead", 1)
-	_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "t", Group: "workers",
+	_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "t", Group: "workers", KeepTopic: true,
 		GroupConfig: map[string]string{"queue.max.deliveries": "2", keyDeadLetter: "dead"}})
 	must(t, err)
 	m := newMirror(source, destination, Options{})
@@ -84,7 +84,7 @@ func TestEachNewFilterIsCopiedWithItsBacklogSetting(t *testing.T) {
 		{"filter": "key=c", "filter.backlog": "keep"},
 	} {
 		// CreateQueue sends only the settings that differ, as the mirror does.
-		_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "t", Group: "workers", GroupConfig: want,
+		_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "t", Group: "workers", KeepTopic: true, GroupConfig: want,
 			Update: true, AllowDataLoss: true})
 		must(t, err)
 		must(t, m.copyQueueSettings(source.ctx, "workers", nil, nil))

@@ -91,7 +91,7 @@ func TestAGroupOfTheOtherKindIsKeptAndReportedIfItHasItsOwnOffsets(t *testing.T)
 	destination.advance("g", "t", 2)
 	must(t, source.admin.DeleteGroup(source.ctx, "g"))
 	m.awaitCheckpoint() // one that lists the old group and reads the new one's offset would see a reset
-	_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "t", Group: "g"})
+	_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "t", Group: "g", KeepTopic: true})
 	must(t, err)
 	destination.awaitSetting("t", keyProblem, "a consumer group at the other")
 	m.stop()

@@ -591,7 +591,7 @@ func TestStandbyStaysSafeWhileTopicsAndGroupsComeAndGo(t *testing.T) {
 		name := fmt.Sprint("temp", i)
 		source.create(name, 1)
 		source.produce(name, 0, "a")
-		_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: name, Group: name})
+		_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: name, Group: name, KeepTopic: true})
 		must(t, err)
 		m.awaitRounds(i % 3)
 		_, err = source.admin.DeleteTopic(source.ctx, name)

@@ -184,7 +184,7 @@ func (p *planner) startGroup(name, topic string, at path) {
 			onGroup(name, proto.RightSee), onGroup(name, access.DescribeConfigs).unlessDenied(), // CreateQueue describes both
 			onTopic(topic, proto.RightSee), onTopic(topic, access.DescribeConfigs).unlessDenied()},
 		send: func(ctx context.Context, a *pulsemq.Admin) error {
-			_, err := a.CreateQueue(ctx, pulsemq.QueueSpec{Name: topic, Group: name})
+			_, err := a.CreateQueue(ctx, pulsemq.QueueSpec{Name: topic, Group: name, KeepTopic: true})
 			return err
 		}})
 }

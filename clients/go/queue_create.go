@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -40,16 +39,16 @@ type QueueSpec struct {
 	GroupConfig map[string]string
 
 	// Update applies Config and GroupConfig to a topic and a group that already exist. This needs the manage
-	// permission if a setting differs. Other settings, the partition count and the replication factor stay as
-	// they are.
+	// permission if a setting differs. Other settings stay as they are. A partition count or replication factor
+	// that differs is still an error.
 	Update bool
 
 	// AllowDataLoss confirms changes that lose or reorder jobs. See [TopicChange.AllowDataLoss].
 	AllowDataLoss bool
 
-	// MustMatch makes CreateQueue fail with ErrTopicExists, and change nothing, if an existing topic or group
-	// would still differ from the spec afterward.
-	MustMatch bool
+	// KeepTopic keeps CreateQueue from adding a dead-letter topic to an existing topic. It is for tools that
+	// copy a topic's settings, and only need to start a group.
+	KeepTopic bool
 }
 
 // CreatedQueue describes a queue after [Admin.CreateQueue]. The retry settings are those that apply to
@@ -61,14 +60,14 @@ type CreatedQueue struct {
 	DeadLetterTopic string // empty if there is none
 	Attempts        string // queue.max.deliveries
 	Backoff         string // queue.backoff.ms
-	TopicExisted    bool   // if so, its settings were left as they were, unless Updated is set
-	Updated         bool   // Update has changed the topic's settings
-	Differences     string // describes how the topic or the group differs from the spec; empty if it doesn't
+	TopicExisted    bool
+	Updated         bool // an existing topic's settings have changed, or it has got a dead-letter topic
 }
 
 // CreateQueue creates a topic with retries, the dead-letter topic NAME.dead, and a queue group. An
-// application can call it at every startup. If the topic exists and differs from the spec, CreateQueue
-// logs a warning and leaves it unchanged, unless you set [QueueSpec.Update].
+// application can call it at every startup. An existing topic without a dead-letter topic gets one. If the
+// topic or the group differs from the spec, CreateQueue fails with [ErrTopicExists] and changes nothing. Set
+// [QueueSpec.Update] to apply the settings instead.
 //
 // A new queue accepts only the groups that CreateQueue has created on it, so a worker with a mistyped group
 // gets an error. To add a group, call CreateQueue again with that group. This needs the manage permission on
@@ -98,19 +97,23 @@ func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, 
 		}
 	}
 	if errors.Is(err, ErrUnknownTopic) {
-		err = a.createQueueTopics(ctx, group, TopicSpec{Name: spec.Name, Partitions: spec.Partitions,
+		err = a.createQueueTopics(ctx, group, spec.deadLetterTopic(), TopicSpec{Name: spec.Name, Partitions: spec.Partitions,
 			Replicas: spec.Replicas, Config: spec.Config})
 		if existed = errors.Is(err, ErrTopicExists); err == nil || existed {
 			d, err = a.DescribeTopic(ctx, spec.Name)
 		}
 	}
-	if err == nil && spec.MustMatch {
+	if err == nil {
 		err = spec.checkMatch(&d, existed, differences)
 	}
-	changed := spec.changedSettings(settingsOf(&d))
-	update := err == nil && existed && spec.Update && len(changed) > 0
+	changed := spec.topicChanges(&d)
+	update := err == nil && existed && len(changed) > 0
 	if update {
-		if _, err = a.AlterTopic(ctx, spec.Name, TopicChange{Set: changed, AllowDataLoss: spec.AllowDataLoss}); err == nil {
+		err = a.withDeadLetterTopic(ctx, changed[proto.TopicConfigDeadLetterTopic], d.Replicas, func() error {
+			_, err := a.AlterTopic(ctx, spec.Name, TopicChange{Set: changed, AllowDataLoss: spec.AllowDataLoss})
+			return err
+		})
+		if err == nil {
 			d, err = a.DescribeTopic(ctx, spec.Name)
 		}
 	}
@@ -135,18 +138,10 @@ func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, 
 	if err != nil {
 		return CreatedQueue{}, fmt.Errorf("read the settings of queue group %q: %w", group, err)
 	}
-	q := CreatedQueue{Topic: d.Name, Partitions: len(d.Partitions), Group: group,
+	return CreatedQueue{Topic: d.Name, Partitions: len(d.Partitions), Group: group,
 		DeadLetterTopic: effectiveSetting(own, &d, proto.TopicConfigDeadLetterTopic),
 		Attempts:        effectiveSetting(own, &d, proto.TopicConfigQueueMaxDeliveries),
-		Backoff:         effectiveSetting(own, &d, proto.TopicConfigQueueBackoffMs), TopicExisted: existed, Updated: update}
-	if ofTopic := spec.differences(&d); existed && ofTopic != "" {
-		differences = slices.Insert(differences, 0, ofTopic)
-	}
-	if q.Differences = strings.Join(differences, "; "); q.Differences != "" {
-		a.client.config.warn("the queue already exists and differs from its QueueSpec; to apply the settings, set Update",
-			"topic", d.Name, "differences", q.Differences)
-	}
-	return q, nil
+		Backoff:         effectiveSetting(own, &d, proto.TopicConfigQueueBackoffMs), TopicExisted: existed, Updated: update}, nil
 }
 
 // mayBecomeQueue reports whether a consumer group may exist only because a mirror topic has rejected a waiting consumer.
@@ -159,30 +154,11 @@ func (a *Admin) mayBecomeQueue(ctx context.Context, g *GroupDescription, spec *Q
 	return err == nil && settingsOf(&d)[proto.TopicConfigMirror] == "true"
 }
 
-// checkMatch returns an error if the topic or the group would differ from the spec after CreateQueue.
-func (spec QueueSpec) checkMatch(d *TopicDescription, topicExisted bool, differences []string) error {
-	if spec.Update {
-		spec.Config = nil
-	}
-	if ofTopic := spec.differences(d); topicExisted && ofTopic != "" {
-		differences = slices.Insert(slices.Clip(differences), 0, ofTopic)
-	}
-	if len(differences) == 0 {
-		return nil
-	}
-	return ErrTopicExists.Errorf("queue %s already exists with other settings, and was not changed: %s", d.Name,
-		strings.Join(differences, "; "))
-}
-
 // createQueueTopics returns ErrTopicExists if the queue's own topic exists.
-func (a *Admin) createQueueTopics(ctx context.Context, group string, spec TopicSpec) error {
+func (a *Admin) createQueueTopics(ctx context.Context, group, dead string, spec TopicSpec) error {
 	config := map[string]string{proto.TopicConfigQueueMaxDeliveries: QueueDefaultAttempts,
 		proto.TopicConfigQueueBackoffMs: QueueDefaultBackoff}
 	maps.Copy(config, spec.Config)
-	dead, given := config[proto.TopicConfigDeadLetterTopic]
-	if !given {
-		dead = spec.Name + ".dead"
-	}
 	if dead == spec.Name {
 		return ErrInvalidConfig.Errorf("topic %s cannot be its own dead-letter topic; choose another name", dead)
 	}

@@ -77,19 +77,27 @@ func (a *Admin) planGroup(ctx context.Context, spec *QueueSpec, group string,
 // configureGroup changes a group's settings, and creates its dead-letter topic if that is missing.
 func (a *Admin) configureGroup(ctx context.Context, spec *QueueSpec, group string, changes map[string]string,
 	source *TopicDescription) error {
-	dead, created := changes[proto.TopicConfigDeadLetterTopic], false
+	return a.withDeadLetterTopic(ctx, changes[proto.TopicConfigDeadLetterTopic], source.Replicas, func() error {
+		return a.AlterQueue(ctx, group, QueueChange{Set: changes, AllowDataLoss: spec.AllowDataLoss})
+	})
+}
+
+// withDeadLetterTopic runs a change that may name a dead-letter topic. It first creates that topic if it is missing,
+// and deletes it again if the change fails.
+func (a *Admin) withDeadLetterTopic(ctx context.Context, dead string, replicas uint16, change func() error) error {
+	created := false
 	if dead != "" && dead != followTopic {
 		config := map[string]string{proto.TopicConfigRetentionMs: QueueDefaultDeadLetterRetention}
 		_, err := a.DescribeTopic(ctx, dead)
 		if errors.Is(err, ErrUnknownTopic) {
-			_, err = a.CreateTopic(ctx, TopicSpec{Name: dead, Partitions: 1, Replicas: source.Replicas, Config: config})
+			_, err = a.CreateTopic(ctx, TopicSpec{Name: dead, Partitions: 1, Replicas: replicas, Config: config})
 			created = err == nil
 		}
 		if err != nil && !errors.Is(err, ErrTopicExists) {
 			return fmt.Errorf("create the dead-letter topic: %w", err)
 		}
 	}
-	err := a.AlterQueue(ctx, group, QueueChange{Set: changes, AllowDataLoss: spec.AllowDataLoss})
+	err := change()
 	if err != nil && created {
 		// The broker refuses this if the dead-letter topic is in use after all.
 		if _, deleteErr := a.DeleteTopic(ctx, dead); deleteErr != nil {

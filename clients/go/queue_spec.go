@@ -7,9 +7,49 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // This file compares a QueueSpec with a topic that already exists.
+
+// checkMatch returns an error if the topic or the group would differ from the spec after CreateQueue.
+func (s QueueSpec) checkMatch(d *TopicDescription, topicExisted bool, differences []string) error {
+	s.Config = maps.Clone(s.Config)
+	for key := range s.topicChanges(d) {
+		delete(s.Config, key)
+	}
+	if ofTopic := s.differences(d); topicExisted && ofTopic != "" {
+		differences = slices.Insert(slices.Clip(differences), 0, ofTopic)
+	}
+	if len(differences) == 0 {
+		return nil
+	}
+	return ErrTopicExists.Errorf("queue %s already exists with other settings, and was not changed: %s", d.Name,
+		strings.Join(differences, "; "))
+}
+
+// topicChanges returns the settings that CreateQueue changes in an existing topic.
+func (s *QueueSpec) topicChanges(d *TopicDescription) map[string]string {
+	current, changes := settingsOf(d), map[string]string{}
+	if s.Update {
+		maps.Copy(changes, s.changedSettings(current))
+	}
+	// A mirror gets its dead-letter topic from its source.
+	dead, known := current[proto.TopicConfigDeadLetterTopic]
+	if known && dead == "" && s.deadLetterTopic() != "" && !s.KeepTopic && current[proto.TopicConfigMirror] != "true" {
+		changes[proto.TopicConfigDeadLetterTopic] = s.deadLetterTopic()
+	}
+	return changes
+}
+
+// deadLetterTopic returns the dead-letter topic for a topic that has none, or "" if the caller wants none.
+func (s *QueueSpec) deadLetterTopic() string {
+	if dead, given := s.Config[proto.TopicConfigDeadLetterTopic]; given {
+		return dead
+	}
+	return s.Name + ".dead"
+}
 
 // changedSettings returns the settings that the topic has another value for, or doesn't have.
 func (s *QueueSpec) changedSettings(current map[string]string) map[string]string {

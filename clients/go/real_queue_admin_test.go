@@ -112,3 +112,25 @@ func TestRealBrokerClosingWorkersLoseNoAutomaticAck(t *testing.T) {
 	stop()
 	settled(t, client)
 }
+
+func TestRealBrokerCreateQueueCompletesAnExistingTopic(t *testing.T) {
+	t.Parallel()
+	client := connect(t, processtest.Start(t))
+	for _, test := range []struct {
+		spec pulsemq.QueueSpec
+		dead string
+	}{
+		{pulsemq.QueueSpec{Name: "plain"}, "plain.dead"},
+		{pulsemq.QueueSpec{Name: "named", Config: map[string]string{"dead.letter.topic": "failed"}}, "failed"},
+		{pulsemq.QueueSpec{Name: "none", Config: map[string]string{"dead.letter.topic": ""}}, ""},
+		{pulsemq.QueueSpec{Name: "kept", KeepTopic: true}, ""},
+	} {
+		groupTopic(t, client, test.spec.Name, 1, 0)
+		for _, updated := range []bool{test.dead != "", false} {
+			q, err := client.Admin().CreateQueue(within(t), test.spec)
+			if err != nil || q.DeadLetterTopic != test.dead || q.Updated != updated {
+				t.Errorf("got %+v and %v, want the dead-letter topic %q and Updated %t", q, err, test.dead, updated)
+			}
+		}
+	}
+}

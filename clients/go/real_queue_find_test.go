@@ -28,12 +28,12 @@ func TestRealBrokerFindsAPanickedJobWithItsStackTrace(t *testing.T) {
 		t.Fatal(err)
 	}
 	spec.Config = map[string]string{"queue.max.deliveries": "1", "retention.unfinished": "reject-producers"}
-	if q, err := a.CreateQueue(within(t), spec); err != nil ||
-		q.Differences != `queue.max.deliveries is "10", not "1"` {
+	if q, err := a.CreateQueue(within(t), spec); !errors.Is(err, pulsemq.ErrTopicExists) ||
+		!strings.HasSuffix(err.Error(), `: queue.max.deliveries is "10", not "1"`) {
 		t.Fatalf("got %+v, %v; want one difference", q, err)
 	}
 	spec.Update = true
-	if q, err := a.CreateQueue(within(t), spec); err != nil || !q.Updated || q.Attempts != "1" || q.Differences != "" {
+	if q, err := a.CreateQueue(within(t), spec); err != nil || !q.Updated || q.Attempts != "1" {
 		t.Fatalf("got %+v, %v; want the update applied", q, err)
 	}
 	p, err := client.NewProducer()

@@ -26,7 +26,7 @@ type createdQueue struct {
 }
 
 func newQueueCreate(s *session) *cobra.Command {
-	spec := pulsemq.QueueSpec{MustMatch: true}
+	var spec pulsemq.QueueSpec
 	var config, groupConfig []string
 	cmd := &cobra.Command{
 		Use:   "create NAME",
@@ -44,7 +44,7 @@ The queue accepts only the groups that you create on it. To add one, repeat the 
 --group. A new group runs every job that is still in the topic.
 
 If the topic already exists and differs from your flags, the command fails and changes nothing.
-Add --update to apply --config.
+Add --update to apply --config. An existing topic without a dead-letter topic gets one.
 
 --group-config gives the group its own settings before it starts, such as a filter, a retry
 policy or a dead-letter topic. That topic is created if it is missing. An existing group is
@@ -52,7 +52,7 @@ changed only with --update. pulsectl queue alter --help lists the settings.
 
 The command needs these permissions:
   on the topic               consume, and manage to create or update it or to add a group
-  on the dead-letter topic   manage and produce, if the command creates the queue's topic
+  on the dead-letter topic   manage and produce, if the command creates or sets it
   on the group               join, and manage for --group-config
 
 A group's own dead-letter topic needs produce on it, manage to create it, and consume

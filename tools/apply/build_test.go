@@ -38,7 +38,7 @@ func (s *site) buildTopics(f file) {
 	}
 	for _, name := range groups {
 		for _, topic := range f.Groups[name].Topics {
-			must(s.admin.CreateQueue(s.ctx, pulsemq.QueueSpec{Name: topic, Group: name}))
+			must(s.admin.CreateQueue(s.ctx, pulsemq.QueueSpec{Name: topic, Group: name, KeepTopic: true}))
 		}
 	}
 	for topic, t := range f.allTopics() {

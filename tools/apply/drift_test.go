@@ -152,7 +152,7 @@ func (g *generator) startGroup() drift {
 	name, topic := pick(g, groupNames), pick(g, topicNames)
 	return drift{text: fmt.Sprintf("start group %s on topic %s", name, topic),
 		native: func(ctx context.Context, a *pulsemq.Admin) error {
-			_, err := a.CreateQueue(ctx, pulsemq.QueueSpec{Name: topic, Group: name})
+			_, err := a.CreateQueue(ctx, pulsemq.QueueSpec{Name: topic, Group: name, KeepTopic: true})
 			return err
 		}}
 }

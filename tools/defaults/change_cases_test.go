@@ -80,7 +80,7 @@ var queueChanges = []change{
 		`Admin.CreateQueue {"Name": "$jobs", "Update": true, "Config": {"message.ttl.ms": "1s"}}`}},
 	{refusal: "the queue exists with another setting", done: effect{`Admin.DescribeTopic "$jobs"`, `"Key":"queue.window.max","Value":"500"`}, calls: []call{
 		`pulsectl queue create $jobs --config queue.window.max=500`, `POST /queues {"name": "$jobs", "settings": {"queue.window.max": "500"}}`,
-		`Admin.CreateQueue {"Name": "$jobs", "MustMatch": true, "Config": {"queue.window.max": "500"}}`}},
+		`Admin.CreateQueue {"Name": "$jobs", "Config": {"queue.window.max": "500"}}`}},
 	{done: effect{`Admin.QueueConfig "$jobs"`, `"paused","Value":"true"`}, calls: []call{
 		`pulsectl queue pause $jobs`, `POST /groups/$jobs/pause`, `Admin.PauseQueue "$jobs"`}},
 	{done: effect{`Admin.QueueConfig "$paused"`, `"paused","Value":"false"`}, calls: []call{

@@ -161,7 +161,7 @@ func (a *application) addGroup() {
 		a.broker.creatingGroup.Lock()
 		defer a.broker.creatingGroup.Unlock()
 	}
-	must(a.admin.CreateQueue(a.ctx, pulsemq.QueueSpec{Name: a.name, Group: name, GroupConfig: own}))
+	must(a.admin.CreateQueue(a.ctx, pulsemq.QueueSpec{Name: a.name, Group: name, GroupConfig: own, KeepTopic: true}))
 }
 
 // play runs the steps of a phase, and calls done after each.

@@ -14,7 +14,7 @@ func (a *application) unfilteredQueue() string { return a.name + ".unfiltered" }
 func (a *application) setUpUnfiltered() {
 	name := a.unfilteredQueue()
 	a.createTopic(name, 1, nil)
-	must(a.admin.CreateQueue(a.ctx, pulsemq.QueueSpec{Name: name, Group: name}))
+	must(a.admin.CreateQueue(a.ctx, pulsemq.QueueSpec{Name: name, Group: name, KeepTopic: true}))
 	a.sendUnfiltered("finished")
 	a.runUnfiltered("finished")
 	a.sendUnfiltered("backlog")

@@ -92,7 +92,7 @@ func (b *batch) postponeLatePoints(admin *pulsemq.Admin) []pulsemq.PartitionDesc
 }
 
 func (b *batch) createLateGroups(admin *pulsemq.Admin) {
-	must(admin.CreateQueue(b.ctx, pulsemq.QueueSpec{Name: lateTopic, Group: lateQueueGroup}))
+	must(admin.CreateQueue(b.ctx, pulsemq.QueueSpec{Name: lateTopic, Group: lateQueueGroup, KeepTopic: true}))
 	check(admin.SeekGroup(b.ctx, lateConsumerGroup, lateTopic, offsets{0: 0}, false))
 }
 

@@ -58,7 +58,7 @@ func (w *world) reprocess(kind, how, topic, mirror string) {
 		g.kind = workerKind
 	}
 	if g.kind == workerKind {
-		must(admin.CreateQueue(w.ctx, pulsemq.QueueSpec{Name: topic, Group: g.name}))
+		must(admin.CreateQueue(w.ctx, pulsemq.QueueSpec{Name: topic, Group: g.name, KeepTopic: true}))
 	} else if !keepsGroup {
 		w.active.commit(g.name, first, 0) // it has no offset in the other partition yet
 	}

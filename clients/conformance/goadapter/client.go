@@ -44,7 +44,7 @@ func (c client) call(ctx context.Context, verb string, f line.Fields) (line.Fiel
 			Replicas: uint16(f.Int("replicas")), Config: config})
 	case "create_queue":
 		_, err = admin.CreateQueue(ctx, pulsemq.QueueSpec{Name: topic, Group: f["group"],
-			Partitions: partitions, Config: config})
+			Partitions: partitions, Config: config, Update: f.Has("update")})
 	case "alter_topic":
 		_, err = admin.AlterTopic(ctx, topic,
 			pulsemq.TopicChange{Partitions: partitions, Set: config, AllowDataLoss: f.Has("allow_data_loss")})
