@@ -332,16 +332,17 @@ func ExampleGroupOnRebalance() {
 		pulsemq.GroupTopics("transfers"),
 		pulsemq.GroupAutoCommit(0),
 		pulsemq.GroupOnRebalance(pulsemq.GroupHooks{
-			Assigned: func(ctx context.Context, group *pulsemq.GroupConsumer,
-				partitions []pulsemq.GroupPartition) {
+			Prepare: func(ctx context.Context, group *pulsemq.GroupConsumer,
+				partitions []pulsemq.GroupPartition) error {
 				database.Lock()
 				defer database.Unlock()
 				for _, p := range partitions {
 					if err := group.Seek(ctx, p.Topic, p.Partition,
 						pulsemq.StartOffset(database.next)); err != nil {
-						log.Print(err)
+						return err // the consumer ends, instead of reading from the wrong offset
 					}
 				}
+				return nil
 			},
 		}),
 	)

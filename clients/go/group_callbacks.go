@@ -2,6 +2,8 @@ package pulsemq
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"runtime"
 	"strings"
 	"sync"
@@ -62,21 +64,60 @@ type rebalance struct {
 	hook  func(context.Context, *GroupConsumer, []GroupPartition)
 }
 
-// runCallback runs the application's callback in the background. The returned channel is closed
+var errCallbackExited = errors.New("the callback ended its goroutine")
+
+// runAssigned runs the callbacks for new partitions in the background, and ends the member if one fails. The returned
+// channel is closed when they have finished.
+func (g *GroupConsumer) runAssigned(ctx context.Context, positions []GroupPartition) <-chan struct{} {
+	assigned, prepare := g.config.assigned, g.config.prepare
+	if assigned.isEmpty() && prepare == nil {
+		return closedSignal
+	}
+	return g.callbacks.add(func() {
+		err := errCallbackExited
+		defer func() {
+			if err != nil {
+				g.failUnlessDone(ctx, callbackError(g.group, err))
+			}
+		}()
+		defer g.failOnPanic("a rebalance callback", &err)
+		if assigned.call(ctx, g, positions); prepare == nil {
+			err = nil
+			return
+		}
+		err = prepare(ctx, g, positions)
+	})
+}
+
+// callbackError wraps a callback's error, unless a loop would then take it for its own end or for a temporary fault.
+func callbackError(group string, err error) error {
+	if errors.Is(err, ErrClosed) || errors.Is(err, ErrEndOfLog) || loopContinues(err) {
+		err = errors.New(err.Error())
+	}
+	return fmt.Errorf("pulsemq: group %q: the callback for assigned partitions failed: %w", group, err)
+}
+
+func (r rebalance) isEmpty() bool { return r.plain == nil && r.hook == nil }
+
+func (r rebalance) call(ctx context.Context, g *GroupConsumer, positions []GroupPartition) {
+	if r.plain != nil {
+		r.plain(positions)
+	}
+	if r.hook != nil {
+		r.hook(ctx, g, positions)
+	}
+}
+
+// runCallback runs a callback for revoked or lost partitions in the background. The returned channel is closed
 // when it has finished.
 func (g *GroupConsumer) runCallback(ctx context.Context, about rebalance,
 	positions []GroupPartition) <-chan struct{} {
-	if about.plain == nil && about.hook == nil || len(positions) == 0 {
+	if about.isEmpty() || len(positions) == 0 {
 		return closedSignal
 	}
 	return g.callbacks.add(func() {
 		defer g.reader.client.config.logPanic("a rebalance callback")
-		if about.plain != nil {
-			about.plain(positions)
-		}
-		if about.hook != nil {
-			about.hook(ctx, g, positions)
-		}
+		about.call(ctx, g, positions)
 	})
 }
 

@@ -31,7 +31,7 @@ func (g *GroupConsumer) Handle(ctx context.Context, handle func(context.Context,
 			ctx, end = tracer.Process(ctx, g.group, &records[0])
 			defer func() { end(err) }()
 		}
-		defer g.failOnPanic(&err)
+		defer g.failOnPanic("a group's handler", &err)
 		return handle(ctx, &records[0])
 	})
 }
@@ -41,15 +41,15 @@ func (g *GroupConsumer) Handle(ctx context.Context, handle func(context.Context,
 // batch is redelivered.
 func (g *GroupConsumer) HandleBatches(ctx context.Context, handle func(context.Context, []Record) error) error {
 	return g.handle(ctx, true, func(ctx context.Context, records []Record) (err error) {
-		defer g.failOnPanic(&err)
+		defer g.failOnPanic("a group's handler", &err)
 		return handle(ctx, records)
 	})
 }
 
-// failOnPanic turns a handler's panic into its error. It must be deferred directly.
-func (g *GroupConsumer) failOnPanic(err *error) {
+// failOnPanic turns the panic of a handler or callback into its error. It must be deferred directly.
+func (g *GroupConsumer) failOnPanic(function string, err *error) {
 	if cause := recover(); cause != nil {
-		g.client.config.warn("pulsemq: a group's handler panicked", "group", g.group, "panic", cause,
+		g.client.config.warn("pulsemq: "+function+" panicked", "group", g.group, "panic", cause,
 			"stack", string(debug.Stack()))
 		*err = fmt.Errorf("panic: %v", cause)
 	}

@@ -39,7 +39,7 @@ func (g *GroupConsumer) delaysHandover(key partKey) bool {
 		return true
 	}
 	h, p := &g.atHand, g.owned[key]
-	commitsLater := g.config.commit == 0 && g.knownToCommit && g.config.revoked.plain == nil && g.config.revoked.hook == nil
+	commitsLater := g.config.commit == 0 && g.knownToCommit && g.config.revoked.isEmpty()
 	return commitsLater && p != nil && p.hasUncommitted() && !h.wasIdle && !h.isIdle()
 }
 

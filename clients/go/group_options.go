@@ -25,6 +25,7 @@ type groupConfig struct {
 	start       Start
 	startNone   bool
 	assigned    rebalance
+	prepare     func(context.Context, *GroupConsumer, []GroupPartition) error
 	revoked     rebalance
 	lost        rebalance
 	consumer    []ConsumerOption
@@ -124,6 +125,9 @@ func GroupStartNone() GroupOption { return func(c *groupConfig) { c.startNone = 
 // GroupOnAssigned sets a callback for newly assigned partitions. It runs before their first message
 // is returned and may call Seek or Pause. Rebalance callbacks run one at a time in the background,
 // never inside Poll or Commit.
+//
+// If the callback panics, the consumer reads nothing from those partitions and leaves its group, and every poll
+// fails. To return an error instead, use [GroupHooks.Prepare].
 func GroupOnAssigned(f func([]GroupPartition)) GroupOption {
 	return func(c *groupConfig) { c.assigned.plain = f }
 }
@@ -147,12 +151,17 @@ type GroupHooks struct {
 	Assigned func(ctx context.Context, group *GroupConsumer, partitions []GroupPartition)
 	Revoked  func(ctx context.Context, group *GroupConsumer, partitions []GroupPartition)
 	Lost     func(ctx context.Context, group *GroupConsumer, partitions []GroupPartition)
+
+	// Prepare runs after Assigned, and may fail. Use it to load state or seek to stored offsets. If it returns an error, the
+	// consumer reads nothing from the partitions and leaves its group, and every poll returns that error.
+	Prepare func(ctx context.Context, group *GroupConsumer, partitions []GroupPartition) error
 }
 
 // GroupOnRebalance sets the hooks that run when partitions are assigned, revoked or lost.
 func GroupOnRebalance(hooks GroupHooks) GroupOption {
 	return func(c *groupConfig) {
 		c.assigned.hook, c.revoked.hook, c.lost.hook = hooks.Assigned, hooks.Revoked, hooks.Lost
+		c.prepare = hooks.Prepare
 	}
 }
 

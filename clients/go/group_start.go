@@ -70,7 +70,7 @@ func (g *GroupConsumer) startAll(ctx context.Context, got []taking) {
 	}
 	g.mu.Unlock()
 	sortGroupPartitions(positions)
-	if waitFor(ctx, g.runCallback(ctx, g.config.assigned, positions)) != nil {
+	if waitFor(ctx, g.runAssigned(ctx, positions)) != nil || ctx.Err() != nil { // a failure ends ctx
 		return
 	}
 	g.commitStarts(ctx, got)

@@ -359,3 +359,29 @@ func TestRealBrokerABatchHandlerAllocatesNothingPerMessage(t *testing.T) {
 		t.Errorf("%d messages took %d allocations", count, after.Mallocs-before.Mallocs)
 	}
 }
+
+func TestRealBrokerAFailedAssignmentCallbackEndsTheConsumer(t *testing.T) {
+	prepare := func(err error) pulsemq.GroupOption {
+		return pulsemq.GroupOnRebalance(pulsemq.GroupHooks{
+			Prepare: func(context.Context, *pulsemq.GroupConsumer, []pulsemq.GroupPartition) error { return err }})
+	}
+	for name, callback := range map[string]pulsemq.GroupOption{
+		"error":  prepare(errHandler),
+		"closed": prepare(errors.Join(errHandler, pulsemq.ErrClosed)), // Handle must not take it for a clean shutdown
+		"panic":  pulsemq.GroupOnAssigned(func([]pulsemq.GroupPartition) { panic(errHandler) }),
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newGroupFixture(t, 1, 5)
+			err := <-f.handle(f.join(callback), func(context.Context, *pulsemq.Record) error {
+				t.Error("a message was delivered")
+				return nil
+			})
+			if err == nil || !strings.Contains(err.Error(), errHandler.Error()) {
+				t.Errorf("Handle returned %v, want the callback's error", err)
+			}
+			if records, err := f.join().Poll(within(t)); err != nil || records[0].Offset != 0 {
+				t.Errorf("the next consumer got %d messages and %v, want to start at offset 0", len(records), err)
+			}
+		})
+	}
+}

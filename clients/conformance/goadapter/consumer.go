@@ -118,7 +118,7 @@ func newGroup(_ context.Context, c *pulsemq.Client, f line.Fields) (object, erro
 			if n == &g.assigned {
 				time.Sleep(f.Duration("assign_delay"))
 			}
-			if f["callbacks"] == "throw" {
+			if f["callbacks"] == "throw" || f["callbacks"] == "throw_on_revoke" && n != &g.assigned {
 				panic("refused")
 			}
 		}
