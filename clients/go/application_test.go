@@ -40,7 +40,7 @@ func TestProducerLogsWhatTheApplicationWouldMiss(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if _, err := p.Send(ctx, &Message{Topic: "t", Headers: []Header{{"mq-id", []byte("7")}}}); err != nil {
+		if _, err := p.Send(ctx, &Message{Topic: "t", Headers: []Header{{"mq-priority", []byte("1")}}}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -114,7 +114,7 @@ func (r *Record) number(name string) (n int64) {
 // ignoredAttribute returns the name of an attribute header whose field is not set, or "".
 func (m *Message) ignoredAttribute() string {
 	for _, h := range m.Headers {
-		if h.Key == proto.HeaderID && m.ID == "" || h.Key == proto.HeaderPriority && m.Priority == 0 ||
+		if h.Key == proto.HeaderPriority && m.Priority == 0 ||
 			h.Key == proto.HeaderExpiresAt && m.TTL == 0 && m.ExpiresAt.IsZero() {
 			return h.Key
 		}
@@ -125,7 +125,7 @@ func (m *Message) ignoredAttribute() string {
 // warnIgnored logs the first attribute that the application passes as a header.
 func (c *clientConfig) warnIgnored(m *Message, warned *atomic.Bool) {
 	if name := m.ignoredAttribute(); name != "" && !warned.Swap(true) {
-		c.warn("pulsemq: a reserved header was left out of the message; set the message's ID, TTL or Priority instead",
+		c.warn("pulsemq: a reserved header was left out of the message; set the message's TTL or Priority instead",
 			"topic", m.Topic, "header", name)
 	}
 }

@@ -22,10 +22,9 @@ type Message struct {
 	Key   []byte
 	Value []byte
 
-	// Headers keep their order, and names may repeat. The prefix "mq-" is reserved: headers that
-	// a consumed message can have are dropped, and other names with that prefix are rejected. You
-	// can therefore resend a consumed message, such as a dead-lettered one, with its Headers. The
-	// producer logs a warning the first time that this drops an ID, expiration time or priority.
+	// Headers keep their order, and names may repeat. The prefix "mq-" is reserved. The headers that a broker
+	// adds are dropped, and so are the expiration time and the priority, with one warning. Other names, including
+	// "mq-id", are rejected. To resend a consumed message, use [Record.ApplicationHeaders].
 	Headers []Header
 
 	// Timestamp is the message's event time, with millisecond precision. The zero value means the
@@ -117,6 +116,10 @@ func (m *Message) validate() (size int, err error) {
 		if strings.HasPrefix(h.Key, HeaderPrefixReserved) {
 			if h.Key == proto.HeaderDelay || h.Key == proto.HeaderDeliverAt {
 				return 0, ErrInvalidRequest.Errorf("header %q of a message for topic %q is reserved; set Delay or DeliverAt instead",
+					h.Key, m.Topic)
+			}
+			if h.Key == proto.HeaderID {
+				return 0, ErrInvalidRequest.Errorf("header %q of a message for topic %q is reserved; set the message's ID instead",
 					h.Key, m.Topic)
 			}
 			if writtenByBroker(h.Key) || proto.IsAttribute(h.Key) {

@@ -680,6 +680,19 @@ func TestResentDeadLetterDropsBrokerHeaders(t *testing.T) {
 	})
 }
 
+func TestAnIDInAHeaderIsRejected(t *testing.T) {
+	c := fake(t, 1)
+	c.Create("t", 1)
+	p, received := producer(t, connect(t, c)), Record{Headers: []Header{{"a", nil}, {"mq-id", []byte("7")}}}
+	if _, err := p.Send(within(t), &Message{Topic: "t", ID: "7", Headers: received.Headers}); !errors.Is(err, ErrInvalidRequest) {
+		t.Errorf("got %v, want ErrInvalidRequest", err)
+	}
+	headers := received.ApplicationHeaders()
+	if _, err := p.Send(within(t), &Message{Topic: "t", Headers: headers}); err != nil || len(headers) != 1 {
+		t.Errorf("sending with the headers %q returned %v, want one header and no error", headers, err)
+	}
+}
+
 // A message that Close gives up on says what kept it, as one does whose time is up.
 func TestCloseReportsWhyAMessageWasNotSent(t *testing.T) {
 	c := fake(t, 1)

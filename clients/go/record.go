@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -40,4 +41,11 @@ func (r *Record) Clone() Record {
 		c.Headers[i].Value = slices.Clone(c.Headers[i].Value)
 	}
 	return c
+}
+
+// ApplicationHeaders returns the record's headers without the reserved ones, so that it can be sent again.
+func (r *Record) ApplicationHeaders() []Header {
+	return slices.DeleteFunc(slices.Clone(r.Headers), func(h Header) bool {
+		return strings.HasPrefix(h.Key, HeaderPrefixReserved)
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -94,6 +95,7 @@ func (f *attributeFlags) keepExported(m *pulsemq.Message) {
 	if f.ttl.Duration == 0 {
 		m.ExpiresAt = exported.ExpiresAt()
 	}
+	m.Headers = slices.DeleteFunc(m.Headers, func(h pulsemq.Header) bool { return h.Key == proto.HeaderID })
 }
 
 // checkPriority returns an error if the topic has no level for the message's priority.
