@@ -6,6 +6,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // lineCounter counts the log lines that contain a text.
@@ -46,9 +49,9 @@ func TestANackAfterTheLoopMovedOnFailsAndIsLogged(t *testing.T) {
 	}
 }
 
-func TestANackOfAJobThatATransactionHasAckedFailsAndIsLogged(t *testing.T) {
-	c, log := fake(t, 1), lineCounter{text: "will not be retried or rejected"}
-	client := connect(t, c, log.option())
+func TestANackAbortsTheTransactionThatHasAckedItsJob(t *testing.T) {
+	c := fake(t, 1)
+	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 1)
 	for job, err := range queueConsumer(t, client).Messages(within(t)) {
 		if err != nil {
@@ -56,10 +59,10 @@ func TestANackOfAJobThatATransactionHasAckedFailsAndIsLogged(t *testing.T) {
 		}
 		err = client.Transact(within(t), func(tx *Tx) error {
 			tx.Ack(job)
-			return job.Nack(0, "").Wait(within(t))
+			return job.Nack(time.Hour, "").Wait(within(t))
 		})
-		if !errors.Is(err, ErrSettled) || log.lines.Load() != 1 {
-			t.Errorf("got %v and %d warnings, want ErrSettled and 1", err, log.lines.Load())
+		if nacks := c.Settled(proto.SettlementNack); !errors.Is(err, ErrTransactionAborted) || nacks != 1 {
+			t.Errorf("got %v and %d nacks, want ErrTransactionAborted and 1", err, nacks)
 		}
 		break
 	}

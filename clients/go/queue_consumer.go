@@ -367,7 +367,10 @@ func (q *QueueConsumer) giveBackLeft() {
 // sent, or whose transaction did not commit, is given back instead of acknowledged.
 func (m *QueueMessage) settleBy(outcome proto.Settlement, delay time.Duration, reason string) {
 	m.consumer.mu.Lock()
-	m.passed = m.tx != nil
+	if outcome != proto.SettlementAck {
+		m.declineInTransaction()
+	}
+	m.passed = m.tx != nil && !m.declined
 	settled, unsent := m.settled || m.passed, m.unsent
 	m.autoAcked = m.autoAcked || !settled && unsent == nil && outcome == proto.SettlementAck
 	m.consumer.mu.Unlock()

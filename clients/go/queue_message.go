@@ -40,6 +40,8 @@ type QueueMessage struct {
 	settled   bool         // an outcome was given
 	autoAcked bool         // its loop or handler moved on without an outcome
 	tx        *Tx          // the open transaction that acknowledges it, or nil
+	declined  bool         // it was nacked, rejected or released, so that transaction must abort
+	sealed    bool         // that transaction has begun to commit
 	holding   bool         // a transaction holds or has acked it, so lease renewals are expected to fail
 	passed    bool         // its loop or handler moved on while the transaction was open
 	unsent    error        // why a Nack, Snooze or transaction failed; prevents the automatic ack
@@ -112,15 +114,21 @@ func (m *QueueMessage) Lost() error {
 	return m.lost
 }
 
-// decline settles a job that is not done. If the job was already acked automatically, it is lost. That
-// is logged, because few callers wait for an outcome's result.
+// decline settles a job that is not done, which aborts a transaction that has acked it. It is too late if the job was
+// already acked automatically, or if that transaction is committing. Both are logged, because few callers wait for an
+// outcome's result.
 func (m *QueueMessage) decline(outcome proto.Settlement, delay time.Duration, reason string) *QueueOutcome {
-	result, q := m.settle(outcome, delay, reason), m.consumer
+	q := m.consumer
 	q.mu.Lock()
-	late, reserved := m.autoAcked && m.final.outcome == proto.SettlementAck, m.tx != nil
+	m.declineInTransaction()
+	committing := m.sealed
 	q.mu.Unlock()
-	if reserved {
-		q.client.config.warn("the job will not be retried or rejected if its open transaction commits; to abort that, return an error",
+	result := m.settle(outcome, delay, reason)
+	q.mu.Lock()
+	late := m.autoAcked && m.final.outcome == proto.SettlementAck
+	q.mu.Unlock()
+	if committing {
+		q.client.config.warn("the job will not be retried or rejected, because its transaction is already committing",
 			"outcome", outcome.String(), "topic", m.Topic, "partition", m.Partition, "offset", m.Offset)
 	}
 	if late {
@@ -148,7 +156,7 @@ func (m *QueueMessage) settle(outcome proto.Settlement, delay time.Duration,
 		s = new(QueueOutcome)
 	}
 	switch {
-	case m.tx != nil && outcome != proto.SettlementExtend:
+	case m.tx != nil && !m.declined && outcome != proto.SettlementExtend:
 		return &QueueOutcome{consumer: q, over: true, err: errJobInTransaction}
 	case m.settled && outcome == m.final.outcome:
 		return &m.final

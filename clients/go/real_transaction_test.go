@@ -333,7 +333,7 @@ func (x *txTest) jobsTakeEffectOnce() {
 	x.want(worker.Handle(running, func(_ context.Context, job *pulsemq.QueueMessage) error {
 		if x.transact(func(tx *pulsemq.Tx) error {
 			tx.Ack(job)
-			x.want(job.Release().Wait(x.ctx), pulsemq.ErrSettled)
+			x.want(job.Ack().Wait(x.ctx), pulsemq.ErrSettled)
 			tx.Send(x.message(job.Value))
 			switch job.Attempt {
 			case 1:

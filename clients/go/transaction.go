@@ -97,6 +97,7 @@ func (c *Client) Transact(ctx context.Context, f func(tx *Tx) error, options ...
 //
 // The job needs no other ack after a commit. After an abort it is unsettled: Handle and Messages nack
 // it instead of acking it, and you may settle it yourself or pass it to another transaction.
+// If you nack, reject, release or snooze the job before the function returns, the transaction aborts.
 func (tx *Tx) Ack(job *QueueMessage) error {
 	return tx.acknowledge(func() error { return job.ackIn(tx) })
 }
@@ -145,6 +146,9 @@ func (tx *Tx) finish(returned error) error {
 	}
 	tx.done = true
 	err := cmp.Or(returned, tx.err)
+	if err == nil {
+		err = tx.sealJobs()
+	}
 	unknown := false
 	if err == nil {
 		unknown, err = tx.commit()

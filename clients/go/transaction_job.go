@@ -41,13 +41,32 @@ func (m *QueueMessage) ackIn(tx *Tx) error {
 	return m.lost
 }
 
+// declineInTransaction makes the job's transaction abort, unless it has none or that is already committing. The caller
+// must hold the consumer's lock.
+func (m *QueueMessage) declineInTransaction() { m.declined = m.tx != nil && !m.sealed }
+
+// sealJobs fails if one of the transaction's jobs was declined. Otherwise they can no longer be declined.
+func (tx *Tx) sealJobs() error {
+	for _, m := range tx.jobs {
+		m.consumer.mu.Lock()
+		declined := m.declined
+		m.sealed = !declined
+		m.consumer.mu.Unlock()
+		if declined {
+			return ErrInvalidTransactionState.Errorf("job %d@%d of topic %s was nacked, rejected or released after the transaction had acked it",
+				m.Partition, m.Offset, m.Topic)
+		}
+	}
+	return nil
+}
+
 // transactionEnded marks the job as acknowledged if err is nil. Otherwise the job is unsettled again,
 // and an automatic ack becomes a nack. If the broker has already taken the job back, or has committed
 // the transaction after all, it ignores that nack.
 func (m *QueueMessage) transactionEnded(err error) {
 	q := m.consumer
 	q.mu.Lock()
-	m.tx = nil
+	m.tx, m.declined, m.sealed = nil, false, false
 	passed := m.passed
 	if err != nil {
 		m.unsent, m.holding = err, false
