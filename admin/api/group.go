@@ -142,7 +142,7 @@ func describeGroup(ctx context.Context, a *pulsemq.Admin, name string) (Group, e
 	}
 	offsets, err := a.GroupOffsets(ctx, name)
 	for _, o := range offsets {
-		g.Lag += o.Lag()
+		g.Lag += max(o.Lag(), 0)
 		g.Partitions = append(g.Partitions, GroupPartition{o.Topic, o.Partition, o.Committed,
 			o.HighWatermark, o.Lag(), textOf(o.Err)})
 	}

@@ -95,8 +95,11 @@ type GroupOffset struct {
 }
 
 // Lag returns the number of messages from the committed offset, or from the log start, to the end of
-// the partition.
+// the partition. It returns -1 if an error has left the end unknown.
 func (o GroupOffset) Lag() int64 {
+	if o.HighWatermark < 0 {
+		return -1
+	}
 	return max(0, o.HighWatermark-max(o.Committed, o.LogStartOffset)-o.GapOffsets)
 }
 

@@ -95,3 +95,10 @@ func TestStrictJSONRejectsAnotherShape(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUnknownLagIsNotZero(t *testing.T) {
+	failed := GroupOffset{Committed: -1, LogStartOffset: -1, HighWatermark: -1, Err: ErrNotLeader}
+	if group, consumer := failed.Lag(), (PartitionPosition{HighWatermark: -1}).Lag(); group != -1 || consumer != -1 {
+		t.Errorf("got %d for a group and %d for a consumer, want -1", group, consumer)
+	}
+}

@@ -113,7 +113,7 @@ func (s *session) groupHeld(ctx context.Context, name, topic string) (held heldG
 		}
 		held = heldGroup{Group: name, Members: len(d.Members)}
 		for _, o := range offsets {
-			if held.lag += o.Lag(); o.Committed >= 0 {
+			if held.lag += max(o.Lag(), 0); o.Committed >= 0 {
 				held.Partitions++
 			}
 		}

@@ -205,6 +205,8 @@ func (s *session) lagSeconds(ctx context.Context, all []groupLag) {
 		l := &all[i]
 		if l.Lag == 0 {
 			l.LagSeconds = new(float64)
+		}
+		if l.Lag <= 0 {
 			continue
 		}
 		room <- struct{}{}
