@@ -29,7 +29,7 @@ type atHand struct {
 	moved   signal    // fires when the application polls, exits its loop or commits
 
 	returned int       // records of the last Poll
-	since    time.Time // when it returned them
+	since    time.Time // when it returned them, or a loop got its record; only the polling goroutine writes this
 	size     pollSize
 }
 
@@ -123,6 +123,7 @@ func (g *GroupConsumer) loop(ctx context.Context, yield func(*Record, error) boo
 			}
 			continue
 		}
+		began := time.Now()
 		for i := range t.records {
 			if !g.hand(&t, i+1, true) {
 				break // revoked, or repositioned by a seek
@@ -132,11 +133,13 @@ func (g *GroupConsumer) loop(ctx context.Context, yield func(*Record, error) boo
 				return
 			}
 			at = -1
-			if news := g.ask(); news || ctx.Err() != nil {
+			took := g.atHand.since.Sub(began) // as of the start of this record, which saves reading the clock
+			if news := g.ask(); news || ctx.Err() != nil || took >= turnTimeMax {
 				g.reader.putBack(&t, i+1)
-				break // the next iteration ends the loop or reports an error
+				break // the next iteration ends the loop, reports an error or starts another turn
 			}
 		}
+		g.reader.release(t.key(), time.Since(began))
 	}
 }
 
@@ -280,8 +283,8 @@ func (g *GroupConsumer) hand(t *taken, n int, loop bool) bool {
 	h := &g.atHand
 	h.handed[key] = p.deliver(t, n)
 	h.polling, h.looping, h.heard, h.asked = false, loop, now, time.Time{}
-	if !loop {
-		h.returned, h.since = n, h.heard
+	if h.since = now; !loop {
+		h.returned = n
 	}
 	return true
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// turnTimeMax is how long a handler loop starts calls for one partition before the others get their turns.
+// turnTimeMax is how long a handler loop or a Records loop stays with one partition before the others get their turns.
 const turnTimeMax = time.Second
 
 // handlerTurn reserves a partition for the handler calls that process one poll's records. The reader returns nothing else
@@ -158,7 +158,7 @@ func (k *Consumer) reserve(t *taken) (starts int) {
 	return t.part.starts
 }
 
-// release ends a reservation, during which the handler ran for took.
+// release ends a partition's turn, which has lasted for took, and its reservation if it has one.
 func (k *Consumer) release(key partKey, took time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -54,7 +54,7 @@ type part struct {
 	listed     bool          // in the consumer's ready
 	turnsAhead int           // consecutive turns taken ahead of others
 	turnBytes  int           // decoded since it last went to the back of the line
-	handledFor time.Duration // by a handler loop, since the partition last yielded
+	handledFor time.Duration // by a group's handler or loop, since the partition last yielded
 	batchBytes int64         // the largest batch in its last frame; 0 before the first
 	hungry     bool          // in the consumer's hungry
 	fed        bool          // just removed from hungry; it has the turn

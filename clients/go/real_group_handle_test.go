@@ -385,3 +385,27 @@ func TestRealBrokerAFailedAssignmentCallbackEndsTheConsumer(t *testing.T) {
 		})
 	}
 }
+
+func TestRealBrokerALoopGivesEachPartitionItsTurn(t *testing.T) {
+	const backlog = 1000 // at least 10 seconds of work
+	f := newGroupFixture(t, 2, 0)
+	p, err := f.client.NewProducer()
+	processtest.Must(t, err)
+	for range backlog {
+		processtest.Must(t, p.SendAsync(within(t), &pulsemq.Message{Topic: "t", Partition: pulsemq.PartitionNumber(0)}, nil))
+	}
+	processtest.Must(t, p.Flush(within(t)))
+	for r, err := range f.join().Records(within(t)) {
+		switch processtest.Must(t, err); {
+		case r.Partition == 1:
+			return
+		case r.Offset == 0:
+			_, err := p.Send(within(t), &pulsemq.Message{Topic: "t", Partition: pulsemq.PartitionNumber(1)})
+			processtest.Must(t, err)
+		case r.Offset == backlog/2:
+			t.Fatalf("a message is still waiting after %d of another partition", r.Offset)
+		}
+		time.Sleep(10 * time.Millisecond) // the work
+	}
+	t.Error("the loop has ended early")
+}
