@@ -119,7 +119,7 @@ func (g *GroupConsumer) part(ctx, patience context.Context, commitRetries time.D
 	if g.config.commit > 0 {
 		err = insist(last, begun, commitRetries, func() error { return g.commit(last, nil) })
 	} else {
-		err = insist(last, begun, commitRetries, func() error { return g.sendCommits(last, g.unstoredStarts()) })
+		err = insist(last, begun, commitRetries, func() error { return g.sendCommits(last, g.unstoredStarts(g.keys())) })
 	}
 	left := insist(last, begun, closeRetries, func() error { return g.config.leave(last, g.client, g.group, member, epoch) })
 	return errors.Join(hangs, err, left)

@@ -249,19 +249,20 @@ func (g *GroupConsumer) periodicCommits() []commit {
 // intends to read, and the next member would start over at the latest record. After a failure, it
 // keeps trying in the background, and Close tries last.
 func (g *GroupConsumer) commitStarts(ctx context.Context, got []taking) {
+	var keys []partKey
 	g.mu.Lock()
 	for _, t := range got {
 		// Skip partitions that were repositioned by a seek.
 		if p := g.owned[t.key]; p != nil && p.owner == t.owner && p.committed < 0 && !p.sought &&
 			p.processed >= 0 && (p.began > t.found.LogStartOffset || p.began >= 0 && g.config.start.kind == startLatest) {
-			p.storesStart = true
+			p.storesStart, keys = true, append(keys, t.key)
 		}
 	}
 	g.mu.Unlock()
 	attempt := func() error {
 		bound, cancel := context.WithTimeout(ctx, g.config.rebalance/4)
 		defer cancel()
-		return g.sendCommits(bound, g.unstoredStarts())
+		return g.sendCommits(bound, g.unstoredStarts(keys))
 	}
 	if attempt() == nil || g.config.commit > 0 { // an automatic commit covers the start
 		return
@@ -275,12 +276,12 @@ func (g *GroupConsumer) commitStarts(ctx context.Context, got []taking) {
 	})
 }
 
-// unstoredStarts returns the commits for the start offsets that the broker has not confirmed.
-func (g *GroupConsumer) unstoredStarts() (commits []commit) {
+// unstoredStarts returns the commits for the given partitions' start offsets that the broker has not confirmed.
+func (g *GroupConsumer) unstoredStarts(keys []partKey) (commits []commit) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for key, p := range g.owned {
-		if p.storesStart && p.committed < 0 && !p.sought {
+	for _, key := range keys {
+		if p := g.owned[key]; p != nil && p.storesStart && p.committed < 0 && !p.sought {
 			commits = append(commits, commit{key: key, owner: p.owner, offset: p.began, epoch: -1})
 		}
 	}

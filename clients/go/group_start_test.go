@@ -14,7 +14,7 @@ func TestAStartThatCannotBeStoredIsRetriedAndFailsTheClose(t *testing.T) {
 	c.Create("t", 1)
 	var attempts atomic.Int32
 	c.SetFault(func(m proto.Message) (f fakebroker.Fault) {
-		if _, ok := m.(*proto.CommitOffsetsRequest); ok {
+		if _, ok := m.(*proto.CommitOffsetRequest); ok {
 			attempts.Add(1)
 			f.Reject = ErrNotAllowed.Errorf("injected")
 		}
