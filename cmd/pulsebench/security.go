@@ -2,7 +2,9 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
+	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -36,6 +38,9 @@ func securityOf(f *credentials.Flags, brokers string) (s link.Security, err erro
 		s.Login = sasl.Secret(f.User, pulsemq.FromFile(f.SecretFile))
 	} else if f.TokenFile != "" {
 		s.Login = sasl.Token(pulsemq.FromFile(f.TokenFile))
+		if err := checkTokenTransport(brokers, s.Client); err != nil {
+			return s, err
+		}
 	}
 	if err := cmp.Or(credentials.CheckBrokers(brokers), f.Check()); err != nil || !f.Encrypts(brokers) {
 		return s, err
@@ -47,4 +52,16 @@ func securityOf(f *credentials.Flags, brokers string) (s link.Security, err erro
 	pair, err := textfile.ReadKeyPair(f.Cert, f.CertKey)
 	s.TLS.Certificates = []tls.Certificate{pair}
 	return s, err
+}
+
+// checkTokenTransport applies the SDK's rule for tokens without TLS to the runs that don't use the SDK.
+func checkTokenTransport(brokers string, options []pulsemq.ClientOption) error {
+	client, err := pulsemq.Connect(context.Background(), brokers, append(options, pulsemq.ClientLazy())...)
+	if err == nil {
+		return client.Close()
+	}
+	if errors.Is(err, pulsemq.ErrPlaintextToken) {
+		return errors.New(credentials.NameFlags(err.Error()))
+	}
+	return nil // the run reports other errors
 }

@@ -218,6 +218,9 @@ func (l *Link) dial(ctx context.Context) (*conn.Conn, error) {
 		}
 		return l.dialAt(ctx, advertised)
 	}
+	if l.cluster.options.CheckToken(advertised) != nil { // that error would make an outage look permanent
+		return l.dialAt(ctx, responded)
+	}
 	c, err := l.dialEither(ctx, advertised, responded)
 	if err == nil && c.Address == responded {
 		l.cluster.options.Logger.Warn("a node is unreachable at its advertised address; check its network.advertised-host and network.advertised-port",
