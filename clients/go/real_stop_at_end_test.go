@@ -2,6 +2,7 @@ package pulsemq_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -60,7 +61,7 @@ func (x *txTest) readersToTheEnd(topic string, from pulsemq.Start) (readers []po
 		x.must(k.AssignTopic(x.ctx, topic, from))
 		readers = append(readers, k)
 	}
-	g, err := x.observer.NewGroupConsumer(topic+from.String(), pulsemq.GroupTopics(topic), pulsemq.GroupStart(from), stopAtEnd)
+	g, err := x.observer.NewGroupConsumer(rand.Text(), pulsemq.GroupTopics(topic), pulsemq.GroupStart(from), stopAtEnd)
 	x.must(err)
 	_, err = g.WaitAssigned(x.ctx)
 	x.must(err)
