@@ -37,7 +37,7 @@ async function brokerWithFailedJobs() {
     "topic create jobs --partitions 1 --config retention.ms=1s --config dedup.window.ms=0",
   );
   broker.ctl("topic create jobs.dead");
-  broker.ctl("queue create jobs --group workers");
+  broker.ctl("queue create jobs --group workers --config dead.letter.topic=");
   const fail = async (name) => {
     for (const id of [1, 2, 3, 4].map((n) => `${name}-${n}`)) {
       await broker.post("topics/jobs/messages", { messages: [{ id, value: `invoice ${id}` }] });
