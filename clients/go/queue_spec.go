@@ -97,8 +97,9 @@ var (
 )
 
 // normalSetting converts durations to milliseconds and sizes to bytes, because the broker reports
-// "60000" as "1m".
+// "60000" as "1m". It also drops the repeated last steps of a backoff, as the broker does.
 func normalSetting(key, value string) string {
+	value = strings.TrimSpace(value)
 	units := durationUnits
 	if strings.HasSuffix(key, ".bytes") {
 		units = sizeUnits
@@ -118,6 +119,9 @@ func normalSetting(key, value string) string {
 			return ""
 		})
 		items[i] = fmt.Sprint(rest, sum)
+	}
+	for len(items) > 1 && items[len(items)-1] == items[len(items)-2] {
+		items = items[:len(items)-1]
 	}
 	return strings.Join(items, ",")
 }

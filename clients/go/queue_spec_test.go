@@ -9,6 +9,9 @@ func TestSettingsAreComparedByValue(t *testing.T) {
 	}{
 		{"queue.backoff.ms", "1000, 90s,1h30m", "1s,90s,90m", true},
 		{"queue.backoff.ms", "1s,10s", "1s", false},
+		{"queue.backoff.ms", "1s,5s,5000", "1s,5s", true},
+		{"queue.backoff.ms", "1s,1s,5s", "1s,5s", false},
+		{"durability", " sync ", "sync", true},
 		{"retention.ms", "0", "0s", true},
 		{"retention.ms", "0", "unlimited", false},
 		{"retention.ms", "5x", "5ms", false},
