@@ -154,6 +154,9 @@ func (c *Client) respondedAbout(key partKey, node uint32, err error) error {
 func (c *Client) respondedBy(node uint32, err error) error {
 	if leaderless(err) {
 		c.cluster.Suspect(node)
+		if live := c.confirmed.Load(); live != nil && live.Hello.NodeID == node {
+			c.confirmed.CompareAndSwap(live, nil)
+		}
 	}
 	return err
 }
