@@ -49,10 +49,9 @@ func TestNativeToolsReadOnlyCommittedRecords(t *testing.T) {
 	b.pulsectl("plain\n", "produce", "orders")
 	must(t, producer.BeginTransaction())
 	sendTo(t, producer, 0, "one", "two")
-	const warning = "pulsectl: orders partition 0: an open transaction at offset 1 blocks 2 records\n" +
-		"pulsectl: find it with: pulsectl transaction list --topic orders\n"
-	expectOutput("plain\n"+warning, "consume", "orders")
-	expectOutput(warning, "consume", "orders", "--from", "2")
+	const blocked = `1 (?s).*partition 0 at offset 1: an open transaction blocks the remaining messages`
+	b.Ctl.Expect("--timeout 2s consume orders", blocked)
+	b.Ctl.Expect("--timeout 2s consume orders --from 2", blocked)
 
 	directory := t.TempDir()
 	b.Ctl.Expect("--timeout 2s backup "+directory, "1 transaction") // it waits for the transaction
