@@ -24,7 +24,7 @@ import (
 	"github.com/pulsemq/pulsemq/core/textfile"
 )
 
-// SourceConfig says how to connect to the source. The fields after URL, except User and Mechanism,
+// SourceConfig says how to connect to the source. The strings after URL, except User and Mechanism,
 // name files.
 type SourceConfig struct {
 	URL           string // kafka://HOST:PORT,... or, with TLS, kafkas://HOST:PORT,...
@@ -34,6 +34,8 @@ type SourceConfig struct {
 	SecretFile    string
 	Mechanism     string // for User: one of Mechanisms
 	TokenFile     string
+
+	AllowPlaintextToken bool // hosts other than loopback get the token even without TLS
 }
 
 // Mechanisms lists the SASL mechanisms for passwords. The first is the default.
@@ -62,6 +64,13 @@ func NewSource(c SourceConfig) (*Source, error) {
 			return nil, err
 		}
 		options = append(options, kgo.DialTLSConfig(config))
+	} else if c.TokenFile != "" && !c.AllowPlaintextToken {
+		for _, seed := range seeds {
+			if err := checkPlaintextToken(seed); err != nil {
+				return nil, err
+			}
+		}
+		options = append(options, kgo.Dialer(dialWithToken))
 	}
 	if c.User != "" || c.TokenFile != "" {
 		mechanism, err := c.mechanism()
@@ -75,6 +84,23 @@ func NewSource(c SourceConfig) (*Source, error) {
 		return nil, err
 	}
 	return &Source{client: client, seeds: seeds}, nil
+}
+
+// checkPlaintextToken returns an error unless an address may get a bearer token without TLS.
+func checkPlaintextToken(address string) error {
+	if pulsemq.IsLoopback(address) {
+		return nil
+	}
+	return fmt.Errorf("%w; connect to %s with kafkas://, or use --from-allow-plaintext-token", pulsemq.ErrPlaintextToken, address)
+}
+
+// dialWithToken opens a connection without TLS. It also gets the addresses that the source advertises.
+func dialWithToken(ctx context.Context, network, address string) (net.Conn, error) {
+	if err := checkPlaintextToken(address); err != nil {
+		return nil, err
+	}
+	const timeout = 10 * time.Second // as with the default dialer
+	return (&net.Dialer{Timeout: timeout}).DialContext(ctx, network, address)
 }
 
 // Close closes the connections.

@@ -3,6 +3,7 @@ package link
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net"
 	"time"
 
@@ -16,6 +17,8 @@ import (
 type Security struct {
 	TLS   *tls.Config
 	Login sasl.Login
+	// ProtectToken is set if Login sends a bearer token that only loopback may get without TLS.
+	ProtectToken bool
 	// ClientName is the name that Dial gives the broker. The default is pulsebench.
 	ClientName string
 	// Client holds the same settings for the Go SDK.
@@ -45,6 +48,9 @@ func Connect(ctx context.Context, brokers string, options ...pulsemq.ClientOptio
 func dial(ctx context.Context, address string) (net.Conn, error) {
 	if config := securityOf(ctx).TLS; config != nil {
 		return (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
+	}
+	if securityOf(ctx).ProtectToken && !pulsemq.IsLoopback(address) {
+		return nil, fmt.Errorf("%w; connect to %s with mqs://, or use --allow-plaintext-token", pulsemq.ErrPlaintextToken, address)
 	}
 	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }

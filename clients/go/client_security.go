@@ -77,6 +77,10 @@ func ClientAllowPlaintextToken() ClientOption {
 	return func(c *clientConfig) { c.security.plaintextToken = true }
 }
 
+// IsLoopback reports whether the host in host:port may get a bearer token without TLS. It is for tools that also
+// open their own connections.
+func IsLoopback(address string) bool { return conn.IsLoopback(address) }
+
 // FromFile returns a function for [ClientUserFunc] or [ClientToken] that reads the password or
 // token from a file on every call. It removes a byte order mark and surrounding white space.
 func FromFile(file string) func(context.Context) (string, error) {

@@ -2,9 +2,7 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
-	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -38,9 +36,7 @@ func securityOf(f *credentials.Flags, brokers string) (s link.Security, err erro
 		s.Login = sasl.Secret(f.User, pulsemq.FromFile(f.SecretFile))
 	} else if f.TokenFile != "" {
 		s.Login = sasl.Token(pulsemq.FromFile(f.TokenFile))
-		if err := checkTokenTransport(brokers, s.Client); err != nil {
-			return s, err
-		}
+		s.ProtectToken = !f.AllowPlaintextToken
 	}
 	if err := cmp.Or(credentials.CheckBrokers(brokers), f.Check()); err != nil || !f.Encrypts(brokers) {
 		return s, err
@@ -52,16 +48,4 @@ func securityOf(f *credentials.Flags, brokers string) (s link.Security, err erro
 	pair, err := textfile.ReadKeyPair(f.Cert, f.CertKey)
 	s.TLS.Certificates = []tls.Certificate{pair}
 	return s, err
-}
-
-// checkTokenTransport applies the SDK's rule for tokens without TLS to the runs that don't use the SDK.
-func checkTokenTransport(brokers string, options []pulsemq.ClientOption) error {
-	client, err := pulsemq.Connect(context.Background(), brokers, append(options, pulsemq.ClientLazy())...)
-	if err == nil {
-		return client.Close()
-	}
-	if errors.Is(err, pulsemq.ErrPlaintextToken) {
-		return errors.New(credentials.NameFlags(err.Error()))
-	}
-	return nil // the run reports other errors
 }

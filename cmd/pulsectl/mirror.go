@@ -51,6 +51,7 @@ func (f *mirrorFlags) registerSource(cmd *cobra.Command) {
 	flags.StringVar(&f.mechanism, "from-sasl", mirror.Mechanisms[0],
 		"SASL `mechanism` for --from-user: "+strings.Join(mirror.Mechanisms, ", "))
 	flags.StringVar(&f.login.TokenFile, "from-token-file", "", "authenticate to the source with the bearer token in this `file`")
+	flags.BoolVar(&f.login.AllowPlaintextToken, "from-allow-plaintext-token", false, "send the source's token to other hosts even without TLS")
 	f.options.Interval = time.Second
 }
 
@@ -102,7 +103,7 @@ func (f *mirrorFlags) source() (*mirror.Source, error) {
 	}
 	source, err := mirror.NewSource(mirror.SourceConfig{URL: f.from, CA: f.login.CA, Cert: f.login.Cert,
 		CertKey: f.login.CertKey, User: f.login.User, SecretFile: f.login.SecretFile, Mechanism: f.mechanism,
-		TokenFile: f.login.TokenFile})
+		TokenFile: f.login.TokenFile, AllowPlaintextToken: f.login.AllowPlaintextToken})
 	if err != nil {
 		return nil, usageError{err}
 	}

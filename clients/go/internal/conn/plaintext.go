@@ -13,12 +13,15 @@ var ErrPlaintextToken = errors.New("a bearer token is sent to other hosts only o
 
 // CheckToken returns an error if a connection to an address would expose the bearer token.
 func (o *Options) CheckToken(address string) error {
-	if !o.ProtectToken || o.TLS != nil || o.IsSocket(address) {
-		return nil
-	}
-	host, _, _ := net.SplitHostPort(address)
-	if ip, err := netip.ParseAddr(host); err == nil && ip.IsLoopback() || strings.EqualFold(host, "localhost") {
+	if !o.ProtectToken || o.TLS != nil || o.IsSocket(address) || IsLoopback(address) {
 		return nil
 	}
 	return fmt.Errorf("%w; connect to %s with mqs://, or set ClientAllowPlaintextToken", ErrPlaintextToken, address)
+}
+
+// IsLoopback reports whether the host in host:port is localhost or a loopback address.
+func IsLoopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	ip, err := netip.ParseAddr(host)
+	return err == nil && ip.IsLoopback() || strings.EqualFold(host, "localhost")
 }
