@@ -295,13 +295,21 @@ func TestALostLeaseIsLogged(t *testing.T) {
 	})
 }
 
-func TestClosingWithoutAStoredStartIsLogged(t *testing.T) {
+func TestAStartThatCannotBeStoredIsRetriedAndFailsTheClose(t *testing.T) {
 	inBubble(t, 1, func(b *bubble) {
 		options := []GroupOption{GroupAutoCommit(0), GroupStart(StartLatest())}
 		b.must(b.group(options...).Close(within(b)))
 		b.reject(ErrNotAllowed, proto.CommandCommitOffset)
-		b.must(b.group(options...).Close(within(b)))
-		b.wantLoggedOnce("the group has no committed offset")
+		if err := b.group(options...).Close(within(b)); !errors.Is(err, ErrNotAllowed) {
+			b.Errorf("Close returned %v, want the commit's error", err)
+		}
+		b.group(options...)
+		b.committed.Store(-1)
+		b.rejection.Store(nil)
+		time.Sleep(groupRetry.Max * 2)
+		if got := b.committed.Load(); got != 0 {
+			b.Errorf("the stored start is %d after the fault has ended, want 0", got)
+		}
 	})
 }
 

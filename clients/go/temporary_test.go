@@ -83,7 +83,7 @@ func TestRetriesAreOnlyLogged(t *testing.T) {
 				b.heal()
 				b.must(poll(within(b)))
 				b.wantLoggedOnce("consuming failed", "consuming resumed")
-			}, ClientToken(func(context.Context) (string, error) { return "late", nil }))
+			}, ClientToken(func(context.Context) (string, error) { return "late", nil }), ClientAllowPlaintextToken())
 		})
 	}
 }
