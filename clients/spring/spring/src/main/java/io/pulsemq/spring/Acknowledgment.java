@@ -31,7 +31,7 @@ public interface Acknowledgment {
 
   /**
    * Sends the message to the dead-letter topic. In a consumer group, you must call this method from
-   * within the listener.
+   * within the listener, and the message is retried if there is no dead-letter topic.
    */
   void reject(String reason);
 

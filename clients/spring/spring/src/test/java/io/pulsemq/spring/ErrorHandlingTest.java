@@ -46,6 +46,7 @@ class ErrorHandlingTest extends BrokerFixture {
     assertThat(deadLetter().header("mq-reason").orElseThrow())
         .contains("it failed\nStack trace:\nErrorHandlingTest.failOnPoison (")
         .contains("Caused by: java.io.FileNotFoundException");
+    eventually(() -> container.getRejections() > 0);
     assertThat(List.of(container.getRetries(), container.getRejections())).containsExactly(2L, 1L);
     assertThat(client.admin().replayDeadLetters(topic + ".dead")).isOne();
     assertThat(take(1)).containsExactly("poison");
@@ -138,14 +139,28 @@ class ErrorHandlingTest extends BrokerFixture {
     assertThat(deadLetter().header("mq-reason").orElseThrow()).contains("not valid JSON");
   }
 
-  @Test
-  void withoutADeadLetterTopicAStreamContinuesInOrder(CapturedOutput log) {
-    client.admin().alterTopic(topic, Map.of(), "dead.letter.topic");
-    properties.setErrorHandler(threeAttempts);
-    send("poison", "good");
-    listen(false, this::failOnPoison);
-    assertThat(take(4)).containsExactly("poison", "poison", "poison", "good");
-    assertThat(log).contains(topic + "/0@0 was skipped");
+  @ParameterizedTest
+  @ValueSource(strings = {"none", "too small"})
+  void aMessageThatCannotBeDeadLetteredOutlastsItsRetries(String deadLetterTopic) {
+    if (deadLetterTopic.equals("none")) {
+      client.admin().alterTopic(topic, Map.of(), "dead.letter.topic");
+    } else {
+      client.admin().alterTopic(topic + ".dead", Map.of("max.message.bytes", "4096"));
+    }
+    properties.setErrorHandler(new DefaultErrorHandler(new FixedBackOff(0, 0)));
+    send("a" + " ".repeat(5000), "b");
+    MqListenerContainer container =
+        listen(
+            false,
+            text -> {
+              seen.add(text.strip());
+              if (seen.size() == 1) {
+                throw new IOException("the database is down");
+              }
+            });
+    eventually(() -> committed() == 2);
+    assertThat(seen).containsExactly("a", "a", "b");
+    assertThat(container.getRejections()).isZero();
   }
 
   @Test

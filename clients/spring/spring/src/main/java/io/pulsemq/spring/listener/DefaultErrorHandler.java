@@ -16,7 +16,8 @@ import org.springframework.util.backoff.FixedBackOff;
 
 /**
  * An error handler that retries with a backoff and then rejects the message. A message that cannot
- * be deserialized is rejected immediately.
+ * be deserialized is rejected immediately. A consumer group keeps retrying a rejected message
+ * unless its topic has a dead-letter topic.
  */
 public class DefaultErrorHandler implements MqErrorHandler {
   private static final BackOff STREAM_DEFAULT = new FixedBackOff(1000, 4);

@@ -24,8 +24,8 @@ import org.springframework.util.Assert;
 
 /** Calls the listener, and gives each delivery its outcome. The same for streams and queues. */
 final class Dispatcher {
-  /** After a failure of the error handler, or of writing a dead letter. */
-  static final Duration RECOVERY_DELAY = Duration.ofSeconds(1);
+  /** The delay of a retry after the error handler has failed. */
+  private static final Duration RECOVERY_DELAY = Duration.ofSeconds(1);
 
   private static final Log LOG = LogFactory.getLog(MqListenerContainer.class);
 
@@ -154,22 +154,24 @@ final class Dispatcher {
       outcomes.retry(retry.delay(), Failures.reason(failure));
     } else if (outcome instanceof MqErrorHandler.Recovered) {
       delivery.acknowledgeIfOpen();
-    } else if (mustKeep(thrown)) {
+    } else if (thrown instanceof MessageConversionException) {
       LOG.error(what + ": " + failure);
       if (delivery.claim()) {
-        (delivery.rejectUndecodable(failure.toString()) ? rejections : retries).increment();
+        count(delivery.rejectUndecodable(failure.toString(), skipsUndecodable()));
       }
     } else {
-      LOG.error(what + " and will not retry", failure);
+      LOG.error(what + " and rejects it", failure);
       outcomes.deadLetter(Failures.reason(failure));
     }
   }
 
   /** An application asks to skip undecodable messages by the setting, or with its own handler. */
-  private boolean mustKeep(Exception failure) {
-    return failure instanceof MessageConversionException
-        && !properties.skipUndecodable
-        && properties.errorHandler instanceof DefaultErrorHandler;
+  private boolean skipsUndecodable() {
+    return properties.skipUndecodable || !(properties.errorHandler instanceof DefaultErrorHandler);
+  }
+
+  private void count(boolean rejected) {
+    (rejected ? rejections : retries).increment();
   }
 
   private MqErrorHandler.Outcome decide(Delivery delivery, Exception failure) {
@@ -254,7 +256,11 @@ final class Dispatcher {
     }
 
     void retry(Duration delay, String reason) {
-      fail(retries, delivery -> delivery.retry(delay, reason));
+      fail(
+          delivery -> {
+            retries.increment();
+            delivery.retry(delay, reason);
+          });
     }
 
     @Override
@@ -264,7 +270,7 @@ final class Dispatcher {
     }
 
     void deadLetter(String reason) {
-      fail(rejections, delivery -> delivery.reject(reason));
+      fail(delivery -> count(delivery.reject(reason)));
     }
 
     @Override
@@ -274,14 +280,13 @@ final class Dispatcher {
       deliveries.forEach(delivery -> delivery.snooze(delay));
     }
 
-    private void fail(LongAdder counter, Consumer<OpenDelivery> outcome) {
+    private void fail(Consumer<OpenDelivery> outcome) {
       Assert.state(
           endpoint.queue() || caller == Thread.currentThread(),
           "in a consumer group, nack and reject must be called within the listener");
       requireNoOpenTransaction();
       for (OpenDelivery delivery : deliveries) {
         if (delivery.claim()) {
-          counter.increment();
           outcome.accept(delivery);
         }
       }

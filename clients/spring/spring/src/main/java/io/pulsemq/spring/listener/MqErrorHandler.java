@@ -21,9 +21,9 @@ public interface MqErrorHandler {
   record Retry(Duration delay) implements Outcome {}
 
   /**
-   * Sends the message to the topic's {@code dead.letter.topic}. If there is none, the message is
-   * logged and skipped. With a {@link DefaultErrorHandler}, a message that cannot be deserialized
-   * is retried instead of skipped.
+   * Sends the message to the topic's {@code dead.letter.topic}. If there is none, a consumer group
+   * keeps retrying the message, and a queue group keeps it as a dead job. A custom handler that
+   * rejects a message that cannot be deserialized skips it instead.
    */
   record Reject() implements Outcome {}
 

@@ -93,10 +93,11 @@ abstract class OpenDelivery implements Delivery {
 
   abstract void retry(Duration delay, String reason);
 
-  abstract void reject(String reason);
+  /** Rejects the message, or retries it and returns false if rejecting would lose it. */
+  abstract boolean reject(String reason);
 
-  /** Rejects the message, or retries it and returns false if rejecting would skip it. */
-  abstract boolean rejectUndecodable(String reason);
+  /** Works like {@link #reject}. Without a dead-letter topic, only {@code maySkip} gives up. */
+  abstract boolean rejectUndecodable(String reason, boolean maySkip);
 
   /** Snoozes the job if it has no outcome yet. */
   void snooze(Duration delay) {

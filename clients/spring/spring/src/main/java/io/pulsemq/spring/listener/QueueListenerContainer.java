@@ -200,17 +200,14 @@ final class QueueListenerContainer extends MqListenerContainer {
     }
 
     @Override
-    void reject(String reason) {
+    boolean reject(String reason) {
       message.reject(reason);
+      return true;
     }
 
     @Override
-    boolean rejectUndecodable(String reason) {
-      if (message.snoozeUnlessDeadLettered()) {
-        return false;
-      }
-      reject(reason);
-      return true;
+    boolean rejectUndecodable(String reason, boolean maySkip) {
+      return (maySkip || !message.snoozeUnlessDeadLettered()) && reject(reason);
     }
 
     @Override

@@ -9,7 +9,6 @@ import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.RebalanceListener;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.producer.ProducerRecord;
-import io.pulsemq.protocol.Code;
 import io.pulsemq.spring.AckMode;
 import java.time.Duration;
 import java.util.HashMap;
@@ -29,7 +28,9 @@ import org.springframework.util.StringUtils;
  */
 final class StreamWorker implements MqListenerContainer.Worker, RebalanceListener {
   private static final int REASON_CHARS_MAX = 1024;
-  private static final int UNDECODABLE_WAIT_SECONDS_MAX = 30;
+
+  /** The longest backoff for a rejected message that cannot be dead-lettered. */
+  private static final int KEPT_WAIT_SECONDS_MAX = 30;
 
   /** How long the listener runs on one partition before the others get their turns. */
   private static final Duration TURN_MAX = Duration.ofSeconds(1);
@@ -288,41 +289,38 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
     }
 
     @Override
-    void reject(String reason) {
-      reject(reason, true);
+    boolean reject(String reason) {
+      return reject(reason, false);
     }
 
     @Override
-    boolean rejectUndecodable(String reason) {
-      return reject(reason, false);
+    boolean rejectUndecodable(String reason, boolean maySkip) {
+      return reject(reason, maySkip);
     }
 
     /** Returns false if the record will be redelivered. */
     private boolean reject(String reason, boolean maySkip) {
       try {
-        boolean written = writeDeadLetter(this, reason);
-        if (!written && !maySkip) {
-          MqListenerContainer.LOG.error(
-              record
-                  + " cannot be read, so its partition is waiting: fix the listener, set the"
-                  + " topic's dead.letter.topic, or set mq.listener.skip-undecodable=true");
-          retry(Duration.ofSeconds(Math.min(attempt, UNDECODABLE_WAIT_SECONDS_MAX)), reason);
-          return false;
-        }
-        if (!written) {
+        if (!writeDeadLetter(this, reason)) {
+          if (!maySkip) {
+            keep(reason, "its topic has no dead.letter.topic");
+            return false;
+          }
           MqListenerContainer.LOG.error(
               record + " was skipped: its topic has no dead.letter.topic");
         }
       } catch (MqException e) {
-        MqListenerContainer.LOG.error(e.getMessage() + "; cannot dead-letter " + record);
-        // One that is too large stays where it is, as in a queue group: it would never fit.
-        if (e.code() != Code.BATCH_TOO_LARGE) {
-          retry(Dispatcher.RECOVERY_DELAY, reason);
-          return false;
-        }
+        keep(reason, e.getMessage());
+        return false;
       }
       acknowledge();
       return true;
+    }
+
+    private void keep(String reason, String obstacle) {
+      MqListenerContainer.LOG.error(
+          record + " cannot be dead-lettered, so its partition waits for a retry: " + obstacle);
+      retry(Duration.ofSeconds(Math.min(attempt, KEPT_WAIT_SECONDS_MAX)), reason);
     }
 
     @Override
