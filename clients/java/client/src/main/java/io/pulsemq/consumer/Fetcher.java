@@ -28,7 +28,6 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
-import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -46,7 +45,6 @@ final class Fetcher {
   final Loop loop = new Loop("consumer", this);
   private final Cluster cluster;
   private final Transport transport;
-  private final UnaryOperator<MqException> classify;
   private final Map<Partition, Cursor> cursors = new LinkedHashMap<>();
 
   /** Those with records or a notice, in the order of their turns. */
@@ -55,9 +53,7 @@ final class Fetcher {
   private final ReadBuffer buffer;
   private Consumer<Cursor> gapListener = cursor -> {};
 
-  /** Passes each error that stops a partition through {@code classify}. */
-  Fetcher(Cluster cluster, ReadBuilder.ReadSettings settings, UnaryOperator<MqException> classify) {
-    this.classify = classify;
+  Fetcher(Cluster cluster, ReadBuilder.ReadSettings settings) {
     buffer = new ReadBuffer(cursor -> gapListener.accept(cursor));
     this.cluster = cluster;
     this.settings = settings;
@@ -399,7 +395,7 @@ final class Fetcher {
       return;
     }
     if (!retry) {
-      stop(cursor, classify.apply(failure));
+      stop(cursor, failure);
       return;
     }
     if (failure.kind() == Kind.CONNECTION) {

@@ -53,7 +53,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   private GroupConsumer(Cluster cluster, Settings settings, ReadBuilder.ReadSettings reading) {
     this.cluster = cluster;
     this.settings = settings;
-    fetcher = new Fetcher(cluster, reading, settings.membership::classify);
+    fetcher = new Fetcher(cluster, reading);
     offsets = new GroupOffsets(cluster, group(), fetcher);
     fetcher.onGap(offsets::noteGap);
     handout = new Handout(fetcher, offsets, settings.autoMark, settings.pollInterval);
@@ -498,8 +498,6 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     /**
      * Sets whether the first attempt to join is retried after a {@linkplain MqException#temporary
      * temporary} error, such as a missing permission. By default, that error ends the consumer.
-     * This is meant for consumers that run in the background, so it also keeps a wrong password
-     * from ending the consumer after 30 seconds.
      */
     public Builder retryFirstJoin(boolean retry) {
       retryFirstJoin = retry;

@@ -15,7 +15,6 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Iterator;
 import java.util.List;
-import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -32,7 +31,7 @@ public class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseabl
 
   private PartitionConsumer(Cluster cluster, ReadBuilder.ReadSettings settings) {
     this.cluster = cluster;
-    fetcher = new Fetcher(cluster, settings, UnaryOperator.identity());
+    fetcher = new Fetcher(cluster, settings);
     cluster.register(this, deadline -> close());
   }
 

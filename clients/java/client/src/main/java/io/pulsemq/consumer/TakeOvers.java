@@ -107,7 +107,7 @@ final class TakeOvers {
         if (e.kind() == Kind.TIMEOUT) {
           pause = Duration.ZERO;
         } else {
-          takeOverFailed(each.partition(), takeOver, settings.membership().classify(e));
+          takeOverFailed(each.partition(), takeOver, e);
         }
       }
     }

@@ -45,7 +45,7 @@ public final class Membership {
   /** Whether the member outlasts temporary errors, as it always does once it has joined. */
   private volatile boolean persistent;
 
-  /** What a member joins with. A background member outlasts a rejected first join or password. */
+  /** What a member joins with. It may outlast a temporary error of its first join. */
   public record Settings(
       String group,
       int kind,
@@ -54,20 +54,13 @@ public final class Membership {
       String instanceId,
       Duration sessionTimeout,
       Duration rebalanceTimeout,
-      boolean background) {
+      boolean retryFirstJoin) {
     /** Refuses a member that would read nothing. */
     public Settings {
       if (topics.isEmpty() && pattern.isEmpty()) {
         throw new IllegalArgumentException(
             "a consumer in group '" + group + "' needs at least one topic or a pattern");
       }
-    }
-
-    /** Returns the error as this member treats it. */
-    public MqException classify(MqException failure) {
-      return background && RejectedPassword.isPermanent(failure)
-          ? new MqException(failure.details())
-          : failure;
     }
   }
 
@@ -116,7 +109,7 @@ public final class Membership {
 
   /** Starts to join. A member that has joined before also retries after a temporary error. */
   public Membership(Cluster cluster, Settings settings, Listener listener, boolean joinedBefore) {
-    persistent = joinedBefore || settings.background;
+    persistent = joinedBefore || settings.retryFirstJoin;
     this.cluster = cluster;
     this.settings = settings;
     this.listener = listener;
@@ -228,7 +221,7 @@ public final class Membership {
         if (e.kind() == Kind.CONNECTION) {
           warn(e);
         }
-        pause(settings.classify(e), Deadline.never());
+        pause(e, Deadline.never());
       }
     }
   }
@@ -256,7 +249,7 @@ public final class Membership {
         announce(current, answer.assignment());
       } catch (MqException e) {
         wait = 0;
-        pause(settings.classify(e), expiry);
+        pause(e, expiry);
       }
     }
   }

@@ -2,6 +2,7 @@ package io.pulsemq.internal;
 
 import io.pulsemq.MqException;
 import io.pulsemq.protocol.Code;
+import io.pulsemq.protocol.Failure;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
@@ -10,6 +11,13 @@ public final class RejectedPassword {
   /** The time that an operator has to undo a mistaken rotation. */
   private static final Duration GRACE = Duration.ofSeconds(30);
 
+  private static final Failure PERMANENT =
+      Login.rejection(
+              "wrong user name or password; the broker has rejected it for "
+                  + GRACE.toSeconds()
+                  + " seconds")
+          .withCredentialsInvalid(true);
+
   private @Nullable Long sinceNanos;
 
   /** The error for a password that has been wrong for too long. It is not temporary. */
@@ -17,12 +25,7 @@ public final class RejectedPassword {
     private static final long serialVersionUID = 1;
 
     private Permanent() {
-      super(
-          Login.rejection(
-                  "wrong user name or password; the broker has rejected it for "
-                      + GRACE.toSeconds()
-                      + " seconds")
-              .withCredentialsInvalid(true));
+      super(PERMANENT);
     }
   }
 
@@ -30,7 +33,7 @@ public final class RejectedPassword {
 
   /** Returns whether an error reports a permanently wrong password. */
   public static boolean isPermanent(MqException failure) {
-    return failure.details().credentialsInvalid() && !failure.temporary();
+    return PERMANENT.equals(failure.details());
   }
 
   synchronized void accepted() {

@@ -349,8 +349,6 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
     /**
      * Sets whether the first attempt to join is retried after a {@linkplain MqException#temporary
      * temporary} error, such as a missing permission. By default, that error ends the consumer.
-     * This is meant for consumers that run in the background, so it also keeps a wrong password
-     * from ending the consumer after 30 seconds.
      */
     public Builder retryFirstJoin(boolean retry) {
       retryFirstJoin = retry;

@@ -416,7 +416,7 @@ final class QueueMember implements Membership.Listener {
           context.cluster().metadata().recover(source.partition(), failure, source.backoff);
       loop.after(source.pause, () -> revisit(source));
     } else if (source.wanted != null) {
-      stop(source, context.settings().membership().classify(failure));
+      stop(source, failure);
     }
     revisit(source);
   }

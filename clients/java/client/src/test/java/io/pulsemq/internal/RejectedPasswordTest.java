@@ -11,7 +11,6 @@ import io.pulsemq.consumer.PartitionException;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.Failure;
-import io.pulsemq.protocol.GroupKind;
 import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -47,15 +46,11 @@ class RejectedPasswordTest {
   }
 
   @Test
-  void aBackgroundMemberKeepsTrying() {
-    failAt(0, WRONG);
-    MqException error = failAt(30, WRONG);
-    Duration hour = Duration.ofHours(1);
-    for (boolean background : List.of(true, false)) {
-      var member =
-          new Membership.Settings("g", GroupKind.QUEUE, List.of(), "t", "", hour, hour, background);
-      assertThat(member.classify(error).temporary()).isEqualTo(background);
-    }
+  void aMemberThatEndsTellsARotationFromAFirstRejection() {
+    var first = new MemberEndedException("g", failAt(0, WRONG));
+    var rotated = new MemberEndedException("g", failAt(30, WRONG));
+    assertThat(RejectedPassword.isPermanent(first)).isFalse();
+    assertThat(RejectedPassword.isPermanent(rotated)).isTrue();
   }
 
   @Test

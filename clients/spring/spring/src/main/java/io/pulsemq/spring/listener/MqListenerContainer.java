@@ -23,7 +23,8 @@ import org.springframework.context.SmartLifecycle;
 
 /**
  * A container that runs one listener. It keeps the JVM alive, even with virtual threads. If the
- * listener fails and no other non-daemon thread is running, the JVM exits with code 1.
+ * listener fails and no other non-daemon thread is running, the JVM exits with code 1. It always
+ * exits once a password that used to work has been wrong for 30 seconds.
  */
 public abstract class MqListenerContainer implements SmartLifecycle {
   /** The lifecycle phase of listeners. They start after most other beans and stop before them. */
@@ -248,7 +249,8 @@ public abstract class MqListenerContainer implements SmartLifecycle {
           failure = e;
           current.stopping.complete(null);
           if (!(e instanceof MqException known && known.kind() == MqException.Kind.CLOSED)) {
-            new FailureExit(endpoint.id(), () -> current.stopRequested || run != current).start();
+            new FailureExit(endpoint.id(), e, () -> current.stopRequested || run != current)
+                .start();
           }
         }
       }
