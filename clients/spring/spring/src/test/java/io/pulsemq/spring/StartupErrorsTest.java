@@ -5,14 +5,17 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.queue.QueueMessage;
+import jakarta.validation.Valid;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.messaging.Message;
 import org.springframework.messaging.handler.annotation.Headers;
+import org.springframework.transaction.annotation.Transactional;
 import reactor.core.publisher.Mono;
 
 class StartupErrorsTest extends BrokerFixture {
@@ -22,8 +25,28 @@ class StartupErrorsTest extends BrokerFixture {
     void on(Order order) {}
   }
 
+  @Transactional
+  static class Final {
+    @MqListener(topic = "t")
+    final void on() {}
+  }
+
   static Stream<Arguments> mistakes() {
     return Stream.of(
+        Arguments.of("no effect on a final method", new ProxyFactory(new Final()).getProxy()),
+        Arguments.of(
+            "add a transaction manager",
+            new Object() {
+              @Transactional
+              @MqListener(topic = "t")
+              void on() {}
+            }),
+        Arguments.of(
+            "@Valid has no effect",
+            new Object() {
+              @MqListener(topic = "t")
+              void on(@Valid Order order) {}
+            }),
         Arguments.of(
             "also commits earlier messages: add one to [on(Order)]",
             new Handlers() {

@@ -92,7 +92,7 @@ final class ListenerMethod extends InvocableHandlerMethod {
     MqListenerContainer.LOG.warn(
         "listener method "
             + ClassUtils.getQualifiedMethodName(method)
-            + " is final, so @Transactional and other advice do not apply to it: remove final");
+            + " is final, so its bean's advice does not apply to it: remove final");
     Object target = bean;
     while (AopUtils.isCglibProxy(target)) {
       Object inner = AopProxyUtils.getSingletonTarget(target);

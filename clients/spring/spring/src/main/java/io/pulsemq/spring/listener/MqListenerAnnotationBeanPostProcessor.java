@@ -232,6 +232,7 @@ public class MqListenerAnnotationBeanPostProcessor
 
   private ListenerMethod target(
       Object bean, Method method, boolean batch, MqListenerContainerFactory factory) {
+    TransactionalCheck.run(beans, bean, method);
     ContainerProperties defaults = factory.getContainerProperties();
     var arguments =
         new ListenerArguments(

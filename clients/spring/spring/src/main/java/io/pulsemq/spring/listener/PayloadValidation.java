@@ -9,6 +9,7 @@ import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.core.MethodParameter;
+import org.springframework.util.Assert;
 import org.springframework.validation.BeanPropertyBindingResult;
 import org.springframework.validation.FieldError;
 import org.springframework.validation.ValidationUtils;
@@ -32,13 +33,10 @@ final class PayloadValidation {
       return UnaryOperator.identity();
     }
     Validator validator = validators.get();
-    if (validator == null) {
-      MqListenerContainer.LOG.warn(
-          "@Valid has no effect on "
-              + parameter
-              + ": add spring-boot-starter-validation, or call ContainerProperties.setValidator");
-      return UnaryOperator.identity();
-    }
+    Assert.notNull(
+        validator,
+        "@Valid has no effect without one Validator bean: add spring-boot-starter-validation, or"
+            + " call ContainerProperties.setValidator");
     return payload -> {
       for (Object each : payload instanceof Iterable<?> all ? all : nonNull(payload)) {
         validate(validator, each, groups);
