@@ -149,6 +149,9 @@ public class MqClient implements AutoCloseable {
   /**
    * Closes the client's producers and consumers, and then its connections. It does not wait for
    * running handlers; close a consumer first if you need that.
+   *
+   * @throws io.pulsemq.producer.FlushException if sends have failed, and the application has
+   *     received their errors neither from their futures nor from a flush or close
    */
   public void close(Duration timeout) {
     cluster.close(Deadline.after(timeout));

@@ -65,7 +65,7 @@ class ApplicationCodeTest {
     logger.setFilter(line -> lines.add(line.getMessage()));
     try (Producer producer = client.producer("missing")) {
       producer.send("one");
-      producer.flush();
+      assertThatThrownBy(producer::flush).hasMessageContaining("1 send has failed");
       assertThat(lines).singleElement().asString().contains("UNKNOWN_TOPIC", "was not stored");
     } finally {
       logger.setFilter(null);

@@ -46,6 +46,7 @@ public final class Cluster {
   private final ConnectionPool pool;
   private final Metadata metadata;
   private final Declarations declarations = new Declarations();
+  private final SendFailures sendFailures = new SendFailures();
   private final TransactionNames transactionNames = new TransactionNames(this);
   private final Map<Object, Consumer<Deadline>> children = new ConcurrentHashMap<>();
   private final Map<Object, Consumer<Deadline>> producers = new ConcurrentHashMap<>();
@@ -82,6 +83,11 @@ public final class Cluster {
   /** Returns the list of brokers, or throws unless at least half of them respond. */
   public MetadataResponse probeBrokers(Deadline deadline) {
     return new BrokerProbe(pool, metadata).run(deadline);
+  }
+
+  /** Returns the failed sends that a flush or close has yet to report. */
+  public SendFailures sendFailures() {
+    return sendFailures;
   }
 
   /** Returns the client's pool of transactional IDs. */
@@ -355,6 +361,7 @@ public final class Cluster {
     } finally {
       pool.close();
     }
+    sendFailures.reportAtClose();
   }
 
   private static CompletableFuture<Void> closeAll(

@@ -41,6 +41,11 @@ public class OrderedFuture<T> extends CompletableFuture<T> {
     resolved = true;
   }
 
+  /** Returns the failure that {@link #resolve} has recorded, if any. */
+  protected final @Nullable Throwable failure() {
+    return resolved ? failure : null;
+  }
+
   void publish() {
     if (failure == null) {
       complete(value);

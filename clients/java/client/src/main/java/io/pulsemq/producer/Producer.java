@@ -29,6 +29,11 @@ import org.jspecify.annotations.Nullable;
  * complete in order on a single thread. A callback that blocks delays later callbacks and {@code
  * flush}, but messages are still sent, and other threads can still wait for their results. Waiting
  * for another send's future in a callback throws {@link IllegalStateException}.
+ *
+ * <p>{@code flush} and {@code close} throw {@link FlushException} for failures that the application
+ * has not received. To receive one, call {@code join}, {@code get}, {@code handle}, {@code
+ * whenComplete} or {@code exceptionally} on the send's future or on a stage created from it.
+ * Passing the future to another stage, as {@code allOf} does, is not enough.
  */
 public class Producer implements AutoCloseable {
   private static final Duration EXPIRY_INTERVAL = Duration.ofMillis(100);
@@ -59,7 +64,11 @@ public class Producer implements AutoCloseable {
     loop.endThreadWhenIdle();
     var linger = new Linger(settings.linger, System::nanoTime, loop::after);
     buffer =
-        new SendBuffer(settings, this::activate, nanos -> loop.execute(() -> linger.flush(nanos)));
+        new SendBuffer(
+            settings,
+            cluster.sendFailures(),
+            this::activate,
+            nanos -> loop.execute(() -> linger.flush(nanos)));
     context =
         new ProducerContext(
             cluster,
@@ -79,7 +88,7 @@ public class Producer implements AutoCloseable {
    * none of that, so it can be garbage collected without being closed.
    */
   private void activate() {
-    context.cluster().registerProducer(this, deadline -> close(deadline.remaining()));
+    context.cluster().registerProducer(this, deadline -> shutDown(deadline.remaining()));
     exitFlush.install();
     context.loop().after(EXPIRY_INTERVAL, this::expire);
   }
@@ -157,10 +166,15 @@ public class Producer implements AutoCloseable {
     return ProducerRecord.of(topic, context.cluster().settings().payloads().encode(payload));
   }
 
-  /** Waits until every message sent so far has succeeded, or has failed and been logged. */
+  /**
+   * Waits until every message sent so far has succeeded or failed.
+   *
+   * @throws FlushException once, for the failed sends whose errors nobody has received
+   */
   public void flush() {
     refuseCallback("flush");
     Deadline.never().await(buffer, buffer.flushed());
+    buffer.reportFailures();
   }
 
   /** Returns the size in bytes of the messages that are waiting for a result. */
@@ -177,9 +191,16 @@ public class Producer implements AutoCloseable {
   /**
    * Stops accepting messages and sends the buffered ones. Messages that are still unacknowledged
    * after the timeout fail. An interrupt does not shorten the wait.
+   *
+   * @throws FlushException as {@link #flush} does; the producer is closed anyway
    */
   public void close(Duration timeout) {
     refuseCallback("close");
+    shutDown(timeout);
+    buffer.reportFailures();
+  }
+
+  private void shutDown(Duration timeout) {
     buffer.refuseMore();
     long failedBefore = buffer.failures();
     BooleanSupplier flushed = buffer.flushed();
@@ -202,6 +223,7 @@ public class Producer implements AutoCloseable {
     context.cluster().declarations().beforeUse(record.topic());
     var result = buffer.newFuture();
     ProducerRecord intercepted = context.cluster().settings().interceptor().onSend(record, result);
+    result.forgetReceivers();
     try {
       if (buffer.add(intercepted, result, wait)) {
         context.loop().execute(this::drain);
@@ -212,7 +234,7 @@ public class Producer implements AutoCloseable {
       if (wait || e.kind() != Kind.BUFFER_FULL) {
         SendBuffer.log(failure, 1);
       }
-      result.completeExceptionally(failure);
+      buffer.reject(result, failure);
     }
     return result;
   }

@@ -6,6 +6,7 @@ import io.pulsemq.RecordHeader;
 import io.pulsemq.internal.CallbackThread;
 import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.SendFailures;
 import io.pulsemq.internal.Topic;
 import io.pulsemq.internal.batch.BatchWriter;
 import io.pulsemq.protocol.Code;
@@ -50,6 +51,11 @@ final class SendBuffer {
   /** Queues the sends that wait for room, so that a change wakes only the first one. */
   private final Semaphore turn = new Semaphore(1, true);
 
+  private final SendFailures unreceived;
+
+  /** The failures since the last flush. The monitor of {@code unreceived} guards it. */
+  private SendFailures.Tally tally;
+
   private List<PendingRecord> incoming = new ArrayList<>();
   private BlockPool.@Nullable Block block;
   private boolean drainScheduled;
@@ -70,7 +76,13 @@ final class SendBuffer {
    * Calls {@code onActive} before an idle buffer accepts a record, and {@code onFlush} with the
    * time of each flush.
    */
-  SendBuffer(Producer.Settings settings, Runnable onActive, LongConsumer onFlush) {
+  SendBuffer(
+      Producer.Settings settings,
+      SendFailures unreceived,
+      Runnable onActive,
+      LongConsumer onFlush) {
+    this.unreceived = unreceived;
+    tally = unreceived.newTally();
     this.settings = settings;
     this.onActive = onActive;
     this.onFlush = onFlush;
@@ -281,8 +293,32 @@ final class SendBuffer {
       failures += failed;
     }
     results.execute(() -> log(failure, failed));
-    records.forEach(record -> record.result().resolve(null, failure));
+    synchronized (unreceived) {
+      failure.tally = tally;
+      records.forEach(record -> record.result().fail(failure, tally));
+    }
     complete(records);
+  }
+
+  /** Fails a send that never entered the buffer. */
+  void reject(SendFuture<SendResult> result, SendException failure) {
+    synchronized (unreceived) {
+      failure.tally = tally;
+      result.fail(failure, tally);
+    }
+    result.completeExceptionally(failure);
+  }
+
+  /** Throws if sends have failed since the last call, and nobody has received their errors. */
+  void reportFailures() {
+    FlushException error;
+    synchronized (unreceived) {
+      error = tally.report();
+      tally = unreceived.newTally();
+    }
+    if (error != null) {
+      throw error;
+    }
   }
 
   static void log(SendException failure, int count) {

@@ -1,6 +1,8 @@
 package io.pulsemq.producer;
 
 import io.pulsemq.MqException;
+import io.pulsemq.internal.SendFailures;
+import org.jspecify.annotations.Nullable;
 
 /** An exception that reports that the broker did not acknowledge a message. */
 public final class SendException extends MqException {
@@ -8,6 +10,9 @@ public final class SendException extends MqException {
 
   private final int attempts;
   private final boolean maybeStored;
+
+  /** The tally that counts this failure. A send's future has no field for it, to stay small. */
+  transient volatile SendFailures.@Nullable Tally tally;
 
   SendException(String destination, MqException failure, int attempts, boolean maybeStored) {
     super(

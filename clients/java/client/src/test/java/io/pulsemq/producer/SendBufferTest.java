@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.pulsemq.Compression;
+import io.pulsemq.internal.SendFailures;
 import java.time.Duration;
 import java.util.List;
 import java.util.function.Function;
@@ -69,7 +70,7 @@ class SendBufferTest {
     var settings =
         new Producer.Settings(
             null, Compression.NONE, null, 1 << 18, 100, 1 << 24, 100, Duration.ZERO, partitioner);
-    var buffer = new SendBuffer(settings, () -> {}, nanos -> {});
+    var buffer = new SendBuffer(settings, new SendFailures(), () -> {}, nanos -> {});
     buffer.add(PLAIN.withValue(new byte[BlockPool.BLOCK_BYTES]), buffer.newFuture(), false);
     buffer.drain();
     return buffer;

@@ -52,7 +52,7 @@ record ClientVerbs(MqClient client) implements Adapter.Verbs {
         request.pairs("config").stream()
             .collect(Collectors.toMap(pair -> pair[0], pair -> pair[1]));
     switch (request.verb()) {
-      case "close" -> client.close(request.timeout());
+      case "close" -> request.duration("timeout").ifPresentOrElse(client::close, client::close);
       case "create_topic" ->
           admin.createTopic(new NewTopic(topic, request.number("partitions").orElse(0), 0, config));
       case "create_queue" ->

@@ -36,7 +36,9 @@ final class ProducerVerbs implements Adapter.Verbs {
   @Override
   public String perform(Request request) {
     switch (request.verb()) {
-      case "close" -> producer.close(request.timeout());
+      case "close" ->
+          request.duration("timeout").ifPresentOrElse(producer::close, producer::close);
+      case "flush" -> producer.flush();
       case "submit" -> request.list("values").forEach(value -> submit(request, value));
       case "results" -> {
         String all = Request.join(results, CompletableFuture::join);
@@ -54,6 +56,9 @@ final class ProducerVerbs implements Adapter.Verbs {
       var result = refuse ? producer.trySend(record) : producer.send(record);
       if (request.text("reuse").equals("true")) {
         Arrays.fill(record.value(), (byte) '#');
+      }
+      if (request.text("unobserved").equals("true")) {
+        return;
       }
       results.add(
           result.handle((stored, error) -> error != null ? Adapter.name(error) : describe(stored)));

@@ -119,7 +119,12 @@ public class MqTemplate {
     return deferring;
   }
 
-  /** Waits until every message sent so far has succeeded or failed. */
+  /**
+   * Waits until every message sent so far has succeeded or failed.
+   *
+   * @throws io.pulsemq.producer.FlushException once, for the failed sends whose errors nobody has
+   *     received
+   */
   public void flush() {
     producer.flush();
   }

@@ -2,7 +2,9 @@ package io.pulsemq.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.micrometer.observation.ObservationRegistry;
 import io.pulsemq.RecordHeader;
 import java.time.Duration;
 import java.time.Instant;
@@ -82,5 +84,15 @@ class TemplateTest extends BrokerFixture {
           }
         });
     assertThat(take(2)).containsExactly("acme", List.of(RecordHeader.of("tenant", "acme")));
+  }
+
+  @Test
+  void anObservationDoesNotHideAFailedSendFromFlush() {
+    var registry = ObservationRegistry.create();
+    registry.observationConfig().observationHandler(each -> true);
+    template.setObservationRegistry(registry);
+    template.send("missing", "dropped");
+    template.send("missing", "handled").exceptionally(failure -> null);
+    assertThatThrownBy(template::flush).hasMessageContaining("1 send has failed");
   }
 }

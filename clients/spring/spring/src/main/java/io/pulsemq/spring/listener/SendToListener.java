@@ -59,6 +59,9 @@ record SendToListener(
   private void sendAndWait(List<ProducerRecord> records) {
     // A restored interrupt flag would fail the wait, and the work would be repeated.
     Thread.interrupted();
-    records.stream().map(template::send).toList().forEach(Deadline.never()::await);
+    var sends = records.stream().map(template::send).toList();
+    // One failure retries the listener, so a later flush must not report the others as lost.
+    sends.forEach(send -> send.exceptionally(failure -> null));
+    sends.forEach(Deadline.never()::await);
   }
 }

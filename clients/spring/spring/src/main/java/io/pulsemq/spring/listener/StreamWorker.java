@@ -165,10 +165,13 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
   @Override
   public void close(Duration timeout) {
     closed = true;
-    if (deadLetters != null) {
-      deadLetters.close(timeout);
+    try {
+      if (deadLetters != null) {
+        deadLetters.close(timeout);
+      }
+    } finally {
+      consumer.close(timeout);
     }
-    consumer.close(timeout);
   }
 
   @Override

@@ -40,7 +40,16 @@ public final class MqObservations {
     Observation observation = startSend("mq.template", registry, carrier);
     IN_TEMPLATE.set(true);
     try {
-      return send.apply(carrier.get()).whenComplete((result, error) -> stop(observation, error));
+      CompletableFuture<SendResult> sent = send.apply(carrier.get());
+      // A callback on the future itself would receive its failure, and keep a flush from throwing.
+      CompletableFuture<Void> stopped =
+          CompletableFuture.allOf(sent)
+              .handle(
+                  (done, error) -> {
+                    stop(observation, error == null ? null : error.getCause());
+                    return null;
+                  });
+      return sent.thenCombine(stopped, (result, done) -> result);
     } finally {
       IN_TEMPLATE.set(false);
     }
