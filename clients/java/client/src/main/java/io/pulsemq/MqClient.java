@@ -12,6 +12,7 @@ import io.pulsemq.internal.ClientSettings;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Payloads;
+import io.pulsemq.internal.PlaintextToken;
 import io.pulsemq.internal.Require;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.queue.QueueConsumer;
@@ -21,6 +22,7 @@ import io.pulsemq.serialization.Serializer;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
@@ -170,6 +172,7 @@ public class MqClient implements AutoCloseable {
     private Interceptor interceptor = new Interceptor() {};
     private Serializer serializer = Serializer.json();
     private boolean portMapped;
+    private boolean allowPlaintextToken;
 
     private Builder(String brokers) {
       seeds = Address.parseSeeds(brokers);
@@ -243,6 +246,15 @@ public class MqClient implements AutoCloseable {
       return this;
     }
 
+    /**
+     * Sets whether a bearer token may be sent without TLS to a host other than loopback, for
+     * example through a service mesh that encrypts it. By default, that is an error.
+     */
+    public Builder allowPlaintextToken(boolean allow) {
+      allowPlaintextToken = allow;
+      return this;
+    }
+
     /** Adds an interceptor. Interceptors run in the order they were added. */
     public Builder interceptor(Interceptor added) {
       interceptor = interceptor.andThen(new GuardedInterceptor(added));
@@ -255,21 +267,32 @@ public class MqClient implements AutoCloseable {
       return this;
     }
 
-    /** Creates a client that connects on first use. */
+    /**
+     * Creates a client that connects on first use.
+     *
+     * @throws IllegalArgumentException if a bearer token would be sent unencrypted
+     */
     public MqClient build() {
-      return new MqClient(
-          new Cluster(
-              new ClientSettings(
-                  seeds.addresses(),
-                  portMapped,
-                  name,
-                  connectTimeout,
-                  requestTimeout,
-                  keepalive,
-                  tls,
-                  credentials,
-                  interceptor,
-                  new Payloads(serializer))));
+      var settings =
+          new ClientSettings(
+              seeds.addresses(),
+              portMapped,
+              name,
+              connectTimeout,
+              requestTimeout,
+              keepalive,
+              tls,
+              credentials,
+              allowPlaintextToken,
+              interceptor,
+              new Payloads(serializer));
+      for (Address seed : seeds.addresses()) {
+        Optional<String> objection = PlaintextToken.objection(settings, seed);
+        if (objection.isPresent()) {
+          throw new IllegalArgumentException(objection.get());
+        }
+      }
+      return new MqClient(new Cluster(settings));
     }
 
     /**

@@ -18,5 +18,6 @@ public record ClientSettings(
     Duration keepalive,
     @Nullable Supplier<SSLContext> tls,
     @Nullable Credentials credentials,
+    boolean allowPlaintextToken,
     Interceptor interceptor,
     Payloads payloads) {}

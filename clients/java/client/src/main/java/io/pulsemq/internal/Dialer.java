@@ -11,6 +11,7 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.Socket;
 import java.util.Objects;
+import java.util.Optional;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLParameters;
@@ -26,6 +27,10 @@ final class Dialer {
   private Dialer() {}
 
   static Connection dial(Address address, ClientSettings settings) {
+    Optional<String> objection = PlaintextToken.objection(settings, address);
+    if (objection.isPresent()) {
+      throw new MqException(Kind.REFUSED, objection.get());
+    }
     Deadline deadline = Deadline.after(settings.connectTimeout());
     Socket tcp = null;
     try {

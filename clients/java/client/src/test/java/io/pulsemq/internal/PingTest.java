@@ -18,7 +18,7 @@ class PingTest {
   @Test
   void idleConnectionsShareThePingsOfABusyOne() throws Exception {
     var settings =
-        new ClientSettings(List.of(), false, "", HOUR, HOUR, HOUR, null, null, null, null);
+        new ClientSettings(List.of(), false, "", HOUR, HOUR, HOUR, null, null, false, null, null);
     var pool = new ConnectionPool(settings);
     try (var fake = new FakeCluster()) {
       pool.advertise(1, Address.parse(fake.address(1)));

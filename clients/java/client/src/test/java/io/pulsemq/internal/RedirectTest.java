@@ -27,7 +27,8 @@ class RedirectTest {
   private final FakeCluster fake = new FakeCluster();
   private final List<Address> seeds = List.of(Address.parse(fake.address(1)));
   private final Cluster cluster =
-      new Cluster(new ClientSettings(seeds, false, "", HOUR, HOUR, HOUR, null, null, null, null));
+      new Cluster(
+          new ClientSettings(seeds, false, "", HOUR, HOUR, HOUR, null, null, false, null, null));
 
   @BeforeEach
   void connect() throws Exception {

@@ -25,7 +25,7 @@ class SuspectsTest {
   private final List<Address> seeds = List.of(Address.parse(fake.address(1)));
   private final ConnectionPool pool =
       new ConnectionPool(
-          new ClientSettings(seeds, false, "", HOUR, HOUR, HOUR, null, null, null, null));
+          new ClientSettings(seeds, false, "", HOUR, HOUR, HOUR, null, null, false, null, null));
   private final Metadata metadata = new Metadata(pool, new Declarations());
   private final Silence silence = metadata.silence;
   private final Suspects suspects = new Suspects(pool, metadata);

@@ -177,12 +177,14 @@ public record MqProperties(
    * @param username User name to authenticate with.
    * @param password Password to authenticate with.
    * @param tokenFile Path to a bearer token file, which is reread for each authentication.
+   * @param allowPlaintextToken Whether a token may be sent to another host without TLS.
    */
   public record Security(
       @Nullable Boolean enabled,
       @Nullable String username,
       @Nullable String password,
-      @Nullable String tokenFile) {
+      @Nullable String tokenFile,
+      boolean allowPlaintextToken) {
     @Override
     public String toString() {
       return "Security[enabled=" + enabled + ", username=" + username + "]";

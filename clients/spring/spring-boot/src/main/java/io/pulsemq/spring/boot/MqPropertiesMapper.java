@@ -29,6 +29,7 @@ final class MqPropertiesMapper {
     set("client-name", from.clientName() != null ? from.clientName() : applicationName, to::name);
     set("connect-timeout", from.connectTimeout(), to::connectTimeout);
     set("request-timeout", from.requestTimeout(), to::requestTimeout);
+    to.allowPlaintextToken(from.security().allowPlaintextToken());
     return to;
   }
 
