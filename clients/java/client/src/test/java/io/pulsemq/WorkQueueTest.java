@@ -80,16 +80,30 @@ class WorkQueueTest {
   }
 
   @Test
-  void aChangedRetryPolicyIsLoggedOrApplied() {
+  void aChangedRetryPolicyIsRejectedOrApplied() {
     var changed =
         new NewTopic(topic, 1)
             .with("queue.backoff.ms", "60000, 90000")
             .with("retention.bytes", "1024MiB");
-    awaitLog(
-        Admin.class.getName(), "not '60000, 90000'", () -> admin.createQueue(changed, topic));
+    assertThatThrownBy(() -> admin.createQueue(changed, topic))
+        .hasMessageContainingAll("TOPIC_EXISTS", "not '60000, 90000'");
     assertThat(changed.differencesFrom(admin.describeTopic(topic))).contains("retention.bytes");
     admin.createOrUpdateQueue(changed, topic);
     assertThat(changed.differencesFrom(admin.describeTopic(topic))).isEmpty();
+    admin.createQueue(changed, topic);
+  }
+
+  @Test
+  void anExistingTopicGetsADeadLetterTopicUnlessItDiffers() {
+    String plain = topic + "-plain";
+    admin.createTopic(plain, 1);
+    assertThatThrownBy(() -> admin.createOrUpdateQueue(new NewTopic(plain, 2), plain))
+        .hasMessageContainingAll("TOPIC_EXISTS", "partition count is 1, not 2");
+    admin.createQueue(new NewTopic(plain, 1).with("dead.letter.topic", ""), plain);
+    assertThat(admin.topics()).doesNotContain(plain + ".dead");
+    admin.createQueue(new NewTopic(plain, 1).with("dead.letter.topic", plain + ".own"), plain);
+    assertThat(admin.describeTopic(plain).settings())
+        .containsEntry("dead.letter.topic", plain + ".own");
   }
 
   @Test

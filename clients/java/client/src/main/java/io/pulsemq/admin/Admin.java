@@ -168,8 +168,9 @@ public class Admin {
    * dead-letter topic {@code NAME.dead}, which keeps messages for 30 days. A job gets 10 attempts,
    * with a backoff from 1 second to 1 hour. The topic's settings override these defaults.
    *
-   * <p>You can call this method at every startup. If the topic exists and differs from {@code
-   * topic}, it logs a warning and leaves the topic unchanged.
+   * <p>You can call this method at every startup. An existing topic gets a dead-letter topic if it
+   * has none. If a setting or count in {@code topic} differs from the existing one, the call fails
+   * with {@code TOPIC_EXISTS} and changes nothing.
    *
    * <p>A queue accepts only the groups that were created on it. To add one, call this method again
    * with that group, which needs the {@code manage} permission on the topic.
@@ -180,7 +181,8 @@ public class Admin {
 
   /**
    * Works like {@link #createQueue(NewTopic, String)}, and applies the given settings to an
-   * existing topic. That needs the {@code manage} permission if a setting differs.
+   * existing topic. That needs the {@code manage} permission if a setting differs. A different
+   * partition or replica count is still an error.
    */
   public void createOrUpdateQueue(NewTopic topic, String group) {
     new QueueCreation(cluster, this, topic, group, Map.of()).run(true);

@@ -21,19 +21,15 @@ record QueueCreation(
 
   void run(boolean update) {
     tolerate(Code.UNKNOWN_GROUP, this::requireQueueGroup);
-    // Look first, so that an existing queue needs no permission to create topics.
-    if (!tolerate(Code.UNKNOWN_TOPIC, () -> admin.describeTopic(topic.name()))) {
-      tolerate(Code.TOPIC_EXISTS, this::createTopics);
+    if (topic.name().equals(deadLetterTopic())) {
+      throw new IllegalArgumentException(
+          "topic '" + topic.name() + "' cannot be its own dead-letter topic");
     }
+    // Look first, so that an existing queue needs no permission to create topics.
+    boolean created = !exists(topic.name()) && tolerate(Code.TOPIC_EXISTS, this::createTopics);
     TopicInfo existing = admin.describeTopic(topic.name());
-    Map<String, String> changed = topic.changedSettings(existing);
-    if (update && !changed.isEmpty()) {
-      admin.alterTopic(topic.name(), changed);
-    } else if (!topic.differencesFrom(existing).isEmpty()) {
-      LOG.log(
-          Level.WARNING,
-          "queue '%s' already exists and was not changed: %s; createOrUpdateQueue applies settings"
-              .formatted(topic.name(), topic.differencesFrom(existing)));
+    if (!created) {
+      complete(existing, update);
     }
     if (!topic.settings().containsKey(GROUPS)
         && listWithGroup(existing).isPresent()
@@ -47,6 +43,53 @@ record QueueCreation(
     int partitions = existing.partitions();
     GroupStarter.start(
         cluster, group, topic.name(), admin.deadline(), () -> startedPartitions() >= partitions);
+  }
+
+  /** Compares an existing topic before it changes anything, and adds a dead-letter topic. */
+  private void complete(TopicInfo existing, boolean update) {
+    // A mirror gets its settings from its source.
+    boolean incomplete =
+        lacksDeadLetterTopic(existing)
+            && !deadLetterTopic().isEmpty()
+            && !"true".equals(existing.settings().get("mirror"));
+    Map<String, String> changed = topic.changedSettings(existing);
+    if (incomplete) {
+      changed.remove(DEAD_LETTER_TOPIC);
+    }
+    String differences = with(update ? Map.of() : changed).differencesFrom(existing);
+    if (!differences.isEmpty()) {
+      throw new MqException(
+          Code.TOPIC_EXISTS,
+          "topic '%s' already exists, and %s%s"
+              .formatted(
+                  topic.name(),
+                  differences,
+                  update || changed.isEmpty() ? "" : "; createOrUpdateQueue applies settings"));
+    }
+    if (!changed.isEmpty()) {
+      ensureDeadLetterTopic(changed.getOrDefault(DEAD_LETTER_TOPIC, ""), existing.replicas());
+      admin.alterTopic(topic.name(), changed);
+    }
+    if (incomplete) {
+      ensureDeadLetterTopic(deadLetterTopic(), existing.replicas());
+      admin.updateSetting(
+          topic.name(),
+          DEAD_LETTER_TOPIC,
+          current -> Optional.of(deadLetterTopic()).filter(name -> lacksDeadLetterTopic(current)));
+    }
+  }
+
+  /** Returns the name of the topic's dead-letter topic. It is empty if the caller wants none. */
+  private String deadLetterTopic() {
+    return topic.settings().getOrDefault(DEAD_LETTER_TOPIC, topic.name() + ".dead");
+  }
+
+  private static boolean lacksDeadLetterTopic(TopicInfo current) {
+    return current.settings().getOrDefault(DEAD_LETTER_TOPIC, "").isEmpty();
+  }
+
+  private boolean exists(String name) {
+    return tolerate(Code.UNKNOWN_TOPIC, () -> admin.describeTopic(name));
   }
 
   /** Returns the topic's queue.groups with the group added, or nothing if the group may start. */
@@ -71,11 +114,7 @@ record QueueCreation(
     Map<String, String> settings = new HashMap<>(topic.settings());
     settings.putIfAbsent("queue.max.deliveries", "10");
     settings.putIfAbsent("queue.backoff.ms", "1s,10s,1m,5m,15m,1h");
-    String dead = settings.getOrDefault(DEAD_LETTER_TOPIC, topic.name() + ".dead");
-    if (dead.equals(topic.name())) {
-      throw new IllegalArgumentException(
-          "topic '" + dead + "' cannot be its own dead-letter topic");
-    }
+    String dead = deadLetterTopic();
     // Validate first, so that a wrong setting leaves no dead-letter topic behind.
     settings.remove(DEAD_LETTER_TOPIC);
     admin.createTopic(with(settings), true);
@@ -99,6 +138,12 @@ record QueueCreation(
     admin.createTopic(with(settings));
   }
 
+  private void ensureDeadLetterTopic(String name, int replicas) {
+    if (!name.isEmpty() && !exists(name)) {
+      createDeadLetterTopic(name, replicas);
+    }
+  }
+
   private void createDeadLetterTopic(String name, int replicas) {
     var deadLetters = new NewTopic(name, 1, replicas, Map.of("retention.ms", "30d"));
     tolerate(Code.TOPIC_EXISTS, () -> admin.createTopic(deadLetters));
@@ -110,10 +155,8 @@ record QueueCreation(
       return;
     }
     String dead = changed.getOrDefault(DEAD_LETTER_TOPIC, "");
-    if (!dead.isEmpty()
-        && !dead.equals("@topic")
-        && !tolerate(Code.UNKNOWN_TOPIC, () -> admin.describeTopic(dead))) {
-      createDeadLetterTopic(dead, replicas);
+    if (!dead.equals("@topic")) {
+      ensureDeadLetterTopic(dead, replicas);
     }
     if (changed.containsKey("filter")) {
       // A new filter resets this setting.

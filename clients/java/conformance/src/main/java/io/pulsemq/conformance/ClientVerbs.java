@@ -55,9 +55,14 @@ record ClientVerbs(MqClient client) implements Adapter.Verbs {
       case "close" -> request.duration("timeout").ifPresentOrElse(client::close, client::close);
       case "create_topic" ->
           admin.createTopic(new NewTopic(topic, request.number("partitions").orElse(0), 0, config));
-      case "create_queue" ->
-          admin.createQueue(
-              new NewTopic(topic, request.number("partitions").orElse(0), 0, config), group);
+      case "create_queue" -> {
+        var queue = new NewTopic(topic, request.number("partitions").orElse(0), 0, config);
+        if (request.text("update").equals("true")) {
+          admin.createOrUpdateQueue(queue, group);
+        } else {
+          admin.createQueue(queue, group);
+        }
+      }
       case "request" -> {
         return request(request);
       }

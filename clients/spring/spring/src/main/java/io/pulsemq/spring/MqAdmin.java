@@ -23,9 +23,9 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.util.Assert;
 
 /**
- * Creates the application's declared topics and queues before listeners start. It never changes an
- * existing topic, but logs a warning if one differs from its declaration. It does apply the
- * declared settings of a queue group.
+ * Creates the application's declared topics and queues before listeners start. It logs a warning if
+ * an existing topic differs from its declaration, and fails if that topic is a queue's. It adds a
+ * queue's missing dead-letter topic, and applies the declared settings of a queue group.
  */
 public class MqAdmin implements SmartInitializingSingleton, DisposableBean {
   private static final Log LOG = LogFactory.getLog(MqAdmin.class);
