@@ -10,6 +10,7 @@ import io.pulsemq.internal.Address;
 import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Call;
 import io.pulsemq.internal.Cluster;
+import io.pulsemq.internal.Connection;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Declarations;
 import io.pulsemq.internal.Lane;
@@ -88,8 +89,9 @@ import java.util.stream.IntStream;
 /**
  * The admin API for topics and groups. All methods block.
  *
- * <p>Read requests are retried while a partition has no leader. A topic change is sent only once,
- * so it may have taken effect even if it fails with a retriable error.
+ * <p>Read requests are retried while a partition has no leader. If a broker is shutting down, a
+ * request goes to another one. Otherwise a topic change is sent only once, so it may have taken
+ * effect even if it fails with a retriable error.
  */
 public class Admin {
   private static final ByteBuffer FIRST_PAGE = ByteBuffer.allocate(0);
@@ -124,8 +126,7 @@ public class Admin {
 
   /** Returns the cluster ID and the addresses of its brokers. */
   public ClusterInfo describeCluster() {
-    return clusterInfo(
-        ask(() -> cluster.metadata().ask(TopicSelection.NAMES, List.of(), FIRST_PAGE)));
+    return clusterInfo(metadata(List.of()));
   }
 
   /**
@@ -321,12 +322,7 @@ public class Admin {
 
   private List<String> readGroups() {
     Set<String> names = new TreeSet<>();
-    List<MetadataTopic> topics =
-        ask(() ->
-                cluster
-                    .metadata()
-                    .ask(TopicSelection.NAMES, List.of(Cluster.GROUPS_TOPIC), FIRST_PAGE))
-            .topics();
+    List<MetadataTopic> topics = metadata(List.of(Cluster.GROUPS_TOPIC)).topics();
     for (long node : Leaders.of(topics)) {
       List<Coverage> pages = new ArrayList<>();
       ByteBuffer cursor = FIRST_PAGE;
@@ -491,7 +487,7 @@ public class Admin {
         epoch -> {
           var sent = request.withMetadataEpoch(epoch).withAllowDataLoss(allowDataLoss);
           var call = new Call<>(Command.ALTER_QUEUE, sent::write, AlterQueueResponse::read);
-          deadline().await(ask(cluster::anyChecked).call(call));
+          cluster.anyBroker(deadline()).change(call);
         });
   }
 
@@ -515,7 +511,7 @@ public class Admin {
             Command.DESCRIBE_QUEUE_CONFIG,
             new DescribeQueueConfigRequest(group)::write,
             DescribeQueueConfigResponse::read);
-    return ask(() -> cluster.callAny(call)).configs().stream()
+    return askAny(broker -> broker.call(call)).configs().stream()
         .collect(Collectors.toMap(QueueConfigEntry::key, QueueConfigEntry::value));
   }
 
@@ -628,7 +624,7 @@ public class Admin {
   DescribeTopicResponse describe(String name) {
     var request = new DescribeTopicRequest(name, Topic.NO_ID);
     var call = new Call<>(Command.DESCRIBE_TOPIC, request::write, DescribeTopicResponse::read);
-    return ask(() -> cluster.callAny(call));
+    return askAny(broker -> broker.call(call));
   }
 
   Deadline deadline() {
@@ -661,8 +657,12 @@ public class Admin {
   }
 
   private long metadataEpoch() {
-    return ask(() -> cluster.metadata().ask(TopicSelection.NAMES, List.of(), FIRST_PAGE))
-        .metadataEpoch();
+    return metadata(List.of()).metadataEpoch();
+  }
+
+  private MetadataResponse metadata(List<String> names) {
+    return askAny(
+        broker -> cluster.metadata().ask(broker, TopicSelection.NAMES, names, FIRST_PAGE));
   }
 
   private void alter(AlterTopicRequest request) {
@@ -692,7 +692,7 @@ public class Admin {
 
   private void change(String topic, Call<?> call) {
     try {
-      deadline().await(ask(cluster::anyChecked).call(call));
+      cluster.anyBroker(deadline()).change(call);
     } finally {
       cluster.metadata().forget(topic);
     }
@@ -715,21 +715,21 @@ public class Admin {
     }
   }
 
-  /** Asks once more when the connection ends. */
-  private <T> T ask(Supplier<CompletableFuture<T>> question) {
+  private <T> T askAny(Function<Connection, CompletableFuture<T>> request) {
+    return cluster.anyBroker(deadline()).read(request);
+  }
+
+  /** Asks once more if the connection ends. */
+  private <T> T askNode(long node, Call<T> call) {
     return deadline()
         .await(
-            question
-                .get()
+            cluster
+                .callNode(node, Lane.PRODUCE, call)
                 .exceptionallyCompose(
                     error ->
                         Loop.unwrap(error).kind() == Kind.CONNECTION
-                            ? question.get()
+                            ? cluster.callNode(node, Lane.PRODUCE, call)
                             : failedFuture(error)));
-  }
-
-  private <T> T askNode(long node, Call<T> call) {
-    return ask(() -> cluster.callNode(node, Lane.PRODUCE, call));
   }
 
   private <T> void askLeaders(
@@ -748,7 +748,7 @@ public class Admin {
 
   private Topic lookUp(String name) {
     cluster.declarations().beforeUse(name);
-    return ask(() -> cluster.metadata().refresh(name));
+    return askAny(broker -> cluster.metadata().refresh(name));
   }
 
   private List<MetadataResponse> topicPages(boolean complete) {
@@ -756,7 +756,7 @@ public class Admin {
     ByteBuffer cursor = FIRST_PAGE;
     do {
       ByteBuffer from = cursor;
-      pages.add(ask(() -> cluster.metadata().list(from, complete)));
+      pages.add(askAny(broker -> cluster.metadata().list(broker, from, complete)));
       cursor = pages.getLast().cursor();
     } while (cursor.hasRemaining());
     return pages;

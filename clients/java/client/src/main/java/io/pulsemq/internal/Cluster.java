@@ -146,9 +146,9 @@ public final class Cluster {
     return any().thenCompose(connection -> connection.call(call));
   }
 
-  /** Returns a connection whose broker is still there, for a change that can't be repeated. */
-  public CompletableFuture<Connection> anyChecked() {
-    return any().thenCompose(connection -> connection.ping().thenApply(response -> connection));
+  /** Starts an admin request that any broker can serve. */
+  public AnyBroker anyBroker(Deadline deadline) {
+    return new AnyBroker(pool, metadata, deadline);
   }
 
   /** Asks one broker. */

@@ -170,16 +170,18 @@ public final class Metadata {
     return pool.any().thenCompose(broker -> ask(broker, selection, names, cursor));
   }
 
-  CompletableFuture<MetadataResponse> ask(
+  /** Asks this broker for one page. */
+  public CompletableFuture<MetadataResponse> ask(
       Connection broker, int selection, List<String> names, ByteBuffer cursor) {
     return send(broker, new MetadataRequest(selection, names, List.of(), cursor, 0));
   }
 
-  /** Asks any broker for one page of all topics. A complete list needs a controller. */
-  public CompletableFuture<MetadataResponse> list(ByteBuffer cursor, boolean complete) {
+  /** Asks a broker for one page of all topics. A complete list needs a controller. */
+  public CompletableFuture<MetadataResponse> list(
+      Connection broker, ByteBuffer cursor, boolean complete) {
     var request =
         new MetadataRequest(TopicSelection.ALL, List.of(), List.of(), cursor, 0, complete);
-    return pool.any().thenCompose(broker -> send(broker, request));
+    return send(broker, request);
   }
 
   private CompletableFuture<MetadataResponse> send(Connection broker, MetadataRequest request) {
