@@ -35,7 +35,9 @@ public class MqException extends RuntimeException {
     /** The thread was interrupted. Its interrupt flag has been restored. */
     INTERRUPTED,
     /** The client received data that violates the protocol. */
-    PROTOCOL
+    PROTOCOL,
+    /** One of the application's callbacks threw an exception, which is the cause. */
+    CALLBACK
   }
 
   private static final Map<Integer, Code> CODES =

@@ -164,6 +164,23 @@ class ClientTest {
   }
 
   @Test
+  void aListenerThatFailsOnAssignmentEndsTheConsumer() {
+    fill(1, 2);
+    var failure = new IllegalStateException("the database is down");
+    var listener =
+        new RebalanceListener() {
+          @Override
+          public void onAssigned(GroupConsumer consumer, Set<Partition> partitions) {
+            throw failure;
+          }
+        };
+    GroupConsumer failed = client.newGroupConsumer(topic).topics(topic).listener(listener).build();
+    assertThatThrownBy(() -> failed.poll(1, PATIENCE)).cause().isSameAs(failure);
+    assertThatThrownBy(() -> failed.handleBatches(1, batch -> {})).cause().isSameAs(failure);
+    assertThat(read(client.groupConsumer(topic, topic), 2)).containsExactly("0", "1");
+  }
+
+  @Test
   void aRecordIsRedeliveredIfItsHandlerThrows() {
     fill(1, 3);
     try (GroupConsumer consumer = client.groupConsumer(topic, topic)) {

@@ -487,8 +487,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     }
 
     /**
-     * Sets the listener for partition assignments. If the listener throws, the exception is logged
-     * and the consumer continues.
+     * Sets the listener for partition assignments. An exception from {@code onAssigned} ends the
+     * consumer. Those from the other methods are logged.
      */
     public Builder listener(RebalanceListener listener) {
       this.listener = listener;

@@ -5,6 +5,7 @@ import io.pulsemq.Partition;
 import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Failures;
 import io.pulsemq.internal.Membership;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
@@ -145,13 +146,21 @@ final class Handover {
     }
   }
 
-  void tell(Set<Partition> partitions, BiConsumer<GroupConsumer, Set<Partition>> callback) {
-    if (!partitions.isEmpty()) {
-      try {
-        handout.withhold(() -> callback.accept(consumer, partitions));
-      } catch (Exception | Error e) {
-        LOG.log(Level.ERROR, "the rebalance listener of group " + consumer.group() + " failed", e);
-      }
+  /** Calls the listener. Returns the exception that it threw, which has been logged, if any. */
+  @Nullable Throwable tell(
+      Set<Partition> partitions, BiConsumer<GroupConsumer, Set<Partition>> callback) {
+    if (partitions.isEmpty()) {
+      return null;
+    }
+    try {
+      handout.withhold(() -> callback.accept(consumer, partitions));
+      return null;
+    } catch (Exception | Error e) {
+      Throwable failure = Failures.printable(e);
+      String text = "the rebalance listener of group " + consumer.group() + " failed";
+      LOG.log(Level.ERROR, text, failure);
+      return failure;
+    } finally {
       // An interrupt flag that the listener restored would end this thread.
       Thread.interrupted();
     }

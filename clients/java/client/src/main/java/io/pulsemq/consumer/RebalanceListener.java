@@ -10,7 +10,8 @@ import java.util.Set;
 public interface RebalanceListener {
   /**
    * Called when partitions are assigned, before any of their messages are returned. This is the
-   * place to seek or pause.
+   * place to seek or pause. If it throws, the consumer leaves its group without returning those
+   * messages, and every poll throws an exception with that cause.
    */
   default void onAssigned(GroupConsumer consumer, Set<Partition> partitions) {}
 

@@ -257,14 +257,21 @@ final class StreamMember implements Membership.Listener {
     Set<Partition> owned = offsets.where(progress -> true);
     TakeOvers.Result result = takeOvers.attempt(target, owned);
     if (!result.taken().isEmpty()) {
-      handout.withhold(
-          () -> handover.tell(begin(target, result.taken()), settings.listener()::onAssigned));
+      handout.withhold(() -> announce(begin(target, result.taken())));
       if (takeOvers.startMoves()) {
         // After a crash, a group without offsets would start at a later end and skip messages.
         commits.commit(each -> !owned.contains(each), Deadline.after(TakeOvers.PATIENCE));
       }
     }
     return result.pause();
+  }
+
+  /** Ends the member if the listener fails, because it may not have made its seeks. */
+  private void announce(Set<Partition> partitions) {
+    Throwable failure = handover.tell(partitions, settings.listener()::onAssigned);
+    if (failure != null) {
+      end(new MqException(Kind.CALLBACK, "onAssigned failed", failure));
+    }
   }
 
   private Set<Partition> begin(Assignment target, Map<Ownership, Cursor> taken) {

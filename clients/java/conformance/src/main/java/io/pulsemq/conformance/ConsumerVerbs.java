@@ -222,19 +222,19 @@ final class ConsumerVerbs {
   }
 
   private static final class Counts implements RebalanceListener {
-    private final boolean failing;
+    private final String callbacks;
     private final Duration assignDelay;
     private int assigned;
     private int revoked;
     private int lost;
 
     Counts(Request options) {
-      failing = options.text("callbacks").equals("throw");
+      callbacks = options.text("callbacks");
       assignDelay = options.duration("assign_delay").orElse(Duration.ZERO);
     }
 
     private void failIfAsked() {
-      if (failing) {
+      if (callbacks.startsWith("throw")) {
         throw new IllegalStateException("the callback failed");
       }
     }
@@ -245,7 +245,9 @@ final class ConsumerVerbs {
         assigned += partitions.size();
       }
       Deadline.after(assignDelay).sleep();
-      failIfAsked();
+      if (!callbacks.equals("throw_on_revoke")) {
+        failIfAsked();
+      }
     }
 
     @Override
