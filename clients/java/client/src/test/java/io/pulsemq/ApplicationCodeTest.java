@@ -79,12 +79,21 @@ class ApplicationCodeTest {
     logger.setFilter(line -> lines.add(line.getMessage()));
     try (Producer producer = client.producer(topic)) {
       producer.send(producer.toRecord("set").withHeader("mq-priority", "1").withPriority(1));
-      producer.send(producer.toRecord("one").withHeader("mq-id", "1"));
-      producer.send(producer.toRecord("two").withHeader("mq-id", "2"));
-      assertThat(lines).singleElement().asString().contains("mq-id", "withId");
+      producer.send(producer.toRecord("one").withHeader("mq-expires-at", "1"));
+      producer.send(producer.toRecord("two").withHeader("mq-expires-at", "2"));
+      assertThat(lines).singleElement().asString().contains("mq-expires-at", "withTtl");
     } finally {
       logger.setFilter(null);
     }
+  }
+
+  @Test
+  void anIdInAHeaderIsRejectedButAMessageWithOneCanBeCopied() {
+    ProducerRecord record = ProducerRecord.of(topic, "one").withId("1");
+    assertThatThrownBy(() -> record.withHeader("mq-id", "1")).hasMessageContaining("withId");
+    client.producer(topic).send(record).join();
+    ConsumerRecord received = client.consumer(topic, Position.EARLIEST).iterator().next();
+    assertThat(ProducerRecord.copyOf(topic, received).headers()).isEmpty();
   }
 
   static class Unclosed {

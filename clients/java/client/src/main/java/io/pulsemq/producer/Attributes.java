@@ -78,7 +78,6 @@ record Attributes(
     for (String header : ignoredHeaders) {
       String method =
           switch (header) {
-            case "mq-id" -> id.isEmpty() ? "withId" : null;
             case "mq-expires-at" -> expiresAt == 0 && ttl == 0 ? "withTtl or withExpiresAt" : null;
             case "mq-priority" -> priority == 0 ? "withPriority" : null;
             default -> null;

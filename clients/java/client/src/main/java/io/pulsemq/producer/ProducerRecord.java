@@ -137,14 +137,19 @@ public final class ProducerRecord {
   /**
    * Returns a copy with one more header.
    *
-   * <p>The prefix {@code mq-} is reserved. Headers that a consumed message can have, such as {@code
-   * mq-id}, are dropped so that you can forward it, and the producer warns about the first dropped
-   * ID, expiration or priority. Any other name with that prefix is rejected.
+   * <p>The prefix {@code mq-} is reserved. A consumed message's expiration, priority and
+   * dead-letter headers are dropped, and the producer warns about the first dropped expiration or
+   * priority. Any other name with that prefix is rejected, including {@code mq-id}. To forward a
+   * consumed message, use {@link #copyOf}.
    */
   public ProducerRecord withHeader(String name, byte @Nullable [] value) {
     if (name.equals("mq-delay") || name.equals("mq-deliver-at")) {
       throw new IllegalArgumentException(
           "header '" + name + "' is reserved: call withDelay or withDeliverAt instead");
+    }
+    if (name.equals("mq-id")) {
+      throw new IllegalArgumentException(
+          "header 'mq-id' is reserved: call withId instead, or copyOf to forward a message");
     }
     if (LEFT_OUT.contains(name)) {
       return with(attributes.ignoring(name));

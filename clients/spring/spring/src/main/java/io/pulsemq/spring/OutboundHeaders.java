@@ -73,7 +73,7 @@ final class OutboundHeaders {
 
   /**
    * Returns whether the starter interprets the header. Consumers receive mq-id, mq-expires-at and
-   * mq-priority as bytes, so those values are left to the record, which drops them with a warning.
+   * mq-priority as bytes, so those values are left to the record, which rejects or drops them.
    */
   private static boolean setsAttribute(String name, @Nullable Object value) {
     return switch (name) {

@@ -47,6 +47,7 @@ class TemplateTest extends BrokerFixture {
         List.of(
             Map.of("mq-dealy", "x"),
             Map.of("mq_dealy", 1),
+            Map.of("mq-id", new byte[] {'1'}),
             Map.of("mq-delay", "soon"),
             Map.of(MqHeaders.DELAY, 1, MqHeaders.DELIVER_AT, 1));
     invalid.forEach(
@@ -59,7 +60,7 @@ class TemplateTest extends BrokerFixture {
   @Test
   void headersCopiedFromARecordAreNotHonored() {
     Map<String, Object> copied = new HashMap<>();
-    for (String name : List.of("mq-id", "mq-expires-at", "mq-priority", "mq-attempts")) {
+    for (String name : List.of("mq-expires-at", "mq-priority", "mq-attempts")) {
       copied.put(name, new byte[] {'1'});
     }
     assertThat(sent(copied)).isEmpty();
