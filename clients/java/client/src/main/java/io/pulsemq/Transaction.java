@@ -97,7 +97,9 @@ public class Transaction {
   /**
    * Acknowledges a job if the transaction commits. Call this before anything that can fail.
    *
-   * <p>After an abort the job is unsettled. The worker's {@code handle} and iterator then nack it,
+   * <p>A nack, reject, release or snooze of the job takes effect, and aborts the transaction.
+   *
+   * <p>Other aborts leave it unsettled. The worker's {@code handle} and iterator then nack it,
    * unless you settle it yourself or pass it to another transaction.
    */
   public void ack(QueueMessage job) {
@@ -133,6 +135,9 @@ public class Transaction {
       // A background task may swallow the exception.
       LOG.log(Level.WARNING, "a send or ack is not part of its transaction, which has ended");
       throw new IllegalStateException("the transaction has ended: use it only inside its function");
+    }
+    if (firstFailure == null) {
+      firstFailure = jobs.declined();
     }
     try {
       step.run();
@@ -184,6 +189,7 @@ public class Transaction {
       if (firstFailure != null) {
         throw firstFailure;
       }
+      jobs.beginCommit();
       commit();
     } catch (OutcomeUnknownException e) {
       end(e, true);

@@ -87,18 +87,20 @@ class TransactionTest {
   }
 
   @Test
-  void nackOfAnAcknowledgedJobFailsAndIsLogged() throws Exception {
-    client.admin().createTopic(topic, 1);
+  void nackOfAnAcknowledgedJobAbortsItsTransaction() {
+    client.admin().createTopic(new NewTopic(topic, 1).with("queue.backoff.ms", "1"));
     client.producer(topic).send("job").join();
-    var job = client.queueConsumer(topic, topic).poll(1, Duration.ofMinutes(2)).get(0);
-    try (var warnings = new Warnings()) {
-      client.transact(
-          tx -> {
-            tx.ack(job);
-            assertThat(job.reject("invalid")).isCompletedExceptionally();
-          });
-      warnings.await("will not be retried or rejected");
-    }
+    var worker = client.queueConsumer(topic, topic);
+    var job = worker.poll(1, Duration.ofMinutes(2)).get(0);
+    Transaction.Body<RuntimeException> body =
+        tx -> {
+          tx.ack(job);
+          job.nack().join();
+        };
+    assertThatThrownBy(() -> client.transact(body))
+        .isInstanceOf(TransactionAbortedException.class)
+        .hasMessageContaining("INVALID_TRANSACTION_STATE");
+    assertThat(worker.poll(1, Duration.ofMinutes(2)).get(0).attempt()).isEqualTo(2);
   }
 
   @Test

@@ -168,14 +168,10 @@ final class Inbox {
   synchronized CompletableFuture<Void> settle(
       QueueMessage message, int outcome, Duration delay, String reason, boolean deferrable) {
     if (message.transaction != null) {
-      if (outcome != Settlement.ACK) {
-        LOG.log(
-            Level.WARNING,
-            "{0} will not be retried or rejected if its open transaction commits:"
-                + " to abort that, throw an exception",
-            message);
+      if (outcome == Settlement.ACK || !message.transaction.decline(message)) {
+        return failedFuture(inTransaction(message));
       }
-      return failedFuture(inTransaction(message));
+      message.transaction = null;
     }
     if (message.outcome == null) {
       long offset = message.record().offset();
@@ -251,7 +247,11 @@ final class Inbox {
   }
 
   /** The failure is null if the transaction committed. */
-  synchronized void transactionEnded(QueueMessage message, @Nullable Throwable failure) {
+  synchronized void transactionEnded(
+      QueueMessage message, TransactionJobs transaction, @Nullable Throwable failure) {
+    if (message.transaction != transaction) {
+      return; // The application has given the job another outcome.
+    }
     message.transaction = null;
     message.held = false;
     if (failure == null) {

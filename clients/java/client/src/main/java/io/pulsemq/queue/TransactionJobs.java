@@ -1,9 +1,11 @@
 package io.pulsemq.queue;
 
+import io.pulsemq.MqException;
 import io.pulsemq.internal.Call;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Require;
 import io.pulsemq.internal.TransactionWrite;
+import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.SettleRequest;
 import io.pulsemq.protocol.SettleResponse;
@@ -25,6 +27,10 @@ public final class TransactionJobs {
   private final Cluster cluster;
   private final Map<Settler, List<QueueMessage>> jobs = new HashMap<>();
 
+  // This object's monitor guards these two. No other lock is taken under it.
+  private @Nullable MqException declined;
+  private boolean committing;
+
   /** Creates an empty set of jobs. */
   public TransactionJobs(Cluster cluster) {
     this.cluster = cluster;
@@ -41,6 +47,30 @@ public final class TransactionJobs {
       jobs.computeIfAbsent(job.settler, key -> new ArrayList<>()).add(job);
     }
     Require.sameClient(cluster, job.settler.context.cluster());
+  }
+
+  /** Fails the transaction because a job gets another outcome. Returns false if it is too late. */
+  synchronized boolean decline(QueueMessage job) {
+    if (!committing && declined == null) {
+      declined =
+          new MqException(
+              Code.INVALID_TRANSACTION_STATE,
+              job + " was nacked, rejected, released or snoozed after the transaction acked it");
+    }
+    return !committing;
+  }
+
+  /** Returns why the transaction must abort, if a job got another outcome. */
+  public synchronized @Nullable MqException declined() {
+    return declined;
+  }
+
+  /** Throws if a job got another outcome. From now on, none can. */
+  public synchronized void beginCommit() {
+    if (declined != null) {
+      throw declined;
+    }
+    committing = true;
   }
 
   /** Returns the requests that make the broker hold the jobs until the transaction ends. */
@@ -90,6 +120,8 @@ public final class TransactionJobs {
 
   /** Settles the jobs if the failure is null, and otherwise ends their reservation. */
   public void ended(@Nullable Throwable failure) {
-    jobs.values().forEach(held -> held.forEach(job -> job.inbox.transactionEnded(job, failure)));
+    for (List<QueueMessage> held : jobs.values()) {
+      held.forEach(job -> job.inbox.transactionEnded(job, this, failure));
+    }
   }
 }

@@ -17,7 +17,8 @@ public interface Acknowledgment {
   /**
    * Acknowledges the message if a PulseMQ transaction commits. Call this within the listener, at
    * the start of the transaction's function. If the transaction aborts, the listener has failed,
-   * even if it catches the exception. This handle's other methods throw until the transaction ends.
+   * even if it catches the exception. A queue listener's nack, reject or snooze aborts the
+   * transaction. Any other call of this handle throws until the transaction ends.
    */
   default void acknowledgeIn(Transaction tx) {
     throw new UnsupportedOperationException("acknowledgeIn");

@@ -81,7 +81,7 @@ class TransactionTest extends BrokerFixture {
   }
 
   @Test
-  void jobCanBeRejectedOnlyAfterItsTransaction() {
+  void rejectingAJobAbortsItsTransaction() {
     listen(
         new Object() {
           @MqListener(topic = "${t}", queue = true)
@@ -90,15 +90,14 @@ class TransactionTest extends BrokerFixture {
               client.transact(
                   tx -> {
                     ack.acknowledgeIn(tx);
-                    ack.reject("too early");
+                    ack.reject("invalid");
                   });
-            } catch (IllegalStateException e) {
-              ack.reject("after the abort");
+            } catch (TransactionAbortedException e) {
               seen.add(e.getMessage());
             }
           }
         });
-    assertThat(take(1).get(0)).asString().contains("an open transaction has acknowledged");
+    assertThat(take(1).get(0)).asString().contains("INVALID_TRANSACTION_STATE");
     assertThat(deadLetter().text()).isEqualTo("a");
   }
 

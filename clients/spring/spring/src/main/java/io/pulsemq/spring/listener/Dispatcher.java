@@ -226,6 +226,13 @@ final class Dispatcher {
               + " transaction by throwing an exception, and call this method afterward");
     }
 
+    /** Another outcome aborts a job's transaction. On the listener's thread, it can't be late. */
+    private void requireAbortable() {
+      if (!endpoint.queue() || caller != Thread.currentThread()) {
+        requireNoOpenTransaction();
+      }
+    }
+
     private void requireUnacknowledged() {
       Assert.state(
           !deliveries.stream().allMatch(OpenDelivery::isAcknowledged),
@@ -275,7 +282,7 @@ final class Dispatcher {
 
     @Override
     public void snooze(Duration delay) {
-      requireNoOpenTransaction();
+      requireAbortable();
       requireUnacknowledged();
       deliveries.forEach(delivery -> delivery.snooze(delay));
     }
@@ -284,7 +291,7 @@ final class Dispatcher {
       Assert.state(
           endpoint.queue() || caller == Thread.currentThread(),
           "in a consumer group, nack and reject must be called within the listener");
-      requireNoOpenTransaction();
+      requireAbortable();
       for (OpenDelivery delivery : deliveries) {
         if (delivery.claim()) {
           outcome.accept(delivery);
