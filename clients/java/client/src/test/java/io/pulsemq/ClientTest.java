@@ -12,6 +12,7 @@ import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.PartitionConsumer;
 import io.pulsemq.consumer.RebalanceListener;
+import io.pulsemq.internal.Deadline;
 import io.pulsemq.otel.OpenTelemetryInterceptor;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.producer.ProducerRecord;
@@ -146,6 +147,19 @@ class ClientTest {
     PartitionConsumer consumer = client.newConsumer().bufferBytes(1000).push(push).build();
     consumer.assign(client.admin().partitions(topic), Position.EARLIEST);
     assertThat(read(consumer, 800)).doesNotHaveDuplicates();
+    assertThat(consumer.lag()).isZero();
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void theLagOfAnEmptyTopicBecomesKnown(boolean push) {
+    fill(2, 0);
+    PartitionConsumer consumer = client.newConsumer().push(push).build();
+    consumer.assign(client.admin().partitions(topic), Position.EARLIEST);
+    var deadline = Deadline.after(PATIENCE);
+    while (consumer.lag() < 0 && !deadline.passed()) {
+      consumer.poll(1, Duration.ofMillis(10));
+    }
     assertThat(consumer.lag()).isZero();
   }
 

@@ -53,6 +53,9 @@ final class Cursor {
   /** How long handlers have run on this partition since they last ended its turn. */
   long handledNanos;
 
+  /** Whether the high watermark has been requested, to compute the lag. */
+  boolean lookingUpEnd;
+
   long bytes;
   long highWatermark = -1;
   int checksumFailures;

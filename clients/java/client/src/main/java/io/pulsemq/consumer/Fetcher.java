@@ -156,11 +156,32 @@ final class Fetcher {
     return cursor;
   }
 
+  /** Returns -1 if the position or the end of a partition is unknown. */
   synchronized long lag() {
-    return cursors.values().stream()
-        .filter(cursor -> cursor.position.offset() >= 0)
-        .mapToLong(cursor -> Math.max(0, cursor.highWatermark - cursor.position.offset()))
-        .sum();
+    long lag = 0;
+    boolean known = true;
+    for (Cursor cursor : cursors.values()) {
+      if (cursor.highWatermark < 0 && (settings.push() || cursor.paused)) {
+        lookUpEnd(cursor);
+      }
+      known &= cursor.highWatermark >= 0 && cursor.position.offset() >= 0;
+      lag += Math.max(0, cursor.highWatermark - cursor.position.offset());
+    }
+    return known ? lag : -1;
+  }
+
+  /** Finds the end of a partition that may get no response, because it is idle or paused. */
+  private void lookUpEnd(Cursor cursor) {
+    if (!cursor.lookingUpEnd) {
+      cursor.lookingUpEnd = true;
+      loop.when(
+          cluster.offset(cursor.partition, Position.LATEST),
+          end -> cursor.highWatermark = Math.max(cursor.highWatermark, end),
+          failure ->
+              loop.after(
+                  cluster.metadata().recover(cursor.partition, failure, cursor.backoff),
+                  () -> cursor.lookingUpEnd = false));
+    }
   }
 
   /** Ignores paused partitions, which don't retry and so never learn that a fault has ended. */

@@ -341,9 +341,12 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     return handout.holdsRevoked();
   }
 
-  /** Returns the number of messages not yet polled, as of the brokers' latest responses. */
+  /**
+   * Returns the number of messages not yet polled, as of the brokers' latest responses. It is -1
+   * until the consumer has joined its group and every assigned partition has responded.
+   */
   public long lag() {
-    return fetcher.lag();
+    return member.lag();
   }
 
   /** Returns a temporary error that still stops the consumer or one of its partitions, if any. */

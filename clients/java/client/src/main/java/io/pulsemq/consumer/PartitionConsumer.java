@@ -68,7 +68,10 @@ public class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseabl
     fetcher.pause(partition, false);
   }
 
-  /** Returns the number of messages not yet polled, as of the brokers' latest responses. */
+  /**
+   * Returns the number of messages not yet polled, as of the brokers' latest responses. It is -1
+   * until every partition has responded.
+   */
   public long lag() {
     return fetcher.lag();
   }

@@ -144,6 +144,17 @@ final class StreamMember implements Membership.Listener {
     wake();
   }
 
+  /** Returns -1 unless the member is reading all of its assignment. */
+  long lag() {
+    synchronized (fetcher) {
+      boolean reading =
+          assignment != null
+              && assignment.partitions().stream()
+                  .allMatch(each -> fetcher.partitions().contains(each.partition()));
+      return reading ? fetcher.lag() : -1;
+    }
+  }
+
   Optional<MqException> temporaryFailure() {
     return Optional.ofNullable(membership)
         .map(Membership::temporaryFailure)

@@ -100,6 +100,19 @@ class MemberTest {
   }
 
   @Test
+  void theLagIsUnknownUntilEachPartitionResponds() throws Exception {
+    GroupConsumer consumer = builder.build();
+    assertThat(consumer.lag()).isEqualTo(-1);
+    assign();
+    var fetch = fake.next(Command.FETCH);
+    assertThat(consumer.lag()).isEqualTo(-1);
+    fetch.fail(new Failure(Code.OVERLOADED.number, ""));
+    deliver(2, 2);
+    consumer.poll(1, HOUR);
+    assertThat(consumer.lag()).isOne();
+  }
+
+  @Test
   void recordsThatArePutBackAreNeitherCommittedNorFetchedAgain() throws Exception {
     GroupConsumer consumer = builder.build();
     assign();

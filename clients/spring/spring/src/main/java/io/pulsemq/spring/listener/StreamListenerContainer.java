@@ -32,8 +32,12 @@ public final class StreamListenerContainer extends MqListenerContainer {
         .collect(Collectors.toSet());
   }
 
-  /** Returns the number of messages in the assigned partitions that have not been polled yet. */
+  /**
+   * Returns the number of messages in the assigned partitions that have not been polled yet, or -1
+   * if that is unknown, as it is until the consumers have joined.
+   */
   public long getLag() {
-    return workers.stream().mapToLong(worker -> worker.consumer.lag()).sum();
+    var lags = workers.stream().mapToLong(worker -> worker.consumer.lag()).summaryStatistics();
+    return lags.getCount() == 0 || lags.getMin() < 0 ? -1 : lags.getSum();
   }
 }

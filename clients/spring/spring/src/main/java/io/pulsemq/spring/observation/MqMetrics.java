@@ -48,10 +48,15 @@ public class MqMetrics implements MeterBinder {
         .tag("listener", id)
         .register(meters);
     if (container instanceof StreamListenerContainer stream) {
-      Gauge.builder("mq.listener.lag", stream, StreamListenerContainer::getLag)
+      Gauge.builder("mq.listener.lag", stream, MqMetrics::lag)
           .description("Messages in the assigned partitions that have not been polled yet")
           .tag("listener", id)
           .register(meters);
     }
+  }
+
+  private static double lag(StreamListenerContainer container) {
+    long lag = container.getLag();
+    return lag < 0 ? Double.NaN : lag;
   }
 }

@@ -1,6 +1,7 @@
 package io.pulsemq.samples.orders;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.micrometer.core.instrument.MeterRegistry;
 import io.pulsemq.MqClient;
@@ -10,6 +11,7 @@ import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.spring.test.AutoConfigureTestBroker;
 import io.pulsemq.test.TestApplication;
 import io.pulsemq.test.TestBroker;
+import java.time.Duration;
 import java.util.HashSet;
 import java.util.Iterator;
 import java.util.List;
@@ -71,8 +73,7 @@ class OrdersApplicationTest {
     orders.place(new Order("o-1", "customer-7", 1250)).join();
     assertThat(health.healthForPath("mq").getStatus()).isEqualTo(Status.UP);
     assertThat(meters.get("mq.template").timer().count()).isPositive();
-    assertThat(
-            meters.get("mq.listener.lag").tag("listener", "paymentService.process").gauge().value())
-        .isZero();
+    var lag = meters.get("mq.listener.lag").tag("listener", "paymentService.process").gauge();
+    await().atMost(Duration.ofMinutes(2)).until(() -> lag.value() == 0);
   }
 }
