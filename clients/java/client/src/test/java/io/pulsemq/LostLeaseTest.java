@@ -2,9 +2,14 @@ package io.pulsemq;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.pulsemq.internal.Cluster;
+import io.pulsemq.internal.Lane;
+import io.pulsemq.queue.JobCall;
 import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.queue.QueueMessage;
+import java.io.IOException;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.Test;
@@ -44,6 +49,34 @@ class LostLeaseTest extends GroupFixture {
         };
     start(() -> worker.handle(handler));
     assertThat(acked).succeedsWithin(TIMEOUT).as("finished without an interrupt").isEqualTo(true);
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void aReconnectReclaimsTheLastLease(boolean inHandler) throws Exception {
+    QueueConsumer worker =
+        worker()
+            .concurrency(2)
+            .ackTimeout(Duration.ofHours(1))
+            .handleTimeout(Duration.ofMillis(1))
+            .build();
+    QueueMessage job = worker.poll(1, TIMEOUT).get(0);
+    if (inHandler) {
+      JobCall.run(List.of(job), () -> reconnectWhileOverdue(worker, job));
+    } else {
+      reconnectWhileOverdue(worker, job);
+    }
+  }
+
+  private Void reconnectWhileOverdue(QueueConsumer worker, QueueMessage job) throws Exception {
+    warnings.await(WARNING + "it outlasted the handleTimeout");
+    var field = MqClient.class.getDeclaredField("cluster");
+    field.setAccessible(true);
+    var route = ((Cluster) field.get(client)).leader(job.record().partition(), Lane.CONSUME).get();
+    route.connection().close(new IOException("the test cut the connection"));
+    send(0, "next");
+    assertThat(worker.poll(1, TIMEOUT).get(0).text()).isEqualTo("next");
+    return job.ack().get();
   }
 
   @Test

@@ -43,7 +43,7 @@ final class Inbox {
   /** The threads that wait in a poll. They are parked, because the monitor is notified often. */
   private final Deque<Thread> pollers = new ArrayDeque<>();
 
-  /** Handlers' jobs that have outlasted the handle timeout, until their last lease runs out. */
+  /** The jobs that have outlasted the handle timeout, until their last lease runs out. */
   private final Set<QueueMessage> expiring = new HashSet<>();
 
   /** The calls that the handle timeout has interrupted. Each keeps its slot until it ends. */
@@ -322,7 +322,9 @@ final class Inbox {
 
   /** After a new connection: asks for the leases that ended with the old one. */
   void reclaim(Settler settler) {
-    for (QueueMessage message : held().filter(each -> each.settler == settler).toList()) {
+    reclaimLastLeases(settler);
+    var renewable = Stream.concat(working.stream(), waiting.stream());
+    for (QueueMessage message : renewable.filter(each -> each.settler == settler).toList()) {
       extend(message, message.lease)
           .exceptionally(
               lost -> {
@@ -331,6 +333,15 @@ final class Inbox {
                 }
                 return null;
               });
+    }
+  }
+
+  /** An overdue job gets only the rest of its last lease, or reconnects would keep it forever. */
+  private void reclaimLastLeases(Settler settler) {
+    for (QueueMessage message : expiring) {
+      if (message.settler == settler && !message.held) {
+        extendPastInterrupt(message);
+      }
     }
   }
 
@@ -387,7 +398,10 @@ final class Inbox {
       if (message.interruptAt.passed()) {
         each.remove();
         interrupt(message);
-      } else if (message.renewAt.passed() && !message.held && !message.settler.disconnected) {
+      } else if (message.call != null
+          && message.renewAt.passed()
+          && !message.held
+          && !message.settler.disconnected) {
         extendPastInterrupt(message);
       }
     }
@@ -404,9 +418,7 @@ final class Inbox {
   private void timeOut(QueueMessage message) {
     warnOfLoss(message, "it outlasted the handleTimeout of " + settings.handleTimeout());
     message.timedOut = true;
-    if (message.call != null) {
-      expiring.add(message);
-    }
+    expiring.add(message);
   }
 
   private void interrupt(QueueMessage message) {
@@ -431,6 +443,7 @@ final class Inbox {
   }
 
   void extendRunning(Settler settler) {
+    reclaimLastLeases(settler);
     for (QueueMessage message : working) {
       if (message.settler == settler && !message.held) {
         extend(message, message.lease);
@@ -444,7 +457,7 @@ final class Inbox {
   }
 
   Stream<QueueMessage> held() {
-    return Stream.concat(working.stream(), waiting.stream());
+    return Stream.concat(running(), waiting.stream());
   }
 
   /**
