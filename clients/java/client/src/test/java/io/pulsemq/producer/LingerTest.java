@@ -1,6 +1,7 @@
 package io.pulsemq.producer;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.pulsemq.MqClient;
 import io.pulsemq.internal.FakeCluster;
@@ -147,7 +148,7 @@ class LingerTest {
       // Requests that end with their connection no longer count as in flight.
       cluster.on(Command.PRODUCE, request -> request.respond(STORED::write));
       open.get(0).socket().close();
-      flushed.join();
+      assertThatThrownBy(flushed::join).hasMessageContaining("1 send has failed");
       send(producer, 7).join();
     }
   }
