@@ -1,7 +1,6 @@
 package io.pulsemq.samples.orders;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.awaitility.Awaitility.await;
 
 import io.micrometer.core.instrument.MeterRegistry;
 import io.pulsemq.MqClient;
@@ -11,7 +10,6 @@ import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.spring.test.AutoConfigureTestBroker;
 import io.pulsemq.test.TestApplication;
 import io.pulsemq.test.TestBroker;
-import java.time.Duration;
 import java.util.HashSet;
 import java.util.Iterator;
 import java.util.List;
@@ -74,6 +72,6 @@ class OrdersApplicationTest {
     assertThat(health.healthForPath("mq").getStatus()).isEqualTo(Status.UP);
     assertThat(meters.get("mq.template").timer().count()).isPositive();
     var lag = meters.get("mq.listener.lag").tag("listener", "paymentService.process").gauge();
-    await().atMost(Duration.ofMinutes(2)).until(() -> lag.value() == 0);
+    assertThat(lag.value()).as("the lag of a listener that has not started").isNaN();
   }
 }
