@@ -94,6 +94,13 @@ class WorkQueueTest {
   }
 
   @Test
+  void aBackoffThatRepeatsItsLastStepIsNoDifference() {
+    var repeating = new NewTopic(topic + "-2", 1).with("queue.backoff.ms", "1s,5s,5000");
+    admin.createQueue(repeating, repeating.name());
+    assertThat(repeating.differencesFrom(admin.describeTopic(repeating.name()))).isEmpty();
+  }
+
+  @Test
   void anExistingTopicGetsADeadLetterTopicUnlessItDiffers() {
     String plain = topic + "-plain";
     admin.createTopic(plain, 1);

@@ -1,7 +1,9 @@
 package io.pulsemq.admin;
 
 import io.pulsemq.internal.Require;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.StringJoiner;
@@ -79,7 +81,7 @@ public record NewTopic(String name, int partitions, int replicas, Map<String, St
       return value;
     }
     Map<String, Long> units = size ? BYTES : MILLISECONDS;
-    var text = new StringJoiner(",");
+    List<String> steps = new ArrayList<>();
     for (String item : value.toLowerCase(Locale.ROOT).replaceAll("i?b$", "").split(",")) {
       long sum =
           QUANTITY
@@ -87,8 +89,12 @@ public record NewTopic(String name, int partitions, int replicas, Map<String, St
               .results()
               .mapToLong(m -> Long.parseLong(m.group(1)) * units.getOrDefault(m.group(2), -1L))
               .sum();
-      text.add(QUANTITY.matcher(item).replaceAll("").trim() + sum);
+      steps.add(QUANTITY.matcher(item).replaceAll("").trim() + sum);
     }
-    return text.toString();
+    // A backoff's last step repeats anyway, so the broker reports "1s,5s,5s" as "1s,5s".
+    while (steps.size() > 1 && steps.getLast().equals(steps.get(steps.size() - 2))) {
+      steps.removeLast();
+    }
+    return String.join(",", steps);
   }
 }
