@@ -2,6 +2,7 @@ package io.pulsemq.consumer;
 
 import io.pulsemq.MqException;
 import io.pulsemq.Partition;
+import io.pulsemq.Position;
 import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
@@ -143,6 +144,17 @@ final class Handover {
       offsets.released = true;
       offsets.owned().values().forEach(progress -> progress.lost |= hasRevokeCallback);
       handout.calls.cancel(partition -> true);
+    }
+    if (!settings.autoMark() && settings.start() == Position.LATEST) {
+      Set<Partition> unstored = offsets.where(each -> each.fromStart && each.committed < 0);
+      if (!unstored.isEmpty()) {
+        LOG.log(
+            Level.WARNING,
+            "group {0} has no committed offset for {1}, so its next consumer starts at the latest"
+                + " message and skips those that arrive until then",
+            consumer.group(),
+            unstored);
+      }
     }
   }
 
