@@ -10,6 +10,7 @@ import io.pulsemq.producer.SendException;
 import io.pulsemq.producer.SendResult;
 import io.pulsemq.test.TestBroker;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
 /** A flush or close reports, once, the failed sends whose errors nobody has received. */
@@ -30,7 +31,8 @@ class FlushTest extends GroupFixture {
     var joinedLate = producer.send("joined after it failed");
     await(joinedLate::isDone);
     assertThatThrownBy(joinedLate::join).hasCauseInstanceOf(SendException.class);
-    assertReports(2, producer::flush);
+    producer.send("dropped with a timeout").orTimeout(1, TimeUnit.HOURS);
+    assertReports(3, producer::flush);
     producer.flush();
     producer.send("dropped");
     assertReports(1, producer::close);

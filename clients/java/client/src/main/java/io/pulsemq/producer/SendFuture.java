@@ -8,6 +8,7 @@ import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
@@ -27,6 +28,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class SendFuture<T> extends OrderedFuture<T> {
   private static final Logger LOG = ClientLogger.of(Producer.class);
+  private static final Exception TIMER_CANCELED = new CompletionException(null);
 
   // A failing send and its receiver each set their field and then read the other, so one sees both.
   private volatile boolean received;
@@ -125,6 +127,25 @@ final class SendFuture<T> extends OrderedFuture<T> {
       receive();
     }
     return failed;
+  }
+
+  @Override
+  public CompletableFuture<T> orTimeout(long timeout, TimeUnit unit) {
+    return onTimeout(timeout, unit, () -> completeExceptionally(new TimeoutException()));
+  }
+
+  @Override
+  public CompletableFuture<T> completeOnTimeout(T value, long timeout, TimeUnit unit) {
+    return onTimeout(timeout, unit, () -> complete(value));
+  }
+
+  /** The inherited timers call {@link #whenComplete}, which would receive the failure. */
+  private CompletableFuture<T> onTimeout(long timeout, TimeUnit unit, Runnable action) {
+    var timer = new CompletableFuture<Void>();
+    timer.thenRun(action);
+    super.whenComplete((value, failure) -> timer.completeExceptionally(TIMER_CANCELED));
+    timer.completeOnTimeout(null, timeout, unit);
+    return this;
   }
 
   @Override
