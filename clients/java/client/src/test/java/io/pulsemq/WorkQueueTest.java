@@ -95,7 +95,7 @@ class WorkQueueTest {
 
   @Test
   void aBackoffThatRepeatsItsLastStepIsNoDifference() {
-    var repeating = new NewTopic(topic + "-2", 1).with("queue.backoff.ms", "1s,5s,5000ms");
+    var repeating = new NewTopic(topic + "-2", 1).with("queue.backoff.ms", "1000000us,5s,5000ms");
     admin.createQueue(repeating, repeating.name());
     assertThat(repeating.differencesFrom(admin.describeTopic(repeating.name()))).isEmpty();
   }

@@ -15,8 +15,16 @@ import java.util.regex.Pattern;
  */
 public record NewTopic(String name, int partitions, int replicas, Map<String, String> settings) {
   private static final Pattern QUANTITY = Pattern.compile("(\\d{1,18}) *([a-z]*)");
-  private static final Map<String, Long> MILLISECONDS =
-      Map.of("", 1L, "ms", 1L, "s", 1000L, "m", 60_000L, "h", 3_600_000L, "d", 86_400_000L);
+  private static final Map<String, Long> NANOSECONDS =
+      Map.of(
+          "ns", 1L,
+          "us", 1000L,
+          "", 1_000_000L,
+          "ms", 1_000_000L,
+          "s", 1_000_000_000L,
+          "m", 60_000_000_000L,
+          "h", 3_600_000_000_000L,
+          "d", 86_400_000_000_000L);
   private static final Map<String, Long> BYTES =
       Map.of("", 1L, "k", 1L << 10, "m", 1L << 20, "g", 1L << 30, "t", 1L << 40);
 
@@ -78,11 +86,11 @@ public record NewTopic(String name, int partitions, int replicas, Map<String, St
   private static String normalize(String key, String value) {
     boolean size = key.endsWith(".bytes");
     if (!size && !key.endsWith(".ms")) {
-      return value;
+      return value.strip();
     }
-    Map<String, Long> units = size ? BYTES : MILLISECONDS;
+    Map<String, Long> units = size ? BYTES : NANOSECONDS;
     List<String> steps = new ArrayList<>();
-    for (String item : value.toLowerCase(Locale.ROOT).replaceAll("i?b$", "").split(",")) {
+    for (String item : value.strip().toLowerCase(Locale.ROOT).replaceAll("i?b$", "").split(",")) {
       long sum =
           QUANTITY
               .matcher(item)
