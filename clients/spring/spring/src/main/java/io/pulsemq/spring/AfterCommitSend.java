@@ -79,7 +79,9 @@ final class AfterCommitSend implements TransactionSynchronization {
       discard("the outcome of the transaction is unknown");
     } else if (!result.isDone()) {
       try {
-        send.apply(record).whenComplete(this::complete);
+        CompletableFuture<SendResult> sent = send.apply(record);
+        // A callback on the send itself would keep a flush from reporting its failure.
+        CompletableFuture.allOf(sent).whenComplete((done, failure) -> complete(sent, failure));
       } catch (RuntimeException e) {
         LOG.error("a message for " + record.topic() + " was not sent after the commit", e);
         result.completeExceptionally(e);
@@ -87,11 +89,11 @@ final class AfterCommitSend implements TransactionSynchronization {
     }
   }
 
-  private void complete(SendResult stored, @Nullable Throwable failure) {
+  private void complete(CompletableFuture<SendResult> sent, @Nullable Throwable failure) {
     if (failure == null) {
-      result.complete(stored);
+      result.complete(sent.resultNow());
     } else {
-      result.completeExceptionally(failure);
+      result.completeExceptionally(failure.getCause());
     }
   }
 

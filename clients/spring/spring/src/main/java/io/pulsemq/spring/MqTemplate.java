@@ -98,7 +98,8 @@ public class MqTemplate {
    * discards it on a rollback. Without a transaction, it sends immediately. It needs spring-tx.
    *
    * <p>The future of a discarded message is canceled. Waiting for a future inside its transaction
-   * throws. The send is not atomic with the commit: a crash between the two loses the message.
+   * throws. The send is not atomic with the commit: a crash between the two loses the message. A
+   * failed send also fails the next {@link #flush}, even if you handle its future.
    */
   public MqTemplate afterCommit() {
     MqTemplate sender = this;

@@ -14,6 +14,8 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.springframework.messaging.Message;
 import org.springframework.messaging.support.GenericMessage;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 
 class TemplateTest extends BrokerFixture {
   private List<RecordHeader> sent(Map<String, Object> headers) {
@@ -94,6 +96,20 @@ class TemplateTest extends BrokerFixture {
     template.setObservationRegistry(registry);
     template.send("missing", "dropped");
     template.send("missing", "handled").exceptionally(failure -> null);
+    assertThatThrownBy(template::flush).hasMessageContaining("1 send has failed");
+  }
+
+  @Test
+  void aSendThatFailsAfterACommitFailsTheFlush() {
+    TransactionSynchronizationManager.initSynchronization();
+    TransactionSynchronizationManager.setActualTransactionActive(true);
+    try {
+      template.afterCommit().send("missing", "dropped");
+      TransactionSynchronizationManager.getSynchronizations()
+          .forEach(each -> each.afterCompletion(TransactionSynchronization.STATUS_COMMITTED));
+    } finally {
+      TransactionSynchronizationManager.clear();
+    }
     assertThatThrownBy(template::flush).hasMessageContaining("1 send has failed");
   }
 }
