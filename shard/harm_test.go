@@ -265,3 +265,26 @@ func TestHarmThatCannotBeCountedNeedsConfirmation(t *testing.T) {
 		t.Fatalf("with a confirmation: %v", err)
 	}
 }
+
+func TestACountWaitsForAPartitionThatIsStillOpening(t *testing.T) {
+	s := newHarmScene(t, "")
+	s.Create("wide", 8)
+	rejections := 0
+	s.Intercept = func(m *mail.Message) bool {
+		if m.Kind == mail.MessageResponse && rejections < 3 {
+			m.Code = proto.CodePartitionUnavailable
+			rejections++
+		}
+		return false
+	}
+	change := &proto.AlterTopicRequest{Name: "wide", Set: []proto.TopicConfig{{Key: "retention.ms", Value: "1h"}}}
+	responses := s.Ask(mail.Request{Kind: mail.RequestAdmin, Body: change})
+	for range 20 {
+		s.Clock.Advance(100 * time.Millisecond)
+		s.RunUntilIdle()
+		responses = append(responses, s.Responses()...)
+	}
+	if rejections != 3 || len(responses) != 1 || responses[0].Err != nil {
+		t.Fatalf("got %+v after %d rejections, want one success after 3", responses, rejections)
+	}
+}

@@ -16,6 +16,9 @@ const (
 	// harmCountTimeMax limits a count. It is long enough for a failover.
 	harmCountTimeMax = 10 * time.Second
 
+	// harmRetryPause is the wait before a count starts over, after a partition was still opening or recovering.
+	harmRetryPause = 100 * time.Millisecond
+
 	// harmBatchMax is how many partitions a count asks at a time. It leaves most of the shard's RPCs to other work.
 	harmBatchMax = 64
 )
@@ -30,15 +33,25 @@ type harmCount struct {
 	done func(harm string, err *proto.Error)
 
 	fanout  *port.Fanout
+	retry   port.Timer
 	unasked []core.PartitionID
 	total   mail.Harm
 	delayed mail.Harm // in schedule topics
 }
 
-// start counts in the dead-letter topic that the change abandons, if there is one, and then in the changed topic or group.
 func (c *harmCount) start() {
-	s := c.service
-	s.harmCounts = append(s.harmCounts, c)
+	c.service.harmCounts = append(c.service.harmCounts, c)
+	c.count()
+}
+
+// Expire starts the count over.
+func (c *harmCount) Expire() {
+	c.unasked, c.total, c.delayed = nil, mail.Harm{}, mail.Harm{}
+	c.count()
+}
+
+// count counts in the dead-letter topic that the change abandons, if there is one, and then in the changed topic or group.
+func (c *harmCount) count() {
 	if c.change.abandoned == nil {
 		c.countTarget()
 		return
@@ -164,8 +177,8 @@ func (c *harmCount) askPartitions(query *mail.HarmQuery, sum *mail.Harm, next fu
 	})
 }
 
-// ask sends RPCs, and calls next once accept has returned true for every response. Otherwise, the count ends with
-// the reason that the subject is unavailable.
+// ask sends RPCs, and calls next once accept has returned true for every response. Otherwise, the count starts over.
+// At the deadline, it ends with the reason that the subject is unavailable.
 func (c *harmCount) ask(queries []mail.Message, subject string, next func(), accept func(*mail.Message) bool) {
 	shard := c.service.shard
 	if !shard.CanSendRPC() {
@@ -174,7 +187,13 @@ func (c *harmCount) ask(queries []mail.Message, subject string, next func(), acc
 	}
 	fail := func() { c.finish(describeUncounted(subject+" is unavailable"), nil) }
 	c.fanout = shard.NewFanout(func(response *mail.Message) {
-		if !accept(response) {
+		if accept(response) {
+			return
+		}
+		if again := shard.Now + int64(harmRetryPause); again < c.deadline {
+			c.fanout.Cancel()
+			shard.Wheel.Arm(&c.retry, c, again)
+		} else {
 			fail()
 		}
 	})
@@ -196,6 +215,7 @@ func (c *harmCount) report() { c.finish(describeHarm(&c.total, &c.delayed), nil)
 func (c *harmCount) finish(harm string, err *proto.Error) {
 	s := c.service
 	c.fanout.Cancel()
+	s.shard.Wheel.Disarm(&c.retry)
 	s.harmCounts = slices.DeleteFunc(s.harmCounts, func(other *harmCount) bool { return other == c })
 	c.done(harm, err)
 }
