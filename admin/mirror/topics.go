@@ -96,6 +96,9 @@ func (m *Mirror) updateTopics(ctx context.Context, all bool) error {
 		if err == nil && (all || m.changed(s)) {
 			err = m.checkTopic(ctx, s)
 		}
+		if errors.Is(ctx.Err(), context.Canceled) { // the mirror is stopping, which is no problem of the topic
+			return ctx.Err()
+		}
 		m.updateLeaders(s)
 		if m.noteFailure(s.name, err); err != nil {
 			return topicError{fmt.Errorf("topic %s: %w", core.Quote(s.name), err)}
@@ -207,6 +210,8 @@ func (m *Mirror) checkTopic(ctx context.Context, s sourceTopic) error {
 		err = m.updateDescribed(ctx, t, s, &d)
 	}
 	switch {
+	case errors.Is(ctx.Err(), context.Canceled):
+		return ctx.Err()
 	case err != nil && !lasting(err):
 		return err
 	case err != nil:
