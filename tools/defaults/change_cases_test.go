@@ -169,6 +169,13 @@ var brokerChanges = []change{
 		`pulsectl cluster balance-shards reset --execute`, `POST /cluster/balance-shards {"action": "reset", "execute": true}`, `Admin.BalanceShards 1, 2, false`}},
 }
 
+// balancingChanges keep moving partitions after they have returned, so they run after clusterChanges.
+var balancingChanges = []change{
+	{calls: []call{
+		`pulsectl cluster unpin $jobs --execute`, `pulsectl cluster prefer-racks --undo --execute --no-wait`,
+		`pulsectl cluster balance --execute --no-wait`, `POST /cluster/balance {"execute": true}`, `pulsectl upgrade finalize --execute`}},
+}
+
 // clusterChanges run one at a time, because they can conflict.
 var clusterChanges = []change{
 	{done: effect{`Admin.DescribeTopic "$jobs"`, `"Leader":2`}, calls: []call{
@@ -178,9 +185,6 @@ var clusterChanges = []change{
 		`Admin.AlterCluster "$single"`}},
 	{risky: true, refusal: "it deletes copies", done: effect{`Admin.DescribeTopic "$jobs"`, `"Replicas":1,`}, calls: []call{
 		`pulsectl topic alter $jobs --replicas 1`, `POST /topics/$jobs/replicas {"replicas": 1, "execute": true}`}},
-	{calls: []call{
-		`pulsectl cluster unpin $jobs --execute`, `pulsectl cluster prefer-racks --undo --execute --no-wait`,
-		`pulsectl cluster balance --execute --no-wait`, `POST /cluster/balance {"execute": true}`, `pulsectl upgrade finalize --execute`}},
 	{refusal: isUp, calls: []call{
 		`pulsectl cluster abandon 2 --execute`, `pulsectl cluster replace 2 --execute`, `POST /brokers/2/replace {"execute": true}`,
 		`pulsectl cluster decommission 2 --execute`, `POST /brokers/2/decommission {"execute": true}`,

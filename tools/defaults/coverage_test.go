@@ -28,7 +28,7 @@ var exemptions = map[string]string{
 
 func allCalls() []call {
 	calls := allReads()
-	for _, c := range slices.Concat(brokerCases, clusterChanges, settingChanges()) {
+	for _, c := range slices.Concat(brokerCases, clusterChanges, balancingChanges, settingChanges()) {
 		calls = append(calls, c.calls...)
 	}
 	return calls

@@ -187,7 +187,12 @@ func TestSettings(t *testing.T) { runOnBrokers(t, sample(newRandom(), settingCha
 func TestClusterChanges(t *testing.T) {
 	site, _ := startCluster(t)
 	var oneAtATime sync.Mutex
-	together(t, sample(newRandom(), clusterChanges, true), play.name, func(t *testing.T, i int, p play) { p.run(t, site, i, &oneAtATime) })
+	played := 0
+	for _, changes := range [][]change{clusterChanges, balancingChanges} {
+		plays := sample(newRandom(), changes, true)
+		together(t, plays, play.name, func(t *testing.T, i int, p play) { p.run(t, site, played+i, &oneAtATime) })
+		played += len(plays)
+	}
 }
 
 // atCutOffNode returns a caller whose only seed is the last node.

@@ -91,6 +91,7 @@ func (s *scene) recoverJobs(t *topic, want []message) []string {
 	s.must("Admin.RetryNow %q, %q, 0, 0, 1000", t.name, t.name)
 	ids := slices.Concat(s.drain(t), s.waitingDeadLetters(t))
 	if len(missingFrom(ids, want)) > 0 {
+		s.must("Admin.RetryNow %q, %q, 0, 0, 1000", t.name, t.name) // a play's lease may have expired during the drain
 		s.must("Admin.RequeueDead %q, %q, 0, 0, 1000", t.name, t.name)
 		ids = append(ids, s.drain(t)...)
 	}
