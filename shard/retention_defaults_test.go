@@ -9,10 +9,8 @@ import (
 )
 
 func TestARestartWithALowerDefaultRetentionDeletesNothing(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "a cluster's defaults never change")
 	s := newHarmScene(t, "")
-	if s.Service().State().Clustered() {
-		t.Skip("a cluster's defaults never change")
-	}
 	restart := func(retention time.Duration) {
 		s.Defaults.RetentionTime = retention
 		shardtest.PowerLoss(s.Node)
