@@ -110,5 +110,10 @@ func TestAnImportKeepsTheMarkOnlyForACreatorThatIsUnknownHere(t *testing.T) {
 		if got := n.summary().Schedules[0].Creator; got != want {
 			t.Errorf("with the users %v, the creator is %q, want %q", users, got, want)
 		}
+		n.setUsers()
+		n.must(n.command(&proto.ImportScheduledRequest{SourceID: sourceID, Schedules: schedules}))
+		if got := n.summary().Schedules[0].Creator; got != want {
+			t.Errorf("after the deletion of the users %v, the creator is %q, want %q", users, got, want)
+		}
 	}
 }

@@ -228,6 +228,9 @@ func (im *importer) replaceSchedules(ops *state.Ops, wanted []proto.RecurringSch
 		} else {
 			growth += scheduleMemoryBytes
 		}
+		if old != nil && access.ForeignCreator(old.Creator) == s.Creator { // deleting an adopted creator must not mark it again
+			s.Creator = old.Creator
+		}
 		if sameTimes(&s, old) { // a slower mirror must not bring back a run that has happened
 			s.Message.DueMs = max(s.Message.DueMs, old.Message.DueMs)
 		}
