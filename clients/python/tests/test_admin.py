@@ -34,10 +34,11 @@ def test_a_call_goes_to_the_node_that_is_not_shutting_down(
         done = SimpleNamespace(partitions=[], topics=[], brokers=[], cursor=b"")
         done.metadata_epoch = done.failure_timeout_ms = 0
         nodes.handlers[PingRequest] = lambda *_: done
-        nodes.handlers[kind] = lambda node, _: done if node == 3 else STOPPING
+        # The client tries the nodes in no particular order, so the third that it asks is running.
+        nodes.handlers[kind] = lambda *_: done if len(nodes.sent(kind)) == 3 else STOPPING
         nodes.reset_log()
         await call(client.admin)
-        assert [sent.node for sent in nodes.sent(kind)] == [1, 2, 3]
+        assert sorted(sent.node for sent in nodes.sent(kind)) == [1, 2, 3]
         nodes.handlers[kind] = lambda *_: STOPPING
         with pytest.raises(Refused, match="SHUTTING_DOWN"):
             await call(client.admin)
