@@ -39,7 +39,7 @@ func (r *localReplica) targetsComplete(target []core.NodeID) bool {
 		r.reportWaitingMove(check.Holder, check.Offsets.String())
 	case check.Ready && len(check.Offsets) > 0 && reports.lossEpoch != a.Epoch:
 		reports.lossEpoch = a.Epoch
-		m.Ports.Log.Error("a partition is moving without messages that are corrupt on every available replica",
+		m.Ports.Log.Error("a partition is moving without messages that are corrupt on every replica",
 			"topic", p.Topic.Name, "partition", int(p.Number), "offsets", check.Offsets.String())
 	}
 	return check.Ready

@@ -15,7 +15,9 @@ func (l *Replicated) CompareLosses() {
 		if !p.isVoter(f.node) || !l.CorruptOn(f.node) {
 			continue
 		}
-		l.requestLosses(f)
+		if l.InSync(f.node) {
+			l.requestLosses(f)
+		}
 		lost, _ := l.lostOn(f.node)
 		if lacking := lost.Without(own); len(lacking) > 0 && !l.log.MayLackMore() {
 			l.offerRepair(f.node, lacking[0].First)

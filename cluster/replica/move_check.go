@@ -28,8 +28,8 @@ type followerLosses struct {
 type MoveCheck struct {
 	// Ready is set if the replicas that leave may be deleted.
 	Ready bool
-	// Holder is a node that has Offsets, although a target replica lacks them. It is 0 if the move is ready,
-	// or waits for a response.
+	// Holder is a node that may have Offsets, although a target replica lacks them. It is 0 if the move is ready,
+	// or waits for the response of a node that is in sync.
 	Holder core.NodeID
 	// Offsets are the reason for the wait. If the move is ready, they are lost on every replica.
 	Offsets segment.OffsetSet
@@ -37,11 +37,13 @@ type MoveCheck struct {
 
 // CheckMove checks that the target replicas of a move, which must be in sync, account for the others. A new
 // replica may lack only offsets that this leader is proven to have lost. If all targets lack an offset, so must
-// every replica that leaves, unless it is down or lagging.
+// every replica that leaves. The move then waits for one that is down, until an operator gives up its disk.
 func (l *Replicated) CheckMove(target []core.NodeID) MoveCheck {
 	p, own := l.partition(), l.log.LostOffsets()
 	for i := range p.followers {
-		l.requestLosses(&p.followers[i])
+		if f := &p.followers[i]; l.InSync(f.node) || !slices.Contains(target, f.node) {
+			l.requestLosses(f)
+		}
 	}
 	if check := l.checkOffloaded(target); !check.Ready {
 		return check
@@ -75,12 +77,12 @@ func (l *Replicated) CheckMove(target []core.NodeID) MoveCheck {
 func (l *Replicated) checkLeaving(target []core.NodeID, common segment.OffsetSet) MoveCheck {
 	voters := l.State().Voters()
 	for _, node := range voters[:voters.Count()] {
-		if len(common) == 0 || slices.Contains(target, node) || !l.InSync(node) {
+		if len(common) == 0 || slices.Contains(target, node) {
 			continue
 		}
 		lost, known := l.lostOn(node)
 		if !known && node != l.State().Node {
-			return MoveCheck{}
+			return l.awaitResponse(node, common)
 		}
 		if only := common.Without(lost); len(only) > 0 {
 			return MoveCheck{Holder: node, Offsets: only}
@@ -106,18 +108,28 @@ func (l *Replicated) checkOffloaded(target []core.NodeID) MoveCheck {
 	}
 	voters := l.State().Voters()
 	for _, node := range voters[:voters.Count()] {
-		if slices.Contains(target, node) || !l.InSync(node) {
+		if slices.Contains(target, node) {
 			continue
 		}
-		start, known := l.localStartOn(node)
-		if !known {
-			return MoveCheck{}
-		}
-		if only := doubted.Intersect(segment.OffsetsIn(start, kept)); len(only) > 0 {
+		start, known := l.localStartOn(node) // 0 if it is unknown
+		switch only := doubted.Intersect(segment.OffsetsIn(start, kept)); {
+		case len(only) == 0:
+		case known:
 			return MoveCheck{Holder: node, Offsets: only}
+		default:
+			return l.awaitResponse(node, only)
 		}
 	}
 	return MoveCheck{Ready: true}
+}
+
+// awaitResponse returns the verdict for a node that may have some offsets, and has not responded. It names a node
+// that is down or lagging, because that wait can be long.
+func (l *Replicated) awaitResponse(node core.NodeID, offsets segment.OffsetSet) MoveCheck {
+	if l.InSync(node) {
+		return MoveCheck{}
+	}
+	return MoveCheck{Holder: node, Offsets: offsets}
 }
 
 // localStartOn returns the first offset on a node's disk, if the node has reported it recently.
@@ -148,7 +160,7 @@ func (l *Replicated) lostOn(node core.NodeID) (lost segment.OffsetSet, known boo
 
 func (l *Replicated) requestLosses(f *follower) {
 	p, r := l.partition(), l.replicator
-	if !r.inSync(p, f) {
+	if f.peer == nil || f.peer.node.unreachable || f.stale {
 		return
 	}
 	if f.losses == nil {

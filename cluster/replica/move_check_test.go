@@ -73,3 +73,18 @@ func TestAMoveKeepsTheOnlyReplicaThatHasARecord(t *testing.T) {
 		}
 	}
 }
+
+// Node 3 is down.
+func TestAMoveWaitsForAReplicaThatIsDownOnlyIfTheTargetsLackRecords(t *testing.T) {
+	s := newStored(t, Voters{1, 2, 3})
+	s.produce(8)
+	if check := s.checkMove(1, 2); !check.Ready {
+		t.Fatalf("got %+v, want a move, because the targets are intact", check)
+	}
+	s.hurt(s.nodes[0], 2)
+	s.hurt(s.nodes[1], 2)
+	s.pass(10e9)
+	if check := s.checkMove(1, 2); check.Ready || check.Holder != 3 || check.Offsets.String() != "[2, 3)" {
+		t.Fatalf("got %+v, want a wait for offset 2 on node 3", check)
+	}
+}

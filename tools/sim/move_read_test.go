@@ -246,6 +246,51 @@ func TestAMoveKeepsTheLastCopyOfAMessage(t *testing.T) {
 	})
 }
 
+func TestAMoveWaitsForTheLastCopyOnANodeThatIsDown(t *testing.T) {
+	for _, returns := range []bool{true, false} {
+		t.Run(fmt.Sprint("returns=", returns), func(t *testing.T) {
+			withRepairSceneOn(t, 4, 3, nil, func(s *repairScene) {
+				s.produce(25)
+				s.Plan.DiskFaults = true
+				old := s.replicas()
+				intact := old[2]
+				s.stop(old...)
+				s.corruptBatch(old[0], 3)
+				s.corruptBatch(old[1], 3)
+				s.start(old[:2]...)
+				s.Sleep(10e9)
+				s.produce(1)
+				s.call(s.replicas()[0], &proto.VerifyTopicRequest{TopicID: s.topic.ID})
+				move := proto.AlterClusterRequest{Action: proto.ClusterActionMoveReplicas, Topic: s.topic.Name}
+				for _, n := range s.Nodes {
+					if n != intact {
+						move.Replicas = append(move.Replicas, uint32(n.ID))
+					}
+				}
+				s.call(old[0], &move)
+				moved := func() bool { return len(s.replicas()) == 3 && !slices.Contains(s.replicas(), intact) }
+				if s.Sleep(90e9); moved() || s.count("a replica move is waiting") == 0 {
+					t.Fatalf("the move has finished: %t, and %d lines say why not", moved(), s.count("a replica move is waiting"))
+				}
+				if returns {
+					s.start(intact)
+				} else {
+					s.call(old[0], &proto.AlterClusterRequest{Action: proto.ClusterActionReplace, NodeID: uint32(intact.ID)})
+				}
+				if !s.Until(s.Clock.Elapsed+180e9, moved) {
+					t.Fatalf("the move has not finished (%v): %s", s.Failed, s.Describe())
+				}
+				s.Sleep(30e9)
+				for offset := range s.batches {
+					if has := s.has(offset); has != (returns || offset != 3) {
+						t.Errorf("the partition has offset %d: %t", offset, has)
+					}
+				}
+			})
+		})
+	}
+}
+
 // shareAGap corrupts one batch on all replicas, so that none of them can ever count as healthy.
 func (s *repairScene) shareAGap(offset int) {
 	old := s.replicas()

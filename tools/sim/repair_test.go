@@ -27,11 +27,16 @@ type repairScene struct {
 }
 
 func withRepairScene(t *testing.T, replicas int, test func(*repairScene)) {
-	withHealthyCluster(t, 3, func(c *client.Cluster) {
+	withRepairSceneOn(t, 3, replicas, nil, test)
+}
+
+// withRepairSceneOn is withRepairScene with any number of nodes, and with topic settings.
+func withRepairSceneOn(t *testing.T, nodes, replicas int, settings []proto.TopicConfig, test func(*repairScene)) {
+	withHealthyCluster(t, nodes, func(c *client.Cluster) {
 		s := &repairScene{deposedScene: deposedScene{Cluster: c, t: t}, valueBytes: 100 << 10}
 		s.OnLog = append(s.OnLog, func(_ *world.Node, r slog.Record) { s.logged = append(s.logged, r.Message) })
 		s.topic = c.NewTopic()
-		s.topic.Factor = replicas
+		s.topic.Factor, s.topic.Configs = replicas, settings
 		s.topic.Resize(1)
 		s.CreateAll(s.topic)
 		s.Sleep(5e9) // all nodes become voters of the metadata
