@@ -133,6 +133,9 @@ func (l *Log) compactionBounds(g *segment) format.CompactionBounds {
 	return compact.Bounds(from)
 }
 
+// IsCompacted reports whether the log's settings ask for compaction.
+func (l *Log) IsCompacted() bool { return l.options.Compact }
+
 // maybeCompact starts a pass if enough of the log is uncompacted, tombstones have expired or the
 // compaction deadline is near. It reports whether it did.
 func (c *compactor) maybeCompact(l *Log) bool {

@@ -87,11 +87,28 @@ func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 		if c.err = err; early {
 			p.Frames = nil // requested again after the fsync that ReadPiece asked for
 		} else if err == nil && len(own.Frames) > 0 && own.Gap(at) < p.Gap(at) {
+			if c.log.options.Compact {
+				own.Frames = framesBefore(own.Frames, p)
+			}
 			p.Frames, p.Compacted, p.AfterLoss = own.Frames, own.Compacted, own.AfterLoss
 			p.Bounds = own.Bounds
 		}
 		c.write()
 	})
+}
+
+// framesBefore returns the first frame, and the others that precede a piece. Later frames may have keys that the
+// piece's source has deleted, and whose tombstones are gone.
+func framesBefore(frames []byte, p *transfer.Piece) []byte {
+	first := format.DecodeFrameHeader(p.Frames)
+	for at := 0; at < len(frames); {
+		h := format.DecodeFrameHeader(frames[at:])
+		if at > 0 && (h.Index >= first.Index || h.Next() > first.BaseOffset) {
+			return frames[:at]
+		}
+		at += format.FrameHeaderBytes + int(h.Bytes)
+	}
+	return frames
 }
 
 func (c *Copy) write() {

@@ -49,5 +49,5 @@ func (l *Replicated) LostStateOn(node core.NodeID) bool {
 
 // mayRepair reports whether a follower may replace its state with this leader's.
 func (l *Replicated) mayRepair(node core.NodeID) bool {
-	return !l.log.HasLostState() || l.LostStateOn(node) && !l.AwaitsWholeState()
+	return !l.awaitsIntactSource(node) && (!l.log.HasLostState() || l.LostStateOn(node) && !l.AwaitsWholeState())
 }

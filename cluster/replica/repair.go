@@ -39,6 +39,16 @@ func (r *Replica) IntactOn(node core.NodeID) bool {
 	return r.replicated != nil && node != r.replicated.State().Node && !r.replicated.CorruptOn(node)
 }
 
+// awaitsIntactSource reports whether this leader should leave a follower's repair to a third voter, which may be down.
+// Combining two corrupt replicas of a compacted log can bring back a deleted key, because one may have lost the tombstone,
+// and compaction may have removed it from the other.
+func (l *Replicated) awaitsIntactSource(node core.NodeID) bool {
+	p := l.partition()
+	return l.log.IsCompacted() && l.CorruptOn(p.Node) && slices.ContainsFunc(p.followers, func(f follower) bool {
+		return f.node != node && p.isVoter(f.node) && !f.unopened && !l.CorruptOn(f.node)
+	})
+}
+
 // reportCorruption reports one corrupt range to the leader, rotating through them.
 func (r *Replicator) reportCorruption(p *partition) {
 	c := p.leader.peer
