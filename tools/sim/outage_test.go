@@ -51,6 +51,48 @@ func TestReadsAndTrimsWorkWithOneReplicaDownAndOneFull(t *testing.T) {
 	}
 }
 
+// The leader fails before it has told the next one that the last batch is committed.
+func TestMessagesThatAFullFollowerHidesAreOnlyDelayed(t *testing.T) {
+	for _, fix := range []string{"free space", "start the node"} {
+		t.Run(fix, func(t *testing.T) {
+			withRepairScene(t, 3, func(s *repairScene) {
+				s.produce(20)
+				s.Sleep(10e9)
+				nodes := s.replicas()
+				down, full := nodes[0], nodes[2]
+				total, free, _ := full.Files.Space()
+				s.Plan.FullDisk = true
+				full.Files.SetCapacity(total - free + 450<<10)
+				s.Sleep(6e9)
+				s.produce(40)
+				down.KeptDown = true
+				down.Kill()
+				s.Sleep(60e9)
+				last := len(s.batches) - 1
+				if !s.has(last-1) || s.has(last) {
+					t.Fatalf("want only the last batch to be hidden: %s", s.Describe())
+				}
+				end := s.call(s.replicas()[0], &proto.ListOffsetsRequest{Items: []proto.ListOffsetsItem{{TopicID: s.topic.ID,
+					LeaderEpoch: -1, Kind: proto.OffsetKindLatest}}}).(*proto.ListOffsetsResponse).Items[0]
+				if end.Offset >= 0 {
+					t.Errorf("got %+v, want an error instead of the partition's end", end)
+				}
+				if fix == "free space" {
+					full.Files.SetCapacity(1 << 40)
+				} else {
+					s.start(down)
+				}
+				s.Sleep(30e9)
+				for offset := range s.batches {
+					if !s.has(offset) {
+						t.Errorf("offset %d is lost", offset)
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestAReadOnlyLeaderConfirmsItsLogEnd(t *testing.T) {
 	withFullFollower(t, 20, 40, func(s *repairScene, full *world.Node) {
 		leader := s.replicas()[0]
