@@ -72,7 +72,7 @@ type Log struct {
 
 	start     core.Offset // log start
 	trimmed   core.Offset // at most start; the records between the two have expired
-	knownTrim core.Offset // at most trimmed; see KnownTrim
+	knownTrim core.Offset // see KnownTrim
 	end       core.Offset // next offset to append
 	written   core.Offset
 	durable   core.Offset

@@ -13,7 +13,7 @@ const trimsMax = 16
 
 // after returns a log's start and its trimmed offset once the change has taken effect.
 func (t trim) after(start, trimmed core.Offset) (core.Offset, core.Offset) {
-	if t.kind != format.ControlExpiry {
+	if !t.kind.IsRetention() {
 		trimmed = max(trimmed, t.start)
 	}
 	return max(start, t.start), trimmed
@@ -21,7 +21,7 @@ func (t trim) after(start, trimmed core.Offset) (core.Offset, core.Offset) {
 
 // knownAfter returns a log's KnownTrim once the change has taken effect.
 func (t trim) knownAfter(known core.Offset) core.Offset {
-	if t.kind == format.ControlTrim {
+	if t.kind == format.ControlTrim || t.kind == format.ControlEviction {
 		return max(known, t.start)
 	}
 	return known
@@ -39,7 +39,8 @@ func (l *Log) addTrim(t trim) {
 // retention, as in a new copy or below core.LevelHandover, it assumes a trim.
 func (l *Log) TrimmedOffset() core.Offset { return l.trimmed }
 
-// KnownTrim is like TrimmedOffset, but assumes retention where the log can't tell.
+// KnownTrim returns the offset up to which a trim or an eviction is known to have deleted records, regardless of a TTL.
+// It leaves out deletions whose cause the log can't tell.
 func (l *Log) KnownTrim() core.Offset { return min(l.knownTrim, l.start) }
 
 // ReadableOffset returns the first offset that Read.AlsoExpired can read. That is the beginning of the segment

@@ -96,6 +96,31 @@ func TestRetentionAtAnOlderLevelIsNotAKnownTrim(t *testing.T) {
 	}
 }
 
+func TestAnEvictionIsKnownFromItsLevelOn(t *testing.T) {
+	for level, want := range map[core.Level]core.Offset{core.LevelSafeDefaults - 1: 0, core.LevelSafeDefaults: 5} {
+		leader, follower := newReplica(t, func(o *storeFixtureOptions) { o.log.Evicts = true }), newReplica(t, nil)
+		leader.store.ports.Level = func() core.Level { return level }
+		leader.lead(1)
+		leader.write(9, 10)
+		leader.commitAll()
+		if err := leader.store.SetLogStart(leader.log, 5); err != nil {
+			t.Fatal(err)
+		}
+		leader.settle()
+		leader.commitAll()
+		follower.promise(1)
+		follower.catchUp(leader)
+		follower.commitAll()
+		follower.settle()
+		for _, l := range []*Log{leader.log, follower.log} {
+			if l.StartOffset() != 5 || l.KnownTrim() != want || l.TrimmedOffset() != 0 {
+				t.Errorf("level %d: the start is %d, known to %d and trimmed to %d; want 5, %d and 0", level,
+					l.StartOffset(), l.KnownTrim(), l.TrimmedOffset(), want)
+			}
+		}
+	}
+}
+
 func TestAFollowerLearnsWhatMovedItsStartEarly(t *testing.T) {
 	for name, want := range map[string]core.Offset{"retention": 0, "a trim": 5} {
 		leader, r := newReplica(t, nil), newReplica(t, nil)

@@ -165,6 +165,8 @@ type LogOptions struct {
 	// RetentionNanos and RetentionBytes bound the log; -1 keeps everything.
 	RetentionNanos int64
 	RetentionBytes int64
+	// Evicts says that those bounds may delete records that have not outlived a TTL. See Log.KnownTrim.
+	Evicts bool
 	// SegmentBytes and SegmentNanos are the size and age at which a segment rolls.
 	SegmentBytes int64
 	SegmentNanos int64

@@ -27,7 +27,11 @@ func (s *Store) Trim(l *Log, before core.Offset) error {
 
 // SetLogStart moves the log start for retention, or repeats it.
 func (s *Store) SetLogStart(l *Log, start core.Offset) error {
-	return s.moveStart(l, trim{start: start, kind: format.ControlExpiry})
+	kind := format.ControlExpiry
+	if start > l.start && l.options.Evicts && s.hasLevel(core.LevelSafeDefaults) {
+		kind = format.ControlEviction
+	}
+	return s.moveStart(l, trim{start: start, kind: kind})
 }
 
 // moveStart appends a control frame that sets the log start. Once the frame is durable,

@@ -63,6 +63,7 @@ func logOptions(t *core.Topic) segment.LogOptions {
 		TTLNanos:       int64(c.TTL()),
 		Mirror:         c.Mirror,
 		RetentionBytes: bound(int64(limits.RetentionBytes)),
+		Evicts:         !c.RemovesOnlyExpired(),
 		SegmentBytes:   int64(limits.SegmentBytes),
 		SegmentNanos:   int64(c.SegmentTime),
 		Compact:        c.Cleanup.Compacts(),

@@ -31,7 +31,7 @@ func (r *Replica) Epoch() core.LeaderEpoch { return core.LeaderEpoch(r.log.Term(
 // LogStartOffset is the first offset that may be read.
 func (r *Replica) LogStartOffset() core.Offset { return r.log.StartOffset() }
 
-// KnownTrim is the offset up to which a trim is known to have deleted records ahead of retention.
+// KnownTrim is the offset up to which a trim or retention is known to have deleted records, regardless of a TTL.
 func (r *Replica) KnownTrim() core.Offset { return r.log.KnownTrim() }
 
 // ReadableOffset is the first offset that a read of expired records can get.

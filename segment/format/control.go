@@ -20,7 +20,13 @@ const (
 	// ControlTrim is a ControlLogStart that is known to delete records ahead of retention. Older levels and mirrors
 	// use ControlLogStart for retention too. It requires core.LevelProgress.
 	ControlTrim ControlKind = 3
+	// ControlEviction is a ControlExpiry whose records may not have outlived a TTL. It requires
+	// core.LevelSafeDefaults.
+	ControlEviction ControlKind = 4
 )
+
+// IsRetention reports whether retention is known to have written a frame of this kind.
+func (k ControlKind) IsRetention() bool { return k == ControlExpiry || k == ControlEviction }
 
 const ControlLogStartBytes = 1 + 8
 
@@ -39,7 +45,7 @@ func ControlKindOf(payload []byte) ControlKind { return ControlKind(payload[0]) 
 
 // ParseLogStart decodes a payload written by AppendControl.
 func ParseLogStart(payload []byte) (core.Offset, error) {
-	if len(payload) != ControlLogStartBytes || ControlKindOf(payload) < ControlLogStart || ControlKindOf(payload) > ControlTrim {
+	if len(payload) != ControlLogStartBytes || ControlKindOf(payload) < ControlLogStart || ControlKindOf(payload) > ControlEviction {
 		return 0, fmt.Errorf("control entry: the payload (%d bytes) is not a valid log start offset", len(payload))
 	}
 	return core.Offset(binary.BigEndian.Uint64(payload[1:])), nil

@@ -51,7 +51,7 @@ func FuzzFrame(f *testing.F) {
 		f.Add(w.Bytes[p.Position : p.Position+format.FrameHeaderBytes+int64(p.Header.Bytes)])
 	}
 	for _, payload := range [][]byte{format.AppendLogStart(nil, 77), format.AppendControl(nil, format.ControlExpiry, 77),
-		format.AppendControl(nil, format.ControlTrim, 77),
+		format.AppendControl(nil, format.ControlTrim, 77), format.AppendControl(nil, format.ControlEviction, 77),
 		format.AppendCheckpoint(format.AppendCheckpoint(nil, &format.Checkpoint{Partition: 16}),
 			&format.Checkpoint{Partition: 17, Durable: 4})} {
 		b := make([]byte, format.FrameHeaderBytes)

@@ -57,8 +57,8 @@ type State struct {
 	// Expired counts the offsets directly before LogStart that retention has passed and no trim has. Any other
 	// value than 0 requires core.LevelHandover.
 	Expired core.Offset
-	// KnownTrim is the offset of the newest ControlTrim, and at most LogStart. Any other value than 0 requires
-	// core.LevelProgress.
+	// KnownTrim is the offset of the newest ControlTrim or ControlEviction, and at most LogStart. Any other value
+	// than 0 requires core.LevelProgress.
 	KnownTrim core.Offset
 }
 

@@ -162,6 +162,16 @@ func TestKnownTrimVectors(t *testing.T) {
 	}
 }
 
+func TestEvictionVector(t *testing.T) {
+	payload := format.AppendControl(nil, format.ControlEviction, 480)
+	if got := hex.EncodeToString(payload); got != "04"+"00000000000001e0" {
+		t.Fatalf("got %s", got)
+	}
+	if start, err := format.ParseLogStart(payload); err != nil || start != 480 {
+		t.Fatal(start, err)
+	}
+}
+
 func TestCompactionBoundsVector(t *testing.T) {
 	h, b := formattest.SegmentHeader(9, 0, 1), make([]byte, format.FileHeaderBytes)
 	h.ReplacesNext, h.Bounds = 8, format.CompactionBounds{Applied: 9, Dropped: 7}

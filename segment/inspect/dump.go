@@ -274,7 +274,7 @@ func newFrameLine(name string, position int64, h *format.FrameHeader, payload []
 		l.Detail = fmt.Sprintf("generation %d begins at index %d", h.Generation, h.Index)
 	case format.FrameControl:
 		if start, err := format.ParseLogStart(payload); err == nil {
-			if l.Detail = fmt.Sprintf("log start %d", start); format.ControlKindOf(payload) == format.ControlExpiry {
+			if l.Detail = fmt.Sprintf("log start %d", start); format.ControlKindOf(payload).IsRetention() {
 				l.Detail += ", set by retention"
 			}
 		} else {

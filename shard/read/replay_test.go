@@ -238,3 +238,35 @@ func TestATTLDoesNotHideATrim(t *testing.T) {
 		o.ReturnBatches(o.id, a.Batches)
 	})
 }
+
+func (o oldTopic) set(key, value string) {
+	o.T.Helper()
+	if a := o.Admin(&proto.AlterTopicRequest{Name: "t", Set: []proto.TopicConfig{{Key: key, Value: value}}}); a.Err != nil {
+		o.T.Fatal(a.Err)
+	}
+}
+
+func TestATTLDoesNotHideWhatRetentionDeletedEarlier(t *testing.T) {
+	for name, change := range map[string]struct{ before, after string }{
+		"no TTL":       {"unlimited", "170m"},
+		"a longer TTL": {"1d", "170m"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := newOldTopic(t, "message.ttl.ms", change.before)
+			deleted := o.start()
+			o.set("message.ttl.ms", change.after)
+			if o.age(time.Hour); o.start() <= deleted {
+				t.Fatal("the TTL has deleted nothing")
+			}
+			o.afterEachRestart(func() {
+				o.wantOutOfRange(sdk, deleted-1)
+				o.wantOutOfRange(kafka, deleted-1)
+				a := o.One(o.FetchRequest(o.id, deleted))
+				if a.Err != nil {
+					t.Fatalf("got %v, want the expired records to be skipped", a.Err)
+				}
+				o.ReturnBatches(o.id, a.Batches)
+			})
+		})
+	}
+}
