@@ -72,7 +72,7 @@ func Decompress(dst []byte, c Codec, src []byte, bytesMax int) ([]byte, error) {
 	case CodecSnappy:
 		return snappyDecompress(dst, src, bytesMax)
 	case CodecLZ4:
-		return lz4Decompress(dst, src, bytesMax)
+		return lz4Decompress(dst, src, bytesMax, true)
 	case CodecZstd:
 		return zstdDecompress(dst, src, bytesMax)
 	}
@@ -80,10 +80,14 @@ func Decompress(dst []byte, c Codec, src []byte, bytesMax int) ([]byte, error) {
 }
 
 // DecompressProduced is Decompress for a batch that a producer has sent. It rejects more than one gzip member, because
-// librdkafka reads only the first and silently skips the records in the others.
+// librdkafka reads only the first and silently skips the records in the others. It also rejects more than one LZ4
+// frame, because Kafka's consumers can't get past such a batch.
 func DecompressProduced(dst []byte, c Codec, src []byte, bytesMax int) ([]byte, error) {
-	if c == CodecGzip {
+	switch c {
+	case CodecGzip:
 		return gzipDecompress(dst, src, max(bytesMax, 0), false)
+	case CodecLZ4:
+		return lz4Decompress(dst, src, max(bytesMax, 0), false)
 	}
 	return Decompress(dst, c, src, bytesMax)
 }

@@ -73,12 +73,16 @@ func lz4Compress(dst, src []byte) ([]byte, error) {
 }
 
 // lz4Decompress appends the content of every frame in src, of which there is at least one.
-func lz4Decompress(dst, src []byte, bytesMax int) ([]byte, error) {
+func lz4Decompress(dst, src []byte, bytesMax int, manyFrames bool) ([]byte, error) {
 	end := len(dst) + bytesMax
 	for first := true; first || len(src) > 0; first = false {
 		var err error
 		if dst, src, err = lz4Frame(dst, src, end, bytesMax); err != nil {
 			return nil, err
+		}
+		if len(src) > 0 && !manyFrames {
+			return nil, batchErrorf(CodeCorruptBatch, BatchHeaderBytes,
+				"%d bytes follow the first LZ4 frame; compress all records as one frame", len(src))
 		}
 	}
 	return dst, nil

@@ -2,6 +2,7 @@ package shard_test
 
 import (
 	"encoding/binary"
+	"math"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -34,20 +35,26 @@ func TestAnInvalidCompressedBatchIsRejectedWhateverItsClient(t *testing.T) {
 	}
 }
 
-func TestOnlyAMirrorMayWriteSeveralGzipMembers(t *testing.T) {
+func TestOnlyAMirrorMayWriteSeveralGzipMembers(t *testing.T) { testSplitRecords(t, proto.CodecGzip) }
+
+func TestOnlyAMirrorMayWriteSeveralLZ4Frames(t *testing.T) { testSplitRecords(t, proto.CodecLZ4) }
+
+// testSplitRecords sends batches whose records are compressed in two pieces.
+func testSplitRecords(t *testing.T, codec proto.Codec) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1, "compression.validate", "true").Partitions[0].ID
 	mirror := n.Create("m", 1, "mirror", "true", "compression.validate", "true").Partitions[0].ID
 	split := func(at int) proto.Batch {
-		batch := n.Batch(shardtest.BatchSpec{Records: 50, Value: 50, Codec: proto.CodecGzip, Producer: -1})
-		records, _ := proto.Decompress(nil, proto.CodecGzip, batch.Records(), 1<<20)
-		batch, _ = proto.Compress(batch[:proto.BatchHeaderBytes], proto.CodecGzip, records[:at])
-		batch, _ = proto.Compress(batch, proto.CodecGzip, records[at:])
+		batch := n.Batch(shardtest.BatchSpec{Records: 50, Value: 50, Codec: codec, Producer: -1})
+		records, _ := proto.Decompress(nil, codec, batch.Records(), 1<<20)
+		at = min(at, len(records))
+		batch, _ = proto.Compress(batch[:proto.BatchHeaderBytes], codec, records[:at])
+		batch, _ = proto.Compress(batch, codec, records[at:])
 		binary.BigEndian.PutUint32(batch[8:], uint32(len(batch)-12))
 		binary.BigEndian.PutUint32(batch[17:], proto.CRC(batch[21:]))
 		return batch
 	}
-	for _, at := range []int{0, 1000} {
+	for _, at := range []int{0, 1000, math.MaxInt} {
 		for _, kafka := range []bool{false, true} {
 			r := n.ProduceBatch(id, split(at))
 			r.RepairTime = kafka
@@ -55,6 +62,9 @@ func TestOnlyAMirrorMayWriteSeveralGzipMembers(t *testing.T) {
 		}
 	}
 	mustMirror(n, mirror, split(1000))
+	if got := len(n.ReadAll(mirror)); got != 50 {
+		t.Errorf("read %d of the stored batch's 50 records", got)
+	}
 }
 
 func TestAMirrorCopiesABatchThatItsSourceDidNotValidate(t *testing.T) {
