@@ -99,6 +99,7 @@ type testView struct {
 	topics []*core.Topic
 	policy *access.Policy
 	level  core.Level // 0 for the newest
+	epoch  uint64
 }
 
 func (v *testView) Access() *access.Policy { return v.policy }
@@ -121,7 +122,7 @@ func (v *testView) TopicByID(id core.TopicID) *core.Topic {
 	}
 	return nil
 }
-func (v *testView) Epoch() uint64     { return 0 }
+func (v *testView) Epoch() uint64     { return v.epoch }
 func (v *testView) Level() core.Level { return cmp.Or(v.level, core.LevelNewest) }
 
 func (v *testView) QueueGroup(string) *core.QueueGroup      { return nil }
@@ -163,7 +164,7 @@ type bench struct {
 	unreturned int                   // that are out
 	failing    *proto.Error          // what produces are answered with
 	rejection  *proto.Error          // the response to a fetch of one partition
-	epoch      uint64                // of the metadata; that of the view is 0
+	epoch      uint64                // of the metadata, which the view may lag
 	moves      []proto.PartitionMove // that are pending
 
 	// These play the coordinators. Without them, requests for a coordinator fail.

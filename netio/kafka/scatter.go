@@ -25,6 +25,7 @@ type scatter struct {
 	netio.Scatter
 	session *session
 	number  uint32 // of the exchange
+	isAdmin bool   // its parts go to the metadata shard
 	parts   parts
 	next    func()
 }
@@ -57,7 +58,10 @@ func (c *scatter) resume() {
 }
 
 // SendPart implements netio.Parts.
-func (c *scatter) SendPart(part int) (bool, *proto.Error) {
+func (c *scatter) SendPart(part int) (bool, *proto.Error) { return c.send(part, c.InFlight()) }
+
+// send is SendPart, given the number of other parts in flight.
+func (c *scatter) send(part, inFlight int) (bool, *proto.Error) {
 	s := c.session
 	q := mail.Request{ID: requestID(c.number, part), LeaderEpoch: -1,
 		Received: s.reactor.Now(), Wait: s.reactor.settings.RequestTimeout}
@@ -66,8 +70,11 @@ func (c *scatter) SendPart(part int) (bool, *proto.Error) {
 		return false, e
 	case s.responseFull(&q):
 		return false, netio.ErrOverloaded
-	case (q.Kind == mail.RequestAdmin || hasLargeResponse(&q)) && c.InFlight() >= changesInFlightMax:
+	case (q.Kind == mail.RequestAdmin || hasLargeResponse(&q)) && inFlight >= changesInFlightMax:
 		return false, nil
+	case q.Kind == mail.RequestAdmin:
+		c.isAdmin = true
+		s.guardChange(&q)
 	}
 	return s.conn.TrySubmit(s.reactor.Shard(q.Partition), &q), nil
 }
@@ -88,6 +95,9 @@ func (c *scatter) PartDone(part int, a *mail.Response, e *proto.Error) {
 
 func (c *scatter) handleResponse(shard core.ShardID, part int, a *mail.Response) {
 	c.session.reactor.Return(shard, a.Batches)
+	if c.isAdmin && c.resendIfOvertaken(part, a) {
+		return
+	}
 	c.Receive(part, a)
 	c.resume()
 }

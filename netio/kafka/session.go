@@ -49,6 +49,7 @@ type session struct {
 
 	transaction *mail.Transaction // of the last transactional Produce request, without a producer
 	challenges  challenges
+	guard       changeGuard
 
 	call         call
 	sasl         sasl

@@ -1,0 +1,61 @@
+package kafka
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+func setRetention(topics ...string) *kmsg.IncrementalAlterConfigsRequest {
+	m := &kmsg.IncrementalAlterConfigsRequest{}
+	for _, topic := range topics {
+		m.Resources = append(m.Resources, kmsg.IncrementalAlterConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: new("60000")}}})
+	}
+	return m
+}
+
+// overtake sends a request at metadata epoch 7, and lets each of its changes wait at the metadata shard for a while. Another
+// command changes the same subjects at epoch 9. It returns the response's error codes, and how many changes took effect.
+func overtake(t *testing.T, wait time.Duration, topics ...string) (codes []code, applied int) {
+	b := newBench(t)
+	b.view.topics = append(b.view.topics, testTopic(2, "refunds", 32, 1), testTopic(3, "returns", 48, 1))
+	b.view.epoch = 7
+	b.receive(request(9, setRetention(topics...)))
+	b.view.epoch = 9
+	for q, ok := b.link.Requests.Pop(); ok; q, ok = b.link.Requests.Pop() {
+		b.clock.now += int64(wait)
+		a := mail.Response{Kind: mail.ResponseAdmin, Body: &proto.AlterTopicResponse{}}
+		if seen := q.Body.(*proto.AlterTopicRequest).MetadataEpoch; seen != 0 && seen < 9 {
+			a = mail.Response{Kind: mail.ResponseError, Err: &proto.Error{Code: proto.CodeStaleEpoch, Limit: 9}}
+		} else {
+			applied++
+		}
+		b.handleResponse(&q, a)
+		b.reactor.Turn()
+	}
+	for _, r := range next(b, 9, 0, &kmsg.IncrementalAlterConfigsResponse{}).Resources {
+		codes = append(codes, code(r.ErrorCode))
+	}
+	return codes, applied
+}
+
+func TestALateChangeDoesNotOverrideANewerOne(t *testing.T) {
+	codes, applied := overtake(t, 20*time.Second, "orders", "refunds", "returns") // the third is sent after the wait
+	if want := slices.Repeat([]code{codeRequestTimedOut}, 3); applied != 0 || !slices.Equal(codes, want) {
+		t.Errorf("%d changes took effect with the errors %v, want none and %v", applied, codes, want)
+	}
+}
+
+func TestConcurrentChangesAllTakeEffect(t *testing.T) {
+	codes, applied := overtake(t, 1500*time.Millisecond, "orders", "refunds", "returns")
+	if applied != 3 || !slices.Equal(codes, make([]code, 3)) {
+		t.Errorf("%d changes took effect with the errors %v, want 3 and no errors", applied, codes)
+	}
+}
