@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"log/slog"
+	"net"
 	"sync"
 	"time"
 
@@ -68,10 +69,11 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 	if login.Address != "" {
 		name = core.APIClientPrefix + login.Address
 	}
-	options := append(b.security.clientOptions(chain), pulsemq.ClientName(name),
+	dialer := &apiDialer{security: b.security, chain: chain, hasToken: login.Token != "" && login.User == "", tcp: new(net.Dialer).DialContext}
+	options := []pulsemq.ClientOption{pulsemq.ClientDial(dialer.dial), pulsemq.ClientName(name),
 		pulsemq.ClientFlushTimeout(time.Second), // each request reports its own messages, and a shutdown must not wait
 		pulsemq.ClientDecompressor(b.operators.decompressor.Decompress),
-		pulsemq.ClientLogger(slog.New(slog.DiscardHandler)))
+		pulsemq.ClientLogger(slog.New(slog.DiscardHandler))}
 	logins, policy := b.security.Logins, b.security.policy()
 	switch given := login != (api.Login{Address: login.Address}); {
 	case len(chain) > 0:
@@ -91,7 +93,7 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 	case login.User != "":
 		options = append(options, pulsemq.ClientUser(login.User, login.Secret))
 	case given:
-		// The dialer encrypts if the cluster has TLS. Without it, the cluster gets all of its tokens in plaintext.
+		// The SDK can't tell whether the dialer encrypts, so the dialer protects the token.
 		options = append(options, pulsemq.ClientToken(login.NewestToken), pulsemq.ClientAllowPlaintextToken())
 	}
 	return connectOnce(ctx, here(addressOf(b.server.Addresses())), options)

@@ -3,12 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -265,31 +263,6 @@ func (s *security) sample() admin.SecuritySample {
 		ReloadFailures:       s.certificates.failures.Load(), AuditDropped: s.audit.Dropped(),
 		CertificateLeft: int64(s.certificates.left()), Expiring: s.certificates.expiring(), Expired: s.certificates.expired(),
 		KeysFailing: s.Logins.KeysFailing(), Unprotected: len(s.gaps())}
-}
-
-// clientOptions lets an in-process client reach brokers at plain HOST:PORT addresses. The options
-// carry no credentials other than the caller's certificates, if any.
-func (s *security) clientOptions(caller []*x509.Certificate) []pulsemq.ClientOption {
-	if s.TLS == nil {
-		return nil
-	}
-	return []pulsemq.ClientOption{pulsemq.ClientDial(
-		func(ctx context.Context, network, address string) (net.Conn, error) {
-			host, _, _ := net.SplitHostPort(address)
-			dialer := tls.Dialer{Config: &tls.Config{
-				InsecureSkipVerify: true, // verifyBroker does it
-				VerifyConnection: func(state tls.ConnectionState) error {
-					return s.verifyBroker(host, state.PeerCertificates)
-				}}}
-			if len(caller) > 0 {
-				s.Delegation.OnBehalfOf(caller, dialer.Config)
-			}
-			conn, err := dialer.DialContext(ctx, network, address)
-			if secure.IsPlaintext(err) && s.TLS.Optional() && len(caller) == 0 {
-				return new(net.Dialer).DialContext(ctx, network, address) // that node has no TLS yet
-			}
-			return conn, err
-		})}
 }
 
 // verifyBroker accepts this broker's own certificate at any address, such as loopback.
