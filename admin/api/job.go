@@ -167,7 +167,7 @@ func settleJobs(ctx context.Context, c *caller, in *struct {
 	}
 	for n, err := range c.Admin().Settle(ctx, others) {
 		if o := others[n]; o.Outcome == proto.SettlementAck && errors.Is(err, pulsemq.ErrLeaseLost) {
-			err = c.lateAck(ctx, o.Receipt, in.Body.Idempotent)
+			err = lateAck(ctx, c.Admin(), o.Receipt, in.Body.Idempotent)
 		}
 		errs[positions[n]] = err
 	}
@@ -177,19 +177,4 @@ func settleJobs(ctx context.Context, c *caller, in *struct {
 		}
 	}
 	return nil, partly("jobs", errs)
-}
-
-// lateAck returns the result of an ack whose lease has ended. The broker doesn't remember which worker
-// finished a job, so it can't distinguish a repeated ack from a late one.
-func (c *caller) lateAck(ctx context.Context, r pulsemq.Receipt, idempotent bool) error {
-	if !idempotent {
-		return pulsemq.ErrLeaseLost.Errorf("the job is already settled, or another worker has received it; " +
-			"to let a repeated ack succeed, set \"idempotent\": true")
-	}
-	job, err := c.Admin().FindJob(ctx,
-		pulsemq.JobQuery{Topic: r.Topic, Group: r.Group, Partition: r.Partition, Offset: r.Offset})
-	if err != nil || job.State == pulsemq.JobDone {
-		return err
-	}
-	return pulsemq.ErrLeaseLost.Errorf("the lease has ended, and the job's state is %v", job.State)
 }

@@ -85,6 +85,32 @@ func TestEveryStateByOffset(t *testing.T) {
 	}
 }
 
+// The HTTP API relies on this for a repeated ack.
+func TestAJobIsDoneOnlyOnceItsAckIsDurable(t *testing.T) {
+	for _, durability := range []string{"sync", "batch", "none"} {
+		n := shardtest.New(t, 1)
+		shardtest.ProduceN(n, n.Create("jobs", 1, "durability", durability).Partitions[0].ID, 1, 2, 10)
+		w := newWorker(n, 0)
+		w.Credit(2)
+		n.Held = true
+		ack := w.Request(mail.RequestSettle)
+		ack.ID, ack.Body = 5, &mail.Settle{Group: w.Group, Member: w.Name,
+			Ranges: []proto.SettledRange{shardtest.Outcome(proto.SettlementAck, 1, 0, 1)}}
+		if responses := n.Ask(ack); len(responses) > 0 {
+			t.Fatalf("%s: got %+v before the fsync", durability, responses)
+		}
+		if j, _ := find(n, proto.FindJobRequest{}); j.State != proto.JobStateInFlight || j.UntilMs != -1 || j.MemberID != "" {
+			t.Errorf("%s: got %+v before the fsync, want a job in flight without a lease", durability, j)
+		}
+		if j, _ := find(n, proto.FindJobRequest{Offset: 1}); j.UntilMs < 0 || j.MemberID != w.Name {
+			t.Errorf("%s: got %+v for the other job, want the lease of %s", durability, j, w.Name)
+		}
+		n.Held = false
+		w.RunUntilIdle()
+		wantJobs(n, "done 0 /", "in_flight 1 /")
+	}
+}
+
 func TestAnUrgentJobIsDoneWhileOlderOnesAreReady(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("jobs", 1, "queue.priorities", "2", "queue.window.max", "2").Partitions[0].ID

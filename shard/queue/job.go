@@ -15,7 +15,7 @@ var jobStates = [...]proto.JobState{
 
 // Job returns what a group's windows know about the job at an offset. A job that has left them is
 // reported as done, even if it was dead-lettered. The job's priority is needed only to tell a done job
-// from a ready one that has no attempts.
+// from a ready one that has no attempts. Until its outcome is durable, a job is in flight without a lease.
 func (p *Partition) Job(group string, offset int64, priority uint8) (proto.JobStatus, *proto.Error) {
 	job := proto.JobStatus{State: proto.JobStateDone, Partition: uint32(p.Number), Offset: offset,
 		UntilMs: -1}
@@ -30,6 +30,7 @@ func (p *Partition) Job(group string, offset int64, priority uint8) (proto.JobSt
 			b := q.blocker(&info)
 			job.State, job.Attempts, job.MemberID = jobStates[b.State], b.Attempt, b.MemberID
 			job.UntilMs, job.Reason = b.UntilMs, b.Reason
+			v.window.EachSettling(offset, offset+1, func(int64, uint32, uint16) { job.MemberID, job.UntilMs = "", -1 })
 			if text, stack := proto.SplitReason(info.Text); text == b.Reason {
 				job.Stack = stack
 			}
