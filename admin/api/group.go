@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -26,11 +27,11 @@ type Group struct {
 	Name       string           `json:"name"`
 	Kind       string           `json:"kind"`
 	State      string           `json:"state"`
-	Lag        int64            `json:"lag"`
+	Lag        *int64           `json:"lag,omitempty" doc:"The sum over all partitions. It is absent if a partition's lag is unknown."`
 	Members    []Member         `json:"members"`
 	Partitions []GroupPartition `json:"partitions"`
 	Queue      *Queue           `json:"queue,omitempty"`
-	Missing    string           `json:"missing,omitempty" doc:"Set if nodes are unreachable. The fields lag, partitions and queue then omit the partitions that those nodes lead."`
+	Missing    string           `json:"missing,omitempty" doc:"Set if some partitions are unavailable. The field lag is then absent, and partitions and queue can omit those partitions."`
 }
 
 // Member is a consumer or worker in a Group.
@@ -123,10 +124,30 @@ func listGroups(ctx context.Context, c *caller, in *Paging) (List[ListedGroup], 
 func getGroup(ctx context.Context, c *caller, in *GroupPath) (Group, error) {
 	a := c.Admin().Partial()
 	g, err := describeGroup(ctx, a, in.Group)
-	if g.Missing = textOf(a.Missing()); g.Missing != "" && g.Queue != nil {
-		g.Queue.Unfinished = nil // an autoscaler would take a partial count for a shorter queue
-	}
+	g.noteMissing(a.Missing())
 	return g, err
+}
+
+// noteMissing removes the totals if there is a reason why they are incomplete, because an autoscaler would take a
+// partial count for a shorter backlog.
+func (g *Group) noteMissing(reason error) {
+	if g.Missing = cmp.Or(textOf(reason), g.Missing); g.Missing == "" {
+		return
+	}
+	if g.Lag = nil; g.Queue != nil {
+		g.Queue.Unfinished = nil
+	}
+}
+
+// setOffsets fills in the partitions and their total lag.
+func (g *Group) setOffsets(offsets []pulsemq.GroupOffset) {
+	for _, o := range offsets {
+		g.Partitions = append(g.Partitions, GroupPartition{o.Topic, o.Partition, o.Committed,
+			o.HighWatermark, o.Lag(), textOf(o.Err)})
+	}
+	lag, unknown := operate.TotalLag(offsets)
+	g.Lag = &lag
+	g.noteMissing(unknown)
 }
 
 func describeGroup(ctx context.Context, a *pulsemq.Admin, name string) (Group, error) {
@@ -141,14 +162,10 @@ func describeGroup(ctx context.Context, a *pulsemq.Admin, name string) (Group, e
 			Member{m.ID, m.ClientName, m.Host, len(m.Partitions), m.Heard.Seconds()})
 	}
 	offsets, err := a.GroupOffsets(ctx, name)
-	for _, o := range offsets {
-		g.Lag += max(o.Lag(), 0)
-		g.Partitions = append(g.Partitions, GroupPartition{o.Topic, o.Partition, o.Committed,
-			o.HighWatermark, o.Lag(), textOf(o.Err)})
-	}
 	if err == nil && d.Kind == pulsemq.GroupQueue {
 		g.Queue, err = getQueue(ctx, a, name)
 	}
+	g.setOffsets(offsets)
 	return g, err
 }
 
@@ -187,12 +204,17 @@ func deleteGroup(ctx context.Context, c *caller, in *struct {
 	Execute bool `query:"execute" doc:"Set to true to make the change. The default is a dry run."`
 }) (Effect, error) {
 	g, err := describeGroup(ctx, c.Admin(), in.Group)
-	effect := Effect{Records: g.Lag, Executed: in.Execute}
+	effect := Effect{Executed: in.Execute}
+	if g.Lag != nil {
+		effect.Records = *g.Lag
+	}
 	switch {
 	case err != nil:
 	case len(g.Members) > 0:
 		err = pulsemq.ErrGroupNotEmpty.Errorf("group %q has active consumers: stop them first",
 			in.Group)
+	case g.Missing != "":
+		err = pulsemq.ErrPartitionUnavailable.Errorf("cannot count the group's unread messages: %s", g.Missing)
 	case in.Execute:
 		err = c.Admin().DeleteGroup(ctx, in.Group)
 	case g.Queue != nil:

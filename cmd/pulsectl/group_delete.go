@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -112,8 +113,11 @@ func (s *session) groupHeld(ctx context.Context, name, topic string) (held heldG
 			return err
 		}
 		held = heldGroup{Group: name, Members: len(d.Members)}
+		if held.lag, held.missing = operate.TotalLag(offsets); held.missing != nil && topic == "" {
+			return held.missing
+		}
 		for _, o := range offsets {
-			if held.lag += max(o.Lag(), 0); o.Committed >= 0 {
+			if o.Committed >= 0 {
 				held.Partitions++
 			}
 		}
@@ -121,7 +125,7 @@ func (s *session) groupHeld(ctx context.Context, name, topic string) (held heldG
 			held.Unfinished = held.lag
 			held.ResetEffect, err = operate.DeleteEffect(ctx, a, name, topic)
 		}
-		held.missing = a.Missing()
+		held.missing = cmp.Or(a.Missing(), held.missing)
 		return err
 	})
 	return held, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -114,19 +115,20 @@ func (s *session) printLag(ctx context.Context, a *pulsemq.Admin, named []string
 		slices.Sort(groups)
 	}
 	var all []groupLag
+	var unknown error
 	for _, group := range groups {
 		lags, err := lagOf(ctx, a, group)
 		if errors.Is(err, pulsemq.ErrUnknownGroup) && len(named) == 0 {
 			continue // deleted concurrently
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, pulsemq.ErrPartial) {
 			return err
 		}
-		all = append(all, lags...)
+		all, unknown = append(all, lags...), cmp.Or(unknown, err)
 	}
 	s.lagSeconds(ctx, all)
 	if s.output == outputJSON {
-		return printJSON(s, all...)
+		return cmp.Or(printJSON(s, all...), unknown)
 	}
 	var rows [][]string
 	var behind []string // topics with a partition that shows lag
@@ -143,11 +145,12 @@ func (s *session) printLag(ctx context.Context, a *pulsemq.Admin, named []string
 			strconv.FormatInt(l.End, 10), strconv.FormatInt(l.Lag, 10), age, l.Member})
 	}
 	defer s.noteBlockedTopics(ctx, a, behind)
-	return s.table([]string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "LAG SECONDS",
-		"CONSUMER"}, rows)
+	return cmp.Or(s.table([]string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "LAG SECONDS",
+		"CONSUMER"}, rows), unknown)
 }
 
-// lagOf collects a group's offsets and the consumer of each partition.
+// lagOf collects a group's offsets and the consumer of each partition. If a partition's lag is unknown, it also
+// returns a pulsemq.ErrPartial.
 func lagOf(ctx context.Context, a *pulsemq.Admin, group string) ([]groupLag, error) {
 	d, err := a.DescribeGroup(ctx, group)
 	if err != nil {
@@ -185,7 +188,8 @@ func lagOf(ctx context.Context, a *pulsemq.Admin, group string) ([]groupLag, err
 	slices.SortFunc(lags, func(a, b groupLag) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	return lags, nil
+	_, unknown := operate.TotalLag(offsets)
+	return lags, unknown
 }
 
 // lagReadersMax limits the number of partitions whose oldest record is read concurrently.

@@ -1151,6 +1151,7 @@ components:
         kind:
           type: string
         lag:
+          description: The sum over all partitions. It is absent if a partition's lag is unknown.
           format: int64
           type: integer
         members:
@@ -1158,7 +1159,7 @@ components:
             $ref: "#/components/schemas/Member"
           type: array
         missing:
-          description: Set if nodes are unreachable. The fields lag, partitions and queue then omit the partitions that those nodes lead.
+          description: Set if some partitions are unavailable. The field lag is then absent, and partitions and queue can omit those partitions.
           type: string
         name:
           type: string
@@ -1174,7 +1175,6 @@ components:
         - name
         - kind
         - state
-        - lag
         - members
         - partitions
       type: object

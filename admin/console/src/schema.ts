@@ -367,7 +367,7 @@ export interface Grant {
 
 export interface Group {
   kind: string;
-  lag: number;
+  lag?: number;
   members: Member[];
   missing?: string;
   name: string;

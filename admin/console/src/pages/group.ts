@@ -209,7 +209,7 @@ export function groupPage(route: Route): Page {
     const limits = settings && settingTable(settings, alter, may("manage", "group", name), topics);
     const depth: (Figure | false | undefined)[] = q
       ? jobCounts(q, totals)
-      : [["Lag", count(g.lag), "messages"]];
+      : [g.lag === undefined ? ["Lag", "unknown"] : ["Lag", count(g.lag), "messages"]];
     const charts = (): TemplateResult =>
       columns(
         section("Time lag", "", lineChart("Time lag", age, seconds)),
