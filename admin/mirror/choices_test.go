@@ -64,3 +64,32 @@ func TestAMigrationsConfigDoesNotUndoALaterChangeInAFailback(t *testing.T) {
 		t.Errorf("the old site has %s=%s, want %s", keyRetention, got, want)
 	}
 }
+
+func TestAChoiceThatLosesMessagesNeedsAConfirmation(t *testing.T) {
+	const keyTTL, keySize = "message.ttl.ms", "max.message.bytes"
+	home, away := startFixture(t), startFixture(t)
+	home.create("t", 1)
+	home.produce("t", 0, "a", "b", "c")
+	copyOnce(home, away, Options{})
+	policy, ttl := away.setting("t", keyPolicy), away.setting("t", keyTTL)
+
+	o := Options{Config: map[string]string{keyPolicy: "compact", keyTTL: "1h", keySize: "2MiB"}}
+	m := runMirror(home, away, o)
+	m.awaitState("t", StateMirroring, "--allow-data-loss")
+	home.produce("t", 0, "d")
+	away.awaitBounds("t", "0-4")
+	m.stop()
+	want := func(policy, ttl, own string) {
+		t.Helper()
+		for key, value := range map[string]string{keyPolicy: policy, keyTTL: ttl, keySize: "2MiB", keyOwnSettings: own} {
+			if got := away.setting("t", key); got != value {
+				t.Errorf("the standby has %s=%s, want %s", key, got, value)
+			}
+		}
+	}
+	want(policy, ttl, keySize)
+
+	o.AllowDataLoss = true
+	copyOnce(home, away, o)
+	want("compact", "1h", keySize+","+keyPolicy+","+keyTTL)
+}

@@ -20,6 +20,8 @@ type Options struct {
 	// Config has settings for the destination's topics, which replace those of the source. The topics
 	// remember these settings and KeepHistory.
 	Config map[string]string
+	// AllowDataLoss applies Config even where that loses or reorders messages that the destination has.
+	AllowDataLoss bool
 	// Replicas is the replication factor of new topics. 0 uses the destination's default.
 	Replicas uint16
 	// KeepHistory keeps messages that the source has deleted, and never shortens the retention.

@@ -40,7 +40,7 @@ func (m *Mirror) copySettings(ctx context.Context, t *topic, d *pulsemq.TopicDes
 		}
 	}
 	changes := func() map[string]string {
-		return changedSettings(keepEnough(wanted, source, current, t.stored, m.options.Config), d)
+		return changedSettings(keepEnough(wanted, source, current, t.stored, m.choices(t)), d)
 	}
 	if err = m.alterSettings(ctx, t.name, changes(), m.planning); !lasting(err) {
 		return errors.Join(skipped, err)
@@ -95,7 +95,7 @@ func (m *Mirror) settingsFor(t *topic, source map[string]string) map[string]stri
 	for _, key := range t.stored.own {
 		delete(wanted, key)
 	}
-	maps.Copy(wanted, m.options.Config)
+	maps.Copy(wanted, m.choices(t))
 	if t.sourceID != (pulsemq.TopicID{}) {
 		wanted[keySource] = t.sourceID.String()
 	}
@@ -135,7 +135,7 @@ func (m *Mirror) alterSettings(ctx context.Context, topic string, set map[string
 	if len(set) == 0 {
 		return nil
 	}
-	// Any loss was confirmed at the source.
+	// Any loss was confirmed at the source, or has passed checkChoices.
 	_, err := m.admin.AlterTopic(ctx, topic, pulsemq.TopicChange{Set: set, AllowDataLoss: true, ValidateOnly: validateOnly})
 	if err == nil && !validateOnly {
 		m.options.Log.Info("changed a topic's settings", "topic", topic, "settings", set)

@@ -141,13 +141,13 @@ func (m *Mirror) noteLowLevel() {
 
 // storeChoices adds this run's flags to a topic's choices. A flag that is left out changes nothing,
 // because it may have been forgotten.
-func (m *Mirror) storeChoices(ctx context.Context, d *pulsemq.TopicDescription, s *stored) error {
+func (m *Mirror) storeChoices(ctx context.Context, d *pulsemq.TopicDescription, s *stored, config map[string]string) error {
 	values := map[string]string{}
 	if !s.hasChoices || m.options.KeepHistory && !s.keepHistory {
 		s.keepHistory = m.options.KeepHistory
 		values[keyKeepHistory] = strconv.FormatBool(s.keepHistory)
 	}
-	for _, key := range slices.Sorted(maps.Keys(m.options.Config)) {
+	for _, key := range slices.Sorted(maps.Keys(config)) {
 		if copied(key) && !slices.Contains(s.own, key) {
 			s.own = append(s.own, key)
 			values[keyOwnSettings] = strings.Join(s.own, ",")

@@ -24,6 +24,8 @@ type topic struct {
 	stale atomic.Bool // the destination's topic must be checked in the next round
 	lossy atomic.Bool // compaction or a TTL removes records from the destination
 
+	refused map[string]error // see checkChoices; only the check that creates the topic uses it
+
 	scheduled scheduledCopy // only the rounds use it
 	copyAfter time.Time     // see delayCopying
 	delayed   error         // the partitions' problem until then
@@ -273,8 +275,11 @@ func (m *Mirror) updateTopic(ctx context.Context, t *topic, s sourceTopic, d *pu
 			return fmt.Errorf("cannot add partitions at the destination: %w", err)
 		}
 	}
+	if err := m.checkChoices(ctx, t, d); err != nil {
+		return fmt.Errorf("cannot check the settings of --config: %w", err)
+	}
 	if m.mode == modeRun {
-		if err := cmp.Or(m.storeChoices(ctx, d, &t.stored), m.storeSelection(ctx, d), m.storeLagMax(ctx, d.Name, &t.stored)); err != nil {
+		if err := cmp.Or(m.storeChoices(ctx, d, &t.stored, m.choices(t)), m.storeSelection(ctx, d), m.storeLagMax(ctx, d.Name, &t.stored)); err != nil {
 			return fmt.Errorf("cannot store the mirror's flags with the topic: %w", err)
 		}
 	}
@@ -286,7 +291,7 @@ func (m *Mirror) updateTopic(ctx context.Context, t *topic, s sourceTopic, d *pu
 		return nil
 	}
 	// Copying continues with the old settings if the new ones cannot be read or applied.
-	if t.skipped = m.copySettings(ctx, t, d); t.skipped != nil && m.mode == modeRun {
+	if t.skipped = errors.Join(m.copySettings(ctx, t, d), t.refusals()); t.skipped != nil && m.mode == modeRun {
 		m.warn("cannot copy a topic's settings", t.skipped, "topic", s.name)
 	}
 	if m.mode == modeRun {

@@ -58,6 +58,7 @@ func (f *mirrorFlags) registerSource(cmd *cobra.Command) {
 func (f *mirrorFlags) registerNewTopics(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.config, "config", nil, "give the topics this setting instead of the source's, as `KEY=VALUE`; repeatable")
+	flags.BoolVar(&f.options.AllowDataLoss, allowLossFlag, false, "apply --config even if it loses or reorders messages that are already here")
 	flags.Uint16Var(&f.options.Replicas, "replicas", 0, "replication factor of new topics (default: the broker's)")
 }
 
