@@ -24,7 +24,9 @@ type Reactor struct {
 	now       int64 // the monotonic clock at the current event
 	suspended int64 // total time that the process was suspended
 	uptime    int64 // now minus suspended
-	ticks     int64 // calls of Tick so far
+
+	lastSuspend, resumedAt int64 // the length and the end of the last suspension
+	ticks                  int64 // calls of Tick so far
 
 	unticked   int // slots whose deadlines are still to be checked
 	nextTicked int // the first of them

@@ -1,6 +1,8 @@
 package netio
 
 import (
+	"time"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -141,7 +143,19 @@ func (r *Reactor) tickConnections() {
 // RecordSuspend records that the process was suspended for the given nanoseconds, as by SIGSTOP or
 // system sleep. That time does not count toward deadlines. If it did, the next tick would close
 // every connection that is in the middle of a request.
-func (r *Reactor) RecordSuspend(time int64) { r.suspended += time }
+func (r *Reactor) RecordSuspend(time int64) {
+	r.suspended += time
+	r.lastSuspend, r.resumedAt = time, r.clock.Monotonic()
+}
+
+// EarliestArrival returns when a request may have reached its socket, given the Now at which it was read. One
+// that was read around the end of a suspension may have waited for all of it.
+func (r *Reactor) EarliestArrival(readAt int64) int64 {
+	if time.Duration(readAt-r.resumedAt).Abs() < time.Second {
+		return readAt - r.lastSuspend
+	}
+	return readAt
+}
 
 // deliver passes a shard's response to its session.
 func (r *Reactor) deliver(shard core.ShardID, a *mail.Response) {

@@ -46,7 +46,8 @@ func epochField(body any) *uint64 {
 
 // changeIsLate reports whether the client may have given up on the oldest exchange.
 func (s *session) changeIsLate() bool {
-	return s.reactor.Now()-max((*s.exchanges.Front()).received, s.guard.progressAt) > changeLateAfter
+	arrival := s.reactor.EarliestArrival((*s.exchanges.Front()).received)
+	return s.reactor.Now()-max(arrival, s.guard.progressAt) > changeLateAfter
 }
 
 // guardChange gives an admin request its metadata epoch.
@@ -55,7 +56,7 @@ func (s *session) guardChange(q *mail.Request) {
 	if field == nil {
 		return
 	}
-	if !s.changeIsLate() || s.guard.epoch == 0 {
+	if !s.changeIsLate() {
 		s.guard.epoch = max(s.guard.epoch, s.reactor.View().Epoch())
 	}
 	*field = s.guard.epoch

@@ -80,6 +80,7 @@ func (r *reactor) Open(c *netio.Conn) netio.Session {
 	s.fetch.session = s
 	s.watches.session = s
 	s.challenges.opened = r.Now()
+	s.guard.epoch = r.View().Epoch()
 	return s
 }
 
