@@ -21,13 +21,16 @@ func setRetention(topics ...string) *kmsg.IncrementalAlterConfigsRequest {
 	return m
 }
 
-// overtake sends a request at metadata epoch 7, and lets each of its changes wait at the metadata shard for a while. Another
-// command changes the same subjects at epoch 9. It returns the response's error codes, and how many changes took effect.
-func overtake(t *testing.T, wait time.Duration, topics ...string) (codes []code, applied int) {
+// overtake sends a request at metadata epoch 7 to a node that has just been paused, and lets each of its changes wait at the
+// metadata shard. Another command changes the same subjects at epoch 9. It returns the response's error codes, and how many
+// changes took effect.
+func overtake(t *testing.T, paused, wait time.Duration, topics ...string) (codes []code, applied int) {
 	b := newBench(t)
 	b.view.topics = append(b.view.topics, testTopic(2, "refunds", 32, 1), testTopic(3, "returns", 48, 1))
 	b.view.epoch = 7
+	b.clock.now += int64(paused)
 	b.receive(request(9, setRetention(topics...)))
+	b.reactor.RecordSuspend(int64(paused))
 	b.view.epoch = 9
 	for q, ok := b.link.Requests.Pop(); ok; q, ok = b.link.Requests.Pop() {
 		b.clock.now += int64(wait)
@@ -47,14 +50,20 @@ func overtake(t *testing.T, wait time.Duration, topics ...string) (codes []code,
 }
 
 func TestALateChangeDoesNotOverrideANewerOne(t *testing.T) {
-	codes, applied := overtake(t, 20*time.Second, "orders", "refunds", "returns") // the third is sent after the wait
+	codes, applied := overtake(t, 0, 20*time.Second, "orders", "refunds", "returns") // the third is sent after the wait
 	if want := slices.Repeat([]code{codeRequestTimedOut}, 3); applied != 0 || !slices.Equal(codes, want) {
 		t.Errorf("%d changes took effect with the errors %v, want none and %v", applied, codes, want)
 	}
 }
 
+func TestAChangeThatWaitedInAPausedNodeIsLate(t *testing.T) {
+	if codes, applied := overtake(t, 8*time.Second, 0, "orders"); applied != 0 || codes[0] != codeRequestTimedOut {
+		t.Errorf("%d changes took effect with the errors %v, want none and a timeout", applied, codes)
+	}
+}
+
 func TestConcurrentChangesAllTakeEffect(t *testing.T) {
-	codes, applied := overtake(t, 1500*time.Millisecond, "orders", "refunds", "returns")
+	codes, applied := overtake(t, 0, 1500*time.Millisecond, "orders", "refunds", "returns")
 	if applied != 3 || !slices.Equal(codes, make([]code, 3)) {
 		t.Errorf("%d changes took effect with the errors %v, want 3 and no errors", applied, codes)
 	}
