@@ -9,30 +9,35 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A dead-letter topic inherits the denies on reading its sources. It keeps their failed jobs when they get another
-// dead-letter topic or are deleted, so it must keep those denies too. The command that ends a route therefore
-// adds the denied sources to the topic's dead.letter.former.sources, which never shrinks.
+// A dead-letter topic keeps its sources' failed jobs when they get another dead-letter topic or are deleted. It must
+// still inherit the denies on reading them, including later ones, and retention.bytes must still keep those jobs. The
+// command that ends a route therefore adds the sources to the topic's dead.letter.former.sources, which never shrinks.
 
-// deniedSources returns the topics whose denies a route passes on: its source, and the topics whose failed jobs can
-// have reached that. The source of a queue group's route is core.AnyTopic.
-func (m *Metadata) deniedSources(source string) []string {
-	if !m.access.HasDenies() {
-		return nil
+// routeSources returns a route's source, and the topics whose failed jobs can have reached that. The source of a queue
+// group's route is core.AnyTopic.
+func (m *Metadata) routeSources(source string) []string {
+	if !m.holdsDeadLetters(source) {
+		return []string{source}
 	}
-	sources := []string{source}
-	if t, exists := m.byName.get(source); exists && (t.Config.FormerSources != "" || m.deadLetterSourceCount(source) > 0) {
-		sources = access.Upstream(access.DeadLetterRoutes(&view{state: *m}), source)
-	}
-	return slices.DeleteFunc(sources, func(name string) bool { return !m.access.DeniesReading(name) })
+	return access.Upstream(access.DeadLetterRoutes(&view{state: *m}), source)
 }
 
-// keepDenies records that a source's dead-letter topic changes. "" means none.
-func (m *Metadata) keepDenies(source, before, after string) {
+// holdsDeadLetters reports whether the named topic is a dead-letter topic, or has been one.
+func (m *Metadata) holdsDeadLetters(name string) bool {
+	topic, exists := m.byName.get(name)
+	return exists && topic.Config.FormerSources != "" || m.deadLetterSourceCount(name) > 0
+}
+
+// HoldsDeadLetters reports whether the named topic is a dead-letter topic, or has been one.
+func (v *view) HoldsDeadLetters(name string) bool { return v.state.holdsDeadLetters(name) }
+
+// recordFormerSources records that a source's dead-letter topic changes. "" means none.
+func (m *Metadata) recordFormerSources(source, before, after string) {
 	topic, exists := m.byName.get(before)
 	if !exists || before == after || m.featureLevel < core.LevelSafeDefaults {
 		return
 	}
-	sources := topic.Config.FormerSources.With(m.deniedSources(source)...)
+	sources := topic.Config.FormerSources.With(m.routeSources(source)...)
 	if sources == topic.Config.FormerSources {
 		return
 	}
@@ -43,14 +48,25 @@ func (m *Metadata) keepDenies(source, before, after string) {
 	m.topicPut(&changed, topic.Config.Queue.DeadLetterTopic)
 }
 
-// checkKeepsDenies rejects a planned change of a source's dead-letter topic if keepDenies can't record it yet.
-func (m *Metadata) checkKeepsDenies(source, before, after string) *proto.Error {
-	if before == "" || before == after || m.featureLevel >= core.LevelSafeDefaults || len(m.deniedSources(source)) == 0 {
+// checkRouteMayEnd rejects a planned change of a source's dead-letter topic if recordFormerSources can't record it yet,
+// and the change would therefore expose or delete dead letters.
+func (m *Metadata) checkRouteMayEnd(source, before, after string) *proto.Error {
+	topic, exists := m.byName.get(before)
+	if !exists || before == after || m.featureLevel >= core.LevelSafeDefaults {
+		return nil
+	}
+	var protection string
+	switch {
+	case m.access.HasDenies() && slices.ContainsFunc(m.routeSources(source), m.access.DeniesReading):
+		protection = "inherits a deny ACL"
+	case m.deadLetterSourceCount(before) == 1 && topic.Config.RejectsProducers():
+		protection = "protects its waiting dead letters from retention.bytes"
+	default:
 		return nil
 	}
 	return proto.CodeInvalidRequest.Errorf(
-		"the dead-letter topic %s inherits a deny ACL, and keeping that after this change needs feature %v: run pulsectl upgrade finalize first",
-		core.Quote(before), core.LevelSafeDefaults)
+		"the dead-letter topic %s %s, and keeping that after this change needs feature %v: run pulsectl upgrade finalize first",
+		core.Quote(before), protection, core.LevelSafeDefaults)
 }
 
 // formerSourcesErrors rejects a change that removes a former source.

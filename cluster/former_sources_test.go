@@ -78,10 +78,25 @@ func TestAFormerDeadLetterTopicKeepsItsDenies(t *testing.T) {
 			}
 			wantClosed(t, m, fmt.Sprint(steps[:i+1]), "failed", "dead")
 		}
-		if got := m.View().TopicByName("dead").Config.FormerSources; got != "payroll" {
-			t.Errorf("after %v, got the former sources %q, want only the denied topic", steps, got)
+		if got := m.View().TopicByName("dead").Config.FormerSources; got != "failed,orders,payroll" {
+			t.Errorf("after %v, got the former sources %q, want every topic whose jobs can have arrived", steps, got)
 		}
 		rejected(t, "unset", unsetOnTopic(m, "dead", proto.TopicConfigDeadLetterFormerSources), proto.CodeInvalidConfig, "can't be removed")
+	}
+}
+
+func TestALaterDenyCoversAFormerDeadLetterTopic(t *testing.T) {
+	for _, deletes := range []bool{false, true} {
+		m := withDeniedChain(t, core.LevelSafeDefaults)
+		policy := m.access
+		m.access = access.Empty
+		for _, topic := range []string{"payroll", "orders", "failed"} {
+			if err := endRoute(m, topic, deletes); err != nil {
+				t.Fatal(err)
+			}
+		}
+		m.access = policy
+		wantClosed(t, m, "a later deny", "failed", "dead")
 	}
 }
 
@@ -112,6 +127,17 @@ func TestADeniedRouteCannotEndBeforeTheUpgradeIsFinalized(t *testing.T) {
 	if _, err := m.Apply(&TopicDelete{Topic: m.View().TopicByName("payroll").ID}); err != nil || m.View().TopicByName("failed").Config.FormerSources != "" {
 		t.Errorf("replaying a deletion returned %v and left the settings %v", err, m.View().TopicByName("failed").Overrides)
 	}
+}
+
+func TestTheLastRouteToALimitedTopicCannotEndBeforeTheUpgradeIsFinalized(t *testing.T) {
+	m := withDeniedChain(t, core.LevelSafeDefaults-1)
+	m.access = access.Empty
+	applyAll(t, m, &TopicAlter{Topic: m.View().TopicByName("failed").ID, Set: []Setting{{proto.TopicConfigRetentionBytes, "1MiB"}}})
+	if err := endRoute(m, "payroll", true); err != nil {
+		t.Fatalf("one of two routes can't end: %v", err)
+	}
+	rejected(t, "unset", endRoute(m, "orders", false), proto.CodeInvalidRequest, "upgrade finalize")
+	rejected(t, "delete", endRoute(m, "orders", true), proto.CodeInvalidRequest, "upgrade finalize")
 }
 
 func TestTooManyFormerSourcesBecomeAnyTopic(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 // withTopics returns metadata at a feature level with the topics "dead", "table" (compacted) and "copy" (a mirror).
 func withTopics(t *testing.T, level core.Level) *Metadata {
-	m := NewMetadata(Options{})
+	m := NewMetadata(Options{Defaults: builtInDefaults()})
 	m.Apply(&FeatureFinalize{level})
 	for i, c := range []TopicCreate{{Name: "dead"}, {Name: "table", Overrides: []Setting{{"cleanup.policy", "compact"}}},
 		{Name: "copy", Overrides: []Setting{{"mirror", "true"}}}} {
@@ -69,7 +69,7 @@ func TestAGroupsDeadLetterTopicMustBeWritable(t *testing.T) {
 }
 
 func TestAGroupsDeadLetterTopicIsProtectedWhileInUse(t *testing.T) {
-	original, m := withTopics(t, core.LevelJobs), NewMetadata(Options{})
+	original, m := withTopics(t, core.LevelJobs), NewMetadata(Options{Defaults: builtInDefaults()})
 	for _, group := range []string{"a", "b"} {
 		if err := alterGroup(original, group, nil, deadLetter("dead")); err != nil {
 			t.Fatal(err)

@@ -309,7 +309,7 @@ func (m *Metadata) topicDelete(c *TopicDelete, change *Change) *proto.Error {
 	if err := m.checkNotDeadLetterTopic(topic); err != nil {
 		return err
 	}
-	m.keepDenies(topic.Name, topic.Config.Queue.DeadLetterTopic, "")
+	m.recordFormerSources(topic.Name, topic.Config.Queue.DeadLetterTopic, "")
 	m.deadLetterMoved(topic.Config.Queue.DeadLetterTopic, "")
 	m.byName, m.byID = m.byName.without(topic.Name), m.byID.without(topic.ID)
 	for _, run := range runs(topic.Partitions) {
@@ -362,7 +362,7 @@ func (m *Metadata) topicAlter(c *TopicAlter, change *Change) *proto.Error {
 	if count := int(c.Partitions); count > len(before.Partitions) {
 		m.partitionsAdd(&topic, count-len(before.Partitions), c.Leader, c.Placement)
 	}
-	m.keepDenies(topic.Name, before.Config.Queue.DeadLetterTopic, topic.Config.Queue.DeadLetterTopic)
+	m.recordFormerSources(topic.Name, before.Config.Queue.DeadLetterTopic, topic.Config.Queue.DeadLetterTopic)
 	m.topicPut(&topic, before.Config.Queue.DeadLetterTopic)
 	m.tierDeadLetterTopics(&topic, change)
 	m.tierArchive(&topic, change)

@@ -57,7 +57,7 @@ func (m *Metadata) PlanQueue(r *proto.AlterQueueRequest) (*QueueAlter, *proto.Er
 	if _, err := after.Apply(c); err != nil {
 		return nil, err
 	}
-	if err := m.checkKeepsDenies(core.AnyTopic, m.ownDeadLetterTopic(r.Group), after.ownDeadLetterTopic(r.Group)); err != nil {
+	if err := m.checkRouteMayEnd(core.AnyTopic, m.ownDeadLetterTopic(r.Group), after.ownDeadLetterTopic(r.Group)); err != nil {
 		return nil, err
 	}
 	if target := given.Config.Retry.OwnDeadLetterTopic(); target != "" && target != m.ownDeadLetterTopic(r.Group) {
@@ -115,7 +115,7 @@ func (m *Metadata) queueAlter(c *QueueAlter, change *Change) *proto.Error {
 		}
 		m.queueGroups = m.queueGroups.with(c.Group, after)
 	}
-	m.keepDenies(core.AnyTopic, oldTarget, target)
+	m.recordFormerSources(core.AnyTopic, oldTarget, target)
 	m.deadLetterMoved(oldTarget, target)
 	if newTarget {
 		m.tierGroupDeadLetterTopic(target, change)

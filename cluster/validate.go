@@ -80,7 +80,7 @@ func (m *Metadata) PlanDelete(r *proto.DeleteTopicRequest) (*TopicDelete, *proto
 	if err := m.checkNotDeadLetterTopic(topic); err != nil {
 		return nil, err
 	}
-	if err := m.checkKeepsDenies(topic.Name, topic.Config.Queue.DeadLetterTopic, ""); err != nil {
+	if err := m.checkRouteMayEnd(topic.Name, topic.Config.Queue.DeadLetterTopic, ""); err != nil {
 		return nil, err
 	}
 	return &TopicDelete{Topic: topic.ID}, nil
@@ -106,7 +106,7 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 		return nil, nil, err
 	}
 	target := strings.TrimSpace(after[proto.TopicConfigDeadLetterTopic])
-	if err := m.checkKeepsDenies(topic.Name, topic.Config.Queue.DeadLetterTopic, target); err != nil {
+	if err := m.checkRouteMayEnd(topic.Name, topic.Config.Queue.DeadLetterTopic, target); err != nil {
 		return nil, nil, err
 	}
 	added := max(0, int(r.Partitions)-len(topic.Partitions))

@@ -29,7 +29,7 @@ var (
 		"mirror.divergence":          mirrorState,
 		"mirror.caught.up":           mirrorState,
 		"mirror.promoted.offsets":    mirrorState,
-		"dead.letter.former.sources": "only a deny ACL sets it, and tools/security covers it",
+		"dead.letter.former.sources": "the broker sets it, and the tests of admin/backup cover it",
 		"mirror.keep.history":        "it makes a mirror differ from its source on purpose",
 		"mirror.own.settings":        "it makes a mirror differ from its source on purpose",
 	}
