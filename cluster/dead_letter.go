@@ -103,16 +103,6 @@ func (m *Metadata) checkNotDeadLetterTopic(topic *core.Topic) *proto.Error {
 // deadLetterSourceCount returns how many topics and queue groups dead-letter to the named topic.
 func (m *Metadata) deadLetterSourceCount(name string) int { return m.deadLetters.value(name) }
 
-// AbandonedDeadLetterTopic returns the topic that would stop being a dead-letter topic if one dead.letter.topic
-// setting changed, or nil.
-func (m *Metadata) AbandonedDeadLetterTopic(before, after string) *core.Topic {
-	if before == after || m.deadLetterSourceCount(before) != 1 {
-		return nil
-	}
-	topic, _ := m.byName.get(before)
-	return topic
-}
-
 // deadLetterMoved updates the counts when a dead.letter.topic setting changes. "" means none.
 func (m *Metadata) deadLetterMoved(before, after string) {
 	if before == after {

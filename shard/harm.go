@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue"
@@ -81,14 +82,13 @@ func (p *partition) harmOf(q *mail.HarmQuery, tooOldBelow core.Offset) (h mail.H
 	}
 	deletedBelow := max(start, min(tooOldBelow, after.age), min(tooLargeBelow, after.size))
 	h[mail.DeletedMessages] = int64(deletedBelow-start) + p.deletedAfterHold(deletedBelow, max(tooOldBelow, tooLargeBelow), after)
-	if q.Has(mail.RiskLastRoute) && p.keepsDeadLetters() {
-		h[mail.DeletedDeadLetters] = p.deadLettersOverLimit()
-	}
 
 	// Retention can also protect messages without a queue group, such as those that wait for the first one.
 	protectedFrom := min(p.JobHold(), p.SizeHold())
 	jobs := int64(max(end-max(start, protectedFrom), 0))
-	if queues := existing[*queue.Partition](&p.partitionState); queues != nil && queues.Offsets.Table.Queues() > 0 {
+	queues := existing[*queue.Partition](&p.partitionState)
+	hasQueues := queues != nil && queues.Offsets.Table.Queues() > 0
+	if hasQueues {
 		jobs = queues.CountHarm(q, deletedBelow, &h)
 	}
 	if q.Has(mail.RiskUnprotected) && min(after.jobs, after.size) > protectedFrom {
@@ -96,6 +96,12 @@ func (p *partition) harmOf(q *mail.HarmQuery, tooOldBelow core.Offset) (h mail.H
 	}
 	if q.Has(mail.RiskAge) && p.expiresSoonerByAge(&q.ChangeRisks) {
 		h[mail.ExpiringMessages] = p.unreadFrom(max(start, tooOldBelow))
+		if p.keepsDeadLetters() {
+			h[mail.ExpiringDeadLetters] = p.deadLettersWaitingFrom(max(start, tooOldBelow))
+		}
+		if hasQueues && after.age == segment.NoHold {
+			h[mail.ExpiringJobs] = jobs - h[mail.DeletedJobs]
+		}
 	}
 	if q.Has(mail.RiskTTL) {
 		h[mail.ExpiringJobs] = jobs
@@ -157,15 +163,14 @@ func (p *partition) deletedAfterHold(from, next core.Offset, holds retentionHold
 	return min(max(held-jobs, 0)+unread, held)
 }
 
-// deadLettersOverLimit counts the waiting dead letters that retention.bytes would delete in an ordinary topic.
-func (p *partition) deadLettersOverLimit() (letters int64) {
-	next := min(p.startWithin(p.Topic.Config.RetentionBytes), p.JobHold())
-	over := proto.DeadLetterRange{BaseOffset: int64(p.Replica.LogStartOffset()), NextOffset: int64(next)}
+// deadLettersWaitingFrom counts the dead letters at or after an offset that have been neither replayed nor discarded.
+func (p *partition) deadLettersWaitingFrom(offset core.Offset) (letters int64) {
+	stored := proto.DeadLetterRange{BaseOffset: int64(offset), NextOffset: int64(p.Replica.LogEndOffset())}
 	log := existing[*progress.Log](&p.partitionState)
 	if log == nil { // nothing has been replayed or discarded
-		return max(over.NextOffset-over.BaseOffset, 0)
+		return max(stored.NextOffset-stored.BaseOffset, 0)
 	}
-	for _, r := range log.Table.Marks().Waiting(over) {
+	for _, r := range log.Table.Marks().Waiting(stored) {
 		letters += r.NextOffset - r.BaseOffset
 	}
 	return letters
@@ -186,6 +191,9 @@ func (p *partition) holdsAfter(c *mail.ChangeRisks) retentionHolds {
 	p.Topic = &after
 	holds := retentionHolds{p.RetentionHold(), p.SizeHold(), p.JobHold()}
 	p.Topic = before
+	if !config.KeepsUnfinished() { // a failed job delays retention only until it has been copied
+		holds.age = segment.NoHold
+	}
 	return holds
 }
 

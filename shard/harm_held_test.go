@@ -2,8 +2,10 @@ package shard_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -77,35 +79,56 @@ func TestHarmOfALowerSizeLimitForDeadLetters(t *testing.T) {
 	s.wantHarm("retention.bytes=1MiB", "delete up to 20 stored messages")
 }
 
-func TestHarmOfEndingTheLastDeadLetterRoute(t *testing.T) {
-	const topic, group = "dead.letter.topic=dead", "group dead.letter.topic=dead"
-	const loss = "let retention.bytes delete up to 20 waiting dead letters"
-	for _, c := range []struct {
-		routes              []string
-		limit, change, harm string
+func TestHarmOfALowerAgeLimitForDeadLetters(t *testing.T) {
+	s := newHarmScene(t, "")
+	s.Create("source", 1, "dead.letter.topic", "jobs")
+	s.stream()
+	s.wantHarm("retention.ms=3h", "make up to 50 waiting dead letters expire sooner")
+	s.wantHarm("retention.ms=1h", "delete up to 30 stored messages, and make up to 20 waiting dead letters expire sooner")
+}
+
+func TestAFailingJobDoesNotHideALowerRetention(t *testing.T) {
+	s := newHarmScene(t, "retention.unfinished=delete")
+	s.Create("dead", 1)
+	s.confirm("dead.letter.topic=dead")
+	s.queue()
+	s.wantHarm("retention.ms=1h",
+		"delete up to 30 stored messages, and delete up to 20 unfinished jobs, and make up to 20 unfinished jobs expire sooner")
+}
+
+func TestAFormerDeadLetterTopicKeepsItsWaitingDeadLetters(t *testing.T) {
+	const route = "dead.letter.topic=dead"
+	for name, c := range map[string]struct {
+		route string
+		end   proto.Message
 	}{
-		{[]string{topic}, "1MiB", "-dead.letter.topic", loss},
-		{[]string{topic}, "1MiB", "dead.letter.topic=other", loss},
-		{[]string{topic}, "1MiB", "-dead.letter.topic message.ttl.ms=1s", "make up to 5 stored messages expire sooner, and " + loss},
-		{[]string{topic}, "1MiB", topic + " retention.ms=30d", ""},
-		{[]string{topic}, "1GiB", "-dead.letter.topic", ""},
-		{[]string{group}, "1MiB", "group -dead.letter.topic", loss},
-		{[]string{group}, "1MiB", "group dead.letter.topic=other filter=key=a", loss},
-		{[]string{topic, group}, "1MiB", "-dead.letter.topic", ""},
+		"unset":   {route, harmRequest("-dead.letter.topic", false, false)},
+		"deleted": {route, &proto.DeleteTopicRequest{Name: "jobs"}},
+		"group":   {"group " + route, harmRequest("group -dead.letter.topic", false, false)},
 	} {
-		t.Run(c.change, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			s := newHarmScene(t, "")
-			s.keyed()
-			s.Create("other", 1)
-			harmScene{s.Node, s.Create("dead", 1).Partitions[0].ID}.large()
-			for _, route := range c.routes {
-				s.confirm(route)
+			dead := harmScene{s.Node, s.Create("dead", 1, "segment.bytes", "1MiB").Partitions[0].ID}
+			dead.large()
+			dead.large()
+			s.confirm(c.route)
+			set := func(key, value string) proto.Message {
+				return &proto.AlterTopicRequest{Name: "dead", AllowDataLoss: true, Set: []proto.TopicConfig{{Key: key, Value: value}}}
 			}
-			limit := &proto.AlterTopicRequest{Name: "dead", AllowDataLoss: true, Set: []proto.TopicConfig{{Key: "retention.bytes", Value: c.limit}}}
-			if err := s.Admin(limit).Err; err != nil {
-				t.Fatal(err)
+			change := func(requests ...proto.Message) {
+				for _, r := range requests {
+					if err := s.Admin(r).Err; err != nil {
+						t.Fatal(err)
+					}
+				}
+				queuetest.Pass(s.Node, 10*time.Minute)
 			}
-			s.wantHarm(c.change, c.harm)
+			change(set("retention.bytes", "1MiB"), c.end)
+			queuetest.WantLogStart(s.Node, dead.id, "without a source", 0)
+			change(set("retention.unfinished", "delete"))
+			if first := s.One(s.FetchRequest(dead.id, 0)); first.Err == nil || first.Err.Code != proto.CodeOffsetOutOfRange {
+				t.Errorf("with retention.unfinished=delete, a fetch of the oldest dead letter returned %v", first.Err)
+			}
 		})
 	}
 }

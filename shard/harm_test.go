@@ -183,7 +183,10 @@ func TestHarmfulChangesNeedConfirmation(t *testing.T) {
 		{"compacted", compact, keyed, "retention.ms=1s", ""},
 
 		{"queue", "", queue, "retention.ms=1h", "delete up to 10 stored messages"},
-		{"queue", "retention.unfinished=delete", queue, "retention.ms=1h", "delete up to 30 stored messages, and delete up to 20 unfinished jobs"},
+		{"queue", "retention.unfinished=delete", queue, "retention.ms=1h",
+			"delete up to 30 stored messages, and delete up to 20 unfinished jobs, and make up to 20 unfinished jobs expire sooner"},
+		{"queue", "retention.unfinished=delete", queue, "retention.ms=3h", "make up to 40 unfinished jobs expire sooner"},
+		{"queue", "", queue, "retention.ms=3h", ""},
 		{"queue", "", queue, "retention.unfinished=delete", "stop protecting up to 40 unfinished jobs from retention"},
 		{"queue", "", queue, "retention.unfinished=reject-producers", ""},
 		{"queue", "", queue, "message.ttl.ms=30d", "make up to 40 unfinished jobs expire sooner"},

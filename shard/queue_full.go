@@ -22,14 +22,14 @@ func (s *partitionState) awaitsQueueGroup() bool {
 	return log == nil || log.Table.Queues() == 0
 }
 
-// keepsDeadLetters reports whether the partition's waiting dead letters count as unfinished jobs. If a queue group
-// consumes a dead-letter topic, that group's jobs count instead.
+// keepsDeadLetters reports whether the partition's waiting dead letters count as unfinished jobs. They still do after
+// the topic's last source is gone. If a queue group consumes a dead-letter topic, that group's jobs count instead.
 func (s *partitionState) keepsDeadLetters() bool {
 	if log := existing[*progress.Log](s); s.Topic.Config.Mirror || log != nil && log.Table.Queues() > 0 {
 		return false
 	}
-	view, ok := s.Shard.Ports.View().(interface{ IsDeadLetterTopic(name string) bool })
-	return ok && view.IsDeadLetterTopic(s.Topic.Name)
+	view, ok := s.Shard.Ports.View().(interface{ HoldsDeadLetters(name string) bool })
+	return ok && view.HoldsDeadLetters(s.Topic.Name)
 }
 
 // oldestDeadLetter returns the first offset that has been neither replayed nor discarded.
@@ -60,7 +60,7 @@ func (s *partitionState) JobHold() core.Offset {
 	if s.awaitsQueueGroup() {
 		return 0
 	}
-	hold := s.RetentionHold() // this is NoHold if a TTL ends the jobs before retention.ms does
+	hold := s.RetentionHold() // this covers only failed jobs if a TTL ends the jobs before retention.ms does
 	if log := existing[*progress.Log](s); log != nil {
 		hold = min(hold, core.Offset(log.Table.OldestUnfinished()))
 	}
@@ -94,7 +94,7 @@ func (p *appender) checkRoom(b *port.Batch) *proto.Error {
 	case p.awaitsQueueGroup():
 		remedy = "the topic has no queue group, so start a worker, set retention.unfinished=keep"
 	case p.keepsDeadLetters():
-		remedy = "replay or purge its dead letters"
+		remedy = "replay or purge its dead letters, set retention.unfinished=delete"
 	}
 	err := proto.CodeStorageFull.Errorf("the queue is full, so this batch was rejected: the unfinished jobs in partition %d of topic %s have reached retention.bytes (%v); %s, or raise retention.bytes",
 		p.Number, p.Topic.Name, config.RetentionBytes, remedy)

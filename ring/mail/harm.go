@@ -26,7 +26,6 @@ const (
 	RiskOrder                         // a group no longer orders jobs by key
 	RiskFilter                        // a group gets other jobs
 	RiskDropBacklog                   // a group's new filter also applies to its waiting jobs
-	RiskLastRoute                     // the topic stops being a dead-letter topic
 )
 
 // ChangeRisks describes a change of a topic or a queue group. It has the risks, and the settings after the change
@@ -80,7 +79,7 @@ const (
 	StrandedMessages
 	SkippedJobs
 	RefilteredPartitions
-	DeletedDeadLetters
+	ExpiringDeadLetters
 	ForgottenIDs
 
 	HarmKinds

@@ -17,7 +17,6 @@ type riskyChange struct {
 	query     mail.HarmQuery
 	delayed   mail.Risks  // the risks for delayed messages
 	topic     *core.Topic // nil for a change of a group
-	abandoned *core.Topic // see abandonedTopic
 	timeoutMs uint32
 }
 
@@ -27,31 +26,20 @@ func (s *Service) riskyTopicChange(body *proto.AlterTopicRequest) (riskyChange, 
 		return riskyChange{}, err
 	}
 	query := mail.HarmQuery{ChangeRisks: topicRisks(topic, &after, body.Partitions)}
-	abandoned := s.abandonedTopic(topic.Config.Queue.DeadLetterTopic, after.Queue.DeadLetterTopic)
-	return riskyChange{query, delayedRisks(query.Risks), topic, abandoned, body.TimeoutMs}, nil
+	return riskyChange{query, delayedRisks(query.Risks), topic, body.TimeoutMs}, nil
 }
 
 func (s *Service) riskyGroupChange(body *proto.AlterQueueRequest) riskyChange {
 	before, after := s.state.QueueConfigAfter(body)
 	query := mail.HarmQuery{ChangeRisks: groupRisks(&before, &after), Group: body.Group}
-	abandoned := s.abandonedTopic(before.Retry.OwnDeadLetterTopic(), after.Retry.OwnDeadLetterTopic())
 	delayed := delayedRisks(query.Risks)
 	if after.Filter == "" { // the group skips nothing
 		delayed &^= mail.RiskFilter
 	}
-	return riskyChange{query, delayed, nil, abandoned, body.TimeoutMs}
+	return riskyChange{query, delayed, nil, body.TimeoutMs}
 }
 
-// abandonedTopic returns the topic whose waiting dead letters would lose their protection from retention.bytes if a
-// dead.letter.topic setting changed, or nil.
-func (s *Service) abandonedTopic(before, after string) *core.Topic {
-	if t := s.state.AbandonedDeadLetterTopic(before, after); t != nil && t.Config.RejectsProducers() {
-		return t
-	}
-	return nil
-}
-
-func (c *riskyChange) hasRisks() bool { return c.query.Risks != 0 || c.abandoned != nil }
+func (c *riskyChange) hasRisks() bool { return c.query.Risks != 0 }
 
 // needsCount reports whether the change has risks that were not counted yet. The metadata can change during a count,
 // so an earlier count applies only to the same risks in the same partitions.
@@ -62,7 +50,7 @@ func (c *riskyChange) needsCount(counted *riskyChange) bool {
 	if counted == nil || counted.query != c.query || counted.delayed != c.delayed {
 		return true
 	}
-	return !covers(counted.topic, c.topic) || !covers(counted.abandoned, c.abandoned)
+	return !covers(counted.topic, c.topic)
 }
 
 // covers reports whether a count in one topic has included all partitions of another. Either can be nil.

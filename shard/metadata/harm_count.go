@@ -50,32 +50,17 @@ func (c *harmCount) Expire() {
 	c.count()
 }
 
-// count counts in the dead-letter topic that the change abandons, if there is one, and then in the changed topic or group.
+// count counts in the partitions of the changed topic or group.
 func (c *harmCount) count() {
-	if c.change.abandoned == nil {
-		c.countTarget()
+	topic := c.change.topic
+	if topic == nil {
+		c.findGroup()
 		return
 	}
-	c.askTopic(c.change.abandoned, &mail.HarmQuery{Risks: mail.RiskLastRoute}, c.countTarget)
-}
-
-// countTarget counts in the partitions of the changed topic or group.
-func (c *harmCount) countTarget() {
-	switch {
-	case c.change.query.Risks == 0:
-		c.report()
-	case c.change.topic == nil:
-		c.findGroup()
-	default:
-		c.askTopic(c.change.topic, &c.change.query, func() { c.countDelayed(c.change.topic.Name) })
-	}
-}
-
-func (c *harmCount) askTopic(topic *core.Topic, query *mail.HarmQuery, next func()) {
 	for _, p := range topic.Partitions {
 		c.unasked = append(c.unasked, p.ID)
 	}
-	c.askPartitions(query, &c.total, next)
+	c.askPartitions(&c.change.query, &c.total, func() { c.countDelayed(topic.Name) })
 }
 
 // countDelayed counts the delayed messages of topics, and ends the count.

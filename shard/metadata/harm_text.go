@@ -22,7 +22,7 @@ var harmPhrases = [mail.HarmKinds]struct{ format, noun string }{
 	mail.StrandedMessages:     {"keep compaction from replacing or deleting up to %s whose keys move to other partitions", "stored message"},
 	mail.SkippedJobs:          {"skip up to %s", "unfinished job"},
 	mail.RefilteredPartitions: {"skip or add jobs in %s where the group has started", "partition"},
-	mail.DeletedDeadLetters:   {"let retention.bytes delete up to %s", "waiting dead letter"},
+	mail.ExpiringDeadLetters:  {"make up to %s expire sooner", "waiting dead letter"},
 	mail.ForgottenIDs:         {"stop dropping duplicates of up to %s", "recent message"},
 }
 
