@@ -205,9 +205,9 @@ var Table = []*Alert{down, {
 }, Alert{
 	Name: "JobsDeleted", Severity: Act, Scope: Group, Page: "operations/retention.md",
 	Summary: "Unfinished jobs of queue group %s were deleted",
-	Meaning: "retention, a trim or the topic's TTL deleted jobs that the group had not finished",
+	Meaning: "retention or a trim deleted jobs that the group had not finished",
 	Check:   "`pulsectl events` shows the topic, the partition and the number of jobs.",
-	Next:    "Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=reject-producers. To keep dead jobs beyond a TTL, set dead.letter.topic.",
+	Next:    "Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=reject-producers.",
 	detail:  counted("%s deleted by retention or a trim"),
 }), {
 	Name: "BreakerOpen", Severity: Act, Scope: Group, Page: "queues/limits.md",

@@ -167,7 +167,7 @@ groups:
           severity: critical
         annotations:
           summary: "Unfinished jobs of queue group {{ $labels.group }} were deleted"
-          description: "Retention, a trim or the topic's TTL deleted jobs that the group had not finished. Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=reject-producers. To keep dead jobs beyond a TTL, set dead.letter.topic. Then clear the alert with `pulsectl health ack JobsDeleted GROUP`."
+          description: "Retention or a trim deleted jobs that the group had not finished. Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=reject-producers. Then clear the alert with `pulsectl health ack JobsDeleted GROUP`."
       - alert: PulseMQBreakerOpen
         expr: |
           sum by (job, group) (pulsemq_group_queue_breaker_open_partitions{group!~"dlq-replay\\..*"}) > 0

@@ -126,6 +126,11 @@ func (s *sweeper) mayHaveExpired(offset core.Offset) bool {
 	if !p.Offloaded(offset) || offset < p.AttributesEnd {
 		return true
 	}
-	e, ttl := p.Manifest.Entries.Find(offset), int64(p.Topic.Config.TTL())
-	return e != nil && ttl > 0 && p.Shard.Age(e.FirstAppendTime) >= ttl
+	e, c := p.Manifest.Entries.Find(offset), &p.Topic.Config
+	if e == nil {
+		return false
+	}
+	age := time.Duration(p.Shard.Age(e.FirstAppendTime))
+	longest, limited := lifetime(c)
+	return c.TTL() > 0 && age >= c.TTL() || limited && age >= longest
 }

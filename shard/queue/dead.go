@@ -1,6 +1,9 @@
 package queue
 
-import "github.com/pulsemq/pulsemq/shard/queue/window"
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
+)
 
 // A job is dead if it has failed permanently and can't be dead-lettered. It is kept until an operator
 // requeues or discards it: first in its window (ADR 21), and later in the archive (package archive).
@@ -29,11 +32,11 @@ func (v *level) endDead(kind window.OpKind, take func(from, next int64) (base, e
 
 func requeues(op window.Op) bool { return op.Kind == window.Requeue }
 
-// shedDead makes room in a window that is out of capacity by discarding its oldest dead jobs, unless the
-// topic keeps unfinished jobs. A shortage of memory, which anyone can cause and which may pass, discards none.
+// shedDead makes room in a window that is out of capacity by discarding its oldest dead jobs, if the topic has
+// retention.unfinished=delete. A shortage of memory, which anyone can cause and which may pass, discards none.
 func (v *level) shedDead() {
 	w := v.window
-	if v.shedding || w.Dead() == 0 || !w.Sparse || v.queue.partition.Topic.Config.KeepsUnfinished() ||
+	if v.shedding || w.Dead() == 0 || !w.Sparse || v.queue.partition.Topic.Config.RetentionUnfinished != core.UnfinishedDelete ||
 		v.ownCapacity() > 0 {
 		return
 	}

@@ -95,7 +95,7 @@ func (c *expiredClaim) end(from, to int64, expired bool) {
 			q.count(progress.QueueCounts{Expired: uint64(end - base)})
 		}
 		if expired && q.deadLettersExpired(attempts) {
-			v.failPermanently(base, end, attempts, window.TTLExpired, "")
+			v.failExpired(base, end, attempts)
 		} else {
 			v.add(window.Op{Kind: window.Settle, Base: base, Next: end})
 		}
@@ -105,7 +105,7 @@ func (c *expiredClaim) end(from, to int64, expired bool) {
 
 // deadLettersExpired reports whether a job that expires after the given number of attempts is dead-lettered.
 func (q *queueGroup) deadLettersExpired(attempts uint16) bool {
-	return q.partition.Topic.Config.Message.Expired == core.ExpiredDeadLetter || attempts > 0 && q.guardsFailingJobs()
+	return q.partition.Topic.Config.Message.Expired == core.ExpiredDeadLetter || attempts > 0 && q.hasDeadLetterTopic()
 }
 
 // jobsBelow returns the number of unsettled jobs below an offset that no earlier trim has counted.

@@ -188,7 +188,6 @@ func (g *grant) lease(from, to int64) (any bool) {
 		attempts = min(attempts, window.AttemptsMax-1) + 1
 		last, end := g.level.window.LastAttempt(attempts, attemptsMax, base, end)
 		g.leased.Records += uint32(end - base)
-		g.level.noteAppendTime(base, end, attempts, g.Read.FirstAppendTime)
 		if n := len(ranges); n > 0 && ranges[n-1].NextOffset == base &&
 			ranges[n-1].Attempt == uint32(attempts) && ranges[n-1].Last == last {
 			ranges[n-1].NextOffset = end

@@ -157,12 +157,8 @@ func (q *queueGroup) attemptsMax() uint16 {
 	return 0
 }
 
-// backoff returns the backoff after a lost lease, in nanoseconds. The job's age is unknown here, so the default
-// backoff doesn't grow if the job could be deleted while it waits.
+// backoff returns the backoff after a lost lease, in nanoseconds.
 func (q *queueGroup) backoff(attempts uint16) int64 {
-	if _, guarded := q.guardedLifetime(); guarded {
-		attempts = 1
-	}
 	return int64(q.settings.Retry.Backoff(q.config()).After(int(attempts)))
 }
 

@@ -41,9 +41,8 @@ type level struct {
 	memory      int               // the window's memory when it was last charged
 	expiredRun  int               // length of the current streak of expired records
 
-	expiries    jobTimes // in Unix milliseconds
-	appendTimes jobTimes // of retried jobs, in Unix nanoseconds
-	dead        archive.LevelState
+	expiries jobTimes // in Unix milliseconds
+	dead     archive.LevelState
 
 	stranded int // due retries that wait for a download, and so don't count toward queue.window.max
 }

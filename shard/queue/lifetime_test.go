@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -50,13 +51,16 @@ func (f failingJob) run(t *testing.T, duration time.Duration) (attempts uint32, 
 	return attempts, dead
 }
 
-func TestTheDefaultBackoffLosesNoFailingJob(t *testing.T) {
+func TestNoFailingJobExpiresBeforeItsDeadLetter(t *testing.T) {
 	lifetimes := map[string]failingJob{
-		"topic TTL":       {topic: []string{"message.ttl.ms", "1h"}},
-		"created queue":   {topic: []string{"message.ttl.ms", "1h", "queue.backoff.ms", "1s,10s,1m,5m,15m,1h"}},
-		"short topic TTL": {topic: []string{"message.ttl.ms", "2m"}},
-		"retention":       {topic: []string{"retention.ms", "1h", "retention.unfinished", "delete"}},
-		"message TTL":     {attributes: proto.Attributes{ExpiresAt: shardtest.Start.Add(10 * time.Minute).UnixMilli()}},
+		"topic TTL":                 {topic: []string{"message.ttl.ms", "1h"}},
+		"created queue":             {topic: []string{"message.ttl.ms", "1h", "queue.backoff.ms", "1s,10s,1m,5m,15m,1h"}},
+		"short topic TTL":           {topic: []string{"message.ttl.ms", "2m"}},
+		"retention":                 {topic: []string{"retention.ms", "1h", "retention.unfinished", "delete"}},
+		"own backoff":               {topic: []string{"message.ttl.ms", "20m", "queue.backoff.ms", "1s,6h"}},
+		"own backoff and retention": {topic: []string{"retention.ms", "20m", "retention.unfinished", "delete", "queue.backoff.ms", "1s,6h"}},
+		"unlimited attempts":        {topic: []string{"message.ttl.ms", "20m", "queue.max.deliveries", "unlimited"}},
+		"message TTL":               {attributes: proto.Attributes{ExpiresAt: shardtest.Start.Add(10 * time.Minute).UnixMilli()}},
 	}
 	failures := map[string]func(*shardtest.Worker, uint32){
 		"nack":    nackAttempt,
@@ -79,7 +83,7 @@ func TestTheDefaultBackoffLosesNoFailingJob(t *testing.T) {
 				if len(dead) != 1 || attempts < 2 {
 					t.Fatalf("got the dead letters %+v after %d attempts, want one after some retries", dead, attempts)
 				}
-				if failure == "nack" && job.topic != nil && dead[0].Text != "upstream said 503" {
+				if failure == "nack" && dead[0].Text != "upstream said 503" {
 					t.Errorf("the dead letter has the error %q, want the worker's", dead[0].Text)
 				}
 			})
@@ -87,18 +91,46 @@ func TestTheDefaultBackoffLosesNoFailingJob(t *testing.T) {
 	}
 }
 
-func TestAJobKeepsItsBackoffUnlessTheDefaultWouldLoseIt(t *testing.T) {
-	for name, c := range map[string]struct {
-		topic    []string
-		attempts uint32
-	}{
-		"long retention":     {[]string{"retention.ms", "7d", "retention.unfinished", "delete"}, 6},
-		"own backoff":        {[]string{"message.ttl.ms", "20m", "queue.backoff.ms", "1h"}, 1},
-		"unlimited attempts": {[]string{"message.ttl.ms", "20m", "queue.max.deliveries", "unlimited"}, 5},
-	} {
-		attempts, dead := failingJob{topic: c.topic, fail: nackAttempt}.run(t, 50*time.Minute)
-		if attempts != c.attempts || len(dead) != 0 {
-			t.Errorf("%s: got %d attempts and the dead letters %+v, want %d and none", name, attempts, dead, c.attempts)
+func TestAFailingJobKeepsItsBackoffUntilItExpires(t *testing.T) {
+	job := failingJob{topic: []string{"retention.ms", "7d", "retention.unfinished", "delete"}, fail: nackAttempt}
+	if attempts, dead := job.run(t, 50*time.Minute); attempts != 6 || len(dead) != 0 {
+		t.Errorf("got %d attempts and the dead letters %+v, want 6 and none", attempts, dead)
+	}
+}
+
+func TestRetentionWaitsOnlyForJobsThatWereAttempted(t *testing.T) {
+	failures := map[string]func(*shardtest.Worker){
+		"slow attempt": func(w *shardtest.Worker) {
+			for range 30 {
+				w.Wait(10 * time.Second)
+				w.MustSettle(shardtest.Outcome(proto.SettlementExtend, 1, 0, 1))
+			}
+			nackAttempt(w, 1)
+		},
+		"no worker": func(w *shardtest.Worker) { nackAttempt(w, 1); w.Disconnect() },
+		"paused":    func(w *shardtest.Worker) { nackAttempt(w, 1); alter(w.N, "paused=true") },
+		"ordered":   func(w *shardtest.Worker) { nackAttempt(w, 1); alter(w.N, "order=key") },
+		"restart":   func(w *shardtest.Worker) { shardtest.PowerLoss(w.N) },
+	}
+	for _, lifetime := range [][]string{{"message.ttl.ms", "1m"}, {"retention.ms", "1m", "retention.unfinished", "delete"}} {
+		for name, fail := range failures {
+			t.Run(lifetime[0]+"/"+name, func(t *testing.T) {
+				n := shardtest.New(t, 1)
+				dead := n.Create("dead", 1).Partitions[0].ID
+				id := n.Create("jobs", 1, append([]string{"dead.letter.topic", "dead", "queue.backoff.ms", "1h"}, lifetime...)...).Partitions[0].ID
+				shardtest.ProduceN(n, id, 1, 5, 10)
+				w := n.Worker(id, 1)
+				w.Lease(0)
+				queuetest.WantOffsets(t, "the first attempt", w.Credit(1), 0)
+				fail(w)
+				for range 60 {
+					w.Wait(5 * time.Second)
+				}
+				queuetest.WantLogStart(n, id, "after the lifetime", 5)
+				if got := len(n.ReadAll(dead)); got != 1 {
+					t.Errorf("got %d dead letters, want one for the job that was attempted", got)
+				}
+			})
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
@@ -90,10 +89,10 @@ func (p *Partition) CloneFrom(committed port.Part) {
 func (p *Partition) Restored(era int64) { p.Offsets.Table.Restored(era) }
 
 // RetentionHold returns the offset of the oldest job that a group has not finished, if the topic
-// keeps such jobs.
+// keeps such jobs. Otherwise, it returns that of the oldest failed job that is yet to be copied.
 func (p *Partition) RetentionHold() core.Offset {
 	if !p.Topic.Config.KeepsUnfinished() {
-		return segment.NoHold
+		return p.failedJobsHold()
 	}
 	return core.Offset(p.Offsets.Table.OldestUnfinished())
 }

@@ -16,8 +16,7 @@ const jitteredMax = int64((core.QueueBackoffMax - time.Second) / time.Millisecon
 // delayTime returns the current time on the clock that measures delays, in milliseconds.
 func (q *queueGroup) delayTime() int64 { return q.clock.At(q.shard().Now) }
 
-// retry queues the state changes (ops) that retry nacked jobs with attempts left. A job fails
-// permanently instead if the default backoff would outlast it.
+// retry queues the state changes (ops) that retry nacked jobs with attempts left.
 func (v *level) retry(base, end int64, r *proto.SettledRange) {
 	m, policy, topic := v.queue.shard(), &v.queue.settings.Retry, v.queue.config()
 	delay, jitter := int64(r.DelayMs), int64(0)
@@ -32,24 +31,14 @@ func (v *level) retry(base, end int64, r *proto.SettledRange) {
 			op.Text = strings.ToValidUTF8(op.Text[:topic.ErrorBytesMax], "") + "…"
 		}
 	}
-	lifetime, guarded := v.queue.guardedLifetime()
-	retried := end - base
 	for offset := base; offset < end; offset++ {
 		wait := delay
 		if jitter > 0 {
 			wait += int64(v.jitterHash(offset, r.Attempt) % uint64(jitter+1))
 		}
-		if guarded && r.DelayMs == 0 {
-			var inTime bool
-			if wait, inTime = v.fitBackoff(offset, wait, lifetime); !inTime {
-				v.failPermanently(offset, offset+1, op.Attempts, window.Nacked, r.Reason)
-				retried--
-				continue
-			}
-		}
 		v.postpone(op, offset, wait)
 	}
-	v.queue.count(progress.QueueCounts{Nacked: uint64(retried)})
+	v.queue.count(progress.QueueCounts{Nacked: uint64(end - base)})
 }
 
 // snooze queues the ops for jobs that a worker has released with a delay. The attempt does not

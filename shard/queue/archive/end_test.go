@@ -245,13 +245,19 @@ func TestArchivedJobsExpireIfTheTopicDeletesUnfinishedJobs(t *testing.T) {
 	queuetest.WantLogStart(n, archiveOf(n).Partitions[0].ID, "the archive", 3)
 }
 
-func TestDeadJobsThatATopicTTLDeletesAreReported(t *testing.T) {
-	for policy, want := range map[string]uint64{"keep": 2, "delete": 0} {
+func TestDeadJobsOutliveATopicTTL(t *testing.T) {
+	for policy, want := range map[string][]int64{"keep": {1, 3}, "delete": nil} {
 		n, id := shardtest.NewQueue(t, 10, "message.ttl.ms", "1m", "retention.unfinished", policy)
 		w := queuetest.FailJobs(n, id, 0, 5, 1, 3)
 		passSlowly(n, 5*time.Minute)
-		if wantDead(w); n.Alerts[port.LossOfJobs] != want || queuetest.QueueMetrics(n, id).Expired != 5 {
-			t.Errorf("%s: got %v and %+v, want %d lost jobs and 5 expired ones", policy, n.Alerts, queuetest.QueueMetrics(n, id), want)
+		queuetest.WantLogStart(n, id, policy, 10)
+		if wantDead(w, want...); n.Alerts[port.LossOfJobs] != 0 || queuetest.QueueMetrics(n, id).Expired != 5 {
+			t.Errorf("%s: got %v and %+v, want no lost jobs and 5 expired ones", policy, n.Alerts, queuetest.QueueMetrics(n, id))
+		}
+		if want != nil {
+			queuetest.EndDead(w, proto.SettlementRequeue, 0, 5, 2)
+			w.Lease(0)
+			queuetest.WantOffsets(t, "after a requeue", w.Credit(2), 10, 11)
 		}
 	}
 }

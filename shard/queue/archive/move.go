@@ -58,7 +58,7 @@ type moveTask struct {
 	group  Group
 	level  Level
 	jobs   []window.RecordInfo
-	urgent bool // the jobs move even if retention.ms has not passed
+	urgent bool // the jobs move even if they have not reached dueAge
 	source segment.Read
 }
 
@@ -73,12 +73,15 @@ func (a *Archiver) nextMove(q Group, v Level) *moveTask {
 		d.stuckBelow = 0
 	}
 	from, next := max(d.stuckBelow, int64(p.Replica.LogStartOffset())), w.High()
-	urgent := c.KeepsUnfinished() && crowded(v) || a.fillsQueue(v)
+	keeps := c.RetentionUnfinished != core.UnfinishedDelete
+	urgent := keeps && crowded(v) || a.fillsQueue(v)
 	if !urgent {
-		if !c.KeepsUnfinished() || c.Cleanup == core.CleanupCompact || c.RetentionTime == core.DurationUnlimited {
+		if !keeps || c.Cleanup == core.CleanupCompact || dueAge(c) == core.DurationUnlimited {
 			return nil
 		}
-		next = w.Low() // retention can't reach the later jobs anyway
+		if c.KeepsUnfinished() {
+			next = w.Low() // retention can't reach the later jobs anyway
+		}
 		first := w.ListRequeueable(from, next, 1)
 		if len(first) == 0 || d.appendTime != 0 && d.offset == first[0].Offset && a.overdue(v) < 0 {
 			return nil
@@ -90,10 +93,19 @@ func (a *Archiver) nextMove(q Group, v Level) *moveTask {
 	return nil
 }
 
-// overdue returns how long ago retention.ms passed for the job at the offset in the level's state.
+// dueAge returns the age at which a dead job moves to the archive. A job that is requeued from its window after the
+// topic's TTL would be dropped.
+func dueAge(c *core.TopicConfig) time.Duration {
+	if c.AgesOutOnlyDroppedJobs() {
+		return c.TTL()
+	}
+	return c.RetentionTime
+}
+
+// overdue returns how long ago the job at the offset in the level's state reached dueAge.
 func (a *Archiver) overdue(v Level) time.Duration {
 	p := a.partition
-	return time.Duration(max(0, p.Shard.Age(v.State().appendTime))) - p.Topic.Config.RetentionTime
+	return time.Duration(max(0, p.Shard.Age(v.State().appendTime))) - dueAge(&p.Topic.Config)
 }
 
 func (t *moveTask) begin() {
@@ -137,7 +149,7 @@ func (t *moveTask) ReadDone(r *segment.Read) {
 	}
 }
 
-// keepOverdue drops the jobs that are younger than retention.ms, and reports whether any are left. A read
+// keepOverdue drops the jobs that are younger than dueAge, and reports whether any are left. A read
 // has only its first batch's append time, so the timestamps say how much younger the others are.
 func (t *moveTask) keepOverdue() bool {
 	v, d := t.level, t.level.State()

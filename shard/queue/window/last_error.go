@@ -117,6 +117,9 @@ func (w *Window) forgetError(i slot) {
 	}
 }
 
+// LastError returns the error of a record's last nack, or "".
+func (w *Window) LastError(offset int64) string { return w.errors.byOffset[offset] }
+
 // HasLastErrors reports whether any record has a last error.
 func (w *Window) HasLastErrors() bool { return w.errors.bytes > 0 }
 
