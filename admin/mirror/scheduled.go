@@ -177,9 +177,11 @@ func (s *scheduleTopic) update(ctx context.Context) (*proto.ImportScheduledReque
 	}
 	maps.DeleteFunc(s.canceled, func(p proto.ScheduledPosition, _ bool) bool { return released(summary, p) })
 	schedules := slices.Clone(summary.Schedules)
-	if !s.users { // otherwise the schedules would stop after a promotion, as if their creators had been deleted
-		for i := range schedules {
-			schedules[i].Creator = access.ForeignCreator(schedules[i].Creator)
+	for i := range schedules {
+		if creator := &schedules[i].Creator; s.users {
+			*creator = access.UnmarkStopped(*creator)
+		} else { // otherwise the schedules would stop after a promotion, as if their creators had been deleted
+			*creator = access.ForeignCreator(*creator)
 		}
 	}
 	return &proto.ImportScheduledRequest{SourceID: s.sourceID, Released: summary.Released, Schedules: schedules,

@@ -14,6 +14,9 @@ const creatorGroupBytesMax = 256
 // foreignMark is the last field of a creator that belongs to another cluster.
 const foreignMark = "&f=1"
 
+// stoppedMark is a field of a creator whose schedule didn't run in the cluster that exported it.
+const stoppedMark = "&x=1"
+
 // Creator encodes an identity for storage with a cron schedule, as a URL query. Of a long list of groups,
 // it keeps those that the policy mentions.
 func (p *Policy) Creator(id *Identity) string {
@@ -49,9 +52,23 @@ func ForeignCreator(creator string) string {
 	return creator + foreignMark
 }
 
+// StoppedCreator marks an exported creator that may not produce to its topic. In a cluster with other users, its
+// schedule then stays stopped until someone sets it again.
+func StoppedCreator(creator string) string {
+	if isStopped(creator) {
+		return creator
+	}
+	return creator + stoppedMark
+}
+
+// UnmarkStopped reverses StoppedCreator, for a cluster that has the same users and can judge the creator itself.
+func UnmarkStopped(creator string) string { return strings.TrimSuffix(creator, stoppedMark) }
+
+func isStopped(creator string) bool { return strings.Contains(creator, stoppedMark) }
+
 // Adopt removes the mark of a foreign creator if this policy has that principal, so that deleting it stops the schedule.
 func (p *Policy) Adopt(creator string) string {
-	if isForeign(creator) && p.Entry(ParseCreator(creator).Name) != nil {
+	if isForeign(creator) && !isStopped(creator) && p.Entry(ParseCreator(creator).Name) != nil {
 		return strings.TrimSuffix(creator, foreignMark)
 	}
 	return creator
@@ -60,11 +77,14 @@ func (p *Policy) Adopt(creator string) string {
 func isForeign(creator string) bool { return strings.HasSuffix(creator, foreignMark) }
 
 // CreatorPermissions returns the current permissions of a schedule's creator. A deleted or disabled
-// principal has none. A foreign creator that this cluster doesn't know may do whatever no ACL denies.
+// principal has none, and neither has a stopped creator.
+// A foreign creator that this cluster doesn't know may do whatever no ACL denies.
 // It may wait for an index, so it must not run on a shard.
 func (p *Policy) CreatorPermissions(creator string) *Permissions {
 	id := ParseCreator(creator)
 	switch e := p.Entry(id.Name); {
+	case isStopped(creator):
+		return new(Permissions)
 	case id.Name == Anonymous, e == nil && isForeign(creator):
 		return p.AnonymousPermissions(id)
 	case e == nil && Kind(id.Name) == User, e != nil && e.Disabled:

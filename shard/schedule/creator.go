@@ -24,8 +24,11 @@ type creatorJob struct {
 	allowed        bool
 }
 
-func (j *creatorJob) Run() {
-	j.allowed = j.policy.CreatorPermissions(j.creator).On(proto.ResourceTopic, j.topic).Has(proto.RightProduce)
+func (j *creatorJob) Run() { j.allowed = mayProduce(j.policy, j.creator, j.topic) }
+
+// mayProduce reports whether a creator has the permission to produce. It must not run on a shard.
+func mayProduce(policy *access.Policy, creator, topic string) bool {
+	return policy.CreatorPermissions(creator).On(proto.ResourceTopic, topic).Has(proto.RightProduce)
 }
 
 func (j *creatorJob) Done() { j.done(j.allowed) }

@@ -117,3 +117,33 @@ func TestAnImportKeepsTheMarkOnlyForACreatorThatIsUnknownHere(t *testing.T) {
 		}
 	}
 }
+
+func TestAScheduleThatIsStoppedAtTheSourceStaysStopped(t *testing.T) {
+	for name, c := range map[string]struct {
+		atSource, atStandby []access.Entry
+		runs                bool
+	}{
+		"running":                    {atSource: []access.Entry{appUser}, runs: true},
+		"deleted":                    {},
+		"revoked":                    {atSource: []access.Entry{{Name: appUser.Name}}},
+		"deleted only at the source": {atStandby: []access.Entry{appUser}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			source := newNodeWithAppSchedule(t, true)
+			source.setUsers(c.atSource...)
+			schedules := source.summary().Schedules
+			schedules[0].Creator = access.ForeignCreator(schedules[0].Creator)
+
+			n := newNode(t, 1<<20, 1)
+			n.Owner(n.id).Options.StopSchedules = true
+			n.mirrorOf(core.TopicID{9})
+			n.setUsers(c.atStandby...)
+			n.must(n.command(&proto.ImportScheduledRequest{SourceID: sourceID, Schedules: schedules}))
+			n.setMirror("false")
+			n.pass(5 * time.Second)
+			if runs := len(n.delivered()); runs > 0 != c.runs {
+				t.Errorf("after the promotion, the schedule has run %d times", runs)
+			}
+		})
+	}
+}

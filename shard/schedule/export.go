@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -41,10 +42,45 @@ func (l *lister) export(r *mail.Request, body *proto.ExportScheduledRequest) *pr
 		return l.push(r, &page{messagesMax: 1, export: e, check: e.check,
 			runs: cursors{writer: l.writer, after: positionOf(s.After), from: core.Offset(s.FromOffset)}})
 	}
-	waiting := &request{response: l.summary()}
-	l.Shard.StartTimeout(&waiting.RequestTimeout, r)
-	l.respondCommitted(waiting)
+	stopped := map[string]bool{} // by creator
+	for _, s := range l.table.Schedules {
+		if s.Creator != "" {
+			stopped[s.Creator] = false
+		}
+	}
+	if len(stopped) == 0 {
+		l.exportSummary(r, nil)
+		return nil
+	}
+	topic, _ := proto.ScheduledFor(l.Topic.Name)
+	asked, policy, needsPermission := *r, access.Of(l.Shard.Ports.View()), l.Shard.Options.StopSchedules
+	check := func() { // it may wait for an index of the ACLs
+		for creator := range stopped {
+			stopped[creator] = policy.HasDenies() && policy.DeniesCreator(creator, topic) ||
+				needsPermission && !mayProduce(policy, creator, topic)
+		}
+	}
+	if !l.Shard.Ports.Workers.Submit(&port.WorkerStep{Work: check, Then: func() { l.exportSummary(&asked, stopped) }}) {
+		return errRequests
+	}
 	return nil
+}
+
+// exportSummary responds with the summary, in which it marks the creators whose schedules don't run.
+func (w *writer) exportSummary(r *mail.Request, stopped map[string]bool) {
+	if w.ended {
+		w.Shard.Reject(r, errEnded)
+		return
+	}
+	summary := w.summary()
+	for i := range summary.Schedules {
+		if s := &summary.Schedules[i]; stopped[s.Creator] {
+			s.Creator = access.StoppedCreator(s.Creator)
+		}
+	}
+	waiting := &request{response: summary}
+	w.Shard.StartTimeout(&waiting.RequestTimeout, r)
+	w.respondCommitted(waiting)
 }
 
 // check examines a message, and reports whether the page continues.
