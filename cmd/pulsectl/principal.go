@@ -126,6 +126,10 @@ func newPrincipalChange(s *session, kind string, op proto.AccessOp, short string
 		Example: fmt.Sprintf("  pulsectl %s %s billing", strings.TrimSuffix(kind, ":"), verb),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			changes := []proto.AccessChange{{Op: op, Principal: principalOf(kind, args[0])}}
+			stops, previews := stopsSchedules(&changes[0]), c.dryRun || s.asks(&c)
+			if stops && previews {
+				s.noteStoppedSchedules(cmd.Context(), changes[0].Principal)
+			}
 			if c.dryRun {
 				fmt.Fprintln(s.err, "Dry run. Without --dry-run, this change would be applied:")
 				return s.printChanges(changes)
@@ -135,7 +139,11 @@ func newPrincipalChange(s *session, kind string, op proto.AccessOp, short string
 					return err
 				}
 			}
-			return s.alterAccess(cmd.Context(), changes...)
+			err := s.alterAccess(cmd.Context(), changes...)
+			if stops && !previews && err == nil { // the search must not delay a revocation
+				s.noteStoppedSchedules(cmd.Context(), changes[0].Principal)
+			}
+			return err
 		}}
 	if op == proto.AccessOpDelete { // no dry run by default: a revocation must not be a no-op
 		c.atOnce = true
