@@ -53,6 +53,14 @@ func TestALowerRetentionDefaultNeverAppliesToExistingTopics(t *testing.T) {
 			"after a restore from the bucket": object.State.RestoredFor("other", NodeRegister{Node: 1}, time.Unix(1e9, 0))} {
 			want(when, m, "old", high)
 			want(when, m, "own", RetentionDefaults{time.Hour, high.Bytes})
+			if m = m.Clone(); m.RetentionUnrecorded() { // as the next startup does
+				applyAll(t, m, new(m.ConfiguredRetention()))
+			}
+			applyAll(t, m, &TopicCreate{Topic: topicID(4), Name: "later", Partitions: 1})
+			want(when+" and a startup", m, "old", high)
+			if end > lowered { // before that, a restore keeps the defaults that were in effect
+				want(when+" and a startup", m, "later", low)
+			}
 		}
 		if got := restored.RetentionUnrecorded(); got != (end == lowered) {
 			t.Errorf("after %d commands, RetentionUnrecorded is %v", end, got)

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -37,4 +39,22 @@ func TestARestartWithALowerDefaultRetentionDeletesNothing(t *testing.T) {
 	s.wantHarm("-retention.ms", "delete up to 30 stored messages") // so they are still there
 	restart(time.Hour)
 	want("jobs", time.Hour)
+}
+
+func TestALowerDefaultRetentionIsRecordedOnAFullDisk(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "a cluster's defaults never change")
+	s := newHarmScene(t, "")
+	s.stream()
+	fs := s.Disks[0].Dir.FS.Crash(7, mem.CrashOptions{})
+	fs.SetCapacity(1)
+	s.Defaults.RetentionTime = time.Hour
+	s.Restart(fs)
+	queuetest.Pass(s.Node, 5*time.Minute)
+	queuetest.WantLogStart(s.Node, s.id, "after the restart", 0)
+	if got := s.View.TopicByName("jobs").Config.RetentionTime; got != shardtest.Config.RetentionTime {
+		t.Errorf("the topic keeps messages for %v, want the former default", got)
+	}
+	if s.Service().State().RetentionUnrecorded() {
+		t.Error("the new default has not been recorded")
+	}
 }
