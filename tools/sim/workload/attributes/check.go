@@ -21,6 +21,7 @@ type sentMessage struct {
 	shownAt      int64 // its offset; -1 until it is delivered
 	lastReader   int64 // start time of the latest reader that saw it
 	expiredAt    int64 // timestamp of its expiry dead letter
+	wasFailing   bool  // that dead letter counts an attempt
 }
 
 func (a *Run) acked(messages []*sentMessage, r *proto.ProduceResponse) {
@@ -64,7 +65,8 @@ func (a *Run) audit(g *client.QueueGroup) {
 		count(b)
 		g.EachRecord(b, func(r *proto.Record) {
 			if from, _ := deadletter.ParseProvenance(r.Headers); from.Reason == "expired" {
-				a.messageOf(r).expiredAt = r.Timestamp * 1e6
+				m := a.messageOf(r)
+				m.expiredAt, m.wasFailing = r.Timestamp*1e6, from.Attempts > 0
 			}
 		})
 	}
@@ -111,11 +113,11 @@ func (a *Run) auditExpiry(m *sentMessage, g *client.QueueGroup) {
 		a.Fail("late: a queue group was given %+v", *m)
 	case passed != 0 && passed < earliest:
 		a.Fail("lost: at %d a reader was moved over %+v", passed, *m)
-	case m.expiredAt != 0 && (m.expiredAt < earliest || !a.expiredAreDead):
+	case m.expiredAt != 0 && (m.expiredAt < earliest || !a.expiredAreDead && !m.wasFailing):
 		a.Fail("%+v is a dead letter for its expiry", *m)
 	case t.DeadLetters > 1 || t.DeadLetters > 0 && t.Acked:
 		a.Fail("duplicate: %+v has ended more than once: %+v", *m, *t)
-	case t.DeadLetters == 0 && !t.AckSent && (a.expiredAreDead || a.Clock.Now() < earliest):
+	case t.DeadLetters == 0 && !t.AckSent && (a.expiredAreDead || len(t.Attempts) > 0 || a.Clock.Now() < earliest):
 		a.Fail("lost: %+v is neither acked nor a dead letter: %+v", *m, *t)
 	}
 }
