@@ -207,7 +207,7 @@ var topicKeys = []TopicKey{
 		"Topic that receives jobs that have failed permanently. It must exist and must not be compacted. If this is empty, failed jobs stay in their partition until you requeue or discard them.",
 		func(c *TopicConfig) any { return &c.Queue.DeadLetterTopic }},
 	{"dead.letter.former.sources", "", formerSourcesDomain,
-		"Comma-separated topics that once sent their failed jobs here, or `*` for all topics. An ACL that denies reading one of them also closes this topic. The broker adds a denied topic when its dead.letter.topic changes or it is deleted. Names can't be removed.",
+		"Comma-separated topics that once sent their failed jobs here, or `*` for all topics. An ACL that denies reading one of them also closes this topic. The broker adds a topic when its dead.letter.topic changes or it is deleted. Names can't be removed.",
 		func(c *TopicConfig) any { return (*string)(&c.FormerSources) }},
 	{"message.ttl.ms", "", inMillis(orUnlimited(durationRange(time.Millisecond, tenYears))),
 		"Time to live, counted from when a message is stored. An expired message is no longer delivered, and retention removes it.",
