@@ -52,8 +52,13 @@ type inspector struct {
 	delayer *delayer
 	acker   *acker
 	inspect *inspection // nil unless compressed records are being checked
-	// The shard's partitions whose next check did not fit in the worker queue.
-	awaitingWorker *core.Queue[*inspector]
+	checks  *batchChecks
+}
+
+// batchChecks tracks the inspections of a shard.
+type batchChecks struct {
+	awaitingWorker core.Queue[*inspector] // partitions whose next check did not fit in the worker queue
+	atWorkers      int
 }
 
 // produce accepts one batch. A connection's requests for a partition take effect in the order they
@@ -228,6 +233,7 @@ func (j *inspectJob) Done() {
 	p := in.partition
 	r := in.parked.Pop()
 	in.submitted = false
+	p.checks.atWorkers--
 	p.acker.addPendingBytes(-int64(r.Bytes))
 	if j.rebased != nil && j.err == nil {
 		j.err = replaceBatch(&r, j.rebased)
@@ -325,8 +331,10 @@ func (p *inspector) runParked() {
 			in.job.batch, in.job.validate = requestBatch(front), p.validates(front)
 			in.job.compacted, in.job.repair = p.needsKeys(front), p.repairsTime(front)
 			in.job.mirrored = front.Mirrored
-			if in.submitted = p.Shard.Ports.Workers.Submit(&in.job); !in.submitted {
-				p.awaitingWorker.Push(p)
+			if in.submitted = p.Shard.Ports.Workers.Submit(&in.job); in.submitted {
+				p.checks.atWorkers++
+			} else {
+				p.checks.awaitingWorker.Push(p)
 			}
 			return
 		}

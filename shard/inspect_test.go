@@ -88,3 +88,21 @@ func TestABatchThatConsumersCannotDecompressIsRejectedDespiteFreeMemory(t *testi
 	r.RepairTime, r.TrustTime = true, true
 	shardtest.WantCode(t, n.One(r).Err, proto.CodeBatchTooLarge)
 }
+
+func TestAShardStopsOnlyAfterRespondingToABatchThatIsBeingChecked(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1, "compression.validate", "true").Partitions[0].ID
+	n.Workers[0].Held = true
+	n.Ask(n.ProduceRequest(id, shardtest.BatchSpec{Records: 50, Value: 50, Codec: proto.CodecZstd, Producer: -1}))
+	n.Machines[0].Stop()
+	if n.RunUntilIdle(); n.Machines[0].Stopped() {
+		t.Fatal("the shard has stopped while a worker has its batch")
+	}
+	n.Workers[0].Held = false
+	n.Stop()
+	responses := n.Responses()
+	if len(responses) != 1 {
+		t.Fatalf("got %d responses, want 1", len(responses))
+	}
+	shardtest.WantCode(t, responses[0].Err, proto.CodeShuttingDown)
+}

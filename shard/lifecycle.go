@@ -113,5 +113,5 @@ func (m *Machine) Stopped() bool {
 	if m.clustered() {
 		m.replicas.failUncommitted()
 	}
-	return !m.HasPendingResponses() && !m.reads.Fetching()
+	return !m.HasPendingResponses() && !m.reads.Fetching() && m.checks.atWorkers == 0
 }

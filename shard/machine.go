@@ -34,9 +34,8 @@ type Machine struct {
 
 	advanced  core.Queue[*partition] // partitions whose log has advanced in this turn
 	postponed core.Queue[*partition] // partitions that advance again in the next turn
-	// Partitions whose next check did not fit in the worker queue.
-	awaitingWorker core.Queue[*inspector]
-	delaying       core.Queue[*delayer] // partitions with delayed batches
+	checks    batchChecks
+	delaying  core.Queue[*delayer] // partitions with delayed batches
 
 	reads    read.Shard
 	surveyor surveyor

@@ -41,7 +41,7 @@ func newPartition(m *Machine, id core.PartitionID, topic *core.Topic,
 	p.appender = appender{partitionState: &p.partitionState, acker: &p.acker, owner: p}
 	p.delayer = delayer{Partition: of, appender: &p.appender, acker: &p.acker, delaying: &m.delaying}
 	p.inspector = inspector{Partition: of, delayer: &p.delayer, acker: &p.acker,
-		awaitingWorker: &m.awaitingWorker}
+		checks: &m.checks}
 	p.readers = m.reads.NewPartition(of)
 	return p
 }

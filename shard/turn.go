@@ -63,8 +63,8 @@ func (m *Machine) Flush() {
 func (m *Machine) runReads() {
 	m.BeginReads()
 	m.registry.run(port.BeforeReads)
-	for n := m.awaitingWorker.Len(); n > 0; n-- {
-		m.awaitingWorker.Pop().runParked()
+	for n := m.checks.awaitingWorker.Len(); n > 0; n-- {
+		m.checks.awaitingWorker.Pop().runParked()
 	}
 	m.ResumeReaders(m.MayReadMore)
 	m.RenewReadSlice()
@@ -82,7 +82,7 @@ func (m *Machine) Busy() bool {
 		}
 	}
 	return m.census.busy() || m.meter.walking || m.reads.Busy() || m.CanResumeReader() || m.HasUnfinishedSlices() ||
-		m.advanced.Len()+m.postponed.Len() > 0 || m.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() ||
+		m.advanced.Len()+m.postponed.Len() > 0 || m.checks.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() ||
 		m.HasPendingMessages() || m.HasPendingResponses() || m.clustered() && m.replicas.busy()
 }
 
