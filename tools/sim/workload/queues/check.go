@@ -11,12 +11,15 @@ import (
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
 
-// Calm stops members from misbehaving.
+// Calm stops members from misbehaving, and gives each group at least one.
 func (q *Run) Calm() {
 	if q == nil {
 		return
 	}
 	for _, c := range q.all {
+		if len(c.members) == 0 && !c.deleting { // its unfinished jobs could keep a topic full
+			c.spawn()
+		}
 		for _, m := range c.members {
 			m.calm()
 			m.resubscribe() // leases requested from now on are long enough
@@ -28,11 +31,6 @@ func (q *Run) Calm() {
 func (q *Run) Check() {
 	if q == nil || q.Failed != nil {
 		return
-	}
-	for _, c := range q.all {
-		if len(c.members) == 0 && !c.deleting {
-			c.spawn()
-		}
 	}
 	q.Calm()
 	if !q.drain() {
