@@ -38,6 +38,7 @@ type Monitor struct {
 	sampled     time.Time
 	readers     map[progress.Reader]int64
 	desertions  desertions
+	stopping    bool // Run has ended
 	connections connectionList
 }
 
@@ -57,7 +58,7 @@ func NewMonitor() *Monitor {
 		began: time.Now()}
 }
 
-// Run takes samples until the context ends.
+// Run takes samples until the context ends. The status then says that the node is shutting down.
 func (m *Monitor) Run(ctx context.Context, sources MonitorSources) {
 	m.MonitorSources = sources
 	close(m.ready)
@@ -66,6 +67,9 @@ func (m *Monitor) Run(ctx context.Context, sources MonitorSources) {
 	for {
 		select {
 		case <-ctx.Done():
+			m.mu.Lock()
+			m.stopping = true
+			m.mu.Unlock()
 			return
 		case <-ticker.C:
 			m.mu.Lock()

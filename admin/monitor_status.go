@@ -30,7 +30,7 @@ var stages = []string{"produce", "ring", "write", "sync", "shard", "fetch", "oth
 func (m *Monitor) status() report.Status {
 	s := report.Status{Broker: m.broker(), Groups: m.groups(), Signals: alert.Measure(m.history),
 		Remote: m.remote(), Blockers: m.page.blockers, FailedReads: m.page.failedReads, Unauthorized: m.page.unauthorized,
-		RejectedLogins: m.page.rejectedLogins}
+		RejectedLogins: m.page.rejectedLogins, Stopping: m.stopping}
 	for _, name := range m.history.Subjects("pulsemq_topic_partitions") {
 		s.Topics = append(s.Topics, report.TopicActivity{Name: name,
 			Traffic:    m.traffic("topic_", name),

@@ -96,7 +96,7 @@ func (h metadataHost) Place(at metadata.Placement, state *cluster.Metadata) {
 }
 
 func (h metadataHost) GatherLagging(wait time.Duration, done func(mail.Lagging, bool)) {
-	h.machine.gatherLagging(wait, done)
+	h.machine.gatherLagging(h.machine.stopCheckAddresses(), wait, done)
 }
 
 // reportWrites tells the metadata service that a log was written. The service then renews the

@@ -23,12 +23,24 @@ const (
 
 func (m *Machine) handleLaggingRequest(r *mail.Request) {
 	request := *r
-	m.gatherLagging(laggingTimeout, func(found mail.Lagging, _ bool) { m.Reply(&request, found) })
+	m.gatherLagging(m.Addresses(m.Ports.View()), laggingTimeout, func(found mail.Lagging, _ bool) { m.Reply(&request, found) })
 }
 
-// gatherLagging asks the shards of every reachable node. complete is false if one of them has not
+// stopCheckAddresses adds a shard of each node that leads nothing, because it may be shutting down.
+func (m *Machine) stopCheckAddresses() []mail.Address {
+	view := m.Ports.View()
+	shards := m.Addresses(view)
+	for _, b := range view.Brokers() {
+		if b.Leaders == 0 && b.ID != m.Options.Rules.Node {
+			shards = append(shards, mail.Address{Node: b.ID})
+		}
+	}
+	return shards
+}
+
+// gatherLagging asks the shards that are on reachable nodes. complete is false if one of them has not
 // responded in time.
-func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging, complete bool)) {
+func (m *Machine) gatherLagging(shards []mail.Address, wait time.Duration, done func(found mail.Lagging, complete bool)) {
 	found := make(mail.Lagging)
 	f := m.NewFanout(func(response *mail.Message) {
 		for b := response.Body; len(b) >= laggingEntryBytes; b = b[laggingEntryBytes:] {
@@ -38,7 +50,7 @@ func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging
 			}
 		}
 	})
-	for _, to := range m.Addresses(m.Ports.View()) {
+	for _, to := range shards {
 		if !m.clustered() || !m.Ports.Members.Unreachable(to.Node) {
 			f.Send(&mail.Message{Kind: mail.MessageListLagging, To: to})
 		}
@@ -46,25 +58,32 @@ func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging
 	f.Await(wait, func(complete bool) { done(found, complete) })
 }
 
-// listLagging answers mail.MessageListLagging.
+// listLagging answers mail.MessageListLagging. A node that is shutting down also lists itself under
+// core.MetadataPartition, an entry that older releases ignore.
 func (m *Machine) listLagging(msg *mail.Message) {
 	query, accepted := m.AcceptQuery(msg)
 	if !accepted {
 		return
 	}
 	var body []byte
+	if m.replicas.shuttingDown {
+		body = appendLagging(body, core.MetadataPartition, m.Options.Rules.Node)
+	}
 	for _, r := range m.replicas.bySlot {
 		if r == nil || r.serving == nil {
 			continue
 		}
 		for _, node := range r.assignment.Voters[:r.assignment.Voters.Count()] {
 			if !r.log.InSync(node) {
-				body = binary.BigEndian.AppendUint64(body, uint64(r.applied.ID))
-				body = binary.BigEndian.AppendUint32(body, uint32(node))
+				body = appendLagging(body, r.applied.ID, node)
 			}
 		}
 	}
 	m.RespondToQuery(query, mail.Message{Body: body})
+}
+
+func appendLagging(b []byte, id core.PartitionID, node core.NodeID) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, uint64(id)), uint32(node))
 }
 
 // describeReplicas responds with the lag of each of a partition's followers. A corrupt follower is not

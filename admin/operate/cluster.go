@@ -3,6 +3,7 @@ package operate
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sort"
@@ -152,6 +153,8 @@ func (c *ClusterState) Health() ClusterHealth {
 			problem("node %d has not joined yet", n.ID)
 		case n.Rejecting:
 			problem("%s", rejectionProblem(&n))
+		case errors.Is(n.Err, pulsemq.ErrShuttingDown):
+			problem("node %d is shutting down", n.ID)
 		case n.Err != nil:
 			hint := ""
 			if n.Connected { // this is also true for a moment after a crash

@@ -40,10 +40,22 @@ type Maintenance struct {
 // PrepareMaintenance queries every node. An overview's metrics may be a second old, so it fetches
 // the current replica state separately.
 func PrepareMaintenance(ctx context.Context, a *pulsemq.Admin) (m Maintenance, err error) {
-	if m.Overview, err = GetOverview(ctx, a); err == nil {
-		m.Cluster, err = LookAtCluster(ctx, a)
+	if m.Overview, err = GetOverview(ctx, a); err != nil {
+		return m, err
+	}
+	if m.Cluster, err = LookAtCluster(ctx, a); err == nil {
+		m.countStoppingAsDown()
 	}
 	return m, err
+}
+
+// countStoppingAsDown marks the nodes that are shutting down. They are still in sync, but only for a few seconds.
+func (m *Maintenance) countStoppingAsDown() {
+	for i := range m.Cluster.Nodes {
+		if n := &m.Cluster.Nodes[i]; n.Up && slices.Contains(m.stopping, n.ID) {
+			n.Up, n.Connected, n.Err = false, false, pulsemq.ErrShuttingDown
+		}
+	}
 }
 
 // CheckRestart reports whether a node can be restarted now. Node 0 means any node.

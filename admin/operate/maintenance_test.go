@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/admin/report"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -25,5 +26,20 @@ func TestARollingUpgradeTakesTheControllerLastAndWaitsForReplicas(t *testing.T) 
 		if v := m.CheckRestart(3); v.OK != caughtUp {
 			t.Errorf("node 2 has caught up: %v; %+v", caughtUp, v)
 		}
+	}
+}
+
+func TestANodeThatIsShuttingDownCountsAsDown(t *testing.T) {
+	c := new(ClusterState)
+	c.Controller = 1
+	var statuses []report.Status
+	for id := uint32(1); id <= 3; id++ {
+		c.Nodes = append(c.Nodes, pulsemq.Node{ID: id, Address: "a", Up: true, Connected: true, Voter: true, State: pulsemq.NodeActive})
+		statuses = append(statuses, report.Status{Broker: report.Broker{Node: id}, Stopping: id == 3})
+	}
+	m := Maintenance{merge(statuses), c}
+	m.countStoppingAsDown()
+	if v := m.CheckRestart(2); !c.Node(1).Up || c.Node(3).Up || !slices.Contains(v.Objections, "Node 3 is shutting down.") {
+		t.Errorf("got the nodes %+v and the verdict %+v, want a wait for node 3", c.Nodes, v)
 	}
 }

@@ -25,6 +25,8 @@ type Overview struct {
 	Brokers  []report.Broker        `json:"brokers"`
 	Topics   []report.TopicActivity `json:"topics" doc:"The first 1,000 by name. The rest are combined under the name (others)."`
 	Groups   []report.GroupActivity `json:"groups" doc:"The first 1,000 by name. The rest are combined under the name (others)."`
+
+	stopping []uint32 // the nodes that are shutting down
 }
 
 // GetOverview queries every broker, sums their metrics and evaluates the alerts.
@@ -57,6 +59,9 @@ func merge(all []report.Status) Overview {
 	for _, s := range all {
 		o.Brokers = append(o.Brokers, s.Broker)
 		o.Add(s.Broker.Traffic)
+		if s.Stopping {
+			o.stopping = append(o.stopping, s.Broker.Node)
+		}
 		for _, t := range s.Topics {
 			others := topics[t.Name]
 			t.Add(others.Traffic)

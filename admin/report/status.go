@@ -36,6 +36,8 @@ type Status struct {
 	RejectedLogins []RejectedLogin `json:"rejected_logins,omitempty"`
 	// Unauthorized holds, by topic, the first cron schedule whose creator may no longer produce to it.
 	Unauthorized map[string]Schedule `json:"unauthorized,omitempty"`
+	// Stopping is set once the node has begun to shut down.
+	Stopping bool `json:"stopping,omitempty"`
 	// AtConnectionLimit is set by the caller if that is why Broker.Error is set.
 	AtConnectionLimit bool `json:"-"`
 }

@@ -26,7 +26,7 @@ func (rn *raftNode) checkStop() {
 		rules := rn.shard.Options.Rules
 		check, voters := new(core.StopCheck), rn.group.Members().Voters
 		check.Quorum(rn.group.Status().Leader != 0 && rn.stale == "", slices.Contains(voters, rules.Node),
-			len(voters), othersUp(rules, voters, nil))
+			len(voters), othersUp(rules, voters, lagging, core.MetadataPartition))
 		checkPartitions(check, rn.service.state, rules, lagging)
 		if !complete {
 			check.Problems = append(check.Problems, "some leaders have not reported which replicas are in sync")
@@ -44,7 +44,7 @@ func checkPartitions(check *core.StopCheck, state *cluster.Metadata, rules clust
 		if slices.Contains(a.Voters, rules.Node) {
 			left := 0
 			if a.Active && rules.Up(a.Leader) {
-				left = othersUp(rules, a.Voters, lagging[id])
+				left = othersUp(rules, a.Voters, lagging, id)
 			}
 			_, number, _ := state.Partition(id)
 			check.Partition(topic.Name, uint32(number), len(a.Voters), left)
@@ -54,10 +54,11 @@ func checkPartitions(check *core.StopCheck, state *cluster.Metadata, rules clust
 	check.Finish()
 }
 
-// othersUp counts the nodes that are up, except for this one and those that lag.
-func othersUp(rules cluster.Rules, nodes, lagging []core.NodeID) (count int) {
+// othersUp counts the nodes that are up, except for this one, those that are shutting down, and those that lag in a partition.
+func othersUp(rules cluster.Rules, nodes []core.NodeID, lagging mail.Lagging, id core.PartitionID) (count int) {
+	stopping := lagging[core.MetadataPartition]
 	for _, node := range nodes {
-		if node != rules.Node && rules.Up(node) && !slices.Contains(lagging, node) {
+		if node != rules.Node && rules.Up(node) && !slices.Contains(stopping, node) && !slices.Contains(lagging[id], node) {
 			count++
 		}
 	}

@@ -41,6 +41,7 @@ type membership struct {
 	ClusterName string
 
 	Router  *nodes.Router // nil without a process
+	Probes  *mail.Probes
 	Sockets []*socket
 	members *mail.Views
 	View    core.View // the last one seen
@@ -90,7 +91,8 @@ func (n *Node) join(o *loop.StepOptions) {
 		n.Config.Cluster.ReplicationThreads = 2
 	}
 	o.Credit, o.BootID = c.Plan.Credit, fmt.Sprint("boot ", n.Boots)
-	o.Cluster = &loop.Cluster{Connect: n.connect, RenewInterval: time.Second, Listeners: []core.Listener{
+	n.Probes = new(mail.Probes)
+	o.Cluster = &loop.Cluster{Connect: n.connect, Probes: n.Probes, RenewInterval: time.Second, Listeners: []core.Listener{
 		{Name: core.ListenerClients, Address: fmt.Sprintf("node%d:9090", n.ID)},
 		{Name: core.ListenerNodes, Address: n.Address()}}}
 }
