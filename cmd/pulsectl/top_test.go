@@ -79,3 +79,18 @@ func TestTopShowsDownNodesAndTheLowestFreeSpace(t *testing.T) {
 		t.Errorf("got %q, want it to contain %q", got, want)
 	}
 }
+
+func TestTopSaysThatLagLeavesOutADownNode(t *testing.T) {
+	m := &topModel{width: 120, height: 40}
+	m.picture.pulse.Series = make([]report.Series, 2)
+	m.picture.Groups = []report.GroupActivity{{Name: "billing", Lag: 5}}
+	const want = "Lag and other totals leave out any partitions led by node 3."
+	for _, problem := range []string{"", "connection refused"} {
+		m.picture.Brokers = []report.Broker{{Node: 1}, {Node: 3, Error: problem}}
+		for _, m.list = range []string{"", "g"} {
+			if got := strings.Join(m.lines(), "\n"); strings.Contains(got, want) != (problem != "") {
+				t.Errorf("with the error %q, top shows:\n%s", problem, got)
+			}
+		}
+	}
+}

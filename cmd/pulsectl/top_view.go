@@ -55,6 +55,9 @@ func (m *topModel) lines() []string {
 	} else if len(m.picture.Findings) == 0 && len(m.picture.Brokers) > 0 {
 		lines = append(lines, "All is well.")
 	}
+	if silent := silentNodes(m.picture.Brokers); len(silent) > 0 {
+		lines = append(lines, m.paint(yellow, "Lag and other totals leave out any partitions led by "+strings.Join(silent, " or ")+"."))
+	}
 	lines = append(lines, "")
 	room := m.height - len(lines) - 1
 	if m.rows = nil; m.subject != (topSubject{}) {
@@ -159,6 +162,16 @@ func responding(brokers []report.Broker) []report.Broker {
 	return slices.DeleteFunc(slices.Clone(brokers), func(b report.Broker) bool {
 		return b.Error != ""
 	})
+}
+
+// silentNodes names the nodes that have not responded.
+func silentNodes(brokers []report.Broker) (names []string) {
+	for _, b := range brokers {
+		if b.Error != "" {
+			names = append(names, fmt.Sprint("node ", b.Node))
+		}
+	}
+	return names
 }
 
 // blocks draws a sparkline with one column per value.

@@ -499,6 +499,8 @@ test("a cluster changes a leader, drains a node, and shows one that is lost", as
   await go("clients");
   await see("busiest first");
   await see("This list is incomplete: node 3 is not included");
+  await go("groups");
+  await see("These numbers leave out any partitions led by node 3.");
   await go("");
   await see("2 of 3 nodes up");
   await page.locator(".alerts .down", { hasText: "Node 3" }).waitFor();

@@ -95,11 +95,19 @@ export async function groupTable(rows: Row[], width: "narrow" | "wide"): Promise
     ["(Trend)", (_, i) => spark(trends[i], "out", keepsUpSeconds)],
     ["Status", known(statusLabel)],
   ];
-  return table(rows, (g) => g.name, "No groups.", [
+  const list = table(rows, (g) => g.name, "No groups.", [
     ["Name", (g) => link("groups", g.name, g.queue ? "queue" : "")],
     ["Consumers", (g) => g.members, "number"],
     ...(state.overview ? metrics : []),
   ]);
+  return html`${list}${rows.length > 0 ? missingLag() : ""}`;
+}
+
+/** The overview adds up the lag that the responding nodes report. */
+function missingLag(): TemplateResult | string {
+  const silent = state.overview?.brokers.filter((b) => b.error).map((b) => `node ${b.node}`) ?? [];
+  if (silent.length === 0) return "";
+  return html`<p class="quiet">These numbers leave out any partitions led by ${silent.join(" or ")}.</p>`;
 }
 
 function behind(g: Row): number {
