@@ -55,18 +55,19 @@ func (m *Metadata) checkRouteMayEnd(source, before, after string) *proto.Error {
 	if !exists || before == after || m.featureLevel >= core.LevelSafeDefaults {
 		return nil
 	}
-	var protection string
+	var protection, alternative string
 	switch {
 	case m.access.HasDenies() && slices.ContainsFunc(m.routeSources(source), m.access.DeniesReading):
 		protection = "inherits a deny ACL"
 	case m.deadLetterSourceCount(before) == 1 && topic.Config.RejectsProducers():
 		protection = "protects its waiting dead letters from retention.bytes"
+		alternative = ", or set retention.bytes=unlimited or retention.unfinished=delete on that topic"
 	default:
 		return nil
 	}
 	return proto.CodeInvalidRequest.Errorf(
-		"the dead-letter topic %s %s, and keeping that after this change needs feature %v: run pulsectl upgrade finalize first",
-		core.Quote(before), protection, core.LevelSafeDefaults)
+		"the dead-letter topic %s %s, and keeping that after this change needs feature %v: run pulsectl upgrade finalize first%s",
+		core.Quote(before), protection, core.LevelSafeDefaults, alternative)
 }
 
 // formerSourcesErrors rejects a change that removes a former source.

@@ -138,6 +138,13 @@ func TestTheLastRouteToALimitedTopicCannotEndBeforeTheUpgradeIsFinalized(t *test
 	}
 	rejected(t, "unset", endRoute(m, "orders", false), proto.CodeInvalidRequest, "upgrade finalize")
 	rejected(t, "delete", endRoute(m, "orders", true), proto.CodeInvalidRequest, "upgrade finalize")
+
+	// Finalizing ends the option to roll back, so the error names another way.
+	rejected(t, "delete", endRoute(m, "orders", true), proto.CodeInvalidRequest, "retention.unfinished=delete")
+	applyAll(t, m, &TopicAlter{Topic: m.View().TopicByName("failed").ID, Set: []Setting{{proto.TopicConfigRetentionUnfinished, "delete"}}})
+	if err := endRoute(m, "orders", true); err != nil {
+		t.Errorf("the route can't end although its topic protects nothing: %v", err)
+	}
 }
 
 func TestTooManyFormerSourcesBecomeAnyTopic(t *testing.T) {
