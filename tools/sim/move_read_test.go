@@ -291,6 +291,57 @@ func TestAMoveWaitsForTheLastCopyOnANodeThatIsDown(t *testing.T) {
 	}
 }
 
+// The old replica lags because its disk is full. The move needs only its response, unless it has the last copy.
+func TestAMoveAsksALaggingReplicaForTheLastCopy(t *testing.T) {
+	for _, intact := range []bool{true, false} {
+		t.Run(fmt.Sprint("intact=", intact), func(t *testing.T) {
+			withRepairSceneOn(t, 4, 3, nil, func(s *repairScene) {
+				s.produce(25)
+				s.Sleep(10e9)
+				s.Plan.DiskFaults, s.Plan.FullDisk = true, true
+				if !intact {
+					s.shareAGap(3)
+				}
+				old := s.replicas()
+				lagging := old[2]
+				total, free, _ := lagging.Files.Space()
+				lagging.Files.SetCapacity(total - free + 450<<10)
+				s.Sleep(6e9)
+				s.produce(40)
+				if intact {
+					s.stop(old...)
+					s.corruptBatch(old[0], 3)
+					s.corruptBatch(old[1], 3)
+					s.start(old...)
+					s.Sleep(10e9)
+					s.call(s.replicas()[0], &proto.VerifyTopicRequest{TopicID: s.topic.ID})
+				}
+				move := proto.AlterClusterRequest{Action: proto.ClusterActionMoveReplicas, Topic: s.topic.Name}
+				for _, n := range s.Nodes {
+					if n != lagging {
+						move.Replicas = append(move.Replicas, uint32(n.ID))
+					}
+				}
+				s.call(old[0], &move)
+				moved := func() bool { return len(s.replicas()) == 3 && !slices.Contains(s.replicas(), lagging) }
+				if s.Sleep(90e9); moved() == intact || intact && s.count("a replica move is waiting") == 0 {
+					t.Fatalf("the move has finished: %t, and %d lines say why not", moved(), s.count("a replica move is waiting"))
+				}
+				lagging.Files.SetCapacity(total)
+				if !s.Until(s.Clock.Elapsed+180e9, moved) {
+					t.Fatalf("the move has not finished (%v): %s", s.Failed, s.Describe())
+				}
+				s.Sleep(30e9)
+				for offset := range s.batches {
+					if has := s.has(offset); has != (intact || offset != 3) {
+						t.Errorf("the partition has offset %d: %t", offset, has)
+					}
+				}
+			})
+		})
+	}
+}
+
 // shareAGap corrupts one batch on all replicas, so that none of them can ever count as healthy.
 func (s *repairScene) shareAGap(offset int) {
 	old := s.replicas()
