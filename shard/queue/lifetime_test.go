@@ -1,6 +1,7 @@
 package queue_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -131,6 +132,36 @@ func TestRetentionWaitsOnlyForJobsThatWereAttempted(t *testing.T) {
 					t.Errorf("got %d dead letters, want one for the job that was attempted", got)
 				}
 			})
+		}
+	}
+}
+
+// Without workers, only the sweeper can end the wait of retention.
+func TestRetentionContinuesAfterARestartWithoutWorkers(t *testing.T) {
+	for _, settings := range [][]string{nil, {"order=key"}, {"order=key", "paused=true"}} {
+		for _, priorities := range []string{"1", "3"} {
+			for _, target := range []string{"dead", ""} {
+				t.Run(fmt.Sprint(settings, priorities, target), func(t *testing.T) {
+					n := shardtest.New(t, 1)
+					n.Create("dead", 1)
+					id := n.Create("jobs", 1, "dead.letter.topic", target, "queue.backoff.ms", "1h", "message.ttl.ms", "1m",
+						"queue.priorities", priorities).Partitions[0].ID
+					shardtest.ProduceN(n, id, 5, 1, 10)
+					w := n.Worker(id, 1)
+					w.Lease(0)
+					queuetest.WantOffsets(t, "the first attempts", w.Credit(2), 0, 1)
+					nackAttempt(w, 1)
+					w.MustSettle(shardtest.Outcome(proto.SettlementReject, 1, 1, 2))
+					if settings != nil {
+						alter(n, settings...)
+					}
+					shardtest.PowerLoss(n)
+					for range 60 {
+						w.Wait(5 * time.Second)
+					}
+					queuetest.WantLogStart(n, id, "after the lifetime", 5)
+				})
+			}
 		}
 	}
 }
