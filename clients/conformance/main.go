@@ -27,17 +27,11 @@ func main() {
 	only := flag.String("run", "", "run only the scenarios whose name matches")
 	verbose := flag.Bool("v", false, "print the steps of scenarios that pass, too")
 	write := flag.Bool("write", false, "record the results and write docs/sdks.md")
-	dir := flag.String("scenarios", "", "run the scenarios in this directory instead of the built-in ones")
 	faults := flag.String("faults", "", "run the fault table instead of the scenarios: sample or all")
 	everyday := flag.String("everyday", "", "run the everyday applications instead of the scenarios: sample, all or benchmark")
 	recipes := flag.String("applications", "", "run the README's recipes instead of the scenarios: build, sample or all")
 	seed := flag.Uint64("seed", 1, "the seed that selects the sample of -applications")
 	flag.Parse()
-	all := scenarios()
-	if *dir != "" {
-		all = scenariosIn(os.DirFS(*dir))
-		inheritMeanwhile(all, scenarios())
-	}
 	var err error
 	switch {
 	case *recipes != "":
@@ -47,7 +41,7 @@ func main() {
 	case *everyday != "":
 		err = runEveryday(*sdk, flag.Args(), *everyday, *only)
 	default:
-		err = conform(*sdk, flag.Args(), all, *only, *verbose, *write)
+		err = conform(*sdk, flag.Args(), scenarios(), *only, *verbose, *write)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "conformance:", err)

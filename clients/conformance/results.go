@@ -97,7 +97,7 @@ runs each scenario below through each SDK's public API, against a real broker.
 
 Every SDK passes every scenario, except where a row says otherwise in bold.
 
-An ack or offset commit is *deferrable* if the SDK sends it automatically and nobody waits for it. The broker may
+An ack or offset commit is *deferrable* if nobody waits for it. The broker may
 [hold it for up to 5 ms](adr/0009-batching.md), so that it shares an fsync with the next message.
 `
 

@@ -20,17 +20,11 @@ type scenario struct {
 	steps       []string
 }
 
-// scenarios returns the built-in scenarios.
-func scenarios() []scenario {
-	dir, _ := fs.Sub(scenarioFiles, "scenarios")
-	return scenariosIn(dir)
-}
-
-// scenariosIn returns a directory's scenarios in the order of their files, which are named NUMBER-AREA.txt.
-func scenariosIn(dir fs.FS) (all []scenario) {
-	names, _ := fs.Glob(dir, "*.txt")
+// scenarios returns the scenarios in the order of their files, which are named NUMBER-AREA.txt.
+func scenarios() (all []scenario) {
+	names, _ := fs.Glob(scenarioFiles, "scenarios/*.txt")
 	for _, name := range names {
-		text, _ := fs.ReadFile(dir, name)
+		text, _ := scenarioFiles.ReadFile(name)
 		_, area, _ := strings.Cut(strings.TrimSuffix(name, ".txt"), "-")
 		all = append(all, parseScenarios(area, string(text))...)
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
 )
@@ -12,8 +11,8 @@ import (
 const meanwhileMark = " meanwhile "
 
 // observingVerbs change nothing, so any successful response may come before the wanted one.
-var observingVerbs = []string{"assignment", "describe_group", "describe_queue", "group_offsets", "groups", "idle",
-	"log", "offsets", "scheduled", "seen", "transactions"}
+var observingVerbs = []string{"assignment", "describe_group", "describe_queue", "group_offsets", "groups",
+	"handling", "idle", "log", "offsets", "scheduled", "seen", "transactions"}
 
 // checkRepeatable rejects an until step that would repeat a write or accept any error.
 func (s step) checkRepeatable() error {
@@ -33,23 +32,4 @@ func (s step) checkRepeatable() error {
 func (s step) mayRepeat(got line.Fields) bool {
 	listed := slices.ContainsFunc(s.meanwhile, func(allowed line.Fields) bool { return check(got, allowed) == nil })
 	return s.until && (listed || s.verb != "read" && !got.Has("error"))
-}
-
-// inheritMeanwhile gives the scenarios of an earlier release, which had no meanwhile, the lists that the same
-// steps have now.
-func inheritMeanwhile(earlier, current []scenario) {
-	type place struct{ scenario, step string }
-	lists := make(map[place]string)
-	for _, s := range current {
-		for _, text := range s.steps {
-			if bare, list, found := strings.Cut(text, meanwhileMark); found {
-				lists[place{s.name, bare}] = meanwhileMark + list
-			}
-		}
-	}
-	for _, s := range earlier {
-		for i, text := range s.steps {
-			s.steps[i] += lists[place{s.name, text}]
-		}
-	}
 }

@@ -33,8 +33,12 @@ func (r *run) do(name, verb string, f line.Fields) (line.Fields, error) {
 	case "transaction":
 		f["client"] = r.object(cmp.Or(f["client"], r.client)).name
 		f["transaction_timeout"] = cmp.Or(f["transaction_timeout"], "600000") // for slow machines
-	case "ack":
-		f["from"] = r.object(f["from"]).name
+	case "ack", "handle":
+		for _, field := range []string{"from", "via"} {
+			if f.Has(field) {
+				f[field] = r.object(f[field]).name
+			}
+		}
 	case "begin_commit":
 		o.pending = o.begin("commit", f)
 		return nil, nil

@@ -61,6 +61,28 @@ func TestCodeBlocksBecomePrograms(t *testing.T) {
 	}
 }
 
+func TestAnOutdatedRecipeRunsOneEventAndIsNotInTodaysREADME(t *testing.T) {
+	c, err := readCookbook(writeFile(t, "readme README.md\nfence py\nconsumer consume\nextension .py\n"+
+		"== loop: group\nblock ack\n== old-loop: group outdated\nblock consume\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const today, old = "```py\nconsume; ack\n```\n", "```py\nconsume\n```\n"
+	programs, err := c.programs("", []readme{{"", today}, {"0.9", old}})
+	var got []string
+	for _, c := range (&project{programs: programs}).cases() {
+		if c.program.is(outdated) || c.event.name == outdated {
+			got = append(got, c.name())
+		}
+	}
+	if want := []string{"old-loop@0.9/outdated"}; !slices.Equal(got, want) {
+		t.Errorf("got the cases %q and the error %v, want %q", got, err, want)
+	}
+	if _, err := c.programs("", []readme{{"", today + old}}); err == nil || !strings.Contains(err.Error(), "teaches the outdated") {
+		t.Errorf("got the error %v for an outdated block in today's README", err)
+	}
+}
+
 func TestKnownFaultsMustOccur(t *testing.T) {
 	cases := []testCase{{program{recipe: &recipe{name: "loop"}}, event{name: "hung"}}}
 	known, err := readKnownFaults(writeFile(t, "*/hung silent: No warning.\n*/hung lost?: A race.\n"), cases)

@@ -145,6 +145,17 @@ func (b *broker) queueIsIdle(ctx context.Context) bool {
 	return err == nil && len(described) == partitions && !slices.ContainsFunc(described, busy)
 }
 
+// unackedJobs counts the queue's jobs that are ready, running, waiting for a retry or dead-lettered.
+func (b *broker) unackedJobs(ctx context.Context) (count int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, resumeTimeout)
+	defer cancel()
+	described, err := b.client.Admin().DescribeQueueIn(ctx, groupName, topicName)
+	for _, p := range described {
+		count, err = count+int(p.Available+p.Leased+p.Delayed+p.Dead), errors.Join(err, p.Err)
+	}
+	return count, err
+}
+
 // members returns the group's members. It returns none if the query fails.
 func (b *broker) members(ctx context.Context) []pulsemq.GroupMember {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)

@@ -50,33 +50,35 @@ var events = []event{
 	{name: "slow", play: slowHandler, timeouts: timeouts{rebalance: 10 * time.Second, lease: 6 * time.Second}},
 	{name: "hung", play: hungHandler, timeouts: timeouts{handler: 3 * time.Second, lease: 3 * time.Second}},
 	{name: "sigterm", play: sigterm, timeouts: afterCrash},
-	{name: "sigterm-hung", play: sigtermWhileHung, timeouts: afterCrash, applies: isCompleteWorker, long: true},
+	{name: "sigterm-hung", play: sigtermWhileHung, timeouts: afterCrash, applies: isGracefulWorker, long: true},
 	{name: "sigkill", play: sigkill, timeouts: afterCrash},
 	{name: "scale", play: scaleOut},
 	{name: "broker-restart", play: brokerRestart, timeouts: afterCrash},
 	{name: "early-restart", play: earlyRestart, timeouts: afterCrash},
 	{name: "wrong-password", play: wrongPassword},
 	{name: "rotation", play: passwordRotation, timeouts: afterCrash, long: true},
+	{name: outdated, play: outdatedProgram, timeouts: timeouts{handler: 3 * time.Second}},
 }
 
 func (e event) appliesTo(p program) bool {
+	if p.is(outdated) || e.name == outdated {
+		return p.is(outdated) && e.name == outdated
+	}
 	if p.is(latest) || p.is(liveOnly) {
 		return e.name == "early-restart"
 	}
 	return (e.applies == nil || e.applies(p)) && (p.events == nil || slices.Contains(p.events, e.name))
 }
 
-// isCompleteWorker leaves out earlier releases, because some of their workers chose a longer shutdown.
-func isCompleteWorker(p program) bool { return p.is(queue) && p.is(graceful) && p.release == "" }
+func isGracefulWorker(p program) bool { return p.is(queue) && p.is(graceful) }
 
 // failingHandler fails one message in the middle of a batch. The program may retry it or exit.
 func failingHandler(t *trial) {
-	first := t.startWorking()
+	t.startWorking()
 	failure := &trap{fails: true}
 	t.send(keptPartition, 5, 5, failure, 2)
 	t.awaitCaught(failure)
 	t.checkResumes()
-	t.excuseLossIfWarned(first)
 }
 
 // slowHandler scales out while a program works through a backlog of single messages. Each message
@@ -206,7 +208,6 @@ func earlyRestart(t *trial) {
 	}
 	if !t.program.is(liveOnly) {
 		t.checkResumes()
-		t.excuseLossIfWarned(first)
 		return
 	}
 	if old := t.ledger.find(func(m *message) bool { return m.starts > 0 && slices.Contains(missed, m.id) }); old != nil {
@@ -239,4 +240,27 @@ func passwordRotation(t *trial) {
 	t.signal("SIGKILL", first.kill)
 	t.start()
 	t.checkResumes()
+}
+
+// outdatedProgram feeds a program that doesn't ack. It must report that, and may exit or continue.
+// The work on its first message is slow, so that a program that reads ahead has time to lose it.
+func outdatedProgram(t *trial) {
+	t.start()
+	if t.program.is(latest) || t.program.is(liveOnly) {
+		t.pause(2 * commitPause)
+	}
+	slow := newTrap()
+	t.send(keptPartition, 2, 2, slow, 0)
+	t.pause(2 * commitPause)
+	t.checkJobsKept()
+	slow.release()
+	reported := t.waitFor(resumeTimeout, func() bool {
+		t.send(keptPartition, 1, 1, nil, 0)
+		return t.reportedUnfinished.Load()
+	})
+	if t.err == nil && !reported {
+		t.ledger.violate(silent, "the program printed no error with %q", unfinishedText)
+	}
+	t.pause(commitPause)
+	t.checkJobsKept()
 }

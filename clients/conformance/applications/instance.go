@@ -14,6 +14,9 @@ import (
 // restartDelay keeps a program that fails at startup from using a whole CPU.
 const restartDelay = 500 * time.Millisecond
 
+// unfinishedText is in every SDK's text for the error UNFINISHED.
+const unfinishedText = "was not acked"
+
 // instance is one process of a program.
 type instance struct {
 	number   int
@@ -108,6 +111,9 @@ func (t *trial) follow(i *instance, output io.Reader) {
 		t.note("%s: %.300s", i, strings.TrimRight(line, "\n"))
 		if !strings.Contains(line, sinkFailure) {
 			i.reports.Add(1)
+		}
+		if strings.Contains(line, unfinishedText) {
+			t.reportedUnfinished.Store(true)
 		}
 	}
 }

@@ -147,13 +147,6 @@ func (l *ledger) violateLocked(check, format string, arguments ...any) {
 	}
 }
 
-// excuse withdraws the violation of a check.
-func (l *ledger) excuse(check string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.violations = slices.DeleteFunc(l.violations, func(v violation) bool { return v.check == check })
-}
-
 func (l *ledger) verdict() []violation {
 	l.mu.Lock()
 	defer l.mu.Unlock()

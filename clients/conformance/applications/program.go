@@ -11,12 +11,12 @@ import (
 )
 
 // oldestRelease is the first release whose README is tested.
-const oldestRelease = "0.6"
+const oldestRelease = "0.9"
 
 var codeBlock = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
 
 // program is the source of a recipe. A code block that was different in an earlier release has a
-// program of its own, with a name like worker@0.6.
+// program of its own, with a name like worker@0.9.
 type program struct {
 	*recipe
 	release, source string
@@ -102,6 +102,8 @@ func (c *cookbook) blocksByRecipe(readme readme) (map[*recipe]string, error) {
 		case i < 0 && matches(c.consumer):
 			return nil, fmt.Errorf("%s has an untested consumer; add a recipe for it to recipes.txt:\n%s", name, block)
 		case i < 0:
+		case c.recipes[i].is(outdated) && readme.release == "":
+			return nil, fmt.Errorf("%s teaches the outdated recipe %s:\n%s", name, c.recipes[i].name, block)
 		case blocks[c.recipes[i]] != "":
 			return nil, fmt.Errorf("recipe %s matches two blocks of %s; add a recipe before it for one of them:\n%s\n%s",
 				c.recipes[i].name, name, blocks[c.recipes[i]], block)

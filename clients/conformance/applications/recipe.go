@@ -13,19 +13,19 @@ import (
 
 // The traits of a recipe say what its README promises. Every recipe is a group or a queue.
 const (
-	group       = "group"
-	queue       = "queue"
-	graceful    = "graceful"      // it shuts down cleanly on SIGTERM
-	batches     = "batches"       // it works on many messages at a time
-	readsAhead  = "reads-ahead"   // it keeps reading while a message is in progress
-	background  = "background"    // it has no caller that could get an error
-	cancels     = "cancels"       // its work on a job is canceled after the handle timeout
-	latest      = "latest"        // it starts at the latest message
-	liveOnly    = "live-only"     // it starts at the latest message, and never commits
-	warnsOfLoss = "warns-of-loss" // the SDK can't prevent a loss, so it must warn
+	group      = "group"
+	queue      = "queue"
+	graceful   = "graceful"    // it shuts down cleanly on SIGTERM
+	batches    = "batches"     // it works on many messages at a time
+	readsAhead = "reads-ahead" // it keeps reading while a message is in progress
+	background = "background"  // it has no caller that could get an error
+	cancels    = "cancels"     // its work on a job is canceled after the handle timeout
+	latest     = "latest"      // it starts at the latest message
+	liveOnly   = "live-only"   // it skips the messages that arrived while it was stopped
+	outdated   = "outdated"    // it doesn't ack, so it must fail with UNFINISHED and lose nothing
 )
 
-var allTraits = []string{group, queue, graceful, batches, readsAhead, background, cancels, latest, liveOnly, warnsOfLoss}
+var allTraits = []string{group, queue, graceful, batches, readsAhead, background, cancels, latest, liveOnly, outdated}
 
 // cookbook is an SDK's recipes.txt.
 type cookbook struct {

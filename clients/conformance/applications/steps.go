@@ -84,8 +84,16 @@ func (t *trial) checkReports(i *instance, before int64, fault string) {
 	}
 }
 
-func (t *trial) excuseLossIfWarned(i *instance) {
-	if t.program.is(warnsOfLoss) && i.reports.Load() > 0 {
-		t.ledger.excuse(lost)
+// checkJobsKept checks that a queue group still has a job for each unfinished message.
+func (t *trial) checkJobsKept() {
+	if !t.program.is(queue) {
+		return
 	}
+	t.do(func() error {
+		kept, err := t.broker.unackedJobs(t.ctx)
+		if unfinished := t.unfinished(); err == nil && kept < len(unfinished) {
+			t.ledger.violate(lost, "the queue has %d jobs, but the work on %s is not finished", kept, summarize(unfinished))
+		}
+		return err
+	})
 }

@@ -46,6 +46,8 @@ type trial struct {
 	password atomic.Pointer[string]
 	err      error // of the step that failed
 
+	reportedUnfinished atomic.Bool // a process has printed the error UNFINISHED
+
 	mu        sync.Mutex
 	instances []*instance
 

@@ -13,7 +13,7 @@ type style int
 
 const (
 	polling style = iota // it polls for batches, and commits them itself
-	looping              // it iterates over messages, and the SDK commits them
+	looping              // it iterates over messages and acks them, and the SDK commits the acks
 )
 
 // intervalMs is the timeout of a poll, and the interval between automatic commits.

@@ -3,7 +3,6 @@ package proxy
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -96,18 +95,6 @@ var responseFaults = map[string]effect{
 	"compact": compact,
 	"short-token": func(_ *link, f *frame, _ *fault) bool {
 		rewrite(f, func(m *proto.AuthResponse) { m.LifetimeMs = 1000 })
-		return true
-	},
-	"no-features": func(_ *link, f *frame, _ *fault) bool {
-		rewrite(f, func(m *proto.HelloResponse) { m.Features = nil })
-		return true
-	},
-	"no-transactions": func(_ *link, f *frame, _ *fault) bool {
-		rewrite(f, func(m *proto.HelloResponse) {
-			m.Commands = slices.DeleteFunc(m.Commands, func(c proto.CommandRange) bool {
-				return proto.Command(c.Command) == proto.CommandInitTransaction
-			})
-		})
 		return true
 	},
 	"small-frames": func(_ *link, f *frame, _ *fault) bool {
