@@ -21,6 +21,7 @@ type delivery struct {
 // receiver gets the result of one message.
 type receiver struct {
 	done     func(Result, error) // nil if nobody wants the result
+	call     *callSends          // of the handler that called SendAsync, or nil
 	callback bool                // done is the application's code, which may block
 	waits    bool                // the sender blocks until it has the result
 }
@@ -66,20 +67,28 @@ func (d *deliverer) deliver(p *Producer, b *batch) {
 		if !to.callback {
 			direct++
 		}
-		if to.done == nil {
+		if to.done == nil && to.call == nil {
 			unobserved++
 		}
 	}
 	p.buffer.give(0, int64(direct))
 	results, submitted := b.results(), 0
 	for i, to := range b.done {
-		if to.callback || to.done == nil {
+		if to.callback {
+			continue
+		}
+		if to.done == nil {
+			if b.err != nil && to.call != nil {
+				to.call.fail(p, b.topic(), b.err)
+			}
+			to.call.endSend()
 			continue
 		}
 		d.callbacks.submit(b, &results, submitted, i)
 		submitted = i + 1
 		d.callbacks.catchUp()
 		p.client.config.report(to.done, results.at(i, b.times[i]), b.err)
+		to.call.endSend()
 	}
 	d.callbacks.submit(b, &results, submitted, len(b.done))
 	if b.err != nil && unobserved > 0 {

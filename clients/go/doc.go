@@ -62,8 +62,9 @@
 //
 // Only the application finishes a message, and a group commits only finished messages. With
 // [GroupConsumer.Handle] and [GroupConsumer.HandleBatches], a message is finished when its handler
-// returns nil. With Records and Poll, it is finished at the next read or commit. A timeout, a close or a
-// rebalance finishes nothing.
+// returns nil. With Records and Poll, it is finished when you ack it, with [GroupConsumer.Ack] or a commit.
+// A read, a timeout, a close or a rebalance finishes nothing. If you read on without an ack, the read fails
+// with [ErrUnfinished], and the message is redelivered.
 //
 // # Work queues
 //
@@ -100,7 +101,7 @@ package pulsemq
 //	one message of a batch is rejected           sift.go
 //	a consumer hangs                             part.go, then pull.go or push.go
 //	records are stale after a seek               part.go (generation), poll.go
-//	a group repeats or skips a message           group_poll.go (ask), group_turn.go, group_commit.go
+//	a group repeats or skips a message           group_ack.go, group_poll.go, group_turn.go, group_commit.go
 //	a group's partition hangs                    group_assign.go, group_handover.go, group_member.go, group_callbacks.go
 //	a job is late or runs twice                  queue_lease.go, queue_settle.go, queue_member.go (extend)
 //	a transaction aborts or hangs                transaction.go, transaction_name.go

@@ -81,6 +81,10 @@ var (
 	// ErrClosed is returned by a client, producer or consumer that has been closed.
 	ErrClosed = conn.ErrClosed
 
+	// ErrUnfinished means that the application read or committed past a message that it had not acked. The
+	// message is redelivered, and the consumer can still be used. The error's text says which call to add.
+	ErrUnfinished = errors.New("pulsemq: a message was not acked")
+
 	// ErrBufferFull is returned by Send and SendAsync when the buffer is full and the producer was
 	// created with ProducerBufferBlock(false).
 	ErrBufferFull = errors.New("pulsemq: the producer's buffer is full")

@@ -72,9 +72,8 @@ func ExampleGroupConsumer_HandleBatches() {
 	// Output: inserting 3 rows
 }
 
-// A Records loop commits processed messages in the background. A message counts as processed when
-// the next iteration starts, so a break or return causes the current one to be redelivered. To shut
-// down cleanly, cancel the context instead. After a crash, about a second of messages is repeated.
+// A Records loop acks each message after its work, and the acks are committed in the background. After a crash,
+// about a second of messages is repeated.
 func ExampleGroupConsumer_Records() {
 	ctx := begin("invoices", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
@@ -96,6 +95,7 @@ func ExampleGroupConsumer_Records() {
 			continue
 		}
 		fmt.Printf("%s\n", record.Value)
+		group.Ack(record)
 		if record.Offset == 2 { // a real service keeps running
 			stop()
 		}
@@ -130,10 +130,7 @@ func ExampleGroupConsumer_Commit_atLeastOnce() {
 	defer client.Close()
 	fill(ctx, client, "shipments", "chair", "table")
 
-	group, err := client.NewGroupConsumer("warehouse",
-		pulsemq.GroupTopics("shipments"),
-		pulsemq.GroupAutoCommit(0), // commit manually
-	)
+	group, err := client.NewGroupConsumer("warehouse", pulsemq.GroupTopics("shipments"))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -157,13 +154,57 @@ func ExampleGroupConsumer_Commit_atLeastOnce() {
 			fmt.Printf("packing %s\n", record.Value) // must be idempotent
 			n++
 		}
-		if err := group.Commit(ctx); err != nil {
+		if err := group.Commit(ctx); err != nil { // acks this poll
 			log.Print("these records may be processed again: ", err)
 		}
 	}
 	// Output:
 	// packing chair
 	// packing table
+}
+
+// In manual mode, a loop passes messages to other goroutines, which ack them in any order.
+func ExampleGroupConsumer_Ack() {
+	ctx := begin("photos", 1)
+	client, err := pulsemq.Connect(ctx, brokers)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	fill(ctx, client, "photos", "cat.png", "dog.png")
+
+	group, err := client.NewGroupConsumer("gallery", pulsemq.GroupTopics("photos"),
+		pulsemq.GroupAutoCommit(0)) // manual mode
+	if err != nil {
+		log.Fatal(err)
+	}
+	running, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	slots := make(chan struct{}, 16)
+	var failure error
+	for record, err := range group.Records(running) {
+		if failure = err; err != nil {
+			log.Print(err) // the loop continues unless the error is permanent
+			continue
+		}
+		slots <- struct{}{}
+		go func() {
+			defer func() { <-slots }()
+			fmt.Printf("resized %s\n", record.Value)
+			group.Ack(record)
+		}()
+		if record.Offset == 1 { // a real service keeps running
+			stop()
+		}
+	}
+	if err := group.Drain(ctx); err != nil { // waits for the acks, commits and leaves the group
+		log.Fatal(err)
+	}
+	if running.Err() == nil {
+		log.Fatal(failure)
+	}
+	// Unordered output:
+	// resized cat.png
+	// resized dog.png
 }
 
 // For at-most-once delivery, commit first and process only what was committed. If the program
@@ -177,8 +218,7 @@ func ExampleGroupConsumer_Commit_atMostOnce() {
 	defer client.Close()
 	fill(ctx, client, "alarms", "fire", "water")
 
-	group, err := client.NewGroupConsumer("siren", pulsemq.GroupTopics("alarms"),
-		pulsemq.GroupAutoCommit(0))
+	group, err := client.NewGroupConsumer("siren", pulsemq.GroupTopics("alarms"))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -258,6 +298,7 @@ func ExampleGroupOnRevoked() {
 			bytes[record.Partition] += len(record.Value)
 		}
 		mu.Unlock()
+		group.Ack(record)
 		if record.Offset == 2 {
 			stop()
 		}
@@ -330,7 +371,6 @@ func ExampleGroupOnRebalance() {
 	database.balance, database.next = "10", 1 // left by an earlier run
 	group, err := client.NewGroupConsumer("balances",
 		pulsemq.GroupTopics("transfers"),
-		pulsemq.GroupAutoCommit(0),
 		pulsemq.GroupOnRebalance(pulsemq.GroupHooks{
 			Prepare: func(ctx context.Context, group *pulsemq.GroupConsumer,
 				partitions []pulsemq.GroupPartition) error {
@@ -359,6 +399,7 @@ func ExampleGroupOnRebalance() {
 		database.balance += "+" + string(record.Value)
 		database.next = record.Offset + 1
 		database.Unlock()
+		group.Ack(record)
 		if record.Offset == 2 {
 			stop()
 		}
@@ -371,8 +412,8 @@ func ExampleGroupOnRebalance() {
 	// balance 10+20+30 and next offset 3
 }
 
-// CommitRecord commits a message and all earlier ones in its partition. Each call is a round trip,
-// so this example commits every third message.
+// CommitRecord acks a message and waits until its partition is committed. Each call is a round trip,
+// so this example only acks the other messages.
 func ExampleGroupConsumer_CommitRecord() {
 	ctx := begin("letters", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
@@ -384,7 +425,6 @@ func ExampleGroupConsumer_CommitRecord() {
 	group, err := client.NewGroupConsumer("archive",
 		pulsemq.GroupTopics("letters"),
 		pulsemq.GroupStart(pulsemq.StartLatest()),
-		pulsemq.GroupAutoCommit(0),
 	)
 	if err != nil {
 		log.Fatal(err)
@@ -406,6 +446,7 @@ func ExampleGroupConsumer_CommitRecord() {
 			}
 			break
 		}
+		group.Ack(record)
 	}
 	if err := group.Close(ctx); err != nil {
 		log.Fatal(err)
@@ -421,7 +462,7 @@ func ExampleGroupConsumer_CommitRecord() {
 }
 
 // To stop a Poll loop, call Drain from another goroutine. It stops deliveries and waits until the
-// messages from the last Poll are processed and committed.
+// messages from the last Poll are acked and committed.
 func ExampleGroupConsumer_Drain() {
 	ctx := begin("parcels", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
@@ -450,6 +491,7 @@ func ExampleGroupConsumer_Drain() {
 			}
 			fmt.Printf("%s\n", record.Value)
 		}
+		group.AckBatch(records)
 	}
 	if err := <-drained; err != nil {
 		log.Fatal(err)

@@ -117,7 +117,7 @@ func ExampleQueueConsumer_Handle_typed() {
 	// Output: sent to anna
 }
 
-// A Messages loop acks each job when the next iteration starts, unless the body has settled it.
+// A Messages loop settles each job before it asks for the next one.
 func ExampleQueueConsumer_Messages() {
 	ctx := begin("thumbnails", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
@@ -127,23 +127,23 @@ func ExampleQueueConsumer_Messages() {
 	defer client.Close()
 	fill(ctx, client, "thumbnails", "cat.png", "dog.png")
 
-	queue, err := client.NewQueueConsumer("scalers", pulsemq.QueueTopics("thumbnails"))
+	worker, err := client.NewQueueConsumer("scalers", pulsemq.QueueTopics("thumbnails"))
 	if err != nil {
 		log.Fatal(err)
 	}
-	for m, err := range queue.Messages(ctx) {
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	for job, err := range worker.Messages(running) {
 		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Printf("scaling %s\n", m.Value)
-		if m.Offset == 1 {
-			if err := m.Ack().Wait(ctx); err != nil { // wait until the ack is durable
-				log.Fatal(err)
-			}
-			break
+		fmt.Printf("scaling %s\n", job.Value)
+		job.Ack()
+		if job.Offset == 1 { // a real worker keeps running
+			stop()
 		}
 	}
-	if err := queue.Close(ctx); err != nil {
+	if err := worker.Close(ctx); err != nil { // waits for the acks
 		log.Fatal(err)
 	}
 	// Output:

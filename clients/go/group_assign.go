@@ -92,11 +92,9 @@ func (g *GroupConsumer) giveUp(ctx context.Context, keys []partKey) {
 	if waitFor(ctx, g.runCallback(bound, g.config.revoked, g.revoke(keys))) != nil {
 		return
 	}
-	if g.config.commit > 0 {
-		last, cancel := context.WithTimeout(ctx, g.config.rebalance/4)
-		_ = g.commit(last, keys) // on failure, uncommitted records are processed again
-		cancel()
-	}
+	last, cancel := context.WithTimeout(ctx, g.config.rebalance/4)
+	defer cancel()
+	_ = g.commit(last, keys) // on failure, uncommitted records are processed again
 	if ctx.Err() == nil {
 		g.forget(keys)
 	}
@@ -121,15 +119,19 @@ func (g *GroupConsumer) forget(keys []partKey) {
 	g.mu.Lock()
 	g.abortTurns(keys)
 	for _, key := range keys {
-		if p := g.owned[key]; p != nil && g.knownToCommit && p.hasUncommitted() {
+		p := g.owned[key]
+		if p != nil && p.hasUncommitted() {
 			repeated = append(repeated, GroupPartition{key.topic, key.number, max(p.committed, p.began)})
+			if !g.atHand.handling {
+				g.atHand.astray = append(g.atHand.astray, g.astray(key))
+			}
+		}
+		if g.atHand.last.part == p {
+			g.atHand.last = lastRead{}
 		}
 		delete(g.owned, key)
-		if _, ok := g.atHand.handed[key]; ok {
-			g.atHand.astray = append(g.atHand.astray, g.astray(key))
-			delete(g.atHand.handed, key)
-		}
 	}
+	g.atHand.moved.fire()
 	g.mu.Unlock()
 	g.warnOfPartitions("pulsemq: a partition has moved before its messages were committed; its next consumer repeats them", repeated)
 }

@@ -18,10 +18,9 @@ const closeLeast = time.Second
 // Close waits for a slow broker.
 const closeRetries = 5 * time.Second
 
-// Close shuts the consumer down gracefully. It waits for running handlers, or for a Records loop's current
-// message. It then commits the processed offsets if auto-commit is on, and leaves the group so that other
-// consumers take over immediately. Messages from the last Poll count as processed only after a
-// Commit or another Poll; use [GroupConsumer.Drain] to wait for that.
+// Close shuts the consumer down gracefully. It waits for running handlers and their sends, or for a Records loop's
+// current message. It then commits the finished messages, and leaves the group so that other consumers take over
+// immediately. Messages that are not acked are redelivered; use [GroupConsumer.Drain] to wait for their acks.
 //
 // Close waits until ctx is done, or for [GroupRebalanceTimeout] at most. It then commits and leaves
 // anyway, which can take another second or two. If ctx was canceled, a slow broker gets up to five
@@ -34,8 +33,8 @@ const closeRetries = 5 * time.Second
 // does not wait for its caller, whose message is redelivered.
 func (g *GroupConsumer) Close(ctx context.Context) error { return g.end(ctx, false) }
 
-// Drain is like [GroupConsumer.Close], but also waits until the messages from the last Poll are
-// processed, that is, until the application commits or polls again. That Poll returns [ErrClosed].
+// Drain is like [GroupConsumer.Close], but also waits until the delivered messages are acked. Polls
+// return [ErrClosed] in the meantime.
 // Do not call Drain from the polling goroutine.
 func (g *GroupConsumer) Drain(ctx context.Context) error { return g.end(ctx, true) }
 
@@ -115,12 +114,7 @@ func (g *GroupConsumer) part(ctx, patience context.Context, commitRetries time.D
 	last, cancel := g.client.leaveContext(ctx)
 	defer cancel()
 	begun := time.Now()
-	var err error
-	if g.config.commit > 0 {
-		err = insist(last, begun, commitRetries, func() error { return g.commit(last, nil) })
-	} else {
-		err = insist(last, begun, commitRetries, func() error { return g.sendCommits(last, g.unstoredStarts(g.keys())) })
-	}
+	err := insist(last, begun, commitRetries, func() error { return g.commit(last, nil) })
 	left := insist(last, begun, closeRetries, func() error { return g.config.leave(last, g.client, g.group, member, epoch) })
 	return errors.Join(hangs, err, left)
 }
@@ -141,7 +135,7 @@ func insist(ctx context.Context, begun time.Time, limit time.Duration, do func()
 }
 
 // finished waits until the application has finished its handlers, its current record in a loop and, with drain,
-// the records from the last Poll. It returns false if ctx ends first.
+// all open records. It returns false if ctx ends first.
 func (g *GroupConsumer) finished(ctx context.Context, drain, inHandler bool) bool {
 	callers := 0
 	if inHandler {
@@ -150,15 +144,19 @@ func (g *GroupConsumer) finished(ctx context.Context, drain, inHandler bool) boo
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.atHand.moved.waitWhile(ctx, &g.mu, func() bool {
-		return len(g.atHand.turns)+len(g.atHand.hung) > callers || g.atHand.looping || drain && (g.atHand.commits > 0 || g.unprocessed())
+		h := &g.atHand
+		return len(h.turns)+len(h.hung) > callers || h.waiting > 0 || h.looping || drain && (h.commits > 0 || g.awaitsAcks())
 	})
 }
 
-// unprocessed reports whether any record from the last Poll is not yet counted as processed. The
-// caller must hold the lock.
-func (g *GroupConsumer) unprocessed() bool {
-	for key, h := range g.atHand.handed {
-		if p := g.owned[key]; p != nil && p.processed < h.offset && g.atHand.left == nil {
+// awaitsAcks reports whether a record is open, other than one at which a loop has exited. The caller must hold the lock.
+func (g *GroupConsumer) awaitsAcks() bool {
+	for key, p := range g.owned {
+		end := p.read.offset
+		if left := g.atHand.left; left != nil && left.taken.key() == key {
+			end = g.atHand.last.base
+		}
+		if p.isBusy() && p.open.hasBelow(end) {
 			return true
 		}
 	}

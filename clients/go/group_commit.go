@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,29 +11,32 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// This file commits a GroupConsumer's offsets. Commit and auto-commit use marks that track the
-// records that the application has processed. CommitOffset and CommitRecord commit exactly the
-// offset given. Commits may arrive in any order, because the broker ignores one that is lower than
-// its stored offset.
+// This file commits a GroupConsumer's offsets. Commits may arrive in any order, because the broker ignores one that is
+// lower than its stored offset.
 
-// Commit commits all processed messages and waits until the commit is durable. It includes the
-// messages from the last Poll, or the last message that a Records loop yielded. It returns
-// [ErrStaleEpoch] if a partition has been revoked or lost, in which case another consumer may
-// process the same messages. It also works after Close, until another consumer takes over.
+// Commit acks the messages of the last Poll, or the current message of a Records loop. It then commits all finished
+// messages, and waits until the commit is durable. It also works after Close, until another consumer takes over.
 //
-// While Handle or HandleBatches runs, Commit includes only the messages whose handlers have returned. To commit
+// Commit returns [ErrUnfinished] if a message of an earlier read is not acked, and that message is redelivered. It returns
+// [ErrStaleEpoch] if a partition has been revoked or lost, in which case another consumer may process the same messages.
+//
+// While Handle or HandleBatches runs, Commit includes only the messages whose handlers have finished. To commit
 // from inside a handler, use [GroupConsumer.CommitRecord].
 func (g *GroupConsumer) Commit(ctx context.Context) error {
 	defer g.committing()()
 	g.mu.Lock()
-	failed := slices.Clone(g.atHand.astray)
-	g.countProcessed()
-	g.atHand.alive()
+	h := &g.atHand
+	failed := slices.Clone(h.astray)
+	h.alive()
+	g.finish(h.last.part, h.last.base, h.last.next)
+	if p := g.firstBusy(); p != nil && !h.handling {
+		failed = append(failed, g.failUnacked(p, "before the commit of a later read"))
+	}
 	// Collect the offsets without releasing the lock. Otherwise, a partition that is lost in
 	// between would be neither committed nor reported.
 	commits := g.uncommitted(nil)
 	for key, p := range g.owned {
-		if p.acks.blocked() {
+		if p.acks.open != nil || p.acks.rewind {
 			failed = append(failed, errBlocked(key))
 		}
 	}
@@ -40,26 +44,67 @@ func (g *GroupConsumer) Commit(ctx context.Context) error {
 	return errors.Join(errors.Join(failed...), g.sendCommits(ctx, commits))
 }
 
-// CommitRecord commits a message and all earlier ones in its partition, and waits until the commit
-// is durable. It returns [ErrStaleEpoch] if the partition has been revoked or lost, in which case
-// another consumer may process the message.
+// CommitRecord acks a message, commits its partition, and waits until the commit is durable. It returns [ErrUnfinished]
+// if an earlier message of the partition is not acked, and both are then redelivered. It returns [ErrStaleEpoch] if the
+// partition has been revoked or lost, in which case another consumer may process the message.
 func (g *GroupConsumer) CommitRecord(ctx context.Context, record *Record) error {
 	defer g.committing()()
-	key := partKey{record.Topic, record.Partition}
-	c, ok := g.commitOf(key, record.Offset+1, record.LeaderEpoch)
-	if !ok {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		return g.astray(key)
+	c, err := g.ackForCommit(ctx, record)
+	if err != nil {
+		return err
 	}
-	c = g.pastGap(c)
 	if _, err := g.commitExactly(ctx, c); err != nil && !trimmed(err, c.offset) {
 		return err
 	}
 	return nil
 }
 
-// CommitOffset commits exactly the given offset. Pass the offset of the next message to process. It
+// ackForCommit acks a record, and returns a commit that covers it.
+func (g *GroupConsumer) ackForCommit(ctx context.Context, r *Record) (commit, error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.atHand.alive()
+	key := partKey{r.Topic, r.Partition}
+	p := g.owned[key]
+	if p == nil {
+		return commit{}, g.astray(key)
+	}
+	if err := g.awaitEarlierCalls(ctx, p, r.Offset); err != nil {
+		return commit{}, err
+	}
+	if p.acks.open != nil || p.acks.unknown > 0 {
+		return commit{}, errBlocked(key)
+	}
+	if p.open.hasBelow(r.Offset) {
+		err := errUnacked(key, p.open.first(), "before the commit of a later message", adviceGroup)
+		if g.giveBack(p); !g.atHand.handling {
+			g.giveAllBack()
+		}
+		return commit{}, err
+	}
+	if p.open.remove(r.Offset, r.Offset+1) { // also after an abort, to skip the record
+		p.advance()
+	}
+	switch {
+	case r.Offset < p.processed:
+		return commit{key: key, owner: p.owner, offset: p.processed, epoch: p.epoch}, nil
+	case r.Offset < p.began: // a seek has skipped it
+		return commit{key: key, owner: p.owner, offset: r.Offset + 1, epoch: r.LeaderEpoch}, nil
+	}
+	return commit{}, errUnacked(key, r.Offset, "before its partition was rewound", adviceGroup)
+}
+
+// awaitEarlierCalls waits for the sends of the handler calls before an offset. Their messages are still open, but the
+// application has done its part. The caller must hold the lock.
+func (g *GroupConsumer) awaitEarlierCalls(ctx context.Context, p *groupPart, offset int64) error {
+	if !g.atHand.moved.waitWhile(ctx, &g.mu, func() bool { return p.waiting > 0 && p.open.hasBelow(offset) }) {
+		return ctx.Err()
+	}
+	return nil
+}
+
+// CommitOffset commits exactly the given offset. Pass the offset of the next message to process.
+// This finishes all earlier messages of the partition, even those that are not acked. It
 // fails without changing anything if the offset is out of range or the group has already committed
 // a later one. To rewind a group, use [Admin.SeekGroup].
 func (g *GroupConsumer) CommitOffset(ctx context.Context, topic string, partition uint32,
@@ -86,7 +131,6 @@ func (g *GroupConsumer) committing() (over func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.atHand.commits++
-	g.knownToCommit = true
 	return func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -122,7 +166,10 @@ func (g *GroupConsumer) astray(key partKey) error {
 // commitExactly commits one offset and returns the group's resulting offset.
 func (g *GroupConsumer) commitExactly(ctx context.Context, c commit) (int64, error) {
 	g.mu.Lock()
-	open := g.owned[c.key] != nil && g.owned[c.key].acks.open != nil
+	open, moves := false, 0
+	if p := g.owned[c.key]; p != nil {
+		open, moves = p.acks.open != nil, p.moves
+	}
 	g.mu.Unlock()
 	if open {
 		return 0, errBlocked(c.key)
@@ -136,11 +183,21 @@ func (g *GroupConsumer) commitExactly(ctx context.Context, c commit) (int64, err
 	defer g.mu.Unlock()
 	if p := g.owned[c.key]; p != nil && p.owner == c.owner {
 		p.committed = max(p.committed, done.at)
-		if done.at == c.offset && c.offset > p.processed {
-			p.processed, p.epoch = c.offset, c.epoch
+		if done.at == c.offset && p.moves == moves {
+			p.finishBelow(handedOut{c.offset, c.epoch})
 		}
 	}
 	return done.at, nil
+}
+
+// finishBelow finishes all records before a committed position.
+func (p *groupPart) finishBelow(at handedOut) {
+	if at.offset > p.processed {
+		p.processed, p.epoch = at.offset, at.epoch
+	}
+	if p.open.remove(0, at.offset) {
+		p.advance()
+	}
 }
 
 // commit commits the processed offsets of the given partitions, or of all if none are given.
@@ -156,7 +213,7 @@ func (g *GroupConsumer) commit(ctx context.Context, keys []partKey) error {
 func (g *GroupConsumer) uncommitted(keys []partKey) (commits []commit) {
 	for key, p := range g.owned {
 		if (keys == nil || slices.Contains(keys, key)) && p.processed >= 0 &&
-			p.processed > p.committed && !p.acks.blocked() {
+			p.processed > p.committed && p.acks.open == nil {
 			commits = append(commits, commit{key: key, owner: p.owner, offset: p.processed, epoch: p.epoch,
 				noWait: p.offline && !p.leaving && !p.revoked})
 		}
@@ -213,9 +270,10 @@ func trimmed(err error, offset int64) bool {
 		rejection.Offsets != nil && offset < rejection.Offsets.Earliest
 }
 
-// autoCommit commits periodically. A failed commit is retried at the next interval.
+// autoCommit commits periodically. A failed commit is retried at the next interval. It also wakes a waiting read when an
+// open message may be overdue.
 func (g *GroupConsumer) autoCommit() {
-	ticker := time.NewTicker(g.config.commit)
+	ticker := time.NewTicker(cmp.Or(g.config.commit, commitIntervalDefault))
 	defer ticker.Stop()
 	var wait waitState
 	failures := 0
@@ -237,6 +295,9 @@ func (g *GroupConsumer) autoCommit() {
 func (g *GroupConsumer) periodicCommits() []commit {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if g.atHand.isDue(time.Now()) {
+		g.event()
+	}
 	commits := g.uncommitted(nil)
 	for i := range commits {
 		commits[i].deferrable = true
@@ -246,57 +307,32 @@ func (g *GroupConsumer) periodicCommits() []commit {
 
 // commitStarts commits the start offset of partitions that have no committed offset, unless the
 // group starts at the first record. Otherwise the group would show lag for records that it never
-// intends to read, and the next member would start over at the latest record. After a failure, it
-// keeps trying in the background, and Close tries last.
+// intends to read, and the next member would start over at the latest record. After a failure, the
+// periodic commits and Close store them.
 func (g *GroupConsumer) commitStarts(ctx context.Context, got []taking) {
-	var keys []partKey
+	var commits []commit
 	g.mu.Lock()
 	for _, t := range got {
 		// Skip partitions that were repositioned by a seek.
 		if p := g.owned[t.key]; p != nil && p.owner == t.owner && p.committed < 0 && !p.sought &&
 			p.processed >= 0 && (p.began > t.found.LogStartOffset || p.began >= 0 && g.config.start.kind == startLatest) {
-			p.storesStart, keys = true, append(keys, t.key)
+			commits = append(commits, commit{key: t.key, owner: p.owner, offset: p.began, epoch: -1})
 		}
 	}
 	g.mu.Unlock()
-	attempt := func() error {
-		bound, cancel := context.WithTimeout(ctx, g.config.rebalance/4)
-		defer cancel()
-		return g.sendCommits(bound, g.unstoredStarts(keys))
-	}
-	if attempt() == nil || g.config.commit > 0 { // an automatic commit covers the start
-		return
-	}
-	g.goroutines.Go(func() {
-		for failures := 1; sleep(ctx, groupRetry.After(failures)); failures++ {
-			if attempt() == nil {
-				return
-			}
-		}
-	})
-}
-
-// unstoredStarts returns the commits for the given partitions' start offsets that the broker has not confirmed.
-func (g *GroupConsumer) unstoredStarts(keys []partKey) (commits []commit) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, key := range keys {
-		if p := g.owned[key]; p != nil && p.storesStart && p.committed < 0 && !p.sought {
-			commits = append(commits, commit{key: key, owner: p.owner, offset: p.began, epoch: -1})
-		}
-	}
-	return commits
+	bound, cancel := context.WithTimeout(ctx, g.config.rebalance/4)
+	defer cancel()
+	_ = g.sendCommits(bound, commits)
 }
 
 // commitSkipped commits the offset after a gap before the gap is reported, so that a program that
-// exits on the error does not get it again on every restart. With manual commits, it does so only
-// if no earlier record is still uncommitted.
+// exits on the error does not get it again on every restart. It does so only
+// if all earlier records are finished.
 func (g *GroupConsumer) commitSkipped(ctx context.Context, about *PartitionError) {
 	key := partKey{about.Topic, about.Partition}
 	g.mu.Lock()
 	p := g.owned[key]
-	if p == nil || about.Stopped || about.Next <= p.committed || p.acks.blocked() ||
-		g.config.commit == 0 && p.processed > max(p.committed, p.began) {
+	if p == nil || about.Stopped || about.Next <= p.committed || about.Next > p.processed {
 		g.mu.Unlock()
 		return
 	}

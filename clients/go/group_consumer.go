@@ -20,6 +20,7 @@ import (
 // if its consumer stops after processing it but before committing.
 //
 // Process messages with [GroupConsumer.Handle] or [GroupConsumer.HandleBatches], or in your own loop with Records or Poll.
+// A message is finished only when its handler returns nil, or when you call [GroupConsumer.Ack].
 // Heartbeats run in the background, so slow processing is fine as long as it ends within
 // [GroupMaxPollInterval]. Only one goroutine may poll. All other methods are safe for concurrent
 // use.
@@ -62,56 +63,43 @@ type GroupConsumer struct {
 	settling     signal   // fires when settled becomes true
 	absent       []string // topics that did not exist when the member was created
 
-	knownToCommit bool // it commits automatically or has committed, or it has taken over a committed offset
-	warnedLateAck bool // a transaction has acked a record that auto-commit covers
-	owned         map[partKey]*groupPart
-	atHand        atHand
-	rewinding     bool // a partition's transaction did not commit, so a poll must rewind it
+	owned     map[partKey]*groupPart
+	atHand    atHand
+	seeks     int  // Seek calls in progress; nothing is delivered until they end
+	rewinding bool // a partition's transaction did not commit, so a poll must rewind it
 }
 
 // groupPart is a partition that the member owns.
 type groupPart struct {
+	key       partKey
 	owner     int64
 	began     int64 // start or seek offset; -1 if not started
-	processed int64 // offset of the next record to process; -1 none yet
+	processed int64 // the offset to commit: all records before it are finished; -1 none yet
 	epoch     int32 // leader epoch of the record before it
 	committed int64 // last offset confirmed by the broker; -1 if none
 	acks      groupAcks
 
-	// The offsets from gapBase to gapEnd follow the last delivered record, and have no records.
-	gapBase int64
-	gapEnd  handedOut
+	open      openSet   // delivered, and not finished
+	read      handedOut // the position after the delivered records, and after any gap that follows them
+	delivered int64     // the offset after the last delivered record
+	moves     int       // counts the seeks and rewinds
+	waiting   int       // handler calls that have returned, and wait for their sends
 
-	starting    bool // GroupOnAssigned is running; reading has not started
-	unresolved  bool // the lookup of its start offset is being retried
-	storesStart bool // its start offset must be committed
-	sought      bool // Seek was called
-	paused      bool // by GroupOnAssigned
-	leaving     bool // the partition is being released
-	offline     bool // the last commit gave up waiting for a leader
-	revoked     bool // GroupOnRevoked was called
+	starting   bool // GroupOnAssigned is running; reading has not started
+	unresolved bool // the lookup of its start offset is being retried
+	sought     bool // Seek was called
+	paused     bool // by GroupOnAssigned
+	leaving    bool // the partition is being released
+	offline    bool // the last commit gave up waiting for a leader
+	revoked    bool // GroupOnRevoked was called
 }
 
 // hasUncommitted reports whether the application has received a record that no commit covers.
-func (p *groupPart) hasUncommitted() bool { return p.gapBase > max(p.committed, 0) }
-
-// pastGap moves a commit to the end of a gap that directly follows it.
-func (g *GroupConsumer) pastGap(c commit) commit {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if p := g.owned[c.key]; p != nil && p.owner == c.owner && c.offset == p.gapBase && p.gapEnd.offset > c.offset {
-		c.offset, c.epoch = p.gapEnd.offset, p.gapEnd.epoch
-	}
-	return c
-}
+func (p *groupPart) hasUncommitted() bool { return p.delivered > max(p.committed, 0) }
 
 // groupPlace returns the member's position in the partition, for status reports and callbacks.
 func (p *groupPart) groupPlace(key partKey) GroupPartition {
-	at := max(p.processed, p.began)
-	if p.acks.blocked() {
-		at = p.resume()
-	}
-	return GroupPartition{key.topic, key.number, at}
+	return GroupPartition{key.topic, key.number, max(p.processed, p.began)}
 }
 
 // ErrNoOffset means that the group has no committed offset for a partition. It occurs only with
@@ -139,7 +127,7 @@ func (c *Client) NewGroupConsumer(group string, options ...GroupOption) (*GroupC
 	}
 	g := &GroupConsumer{
 		client: c, group: group, config: config, reader: reader, events: make(chan struct{}, 1),
-		over: make(chan struct{}), gaveUp: make(chan struct{}), applied: -1, knownToCommit: config.commit > 0,
+		over: make(chan struct{}), gaveUp: make(chan struct{}), applied: -1,
 		owned: map[partKey]*groupPart{}, atHand: newAtHand(),
 	}
 	g.atHand.size.explicit = reader.config.pollRecordsSet
@@ -150,9 +138,7 @@ func (c *Client) NewGroupConsumer(group string, options ...GroupOption) (*GroupC
 		return nil, errors.Join(ErrClosed, reader.Close())
 	}
 	g.goroutines.Go(g.belong)
-	if config.commit > 0 {
-		g.goroutines.Go(g.autoCommit)
-	}
+	g.goroutines.Go(g.autoCommit)
 	return g, nil
 }
 
@@ -195,7 +181,9 @@ func (g *GroupConsumer) waitsFor() string {
 
 // Seek moves to another position in an assigned partition. Call it from [GroupOnAssigned] to choose
 // where the partition starts. It never rewinds the committed offset; use [Admin.SeekGroup] for
-// that. The next commit still covers the processed messages before the new position.
+// that. The next commit still covers the finished messages before the new position.
+//
+// Seek discards the partition's messages that are not acked, without finishing them. If it fails, they are redelivered.
 func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32, to Start) error {
 	key := partKey{topic, partition}
 	g.mu.Lock()
@@ -211,28 +199,36 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 		}
 	}
 	g.mu.Lock()
-	delete(g.atHand.handed, key)
-	if turn := g.atHand.turns[key]; turn != nil {
-		turn.void = true
-	}
+	g.seeks++
 	finished := p.finished()
-	p.processed, p.began, p.acks = -1, -1, groupAcks{}
-	p.gapBase, p.sought = -1, true
+	unfinished, hasOpen := p.firstOpen(), !p.open.isEmpty()
+	p.moveTo(unfinished)
+	acks := p.acks
+	p.processed, p.began, p.acks, p.sought = -1, -1, groupAcks{}, true
 	g.mu.Unlock()
 	err := g.reader.assign(ctx, topic, []uint32{partition}, to, true)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	position := g.reader.positionOf(key)
+	defer g.event()
+	g.seeks--
+	g.atHand.moved.fire()
 	if err != nil {
-		p.restore(finished, min(position, lowestOffset(to)))
+		if acks.held.hasBelow(unfinished.offset) { // its transaction may still abort
+			unfinished, hasOpen = handedOut{acks.held.first(), -1}, true
+		}
+		if hasOpen && g.owned[key] == p {
+			g.rewindTo(p, unfinished)
+		}
+		p.restore(finished, min(g.reader.positionOf(key), lowestOffset(to)))
 		return err
 	}
+	position := g.reader.positionOf(key)
 	p.restore(finished, position)
 	if g.owned[key] != p { // it was revoked in the meantime
 		g.reader.Unassign(topic, partition)
 		return notAssigned(topic, partition)
 	}
-	p.began = position
+	p.began, p.read = position, handedOut{position, -1}
 	return nil
 }
 
@@ -250,7 +246,7 @@ func lowestOffset(to Start) int64 {
 
 // finished returns the end of the processed records that a commit may cover. Its offset is -1 if there are none.
 func (p *groupPart) finished() handedOut {
-	if atStart := !p.sought && p.processed == p.began; atStart || p.acks.blocked() {
+	if atStart := !p.sought && p.processed == p.began; atStart {
 		return handedOut{-1, -1}
 	}
 	return handedOut{p.processed, p.epoch}
@@ -284,6 +280,7 @@ func (g *GroupConsumer) beginAt(ctx context.Context, key partKey, p *groupPart, 
 		return false, nil
 	}
 	p.sought, p.began, p.processed, p.epoch = true, found[0], -1, -1
+	p.read = handedOut{found[0], -1}
 	return true, nil
 }
 

@@ -10,11 +10,14 @@ import (
 )
 
 // Handle calls a handler for each message. It handles a partition's messages in order, one at a time, and up to
-// [GroupConcurrency] partitions at once. A message counts as processed only when its handler returns nil.
+// [GroupConcurrency] partitions at once. A message is finished only when its handler returns nil.
 // A canceled call that has outlasted [GroupMaxPollInterval] may overlap with later calls for its partition.
 //
 // If a handler returns an error or panics, Handle waits for the other running handlers and returns that error. The
 // message is redelivered to the next Handle or to the partition's next consumer. To skip a message, return nil.
+//
+// A call includes the messages that it passes to [Producer.SendAsync] with the handler's context. The next call starts at
+// once, but the message is finished only when those sends have ended. If one without a callback fails, the call has failed.
 //
 // When ctx is done or the consumer is closed, Handle starts no more handlers and waits for the running ones. Their
 // contexts are canceled only if the partition moves to another consumer, or if Close runs out of time. In the
@@ -67,25 +70,26 @@ type handlerLoop struct {
 	// taking has an element while a goroutine polls, and until it has reserved its partition.
 	taking chan struct{}
 
+	running sync.WaitGroup // its goroutines, and the calls that wait for their sends
+
 	failure error // the first one; the group's lock guards it
 }
 
 var errHandling = ErrInvalidRequest.Errorf("Handle or HandleBatches is already running on this consumer; to process partitions in parallel, set GroupConcurrency")
 
 func (g *GroupConsumer) handle(ctx context.Context, batches bool, handler func(context.Context, []Record) error) error {
-	if !g.setHandling(true) {
-		return errHandling
+	if err := g.beginHandling(); err != nil {
+		return err
 	}
-	defer g.setHandling(false)
+	defer g.endHandling()
 	l := &handlerLoop{group: g, batches: batches, handler: handler, taking: make(chan struct{}, 1)}
 	l.ctx, l.stop = context.WithCancel(ctx)
 	defer l.stop()
-	var running sync.WaitGroup
 	for range g.config.concurrency {
-		running.Go(l.run)
+		l.running.Go(l.run)
 	}
 	select {
-	case <-done(&running):
+	case <-done(&l.running):
 	case <-g.gaveUp:
 	}
 	g.mu.Lock()
@@ -96,16 +100,30 @@ func (g *GroupConsumer) handle(ctx context.Context, batches bool, handler func(c
 	return ctx.Err()
 }
 
-// setHandling records that a handler loop starts or ends. It returns false if that changes nothing.
-func (g *GroupConsumer) setHandling(handling bool) bool {
+// beginHandling records that a handler loop starts. It fails if one is running, or if an earlier read has open records.
+func (g *GroupConsumer) beginHandling() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.atHand.handling == handling {
-		return false
+	h := &g.atHand
+	if h.handling {
+		return errHandling
 	}
-	g.atHand.handling = handling
+	g.putBackLeft()
+	if p := g.firstBusy(); p != nil && !g.closed {
+		return g.failUnacked(p, "before the next read")
+	}
+	h.handling, h.last, h.due = true, lastRead{}, 0
+	h.away(false)
+	return nil
+}
+
+// endHandling gives the records of failed calls back.
+func (g *GroupConsumer) endHandling() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.giveAllBack()
+	g.atHand.handling = false
 	g.atHand.away(false)
-	return true
 }
 
 func (g *GroupConsumer) isHandling() bool {
@@ -170,15 +188,20 @@ func (l *handlerLoop) process(turn *handlerTurn) {
 	if l.batches {
 		size = len(records)
 	}
+	// Each call has its own context, so that a late send doesn't count for the next call.
+	calls := make([]handlerCall, len(records)/size)
 	handled := 0
-	defer func() { g.endTurn(turn, l.batches, handled, time.Since(began)) }()
-	for ; handled < len(records); handled += size {
+	defer func() {
+		g.reader.putBack(&turn.taken, handled)
+		g.endTurn(turn, l.batches, handled, time.Since(began))
+	}()
+	for i := range calls {
 		overdue := handled > 0 && time.Since(began) >= turnTimeMax
 		if overdue || l.ctx.Err() != nil || !g.beginCall(turn, handled, size) {
-			g.reader.putBack(&turn.taken, handled)
 			return
 		}
-		if !l.call(turn, records[handled:handled+size:handled+size]) {
+		calls[i].Context, handled = turn.ctx, handled+size
+		if !l.call(turn, &calls[i], records[handled-size:handled:handled]) {
 			return
 		}
 	}
@@ -186,18 +209,54 @@ func (l *handlerLoop) process(turn *handlerTurn) {
 
 var errHandlerExited = errors.New("the handler ended its goroutine")
 
-// call runs the handler once, and reports whether it succeeded.
-func (l *handlerLoop) call(turn *handlerTurn, records []Record) bool {
-	first := records[0].Offset // the handler may change the records
+// call runs the handler once, and reports whether it returned nil. The records of a failed call stay open until the loop
+// has ended.
+func (l *handlerLoop) call(turn *handlerTurn, call *handlerCall, records []Record) bool {
 	err := errHandlerExited
 	defer func() {
-		if err != nil && turn.ctx.Err() == nil {
-			key := turn.taken.key()
-			l.fail(fmt.Errorf("pulsemq: group %q: the handler failed at offset %d of topic %q partition %d: %w",
-				l.group.group, first, key.topic, key.number, err))
+		switch sends := call.end(); {
+		case err != nil:
+			if turn.ctx.Err() == nil {
+				l.failCall(turn.current, err)
+			}
+			sends.whenEnded(sendFailure.leaveToProducer)
+		case sends.succeeded():
+			l.group.endCall(turn)
+		default:
+			l.awaitSends(turn, sends)
 		}
-		l.group.endCall(turn, first, err == nil)
 	}()
-	err = l.handler(turn.ctx, records)
+	err = l.handler(call, records)
 	return err == nil
+}
+
+// failCall ends the loop with the error of a call.
+func (l *handlerLoop) failCall(c callRecords, err error) {
+	l.fail(fmt.Errorf("pulsemq: group %q: the handler failed at offset %d of topic %q partition %d: %w",
+		l.group.group, c.base, c.part.key.topic, c.part.key.number, err))
+}
+
+// awaitSends keeps the current call's records open until its sends have ended. It doesn't wait for that.
+func (l *handlerLoop) awaitSends(turn *handlerTurn, sends *callSends) {
+	g := l.group
+	g.mu.Lock()
+	c, void := turn.current, turn.void
+	c.part.waiting++
+	g.atHand.waiting++
+	g.mu.Unlock()
+	l.running.Add(1)
+	sends.whenEnded(func(failure sendFailure) {
+		defer l.running.Done()
+		if failure.err != nil {
+			l.failCall(c, failure.asError())
+		}
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if failure.err == nil && !void {
+			g.finishCall(c)
+		}
+		c.part.waiting--
+		g.atHand.waiting--
+		g.atHand.moved.fire()
+	})
 }

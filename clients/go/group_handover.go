@@ -3,12 +3,7 @@ package pulsemq
 import (
 	"context"
 	"slices"
-	"time"
 )
-
-// idlePoll is how long a Poll must wait before a rebalance stops waiting for a manual commit. An application that
-// is blocked in a Poll can't commit, but one that collects messages for a moment soon will.
-const idlePoll = time.Second
 
 // awaitHandover waits until the application is done with partitions, for up to three quarters of the rebalance
 // timeout. After that, other members get the partitions and reprocess the unfinished records.
@@ -16,43 +11,20 @@ func (g *GroupConsumer) awaitHandover(ctx context.Context, keys []partKey) {
 	bound, cancel := context.WithTimeout(ctx, g.config.rebalance*3/4)
 	defer cancel()
 	g.mu.Lock()
-	g.atHand.wasIdle = false
-	busy := func() bool { return slices.ContainsFunc(keys, g.delaysHandover) }
-	for bound.Err() == nil && busy() {
-		// Nothing signals that a Poll has become idle.
-		moment, cancel := context.WithTimeout(bound, idlePoll/10)
-		g.atHand.moved.waitWhile(moment, &g.mu, busy)
-		cancel()
-	}
-	awaitedCommit := ctx.Err() == nil && busy() && !slices.ContainsFunc(keys, g.isInUse)
-	g.mu.Unlock()
-	if awaitedCommit {
-		g.client.config.warn("pulsemq: a rebalance was delayed by messages that were not committed; commit sooner, or set GroupOnRevoked to skip this wait",
-			"group", g.group)
-	}
+	defer g.mu.Unlock()
+	g.atHand.moved.waitWhile(bound, &g.mu, func() bool { return slices.ContainsFunc(keys, g.delaysHandover) })
 }
 
-// delaysHandover reports whether the application is processing a partition's records, or is expected to commit them. The
-// caller must hold the lock.
+// delaysHandover reports whether the application is processing or committing a partition's records. The caller must hold
+// the lock.
 func (g *GroupConsumer) delaysHandover(key partKey) bool {
-	if g.isInUse(key) {
-		return true
-	}
 	h, p := &g.atHand, g.owned[key]
-	commitsLater := g.config.commit == 0 && g.knownToCommit && g.config.revoked.isEmpty()
-	return commitsLater && p != nil && p.hasUncommitted() && !h.wasIdle && !h.isIdle()
-}
-
-// isInUse reports whether the application is processing a partition's records. The caller must hold the lock.
-func (g *GroupConsumer) isInUse(key partKey) bool {
-	h, p := &g.atHand, g.owned[key]
-	if _, handed := h.handed[key]; handed || p == nil {
-		return handed
+	if p == nil {
+		return false
 	}
-	turn := h.turns[key]
-	return turn != nil && turn.part == p || p.acks.open != nil
-}
-
-func (h *atHand) isIdle() bool {
-	return h.polling && !h.asked.IsZero() && time.Since(h.asked) >= idlePoll
+	turn, isLast := h.turns[key], h.last.part == p
+	// A program that collects messages in manual mode finishes them in its callback, which runs after this wait.
+	leftToCallback := g.config.isManual() && !g.config.revoked.isEmpty() && !isLast
+	return turn != nil && turn.part == p || p.waiting > 0 || p.acks.open != nil || isLast && h.looping ||
+		p.isBusy() && !leftToCallback || h.commits > 0 && p.hasUncommitted()
 }

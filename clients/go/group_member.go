@@ -31,7 +31,7 @@ func (g *GroupConsumer) belong() {
 	if !joined || err == nil && g.ctx.Err() != nil {
 		return // Close leaves the group
 	}
-	if err == nil && g.config.commit > 0 { // a partition has failed, so the member still owns the others
+	if err == nil { // a partition has failed, so the member still owns the others
 		ctx, cancel := context.WithTimeout(g.joining, closeRetries)
 		_ = g.commit(ctx, nil) // on failure, uncommitted records are processed again
 		cancel()

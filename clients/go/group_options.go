@@ -31,9 +31,15 @@ type groupConfig struct {
 	consumer    []ConsumerOption
 }
 
+// commitIntervalDefault also applies in manual mode.
+const commitIntervalDefault = time.Second
+
+// isManual reports whether messages may stay open across reads.
+func (c *groupConfig) isManual() bool { return c.commit == 0 }
+
 func groupConfigDefault() groupConfig {
 	return groupConfig{memberConfig: memberConfig{session: 30 * time.Second,
-		rebalance: time.Minute}, concurrency: 1, maxPoll: 5 * time.Minute, commit: time.Second, start: StartEarliest(),
+		rebalance: time.Minute}, concurrency: 1, maxPoll: 5 * time.Minute, commit: commitIntervalDefault, start: StartEarliest(),
 		consumer: []ConsumerOption{ConsumerReset(ConsumerResetEarliest)}}
 }
 
@@ -100,13 +106,12 @@ func GroupMaxPollInterval(d time.Duration) GroupOption {
 // Poll, use [ConsumerPollRecords].
 func GroupMaxPoll(d time.Duration) GroupOption { return GroupMaxPollInterval(d) }
 
-// GroupAutoCommit sets how often processed messages are committed. A message counts as processed when
-// its handler returns nil, at the next Poll, or at the next iteration of Records. The default is 1 second.
+// GroupAutoCommit sets how often finished messages are committed. A message is finished when its handler
+// returns nil, or when you ack it. The default is 1 second.
 //
-// An interval of 0 disables all automatic commits, including those during a rebalance and in Close.
-// In that case, call Commit yourself, including from [GroupOnRevoked]. Without that callback, a rebalance waits for
-// your next commit, unless the group has never committed or a Poll has waited for a second.
-// With [StartLatest], it waits only if this consumer has committed before.
+// An interval of 0 selects manual mode, in which you may read on while earlier messages are not acked. Use it to pass
+// messages to other goroutines, or to collect several polls. Finished messages are still committed every second, in a
+// rebalance and by Close. If a message is not acked within [GroupMaxPollInterval], the next read fails with [ErrUnfinished].
 func GroupAutoCommit(every time.Duration) GroupOption {
 	return func(c *groupConfig) { c.commit = every }
 }
@@ -134,6 +139,9 @@ func GroupOnAssigned(f func([]GroupPartition)) GroupOption {
 
 // GroupOnRevoked sets a callback for partitions that are being revoked. It runs after their last
 // message is processed, and before their offsets are committed and another consumer takes over.
+//
+// In manual mode, a rebalance with this callback waits only for the messages of the last read. Finish and ack the earlier
+// ones in the callback.
 func GroupOnRevoked(f func([]GroupPartition)) GroupOption {
 	return func(c *groupConfig) { c.revoked.plain = f }
 }

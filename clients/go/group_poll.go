@@ -4,29 +4,32 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"math"
 	"time"
 )
 
 // atHand tracks the records delivered to the application, and the application's activity.
 type atHand struct {
-	handed map[partKey]handedOut // returned, and not yet processed
-	left   *leftRecord           // the record at which a loop exited; nil if none
+	last lastRead
+	left *leftRecord // the record at which a loop exited; nil if none
 	// Errors for delivered records whose partition was lost before they were committed.
 	astray []error
 
+	born time.Time     // the start of the clock for delivery times
+	due  time.Duration // on that clock, no open message is overdue earlier; 0 if none can be
+
+	waiting  int                      // handler calls that have returned, and wait for their sends
 	handling bool                     // Handle or HandleBatches is running
 	turns    map[partKey]*handlerTurn // the partitions whose records a handler has
 	hung     map[partKey]*handlerTurn // canceled, overdue turns that keep a slot, but no longer their partition
 	loop     context.Context          // of the loop that began those turns; done when it starts no more
 
 	polling bool      // a Poll is under way
-	asked   time.Time // when that Poll began to wait; zero while a loop continues with buffered records
-	wasIdle bool      // an idle Poll has ended since the last handover began
 	looping bool      // a loop over Records has a record
 	commits int       // commit calls in progress
 	heard   time.Time // the application's last activity; a running Poll counts as activity
 	stuck   bool      // the member left because the application was inactive
-	moved   signal    // fires when the application polls, exits its loop or commits
+	moved   signal    // fires when the application polls, acks, exits its loop or commits
 
 	returned int       // records of the last Poll
 	since    time.Time // when it returned them, or a loop got its record; only the polling goroutine writes this
@@ -39,6 +42,13 @@ type handedOut struct {
 	epoch  int32
 }
 
+// lastRead locates the records of the last Poll or loop iteration. Its part is nil if that returned none, or if their
+// partition has been revoked.
+type lastRead struct {
+	part       *groupPart
+	base, next int64
+}
+
 // leftRecord is the record at which the application exited a loop.
 type leftRecord struct {
 	taken taken
@@ -46,7 +56,7 @@ type leftRecord struct {
 }
 
 func newAtHand() atHand {
-	return atHand{handed: map[partKey]handedOut{}, turns: map[partKey]*handlerTurn{}, hung: map[partKey]*handlerTurn{},
+	return atHand{born: time.Now(), turns: map[partKey]*handlerTurn{}, hung: map[partKey]*handlerTurn{},
 		heard: time.Now(), size: pollSize{most: pollRecordsFirst}}
 }
 
@@ -61,16 +71,11 @@ func (h *atHand) isStuck(config *groupConfig) bool {
 	return !h.polling && time.Since(h.heard) > config.maxPoll
 }
 
-// delivered returns the offset after the records of a partition that the application has now, or 0 if it has none.
-func (h *atHand) delivered(key partKey) int64 {
-	if turn := h.turns[key]; turn != nil && !turn.void {
-		return turn.through.offset
-	}
-	return h.handed[key].offset
-}
-
-// Poll waits for a message, and returns the buffered messages of one partition, in order. It also marks
-// the messages from the previous Poll as processed. The first batch has up to 100 messages. Later ones are
+// Poll waits for a message, and returns the buffered messages of one partition, in order. Ack them with
+// [GroupConsumer.AckBatch] or [GroupConsumer.Commit] before you poll again. Otherwise the next Poll fails with [ErrUnfinished], and
+// they are redelivered. To keep several polls open, see [GroupAutoCommit].
+//
+// The first batch has up to 100 messages. Later ones are
 // sized to finish well within [GroupMaxPollInterval] and, unless [ConsumerPollRecords] is set, [GroupRebalanceTimeout]
 // and a shutdown of 25 seconds.
 //
@@ -92,9 +97,9 @@ func (g *GroupConsumer) Poll(ctx context.Context) ([]Record, error) {
 	}
 }
 
-// Records returns an iterator that polls for messages. A message counts as processed when the next
-// iteration starts. If the loop exits by break, return or panic, its current message is redelivered
-// unless it is committed with Commit or CommitRecord.
+// Records returns an iterator that polls for messages. Call [GroupConsumer.Ack] for each message before the next
+// iteration. Otherwise the loop ends with [ErrUnfinished], and the message is redelivered. If the loop exits by break, return
+// or panic before the ack, the message is redelivered without an error.
 //
 // The iteration ends when the consumer is closed, or after the current message when ctx is done. A
 // [PartitionError] or a temporary failure to stay in the group is yielded to the loop, which may continue.
@@ -132,9 +137,15 @@ func (g *GroupConsumer) loop(ctx context.Context, yield func(*Record, error) boo
 			if !yield(&t.records[i], nil) {
 				return
 			}
+			if err := ctx.Err(); err != nil && !g.config.isManual() { // the loop ends as after a break
+				if !g.reader.loopOver(ctx, err) {
+					yield(nil, err)
+				}
+				return
+			}
 			at = -1
 			took := g.atHand.since.Sub(began) // as of the start of this record, which saves reading the clock
-			if news := g.ask(); news || ctx.Err() != nil || took >= turnTimeMax {
+			if ctx.Err() != nil || took >= turnTimeMax || !g.mayContinue() {
 				g.reader.putBack(&t, i+1)
 				break // the next iteration ends the loop, reports an error or starts another turn
 			}
@@ -156,12 +167,8 @@ func (g *GroupConsumer) leave(t *taken, at int) {
 
 // take waits for records, or for an error to report.
 func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
-	g.mu.Lock()
-	g.atHand.asked = time.Now()
-	g.mu.Unlock()
 	for {
-		g.ask()
-		if err := g.news(ctx); err != nil {
+		if err := g.beginRead(ctx); err != nil {
 			return taken{}, err
 		}
 		if err := g.rewind(ctx); err != nil {
@@ -172,10 +179,10 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 		if paced {
 			most = min(most, g.atHand.size.most)
 		}
-		expired := time.Now().After(g.expires)
+		blocked := g.seeks > 0 || time.Now().After(g.expires)
 		g.mu.Unlock()
-		if expired {
-			_ = waitFor(ctx, g.events) // until a heartbeat succeeds, or the member rejoins
+		if blocked {
+			_ = waitFor(ctx, g.events) // until the seek ends, a heartbeat succeeds, or the member rejoins
 			continue
 		}
 		t, err := g.reader.pollTraced(ctx, g.group, most, g.events)
@@ -201,109 +208,125 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 	}
 }
 
-// passGap delivers a gap, so that it counts as processed like the records before it.
+// passGap moves the read position past a gap, so that a commit passes it once the records before it are finished.
 func (g *GroupConsumer) passGap(t *taken) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	key := t.key()
-	if p := g.owned[key]; p != nil && !p.leaving && !g.closed && g.reader.positionOf(key) == t.through {
-		p.gapEnd = handedOut{t.through, t.epoch}
-		g.atHand.handed[key] = p.gapEnd
+	if p := g.owned[key]; p != nil && !p.leaving && !g.closed && g.seeks == 0 && g.reader.positionOf(key) == t.through {
+		p.read = handedOut{t.through, t.epoch}
+		p.advance()
 	}
 }
 
-// ask counts the delivered records as processed, because the application is asking for more. The
-// exception is a record at which it exited its loop: unless committed, that record is delivered
-// again. ask reports whether there is an error to return or a partition to rewind before the next
-// record.
-func (g *GroupConsumer) ask() (news bool) {
-	g.mu.Lock()
-	h := &g.atHand
-	left := h.left
-	again := false
-	if left != nil {
-		h.left = nil
-		p := g.owned[left.taken.key()]
-		if again = p == nil || p.processed <= left.taken.records[left.at].Offset; again {
-			delete(h.handed, left.taken.key())
-		}
-	}
-	g.countProcessed()
-	clear(h.handed)
-	h.astray = nil
-	if h.returned > 0 {
-		h.size.measured(h.returned, time.Since(h.since), &g.config)
-		h.returned = 0
-	}
-	h.polling, h.looping, h.stuck = true, false, false
-	h.moved.fire()
-	news = g.closed || g.fatal != nil || g.interruption != nil || len(g.reported) > 0 || g.rewinding
-	g.mu.Unlock()
-	switch {
-	case left == nil:
-	case again:
-		g.reader.putBackFrom(&left.taken, left.at)
-	default:
-		g.reader.putBack(&left.taken, left.at+1)
-	}
-	return news
-}
-
-// countProcessed counts everything that was handed out as processed. It is called with the lock
-// held.
-func (g *GroupConsumer) countProcessed() {
-	for key, h := range g.atHand.handed {
-		if p := g.owned[key]; p != nil && h.offset > p.processed {
-			p.processed, p.epoch = h.offset, h.epoch
-		}
-	}
-}
-
-// hand marks the first n records as delivered, and in a loop the last of them as current. It
-// returns false if the records may no longer be delivered.
-func (g *GroupConsumer) hand(t *taken, n int, loop bool) bool {
-	if !g.reader.handOut(t, n-1, loop) {
-		return false
-	}
+// beginRead records that the application asks for more records. It returns the error to report instead, if there is one.
+func (g *GroupConsumer) beginRead(ctx context.Context) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	key := t.key()
-	p, now := g.owned[key], time.Now()
+	h, now := &g.atHand, time.Now()
+	if h.returned > 0 {
+		h.size.measured(h.returned, now.Sub(h.since), &g.config)
+		h.returned = 0
+	}
+	if g.closed && g.hasUnackedRead() {
+		g.giveBack(h.last.part) // so that Drain doesn't wait for it
+	}
+	if g.closed || g.fatal != nil || ctx.Err() != nil { // not a read, so Commit still covers the last one
+		return g.newsLocked(ctx)
+	}
+	g.putBackLeft()
+	unacked, last := g.hasUnackedRead(), h.last.part
+	h.ask()
+	if unacked {
+		return g.failUnacked(last, "before the next read")
+	}
+	if err := g.failOverdue(now); err != nil {
+		return err
+	}
+	return g.newsLocked(ctx)
+}
+
+// mayContinue begins a loop's next read from the records that it has already taken. It returns false if the read must go
+// through beginRead, which has an error to return or a partition to rewind.
+func (g *GroupConsumer) mayContinue() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.hasUnackedRead() || g.closed || g.fatal != nil || g.interruption != nil || len(g.reported) > 0 || g.rewinding {
+		return false
+	}
+	g.atHand.ask()
+	return true
+}
+
+// ask records that a read has begun.
+func (h *atHand) ask() {
+	h.last, h.astray = lastRead{}, nil
+	h.polling, h.looping, h.stuck = true, false, false
+	h.moved.fire()
+}
+
+// hasUnackedRead reports whether the last read has open records that must be acked before the next one. The caller must hold
+// the lock.
+func (g *GroupConsumer) hasUnackedRead() bool {
+	p := g.atHand.last.part
+	return p != nil && p.isBusy() && !g.config.isManual()
+}
+
+// putBackLeft returns a loop's remaining records to the reader. They include the record at which the loop exited, unless
+// that has been acked. The caller must hold the lock.
+func (g *GroupConsumer) putBackLeft() {
+	left := g.atHand.left
+	if left == nil {
+		return
+	}
+	g.atHand.left = nil
+	if p := g.owned[left.taken.key()]; p != nil {
+		if r, open := p.open.find(left.taken.records[left.at].Offset); open {
+			p.open.remove(r.base, r.next)
+			p.read, p.delivered = handedOut{r.base, r.before}, r.base
+			g.reader.putBackFrom(&left.taken, left.at)
+			return
+		}
+	}
+	g.reader.putBack(&left.taken, left.at+1)
+}
+
+// hand delivers the first n records, or in a loop only the last of them. It returns false if they may no longer be delivered.
+func (g *GroupConsumer) hand(t *taken, n int, loop bool) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	h, p, now := &g.atHand, g.owned[t.key()], time.Now()
 	if p == nil || p.leaving || g.closed {
 		return false
 	}
-	if now.After(g.expires) { // another member may own the partition
-		undelivered := 0
-		if loop {
-			undelivered = n - 1
-		}
-		g.reader.putBackFrom(t, undelivered)
+	from := 0
+	if loop {
+		from = n - 1
+	}
+	if now.After(g.expires) || g.seeks > 0 || h.isDue(now) { // after its session, another member may own the partition
+		g.reader.putBack(t, from)
 		return false
 	}
-	h := &g.atHand
-	h.handed[key] = p.deliver(t, n)
-	h.polling, h.looping, h.heard, h.asked = false, loop, now, time.Time{}
+	if !g.reader.handOut(t, n-1, loop) {
+		return false
+	}
+	p.deliver(t, from, n, g.stamp(now))
+	h.last = lastRead{p, t.records[from].Offset, p.delivered}
+	h.polling, h.looping, h.heard = false, loop, now
 	if h.since = now; !loop {
 		h.returned = n
 	}
 	return true
 }
 
-// deliver records that the application gets the first n records, and returns the position after them.
-func (p *groupPart) deliver(t *taken, n int) handedOut {
-	at := handedOut{t.records[n-1].Offset + 1, t.records[n-1].LeaderEpoch}
-	p.gapBase = at.offset
-	if n == len(t.records) {
-		at = handedOut{t.through, t.epoch}
-	}
-	p.gapEnd = at
-	return at
-}
-
 // news returns the error to report before any more records. A partition's error is reported once.
 func (g *GroupConsumer) news(ctx context.Context) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	return g.newsLocked(ctx)
+}
+
+func (g *GroupConsumer) newsLocked(ctx context.Context) error {
 	switch {
 	case g.closed:
 		return ErrClosed
@@ -341,7 +364,6 @@ func (g *GroupConsumer) away(loop bool) {
 
 // away records that the application is running its own code, inside or after a loop.
 func (h *atHand) away(loop bool) {
-	h.wasIdle = h.wasIdle || h.isIdle()
 	h.polling, h.looping, h.heard = false, loop, time.Now()
 	h.moved.fire()
 }
@@ -356,12 +378,17 @@ func (g *GroupConsumer) skip(about *PartitionError) {
 	p := g.owned[key]
 	switch {
 	case p == nil || about.Stopped:
-	case about.Next < p.processed:
-		p.gapBase = -1
-		p.processed, p.epoch, p.committed = about.Next, -1, min(p.committed, about.Next)
+	case about.Next < max(p.processed, p.read.offset):
+		p.open.remove(about.Next, math.MaxInt64)
+		p.acks.held.remove(about.Next, math.MaxInt64)
+		p.read, p.delivered = handedOut{about.Next, -1}, min(p.delivered, about.Next)
+		if about.Next < p.processed {
+			p.processed, p.epoch, p.committed = about.Next, -1, min(p.committed, about.Next)
+		}
 		p.began, p.acks.acked = min(p.began, about.Next), min(p.acks.acked, about.Next)
 	default:
 		// A reported gap counts as processed, so the next owner doesn't report it again.
-		g.atHand.handed[key] = handedOut{about.Next, -1}
+		p.read = handedOut{about.Next, -1}
+		p.advance()
 	}
 }

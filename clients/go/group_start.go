@@ -61,11 +61,9 @@ func (g *GroupConsumer) startAll(ctx context.Context, got []taking) {
 		if !ok {
 			at = handedOut{-1, -1}
 		}
-		p := &groupPart{owner: t.owner, began: at.offset, processed: at.offset, epoch: at.epoch,
+		p := &groupPart{key: t.key, read: at, owner: t.owner, began: at.offset, processed: at.offset, epoch: at.epoch,
 			committed: t.found.Committed, starting: true}
 		g.owned[t.key] = p
-		// With any other start, commitStarts may have stored that offset without the application.
-		g.knownToCommit = g.knownToCommit || p.committed >= 0 && g.config.start.kind == startEarliest
 		positions = append(positions, p.groupPlace(t.key))
 	}
 	g.mu.Unlock()
@@ -124,7 +122,7 @@ func (g *GroupConsumer) retryStarts(ctx context.Context, left []taking) {
 				return !p.unresolved
 			}
 			at := begin[t.key]
-			p.began, p.processed, p.unresolved = at.offset, at.offset, false
+			p.began, p.processed, p.read, p.unresolved = at.offset, at.offset, at, false
 			g.reader.startAt(t.key, t.found.TopicID, at, t.end, p.paused)
 			g.client.waits.resumed(&t.retry.wait)
 			started = append(started, t)

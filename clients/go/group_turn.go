@@ -10,20 +10,25 @@ import (
 const turnTimeMax = time.Second
 
 // handlerTurn reserves a partition for the handler calls that process one poll's records. The reader returns nothing else
-// from the partition until the turn ends. A turn's records are never in atHand.handed, so neither a poll nor a commit
-// counts them as processed. The group's lock guards the fields that change.
+// from the partition until the turn ends. The group's lock guards the fields that change.
 type handlerTurn struct {
 	taken  taken
 	part   *groupPart      // nil if the member had already lost the partition
 	ctx    context.Context // of the handler
 	cancel context.CancelCauseFunc
 
-	starts  int       // the reader partition's count when the turn began
 	since   time.Time // when the current call began
-	through handedOut // the position after the current call's records
-	// void is set by a seek or a cancellation. The current call's success then doesn't count.
+	current callRecords
+	// void is set by a cancellation. The current call's success then doesn't count.
 	void   bool
 	warned bool // that it is its partition's second hung call
+}
+
+// callRecords locates the records of a handler call.
+type callRecords struct {
+	part       *groupPart
+	base, next int64
+	moves      int // the partition's count when the call began
 }
 
 func (g *GroupConsumer) beginTurn(ctx context.Context, t taken) *handlerTurn {
@@ -34,7 +39,7 @@ func (g *GroupConsumer) beginTurn(ctx context.Context, t taken) *handlerTurn {
 	turn.part = g.owned[t.key()]
 	g.atHand.turns[t.key()] = turn
 	g.atHand.polling, g.atHand.loop = false, ctx
-	turn.starts = g.reader.reserve(&t)
+	g.reader.reserve(&t)
 	return turn
 }
 
@@ -95,26 +100,29 @@ func (g *GroupConsumer) beginCall(turn *handlerTurn, from, n int) bool {
 	defer g.mu.Unlock()
 	t, p, now := &turn.taken, turn.part, time.Now()
 	switch {
-	case p == nil, turn.void, p.leaving, p.acks.rewind && p.acks.open == nil, g.closed, g.fatal != nil, now.After(g.expires):
+	case p == nil, turn.void, p.leaving, p.acks.rewind && p.acks.open == nil, g.closed, g.fatal != nil, g.seeks > 0, now.After(g.expires):
 		return false
 	case !g.reader.handOutRange(t, from+n):
 		return false
 	}
-	turn.since, turn.through = now, p.deliver(t, from+n)
+	p.deliver(t, from, from+n, 0)
+	turn.since, turn.current = now, callRecords{p, t.records[from].Offset, p.delivered, p.moves}
 	return true
 }
 
-// endCall counts the current call's records as processed, or makes the reader return them again.
-func (g *GroupConsumer) endCall(turn *handlerTurn, first int64, succeeded bool) {
+// endCall finishes the records of a call that has succeeded.
+func (g *GroupConsumer) endCall(turn *handlerTurn) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	switch p := turn.part; {
-	case g.atHand.hung[turn.taken.key()] == turn:
-	case !succeeded:
-		g.reader.redeliver(turn, max(first, p.processed)) // the handler may have committed some
-	case turn.void:
-	case turn.through.offset > p.processed:
-		p.processed, p.epoch = turn.through.offset, turn.through.epoch
+	if !turn.void {
+		g.finishCall(turn.current)
+	}
+}
+
+// finishCall finishes a call's records, unless a seek or a rewind has discarded them. The caller must hold the lock.
+func (g *GroupConsumer) finishCall(c callRecords) {
+	if c.part.moves == c.moves {
+		g.finish(c.part, c.base, c.next)
 	}
 }
 
@@ -150,12 +158,11 @@ func (h *atHand) hasOverdueCall(config *groupConfig) bool {
 }
 
 // reserve keeps polls from returning a partition's records, which are still prefetched. It lasts until release, even
-// if the partition is unassigned and assigned again. It returns how often the partition has been started.
-func (k *Consumer) reserve(t *taken) (starts int) {
+// if the partition is unassigned and assigned again.
+func (k *Consumer) reserve(t *taken) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.reserved[t.key()] = true
-	return t.part.starts
 }
 
 // release ends a partition's turn, which has lasted for took, and its reservation if it has one.
@@ -190,15 +197,4 @@ func (k *Consumer) handOutRange(t *taken, n int) bool {
 	}
 	t.part.returned(t, n)
 	return true
-}
-
-// redeliver moves a partition back to an offset. The records are fetched again, because their handler may have changed them.
-// It restarts even if the position stays the same, because the turn has taken the records after it.
-// It does nothing if a seek has repositioned the partition during the turn.
-func (k *Consumer) redeliver(turn *handlerTurn, offset int64) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if p := turn.taken.part; !p.removed && p.starts == turn.starts {
-		p.start(p.id, min(offset, p.position), false)
-	}
 }

@@ -35,7 +35,6 @@ type part struct {
 
 	generation    uint32
 	inquiry       uint32
-	starts        int   // how often start has set the position
 	begun         bool  // a record was read, or the application chose the offset
 	position      int64 // offset of the next record to return
 	positionEpoch int32 // leader epoch of the record before it; -1 when none
@@ -73,7 +72,6 @@ type part struct {
 func (p *part) start(id [16]byte, offset int64, earliest bool) {
 	p.restart(offset, -1)
 	p.id = id
-	p.starts++
 	p.begun = !earliest
 	p.stopped, p.ended, p.failures, p.refetches = false, false, 0, 0
 	p.notBefore, p.interruption = time.Time{}, interruption{}

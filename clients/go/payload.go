@@ -141,7 +141,7 @@ type TypedRecord[T any] struct {
 
 // TypedRecords deserializes the records of a loop such as [GroupConsumer.Records]. At a record that
 // cannot be deserialized, it yields that record with [ErrUndecodable] and ends. The group does not
-// commit the record, so the next loop starts with it. To skip it, call CommitRecord.
+// commit the record, so the next loop starts with it. To skip it, ack it.
 func TypedRecords[T any](s Serializer[T],
 	records iter.Seq2[*Record, error]) iter.Seq2[TypedRecord[T], error] {
 	return func(yield func(TypedRecord[T], error) bool) {

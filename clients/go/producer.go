@@ -111,6 +111,7 @@ var sendWaits = sync.Pool{New: func() any {
 // Send sends a message and waits for its result. If ctx is done first, Send returns the error of
 // ctx, and the message may still be stored.
 func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
+	defer beginSend(ctx).endSend()
 	w := sendWaits.Get().(*sendWait)
 	if err := p.submit(ctx, m, receiver{done: w.report, waits: true}); err != nil {
 		sendWaits.Put(w)
@@ -134,6 +135,9 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 // was not accepted and done is never called. ctx limits the wait for buffer space and topic metadata, not
 // the delivery.
 //
+// In a handler of a group or a worker, pass the handler's context, or one derived from it. The handler's message is then
+// finished only when this send has ended. If done is nil, a failure fails the handler call instead of Flush or Close.
+//
 // A producer's callbacks run one at a time on a dedicated goroutine, in send order per partition
 // unless some messages fail. A callback that blocks delays later callbacks, Flush and Close, but
 // messages are still sent and Send still returns. Messages that wait for their callback count
@@ -145,7 +149,12 @@ func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Result, 
 	if saw := &p.deliverer.sawAsync; !saw.Load() {
 		saw.Store(true)
 	}
-	return p.submit(ctx, m, receiver{done: done, callback: done != nil})
+	call := beginSend(ctx)
+	err := p.submit(ctx, m, receiver{done: done, call: call, callback: done != nil})
+	if err != nil {
+		call.endSend()
+	}
+	return err
 }
 
 func (p *Producer) submit(ctx context.Context, m *Message, to receiver) error {

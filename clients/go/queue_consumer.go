@@ -56,6 +56,7 @@ type QueueConsumer struct {
 	wanted   int       // messages those calls want, with QueueOnDemand
 	polled   time.Time // when the last Poll returned
 	handlers int       // running Handle calls
+	awaiting int       // handler calls that have returned, and wait for their sends
 	hung     int       // handlers that are still running after the handle timeout
 	// with QueueAtMostOnce: acknowledged, and not handed out
 	acked  []*QueueMessage
@@ -309,13 +310,12 @@ func (q *QueueConsumer) ackedAhead(m *QueueMessage, err error) {
 	q.some.fire()
 }
 
-// Messages returns an iterator that polls for jobs. A job that the loop body does not settle is
-// acked when the next iteration starts. If the loop exits by break or return, its current job is
-// not acked. You can still settle that job; otherwise it is returned to the queue when another loop
-// starts or the consumer closes.
+// Messages returns an iterator that polls for jobs. Settle each job, usually with Ack, before the next
+// iteration. Otherwise the loop ends with [ErrUnfinished], and the job is nacked. To pass jobs to other goroutines, use
+// [QueueConsumer.Poll].
 //
-// Finish each job inside the loop body. To pass jobs to other goroutines, use [QueueConsumer.Poll],
-// which never acks.
+// If the loop exits by break or return, you can still settle its current job. Otherwise the job is returned to the queue
+// when another loop starts or the consumer closes.
 //
 // The iteration ends when the consumer is closed, or after the current job when ctx is done. A
 // [PartitionError] or a temporary failure to stay in the group is yielded to the loop, which may continue.
@@ -323,7 +323,7 @@ func (q *QueueConsumer) Messages(ctx context.Context) iter.Seq2[*QueueMessage, e
 	return func(yield func(*QueueMessage, error) bool) {
 		q.giveBackLeft()
 		for {
-			m, err := q.Poll(ctx)
+			m, err := q.pollForLoop(ctx)
 			switch {
 			case errors.Is(err, ErrClosed) || err != nil && ctx.Err() != nil:
 				return
@@ -337,16 +337,52 @@ func (q *QueueConsumer) Messages(ctx context.Context) iter.Seq2[*QueueMessage, e
 				q.leave(m)
 				return
 			}
-			m.settleBy(proto.SettlementAck, 0, "")
+			if err := q.endIteration(ctx, m); err != nil {
+				yield(nil, err)
+				return
+			}
 		}
 	}
+}
+
+func (q *QueueConsumer) pollForLoop(ctx context.Context) (*QueueMessage, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.demand(1)
+	defer q.demand(-1)
+	m, err := q.wait(ctx)
+	if err == nil {
+		m.inLoop = true
+	}
+	return m, err
+}
+
+// endIteration returns an error if a loop asks for another job without having settled m.
+func (q *QueueConsumer) endIteration(ctx context.Context, m *QueueMessage) error {
+	q.mu.Lock()
+	m.sendLazyAck(false)
+	m.passed = m.tx != nil && !m.declined
+	settled, unsent, closed := m.settled || m.passed, m.unsent, q.closed
+	q.mu.Unlock()
+	switch {
+	case settled:
+	case unsent != nil:
+		m.settleBy(proto.SettlementNack, 0, unsent.Error())
+	case closed, ctx.Err() != nil: // the loop ends as after a break
+		q.leave(m)
+	default:
+		err := errUnacked(partKey{m.Topic, m.Partition}, m.Offset, "before the next read", adviceWorker)
+		m.settleBy(proto.SettlementNack, 0, err.Error())
+		return err
+	}
+	return nil
 }
 
 // leave records the message at which a loop exited.
 func (q *QueueConsumer) leave(m *QueueMessage) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !m.settled {
+	if m.sendLazyAck(false); !m.settled {
 		q.left = append(q.left, m)
 	}
 }
@@ -364,15 +400,15 @@ func (q *QueueConsumer) giveBackLeft() {
 }
 
 // settleBy settles a message unless the application already has. A message whose Nack could not be
-// sent, or whose transaction did not commit, is given back instead of acknowledged.
-func (m *QueueMessage) settleBy(outcome proto.Settlement, delay time.Duration, reason string) {
+// sent, or whose transaction did not commit, is given back instead of acknowledged. It reports whether it settled the message.
+func (m *QueueMessage) settleBy(outcome proto.Settlement, delay time.Duration, reason string) bool {
 	m.consumer.mu.Lock()
 	if outcome != proto.SettlementAck {
 		m.declineInTransaction()
 	}
 	m.passed = m.tx != nil && !m.declined
 	settled, unsent := m.settled || m.passed, m.unsent
-	m.autoAcked = m.autoAcked || !settled && unsent == nil && outcome == proto.SettlementAck
+	m.lazyAck = m.lazyAck || !settled && unsent == nil && outcome == proto.SettlementAck
 	m.consumer.mu.Unlock()
 	if unsent != nil && outcome == proto.SettlementAck {
 		outcome, reason = proto.SettlementNack, unsent.Error()
@@ -380,6 +416,7 @@ func (m *QueueMessage) settleBy(outcome proto.Settlement, delay time.Duration, r
 	if !settled {
 		m.settle(outcome, delay, reason)
 	}
+	return !settled
 }
 
 // wakePoll wakes one Poll if a job is ready. That Poll wakes the next one when it returns, so a single job
@@ -595,11 +632,9 @@ func (q *QueueConsumer) Close(ctx context.Context) error {
 	q.cancel()
 	q.scheduler.end()
 	var unfinished error
-	if !calledFrom("(*QueueMessage).handle") {
-		if err := waitFor(patience, done(&q.handling)); err != nil {
-			unfinished = fmt.Errorf("pulsemq: queue group %q: a job is still running and will be redelivered: %w",
-				q.group, err)
-		}
+	if !q.awaitHandlers(patience, calledFrom("(*QueueMessage).handle")) {
+		unfinished = fmt.Errorf("pulsemq: queue group %q: a job is still running and will be redelivered: %w",
+			q.group, patience.Err())
 	}
 	q.limitFollowing(patience)
 	q.awaitRemovals(patience)
@@ -628,6 +663,17 @@ func (q *QueueConsumer) Close(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(err, q.config.leave(last, q.client, q.group, member, epoch))
+}
+
+// awaitHandlers waits for the running handlers and their sends. Inside a handler, it waits only for the sends of the calls
+// that have returned. It returns false if ctx ends first.
+func (q *QueueConsumer) awaitHandlers(ctx context.Context, inHandler bool) bool {
+	if !inHandler {
+		return waitFor(ctx, done(&q.handling)) == nil
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.some.waitWhile(ctx, &q.mu, func() bool { return q.awaiting > 0 })
 }
 
 // abandon closes the consumer when its client is closed.

@@ -20,6 +20,9 @@ import (
 // the job without using an attempt. The handler may also settle the job itself. If the lease is
 // lost, the handler's context is canceled, and context.Cause returns the reason.
 //
+// A call includes the messages that it passes to [Producer.SendAsync] with the handler's context. The next call starts at
+// once, but the job is acked only when those sends have ended. If one without a callback fails, the job is retried.
+//
 // A temporary [PartitionError] goes to [QueueOnError] and the log, and the partition resumes by itself.
 // Handle returns nil if the consumer was closed, and the error of ctx when ctx is done. Any other error means
 // that the worker has stopped and is leaving its group. A panic in the handler is logged, and fails the job
@@ -44,7 +47,8 @@ func (q *QueueConsumer) Handle(ctx context.Context,
 	q.giveBackLeft()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var workers sync.WaitGroup
+	lasting := context.WithoutCancel(ctx) // so that started jobs can finish
+	var workers sync.WaitGroup            // includes the calls that wait for their sends
 	for range q.config.concurrency {
 		keepRunning(&workers, func() {
 			for {
@@ -65,11 +69,11 @@ func (q *QueueConsumer) Handle(ctx context.Context,
 					cancel(err) // the first error becomes the cause
 					rests()
 					for m := q.remaining(); m != nil; m = q.remaining() {
-						m.handle(ctx, handle)
+						m.handle(lasting, &workers, handle)
 					}
 					return
 				default:
-					m.handle(ctx, handle)
+					m.handle(lasting, &workers, handle)
 				}
 			}
 		})
@@ -107,11 +111,14 @@ func (q *QueueConsumer) remaining() *QueueMessage {
 	return q.next()
 }
 
-// handle runs the handler for one message. Its context outlives Handle's, so that started jobs can
-// finish.
-func (m *QueueMessage) handle(ctx context.Context,
+// handle runs the handler for one message.
+func (m *QueueMessage) handle(ctx context.Context, running *sync.WaitGroup,
 	handle func(context.Context, *QueueMessage) error) {
-	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	call := &handlerCall{Context: ctx}
+	if m.consumer.config.atMostOnce {
+		call.end() // the job is already acked, so failed sends are left to their producer
+	}
+	ctx, cancel := context.WithCancelCause(call)
 	defer cancel(nil)
 	m.consumer.mu.Lock()
 	m.ended = cancel
@@ -121,12 +128,12 @@ func (m *QueueMessage) handle(ctx context.Context,
 	}
 	m.consumer.mu.Unlock()
 	err := errHandlerExited
-	defer func() { m.handlerEnded(err) }()
+	defer func() { m.handlerEnded(err, call.end(), running) }()
 	err = m.process(ctx, handle)
 }
 
 // handlerEnded settles the message according to its handler's result.
-func (m *QueueMessage) handlerEnded(err error) {
+func (m *QueueMessage) handlerEnded(err error, sends *callSends, running *sync.WaitGroup) {
 	if atomic.SwapInt32(&m.inHandler, 0) == 0 {
 		m.consumer.freeHungSlot()
 	}
@@ -136,12 +143,57 @@ func (m *QueueMessage) handlerEnded(err error) {
 		m.consumer.mu.Unlock()
 		return
 	}
+	switch {
+	case err != nil:
+		m.failed(err)
+		sends.whenEnded(sendFailure.leaveToProducer)
+	case sends.succeeded():
+		m.settleBy(proto.SettlementAck, 0, "")
+	default:
+		m.awaitSends(sends, running)
+	}
+}
+
+// awaitSends keeps the job's lease until its handler's sends have ended. It doesn't wait for that.
+func (m *QueueMessage) awaitSends(sends *callSends, running *sync.WaitGroup) {
+	q := m.consumer
+	q.mu.Lock()
+	q.awaiting++
+	if _, held := m.lease.held[m]; held {
+		m.awaitedAt = m.lease
+		m.awaitedAt.awaiting++
+		q.pace.handled(m, time.Now())
+		m.lease.change()
+		q.grantWithheld()
+	}
+	q.mu.Unlock()
+	running.Add(1)
+	sends.whenEnded(func(failure sendFailure) {
+		defer running.Done()
+		q.mu.Lock()
+		if m.awaitedAt != nil {
+			m.awaitedAt.awaiting--
+		}
+		q.mu.Unlock()
+		if failure.err == nil {
+			m.settleBy(proto.SettlementAck, 0, "")
+		} else if !m.settleBy(proto.SettlementNack, 0, failure.asError().Error()) {
+			failure.leaveToProducer()
+		}
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		if q.awaiting--; q.closed {
+			q.some.fire()
+		}
+	})
+}
+
+// failed settles the message according to its handler's error.
+func (m *QueueMessage) failed(err error) {
 	var rejected *rejection
 	var later *retry
 	var snoozed snooze
 	switch {
-	case err == nil:
-		m.settleBy(proto.SettlementAck, 0, "")
 	case errors.As(err, &rejected):
 		m.settleBy(proto.SettlementReject, 0, err.Error())
 	case errors.As(err, &snoozed):

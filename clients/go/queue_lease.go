@@ -17,7 +17,7 @@ const tooLargeSnooze = 10 * time.Minute
 // leasing is a subscription made with LEASE. Records arrive in LEASED frames, and credit is counted
 // in records.
 //
-// Invariant: the broker's remaining credit (open) plus the held messages does not exceed the number
+// Invariant: the broker's remaining credit (open) plus the busy messages does not exceed the number
 // that the consumer's pace wants.
 type leasing struct {
 	subscription
@@ -34,6 +34,7 @@ type leasing struct {
 	// while there are any.
 	resumes  map[readPartition]struct{}
 	held     map[*QueueMessage]struct{} // neither settled nor lost
+	awaiting int                        // held messages whose handlers have returned, and wait for their sends
 	settlers map[proto.TopicPartition]*settler
 	// Topic names, including those of partitions that are no longer leased from.
 	names map[proto.TopicPartition]string
@@ -125,16 +126,29 @@ func (l *leasing) drop(m *QueueMessage) {
 	l.consumer.grantWithheld()
 }
 
+// awaitingMax limits the jobs that don't count against the credit while they wait for their handlers' sends.
+const awaitingMax = 1024
+
+// busy returns the number of held messages that count against the credit. Unless QueuePrefetch is set, a job that only
+// waits for its sends makes room for the next one.
+func (l *leasing) busy() int {
+	p := &l.consumer.pace
+	if l.awaiting == 0 || p.fixed > 0 {
+		return len(l.held)
+	}
+	return len(l.held) - min(l.awaiting, len(l.held), awaitingMax, int(paceBytesMax/max(p.bytes, 1)))
+}
+
 // credit returns the credit to grant with the next LEASE: an amount large enough to justify a
 // frame, or all that is available if a worker is idle.
 func (l *leasing) credit() int {
 	p := &l.consumer.pace
-	owed := p.credit - l.open - len(l.held)
-	small := owed*creditFraction < p.credit && (l.open > 0 || len(l.held) >= p.least)
+	owed := p.credit - l.open - l.busy()
+	small := owed*creditFraction < p.credit && (l.open > 0 || l.busy() >= p.least)
 	if q := l.consumer; q.config.onDemand {
 		owed, small = q.wanted-l.open-len(q.ready), false
 	} else if q.hung > 0 && q.handlers > 0 {
-		owed = max(p.credit-q.hung, 1) - l.open - len(l.held)
+		owed = max(p.credit-q.hung, 1) - l.open - l.busy()
 		if q.hung >= q.handlers*q.config.concurrency && q.polls == 0 {
 			q.sharing.withheld = true // until a Poll waits
 			return 0

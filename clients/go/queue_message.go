@@ -38,7 +38,9 @@ type QueueMessage struct {
 	arrived   time.Time
 	begun     time.Time    // when it was handed out; zero while prefetched
 	settled   bool         // an outcome was given
-	autoAcked bool         // its loop or handler moved on without an outcome
+	inLoop    bool         // a Messages loop has delivered it
+	lazyAck   bool         // nobody waits for its ack
+	awaitedAt *leasing     // its subscription when its handler returned with sends pending; nil if that hasn't happened
 	tx        *Tx          // the open transaction that acknowledges it, or nil
 	declined  bool         // it was nacked, rejected or released, so that transaction must abort
 	sealed    bool         // that transaction has begun to commit
@@ -114,9 +116,8 @@ func (m *QueueMessage) Lost() error {
 	return m.lost
 }
 
-// decline settles a job that is not done, which aborts a transaction that has acked it. It is too late if the job was
-// already acked automatically, or if that transaction is committing. Both are logged, because few callers wait for an
-// outcome's result.
+// decline settles a job that is not done, which aborts a transaction that has acked it. It is too late if that
+// transaction is committing. That is logged, because few callers wait for an outcome's result.
 func (m *QueueMessage) decline(outcome proto.Settlement, delay time.Duration, reason string) *QueueOutcome {
 	q := m.consumer
 	q.mu.Lock()
@@ -124,15 +125,8 @@ func (m *QueueMessage) decline(outcome proto.Settlement, delay time.Duration, re
 	committing := m.sealed
 	q.mu.Unlock()
 	result := m.settle(outcome, delay, reason)
-	q.mu.Lock()
-	late := m.autoAcked && m.final.outcome == proto.SettlementAck
-	q.mu.Unlock()
 	if committing {
 		q.client.config.warn("the job will not be retried or rejected, because its transaction is already committing",
-			"outcome", outcome.String(), "topic", m.Topic, "partition", m.Partition, "offset", m.Offset)
-	}
-	if late {
-		q.client.config.warn("the job will not run again, because it was acked when its loop or handler moved on; to run jobs in parallel, use Handle with QueueConcurrency, or Poll",
 			"outcome", outcome.String(), "topic", m.Topic, "partition", m.Partition, "offset", m.Offset)
 	}
 	return result
@@ -172,13 +166,19 @@ func (m *QueueMessage) settle(outcome proto.Settlement, delay time.Duration,
 	if tracer := q.client.config.tracer; tracer != nil && m.settled {
 		s.traced = tracer.Settle(q.group, &m.Record, outcome.String())
 	}
-	if m.lost != nil {
+	switch {
+	case m.lost != nil:
 		s.finish(m.lost)
-	} else {
+	case m.inLoop && outcome == proto.SettlementAck:
+		m.lazyAck = true
+		m.lease.settleSoon(m.lease.partitionOf(m), s)
+	default:
 		m.lease.settle(m.lease.partitionOf(m), s)
 	}
 	if m.settled { // after the outcome, so a released job is leased before newer ones
-		q.pace.handled(m, time.Now())
+		if m.awaitedAt == nil {
+			q.pace.handled(m, time.Now())
+		}
 		m.lease.drop(m)
 	}
 	return s
@@ -241,9 +241,6 @@ func (m *QueueMessage) lose(err error) {
 	}
 }
 
-// Settling is an alias for [QueueOutcome].
-type Settling = QueueOutcome
-
 // QueueOutcome tracks an ack, nack or other outcome that is being sent to the broker.
 type QueueOutcome struct {
 	consumer *QueueConsumer
@@ -277,6 +274,7 @@ func (m *QueueMessage) newOutcome(outcome proto.Settlement) QueueOutcome {
 func (s *QueueOutcome) Wait(ctx context.Context) error {
 	s.consumer.mu.Lock()
 	defer s.consumer.mu.Unlock()
+	s.hurry()
 	if !s.done.waitWhile(ctx, &s.consumer.mu, func() bool { return !s.over }) {
 		return ctx.Err()
 	}

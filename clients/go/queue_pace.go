@@ -139,11 +139,11 @@ func (q *QueueConsumer) rest(now time.Time) {
 		return
 	}
 	for l := range q.all {
-		if !q.pace.hoarding(len(l.held)-q.pace.credit, arrived, now) {
+		if !q.pace.hoarding(l.busy()-q.pace.credit, arrived, now) {
 			continue
 		}
 		for _, m := range slices.Backward(q.ready) {
-			if _, held := l.held[m]; held && len(l.held) > q.pace.credit {
+			if _, held := l.held[m]; held && l.busy() > q.pace.credit {
 				l.release(m)
 			}
 		}
@@ -155,7 +155,7 @@ func (q *QueueConsumer) rest(now time.Time) {
 func (q *QueueConsumer) prefetching() bool {
 	most := q.pace.credit
 	for l := range q.all {
-		most = max(most, l.open+len(l.held))
+		most = max(most, l.open+l.busy())
 	}
 	return q.pace.fixed == 0 && most > q.pace.least || q.mayShareCredit()
 }

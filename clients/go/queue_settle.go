@@ -15,6 +15,9 @@ const (
 	// reason.
 	settleRangesMax      = 1024
 	settleReasonBytesMax = 1024
+
+	// settleSoonDelay is how long an ack stays unsent if its loop neither continues nor waits for it.
+	settleSoonDelay = time.Millisecond
 )
 
 // settler sends the outcomes for one partition. One SETTLE is in flight at a time, and carries the
@@ -29,13 +32,54 @@ type settler struct {
 	deferred  []*QueueOutcome // like sent, for a deferrable request
 	failures  int
 
-	declineSent time.Time // when the last decline was sent
+	soon        *time.Timer // sends the acks of settleSoon; nil until it is needed
+	declineSent time.Time   // when the last decline was sent
 }
 
 // settle queues an outcome, and sends it if it can.
 func (l *leasing) settle(tp proto.TopicPartition, s *QueueOutcome) {
 	if t := l.enqueue(tp, s); t != nil {
 		t.send()
+	}
+}
+
+// settleSoon queues the ack of a loop's job. It is sent as deferrable when the loop continues, or as urgent if the
+// application waits for it first.
+func (l *leasing) settleSoon(tp proto.TopicPartition, s *QueueOutcome) {
+	switch t := l.enqueue(tp, s); {
+	case t == nil:
+	case l.consumer.closed:
+		t.send()
+	case len(t.sent) > 0 || len(t.deferred) > 0: // the response sends it
+	case t.soon != nil:
+		t.soon.Reset(settleSoonDelay)
+	default:
+		t.soon = time.AfterFunc(settleSoonDelay, t.lockAndSend)
+	}
+}
+
+func (t *settler) lockAndSend() {
+	q := t.leasing.consumer
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	t.send()
+}
+
+// sendLazyAck sends the job's ack if settleSoon has queued it. The caller must hold the lock.
+func (m *QueueMessage) sendLazyAck(urgent bool) {
+	if !m.lazyAck || m.final.over {
+		return
+	}
+	if t := m.lease.settlers[m.lease.partitionOf(m)]; t != nil && len(t.waiting) > 0 {
+		t.urgent = t.urgent || urgent
+		t.send()
+	}
+}
+
+// hurry keeps the broker from deferring an ack that the application waits for. The caller must hold the lock.
+func (s *QueueOutcome) hurry() {
+	if s.message != nil {
+		s.message.sendLazyAck(true)
 	}
 }
 
@@ -68,7 +112,7 @@ func (l *leasing) enqueue(tp proto.TopicPartition, s *QueueOutcome) *settler {
 
 // deferrable reports whether the outcome is an ack that nobody waits for.
 func (s *QueueOutcome) deferrable() bool {
-	return s.message != nil && s.message.autoAcked && s.outcome == proto.SettlementAck
+	return s.message != nil && s.message.lazyAck && s.outcome == proto.SettlementAck
 }
 
 // inFlight returns the list for the outcomes of a request.
@@ -219,11 +263,7 @@ func (t *settler) onResponse(request *proto.SettleRequest, payload []byte, err e
 	case errors.Is(err, ErrOverloaded): // nothing was done
 		t.failures++
 		t.waiting, t.urgent = append(sent, t.waiting...), true
-		time.AfterFunc(groupRetry.After(t.failures), func() {
-			q.mu.Lock()
-			defer q.mu.Unlock()
-			t.send()
-		})
+		time.AfterFunc(groupRetry.After(t.failures), t.lockAndSend)
 		return
 	case (errors.Is(err, ErrNotLeader) || errors.Is(err, ErrShuttingDown)) && !l.retired &&
 		(q.mayResend() || l.leaderMoved(t.partition, err)):

@@ -83,7 +83,7 @@ func (q *QueueConsumer) mayShareCredit() bool {
 func (q *QueueConsumer) room() int {
 	room := q.pace.least
 	for l := range q.all {
-		room -= len(l.held)
+		room -= l.busy()
 	}
 	return room
 }

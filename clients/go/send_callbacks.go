@@ -118,6 +118,7 @@ func (c *sendCallbacks) call(p *Producer, run *callbackRun) {
 	for i, to := range run.done {
 		if to.callback {
 			p.client.config.report(to.done, run.results.at(run.base+i, run.times[i]), run.results.err)
+			to.call.endSend()
 			c.returned.Add(1)
 		}
 	}

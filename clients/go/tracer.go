@@ -33,9 +33,11 @@ func (p *Producer) sendTraced(ctx context.Context, m *Message, to receiver) erro
 	traced := *m // a copy, so that m can stay on the caller's stack
 	headers, end := p.client.config.tracer.Send(ctx, &traced)
 	traced.Headers = headers
-	err := p.enqueue(ctx, &traced, receiver{callback: to.callback, waits: to.waits, done: func(r Result, err error) {
+	err := p.enqueue(ctx, &traced, receiver{call: to.call, callback: to.callback, waits: to.waits, done: func(r Result, err error) {
 		if end(r, err); to.done != nil {
 			to.done(r, err)
+		} else if err != nil && to.call != nil {
+			to.call.fail(p, r.Topic, err)
 		} else if err != nil {
 			p.failedUnobserved(r.Topic, 1, err)
 		}

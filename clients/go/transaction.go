@@ -102,14 +102,14 @@ func (tx *Tx) Ack(job *QueueMessage) error {
 	return tx.acknowledge(func() error { return job.ackIn(tx) })
 }
 
-// AckRecord commits the offset after a record if the transaction commits, which also covers the
-// earlier records of its partition. g must be the consumer that delivered the record. Call AckRecord
-// before anything that can fail, because an abort rewinds only the consumers that it was given.
+// AckRecord finishes a record if the transaction commits. g must be the consumer that delivered the record. Call
+// AckRecord before anything that can fail, because an abort rewinds only the consumers that it was given.
 //
-// Process each partition in order, with one transaction at a time. After an abort, the consumer
-// returns to its committed offsets at the next poll, so discard the records that you still have.
-// Before that poll you may retry the record, but later ones are rejected. If you poll again before
-// you call AckRecord, turn off [GroupAutoCommit].
+// Ack every record: the transaction aborts with [ErrUnfinished] if an earlier one of the partition is still open. You may
+// poll again while the transaction is open. To poll again before you call AckRecord, see [GroupAutoCommit].
+//
+// Use one transaction at a time for a partition. After an abort, the next poll returns to the first unfinished record, so
+// discard the records that you still have. Before that poll, you may retry them in another transaction.
 func (tx *Tx) AckRecord(g *GroupConsumer, r *Record) error {
 	return tx.acknowledge(func() error { return g.ackIn(tx, r) })
 }
@@ -148,6 +148,11 @@ func (tx *Tx) finish(returned error) error {
 	err := cmp.Or(returned, tx.err)
 	if err == nil {
 		err = tx.sealJobs()
+	}
+	for _, o := range tx.offsets {
+		if err == nil {
+			err = o.seal(tx.ctx)
+		}
 	}
 	unknown := false
 	if err == nil {

@@ -11,36 +11,22 @@ import (
 )
 
 // This file commits a GroupConsumer's offsets in transactions. Once a transaction has acknowledged a
-// record, the consumer stops committing that partition itself. It resumes after the transaction has
-// committed, or after it has rewound the partition.
+// record, the consumer doesn't commit that partition itself until the transaction has ended.
 
 // groupAcks is the state of the transactions that acknowledge a partition's records. The consumer's
 // lock guards it, and its zero value means that there were none.
 type groupAcks struct {
 	open  *txOffset // of the open transaction, or nil
+	held  openSet   // the records that it has acked
 	acked int64     // the offset that the last committed transaction stored
 
-	// rewind is set if a transaction did not commit. The next poll returns to the resume offset.
+	// rewind is set if a transaction did not commit. The next poll returns to the first open record. Until then,
+	// only another transaction or CommitRecord can finish it.
 	rewind bool
-	// failed is the offset of that transaction's last record, or -1 if it had none here. Later
-	// records are rejected until this one is acknowledged again.
-	failed int64
 	// unknown is the offset that this transaction may have committed, which only the broker can tell.
 	// It is 0 if the outcome is known.
 	unknown int64
 }
-
-// blocked reports whether committing the processed offset could skip a transaction's record.
-func (a *groupAcks) blocked() bool { return a.open != nil || a.rewind }
-
-// resume returns the offset at which reading continues after an abort. It is the committed offset,
-// unless the group has none or the application has moved to another position.
-func (p *groupPart) resume() int64 {
-	return max(p.began, p.acks.acked, min(p.committed, p.processed))
-}
-
-// awaitsRetry reports whether the record of an aborted transaction is still unacknowledged.
-func (p *groupPart) awaitsRetry() bool { return p.acks.rewind && p.acks.failed >= p.resume() }
 
 // txOffset is an offset that a transaction commits.
 type txOffset struct {
@@ -48,6 +34,8 @@ type txOffset struct {
 	consumer *GroupConsumer
 	part     *groupPart
 	tx       *Tx
+
+	unfinished error // set if a seek or a rewind has discarded an open record before the offset
 }
 
 // ackIn makes a transaction commit the offset after a record.
@@ -55,7 +43,6 @@ func (g *GroupConsumer) ackIn(tx *Tx, r *Record) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.atHand.alive()
-	g.knownToCommit = true
 	if !slices.Contains(tx.consumers, g) {
 		tx.consumers = append(tx.consumers, g)
 	}
@@ -73,67 +60,86 @@ func (g *GroupConsumer) ackIn(tx *Tx, r *Record) error {
 			r.Offset, r.Topic, r.Partition, why)
 	}
 	o := p.acks.open
+	open, isOpen := p.open.find(r.Offset)
+	_, isHeld := p.acks.held.find(r.Offset)
 	switch {
+	case o != nil && o.tx != tx:
+		g.needRewind(p)
+		return reject("another transaction is open on this partition; process its records in order")
+	case isHeld:
+		return nil
 	case r.Offset < max(p.began, p.acks.acked):
 		return reject("the consumer has already committed or skipped it")
-	case r.Offset >= max(p.processed, g.atHand.delivered(key)):
+	case r.Offset >= p.read.offset:
 		return reject("the consumer has not delivered it, or has moved back and will deliver it again")
-	case o != nil && o.tx != tx:
-		g.needRewind(p, r.Offset)
-		return reject("another transaction is open on this partition; process its records in order")
+	case !isOpen:
+		return reject("it was already finished by an ack or by its handler, so an abort could not redeliver it")
 	case p.acks.unknown > 0:
 		return reject("the outcome of an earlier transaction is unknown; poll again")
-	case p.awaitsRetry() && r.Offset > p.acks.failed && (o == nil || o.offset <= p.acks.failed):
-		return reject("the transaction for an earlier record was aborted; poll again")
 	case o == nil:
 		o = &txOffset{commit: commit{key: key, owner: p.owner}, consumer: g, part: p, tx: tx}
 		p.acks.open, tx.offsets = o, append(tx.offsets, o)
 	}
-	if g.config.commit > 0 && r.Offset < p.processed && !g.warnedLateAck {
-		g.warnedLateAck = true
-		go g.client.config.warn("pulsemq: a transaction acked a record from an earlier poll, whose offset is also committed automatically; set GroupAutoCommit(0) to collect several polls",
-			"group", g.group, "topic", r.Topic) // the application's logger must not run under the lock
-	}
+	p.open.remove(open.base, open.next)
+	p.acks.held.add(open)
 	if r.Offset >= o.offset {
 		o.offset, o.epoch = r.Offset+1, r.LeaderEpoch
 	}
 	return nil
 }
 
-// needRewind records that the transaction for a record did not commit. The caller must hold the lock.
-func (g *GroupConsumer) needRewind(p *groupPart, offset int64) {
-	if !p.awaitsRetry() || offset < p.acks.failed {
-		p.acks.failed = offset
-	}
+// needRewind gives a partition's open records back at the next poll. The caller must hold the lock.
+func (g *GroupConsumer) needRewind(p *groupPart) {
 	p.acks.rewind, g.rewinding = true, true
+	g.atHand.moved.fire()
 	g.event()
 }
 
-// rewindUnprocessed makes the next poll rewind every partition that has unprocessed records. An
+// rewindUnprocessed makes the next poll rewind every partition that has open records. An
 // aborted transaction's function may have failed before it acknowledged them. A partition with an
 // open transaction is left to that transaction.
 func (g *GroupConsumer) rewindUnprocessed() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for key, p := range g.owned {
-		done := p.resume()
-		if g.config.commit > 0 {
-			done = max(done, p.processed)
-		}
-		if !p.acks.blocked() && max(p.processed, g.atHand.delivered(key)) > done {
-			g.needRewind(p, -1) // no record has failed, so any of them can be acknowledged
+	for _, p := range g.owned {
+		if p.acks.open == nil && p.isBusy() {
+			g.needRewind(p)
 		}
 	}
 }
 
+// seal fails if the offset would pass an open record. Otherwise it moves the offset past any finished records and gaps
+// that follow.
+func (o *txOffset) seal(ctx context.Context) error {
+	g, p := o.consumer, o.part
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err := g.awaitEarlierCalls(ctx, p, o.offset); err != nil {
+		return err
+	}
+	switch at := p.firstOpen(); {
+	case o.unfinished != nil, p.acks.open != o:
+		return o.unfinished
+	case p.open.hasBelow(o.offset):
+		return errSkippedByTransaction(p)
+	case at.offset > o.offset:
+		o.offset, o.epoch = at.offset, at.epoch
+	}
+	return nil
+}
+
+// errSkippedByTransaction is the error for a partition's first open record, which a transaction would skip.
+func errSkippedByTransaction(p *groupPart) error {
+	return errUnacked(p.key, p.open.first(), "before a transaction that acks a later message", adviceTransaction)
+}
+
 // stage writes the offset. It takes effect when the transaction commits.
 func (o *txOffset) stage(ctx context.Context, c *Client, ref *proto.TransactionRef) error {
-	at := o.consumer.pastGap(o.commit)
 	err := c.txWrite(ctx, o.key, func(live *conn.Conn, t *cluster.Topic) error {
 		response, err := conn.Call[proto.CommitOffsetResponse](ctx, live, &proto.CommitOffsetRequest{
 			Group: o.consumer.group, Transaction: ref,
 			Items: []proto.CommitOffsetItem{{TopicID: t.ID, Partition: o.key.number, OwnerEpoch: o.owner,
-				Offset: at.offset, LastEpoch: at.epoch}}})
+				Offset: o.offset, LastEpoch: o.epoch}}})
 		if err != nil {
 			return err
 		}
@@ -163,13 +169,17 @@ func (o *txOffset) transactionEnded(committed, unknown bool) {
 		if unknown {
 			p.acks.unknown = o.offset
 		}
-		g.needRewind(p, o.offset-1)
+		for _, r := range p.acks.held.ranges {
+			p.open.add(r)
+		}
+		p.acks.held.clear()
+		g.needRewind(p)
 		return
 	}
+	p.acks.held.clear()
 	p.acks.acked, p.committed = o.offset, max(p.committed, o.offset)
-	if o.offset > p.processed {
-		p.processed, p.epoch = o.offset, o.epoch
-	}
+	p.finishBelow(handedOut{o.offset, o.epoch})
+	p.advance()
 	if p.acks.rewind {
 		g.event()
 	}
@@ -205,11 +215,13 @@ func (g *GroupConsumer) rewindKnown() (unknown taking, ok bool) {
 		case p.acks.unknown > 0:
 			g.rewinding, unknown, ok = true, taking{key: key, owner: p.owner}, true
 		default:
-			at := p.resume()
-			p.processed, p.epoch, p.acks.rewind = at, -1, false
-			p.gapBase = -1
-			delete(g.atHand.handed, key)
-			g.reader.rewind(key, at)
+			at := p.firstOpen()
+			if at.offset < p.acks.acked {
+				at = handedOut{p.acks.acked, -1}
+			}
+			p.acks.rewind = false
+			g.rewindTo(p, at)
+			p.advance()
 		}
 	}
 	return unknown, ok
