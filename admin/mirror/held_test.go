@@ -78,6 +78,7 @@ func (s *fixture) startConsumer(group string, topics pulsemq.GroupOption) *inbox
 		for _, r := range records {
 			in.add(r.Value)
 		}
+		consumer.AckBatch(records)
 		if err != nil && ctx.Err() == nil {
 			in.add([]byte(err.Error()))
 			<-ctx.Done()

@@ -63,6 +63,7 @@ func TestAFailoverStartsWaitingConsumersWhoseGroupsWereNeverCopied(t *testing.T)
 			for _, r := range records {
 				in.add(r.Value)
 			}
+			native.AckBatch(records)
 		}, func() { _ = native.Close(away.ctx) }),
 	}
 	for group := range waiting {

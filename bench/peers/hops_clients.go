@@ -85,6 +85,7 @@ func (t hopTopic) stream(ctx context.Context, f *fixture) (hopClients, error) {
 				return err
 			}
 			handle(record.Value)
+			consumer.Ack(record)
 		}
 		return nil
 	}

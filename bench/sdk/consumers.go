@@ -146,6 +146,9 @@ func (c *Consumers) poll(ctx context.Context, one *member, reader reader) error 
 		if err := c.take(one, records, now); err != nil {
 			return err
 		}
+		if group, ok := reader.(*pulsemq.GroupConsumer); ok {
+			group.AckBatch(records)
+		}
 		one.tally.Records.Add(int64(len(records)))
 		one.tally.Requests++
 		one.tally.Last = now

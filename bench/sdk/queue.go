@@ -35,7 +35,7 @@ type worker struct {
 
 // ack is an acknowledgment in flight.
 type ack struct {
-	settling *pulsemq.Settling
+	settling *pulsemq.QueueOutcome
 	bytes    int
 	at       int64 // on the run's clock
 }

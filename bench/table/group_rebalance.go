@@ -156,6 +156,7 @@ func (r *readers) join(ctx context.Context, address string, member int) (*groupR
 			if worst := &r.worst[record.Partition]; late > worst.Load() {
 				worst.Store(late)
 			}
+			g.group.Ack(record)
 		}
 	})
 	return g, nil

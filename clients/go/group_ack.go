@@ -10,9 +10,9 @@ import (
 
 // This file tracks a GroupConsumer's open messages: those that the application has received and not finished.
 
-// openGrain is the precision of delivery times. Messages that share a time share a range, which bounds the memory of a
-// manual loop that doesn't ack.
-const openGrain = 10 * time.Millisecond
+// openTimesMax is the number of distinct delivery times in a poll interval. Messages that share a time share a range, which
+// bounds the memory of a manual loop that doesn't ack.
+const openTimesMax = 1000
 
 // Ack finishes a message from Records or Poll. The group commits each partition up to its first message that is not
 // acked, so acks may come in any order and from any goroutine. Ack does no I/O and never waits.
@@ -172,7 +172,8 @@ func (g *GroupConsumer) stamp(now time.Time) time.Duration {
 		return 0
 	}
 	h := &g.atHand
-	since := now.Sub(h.born).Truncate(openGrain) + openGrain
+	grain := g.config.maxPoll / openTimesMax
+	since := now.Sub(h.born).Truncate(grain) + grain
 	if h.due == 0 {
 		h.due = since + g.config.maxPoll
 	}

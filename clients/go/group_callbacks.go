@@ -58,6 +58,14 @@ func (c *callbacks) idle(ctx context.Context) bool {
 	return !running || waitFor(ctx, c.add(func() {})) == nil
 }
 
+// isCaller reports whether it is called from a callback.
+func (c *callbacks) isCaller() bool {
+	c.mu.Lock()
+	running := c.running
+	c.mu.Unlock()
+	return running && calledFrom("(*callbacks).run")
+}
+
 // rebalance holds the callbacks for one kind of assignment change.
 type rebalance struct {
 	plain func([]GroupPartition)

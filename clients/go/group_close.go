@@ -46,7 +46,7 @@ func (g *GroupConsumer) abandon() {
 }
 
 func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
-	inLoop, inCallback := calledFrom("(*GroupConsumer).loop"), calledFrom("(*callbacks).run")
+	inLoop, inCallback := calledFrom("(*GroupConsumer).loop"), g.callbacks.isCaller()
 	inHandler := calledFrom("(*handlerLoop).call")
 	g.mu.Lock()
 	first := !g.closed

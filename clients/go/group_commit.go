@@ -21,15 +21,19 @@ import (
 // [ErrStaleEpoch] if a partition has been revoked or lost, in which case another consumer may process the same messages.
 //
 // While Handle or HandleBatches runs, Commit includes only the messages whose handlers have finished. To commit
-// from inside a handler, use [GroupConsumer.CommitRecord].
+// from inside a handler, use [GroupConsumer.CommitRecord]. In a rebalance callback, Commit acks nothing, because your loop
+// may still be working on its last read.
 func (g *GroupConsumer) Commit(ctx context.Context) error {
 	defer g.committing()()
+	inCallback := g.callbacks.isCaller()
 	g.mu.Lock()
 	h := &g.atHand
 	failed := slices.Clone(h.astray)
 	h.alive()
-	g.finish(h.last.part, h.last.base, h.last.next)
-	if p := g.firstBusy(); p != nil && !h.handling {
+	if !inCallback {
+		g.finish(h.last.part, h.last.base, h.last.next)
+	}
+	if p := g.busyBeforeLastRead(); p != nil && !h.handling {
 		failed = append(failed, g.failUnacked(p, "before the commit of a later read"))
 	}
 	// Collect the offsets without releasing the lock. Otherwise, a partition that is lost in
@@ -42,6 +46,17 @@ func (g *GroupConsumer) Commit(ctx context.Context) error {
 	}
 	g.mu.Unlock()
 	return errors.Join(errors.Join(failed...), g.sendCommits(ctx, commits))
+}
+
+// busyBeforeLastRead returns a partition that has open records of an earlier read, or nil. The caller must hold the lock.
+func (g *GroupConsumer) busyBeforeLastRead() *groupPart {
+	last := g.atHand.last
+	for _, p := range g.owned {
+		if p.isBusy() && (p != last.part || p.open.hasBelow(last.base)) {
+			return p
+		}
+	}
+	return nil
 }
 
 // CommitRecord acks a message, commits its partition, and waits until the commit is durable. It returns [ErrUnfinished]
@@ -212,8 +227,7 @@ func (g *GroupConsumer) commit(ctx context.Context, keys []partKey) error {
 // given. The caller must hold the lock.
 func (g *GroupConsumer) uncommitted(keys []partKey) (commits []commit) {
 	for key, p := range g.owned {
-		if (keys == nil || slices.Contains(keys, key)) && p.processed >= 0 &&
-			p.processed > p.committed && p.acks.open == nil {
+		if (keys == nil || slices.Contains(keys, key)) && g.needsCommit(p) {
 			commits = append(commits, commit{key: key, owner: p.owner, offset: p.processed, epoch: p.epoch,
 				noWait: p.offline && !p.leaving && !p.revoked})
 		}
@@ -225,6 +239,15 @@ func (g *GroupConsumer) uncommitted(keys []partKey) (commits []commit) {
 		}
 	}
 	return commits
+}
+
+// needsCommit reports whether a partition has an offset to commit. In manual mode, a consumer that only looks at the
+// earliest records leaves no offset. The caller must hold the lock.
+func (g *GroupConsumer) needsCommit(p *groupPart) bool {
+	if g.config.isManual() && p.processed == p.began && !p.sought && !p.storesStart && g.atHand.commits == 0 {
+		return false
+	}
+	return p.processed >= 0 && p.processed > p.committed && p.acks.open == nil
 }
 
 func (g *GroupConsumer) sendCommits(ctx context.Context, commits []commit) error {
@@ -316,6 +339,7 @@ func (g *GroupConsumer) commitStarts(ctx context.Context, got []taking) {
 		// Skip partitions that were repositioned by a seek.
 		if p := g.owned[t.key]; p != nil && p.owner == t.owner && p.committed < 0 && !p.sought &&
 			p.processed >= 0 && (p.began > t.found.LogStartOffset || p.began >= 0 && g.config.start.kind == startLatest) {
+			p.storesStart = true
 			commits = append(commits, commit{key: t.key, owner: p.owner, offset: p.began, epoch: -1})
 		}
 	}

@@ -17,7 +17,8 @@ func TestCommitFailsIfThePartitionIsLostAsItBegins(t *testing.T) {
 	key, part := partKey{"t", 0}, &groupPart{}
 	g := &GroupConsumer{client: connect(t, fake(t, 1)), group: "g", atHand: newAtHand(),
 		owned: map[partKey]*groupPart{key: part}}
-	g.atHand.handed[key] = handedOut{offset: 3}
+	part.deliver(&taken{records: []Record{{Offset: 2}}, through: 3}, 0, 1, 0)
+	g.atHand.last = lastRead{part, 2, 3}
 
 	// A sync.Mutex is granted in order of arrival once its waiters have waited for a millisecond.
 	// These goroutines keep it that busy, so one of them runs whenever Commit releases it.

@@ -85,13 +85,14 @@ type groupPart struct {
 	moves     int       // counts the seeks and rewinds
 	waiting   int       // handler calls that have returned, and wait for their sends
 
-	starting   bool // GroupOnAssigned is running; reading has not started
-	unresolved bool // the lookup of its start offset is being retried
-	sought     bool // Seek was called
-	paused     bool // by GroupOnAssigned
-	leaving    bool // the partition is being released
-	offline    bool // the last commit gave up waiting for a leader
-	revoked    bool // GroupOnRevoked was called
+	starting    bool // GroupOnAssigned is running; reading has not started
+	unresolved  bool // the lookup of its start offset is being retried
+	storesStart bool // its start offset must be committed
+	sought      bool // Seek was called
+	paused      bool // by GroupOnAssigned
+	leaving     bool // the partition is being released
+	offline     bool // the last commit gave up waiting for a leader
+	revoked     bool // GroupOnRevoked was called
 }
 
 // hasUncommitted reports whether the application has received a record that no commit covers.

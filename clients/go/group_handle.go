@@ -117,7 +117,7 @@ func (g *GroupConsumer) beginHandling() error {
 	return nil
 }
 
-// endHandling gives the records of failed calls back.
+// endHandling gives back the records that failed calls have left open.
 func (g *GroupConsumer) endHandling() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -209,8 +209,7 @@ func (l *handlerLoop) process(turn *handlerTurn) {
 
 var errHandlerExited = errors.New("the handler ended its goroutine")
 
-// call runs the handler once, and reports whether it returned nil. The records of a failed call stay open until the loop
-// has ended.
+// call runs the handler once, and reports whether it returned nil.
 func (l *handlerLoop) call(turn *handlerTurn, call *handlerCall, records []Record) bool {
 	err := errHandlerExited
 	defer func() {
@@ -218,6 +217,7 @@ func (l *handlerLoop) call(turn *handlerTurn, call *handlerCall, records []Recor
 		case err != nil:
 			if turn.ctx.Err() == nil {
 				l.failCall(turn.current, err)
+				l.group.giveCallBack(turn.current)
 			}
 			sends.whenEnded(sendFailure.leaveToProducer)
 		case sends.succeeded():

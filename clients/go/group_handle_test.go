@@ -368,61 +368,18 @@ func TestAFailedHandlerIsRepeatedUnlessItsSeekSucceeded(t *testing.T) {
 	}
 }
 
-// The SDK stores every start except the earliest record, so that offset doesn't show that the application commits.
-func TestAStoredStartDoesNotDelayAHandover(t *testing.T) {
-	for start, want := range map[Start]bool{
-		StartEarliest(): true, StartLatest(): false, StartOffset(1): false, StartTime(time.Now()): false,
-	} {
+func TestAHandoverWaitsForAnAckUntilItsDeadline(t *testing.T) {
+	for acked, want := range map[time.Duration]time.Duration{10 * time.Second: 10 * time.Second, time.Hour: 45 * time.Second} {
 		inBubble(t, 1, func(b *bubble) {
-			b.broker.SetFault(func(m proto.Message) fakebroker.Fault {
-				f := b.respond(m)
-				if r, ok := f.Respond.(*proto.FetchOffsetsResponse); ok {
-					r.Items[0].Committed, r.Items[0].LastEpoch = 0, -1
-				}
-				return f
-			})
-			g := b.group(GroupAutoCommit(0), GroupStart(start))
 			b.send(0, 1, 10)
-			b.must(pollOf(g.Poll)(within(b)))
-			b.wantNothing(pollOf(g.Poll))
-			g.mu.Lock()
-			defer g.mu.Unlock()
-			g.atHand.wasIdle = false // as at the start of a handover
-			if got := g.delaysHandover(partKey{"t", 0}); got != want {
-				b.Errorf("start %v: a handover waits for a commit: %t, want %t", start, got, want)
-			}
-		})
-	}
-}
-
-func TestAHandoverEndsAtAnIdlePollOrWarnsAtItsDeadline(t *testing.T) {
-	for timeout, want := range map[time.Duration]time.Duration{idlePoll: idlePoll, idlePoll / 2: 45 * time.Second} {
-		inBubble(t, 1, func(b *bubble) {
 			g := b.group(GroupAutoCommit(0))
-			b.must(g.Commit(within(b)))
-			b.send(0, 1, 10)
-			b.must(pollOf(g.Poll)(within(b)))
-			polling, stop := context.WithCancel(b.Context())
-			defer stop()
-			go func() {
-				for polling.Err() == nil {
-					ctx, cancel := context.WithTimeout(polling, timeout)
-					_, _ = g.Poll(ctx)
-					cancel()
-					time.Sleep(time.Millisecond)
-				}
-			}()
-			time.Sleep(3*idlePoll + idlePoll/20) // an earlier idle poll doesn't count
+			records := b.poll(g, 0)
+			go g.Poll(b.Context())
+			defer time.AfterFunc(acked, func() { g.AckBatch(records) }).Stop()
 			began := time.Now()
-			g.awaitHandover(b.Context(), []partKey{{"t", 0}})
-			if took := time.Since(began); took > want || took < want*9/10 {
-				b.Errorf("with polls of %v, the handover took %v, want %v", timeout, took, want)
+			if g.awaitHandover(b.Context(), []partKey{{"t", 0}}); time.Since(began) != want {
+				b.Errorf("with an ack after %v, the handover took %v, want %v", acked, time.Since(began), want)
 			}
-			if timeout < idlePoll {
-				b.wantLoggedOnce("was delayed by messages that were not committed")
-			}
-			stop()
-			time.Sleep(time.Second)
 		})
 	}
 }
@@ -433,8 +390,7 @@ func TestACommitDoesNotPassTheTargetOfAFailedSeek(t *testing.T) {
 		inBubble(t, 1, func(b *bubble) {
 			store(b.broker, "t", 0, 1, CompressionNone, "a", "b", "c")
 			g := b.group(GroupAutoCommit(0))
-			b.must(pollOf(g.Poll)(within(b)))
-			b.wantNothing(pollOf(g.Poll))
+			g.AckBatch(b.poll(g, 0))
 			canceled, cancel := context.WithCancel(b.Context())
 			cancel()
 			if err := g.Seek(canceled, "t", 0, to); err == nil {
@@ -446,6 +402,20 @@ func TestACommitDoesNotPassTheTargetOfAFailedSeek(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAFailedSeekRedeliversTheOpenMessages(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		store(b.broker, "t", 0, 1, CompressionNone, "a", "b", "c")
+		g := b.group()
+		g.Ack(&b.poll(g, 0)[0])
+		if g.Seek(within(b), "t", 0, StartOffset(-5)) == nil {
+			b.Fatal("an invalid seek succeeded")
+		}
+		b.must(g.Commit(within(b)))
+		b.wantCommitted(1)
+		b.poll(g, 1)
+	})
 }
 
 func TestABacklogDoesNotStarveAnotherPartition(t *testing.T) {

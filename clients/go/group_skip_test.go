@@ -14,10 +14,9 @@ func TestGroupSkip(t *testing.T) {
 		stopped   bool
 		processed int64
 		committed int64
-		handed    int64 // 0 nothing
 	}{
 		"the log has lost its end": {next: 80, processed: 80, committed: 80},
-		"the log was trimmed":      {next: 120, processed: 100, committed: 90, handed: 120},
+		"the log was trimmed":      {next: 120, processed: 120, committed: 90},
 		"it has stopped":           {next: 80, stopped: true, processed: 100, committed: 90},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -25,9 +24,8 @@ func TestGroupSkip(t *testing.T) {
 				atHand: newAtHand()}
 			g.skip(&PartitionError{Topic: "t", Next: c.next, Stopped: c.stopped,
 				Err: errors.New("cause")})
-			if p := g.owned[key]; p.processed != c.processed || p.committed != c.committed ||
-				g.atHand.handed[key].offset != c.handed {
-				t.Errorf("%+v, handed %+v", p, g.atHand.handed)
+			if p := g.owned[key]; p.processed != c.processed || p.committed != c.committed {
+				t.Errorf("got %+v, want %+v", p, c)
 			}
 			g.skip(&PartitionError{Topic: "other", Next: 1}) // it may be given up meanwhile
 		})

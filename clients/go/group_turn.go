@@ -126,6 +126,16 @@ func (g *GroupConsumer) finishCall(c callRecords) {
 	}
 }
 
+// giveCallBack rewinds the partition of a failed call. If earlier calls still wait for their sends, the end of the loop
+// does that.
+func (g *GroupConsumer) giveCallBack(c callRecords) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p := c.part; p.waiting == 0 && g.owned[p.key] == p {
+		g.giveBack(p)
+	}
+}
+
 // abort cancels a handler whose result can no longer count.
 func (turn *handlerTurn) abort(cause error) {
 	turn.void = true

@@ -28,25 +28,27 @@ func (c *lineCounter) option() ClientOption {
 	return ClientLogger(slog.New(slog.NewTextHandler(c, nil)))
 }
 
-func TestANackAfterTheLoopMovedOnFailsAndIsLogged(t *testing.T) {
-	c, log := fake(t, 1), lineCounter{text: "will not run again"}
-	client := connect(t, c, log.option())
-	queued(t, c, client, "jobs", 1, 2)
-	var jobs []*QueueMessage
-	for job, err := range queueConsumer(t, client).Messages(within(t)) {
-		if err != nil {
-			t.Fatal(err)
+func TestAWorkersLoopEndsAtAJobThatWasNotSettled(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 1, 10)
+		q := b.worker()
+		var failure error
+		for _, err := range q.Messages(within(b)) {
+			failure = err
 		}
-		if jobs = append(jobs, job); len(jobs) == 2 {
-			job.Ack() // a deferred Nack after an explicit Ack is not a mistake
-			break
+		b.wantUnfinished(failure, "t/0 offset 0 was not acked before the next read, and will be redelivered. Add job.Ack()")
+		for job, err := range q.Messages(within(b)) {
+			if b.must(err); job.Attempt != 2 || b.broker.Settled(proto.SettlementAck) != 0 {
+				b.Errorf("got attempt %d, want a retry and no ack", job.Attempt)
+			}
+			job.Ack()
+			if time.Sleep(time.Second); b.broker.Settled(proto.SettlementAck) != 1 {
+				b.Error("the ack was not sent while the loop's body was still running")
+			}
+			return
 		}
-	}
-	for _, job := range jobs {
-		if err := job.Nack(0, "").Wait(within(t)); !errors.Is(err, ErrSettled) || log.lines.Load() != 1 {
-			t.Errorf("job %d: got %v and %d warnings, want ErrSettled and 1", job.Offset, err, log.lines.Load())
-		}
-	}
+		b.Error("a new loop got no job")
+	})
 }
 
 func TestANackAbortsTheTransactionThatHasAckedItsJob(t *testing.T) {

@@ -100,7 +100,7 @@ func TestStopAtEndLeavesThePositionBeforeLaterMessages(t *testing.T) {
 
 func TestGroupCommitsPastAGap(t *testing.T) {
 	for name, commit := range map[string]func(*bubble, *GroupConsumer, *Record){
-		"Commit":       func(b *bubble, g *GroupConsumer, _ *Record) { b.must(g.Commit(within(b))) },
+		"Commit":       func(b *bubble, g *GroupConsumer, r *Record) { g.Ack(r); b.must(g.Commit(within(b))) },
 		"CommitRecord": func(b *bubble, g *GroupConsumer, r *Record) { b.must(g.CommitRecord(within(b), r)) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -130,7 +130,7 @@ func TestGroupReturnsNothingWhileItsSessionMayHaveExpired(t *testing.T) {
 		heartbeats := b.broker.Requests(proto.CommandHeartbeat)
 		for r, err := range g.Records(within(b)) {
 			b.must(err)
-			if r.Offset == 0 {
+			if g.Ack(r); r.Offset == 0 {
 				g.renewSession(time.Now().Add(-time.Hour)) // as after a suspension
 				continue
 			}

@@ -362,7 +362,7 @@ func (q *QueueConsumer) endIteration(ctx context.Context, m *QueueMessage) error
 	q.mu.Lock()
 	m.sendLazyAck(false)
 	m.passed = m.tx != nil && !m.declined
-	settled, unsent, closed := m.settled || m.passed, m.unsent, q.closed
+	settled, unsent, closed := m.settled || m.passed || m.lost != nil, m.unsent, q.closed
 	q.mu.Unlock()
 	switch {
 	case settled:

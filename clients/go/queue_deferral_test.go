@@ -30,12 +30,13 @@ func workerWithHeldAck(t *testing.T) (*fakebroker.Cluster, *QueueConsumer, []*Qu
 		if jobs = append(jobs, m); len(jobs) == 4 {
 			break
 		}
+		m.Ack()
 	}
 	until(t, "the broker holds the first ack", held.Load)
 	return c, q, jobs
 }
 
-func TestAnExplicitAckCarriesTheAutomaticAcksBeforeIt(t *testing.T) {
+func TestAnAwaitedAckCarriesTheDeferredAcksBeforeIt(t *testing.T) {
 	_, q, jobs := workerWithHeldAck(t)
 	defer jobs[0].lease.conn.Close() // otherwise Close would wait for the first ack
 	if err := jobs[3].Ack().Wait(within(t)); err != nil {
@@ -44,7 +45,7 @@ func TestAnExplicitAckCarriesTheAutomaticAcksBeforeIt(t *testing.T) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !jobs[1].final.over || !jobs[2].final.over {
-		t.Error("the explicit ack was confirmed before the automatic acks that were queued")
+		t.Error("the awaited ack was confirmed before the acks that were queued")
 	}
 }
 

@@ -17,7 +17,7 @@ const (
 	settleReasonBytesMax = 1024
 
 	// settleSoonDelay is how long an ack stays unsent if its loop neither continues nor waits for it.
-	settleSoonDelay = time.Millisecond
+	settleSoonDelay = 20 * time.Millisecond
 )
 
 // settler sends the outcomes for one partition. One SETTLE is in flight at a time, and carries the

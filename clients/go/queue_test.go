@@ -199,8 +199,7 @@ func TestQueueOutcomes(t *testing.T) {
 	}
 }
 
-// A loop acknowledges what it has not settled when it asks for more. What it was left with is
-// undone: it comes again.
+// The job at which a loop exits is redelivered to the next loop.
 func TestQueueMessages(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
@@ -218,6 +217,7 @@ func TestQueueMessages(t *testing.T) {
 		if len(got) == 4 {
 			break
 		}
+		m.Ack() // no effect after the nack
 	}
 	for m, err := range q.Messages(within(t)) {
 		if err != nil {
@@ -508,10 +508,11 @@ func TestQueueLoopEndsWithItsContext(t *testing.T) {
 	ctx, stop := context.WithCancel(within(t))
 	defer stop()
 	seen := 0
-	for _, err := range q.Messages(ctx) {
+	for m, err := range q.Messages(ctx) {
 		if err != nil {
-			t.Error(err)
+			t.Fatal(err)
 		}
+		m.Ack()
 		seen++
 		stop()
 	}

@@ -150,13 +150,11 @@ func readGroup(t *testing.T, client *pulsemq.Client, group, topic string, want i
 	ctx, cancel := context.WithCancel(within(t))
 	defer cancel()
 	n := 0
-	for _, err := range g.Records(ctx) {
-		if n == want {
-			break // the last one counts as read when the loop asks for another
-		}
+	for r, err := range g.Records(ctx) {
 		if err != nil {
 			t.Fatalf("group %s after %d records: %v", group, n, err)
 		}
+		g.Ack(r)
 		if n++; n == want {
 			cancel()
 		}

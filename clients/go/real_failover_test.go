@@ -130,6 +130,7 @@ func (f *failover) consume(ctx context.Context) {
 				r.Offset, want)
 			return
 		}
+		g.Ack(r)
 	}
 }
 

@@ -70,7 +70,6 @@ func (a *groupApp) run(process func(*pulsemq.Record)) *groupApp {
 			var about *pulsemq.PartitionError
 			switch {
 			case err != nil && ctx.Err() != nil:
-				// a record that is handed out counts as processed when the loop ends
 				return
 			case errors.As(err, &about):
 				a.mu.Lock()
@@ -82,6 +81,7 @@ func (a *groupApp) run(process func(*pulsemq.Record)) *groupApp {
 				if process != nil {
 					process(r)
 				}
+				a.Ack(r)
 				a.mu.Lock()
 				a.seen = append(a.seen, string(r.Value))
 				a.mu.Unlock()

@@ -115,6 +115,7 @@ func TestRealBrokerGroupCloseAtRecord(t *testing.T) {
 					t.Error(err)
 				}
 			}
+			a.Ack(r)
 		}
 		leftAt(t, client, "inside", 2)
 	})
@@ -149,6 +150,7 @@ func TestRealBrokerGroupEndsWithItsContext(t *testing.T) {
 		if err != nil {
 			t.Fatal(err) // as log.Fatal would
 		}
+		a.Ack(r)
 		if last = r.Offset; last == 2 {
 			cancel()
 		}
@@ -285,6 +287,7 @@ func TestRealBrokerGroupDrain(t *testing.T) {
 		t.Errorf("Drain has not waited: %v", err)
 	default:
 	}
+	a.AckBatch(records)
 	if _, err := a.Poll(within(t)); !errors.Is(err, pulsemq.ErrClosed) {
 		t.Errorf("Poll while draining: %v", err)
 	}
@@ -304,6 +307,7 @@ func TestRealBrokerGroupDrainWithoutPoll(t *testing.T) {
 			return g.Commit(within(t))
 		},
 		"record": func(g *pulsemq.GroupConsumer, r []pulsemq.Record) error {
+			g.AckBatch(r[:len(r)-1])
 			return g.CommitRecord(within(t), &r[len(r)-1])
 		},
 		"offset": func(g *pulsemq.GroupConsumer, r []pulsemq.Record) error {

@@ -21,12 +21,13 @@ func TestRealBrokerGroupCommitOffset(t *testing.T) {
 	groupTopic(t, client, "t", 1, 20)
 	a := openApp(t, client, "g", "t", pulsemq.GroupAutoCommit(0),
 		pulsemq.GroupConsumerOptions(pulsemq.ConsumerPollRecords(10)))
-	for returned := 0; returned < 20; { // how many a Poll returns depends on the producer's batches
+	var all []pulsemq.Record
+	for len(all) < 20 { // how many a Poll returns depends on the producer's batches
 		records, err := a.Poll(within(t))
 		if err != nil {
 			t.Fatal(err)
 		}
-		returned += len(records)
+		all = append(all, records...)
 	}
 	for _, c := range []struct {
 		offset, committed int64
@@ -40,6 +41,7 @@ func TestRealBrokerGroupCommitOffset(t *testing.T) {
 			t.Errorf("CommitOffset(%d) has committed %d", c.offset, at)
 		}
 	}
+	a.AckBatch(all[:11])
 	for _, record := range []*pulsemq.Record{{Topic: "t", Offset: 11}, {Topic: "t", Offset: 8}} {
 		// 8 is committed with 11
 		if err := a.CommitRecord(within(t), record); err != nil {
@@ -49,6 +51,7 @@ func TestRealBrokerGroupCommitOffset(t *testing.T) {
 	if at := committed(t, client, "g", 0); at != 12 {
 		t.Errorf("CommitRecord has committed %d", at)
 	}
+	a.AckBatch(all)
 	if err := a.Commit(within(t)); err != nil || committed(t, client, "g", 0) != 20 {
 		t.Errorf("Commit has committed %d, %v", committed(t, client, "g", 0), err)
 	}
@@ -76,6 +79,7 @@ func TestRealBrokerGroupRedeliversAfterABreakFromTheLoop(t *testing.T) {
 				}
 				break
 			}
+			a.Ack(r)
 		}
 		return seen
 	}

@@ -269,54 +269,45 @@ func TestRealBrokerAnAbortedTransactionRewindsAHandler(t *testing.T) {
 	}
 }
 
-// pollAll polls until it has n messages, and then polls once more without waiting.
+// pollAll polls until it has n messages. It acks all but the last poll.
 func (f *groupFixture) pollAll(g *pulsemq.GroupConsumer, n int) {
-	for n > 0 {
-		records, err := g.Poll(within(f.T))
+	var records []pulsemq.Record
+	for ; n > 0; n -= len(records) {
+		g.AckBatch(records)
+		var err error
+		records, err = g.Poll(within(f.T))
 		processtest.Must(f, err)
-		n -= len(records)
-	}
-	if _, err := g.Poll(ended()); !errors.Is(err, context.Canceled) {
-		f.Fatalf("got %v, want a canceled poll", err)
 	}
 }
 
-func TestRealBrokerARebalanceWaitsForAManualCommit(t *testing.T) {
-	revoked := pulsemq.GroupOnRevoked(func([]pulsemq.GroupPartition) {})
-	for name, c := range map[string]struct {
-		commits, idles, waits bool
-		options               []pulsemq.GroupOption
-	}{
-		"a bulk writer":     {commits: true, waits: true},
-		"an idle poll":      {commits: true, idles: true},
-		"a revoke callback": {commits: true, options: []pulsemq.GroupOption{revoked}},
-		"no commits":        {},
-	} {
+func TestRealBrokerARebalanceGetsTheAcksOfACollector(t *testing.T) {
+	for name, inCallback := range map[string]bool{"in the loop": false, "in the revoke callback": true} {
 		t.Run(name, func(t *testing.T) {
 			f := newGroupFixture(t, 2, 2)
-			g := f.join(append(c.options, pulsemq.GroupAutoCommit(0), pulsemq.GroupRebalanceTimeout(time.Hour))...)
-			if c.commits {
-				processtest.Must(t, g.Commit(within(t)))
+			collected := make(chan []pulsemq.Record, 1)
+			options := []pulsemq.GroupOption{pulsemq.GroupAutoCommit(0), pulsemq.GroupRebalanceTimeout(time.Hour)}
+			if inCallback {
+				options = append(options, pulsemq.GroupOnRebalance(pulsemq.GroupHooks{
+					Revoked: func(_ context.Context, g *pulsemq.GroupConsumer, _ []pulsemq.GroupPartition) { g.AckBatch(<-collected) }}))
 			}
-			f.pollAll(g, 2)
-			if c.idles {
-				go g.Poll(within(t))
+			g := f.join(options...)
+			var all []pulsemq.Record
+			for len(all) < 2 {
+				records, err := g.Poll(within(t))
+				processtest.Must(t, err)
+				all = append(all, records...)
 			}
-			second, want := f.join(), int64(0)
-			if c.waits {
+			collected <- all
+			close(collected)
+			go g.Poll(within(t))
+			second := f.join()
+			if !inCallback {
 				f.awaitRevocation(g)
-				processtest.Must(t, g.Commit(within(t)))
-				want = 1
+				g.AckBatch(all)
 			}
 			got, err := second.WaitAssigned(within(t))
-			if processtest.Must(t, err); got[0].Offset != want {
-				t.Errorf("the next consumer starts at %d, want %d", got[0].Offset, want)
-			}
-			if warned := strings.Contains(f.log.String(), "its next consumer repeats them"); warned != (c.commits && !c.waits) {
-				t.Errorf("the log is %q", f.log.String())
-			}
-			if err := g.Commit(within(t)); err != nil {
-				t.Errorf("a commit failed for the messages of an earlier poll: %v", err)
+			if processtest.Must(t, err); got[0].Offset != 1 || strings.Contains(f.log.String(), "repeats them") {
+				t.Errorf("the next consumer starts at %d, want 1; the log is %q", got[0].Offset, f.log.String())
 			}
 		})
 	}
@@ -395,7 +386,8 @@ func TestRealBrokerALoopGivesEachPartitionItsTurn(t *testing.T) {
 		processtest.Must(t, p.SendAsync(within(t), &pulsemq.Message{Topic: "t", Partition: pulsemq.PartitionNumber(0)}, nil))
 	}
 	processtest.Must(t, p.Flush(within(t)))
-	for r, err := range f.join().Records(within(t)) {
+	g := f.join()
+	for r, err := range g.Records(within(t)) {
 		switch processtest.Must(t, err); {
 		case r.Partition == 1:
 			return
@@ -406,6 +398,7 @@ func TestRealBrokerALoopGivesEachPartitionItsTurn(t *testing.T) {
 			t.Fatalf("a message is still waiting after %d of another partition", r.Offset)
 		}
 		time.Sleep(10 * time.Millisecond) // the work
+		g.Ack(r)
 	}
 	t.Error("the loop has ended early")
 }

@@ -171,9 +171,6 @@ func TestRealBrokerGroupCallbacks(t *testing.T) {
 		if !a.called("asked") || !slices.Equal(partitionsOf(a), []uint32{0}) {
 			t.Errorf("who gives up: %v, has %v", a.callbacks(), partitionsOf(a))
 		}
-		if at := committed(t, client, "moves", 0); at != -1 {
-			t.Errorf("%d of the partition that stays was committed", at)
-		}
 		sendNumbers(t, client, "moves", 2, 8, 10)
 		b.sees("9") // nothing twice
 		b.stop()
@@ -228,6 +225,7 @@ func TestRealBrokerGroupPauseSeek(t *testing.T) {
 			for _, r := range records {
 				got = append(got, string(r.Value))
 			}
+			a.AckBatch(records)
 		}
 		slices.Sort(got)
 	}
@@ -334,8 +332,8 @@ func TestRealBrokerGroupClose(t *testing.T) {
 		a := openApp(t, client, "manual", "manual", pulsemq.GroupAutoCommit(0)).run(nil)
 		a.sees("0 1")
 		a.stop()
-		if at := committed(t, client, "manual", 0); at != -1 {
-			t.Errorf("Close has committed %d, and that is the application's", at)
+		if at := committed(t, client, "manual", 0); at != 2 {
+			t.Errorf("Close has committed %d, want the 2 acked messages", at)
 		}
 	})
 	t.Run("static", func(t *testing.T) {

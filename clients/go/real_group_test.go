@@ -63,12 +63,12 @@ func (r *groupRun) consume(client *pulsemq.Client,
 		for rec, err := range g.Records(ctx) {
 			switch {
 			case err != nil && ctx.Err() != nil:
-				// a record that is handed out counts as processed when the loop ends
 				return
 			case err != nil:
 				r.t.Error(err)
 			default:
 				r.process(rec)
+				g.Ack(rec)
 			}
 		}
 	})

@@ -112,6 +112,9 @@ func (x *txTest) wantOffsets(readers []poller, want []int64) {
 			for _, r := range records {
 				got = append(got, r.Offset)
 			}
+			if g, ok := reader.(*pulsemq.GroupConsumer); ok {
+				g.AckBatch(records)
+			}
 		}
 		if !errors.Is(err, pulsemq.ErrEndOfLog) || !slices.Equal(got, want) {
 			x.Errorf("reader %d got the offsets %v and %v, want %v and ErrEndOfLog", i, got, err, want)

@@ -453,7 +453,11 @@ func (x *txTest) firstAbortRewindsToTheStart() {
 	// Another consumer of the client delivers the same offset. Each ack reaches its own group.
 	for other := x.group("other"); ; {
 		theirs, err := other.Poll(x.ctx)
-		if x.must(err); theirs[len(theirs)-1].Offset == 2 {
+		x.must(err)
+		other.AckBatch(slices.DeleteFunc(slices.Clone(theirs), func(r pulsemq.Record) bool { return r.Offset == 2 }))
+		if theirs[len(theirs)-1].Offset == 2 {
+			x.want(x.transact(func(tx *pulsemq.Tx) error { return tx.AckRecord(other, &pulsemq.Record{Topic: x.in}) }),
+				pulsemq.ErrInvalidTransactionState) // an abort could not redeliver it
 			rebuilt := pulsemq.Record{Topic: strings.Clone(x.in), Offset: 2, LeaderEpoch: -1}
 			x.must(x.transact(func(tx *pulsemq.Tx) error { return tx.AckRecord(other, &rebuilt) }))
 			break

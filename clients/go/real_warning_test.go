@@ -26,26 +26,11 @@ func TestRealBrokerSilentMistakesAreLogged(t *testing.T) {
 		t.Fatalf("got %v and %v; a worker must not create its topic", topics, err)
 	}
 
-	producer, err := client.NewProducer()
-	processtest.Must(t, err)
-	var records []pulsemq.Record
-	var group *pulsemq.GroupConsumer
-	for range 2 {
-		_, err = producer.Send(ctx, &pulsemq.Message{Topic: "orders", Key: []byte("k")})
-		if processtest.Must(t, err); group == nil {
-			group, err = client.NewGroupConsumer("readers", pulsemq.GroupTopics("orders"))
-			processtest.Must(t, err)
-		}
-		polled, err := group.Poll(ctx)
-		processtest.Must(t, err)
-		records = append(records, polled...)
-	}
 	var ended *pulsemq.Tx
 	processtest.Must(t, client.Transact(ctx, func(tx *pulsemq.Tx) error {
 		ended = tx
-		return tx.AckRecord(group, &records[0])
+		return nil
 	}))
-	logged("GroupAutoCommit(0)")
 	ended.Send(&pulsemq.Message{Topic: "orders"})
 	logged("after its transaction had ended")
 }

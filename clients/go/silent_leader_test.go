@@ -95,7 +95,7 @@ func (s *silentCluster) pipeline(kind string) (pass func()) {
 	case "consumer":
 		poll = pollOf(s.consumer().Poll)
 	case "group":
-		poll = pollOf(s.group().Poll)
+		poll = ackingPollOf(s.group())
 	case "worker":
 		q, err := s.client.NewQueueConsumer("q", QueueTopics("t"))
 		s.must(err)

@@ -29,9 +29,9 @@ func (b *bubble) startPolling(kind string) func(context.Context) error {
 	case "push":
 		return pollOf(b.consumer(ConsumerMode(ConsumerPush)).Poll)
 	case "group":
-		return pollOf(b.group().Poll)
+		return ackingPollOf(b.group())
 	case "latest":
-		return pollOf(b.group(GroupStart(StartLatest())).Poll)
+		return ackingPollOf(b.group(GroupStart(StartLatest())))
 	}
 	return pollOf(b.worker().Poll)
 }

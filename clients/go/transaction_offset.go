@@ -76,6 +76,8 @@ func (g *GroupConsumer) ackIn(tx *Tx, r *Record) error {
 		return reject("it was already finished by an ack or by its handler, so an abort could not redeliver it")
 	case p.acks.unknown > 0:
 		return reject("the outcome of an earlier transaction is unknown; poll again")
+	case p.acks.rewind && p.open.hasBelow(r.Offset):
+		return reject("the transaction for an earlier record was aborted; poll again")
 	case o == nil:
 		o = &txOffset{commit: commit{key: key, owner: p.owner}, consumer: g, part: p, tx: tx}
 		p.acks.open, tx.offsets = o, append(tx.offsets, o)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
@@ -25,8 +26,9 @@ func (s *session) consumeGroup(ctx context.Context, f *consumeFlags, from pulsem
 		pulsemq.GroupReads(pulsemq.ConsumerSkipCorrupt(f.skip),
 			pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest))}
 	if f.ack == "none" {
-		// Without a revoke callback, a rebalance would wait for a commit that never comes.
-		options = append(options, pulsemq.GroupAutoCommit(0), pulsemq.GroupOnRevoked(func([]pulsemq.GroupPartition) {}))
+		// Messages stay open for as long as the SDK allows. Without a revoke callback, a rebalance would wait for their acks.
+		options = append(options, pulsemq.GroupAutoCommit(0), pulsemq.GroupMaxPollInterval(24*time.Hour),
+			pulsemq.GroupOnRevoked(func([]pulsemq.GroupPartition) {}))
 	}
 	s.sayAbsent(ctx, client, f.topic)
 	consumer, err := client.NewGroupConsumer(f.group, options...)
@@ -50,9 +52,7 @@ func (s *session) consumeGroup(ctx context.Context, f *consumeFlags, from pulsem
 func (s *session) printGroup(ctx context.Context, consumer *pulsemq.GroupConsumer,
 	printer recordPrinter, f *consumeFlags) error {
 	left := f.count
-	running, stop := context.WithCancel(ctx)
-	defer stop()
-	for record, err := range consumer.Records(running) {
+	for record, err := range consumer.Records(ctx) {
 		if lost := (*pulsemq.PartitionError)(nil); errors.As(err, &lost) && !lost.Stopped {
 			fmt.Fprintf(s.err, "pulsectl: %s; continuing at offset %d\n", s.formatError(err),
 				lost.Next)
@@ -64,11 +64,14 @@ func (s *session) printGroup(ctx context.Context, consumer *pulsemq.GroupConsume
 		if err := printer.print(record); err != nil {
 			return fmt.Errorf("write: %w", err)
 		}
-		if err := printer.flush(); err != nil { // print before marking as processed
+		if err := printer.flush(); err != nil { // print before the ack
 			return fmt.Errorf("write: %w", err)
 		}
+		if f.ack != "none" {
+			consumer.Ack(record)
+		}
 		if left--; f.countGiven && left == 0 {
-			stop() // returning would leave this record unprocessed
+			return ctx.Err()
 		}
 	}
 	return ctx.Err()

@@ -61,7 +61,7 @@ func (l *streamLedger) work(ctx context.Context, g *pulsemq.GroupConsumer) {
 			l.fault("%w", err)
 			return
 		}
-		if time.Now().Before(due) {
+		if g.AckBatch(records); time.Now().Before(due) {
 			continue
 		}
 		if last := &records[len(records)-1]; g.CommitRecord(ctx, last) == nil {

@@ -55,8 +55,9 @@ func TestSystemCallsAndWakeupsPerMessage(t *testing.T) {
 		for range messages {
 			_, err := producer.Send(ctx, &pulsemq.Message{Topic: "orders", Value: []byte("paid")})
 			processtest.Must(t, err)
-			_, err = consumer.Poll(ctx)
+			records, err := consumer.Poll(ctx)
 			processtest.Must(t, err)
+			consumer.AckBatch(records)
 		}
 		callsAfter, wakeupsAfter := count()
 		calls = append(calls, float64(callsAfter-callsBefore)/messages)

@@ -70,6 +70,7 @@ func (l *load) consume(ctx context.Context) error {
 			return err
 		}
 		l.count("messages consumed", len(records))
+		consumer.AckBatch(records)
 	}
 }
 

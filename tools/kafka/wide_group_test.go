@@ -60,7 +60,8 @@ func startWideConsumer(t *testing.T, b *broker, protocol string, topics []string
 		running.Go(func() {
 			defer client.Close()
 			for ctx.Err() == nil {
-				if _, err := consumer.Poll(ctx); err != nil && ctx.Err() == nil {
+				records, err := consumer.Poll(ctx)
+				if consumer.AckBatch(records); err != nil && ctx.Err() == nil {
 					t.Errorf("poll: %v", err)
 					break
 				}

@@ -154,6 +154,7 @@ func (t *traffic) consume(ctx context.Context, s *site) {
 			check(err)
 		}
 		t.note(s, trafficReaders, records...)
+		consumer.AckBatch(records)
 	}
 }
 

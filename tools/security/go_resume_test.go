@@ -42,6 +42,7 @@ func TestGoMembersResumeWhenAccessReturns(t *testing.T) {
 		for record, err := range group.Records(s.ctx) {
 			if err == nil {
 				records <- string(record.Value)
+				group.Ack(record)
 			}
 		}
 	}()

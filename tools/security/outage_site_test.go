@@ -124,6 +124,7 @@ func (s *outageSite) startGroup(reader string, client *pulsemq.Client, group, to
 		for _, record := range records {
 			s.received.Store([2]string{reader, string(record.Value)}, true)
 		}
+		member.AckBatch(records)
 		return err
 	})
 }

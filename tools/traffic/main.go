@@ -84,8 +84,11 @@ func produce(ctx context.Context, topic string, perTick float64) {
 func read(ctx context.Context, group, topic string, work time.Duration) {
 	member := must(connect(group+"-1").NewGroupConsumer(group, pulsemq.GroupTopics(topic),
 		pulsemq.GroupConsumerOptions(pulsemq.ConsumerPollRecords(50))))
-	for range member.Records(ctx) {
-		time.Sleep(work)
+	for record, err := range member.Records(ctx) {
+		if err == nil {
+			time.Sleep(work)
+			member.Ack(record)
+		}
 	}
 }
 

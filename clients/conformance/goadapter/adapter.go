@@ -23,8 +23,7 @@ type object interface {
 }
 
 var makers = map[string]func(context.Context, *pulsemq.Client, line.Fields) (object, error){
-	"connect": connect, "producer": newProducer, "consumer": newConsumer, "group": newGroup,
-	"queue": newQueue,
+	"connect": connect, "producer": newProducer, "consumer": newConsumer,
 }
 
 // Call carries out a request and returns its response.
@@ -49,8 +48,13 @@ func (a *Adapter) call(name, verb string, f line.Fields) (line.Fields, error) {
 		defer cancel()
 	}
 	maker := makers[verb]
-	if verb == "transaction" {
+	switch verb { // these use other objects
+	case "transaction":
 		maker = a.newTransaction
+	case "group":
+		maker = a.newGroup
+	case "queue":
+		maker = a.newQueue
 	}
 	if maker != nil {
 		found, _ := a.objects.Load(f["client"])
@@ -75,6 +79,8 @@ func errorName(err error) string {
 		return "UNSUPPORTED"
 	case errors.Is(err, pulsemq.ErrClosed):
 		return "CLOSED"
+	case errors.Is(err, pulsemq.ErrUnfinished):
+		return "UNFINISHED"
 	case errors.Is(err, pulsemq.ErrBufferFull):
 		return "BUFFER_FULL"
 	case errors.Is(err, pulsemq.ErrDeliveryTimeout):

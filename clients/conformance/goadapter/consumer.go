@@ -6,6 +6,7 @@ import (
 	"iter"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,18 +14,39 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// steps turns a loop into a function that takes one step of it.
-func steps[T any](loop func(context.Context) iter.Seq2[T, error]) func() (T, error) {
-	pull, _ := iter.Pull2(loop(context.Background()))
-	return func() (T, error) {
-		item, err, more := pull()
-		if !more {
-			pull, _ = iter.Pull2(loop(context.Background()))
-			if item, err, more = pull(); !more {
-				err = pulsemq.ErrClosed
-			}
+// steps runs a loop one iteration at a time.
+type steps[T any] struct {
+	loop func(context.Context) iter.Seq2[T, error]
+
+	mu   sync.Mutex // held while the loop runs
+	pull func() (T, error, bool)
+	stop func()
+}
+
+func (s *steps[T]) next() (T, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.pull != nil {
+		if item, err, more := s.pull(); more {
+			return item, err
 		}
-		return item, err
+	}
+	s.pull, s.stop = iter.Pull2(s.loop(context.Background()))
+	item, err, more := s.pull()
+	if !more {
+		err = pulsemq.ErrClosed
+	}
+	return item, err
+}
+
+// leave breaks out of the loop, unless it is waiting for a message.
+func (s *steps[T]) leave() {
+	if !s.mu.TryLock() {
+		return
+	}
+	defer s.mu.Unlock()
+	if s.stop != nil {
+		s.stop()
 	}
 }
 
@@ -56,9 +78,43 @@ type consumer struct {
 		Pause(string, uint32) error
 		Resume(string, uint32) error
 	}
-	next  func() (*pulsemq.Record, error)
+	loop  steps[*pulsemq.Record]
 	close func(context.Context) error
 	last  *pulsemq.Record
+
+	member *pulsemq.GroupConsumer // nil without a group
+	manual bool
+	open   openMessages[*pulsemq.Record]
+}
+
+// ackReturned acks the messages that the scenario doesn't hold.
+func (k *consumer) ackReturned() {
+	for _, r := range k.open.takeReturned() {
+		k.member.Ack(r)
+	}
+}
+
+func (k *consumer) beforeRead() {
+	if !k.manual {
+		k.ackReturned()
+	}
+}
+
+func (k *consumer) received(r *pulsemq.Record, f line.Fields) {
+	if k.member != nil {
+		k.open.add(r, location{r.Partition, r.Offset}, f)
+	}
+}
+
+// next runs one iteration of the consumer's loop.
+func (k *consumer) next(f line.Fields) (*pulsemq.Record, error) {
+	k.beforeRead()
+	r, err := k.loop.next()
+	if err == nil {
+		k.last = r
+		k.received(r, f)
+	}
+	return r, err
 }
 
 var resets = map[string]pulsemq.ConsumerResetPolicy{
@@ -74,7 +130,7 @@ func newConsumer(ctx context.Context, c *pulsemq.Client, f line.Fields) (object,
 	if err != nil {
 		return nil, err
 	}
-	return &consumer{k, steps(k.Records), func(context.Context) error { return k.Close() }, nil},
+	return &consumer{reader: k, loop: steps[*pulsemq.Record]{loop: k.Records}, close: func(context.Context) error { return k.Close() }},
 		k.AssignTopic(ctx, f["topic"], start(f))
 }
 
@@ -82,6 +138,9 @@ func (k *consumer) call(ctx context.Context, verb string, f line.Fields) (line.F
 	topic, number := f["topic"], uint32(f.Int("partition"))
 	switch verb {
 	case "close":
+		if !k.open.hasReturned() { // the application is not working inside its loop
+			k.loop.leave()
+		}
 		return nil, k.close(ctx)
 	case "seek":
 		return nil, k.reader.Seek(ctx, topic, number, pulsemq.StartOffset(int64(f.Int("offset"))))
@@ -92,13 +151,12 @@ func (k *consumer) call(ctx context.Context, verb string, f line.Fields) (line.F
 	case "poll":
 		return k.poll(ctx, f)
 	case "take":
-		return k.take(f.Int("count"))
+		return k.take(f)
 	case "next":
-		r, err := k.next()
+		r, err := k.next(f)
 		if err != nil {
 			return nil, err
 		}
-		k.last = r
 		return record(r), nil
 	}
 	return nil, errUnsupported
@@ -106,12 +164,13 @@ func (k *consumer) call(ctx context.Context, verb string, f line.Fields) (line.F
 
 type group struct {
 	consumer
-	member                  *pulsemq.GroupConsumer
+	adapter                 *Adapter
+	handling                handlerLoop
 	assigned, revoked, lost atomic.Int64
 }
 
-func newGroup(_ context.Context, c *pulsemq.Client, f line.Fields) (object, error) {
-	g := &group{}
+func (a *Adapter) newGroup(_ context.Context, c *pulsemq.Client, f line.Fields) (object, error) {
+	g := &group{adapter: a}
 	count := func(n *atomic.Int64) func([]pulsemq.GroupPartition) {
 		return func(partitions []pulsemq.GroupPartition) {
 			n.Add(int64(len(partitions)))
@@ -140,9 +199,9 @@ func newGroup(_ context.Context, c *pulsemq.Client, f line.Fields) (object, erro
 	if err != nil {
 		return nil, err
 	}
-	g.member, g.consumer = member, consumer{member, steps(member.Records), member.Close, nil}
+	g.member, g.reader, g.loop.loop, g.close, g.manual = member, member, member.Records, member.Close, f.Has("auto_commit")
 	if f["decode"] == "json" {
-		g.next = steps(func(ctx context.Context) iter.Seq2[*pulsemq.Record, error] {
+		g.loop.loop = func(ctx context.Context) iter.Seq2[*pulsemq.Record, error] {
 			return func(yield func(*pulsemq.Record, error) bool) {
 				for r, err := range pulsemq.TypedRecords(pulsemq.JSON[int]{}, member.Records(ctx)) {
 					if !yield(r.Record, err) {
@@ -150,7 +209,7 @@ func newGroup(_ context.Context, c *pulsemq.Client, f line.Fields) (object, erro
 					}
 				}
 			}
-		})
+		}
 	}
 	return g, nil
 }
@@ -158,11 +217,56 @@ func newGroup(_ context.Context, c *pulsemq.Client, f line.Fields) (object, erro
 func (g *group) call(ctx context.Context, verb string, f line.Fields) (line.Fields, error) {
 	switch verb {
 	case "commit":
+		if f.Has("offset") {
+			return nil, g.member.CommitRecord(ctx, g.open.find(f, f.Int("offset")))
+		}
+		g.ackReturned()
 		return nil, g.member.Commit(ctx)
+	case "ack":
+		return nil, g.ack(f)
+	case "handle":
+		g.handle(f)
+		return nil, nil
+	case "handling":
+		return g.handling.state(), nil
 	case "assignment":
 		revoked, lost := g.revoked.Load(), g.lost.Load()
 		return line.Fields{"owned": fmt.Sprint(g.assigned.Load() - revoked - lost),
 			"revoked": fmt.Sprint(revoked), "lost": fmt.Sprint(lost)}, nil
 	}
 	return g.consumer.call(ctx, verb, f)
+}
+
+func (g *group) ack(f line.Fields) error {
+	var records []pulsemq.Record
+	for _, text := range f.List("offsets") {
+		offset, err := strconv.Atoi(text)
+		if err != nil {
+			return err
+		}
+		records = append(records, *g.open.find(f, offset))
+	}
+	if len(records) == 1 {
+		g.member.Ack(&records[0])
+	} else {
+		g.member.AckBatch(records)
+	}
+	return nil
+}
+
+func (g *group) handle(f line.Fields) {
+	forward := g.adapter.forwarder(f)
+	g.handling.start(func(ctx context.Context) error {
+		if !f.Has("batches") {
+			return g.member.Handle(ctx, forward)
+		}
+		return g.member.HandleBatches(ctx, func(ctx context.Context, records []pulsemq.Record) error {
+			for i := range records {
+				if err := forward(ctx, &records[i]); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	})
 }

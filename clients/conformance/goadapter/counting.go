@@ -17,26 +17,27 @@ func (k *consumer) poll(ctx context.Context, f line.Fields) (line.Fields, error)
 		ctx, cancel = context.WithTimeout(ctx, f.Duration("wait"))
 		defer cancel()
 	}
+	k.beforeRead()
 	records, err := k.reader.Poll(ctx)
 	if f.Has("wait") && errors.Is(err, ctx.Err()) {
 		err = nil
 	}
 	var polled line.Messages
-	for _, r := range records {
+	for i, r := range records {
+		k.received(&records[i], f)
 		polled.Add(int(r.Partition), r.Offset, len(r.Value))
 	}
 	return polled.Fields(), err
 }
 
 // take runs count iterations of the consumer's loop.
-func (k *consumer) take(count int) (line.Fields, error) {
+func (k *consumer) take(f line.Fields) (line.Fields, error) {
 	var taken line.Messages
-	for range count {
-		r, err := k.next()
+	for range f.Int("count") {
+		r, err := k.next(f)
 		if err != nil {
 			return nil, err
 		}
-		k.last = r
 		taken.Add(int(r.Partition), r.Offset, len(r.Value))
 	}
 	return taken.Fields(), nil

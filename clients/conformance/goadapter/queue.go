@@ -4,21 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
 
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
 type queue struct {
-	client *pulsemq.Client
-	member *pulsemq.QueueConsumer
-	next   func() (*pulsemq.QueueMessage, error)
-	last   *pulsemq.QueueMessage
-	ended  atomic.Pointer[error] // the handler loop's result; nil while it runs
+	client   *pulsemq.Client
+	member   *pulsemq.QueueConsumer
+	adapter  *Adapter
+	loop     steps[*pulsemq.QueueMessage]
+	last     *pulsemq.QueueMessage
+	open     openMessages[*pulsemq.QueueMessage]
+	handling handlerLoop
 }
 
-func newQueue(_ context.Context, c *pulsemq.Client, f line.Fields) (object, error) {
+func (a *Adapter) newQueue(_ context.Context, c *pulsemq.Client, f line.Fields) (object, error) {
 	member, err := c.NewQueueConsumer(f["group"], given(f, map[string]pulsemq.QueueOption{
 		"topic":           pulsemq.QueueTopics(f["topic"]),
 		"start":           pulsemq.QueueStart(start(f)),
@@ -29,7 +30,7 @@ func newQueue(_ context.Context, c *pulsemq.Client, f line.Fields) (object, erro
 	if err != nil {
 		return nil, err
 	}
-	return &queue{client: c, member: member, next: steps(member.Messages)}, nil
+	return &queue{client: c, member: member, adapter: a, loop: steps[*pulsemq.QueueMessage]{loop: member.Messages}}, nil
 }
 
 func (q *queue) call(ctx context.Context, verb string, f line.Fields) (line.Fields, error) {
@@ -39,15 +40,19 @@ func (q *queue) call(ctx context.Context, verb string, f line.Fields) (line.Fiel
 	case "handle":
 		return nil, q.handle(f)
 	case "handling":
-		return q.handling(), nil
+		return q.handling.state(), nil
 	case "settle":
 		return nil, q.settle(f).Wait(ctx)
 	case "next":
-		m, err := q.next()
+		for _, m := range q.open.takeReturned() {
+			m.Ack()
+		}
+		m, err := q.loop.next()
 		if err != nil {
 			return nil, err
 		}
 		q.last = m
+		q.open.add(m, location{m.Partition, m.Offset}, f)
 		response := record(&m.Record)
 		response["attempt"] = fmt.Sprint(m.Attempt)
 		return response, nil
@@ -56,6 +61,9 @@ func (q *queue) call(ctx context.Context, verb string, f line.Fields) (line.Fiel
 }
 
 func (q *queue) settle(f line.Fields) *pulsemq.QueueOutcome {
+	if f["as"] != "extend" {
+		q.open.forget(q.last)
+	}
 	switch f["as"] {
 	case "nack":
 		return q.last.Nack(f.Duration("delay"), f["reason"])
@@ -91,24 +99,12 @@ func (q *queue) handle(f line.Fields) error {
 		}
 		handler = p.Responder(echo, f["reply_to"])
 	}
-	q.ended.Store(nil)
-	go func() {
-		err := q.member.Handle(context.Background(), handler)
-		q.ended.Store(&err)
-	}()
-	return nil
-}
-
-// handling reports whether the handler loop is running, or else how it ended.
-func (q *queue) handling() line.Fields {
-	switch ended := q.ended.Load(); {
-	case ended == nil:
-		return line.Fields{"running": "true"}
-	case *ended == nil:
-		return line.Fields{"running": "false", "ended": "NONE"}
-	default:
-		return line.Fields{"running": "false", "ended": errorName(*ended)}
+	if f.Has("via") {
+		forward := q.adapter.forwarder(f)
+		handler = func(ctx context.Context, m *pulsemq.QueueMessage) error { return forward(ctx, &m.Record) }
 	}
+	q.handling.start(func(ctx context.Context) error { return q.member.Handle(ctx, handler) })
+	return nil
 }
 
 func echo(_ context.Context, request *pulsemq.Record) ([]byte, error) {

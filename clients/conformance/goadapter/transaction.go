@@ -44,9 +44,9 @@ func (t *transaction) call(_ context.Context, verb string, f line.Fields) (line.
 	case "ack":
 		switch from, _ := t.adapter.objects.Load(f["from"]); from := from.(type) {
 		case *queue:
-			return accepted(t.tx.Ack(from.last)), nil
+			return accepted(t.tx.Ack(from.open.forget(target(&from.open, from.last, f)))), nil
 		case *group:
-			return accepted(t.tx.AckRecord(from.member, from.last)), nil
+			return accepted(t.tx.AckRecord(from.member, from.open.forget(target(&from.open, from.last, f)))), nil
 		}
 	case "commit":
 		return t.end(nil), nil
@@ -54,6 +54,14 @@ func (t *transaction) call(_ context.Context, verb string, f line.Fields) (line.
 		return t.end(errors.New("refused")), nil
 	}
 	return nil, errUnsupported
+}
+
+// target returns the held message that a request names, or else the last one.
+func target[M comparable](open *openMessages[M], last M, f line.Fields) M {
+	if f.Has("offset") {
+		return open.find(f, f.Int("offset"))
+	}
+	return last
 }
 
 func accepted(err error) line.Fields { return line.Fields{"accepted": fmt.Sprint(err == nil)} }

@@ -1,0 +1,208 @@
+package pulsemq
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func (b *bubble) poll(g *GroupConsumer, wantFirst int64) []Record {
+	b.Helper()
+	records, err := g.Poll(within(b))
+	if b.must(err); records[0].Offset != wantFirst {
+		b.Fatalf("the poll starts at offset %d, want %d", records[0].Offset, wantFirst)
+	}
+	return records
+}
+
+// ackingPollOf is like pollOf for a group that acks its messages.
+func ackingPollOf(g *GroupConsumer) func(context.Context) error {
+	return func(ctx context.Context) error {
+		records, err := g.Poll(ctx)
+		g.AckBatch(records)
+		return err
+	}
+}
+
+func (b *bubble) wantUnfinished(err error, text string) {
+	b.Helper()
+	if !errors.Is(err, ErrUnfinished) || !strings.Contains(err.Error(), text) || Retriable(err) || loopContinues(err) {
+		b.Fatalf("got %v, want a permanent ErrUnfinished with %q", err, text)
+	}
+}
+
+// wantCommitted waits for the periodic commit.
+func (b *bubble) wantCommitted(want int64) {
+	b.Helper()
+	if time.Sleep(2 * time.Second); b.committed.Load() != want {
+		b.Errorf("got the committed offset %d, want %d", b.committed.Load(), want)
+	}
+}
+
+func TestALoopEndsAtAMessageThatWasNotAcked(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 3, 10)
+		g := b.group()
+		var failure error
+		for r, err := range g.Records(within(b)) {
+			if failure = err; err == nil && r.Offset == 0 {
+				g.Ack(r)
+			}
+		}
+		b.wantUnfinished(failure, "t/0 offset 1 was not acked before the next read, and will be redelivered. Add group.Ack(record)")
+		b.wantCommitted(1)
+		b.poll(g, 1)
+	})
+}
+
+func TestAPollFailsAfterAPartlyAckedBatch(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		store(b.broker, "t", 0, 1, CompressionNone, "a", "b", "c")
+		g := b.group()
+		records := b.poll(g, 0)
+		g.AckBatch([]Record{records[2], records[0]})
+		b.wantUnfinished(pollOf(g.Poll)(within(b)), "offset 1")
+		g.AckBatch(records) // too late
+		b.must(g.Commit(within(b)))
+		b.wantUnfinished(g.CommitRecord(within(b), &records[2]), "offset 2")
+		b.wantCommitted(1)
+		b.poll(g, 1)
+	})
+}
+
+func TestACanceledLoopGivesItsMessageBackWithoutAnError(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 2, 10)
+		g := b.group()
+		ctx, cancel := context.WithCancel(b.Context())
+		defer cancel()
+		for _, err := range g.Records(ctx) {
+			b.must(err)
+			cancel()
+		}
+		b.wantCommitted(0)
+		b.poll(g, 0)
+	})
+}
+
+func TestAnEmptyPollIsARead(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 1, 10)
+		g := b.group(GroupAutoCommit(0))
+		b.poll(g, 0)
+		b.wantNothing(pollOf(g.Poll))
+		b.wantUnfinished(g.Commit(within(b)), "offset 0")
+		b.poll(g, 0)
+	})
+}
+
+func TestACommitInACallbackDoesNotAckTheLastRead(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		store(b.broker, "t", 0, 1, CompressionNone, "a", "b")
+		g := b.group(GroupOnRebalance(GroupHooks{Revoked: func(ctx context.Context, g *GroupConsumer, _ []GroupPartition) {
+			if err := g.Commit(ctx); err != nil {
+				b.Error(err)
+			}
+		}}))
+		g.Ack(&b.poll(g, 0)[0])
+		b.must(g.Close(within(b)))
+		b.wantCommitted(1)
+	})
+}
+
+func TestAManualLoopFailsOnlyWhenAMessageIsOverdue(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		store(b.broker, "t", 0, 1, CompressionNone, slices.Repeat([]string{"x"}, 100)...)
+		g, began := b.group(GroupAutoCommit(0), GroupMaxPollInterval(5*time.Second)), time.Now()
+		var failure error
+		for r, err := range g.Records(b.Context()) {
+			if failure = err; err != nil {
+				continue
+			}
+			if time.Sleep(100 * time.Millisecond); r.Offset != 10 {
+				g.Ack(r)
+			}
+		}
+		b.wantUnfinished(failure, "offset 10 was not acked within 5s")
+		if took := time.Since(began); took < 6*time.Second || took > 6200*time.Millisecond {
+			b.Errorf("the loop failed after %v, want 5 seconds after offset 10", took)
+		}
+		b.wantCommitted(10)
+		b.poll(g, 10)
+	})
+}
+
+// ackRig delivers records to a group that has no broker.
+type ackRig struct {
+	g *GroupConsumer
+	p *groupPart
+	t taken
+}
+
+func newAckRig(records int) *ackRig {
+	p := &groupPart{key: partKey{"t", 0}}
+	r := &ackRig{&GroupConsumer{atHand: newAtHand(), owned: map[partKey]*groupPart{p.key: p}}, p, taken{records: make([]Record, records)}}
+	for i := range r.t.records {
+		r.t.records[i].Topic = "t"
+	}
+	return r
+}
+
+func (r *ackRig) read() []Record {
+	for i := range r.t.records {
+		r.t.records[i].Offset = r.t.through
+		r.t.through++
+	}
+	r.p.deliver(&r.t, 0, len(r.t.records), 0)
+	r.g.atHand.last.part = r.p
+	return r.t.records
+}
+
+func (r *ackRig) ackEach() {
+	records := r.read()
+	for i := range records {
+		r.g.Ack(&records[i])
+	}
+}
+
+func (r *ackRig) ackBatch() { r.g.AckBatch(r.read()) }
+
+func TestAcksInOrderAllocateNothing(t *testing.T) {
+	r := newAckRig(100)
+	for name, ack := range map[string]func(){"Ack": r.ackEach, "AckBatch": r.ackBatch} {
+		if n := testing.AllocsPerRun(100, ack); n != 0 || r.p.processed != r.t.through {
+			t.Errorf("%s: got %v allocations and offset %d, want 0 and %d", name, n, r.p.processed, r.t.through)
+		}
+	}
+}
+
+func BenchmarkGroupAck(b *testing.B) {
+	for name, ack := range map[string]func(){"one": newAckRig(1).ackEach, "batch-of-100": newAckRig(100).ackBatch} {
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				ack()
+			}
+		})
+	}
+}
+
+func TestDrainWaitsForAcksFromOtherGoroutines(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 1, 10)
+		g := b.group(GroupAutoCommit(0))
+		records, drained := b.poll(g, 0), make(chan error, 1)
+		b.wantNothing(pollOf(g.Poll))
+		go func() { drained <- g.Drain(b.Context()) }()
+		if synctest.Wait(); !errors.Is(pollOf(g.Poll)(within(b)), ErrClosed) || len(drained) > 0 {
+			b.Fatal("Drain must end the polls, and wait for the ack")
+		}
+		g.AckBatch(records)
+		b.must(<-drained)
+		b.wantCommitted(1)
+	})
+}
