@@ -65,20 +65,26 @@ func OpenQueue(ctx context.Context, spec ConsumersSpec) (*Queue, error) {
 const joinCheck = 5 * time.Millisecond
 
 // beginQueue resets the group's offsets. A worker first joins and leaves to create the group,
-// because setting offsets for an unknown group would create a consumer group.
+// because setting offsets for an unknown group would create a consumer group, and a queue
+// group must already consume the topic.
 func beginQueue(ctx context.Context, client *pulsemq.Client, spec ConsumersSpec) error {
 	first, err := client.NewQueueConsumer(spec.Group, pulsemq.QueueTopics(spec.Topic),
-		pulsemq.QueueStartNone())
+		pulsemq.QueueStart(pulsemq.StartLatest()))
 	if err != nil {
 		return err
 	}
-	for len(first.Assignment()) == 0 && err == nil {
+	for begun := false; !begun && err == nil; {
 		look, stop := context.WithTimeout(ctx, joinCheck)
-		_, err = first.Poll(look)
+		_, err = first.Poll(look) // the seek below resets any job that this returns
 		stop()
 		if about := (*pulsemq.PartitionError)(nil); errors.As(err, &about) ||
 			errors.Is(err, context.DeadlineExceeded) {
 			err = ctx.Err()
+		}
+		if err == nil && len(first.Assignment()) > 0 {
+			var partitions []pulsemq.QueuePartition
+			partitions, err = client.Admin().DescribeQueueIn(ctx, spec.Group, spec.Topic)
+			begun = len(partitions) > 0
 		}
 	}
 	closing, stop := context.WithTimeout(context.WithoutCancel(ctx), closeWait)

@@ -174,7 +174,7 @@ func (e *PartitionError) Error() string {
 	case how == recoveryByAssignment:
 		fate = "the group resumes if the topic is recreated"
 	case how == recoveryByRestart:
-		fate = "the partition is stopped; set the group's offset or QueueStart, and restart the worker"
+		fate = "the partition is stopped; set a valid QueueStart, and restart the worker"
 	case how == recoveryNone:
 		fate = "the consumer is leaving its group"
 	}

@@ -328,13 +328,39 @@ func groupOffset(r *proto.FetchOffsetsResult) GroupOffset {
 // SeekGroup resets a group's committed offsets in one topic, forward or backward. The group must
 // have no members unless force is true, in which case the members are removed first and their late
 // commits are rejected.
+//
+// A group that doesn't exist is created as a consumer group. A queue group must already consume the topic; see
+// [Admin.CreateQueue].
 func (a *Admin) SeekGroup(ctx context.Context, group, topic string, offsets map[uint32]int64,
 	force bool) error {
+	if err := a.checkSeekable(ctx, group, topic); err != nil {
+		return err
+	}
 	var commits []commit
 	for number, offset := range offsets {
 		commits = append(commits, commit{key: partKey{topic, number}, owner: math.MaxInt64, offset: offset, epoch: -1})
 	}
 	return a.seek(ctx, group, commits, force)
+}
+
+// checkSeekable fails for a queue group that doesn't consume the topic. An offset alone would not attach the group, so
+// retention could delete its unfinished jobs.
+func (a *Admin) checkSeekable(ctx context.Context, group, topic string) error {
+	switch d, err := a.DescribeGroup(ctx, group); {
+	case errors.Is(err, ErrUnknownGroup):
+		return nil
+	case err != nil || d.Kind != GroupQueue:
+		return err
+	}
+	a = a.Partial() // resetting one partition must work while another is offline
+	partitions, err := a.DescribeQueueIn(ctx, group, topic)
+	if err != nil || slices.ContainsFunc(partitions, func(p QueuePartition) bool { return p.Topic == topic }) {
+		return err
+	}
+	if err := a.Missing(); err != nil {
+		return err
+	}
+	return ErrInvalidRequest.Errorf("queue group %q does not consume topic %q; add it first with CreateQueue", group, topic)
 }
 
 // seek fences a group, and commits offsets with the new epoch, or with their own if it is lower.

@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
@@ -46,10 +47,10 @@ func (p *Producer) dropIdentity(used *identity) {
 	}
 }
 
-// askIdentity requests a producer ID until it gets one. Waiting batches have their own deadlines.
+// askIdentity requests a producer ID until it gets one, or the broker denies it. Waiting batches have their own deadlines.
 func (p *Producer) askIdentity() {
 	for failures := 1; ; failures++ {
-		response, err := p.initProducer()
+		response, denied, err := p.initProducer()
 		if p.ctx.Err() != nil {
 			return
 		}
@@ -58,6 +59,8 @@ func (p *Producer) askIdentity() {
 		if err == nil {
 			p.identity = &identity{id: response.ProducerID, epoch: response.ProducerEpoch,
 				used: map[partKey]bool{}}
+		}
+		if err == nil || denied {
 			p.identityWaiters = nil
 		}
 		p.mu.Unlock()
@@ -69,22 +72,28 @@ func (p *Producer) askIdentity() {
 		}
 		for _, q := range waiters {
 			q.mu.Lock()
-			q.lastErr = err
-			q.logRetry(err, failures)
+			if denied {
+				q.failEach(func(b *batch) error { return q.unacknowledged(b, err) })
+			} else {
+				q.lastErr = err
+				q.logRetry(err, failures)
+			}
 			q.mu.Unlock()
 		}
-		if !sleep(p.ctx, p.backoff.After(failures)) {
+		if denied || !sleep(p.ctx, p.backoff.After(failures)) {
 			return
 		}
 	}
 }
 
-func (p *Producer) initProducer() (*proto.InitProducerResponse, error) {
+// initProducer requests an ID once. denied is set if this client may not produce.
+func (p *Producer) initProducer() (_ *proto.InitProducerResponse, denied bool, _ error) {
 	ctx, cancel := context.WithTimeout(p.ctx, p.client.config.requestTimeout)
 	defer cancel()
 	live, err := p.client.cluster.Any(ctx)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	return conn.Call[proto.InitProducerResponse](ctx, live, &proto.InitProducerRequest{})
+	response, err := conn.Call[proto.InitProducerResponse](ctx, live, &proto.InitProducerRequest{})
+	return response, errors.Is(err, ErrNotAllowed) || errors.Is(err, ErrUnauthenticated) && !p.client.awaitsCredentials(err), err
 }

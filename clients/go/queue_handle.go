@@ -23,7 +23,7 @@ import (
 // A call includes the messages that it passes to [Producer.SendAsync] with the handler's context. The next call starts at
 // once, but the job is acked only when those sends have ended. If one without a callback fails, the job is retried.
 //
-// A temporary [PartitionError] goes to [QueueOnError] and the log, and the partition resumes by itself.
+// A temporary error, such as a revoked permission, goes to [QueueOnError] and the log, and the worker resumes by itself.
 // Handle returns nil if the consumer was closed, and the error of ctx when ctx is done. Any other error means
 // that the worker has stopped and is leaving its group. A panic in the handler is logged, and fails the job
 // with a reason that includes the stack trace.
@@ -53,15 +53,8 @@ func (q *QueueConsumer) Handle(ctx context.Context,
 		keepRunning(&workers, func() {
 			for {
 				m, err := q.Poll(ctx)
-				var about *PartitionError
-				var interrupted *membershipError
 				switch {
-				case errors.As(err, &interrupted):
-					// Handle returns this error, so the worker must not keep its partitions.
-					q.mu.Lock()
-					q.fail(interrupted.error)
-					q.mu.Unlock()
-				case errors.As(err, &about):
+				case loopContinues(err):
 					q.mu.Lock()
 					q.report(nil, err)
 					q.mu.Unlock()

@@ -134,3 +134,16 @@ func TestRealBrokerCreateQueueCompletesAnExistingTopic(t *testing.T) {
 		}
 	}
 }
+
+func TestRealBrokerSeekGroupRefusesATopicThatAQueueGroupDoesNotConsume(t *testing.T) {
+	t.Parallel()
+	client, ctx := processtest.Start(t).Connect(), within(t)
+	_, err := client.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: "jobs"})
+	processtest.Must(t, err)
+	groupTopic(t, client, "other", 1, 1)
+	start := map[uint32]int64{0: 0}
+	if err := client.Admin().SeekGroup(ctx, "jobs", "other", start, false); !errors.Is(err, pulsemq.ErrInvalidRequest) {
+		t.Errorf("got %v, want INVALID_REQUEST", err)
+	}
+	processtest.Must(t, client.Admin().SeekGroup(ctx, "jobs", "jobs", start, false))
+}

@@ -128,15 +128,37 @@ func TestAMemberRejoinsAfterATemporaryError(t *testing.T) {
 	}
 }
 
-func TestAWorkerLeavesWhenAnErrorEndsHandle(t *testing.T) {
+func TestAWorkersHandleOutlastsATemporaryError(t *testing.T) {
 	inBubble(t, 1, func(b *bubble) {
-		q := b.worker()
+		q, result := b.worker(), make(chan error, 1)
 		b.reject(ErrNotAllowed, proto.CommandHeartbeat)
-		err := q.Handle(within(b), func(context.Context, *QueueMessage) error { return nil })
-		synctest.Wait()
-		if members := b.broker.Members("g"); !errors.Is(err, ErrNotAllowed) || len(members) > 0 {
-			b.Errorf("got %v and the members %v, want the heartbeat's error and none", err, members)
+		go func() { result <- q.Handle(b.Context(), func(context.Context, *QueueMessage) error { return nil }) }()
+		time.Sleep(20 * time.Second)
+		b.heal()
+		b.send(0, 1, 10)
+		time.Sleep(15 * time.Second)
+		b.must(errors.Join(q.Close(within(b)), <-result))
+		if acks := b.broker.Settled(proto.SettlementAck); acks != 1 {
+			b.Errorf("got %d acks after the fault, want 1", acks)
 		}
+		b.wantLoggedOnce("group membership failed")
+	})
+}
+
+func TestADeniedProducerIDFailsTheWaitingMessagesAtOnce(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		p, err := b.client.NewProducer()
+		b.must(err)
+		send := func() error {
+			b.must(p.SendAsync(within(b), &Message{Topic: "t"}, nil))
+			return p.Flush(b.Context())
+		}
+		b.reject(ErrNotAllowed, proto.CommandInitProducer)
+		if err := send(); !errors.Is(err, ErrNotAllowed) || errors.Is(err, ErrDeliveryTimeout) || errors.Is(err, ErrMaybeStored) {
+			b.Errorf("got %v, want only NOT_ALLOWED", err)
+		}
+		b.heal()
+		b.must(send())
 	})
 }
 

@@ -11,7 +11,7 @@ import (
 
 func init() { programs["PROGRAM"] = PROGRAM }
 
-// PROGRAM loops over a worker's jobs, and lets the loop ack them.
+// PROGRAM loops over a worker's jobs, and acks them.
 func PROGRAM(ctx context.Context, client *pulsemq.Client) {
 	worker, err := client.NewQueueConsumer("work", pulsemq.QueueTopics("work"), handleTimeout)
 	must(err)
@@ -22,6 +22,7 @@ func PROGRAM(ctx context.Context, client *pulsemq.Client) {
 			continue
 		}
 		must(work(job.Value))
+		job.Ack()
 	}
 	log.Panic("the worker has ended")
 }
