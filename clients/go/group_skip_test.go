@@ -21,7 +21,7 @@ func TestGroupSkip(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := &GroupConsumer{owned: map[partKey]*groupPart{key: {processed: 100, committed: 90}},
-				atHand: newAtHand()}
+				atHand: newAtHand(), reader: &Consumer{parts: map[partKey]*part{key: {position: c.next}}}}
 			g.skip(&PartitionError{Topic: "t", Next: c.next, Stopped: c.stopped,
 				Err: errors.New("cause")})
 			if p := g.owned[key]; p.processed != c.processed || p.committed != c.committed {
